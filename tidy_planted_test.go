@@ -68,7 +68,8 @@ func TestDependencyFaults(t *testing.T) {
 		wantFault(t, rel+" -> "+path, dependencyFaults(p), parts...)
 	}
 	f("commands/resp3", "github.com/tidwall/redcon", false)
-	f("commands", "github.com/tidwall/redcon", false, "commands imports github.com/tidwall/redcon", "only allowed in commands/resp3")
+	f("commands", "github.com/tidwall/redcon", false, "commands imports github.com/tidwall/redcon",
+		"only allowed in commands/resp3")
 	f("commands", "github.com/tidwall/redcon", true, "only allowed in commands/resp3")
 	f("node/replica", "go.etcd.io/raft/v3", false)
 	f("node/wire", "go.etcd.io/raft/v3", false, "only allowed in node/replica")

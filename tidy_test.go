@@ -14,10 +14,11 @@ const module = "sierradb"
 // layers defines the import rules: a package may import only packages of lower layers. An entry
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
-	0:  {"vfs", "core/actor", "core/route", "commands/resp3"},
-	1:  {"core/event", "core/machinetest", "netsim", "vfs/vfstest"},
-	2:  {"core/segment", "core/index", "sim/sched", "sim/plan", "client"},
-	3:  {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire", "client/examples/..."},
+	0: {"vfs", "core/actor", "core/route", "commands/resp3"},
+	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest"},
+	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "client"},
+	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
+		"client/examples/..."},
 	4:  {"core", "commands", "node/replica"},
 	5:  {"sim/coverage", "node/formation", "core/inspect", "core/storetest", "cmd/bench/bulk", "cmd/process"},
 	6:  {"core/backup", "core/repair"},

@@ -81,7 +81,8 @@ func goPackages(t *testing.T) []goPackage {
 func testDoc(t *testing.T, p goPackage) string {
 	t.Helper()
 	for _, name := range append(p.TestGoFiles, p.XTestGoFiles...) {
-		f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil, parser.PackageClauseOnly|parser.ParseComments)
+		f, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, name), nil,
+			parser.PackageClauseOnly|parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +97,9 @@ func testDoc(t *testing.T, p goPackage) string {
 type textFile struct{ name, text string }
 
 // generated are folders that tools write to, as in .gitignore.
-var generated = map[string]bool{".git": true, "bin": true, "data": true, "node_modules": true, "fuzz": true, "rapid": true}
+var generated = map[string]bool{
+	".git": true, "bin": true, "data": true, "node_modules": true, "fuzz": true, "rapid": true,
+}
 
 // textFiles returns the text files in the repository. It leaves out LICENSE, whose text is not
 // ours, checksums, and .git, which is a file where git worktree made the folder.
@@ -177,7 +180,8 @@ func goFaults(name, text string) []string {
 			return true
 		}
 		if x, ok := selector.X.(*ast.Ident); ok && x.Name == "time" {
-			faults = append(faults, fmt.Sprintf("%s:%d: time.Sleep in a test: wait for what is awaited", name, fset.Position(n.Pos()).Line))
+			faults = append(faults, fmt.Sprintf("%s:%d: time.Sleep in a test: wait for what is awaited",
+				name, fset.Position(n.Pos()).Line))
 		}
 		return true
 	})

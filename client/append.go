@@ -76,8 +76,8 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 	return a, nil
 }
 
-// AppendAll appends events to streams that live together: either all of them or none, as AppendTransaction does. Their ids have
-// the same part in braces, as order-{9} and invoice-{9}, or are equal to that.
+// AppendAll appends events to streams that live together: either all of them or none, as AppendTransaction does. Their
+// ids have the same part in braces, as order-{9} and invoice-{9}, or are equal to that.
 func (c *Client) AppendAll(ctx context.Context, events ...NewEvent) ([]Appended, error) {
 	if len(events) == 0 {
 		return c.appendAll(ctx, uuid.Nil, "", events)
@@ -91,7 +91,10 @@ func (c *Client) AppendAll(ctx context.Context, events ...NewEvent) ([]Appended,
 // the stream is at version 0. Errors are those of [Client.Append].
 func (c *Client) AppendTransaction(ctx context.Context, key uuid.UUID, events ...NewEvent) ([]Appended, error) {
 	if key == uuid.Nil {
-		return nil, &Error{Code: "INVALIDARG", Text: "a transaction with the nil UUID as partition key: expected one that the events' streams have in common"}
+		return nil, &Error{
+			Code: "INVALIDARG",
+			Text: "a transaction with the nil UUID as partition key: expected one that the events' streams have in common",
+		}
 	}
 	return c.appendAll(ctx, key, key.String(), events)
 }
@@ -106,10 +109,14 @@ func (c *Client) appendAll(ctx context.Context, key uuid.UUID, word string, even
 	for i := range events {
 		e := &events[i]
 		if e.PartitionKey != uuid.Nil && e.PartitionKey != key {
-			return nil, &Error{Code: "INVALIDARG", Text: fmt.Sprintf("event %d has a partition key of its own, %s", i, e.PartitionKey)}
+			return nil, &Error{
+				Code: "INVALIDARG", Text: fmt.Sprintf("event %d has a partition key of its own, %s", i, e.PartitionKey),
+			}
 		}
 		if i > 0 && isAppendOption(e.Stream) {
-			return nil, &Error{Code: "INVALIDARG", Text: fmt.Sprintf("stream %q can only be that of a transaction's first event", e.Stream)}
+			return nil, &Error{
+				Code: "INVALIDARG", Text: fmt.Sprintf("stream %q can only be that of a transaction's first event", e.Stream),
+			}
 		}
 		e.ID = idOr(e.ID, key)
 		e.options(cmd.word(e.Stream).word(e.Name))

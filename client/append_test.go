@@ -20,15 +20,18 @@ func TestAppend(t *testing.T) {
 	ctx := within(t)
 	at := time.UnixMilli(1_700_000_000_123).UTC()
 	first, err := c.Append(ctx, client.NewEvent{
-		Stream: "user-1", Name: "Created", Expected: client.Empty, Time: at, Payload: []byte("a\r\n\x00b"), Metadata: []byte("m"),
+		Stream: "user-1", Name: "Created", Expected: client.Empty, Time: at, Payload: []byte("a\r\n\x00b"),
+		Metadata: []byte("m"),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if first.Version != 0 || first.PartitionKey != route.KeyOf("user-1") || !first.Time.Equal(at) || first.Stream != "user-1" {
+	if first.Version != 0 || first.PartitionKey != route.KeyOf("user-1") || !first.Time.Equal(at) ||
+		first.Stream != "user-1" {
 		t.Errorf("appended: %+v", first)
 	}
-	if route.HashOf(first.ID) != route.HashOf(first.PartitionKey) || first.ID.Version() != 7 || first.ID.Variant() != uuid.RFC4122 {
+	if route.HashOf(first.ID) != route.HashOf(first.PartitionKey) || first.ID.Version() != 7 ||
+		first.ID.Variant() != uuid.RFC4122 {
 		t.Errorf("event id %s does not lead to its partition", first.ID)
 	}
 	got, found, err := c.Get(ctx, first.ID)
@@ -36,8 +39,9 @@ func TestAppend(t *testing.T) {
 		t.Fatalf("Get: %v, %v", found, err)
 	}
 	want := client.Event{
-		ID: first.ID, TransactionID: got.TransactionID, PartitionKey: first.PartitionKey, Partition: first.Partition, Sequence: first.Sequence,
-		Stream: "user-1", Version: 0, Time: at, Name: "Created", Metadata: []byte("m"), Payload: []byte("a\r\n\x00b"),
+		ID: first.ID, TransactionID: got.TransactionID, PartitionKey: first.PartitionKey, Partition: first.Partition,
+		Sequence: first.Sequence,
+		Stream:   "user-1", Version: 0, Time: at, Name: "Created", Metadata: []byte("m"), Payload: []byte("a\r\n\x00b"),
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -100,17 +104,20 @@ func TestAppendTransaction(t *testing.T) {
 		version uint64
 	}{{"PAYLOAD", 0}, {"b", 0}, {"b", 1}} {
 		p := placed[i]
-		if p.Stream != want.stream || p.Version != want.version || p.Sequence != placed[0].Sequence+uint64(i) || p.PartitionKey != key {
+		if p.Stream != want.stream || p.Version != want.version || p.Sequence != placed[0].Sequence+uint64(i) ||
+			p.PartitionKey != key {
 			t.Errorf("event %d: %+v", i, p)
 		}
-		if e, found, err := c.Get(ctx, p.ID); err != nil || !found || e.Sequence != p.Sequence || e.Partition != p.Partition || !e.Time.Equal(p.Time) {
+		e, found, err := c.Get(ctx, p.ID)
+		if err != nil || !found || e.Sequence != p.Sequence || e.Partition != p.Partition || !e.Time.Equal(p.Time) {
 			t.Errorf("event %d: got %+v, %v, %v; want %+v", i, e, found, err, p)
 		}
 	}
 	if v, found, err := c.KeyedStreamVersion(ctx, "PAYLOAD", key); v != 0 || !found || err != nil {
 		t.Errorf("KeyedStreamVersion: %d, %v, %v", v, found, err)
 	}
-	if n, found, err := c.PartitionSequence(ctx, client.PartitionKey(key)); n != placed[2].Sequence || !found || err != nil {
+	if n, found, err := c.PartitionSequence(ctx, client.PartitionKey(key)); n != placed[2].Sequence ||
+		!found || err != nil {
 		t.Errorf("PartitionSequence: %d, %v, %v", n, found, err)
 	}
 	f := func(want error, key uuid.UUID, events ...client.NewEvent) {
@@ -213,7 +220,8 @@ func TestNode(t *testing.T) {
 	if err := c.Ping(ctx); err != nil {
 		t.Error(err)
 	}
-	if n, err := c.Hello(ctx); err != nil || n.Server != "sierradb" || n.Partitions != 32 || n.PeerID == "" || n.Version == "" {
+	if n, err := c.Hello(ctx); err != nil || n.Server != "sierradb" || n.Partitions != 32 ||
+		n.PeerID == "" || n.Version == "" {
 		t.Errorf("Hello: %+v, %v", n, err)
 	}
 	if text, err := c.Info(ctx, "server"); err != nil || len(text) < 20 {

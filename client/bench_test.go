@@ -27,7 +27,8 @@ func BenchmarkFollow(b *testing.B) {
 			}
 		}()
 		// Rendering must cost little beside reading: only three numbers change.
-		frame := strings.Replace(messageFrame(mark, eventFrame("s", route.KeyOf("s"), 1, mark, mark, strings.Repeat("x", 256))),
+		frame := strings.Replace(messageFrame(mark,
+			eventFrame("s", route.KeyOf("s"), 1, mark, mark, strings.Repeat("x", 256))),
 			behind(mark), strings.Repeat("A", len(behind(mark))), 1)
 		parts := strings.Split(frame, fmt.Sprint(mark))
 		var burst []byte

@@ -42,8 +42,9 @@ type ClusterBucket struct {
 
 // ClusterReplica is a bucket on one node.
 type ClusterReplica struct {
-	Node          int
-	State         string        // as that of a bucket, or "voteless" while it does not count towards a majority yet, or "mending"
+	Node int
+	// State is as that of a bucket, or "voteless" while it does not count towards a majority yet, or "mending".
+	State         string
 	EntriesBehind int           // committed transactions that it has not stored; -1: not known
 	Behind        time.Duration // what was committed before that has arrived; -1: not known
 }
@@ -62,9 +63,10 @@ func clusterFrom(v Value) (Cluster, error) {
 	r := &fieldReader{v: v}
 	out := Cluster{Node: int(r.count("node"))}
 	r.list("nodes", func(n *fieldReader) {
-		out.Nodes = append(out.Nodes, ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),
-			Address: n.maybeText("address"), Version: n.maybeText("version"),
-			Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason")})
+		out.Nodes = append(out.Nodes,
+			ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),
+				Address: n.maybeText("address"), Version: n.maybeText("version"),
+				Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason")})
 	})
 	r.list("buckets", func(b *fieldReader) {
 		bucket := ClusterBucket{Bucket: int(b.count("bucket")), State: b.text("state"), Leader: b.maybeInt("leader"),

@@ -22,15 +22,19 @@ func TestCluster(t *testing.T) {
 	if node := c.Nodes[0]; node.State != "up" || node.ID != n.db.Report().ID || node.Leads != 4 || node.Version == "" {
 		t.Errorf("the node is %+v", node)
 	}
-	if b := c.Buckets[3]; b.Bucket != 3 || b.State != "ok" || b.Leader != 0 || len(b.Replicas) != 1 || b.Replicas[0] != (client.ClusterReplica{State: "ok"}) {
+	b := c.Buckets[3]
+	if b.Bucket != 3 || b.State != "ok" || b.Leader != 0 || len(b.Replicas) != 1 ||
+		b.Replicas[0] != (client.ClusterReplica{State: "ok"}) {
 		t.Errorf("bucket 3 is %+v", b)
 	}
 }
 
 // TestCluster_Unknown: null is not zero where that would say that all is well.
 func TestCluster_Unknown(t *testing.T) {
-	const reply = "%3\r\n+node\r\n:0\r\n+nodes\r\n*1\r\n%9\r\n+node\r\n:1\r\n+state\r\n+unheard\r\n+node_id\r\n_\r\n+address\r\n_\r\n+version\r\n_\r\n+up_ms\r\n:0\r\n+heard_ms\r\n:9\r\n+leads\r\n:0\r\n+reason\r\n_\r\n" +
-		"+buckets\r\n*1\r\n%7\r\n+bucket\r\n:0\r\n+state\r\n+unavailable\r\n+leader\r\n_\r\n+leader_ms\r\n:5\r\n+term\r\n:2\r\n+reason\r\n_\r\n" +
+	const reply = "%3\r\n+node\r\n:0\r\n+nodes\r\n*1\r\n%9\r\n+node\r\n:1\r\n+state\r\n+unheard\r\n+node_id\r\n_\r\n" +
+		"+address\r\n_\r\n+version\r\n_\r\n+up_ms\r\n:0\r\n+heard_ms\r\n:9\r\n+leads\r\n:0\r\n+reason\r\n_\r\n" +
+		"+buckets\r\n*1\r\n%7\r\n+bucket\r\n:0\r\n+state\r\n+unavailable\r\n+leader\r\n_\r\n+leader_ms\r\n:5\r\n" +
+		"+term\r\n:2\r\n+reason\r\n_\r\n" +
 		"+replicas\r\n*1\r\n%4\r\n+node\r\n:0\r\n+state\r\n+ok\r\n+entries_behind\r\n_\r\n+behind_ms\r\n_\r\n"
 	answer := func(text string) func(*fakeConn) {
 		return func(c *fakeConn) {
@@ -39,7 +43,8 @@ func TestCluster_Unknown(t *testing.T) {
 		}
 	}
 	c, err := play(t, answer(reply)).client().Cluster(t.Context())
-	if err != nil || c.Buckets[0].Leader != -1 || c.Buckets[0].Replicas[0].EntriesBehind != -1 || c.Buckets[0].Replicas[0].Behind != -1 {
+	if err != nil || c.Buckets[0].Leader != -1 || c.Buckets[0].Replicas[0].EntriesBehind != -1 ||
+		c.Buckets[0].Replicas[0].Behind != -1 {
 		t.Errorf("got %+v, %v", c, err)
 	}
 	_, err = play(t, answer(strings.Replace(reply, "+term", "+turn", 1))).client().Cluster(t.Context())

@@ -53,10 +53,16 @@ func (c *command) key(key uuid.UUID) *command {
 // fits returns an error if the node would close the connection because of the command's size.
 func (c *command) fits(n *Node) error {
 	if n.ArgumentMax > 0 && c.most > n.ArgumentMax {
-		return &Error{Code: "TOOLARGE", Text: fmt.Sprintf("an argument has %d bytes, the node takes %d (limits.bulk_bytes)", c.most, n.ArgumentMax)}
+		return &Error{
+			Code: "TOOLARGE", Text: fmt.Sprintf("an argument has %d bytes, the node takes %d (limits.bulk_bytes)",
+				c.most, n.ArgumentMax),
+		}
 	}
 	if size := len(c.body) + 16; n.CommandMax > 0 && size > n.CommandMax {
-		return &Error{Code: "TOOLARGE", Text: fmt.Sprintf("the command has %d bytes, the node takes %d (limits.command_bytes)", size, n.CommandMax)}
+		return &Error{
+			Code: "TOOLARGE", Text: fmt.Sprintf("the command has %d bytes, the node takes %d (limits.command_bytes)",
+				size, n.CommandMax),
+		}
 	}
 	return nil
 }

@@ -94,7 +94,9 @@ func TestConn_LostInPipeline(t *testing.T) {
 // What is answered BUSY, UNAVAILABLE, NOTLEADER, TIMEOUT or DBOPFAILED is tried
 // again with the same id; a refusal is not.
 func TestConn_Retries(t *testing.T) {
-	refusals := []string{"SYNTAX", "INVALIDARG", "WRONGVER", "IDCONFLICT", "TOOLARGE", "DISKFULL", "READONLY", "READERR", "NOTFOUND", "ERR"}
+	refusals := []string{
+		"SYNTAX", "INVALIDARG", "WRONGVER", "IDCONFLICT", "TOOLARGE", "DISKFULL", "READONLY", "READERR", "NOTFOUND", "ERR",
+	}
 	node := play(t, func(c *fakeConn) {
 		id := ""
 		for _, code := range []string{"BUSY", "UNAVAILABLE", "NOTLEADER", "TIMEOUT", "DBOPFAILED", ""} {
@@ -146,7 +148,8 @@ func TestConn_OutcomeUnknown(t *testing.T) {
 		t.Helper()
 		var u *client.UnknownError
 		_, ofNode := cause.(*client.Error) // which would mean that nothing was appended
-		if !errors.Is(err, client.ErrUnknown) || !errors.As(err, &u) || errors.Is(err, cause) == ofNode || len(u.IDs) != 1 || u.IDs[0] != [16]byte{9} || u.Attempts < 1 {
+		if !errors.Is(err, client.ErrUnknown) || !errors.As(err, &u) || errors.Is(err, cause) == ofNode ||
+			len(u.IDs) != 1 || u.IDs[0] != [16]byte{9} || u.Attempts < 1 {
 			t.Errorf("got %v, want an unknown outcome because of %v", err, cause)
 		}
 	}
@@ -321,7 +324,9 @@ func TestClient_Close(t *testing.T) {
 }
 
 func TestNew_Options(t *testing.T) {
-	for _, o := range []client.Options{{}, {Addr: "nowhere:x"}, {Addr: "a:1", Connections: -1}, {Addr: "a:1", ReplyTimeout: -1}} {
+	for _, o := range []client.Options{
+		{}, {Addr: "nowhere:x"}, {Addr: "a:1", Connections: -1}, {Addr: "a:1", ReplyTimeout: -1},
+	} {
 		if c, err := client.New(o); err == nil {
 			c.Close()
 			t.Errorf("%+v is accepted", o)
@@ -356,7 +361,9 @@ func TestConn_TLS(t *testing.T) {
 	}()
 	roots := x509.NewCertPool()
 	roots.AddCert(web.Certificate())
-	trusting := open(t, ln.Addr().String(), func(o *client.Options) { o.TLS = &tls.Config{RootCAs: roots, ServerName: "example.com"} })
+	trusting := open(t, ln.Addr().String(), func(o *client.Options) {
+		o.TLS = &tls.Config{RootCAs: roots, ServerName: "example.com"}
+	})
 	if err := trusting.Ping(within(t)); !errors.Is(err, client.ErrNoProto) {
 		t.Errorf("got %v, want what the node says", err)
 	}

@@ -281,7 +281,10 @@ func (s *Subscription) resolve(ctx context.Context, n *conn) error {
 	}
 	rest, err := strconv.ParseUint(from.rest, 10, 64)
 	if !ok || err != nil && from.rest != Latest {
-		return &Error{Code: "INVALIDARG", Text: fmt.Sprintf("SubscribeOptions.From is %v: expected Start, Latest, At or AtPositions", s.o.From)}
+		return &Error{
+			Code: "INVALIDARG", Text: fmt.Sprintf("SubscribeOptions.From is %v: expected Start, Latest, At or AtPositions",
+				s.o.From),
+		}
 	}
 	if s.o.Positions != nil {
 		stored, err := s.o.Positions.Load(ctx)

@@ -55,7 +55,8 @@ func TestSubscription_Program(t *testing.T) {
 		t.Helper()
 		for i := from; i < to; i++ {
 			stream := fmt.Sprint("account-", i%7)
-			if _, err := db.Append(ctx, client.NewEvent{Stream: stream, Name: "MoneyMoved", Payload: fmt.Append(nil, i)}); err != nil {
+			_, err := db.Append(ctx, client.NewEvent{Stream: stream, Name: "MoneyMoved", Payload: fmt.Append(nil, i)})
+			if err != nil {
 				t.Fatal(err)
 			}
 			want[stream] += i
@@ -114,7 +115,8 @@ func TestSubscription_Reads(t *testing.T) {
 	if err != nil || len(page.Events) != 1 || page.Events[0].Name != "Opened" {
 		t.Errorf("got %+v, %v", page, err)
 	}
-	if page, err = db.ReadPartition(ctx, at.Partition, client.ReadOptions{From: 1, Block: time.Millisecond}); err != nil || len(page.Events) > 0 {
+	page, err = db.ReadPartition(ctx, at.Partition, client.ReadOptions{From: 1, Block: time.Millisecond})
+	if err != nil || len(page.Events) > 0 {
 		t.Errorf("nothing is there: got %+v, %v", page, err)
 	}
 	begun := make(chan struct{})

@@ -66,10 +66,13 @@ func TestSubscription_ResumesBehindTheLastEvent(t *testing.T) {
 	if !slices.Equal(versions(got), []uint64{3, 4, 5, 6, 7}) {
 		t.Errorf("got versions %v", versions(got))
 	}
-	if e := got[1]; e.Stream != "s" || e.Sequence != 104 || string(e.Payload) != "payload 4" || string(e.Metadata) != "m" || e.Time.UnixMilli() != 1000 {
+	e := got[1]
+	if e.Stream != "s" || e.Sequence != 104 || string(e.Payload) != "payload 4" || string(e.Metadata) != "m" ||
+		e.Time.UnixMilli() != 1000 {
 		t.Errorf("got %+v", e)
 	}
-	if len(told) != 3 || !strings.HasPrefix(told[0], "connection to ") || !strings.Contains(told[1], "starts") || !strings.Contains(told[2], "closing") {
+	if len(told) != 3 || !strings.HasPrefix(told[0], "connection to ") || !strings.Contains(told[1], "starts") ||
+		!strings.Contains(told[2], "closing") {
 		t.Errorf("interruptions: %q", told)
 	}
 	if p := sub.Positions(); len(p) != 1 || p[0] != (client.Position{Stream: "s", Next: 8}) {
@@ -97,7 +100,9 @@ func TestSubscription_LatestIsOnePlace(t *testing.T) {
 		c.message(0, eventFrame("a", route.KeyOf("a"), 2, 1, 11, ""))
 		c.awaitClose()
 	})
-	sub := node.client().SubscribeStreams([]client.StreamID{{ID: "a"}, {ID: "a", PartitionKey: route.KeyOf("a")}, {ID: "b", PartitionKey: uuid.UUID{7}}},
+	sub := node.client().SubscribeStreams([]client.StreamID{
+		{ID: "a"}, {ID: "a", PartitionKey: route.KeyOf("a")}, {ID: "b", PartitionKey: uuid.UUID{7}},
+	},
 		client.SubscribeOptions{Window: 5})
 	if err := sub.Open(within(t)); err != nil {
 		t.Fatal(err)
@@ -112,7 +117,8 @@ func TestSubscription_LatestIsOnePlace(t *testing.T) {
 func TestSubscription_From(t *testing.T) {
 	key := uuid.UUID{7}
 	node := play(t, func(c *fakeConn) {
-		c.want("ESUB", "a", "b", "PARTITION_KEY", key.String(), "c", "d", "FROM", "MAP", "a=1", "b=2", "c=30", "d=9", "WINDOW", "1024")
+		c.want("ESUB", "a", "b", "PARTITION_KEY", key.String(), "c", "d", "FROM", "MAP", "a=1", "b=2",
+			"c=30", "d=9", "WINDOW", "1024")
 		c.subscribed()
 		c.message(0, eventFrame("d", route.KeyOf("d"), 0, 0, 9, ""))
 		c.awaitClose()
@@ -123,12 +129,15 @@ func TestSubscription_From(t *testing.T) {
 		{Stream: "b", Next: 99},
 		{Stream: "c", Next: 3},
 	}
-	sub := node.client().SubscribeStreams([]client.StreamID{{ID: "a"}, {ID: "b", PartitionKey: key}, {ID: "c"}, {ID: "d"}}, client.SubscribeOptions{
-		From:      client.AtPositions(positions).Default(9),
-		Positions: &memory{stored: [][]client.Position{{{Stream: "c", Next: 30}}}},
-	})
+	sub := node.client().SubscribeStreams([]client.StreamID{{ID: "a"}, {ID: "b", PartitionKey: key}, {ID: "c"}, {ID: "d"}},
+		client.SubscribeOptions{
+			From:      client.AtPositions(positions).Default(9),
+			Positions: &memory{stored: [][]client.Position{{{Stream: "c", Next: 30}}}},
+		})
 	finish(t, sub, 1)
-	want := []client.Position{{Stream: "a", Next: 1}, {Stream: "b", PartitionKey: key, Next: 2}, {Stream: "c", Next: 30}, {Stream: "d", Next: 10}}
+	want := []client.Position{
+		{Stream: "a", Next: 1}, {Stream: "b", PartitionKey: key, Next: 2}, {Stream: "c", Next: 30}, {Stream: "d", Next: 10},
+	}
 	if got := sub.Positions(); !slices.Equal(got, want) {
 		t.Errorf("positions %+v, want %+v", got, want)
 	}
@@ -141,7 +150,8 @@ func TestSubscription_Partitions(t *testing.T) {
 	node := play(t, func(c *fakeConn) {
 		c.want("EPSEQ", fmt.Sprint(other))
 		c.write("_\r\n")
-		c.want("EPSUB", fmt.Sprintf("%d,%d", p, other), "FROM", "MAP", fmt.Sprintf("%d=40", p), fmt.Sprintf("%d=0", other), "WINDOW", "1024")
+		c.want("EPSUB", fmt.Sprintf("%d,%d", p, other), "FROM", "MAP", fmt.Sprintf("%d=40", p),
+			fmt.Sprintf("%d=0", other), "WINDOW", "1024")
 		c.subscribed()
 		c.message(0, in(p, 40))
 		c.message(1, in(other, 0))
@@ -169,8 +179,10 @@ func TestSubscription_Partitions(t *testing.T) {
 		}
 	}
 	from := client.AtPositions([]client.Position{{Partition: client.PartitionID(p), Next: 40}, {Partition: 99, Next: 1}})
-	f(c.SubscribePartitions([]client.Partition{client.PartitionKey(key), client.PartitionID(other), client.PartitionID(p)}, client.SubscribeOptions{From: from}), 40, 0)
-	f(c.SubscribeAll(client.SubscribeOptions{From: client.AtPositions([]client.Position{{Partition: 2, Next: 6}}).Default(5)}), 6)
+	f(c.SubscribePartitions([]client.Partition{client.PartitionKey(key), client.PartitionID(other), client.PartitionID(p)},
+		client.SubscribeOptions{From: from}), 40, 0)
+	f(c.SubscribeAll(
+		client.SubscribeOptions{From: client.AtPositions([]client.Position{{Partition: 2, Next: 6}}).Default(5)}), 6)
 	f(c.SubscribePartition(client.PartitionID(3), client.SubscribeOptions{From: client.Start}), 0)
 }
 
@@ -209,7 +221,8 @@ func TestSubscription_Acks(t *testing.T) {
 		cancel()
 	}()
 	n := 0
-	for e, err := range node.client().SubscribeStream("s", client.SubscribeOptions{From: client.Start, Window: 8}).Events(ctx) {
+	for e, err := range node.client().SubscribeStream("s",
+		client.SubscribeOptions{From: client.Start, Window: 8}).Events(ctx) {
 		if err != nil {
 			if !errors.Is(err, context.Canceled) {
 				t.Error(err)
@@ -302,7 +315,9 @@ func TestSubscription_Ends(t *testing.T) {
 		c.write("-INVALIDARG what a name\r\n")
 		c.awaitClose()
 	}, client.SubscribeOptions{})
-	f(client.ErrConnection, func(c *fakeConn) {}, client.SubscribeOptions{From: client.Start, RetryFor: 50 * time.Millisecond})
+	f(client.ErrConnection, func(c *fakeConn) {}, client.SubscribeOptions{
+		From: client.Start, RetryFor: 50 * time.Millisecond,
+	})
 	f(client.ErrInvalidArg, nil, client.SubscribeOptions{Window: -1})
 }
 
@@ -383,7 +398,8 @@ func TestSubscription_Positions(t *testing.T) {
 		}
 		break
 	}
-	if got := finish(t, c.SubscribeStream("s", client.SubscribeOptions{Positions: m, From: client.Start}), 2); got[0].Version != 6 || got[1].Version != 7 {
+	got := finish(t, c.SubscribeStream("s", client.SubscribeOptions{Positions: m, From: client.Start}), 2)
+	if got[0].Version != 6 || got[1].Version != 7 {
 		t.Errorf("got %v", versions(got))
 	}
 	next(8)
@@ -398,7 +414,8 @@ func TestSubscription_StoreFails(t *testing.T) {
 		c.awaitClose()
 	})
 	var last error
-	for _, err := range node.client().SubscribeStream("s", client.SubscribeOptions{Positions: m, From: client.Start}).Events(within(t)) {
+	for _, err := range node.client().SubscribeStream("s",
+		client.SubscribeOptions{Positions: m, From: client.Start}).Events(within(t)) {
 		last = err
 	}
 	if !errors.Is(last, m.fails) {

@@ -44,7 +44,9 @@ func (c *Client) answers(addr string) bool {
 }
 
 // dialNode opens a connection to a node and sends HELLO.
-func (c *Client) dialNode(ctx context.Context, addr string, turn uint64, limit time.Duration, f *pushQueue) (*conn, error) {
+func (c *Client) dialNode(
+	ctx context.Context, addr string, turn uint64, limit time.Duration, f *pushQueue,
+) (*conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, &connError{addr, errors.New("no answer in time")})
 	defer cancel()
 	defer context.AfterFunc(c.life, cancel)()
@@ -78,7 +80,8 @@ func (c *Client) dialError(ctx context.Context, addr string, err error) error {
 		return ErrClosed
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case code == "NOPROTO" || code == "WRONGPASS" || code == "INVALIDARG" || errors.Is(err, ErrConnection) || errors.Is(err, ErrReply):
+	case code == "NOPROTO" || code == "WRONGPASS" || code == "INVALIDARG" || errors.Is(err, ErrConnection) ||
+		errors.Is(err, ErrReply):
 		return err
 	}
 	return &connError{addr, err} // this includes ERR, the answer of a node that has too many connections

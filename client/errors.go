@@ -40,8 +40,8 @@ var (
 	ErrWrongVersion error = &Error{Code: "WRONGVER"}
 	// ErrWrongKey is returned when a stream was named without a partition key and has events only under one.
 	ErrWrongKey error = &Error{Code: "WRONGKEY"}
-	// ErrWrongPosition is returned by Follow for a position that is not one of the store's history: of another store, or of
-	// one that was restored from an older backup since.
+	// ErrWrongPosition is returned by Follow for a position that is not one of the store's history: of another store, or
+	// of one that was restored from an older backup since.
 	ErrWrongPosition error = &Error{Code: "WRONGPOS"}
 	// ErrIDConflict is returned when the event id already belongs to another event.
 	ErrIDConflict error = &Error{Code: "IDCONFLICT"}
@@ -112,8 +112,9 @@ func (e *VersionError) Unwrap() error { return e.Err }
 
 // UnknownError is the error of an append that may have succeeded, or may still succeed. All
 // attempts used the same event ids. So it is safe to append events with these ids and the same
-// content again, and the result tells what happened. errors.Is matches it with [ErrUnknown] and with what ended the attempts,
-// such as context.Canceled or [ErrConnection], but with no error of a node: those say that nothing was appended.
+// content again, and the result tells what happened. errors.Is matches it with [ErrUnknown] and with what ended the
+// attempts, such as context.Canceled or [ErrConnection], but with no error of a node: those say that nothing was
+// appended.
 type UnknownError struct {
 	IDs      []uuid.UUID // of the events, in order
 	Attempts int         // how many were made
@@ -121,7 +122,8 @@ type UnknownError struct {
 }
 
 func (e *UnknownError) Error() string {
-	return fmt.Sprintf("outcome of the append unknown after %d attempts (first event id %s): %v", e.Attempts, e.IDs[0], e.Err)
+	return fmt.Sprintf("outcome of the append unknown after %d attempts (first event id %s): %v",
+		e.Attempts, e.IDs[0], e.Err)
 }
 
 // Is makes errors.Is(err, ErrUnknown) true.

@@ -22,7 +22,9 @@ type Event struct {
 	Metadata      []byte
 	Payload       []byte
 	Position      string // behind the event, for [Client.Follow]; only events that it returned have one
-	More          bool   // in a loop over [Client.Follow]: others follow at once, so what you store with Position can wait for them
+	// More says in a loop over [Client.Follow] that others follow at once, so what you store with Position can wait for
+	// them.
+	More bool
 }
 
 // Page is the result of one request for events.

@@ -92,7 +92,8 @@ func ExampleClient_AppendAll() {
 	for _, p := range placed {
 		fmt.Println(p.Stream, p.Version)
 	}
-	_, err = db.AppendAll(ctx, client.NewEvent{Stream: "order-{7}", Name: "Paid"}, client.NewEvent{Stream: "stock", Name: "Sold"})
+	_, err = db.AppendAll(ctx, client.NewEvent{Stream: "order-{7}", Name: "Paid"},
+		client.NewEvent{Stream: "stock", Name: "Sold"})
 	fmt.Println(errors.Is(err, client.ErrInvalidArg))
 	// Output:
 	// order-{7} 0

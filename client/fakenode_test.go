@@ -85,7 +85,9 @@ func (n *fakeNode) client(change ...func(*client.Options)) *client.Client {
 // the end of the test, and must leave no goroutine behind.
 func open(t *testing.T, addr string, change ...func(*client.Options)) *client.Client {
 	t.Helper()
-	o := client.Options{Addr: addr, Connections: 1, Retry: client.Retry{For: patience, Min: time.Millisecond, Max: 20 * time.Millisecond}}
+	o := client.Options{
+		Addr: addr, Connections: 1, Retry: client.Retry{For: patience, Min: time.Millisecond, Max: 20 * time.Millisecond},
+	}
 	for _, f := range change {
 		f(&o)
 	}
@@ -139,7 +141,8 @@ func (c *fakeConn) hello() bool {
 		c.t.Errorf("the first command is %q, want HELLO 3", cmd)
 	}
 	c.write("%9\r\n$6\r\nserver\r\n$8\r\nsierradb\r\n$7\r\nversion\r\n$1\r\n0\r\n$5\r\nproto\r\n:3\r\n$2\r\nid\r\n:7\r\n" +
-		"$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n$7\r\npeer_id\r\n$1\r\nx\r\n" +
+		"$4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n$7\r\nmodules\r\n*0\r\n$7\r\n" +
+		"peer_id\r\n$1\r\nx\r\n" +
 		fmt.Sprintf("$14\r\nnum_partitions\r\n:%d\r\n", fakePartitions))
 	return true
 }
@@ -202,7 +205,8 @@ func (c *fakeConn) write(text string) { c.nc.Write([]byte(text)) }
 
 // placed answers EAPPEND.
 func (c *fakeConn) placed(cmd []string, version int) {
-	c.write(fmt.Sprintf("%%6\r\n+event_id\r\n+%s\r\n+partition_key\r\n+%s\r\n+partition_id\r\n:1\r\n+partition_sequence\r\n:%d\r\n+stream_version\r\n:%d\r\n+timestamp\r\n:5\r\n",
+	c.write(fmt.Sprintf("%%6\r\n+event_id\r\n+%s\r\n+partition_key\r\n+%s\r\n+partition_id\r\n:1\r\n"+
+		"+partition_sequence\r\n:%d\r\n+stream_version\r\n:%d\r\n+timestamp\r\n:5\r\n",
 		option(cmd, "EVENT_ID"), uuid.Nil, version, version))
 }
 
@@ -228,7 +232,8 @@ func (c *fakeConn) message(cursor int, event string) { c.write(messageFrame(curs
 
 func messageFrame(cursor int, event string) string {
 	position := behind(cursor)
-	return fmt.Sprintf(">5\r\n+message\r\n+%s\r\n:%d\r\n%s$%d\r\n%s\r\n", subscription, cursor, event, len(position), position)
+	return fmt.Sprintf(">5\r\n+message\r\n+%s\r\n:%d\r\n%s$%d\r\n%s\r\n",
+		subscription, cursor, event, len(position), position)
 }
 
 // page answers EPREAD with a position and no event.
@@ -243,7 +248,9 @@ func (c *fakeConn) closed(reason string) {
 
 // eventFrame is an event as a node sends it.
 func eventFrame(stream string, key uuid.UUID, partition, sequence, version int, payload string) string {
-	return fmt.Sprintf("%%11\r\n+event_id\r\n+%s\r\n+partition_key\r\n+%s\r\n+partition_id\r\n:%d\r\n+transaction_id\r\n+%s\r\n+partition_sequence\r\n:%d\r\n+stream_version\r\n:%d\r\n"+
-		"+timestamp\r\n:1000\r\n+stream_id\r\n$%d\r\n%s\r\n+event_name\r\n$1\r\nN\r\n+metadata\r\n$1\r\nm\r\n+payload\r\n$%d\r\n%s\r\n",
+	return fmt.Sprintf("%%11\r\n+event_id\r\n+%s\r\n+partition_key\r\n+%s\r\n+partition_id\r\n:%d\r\n"+
+		"+transaction_id\r\n+%s\r\n+partition_sequence\r\n:%d\r\n+stream_version\r\n:%d\r\n"+
+		"+timestamp\r\n:1000\r\n+stream_id\r\n$%d\r\n%s\r\n+event_name\r\n$1\r\nN\r\n+metadata\r\n$1\r\nm\r\n"+
+		"+payload\r\n$%d\r\n%s\r\n",
 		uuid.UUID{byte(version)}, key, partition, uuid.Nil, sequence, version, len(stream), stream, len(payload), payload)
 }

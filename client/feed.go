@@ -78,8 +78,8 @@ func (f *feed) event(ctx context.Context) (Event, error) {
 	}
 }
 
-// accept moves the position behind an event. isNew is false for an event that the loop has had before. If events are missing
-// before it, accept returns an error.
+// accept moves the position behind an event. isNew is false for an event that the loop has had before. If events are
+// missing before it, accept returns an error.
 func (f *feed) accept(d *delivery) (isNew bool, err error) {
 	e := &d.event
 	src, n := source{partition: e.Partition}, e.Sequence
@@ -107,8 +107,8 @@ func (f *feed) accept(d *delivery) (isNew bool, err error) {
 	return true, nil
 }
 
-// nextDelivery returns the next event, or nil if the caller should try again. It sends acknowledgements when half of the window
-// is finished, and before it waits.
+// nextDelivery returns the next event, or nil if the caller should try again. It sends acknowledgements when half of
+// the window is finished, and before it waits.
 func (f *feed) nextDelivery(ctx context.Context) (*delivery, error) {
 	l := f.link
 	if l.finished >= (f.window+1)/2 {
@@ -179,8 +179,8 @@ func (f *feed) acknowledge(ctx context.Context) error {
 	return nil
 }
 
-// backOff waits before the next attempt to connect after err. If there should be no further attempt, it returns err. The pauses
-// grow until an event arrives, so that a node that ends every subscription at once is not flooded.
+// backOff waits before the next attempt to connect after err. If there should be no further attempt, it returns err.
+// The pauses grow until an event arrives, so that a node that ends every subscription at once is not flooded.
 func (f *feed) backOff(ctx context.Context, err error) error {
 	if f.began.IsZero() {
 		f.began = time.Now()
@@ -196,8 +196,8 @@ func (f *feed) backOff(ctx context.Context, err error) error {
 	return f.c.wait(ctx, pause)
 }
 
-// connect connects and subscribes, unless that was done before. The beginning and the end are replaced by their positions at
-// once, so that no event is lost if the connection breaks before the first one.
+// connect connects and subscribes, unless that was done before. The beginning and the end are replaced by their
+// positions at once, so that no event is lost if the connection breaks before the first one.
 func (f *feed) connect(ctx context.Context) error {
 	if f.link != nil {
 		return nil

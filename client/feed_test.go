@@ -82,7 +82,9 @@ func TestFollow_ResumesBehindTheLastEvent(t *testing.T) {
 	if !slices.Equal(versions(got), []uint64{3, 4, 5, 6, 7}) {
 		t.Errorf("got versions %v", versions(got))
 	}
-	if e := got[1]; e.Stream != "s" || e.Sequence != 104 || string(e.Payload) != "payload 4" || string(e.Metadata) != "m" || e.Time.UnixMilli() != 1000 || e.Position != behind(4) {
+	e := got[1]
+	if e.Stream != "s" || e.Sequence != 104 || string(e.Payload) != "payload 4" || string(e.Metadata) != "m" ||
+		e.Time.UnixMilli() != 1000 || e.Position != behind(4) {
 		t.Errorf("got %+v", e)
 	}
 	if !strings.Contains(log.String(), "connection to ") {
@@ -116,7 +118,9 @@ func TestFollow_LatestIsOnePlace(t *testing.T) {
 		c.message(12, eventFrame("a", route.KeyOf("a"), 2, 1, 11, ""))
 		c.awaitClose()
 	})
-	if got := versions(collect(t, node.client(), client.KeyedStreams(client.StreamID{ID: "a"}, client.StreamID{ID: "b", PartitionKey: key}), client.Latest, 3)); !slices.Equal(got, []uint64{0, 10, 11}) {
+	got := versions(collect(t, node.client(),
+		client.KeyedStreams(client.StreamID{ID: "a"}, client.StreamID{ID: "b", PartitionKey: key}), client.Latest, 3))
+	if !slices.Equal(got, []uint64{0, 10, 11}) {
 		t.Errorf("got versions %v", got)
 	}
 }
@@ -137,14 +141,18 @@ func TestFollow_Partitions(t *testing.T) {
 	}
 	node := play(t, follows(fmt.Sprintf("%d,%d", p, other), p), follows("*", 2), follows("3,3", 3))
 	c := node.client()
-	for _, what := range []client.Selection{client.Partitions(client.PartitionKey(key), client.PartitionID(other), client.PartitionID(p)), client.All(), client.Partitions(client.PartitionID(3))} {
+	for _, what := range []client.Selection{
+		client.Partitions(client.PartitionKey(key), client.PartitionID(other), client.PartitionID(p)), client.All(),
+		client.Partitions(client.PartitionID(3)),
+	} {
 		if got := collect(t, c, what, client.Start, 1); got[0].Sequence != 40 {
 			t.Errorf("got %+v", got)
 		}
 	}
 }
 
-// Acknowledgements come when half the window is worked off and before the loop waits, and never for what is not finished.
+// Acknowledgements come when half the window is worked off and before the loop waits, and never for what is not
+// finished.
 func TestFollow_Acks(t *testing.T) {
 	const n = 1024
 	ctx, cancel := context.WithCancel(within(t))
@@ -256,7 +264,9 @@ func TestFollow_Ends(t *testing.T) {
 		c.write("-INVALIDARG what a name\r\n")
 		c.awaitClose()
 	})
-	for _, what := range []client.Selection{client.Streams(), client.Streams("s", ""), client.Partitions(), client.Streams("s", "FROM", "window")} {
+	for _, what := range []client.Selection{
+		client.Streams(), client.Streams("s", ""), client.Partitions(), client.Streams("s", "FROM", "window"),
+	} {
 		f(client.ErrInvalidArg, what, nil)
 	}
 }

@@ -15,12 +15,13 @@ const (
 // [Selection.UntilEnd] gives it an end. The events of a
 // bucket come in the order in which they were stored, so those of a stream or partition do, without gap or repeat.
 //
-// Store the Position of each event together with what you make of the event, and begin there the next time: then each event
-// counts once, wherever the program ends. A position goes with what was selected, or less of it. A store that was restored from
-// an older backup and lacks events before the position gives [ErrWrongPosition].
+// Store the Position of each event together with what you make of the event, and begin there the next time: then each
+// event counts once, wherever the program ends. A position goes with what was selected, or less of it. A store that was
+// restored from an older backup and lacks events before the position gives [ErrWrongPosition].
 //
-// The iterator has a connection of its own. It reconnects when that is lost, and ends with an error: that of ctx when that
-// ends, [ErrClosed], or one that no waiting mends. At most 1,024 events are read ahead of the loop, and some 16 MB of them.
+// The iterator has a connection of its own. It reconnects when that is lost, and ends with an error: that of ctx when
+// that ends, [ErrClosed], or one that no waiting mends. At most 1,024 events are read ahead of the loop, and some 16 MB
+// of them.
 func (c *Client) Follow(ctx context.Context, what Selection, position string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		if what.err != nil {

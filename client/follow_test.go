@@ -12,7 +12,8 @@ import (
 	"sierradb/client/clienttest"
 )
 
-// TestFollow leaves the loop again and again, as if the program had ended, and goes on from the position of the last event.
+// TestFollow leaves the loop again and again, as if the program had ended, and goes on from the position of the last
+// event.
 func TestFollow(t *testing.T) {
 	db := clienttest.New(t)
 	want := make(map[string]int)
@@ -85,7 +86,9 @@ func TestFollow_UntilEnd(t *testing.T) {
 	key := uuid.New()
 	var keyed client.Appended
 	for i := range 2500 {
-		for _, e := range []client.NewEvent{{Stream: "a", Name: "N"}, {Stream: "b", Name: "N"}, {Stream: "a", Name: "N", PartitionKey: key}} {
+		for _, e := range []client.NewEvent{
+			{Stream: "a", Name: "N"}, {Stream: "b", Name: "N"}, {Stream: "a", Name: "N", PartitionKey: key},
+		} {
 			if e.Stream == "b" && i >= 10 {
 				continue
 			}

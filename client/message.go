@@ -43,7 +43,8 @@ func (r *messageReader) read(b []byte) (m message, n int) {
 	return m, len(b) - len(r.b)
 }
 
-// readPage parses a reply that is a page of events, in the exact form in which nodes write it. It returns false for any other.
+// readPage parses a reply that is a page of events, in the exact form in which nodes write it. It returns false for any
+// other.
 func (r *messageReader) readPage(reply []byte, p *Page) bool {
 	r.b, r.failed = reply, false
 	r.skip("%2\r\n+has_more\r\n#")

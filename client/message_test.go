@@ -105,8 +105,8 @@ func TestMessageReader_Takes(t *testing.T) {
 	}
 }
 
-// TestMessageReader_Page: a page is the same whether it is read at once or by way of the decoder, and what is no page is left
-// to that.
+// TestMessageReader_Page: a page is the same whether it is read at once or by way of the decoder, and what is no page
+// is left to that.
 func TestMessageReader_Page(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 3).Draw(t, "events")

@@ -6,10 +6,14 @@ import (
 	"github.com/google/uuid"
 )
 
-// TestFeed_More: the last event of a burst says that none follows, whether the others came with it or after it was taken.
+// TestFeed_More: the last event of a burst says that none follows, whether the others came with it or after it was
+// taken.
 func TestFeed_More(t *testing.T) {
 	pushes := newPushQueue()
-	f := feed{c: &Client{life: t.Context()}, window: window, what: All(), next: make(map[source]uint64), link: &link{conn: new(conn), pushes: pushes}}
+	f := feed{
+		c: &Client{life: t.Context()}, window: window, what: All(), next: make(map[source]uint64),
+		link: &link{conn: new(conn), pushes: pushes},
+	}
 	sent := uint64(0)
 	send := func() {
 		e := Event{ID: uuid.UUID{byte(sent)}, Sequence: sent}

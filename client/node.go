@@ -90,7 +90,9 @@ func (c *Client) Time(ctx context.Context) (time.Time, error) {
 }
 
 // notShared lists commands that change the connection, which other goroutines use too.
-var notShared = []string{"HELLO", "RESET", "QUIT", "MULTI", "EXEC", "DISCARD", "SELECT", "AUTH", "ESUB", "EPSUB", "EACK", "EUNSUB"}
+var notShared = []string{
+	"HELLO", "RESET", "QUIT", "MULTI", "EXEC", "DISCARD", "SELECT", "AUTH", "ESUB", "EPSUB", "EACK", "EUNSUB",
+}
 
 // Do sends any other command. Words of type []byte are sent as they are, all others as
 // fmt.Sprint formats them. An error reply is returned as an error, any other reply as the node

@@ -53,7 +53,10 @@ func ParsePartitions(list string) ([]Partition, error) {
 			last, err = strconv.ParseUint(to, 10, 16)
 		}
 		if err != nil || last < first {
-			return nil, &Error{Code: "INVALIDARG", Text: fmt.Sprintf("partition %q: expected a number up to 65535, a range of two, or a UUID", item)}
+			return nil, &Error{
+				Code: "INVALIDARG", Text: fmt.Sprintf("partition %q: expected a number up to 65535, a range of two, or a UUID",
+					item),
+			}
 		}
 		for n := first; n <= last; n++ {
 			partitions = append(partitions, PartitionID(n))

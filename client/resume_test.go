@@ -89,7 +89,8 @@ func TestFollow_End(t *testing.T) {
 	put("FROM", uuid.Nil)
 	put("new", uuid.Nil)
 	var got []string
-	events := collect(t, c, client.KeyedStreams(client.StreamID{ID: "a"}, client.StreamID{ID: "FROM"}, client.StreamID{ID: "a", PartitionKey: key}, client.StreamID{ID: "new"}), end, 4)
+	events := collect(t, c, client.KeyedStreams(client.StreamID{ID: "a"}, client.StreamID{ID: "FROM"},
+		client.StreamID{ID: "a", PartitionKey: key}, client.StreamID{ID: "new"}), end, 4)
 	for _, e := range events {
 		keyed := ""
 		if e.PartitionKey == key {
@@ -160,7 +161,9 @@ func TestFollow_Partition(t *testing.T) {
 	ctx := within(t)
 	key := uuid.New()
 	for i := range 10 {
-		if _, err := c.AppendTransaction(ctx, key, client.NewEvent{Stream: "a", Name: "N"}, client.NewEvent{Stream: fmt.Sprint("b", i), Name: "N"}); err != nil {
+		_, err := c.AppendTransaction(ctx, key, client.NewEvent{Stream: "a", Name: "N"},
+			client.NewEvent{Stream: fmt.Sprint("b", i), Name: "N"})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -135,7 +135,9 @@ func (c *Client) run(ctx context.Context, k retryMode, cmd *command) (Value, att
 	return c.runBy(ctx, k, func() (Value, bool, error) { return c.pool.do(ctx, cmd) })
 }
 
-func (c *Client) runBy(ctx context.Context, k retryMode, do func() (v Value, sent bool, err error)) (Value, attempts, error) {
+func (c *Client) runBy(
+	ctx context.Context, k retryMode, do func() (v Value, sent bool, err error),
+) (Value, attempts, error) {
 	var a attempts
 	began, b := time.Now(), c.o.Retry.begin()
 	for {

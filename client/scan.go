@@ -61,7 +61,9 @@ func (c *Client) PartitionPage(ctx context.Context, p Partition, o ScanOptions) 
 func versionOf(e *Event) uint64  { return e.Version }
 func sequenceOf(e *Event) uint64 { return e.Sequence }
 
-func (c *Client) page(ctx context.Context, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64) (Page, error) {
+func (c *Client) page(
+	ctx context.Context, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64,
+) (Page, error) {
 	if !o.Backwards {
 		cmd.number(o.From)
 	}

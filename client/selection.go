@@ -54,7 +54,10 @@ func KeyedStreams(streams ...StreamID) Selection {
 		s.streams[0], s.streams[i] = s.streams[i], s.streams[0]
 	}
 	if i := slices.IndexFunc(s.streams[1:], isKeyword); i >= 0 {
-		s.err = &Error{Code: "INVALIDARG", Text: fmt.Sprintf("streams %q and %q can't be followed together", s.streams[0].ID, s.streams[1+i].ID)}
+		s.err = &Error{
+			Code: "INVALIDARG", Text: fmt.Sprintf("streams %q and %q can't be followed together",
+				s.streams[0].ID, s.streams[1+i].ID),
+		}
 	}
 	return s
 }

@@ -60,7 +60,9 @@ func streamsFrom(v Value) (page []ListedStream, more bool, err error) {
 	}
 	for i := range list.Elems {
 		s := fieldReader{v: list.Elems[i]}
-		page = append(page, ListedStream{StreamID{s.text("stream_id"), s.uuid("partition_key")}, int(s.count("partition_id")), s.count("stream_version")})
+		page = append(page, ListedStream{
+			StreamID{s.text("stream_id"), s.uuid("partition_key")}, int(s.count("partition_id")), s.count("stream_version"),
+		})
 		if r.err == nil {
 			r.err = s.err
 		}

@@ -13,7 +13,9 @@ func (c *Client) StreamVersion(ctx context.Context, stream string) (version uint
 
 // KeyedStreamVersion is [Client.StreamVersion] for a stream whose events were appended with a
 // partition key.
-func (c *Client) KeyedStreamVersion(ctx context.Context, stream string, key uuid.UUID) (version uint64, found bool, err error) {
+func (c *Client) KeyedStreamVersion(
+	ctx context.Context, stream string, key uuid.UUID,
+) (version uint64, found bool, err error) {
 	return c.position(ctx, newCommand("ESVER", stream).key(key))
 }
 

@@ -109,7 +109,8 @@ func TestArgs_Millis(t *testing.T) {
 		got, err := parseOne(word, (*Args).Millis)
 		text := ""
 		if err != nil {
-			text = strings.TrimPrefix(err.Error(), "INVALIDARG timestamp must be milliseconds since 1970, a number from 0 to 281474976710655, got ")
+			text = strings.TrimPrefix(err.Error(),
+				"INVALIDARG timestamp must be milliseconds since 1970, a number from 0 to 281474976710655, got ")
 		}
 		if got != want || text != wantErr {
 			t.Errorf("Millis(%q) = %d, %q, want %d, %q", word, got, text, want, wantErr)

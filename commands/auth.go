@@ -13,7 +13,10 @@ var Auth = Module{
 			{Name: "username", Type: "string", Optional: true, About: "default, the only user"},
 			{Name: "password", Type: "string", About: "anything"},
 		},
-		Notes:    []string{"There is no authentication: every password is accepted for the user default, which is what most client libraries send. AUTH with a password alone is an error, as on a Redis server without a password."},
+		Notes: []string{
+			"There is no authentication: every password is accepted for the user default, which is what most client " +
+				"libraries send. AUTH with a password alone is an error, as on a Redis server without a password.",
+		},
 		Returns:  "OK.",
 		Examples: []string{"AUTH default secret"},
 		Errors:   []Code{Syntax, InvalidArg, WrongPass, Err},
@@ -34,7 +37,8 @@ func (c *auth) Parse(a *Args) error {
 	if err := a.End(); err != nil {
 		return err
 	}
-	return Errorf(Err, "AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+	return Errorf(Err, "AUTH <password> called without any password configured for the default user. "+
+		"Are you sure your configuration is correct?")
 }
 
 func (c *auth) Run(call *Call) {

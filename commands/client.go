@@ -10,8 +10,9 @@ import (
 // Client is the CLIENT module: names and identity of a connection.
 var Client = Module{
 	Spec: Spec{
-		Name:    "CLIENT",
-		Usage:   "ID | INFO | LIST | GETNAME | SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
+		Name: "CLIENT",
+		Usage: "ID | INFO | LIST | GETNAME | SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
+			"| NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
 		Summary: "Name or describe the connection.",
 		Group:   "connection",
 		Flags:   Connection,
@@ -20,7 +21,8 @@ var Client = Module{
 			{Name: "argument", Type: "string", Optional: true, Multiple: true, About: "arguments of the subcommand"},
 		},
 		Notes: []string{
-			"LIST shows only this connection. NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not supported: every command gets a reply. Names must be printable ASCII without spaces.",
+			"LIST shows only this connection. NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not " +
+				"supported: every command gets a reply. Names must be printable ASCII without spaces.",
 		},
 		Returns:  "ID: a number. INFO and LIST: a line of text. GETNAME: the name, or null. All others: OK.",
 		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME"},

@@ -11,9 +11,11 @@ var CommandList = Module{
 		Flags:   Connection,
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
-			{Name: "command", Type: "string", Optional: true, Multiple: true, About: "names of commands, in any case; all commands by default"},
+			{Name: "command", Type: "string", Optional: true, Multiple: true,
+				About: "names of commands, in any case; all commands by default"},
 		},
-		Returns:  "The same as Redis: an array for each command; for COUNT a number, for LIST the names, for DOCS a map from names to maps.",
+		Returns: "The same as Redis: an array for each command; for COUNT a number, for LIST the names, " +
+			"for DOCS a map from names to maps.",
 		Examples: []string{"COMMAND COUNT", "COMMAND DOCS EAPPEND"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 	},

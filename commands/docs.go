@@ -13,7 +13,8 @@ func Markdown(set *Set) string {
 	b.WriteString("# Commands\n\n" +
 		"This page is generated from the commands' Specs by `go test ./commands -run TestDocs -update`.\n\n" +
 		wrap("Command names and keywords are case-insensitive. Options may come in any order, each at most once. "+
-			"A UUID may be written with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal, with or without a leading +.") +
+			"A UUID may be written with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal, "+
+			"with or without a leading +.") +
 		"\n\n" +
 		markdownReplies)
 	b.WriteString("## What several commands share\n\n")
@@ -103,7 +104,8 @@ func (s *Spec) markdown(b *strings.Builder) {
 	for _, part := range shared {
 		own := slices.DeleteFunc(slices.Clone(notes), func(note string) bool { return slices.Contains(part.notes, note) })
 		if len(own) < len(notes) || strings.Contains(returns, part.notes[len(part.notes)-1]) {
-			more = append(more, fmt.Sprintf("[%s](#%s)", strings.ToLower(part.title), strings.ReplaceAll(strings.ToLower(part.title), " ", "-")))
+			more = append(more, fmt.Sprintf("[%s](#%s)",
+				strings.ToLower(part.title), strings.ReplaceAll(strings.ToLower(part.title), " ", "-")))
 		}
 		if last := part.notes[len(part.notes)-1]; returns != last {
 			returns = strings.Replace(returns, " "+last, "", 1)
@@ -170,11 +172,14 @@ func markdownArgs(b *strings.Builder, args []Arg, indent string) {
 }
 
 func markdownCodes(b *strings.Builder) {
-	b.WriteString("## Errors\n\n" + wrap("An error is one line that begins with a code. *Not done* means that this attempt changed "+
-		"nothing and never will. (An earlier attempt with the same EVENT_ID, whose outcome was unknown, may have succeeded or may "+
-		"still succeed.) *Unknown* means that the append may have succeeded, or may still succeed. Retrying is safe only with the "+
-		"same EVENT_ID: the events are then appended once. Bytes that are not valid RESP are answered with "+
-		"`ERR Protocol error: ...`, after the replies to earlier commands, and the connection is closed.") +
+	b.WriteString("## Errors\n\n" +
+		wrap("An error is one line that begins with a code. *Not done* means that this attempt changed "+
+			"nothing and never will. (An earlier attempt with the same EVENT_ID, whose outcome was unknown, "+
+			"may have succeeded or may "+
+			"still succeed.) *Unknown* means that the append may have succeeded, or may still succeed. "+
+			"Retrying is safe only with the "+
+			"same EVENT_ID: the events are then appended once. Bytes that are not valid RESP are answered with "+
+			"`ERR Protocol error: ...`, after the replies to earlier commands, and the connection is closed.") +
 		"\n\n| code | outcome | meaning |\n|---|---|---|\n")
 	for _, c := range Codes {
 		fmt.Fprintf(b, "| `%s` | %s | %s |\n", c.Code, c.Outcome, c.Meaning)

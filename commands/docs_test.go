@@ -101,12 +101,15 @@ func TestSpecs(t *testing.T) {
 			t.Errorf("%s: commands of group %s don't stand together", s.Name, s.Group)
 		}
 		group, groups[s.Group] = s.Group, true
-		if line, ok := render(s.Args); ok && line != s.Usage && s.Name != "HELLO" && s.Name != "EPSUB" && s.Name != "EPREAD" && s.Name != "EREAD" && s.Name != "ECLUSTER" {
+		line, ok := render(s.Args)
+		if ok && line != s.Usage && s.Name != "HELLO" && s.Name != "EPSUB" && s.Name != "EPREAD" && s.Name != "EREAD" &&
+			s.Name != "ECLUSTER" {
 			t.Errorf("%s: usage is %q, its Args say %q", s.Name, s.Usage, line)
 		}
 		for _, a := range s.Args {
 			if (a.Type == "oneof" || a.Type == "block") != (len(a.Args) > 0) {
-				t.Errorf("%s: argument %s is of type %q and has %d arguments: redis-cli dies of that", s.Name, a.Name, a.Type, len(a.Args))
+				t.Errorf("%s: argument %s is of type %q and has %d arguments: redis-cli dies of that",
+					s.Name, a.Name, a.Type, len(a.Args))
 			}
 			if strings.Count(strings.Join(types, " ")+" ", a.Type+" ") != 1 || a.About == "" {
 				t.Errorf("%s: argument %s is of type %q, about %q", s.Name, a.Name, a.Type, a.About)

@@ -12,10 +12,14 @@ var EAck = Module{
 		Flags:   Connection | BesideEvents,
 		Args: []Arg{
 			argSubscription,
-			{Name: "sequence_or_version", Type: "integer", About: "cursor of the last event that was processed; it acknowledges all earlier events too"},
+			{Name: "sequence_or_version", Type: "integer",
+				About: "cursor of the last event that was processed; it acknowledges all earlier events too"},
 		},
 		Notes: []string{
-			"It must come on the connection that subscribed. An acknowledgement makes room in the subscription's window. A cursor beyond the last delivered event acknowledges all delivered events; one below an earlier acknowledgement has no effect. The node doesn't store positions: after reconnecting, a client subscribes again with FROM.",
+			"It must come on the connection that subscribed. An acknowledgement makes room in the subscription's " +
+				"window. A cursor beyond the last delivered event acknowledges all delivered events; " +
+				"one below an earlier acknowledgement has no effect. The node doesn't store positions: " +
+				"after reconnecting, a client subscribes again with FROM.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"EACK 550e8400-e29b-41d4-a716-446655440000 1000"},
@@ -24,7 +28,9 @@ var EAck = Module{
 	New: func() Command { return new(eack) },
 }
 
-var argSubscription = Arg{Name: "subscription_id", Type: "string", About: "UUID returned by ESUB or EPSUB on this connection"}
+var argSubscription = Arg{
+	Name: "subscription_id", Type: "string", About: "UUID returned by ESUB or EPSUB on this connection",
+}
 
 type eack struct {
 	id     uuid.UUID
@@ -50,7 +56,8 @@ func (c *eack) Run(call *Call) {
 // noSubscription is the error for an id that no subscription of the connection has. Who shares a pool of
 // connections meets it first when EACK goes out on another one than ESUB did.
 func noSubscription(id uuid.UUID) *Error {
-	return Errorf(NotFound, "this connection has no subscription %s: EACK and EUNSUB must come on the connection that subscribed", id)
+	return Errorf(NotFound,
+		"this connection has no subscription %s: EACK and EUNSUB must come on the connection that subscribed", id)
 }
 
 func (c *eack) Done(*Call) {}

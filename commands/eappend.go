@@ -22,13 +22,15 @@ var EAppend = Module{
 		Args: []Arg{
 			argStream, argName,
 			argEventID,
-			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true, About: "what chooses the partition: a UUID, or a stream id in braces. Without it, it is that of the stream id"},
+			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
+				About: "what chooses the partition: a UUID, or a stream id in braces. Without it, it is that of the stream id"},
 			argExpected, argTimestamp, argPayload, argMetadata,
 		},
 		Notes: []string{
 			"The reply is sent once the event is on disk on a majority of its bucket's replicas. Every later read sees it.",
 			noteRetry,
-			"If the stream id contains braces, only what stands between the first { and the next } chooses the partition: order-{9} and invoice-{9} live together, and EMAPPEND can append to both.",
+			"If the stream id contains braces, only what stands between the first { and the next } chooses the " +
+				"partition: order-{9} and invoice-{9} live together, and EMAPPEND can append to both.",
 			"The same stream id with another PARTITION_KEY, or without one, is another stream: reads need the same key.",
 		},
 		Returns: "A map with event_id, partition_key, partition_id, partition_sequence, stream_version and timestamp.",
@@ -43,16 +45,31 @@ var EAppend = Module{
 
 // Arguments that EAPPEND and EMAPPEND share.
 var (
-	argName      = Arg{Name: "event_name", Type: "string", About: "name of the event, 1 to 255 bytes of UTF-8 without NUL"}
-	argEventID   = Arg{Name: "event_id", Token: "EVENT_ID", Type: "string", Optional: true, About: "UUID of the event; without it the node makes one"}
-	argExpected  = Arg{Name: "version", Token: "EXPECTED_VERSION", Type: "string", Optional: true, About: "what the stream must be at: the number of its last version, any (the default), exists or empty"}
-	argTimestamp = Arg{Name: "timestamp", Token: "TIMESTAMP", Type: "unix-time", Optional: true, About: "milliseconds since 1970, 0 to 281474976710655; without it the node's clock"}
-	argPayload   = Arg{Name: "payload", Token: "PAYLOAD", Type: "string", Optional: true, About: "any bytes; none by default"}
-	argMetadata  = Arg{Name: "metadata", Token: "METADATA", Type: "string", Optional: true, About: "any bytes; none by default"}
+	argName    = Arg{Name: "event_name", Type: "string", About: "name of the event, 1 to 255 bytes of UTF-8 without NUL"}
+	argEventID = Arg{
+		Name: "event_id", Token: "EVENT_ID", Type: "string", Optional: true,
+		About: "UUID of the event; without it the node makes one",
+	}
+	argExpected = Arg{
+		Name: "version", Token: "EXPECTED_VERSION", Type: "string", Optional: true,
+		About: "what the stream must be at: the number of its last version, any (the default), exists or empty",
+	}
+	argTimestamp = Arg{
+		Name: "timestamp", Token: "TIMESTAMP", Type: "unix-time", Optional: true,
+		About: "milliseconds since 1970, 0 to 281474976710655; without it the node's clock",
+	}
+	argPayload = Arg{
+		Name: "payload", Token: "PAYLOAD", Type: "string", Optional: true, About: "any bytes; none by default",
+	}
+	argMetadata = Arg{
+		Name: "metadata", Token: "METADATA", Type: "string", Optional: true, About: "any bytes; none by default",
+	}
 )
 
 const noteRetry = "A client that doesn't know whether an append succeeded can repeat it with the same EVENT_ID: " +
-	"the event is appended only once, and the reply is that of the first append. The same id with different content fails with IDCONFLICT. An id counts within its partition: streams of other partitions can have an event with the same one."
+	"the event is appended only once, and the reply is that of the first append. The same id with different content " +
+	"fails with IDCONFLICT. An id counts within its partition: streams of other partitions can have an " +
+	"event with the same one."
 
 type eappend struct {
 	req         event.Append

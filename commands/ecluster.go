@@ -17,12 +17,29 @@ var ECluster = Module{
 		Flags:   Connection,
 		Args:    []Arg{{Name: "subcommand", Type: "string", Optional: true, About: "STATE: the same for programs"}},
 		Notes: []string{
-			"The answer is what the node knows that is asked. Nodes tell each other once a second how they are, so it may be a second old, and other nodes may see it otherwise.",
-			"STATE returns a map with `node`, the index of the node that answers, `nodes` and `buckets`. All times are in milliseconds.",
-			"A node has `node`, its index; `state`: up, lost, stopped (it was shut down) or unheard (not heard since the node that answers started); `node_id`, `address` (where clients connect) and `version`, null if they are not known; `protocol`, the version of the protocol between nodes that it speaks, which differs during an upgrade; " +
-				"`up_ms`, how long it had run when it was last heard; `heard_ms`, how long ago that was; `leads`, the number of buckets that it leads; `reason`, why it can't be reached, or null; `clock_ahead_ms`, how much its clock is ahead of that of the node that answers, negative if it is behind, null if it did not say; and `holes` as in INFO store, null for other nodes than the one that answers.",
-			"A bucket has `bucket`; `state` as in INFO store, unavailable if no leader has been known for a second; `leader`, the index of a node, or null; `leader_ms`, how long that has been so; `term`; `reason`, why the leader changed last, or null; and `replicas`.",
-			"A replica has `node`; `state`: as that of a bucket, or voteless while it does not count towards a majority yet, since it joins or may have forgotten what it confirmed, or mending while it gets what is damaged there from other nodes; `partitions_damaged`, of how many partitions it has lost events; `entries_behind`, how many committed transactions it has not stored; and `behind_ms`: what was committed before that has arrived. The leader measures both, from the time on when it began to lead. They are null while nobody knows. `appends_wait_ms` and `reads_wait_ms` are for how long clients of that node have not been served: since the oldest request came that waits there, or was given up in the last 30 seconds while no later one was served.",
+			"The answer is what the node knows that is asked. Nodes tell each other once a second how they are, " +
+				"so it may be a second old, and other nodes may see it otherwise.",
+			"STATE returns a map with `node`, the index of the node that answers, `nodes` and `buckets`. " +
+				"All times are in milliseconds.",
+			"A node has `node`, its index; `state`: up, lost, stopped (it was shut down) or unheard (not heard since " +
+				"the node that answers started); `node_id`, `address` (where clients connect) and `version`, null if they are " +
+				"not known; `protocol`, the version of the protocol between nodes that it speaks, " +
+				"which differs during an upgrade; " +
+				"`up_ms`, how long it had run when it was last heard; `heard_ms`, how long ago that was; `leads`, " +
+				"the number of buckets that it leads; `reason`, why it can't be reached, or null; `clock_ahead_ms`, " +
+				"how much its clock is ahead of that of the node that answers, negative if it is behind, " +
+				"null if it did not say; and `holes` as in INFO store, null for other nodes than the one that answers.",
+			"A bucket has `bucket`; `state` as in INFO store, unavailable if no leader has been known for a second; " +
+				"`leader`, the index of a node, or null; `leader_ms`, how long that has been so; `term`; `reason`, " +
+				"why the leader changed last, or null; and `replicas`.",
+			"A replica has `node`; `state`: as that of a bucket, or voteless while it does not count towards a " +
+				"majority yet, since it joins or may have forgotten what it confirmed, or mending while it gets what " +
+				"is damaged there from other nodes; `partitions_damaged`, of how many partitions it has lost events; " +
+				"`entries_behind`, how many committed transactions it has not stored; and `behind_ms`: " +
+				"what was committed before that has arrived. The leader measures both, " +
+				"from the time on when it began to lead. They are null while nobody knows. " +
+				"`appends_wait_ms` and `reads_wait_ms` are for how long clients of that node have not been served: since the " +
+				"oldest request came that waits there, or was given up in the last 30 seconds while no later one was served.",
 			"The lines end with advice if something has to be done.",
 		},
 		Returns:  "Lines of text. STATE: a map.",

@@ -32,7 +32,8 @@ func nodeLine(c *event.Cluster, node int) string {
 	line := fmt.Sprintf("node %d: ", node)
 	switch n.Condition {
 	case event.Unheard:
-		return line + fmt.Sprintf("not heard since node %d started %s ago", c.Node, shortTime(n.Heard)) + inParentheses(n.Reason)
+		return line + fmt.Sprintf("not heard since node %d started %s ago",
+			c.Node, shortTime(n.Heard)) + inParentheses(n.Reason)
 	case event.Up:
 		line += fmt.Sprintf("up for %s, leads %d of %d buckets", shortTime(n.Up+n.Heard), ledBy(c, node), len(c.Leaders))
 		if n.Reason != "" {
@@ -60,7 +61,9 @@ func nodeLine(c *event.Cluster, node int) string {
 
 // isOlder says whether a node that is known speaks an older version of the protocol between nodes than another one.
 func isOlder(c *event.Cluster, n *event.NodeState) bool {
-	return n.Condition != event.Unheard && slices.ContainsFunc(c.Nodes, func(o event.NodeState) bool { return n.Speaks < o.Speaks })
+	return n.Condition != event.Unheard && slices.ContainsFunc(c.Nodes, func(o event.NodeState) bool {
+		return n.Speaks < o.Speaks
+	})
 }
 
 func bucketLine(c *event.Cluster, bucket int) string {
@@ -75,7 +78,8 @@ func bucketLine(c *event.Cluster, bucket int) string {
 			line += fmt.Sprintf("; node %d lacks %d entries, %s behind", node, f.Behind, shortTime(f.For))
 		}
 		if appends, reads := waitsOn(c, bucket, node); max(appends, reads) >= waitsLong {
-			line += fmt.Sprintf("; at node %d, appends have waited for %s and reads for %s", node, shortTime(appends), shortTime(reads))
+			line += fmt.Sprintf("; at node %d, appends have waited for %s and reads for %s",
+				node, shortTime(appends), shortTime(reads))
 		}
 		if n := damagedOn(c, bucket, node); n > 0 {
 			line += fmt.Sprintf("; node %d has lost events of %d partitions", node, n)
@@ -90,7 +94,8 @@ func bucketLine(c *event.Cluster, bucket int) string {
 		case stateMending:
 			line += fmt.Sprintf("; node %d mends damage", node)
 		default:
-			line += fmt.Sprintf("; node %d is %s: %s", node, strings.ReplaceAll(state, "_", "-"), Coded(c.Nodes[node].Buckets[bucket].Err).line())
+			line += fmt.Sprintf("; node %d is %s: %s",
+				node, strings.ReplaceAll(state, "_", "-"), Coded(c.Nodes[node].Buckets[bucket].Err).line())
 		}
 	}
 	return line

@@ -13,7 +13,12 @@ import (
 
 // clusterOfOne is a node alone, which leads all buckets.
 func clusterOfOne(buckets []event.BucketState) *event.Cluster {
-	c := &event.Cluster{Nodes: []event.NodeState{{Condition: event.Up, ID: uuid.UUID{1}, Version: "1.0.0", Speaks: 2, Address: "127.0.0.1:9090", Up: 65 * actor.Second, Buckets: buckets}}}
+	c := &event.Cluster{
+		Nodes: []event.NodeState{
+			{Condition: event.Up, ID: uuid.UUID{1}, Version: "1.0.0", Speaks: 2, Address: "127.0.0.1:9090",
+				Up: 65 * actor.Second, Buckets: buckets},
+		},
+	}
 	for range buckets {
 		c.Leaders = append(c.Leaders, event.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
@@ -23,16 +28,23 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 mends damage.
 func troubledCluster() *event.Cluster {
 	ok := []event.BucketState{{Bucket: 0, Served: true, Mending: true}, {Bucket: 1, Served: true}}
-	full := []event.BucketState{{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)}, {Bucket: 1, Served: true, Voteless: true}}
+	full := []event.BucketState{
+		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},
+		{Bucket: 1, Served: true, Voteless: true},
+	}
 	return &event.Cluster{
 		Nodes: []event.NodeState{
 			{Condition: event.Up, Version: "1.0.0", Speaks: 2, Up: actor.Second, Buckets: ok},
-			{Condition: event.Up, Version: "1.0.0", Speaks: 2, Up: 26 * 3600 * actor.Second, Reason: "refused", Heard: 400 * actor.Millisecond, Buckets: full},
-			{Condition: event.Lost, Version: "0.9.0", Speaks: 1, Address: "db3:9090", Up: actor.Second, Heard: 12 * actor.Second, Buckets: ok},
+			{Condition: event.Up, Version: "1.0.0", Speaks: 2, Up: 26 * 3600 * actor.Second, Reason: "refused",
+				Heard: 400 * actor.Millisecond, Buckets: full},
+			{Condition: event.Lost, Version: "0.9.0", Speaks: 1, Address: "db3:9090", Up: actor.Second,
+				Heard: 12 * actor.Second, Buckets: ok},
 			{Heard: actor.Second},
 		},
 		Leaders: []event.Leadership{
-			{Leader: 0, Term: 5, For: 11 * actor.Second, Reason: "the connection to node 2 broke", Followers: []event.Follower{{Node: 1}, {Node: 2, Behind: 1200, For: 11 * actor.Second}, {Node: 3, Behind: -1, For: 11 * actor.Second}}},
+			{Leader: 0, Term: 5, For: 11 * actor.Second, Reason: "the connection to node 2 broke", Followers: []event.Follower{
+				{Node: 1}, {Node: 2, Behind: 1200, For: 11 * actor.Second}, {Node: 3, Behind: -1, For: 11 * actor.Second},
+			}},
 			{Leader: -1, Term: 6, For: 3 * actor.Second},
 		},
 	}
@@ -57,7 +69,8 @@ advice: make room on the disk of node 1`
 func TestECluster_Service(t *testing.T) {
 	c := &event.Cluster{Leaders: []event.Leadership{{}}, Nodes: []event.NodeState{
 		{Condition: event.Up, Version: "1", Wall: 1e9, Buckets: []event.BucketState{{Served: true, ReadsWait: actor.Second}}},
-		{Condition: event.Up, Version: "1", Wall: 1e9 + 5*3600*1000, Buckets: []event.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
+		{Condition: event.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
+			Buckets: []event.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
 		{Condition: event.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []event.BucketState{{Served: true}}},
 	}}
 	want := `node 0: up for 0s, leads 1 of 1 buckets, version 1
@@ -71,7 +84,10 @@ advice: the clocks of nodes 0 and 1 differ by 5h0m0s: events get wrong time stam
 	store := newFakeStore()
 	store.cluster = c
 	got := strings.ReplaceAll(newHarness(t, Builtin(), store, Options{}).do("ECLUSTER", "STATE"), "\r\n", " ")
-	for _, part := range []string{"+clock_ahead_ms :18000000 ", "+clock_ahead_ms :-4000 ", "+appends_wait_ms :7000 +reads_wait_ms :0 ", "+appends_wait_ms :0 +reads_wait_ms :1000 "} {
+	for _, part := range []string{
+		"+clock_ahead_ms :18000000 ", "+clock_ahead_ms :-4000 ", "+appends_wait_ms :7000 +reads_wait_ms :0 ",
+		"+appends_wait_ms :0 +reads_wait_ms :1000 ",
+	} {
 		if !strings.Contains(got, part) {
 			t.Errorf("there is no %q in %s", part, got)
 		}
@@ -83,7 +99,10 @@ func TestInfo_Replication(t *testing.T) {
 	store := newFakeStore()
 	store.cluster = troubledCluster()
 	got := newHarness(t, Builtin(), store, Options{}).do("INFO", "server", "replication")
-	for _, line := range []string{"redis_mode:standalone", "sierradb_mode:cluster", "uptime_in_seconds:1", "role:master", "nodes:4", "nodes_up:2", "buckets_led:1", "buckets_without_leader:1", "entries_behind:1200", "seconds_behind:11"} {
+	for _, line := range []string{
+		"redis_mode:standalone", "sierradb_mode:cluster", "uptime_in_seconds:1", "role:master", "nodes:4",
+		"nodes_up:2", "buckets_led:1", "buckets_without_leader:1", "entries_behind:1200", "seconds_behind:11",
+	} {
 		if !strings.Contains(got, "\n"+line+"\r\n") {
 			t.Errorf("there is no %s in %q", line, got)
 		}

@@ -19,16 +19,20 @@ var EMAppend = Module{
 		Group:   "event",
 		Flags:   Write,
 		Args: []Arg{
-			{Name: "partition_key", Type: "string", About: "what determines the partition of all events: a UUID, or {name} for the one in which the stream of that name lives"},
+			{Name: "partition_key", Type: "string", About: "what determines the partition of all events: a UUID, " +
+				"or {name} for the one in which the stream of that name lives"},
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
 				argStream, argName, argEventID, argExpected, argTimestamp, argPayload, argMetadata,
 			}},
 		},
 		Notes: []string{
-			"Either all events are appended or none. They get consecutive sequences in the order given. An event's EXPECTED_VERSION takes the earlier events of the same command into account: " +
+			"Either all events are appended or none. They get consecutive sequences in the order given. " +
+				"An event's EXPECTED_VERSION takes the earlier events of the same command into account: " +
 				"after an event with EXPECTED_VERSION empty, the stream is at version 0.",
-			"With {name} as partition key, all streams must live there: their ids are name, or contain {name}. They can be read without a key.",
-			"Where the next event could begin, the name of an option is always read as that option. So a stream called PAYLOAD can only belong to the first event. The value of an option may be any word.",
+			"With {name} as partition key, all streams must live there: their ids are name, or contain {name}. " +
+				"They can be read without a key.",
+			"Where the next event could begin, the name of an option is always read as that option. " +
+				"So a stream called PAYLOAD can only belong to the first event. The value of an option may be any word.",
 			noteRetry,
 		},
 		Returns: "A map with partition_key, partition_id, first_partition_sequence, last_partition_sequence and events: " +

@@ -11,23 +11,35 @@ var EPRead = Module{
 		Group:   "partition",
 		Flags:   Read,
 		Args: []Arg{
-			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, ranges of them (0-7) and UUID keys, separated by commas"},
-			{Name: "from", Token: "FROM", Type: "string", About: "the position that the last page returned; 0 for the beginning, LATEST for the end; for a single partition also the sequence of the first event"},
+			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
+				"ranges of them (0-7) and UUID keys, separated by commas"},
+			{Name: "from", Token: "FROM", Type: "string", About: "the position that the last page returned; " +
+				"0 for the beginning, LATEST for the end; for a single partition also the sequence of the first event"},
 			argCount,
 			argBlock,
 		},
 		Notes: []string{
-			"EPREAD * is the alternative to EPSUB for clients that can't handle pushes, and what a read model over everything needs: begin with FROM 0, store the position of each event, or that of the page, with what you have made of it, and go on from there.",
-			"A position stands for a place in the store's history, on every node. It goes with the partitions that were named, or some of them. Another store refuses it with WRONGPOS, and so does one that was restored from an older backup and lacks events before it.",
-			"The events of a bucket come in the order in which they were stored, so each partition and stream is in order. Buckets take turns, which depend on COUNT and on where a page begins: only with bucket.count = 1, which is chosen when the store is made, all events have one order.",
-			"If an event is damaged, the page ends before it. The next one is refused with READERR, which names the position to go on from without it.",
+			"EPREAD * is the alternative to EPSUB for clients that can't handle pushes, " +
+				"and what a read model over everything needs: begin with FROM 0, store the position of each event, " +
+				"or that of the page, with what you have made of it, and go on from there.",
+			"A position stands for a place in the store's history, on every node. It goes with the partitions that " +
+				"were named, or some of them. Another store refuses it with WRONGPOS, " +
+				"and so does one that was restored from an older backup and lacks events before it.",
+			"The events of a bucket come in the order in which they were stored, so each partition and stream is in " +
+				"order. Buckets take turns, which depend on COUNT and on where a page begins: " +
+				"only with bucket.count = 1, which is chosen when the store is made, all events have one order.",
+			"If an event is damaged, the page ends before it. The next one is refused with READERR, " +
+				"which names the position to go on from without it.",
 			"For one partition and a sequence, the map has no position: go on from the sequence after the last returned event.",
 			noteBlock,
 			notePages,
 		},
-		Returns:  "A map with has_more, position and events. " + returnsEvent + " Each event has its position, too.",
-		Examples: []string{"EPREAD * FROM 0 COUNT 100", "EPREAD * FROM LATEST BLOCK 5000", "EPREAD 31 FROM 100 COUNT 50", "EPREAD 550e8400-e29b-41d4-a716-446655440000 FROM 0 BLOCK 5000"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
+		Returns: "A map with has_more, position and events. " + returnsEvent + " Each event has its position, too.",
+		Examples: []string{
+			"EPREAD * FROM 0 COUNT 100", "EPREAD * FROM LATEST BLOCK 5000", "EPREAD 31 FROM 100 COUNT 50",
+			"EPREAD 550e8400-e29b-41d4-a716-446655440000 FROM 0 BLOCK 5000",
+		},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
 	},
 	New: func() Command { return new(epread) },
 }

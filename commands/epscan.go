@@ -28,7 +28,10 @@ var EPScan = Module{
 	New: func() Command { return new(epscan) },
 }
 
-var argPartition = Arg{Name: "partition", Type: "string", About: "a partition id, counted from 0, or a partition key, which stands for the partition of that key: a UUID, or a stream id in braces"}
+var argPartition = Arg{
+	Name: "partition", Type: "string", About: "a partition id, counted from 0, or a partition key, " +
+		"which stands for the partition of that key: a UUID, or a stream id in braces",
+}
 
 type epscan struct {
 	req      event.Query

@@ -12,22 +12,30 @@ import (
 var EPSub = Module{
 	Spec: Spec{
 		Name: "EPSUB",
-		Usage: "*|<partition>[,<partition> ...] [FROM LATEST | FROM <sequence> | FROM <position> | FROM MAP <partition>=<sequence> ... [DEFAULT <sequence>]] " +
+		Usage: "*|<partition>[,<partition> ...] [FROM LATEST | FROM <sequence> | FROM <position> | FROM MAP " +
+			"<partition>=<sequence> ... [DEFAULT <sequence>]] " +
 			"[WINDOW <size>]",
 		Summary: "Subscribe to the events of one or more partitions.",
 		Group:   "partition",
 		Flags:   Read | BesideEvents,
 		Args: []Arg{
-			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, ranges of them (0-7) and UUID keys, separated by commas"},
-			{Name: "from", Token: "FROM", Type: "string", Optional: true, About: "LATEST (the default), the sequence to start at, a position, or MAP and a list of <partition>=<sequence>; partitions that are not in the list start at DEFAULT, or else at LATEST"},
+			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
+				"ranges of them (0-7) and UUID keys, separated by commas"},
+			{Name: "from", Token: "FROM", Type: "string", Optional: true,
+				About: "LATEST (the default), the sequence to start at, a position, or MAP and a list of <partition>=<sequence>; " +
+					"partitions that are not in the list start at DEFAULT, or else at LATEST"},
 			argWindow,
 		},
 		Notes: append([]string{
-			"A partition that is named twice counts once. FROM MAP may contain partitions that the subscription doesn't include; they are ignored.",
+			"A partition that is named twice counts once. FROM MAP may contain partitions that the subscription " +
+				"doesn't include; they are ignored.",
 		}, notesSubscription...),
-		Returns:  returnsSubscription,
-		Examples: []string{"EPSUB *", "EPSUB * FROM 1000 WINDOW 100", "EPSUB 5 FROM 100 WINDOW 50", "EPSUB 1,2,3 FROM MAP 1=100 2=200 DEFAULT 0 WINDOW 500"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Busy}, readErrors),
+		Returns: returnsSubscription,
+		Examples: []string{
+			"EPSUB *", "EPSUB * FROM 1000 WINDOW 100", "EPSUB 5 FROM 100 WINDOW 50",
+			"EPSUB 1,2,3 FROM MAP 1=100 2=200 DEFAULT 0 WINDOW 500",
+		},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Busy}, readErrors),
 	},
 	New: func() Command { return new(epsub) },
 }
@@ -72,7 +80,8 @@ func (a *Args) notAStream(item []byte) {
 	if a.next < len(a.words) && a.spec.Name != "EPSCAN" && !slices.ContainsFunc(behindStreams, isOption) {
 		hint = "in a shell, write '*' in quotes"
 	}
-	a.Fail(Errorf(InvalidArg, "partition must be an id from 0 to %d, a UUID or a stream id in braces, got %s; %s", a.partitions-1, quote(item), hint))
+	a.Fail(Errorf(InvalidArg, "partition must be an id from 0 to %d, a UUID or a stream id in braces, got %s; %s",
+		a.partitions-1, quote(item), hint))
 }
 
 // partitionList parses a list of partitions, w. all is true for "*"; otherwise the partitions

@@ -10,21 +10,25 @@ import (
 // ERead is the EREAD module: it returns the next events of a stream and can wait for them.
 var ERead = Module{
 	Spec: Spec{
-		Name:    "EREAD",
-		Usage:   "<stream_id> FROM <version>|<position>|LATEST [PARTITION_KEY <partition_key>] [COUNT <count>] [BLOCK <milliseconds>]",
+		Name: "EREAD",
+		Usage: "<stream_id> FROM <version>|<position>|LATEST [PARTITION_KEY <partition_key>] [COUNT <count>] " +
+			"[BLOCK <milliseconds>]",
 		Summary: "Read events of a stream from a given version on, optionally waiting for new ones.",
 		Group:   "stream",
 		Flags:   Read,
 		Args: []Arg{
 			argStream,
-			{Name: "from", Token: "FROM", Type: "string", About: "version of the first event; LATEST for the end, or a position, also one that a read of everything has returned"},
+			{Name: "from", Token: "FROM", Type: "string", About: "version of the first event; LATEST for the end, " +
+				"or a position, also one that a read of everything has returned"},
 			argReadKey,
 			argCount,
 			argBlock,
 		},
 		Notes: []string{
-			"EREAD is the alternative to ESUB for clients that can't handle pushes: read from 0, then always from the version after the last returned event.",
-			"From LATEST or a position on, the map and each event have a position, which stands for a place in the store's history: see EPREAD.",
+			"EREAD is the alternative to ESUB for clients that can't handle pushes: read from 0, " +
+				"then always from the version after the last returned event.",
+			"From LATEST or a position on, the map and each event have a position, which stands for a place in the " +
+				"store's history: see EPREAD.",
 			noteBlock,
 			notePages,
 		},
@@ -35,10 +39,16 @@ var ERead = Module{
 	New: func() Command { return new(eread) },
 }
 
-var argBlock = Arg{Name: "milliseconds", Token: "BLOCK", Type: "integer", Optional: true, About: "how long to wait for an event if there is none; 0 means for ever"}
+var argBlock = Arg{
+	Name: "milliseconds", Token: "BLOCK", Type: "integer", Optional: true,
+	About: "how long to wait for an event if there is none; 0 means for ever",
+}
 
-const noteBlock = "With BLOCK, a read that finds no event waits for one. When the time is up it returns an empty list. " +
-	"Replies to later commands on the connection wait too, but EACK still takes effect and pushes continue. When the node shuts down, it answers at once. Client libraries give up waiting for a reply after a while (by default Jedis after 2 s, go-redis and redis-py 8 after 5 s): set that timeout above BLOCK, " +
+const noteBlock = "With BLOCK, a read that finds no event waits for one. " +
+	"When the time is up it returns an empty list. " +
+	"Replies to later commands on the connection wait too, but EACK still takes effect and pushes continue. " +
+	"When the node shuts down, it answers at once. Client libraries give up waiting for a reply after a while (by " +
+	"default Jedis after 2 s, go-redis and redis-py 8 after 5 s): set that timeout above BLOCK, " +
 	"and use a separate connection for reads that block."
 
 type eread struct{ pullCommand }
@@ -69,7 +79,9 @@ func (c *eread) Run(call *Call) {
 	}
 	// The subscription that this needs may outlive the command.
 	key := event.StreamKey{Key: c.req.Stream.Key, ID: strings.Clone(c.req.Stream.ID)}
-	c.runPull(call, []event.Source{{Partition: route.PartitionOf(key.Key, call.Partitions()), Stream: &key, Home: c.req.Home}})
+	c.runPull(call, []event.Source{
+		{Partition: route.PartitionOf(key.Key, call.Partitions()), Stream: &key, Home: c.req.Home},
+	})
 }
 
 func (c *eread) Done(call *Call) {

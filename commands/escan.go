@@ -22,9 +22,12 @@ var EScan = Module{
 			noteBackwards,
 			notePages,
 		},
-		Returns:  "A map with has_more and events. " + returnsEvent,
-		Examples: []string{"ESCAN my-stream 0 100 COUNT 50", "ESCAN my-stream + - COUNT 1", "ESCAN my-stream - + PARTITION_KEY 550e8400-e29b-41d4-a716-446655440000"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, readErrors),
+		Returns: "A map with has_more and events. " + returnsEvent,
+		Examples: []string{
+			"ESCAN my-stream 0 100 COUNT 50", "ESCAN my-stream + - COUNT 1",
+			"ESCAN my-stream - + PARTITION_KEY 550e8400-e29b-41d4-a716-446655440000",
+		},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, readErrors),
 	},
 	New: func() Command { return new(escan) },
 }
@@ -32,14 +35,22 @@ var EScan = Module{
 // Arguments that reads share.
 var (
 	argStream  = Arg{Name: "stream_id", Type: "string", About: "the stream, 1 to 255 bytes of UTF-8 without NUL"}
-	argReadKey = Arg{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true, About: "the PARTITION_KEY that the events were appended with, if any"}
-	argCount   = Arg{Name: "count", Token: "COUNT", Type: "integer", Optional: true, About: "maximum number of events; 100 by default"}
+	argReadKey = Arg{
+		Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
+		About: "the PARTITION_KEY that the events were appended with, if any",
+	}
+	argCount = Arg{
+		Name: "count", Token: "COUNT", Type: "integer", Optional: true, About: "maximum number of events; 100 by default",
+	}
 )
 
-const noteBackwards = "A range that begins with + or ends with - is read backwards, the last event first, and has_more speaks of that direction. If a page ends with number 42, the next one is 41 -."
+const noteBackwards = "A range that begins with + or ends with - is read backwards, the last event first, " +
+	"and has_more speaks of that direction. If a page ends with number 42, the next one is 41 -."
 
-const notePages = "has_more says whether the range contains more events after the last one returned: while it is true, read on from there. COUNT has no upper limit, " +
-	"but a reply stops before it would exceed reply.max_bytes. It contains at least one event, unless there is none or COUNT is 0."
+const notePages = "has_more says whether the range contains more events after the last one returned: " +
+	"while it is true, read on from there. COUNT has no upper limit, " +
+	"but a reply stops before it would exceed reply.max_bytes. It contains at least one event, " +
+	"unless there is none or COUNT is 0."
 
 type escan struct {
 	req      event.Query

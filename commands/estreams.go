@@ -16,16 +16,21 @@ var EStreams = Module{
 		Flags:   Read,
 		Args: []Arg{
 			{Name: "prefix", Token: "PREFIX", Type: "string", Optional: true, About: "only streams whose ids begin with this"},
-			{Name: "stream_id", Token: "AFTER", Type: "string", Optional: true, About: "the list begins behind this stream, which need not exist"},
-			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true, About: "with AFTER: that of the stream. Without it, the list begins behind all streams with the id"},
+			{Name: "stream_id", Token: "AFTER", Type: "string", Optional: true,
+				About: "the list begins behind this stream, which need not exist"},
+			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
+				About: "with AFTER: that of the stream. Without it, the list begins behind all streams with the id"},
 			{Name: "count", Token: "COUNT", Type: "integer", Optional: true, About: "maximum number of streams; 100 by default"},
 		},
 		Notes: []string{
 			"The order is that of the bytes of ids, and of partition keys where several streams have the same id.",
-			"has_more says whether there are more streams. The next page begins AFTER the last stream of this one. If ids are used under several partition keys, give both the stream_id and the partition_key of that stream.",
-			"The first list after a start of the node takes longer if there are millions of streams. If events are damaged, streams may be missing of which all events are lost.",
+			"has_more says whether there are more streams. The next page begins AFTER the last stream of this one. " +
+				"If ids are used under several partition keys, give both the stream_id and the partition_key of that stream.",
+			"The first list after a start of the node takes longer if there are millions of streams. " +
+				"If events are damaged, streams may be missing of which all events are lost.",
 		},
-		Returns:  "A map with has_more and streams. A stream is a map with stream_id, partition_key, partition_id and stream_version, the version of its last event.",
+		Returns: "A map with has_more and streams. A stream is a map with stream_id, partition_key, " +
+			"partition_id and stream_version, the version of its last event.",
 		Examples: []string{"ESTREAMS", "ESTREAMS PREFIX order- COUNT 10", "ESTREAMS PREFIX order- AFTER order-17"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg}, readErrors),
 	},

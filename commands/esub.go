@@ -17,43 +17,65 @@ var ESub = Module{
 		Group:   "stream",
 		Flags:   Read | BesideEvents,
 		Args: []Arg{
-			{Name: "stream", Type: "block", Multiple: true, About: "a stream to subscribe to", Args: []Arg{argStream, argReadKey}},
-			{Name: "from", Token: "FROM", Type: "string", Optional: true, About: "LATEST (the default), the version to start at, a position, or MAP and a list of <stream_id>=<version>"},
+			{Name: "stream", Type: "block", Multiple: true, About: "a stream to subscribe to",
+				Args: []Arg{argStream, argReadKey}},
+			{Name: "from", Token: "FROM", Type: "string", Optional: true,
+				About: "LATEST (the default), the version to start at, a position, or MAP and a list of <stream_id>=<version>"},
 			argWindow,
 		},
 		Notes: append([]string{
-			"After the first argument, FROM, WINDOW and PARTITION_KEY are always keywords, so a stream with such a name can only come first. In FROM MAP, the version follows the last = of a pair. Streams that the subscription doesn't include " +
-				"are ignored, and streams that are missing from the map start at LATEST. If a stream id is listed with several partition keys, its pairs apply to them in order; a single pair applies to all of them.",
+			"After the first argument, FROM, WINDOW and PARTITION_KEY are always keywords, " +
+				"so a stream with such a name can only come first. In FROM MAP, the version follows the last = of a " +
+				"pair. Streams that the subscription doesn't include " +
+				"are ignored, and streams that are missing from the map start at LATEST. If a stream id is listed " +
+				"with several partition keys, its pairs apply to them in order; a single pair applies to all of them.",
 		}, notesSubscription...),
-		Returns:  returnsSubscription,
-		Examples: []string{"ESUB user-123", "ESUB user-123 FROM 50 WINDOW 100", "ESUB user-1 user-2 user-3 FROM MAP user-1=10 user-2=20 user-3=30 WINDOW 50"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos, Busy}, readErrors),
+		Returns: returnsSubscription,
+		Examples: []string{
+			"ESUB user-123", "ESUB user-123 FROM 50 WINDOW 100",
+			"ESUB user-1 user-2 user-3 FROM MAP user-1=10 user-2=20 user-3=30 WINDOW 50",
+		},
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongKey, WrongPos, Busy}, readErrors),
 	},
 	New: func() Command { return new(esub) },
 }
 
-var argWindow = Arg{Name: "size", Token: "WINDOW", Type: "integer", Optional: true, About: "maximum number of delivered events that are not yet acknowledged, at least 1; unlimited by default"}
+var argWindow = Arg{
+	Name: "size", Token: "WINDOW", Type: "integer", Optional: true,
+	About: "maximum number of delivered events that are not yet acknowledged, at least 1; unlimited by default",
+}
 
 // notesSubscription hold for ESUB and EPSUB.
 var notesSubscription = []string{
-	"Events arrive as push messages: first the existing ones, starting at FROM, then each new one as it is committed. Those of a bucket " +
-		"come in the order in which they were stored, without gaps or duplicates: so a stream or partition is in order, and with one " +
+	"Events arrive as push messages: first the existing ones, starting at FROM, " +
+		"then each new one as it is committed. Those of a bucket " +
+		"come in the order in which they were stored, without gaps or duplicates: so a stream or partition is in " +
+		"order, and with one " +
 		"bucket everything is.",
-	"The cursor of an event is its version if the subscription is for one stream, its sequence if it is for a single partition id or " +
+	"The cursor of an event is its version if the subscription is for one stream, its sequence if it is for a " +
+		"single partition id or " +
 		"key, and otherwise a counter that starts at 0.",
-	"From a position on, which EPREAD has returned or a push, each push has a fifth element, the position behind its event.",
-	"With WINDOW, the node pauses when that many events are not acknowledged by EACK. It also pauses for a client that reads slowly.",
-	"Send HELLO 3 first. In RESP2 events look like replies, so a connection with a subscription takes only ESUB, EPSUB, EACK, EUNSUB, " +
+	"From a position on, which EPREAD has returned or a push, each push has a fifth element, " +
+		"the position behind its event.",
+	"With WINDOW, the node pauses when that many events are not acknowledged by EACK. " +
+		"It also pauses for a client that reads slowly.",
+	"Send HELLO 3 first. In RESP2 events look like replies, so a connection with a subscription takes only ESUB, " +
+		"EPSUB, EACK, EUNSUB, " +
 		"PING, RESET and QUIT there; redis-cli may go on with any command.",
-	"A subscription ends with EUNSUB, with RESET or when the connection is closed. If the node ends it, it sends the push closed with " +
-		"the id, the cursor of the next event, the reason, and what FROM goes on with: a position, or the pairs for MAP if the " +
+	"A subscription ends with EUNSUB, with RESET or when the connection is closed. If the node ends it, " +
+		"it sends the push closed with " +
+		"the id, the cursor of the next event, the reason, and what FROM goes on with: a position, " +
+		"or the pairs for MAP if the " +
 		"subscription began without one.",
-	"If the next event is damaged, the reason is READERR. It names the position to go on from without it, or, once the server has " +
+	"If the next event is damaged, the reason is READERR. It names the position to go on from without it, or, " +
+		"once the server has " +
 		"started again, the number.",
 }
 
-const returnsSubscription = "The id of the subscription, a UUID as a simple string. It is followed by the push subscribe, with the id and " +
-	"the connection's number of subscriptions, and then for each event by the push message, with the id, the cursor and the event. In " +
+const returnsSubscription = "The id of the subscription, a UUID as a simple string. " +
+	"It is followed by the push subscribe, with the id and " +
+	"the connection's number of subscriptions, and then for each event by the push message, with the id, " +
+	"the cursor and the event. In " +
 	"RESP2, pushes are sent as arrays, except to redis-cli, which always gets pushes."
 
 type esub struct {
@@ -109,7 +131,9 @@ func (c *esub) Run(call *Call) {
 		if !seen[key] {
 			seen[key] = true
 			kept = append(kept, key)
-			sources = append(sources, event.Source{Partition: route.PartitionOf(key.Key, call.Partitions()), Stream: &kept[len(kept)-1], Home: !c.keyed[i]})
+			sources = append(sources, event.Source{
+				Partition: route.PartitionOf(key.Key, call.Partitions()), Stream: &kept[len(kept)-1], Home: !c.keyed[i],
+			})
 		}
 	}
 	c.run(call, sources, c.startPositions(kept))

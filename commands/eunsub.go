@@ -5,13 +5,15 @@ import "github.com/google/uuid"
 // EUnsub is the EUNSUB module: it ends a subscription.
 var EUnsub = Module{
 	Spec: Spec{
-		Name:     "EUNSUB",
-		Usage:    "<subscription_id>",
-		Summary:  "End a subscription.",
-		Group:    "subscription",
-		Flags:    Connection | BesideEvents,
-		Args:     []Arg{argSubscription},
-		Notes:    []string{"It must come on the connection that subscribed. After the reply, no more events of the subscription are pushed."},
+		Name:    "EUNSUB",
+		Usage:   "<subscription_id>",
+		Summary: "End a subscription.",
+		Group:   "subscription",
+		Flags:   Connection | BesideEvents,
+		Args:    []Arg{argSubscription},
+		Notes: []string{
+			"It must come on the connection that subscribed. After the reply, no more events of the subscription are pushed.",
+		},
 		Returns:  "OK.",
 		Examples: []string{"EUNSUB 550e8400-e29b-41d4-a716-446655440000"},
 		Errors:   []Code{Syntax, InvalidArg, NotFound},

@@ -17,7 +17,8 @@ func TestExample(t *testing.T) {
 	h.do("EAPPEND", "my-stream", "First")
 	h.do("EAPPEND", "my-stream", "Second")
 	got := h.do("xlast", "my-stream")
-	if !strings.HasPrefix(got, "*22\r\n") || !strings.Contains(got, "$6\r\nSecond\r\n") || !strings.Contains(got, "+stream_version\r\n:1\r\n") {
+	if !strings.HasPrefix(got, "*22\r\n") || !strings.Contains(got, "$6\r\nSecond\r\n") ||
+		!strings.Contains(got, "+stream_version\r\n:1\r\n") {
 		t.Errorf("XLAST: got %q, want the second event", got)
 	}
 	got = h.do("XLAST", "my-stream", "BACKWARDS")

@@ -76,7 +76,10 @@ func (f *fakeStore) Query(_ *actor.Env, q *event.Query) {
 func (f *fakeStore) Bucket(p event.PartitionID) event.BucketID { return route.BucketOf(p, f.buckets) }
 
 func (f *fakeStore) Info() Info {
-	return Info{Version: "1.0.0", PeerID: "sdb-0001", Partitions: f.partitions, Buckets: f.buckets, Mode: "standalone", Sections: f.sections}
+	return Info{
+		Version: "1.0.0", PeerID: "sdb-0001", Partitions: f.partitions, Buckets: f.buckets, Mode: "standalone",
+		Sections: f.sections,
+	}
 }
 
 func (f *fakeStore) Deliver(_ *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {

@@ -23,10 +23,13 @@ var Hello = Module{
 			{Name: "name", Token: "SETNAME", Type: "string", Optional: true, About: "the same as CLIENT SETNAME"},
 		},
 		Notes: []string{
-			"A connection starts in RESP2 unless network.default_protocol is set. If it sends CLIENT SETINFO LIB-NAME redis-rs before any HELLO, it " +
+			"A connection starts in RESP2 unless network.default_protocol is set. " +
+				"If it sends CLIENT SETINFO LIB-NAME redis-rs before any HELLO, it " +
 				"switches to RESP3: the Rust client of SierraDB expects that without asking for it.",
 		},
-		Returns:  "A map with server, version, proto, id, mode, role, modules, peer_id, num_partitions, max_argument_bytes and max_command_bytes. peer_id survives a restart of the node. A connection that sends more than the last two allow is closed.",
+		Returns: "A map with server, version, proto, id, mode, role, modules, peer_id, num_partitions, " +
+			"max_argument_bytes and max_command_bytes. peer_id survives a restart of the node. " +
+			"A connection that sends more than the last two allow is closed.",
 		Examples: []string{"HELLO 3"},
 		Errors:   []Code{Syntax, InvalidArg, NoProto, WrongPass},
 	},

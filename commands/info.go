@@ -18,16 +18,30 @@ var InfoText = Module{
 		Summary: "Describe the node as text.",
 		Group:   "server",
 		Flags:   Connection,
-		Args:    []Arg{{Name: "section", Type: "string", Optional: true, Multiple: true, About: "names of sections, in any case; all, default and everything stand for all sections"}},
+		Args: []Arg{
+			{Name: "section", Type: "string", Optional: true, Multiple: true,
+				About: "names of sections, in any case; all, default and everything stand for all sections"},
+		},
 		Notes: []string{
-			"The sections are Server, Clients, Persistence, Replication, Cluster, Keyspace, Store, Memory and those that the node adds. Each line is name:value. " +
+			"The sections are Server, Clients, Persistence, Replication, Cluster, Keyspace, Store, " +
+				"Memory and those that the node adds. Each line is name:value. " +
 				"The result is empty for a section that doesn't exist, such as INFO CACHE: there is no cache.",
-			"Server has uptime_in_seconds, and sierradb_mode: standalone, or cluster if there are several nodes. Clients has connected_clients and total_connections_received, the connections to this node now and since it started.",
-			"Store says how the node is doing now. Each bucket is ok, full (no space on the disk: it can be read), read_only, damaged or unavailable; those that are not ok have a line with the reason. " +
-				"holes counts the damaged places that the last start or a read since has found. partitions_damaged counts the partitions that take no appends, because events of theirs may be lost. buckets_mending counts the buckets that get damaged events from other nodes: meanwhile they are ok.",
-			"Memory says how much memory may be lent to clients, how much is, and how many connections wait for some; the setting is limits.memory.",
-			"Replication is about the cluster as this node sees it: nodes and nodes_up; the buckets that this node leads, buckets_led, and buckets_without_leader; and how far the replica that lags most is behind its leader, in committed transactions (entries_behind) and seconds (seconds_behind), -1 if no bucket has a leader. ECLUSTER has more.",
-			"redis_version, redis_mode, role and cluster_enabled are there for Redis clients: the node speaks the protocol of that Redis version and has no cluster commands.",
+			"Server has uptime_in_seconds, and sierradb_mode: standalone, or cluster if there are several nodes. " +
+				"Clients has connected_clients and total_connections_received, the connections to this node now " +
+				"and since it started.",
+			"Store says how the node is doing now. Each bucket is ok, full (no space on the disk: it can be read), " +
+				"read_only, damaged or unavailable; those that are not ok have a line with the reason. " +
+				"holes counts the damaged places that the last start or a read since has found. " +
+				"partitions_damaged counts the partitions that take no appends, because events of theirs may be " +
+				"lost. buckets_mending counts the buckets that get damaged events from other nodes: meanwhile they are ok.",
+			"Memory says how much memory may be lent to clients, how much is, and how many connections wait for " +
+				"some; the setting is limits.memory.",
+			"Replication is about the cluster as this node sees it: nodes and nodes_up; " +
+				"the buckets that this node leads, buckets_led, and buckets_without_leader; " +
+				"and how far the replica that lags most is behind its leader, in committed transactions " +
+				"(entries_behind) and seconds (seconds_behind), -1 if no bucket has a leader. ECLUSTER has more.",
+			"redis_version, redis_mode, role and cluster_enabled are there for Redis clients: " +
+				"the node speaks the protocol of that Redis version and has no cluster commands.",
 		},
 		Returns:  "Text.",
 		Examples: []string{"INFO", "INFO server"},
@@ -195,7 +209,9 @@ func storeFields(buckets []event.BucketState, holes int) [][2]string {
 		state := stateName(b)
 		count[state]++
 		if b.Err != nil {
-			trouble = append(trouble, [2]string{"bucket" + strconv.Itoa(int(b.Bucket)), "state=" + state + ",reason=" + Coded(b.Err).line()})
+			trouble = append(trouble, [2]string{
+				"bucket" + strconv.Itoa(int(b.Bucket)), "state=" + state + ",reason=" + Coded(b.Err).line(),
+			})
 		}
 	}
 	fields := [][2]string{
@@ -205,7 +221,8 @@ func storeFields(buckets []event.BucketState, holes int) [][2]string {
 	for _, state := range bucketStates {
 		fields = append(fields, [2]string{"buckets_" + state, strconv.Itoa(count[state])})
 	}
-	fields = append(fields, [2]string{"partitions_damaged", strconv.Itoa(partitions)}, [2]string{"buckets_mending", strconv.Itoa(mending)})
+	fields = append(fields, [2]string{"partitions_damaged", strconv.Itoa(partitions)},
+		[2]string{"buckets_mending", strconv.Itoa(mending)})
 	fields = append(fields, [2]string{"holes", strconv.Itoa(holes)})
 	return append(fields, trouble...)
 }

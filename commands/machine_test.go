@@ -263,7 +263,8 @@ func (m *machine) check(t *rapid.T) {
 		size += len(m.said[i].wire)
 	}
 	if open > m.o.Inflight || len(m.store.pending) > open || open > 0 && size >= m.o.InflightBytes {
-		t.Fatalf("%d commands are open, %d requests; all but the last have %d bytes; limits %+v", open, len(m.store.pending), size, m.o)
+		t.Fatalf("%d commands are open, %d requests; all but the last have %d bytes; limits %+v",
+			open, len(m.store.pending), size, m.o)
 	}
 	most := m.fed
 	if begun := m.known + open; begun == 0 && complete > 0 {
@@ -279,11 +280,13 @@ func (m *machine) check(t *rapid.T) {
 	switch {
 	case !idle || m.stopped:
 	case m.known != complete || !last && m.consumed != m.fed:
-		t.Fatalf("nothing is under way, %d commands of %d are answered and %d bytes of %d consumed", m.known, complete, m.consumed, m.fed)
+		t.Fatalf("nothing is under way, %d commands of %d are answered and %d bytes of %d consumed",
+			m.known, complete, m.consumed, m.fed)
 	}
 	over := last && m.known == complete || m.stopped && open == 0 || m.halfClosed && m.known == complete
 	if idle && over != m.closed || m.closed && !over {
-		t.Fatalf("hung up: %v; %d commands of %d are answered, half-closed %v, stopped %v", m.closed, m.known, complete, m.halfClosed, m.stopped)
+		t.Fatalf("hung up: %v; %d commands of %d are answered, half-closed %v, stopped %v",
+			m.closed, m.known, complete, m.halfClosed, m.stopped)
 	}
 }
 

@@ -45,7 +45,9 @@ type memory struct {
 	recalledAt actor.Instant // when that began
 	calledBack bool          // the connection ends for that reason
 	pollsEnded int           // how often reads that wait were answered for that reason
-	waitsEnded bool          // reads that waited for events were answered because input came behind them that it could not take
+	// waitsEnded says that reads which waited for events were answered because input came behind them that it could not
+	// take.
+	waitsEnded bool
 	lastInput  actor.Instant
 	busy       bool   // something is lent or kept that an idle connection can do without
 	idleSet    bool   // the timer for that is set

@@ -66,7 +66,8 @@ func TestSession_PutOffBehindAWait(t *testing.T) {
 	newHarness(t, Builtin(), store, Options{}).do("EAPPEND", "orders", "Made", "PAYLOAD", strings.Repeat("x", 3000))
 	h := newHarness(t, Builtin(), store, Options{Budget: true, FreeBytes: 1500, OutputMax: 4000})
 	h.do("ESCAN", "none", "-", "+") // from now on, replies are expected to be small
-	h.input(onWire("ESCAN", "orders", "-", "+") + onWire("ESCAN", "orders", "-", "+") + onWire("EREAD", "none", "FROM", "0", "BLOCK", "0"))
+	h.input(onWire("ESCAN", "orders", "-", "+") + onWire("ESCAN", "orders", "-", "+") + onWire("EREAD", "none", "FROM",
+		"0", "BLOCK", "0"))
 	if len(store.pending) != 3 {
 		t.Fatalf("%d reads are under way, expected 3", len(store.pending))
 	}

@@ -59,7 +59,8 @@ const (
 
 // anything is mostly appends and reads.
 var anything = []saying{
-	saysPing, saysEcho, saysAppend, saysAppend, saysAppend, saysMulti, saysVersion, saysScan, saysScan, saysPartition, saysSequence,
+	saysPing, saysEcho, saysAppend, saysAppend, saysAppend, saysMulti, saysVersion, saysScan, saysScan,
+	saysPartition, saysSequence,
 	saysGet, saysHello2, saysHello3, saysNonsense, saysWrong,
 }
 
@@ -87,7 +88,8 @@ func (m *model) draw(t *rapid.T, kinds []saying) *said {
 		c.wire = onWire("EAPPEND", c.stream, "Made", "EVENT_ID", c.ids[0], "EXPECTED_VERSION", c.expected)
 	case saysMulti:
 		c.ids = []string{m.newID(), m.newID()}
-		c.wire = onWire("EMAPPEND", key(c.stream), c.stream, "Made", "EVENT_ID", c.ids[0], c.stream+"-x", "Made", "EVENT_ID", c.ids[1])
+		c.wire = onWire("EMAPPEND", key(c.stream), c.stream, "Made", "EVENT_ID", c.ids[0], c.stream+"-x",
+			"Made", "EVENT_ID", c.ids[1])
 	case saysVersion:
 		c.wire = onWire("ESVER", c.stream)
 	case saysSequence:
@@ -153,7 +155,8 @@ func (m *model) judge(c *said, v resp3.Value, n int, o Options) string {
 		return fmt.Sprintf(format, args...)
 	}
 	fails := func(code Code) string {
-		return must(v.Kind == resp3.KindError && strings.HasPrefix(v.Text(), string(code)+" "), "want an error with the code %s", code)
+		return must(v.Kind == resp3.KindError && strings.HasPrefix(v.Text(), string(code)+" "),
+			"want an error with the code %s", code)
 	}
 	if c.failed {
 		return fails(Unavailable)
@@ -165,17 +168,21 @@ func (m *model) judge(c *said, v resp3.Value, n int, o Options) string {
 		return must(v.Kind == resp3.KindBulk && v.Text() == strings.Repeat("x", c.size), "want %d bytes", c.size)
 	case saysAppend:
 		version, sequence := len(inStream(c.stream)), len(inPartition())
-		holds := map[string]bool{"any": true, "exists": version > 0, "empty": version == 0, "0": version == 1, "1": version == 2}
+		holds := map[string]bool{
+			"any": true, "exists": version > 0, "empty": version == 0, "0": version == 1, "1": version == 2,
+		}
 		if !holds[c.expected] {
 			return fails(WrongVer)
 		}
 		m.log = append(m.log, stored{c.ids[0], c.stream, c.stream})
-		return must(number(v, "stream_version") == version && number(v, "partition_sequence") == sequence && word(v, "event_id") == c.ids[0],
+		return must(number(v, "stream_version") == version && number(v, "partition_sequence") == sequence &&
+			word(v, "event_id") == c.ids[0],
 			"want version %d and sequence %d of event %s", version, sequence, c.ids[0])
 	case saysMulti:
 		first := len(inPartition())
 		m.log = append(m.log, stored{c.ids[0], c.stream, c.stream}, stored{c.ids[1], c.stream + "-x", c.stream})
-		return must(number(v, "first_partition_sequence") == first && number(v, "last_partition_sequence") == first+1, "want sequences %d and %d", first, first+1)
+		return must(number(v, "first_partition_sequence") == first && number(v, "last_partition_sequence") == first+1,
+			"want sequences %d and %d", first, first+1)
 	case saysVersion:
 		return m.last(v, len(inStream(c.stream)))
 	case saysSequence:
@@ -191,7 +198,8 @@ func (m *model) judge(c *said, v resp3.Value, n int, o Options) string {
 		return must(word(v, "event_id") == c.ids[0], "want event %s", c.ids[0])
 	case saysHello2, saysHello3:
 		m.three = c.kind == saysHello3
-		return must(number(v, "proto") == 2+int(c.kind-saysHello2) && (v.Kind == resp3.KindMap) == m.three, "want the greeting of RESP3: %v", m.three)
+		return must(number(v, "proto") == 2+int(c.kind-saysHello2) && (v.Kind == resp3.KindMap) == m.three,
+			"want the greeting of RESP3: %v", m.three)
 	case saysWrong:
 		return fails(InvalidArg)
 	case saysQuit:

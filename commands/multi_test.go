@@ -10,7 +10,8 @@ func TestSession_Multi(t *testing.T) {
 	f := func(end string, wantLast string) {
 		t.Helper()
 		h := newHarness(t, Builtin(), newFakeStore(), Options{})
-		h.input(lines("EAPPEND orders Before\nMULTI\nEAPPEND orders A\nESVER orders\nEMAPPEND 550e8400-e29b-41d4-a716-446655440000 orders B\n" + end + "\nEAPPEND orders After\nESVER orders"))
+		h.input(lines("EAPPEND orders Before\nMULTI\nEAPPEND orders A\nESVER orders\n" +
+			"EMAPPEND 550e8400-e29b-41d4-a716-446655440000 orders B\n" + end + "\nEAPPEND orders After\nESVER orders"))
 		h.settle()
 		frames := h.frames()
 		if len(frames) != 8 {
@@ -20,7 +21,8 @@ func TestSession_Multi(t *testing.T) {
 			t.Errorf("%s: MULTI is answered with %q", end, frames[1])
 		}
 		for _, frame := range frames[2:5] {
-			if !strings.Contains(frame, " was not run: it came after MULTI, but there are no transactions as in Redis; EMAPPEND ") {
+			if !strings.Contains(frame,
+				" was not run: it came after MULTI, but there are no transactions as in Redis; EMAPPEND ") {
 				t.Errorf("%s: a command after MULTI is answered with %q", end, frame)
 			}
 		}
@@ -34,7 +36,8 @@ func TestSession_Multi(t *testing.T) {
 			t.Errorf("%s: %d requests to the store, want 3", end, got)
 		}
 	}
-	f("EXEC", "-EXECABORT nothing was run: there are no transactions as in Redis; EMAPPEND appends several events as one\r\n")
+	f("EXEC",
+		"-EXECABORT nothing was run: there are no transactions as in Redis; EMAPPEND appends several events as one\r\n")
 	f("DISCARD", "+OK\r\n")
 	f("RESET", "+RESET\r\n")
 }

@@ -8,11 +8,13 @@ import (
 // Options are the settings of a session. A field that is zero has its default, the last value
 // in its comment.
 type Options struct {
-	Strict        bool          // append.strict_versioning: every append needs EXPECTED_VERSION, a number or empty
-	Inflight      int           // session.inflight: most commands without a reply; 1024
-	InflightBytes int           // session.inflight_bytes: most bytes of these commands, except that one may exceed it; 8 MiB
-	OutputMax     int           // session.output_max: with more unsent bytes of replies, no commands are accepted; 1 MiB
-	ReplyMax      int           // reply.max_bytes: most bytes of the reply to a scan, except that one event may exceed it; 8 MiB
+	Strict   bool // append.strict_versioning: every append needs EXPECTED_VERSION, a number or empty
+	Inflight int  // session.inflight: most commands without a reply; 1024
+	// session.inflight_bytes: most bytes of these commands, except that one may exceed it; 8 MiB.
+	InflightBytes int
+	OutputMax     int // session.output_max: with more unsent bytes of replies, no commands are accepted; 1 MiB
+	// reply.max_bytes: most bytes of the reply to a scan, except that one event may exceed it; 8 MiB.
+	ReplyMax      int
 	OutputTimeout actor.Instant // session.output_timeout: a client that reads nothing for this long is disconnected; 60 s
 	Subscriptions int           // session.subscriptions: most subscriptions of a connection; 16384
 	Count         int           // scan.count: events of a scan without COUNT; 100

@@ -5,8 +5,8 @@ import (
 	"sierradb/core/event"
 )
 
-// Page builds the reply of a scan, the map {has_more, events}, {has_more, position, events} or {has_more, streams}, while the store finds
-// the events. It is the [event.Sink] of the scan's query.
+// Page builds the reply of a scan, the map {has_more, events}, {has_more, position, events} or {has_more, streams},
+// while the store finds the events. It is the [event.Sink] of the scan's query.
 //
 // The header of the reply contains the number of events, so it is written last, into space that
 // was left free in front of the first event.

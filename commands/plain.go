@@ -31,8 +31,10 @@ var Multi = Module{
 		Group:   "transaction",
 		Flags:   Connection,
 		Notes: []string{
-			"In SierraDB, a transaction is a single command, EMAPPEND. A pipeline doesn't need MULTI: its commands are sent together and answered in order, " +
-				"and its appends share a sync of the disk. In redis-py that is pipeline(transaction=False), in go-redis Pipeline, in node-redis execAsPipeline, in ioredis pipeline().",
+			"In SierraDB, a transaction is a single command, EMAPPEND. A pipeline doesn't need MULTI: " +
+				"its commands are sent together and answered in order, " +
+				"and its appends share a sync of the disk. In redis-py that is pipeline(transaction=False), " +
+				"in go-redis Pipeline, in node-redis execAsPipeline, in ioredis pipeline().",
 			"After MULTI, every command of the connection fails without being run, until EXEC, DISCARD, RESET or QUIT.",
 		},
 		Returns:  "OK, so that client libraries go on to EXEC, which ends this.",

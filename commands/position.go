@@ -94,12 +94,13 @@ func (c *pullCommand) runPull(call *Call, sources []event.Source) {
 	call.Query(&c.req)
 }
 
-// position reads what FROM got in place of a number or a word. It returns false if that is no position of this store; then
-// the command is answered.
+// position reads what FROM got in place of a number or a word. It returns false if that is no position of this store;
+// then the command is answered.
 func (c *Call) position(dst *event.Position, text []byte) bool {
 	p, err := event.ParsePosition(text, c.s.store.Info().Buckets, c.s.partitions)
 	if err != nil {
-		c.Fail(Errorf(InvalidArg, "FROM must be a number, LATEST or a position that this store has returned, got %s", quote(text)))
+		c.Fail(Errorf(InvalidArg, "FROM must be a number, LATEST or a position that this store has returned, got %s",
+			quote(text)))
 		return false
 	}
 	*dst = p
@@ -108,5 +109,6 @@ func (c *Call) position(dst *event.Position, text []byte) bool {
 
 // positionMax returns the most bytes that a position of some sources takes in a reply or push, with its name.
 func (s *Session) positionMax(sources []event.Source) int {
-	return event.PositionMax(s.store.Info().Buckets, min(len(sources), s.partitions)) + len("+position\r\n$1000000\r\n\r\n")
+	return event.PositionMax(s.store.Info().Buckets, min(len(sources), s.partitions)) +
+		len("+position\r\n$1000000\r\n\r\n")
 }

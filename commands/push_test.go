@@ -58,7 +58,8 @@ func TestPush_BehindReply(t *testing.T) {
 	}
 	h.answer(0)
 	frames := h.frames()
-	if len(frames) != 4 || frames[0] != "_\r\n" || frames[1][0] != '+' || !strings.Contains(frames[2], "subscribe") || !strings.Contains(frames[3], "message") {
+	if len(frames) != 4 || frames[0] != "_\r\n" || frames[1][0] != '+' || !strings.Contains(frames[2], "subscribe") ||
+		!strings.Contains(frames[3], "message") {
 		t.Errorf("got %q", frames)
 	}
 }
@@ -94,7 +95,8 @@ func TestPush_Protocol(t *testing.T) {
 	// that answer is still in RESP3.
 	h.input(onWire("EAPPEND", "a", "Made") + onWire("HELLO", "2"))
 	h.settle()
-	if frames := h.frames(); len(frames) != 3 || !strings.HasPrefix(frames[0], ">4") || !strings.HasPrefix(frames[2], "*22") {
+	if frames := h.frames(); len(frames) != 3 || !strings.HasPrefix(frames[0], ">4") ||
+		!strings.HasPrefix(frames[2], "*22") {
 		t.Errorf("around HELLO 2 come %.40q", frames)
 	}
 	shell := newHarness(t, Builtin(), newFakeStore(), Options{})

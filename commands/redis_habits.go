@@ -4,12 +4,14 @@ import "strings"
 
 // redisHabits says what to use in place of commands that users of Redis are used to.
 var redisHabits = []struct{ names, instead string }{
-	{" XADD PUBLISH SPUBLISH SET SETEX SETNX GETSET APPEND MSET INCR INCRBY DECR DECRBY HSET HMSET HINCRBY LPUSH RPUSH SADD ZADD ",
+	{" XADD PUBLISH SPUBLISH SET SETEX SETNX GETSET APPEND MSET INCR INCRBY DECR DECRBY HSET HMSET HINCRBY " +
+		"LPUSH RPUSH SADD ZADD ",
 		"EAPPEND appends an event to a stream"},
 	{" JSON.SET JSON.MSET JSON.MERGE ", "EAPPEND stores a payload as it is, also JSON"},
 	{" JSON.GET JSON.MGET XRANGE XREVRANGE LRANGE ", "ESCAN reads the events of a stream"},
 	{" GET MGET HGET HGETALL HMGET ", "ESCAN reads the events of a stream, EGET one by its id"},
-	{" XREAD XREADGROUP BLPOP BRPOP BLMOVE LPOP RPOP ", "EREAD waits for the next event of a stream, ESUB subscribes to it"},
+	{" XREAD XREADGROUP BLPOP BRPOP BLMOVE LPOP RPOP ",
+		"EREAD waits for the next event of a stream, ESUB subscribes to it"},
 	{" XGROUP XACK XCLAIM XAUTOCLAIM XPENDING ", "ESUB with WINDOW and EACK lets a consumer acknowledge events"},
 	{" SUBSCRIBE PSUBSCRIBE SSUBSCRIBE ", "ESUB subscribes to streams, EPSUB to partitions"},
 	{" UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE ", "EUNSUB ends a subscription"},
@@ -21,7 +23,8 @@ var redisHabits = []struct{ names, instead string }{
 	{" CONFIG ", "settings are in the server's configuration file and flags"},
 	{" MONITOR SLOWLOG ", "INFO and the server's log say how it is doing"},
 	{" SHUTDOWN ", "SIGTERM stops the server"},
-	{" EVAL EVALSHA FCALL SCRIPT FUNCTION ", "there are no scripts; EXPECTED_VERSION makes an append depend on what was read"},
+	{" EVAL EVALSHA FCALL SCRIPT FUNCTION ",
+		"there are no scripts; EXPECTED_VERSION makes an append depend on what was read"},
 }
 
 // habitOf returns what to use in place of a command of Redis, "" for any other name.

@@ -21,7 +21,8 @@ const useEMAppend = "there are no transactions as in Redis; EMAPPEND appends sev
 // afterMulti is the error for a command between MULTI and EXEC. Client libraries show it, and not the
 // one of EXEC, so it says all that their users need.
 func afterMulti(name string) *Error {
-	return Errorf(Err, "%s was not run: it came after MULTI, but %s. A pipeline needs no MULTI (redis-py: pipeline(transaction=False)). EXEC or DISCARD ends this", name, useEMAppend)
+	return Errorf(Err, "%s was not run: it came after MULTI, but %s. A pipeline needs no MULTI (redis-py: "+
+		"pipeline(transaction=False)). EXEC or DISCARD ends this", name, useEMAppend)
 }
 
 // besideEvents is the error for a command on a connection that gets events in RESP2. They are arrays, as
@@ -33,6 +34,7 @@ func besideEvents(name string, set *Set) *Error {
 			allowed = append(allowed, spec.Name)
 		}
 	}
-	return Errorf(Err, "%s was not run: this connection has a subscription, and in RESP2 events look like replies. Expected %s; "+
-		"use another connection, or send HELLO 3 before you subscribe", name, joinOr(allowed))
+	return Errorf(Err,
+		"%s was not run: this connection has a subscription, and in RESP2 events look like replies. Expected %s; "+
+			"use another connection, or send HELLO 3 before you subscribe", name, joinOr(allowed))
 }

@@ -210,7 +210,8 @@ func (s *Session) runCommands() {
 		if s.reader.Buffered() > 0 && s.loanFor == forNothing && s.outstanding() > 0 && s.at(s.head).waitsForEvents() {
 			s.env.Hooks.Sometimes("commands/wait-ends-for-input")
 			s.waitsEnded = true
-			s.store.CancelWaits(s.env, false) // the input behind it is not read any more: nobody would see that the client is gone
+			// The input behind it is not read any more: nobody would see that the client is gone.
+			s.store.CancelWaits(s.env, false)
 		}
 	}
 	s.reportConsumed(incomplete || s.closing)

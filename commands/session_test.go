@@ -113,7 +113,8 @@ func TestSession_CreditOfCommands(t *testing.T) {
 
 func TestSession_CreditOfBytes(t *testing.T) {
 	h := newHarness(t, Builtin(), newFakeStore(), Options{InflightBytes: 100})
-	small, large := onWire("EAPPEND", "orders", "Made"), onWire("EAPPEND", "orders", "Made", "PAYLOAD", strings.Repeat("x", 1000))
+	small, large := onWire("EAPPEND", "orders", "Made"),
+		onWire("EAPPEND", "orders", "Made", "PAYLOAD", strings.Repeat("x", 1000))
 	h.input(large + small + small + small + small + small)
 	if got := len(h.store.pending); got != 1 {
 		t.Fatalf("%d appends beside one that exceeds the credit, want 1", got)
@@ -183,7 +184,8 @@ func TestSession_ScansWaitForOutput(t *testing.T) {
 		}
 		h.answer(1)
 		if got := len(store.pending) - 1; got != next {
-			t.Fatalf("%d scans are under way after the first answer, want %d: %d bytes of replies wait", got, next, h.s.heldBytes)
+			t.Fatalf("%d scans are under way after the first answer, want %d: %d bytes of replies wait",
+				got, next, h.s.heldBytes)
 		}
 		h.settle()
 		if got := len(h.frames()); got != 41 {

@@ -146,10 +146,12 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 	}
 	switch {
 	case len(s.subs.list)+s.subs.opening >= s.o.Subscriptions:
-		call.Fail(Errorf(Busy, "a connection may have %d subscriptions (session.subscriptions): use another one, or end some with EUNSUB", s.o.Subscriptions))
+		call.Fail(Errorf(Busy, "a connection may have %d subscriptions (session.subscriptions): use another one, "+
+			"or end some with EUNSUB", s.o.Subscriptions))
 		return
 	case s.subs.sources+len(sources) > sourcesMax:
-		call.Fail(Errorf(Busy, "the subscriptions of a connection may follow %d streams and partitions in all: use another one, or end some with EUNSUB", sourcesMax))
+		call.Fail(Errorf(Busy, "the subscriptions of a connection may follow %d streams and partitions in all: "+
+			"use another one, or end some with EUNSUB", sourcesMax))
 		return
 	}
 	s.subs.opening++

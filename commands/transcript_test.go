@@ -122,7 +122,9 @@ func playTranscript(t *testing.T, text string) string {
 
 // failures are what @fail may make the store answer.
 var failures = map[string]error{
-	"damage":      &event.DamageError{File: "bucket-03/0001.seg", Offset: 4096, Reason: "crc is 00000000, expected 12345678"},
+	"damage": &event.DamageError{
+		File: "bucket-03/0001.seg", Offset: 4096, Reason: "crc is 00000000, expected 12345678",
+	},
 	"idconflict":  &event.IDConflictError{},
 	"toolarge":    fmt.Errorf("%w: transaction of 300 bytes, a segment takes 200", event.ErrTooLarge),
 	"busy":        event.ErrBusy,

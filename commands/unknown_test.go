@@ -71,7 +71,8 @@ func TestEditDistance_IsSymmetric(t *testing.T) {
 		letters := rapid.StringMatching(`[abc.]{0,12}`)
 		a, b := letters.Draw(t, "a"), letters.Draw(t, "b")
 		d := EditDistance(a, b, 1)
-		if d != EditDistance(b, a, 1) || (d == 0) != (a == b) || d > max(len(a), len(b)) || d < max(len(a), len(b))-min(len(a), len(b)) {
+		if d != EditDistance(b, a, 1) || (d == 0) != (a == b) || d > max(len(a), len(b)) ||
+			d < max(len(a), len(b))-min(len(a), len(b)) {
 			t.Fatalf("EditDistance(%q, %q) = %d, the other way %d", a, b, d, EditDistance(b, a, 1))
 		}
 	})

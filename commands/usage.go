@@ -28,7 +28,10 @@ func (h *Usage) Output() int { return h.Complete + h.Unsent }
 // counters that limit it. It is meant for checks: the simulator calls it after every Step. Once
 // the connection is lost, a session holds no commands.
 func (s *Session) Usage() Usage {
-	h := Usage{Commands: s.tail, Open: s.outstanding(), Unsent: s.unsent, Lent: s.lent, Claimed: s.claimed, Recalled: s.recalled, Borrows: s.loanFor != forNothing, Ended: s.calledBack, PollsEnded: s.pollsEnded, WaitsEnded: s.waitsEnded}
+	h := Usage{
+		Commands: s.tail, Open: s.outstanding(), Unsent: s.unsent, Lent: s.lent, Claimed: s.claimed, Recalled: s.recalled,
+		Borrows: s.loanFor != forNothing, Ended: s.calledBack, PollsEnded: s.pollsEnded, WaitsEnded: s.waitsEnded,
+	}
 	for seq := s.head; seq != s.tail; seq++ {
 		c := s.at(seq)
 		h.Bytes += c.bytes

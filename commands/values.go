@@ -59,8 +59,8 @@ func (a *Args) UUID(name string) uuid.UUID {
 	return id
 }
 
-// PartitionKey reads a partition key: a UUID or {name}, which stands for the key of the stream of that name if nobody gives it
-// another one.
+// PartitionKey reads a partition key: a UUID or {name}, which stands for the key of the stream of that name if nobody
+// gives it another one.
 func (a *Args) PartitionKey() uuid.UUID {
 	const name = "partition key"
 	w, ok := a.nextArg(name)
@@ -89,7 +89,8 @@ func (a *Args) OtherKey(s *event.Selection) { s.Stream.Key, s.Home = a.Partition
 func (a *Args) LivesThere(stream string) {
 	if a.neighbour != nil && a.err == nil && route.TagOf(stream) != string(route.TagOf(a.neighbour)) {
 		tag := route.TagOf(a.neighbour)
-		a.Fail(Errorf(InvalidArg, "stream %s does not live with {%s}: its id must be %s, or contain {%s}", quote([]byte(stream)), a.neighbour, quote(tag), tag))
+		a.Fail(Errorf(InvalidArg, "stream %s does not live with {%s}: its id must be %s, or contain {%s}",
+			quote([]byte(stream)), a.neighbour, quote(tag), tag))
 	}
 }
 

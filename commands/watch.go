@@ -32,7 +32,8 @@ func (watch) Parse(a *Args) error {
 }
 
 func (watch) Run(call *Call) {
-	call.Fail(Errorf(Err, "WATCH is not supported: %s. An append with EXPECTED_VERSION fails if the stream has changed since it was read", useEMAppend))
+	call.Fail(Errorf(Err, "WATCH is not supported: %s. An append with EXPECTED_VERSION fails if the stream has "+
+		"changed since it was read", useEMAppend))
 }
 
 func (watch) Done(*Call) {}

@@ -50,9 +50,11 @@ func (f *Founding) validate(node int, id uint64) error {
 	case n < 1 || n > MembersMax:
 		return fmt.Errorf("%w: a cluster is founded by 1 to %d nodes, got %d", event.ErrInvalid, MembersMax, n)
 	case id > raftIDMax || slices.ContainsFunc(f.Members, func(m event.Member) bool { return m.ID == id }):
-		return fmt.Errorf("%w: a node that joins needs a Raft id of its own of 1 to %d, got %d", event.ErrInvalid, uint64(raftIDMax), id)
+		return fmt.Errorf("%w: a node that joins needs a Raft id of its own of 1 to %d, got %d",
+			event.ErrInvalid, uint64(raftIDMax), id)
 	case node < 0 || node >= n && id == 0:
-		return fmt.Errorf("%w: the index of a node must be 0 to %d in a cluster of %d nodes, got %d", event.ErrInvalid, n-1, n, node)
+		return fmt.Errorf("%w: the index of a node must be 0 to %d in a cluster of %d nodes, got %d",
+			event.ErrInvalid, n-1, n, node)
 	case f.Cluster == uuid.Nil:
 		return fmt.Errorf("%w: a founding needs the id of the cluster", event.ErrInvalid)
 	}
@@ -185,13 +187,15 @@ func decodeGroup(b []byte, n, crc uint32) (g group, ok bool) {
 // checkFounding compares the options with the founding of the existing store.
 func (id identity) checkFounding(node int, f *Founding) error {
 	if node != int(id.group.node) {
-		return fmt.Errorf("%w: this is node %d, but the data directory belongs to node %d of its cluster: set node.index and node.count (--node-index, --node-count) as before", event.ErrInvalid, node, id.group.node)
+		return fmt.Errorf("%w: this is node %d, but the data directory belongs to node %d of its cluster: "+
+			"set node.index and node.count (--node-index, --node-count) as before", event.ErrInvalid, node, id.group.node)
 	}
 	if f == nil {
 		return nil
 	}
 	differs := func(what string, given, existing any) error {
-		return fmt.Errorf("%w: the cluster's founding has %s %v, but this data directory was made with %v", event.ErrInvalid, what, given, existing)
+		return fmt.Errorf("%w: the cluster's founding has %s %v, but this data directory was made with %v",
+			event.ErrInvalid, what, given, existing)
 	}
 	members := id.group.list()
 	switch {
@@ -200,7 +204,8 @@ func (id identity) checkFounding(node int, f *Founding) error {
 	case f.Cluster != id.cluster:
 		return differs("the cluster id", f.Cluster, id.cluster)
 	case f.Salt != id.salt:
-		return fmt.Errorf("%w: the cluster's founding has another salt than this data directory", event.ErrInvalid) // it is secret
+		// The salt is secret, so the error does not show it.
+		return fmt.Errorf("%w: the cluster's founding has another salt than this data directory", event.ErrInvalid)
 	}
 	for i, m := range f.Members {
 		if m != members[i] {

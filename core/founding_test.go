@@ -28,7 +28,8 @@ func TestOpen_Founding(t *testing.T) {
 		}
 		o.Founding = nil // an existing store has its own
 		s = open(t, fs, o)
-		if s.Node() != node || s.Cluster() != founding.Cluster || s.Salt() != founding.Salt || !slices.Equal(s.Members(), founding.Members) || s.Formed() {
+		if s.Node() != node || s.Cluster() != founding.Cluster || s.Salt() != founding.Salt ||
+			!slices.Equal(s.Members(), founding.Members) || s.Formed() {
 			t.Fatalf("node %d: %+v", node, s.identity)
 		}
 		if err := s.SetFormed(); err != nil {
@@ -73,9 +74,13 @@ func TestOpen_OtherFounding(t *testing.T) {
 	f(fs, func(_ *Options, f *Founding) { f.Members[2].ID = 5 }, "for node 2 the Raft id 5")
 	f(fs, func(_ *Options, f *Founding) { f.Members[2].ID = f.Members[0].ID }, "two nodes")
 	f(fs, func(_ *Options, f *Founding) { f.Members[2].Node = 0 }, "member 2 of a founding must be of node 2, got node 0")
-	f(fs, func(_ *Options, f *Founding) { f.Members = f.Members[:2] }, "as number of nodes 2, but this data directory was made with 3")
+	f(fs, func(_ *Options, f *Founding) {
+		f.Members = f.Members[:2]
+	}, "as number of nodes 2, but this data directory was made with 3")
 	f(fs, func(_ *Options, f *Founding) { f.Members = nil }, "founded by 1 to 7 nodes, got 0")
-	f(vfs.NewMem(vfs.MemOptions{}), func(o *Options, _ *Founding) { o.Founding = nil }, "a new store of node 1 needs the founding")
+	f(vfs.NewMem(vfs.MemOptions{}), func(o *Options, _ *Founding) {
+		o.Founding = nil
+	}, "a new store of node 1 needs the founding")
 }
 
 // TestOpen_Grown: a node that was alone knows whether it is one of several now, and is the same store all the time.

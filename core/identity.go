@@ -31,7 +31,8 @@ func (id Identity) Index() int { return int(id.group.node) }
 // Members returns the replicas with which each bucket was founded.
 func (id Identity) Members() []event.Member { return id.group.list() }
 
-// HasPeers reports whether the node is one of several. One that was founded alone is as long as it is started like that.
+// HasPeers reports whether the node is one of several. One that was founded alone is as long as it is started like
+// that.
 func (id Identity) HasPeers() bool {
 	return len(id.Members()) > 1 || id.group.own != 0 || id.group.grown
 }
@@ -39,8 +40,8 @@ func (id Identity) HasPeers() bool {
 // Formed reports whether replicas may vote; see [Store.Formed].
 func (id Identity) Formed() bool { return id.group.isFormed() }
 
-// Alone returns the identity of a store that goes on without the other nodes of its cluster. Changes of members up to a term
-// don't count any more; see [Founding.RestoredAt].
+// Alone returns the identity of a store that goes on without the other nodes of its cluster. Changes of members up to a
+// term don't count any more; see [Founding.RestoredAt].
 func (id Identity) Alone(restoredAt uint64) Identity {
 	id.group = group{since: restoredAt}
 	return id
@@ -49,10 +50,11 @@ func (id Identity) Alone(restoredAt uint64) Identity {
 // RestoredAt is the last term of the lost cluster that the store was restored from; see [Founding.RestoredAt].
 func (id Identity) RestoredAt() uint64 { return id.group.since }
 
-// Same reports whether two directories hold the same store, or copies of it. Their nodes may differ, and their clusters: a restored
-// copy has one of its own.
+// Same reports whether two directories hold the same store, or copies of it. Their nodes may differ, and their
+// clusters: a restored copy has one of its own.
 func (id Identity) Same(other Identity) bool {
-	return id.Salt == other.Salt && id.Buckets == other.Buckets && id.Partitions == other.Partitions && id.SegmentSize == other.SegmentSize
+	return id.Salt == other.Salt && id.Buckets == other.Buckets && id.Partitions == other.Partitions &&
+		id.SegmentSize == other.SegmentSize
 }
 
 // ReadIdentity reads store.state. It takes no lock and changes nothing. warnings says that one
@@ -64,7 +66,8 @@ func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 		return id, nil, err
 	}
 	return Identity{Cluster: f.id.cluster, Node: f.id.node, Buckets: f.id.buckets, Partitions: f.id.partitions,
-		SegmentSize: f.id.segmentSize, Salt: f.id.salt, Complete: f.id.bucketsMade, group: f.id.group, seq: f.id.seq}, f.warnings, nil
+			SegmentSize: f.id.segmentSize, Salt: f.id.salt, Complete: f.id.bucketsMade, group: f.id.group, seq: f.id.seq},
+		f.warnings, nil
 }
 
 // IdentitySize is the size of store.state in bytes.
@@ -76,7 +79,8 @@ const seqSkip = 1 << 20
 
 // EncodeIdentity returns the content of a store.state that takes the place of a damaged or lost one.
 func EncodeIdentity(id Identity) []byte {
-	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets, partitions: id.Partitions,
+	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets,
+		partitions:  id.Partitions,
 		segmentSize: id.SegmentSize, salt: id.Salt, bucketsMade: id.Complete, group: id.group}.encode()
 	b := make([]byte, IdentitySize)
 	copy(b, slot)

@@ -118,7 +118,8 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 func (o *Options) validate() error {
 	switch {
 	case o.SegmentSize != 0 && (o.SegmentSize < segment.SizeMin || o.SegmentSize > segment.SizeMax):
-		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d", event.ErrInvalid, segment.SizeMin, int64(segment.SizeMax), o.SegmentSize)
+		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
+			event.ErrInvalid, segment.SizeMin, int64(segment.SizeMax), o.SegmentSize)
 	case o.ReadOnly && o.Buckets == 0 && o.Partitions == 0:
 		return nil
 	case o.Buckets < 1 || o.Buckets > CountMax:
@@ -209,7 +210,8 @@ func (s *Store) checkFixed(o Options) error {
 		return &FixedSettingError{Setting: "partition.count", Configured: o.Partitions, Existing: s.identity.partitions}
 	}
 	if o.SegmentSize != 0 && o.SegmentSize != s.identity.segmentSize {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("segment.size_bytes is %d, but this data directory was made with %d, which stays in use", o.SegmentSize, s.identity.segmentSize))
+		s.Warnings = append(s.Warnings, fmt.Sprintf("segment.size_bytes is %d, but this data directory was made with "+
+			"%d, which stays in use", o.SegmentSize, s.identity.segmentSize))
 	}
 	if !o.ReadOnly {
 		return s.identity.checkFounding(o.Node, o.Founding)
@@ -296,8 +298,8 @@ func (s *Store) SetFormed() error {
 	return nil
 }
 
-// beginLife gives this life of a node of a cluster its number: that of a write of store.state. That also notes whether a node that
-// was founded alone is one of several now: else only its log would say so, the end of which may be lost.
+// beginLife gives this life of a node of a cluster its number: that of a write of store.state. That also notes whether
+// a node that was founded alone is one of several now: else only its log would say so, the end of which may be lost.
 func (s *Store) beginLife(nodes int) error {
 	group := &s.identityFile.id.group
 	grown := nodes > 1 && len(s.Members()) == 1 && group.own == 0

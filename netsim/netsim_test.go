@@ -117,7 +117,8 @@ func TestNet_Connected(t *testing.T) {
 		from, to int
 		now      actor.Instant
 		want     bool
-	}{{0, 1, 0, false}, {1, 0, 0, true}, {1, 2, 9 * ms, false}, {0, 1, 10 * ms, true}, {1, 2, 10 * ms, true}, {2, 2, 0, true}} {
+	}{{0, 1, 0, false}, {1, 0, 0, true}, {1, 2, 9 * ms, false}, {0, 1, 10 * ms, true},
+		{1, 2, 10 * ms, true}, {2, 2, 0, true}} {
 		if got := n.Connected(c.from, c.to, c.now); got != c.want {
 			t.Errorf("from %d to %d at %d: connected %v", c.from, c.to, c.now, got)
 		}

@@ -117,7 +117,9 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	}
 	hooks := newEventLogger(o.Logger)
 	db.runner = NewRunner(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
-	startup := Startup{Rand: seed, LockOwner: fmt.Sprintf("process %d", os.Getpid()), Version: Version, Hooks: hooks, Found: hooks.found}
+	startup := Startup{
+		Rand: seed, LockOwner: fmt.Sprintf("process %d", os.Getpid()), Version: Version, Hooks: hooks, Found: hooks.found,
+	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})
 		begin = time.Now()
@@ -140,9 +142,9 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	return db, nil
 }
 
-// ballastSize is how much memory a database takes and never touches, so that it costs nothing but addresses. The garbage collector
-// runs when there is as much garbage as there is memory in use. A node uses a few megabytes and makes garbage with each
-// command: without ballast, the collector would take a third of its processor time.
+// ballastSize is how much memory a database takes and never touches, so that it costs nothing but addresses. The
+// garbage collector runs when there is as much garbage as there is memory in use. A node uses a few megabytes and makes
+// garbage with each command: without ballast, the collector would take a third of its processor time.
 const ballastSize = 32 << 20
 
 // mendFor is how long a damaged bucket waits for other nodes that may be about to start, as all do after a power cut.
@@ -186,7 +188,8 @@ func newSeed() (*actor.Rand, error) {
 
 func (db *DB) describe() {
 	s := db.node.Store()
-	db.report.ID, db.report.Buckets, db.report.Partitions, db.report.SegmentSize = s.ID(), s.Buckets(), s.Partitions(), s.SegmentSize()
+	db.report.ID, db.report.Buckets, db.report.Partitions, db.report.SegmentSize = s.ID(), s.Buckets(),
+		s.Partitions(), s.SegmentSize()
 	db.report.Warnings = append(s.Warnings, mended(s)...)
 	db.report.Holes = db.node.Holes()
 	for _, err := range db.node.Damaged() {
@@ -207,17 +210,20 @@ func mended(s *core.Store) (warnings []string) {
 		r := b.Report()
 		cut += r.Cut
 		for _, file := range r.Derived {
-			warnings = append(warnings, fmt.Sprintf("the header of %s is damaged; nothing is lost, because the log before it says the same", file))
+			warnings = append(warnings,
+				fmt.Sprintf("the header of %s is damaged; nothing is lost, because the log before it says the same", file))
 		}
 		for _, flaw := range r.IndexFlaws {
 			warnings = append(warnings, fmt.Sprintf("an index file can't be used, and is made anew from the log: %v", flaw))
 		}
 		if r.StateRebuilt {
-			warnings = append(warnings, fmt.Sprintf("raft.state of bucket %d was lost or damaged and is rebuilt from the log", i))
+			warnings = append(warnings,
+				fmt.Sprintf("raft.state of bucket %d was lost or damaged and is rebuilt from the log", i))
 		}
 	}
 	if cut > 0 {
-		warnings = append(warnings, fmt.Sprintf("the last process was stopped while it wrote: %d bytes of unfinished writes are cut off, none of them acknowledged", cut))
+		warnings = append(warnings, fmt.Sprintf("the last process was stopped while it wrote: "+
+			"%d bytes of unfinished writes are cut off, none of them acknowledged", cut))
 	}
 	return warnings
 }
@@ -273,7 +279,8 @@ func prepare(t *event.Transaction) error {
 		ev.GivenID = ev.ID != uuid.Nil
 		ev.GivenTime = ev.GivenTime || ev.Timestamp != 0
 		if ev.Timestamp < 0 || ev.Timestamp > event.TimestampMax {
-			return fmt.Errorf("%w: event %d: timestamp must be 0 to %d ms, got %d", event.ErrInvalid, i, int64(event.TimestampMax), ev.Timestamp)
+			return fmt.Errorf("%w: event %d: timestamp must be 0 to %d ms, got %d",
+				event.ErrInvalid, i, int64(event.TimestampMax), ev.Timestamp)
 		}
 	}
 	if t.Key == uuid.Nil {

@@ -9,8 +9,8 @@ import (
 	"sierradb/core"
 )
 
-// TestOpen_Existing: a start that refuses to make a database makes nothing at all. A directory without its volume would fill the
-// disk below it, or keep the volume from being mounted.
+// TestOpen_Existing: a start that refuses to make a database makes nothing at all. A directory without its volume would
+// fill the disk below it, or keep the volume from being mounted.
 func TestOpen_Existing(t *testing.T) {
 	mount := t.TempDir()
 	for _, dir := range []string{filepath.Join(mount, "volume", "db"), mount} {

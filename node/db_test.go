@@ -43,8 +43,10 @@ func TestOpen_Refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	var fixed *core.FixedSettingError
-	f("d", Options{Buckets: 4, Partitions: 8}, "bucket.count is 4, but this data directory was made with 2, which can't be changed; start with bucket.count = 2", event.ErrInvalid)
-	if _, err := Open("d", Options{Buckets: 2}); !errors.As(err, &fixed) || fixed.Setting != "partition.count" || fixed.Configured != 32 || fixed.Existing != 8 {
+	f("d", Options{Buckets: 4, Partitions: 8}, "bucket.count is 4, but this data directory was made with 2, "+
+		"which can't be changed; start with bucket.count = 2", event.ErrInvalid)
+	if _, err := Open("d", Options{Buckets: 2}); !errors.As(err, &fixed) || fixed.Setting != "partition.count" ||
+		fixed.Configured != 32 || fixed.Existing != 8 {
 		t.Errorf("open with another partition.count: %v", err)
 	}
 	if err := os.WriteFile("afile", nil, 0o600); err != nil {
@@ -55,7 +57,8 @@ func TestOpen_Refused(t *testing.T) {
 	if err := os.Remove(filepath.Join("d", "store.state")); err != nil {
 		t.Fatal(err)
 	}
-	f("d", Options{}, "open directory d: store.state: damaged at offset 0: the file is missing, but there are buckets", event.ErrDamaged)
+	f("d", Options{}, "open directory d: store.state: damaged at offset 0: the file is missing, but there are buckets",
+		event.ErrDamaged)
 }
 
 // TestOpenError shows what an ordinary test can't bring about on a real disk.
@@ -68,7 +71,8 @@ func TestOpenError(t *testing.T) {
 		}
 	}
 	f(fmt.Errorf("lock LOCK: %w", syscall.EROFS), "directory data can't be written: read-only file system")
-	f(fmt.Errorf("make store.state: %w", errors.Join(vfs.ErrNoSpace, syscall.ENOSPC)), "directory data can't be written: no space left on device")
+	f(fmt.Errorf("make store.state: %w", errors.Join(vfs.ErrNoSpace, syscall.ENOSPC)),
+		"directory data can't be written: no space left on device")
 	f(fmt.Errorf("reserve: %w", vfs.ErrNoSpace), "directory data can't be written: no space left on device")
 	f(fmt.Errorf("lock LOCK: %w", syscall.EACCES), "directory data can't be written: permission denied (lock LOCK)")
 	f(fmt.Errorf("open root data: %w", syscall.EACCES), "directory data can't be written: permission denied")

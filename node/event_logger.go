@@ -34,7 +34,8 @@ type damagedPlace struct {
 // more.
 const damagedMax = 1 << 12
 
-// damageEvery is how long nothing is logged of other damaged places in the same file: of a large hole, each read finds another part.
+// damageEvery is how long nothing is logged of other damaged places in the same file: of a large hole, each read finds
+// another part.
 const damageEvery = 10 * time.Second
 
 func newEventLogger(log *slog.Logger) *eventLogger {
@@ -52,9 +53,11 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.Forming:
 		j.log.Info("waiting for the other nodes of a new cluster", "missing", f.Missing, "refused", f.Refused)
 	case *event.Mending:
-		j.log.Warn("bucket is damaged: what it lacks is read from the other nodes", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
+		j.log.Warn("bucket is damaged: what it lacks is read from the other nodes", "bucket", f.Bucket,
+			"read_mib", f.Bytes>>20)
 	case *event.Reading:
-		j.log.Info("the log of a bucket is read, since index files are missing or it is damaged", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
+		j.log.Info("the log of a bucket is read, since index files are missing or it is damaged", "bucket", f.Bucket,
+			"read_mib", f.Bytes>>20)
 	case *event.Mended:
 		j.log.Warn("damage of the bucket was looked after", "bucket", f.Bucket, "what", f.What)
 	case *event.Amnesia:
@@ -65,7 +68,8 @@ func (j *eventLogger) Observe(fact any) {
 		if f.Over {
 			j.log.Info("the clocks of the nodes agree again", "node", f.Node)
 		} else {
-			j.log.Warn("the clock of another node differs: time stamps of events are wrong, set it or that of this node", "node", f.Node, "ahead", time.Duration(f.Ahead).Round(time.Second).String())
+			j.log.Warn("the clock of another node differs: time stamps of events are wrong, set it or that of this node",
+				"node", f.Node, "ahead", time.Duration(f.Ahead).Round(time.Second).String())
 		}
 	case *event.Joined:
 		j.log.Info("this node has caught up with the others, and votes in all buckets")
@@ -73,7 +77,8 @@ func (j *eventLogger) Observe(fact any) {
 		j.log.Info("another node has taken the place of a lost one", "node", f.Node)
 	case *event.Halted:
 		if f.Replaced {
-			j.log.Error("this node was replaced by another one: stop it, its data directory is not used any more", "bucket", f.Bucket)
+			j.log.Error("this node was replaced by another one: stop it, its data directory is not used any more",
+				"bucket", f.Bucket)
 			return
 		}
 		j.log.Error("bucket is read-only until the process starts again", "bucket", f.Bucket, "reason", f.Reason)
@@ -95,13 +100,17 @@ func (j *eventLogger) shortage(f *event.Shortage) {
 	case f.Err == nil:
 		j.log.Info("bucket has enough space and files again", "bucket", f.Bucket)
 	case errors.Is(f.Err, vfs.ErrOpenFiles) && f.Alone:
-		j.log.Error("too many open files: bucket refuses appends that need another one, reads go on (see ulimit -n)", "bucket", f.Bucket)
+		j.log.Error("too many open files: bucket refuses appends that need another one, reads go on (see ulimit -n)",
+			"bucket", f.Bucket)
 	case errors.Is(f.Err, vfs.ErrOpenFiles):
-		j.log.Error("too many open files: this node may lack new events of the bucket, and sends clients that need them to others (see ulimit -n)", "bucket", f.Bucket)
+		j.log.Error("too many open files: this node may lack new events of the bucket, and sends clients that need "+
+			"them to others (see ulimit -n)", "bucket", f.Bucket)
 	case errors.Is(f.Err, vfs.ErrNoMemory):
-		j.log.Error("out of memory: the system has none left for files, and appends to the bucket wait or are refused", "bucket", f.Bucket)
+		j.log.Error("out of memory: the system has none left for files, and appends to the bucket wait or are refused",
+			"bucket", f.Bucket)
 	case !f.Alone:
-		j.log.Error("disk is full: this node may lack new events of the bucket, and sends clients that need them to others", "bucket", f.Bucket)
+		j.log.Error("disk is full: this node may lack new events of the bucket, and sends clients that need them to others",
+			"bucket", f.Bucket)
 	default:
 		j.log.Error("disk is full: bucket refuses appends, reads go on", "bucket", f.Bucket)
 	}
@@ -120,11 +129,13 @@ func (j *eventLogger) leaderless(f *event.Leaderless) {
 func (j *eventLogger) amnesia(f *event.Amnesia) {
 	switch {
 	case !f.Over:
-		j.log.Info("a crash or damage cut the end of the bucket's log: this node does not vote before it has all of it again", "bucket", f.Bucket)
+		j.log.Info("a crash or damage cut the end of the bucket's log: this node does not vote before it has all of it again",
+			"bucket", f.Bucket)
 	case f.Known:
 		j.log.Info("the end of the bucket's log is complete again", "bucket", f.Bucket)
 	default:
-		j.log.Warn("too few nodes can tell whether the end of the bucket's log is complete: this node votes again", "bucket", f.Bucket)
+		j.log.Warn("too few nodes can tell whether the end of the bucket's log is complete: this node votes again",
+			"bucket", f.Bucket)
 	}
 }
 

@@ -78,9 +78,13 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		return err
 	}
 	if exists && o.Replaces {
-		return errors.Join(fmt.Errorf("%w: there is a database in the directory; replace-node makes a new one from the other nodes, so it needs an empty one", event.ErrInvalid), d.store.Close())
+		return errors.Join(fmt.Errorf("%w: there is a database in the directory; replace-node makes a new one from "+
+			"the other nodes, so it needs an empty one", event.ErrInvalid), d.store.Close())
 	}
-	self := Self{ID: d.options.ID, Node: o.Node, Nodes: o.Nodes, Life: 1, Files: files, Actors: []actor.ID{formation.ID(), reporterID()}}
+	self := Self{
+		ID: d.options.ID, Node: o.Node, Nodes: o.Nodes, Life: 1, Files: files,
+		Actors: []actor.ID{formation.ID(), reporterID()},
+	}
 	if d.store != nil {
 		// A node that was alone becomes the first of several, and others join it.
 		if n := len(d.store.Members()); n != o.Nodes && n != 1 {
@@ -104,7 +108,9 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 	formed := make(latch, 1)
 	db.runner.Add(callerID, formed)
 	defer db.runner.Remove(callerID)
-	settings := formation.Settings{Nodes: o.Nodes, Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize}
+	settings := formation.Settings{
+		Nodes: o.Nodes, Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize,
+	}
 	db.runner.Add(formation.ID(), formation.New(o.Node, settings, o.Replaces, d))
 	select {
 	case err = <-formed:
@@ -146,7 +152,8 @@ func (d *directory) mayGrow() error {
 		}
 		d.joined = append(d.joined, replica.JoinedBy(b.Changes(), d.store.RestoredAt())...)
 		if (!b.IsWhole() || b.Frozen() != nil) && !b.HadOthers() && len(d.store.Members()) == 1 {
-			return fmt.Errorf("%w: bucket %d has lost events, and other nodes can't go on behind them: repair the database from a backup, or start it with node.count = 1", event.ErrInvalid, i)
+			return fmt.Errorf("%w: bucket %d has lost events, and other nodes can't go on behind them: "+
+				"repair the database from a backup, or start it with node.count = 1", event.ErrInvalid, i)
 		}
 	}
 	return nil
@@ -160,7 +167,9 @@ func (d *directory) Founding() *core.Founding {
 	if d.store == nil {
 		return nil
 	}
-	return &core.Founding{Cluster: d.store.Cluster(), Salt: d.store.Salt(), Members: d.store.Members(), RestoredAt: d.store.RestoredAt()}
+	return &core.Founding{
+		Cluster: d.store.Cluster(), Salt: d.store.Salt(), Members: d.store.Members(), RestoredAt: d.store.RestoredAt(),
+	}
 }
 
 // Formed implements [formation.Store].

@@ -34,9 +34,9 @@ type mender struct {
 // all requests until [Node.Mend] returns true.
 func (n *Node) Mending() []event.BucketID { return slices.Clone(n.mender.buckets) }
 
-// Mend takes what a bucket lacks from the other nodes, and then puts its replica to work. It returns false if another try may do more,
-// since some can't be reached: for as long as patient is set, or the replica would be of no use. It may run beside the actors, but for one
-// bucket at a time.
+// Mend takes what a bucket lacks from the other nodes, and then puts its replica to work. It returns false if another
+// try may do more, since some can't be reached: for as long as patient is set, or the replica would be of no use. It
+// may run beside the actors, but for one bucket at a time.
 func (n *Node) Mend(id event.BucketID, patient bool) (served bool) {
 	if n.tryToMend(id) && (patient || !n.isUseful(id)) {
 		return false
@@ -62,8 +62,8 @@ func (n *Node) tryToMend(id event.BucketID) (again bool) {
 	return again && m.isDamaged(id)
 }
 
-// isUseful says whether the replica of a bucket that could not be mended helps the others as it is. One that lacks entries does not
-// as long as a node is silent that may have them; and without them it can't begin a new segment.
+// isUseful says whether the replica of a bucket that could not be mended helps the others as it is. One that lacks
+// entries does not as long as a node is silent that may have them; and without them it can't begin a new segment.
 func (n *Node) isUseful(id event.BucketID) bool {
 	b, err := n.mender.store.Bucket(id)
 	return err == nil && b.Frozen() == nil && (b.IsWhole() || !n.mender.silent)
@@ -136,7 +136,8 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 			return again, tryErr
 		}
 		if p = attempt; len(p.Actions) > 0 {
-			if err = m.store.Reopen(id, func() error { return errors.Join(m.raiseTerm(id, p), m.forget(id, p), p.Apply()) }); err != nil {
+			err = m.store.Reopen(id, func() error { return errors.Join(m.raiseTerm(id, p), m.forget(id, p), p.Apply()) })
+			if err != nil {
 				again = true
 				continue // the other node may be gone
 			}
@@ -154,7 +155,8 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 		}
 	}
 	if err != nil || slices.ContainsFunc(p.Left, func(d inspect.Damage) bool { return d.Segment > 0 }) {
-		return true, err // committed entries are missing, and nobody who has them can be reached, or knows yet that they are committed
+		// Committed entries are missing, and nobody who has them can be reached, or knows yet that they are committed.
+		return true, err
 	}
 	st, ok, err := m.stateOf(id, p)
 	if err != nil || !ok {

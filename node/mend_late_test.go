@@ -11,8 +11,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestMend_NotKnownYet: all nodes have lost power. One has lost its last entry, which its raft.state calls committed. The others have it, and
-// don't know yet that it is committed: the same try succeeds a second later.
+// TestMend_NotKnownYet: all nodes have lost power. One has lost its last entry, which its raft.state calls committed.
+// The others have it, and don't know yet that it is committed: the same try succeeds a second later.
 func TestMend_NotKnownYet(t *testing.T) {
 	m := newMendable(t)
 	last := len(m.entries)
@@ -28,7 +28,8 @@ func TestMend_NotKnownYet(t *testing.T) {
 	}
 }
 
-// TestMend_HoleNeedsOthers: a replica that lacks an entry is not put to work as long as others are silent that may have it.
+// TestMend_HoleNeedsOthers: a replica that lacks an entry is not put to work as long as others are silent that may have
+// it.
 func TestMend_HoleNeedsOthers(t *testing.T) {
 	m := newMendable(t)
 	disk := m.lose(t, 20, 20)
@@ -52,13 +53,14 @@ func (diesAfterMending) Observe(fact any) {
 	}
 }
 
-// TestMend_Killed: the process ends once the lost end of its log is back, as far as another node knows it to be committed. The next start must
-// know that this replica may have confirmed more.
+// TestMend_Killed: the process ends once the lost end of its log is back, as far as another node knows it to be
+// committed. The next start must know that this replica may have confirmed more.
 func TestMend_Killed(t *testing.T) {
 	m := newMendable(t)
 	disk := m.lose(t, 56, 60)
 	st := segment.State{Term: 1, Vote: 1, Commit: 57, Batch: segment.Batch{First: 57, Count: 1}}
-	if err := vfs.WriteFile(disk, inspect.StatePath(0), segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), st)); err != nil {
+	if err := vfs.WriteFile(disk, inspect.StatePath(0),
+		segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), st)); err != nil {
 		t.Fatal(err)
 	}
 	open := func() *core.Store {

@@ -139,8 +139,8 @@ func TestMend_Hole(t *testing.T) {
 	}
 }
 
-// TestMend_Misplaced: the disk has written the last entry into the one before it. That can be had from another node, and the last one is
-// still there.
+// TestMend_Misplaced: the disk has written the last entry into the one before it. That can be had from another node,
+// and the last one is still there.
 func TestMend_Misplaced(t *testing.T) {
 	m := newMendable(t)
 	disk, last := m.disk.Clone(), len(m.entries)
@@ -150,7 +150,8 @@ func TestMend_Misplaced(t *testing.T) {
 			before = off
 			return
 		}
-		err := errors.Join(disk.Corrupt(name, off, make([]byte, len(frame))), disk.Corrupt(name, before+segment.FrameAlign, frame))
+		err := errors.Join(disk.Corrupt(name, off, make([]byte, len(frame))),
+			disk.Corrupt(name, before+segment.FrameAlign, frame))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -161,8 +162,8 @@ func TestMend_Misplaced(t *testing.T) {
 	}
 }
 
-// TestMend_FailedRead: a read of raft.state fails once. The file is whole, and must stay as it is: what it says of the last
-// batch tells a torn write from damage.
+// TestMend_FailedRead: a read of raft.state fails once. The file is whole, and must stay as it is: what it says of the
+// last batch tells a torn write from damage.
 func TestMend_FailedRead(t *testing.T) {
 	m := newMendable(t)
 	fs := vfs.Inject(m.disk.Clone(), vfs.On(vfs.OpRead).In("raft.state").Nth(1, vfs.Verdict{Err: vfs.ErrIO}))
@@ -205,7 +206,8 @@ func TestMend_Vote(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, st, err := m.mended(t, disk.Clone(), m.peer, m.peer)
-	if err != nil || len(got) != len(m.entries) || st.Term <= termsMax || st.Vote != m.id.Members()[0].ID || st.Amnesia != st.Term {
+	if err != nil || len(got) != len(m.entries) || st.Term <= termsMax || st.Vote != m.id.Members()[0].ID ||
+		st.Amnesia != st.Term {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 	t.Run("mended-without-amnesia", func(t *testing.T) {
@@ -219,8 +221,8 @@ func TestMend_Vote(t *testing.T) {
 	}
 }
 
-// TestMend_LaterTerm: a node that was away lost its segments, but not raft.state, which is of an earlier term than what it gets.
-// It needs to hear of nobody's vote to take part again.
+// TestMend_LaterTerm: a node that was away lost its segments, but not raft.state, which is of an earlier term than what
+// it gets. It needs to hear of nobody's vote to take part again.
 func TestMend_LaterTerm(t *testing.T) {
 	m := newMendable(t)
 	last := m.entries[len(m.entries)-1].Term
@@ -233,7 +235,8 @@ func TestMend_LaterTerm(t *testing.T) {
 		}
 	}
 	before := segment.State{Term: last - 1, Vote: 2, Commit: 5}
-	if err := vfs.WriteFile(disk, inspect.StatePath(0), segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), before)); err != nil {
+	if err := vfs.WriteFile(disk, inspect.StatePath(0),
+		segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), before)); err != nil {
 		t.Fatal(err)
 	}
 	got, st, err := m.mended(t, disk, m.peer, silent{})
@@ -350,8 +353,8 @@ func (f dyingFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// TestMend_EndBeyondCommit: the end of the log is lost, and another node brings back only what it knows to be committed. This replica
-// may have confirmed more, so it must not vote for somebody who lacks that.
+// TestMend_EndBeyondCommit: the end of the log is lost, and another node brings back only what it knows to be
+// committed. This replica may have confirmed more, so it must not vote for somebody who lacks that.
 func TestMend_EndBeyondCommit(t *testing.T) {
 	for name, st := range map[string]segment.State{ //det:ok one after the other
 		"state of some seconds ago": {Term: 1, Vote: 1, Commit: 57, Batch: segment.Batch{First: 57, Count: 1}},
@@ -359,7 +362,8 @@ func TestMend_EndBeyondCommit(t *testing.T) {
 	} {
 		m := newMendable(t)
 		disk := m.lose(t, 56, 60)
-		if err := vfs.WriteFile(disk, inspect.StatePath(0), segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), st)); err != nil {
+		if err := vfs.WriteFile(disk, inspect.StatePath(0),
+			segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), st)); err != nil {
 			t.Fatal(err)
 		}
 		got, st, err := m.mended(t, disk, silent{}, m.peer)
@@ -369,8 +373,8 @@ func TestMend_EndBeyondCommit(t *testing.T) {
 	}
 }
 
-// TestMayGrow: a node that was always alone and has lost events can't become one of several. One that has been may go on: the others
-// have them.
+// TestMayGrow: a node that was always alone and has lost events can't become one of several. One that has been may go
+// on: the others have them.
 func TestMayGrow(t *testing.T) {
 	for _, c := range []struct {
 		batch segment.Batch // the last one that several nodes agreed on
@@ -385,11 +389,14 @@ func TestMayGrow(t *testing.T) {
 		}
 		id, _, failed := core.ReadIdentity(s.FS)
 		state := segment.EncodeState(segment.Seed(id.Salt, 0, 0), segment.State{Term: 1, Vote: 1, Commit: 60, Batch: c.batch})
-		err = errors.Join(err, failed, vfs.WriteFile(s.FS, inspect.StatePath(0), state), s.FS.FlipBit(inspect.SegmentPath(0, 1), 2000, 1))
+		err = errors.Join(err, failed, vfs.WriteFile(s.FS, inspect.StatePath(0), state),
+			s.FS.FlipBit(inspect.SegmentPath(0, 1), 2000, 1))
 		if err != nil {
 			t.Fatal(err)
 		}
-		store, err := core.Open(s.FS, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
+		store, err := core.Open(s.FS, core.Options{
+			Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test",
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,8 @@ type Startup struct {
 	Hooks     actor.Hooks // nil in production
 	Version   string      // of the program, for HELLO and INFO
 	Store     *core.Store // if it is open already; New takes it over
-	Others    []vfs.FS    // the directories of all other nodes, to mend damage from (see Node.Mend); nil: they are not at hand
+	// Others are the directories of all other nodes, to mend damage from (see Node.Mend); nil: they are not at hand.
+	Others []vfs.FS
 
 	// Found returns the damaged places that reads have found in the log since the start; nil: nobody notes them.
 	Found func() []event.DamageError
@@ -77,7 +78,9 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		}
 	}
 	startup.Phase("recover the store", recovered(store))
-	n := &Node{host: host, o: o, store: store, set: o.Commands, mender: mender{fs: fs, store: store, others: startup.Others, hooks: startup.Hooks},
+	n := &Node{host: host, o: o, store: store, set: o.Commands, mender: mender{
+		fs: fs, store: store, others: startup.Others, hooks: startup.Hooks,
+	},
 		damaged: make([]error, o.Buckets)}
 	for i := range o.Buckets {
 		if err := n.start(event.BucketID(i)); err != nil {
@@ -120,7 +123,8 @@ func recovered(store *core.Store) string {
 	if entries == 0 {
 		return fmt.Sprintf("%d buckets, no events yet", store.Buckets())
 	}
-	return fmt.Sprintf("%d buckets, %d events known to be committed, %d log entries in %d segments", store.Buckets(), events, entries, segments)
+	return fmt.Sprintf("%d buckets, %d events known to be committed, %d log entries in %d segments",
+		store.Buckets(), events, entries, segments)
 }
 
 // start puts the replica of one bucket to work, or somebody in its place until the bucket is mended.
@@ -153,9 +157,11 @@ func (n *Node) add(id event.BucketID, replicaOf actor.Actor) {
 func (n *Node) replica(id event.BucketID, b *bucket.Bucket) (*replica.Replica, error) {
 	r, err := replica.New(b, replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
-		Members: n.store.Members(), ID: n.store.RaftID(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(), Node: uint32(n.store.Node()), Life: n.store.Life()})
+		Members: n.store.Members(), ID: n.store.RaftID(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
+		Node: uint32(n.store.Node()), Life: n.store.Life()})
 	if err == nil && r.Voters() > n.nodes() {
-		err = fmt.Errorf("%w: this directory is that of one of %d nodes, which can't go on alone: start it with --node-count %d", event.ErrInvalid, r.Voters(), r.Voters())
+		err = fmt.Errorf("%w: this directory is that of one of %d nodes, which can't go on alone: "+
+			"start it with --node-count %d", event.ErrInvalid, r.Voters(), r.Voters())
 	}
 	return r, err
 }
@@ -194,7 +200,8 @@ func (n *Node) Holes() []event.Hole {
 			continue
 		}
 		for _, h := range b.Holes() {
-			h.Unsure = slices.DeleteFunc(slices.Clone(h.Unsure), func(p event.PartitionID) bool { // a log doesn't know which are its own
+			h.Unsure = slices.DeleteFunc(slices.Clone(h.Unsure), func(p event.PartitionID) bool {
+				// A log doesn't know which are its own.
 				return route.BucketOf(p, n.o.Buckets) != h.Bucket
 			})
 			holes = append(holes, h)
@@ -203,7 +210,8 @@ func (n *Node) Holes() []event.Hole {
 	return holes
 }
 
-// damagedPlaces counts the holes of the start and the places that reads have found since. The nodes of a cluster mend those.
+// damagedPlaces counts the holes of the start and the places that reads have found since. The nodes of a cluster mend
+// those.
 func (n *Node) damagedPlaces() int {
 	count := len(n.holes)
 	if n.found == nil || n.nodes() > 1 {
@@ -290,11 +298,14 @@ func (o Options) Check() error {
 	case o.Buckets < 1 || o.Buckets > 1<<16-1:
 		return fmt.Errorf("%w: bucket.count must be 1 to 65535, got %d", event.ErrInvalid, o.Buckets)
 	case o.Partitions < o.Buckets || o.Partitions > 1<<16-1:
-		return fmt.Errorf("%w: partition.count must be at least bucket.count (%d) and at most 65535, got %d", event.ErrInvalid, o.Buckets, o.Partitions)
+		return fmt.Errorf("%w: partition.count must be at least bucket.count (%d) and at most 65535, got %d",
+			event.ErrInvalid, o.Buckets, o.Partitions)
 	case o.SegmentSize != 0 && o.SegmentSize < SegmentSizeMin || o.SegmentSize > SegmentSizeMax:
-		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d", event.ErrInvalid, SegmentSizeMin, int64(SegmentSizeMax), o.SegmentSize)
+		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
+			event.ErrInvalid, SegmentSizeMin, int64(SegmentSizeMax), o.SegmentSize)
 	case o.QueueBytes < 1 || o.QueueBytes > QueueBytesMax:
-		return fmt.Errorf("%w: bucket.queue_bytes must be 1 to %d, got %d", event.ErrInvalid, int64(QueueBytesMax), o.QueueBytes)
+		return fmt.Errorf("%w: bucket.queue_bytes must be 1 to %d, got %d",
+			event.ErrInvalid, int64(QueueBytesMax), o.QueueBytes)
 	case o.Timeout < time.Millisecond:
 		return fmt.Errorf("%w: append.timeout_ms must be at least 1", event.ErrInvalid)
 	}

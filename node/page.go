@@ -85,7 +85,8 @@ func (r *router) beginBehind(sub *subscription, p *event.Pull) {
 func (r *router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
 	if p.err = sub.openErr; p.err == nil {
-		if p.Pull != nil && p.Pull.Latest { // if the reply lacks memory, the query comes again, and must not leave out what has come meanwhile
+		if p.Pull != nil && p.Pull.Latest {
+			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.
 			p.Pull.Latest, p.Pull.At = false, p.Pull.Next
 			p.Pull.At.Places = slices.Clone(p.Pull.Next.Places)
 		}
@@ -121,7 +122,8 @@ func (r *router) turnPage(env *actor.Env, sub *subscription) *event.Query {
 				return nil
 			}
 		}
-		if p.taken == 0 && p.Wait && p.Limit > 0 && !p.canceled && !r.waitsCanceled && (p.deadline == 0 || env.Now < p.deadline) {
+		if p.taken == 0 && p.Wait && p.Limit > 0 && !p.canceled && !r.waitsCanceled &&
+			(p.deadline == 0 || env.Now < p.deadline) {
 			r.waitForEvent(env, sub)
 			return nil
 		}
@@ -201,7 +203,9 @@ func (r *router) checkPosition(p *event.Position, sources []event.Source) error 
 
 // positionFrom returns the position of a reader of some sources that begins at another one.
 func (r *router) positionFrom(at *event.Position, sources []event.Source) event.Position {
-	p := event.Position{Cluster: event.ClusterOf(r.node.store.Cluster()), Turn: at.Turn, Places: make([]event.Place, r.node.o.Buckets)}
+	p := event.Position{
+		Cluster: event.ClusterOf(r.node.store.Cluster()), Turn: at.Turn, Places: make([]event.Place, r.node.o.Buckets),
+	}
 	p.Select(sources, r.node.o.Partitions)
 	return p
 }

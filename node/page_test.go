@@ -20,7 +20,9 @@ import (
 // next.
 func TestPage_LargeEvents(t *testing.T) {
 	const each = 10
-	db, err := Open(t.TempDir(), Options{Buckets: 2, Partitions: 2, SegmentSize: 1 << 20, Session: commands.Options{ReplyMax: 3000}})
+	db, err := Open(t.TempDir(), Options{
+		Buckets: 2, Partitions: 2, SegmentSize: 1 << 20, Session: commands.Options{ReplyMax: 3000},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +101,9 @@ func (sink) Event(*event.Event) bool { return true }
 // before it knows whether there are more.
 func TestPage_TimeUp(t *testing.T) {
 	r, env := new(router), new(actor.Env)
-	p := &page{Query: &event.Query{Selection: event.Selection{Limit: 2 * pageMax, To: event.NoVersion}, Sink: sink{}}, waiting: true}
+	p := &page{
+		Query: &event.Query{Selection: event.Selection{Limit: 2 * pageMax, To: event.NoVersion}, Sink: sink{}}, waiting: true,
+	}
 	sub := &subscription{page: p, Subscription: &event.Subscription{Sink: p}}
 	r.pages = []*subscription{sub}
 	r.endWaitingPages(env, func(*page) bool { return true })
@@ -181,7 +185,8 @@ func TestPage_EndLost(t *testing.T) {
 		t.Fatal(err)
 	}
 	damageEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
-	if names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*.idx")); len(names) != 1 || os.Remove(names[0]) != nil {
+	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*.idx"))
+	if len(names) != 1 || os.Remove(names[0]) != nil {
 		t.Fatalf("there are the index files %v", names)
 	}
 	if db, err = Open(dir, o); err != nil {
@@ -269,7 +274,8 @@ func TestPage_DamageOfThree(t *testing.T) {
 	t.Error("ten pages did not say that an event is damaged")
 }
 
-// TestStop_StateLost: raft.state is lost after an orderly stop. What is left of the reserved space proves where the log ends.
+// TestStop_StateLost: raft.state is lost after an orderly stop. What is left of the reserved space proves where the log
+// ends.
 func TestStop_StateLost(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 {

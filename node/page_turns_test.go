@@ -45,7 +45,9 @@ func TestRunner_PagesTakeTurns(t *testing.T) {
 			return id
 		}
 		first := read(1, &replica.Lookup{Positions: make([]segment.Position, pageMin)})
-		second := read(2, &replica.Lookup{Subscription: feed.Subscription{Fetch: &feed.Fetch{Events: make([]feed.FetchedEvent, pageMin)}}})
+		second := read(2, &replica.Lookup{
+			Subscription: feed.Subscription{Fetch: &feed.Fetch{Events: make([]feed.FetchedEvent, pageMin)}},
+		})
 		small := read(3, &replica.Lookup{Positions: make([]segment.Position, pageMin-1)})
 		if a, b, more := <-began, <-began, len(began); a != first || b != small || more > 0 {
 			t.Errorf("%v and %v began, and %d more, want %v and %v alone", a, b, more, first, small)

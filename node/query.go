@@ -187,14 +187,18 @@ func (q *activeQuery) nameNext(err error, positions []segment.Position) error {
 	if n < same {
 		return fmt.Errorf("%s %d can't be read, and nothing is below it: %w", numbered(stream), n, err)
 	}
-	return &event.LostError{What: fmt.Sprintf("%s %d can't be read", numbered(stream), n), Next: strconv.FormatUint(n-same, 10), Why: err}
+	return &event.LostError{
+		What: fmt.Sprintf("%s %d can't be read", numbered(stream), n), Next: strconv.FormatUint(n-same, 10), Why: err,
+	}
 }
 
 // sayWhereToGoOn adds to an error with which number a reader could go on. positions begin with that of event number n,
 // which can't be read; others of its transaction can't be, either.
 func sayWhereToGoOn(err error, stream bool, n uint64, positions []segment.Position) error {
 	next := n + uint64(inOneFrame(positions))
-	return &event.LostError{What: fmt.Sprintf("%s %d can't be read", numbered(stream), n), Next: strconv.FormatUint(next, 10), Why: err}
+	return &event.LostError{
+		What: fmt.Sprintf("%s %d can't be read", numbered(stream), n), Next: strconv.FormatUint(next, 10), Why: err,
+	}
 }
 
 // inOneFrame returns how many of the first positions are in the same frame.
@@ -232,7 +236,9 @@ func (q *activeQuery) isNext(ev *event.Event) bool {
 
 // misplaced is the error for a valid frame that is not the one that was asked for.
 func misplaced(pos segment.Position) error {
-	return &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another event stands here than the index says"}
+	return &event.DamageError{
+		File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another event stands here than the index says",
+	}
 }
 
 // locatedEvent takes an answer of a search for an event id: first from the partition
@@ -313,7 +319,8 @@ func (r *router) finishSearch(env *actor.Env, q *activeQuery) {
 		q.Found = true
 		r.read(env, q, found)
 	case len(silent) > 0:
-		q.Err = fmt.Errorf("%w: not found elsewhere, and bucket %s can't be asked: %w", event.ErrUnavailable, strings.Join(silent, ", "), why)
+		q.Err = fmt.Errorf("%w: not found elsewhere, and bucket %s can't be asked: %w",
+			event.ErrUnavailable, strings.Join(silent, ", "), why)
 	case lost != nil:
 		q.Err = fmt.Errorf("event %s is not found, but may be lost: %w", q.ID, lost)
 	}

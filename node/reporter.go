@@ -67,7 +67,10 @@ type clusterSurvey struct {
 func reporterID() actor.ID { return actor.ID{Role: actor.Reporter} }
 
 func newReporter(n *Node) *reporter {
-	r := &reporter{node: n, router: n.router(), others: make([]heard, max(len(n.store.Members()), n.o.Nodes)), clients: make(map[actor.ID]struct{}), disks: make([]replica.Disks, n.o.Buckets)}
+	r := &reporter{
+		node: n, router: n.router(), others: make([]heard, max(len(n.store.Members()), n.o.Nodes)),
+		clients: make(map[actor.ID]struct{}), disks: make([]replica.Disks, n.o.Buckets),
+	}
 	r.self = wire.Report{Life: n.store.Life(), ID: n.store.ID(), Version: n.info.Version, Address: n.o.ClientAddress}
 	return r
 }
@@ -143,7 +146,8 @@ func (r *reporter) noteLeaders(env *actor.Env) {
 // noteVotes tells the operator when a node that could not vote votes in all buckets.
 func (r *reporter) noteVotes(env *actor.Env) {
 	voteless := slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return b.Voteless })
-	if r.voteless && !voteless && !slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return !b.Served }) {
+	if r.voteless && !voteless &&
+		!slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return !b.Served }) {
 		r.voteless = false
 		env.Hooks.Observe(&event.Joined{})
 	}
@@ -217,14 +221,15 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 		env.Hooks.Observe(&event.NodeReplaced{Node: int(from)})
 	}
 	*h = heard{report: m, at: env.Now, why: h.why, off: h.off}
-	if ahead := actor.Instant(m.Wall-env.Wall) * actor.Millisecond; m.Wall > 0 && h.off != (max(ahead, -ahead) > event.ClockOffMax) {
+	ahead := actor.Instant(m.Wall-env.Wall) * actor.Millisecond
+	if m.Wall > 0 && h.off != (max(ahead, -ahead) > event.ClockOffMax) {
 		h.off = !h.off
 		env.Hooks.Observe(&event.ClockOff{Node: int(from), Ahead: ahead, Over: !h.off})
 	}
 }
 
-// tellDisks tells the replicas of this node whose disks are full, as long as some are. It follows their answers to a survey:
-// so no more than one such event waits for a replica, and one that is made anew hears of it a second later.
+// tellDisks tells the replicas of this node whose disks are full, as long as some are. It follows their answers to a
+// survey: so no more than one such event waits for a replica, and one that is made anew hears of it a second later.
 func (r *reporter) tellDisks(env *actor.Env) {
 	for b := range r.disks {
 		now := new(replica.Disks)
@@ -262,7 +267,9 @@ func (h *heard) condition(now actor.Instant) event.Condition {
 
 // plausible reports whether all nodes exist that a state names.
 func (r *reporter) plausible(b *event.BucketState) bool {
-	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f event.Follower) bool { return f.Node >= len(r.others) })
+	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f event.Follower) bool {
+		return f.Node >= len(r.others)
+	})
 }
 
 func (h *heard) reason() string {
@@ -278,14 +285,20 @@ func (h *heard) reason() string {
 // cluster says how all nodes are. What it returns does not change any more.
 func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 	now := env.Now
-	c := &event.Cluster{Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.connections, Clients: len(r.clients)}
+	c := &event.Cluster{
+		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.connections,
+		Clients: len(r.clients),
+	}
 	for i := range r.others {
 		h, n := &r.others[i], &c.Nodes[i]
 		if len(env.Peers) > i {
 			n.Speaks = int(env.Peers[i])
 		}
 		if i == c.Node {
-			*n = event.NodeState{Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address, Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.damagedPlaces()}
+			*n = event.NodeState{
+				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
+				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.damagedPlaces(),
+			}
 			continue
 		}
 		if n.Condition = h.condition(now); n.Condition != event.Stopped {

@@ -12,9 +12,9 @@ import (
 	"sierradb/node/wire"
 )
 
-// TestReporter_Disks: the replica of a bucket hears after each survey whose disks are full, and once when that is over. A
-// node that has just started again, or has lost its connection, is not gone: appends wait for it, and are not refused for
-// good.
+// TestReporter_Disks: the replica of a bucket hears after each survey whose disks are full, and once when that is over.
+// A node that has just started again, or has lost its connection, is not gone: appends wait for it, and are not refused
+// for good.
 func TestReporter_Disks(t *testing.T) {
 	r, env := reporterOf(t, 3)
 	env.Out.Reset()
@@ -23,7 +23,11 @@ func TestReporter_Disks(t *testing.T) {
 		t.Helper()
 		number++
 		env.Now += actor.Second
-		m := wire.Report{Life: 1, Number: number, ID: uuid.UUID{7}, Buckets: []event.BucketState{{Bucket: 1, Err: err, Leadership: event.Leadership{Leader: -1}}}}
+		m := wire.Report{
+			Life: 1, Number: number, ID: uuid.UUID{7}, Buckets: []event.BucketState{
+				{Bucket: 1, Err: err, Leadership: event.Leadership{Leader: -1}},
+			},
+		}
 		r.Step(env, &actor.Event{Kind: actor.Received, Token: 2, Body: encoded(&m)})
 		r.tellDisks(env)
 		got := ""
@@ -40,7 +44,9 @@ func TestReporter_Disks(t *testing.T) {
 	f("", event.ErrReadOnly)
 	f("replica-1 {[2] []}", fmt.Errorf("bucket 1: %w", event.ErrDiskFull)) // node 1 may come yet
 	f("replica-1 {[2] [1]}", event.ErrDiskFull)
-	r.Step(env, &actor.Event{Kind: actor.Received, Token: 1, Body: encoded(&wire.Report{Life: 1, Number: 1, ID: uuid.UUID{6}})})
+	r.Step(env, &actor.Event{
+		Kind: actor.Received, Token: 1, Body: encoded(&wire.Report{Life: 1, Number: 1, ID: uuid.UUID{6}}),
+	})
 	r.Step(env, &actor.Event{Kind: actor.PeerLost, Token: 1})
 	env.Out.Reset()
 	f("replica-1 {[2] []}", event.ErrDiskFull)

@@ -125,7 +125,8 @@ func TestReporter_Clients(t *testing.T) {
 	want := func(clients, connections string) {
 		t.Helper()
 		got := a.do("INFO", "clients").Text()
-		if !strings.Contains(got, "connected_clients:"+clients+"\r\n") || !strings.Contains(got, "total_connections_received:"+connections+"\r\n") {
+		if !strings.Contains(got, "connected_clients:"+clients+"\r\n") ||
+			!strings.Contains(got, "total_connections_received:"+connections+"\r\n") {
 			t.Errorf("got %q, want %s of %s", got, clients, connections)
 		}
 	}
@@ -157,7 +158,10 @@ func TestReporter_Leaderless(t *testing.T) {
 		told   int // buckets without a leader that somebody is told of, -1: nobody is
 	}{{-1, actor.Second, -1}, {0, 0, -1}, {-1, 4 * actor.Second, 1}, {-1, 5 * actor.Second, -1}, {1, 0, 0}, {1, 0, -1}} {
 		facts = nil
-		r.self.Buckets = []event.BucketState{{Served: true, Leadership: event.Leadership{Leader: 2}}, {Bucket: 1, Served: true, Err: event.ErrUnavailable, Leadership: event.Leadership{Leader: step.leader, For: step.since, Reason: "cut"}}}
+		r.self.Buckets = []event.BucketState{
+			{Served: true, Leadership: event.Leadership{Leader: 2}}, {Bucket: 1, Served: true,
+				Err: event.ErrUnavailable, Leadership: event.Leadership{Leader: step.leader, For: step.since, Reason: "cut"}},
+		}
 		r.noteLeaders(env)
 		told := -1
 		if len(facts) == 1 {
@@ -176,7 +180,8 @@ func TestReporter_Joined(t *testing.T) {
 	env.Hooks = hearing{facts: &facts}
 	for i, step := range []struct {
 		served, voteless, told bool
-	}{{true, false, false}, {false, false, false}, {true, true, false}, {false, false, false}, {true, false, true}, {true, false, false}} {
+	}{{true, false, false}, {false, false, false}, {true, true, false}, {false, false, false}, {true, false, true},
+		{true, false, false}} {
 		facts = nil
 		r.self.Buckets = []event.BucketState{{Served: true}, {Bucket: 1, Served: step.served, Voteless: step.voteless}}
 		if r.noteVotes(env); len(facts) > 0 != step.told {
@@ -211,7 +216,9 @@ func TestLeaderOf(t *testing.T) {
 		{"an election is under way", view(-1, 6), view(1, 5), event.Up, -1, 0},
 	} {
 		c.own[0].Reason, c.other[0].Reason = "0", "1"
-		cluster := &event.Cluster{Nodes: []event.NodeState{{Condition: event.Up, Buckets: c.own}, {Condition: c.condition, Buckets: c.other}}}
+		cluster := &event.Cluster{
+			Nodes: []event.NodeState{{Condition: event.Up, Buckets: c.own}, {Condition: c.condition, Buckets: c.other}},
+		}
 		if l := leaderOf(cluster, 0); l.Leader != c.leader || l.Reason != string(rune('0'+c.told)) {
 			t.Errorf("%s: got %+v, want leader %d from node %d", c.what, l, c.leader, c.told)
 		}

@@ -173,14 +173,16 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	return nil
 }
 
-// orElsewhere makes an error of a cluster's node about damage one that clients try again after: the others have what is damaged
-// here, and this node gets it from them. A bucket that is served although events are lost has found them nowhere.
+// orElsewhere makes an error of a cluster's node about damage one that clients try again after: the others have what is
+// damaged here, and this node gets it from them. A bucket that is served although events are lost has found them
+// nowhere.
 func (r *router) orElsewhere(err error) error {
 	lost := (*event.LostError)(nil)
 	if !errors.Is(err, event.ErrDamaged) || errors.As(err, &lost) || r.node.nodes() < 2 {
 		return err
 	}
-	return fmt.Errorf("%w on this node, which gets what is damaged from the others: try again: %v", event.ErrUnavailable, err)
+	return fmt.Errorf("%w on this node, which gets what is damaged from the others: try again: %v",
+		event.ErrUnavailable, err)
 }
 
 // unreadable reports that an event of a bucket can't be read.

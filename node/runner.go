@@ -81,7 +81,10 @@ type worker struct {
 // randomness from seed and tell hooks, which are called from many goroutines. fatal is
 // called when an actor asks for a fail-stop.
 func NewRunner(fs vfs.FS, seed *actor.Rand, hooks actor.Hooks, fatal func(reason string)) *Runner {
-	return &Runner{fs: fs, started: time.Now(), fatal: fatal, hooks: hooks, pages: newPageTurns(), rand: seed, workers: make(map[actor.ID]*worker)}
+	return &Runner{
+		fs: fs, started: time.Now(), fatal: fatal, hooks: hooks, pages: newPageTurns(), rand: seed,
+		workers: make(map[actor.ID]*worker),
+	}
 }
 
 // Add starts an actor.

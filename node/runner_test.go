@@ -75,7 +75,9 @@ type syncer struct {
 func (a *syncer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case ping:
-		env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Files: []vfs.File{a.file}, Dirs: []string{"."}, Token: ev.Token})
+		env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{
+			Files: []vfs.File{a.file}, Dirs: []string{"."}, Token: ev.Token,
+		})
 	case actor.BarrierDone:
 		a.got <- ev.Err
 	}

@@ -17,7 +17,8 @@ func TestDB_ScanAppendScan(t *testing.T) {
 	defer db.Close()
 	ctx := context.Background()
 	for n := 1; n <= 5; n++ {
-		if _, err := db.Append(ctx, event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "Happened"}}}); err != nil {
+		if _, err := db.Append(ctx,
+			event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "Happened"}}}); err != nil {
 			t.Fatal(err)
 		}
 		events, more, err := db.ScanStream(ctx, event.StreamKey{ID: "s"}, All(100))

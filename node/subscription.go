@@ -78,7 +78,8 @@ func (r *router) open(env *actor.Env, sub *subscription) {
 			c.limit = min(max(p.Limit, 0)/len(sub.cursors)+1, pageMax) // a share, and more later of the buckets that have more
 			c.fetch.Limit, l.Fetch = c.limit, c.fetch
 			if p.Pull != nil {
-				l.AtEnd, l.Known = p.Pull.Latest, r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
+				l.AtEnd, l.Known = p.Pull.Latest, r.reached.isBefore(p.Pull) &&
+					r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 			}
 		}
 		if c.sources == nil {

@@ -2,8 +2,8 @@ package node
 
 import "sierradb/core/actor"
 
-// Reads that wait for events: their replicas answer them when there are some. The router ends the wait when the time is up, or
-// the node stops.
+// Reads that wait for events: their replicas answer them when there are some. The router ends the wait when the time is
+// up, or the node stops.
 
 const (
 	timerToken = 1

@@ -43,11 +43,16 @@ func (m *machine) acceptLoss() *Violation {
 	if err != nil {
 		return violated("D6 accepted loss", "the loss can't be accepted: %v", err)
 	}
-	s, err := core.Open(disk, core.Options{Buckets: m.w.knobs.Buckets, Partitions: m.w.knobs.Partitions, SegmentSize: m.w.knobs.SegmentSize, Rand: m.rand.Fork(14), Owner: "the simulator"})
+	s, err := core.Open(disk, core.Options{
+		Buckets: m.w.knobs.Buckets, Partitions: m.w.knobs.Partitions, SegmentSize: m.w.knobs.SegmentSize,
+		Rand: m.rand.Fork(14), Owner: "the simulator",
+	})
 	if err != nil {
 		return violated("D6 accepted loss", "the store does not open after the loss was accepted: %v", err)
 	}
-	v := m.checkAccepted(s, p, func(i int, entry uint64) bool { return i == bucket && entry == hit || m.disk.IsHit(i, entry) })
+	v := m.checkAccepted(s, p, func(i int, entry uint64) bool {
+		return i == bucket && entry == hit || m.disk.IsHit(i, entry)
+	})
 	if err := s.Close(); err != nil && v == nil {
 		return violated("D6 accepted loss", "the store can't be closed: %v", err)
 	}
@@ -78,7 +83,8 @@ func (m *machine) checkAccepted(s *core.Store, p *repair.Plan, isHit func(bucket
 			index := uint64(at) + 1
 			switch e, err := b.Entry(index); {
 			case err == nil && !bytes.Equal(e.Data, log.entries[at].data):
-				return violated("D6 accepted loss", "entry %d of bucket %d is another one: %s", index, i, m.w.model.describe(index, e.Data))
+				return violated("D6 accepted loss", "entry %d of bucket %d is another one: %s",
+					index, i, m.w.model.describe(index, e.Data))
 			case err != nil && !isHit(i, index) && !m.disk.IsBeyondRepair(i):
 				return violated("D6 accepted loss", "entry %d of bucket %d is given up, and nobody damaged it: %v", index, i, err)
 			}

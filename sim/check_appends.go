@@ -27,7 +27,8 @@ func (w *World) checkLanded(req *Request) *Violation {
 	if len(ap.Attempts) == 1 {
 		w.checked("S15 order")
 		if ap.Index < cn.ackedIndex[b] {
-			return violated("S15 order", "%s landed at entry %d, but an earlier append of its connection at entry %d", ap, ap.Index, cn.ackedIndex[b])
+			return violated("S15 order", "%s landed at entry %d, but an earlier append of its connection at entry %d",
+				ap, ap.Index, cn.ackedIndex[b])
 		}
 		cn.ackedIndex[b] = ap.Index
 	} else {
@@ -44,7 +45,8 @@ func (w *World) checkLanded(req *Request) *Violation {
 // segment its frame does not fit, or hardly.
 func (w *World) tooLarge(ap *Append) bool {
 	t := event.Transaction{ID: uuid.Max, Key: ap.Key, Events: ap.Events}
-	return segment.FrameSize(segment.BodyMax(&t))+segment.HeaderSize+segment.TableSize(w.knobs.Partitions) > w.knobs.SegmentSize
+	return segment.FrameSize(segment.BodyMax(&t))+segment.HeaderSize+
+		segment.TableSize(w.knobs.Partitions) > w.knobs.SegmentSize
 }
 
 // An append is refused for a taken event id only when the partition has an event with
@@ -68,7 +70,8 @@ func (w *World) checkConflict(req *Request) *Violation {
 			}
 		}
 	}
-	return violated("D4 once", "%s is answered %s, but no such event id of it is in partition %d with other content", req, req.Reply, ap.Partition)
+	return violated("D4 once", "%s is answered %s, but no such event id of it is in partition %d with other content",
+		req, req.Reply, ap.Partition)
 }
 
 // conflictText is the error for an event id that is taken.

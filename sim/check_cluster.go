@@ -18,18 +18,22 @@ func (w *World) checkCluster(req *Request) *Violation {
 	}
 	w.checked("S26 cluster")
 	nodes, buckets := fieldList(r, "nodes"), fieldList(r, "buckets")
-	if len(nodes) != len(w.machines) || len(buckets) != len(w.model.buckets) || field64(r, "node") != uint64(asked) || fieldText(&nodes[asked], "state") != "up" {
-		return violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s", req, asked, len(w.machines), len(w.model.buckets), r)
+	if len(nodes) != len(w.machines) || len(buckets) != len(w.model.buckets) || field64(r, "node") != uint64(asked) ||
+		fieldText(&nodes[asked], "state") != "up" {
+		return violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s",
+			req, asked, len(w.machines), len(w.model.buckets), r)
 	}
 	for b := range buckets {
 		term := field64(&buckets[b], "term")
 		if known := w.termKnown(req, b); term < known {
-			return violated("S26 cluster", "%s shows the leader of bucket %d in term %d, but the node knew the one of term %d: %s", req, b, term, known, r)
+			return violated("S26 cluster",
+				"%s shows the leader of bucket %d in term %d, but the node knew the one of term %d: %s", req, b, term, known, r)
 		}
 		named, _ := buckets[b].Get("leader")
 		led := func(l leader) bool { return uint64(l.node) == uint64(named.Int) && l.term == term }
 		if _, ok := isInt(&named); ok && !slices.ContainsFunc(w.model.buckets[b].leaders, led) {
-			return violated("S26 cluster", "%s says that node %d leads bucket %d in term %d, which it never did: %s", req, named.Int, b, term, r)
+			return violated("S26 cluster", "%s says that node %d leads bucket %d in term %d, which it never did: %s",
+				req, named.Int, b, term, r)
 		}
 	}
 	return nil
@@ -118,7 +122,8 @@ func (w *World) wrongInCluster(r *resp3.Value, down *machine) string {
 			if got := fieldText(&n, "state"); down == nil && got != "ok" {
 				return fmt.Sprintf("a bucket on node %d is %s", i, got)
 			}
-			if (down == nil || i != down.index) && field64(&b, "leader_ms") > 1000 && (field64(&n, "entries_behind") > 0 || field64(&n, "behind_ms") > 0) {
+			if (down == nil || i != down.index) && field64(&b, "leader_ms") > 1000 &&
+				(field64(&n, "entries_behind") > 0 || field64(&n, "behind_ms") > 0) {
 				return fmt.Sprintf("node %d lacks nothing", i)
 			}
 		}

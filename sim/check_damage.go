@@ -45,7 +45,8 @@ func (m *machine) checkDamageNamed(bucket int, err error) *Violation {
 	if m.disk.Explains(bucket, d) {
 		return nil
 	}
-	return violated("D6 damage is named", "bucket %d is reported damaged at offset %d of %s, where no damage leads to: %v", bucket, d.Offset, d.File, err)
+	return violated("D6 damage is named", "bucket %d is reported damaged at offset %d of %s, where no damage leads to: %v",
+		bucket, d.Offset, d.File, err)
 }
 
 // checkVote demands that a replica which may have forgotten its vote is frozen after the start: its
@@ -58,7 +59,8 @@ func (m *machine) checkVote(bucket int) *Violation {
 	m.w.checked("D8 votes")
 	st, found := m.disk.StateAtStart(bucket)
 	if term, known := b.Term(b.LastIndex()); b.Frozen() == nil && (!found || known && st.Term < term) {
-		return violated("D8 votes", "bucket %d takes part, though its raft.state is lost, or older than its log: found %v, term %d, log's term %d", bucket, found, st.Term, term)
+		return violated("D8 votes", "bucket %d takes part, though its raft.state is lost, or older than its log: "+
+			"found %v, term %d, log's term %d", bucket, found, st.Term, term)
 	}
 	return nil
 }

@@ -29,5 +29,6 @@ func (w *World) checkDeclared(req *Request, code string) *Violation {
 			return nil
 		}
 	}
-	return violated("replies", "%s is answered %s, a code that %s does not declare", req, shorten(req.Reply.String()), m.Spec.Name)
+	return violated("replies", "%s is answered %s, a code that %s does not declare",
+		req, shorten(req.Reply.String()), m.Spec.Name)
 }

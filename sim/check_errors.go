@@ -27,10 +27,12 @@ func (w *World) checkError(req *Request) *Violation {
 		if req.Append != nil && w.tooLarge(req.Append) {
 			return nil
 		}
-		return violated("I15 errors", "%s is answered %s, but it fits a segment of %d bytes", req, req.Reply, w.knobs.SegmentSize)
+		return violated("I15 errors", "%s is answered %s, but it fits a segment of %d bytes",
+			req, req.Reply, w.knobs.SegmentSize)
 	}
 	switch {
-	case req.Pulled != nil && req.Pulled.unknown && (code == "WRONGPOS" || code == "INVALIDARG") || code == "WRONGPOS" && (w.model.lostAny() || m.wasDamaged() || m.failuresExplainRead(req)):
+	case req.Pulled != nil && req.Pulled.unknown && (code == "WRONGPOS" || code == "INVALIDARG") ||
+		code == "WRONGPOS" && (w.model.lostAny() || m.wasDamaged() || m.failuresExplainRead(req)):
 		return nil
 	case req.calledBack(code):
 		return nil
@@ -40,7 +42,8 @@ func (w *World) checkError(req *Request) *Violation {
 		}
 	case code == "READONLY" && req.Append != nil && w.leaderHasHole(req.Append.Partition):
 		return nil
-	case req.Append != nil && (code == "UNAVAILABLE" || code == "TIMEOUT" && w.settingsExplain(req, code)) && w.leaderChanged(req):
+	case req.Append != nil && (code == "UNAVAILABLE" || code == "TIMEOUT" && w.settingsExplain(req, code)) &&
+		w.leaderChanged(req):
 		return nil
 	case req.NoExcuse:
 		if req.Append == nil && w.settingsExplain(req, code) { // leaders are still handed over after the start
@@ -55,9 +58,11 @@ func (w *World) checkError(req *Request) *Violation {
 		return w.checkPulledError(req)
 	}
 	if trouble, gone := w.troubled(req.CallAt); !trouble && gone > 0 {
-		return violated("D8 majority", "%s is answered %s, though only %d of %d nodes are gone, for %s and more", req, req.Reply, gone, len(w.machines), seconds(recoverMax))
+		return violated("D8 majority", "%s is answered %s, though only %d of %d nodes are gone, for %s and more",
+			req, req.Reply, gone, len(w.machines), seconds(recoverMax))
 	}
-	return violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, space short %v, halted %v)", req, req.Reply, m.failures, m.spaceShort, m.isHalted)
+	return violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
+		"space short %v, halted %v)", req, req.Reply, m.failures, m.spaceShort, m.isHalted)
 }
 
 // settingsExplain says whether the settings of the run explain an error. A read that needs the leader on
@@ -92,7 +97,8 @@ func (w *World) faultExplains(req *Request, code string) bool {
 	}
 	write := req.Append != nil
 	// A full disk and a halted bucket hold up appends. Reads go on.
-	slow := req.ReturnAt-req.CallAt > w.knobs.AppendTimeout || m.stalledUntil > req.CallAt || write && m.spaceWasShort(req.CallAt)
+	slow := req.ReturnAt-req.CallAt > w.knobs.AppendTimeout || m.stalledUntil > req.CallAt ||
+		write && m.spaceWasShort(req.CallAt)
 	switch code {
 	case "BUSY":
 		return write && w.queueWasFull(req)
@@ -107,7 +113,8 @@ func (w *World) faultExplains(req *Request, code string) bool {
 		if len(w.machines) > 1 && m.damageExplains(req) {
 			return true // the others have it
 		}
-		return touched(m.isDamaged) || write && touched(m.isHalted) || m.stopping || m.failuresExplainRead(req) || slow && req.ReturnAt-req.CallAt >= w.knobs.AppendTimeout
+		return touched(m.isDamaged) || write && touched(m.isHalted) || m.stopping || m.failuresExplainRead(req) ||
+			slow && req.ReturnAt-req.CallAt >= w.knobs.AppendTimeout
 	case "READERR":
 		return touched(m.isDamaged) || m.failuresExplainRead(req) || m.damageExplains(req)
 	case "DBOPFAILED":
@@ -148,7 +155,8 @@ func (w *World) checkEnd(cn *conn, hangup, abort bool) *Violation {
 		if cn.silentFor >= w.knobs.OutputTimeout || cn.held.Ended {
 			return nil
 		}
-		return violated("I15 errors", "%s is cut off with %d bytes unsent, %s after it heard that some were read: expected none to be cut off before %s", cn.id, cn.unsent, seconds(cn.silentFor), seconds(w.knobs.OutputTimeout))
+		return violated("I15 errors", "%s is cut off with %d bytes unsent, %s after it heard that some were read: "+
+			"expected none to be cut off before %s", cn.id, cn.unsent, seconds(cn.silentFor), seconds(w.knobs.OutputTimeout))
 	}
 	if !hangup {
 		return nil
@@ -160,5 +168,6 @@ func (w *World) checkEnd(cn *conn, hangup, abort bool) *Violation {
 	if cn.closing || cn.closeTold || cn.machine.stopping || cn.held.Ended {
 		return nil
 	}
-	return violated("I15 errors", "%s hangs up: its client neither said QUIT nor sent bytes that are no request nor closed its side, and the node does not stop", cn.id)
+	return violated("I15 errors", "%s hangs up: its client neither said QUIT nor sent bytes that are no request nor "+
+		"closed its side, and the node does not stop", cn.id)
 }

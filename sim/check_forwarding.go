@@ -24,8 +24,10 @@ func (w *World) checkForwarding(m *machine, id actor.ID, body []byte) *Violation
 	w.checked("forwarding")
 	now := forwarding{step: w.sched.Steps(), stream: f.Stream, last: f.Appends[len(f.Appends)-1].Number}
 	before, first := m.forwarded[id], f.Appends[0].Number
-	if m.forwarded[id] = now; before.step == now.step && before.stream == now.stream && first <= before.last && now.last > before.last {
-		return violated("forwarding", "%s forwards the appends %d to %d of a stream, and %d were in the message before", id, first, now.last, before.last-first+1)
+	m.forwarded[id] = now
+	if before.step == now.step && before.stream == now.stream && first <= before.last && now.last > before.last {
+		return violated("forwarding", "%s forwards the appends %d to %d of a stream, and %d were in the message before",
+			id, first, now.last, before.last-first+1)
 	}
 	return nil
 }

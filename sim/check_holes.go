@@ -16,7 +16,9 @@ import (
 
 // isLost says whether recovery gave up an entry in this life.
 func (m *machine) isLost(bucket int, entry uint64) bool {
-	return slices.ContainsFunc(m.lost[bucket], func(l event.EntriesLost) bool { return l.First <= entry && entry <= l.Last })
+	return slices.ContainsFunc(m.lost[bucket], func(l event.EntriesLost) bool {
+		return l.First <= entry && entry <= l.Last
+	})
 }
 
 // isHidden says whether an entry may be unreadable now: recovery gave it up, or a corruption has
@@ -34,7 +36,8 @@ func (m *machine) entriesLost(f *event.EntriesLost) *Violation {
 	m.lost[i], m.hadHole[i] = append(m.lost[i], *f), true
 	for e := f.First; e <= f.Last; e++ {
 		if !m.disk.IsHit(i, e) && !m.disk.IsBeyondRepair(i) && !m.zerosMislead(i, e) {
-			return violated("D6 holes", "bucket %d gives up entries %d to %d, but nobody damaged entry %d", i, f.First, f.Last, e)
+			return violated("D6 holes", "bucket %d gives up entries %d to %d, but nobody damaged entry %d",
+				i, f.First, f.Last, e)
 		}
 	}
 	var stored []damage.Frame
@@ -128,10 +131,12 @@ func (m *machine) checkHoles(i int) *Violation {
 			proven = proven || r.Index > last
 			at, ok, err := b.Find(r.ID, r.Partition, false)
 			if !gone && r.Index <= b.Applied() && (!ok || err != nil) {
-				return violated("D6 holes", "bucket %d has holes, and event %s of entry %d, which is whole, is not found: %v, %v", i, r.ID, r.Index, at, err)
+				return violated("D6 holes", "bucket %d has holes, and event %s of entry %d, which is whole, is not found: %v, %v",
+					i, r.ID, r.Index, at, err)
 			}
 			if gone && err == nil {
-				return violated("D6 holes", "bucket %d lost event %s of entry %d, and says that there is none: %v", i, r.ID, r.Index, ok)
+				return violated("D6 holes", "bucket %d lost event %s of entry %d, and says that there is none: %v",
+					i, r.ID, r.Index, ok)
 			}
 		}
 		hole, _ := b.Hole(event.PartitionID(p))
@@ -140,7 +145,8 @@ func (m *machine) checkHoles(i int) *Violation {
 			return violated("D6 holes", "partition %d has lost events, and takes appends", p)
 		}
 		if !lost && proven && hole != nil {
-			return violated("D6 holes", "partition %d has all of its events, of which one follows the damage, and takes no appends: %v", p, hole)
+			return violated("D6 holes",
+				"partition %d has all of its events, of which one follows the damage, and takes no appends: %v", p, hole)
 		}
 		m.holed[event.PartitionID(p)] = hole != nil
 		part.hadHole = part.hadHole || hole != nil
@@ -152,7 +158,8 @@ func (m *machine) checkHoles(i int) *Violation {
 // asks for first is damaged, or may be.
 func (m *machine) damageExplains(req *Request) bool {
 	model := m.w.model
-	if slices.ContainsFunc(m.disk.CorruptIndexes(), func(name string) bool { return req.concerns(model, damage.BucketOf(name)) }) {
+	if slices.ContainsFunc(m.disk.CorruptIndexes(),
+		func(name string) bool { return req.concerns(model, damage.BucketOf(name)) }) {
 		return true
 	}
 	for i := -1; i < len(model.buckets); i++ {
@@ -166,7 +173,8 @@ func (m *machine) damageExplains(req *Request) bool {
 	case req.Sub != nil:
 		for _, s := range req.Sub.sources {
 			records := s.records(model)
-			if m.holeIn(s.partition) || !s.decided() || s.next < uint64(len(records)) && m.isHidden(model.bucketOf(s.partition), records[s.next].Index) {
+			if m.holeIn(s.partition) || !s.decided() ||
+				s.next < uint64(len(records)) && m.isHidden(model.bucketOf(s.partition), records[s.next].Index) {
 				return true
 			}
 		}
@@ -188,7 +196,9 @@ func (m *machine) damageExplains(req *Request) bool {
 			}
 			whole = whole || r.Tick <= req.Call
 		}
-		return !whole && slices.ContainsFunc(model.buckets, func(b *bucketLog) bool { return m.hasHoles(slices.Index(model.buckets, b)) })
+		return !whole && slices.ContainsFunc(model.buckets, func(b *bucketLog) bool {
+			return m.hasHoles(slices.Index(model.buckets, b))
+		})
 	}
 	records := model.recordsOf(&req.Selection)
 	first := req.Selection.From
@@ -201,7 +211,8 @@ func (m *machine) damageExplains(req *Request) bool {
 			}
 		}
 	}
-	if first < uint64(len(records)) && req.Selection.Kind != event.LastVersion && req.Selection.Kind != event.LastSequence {
+	if first < uint64(len(records)) && req.Selection.Kind != event.LastVersion &&
+		req.Selection.Kind != event.LastSequence {
 		if m.isHidden(model.bucketOf(req.Selection.Partition), records[first].Index) {
 			return true
 		}

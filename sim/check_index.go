@@ -69,13 +69,16 @@ func (m *machine) checkRemade(bucket int) {
 		}
 		if m.disk.Review(); !m.disk.IsCorrupt(bucket) && !m.isDamaged[bucket] {
 			w.counters.Add("remade indexes checked", 1)
-			w.violate(m.checkBucket(m.disk.Clone(), event.BucketID(bucket), "the process", b, actor.NewRand(actor.Mix(w.plan.Seed^w.sched.Steps()))))
+			w.violate(m.checkBucket(m.disk.Clone(), event.BucketID(bucket), "the process", b,
+				actor.NewRand(actor.Mix(w.plan.Seed^w.sched.Steps()))))
 		}
 	})
 }
 
 // checkBucket compares the indexes of a bucket with a full scan.
-func (m *machine) checkBucket(disk vfs.FS, id event.BucketID, who string, x fullscan.Index, rand *actor.Rand) *Violation {
+func (m *machine) checkBucket(
+	disk vfs.FS, id event.BucketID, who string, x fullscan.Index, rand *actor.Rand,
+) *Violation {
 	scan, err := fullscan.Read(disk, fmt.Sprintf("buckets/%05d", id), id, m.disk.Salt, m.w.knobs.Partitions, x.Applied())
 	if err != nil {
 		return violated("I12 index", "bucket %d up to entry %d: %v", id, x.Applied(), err)

@@ -51,7 +51,9 @@ func (s *buggyIndex) Find(id uuid.UUID, p event.PartitionID, anywhere bool) (seg
 	return s.Bucket.Find(id, p, anywhere)
 }
 
-func (s *buggyIndex) StreamPositions(dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool) ([]segment.Position, error) {
+func (s *buggyIndex) StreamPositions(
+	dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
+) ([]segment.Position, error) {
 	got, err := s.Bucket.StreamPositions(dst, p, key, from, to, limit, reverse)
 	if s.ofStream != nil {
 		got = s.ofStream(got, from, to, limit)
@@ -59,7 +61,9 @@ func (s *buggyIndex) StreamPositions(dst []segment.Position, p event.PartitionID
 	return got, err
 }
 
-func (s *buggyIndex) PartitionPositions(dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool) ([]segment.Position, error) {
+func (s *buggyIndex) PartitionPositions(
+	dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
+) ([]segment.Position, error) {
 	got, err := s.Bucket.PartitionPositions(dst, p, from, to, limit, reverse)
 	if s.partitions != nil {
 		got = s.partitions(got, reverse)
@@ -108,51 +112,61 @@ func TestCheck_Index(t *testing.T) {
 	}
 	f("none", &buggyIndex{}, "")
 	f("entries that are in no file", &buggyIndex{applied: func() uint64 { return b.LastIndex() + 1 }}, "I12")
-	f("events of entries that are not applied", &buggyIndex{applied: func() uint64 { return b.Applied() - b.Applied()/8 }}, "I12") // with many fewer, the index seems too large
-	f("a partition is one ahead", &buggyIndex{sequence: func(p event.PartitionID) event.Sequence { return b.NextSequence(p) + 1 }}, "I12")
-	f("a stream forgets its partition key", &buggyIndex{version: func(p event.PartitionID, key event.StreamKey) event.Version {
-		other := key
-		other.Key[15] ^= 1
-		mine, _ := b.NextVersion(p, key)
-		others, _ := b.NextVersion(p, other)
-		return max(mine, others)
-	}}, "I12")
-	f("the oldest segment is not looked up", &buggyIndex{find: func(id uuid.UUID, p event.PartitionID, anywhere bool) (segment.Position, bool, error) {
-		at, ok, err := b.Find(id, p, anywhere)
-		return at, ok && at.Segment.Number() > 1, err
-	}}, "I12")
-	f("an id is found in any partition", &buggyIndex{find: func(id uuid.UUID, p event.PartitionID, _ bool) (segment.Position, bool, error) {
-		return b.Find(id, p, true)
-	}}, "I12")
-	f("half of an id is compared", &buggyIndex{find: func(id uuid.UUID, p event.PartitionID, anywhere bool) (segment.Position, bool, error) {
-		at, ok, err := b.Find(id, p, anywhere)
-		for i := 0; i < 128 && !ok; i++ {
-			near := id
-			near[i/8] ^= 1 << (i % 8)
-			at, ok, err = b.Find(near, p, anywhere)
-		}
-		return at, ok, err
-	}}, "I12")
-	f("a stream ends with its segment", &buggyIndex{ofStream: func(got []segment.Position, _, _ uint64, _ int) []segment.Position {
-		for i := range got {
-			if got[i].Segment != got[0].Segment {
-				return got[:i]
+	// With many fewer, the index seems too large.
+	f("events of entries that are not applied",
+		&buggyIndex{applied: func() uint64 { return b.Applied() - b.Applied()/8 }}, "I12")
+	f("a partition is one ahead",
+		&buggyIndex{sequence: func(p event.PartitionID) event.Sequence { return b.NextSequence(p) + 1 }}, "I12")
+	f("a stream forgets its partition key",
+		&buggyIndex{version: func(p event.PartitionID, key event.StreamKey) event.Version {
+			other := key
+			other.Key[15] ^= 1
+			mine, _ := b.NextVersion(p, key)
+			others, _ := b.NextVersion(p, other)
+			return max(mine, others)
+		}}, "I12")
+	f("the oldest segment is not looked up",
+		&buggyIndex{find: func(id uuid.UUID, p event.PartitionID, anywhere bool) (segment.Position, bool, error) {
+			at, ok, err := b.Find(id, p, anywhere)
+			return at, ok && at.Segment.Number() > 1, err
+		}}, "I12")
+	f("an id is found in any partition",
+		&buggyIndex{find: func(id uuid.UUID, p event.PartitionID, _ bool) (segment.Position, bool, error) {
+			return b.Find(id, p, true)
+		}}, "I12")
+	f("half of an id is compared",
+		&buggyIndex{find: func(id uuid.UUID, p event.PartitionID, anywhere bool) (segment.Position, bool, error) {
+			at, ok, err := b.Find(id, p, anywhere)
+			for i := 0; i < 128 && !ok; i++ {
+				near := id
+				near[i/8] ^= 1 << (i % 8)
+				at, ok, err = b.Find(near, p, anywhere)
 			}
-		}
-		return got
-	}}, "I12")
-	f("the limit is one too large", &buggyIndex{ofStream: func(got []segment.Position, from, to uint64, limit int) []segment.Position {
-		if len(got) > 0 && len(got) == limit && to > from {
-			return append(got, got[0])
-		}
-		return got
-	}}, "I12")
-	f("the first event of a frame stands for all", &buggyIndex{partitions: func(got []segment.Position, _ bool) []segment.Position {
-		for i := range got {
-			got[i].Item = 0
-		}
-		return got
-	}}, "I12")
+			return at, ok, err
+		}}, "I12")
+	f("a stream ends with its segment",
+		&buggyIndex{ofStream: func(got []segment.Position, _, _ uint64, _ int) []segment.Position {
+			for i := range got {
+				if got[i].Segment != got[0].Segment {
+					return got[:i]
+				}
+			}
+			return got
+		}}, "I12")
+	f("the limit is one too large",
+		&buggyIndex{ofStream: func(got []segment.Position, from, to uint64, limit int) []segment.Position {
+			if len(got) > 0 && len(got) == limit && to > from {
+				return append(got, got[0])
+			}
+			return got
+		}}, "I12")
+	f("the first event of a frame stands for all",
+		&buggyIndex{partitions: func(got []segment.Position, _ bool) []segment.Position {
+			for i := range got {
+				got[i].Item = 0
+			}
+			return got
+		}}, "I12")
 	f("descending scans ascend", &buggyIndex{partitions: func(got []segment.Position, reverse bool) []segment.Position {
 		if reverse && len(got) > 1 {
 			got[0], got[len(got)-1] = got[len(got)-1], got[0]

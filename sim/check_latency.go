@@ -49,10 +49,12 @@ func (w *World) checkLatency(req *Request) *Violation {
 		return nil
 	}
 	w.checked("D8 liveness")
-	waited, most := wr.at(w.sched.Now())-req.idleBefore, latencyMax(w.knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
+	waited, most := wr.at(w.sched.Now())-req.idleBefore,
+		latencyMax(w.knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
 	w.peak("latency, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
-		return violated("D8 liveness", "%s is answered after %s in which nothing else was to do on its connection, expected at most %s", req, seconds(waited), seconds(most))
+		return violated("D8 liveness", "%s is answered after %s in which nothing else was to do on its connection, "+
+			"expected at most %s", req, seconds(waited), seconds(most))
 	}
 	return nil
 }
@@ -65,7 +67,8 @@ func (w *World) nameUnfinished() string {
 			if c.conn != nil {
 				waiting = len(c.conn.waiting)
 			}
-			return fmt.Sprintf("client %d has %d requests to make and %d to be answered", c.n, c.toMake+len(c.retries)+len(c.queue), waiting)
+			return fmt.Sprintf("client %d has %d requests to make and %d to be answered",
+				c.n, c.toMake+len(c.retries)+len(c.queue), waiting)
 		}
 	}
 	return "all clients are done"
@@ -85,7 +88,8 @@ func latencyMax(k *plan.Knobs, events, posted int) actor.Instant {
 	one := 4*tell + 16*turn + 4*k.SyncMax
 	event := turn / actor.Instant((1+k.BatchMax)/2)
 	pieces := actor.Instant(events+1) / 2 * pieceMax(k)
-	bound := 100*actor.Millisecond + pieces + actor.Instant(k.Depth+2)*one + (8*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*event
+	bound := 100*actor.Millisecond + pieces + actor.Instant(k.Depth+2)*one +
+		(8*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*event
 	return linksMax(k) + 3*bound
 }
 
@@ -173,7 +177,8 @@ func (w *World) checkWait(req *Request) *Violation {
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
-		return violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was before it, expected at most %s", req, seconds(waited), seconds(most))
+		return violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
+			"before it, expected at most %s", req, seconds(waited), seconds(most))
 	}
 	return nil
 }
@@ -190,10 +195,12 @@ func (w *World) checkCutOff(cn *conn) *Violation {
 		return nil
 	}
 	w.checked("D8 liveness")
-	waited, most := w.sched.Now()-cn.lastTakenAt, w.knobs.OutputTimeout+backlogMax(w.knobs, 0, max(cn.postedSince, cn.idle.posted-cn.idle.taken))+cn.machine.pausedSince(cn.lastTakenAt)
+	waited, most := w.sched.Now()-cn.lastTakenAt, w.knobs.OutputTimeout+backlogMax(w.knobs, 0,
+		max(cn.postedSince, cn.idle.posted-cn.idle.taken))+cn.machine.pausedSince(cn.lastTakenAt)
 	w.peak("wait of output, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
-		return violated("D8 liveness", "%s is not cut off: its client left %d bytes of output unread for %s, expected at most %s", cn.id, len(cn.in), seconds(waited), seconds(most))
+		return violated("D8 liveness", "%s is not cut off: its client left %d bytes of output unread for %s, "+
+			"expected at most %s", cn.id, len(cn.in), seconds(waited), seconds(most))
 	}
 	return nil
 }
@@ -209,7 +216,8 @@ func backlogMax(k *plan.Knobs, events, posted int) actor.Instant {
 		own *= lateTimes
 	}
 	pieces := actor.Instant(events+1) / 2 * pieceMax(k)
-	return 2 * (10*actor.Millisecond + own + 16*turn + pieces + (2*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*event)
+	return 2 * (10*actor.Millisecond + own + 16*turn + pieces +
+		(2*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*event)
 }
 
 // lateTimes is how much longer than usual a late delay is at most.

@@ -104,7 +104,8 @@ func (w *World) checkHeld(id actor.ID, r *replica.Replica) *Violation {
 	}
 	w.checked("D7 limits")
 	if held, appends := r.Usage(); held != r.QueuedBytes() {
-		return violated("D7 limits", "%s counts %d bytes of appends and holds %d in %d appends", id, r.QueuedBytes(), held, appends)
+		return violated("D7 limits", "%s counts %d bytes of appends and holds %d in %d appends",
+			id, r.QueuedBytes(), held, appends)
 	}
 	return nil
 }
@@ -160,19 +161,25 @@ func (w *World) checkSession(cn *conn, h *commands.Usage, sent int) *Violation {
 	push := w.pushMax(cn)
 	most := k.OutputMax + requestsInFlightMax(k)*light + min(largeReadsMax, requestsInFlightMax(k))*large + push
 	w.peak("commands of a session, % of its bound", uint64(h.Open), uint64(k.Inflight))
-	w.peak("bytes of commands in a session but the last, % of its bound", uint64(h.Bytes-h.Newest), uint64(k.InflightBytes))
+	w.peak("bytes of commands in a session but the last, % of its bound",
+		uint64(h.Bytes-h.Newest), uint64(k.InflightBytes))
 	w.peak("output of a session, % of its bound", uint64(h.Output()), uint64(most))
 	switch {
 	case h.Open > k.Inflight:
-		return violated("D7 limits", "%s holds %d commands that are not answered, expected at most %d", cn.id, h.Open, k.Inflight)
+		return violated("D7 limits", "%s holds %d commands that are not answered, expected at most %d",
+			cn.id, h.Open, k.Inflight)
 	case h.Bytes > 0 && h.Bytes-h.Newest >= k.InflightBytes:
-		return violated("D7 limits", "%s took a command of %d bytes when the commands before it had %d, and takes none from %d on", cn.id, h.Newest, h.Bytes-h.Newest, k.InflightBytes)
+		return violated("D7 limits", "%s took a command of %d bytes when the commands before it had %d, "+
+			"and takes none from %d on", cn.id, h.Newest, h.Bytes-h.Newest, k.InflightBytes)
 	case taken && before > k.OutputMax:
-		return violated("D7 limits", "%s took a command though %d bytes of its output had not left, expected none above %d", cn.id, before, k.OutputMax)
+		return violated("D7 limits", "%s took a command though %d bytes of its output had not left, expected none above %d",
+			cn.id, before, k.OutputMax)
 	case taken && h.Output() > k.OutputMax+light+push:
-		return violated("D7 limits", "%s took a command and has %d bytes of output, expected none to be taken above %d", cn.id, h.Output(), k.OutputMax)
+		return violated("D7 limits", "%s took a command and has %d bytes of output, expected none to be taken above %d",
+			cn.id, h.Output(), k.OutputMax)
 	case h.Output() > most:
-		return violated("D7 limits", "%s has %d bytes of output that were not read, expected at most %d", cn.id, h.Output(), most)
+		return violated("D7 limits", "%s has %d bytes of output that were not read, expected at most %d",
+			cn.id, h.Output(), most)
 	}
 	return nil
 }

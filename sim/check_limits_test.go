@@ -50,7 +50,11 @@ func queuing(t *testing.T, m *handmade, limit int64, payloads ...int) *replica.R
 		ap := m.wants("a")
 		ap.Events[0].Payload = make([]byte, n)
 		m.w.model.sizes.add(ap)
-		r.Step(env, &actor.Event{Kind: event.AppendRequest, Token: uint64(i), Body: &event.Append{Transaction: event.Transaction{Key: ap.Key, Events: ap.Events}}})
+		r.Step(env, &actor.Event{
+			Kind: event.AppendRequest, Token: uint64(i), Body: &event.Append{
+				Transaction: event.Transaction{Key: ap.Key, Events: ap.Events},
+			},
+		})
 	}
 	return r
 }
@@ -127,7 +131,8 @@ func TestCheck_Size(t *testing.T) {
 
 func TestCheck_IndexMemory(t *testing.T) {
 	w, b := finishedRun(t)
-	scan, err := fullscan.Read(w.machines[0].disk, "buckets/00000", 0, w.machines[0].disk.Salt, w.knobs.Partitions, b.Applied())
+	scan, err := fullscan.Read(w.machines[0].disk, "buckets/00000", 0, w.machines[0].disk.Salt,
+		w.knobs.Partitions, b.Applied())
 	if err != nil {
 		t.Fatal(err)
 	}

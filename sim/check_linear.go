@@ -66,7 +66,8 @@ func (w *World) plainHistory() *linear.History {
 		h.Landed = append(h.Landed, plain[ap.whichLanded()])
 	}
 	for _, req := range w.history {
-		if !req.Bad && req.Outcome == Done && req.Selection.Kind != 0 && req.Selection.Kind != event.ListStreams && req.Pulled == nil {
+		if !req.Bad && req.Outcome == Done && req.Selection.Kind != 0 && req.Selection.Kind != event.ListStreams &&
+			req.Pulled == nil {
 			h.Reads = append(h.Reads, plainRequest(req))
 		}
 	}
@@ -118,6 +119,7 @@ func plainRequest(req *Request) *linear.Request {
 }
 
 func plainEvent(r *resp3.Value) linear.Event {
-	return linear.Event{Name: fieldText(r, "event_name"), ID: fieldText(r, "event_id"), Partition: field64(r, "partition_id"),
-		Sequence: field64(r, "partition_sequence"), Version: field64(r, "stream_version")}
+	return linear.Event{Name: fieldText(r, "event_name"), ID: fieldText(r, "event_id"),
+		Partition: field64(r, "partition_id"),
+		Sequence:  field64(r, "partition_sequence"), Version: field64(r, "stream_version")}
 }

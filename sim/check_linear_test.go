@@ -138,8 +138,14 @@ func TestCheck_Linear(t *testing.T) {
 		ghost.Name = plan.EventName(99, 0)
 		s.late.Reply = page(false, s.one.Landed[0], s.two.Landed[0], s.two.Landed[1], s.two.Landed[2], &ghost)
 	}, bad)
-	f("another place than acknowledged", func(s *history) { s.one.Landed[0].Sequence = 7; s.setReply(s.ackOne, ack(s.one)) }, bad)
-	f("another version than acknowledged", func(s *history) { s.one.Landed[0].Version = 7; s.setReply(s.ackOne, ack(s.one)) }, bad)
+	f("another place than acknowledged", func(s *history) {
+		s.one.Landed[0].Sequence = 7
+		s.setReply(s.ackOne, ack(s.one))
+	}, bad)
+	f("another version than acknowledged", func(s *history) {
+		s.one.Landed[0].Version = 7
+		s.setReply(s.ackOne, ack(s.one))
+	}, bad)
 	f("applied twice", func(s *history) {
 		again := *s.one.Landed[0]
 		again.Sequence, again.Version = 4, 2
@@ -171,5 +177,7 @@ func TestCheck_Linear(t *testing.T) {
 		s.conflict.Return = 10
 		s.lost.Attempts[0].Call = 11
 	}, bad)
-	f("a conflict with itself", func(s *history) { s.setReply(s.ackTwo, failure(conflictText(s.two.Events[0].ID.String()))) }, bad)
+	f("a conflict with itself", func(s *history) {
+		s.setReply(s.ackTwo, failure(conflictText(s.two.Events[0].ID.String())))
+	}, bad)
 }

@@ -22,7 +22,8 @@ func (w *World) checkLoans(b *node.MemoryBudget, ev *actor.Event) {
 	case sum != state.Lent:
 		w.violate(violated("D7 memory", "the budget counts %d bytes as lent, and its loans are %d", state.Lent, sum))
 	case state.Lent-beyond > state.Budget:
-		w.violate(violated("D7 memory", "%d bytes are lent and %d beyond the budget, which has %d", state.Lent-beyond, beyond, state.Budget))
+		w.violate(violated("D7 memory", "%d bytes are lent and %d beyond the budget, which has %d",
+			state.Lent-beyond, beyond, state.Budget))
 	}
 }
 
@@ -36,7 +37,8 @@ func (w *World) checkSettled(deadline actor.Instant) {
 		w.checked("D7 memory")
 		w.runUntil(deadline, func() bool { return b.State().Lent == 0 && b.State().Waiting == 0 })
 		if s := b.State(); s.Lent > 0 || s.Waiting > 0 {
-			w.violate(violated("D7 memory", "all connections have ended, and %d bytes are lent by node %d, %d sessions wait for memory", s.Lent, m.index, s.Waiting))
+			w.violate(violated("D7 memory", "all connections have ended, and %d bytes are lent by node %d, "+
+				"%d sessions wait for memory", s.Lent, m.index, s.Waiting))
 		}
 	}
 }
@@ -59,7 +61,8 @@ func (w *World) checkShare(cn *conn, h *commands.Usage, ev *actor.Event, sent in
 	w.peak("bytes of a session, % of its share", uint64(h.Bytes-h.Newest+h.Building), uint64(most))
 	switch {
 	case taken && held > most:
-		return violated("D7 memory", "%s took a command when it held %d bytes, expected none to be taken above %d", cn.id, held, most)
+		return violated("D7 memory", "%s took a command when it held %d bytes, expected none to be taken above %d",
+			cn.id, held, most)
 	case h.Building > most:
 		return violated("D7 memory", "%s makes replies of %d bytes, expected at most %d", cn.id, h.Building, most)
 	}
@@ -73,7 +76,8 @@ func (w *World) checkReturn(cn *conn, h *commands.Usage, ev *actor.Event) *Viola
 	cn.toldToReturn = h.Lent > 0 && (told || ev.Kind == event.LoanRecall)
 	receiving := cn.held.Claimed > 0 || ev.Kind == event.LoanReply // of memory for that command
 	if told && h.Lent > 0 && !receiving && h.Commands > cn.held.Commands && !h.Ended {
-		return violated("D7 memory", "%s took a command, but others wait for the %d bytes that it has borrowed", cn.id, h.Lent)
+		return violated("D7 memory", "%s took a command, but others wait for the %d bytes that it has borrowed",
+			cn.id, h.Lent)
 	}
 	return nil
 }
@@ -88,7 +92,8 @@ func (w *World) checkRecall(cn *conn, h *commands.Usage) *Violation {
 		w.checked("D7 memory")
 		w.counters.Add("clients called back", 1)
 		if waited := w.sched.Now() - cn.recalledAt; cn.recalledAt == 0 || waited < recallTimeout {
-			return violated("D7 memory", "%s calls its client back for memory after others waited for %s, expected at least %s", cn.id, seconds(waited), seconds(recallTimeout))
+			return violated("D7 memory", "%s calls its client back for memory after others waited for %s, expected at least %s",
+				cn.id, seconds(waited), seconds(recallTimeout))
 		}
 	}
 	switch {

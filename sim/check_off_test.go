@@ -24,7 +24,8 @@ func TestOff(t *testing.T) {
 			}
 		}
 		if whole.Counters["checked "+name] == 0 || off.Counters["checked "+name] != 0 {
-			t.Errorf("%s is counted %d times, %d when it is off", name, whole.Counters["checked "+name], off.Counters["checked "+name])
+			t.Errorf("%s is counted %d times, %d when it is off",
+				name, whole.Counters["checked "+name], off.Counters["checked "+name])
 		}
 	}
 }

@@ -38,7 +38,8 @@ func (w *World) checkDelay(sub *subscription, r *Record) *Violation {
 	late, most := w.sched.Now()-max(sub.conn.machine.visibleSince(r), sub.conn.activeAt), w.deliveryMax(sub.conn, 0)
 	w.peak("delay of a push, % of its bound", uint64(max(0, late)), uint64(most))
 	if late > most {
-		return violated("D5 liveness", "%s gets an event that was visible for %s while nothing was to do on its connection, expected at most %s", sub.request, seconds(late), seconds(most))
+		return violated("D5 liveness", "%s gets an event that was visible for %s while nothing was to do on its "+
+			"connection, expected at most %s", sub.request, seconds(late), seconds(most))
 	}
 	return nil
 }
@@ -50,10 +51,12 @@ func (w *World) checkWoken(req *Request, landed *Record) *Violation {
 		return nil
 	}
 	w.checked("D5 liveness")
-	late, most := req.LeftAt-max(req.Conn.machine.visibleSince(landed), req.activeBefore, req.CallAt), w.deliveryMax(req.Conn, len(fieldList(&req.Reply, "events")))
+	late, most := req.LeftAt-max(req.Conn.machine.visibleSince(landed), req.activeBefore, req.CallAt),
+		w.deliveryMax(req.Conn, len(fieldList(&req.Reply, "events")))
 	w.peak("delay of a long poll, % of its bound", uint64(max(0, late)), uint64(most))
 	if late > most {
-		return violated("D5 liveness", "%s is answered %s after what it waits for was visible, expected at most %s", req, seconds(late), seconds(most))
+		return violated("D5 liveness", "%s is answered %s after what it waits for was visible, expected at most %s",
+			req, seconds(late), seconds(most))
 	}
 	return nil
 }
@@ -72,7 +75,8 @@ func (w *World) checkStalled() *Violation {
 				continue
 			}
 			if idle, most := now-max(cn.activeAt, sub.overdueSince(w.model)), w.deliveryMax(cn, 0); idle > most {
-				return violated("D5 liveness", "the subscription of %s is stalled: %d events are visible and were not sent, nothing was to do on its connection for %s, expected at most %s",
+				return violated("D5 liveness", "the subscription of %s is stalled: %d events are visible and were "+
+					"not sent, nothing was to do on its connection for %s, expected at most %s",
 					sub.request, sub.overdue(w.model), seconds(idle), seconds(most))
 			}
 		}
@@ -84,7 +88,8 @@ func (w *World) checkStalled() *Violation {
 // that is not answered yet.
 func (sub *subscription) mayBeEnding() bool {
 	for _, req := range sub.conn.unanswered {
-		if req.AcksSub == sub && req.Workload.Name == "EUNSUB" || req.Workload != nil && (req.Workload.Name == "RESET" || req.Workload.Name == "QUIT") {
+		if req.AcksSub == sub && req.Workload.Name == "EUNSUB" ||
+			req.Workload != nil && (req.Workload.Name == "RESET" || req.Workload.Name == "QUIT") {
 			return true
 		}
 	}
@@ -149,7 +154,8 @@ func (w *World) finishSubscriptions(strict bool) {
 		return w.violation != nil || w.subscriptionsDone()
 	})
 	if strict && w.violation == nil && !w.subscriptionsDone() {
-		w.violate(violated("D5 liveness", "the subscriptions do not come to their end within %s: %s", seconds(most), w.nameUndelivered()))
+		w.violate(violated("D5 liveness", "the subscriptions do not come to their end within %s: %s",
+			seconds(most), w.nameUndelivered()))
 	}
 }
 

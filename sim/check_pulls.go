@@ -8,8 +8,8 @@ import (
 	"sierradb/core/event"
 )
 
-// A position stands for one place in the log of each bucket. Whoever goes on from one that the store has handed out, at any
-// time and on any node, gets the events behind it, each once and in the order of the log.
+// A position stands for one place in the log of each bucket. Whoever goes on from one that the store has handed out, at
+// any time and on any node, gets the events behind it, each once and in the order of the log.
 
 // checkPull checks an EPREAD of several partitions, and learns what its position means.
 func (w *World) checkPull(req *Request) *Violation {
@@ -51,8 +51,10 @@ func (w *World) checkPull(req *Request) *Violation {
 				continue
 			}
 			left = true
-			if had := at.places[b].hi.isBefore(r) && r.Tick <= max(req.Call, req.Conn.ackedTick[b]); had && !more && req.Selection.Limit > 0 && !req.Conn.machine.holeIn(r.Partition) {
-				return violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was sent, and says that there is no more", req, r.Index, b)
+			had := at.places[b].hi.isBefore(r) && r.Tick <= max(req.Call, req.Conn.ackedTick[b])
+			if had && !more && req.Selection.Limit > 0 && !req.Conn.machine.holeIn(r.Partition) {
+				return violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+
+					"sent, and says that there is no more", req, r.Index, b)
 			}
 		}
 	}
@@ -123,14 +125,18 @@ func (w *World) pullFrom(req *Request, bucket int, records []*Record) (from plac
 
 // endsBefore says whether damage has ended the log before an entry. What comes after that may be back after a repair.
 func (m *machine) endsBefore(bucket int, entry uint64) bool {
-	return slices.ContainsFunc(m.lost[bucket], func(l event.EntriesLost) bool { return l.First <= entry && l.Last == math.MaxUint64 })
+	return slices.ContainsFunc(m.lost[bucket], func(l event.EntriesLost) bool {
+		return l.First <= entry && l.Last == math.MaxUint64
+	})
 }
 
 func behind(r *Record) logPlace { return logPlace{r.Index, r.Sequence + 1} }
 
 // comesNext demands that an event is the one behind a place.
 func (req *Request) comesNext(records []*Record, ev *resp3.Value, from placeRange) (*Record, *Violation) {
-	i := slices.IndexFunc(records, func(r *Record) bool { return r.ID.String() == fieldText(ev, "event_id") && from.lo.isBefore(r) })
+	i := slices.IndexFunc(records, func(r *Record) bool {
+		return r.ID.String() == fieldText(ev, "event_id") && from.lo.isBefore(r)
+	})
 	if i < 0 || i > 0 && from.hi.isBefore(records[i-1]) {
 		return nil, violated("D3 positions", "%s shows %s, which does not come next in its bucket", req, shorten(ev.String()))
 	}
@@ -143,12 +149,14 @@ func (req *Request) comesNext(records []*Record, ev *resp3.Value, from placeRang
 
 // checkPullWait checks how long a request waited that found nothing.
 func (w *World) checkPullWait(req *Request, empty bool) *Violation {
-	if !req.Blocks || req.Selection.Limit == 0 || !empty || req.Conn.machine.stopping || req.Conn.closeTold || req.Conn.held.PollsEnded > 0 || req.Conn.held.WaitsEnded {
+	if !req.Blocks || req.Selection.Limit == 0 || !empty || req.Conn.machine.stopping || req.Conn.closeTold ||
+		req.Conn.held.PollsEnded > 0 || req.Conn.held.WaitsEnded {
 		return nil
 	}
 	w.checked("D5 long polls")
 	if waited := req.LeftAt - req.CallAt; req.BlockFor == 0 || waited < req.BlockFor {
-		return violated("D5 long polls", "%s is answered with nothing after %s, expected it to wait longer", req, seconds(waited))
+		return violated("D5 long polls", "%s is answered with nothing after %s, expected it to wait longer",
+			req, seconds(waited))
 	}
 	return nil
 }

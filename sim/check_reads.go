@@ -94,7 +94,8 @@ func (w *World) checkLast(req *Request) *Violation {
 			return nil
 		}
 	}
-	return violated("D3 reads", "%s is answered %s, but between call and return there were %v events", req, &req.Reply, lengths)
+	return violated("D3 reads", "%s is answered %s, but between call and return there were %v events",
+		req, &req.Reply, lengths)
 }
 
 // checkScan checks ESCAN and EPSCAN.
@@ -120,7 +121,8 @@ func (w *World) checkScan(req *Request) *Violation {
 		if yes && len(want) == len(events.Elems) && len(want) > 0 && req.Conn.machine.holeIn(req.Selection.Partition) {
 			yes = false // more events may be lost: the next page says so
 		}
-		if last = req.matches(want, events.Elems, yes); last == nil && n == 0 && req.Selection.From <= req.Selection.To && req.Selection.Limit > 0 {
+		last = req.matches(want, events.Elems, yes)
+		if last == nil && n == 0 && req.Selection.From <= req.Selection.To && req.Selection.Limit > 0 {
 			return w.checkEmpty(req)
 		} else if last == nil {
 			return nil
@@ -148,7 +150,8 @@ func inRange(records []*Record, s *event.Selection) []*Record {
 func (req *Request) matches(want []*Record, got []resp3.Value, more bool) *Violation {
 	switch {
 	case len(got) > req.Selection.Limit || len(got) > len(want):
-		return violated("D3 reads", "%s returns %d events, COUNT is %d and there were %d: the last is %s", req, len(got), req.Selection.Limit, len(want), shorten(got[len(got)-1].String()))
+		return violated("D3 reads", "%s returns %d events, COUNT is %d and there were %d: the last is %s",
+			req, len(got), req.Selection.Limit, len(want), shorten(got[len(got)-1].String()))
 	case more != (len(got) < len(want)):
 		return violated("D3 reads", "%s returns %d events and has_more %v, there were %d", req, len(got), more, len(want))
 	case len(got) < min(req.Selection.Limit, len(want)) && len(got) == 0:
@@ -172,13 +175,15 @@ func (w *World) checkGet(req *Request) *Violation {
 		w.checked("D1 reads")
 		for _, r := range records {
 			if r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[m.bucketOf(r.Partition)] {
-				return violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s", req, r.Partition, r.Sequence, r.Append)
+				return violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s",
+					req, r.Partition, r.Sequence, r.Append)
 			}
 		}
 		return nil
 	}
 	w.checked("D6 reads")
-	last := violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible", req, shorten(req.Reply.String()))
+	last := violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible",
+		req, shorten(req.Reply.String()))
 	for _, r := range records {
 		if r.Tick >= iv.to {
 			continue
@@ -195,7 +200,8 @@ func (w *World) checkGet(req *Request) *Violation {
 // partition which the id names, else that of the lowest partition. Another one is right
 // only when the bucket of the first may have been unable to answer.
 func (w *World) checkFirst(req *Request, records []*Record, shown *Record) *Violation {
-	if len(records) == 1 || !req.NoExcuse && !req.InSecondBurst && (w.faultExplains(req, "UNAVAILABLE") || w.faultExplains(req, "READERR") || w.clusterExplains(req, "UNAVAILABLE")) {
+	if len(records) == 1 || !req.NoExcuse && !req.InSecondBurst &&
+		(w.faultExplains(req, "UNAVAILABLE") || w.faultExplains(req, "READERR") || w.clusterExplains(req, "UNAVAILABLE")) {
 		return nil
 	}
 	m := w.model
@@ -204,7 +210,8 @@ func (w *World) checkFirst(req *Request, records []*Record, shown *Record) *Viol
 	for _, r := range records {
 		there := r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[m.bucketOf(r.Partition)]
 		if there && shown.Partition != named && (r.Partition == named || r.Partition < shown.Partition) {
-			return violated("S14 first", "%s shows the event of partition %d, but one with that id was in partition %d before (the id names partition %d): %s",
+			return violated("S14 first", "%s shows the event of partition %d, but one with that id was in partition "+
+				"%d before (the id names partition %d): %s",
 				req, shown.Partition, r.Partition, named, r.Append)
 		}
 	}

@@ -17,7 +17,8 @@ func (w *World) checkWrongVersion(req *Request) *Violation {
 	for i := range ap.Events {
 		for _, r := range m.byID[ap.Events[i].ID] {
 			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Tick <= req.Call {
-				return violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d", req, req.Reply, r.ID, r.Index)
+				return violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d",
+					req, req.Reply, r.ID, r.Index)
 			}
 		}
 	}
@@ -53,7 +54,8 @@ func (m *Model) refusalTexts(req *Request, length event.Sequence) (texts []strin
 		if ev.Expected.Holds(next) {
 			continue
 		}
-		texts = append(texts, "WRONGVER "+(&event.VersionError{Stream: event.StreamKey{Key: ap.Key, ID: ev.Stream}, Next: next, Expected: ev.Expected}).Error())
+		texts = append(texts, "WRONGVER "+(&event.VersionError{Stream: event.StreamKey{Key: ap.Key, ID: ev.Stream},
+			Next: next, Expected: ev.Expected}).Error())
 		if !m.mayYetHold(req, ev, next, length) {
 			break
 		}
@@ -78,7 +80,8 @@ func (m *Model) mayYetHold(req *Request, ev *event.NewEvent, next event.Version,
 // request was answered, without those that the partition already had at a length.
 func (m *Model) eventsInFlight(req *Request, stream string, length event.Sequence) (n event.Version) {
 	for ap := range m.allAppends {
-		if ap == req.Append || ap.Key != req.Append.Key || len(ap.Attempts) == 0 || ap.allRefused() || ap.Attempts[0].Call > req.Return ||
+		if ap == req.Append || ap.Key != req.Append.Key || len(ap.Attempts) == 0 || ap.allRefused() ||
+			ap.Attempts[0].Call > req.Return ||
 			ap.Landed != nil && ap.Landed[0].Sequence < length {
 			continue
 		}

@@ -39,7 +39,8 @@ func wantMap(req *Request, r *resp3.Value, n int) *Violation {
 		kind = resp3.KindArray
 	}
 	if r.Kind != kind || len(r.Elems) != 2*n {
-		return violated("replies", "%s is answered %s, expected a map of %d pairs in protocol %d", req, shorten(r.String()), n, req.Proto)
+		return violated("replies", "%s is answered %s, expected a map of %d pairs in protocol %d",
+			req, shorten(r.String()), n, req.Proto)
 	}
 	return nil
 }
@@ -77,7 +78,8 @@ func (w *World) checkRefused(req *Request) *Violation {
 			return nil
 		}
 	}
-	return violated("D7 malformed", "%s is answered %s, expected an error that says what is wrong", req, shorten(req.Reply.String()))
+	return violated("D7 malformed", "%s is answered %s, expected an error that says what is wrong",
+		req, shorten(req.Reply.String()))
 }
 
 // wantEvent compares an event in a reply with the log.

@@ -30,12 +30,14 @@ func (w *World) checkSegments() *Violation {
 			}
 			for _, name := range slices.Sorted(maps.Keys(files)) {
 				if off := firstDifference(first[name], files[name]); off >= 0 {
-					return violated("D3 same bytes", "bucket %d up to entry %d: %s differs between nodes %d and %d at offset %d; they have %d and %d bytes of it",
+					return violated("D3 same bytes",
+						"bucket %d up to entry %d: %s differs between nodes %d and %d at offset %d; they have %d and %d bytes of it",
 						i, commit, name, w.machines[0].index, m.index, off, len(first[name]), len(files[name]))
 				}
 			}
 			if len(files) != len(first) {
-				return violated("D3 same bytes", "bucket %d up to entry %d has %d segments on node %d and %d on node %d", i, commit, len(first), w.machines[0].index, len(files), m.index)
+				return violated("D3 same bytes", "bucket %d up to entry %d has %d segments on node %d and %d on node %d",
+					i, commit, len(first), w.machines[0].index, len(files), m.index)
 			}
 		}
 	}

@@ -8,10 +8,11 @@ import (
 	"sierradb/core/event"
 )
 
-// Whoever reads behind a position and comes to damage is told with which position to go on. That leaves out what is damaged
-// and nothing else, and goes on being valid when the damage is repaired.
+// Whoever reads behind a position and comes to damage is told with which position to go on. That leaves out what is
+// damaged and nothing else, and goes on being valid when the damage is repaired.
 
-// checkSkip learns what the position in an error means, which ended a read behind another one, was. want is what was read.
+// checkSkip learns what the position in an error means, which ended a read behind another one, was. want is what was
+// read.
 func (m *machine) checkSkip(reason string, want *pulled, was string, from *pullPosition) (text string, v *Violation) {
 	w := m.w
 	_, text, _ = strings.Cut(reason, ", go on from ")
@@ -43,7 +44,8 @@ func (m *machine) checkSkip(reason string, want *pulled, was string, from *pullP
 				first = r.Index // it may be whole: a disk can return other bytes than it has
 			}
 			if r.Index != first && !m.isHidden(b, r.Index) {
-				return "", violated("D3 positions", "who goes on from %s never gets entry %d of bucket %d, which is whole", text, r.Index, b)
+				return "", violated("D3 positions", "who goes on from %s never gets entry %d of bucket %d, which is whole",
+					text, r.Index, b)
 			}
 		}
 		to.places[b] = placeRange{logPlace{last, math.MaxUint64}, end}
@@ -53,8 +55,9 @@ func (m *machine) checkSkip(reason string, want *pulled, was string, from *pullP
 	return text, nil
 }
 
-// lastBefore returns the last entry of a bucket that stands before a place of the log, and the last one that is lost with it. They differ if a
-// file is gone, or if recovery has found the log to go on inside a damaged entry: what is lost comes back with a repair then.
+// lastBefore returns the last entry of a bucket that stands before a place of the log, and the last one that is lost
+// with it. They differ if a file is gone, or if recovery has found the log to go on inside a damaged entry: what is
+// lost comes back with a repair then.
 func (m *machine) lastBefore(bucket int, at event.Place) (entry, lost uint64) {
 	for _, f := range m.disk.Log(bucket) {
 		if n, _, _ := m.disk.Segment(f.File); n < at.Segment || n == at.Segment && f.Offset <= at.Offset {

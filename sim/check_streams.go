@@ -40,7 +40,8 @@ var estreamsWork = &Workload{
 		return g.read("ESTREAMS", s, append(args, count...)...)
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("ESTREAMS", "x"), argv("ESTREAMS", "AFTER"), argv("ESTREAMS", "AFTER", ""), argv("ESTREAMS", "COUNT", "x"),
+		return choose(g.Rand, argv("ESTREAMS", "x"), argv("ESTREAMS", "AFTER"), argv("ESTREAMS", "AFTER", ""),
+			argv("ESTREAMS", "COUNT", "x"),
 			argv("ESTREAMS", "PARTITION_KEY", g.explicitKey().String()), argv("ESTREAMS", "PREFIX", "a", "PREFIX", "b"))
 	},
 	Read: func(req *Request, k *plan.Knobs) error {
@@ -99,28 +100,34 @@ func (w *World) checkStreams(req *Request) *Violation {
 		lengths := lengthsIn(records, iv)
 		most := lengths[len(lengths)-1]
 		hurt := req.Conn.machine.hasHoles(w.model.bucketOf(route.PartitionOf(name.Key, w.knobs.Partitions)))
-		shown := next < len(got) && wantField(req, &got[next], "stream_id", bulk(name.ID)) == nil && wantField(req, &got[next], "partition_key", simple(name.Key.String())) == nil
+		shown := next < len(got) && wantField(req, &got[next], "stream_id", bulk(name.ID)) == nil &&
+			wantField(req, &got[next], "partition_key", simple(name.Key.String())) == nil
 		switch {
 		case shown:
 			if v := wantMap(req, &got[next], 4); v != nil {
 				return v
 			}
-			if v := wantField(req, &got[next], "partition_id", number(uint64(route.PartitionOf(name.Key, w.knobs.Partitions)))); v != nil {
+			if v := wantField(req, &got[next], "partition_id",
+				number(uint64(route.PartitionOf(name.Key, w.knobs.Partitions)))); v != nil {
 				return v
 			}
-			if last := field64(&got[next], "stream_version"); !hurt && !slices.Contains(lengths, int(last)+1) || int(last) >= most {
-				return violated("D3 streams", "%s shows version %d of %v, but between call and return there were %v events", req, last, name, lengths)
+			last := field64(&got[next], "stream_version")
+			if !hurt && !slices.Contains(lengths, int(last)+1) || int(last) >= most {
+				return violated("D3 streams", "%s shows version %d of %v, but between call and return there were %v events",
+					req, last, name, lengths)
 			}
 			next++
 		case next == len(got) && more:
 			following = following || most > 0
 		case lengths[0] > 0 && !hurt:
-			return violated("D3 streams", "%s lacks stream %v, which had %d events; it has %d others before", req, name, lengths[0], next)
+			return violated("D3 streams", "%s lacks stream %v, which had %d events; it has %d others before",
+				req, name, lengths[0], next)
 		}
 	}
 	switch {
 	case next < len(got):
-		return violated("D3 streams", "%s shows a stream that there never was, or in the wrong place: %s", req, got[next].String())
+		return violated("D3 streams", "%s shows a stream that there never was, or in the wrong place: %s",
+			req, got[next].String())
 	case more && !following:
 		return violated("D3 streams", "%s says that there are more than %d streams", req, len(got))
 	case more && len(got) == 0 && s.Limit > 0:

@@ -31,15 +31,18 @@ func (w *World) checkForm(f *frame, own *resp3.Value) *Violation {
 	if f.value.Kind == kind && (own == nil || own.Kind == inner) {
 		return nil
 	}
-	return violated("D5 pushes", "%s pushes %s, but its client speaks protocol %d, in which pushes are %c and maps %c", cn.id, shorten(f.value.String()), want.proto, kind, inner)
+	return violated("D5 pushes", "%s pushes %s, but its client speaks protocol %d, in which pushes are %c and maps %c",
+		cn.id, shorten(f.value.String()), want.proto, kind, inner)
 }
 
 // wantParts demands a push of n elements that begins with two simple strings, its kind
 // and the subscription's id, and a number.
 func wantParts(f *frame, n int) *Violation {
 	e := f.value.Elems
-	if len(e) != n || e[0].Kind != resp3.KindSimple || e[1].Kind != resp3.KindSimple || e[2].Kind != resp3.KindInt || e[2].Int < 0 {
-		return violated("D5 pushes", "%s pushes %s, expected %d parts: two simple strings and a number first", f.sub.conn.id, shorten(f.value.String()), n)
+	if len(e) != n || e[0].Kind != resp3.KindSimple || e[1].Kind != resp3.KindSimple ||
+		e[2].Kind != resp3.KindInt || e[2].Int < 0 {
+		return violated("D5 pushes", "%s pushes %s, expected %d parts: two simple strings and a number first",
+			f.sub.conn.id, shorten(f.value.String()), n)
 	}
 	return nil
 }
@@ -77,7 +80,8 @@ func (w *World) checkAnnouncement(f *frame) *Violation {
 		}
 	}
 	if n := int(f.value.Elems[2].Int); n < least || n > most {
-		return violated("D5 pushes", "%s announces the subscription of %s as one of %d, there are %d to %d", cn.id, sub.request, n, least, most)
+		return violated("D5 pushes", "%s announces the subscription of %s as one of %d, there are %d to %d",
+			cn.id, sub.request, n, least, most)
 	}
 	return nil
 }
@@ -113,7 +117,8 @@ func (w *World) checkMessage(f *frame) *Violation {
 	w.checked("D5 committed")
 	records := s.records(w.model)
 	if pos >= uint64(len(records)) || records[pos].Index >= sub.conn.machine.log(w.model.bucketOf(s.partition)).next {
-		return violated("D5 committed", "%s gets event %d of %s, which is not visible yet: %s", sub.request, pos, s.name, shorten(ev.String()))
+		return violated("D5 committed", "%s gets event %d of %s, which is not visible yet: %s",
+			sub.request, pos, s.name, shorten(ev.String()))
 	}
 	req := *sub.request
 	req.Proto = sub.conn.protoNow
@@ -122,11 +127,13 @@ func (w *World) checkMessage(f *frame) *Violation {
 		return v
 	}
 	if want := sub.cursorOf(pos); cursor != want {
-		return violated("D5 events", "%s gets event %d of %s with cursor %d, expected %d", sub.request, pos, s.name, cursor, want)
+		return violated("D5 events", "%s gets event %d of %s with cursor %d, expected %d",
+			sub.request, pos, s.name, cursor, want)
 	}
 	w.checked("D5 window")
 	if done := sub.acked(); sub.window > 0 && sub.sent-done >= sub.window {
-		return violated("D5 window", "%s gets event %d of %s, the window is %d, and of %d messages before it %d were acknowledged at most", sub.request, pos, s.name, sub.window, sub.sent, done)
+		return violated("D5 window", "%s gets event %d of %s, the window is %d, and of %d messages before it %d were "+
+			"acknowledged at most", sub.request, pos, s.name, sub.window, sub.sent, done)
 	}
 	if v := w.checkDelay(sub, records[pos]); v != nil {
 		return v
@@ -167,12 +174,14 @@ func (w *World) checkNext(sub *subscription, s *source, pos uint64) *Violation {
 	w.checked("D5 events")
 	if s.decided() {
 		if pos != s.next {
-			return violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before", sub.request, pos, s.name, s.next, sub.sent)
+			return violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before",
+				sub.request, pos, s.name, s.next, sub.sent)
 		}
 		return nil
 	}
 	if !slices.Contains(s.starts, int(pos)) {
-		return violated("D5 events", "%s gets event %d of %s first, but LATEST was one of %v", sub.request, pos, s.name, s.starts)
+		return violated("D5 events", "%s gets event %d of %s first, but LATEST was one of %v",
+			sub.request, pos, s.name, s.starts)
 	}
 	s.starts = nil
 	return nil
@@ -196,12 +205,14 @@ func (w *World) checkClosed(f *frame) *Violation {
 		return w.checkClosedAt(f)
 	}
 	if list.Kind != resp3.KindArray || len(list.Elems) != len(sub.sources) {
-		return violated("D5 closed", "%s is closed with %s, expected a position for each of its %d sources", sub.request, shorten(f.value.String()), len(sub.sources))
+		return violated("D5 closed", "%s is closed with %s, expected a position for each of its %d sources",
+			sub.request, shorten(f.value.String()), len(sub.sources))
 	}
 	for i, at := range sub.matched(list.Elems) {
 		s := sub.sources[i]
 		if at == nil || !s.mayResumeAt(*at) {
-			return violated("D5 closed", "%s is closed with %s: for %s expected position %d %v", sub.request, shorten(f.value.String()), s.name, s.next, s.starts)
+			return violated("D5 closed", "%s is closed with %s: for %s expected position %d %v",
+				sub.request, shorten(f.value.String()), s.name, s.next, s.starts)
 		}
 		if !s.decided() {
 			s.next, s.starts = *at, nil
@@ -217,7 +228,8 @@ func (w *World) checkClosed(f *frame) *Violation {
 func (w *World) checkClosedAt(f *frame) *Violation {
 	sub, reason, position := f.sub, &f.value.Elems[3], &f.value.Elems[4]
 	if text := position.Text(); position.Kind != resp3.KindBulk || sub.sent > 0 && text != sub.position {
-		return violated("D5 closed", "%s is closed with %s, expected the position %s of the last event", sub.request, shorten(f.value.String()), sub.position)
+		return violated("D5 closed", "%s is closed with %s, expected the position %s of the last event",
+			sub.request, shorten(f.value.String()), sub.position)
 	}
 	w.positions.note(position.Text(), sub.at)
 	if v := w.checkReason(sub, reason); v != nil {
@@ -272,7 +284,8 @@ func (s *source) mayResumeAt(pos uint64) bool {
 // mayClose says whether the node had a reason to end a subscription: it stops, the
 // client has closed its side, or a fault explains it.
 func (w *World) mayClose(sub *subscription, code string) bool {
-	if sub.conn.machine.stopping && code == "UNAVAILABLE" || (sub.conn.notRequestSent || sub.conn.closeTold) && code == "ERR" || sub.conn.held.Ended && code == "BUSY" {
+	if sub.conn.machine.stopping && code == "UNAVAILABLE" ||
+		(sub.conn.notRequestSent || sub.conn.closeTold) && code == "ERR" || sub.conn.held.Ended && code == "BUSY" {
 		return true
 	}
 	if w.undisturbed() {
@@ -292,7 +305,8 @@ func (w *World) mayClose(sub *subscription, code string) bool {
 func (w *World) checkSubscriptions(sub *subscription, live int) *Violation {
 	w.checked("D7 limits")
 	if n := w.knobs.SubscriptionsMax; n > 0 && live >= n {
-		return violated("D7 limits", "%s is answered with a subscription, but its connection had %d, expected at most %d", sub.request, live, n)
+		return violated("D7 limits", "%s is answered with a subscription, but its connection had %d, expected at most %d",
+			sub.request, live, n)
 	}
 	return nil
 }
@@ -318,7 +332,8 @@ func (cn *conn) checkEnded() *Violation {
 	for _, sub := range cn.subs {
 		cn.w.checked("D5 closed")
 		if sub.alive() {
-			return violated("D5 closed", "%s hangs up because the node stops, and the subscription of %s was not told", cn.id, sub.request)
+			return violated("D5 closed", "%s hangs up because the node stops, and the subscription of %s was not told",
+				cn.id, sub.request)
 		}
 	}
 	return nil
@@ -329,14 +344,17 @@ func (cn *conn) checkEnded() *Violation {
 // read.
 func (cn *conn) checkStopped(since actor.Instant) *Violation {
 	w := cn.w
-	if cn.dead || cn.hangup || cn.lacksMemory() || cn.unsent > 0 || len(cn.unanswered) == 0 || !cn.unanswered[0].Blocks || cn.machine.stalledUntil > since || cn.machine.spaceShort || cn.machine.spaceShortAt > since || cn.machine.pausedSince(since) > 0 {
+	if cn.dead || cn.hangup || cn.lacksMemory() || cn.unsent > 0 || len(cn.unanswered) == 0 ||
+		!cn.unanswered[0].Blocks || cn.machine.stalledUntil > since || cn.machine.spaceShort ||
+		cn.machine.spaceShortAt > since || cn.machine.pausedSince(since) > 0 {
 		return nil
 	}
 	if trouble, _ := w.troubled(since); trouble && len(w.machines) > 1 {
 		return nil // the scan waits for a leader
 	}
 	w.checked("D5 long polls")
-	return violated("D5 long polls", "%s was not answered in the %s in which the node stops", cn.unanswered[0], seconds(w.sched.Now()-since))
+	return violated("D5 long polls", "%s was not answered in the %s in which the node stops",
+		cn.unanswered[0], seconds(w.sched.Now()-since))
 }
 
 // checkPoll checks EREAD and EPREAD: what they show, as for any read, and how long they
@@ -352,7 +370,8 @@ func (w *World) checkPoll(req *Request) *Violation {
 		landed = records[req.Selection.From]
 	}
 	empty := len(fieldList(&req.Reply, "events")) == 0
-	if landed != nil && len(w.model.visibleOn(req.Conn.machine.index, w.model.bucketOf(landed.Partition), []*Record{landed})) > 0 && req.Conn.machine.visibleSince(landed) < req.LeftAt {
+	if landed != nil && len(w.model.visibleOn(req.Conn.machine.index, w.model.bucketOf(landed.Partition),
+		[]*Record{landed})) > 0 && req.Conn.machine.visibleSince(landed) < req.LeftAt {
 		if v := w.checkWoken(req, landed); v != nil {
 			return v
 		}
@@ -368,7 +387,8 @@ func (w *World) checkPoll(req *Request) *Violation {
 	case req.Conn.held.PollsEnded > 0 || req.Conn.held.WaitsEnded:
 		w.counters.Add("long polls called back", 1)
 	case req.BlockFor == 0 || waited < req.BlockFor:
-		return violated("D5 long polls", "%s is answered with nothing after %s, expected it to wait longer", req, seconds(waited))
+		return violated("D5 long polls", "%s is answered with nothing after %s, expected it to wait longer",
+			req, seconds(waited))
 	default:
 		w.counters.Add("long polls that waited in vain", 1)
 	}

@@ -354,7 +354,9 @@ func TestCheck_Closed(t *testing.T) {
 	f("D5 closed", all("FROM", "0"), closed(1, stop, "0"), one)
 	f("", stream("FROM", "0"), closed(1, stop, "a=1"), one)
 	f("D5 closed", stream("FROM", "0"), closed(1, "BUSY I don't want", "a=1"), one)
-	f("D5 closed", stream("FROM", "0"), closed(1, stop, "a=1"), one, func(s *subscriber) { s.w.machines[0].stopping = false })
+	f("D5 closed", stream("FROM", "0"), closed(1, stop, "a=1"), one, func(s *subscriber) {
+		s.w.machines[0].stopping = false
+	})
 	f("D5 pushes", stream("FROM", "0"), closed(1, stop, "a=1"), one, func(s *subscriber) { s.out(closed(1, stop, "a=1")) })
 	f("D5 pushes", all("FROM", "0"), push(simple("closed"), simple(subID), number(0)))
 

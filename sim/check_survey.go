@@ -55,13 +55,16 @@ func (w *World) checkSurvey(req *Request, info string) *Violation {
 	unserved := field("buckets_damaged") + field("buckets_unavailable")
 	switch events, halted := field("events"), field("buckets_read_only"); {
 	case all != len(m.isHalted):
-		return violated("S26 survey", "%s tells the states of %d buckets, but there are %d: %s", req, all, len(m.isHalted), info)
+		return violated("S26 survey", "%s tells the states of %d buckets, but there are %d: %s",
+			req, all, len(m.isHalted), info)
 	case unserved < damaged || unserved > damaged && w.settledSince(req.CallAt): // a bucket may have no leader
 		return violated("S26 survey", "%s hides or invents damage, %d buckets are not served: %s", req, damaged, info)
 	case halted < readOnly || halted > readOnlyMax:
-		return violated("S26 survey", "%s counts %d read-only buckets, but %d to %d are: %s", req, halted, readOnly, readOnlyMax, info)
+		return violated("S26 survey", "%s counts %d read-only buckets, but %d to %d are: %s",
+			req, halted, readOnly, readOnlyMax, info)
 	case events < least || events > most:
-		return violated("S26 survey", "%s counts %d events, but between call and return there were %d to %d", req, events, least, most)
+		return violated("S26 survey", "%s counts %d events, but between call and return there were %d to %d",
+			req, events, least, most)
 	}
 	return nil
 }

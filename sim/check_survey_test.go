@@ -14,7 +14,8 @@ func TestCheck_Survey(t *testing.T) {
 		req := m.request(2, 5, "INFO")
 		req.Workload = workloadOf("INFO")
 		world(m.w.machines[0])
-		text := fmt.Sprintf("# Store\r\nevents:%d\r\nbuckets_ok:%d\r\nbuckets_full:0\r\nbuckets_read_only:%d\r\nbuckets_damaged:%d\r\nbuckets_unavailable:0\r\n", events, ok, readOnly, damaged)
+		text := fmt.Sprintf("# Store\r\nevents:%d\r\nbuckets_ok:%d\r\nbuckets_full:0\r\nbuckets_read_only:%d\r\n"+
+			"buckets_damaged:%d\r\nbuckets_unavailable:0\r\n", events, ok, readOnly, damaged)
 		wantBroken(t, m.w.checkSurvey(req, text), property)
 	}
 	calm := func(*machine) {}

@@ -68,7 +68,8 @@ func TestModel_FailedSync(t *testing.T) {
 	m.w.machines[0].Before(vfs.Op{Kind: vfs.OpWrite, Name: "buckets/00000/0000000001.seg"}) // it was written again
 	m.index, m.next, m.vers = 0, 0, map[string]event.Version{}
 	m.w.model.appends[0].Landed = nil
-	wantBroken(t, m.w.model.Apply(0, &event.Applied{Index: 1, Term: 1, Kind: uint8(segment.Transaction), Data: m.w.model.buckets[0].entries[0].data}), "")
+	wantBroken(t, m.w.model.Apply(0,
+		&event.Applied{Index: 1, Term: 1, Kind: uint8(segment.Transaction), Data: m.w.model.buckets[0].entries[0].data}), "")
 }
 
 func TestModel_Phantoms(t *testing.T) {
@@ -160,7 +161,8 @@ func TestCheck_OrderOnAConnection(t *testing.T) {
 }
 
 func TestCheck_WrongVersion(t *testing.T) {
-	const told = "WRONGVER current stream version is 1 but expected 0 for partition key ffffffff-ffff-ffff-ffff-ffffffffffff and stream id \"a\""
+	const told = "WRONGVER current stream version is 1 but expected 0 for partition key " +
+		"ffffffff-ffff-ffff-ffff-ffffffffffff and stream id \"a\""
 	m := newHandmade(t)
 	m.land(1, m.wants("a"))
 	m.land(3, m.wants("a"))
@@ -347,15 +349,18 @@ func TestCheck_Errors(t *testing.T) {
 		wantBroken(t, m.answer(m.attempt(1, 2, m.wants("a")), failure(reply)), property)
 	}
 	calm := func(*World) {}
-	for _, reply := range []string{"TIMEOUT x", "BUSY x", "DISKFULL x", "READONLY x", "READERR x", "UNAVAILABLE x", "NOTLEADER x", "DBOPFAILED x",
+	for _, reply := range []string{"TIMEOUT x", "BUSY x", "DISKFULL x", "READONLY x", "READERR x", "UNAVAILABLE x",
+		"NOTLEADER x", "DBOPFAILED x",
 		"INVALIDARG x", "SYNTAX x", "ERR x", "TOOLARGE x", "WHATEVER x"} {
 		f(calm, reply, "I15")
 	}
 	f(func(w *World) { w.machines[0].isHalted[0] = true }, "READONLY x", "")
 	f(func(w *World) { w.machines[0].isHalted[0] = true }, "TIMEOUT x", "")
 	f(func(w *World) { w.machines[0].stalledUntil, w.knobs.AppendTimeout = actor.Second, 0 }, "TIMEOUT x", "")
-	f(func(w *World) { w.machines[0].stalledUntil, w.knobs.AppendTimeout = actor.Second, 1 }, "TIMEOUT x", "I15") // before its time
-	f(func(w *World) { w.knobs.QueueBytes = 100 }, "BUSY x", "I15")                                               // no other append waits
+	// The error comes before its time.
+	f(func(w *World) { w.machines[0].stalledUntil, w.knobs.AppendTimeout = actor.Second, 1 }, "TIMEOUT x", "I15")
+	// No other append waits.
+	f(func(w *World) { w.knobs.QueueBytes = 100 }, "BUSY x", "I15")
 	f(func(w *World) { w.machines[0].spaceShort = true }, "DISKFULL x", "")
 	f(func(w *World) { w.machines[0].isDamaged[0] = true }, "READERR x", "")
 
@@ -478,13 +483,15 @@ func TestModel_LosableEntries(t *testing.T) {
 		n := b.nodes[0]
 		*n.loss = damage.Loss{Possible: true, MustKeep: exempt}
 		m.w.model.beginLife(0)
-		wantBroken(t, m.w.model.Apply(0, &event.Applied{Index: 1, Term: 1, Kind: uint8(segment.Transaction), Data: b.entries[0].data}), "")
+		wantBroken(t, m.w.model.Apply(0,
+			&event.Applied{Index: 1, Term: 1, Kind: uint8(segment.Transaction), Data: b.entries[0].data}), "")
 		wantBroken(t, m.w.model.Apply(0, &event.Applied{Index: 2, Term: 2, Kind: uint8(segment.Empty)}), property)
 		return m
 	}
 	f(2, "D3 immutable")
 	m := f(1, "")
-	if lost := m.w.model.appends[1]; !lost.LostToDamage || lost.Landed != nil || len(m.w.model.partitions[0].records) != 1 {
+	lost := m.w.model.appends[1]
+	if !lost.LostToDamage || lost.Landed != nil || len(m.w.model.partitions[0].records) != 1 {
 		t.Errorf("the lost entry is still there: %+v", lost)
 	}
 }

@@ -10,7 +10,8 @@ import (
 
 // speaks returns which version a life of the node speaks. It follows from the seed alone.
 func (m *machine) speaks(life int) uint8 {
-	if mixed := actor.Mix(m.w.plan.Seed + 0x5ea); len(m.w.machines) == 1 || mixed%3 > 0 || actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
+	mixed := actor.Mix(m.w.plan.Seed + 0x5ea)
+	if len(m.w.machines) == 1 || mixed%3 > 0 || actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
 		return wire.Version
 	}
 	return 1
@@ -50,7 +51,8 @@ func (w *World) checkReadable(to actor.ID, ev *actor.Event) *Violation {
 		}
 	}
 	if !readable {
-		return violated("versions", "node %d sends %s a message that its version can't read: % x", ev.Token, to, body[:min(len(body), 100)])
+		return violated("versions", "node %d sends %s a message that its version can't read: % x",
+			ev.Token, to, body[:min(len(body), 100)])
 	}
 	return nil
 }

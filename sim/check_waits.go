@@ -27,7 +27,9 @@ func (w *World) askCutOff(m *machine, bucket int) bool {
 	c.queueOnly, c.toMake, c.resubscribe = true, 0, nil
 	c.rivalry = rivalry{until: w.sched.Now() + forLong, node: m.index, inside: true}
 	stream := c.gen.streamIn(bucket, "cut-off-")
-	for _, req := range []*Request{c.gen.appendTo(stream, event.Expected{}), c.gen.esver(event.StreamKey{Key: homeOf(stream), ID: stream}, false)} {
+	for _, req := range []*Request{
+		c.gen.appendTo(stream, event.Expected{}), c.gen.esver(event.StreamKey{Key: homeOf(stream), ID: stream}, false),
+	} {
 		c.queue = []*Request{req}
 		if !w.runClient(c, "D8 liveness", "a client of a node that is cut off gets no answer") {
 			return false
@@ -40,13 +42,15 @@ func (w *World) askCutOff(m *machine, bucket int) bool {
 	const since = 100
 	w.pass(since * actor.Millisecond)
 	w.checked("S26 cluster")
-	c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), WantReply: func(r *resp3.Value) bool {
-		here := fieldList(&fieldList(r, "buckets")[bucket], "replicas")[m.index]
-		if field64(&here, "appends_wait_ms") < since || field64(&here, "reads_wait_ms") < since {
-			w.violate(violated("S26 cluster", "node %d has refused an append and a read of bucket %d, since it is cut off, and says that nobody waits: %s", m.index, bucket, r))
-		}
-		return true
-	}}}
+	c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"),
+		WantReply: func(r *resp3.Value) bool {
+			here := fieldList(&fieldList(r, "buckets")[bucket], "replicas")[m.index]
+			if field64(&here, "appends_wait_ms") < since || field64(&here, "reads_wait_ms") < since {
+				w.violate(violated("S26 cluster", "node %d has refused an append and a read of bucket %d, "+
+					"since it is cut off, and says that nobody waits: %s", m.index, bucket, r))
+			}
+			return true
+		}}}
 	return w.runClient(c, "D8 liveness", "ECLUSTER is not answered at a node that is cut off")
 }
 
@@ -56,7 +60,8 @@ func (w *World) checkAnswerCutOff(req *Request) *Violation {
 		return nil // with what the node took while it still led
 	}
 	if waited := req.ReturnAt - req.CallAt; req.code() != "UNAVAILABLE" || waited > cutOffMax {
-		return violated("D8 liveness", "%s at a node that is cut off is answered %s after %s, expected UNAVAILABLE within %s", req, req.Reply, seconds(waited), seconds(cutOffMax))
+		return violated("D8 liveness", "%s at a node that is cut off is answered %s after %s, expected UNAVAILABLE within %s",
+			req, req.Reply, seconds(waited), seconds(cutOffMax))
 	}
 	return nil
 }

@@ -26,20 +26,24 @@ type Client struct {
 	scheduled         []*plan.Request // requests of a script whose time has not come
 	wakeQueued        bool            // a wake-up is queued
 	readsNothingUntil actor.Instant
-	leavesLineUntil   actor.Instant                     // until then it loses its connection when the session waits for memory
-	dialogue          dialogue                          // nil: none is going on
-	dialogueRequest   *Request                          // its request in flight
-	pauseAt           int                               // number of requests after which it pauses
-	knownVersions     map[event.StreamKey]event.Version // next version of each stream, by the client's own replies
-	subs              []*subscription                   // all that it asked for, in order
-	subsByNumber      map[int]*subscription             // by the number that a script gives them
-	acksDue           []*subscription                   // subscriptions of which it will acknowledge something
-	resubscribe       [][][]byte                        // requests that start lost subscriptions again
-	rivalry           rivalry
+	// Until then it loses its connection when the session waits for memory.
+	leavesLineUntil actor.Instant
+	dialogue        dialogue                          // nil: none is going on
+	dialogueRequest *Request                          // its request in flight
+	pauseAt         int                               // number of requests after which it pauses
+	knownVersions   map[event.StreamKey]event.Version // next version of each stream, by the client's own replies
+	subs            []*subscription                   // all that it asked for, in order
+	subsByNumber    map[int]*subscription             // by the number that a script gives them
+	acksDue         []*subscription                   // subscriptions of which it will acknowledge something
+	resubscribe     [][][]byte                        // requests that start lost subscriptions again
+	rivalry         rivalry
 }
 
 func newClient(w *World, n int) *Client {
-	c := &Client{w: w, n: n, toMake: w.knobs.Requests, rand: actor.NewRand(actor.Mix(w.plan.Seed^uint64(n)<<20) + 0xc11), knownVersions: make(map[event.StreamKey]event.Version), subsByNumber: make(map[int]*subscription)}
+	c := &Client{
+		w: w, n: n, toMake: w.knobs.Requests, rand: actor.NewRand(actor.Mix(w.plan.Seed^uint64(n)<<20) + 0xc11),
+		knownVersions: make(map[event.StreamKey]event.Version), subsByNumber: make(map[int]*subscription),
+	}
 	if w.knobs.NeverReads && n == 0 {
 		c.readsNothingUntil = plan.WorkPhase
 	}
@@ -57,7 +61,8 @@ func (c *Client) finished() bool {
 
 // done says whether the client has made all its requests and got all replies.
 func (c *Client) done() bool {
-	return c.toMake == 0 && len(c.scheduled) == 0 && len(c.queue) == 0 && len(c.retries) == 0 && len(c.acksDue) == 0 && len(c.resubscribe) == 0 &&
+	return c.toMake == 0 && len(c.scheduled) == 0 && len(c.queue) == 0 && len(c.retries) == 0 && len(c.acksDue) == 0 &&
+		len(c.resubscribe) == 0 &&
 		c.dialogue == nil && (c.conn == nil || len(c.conn.waiting) == 0)
 }
 
@@ -225,7 +230,8 @@ func (c *Client) connect() bool {
 		return false
 	}
 	id := m.node.Connect()
-	c.conn = &conn{w: c.w, client: c, machine: m, id: id, life: m.process.Life, proto: resp3.RESP2, protoNow: resp3.RESP2, activeAt: c.w.sched.Now(),
+	c.conn = &conn{w: c.w, client: c, machine: m, id: id, life: m.process.Life, proto: resp3.RESP2,
+		protoNow: resp3.RESP2, activeAt: c.w.sched.Now(),
 		ackedTick: make([]uint64, c.w.knobs.Buckets), ackedIndex: make([]uint64, c.w.knobs.Buckets)}
 	m.conns[id] = c.conn
 	c.w.counters.Add("connections", 1)

@@ -41,12 +41,14 @@ type conn struct {
 	oldestTaken        int            // events that the session had taken then
 	held               commands.Usage // what the session held after its last Step
 	toldToReturn       bool           // the session was told that others wait for its memory, and has some
-	recalledAt         actor.Instant  // when the session heard that others wait for its memory; 0: it has none, or nobody does
-	unsent             int            // output that the session was not yet told was read
-	lastSentAt         actor.Instant  // when the session last heard that output was read, or had none unsent
-	silentFor          actor.Instant  // for how long it had not heard so when it last looked at the clock; 0: it had nothing unsent
-	notRequestSent     bool           // bytes were sent that are no request: later requests get no reply
-	decoder            resp3.Decoder
+	// recalledAt is when the session heard that others wait for its memory; 0: it has none, or nobody does.
+	recalledAt actor.Instant
+	unsent     int           // output that the session was not yet told was read
+	lastSentAt actor.Instant // when the session last heard that output was read, or had none unsent
+	// silentFor is for how long it had not heard so when it last looked at the clock; 0: it had nothing unsent.
+	silentFor      actor.Instant
+	notRequestSent bool // bytes were sent that are no request: later requests get no reply
+	decoder        resp3.Decoder
 
 	frames     []*frame   // on their way from the session to the client
 	arrived    int        // bytes of the first frame that reached the client

@@ -45,7 +45,9 @@ func (g *Gen) disconnectWithin(most actor.Instant) {
 	g.w.sched.After(actor.Instant(g.Uint64n(uint64(most)+1)), func() {
 		if c.conn == cn && !g.w.healed && g.w.violation == nil {
 			if c.n < g.knobs.Clients {
-				g.w.disconnects = append(g.w.disconnects, plan.Fault{Kind: plan.ConnectionLoss, At: g.w.sched.Now(), Arg: int64(c.n)})
+				g.w.disconnects = append(g.w.disconnects, plan.Fault{
+					Kind: plan.ConnectionLoss, At: g.w.sched.Now(), Arg: int64(c.n),
+				})
 			}
 			c.disconnect()
 		}

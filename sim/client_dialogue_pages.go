@@ -137,10 +137,12 @@ func (p *pagedRead) checkEvent(req *Request, ev *resp3.Value) *Violation {
 // before, and every transaction of the partition with all its events side by side.
 func (p *pagedRead) checkAll(w *World, req *Request) *Violation {
 	if p.end < uint64(p.ownVersion) {
-		return violated("D1 reads", "%s ends the pages, which go up to %d, but the client's own append got version %d before it began", req, p.end, p.ownVersion-1)
+		return violated("D1 reads", "%s ends the pages, which go up to %d, but the client's own append got version "+
+			"%d before it began", req, p.end, p.ownVersion-1)
 	}
 	if p.selection.Reverse && p.end != uint64(len(p.seen)) {
-		return violated("S16 pages", "%s ends the pages backwards after %d events, the first had number %d", req, len(p.seen), p.end-1)
+		return violated("S16 pages", "%s ends the pages backwards after %d events, the first had number %d",
+			req, len(p.seen), p.end-1)
 	}
 	if p.selection.Kind != event.ScanPartition {
 		return nil
@@ -150,7 +152,8 @@ func (p *pagedRead) checkAll(w *World, req *Request) *Violation {
 		want := len(w.model.appends[n].whichLanded().Events)
 		for range want {
 			if i == len(p.appends) || p.appends[i] != n {
-				return violated("D2 whole", "%s ends the pages, and of append #%d the partition shows fewer than its %d events up to sequence %d", req, n, want, i)
+				return violated("D2 whole", "%s ends the pages, and of append #%d the partition shows fewer than its "+
+					"%d events up to sequence %d", req, n, want, i)
 			}
 			i++
 		}

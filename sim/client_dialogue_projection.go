@@ -6,8 +6,8 @@ import (
 	"sierradb/core/event"
 )
 
-// projection reads everything from the beginning on, page by page, as a read model does that is built anew. It leaves out what is
-// damaged. Each page is checked on its own, with what is known of the position that it begins at.
+// projection reads everything from the beginning on, page by page, as a read model does that is built anew. It leaves
+// out what is damaged. Each page is checked on its own, with what is known of the position that it begins at.
 type projection struct {
 	at        string // position of the last page; "": the beginning
 	limit     int

@@ -42,7 +42,9 @@ func (r *race) next(g *Gen) *Request {
 	if !r.known {
 		return g.esver(r.name, r.keyed)
 	}
-	ev := event.NewEvent{Stream: r.name.ID, Expected: expectNext(r.version), GivenID: true, ID: r.id, Payload: g.blob(g.knobs.PayloadMax)}
+	ev := event.NewEvent{
+		Stream: r.name.ID, Expected: expectNext(r.version), GivenID: true, ID: r.id, Payload: g.blob(g.knobs.PayloadMax),
+	}
 	if r.id == uuid.Nil || g.Chance(1, 2) {
 		ev.ID = g.freshID(r.name.Key)
 		r.id = ev.ID
@@ -67,7 +69,8 @@ func (r *race) answered(w *World, req *Request) *Violation {
 			r.version = event.Version(last) + 1
 		}
 		if r.version < r.versionMin {
-			return violated("D3 reads", "%s is answered %s, but the client was told of version %d before", req, &req.Reply, r.versionMin-1)
+			return violated("D3 reads", "%s is answered %s, but the client was told of version %d before",
+				req, &req.Reply, r.versionMin-1)
 		}
 		r.versionMin = r.version
 		return nil
@@ -101,7 +104,8 @@ func (r *race) lost(w *World, req *Request) *Violation {
 	word, _, _ := strings.Cut(rest, " ")
 	current, err := strconv.ParseUint(word, 10, 63)
 	if err != nil || event.Version(current) < r.version {
-		return violated("D4 expected version", "%s is answered %s, but the client had seen %d events before it asked", req, &req.Reply, r.version)
+		return violated("D4 expected version", "%s is answered %s, but the client had seen %d events before it asked",
+			req, &req.Reply, r.version)
 	}
 	r.versionMin = event.Version(current) + 1
 	r.known = false

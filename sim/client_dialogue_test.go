@@ -102,7 +102,10 @@ func TestPagedRead(t *testing.T) {
 	backwards := false
 	f := func(property string, own event.Version, pages ...resp3.Value) {
 		t.Helper()
-		w := &pagedRead{selection: event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 10, Reverse: backwards}, seen: map[string]uint64{}, ownVersion: own}
+		w := &pagedRead{
+			selection: event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 10, Reverse: backwards},
+			seen:      map[string]uint64{}, ownVersion: own,
+		}
 		for i, p := range pages {
 			if v := m.answerTo(w, m.scan(2, 3, ""), p); v != nil || i == len(pages)-1 {
 				wantBroken(t, v, property)

@@ -29,7 +29,8 @@ func isPush(v *resp3.Value) bool {
 	if v.Kind == resp3.KindPush {
 		return true
 	}
-	if v.Kind != resp3.KindArray || len(v.Elems) < 3 || v.Elems[0].Kind != resp3.KindSimple || v.Elems[1].Kind != resp3.KindSimple {
+	if v.Kind != resp3.KindArray || len(v.Elems) < 3 || v.Elems[0].Kind != resp3.KindSimple ||
+		v.Elems[1].Kind != resp3.KindSimple {
 		return false
 	}
 	switch v.Elems[0].Text() {
@@ -85,7 +86,8 @@ func (cn *conn) replyLeft(f *frame) *Violation {
 	cn.activeAt = req.LeftAt // for the next reply, which may have waited for this one
 	cn.protoNow = req.ProtoAfter
 	if cn.announcing != nil {
-		return violated("D5 pushes", "%s is answered %s, but after the reply to %s its announcement must come first", req, shorten(f.value.String()), cn.announcing.request)
+		return violated("D5 pushes", "%s is answered %s, but after the reply to %s its announcement must come first",
+			req, shorten(f.value.String()), cn.announcing.request)
 	}
 	req.noteMustRefuse()
 	failed := f.value.IsError()
@@ -141,12 +143,14 @@ func (cn *conn) ticksOf(req *Request, bucket int) tickRange {
 	m := cn.w.model
 	iv := tickRange{from: max(req.Call, cn.ackedTick[bucket]), to: cn.w.sched.Steps() + 1}
 	for _, f := range cn.frames { // replies that have not reached the client
-		if f.replyTo != nil && f.replyTo.Append != nil && !f.value.IsError() && f.replyTo.Append.Landed != nil && f.replyTo.concerns(m, bucket) {
+		if f.replyTo != nil && f.replyTo.Append != nil && !f.value.IsError() && f.replyTo.Append.Landed != nil &&
+			f.replyTo.concerns(m, bucket) {
 			iv.from = max(iv.from, f.replyTo.Append.Tick)
 		}
 	}
 	for _, later := range cn.unanswered {
-		if ap := later.Append; ap != nil && !later.Bad && ap.Landed != nil && len(ap.Attempts) == 1 && later.concerns(m, bucket) {
+		ap := later.Append
+		if ap != nil && !later.Bad && ap.Landed != nil && len(ap.Attempts) == 1 && later.concerns(m, bucket) {
 			iv.to = min(iv.to, ap.Tick)
 		}
 	}
@@ -164,7 +168,8 @@ func (cn *conn) pushLeft(f *frame) *Violation {
 	}
 	what := shorten(f.value.String())
 	if cn.announcing != nil && (kind != "subscribe" || id != cn.announcing.id) {
-		return violated("D5 pushes", "%s pushes %s between the reply to %s and its announcement", cn.id, what, cn.announcing.request)
+		return violated("D5 pushes", "%s pushes %s between the reply to %s and its announcement",
+			cn.id, what, cn.announcing.request)
 	}
 	f.sub = cn.subscriptionOf(id)
 	if f.sub == nil {
@@ -174,7 +179,8 @@ func (cn *conn) pushLeft(f *frame) *Violation {
 	case subClosed:
 		return violated("D5 pushes", "%s pushes %s after the end of the subscription of %s", cn.id, what, f.sub.request)
 	case subEnded:
-		return violated("D5 pushes", "%s pushes %s, but the client ended the subscription of %s, and was told so", cn.id, what, f.sub.request)
+		return violated("D5 pushes", "%s pushes %s, but the client ended the subscription of %s, and was told so",
+			cn.id, what, f.sub.request)
 	}
 	switch kind {
 	case "subscribe":
@@ -244,7 +250,9 @@ func (cn *conn) replyArrived(f *frame) {
 	w.checked("replies")
 	req.Reply, req.ReplySize = f.value, f.size
 	req.Return, req.ReturnAt = w.sched.Steps(), w.sched.Now()
-	w.sched.Note(func() string { return "<- " + req.name() + " " + shorten(f.value.String()) }, 21, uint64(req.Client), uint64(req.N))
+	w.sched.Note(func() string {
+		return "<- " + req.name() + " " + shorten(f.value.String())
+	}, 21, uint64(req.Client), uint64(req.N))
 	w.violate(w.checkLatency(req))
 	w.violate(w.checkWait(req))
 	cn.noteOldest()

@@ -42,7 +42,8 @@ func (cn *conn) expectHangup() {
 		case len(cn.waiting) > 0 || cn.machine.stalledUntil > w.sched.Now()-hangupMax:
 			cn.expectHangup()
 		default:
-			w.violate(violated("D8 liveness", "%s does not hang up: its client closed its side, and all was answered %s ago or more", cn.id, seconds(hangupMax)))
+			w.violate(violated("D8 liveness",
+				"%s does not hang up: its client closed its side, and all was answered %s ago or more", cn.id, seconds(hangupMax)))
 		}
 	})
 }
@@ -53,5 +54,6 @@ func (cn *conn) checkHangup() *Violation {
 	if len(cn.waiting) == 0 || cn.machine.stopping || cn.held.Ended {
 		return nil
 	}
-	return violated("replies", "%s hangs up, and %d requests have no reply, first of them %s", cn.id, len(cn.waiting), cn.waiting[0])
+	return violated("replies", "%s hangs up, and %d requests have no reply, first of them %s",
+		cn.id, len(cn.waiting), cn.waiting[0])
 }

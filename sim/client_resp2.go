@@ -61,12 +61,14 @@ func (w *World) checkBesideEvents(req *Request) (refused bool, v *Violation) {
 		return false, nil
 	}
 	w.checked("D5 RESP2")
-	if req.errorBegins("ERR " + strings.ToUpper(string(req.Args[0])) + " was not run: this connection has a subscription") {
+	if req.errorBegins("ERR " + strings.ToUpper(string(req.Args[0])) +
+		" was not run: this connection has a subscription") {
 		w.counters.Add("requests refused beside events", 1)
 		return true, nil
 	}
 	if req.mustRefuse && !req.calledBack(req.code()) {
-		return false, violated("D5 RESP2", "%s is answered %s, but its client speaks RESP2 and could take an event for the reply: expected an error", req, shorten(req.Reply.String()))
+		return false, violated("D5 RESP2", "%s is answered %s, but its client speaks RESP2 and could take an event "+
+			"for the reply: expected an error", req, shorten(req.Reply.String()))
 	}
 	return false, nil
 }
@@ -87,5 +89,6 @@ func (g *Gen) requestBesideEvents() *Request {
 	case 2:
 		return choose(g.Rand, pingWork, eunsubWork).Gen(g)
 	}
-	return choose(g.Rand, eappendWork, emappendWork, escanWork, egetWork, esverWork, epseqWork, echoWork, timeWork, execWork, unwatchWork, clusterWork).Gen(g)
+	return choose(g.Rand, eappendWork, emappendWork, escanWork, egetWork, esverWork, epseqWork, echoWork, timeWork,
+		execWork, unwatchWork, clusterWork).Gen(g)
 }

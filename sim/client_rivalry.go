@@ -80,7 +80,9 @@ func (c *Client) compete(n int, pace actor.Instant, tasks []task) {
 			}
 		}
 	}
-	w.sched.After(actor.Microsecond+actor.Instant(c.rand.Uint64n(uint64(2*pace)+1)), func() { c.compete(n-1, pace, tasks) })
+	w.sched.After(actor.Microsecond+actor.Instant(c.rand.Uint64n(uint64(2*pace)+1)), func() {
+		c.compete(n-1, pace, tasks)
+	})
 }
 
 // sharedStream draws one of the streams of a bucket that all rivals use.
@@ -109,11 +111,13 @@ func (g *Gen) appendTooEarly(bucket int) []*Request {
 	return []*Request{g.appendTo(stream, event.Expected{Kind: event.Exists}), g.appendTo(stream, event.Expected{})}
 }
 
-// appendAndRefused makes an append that an isolated leader can't get stored, and one behind it that expects more of a shared
-// stream than there is. If it is refused at once, others may have made it true before the first one lands.
+// appendAndRefused makes an append that an isolated leader can't get stored, and one behind it that expects more of a
+// shared stream than there is. If it is refused at once, others may have made it true before the first one lands.
 func (g *Gen) appendAndRefused(bucket int) []*Request {
 	stream, shared := g.streamIn(bucket, "first-"+strconv.Itoa(len(g.w.model.appends))+"-"), g.sharedStream(bucket)
-	return []*Request{g.appendTo(stream, event.Expected{}), g.appendTo(shared.ID, expectNext(event.Version(g.streamLength(shared))+1))}
+	return []*Request{
+		g.appendTo(stream, event.Expected{}), g.appendTo(shared.ID, expectNext(event.Version(g.streamLength(shared))+1)),
+	}
 }
 
 func (g *Gen) appendTo(stream string, expected event.Expected) *Request {

@@ -55,7 +55,8 @@ func TestDepose(t *testing.T) {
 		if r.Violation != nil {
 			t.Fatalf("seed %d: %v", seed, r.Violation)
 		}
-		if slices.ContainsFunc(r.world.model.buckets[0].leaders, func(l leader) bool { return f.At < l.since && l.since < f.At+f.For }) {
+		if slices.ContainsFunc(r.world.model.buckets[0].leaders,
+			func(l leader) bool { return f.At < l.since && l.since < f.At+f.For }) {
 			inTime++
 		}
 	}

@@ -70,7 +70,9 @@ func (sub *subscription) selectPartitions(selector string, partitions int) int {
 				return
 			}
 		}
-		sub.sources = append(sub.sources, &source{name: strconv.Itoa(p), partition: event.PartitionID(p), wholePartition: true})
+		sub.sources = append(sub.sources, &source{
+			name: strconv.Itoa(p), partition: event.PartitionID(p), wholePartition: true,
+		})
 	}
 	if selector == "*" {
 		for p := range partitions {

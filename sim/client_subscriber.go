@@ -93,7 +93,9 @@ func (c *Client) pushArrived(f *frame) {
 	}
 	if f.value.Elems[0].Text() == "closed" && len(f.value.Elems) == 5 {
 		words := c.afterClose(f) // wait a little: what ended it may not be over
-		w.sched.After(10*actor.Millisecond+actor.Instant(c.rand.Uint64n(uint64(w.ackDelayMax()))), func() { c.queueResubscribe(sub, words) })
+		w.sched.After(10*actor.Millisecond+actor.Instant(c.rand.Uint64n(uint64(w.ackDelayMax()))), func() {
+			c.queueResubscribe(sub, words)
+		})
 		return
 	}
 	if f.source == nil {
@@ -218,8 +220,8 @@ func (c *Client) queueResubscribe(sub *subscription, words []string) {
 	c.wake(c.thinkTime())
 }
 
-// resumeWords are the positions after the events that the client got, as words for FROM. A source of which it got none has its first start position, or nothing for
-// LATEST.
+// resumeWords are the positions after the events that the client got, as words for FROM. A source of which it got none
+// has its first start position, or nothing for LATEST.
 func (sub *subscription) resumeWords() (words []string) {
 	several := make(map[string]bool)
 	for i, s := range sub.sources {
@@ -244,8 +246,8 @@ func (sub *subscription) resumeWords() (words []string) {
 	return words
 }
 
-// afterClose is what follows FROM to go on after a push that ended a subscription. A client whose next event is damaged sometimes
-// leaves it out.
+// afterClose is what follows FROM to go on after a push that ended a subscription. A client whose next event is damaged
+// sometimes leaves it out.
 func (c *Client) afterClose(f *frame) (words []string) {
 	if list := f.value.Elems[4]; f.sub.at == nil {
 		words = append(words, "MAP")
@@ -254,7 +256,8 @@ func (c *Client) afterClose(f *frame) (words []string) {
 		}
 		return words
 	}
-	if behind, _ := f.sub.conn.machine.checkSkip(f.value.Elems[3].Text(), f.sub.pulled(), f.value.Elems[4].Text(), f.sub.at); behind != "" && c.rand.Chance(1, 2) {
+	behind, _ := f.sub.conn.machine.checkSkip(f.value.Elems[3].Text(), f.sub.pulled(), f.value.Elems[4].Text(), f.sub.at)
+	if behind != "" && c.rand.Chance(1, 2) {
 		return []string{behind}
 	}
 	return []string{f.value.Elems[4].Text()}

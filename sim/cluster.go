@@ -25,8 +25,9 @@ func (w *World) connectMachines() {
 		return
 	}
 	w.founding = core.NewFounding(w.rand.Fork(12), len(w.machines))
-	w.net = netsim.New(w.rand.Fork(13), len(w.machines), netsim.Options{DelayMax: k.LinkDelayMax, LateOneIn: k.LinkLateOneIn,
-		DropOneIn: k.LinkDropOneIn, CopyOneIn: k.LinkCopyOneIn, InOrder: k.LinkInOrder, BytesMilli: k.LinkBytes})
+	w.net = netsim.New(w.rand.Fork(13), len(w.machines),
+		netsim.Options{DelayMax: k.LinkDelayMax, LateOneIn: k.LinkLateOneIn,
+			DropOneIn: k.LinkDropOneIn, CopyOneIn: k.LinkCopyOneIn, InOrder: k.LinkInOrder, BytesMilli: k.LinkBytes})
 	w.slowLinks()
 	for i, c := range w.clients {
 		c.at = i % len(w.machines)
@@ -184,7 +185,9 @@ func (w *World) awaitLeaders() {
 	}
 	w.settledAt = w.sched.Now()
 	for i, m := range w.machines {
-		m.behind = slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool { return b.nodes[i].next <= uint64(len(b.entries)) })
+		m.behind = slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool {
+			return b.nodes[i].next <= uint64(len(b.entries))
+		})
 	}
 }
 
@@ -246,7 +249,9 @@ func (w *World) troubled(t actor.Instant) (trouble bool, gone int) {
 	}
 	if gone > 0 {
 		// Too few may know what a replica has forgotten.
-		trouble = trouble || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.amnesias > 0 || m.amnesiaOverAt > t })
+		trouble = trouble || slices.ContainsFunc(w.machines, func(m *machine) bool {
+			return m.amnesias > 0 || m.amnesiaOverAt > t
+		})
 	}
 	return trouble || 2*gone >= len(w.machines), gone
 }
@@ -257,12 +262,15 @@ func (w *World) clusterExplains(req *Request, code string) bool {
 		return false
 	}
 	if code == "DBOPFAILED" { // the leader reads what an append repeats
-		return req.Append != nil && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.failuresExplainRead(req) })
+		return req.Append != nil && slices.ContainsFunc(w.machines, func(m *machine) bool {
+			return m.failuresExplainRead(req)
+		})
 	}
 	if code == "READERR" || code == "UNAVAILABLE" && req.Append != nil {
 		if damaged := req.Append != nil && slices.ContainsFunc(w.machines, func(m *machine) bool {
 			// A follower keeps the answer until earlier ones have theirs. The leader may have been repaired by then.
-			return m.damageExplains(req) || m.failuresExplainRead(req) || m.damagedUntil[w.model.bucketOf(req.Append.Partition)] > req.CallAt
+			return m.damageExplains(req) || m.failuresExplainRead(req) ||
+				m.damagedUntil[w.model.bucketOf(req.Append.Partition)] > req.CallAt
 		}); damaged || code == "READERR" {
 			return damaged
 		}

@@ -71,7 +71,8 @@ func (w *World) followAnswers(c *Client, bucket int) (refused bool) {
 		}
 		w.checked("D8 disks")
 		if len(codes) > len(w.machines) && w.sched.Now()-since > w.knobs.AppendTimeout+roundMax {
-			w.violate(violated("D8 disks", "two disks are full, and %s is answered %v, from node to node, for %s: expected DISKFULL or success", req, codes, seconds(w.sched.Now()-since)))
+			w.violate(violated("D8 disks", "two disks are full, and %s is answered %v, from node to node, for %s: "+
+				"expected DISKFULL or success", req, codes, seconds(w.sched.Now()-since)))
 			return false
 		}
 		c.disconnect()

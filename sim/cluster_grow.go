@@ -9,9 +9,10 @@ import (
 	"sierradb/core/backup"
 )
 
-// Some clusters were one node at first. It has events, and is stopped, or dies. Then it is started as the first of several,
-// and the others get everything from it. In some of these runs all disks are lost then but for a copy of one of them, which is
-// restored, and grows again. Faults begin when all is well: before that, the first disk has the only copy.
+// Some clusters were one node at first. It has events, and is stopped, or dies. Then it is started as the first of
+// several, and the others get everything from it. In some of these runs all disks are lost then but for a copy of one
+// of them, which is restored, and grows again. Faults begin when all is well: before that, the first disk has the only
+// copy.
 
 // grows says whether the cluster of this run begins like that.
 func (w *World) grows() bool {
@@ -65,8 +66,8 @@ func (w *World) addOthers(c *Client) bool {
 	return w.awaitWell(c)
 }
 
-// restoreOne loses all disks and starts the first machine alone, on a restored copy of one of them. It returns false if none is
-// known to have everything.
+// restoreOne loses all disks and starts the first machine alone, on a restored copy of one of them. It returns false if
+// none is known to have everything.
 func (w *World) restoreOne() bool {
 	i := slices.IndexFunc(w.machines, func(m *machine) bool {
 		for b := range w.model.buckets {

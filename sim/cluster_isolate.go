@@ -5,14 +5,14 @@ import (
 	"sierradb/core/event"
 )
 
-// When nothing is wrong with a cluster, a leader is cut off with a client, and the others elect and go on. What the first
-// leader took in vain must land behind what the next one has, and in its order. In some runs one of the two then loses what
-// they have stored since, and the new leader, which alone has it still, is cut off, too. The first one and the damaged node
-// can talk to each other, but may not go on.
+// When nothing is wrong with a cluster, a leader is cut off with a client, and the others elect and go on. What the
+// first leader took in vain must land behind what the next one has, and in its order. In some runs one of the two then
+// loses what they have stored since, and the new leader, which alone has it still, is cut off, too. The first one and
+// the damaged node can talk to each other, but may not go on.
 
 const (
-	// briefly is how long those two are left to themselves, and forLong a time in which a replica may stop asking what it has
-	// forgotten.
+	// briefly is how long those two are left to themselves, and forLong a time in which a replica may stop asking what it
+	// has forgotten.
 	briefly = 3 * actor.Second
 	forLong = 45 * actor.Second
 )
@@ -55,7 +55,8 @@ func (w *World) isolateLeader(c *Client) bool {
 	return w.rejoin(inside)
 }
 
-// loseEnd lets a node lose all of a bucket but the entries up to known. The leader is cut off instead of the one before it.
+// loseEnd lets a node lose all of a bucket but the entries up to known. The leader is cut off instead of the one before
+// it.
 func (w *World) loseEnd(m, leader *machine, bucket int, known uint64) {
 	if !m.up() || m.served(bucket).Frozen() != nil || m.served(bucket).LastIndex() == known {
 		return
@@ -79,7 +80,8 @@ func (w *World) loseEnd(m, leader *machine, bucket int, known uint64) {
 	w.pass(alone)
 }
 
-// clientInside lets a new client make appends to a leader that is cut off. Every second one is refused if refused is set.
+// clientInside lets a new client make appends to a leader that is cut off. Every second one is refused if refused is
+// set.
 func (w *World) clientInside(m *machine, bucket int, refused bool) *Client {
 	c := newClient(w, len(w.clients))
 	w.clients = append(w.clients, c)

@@ -59,13 +59,16 @@ var allBadLinks = []badLinks{
 		net.Cut(a, b, until)
 		net.Cut(b, a, until)
 	}, everybody, noticedWithin, 4},
-	{"no message gets from node a to node b", func(net *netsim.Net, _, until actor.Instant, _, a, b int) { net.Cut(a, b, until) }, everybody, noticedWithin, 4},
+	{"no message gets from node a to node b", func(net *netsim.Net, _, until actor.Instant, _, a, b int) {
+		net.Cut(a, b, until)
+	}, everybody, noticedWithin, 4},
 	{"node a is cut off again and again", func(net *netsim.Net, now, until actor.Instant, nodes, a, _ int) {
 		eachLink(nodes, a, func(from, to int) { net.Flap(from, to, now, until, 2*actor.Second) })
 	}, others, flapsFor, 10},
-	{"node a is cut off again and again, and its connections survive that", func(net *netsim.Net, now, until actor.Instant, nodes, a, _ int) {
-		eachLink(nodes, a, func(from, to int) { net.Stutter(from, to, now, until, 2*actor.Second) })
-	}, others, flapsFor, 10},
+	{"node a is cut off again and again, and its connections survive that",
+		func(net *netsim.Net, now, until actor.Instant, nodes, a, _ int) {
+			eachLink(nodes, a, func(from, to int) { net.Stutter(from, to, now, until, 2*actor.Second) })
+		}, others, flapsFor, 10},
 }
 
 // eachLink visits all links of a node.
@@ -147,7 +150,8 @@ func (w *World) checkChanges(bad *badLinks, since actor.Instant) {
 		}
 		w.peak("changes of a leader because of bad links, % of their bound", uint64(n), uint64(bad.changes))
 		if n > bad.changes {
-			w.violate(violated("D8 bad links", "%s, and the leader of bucket %d has changed %d times in %s; expected at most %d times", bad.name, i, n, seconds(w.sched.Now()-since), bad.changes))
+			w.violate(violated("D8 bad links", "%s, and the leader of bucket %d has changed %d times in %s; "+
+				"expected at most %d times", bad.name, i, n, seconds(w.sched.Now()-since), bad.changes))
 		}
 	}
 }

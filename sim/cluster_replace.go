@@ -10,14 +10,14 @@ import (
 )
 
 // When nothing is wrong with a cluster, the disk of a node is lost, and the operator replaces the node: it begins with
-// nothing, and gets everything from the others. As soon as ECLUSTER says that all is well, the new one has to be worth as much
-// as they are. So then another disk may be lost.
+// nothing, and gets everything from the others. As soon as ECLUSTER says that all is well, the new one has to be worth
+// as much as they are. So then another disk may be lost.
 
 const (
 	// joinMax is how long a new node may take until ECLUSTER says that all is well.
 	joinMax = 20 * actor.Second
-	// stableMax is how long the others may take to notice a death, of which copies of old messages keep them, and to elect, in
-	// more than one round.
+	// stableMax is how long the others may take to notice a death, of which copies of old messages keep them, and to
+	// elect, in more than one round.
 	stableMax = 15 * actor.Second
 )
 
@@ -65,10 +65,11 @@ func (w *World) awaitWell(c *Client) bool {
 			return false
 		}
 		w.pass(100 * actor.Millisecond)
-		c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true, WantReply: func(r *resp3.Value) bool {
-			wrong = w.wrongInCluster(r, nil)
-			return true
-		}}}
+		c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true,
+			WantReply: func(r *resp3.Value) bool {
+				wrong = w.wrongInCluster(r, nil)
+				return true
+			}}}
 		if !w.runClient(c, "D8 liveness", "ECLUSTER is not answered") {
 			return false
 		}
@@ -84,7 +85,8 @@ func (w *World) appendThrough(c *Client, m *machine, prefix string) bool {
 	c.disconnect()
 	c.at = m.index
 	c.queue = c.gen.appendToEachBucket(prefix)
-	return w.runClient(c, "D8 liveness", "a node does not take an append to each bucket when another was replaced, or is going to be")
+	return w.runClient(c, "D8 liveness",
+		"a node does not take an append to each bucket when another was replaced, or is going to be")
 }
 
 // loseDisk ends the node for good.
@@ -111,7 +113,8 @@ func (m *machine) beginAnew() {
 	m.newDisk()
 	m.joined = true
 	k := m.w.knobs
-	s, err := core.Open(m.disk, core.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize, Rand: m.rand.Fork(21), Owner: "replace-node",
+	s, err := core.Open(m.disk, core.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
+		Rand: m.rand.Fork(21), Owner: "replace-node",
 		Node: m.index, Nodes: len(m.w.machines), Founding: m.w.founding, RaftID: core.NewRaftID(m.rand)})
 	if err == nil {
 		err = s.Close()

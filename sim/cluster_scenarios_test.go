@@ -49,7 +49,8 @@ var scenarios = []struct {
 	acked       int // appends that must be acknowledged at least
 	tell        func(h *scene)
 }{
-	{"a cut-off leader returns", "The leader is cut off, the others take events. When it is back it must take over their log, not continue its own.", 9, func(h *scene) {
+	{"a cut-off leader returns", "The leader is cut off, the others take events. When it is back it must take over " +
+		"their log, not continue its own.", 9, func(h *scene) {
 		h.fault(plan.Fault{Kind: plan.CutLeader, At: 4000 * ms, For: 4000 * ms})
 		for i := range 12 {
 			h.append(i%3, 3500*ms+actor.Instant(i)*500*ms)
@@ -58,7 +59,8 @@ var scenarios = []struct {
 			h.read(i, 12_000*ms)
 		}
 	}},
-	{"one append without a majority", "A leader takes an append that it can't replicate. That must not stand in the way of later ones.", 6, func(h *scene) {
+	{"one append without a majority", "A leader takes an append that it can't replicate. " +
+		"That must not stand in the way of later ones.", 6, func(h *scene) {
 		h.fault(plan.Fault{Kind: plan.CutLeader, At: 4000 * ms, For: 300 * ms})
 		for i := range 3 {
 			h.append(i, 4100*ms)
@@ -66,7 +68,8 @@ var scenarios = []struct {
 			h.append(i, 6500*ms)
 		}
 	}},
-	{"the leader dies while a replica lags", "Node 2 misses events that the others acknowledged. Then one of those dies: node 2 must not lead before it has them.", 10, func(h *scene) {
+	{"the leader dies while a replica lags", "Node 2 misses events that the others acknowledged. " +
+		"Then one of those dies: node 2 must not lead before it has them.", 10, func(h *scene) {
 		h.fault(plan.Fault{Kind: plan.Isolate, Node: 2, At: 3500 * ms, For: 2500 * ms})
 		h.fault(plan.Fault{Kind: plan.Down, Node: 0, At: 6000 * ms, For: 6000 * ms})
 		for i := range 8 {
@@ -78,7 +81,8 @@ var scenarios = []struct {
 		h.read(2, 10_000*ms)
 		h.read(1, 10_000*ms)
 	}},
-	{"two that don't see each other", "Nodes 0 and 1 can't talk, both reach node 2. It leads after 9 s at the latest, and serves the clients of both.", 12, func(h *scene) {
+	{"two that don't see each other", "Nodes 0 and 1 can't talk, both reach node 2. " +
+		"It leads after 9 s at the latest, and serves the clients of both.", 12, func(h *scene) {
 		h.fault(plan.Fault{Kind: plan.LinkCut, Node: 0, To: 1, At: 3500 * ms, For: 16_000 * ms})
 		h.fault(plan.Fault{Kind: plan.LinkCut, Node: 1, To: 0, At: 3500 * ms, For: 16_000 * ms})
 		for i := range 36 {
@@ -87,16 +91,18 @@ var scenarios = []struct {
 		h.read(0, 21_000*ms)
 		h.read(1, 21_000*ms)
 	}},
-	{"a clock that is behind", "A node restarts with its clock a year behind. Who leads must not depend on clocks.", 9, func(h *scene) {
-		h.fault(plan.Fault{Kind: plan.ClockJump, Node: 1, At: 3900 * ms, Arg: -31_536_000_000})
-		h.fault(plan.Fault{Kind: plan.Down, Node: 1, At: 4000 * ms, For: 1500 * ms})
-		for i := range 10 {
-			h.append(2*(i%2), 4100*ms+actor.Instant(i)*300*ms)
-		}
-		h.append(1, 8000*ms)
-		h.read(1, 9000*ms)
-	}},
-	{"a replica does not hear what is committed", "Messages to node 2 are lost after it has stored the events. It must show them when they come again, without another append.", 4, func(h *scene) {
+	{"a clock that is behind", "A node restarts with its clock a year behind. Who leads must not depend on clocks.",
+		9, func(h *scene) {
+			h.fault(plan.Fault{Kind: plan.ClockJump, Node: 1, At: 3900 * ms, Arg: -31_536_000_000})
+			h.fault(plan.Fault{Kind: plan.Down, Node: 1, At: 4000 * ms, For: 1500 * ms})
+			for i := range 10 {
+				h.append(2*(i%2), 4100*ms+actor.Instant(i)*300*ms)
+			}
+			h.append(1, 8000*ms)
+			h.read(1, 9000*ms)
+		}},
+	{"a replica does not hear what is committed", "Messages to node 2 are lost after it has stored the events. " +
+		"It must show them when they come again, without another append.", 4, func(h *scene) {
 		for i := range 5 {
 			at := 4000*ms + actor.Instant(i)*600*ms
 			h.append(i%2, at)
@@ -105,21 +111,23 @@ var scenarios = []struct {
 		}
 		h.read(2, 8000*ms)
 	}},
-	{"segments end while appends are in flight", "Many segments end during a partition. Entries are found on both sides of each end.", 25, func(h *scene) {
-		h.p.Knobs.SegmentSize = 4096
-		h.fault(plan.Fault{Kind: plan.Isolate, Node: 1, At: 4200 * ms, For: 1500 * ms})
-		for i := range 30 {
-			h.transaction(2*(i%2), 4000*ms+actor.Instant(i)*100*ms, 20)
-		}
-		h.read(1, 10_000*ms)
-	}},
-	{"a replica catches up with transactions", "Node 1 is down while transactions land. It must get them whole, at the same sequences.", 18, func(h *scene) {
-		h.fault(plan.Fault{Kind: plan.Down, Node: 1, At: 3500 * ms, For: 4000 * ms})
-		for i := range 20 {
-			h.transaction(2*(i%2), 4000*ms+actor.Instant(i)*150*ms, 1+i%5)
-		}
-		h.read(1, 9000*ms)
-	}},
+	{"segments end while appends are in flight",
+		"Many segments end during a partition. Entries are found on both sides of each end.", 25, func(h *scene) {
+			h.p.Knobs.SegmentSize = 4096
+			h.fault(plan.Fault{Kind: plan.Isolate, Node: 1, At: 4200 * ms, For: 1500 * ms})
+			for i := range 30 {
+				h.transaction(2*(i%2), 4000*ms+actor.Instant(i)*100*ms, 20)
+			}
+			h.read(1, 10_000*ms)
+		}},
+	{"a replica catches up with transactions",
+		"Node 1 is down while transactions land. It must get them whole, at the same sequences.", 18, func(h *scene) {
+			h.fault(plan.Fault{Kind: plan.Down, Node: 1, At: 3500 * ms, For: 4000 * ms})
+			for i := range 20 {
+				h.transaction(2*(i%2), 4000*ms+actor.Instant(i)*150*ms, 1+i%5)
+			}
+			h.read(1, 9000*ms)
+		}},
 }
 
 func (h *scene) fault(f plan.Fault) { h.p.Faults = append(h.p.Faults, f) }
@@ -140,8 +148,10 @@ func TestCluster_Scenarios(t *testing.T) {
 				if r.Violation != nil {
 					t.Fatalf("%s\nseed %d: %v", s.story, seed, r.Violation)
 				}
-				if n := r.Counters["ok EAPPEND"] + r.Counters["ok EMAPPEND"]; n < uint64(s.acked) || r.Counters["checked D3 same bytes"] == 0 {
-					t.Errorf("seed %d: %d appends were acknowledged, expected %d and more: %s", seed, n, s.acked, fmt.Sprint(r.Counters))
+				n := r.Counters["ok EAPPEND"] + r.Counters["ok EMAPPEND"]
+				if n < uint64(s.acked) || r.Counters["checked D3 same bytes"] == 0 {
+					t.Errorf("seed %d: %d appends were acknowledged, expected %d and more: %s",
+						seed, n, s.acked, fmt.Sprint(r.Counters))
 				}
 			}
 		})

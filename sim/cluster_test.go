@@ -16,7 +16,9 @@ func TestCluster_MinorityGone(t *testing.T) {
 		p.Mode, p.Faults = "swarm", nil
 		p.Knobs.LinkDropOneIn, p.Knobs.NeverReads, p.Knobs.IdleMax, p.Knobs.Requests = 0, false, 2*actor.Second, 300
 		for n := range nodes / 2 {
-			p.Faults = append(p.Faults, plan.Fault{Kind: plan.Down, Node: (int(seed) + n) % nodes, At: actor.Second, For: plan.WorkPhase})
+			p.Faults = append(p.Faults, plan.Fault{
+				Kind: plan.Down, Node: (int(seed) + n) % nodes, At: actor.Second, For: plan.WorkPhase,
+			})
 		}
 		r := Run(p, options(t))
 		if r.Violation != nil {

@@ -30,7 +30,8 @@ func (w *World) awaitMended() {
 	w.runUntil(w.sched.Now()+serveMax, mended)
 	w.checked("D6 damage is mended")
 	if w.violation == nil && !mended() {
-		w.violate(violated("D6 damage is mended", "node %d has not mended bucket %d within %s, which all others have whole", node, bucket, seconds(serveMax)))
+		w.violate(violated("D6 damage is mended", "node %d has not mended bucket %d within %s, which all others have whole",
+			node, bucket, seconds(serveMax)))
 	}
 }
 
@@ -42,10 +43,11 @@ func (w *World) isMendable(node, bucket int) bool {
 	})
 }
 
-// loseVote damages raft.state of a node that is down. To replace it, the node has to hear from all others, one of which is cut off
-// when it starts.
+// loseVote damages raft.state of a node that is down. To replace it, the node has to hear from all others, one of which
+// is cut off when it starts.
 func (w *World) loseVote(c *Client) bool {
-	if w.plan.Mode == "calm" || w.knobs.NoLastFlip || slices.ContainsFunc(w.machines, (*machine).isHurt) || w.rand.Chance(1, 2) {
+	if w.plan.Mode == "calm" || w.knobs.NoLastFlip || slices.ContainsFunc(w.machines, (*machine).isHurt) ||
+		w.rand.Chance(1, 2) {
 		return true
 	}
 	m, bucket := w.machines[c.at], w.rand.Intn(w.knobs.Buckets)
@@ -61,8 +63,8 @@ func (w *World) loseVote(c *Client) bool {
 	return w.awaitStart()
 }
 
-// woundNode flips bits in the log of a node that serves. The first read of what is there finds that, and the node has to mend
-// it with the help of the others, while it goes on.
+// woundNode flips bits in the log of a node that serves. The first read of what is there finds that, and the node has
+// to mend it with the help of the others, while it goes on.
 func (w *World) woundNode(c *Client) bool {
 	if w.plan.Mode == "calm" || w.knobs.NoLastFlip {
 		return true
@@ -85,7 +87,8 @@ func (w *World) woundNode(c *Client) bool {
 				panic("sim: " + err.Error())
 			}
 			at := f.Offset + int64(w.rand.Intn(segment.FrameHead+len(f.Entry.Data)))
-			if m.disk.Damage(f.File, at, []byte{data[at] ^ 1<<w.rand.Intn(8)}, fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)) {
+			if m.disk.Damage(f.File, at, []byte{data[at] ^ 1<<w.rand.Intn(8)},
+				fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)) {
 				wounds++
 			}
 		}
@@ -105,7 +108,8 @@ func (w *World) woundNode(c *Client) bool {
 	w.runUntil(w.sched.Now()+mendedWithin, mended)
 	w.checked("D6 damage is mended")
 	if w.violation == nil && !mended() {
-		w.violate(violated("D6 damage is mended", "node %d has found damage in bucket %d, and has not mended it within %s", m.index, bucket, seconds(mendedWithin)))
+		w.violate(violated("D6 damage is mended", "node %d has found damage in bucket %d, and has not mended it within %s",
+			m.index, bucket, seconds(mendedWithin)))
 	}
 	return w.violation == nil
 }

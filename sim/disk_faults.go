@@ -21,7 +21,8 @@ func (m *machine) Before(op vfs.Op) vfs.Verdict {
 	m.fileOps++
 	m.w.counters.Add("file operations", 1)
 	m.noteOperation(op)
-	if b := damage.BucketOf(op.Name); b >= 0 && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpTruncate) && strings.HasSuffix(op.Name, ".seg") {
+	b := damage.BucketOf(op.Name)
+	if b >= 0 && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpTruncate) && strings.HasSuffix(op.Name, ".seg") {
 		m.log(b).unwritten = false
 	}
 	if m.w.healed {
@@ -77,7 +78,8 @@ func (m *machine) refuses(op vfs.Op) bool {
 	switch {
 	case op.Kind == vfs.OpPreallocate:
 		return true
-	case changes(op.Kind) && op.Kind != vfs.OpWrite, op.Kind == vfs.OpSync, op.Kind == vfs.OpSyncDir, op.Kind == vfs.OpClose, op.Kind == vfs.OpOpen:
+	case changes(op.Kind) && op.Kind != vfs.OpWrite, op.Kind == vfs.OpSync, op.Kind == vfs.OpSyncDir,
+		op.Kind == vfs.OpClose, op.Kind == vfs.OpOpen:
 		return !m.booting && m.rand.Chance(1, 4)
 	case op.Kind != vfs.OpWrite:
 		return false

@@ -18,8 +18,8 @@ import (
 // any more, and the run ends.
 
 // noteWhole notes for each damaged bucket of a cluster's node the last entry that it would have without the damage, and
-// whether its raft.state is lost: then the replica knows that it has forgotten something, however long nobody tells it what.
-// That counts until a start serves the bucket: one that fails may have cut the log before.
+// whether its raft.state is lost: then the replica knows that it has forgotten something, however long nobody tells it
+// what. That counts until a start serves the bucket: one that fails may have cut the log before.
 func (m *machine) noteWhole() {
 	if len(m.w.machines) == 1 {
 		return

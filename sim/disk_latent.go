@@ -55,7 +55,8 @@ func (m *machine) corruptAtRest(f *plan.Fault) {
 // the last segment of a bucket or the one before: only the segment after it tells that
 // corrupted frames at its end are no torn tail.
 func (m *machine) chooseFile(r *actor.Rand) (name string, end int) {
-	want := choose(r, ".seg", ".seg", ".seg", ".seg", ".seg", "raft.state", "raft.state", "store.state", index.Ext, index.Ext, "")
+	want := choose(r, ".seg", ".seg", ".seg", ".seg", ".seg", "raft.state", "raft.state", "store.state",
+		index.Ext, index.Ext, "")
 	newest, before := r.Chance(1, 2), r.Chance(1, 2)
 	if want == index.Ext {
 		newest, before = false, false // what stands in front of other files shows whether they stay in order

@@ -14,7 +14,9 @@ var xlastWork = &Workload{
 		if keyed {
 			args = append(args, []byte("PARTITION_KEY"), []byte(g.keyText(name.Key, name.ID)))
 		}
-		selection := event.Selection{Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name}
+		selection := event.Selection{
+			Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name,
+		}
 		return g.read("XLAST", selection, args...)
 	},
 	Bad: func(g *Gen) [][]byte {

@@ -38,7 +38,10 @@ func newHandmade(t *testing.T) *handmade {
 }
 
 func (m *handmade) conn() *conn {
-	return &conn{w: m.w, client: m.w.clients[0], machine: m.w.machines[0], proto: resp3.RESP3, protoNow: resp3.RESP3, ackedTick: make([]uint64, 1), ackedIndex: make([]uint64, 1)}
+	return &conn{
+		w: m.w, client: m.w.clients[0], machine: m.w.machines[0], proto: resp3.RESP3, protoNow: resp3.RESP3,
+		ackedTick: make([]uint64, 1), ackedIndex: make([]uint64, 1),
+	}
 }
 
 // wants registers an append of events "stream" or "stream:expected".
@@ -157,7 +160,8 @@ func page(more bool, records ...*Record) resp3.Value {
 func ack(ap *Append) resp3.Value {
 	r := ap.Landed[0]
 	return mapOf("event_id", simple(r.ID.String()), "partition_key", simple(r.Key.String()), "partition_id", number(0),
-		"partition_sequence", number(uint64(r.Sequence)), "stream_version", number(uint64(r.Version)), "timestamp", number(uint64(r.Timestamp)))
+		"partition_sequence", number(uint64(r.Sequence)), "stream_version", number(uint64(r.Version)), "timestamp",
+		number(uint64(r.Timestamp)))
 }
 
 // wantBroken demands that v breaks the property; "" demands that it breaks none.
@@ -187,6 +191,7 @@ func ackAll(ap *Append) resp3.Value {
 		list.Elems = append(list.Elems, mapOf("event_id", simple(r.ID.String()), "stream_id", bulk(r.Stream),
 			"stream_version", number(uint64(r.Version)), "timestamp", number(uint64(r.Timestamp))))
 	}
-	return mapOf("partition_key", simple(first.Key.String()), "partition_id", number(0), "first_partition_sequence", number(uint64(first.Sequence)),
+	return mapOf("partition_key", simple(first.Key.String()), "partition_id", number(0), "first_partition_sequence",
+		number(uint64(first.Sequence)),
 		"last_partition_sequence", number(uint64(last.Sequence)), "events", list)
 }

@@ -55,8 +55,9 @@ type machine struct {
 	batchSyncs   int         // of two sectors and more
 	cutAfterBoot *plan.Fault // power is cut soon after the next start
 
-	hasForgotten  []bool        // by bucket: entries that it had confirmed, and it has not learnt yet what they were
-	whole         []uint64      // by bucket: the last entry that it would have without damage, 0 if there was none: see noteWhole
+	hasForgotten []bool // by bucket: entries that it had confirmed, and it has not learnt yet what they were
+	// whole is, by bucket, the last entry that it would have without damage, 0 if there was none: see noteWhole.
+	whole         []uint64
 	voteLost      []bool        // by bucket: this life started without raft.state
 	amnesias      int           // replicas that ask what they have forgotten
 	amnesiaOverAt actor.Instant // when one last found out
@@ -75,7 +76,8 @@ type machine struct {
 	// How many faults hold each of these states now.
 	lowSpace, noReserve, diskErrors, readErrors, syncErrors, slowDisk, misreads int
 	diskErrorsHitReads, syncErrorsDropPages                                     bool
-	slowFactor                                                                  actor.Instant // syncs take so many times longer
+	// Syncs take so many times longer.
+	slowFactor actor.Instant
 
 	joined      bool // the node came to a cluster that there was
 	backups     backups
@@ -93,10 +95,16 @@ const wallStart = 1_760_000_000_000
 
 func newMachine(w *World, index int) *machine {
 	names := w.rand.Chance(1, 2)
-	m := &machine{w: w, index: index, hadHole: make(map[int]bool), forwarded: make(map[actor.ID]forwarding), conns: make(map[actor.ID]*conn), subscriptionsAsked: make(map[actor.ID]int),
+	m := &machine{w: w, index: index, hadHole: make(map[int]bool), forwarded: make(map[actor.ID]forwarding),
+		conns: make(map[actor.ID]*conn), subscriptionsAsked: make(map[actor.ID]int),
 		process: w.sched.NewProcess(wallStart), rand: w.rand.Fork(11),
-		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault), byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),
-		isHalted: make([]bool, w.knobs.Buckets), haltedTick: make([]uint64, w.knobs.Buckets), isDamaged: make([]bool, w.knobs.Buckets), failures: make([]ioFailures, w.knobs.Buckets+1), lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool), hasForgotten: make([]bool, w.knobs.Buckets), voteLost: make([]bool, w.knobs.Buckets), damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets)}
+		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault),
+		byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),
+		isHalted: make([]bool, w.knobs.Buckets), haltedTick: make([]uint64, w.knobs.Buckets),
+		isDamaged: make([]bool, w.knobs.Buckets), failures: make([]ioFailures, w.knobs.Buckets+1),
+		lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
+		hasForgotten: make([]bool, w.knobs.Buckets), voteLost: make([]bool, w.knobs.Buckets),
+		damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets)}
 	m.disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.knobs.Sector, SyncNames: names}))
 	for i, b := range w.model.buckets {
 		b.nodes[index].loss = m.disk.Loss(i)
@@ -116,7 +124,8 @@ func (m *machine) boot() {
 	}
 	m.fileOps, m.syncsOfLife, m.stopping, m.unsynced, m.behind = 0, 0, false, nil, false
 	for i, f := range m.failures {
-		m.failures[i] = ioFailures{readAt: f.readAt, ever: f.ever} // what it led to may be on its way to a client of another node
+		// What it led to may be on its way to a client of another node.
+		m.failures[i] = ioFailures{readAt: f.readAt, ever: f.ever}
 	}
 	clear(m.subscriptionsAsked)
 	clear(m.isHalted)
@@ -127,7 +136,8 @@ func (m *machine) boot() {
 	m.dropReplaced()
 	m.disk.Review()
 	m.noteWhole()
-	fs := vfs.Inject(vfs.NewPool(m.disk, m.openFiles()), w.recorder.injector(m)) // opening a file again is no operation of the node
+	// Opening a file again is no operation of the node.
+	fs := vfs.Inject(vfs.NewPool(m.disk, m.openFiles()), w.recorder.injector(m))
 	m.process.Speaks = m.speaks(m.process.Life + 1)
 	m.process.Start()
 	w.model.beginLife(m.index)
@@ -136,7 +146,10 @@ func (m *machine) boot() {
 	var n *node.Node
 	var err error
 	ended := m.process.Guard(func() {
-		n, err = node.New(m.process, fs, m.options(), node.Startup{Rand: m.process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.process.Life), Hooks: m.process.Hooks(), Version: "sim", Others: m.others()})
+		n, err = node.New(m.process, fs, m.options(), node.Startup{
+			Rand: m.process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.process.Life), Hooks: m.process.Hooks(),
+			Version: "sim", Others: m.others(),
+		})
 		if err != nil {
 			return
 		}
@@ -174,10 +187,13 @@ func (m *machine) founding() *core.Founding {
 func (m *machine) options() node.Options {
 	k := m.w.knobs
 	return node.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
-		QueueBytes: k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1), MemoryLentMin: k.MemoryBudget,
-		Node: m.index, Nodes: m.w.nodes(), Founding: m.founding(),
-		Session: commands.Options{Inflight: k.Inflight, InflightBytes: k.InflightBytes, OutputMax: k.OutputMax, FreeBytes: k.FreeBytes,
-			ReplyMax: k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount, Limits: resp3.Limits{Args: k.ArgsMax, Bulk: k.BulkMax}}}
+		QueueBytes: k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
+		MemoryLentMin: k.MemoryBudget,
+		Node:          m.index, Nodes: m.w.nodes(), Founding: m.founding(),
+		Session: commands.Options{Inflight: k.Inflight, InflightBytes: k.InflightBytes, OutputMax: k.OutputMax,
+			FreeBytes: k.FreeBytes,
+			ReplyMax:  k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount,
+			Limits: resp3.Limits{Args: k.ArgsMax, Bulk: k.BulkMax}}}
 }
 
 // startRefused checks that the node had a reason not to start: a failed operation, no
@@ -349,7 +365,8 @@ func (m *machine) crashed(f *plan.Fault) {
 func (m *machine) bucketHalted(bucket int) {
 	m.isHalted[bucket], m.haltedTick[bucket] = true, m.w.model.tick
 	m.w.checked("D8 halts")
-	if !m.failuresOf(bucket).changes && !(len(m.w.machines) > 1 && m.hasHoles(bucket)) { // with a hole, no segment may begin
+	if !m.failuresOf(bucket).changes && !(len(m.w.machines) > 1 && m.hasHoles(bucket)) {
+		// With a hole, no segment may begin.
 		m.w.violate(violated("D8 halts", "bucket %d halts though no change and no sync of its files failed", bucket))
 	}
 	life := m.process.Life

@@ -107,7 +107,8 @@ func (m *machine) copySegment(run *backupRun) (more bool) {
 		b := &run.copy.Buckets[i]
 		m.w.counters.Add("segments that a backup had", uint64(b.Kept))
 		if (b.Err != nil || len(b.Damage) > 0) && !k.costly[i] && !run.lacks[i] {
-			m.w.violate(violated("D6 backup", "a backup finds damage in bucket %d, but nobody damaged it: %v %v", i, b.Err, b.Damage))
+			m.w.violate(violated("D6 backup", "a backup finds damage in bucket %d, but nobody damaged it: %v %v",
+				i, b.Err, b.Damage))
 		}
 	}
 	m.w.violate(m.checkBackup())
@@ -154,7 +155,8 @@ func (m *machine) checkBackup() *Violation {
 	for i, log := range logs {
 		entries := m.w.model.buckets[i].entries
 		isRight := func(log restoredLog, at int) bool {
-			return at < min(len(log.entries), len(entries)) && log.entries[at].Term == entries[at].term && bytes.Equal(log.entries[at].Data, entries[at].data)
+			return at < min(len(log.entries), len(entries)) && log.entries[at].Term == entries[at].term &&
+				bytes.Equal(log.entries[at].Data, entries[at].data)
 		}
 		if older != nil {
 			for at := range min(older[i].commit, uint64(len(older[i].entries))) {
@@ -170,7 +172,8 @@ func (m *machine) checkBackup() *Violation {
 			return violated("D6 backup", "bucket %d of a backup can't be opened: %v", i, log.err)
 		}
 		if n := uint64(len(log.entries)); n < k.least[i] {
-			return violated("D6 backup", "a backup has %d entries of bucket %d, but %d were visible before it began", n, i, k.least[i])
+			return violated("D6 backup", "a backup has %d entries of bucket %d, but %d were visible before it began",
+				n, i, k.least[i])
 		}
 		for at, e := range log.entries[:min(max(log.commit, k.least[i]), uint64(len(log.entries)), uint64(len(entries)))] {
 			if !isRight(log, at) {
@@ -216,7 +219,8 @@ func (m *machine) repairByTool() {
 		saved = m.backups.disk.ReadFile
 	}
 	if name, off := findStray(saved); name != "" {
-		m.w.violate(violated("D6 repair", "the repair of %s wrote a byte at %d that was neither there nor right: %+v", name, off, p.Actions))
+		m.w.violate(violated("D6 repair", "the repair of %s wrote a byte at %d that was neither there nor right: %+v",
+			name, off, p.Actions))
 	}
 	m.dropReplaced()
 	for _, a := range p.Actions {

@@ -48,7 +48,9 @@ func TestWallClock_Told(t *testing.T) {
 			t.Errorf("the clock may have told %d, it showed %d to %d", v, least, most)
 		}
 	}
-	if now := p.Wall(); !c.mayHaveShown(now, s.Now(), s.Now()) || c.mayHaveShown(now-1, s.Now(), s.Now()) || c.mayHaveShown(now+1, s.Now(), s.Now()) {
+	now := p.Wall()
+	if !c.mayHaveShown(now, s.Now(), s.Now()) || c.mayHaveShown(now-1, s.Now(), s.Now()) ||
+		c.mayHaveShown(now+1, s.Now(), s.Now()) {
 		t.Errorf("at one moment the clock tells something else than %d", now)
 	}
 }
@@ -58,7 +60,9 @@ func TestWallClock_Clamped(t *testing.T) {
 	var c wallClock
 	c.drift(0, -5000, 0)
 	c.jump(actor.Second, event.TimestampMax+10_000)
-	for millis, want := range map[int64]bool{0: true, event.TimestampMax: true, 1: false, -5000: false, event.TimestampMax + 6000: false} {
+	for millis, want := range map[int64]bool{
+		0: true, event.TimestampMax: true, 1: false, -5000: false, event.TimestampMax + 6000: false,
+	} {
 		if c.mayHaveShown(millis, 0, actor.Second) != want {
 			t.Errorf("told %d: %v", millis, !want)
 		}
@@ -74,7 +78,11 @@ func TestCheck_NodeTime(t *testing.T) {
 		m.wall = millis
 		wantBroken(t, m.w.model.Apply(0, m.entryOf(ap)), property)
 		req := m.request(1, 2, "TIME")
-		req.Reply = resp3.Value{Kind: resp3.KindArray, Elems: []resp3.Value{bulk(strconv.FormatInt(millis/1000, 10)), bulk(strconv.FormatInt(millis%1000*1000, 10))}}
+		req.Reply = resp3.Value{
+			Kind: resp3.KindArray, Elems: []resp3.Value{
+				bulk(strconv.FormatInt(millis/1000, 10)), bulk(strconv.FormatInt(millis%1000*1000, 10)),
+			},
+		}
 		if property != "" {
 			property = "replies"
 		}

@@ -15,7 +15,8 @@ import (
 // mendAgain is how long a node waits before it tries again to mend a bucket.
 const mendAgain = actor.Second
 
-// mend mends a bucket as a node does that has tried it for a minute. Some of the others don't answer, each time other ones.
+// mend mends a bucket as a node does that has tried it for a minute. Some of the others don't answer, each time other
+// ones.
 func (m *machine) mend(n *node.Node, b event.BucketID) (served bool) {
 	for _, d := range m.remote {
 		d.dial(m)

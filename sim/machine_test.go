@@ -23,7 +23,10 @@ func TestMachine_LastWords(t *testing.T) {
 	for range 20 {
 		m.boot()
 		c := w.clients[0]
-		c.conn = &conn{w: w, client: c, machine: m, life: m.process.Life, proto: resp3.RESP3, protoNow: resp3.RESP3, in: []byte("+PONG\r\n")}
+		c.conn = &conn{
+			w: w, client: c, machine: m, life: m.process.Life, proto: resp3.RESP3, protoNow: resp3.RESP3,
+			in: []byte("+PONG\r\n"),
+		}
 		c.conn.waiting = []*Request{{Workload: wl, Conn: c.conn, Args: argv("PING")}}
 		c.conn.frames = []*frame{{value: simple("PONG"), size: len(c.conn.in), replyTo: c.conn.waiting[0]}}
 		m.conns[c.conn.id] = c.conn

@@ -130,7 +130,10 @@ func (ap *Append) allRefused() bool {
 }
 
 func newModel(nodes, buckets, partitions int) *Model {
-	m := &Model{partitionCount: partitions, checked: func(string) {}, streams: make(map[event.StreamKey]*streamLog), namesakes: make(map[string]bool), byID: make(map[uuid.UUID][]*Record)}
+	m := &Model{
+		partitionCount: partitions, checked: func(string) {}, streams: make(map[event.StreamKey]*streamLog),
+		namesakes: make(map[string]bool), byID: make(map[uuid.UUID][]*Record),
+	}
 	for range buckets {
 		b := new(bucketLog)
 		for range nodes {
@@ -165,10 +168,12 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 		m.lastVisibleAt = m.now()
 	}
 	if n.unwritten {
-		return violated("D9 failed sync", "bucket %d makes entry %d visible after a sync found no space, and has neither cut nor written anything since", f.Bucket, f.Index)
+		return violated("D9 failed sync", "bucket %d makes entry %d visible after a sync found no space, "+
+			"and has neither cut nor written anything since", f.Bucket, f.Index)
 	}
 	if n.syncFailed {
-		return violated("D9 failed sync", "bucket %d makes entry %d visible after a sync failed in this life", f.Bucket, f.Index)
+		return violated("D9 failed sync", "bucket %d makes entry %d visible after a sync failed in this life",
+			f.Bucket, f.Index)
 	}
 	if f.Index != n.next {
 		return violated("D3 gapless", "bucket %d makes entry %d visible, expected entry %d", f.Bucket, f.Index, n.next)
@@ -188,11 +193,13 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 			return nil
 		}
 		if f.Index > n.shown() {
-			return violated("D3 same everywhere", "bucket %d entry %d has term %d and %s on node %d, and term %d and %s on another one",
+			return violated("D3 same everywhere",
+				"bucket %d entry %d has term %d and %s on node %d, and term %d and %s on another one",
 				f.Bucket, f.Index, f.Term, m.describe(f.Index, f.Data), node, e.term, m.describe(f.Index, e.data))
 		}
 		if !n.loss.Possible || f.Index <= n.loss.MustKeep || len(b.nodes) > 1 {
-			return violated("D3 immutable", "bucket %d entry %d was visible with term %d and %s, and comes back with term %d and %s",
+			return violated("D3 immutable",
+				"bucket %d entry %d was visible with term %d and %s, and comes back with term %d and %s",
 				f.Bucket, f.Index, e.term, m.describe(f.Index, e.data), f.Term, m.describe(f.Index, f.Data))
 		}
 		m.loseFrom(int(f.Bucket), known)
@@ -209,7 +216,8 @@ func (m *Model) skip(node int, f *event.Skipped) *Violation {
 	n := b.nodes[node]
 	m.checked("D3 skipped")
 	if n.next != 1 || f.Last > uint64(len(b.entries)) {
-		return violated("D3 skipped", "bucket %d begins behind entry %d, but %d entries were visible, and the node has shown %d in this life", f.Bucket, f.Last, len(b.entries), n.next-1)
+		return violated("D3 skipped", "bucket %d begins behind entry %d, but %d entries were visible, "+
+			"and the node has shown %d in this life", f.Bucket, f.Last, len(b.entries), n.next-1)
 	}
 	for n.next <= f.Last {
 		n.next++
@@ -232,7 +240,8 @@ func (m *Model) stepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 		next := uint64(len(b.entries)) + 1
 		i := slices.IndexFunc(stored, func(s damage.Frame) bool { return s.Entry.Index == next })
 		if i < 0 {
-			return violated("D6 holes", "bucket %d steps over entries %d to %d, but nobody wrote entry %d", f.Bucket, f.First, f.Last, next)
+			return violated("D6 holes", "bucket %d steps over entries %d to %d, but nobody wrote entry %d",
+				f.Bucket, f.First, f.Last, next)
 		}
 		e := &stored[i].Entry
 		a := &event.Applied{Bucket: f.Bucket, Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data}
@@ -250,7 +259,9 @@ func (m *Model) stepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 
 // add adds a new entry.
 func (m *Model) add(b *bucketLog, f *event.Applied, digest uint64) *Violation {
-	b.entries = append(b.entries, logEntry{term: f.Term, led: b.lastLed(), digest: digest, data: bytes.Clone(f.Data), tick: m.tick})
+	b.entries = append(b.entries, logEntry{
+		term: f.Term, led: b.lastLed(), digest: digest, data: bytes.Clone(f.Data), tick: m.tick,
+	})
 	if segment.EntryKind(f.Kind) != segment.Transaction {
 		return nil
 	}
@@ -265,7 +276,8 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	}
 	m.checked("S2 hint")
 	if body.Commit >= f.Index {
-		return violated("S2 hint", "bucket %d entry %d names commit index %d, which is not below it", bucket, f.Index, body.Commit)
+		return violated("S2 hint", "bucket %d entry %d names commit index %d, which is not below it",
+			bucket, f.Index, body.Commit)
 	}
 	var records []*Record
 	var ev event.Event
@@ -286,7 +298,8 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	ap.Landed, ap.Index, ap.Tick = records, f.Index, m.tick
 	m.checked("D4 refused")
 	if ap.allRefused() {
-		return violated("D4 refused", "%s landed in bucket %d at entry %d though every attempt was answered that it was not done: %s",
+		return violated("D4 refused",
+			"%s landed in bucket %d at entry %d though every attempt was answered that it was not done: %s",
 			ap, bucket, f.Index, ap.Attempts[len(ap.Attempts)-1].Reply)
 	}
 	return nil
@@ -301,18 +314,22 @@ func (m *Model) addRecords(records []*Record, ap *Append) *Violation {
 		m.checked("D4 expected version")
 		m.checked("D4 once")
 		if r.Partition != ap.Partition || r.Key != ap.Key {
-			return violated("routing", "%s landed in partition %d with key %s, expected partition %d", ap, r.Partition, r.Key, ap.Partition)
+			return violated("routing", "%s landed in partition %d with key %s, expected partition %d",
+				ap, r.Partition, r.Key, ap.Partition)
 		}
 		if want := event.Sequence(len(part.records)); r.Sequence != want {
-			return violated("D3 gapless", "%s event %d got sequence %d in partition %d, expected %d", ap, i, r.Sequence, r.Partition, want)
+			return violated("D3 gapless", "%s event %d got sequence %d in partition %d, expected %d",
+				ap, i, r.Sequence, r.Partition, want)
 		}
 		s := m.stream(r.Key, r.Stream)
 		next := event.Version(len(s.records))
 		if r.Version != next {
-			return violated("D3 gapless", "%s event %d got version %d in stream %q, expected %d", ap, i, r.Version, r.Stream, next)
+			return violated("D3 gapless", "%s event %d got version %d in stream %q, expected %d",
+				ap, i, r.Version, r.Stream, next)
 		}
 		if want := ap.Events[i].Expected; !want.Holds(next) {
-			return violated("D4 expected version", "%s event %d landed in stream %q at version %d, but expected the stream at %s", ap, i, r.Stream, r.Version, want)
+			return violated("D4 expected version",
+				"%s event %d landed in stream %q at version %d, but expected the stream at %s", ap, i, r.Stream, r.Version, want)
 		}
 		for _, other := range m.byID[r.ID] {
 			if other.Partition == r.Partition {

@@ -11,8 +11,8 @@ import (
 	"sierradb/core/route"
 )
 
-// Where a stream lives if nobody gives a partition key, and when a node must say that it lives elsewhere. The simulator has the
-// rule of docs/commands.md a second time, so that a mistake in the node's shows.
+// Where a stream lives if nobody gives a partition key, and when a node must say that it lives elsewhere. The simulator
+// has the rule of docs/commands.md a second time, so that a mistake in the node's shows.
 
 var tagPattern = regexp.MustCompile(`^[^{]*\{([^}]+)\}`)
 
@@ -40,8 +40,8 @@ func (g *Gen) keyText(key uuid.UUID, name string) string {
 	return strings.Trim(g.uuidText(key), "{}")
 }
 
-// givesKey says whether a request should give the partition key of a stream. keyed: it has to. Most others do so, too, if the
-// stream may have a namesake with a key: otherwise the node refuses them.
+// givesKey says whether a request should give the partition key of a stream. keyed: it has to. Most others do so, too,
+// if the stream may have a namesake with a key: otherwise the node refuses them.
 func (g *Gen) givesKey(name event.StreamKey, keyed bool) bool {
 	return keyed || g.w.model.namesakes[name.ID] && g.Chance(2, 3)
 }
@@ -61,13 +61,15 @@ func (req *Request) keyless() (names []event.StreamKey) {
 	case req.Sub != nil:
 		for i, word := range req.Args[1:req.Sub.selectorWords] {
 			s := event.StreamKey{Key: homeOf(string(word)), ID: string(word)}
-			if req.Sub.source(uint64(route.PartitionOf(s.Key, len(req.Conn.machine.w.model.partitions))), s) != nil && !hasKey(req.Args, 2+i, 3+i) {
+			if req.Sub.source(uint64(route.PartitionOf(s.Key, len(req.Conn.machine.w.model.partitions))), s) != nil &&
+				!hasKey(req.Args, 2+i, 3+i) {
 				names = append(names, s)
 			}
 		}
 	case req.Append != nil && !req.Append.Multi && !hasKey(req.Args, 3, len(req.Args)):
 		names = append(names, event.StreamKey{Key: req.Append.Key, ID: req.Append.Events[0].Stream})
-	case req.Append == nil && req.Selection.Stream.ID != "" && req.Selection.Kind != event.ListStreams && !hasKey(req.Args, 2, len(req.Args)):
+	case req.Append == nil && req.Selection.Stream.ID != "" && req.Selection.Kind != event.ListStreams &&
+		!hasKey(req.Args, 2, len(req.Args)):
 		names = append(names, req.Selection.Stream)
 	}
 	return names
@@ -83,8 +85,8 @@ func hasKey(words [][]byte, from, to int) bool {
 	return false
 }
 
-// namesake returns the first time at which an event of a stream was visible that has the same id, but a key of its own. 0:
-// there is none.
+// namesake returns the first time at which an event of a stream was visible that has the same id, but a key of its own.
+// 0: there is none.
 func (m *Model) namesake(name event.StreamKey) (tick uint64) {
 	if !m.namesakes[name.ID] {
 		return 0
@@ -105,26 +107,30 @@ func (w *World) checkElsewhere(req *Request) *Violation {
 		if s := w.model.streams[name]; s != nil {
 			records = s.records
 		}
-		if tick := w.model.namesake(name); tick > 0 && tick <= req.Return && slices.Contains(lengthsIn(records, req.tickRange(w.model)), 0) {
+		tick := w.model.namesake(name)
+		if tick > 0 && tick <= req.Return && slices.Contains(lengthsIn(records, req.tickRange(w.model)), 0) {
 			return nil
 		}
 	}
-	return violated("D3 namesakes", "%s is answered %s, but no such stream lives elsewhere, or it has events at home", req, req.Reply)
+	return violated("D3 namesakes", "%s is answered %s, but no such stream lives elsewhere, or it has events at home",
+		req, req.Reply)
 }
 
-// checkEmpty is called when a node has taken a stream for empty. That was wrong if no key was given and an event of a namesake
-// was visible before. Several nodes know that from each other a moment later, and damage hides it.
+// checkEmpty is called when a node has taken a stream for empty. That was wrong if no key was given and an event of a
+// namesake was visible before. Several nodes know that from each other a moment later, and damage hides it.
 func (w *World) checkEmpty(req *Request) *Violation {
 	if len(w.machines) > 1 || w.machines[0].wasCorrupt() || w.machines[0].isHurt() {
 		return nil
 	}
 	for _, name := range req.keyless() {
 		w.checked("D3 namesakes")
-		if s := w.model.streams[name]; req.Append == nil && s != nil && len(s.records) > 0 && s.records[0].Tick <= req.Return {
+		s := w.model.streams[name]
+		if req.Append == nil && s != nil && len(s.records) > 0 && s.records[0].Tick <= req.Return {
 			continue // it got its first event meanwhile
 		}
 		if tick := w.model.namesake(name); tick > 0 && tick <= req.Call {
-			return violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s", req, name.ID, req.Reply)
+			return violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s",
+				req, name.ID, req.Reply)
 		}
 	}
 	return nil

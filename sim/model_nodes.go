@@ -49,7 +49,9 @@ func (m *Model) visibleOn(node, bucket int, records []*Record) []*Record {
 
 // recordsUpTo returns the records of the entries up to an index.
 func recordsUpTo(records []*Record, index uint64) []*Record {
-	i, _ := slices.BinarySearchFunc(records, index+1, func(r *Record, index uint64) int { return cmp.Compare(r.Index, index) })
+	i, _ := slices.BinarySearchFunc(records, index+1, func(r *Record, index uint64) int {
+		return cmp.Compare(r.Index, index)
+	})
 	return records[:i]
 }
 
@@ -86,7 +88,8 @@ func (b *bucketLog) lastLed() uint64 {
 	return b.leaders[len(b.leaders)-1].term
 }
 
-// lead checks a replica that begins to lead. It may be elected late, when others lead in a higher term and have committed more.
+// lead checks a replica that begins to lead. It may be elected late, when others lead in a higher term and have
+// committed more.
 func (m *Model) lead(node, life int, f *event.Leading, now actor.Instant) *Violation {
 	b := m.buckets[f.Bucket]
 	m.checked("one leader")
@@ -103,7 +106,8 @@ func (m *Model) lead(node, life int, f *event.Leading, now actor.Instant) *Viola
 	}
 	for i := f.First; i <= uint64(len(b.entries)); i++ {
 		if e := &b.entries[i-1]; e.term < f.Term && e.led < f.Term {
-			return violated("D1 leaders", "node %d leads bucket %d in term %d from entry %d on, but entry %d of term %d was visible before: %s",
+			return violated("D1 leaders",
+				"node %d leads bucket %d in term %d from entry %d on, but entry %d of term %d was visible before: %s",
 				node, f.Bucket, f.Term, f.First, i, e.term, m.describe(i, e.data))
 		}
 	}

@@ -72,7 +72,8 @@ func (w *World) stopNode() {
 // blockingRead makes a read that waits until the node stops.
 func (g *Gen) blockingRead() *Request {
 	const beyond = 1 << 40
-	req := g.read("EPREAD", event.Selection{Kind: event.ScanPartition, From: beyond, To: event.NoVersion, Limit: g.knobs.ScanCount}, argv("EPREAD", "0", "FROM", strconv.Itoa(beyond), "BLOCK", "0")...)
+	req := g.read("EPREAD", event.Selection{Kind: event.ScanPartition, From: beyond, To: event.NoVersion,
+		Limit: g.knobs.ScanCount}, argv("EPREAD", "0", "FROM", strconv.Itoa(beyond), "BLOCK", "0")...)
 	req.Blocks = true
 	return req
 }

@@ -30,7 +30,8 @@ func TestBurst_IsMade(t *testing.T) {
 		}
 	}
 	if r.Counters["second bursts"] != 1 || second < k.Clients*(k.Requests/4) {
-		t.Errorf("%d requests were made in %d second bursts, expected %d and more", second, r.Counters["second bursts"], k.Clients*(k.Requests/4))
+		t.Errorf("%d requests were made in %d second bursts, expected %d and more",
+			second, r.Counters["second bursts"], k.Clients*(k.Requests/4))
 	}
 }
 
@@ -63,7 +64,9 @@ func TestCheck_SecondBurst(t *testing.T) {
 		w.history = []*Request{&other, req}
 	}, "BUSY x", "")
 	f(func(w *World, req *Request) { w.knobs.AppendTimeout, req.ReturnAt = actor.Second, 2*actor.Second }, "TIMEOUT x", "")
-	f(func(w *World, req *Request) { w.knobs.AppendTimeout, req.ReturnAt = actor.Second, actor.Second/2 }, "TIMEOUT x", "I15")
+	f(func(w *World, req *Request) {
+		w.knobs.AppendTimeout, req.ReturnAt = actor.Second, actor.Second/2
+	}, "TIMEOUT x", "I15")
 
 	m := newHandmade(t)
 	req := m.attempt(1, 2, m.wants("a"))

@@ -31,7 +31,8 @@ func (w *World) goOn() bool {
 		c.queueOnly, c.toMake, c.at, c.resubscribe = true, 0, i, nil
 		w.clients = append(w.clients, c)
 		c.queue = c.gen.appendToEachBucket(fmt.Sprintf("on-%d-", i))
-		if !w.runClient(c, "D8 liveness", fmt.Sprintf("node %d does not take an append to each bucket, though all faults are over", i)) {
+		if !w.runClient(c, "D8 liveness",
+			fmt.Sprintf("node %d does not take an append to each bucket, though all faults are over", i)) {
 			return false
 		}
 	}

@@ -29,7 +29,8 @@ func (w *World) heal() {
 		w.net.Heal()
 	}
 	for _, c := range w.clients {
-		c.toMake, c.scheduled, c.retries, c.queue, c.dialogue, c.readsNothingUntil, c.acksDue, c.rivalry = 0, nil, nil, nil, nil, 0, nil, rivalry{}
+		c.toMake, c.scheduled, c.retries, c.queue, c.dialogue, c.readsNothingUntil, c.acksDue, c.rivalry = 0, nil, nil,
+			nil, nil, 0, nil, rivalry{}
 	}
 	w.logf("everything heals")
 }
@@ -70,7 +71,8 @@ func (w *World) verify() {
 		if !w.readEverything(c) {
 			return
 		}
-		if round == 1 && len(w.machines) > 1 && !(w.spoilLinks() && w.woundNode(c) && w.loseVote(c) && w.isolateLeader(c) && w.fillDisks(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)) {
+		if round == 1 && len(w.machines) > 1 && !(w.spoilLinks() && w.woundNode(c) && w.loseVote(c) &&
+			w.isolateLeader(c) && w.fillDisks(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)) {
 			return
 		}
 		w.counters.Add("read back", 1)
@@ -209,7 +211,9 @@ func (g *Gen) appendToEachBucket(prefix string) []*Request {
 			continue
 		}
 		done[b] = true
-		ap := g.w.model.register(&Append{Key: key, Events: []event.NewEvent{{Stream: stream, Expected: event.Expected{Kind: event.Empty}}}})
+		ap := g.w.model.register(&Append{
+			Key: key, Events: []event.NewEvent{{Stream: stream, Expected: event.Expected{Kind: event.Empty}}},
+		})
 		ap.Events[0].Name = plan.EventName(ap.N, 0)
 		req := g.attempt(ap)
 		req.NoExcuse = true
@@ -258,7 +262,8 @@ func (g *Gen) readBack() []*Request {
 		}
 	}
 	if text, at := g.exactPosition(); at != nil && at.partitions == nil { // maybe one that was stored before a restore
-		req := g.read("EPREAD", event.Selection{Kind: event.PullEvents, Limit: limit}, append(argv("EPREAD", "*", "FROM", text), count...)...)
+		req := g.read("EPREAD", event.Selection{Kind: event.PullEvents, Limit: limit},
+			append(argv("EPREAD", "*", "FROM", text), count...)...)
 		req.Pulled = &pulled{from: at, text: text}
 		ops = append(ops, req)
 	}

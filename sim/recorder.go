@@ -115,7 +115,8 @@ func (r *recorder) faultStruck(f *plan.Fault) {
 	s := r.add(timeline.Lane{Role: timeline.World}, timeline.Fault, f.String(), tags...)
 	s.Detail("of the plan", "%s: %s", what, f)
 	switch f.Kind {
-	case plan.KillThenPower, plan.KillInRoll, plan.SyncStall, plan.SyncHang: // For is a delay, or the sync has a span of its own
+	case plan.KillThenPower, plan.KillInRoll, plan.SyncStall, plan.SyncHang:
+		// For is a delay, or the sync has a span of its own.
 	case plan.LostWrite, plan.MisdirectedWrite:
 		if s.At == f.At {
 			s.Text += ": waits for the next sync"
@@ -283,7 +284,8 @@ func (r *recorder) applied(p *sched.Process, f *event.Applied, v *Violation) {
 	if len(f.Data) == 0 {
 		what = "no data: the entry with which a term begins"
 	}
-	m := r.add(node.lane(timeline.Bucket, bucket), kind, fmt.Sprintf("entry %d %s: %s", f.Index, verb, what), entryTag(f.Bucket, f.Index))
+	m := r.add(node.lane(timeline.Bucket, bucket), kind, fmt.Sprintf("entry %d %s: %s", f.Index, verb, what),
+		entryTag(f.Bucket, f.Index))
 	m.Index = f.Index
 	m.Detail("term", "%d", f.Term)
 	m.Detail("data", "%s", what)
@@ -396,7 +398,8 @@ func (r *recorder) finish() {
 			case ap.Landed != nil:
 				bucket := r.w.model.bucketOf(ap.Partition)
 				s.Tags = append(s.Tags, entryTag(bucket, ap.Index))
-				s.Detail("in the log", "bucket %d entry %d, from sequence %d of partition %d", bucket, ap.Index, ap.Landed[0].Sequence, ap.Partition)
+				s.Detail("in the log", "bucket %d entry %d, from sequence %d of partition %d",
+					bucket, ap.Index, ap.Landed[0].Sequence, ap.Partition)
 			case ap.LostToDamage:
 				s.Detail("in the log", "it was there and was lost to damage that may cost it")
 			default:

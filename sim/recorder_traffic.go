@@ -38,7 +38,8 @@ func (r *recorder) requestMade(req *Request) {
 	if r == nil {
 		return
 	}
-	s := r.begin(timeline.Lane{Role: timeline.Client, N: req.Client}, timeline.Request, shortenText(req.String()), req.name())
+	s := r.begin(timeline.Lane{Role: timeline.Client, N: req.Client}, timeline.Request,
+		shortenText(req.String()), req.name())
 	r.requests[req] = s
 	s.Outcome = timeline.Pending
 	s.Detail("request", "%s", shortenText(req.String()))
@@ -54,7 +55,8 @@ func (r *recorder) requestMade(req *Request) {
 		s.Detail("goes to", "partition %d in bucket %d", ap.Partition, r.w.model.bucketOf(ap.Partition))
 		for i := range ap.Events {
 			ev := &ap.Events[i]
-			s.Detail("event", "%s in stream %q, which must be at %s, %d bytes", ev.Name, shortenText(ev.Stream), ev.Expected, len(ev.Payload))
+			s.Detail("event", "%s in stream %q, which must be at %s, %d bytes",
+				ev.Name, shortenText(ev.Stream), ev.Expected, len(ev.Payload))
 		}
 	} else if req.Sub != nil {
 		s.Detail("reads", "%d streams and partitions", len(req.Sub.sources))
@@ -74,7 +76,8 @@ func (r *recorder) pushed(sub *subscription, src *source, position, cursor uint6
 	if r == nil {
 		return
 	}
-	s := r.add(timeline.Lane{Role: timeline.Client, N: sub.request.Client}, timeline.Push, fmt.Sprintf("%s: push of %q event %d, cursor %d", sub.request.name(), src.name, position, cursor))
+	s := r.add(timeline.Lane{Role: timeline.Client, N: sub.request.Client}, timeline.Push,
+		fmt.Sprintf("%s: push of %q event %d, cursor %d", sub.request.name(), src.name, position, cursor))
 	s.Tags = append(s.Tags, sub.request.name(), partitionTag(src.partition))
 }
 
@@ -148,7 +151,8 @@ func (r *recorder) delivered(cn *conn, piece []byte) {
 	if r == nil || r.connections[cn] == nil {
 		return
 	}
-	s := r.add(timeline.Lane{Role: timeline.Client, N: cn.client.n}, timeline.Bytes, fmt.Sprintf("%d bytes of replies: %.80q", len(piece), piece))
+	s := r.add(timeline.Lane{Role: timeline.Client, N: cn.client.n}, timeline.Bytes,
+		fmt.Sprintf("%d bytes of replies: %.80q", len(piece), piece))
 	if len(cn.waiting) > 0 {
 		s.Tags = append(s.Tags, cn.waiting[0].name())
 	}
@@ -251,7 +255,8 @@ func (r *recorder) tag(p *sched.Process, s *timeline.Span, to actor.ID, ev *acto
 // to, or nil.
 func (r *recorder) requestOf(cn *conn, ask *replica.Lookup) *Request {
 	for _, req := range cn.waiting {
-		if req.Selection.Kind == ask.Kind && (req.Selection.Kind == event.GetEvent && req.Selection.ID == ask.ID || req.Selection.Partition == ask.Partition) {
+		if req.Selection.Kind == ask.Kind &&
+			(req.Selection.Kind == event.GetEvent && req.Selection.ID == ask.ID || req.Selection.Partition == ask.Partition) {
 			return req
 		}
 	}
@@ -276,7 +281,8 @@ type fileWatch struct {
 // Before implements [vfs.Injector].
 func (f *fileWatch) Before(op vfs.Op) vfs.Verdict {
 	m := f.m
-	s := f.r.add(f.r.nodes[m.index].lane(timeline.Disk, diskOf(op.Name)), timeline.File, op.String(), lifeTag(m.process.Life))
+	s := f.r.add(f.r.nodes[m.index].lane(timeline.Disk, diskOf(op.Name)), timeline.File, op.String(),
+		lifeTag(m.process.Life))
 	if m.booting {
 		s.Detail("during", "recovery")
 	}

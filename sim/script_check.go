@@ -23,7 +23,8 @@ func CheckPlan(p *plan.Plan) error {
 		return err
 	}
 	if p.Script == nil && len(p.Knobs.Weights) != len(workloads) {
-		return fmt.Errorf("the knob Weights needs %d numbers, one for each command, got %d", len(workloads), len(p.Knobs.Weights))
+		return fmt.Errorf("the knob Weights needs %d numbers, one for each command, got %d",
+			len(workloads), len(p.Knobs.Weights))
 	}
 	for i := range p.Script {
 		if err := checkRequest(&p.Script[i], &p.Knobs); err != nil {

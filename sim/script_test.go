@@ -130,7 +130,8 @@ func TestScenarios(t *testing.T) {
 		}
 		for _, f := range p.Finds {
 			if mutants.Built && !finds(t, p, f) {
-				t.Errorf("%s does not find %s as %s\nmake it anew: go run %s ./cmd/simrun --mutant %s --seed N --shrink FILE", file, f.Bug, f.Property, mutants.BuildFlag, f.Bug)
+				t.Errorf("%s does not find %s as %s\nmake it anew: go run %s ./cmd/simrun --mutant %s --seed N --shrink FILE",
+					file, f.Bug, f.Property, mutants.BuildFlag, f.Bug)
 			}
 		}
 	}

@@ -45,8 +45,10 @@ func TestSim(t *testing.T) {
 	}
 	// A run in which nothing happens is clean, too.
 	// The list is of what a quarter of the seeds or more counts.
-	for _, name := range []string{"appends acknowledged", "events read", "power cuts", "process deaths", "crashes in recovery", "sectors torn",
-		"bits flipped", "damage reported", "retries acknowledged", "connections cut", "replies WRONGVER", "replies IDCONFLICT",
+	for _, name := range []string{"appends acknowledged", "events read", "power cuts", "process deaths",
+		"crashes in recovery", "sectors torn",
+		"bits flipped", "damage reported", "retries acknowledged", "connections cut", "replies WRONGVER",
+		"replies IDCONFLICT",
 		"malformed requests", "read back", "mark log rolled"} {
 		if sum[name] == 0 {
 			t.Errorf("30 seeds never counted %q", name)
@@ -222,7 +224,9 @@ func TestWorkloads(t *testing.T) {
 // TestSim_FindsPlantedBug: the simulator proves itself on bugs that break nearly
 // every run.
 func TestSim_FindsPlantedBug(t *testing.T) {
-	for _, bug := range []string{"skip-fsync", "torn-transaction", "index-before-commit", "no-dedup", "check-committed-only"} {
+	for _, bug := range []string{
+		"skip-fsync", "torn-transaction", "index-before-commit", "no-dedup", "check-committed-only",
+	} {
 		t.Run(bug, func(t *testing.T) {
 			mutants.Plant(t, bug)
 			found := false

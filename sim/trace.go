@@ -89,12 +89,14 @@ func describe(ev *actor.Event) string {
 	case []byte:
 		s += fmt.Sprintf("%.200q", b)
 	case *event.Append:
-		s += fmt.Sprintf("append of %d events in partition %d first %d", len(b.Transaction.Events), b.Transaction.Partition, b.First)
+		s += fmt.Sprintf("append of %d events in partition %d first %d",
+			len(b.Transaction.Events), b.Transaction.Partition, b.First)
 		if b.Err != nil {
 			s += ": " + b.Err.Error()
 		}
 	case *replica.Lookup:
-		s += fmt.Sprintf("ask kind %d partition %d %d..%d last %d positions %d", b.Kind, b.Partition, b.From, b.To, b.Last, len(b.Positions))
+		s += fmt.Sprintf("ask kind %d partition %d %d..%d last %d positions %d",
+			b.Kind, b.Partition, b.From, b.To, b.Last, len(b.Positions))
 	case *feed.Fetch:
 		s += fmt.Sprintf("feed of %d events, at most %d", len(b.Events), b.Limit)
 	default:

@@ -84,7 +84,8 @@ func (w *World) checkReply(req *Request) *Violation {
 		return w.checkRefused(req)
 	}
 	if ap := req.Append; ap != nil && ap.Landed != nil && ap.allRefused() {
-		return violated("D4 refused", "%s is answered %s, but it landed at entry %d, and no other attempt of it may have done it", req, req.Reply, ap.Index)
+		return violated("D4 refused", "%s is answered %s, but it landed at entry %d, and no other attempt of it may "+
+			"have done it", req, req.Reply, ap.Index)
 	}
 	if refused, v := w.checkBesideEvents(req); refused || v != nil {
 		return v
@@ -116,7 +117,8 @@ func outcomeOf(code string) commands.Outcome {
 func (g *Gen) read(name string, selection event.Selection, args ...[]byte) *Request {
 	wl := workloadOf(name)
 	if wl.Read == nil {
-		panic("sim: the workload of " + name + " needs a Read, which finds the same selection in the words of a script; see readStream")
+		panic("sim: the workload of " + name +
+			" needs a Read, which finds the same selection in the words of a script; see readStream")
 	}
 	return &Request{Workload: wl, Selection: selection, Args: args}
 }

@@ -35,7 +35,8 @@ var eappendWork = &Workload{
 			argv("EAPPEND", s, "n", "EXPECTED_VERSION", "-1"), argv("EAPPEND", s, "n", "EXPECTED_VERSION", "soon"),
 			argv("EAPPEND", s, "n", "TIMESTAMP", "281474976710656"), argv("EAPPEND", s, "n", "TIMESTAMP", "1e3"),
 			argv("EAPPEND", s, "n", "PARTITION_KEY", "42"), argv("EAPPEND", s, "n", "PAYLOAD", "a", "PAYLOAD", "b"),
-			argv("EAPPEND", s+string(make([]byte, 300)), "n"), argvNull("EAPPEND", s, "n", "PAYLOAD"), argv("EAPPEND", s, "n", "COUNT", "1"))
+			argv("EAPPEND", s+string(make([]byte, 300)), "n"), argvNull("EAPPEND", s, "n", "PAYLOAD"),
+			argv("EAPPEND", s, "n", "COUNT", "1"))
 	},
 	Read: func(req *Request, _ *plan.Knobs) error {
 		if err := needWords(req, 3); err != nil {
@@ -90,7 +91,9 @@ func (g *Gen) conflict() *Request {
 	case 1:
 		key = homeOf(g.stream())
 	}
-	ap := &Append{Key: key, Events: []event.NewEvent{{Stream: other.Events[i].Stream, ID: other.Events[i].ID, GivenID: true}}}
+	ap := &Append{
+		Key: key, Events: []event.NewEvent{{Stream: other.Events[i].Stream, ID: other.Events[i].ID, GivenID: true}},
+	}
 	for g.Chance(1, 4) { // in a transaction, at any place
 		ap.Multi = true
 		ap.Events = append(ap.Events, g.event(ap.Key, g.stream()))
@@ -158,8 +161,10 @@ var emappendWork = &Workload{
 		return choose(g.Rand,
 			argv("EMAPPEND"), argv("EMAPPEND", "no-uuid", s, "n"), argv("EMAPPEND", key), argv("EMAPPEND", key, s),
 			argv("EMAPPEND", key, s, "n", s), argv("EMAPPEND", key, s, "n", s, ""), argv("EMAPPEND", key, "", "n"),
-			argv("EMAPPEND", key, s, "n", "EXPECTED_VERSION", "bogus"), argv("EMAPPEND", key, s, "n", "EXPECTED_VERSION", "bogus", s, "n"),
-			argv("EMAPPEND", key, s, "n", "EVENT_ID", id, s, "n", "EVENT_ID", id), argv("EMAPPEND", key, s, "n", "PARTITION_KEY", key),
+			argv("EMAPPEND", key, s, "n", "EXPECTED_VERSION", "bogus"),
+			argv("EMAPPEND", key, s, "n", "EXPECTED_VERSION", "bogus", s, "n"),
+			argv("EMAPPEND", key, s, "n", "EVENT_ID", id, s, "n", "EVENT_ID", id),
+			argv("EMAPPEND", key, s, "n", "PARTITION_KEY", key),
 			argv("EMAPPEND", key, s, "n", "PAYLOAD", "a", "payload", "b"), argv("EMAPPEND", key, s, "n", "TIMESTAMP", "-1"))
 	},
 	Read: func(req *Request, _ *plan.Knobs) error {
@@ -180,7 +185,8 @@ var emappendWork = &Workload{
 			val resp3.Value
 		}{
 			{"partition_key", simple(first.Key.String())}, {"partition_id", number(uint64(first.Partition))},
-			{"first_partition_sequence", number(uint64(first.Sequence))}, {"last_partition_sequence", number(uint64(last.Sequence))},
+			{"first_partition_sequence", number(uint64(first.Sequence))},
+			{"last_partition_sequence", number(uint64(last.Sequence))},
 		}
 		if v := wantMap(req, r, len(want)+1); v != nil {
 			return v

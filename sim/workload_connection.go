@@ -18,7 +18,8 @@ var helloWork = &Workload{
 		return g.hello(choose(g.Rand, 2, 3))
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("HELLO", "4"), argv("HELLO", "x"), argv("HELLO", "3", "AUTH"), argv("HELLO", "3", "SETNAME", "a b"), argv("HELLO", "3", "more"), argv("HELLO", "3", "AUTH", "nobody", "x"))
+		return choose(g.Rand, argv("HELLO", "4"), argv("HELLO", "x"), argv("HELLO", "3", "AUTH"),
+			argv("HELLO", "3", "SETNAME", "a b"), argv("HELLO", "3", "more"), argv("HELLO", "3", "AUTH", "nobody", "x"))
 	},
 	Sent: func(cn *conn, req *Request) {
 		if req.Bad {
@@ -69,7 +70,8 @@ var authWork = &Workload{
 		return &Request{Workload: workloadOf("AUTH"), Args: argv("AUTH", "default", "secret")}
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("AUTH"), argv("AUTH", "secret"), argv("AUTH", "nobody", "secret"), argv("AUTH", "default", "b", "c"), argvNull("AUTH"), argvNull("AUTH", "default"))
+		return choose(g.Rand, argv("AUTH"), argv("AUTH", "secret"), argv("AUTH", "nobody", "secret"),
+			argv("AUTH", "default", "b", "c"), argvNull("AUTH"), argvNull("AUTH", "default"))
 	},
 	Check: wantOK,
 }
@@ -77,12 +79,15 @@ var authWork = &Workload{
 var clientWork = &Workload{
 	Name: "CLIENT", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("CLIENT"), Args: choose(g.Rand, argv("CLIENT", "ID"), argv("CLIENT", "GETNAME"), argv("CLIENT", "SETNAME", "tester"),
-			argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs"), argv("CLIENT", "SETINFO", "LIB-VER", "1.0"), argv("CLIENT", "INFO"), argv("CLIENT", "LIST"),
-			argv("CLIENT", "NO-EVICT", "ON"), argv("CLIENT", "REPLY", "ON"))}
+		return &Request{Workload: workloadOf("CLIENT"),
+			Args: choose(g.Rand, argv("CLIENT", "ID"), argv("CLIENT", "GETNAME"), argv("CLIENT", "SETNAME", "tester"),
+				argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs"), argv("CLIENT", "SETINFO", "LIB-VER", "1.0"),
+				argv("CLIENT", "INFO"), argv("CLIENT", "LIST"),
+				argv("CLIENT", "NO-EVICT", "ON"), argv("CLIENT", "REPLY", "ON"))}
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("CLIENT"), argv("CLIENT", "NOSUCH"), argv("CLIENT", "SETNAME"), argv("CLIENT", "SETNAME", "a\nb"), argv("CLIENT", "SETINFO", "COLOR", "red"), argv("CLIENT", "REPLY", "OFF"))
+		return choose(g.Rand, argv("CLIENT"), argv("CLIENT", "NOSUCH"), argv("CLIENT", "SETNAME"),
+			argv("CLIENT", "SETNAME", "a\nb"), argv("CLIENT", "SETINFO", "COLOR", "red"), argv("CLIENT", "REPLY", "OFF"))
 	},
 	Sent: func(cn *conn, req *Request) {
 		if req.Bad {

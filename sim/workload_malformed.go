@@ -38,7 +38,8 @@ func (g *Gen) notARequest() *Request {
 
 // notRequests are bytes that are no request.
 var notRequests = []string{
-	"*1\r\n$-5\r\nPING\r\n", "*99999999999999999999\r\n", "*2\r\n$4\r\nECHO\r\n$10737418240\r\n", "*2000000000\r\n$3\r\nfoo\r\n",
+	"*1\r\n$-5\r\nPING\r\n", "*99999999999999999999\r\n", "*2\r\n$4\r\nECHO\r\n$10737418240\r\n",
+	"*2000000000\r\n$3\r\nfoo\r\n",
 	"*1\r\n*1\r\n$4\r\nPING\r\n", "*1\r\n$4\r\nPINGxx", "*1\r\n$x\r\n", "*-7\r\n", ">1\r\n+PING\r\n", "%1\r\n+a\r\n+b\r\n",
 }
 

@@ -16,7 +16,9 @@ var ereadWork = &Workload{
 			return g.pullStream()
 		}
 		name, keyed := g.streamToRead()
-		req := g.read("EREAD", event.Selection{Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name})
+		req := g.read("EREAD", event.Selection{
+			Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name,
+		})
 		opts := g.pollOptions(req, g.streamLength(name))
 		if g.givesKey(name, keyed) {
 			opts = append(opts, [2]string{"PARTITION_KEY", g.keyText(name.Key, name.ID)})
@@ -26,9 +28,12 @@ var ereadWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		s := g.stream()
-		return append(argv("EREAD"), choose(g.Rand, nil, argv(s), argv("", "FROM", "0"), argv(s, "FROM"), argv(s, "FROM", "-"), argv(s, "FROM", "-1"), argv(s, "COUNT", "1"),
-			argv(s, "FROM", "0", "FROM", "0"), argv(s, "FROM", "0", "COUNT"), argv(s, "FROM", "0", "COUNT", "x"), argv(s, "FROM", "0", "BLOCK"), argv(s, "FROM", "0", "BLOCK", "-1"),
-			argv(s, "FROM", "0", "BLOCK", "2147483648"), argv(s, "FROM", "0", "BLOCK", "1", "BLOCK", "1"), argv(s, "FROM", "0", "PARTITION_KEY", "7"), argv(s, "0"))...)
+		return append(argv("EREAD"), choose(g.Rand, nil, argv(s), argv("", "FROM", "0"), argv(s, "FROM"),
+			argv(s, "FROM", "-"), argv(s, "FROM", "-1"), argv(s, "COUNT", "1"),
+			argv(s, "FROM", "0", "FROM", "0"), argv(s, "FROM", "0", "COUNT"), argv(s, "FROM", "0", "COUNT", "x"),
+			argv(s, "FROM", "0", "BLOCK"), argv(s, "FROM", "0", "BLOCK", "-1"),
+			argv(s, "FROM", "0", "BLOCK", "2147483648"), argv(s, "FROM", "0", "BLOCK", "1", "BLOCK", "1"),
+			argv(s, "FROM", "0", "PARTITION_KEY", "7"), argv(s, "0"))...)
 	},
 	Read: func(req *Request, k *plan.Knobs) error {
 		if err := needWords(req, 4); err != nil {
@@ -37,7 +42,9 @@ var ereadWork = &Workload{
 		if req.readPull(k.Partitions) {
 			req.Pulled.unknown = true // what it would mean is checked where it was drawn
 			id := string(req.Args[1])
-			req.Selection = event.Selection{Kind: event.PullEvents, Limit: k.ScanCount, Stream: event.StreamKey{Key: homeOf(id), ID: id}}
+			req.Selection = event.Selection{
+				Kind: event.PullEvents, Limit: k.ScanCount, Stream: event.StreamKey{Key: homeOf(id), ID: id},
+			}
 			readOptions(&req.Selection, req.Args[2:])
 			readPoll(req)
 			return nil
@@ -91,8 +98,11 @@ var epreadWork = &Workload{
 		return req
 	},
 	Bad: func(g *Gen) [][]byte {
-		return append(argv("EPREAD"), choose(g.Rand, nil, argv("0"), argv("0", "FROM"), argv("x", "FROM", "0"), argv(strconv.Itoa(g.knobs.Partitions), "FROM", "0"), argv("0", "FROM", "all"), argv("*", "FROM", "7"), argv("*", "FROM", "LATES"), argv("0,1", "FROM", "1"), argv("*", "FROM", "ARD5vRYAAAHKATBF"),
-			argv("0", "FROM", "0", "COUNT", "-1"), argv("0", "FROM", "0", "BLOCK", "soon"), argv("0", "FROM", "0", "PARTITION_KEY", g.explicitKey().String()))...)
+		return append(argv("EPREAD"), choose(g.Rand, nil, argv("0"), argv("0", "FROM"), argv("x", "FROM", "0"),
+			argv(strconv.Itoa(g.knobs.Partitions), "FROM", "0"), argv("0", "FROM", "all"), argv("*", "FROM", "7"),
+			argv("*", "FROM", "LATES"), argv("0,1", "FROM", "1"), argv("*", "FROM", "ARD5vRYAAAHKATBF"),
+			argv("0", "FROM", "0", "COUNT", "-1"), argv("0", "FROM", "0", "BLOCK", "soon"),
+			argv("0", "FROM", "0", "PARTITION_KEY", g.explicitKey().String()))...)
 	},
 	Read: func(req *Request, k *plan.Knobs) error {
 		if err := needWords(req, 4); err != nil {

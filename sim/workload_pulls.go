@@ -11,8 +11,8 @@ import (
 	"sierradb/core/route"
 )
 
-// pulled is what a request for the next events behind a position asks for: EREAD or EPREAD with one or with LATEST, and EPREAD
-// with * or with a list.
+// pulled is what a request for the next events behind a position asks for: EREAD or EPREAD with one or with LATEST, and
+// EPREAD with * or with a list.
 type pulled struct {
 	stream     *event.StreamKey    // nil: partitions
 	partitions []event.PartitionID // ascending; nil: all
@@ -36,8 +36,8 @@ func (p *pullPosition) covers(id event.PartitionID) bool {
 	return p.partitions == nil || slices.Contains(p.partitions, id)
 }
 
-// exactPosition draws a position that goes up to a certain event of each bucket, and covers partitions. It returns nil if there is none, or
-// events are lost.
+// exactPosition draws a position that goes up to a certain event of each bucket, and covers partitions. It returns nil
+// if there is none, or events are lost.
 func (g *Gen) exactPosition() (string, *pullPosition) {
 	h := &g.w.positions
 	if len(h.texts) == 0 || g.w.model.lostAny() {
@@ -74,8 +74,8 @@ func (sub *subscription) beginAt(at *pullPosition, m *Model) {
 	}
 }
 
-// argsWithoutPosition returns the words of its request. A position differs from run to run: what it stands for is written
-// as FROM MAP.
+// argsWithoutPosition returns the words of its request. A position differs from run to run: what it stands for is
+// written as FROM MAP.
 func (sub *subscription) argsWithoutPosition(args [][]byte) [][]byte {
 	if sub.from == "" {
 		return args
@@ -104,7 +104,8 @@ func (sub *subscription) pulled() *pulled {
 	return &pulled{partitions: sub.at.partitions}
 }
 
-// placeRange says up to which event of a bucket a position goes: one from lo to hi, since LATEST was somewhere in between.
+// placeRange says up to which event of a bucket a position goes: one from lo to hi, since LATEST was somewhere in
+// between.
 type placeRange struct{ lo, hi logPlace }
 
 // logPlace is an event of a bucket, or the beginning.
@@ -186,8 +187,8 @@ func foreign(text string, buckets, partitions int) string {
 	return at.String()
 }
 
-// forked returns a position as the store would have handed it out if its log had gone on differently before that place, and
-// false if it covers no event. Then it is the position itself.
+// forked returns a position as the store would have handed it out if its log had gone on differently before that place,
+// and false if it covers no event. Then it is the position itself.
 func (m *Model) forked(text string, p *pulled) (string, bool) {
 	at, err := event.ParsePosition([]byte(text), len(m.buckets), len(m.partitions))
 	if err != nil {
@@ -206,7 +207,8 @@ func (m *Model) forked(text string, p *pulled) (string, bool) {
 // reads says whether a request asks for events of a bucket.
 func (m *Model) reads(p *pulled, bucket int) bool {
 	for id := range m.partitions {
-		if m.partitions[id].bucket == bucket && (p.partitions == nil || slices.Contains(p.partitions, event.PartitionID(id))) {
+		if m.partitions[id].bucket == bucket &&
+			(p.partitions == nil || slices.Contains(p.partitions, event.PartitionID(id))) {
 			return true
 		}
 	}

@@ -14,7 +14,8 @@ var egetWork = &Workload{
 	Name: "EGET", Weight: 8,
 	Gen: func(g *Gen) *Request { return g.eget(g.knownID()) },
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("EGET"), argv("EGET", "no-uuid"), argv("EGET", g.knownID().String(), "more"), argv("EGET", ""))
+		return choose(g.Rand, argv("EGET"), argv("EGET", "no-uuid"),
+			argv("EGET", g.knownID().String(), "more"), argv("EGET", ""))
 	},
 	Read: func(req *Request, _ *plan.Knobs) error {
 		if err := needWords(req, 2); err != nil {
@@ -40,9 +41,12 @@ var escanWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		s := g.stream()
-		return choose(g.Rand, argv("ESCAN"), argv("ESCAN", s), argv("ESCAN", s, "-"), argv("ESCAN", s, "+", "+"), argv("ESCAN", s, "-", "-"),
-			argv("ESCAN", s, "a", "+"), argv("ESCAN", s, "0", "-1"), argv("ESCAN", s, "-", "+", "COUNT"), argv("ESCAN", s, "-", "+", "COUNT", "x"),
-			argv("ESCAN", s, "-", "+", "COUNT", "1", "COUNT", "1"), argv("ESCAN", s, "-", "+", "PARTITION_KEY", "5"), argv("ESCAN", "", "-", "+"),
+		return choose(g.Rand, argv("ESCAN"), argv("ESCAN", s), argv("ESCAN", s, "-"), argv("ESCAN", s, "+", "+"),
+			argv("ESCAN", s, "-", "-"),
+			argv("ESCAN", s, "a", "+"), argv("ESCAN", s, "0", "-1"), argv("ESCAN", s, "-", "+", "COUNT"),
+			argv("ESCAN", s, "-", "+", "COUNT", "x"),
+			argv("ESCAN", s, "-", "+", "COUNT", "1", "COUNT", "1"), argv("ESCAN", s, "-", "+", "PARTITION_KEY", "5"),
+			argv("ESCAN", "", "-", "+"),
 			argv("ESCAN", s, "-", "+", "more"))
 	},
 	Read: func(req *Request, k *plan.Knobs) error {
@@ -84,7 +88,10 @@ func (g *Gen) escan(name event.StreamKey, keyed bool, r scanRange, limit int, co
 	if g.givesKey(name, keyed) {
 		args = append(args, []byte("PARTITION_KEY"), []byte(g.keyText(name.Key, name.ID)))
 	}
-	selection := event.Selection{Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name, From: r.from, To: r.to, Reverse: r.reverse, Limit: limit}
+	selection := event.Selection{
+		Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name, From: r.from,
+		To: r.to, Reverse: r.reverse, Limit: limit,
+	}
 	return g.read("ESCAN", selection, append(args, count...)...)
 }
 
@@ -96,7 +103,8 @@ var esverWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		s := g.stream()
-		return choose(g.Rand, argv("ESVER"), argv("ESVER", ""), argv("ESVER", s, "x"), argv("ESVER", s, "PARTITION_KEY"), argv("ESVER", s, "PARTITION_KEY", "x"), argv("ESVER", "a\x00"))
+		return choose(g.Rand, argv("ESVER"), argv("ESVER", ""), argv("ESVER", s, "x"),
+			argv("ESVER", s, "PARTITION_KEY"), argv("ESVER", s, "PARTITION_KEY", "x"), argv("ESVER", "a\x00"))
 	},
 	Read:  func(req *Request, k *plan.Knobs) error { return readStream(req, k, event.LastVersion, 0) },
 	Check: (*World).checkLast,
@@ -107,7 +115,8 @@ func (g *Gen) esver(name event.StreamKey, keyed bool) *Request {
 	if g.givesKey(name, keyed) {
 		args = append(args, []byte("PARTITION_KEY"), []byte(g.keyText(name.Key, name.ID)))
 	}
-	return g.read("ESVER", event.Selection{Kind: event.LastVersion, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name}, args...)
+	return g.read("ESVER", event.Selection{Kind: event.LastVersion,
+		Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name}, args...)
 }
 
 var epscanWork = &Workload{
@@ -119,9 +128,12 @@ var epscanWork = &Workload{
 		return g.epscan(p, selector, bounds, limit, count)
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("EPSCAN"), argv("EPSCAN", "0"), argv("EPSCAN", "0", "-"), argv("EPSCAN", "0", "+", "+"), argv("EPSCAN", "0", "-", "-"),
-			argv("EPSCAN", strconv.Itoa(g.knobs.Partitions), "-", "+"), argv("EPSCAN", "65536", "-", "+"), argv("EPSCAN", "x", "-", "+"),
-			argv("EPSCAN", "0", "-", "+", "COUNT", "-1"), argv("EPSCAN", "0", "-", "+", "PARTITION_KEY", g.explicitKey().String()))
+		return choose(g.Rand, argv("EPSCAN"), argv("EPSCAN", "0"), argv("EPSCAN", "0", "-"),
+			argv("EPSCAN", "0", "+", "+"), argv("EPSCAN", "0", "-", "-"),
+			argv("EPSCAN", strconv.Itoa(g.knobs.Partitions), "-", "+"), argv("EPSCAN", "65536", "-", "+"),
+			argv("EPSCAN", "x", "-", "+"),
+			argv("EPSCAN", "0", "-", "+", "COUNT", "-1"),
+			argv("EPSCAN", "0", "-", "+", "PARTITION_KEY", g.explicitKey().String()))
 	},
 	Read: func(req *Request, k *plan.Knobs) error {
 		if err := readPartition(req, k, event.ScanPartition, 2); err != nil {
@@ -145,7 +157,9 @@ func (g *Gen) partition() (event.PartitionID, string) {
 
 func (g *Gen) epscan(p event.PartitionID, selector string, r scanRange, limit int, count [][]byte) *Request {
 	args := append(argv(g.mixCase("EPSCAN"), selector), r.words[:]...)
-	selection := event.Selection{Kind: event.ScanPartition, Partition: p, From: r.from, To: r.to, Reverse: r.reverse, Limit: limit}
+	selection := event.Selection{
+		Kind: event.ScanPartition, Partition: p, From: r.from, To: r.to, Reverse: r.reverse, Limit: limit,
+	}
 	return g.read("EPSCAN", selection, append(args, count...)...)
 }
 
@@ -156,7 +170,8 @@ var epseqWork = &Workload{
 		return g.epseq(p, selector)
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("EPSEQ"), argv("EPSEQ", "x"), argv("EPSEQ", "0", "0"), argv("EPSEQ", strconv.Itoa(g.knobs.Partitions+7)), argv("EPSEQ", "99999999999999999999"))
+		return choose(g.Rand, argv("EPSEQ"), argv("EPSEQ", "x"), argv("EPSEQ", "0", "0"),
+			argv("EPSEQ", strconv.Itoa(g.knobs.Partitions+7)), argv("EPSEQ", "99999999999999999999"))
 	},
 	Read:  func(req *Request, k *plan.Knobs) error { return readPartition(req, k, event.LastSequence, 0) },
 	Check: (*World).checkLast,

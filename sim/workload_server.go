@@ -11,7 +11,10 @@ import (
 var infoWork = &Workload{
 	Name: "INFO", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("INFO"), Args: choose(g.Rand, argv("INFO"), argv("INFO", "store"), argv("info", "everything"), argv("INFO", "no-such-section"))}
+		return &Request{
+			Workload: workloadOf("INFO"), Args: choose(g.Rand, argv("INFO"), argv("INFO", "store"),
+				argv("info", "everything"), argv("INFO", "no-such-section")),
+		}
 	},
 	Bad: func(*Gen) [][]byte { return argvNull("INFO", "server") },
 	Check: func(w *World, req *Request) *Violation {
@@ -29,7 +32,10 @@ var infoWork = &Workload{
 var eclusterWork = &Workload{
 	Name: "ECLUSTER", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("ECLUSTER"), Args: choose(g.Rand, argv("ECLUSTER"), argv("ECLUSTER", "STATE"), argv("ecluster", "state"))}
+		return &Request{
+			Workload: workloadOf("ECLUSTER"),
+			Args:     choose(g.Rand, argv("ECLUSTER"), argv("ECLUSTER", "STATE"), argv("ecluster", "state")),
+		}
 	},
 	Bad: func(g *Gen) [][]byte {
 		return choose(g.Rand, argv("ECLUSTER", "NODES"), argv("ECLUSTER", "STATE", "more"), argvNull("ECLUSTER", ""))
@@ -48,7 +54,10 @@ var eclusterWork = &Workload{
 var clusterWork = &Workload{
 	Name: "CLUSTER", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("CLUSTER"), Args: choose(g.Rand, argv("CLUSTER", "SLOTS"), argv("CLUSTER", "SHARDS"), argv("cluster", "nodes"))}
+		return &Request{
+			Workload: workloadOf("CLUSTER"),
+			Args:     choose(g.Rand, argv("CLUSTER", "SLOTS"), argv("CLUSTER", "SHARDS"), argv("cluster", "nodes")),
+		}
 	},
 	Bad:   func(*Gen) [][]byte { return argv("CLUSTER") },
 	Check: wantError,
@@ -60,8 +69,9 @@ var clusterWork = &Workload{
 var commandWork = &Workload{
 	Name: "COMMAND", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("COMMAND"), Args: choose(g.Rand, argv("COMMAND", "COUNT"), argv("COMMAND", "LIST"), argv("COMMAND", "INFO", "eget", "nothing"),
-			argv("COMMAND", "DOCS", "EAPPEND"), argv("COMMAND"))}
+		return &Request{Workload: workloadOf("COMMAND"),
+			Args: choose(g.Rand, argv("COMMAND", "COUNT"), argv("COMMAND", "LIST"), argv("COMMAND", "INFO", "eget", "nothing"),
+				argv("COMMAND", "DOCS", "EAPPEND"), argv("COMMAND"))}
 	},
 	Bad: func(g *Gen) [][]byte {
 		return choose(g.Rand, argv("COMMAND", "NOSUCH"), argv("COMMAND", "COUNT", "more"), argv("NOSUCHCOMMAND", "a"),

@@ -29,12 +29,18 @@ var esubWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		s, key := g.stream(), g.explicitKey().String()
-		return choose(g.Rand, argv("ESUB"), argv("ESUB", ""), argv("ESUB", s, ""), argv("ESUB", s, "FROM"), argv("ESUB", s, "FROM", "first"),
-			argv("ESUB", s, "FROM", "-1"), argv("ESUB", s, "FROM", "9223372036854775808"), argv("ESUB", s, "FROM", "MAP"), argv("ESUB", s, "FROM", "MAP", "WINDOW", "5"),
-			argv("ESUB", s, "FROM", "MAP", s), argv("ESUB", s, "FROM", "MAP", s+"="), argv("ESUB", s, "FROM", "MAP", s+"=x"), argv("ESUB", s, "FROM", "MAP", "=1"),
-			argv("ESUB", s, "FROM", "1", "FROM", "1"), argv("ESUB", s, "FROM", "1", s), argv("ESUB", s, "FROM", "MAP", s+"=1", "DEFAULT", "1"),
-			argv("ESUB", s, "WINDOW"), argv("ESUB", s, "WINDOW", "0"), argv("ESUB", s, "WINDOW", "-1"), argv("ESUB", s, "WINDOW", "all"),
-			argv("ESUB", s, "WINDOW", "1", "WINDOW", "2"), argv("ESUB", s, "PARTITION_KEY"), argv("ESUB", s, "PARTITION_KEY", "42"),
+		return choose(g.Rand, argv("ESUB"), argv("ESUB", ""), argv("ESUB", s, ""), argv("ESUB", s, "FROM"),
+			argv("ESUB", s, "FROM", "first"),
+			argv("ESUB", s, "FROM", "-1"), argv("ESUB", s, "FROM", "9223372036854775808"),
+			argv("ESUB", s, "FROM", "MAP"), argv("ESUB", s, "FROM", "MAP", "WINDOW", "5"),
+			argv("ESUB", s, "FROM", "MAP", s), argv("ESUB", s, "FROM", "MAP", s+"="),
+			argv("ESUB", s, "FROM", "MAP", s+"=x"), argv("ESUB", s, "FROM", "MAP", "=1"),
+			argv("ESUB", s, "FROM", "1", "FROM", "1"), argv("ESUB", s, "FROM", "1", s),
+			argv("ESUB", s, "FROM", "MAP", s+"=1", "DEFAULT", "1"),
+			argv("ESUB", s, "WINDOW"), argv("ESUB", s, "WINDOW", "0"), argv("ESUB", s, "WINDOW", "-1"),
+			argv("ESUB", s, "WINDOW", "all"),
+			argv("ESUB", s, "WINDOW", "1", "WINDOW", "2"), argv("ESUB", s, "PARTITION_KEY"),
+			argv("ESUB", s, "PARTITION_KEY", "42"),
 			argv("ESUB", s, "PARTITION_KEY", key, "PARTITION_KEY", key), argv("ESUB", "\xff"), argvNull("ESUB", s, "FROM"))
 	},
 	Read:  readSubscription,
@@ -50,7 +56,8 @@ func (g *Gen) maySubscribe() bool {
 			n++
 		}
 	}
-	return n < subscriptionsKept(g.knobs) || g.knobs.SubscriptionsMax > 0 && n <= g.knobs.SubscriptionsMax && g.Chance(1, 4)
+	return n < subscriptionsKept(g.knobs) ||
+		g.knobs.SubscriptionsMax > 0 && n <= g.knobs.SubscriptionsMax && g.Chance(1, 4)
 }
 
 // subscriptionsKept is how many subscriptions a client keeps on its connection.
@@ -195,11 +202,16 @@ var epsubWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		beyond := strconv.Itoa(g.knobs.Partitions)
-		return choose(g.Rand, argv("EPSUB"), argv("EPSUB", ""), argv("EPSUB", ","), argv("EPSUB", "0,,0"), argv("EPSUB", "0,"), argv("EPSUB", "x"), argv("EPSUB", "-1"),
-			argv("EPSUB", beyond), argv("EPSUB", "0,"+beyond), argv("EPSUB", "0-"+beyond), argv("EPSUB", "1-0"), argv("EPSUB", "*,0"), argv("EPSUB", "0-"),
-			argv("EPSUB", "0", "0"), argv("EPSUB", "0", "FROM"), argv("EPSUB", "0", "FROM", "x"), argv("EPSUB", "0", "FROM", "MAP"), argv("EPSUB", "0", "FROM", "MAP", "0"),
-			argv("EPSUB", "0", "FROM", "MAP", "x=1"), argv("EPSUB", "0", "FROM", "MAP", beyond+"=1"), argv("EPSUB", "0", "FROM", "MAP", "DEFAULT", "0"),
-			argv("EPSUB", "0", "FROM", "MAP", "0=1", "DEFAULT"), argv("EPSUB", "*", "DEFAULT", "0"), argv("EPSUB", "*", "WINDOW", "0"), argv("EPSUB", "*", "PARTITION_KEY", g.explicitKey().String()))
+		return choose(g.Rand, argv("EPSUB"), argv("EPSUB", ""), argv("EPSUB", ","), argv("EPSUB", "0,,0"),
+			argv("EPSUB", "0,"), argv("EPSUB", "x"), argv("EPSUB", "-1"),
+			argv("EPSUB", beyond), argv("EPSUB", "0,"+beyond), argv("EPSUB", "0-"+beyond), argv("EPSUB", "1-0"),
+			argv("EPSUB", "*,0"), argv("EPSUB", "0-"),
+			argv("EPSUB", "0", "0"), argv("EPSUB", "0", "FROM"), argv("EPSUB", "0", "FROM", "x"),
+			argv("EPSUB", "0", "FROM", "MAP"), argv("EPSUB", "0", "FROM", "MAP", "0"),
+			argv("EPSUB", "0", "FROM", "MAP", "x=1"), argv("EPSUB", "0", "FROM", "MAP", beyond+"=1"),
+			argv("EPSUB", "0", "FROM", "MAP", "DEFAULT", "0"),
+			argv("EPSUB", "0", "FROM", "MAP", "0=1", "DEFAULT"), argv("EPSUB", "*", "DEFAULT", "0"),
+			argv("EPSUB", "*", "WINDOW", "0"), argv("EPSUB", "*", "PARTITION_KEY", g.explicitKey().String()))
 	},
 	Read:  readSubscription,
 	Check: wantSubscription,
@@ -306,7 +318,8 @@ var eackWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		id := g.freshID(g.explicitKey()).String()
-		return choose(g.Rand, argv("EACK"), argv("EACK", id), argv("EACK", "seven", "1"), argv("EACK", id, "-1"), argv("EACK", id, "x"),
+		return choose(g.Rand, argv("EACK"), argv("EACK", id), argv("EACK", "seven", "1"), argv("EACK", id, "-1"),
+			argv("EACK", id, "x"),
 			argv("EACK", id, "18446744073709551616"), argv("EACK", id, "1", "more"), argv("EACK", "", "1"))
 	},
 	Read: func(req *Request, _ *plan.Knobs) error {
@@ -322,7 +335,10 @@ var eackWork = &Workload{
 
 // eack acknowledges a subscription up to a cursor.
 func (g *Gen) eack(sub *subscription, cursor uint64) *Request {
-	req := &Request{Workload: workloadOf("EACK"), Cursor: cursor, Args: argv(g.mixCase("EACK"), g.uuidOf(sub.id), strconv.FormatUint(cursor, 10))}
+	req := &Request{
+		Workload: workloadOf("EACK"), Cursor: cursor,
+		Args: argv(g.mixCase("EACK"), g.uuidOf(sub.id), strconv.FormatUint(cursor, 10)),
+	}
 	if sub.conn == g.c.conn {
 		req.AcksSub = sub
 	}
@@ -365,7 +381,8 @@ func (g *Gen) subscriptionOfOthers() *subscription {
 // EUNSUB: the connection has no such subscription, or the node ended it. The error says that each
 // connection has its own.
 func (req *Request) notFoundIsRight() bool {
-	notFound := req.errorBegins("NOTFOUND this connection has no subscription " + idIn(string(req.Args[1])).String() + ": ")
+	notFound := req.errorBegins("NOTFOUND this connection has no subscription " +
+		idIn(string(req.Args[1])).String() + ": ")
 	switch {
 	case req.AcksSub == nil || req.acksState == subEnded:
 		return req.code() == "" || notFound
@@ -389,7 +406,8 @@ var eunsubWork = &Workload{
 		return req
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("EUNSUB"), argv("EUNSUB", "all"), argv("EUNSUB", ""), argv("EUNSUB", g.freshID(g.explicitKey()).String(), "more"))
+		return choose(g.Rand, argv("EUNSUB"), argv("EUNSUB", "all"), argv("EUNSUB", ""),
+			argv("EUNSUB", g.freshID(g.explicitKey()).String(), "more"))
 	},
 	Read:  func(req *Request, _ *plan.Knobs) error { return needWords(req, 2) },
 	Check: wantOK,

@@ -96,11 +96,12 @@ func (m *Model) registerVariant(of, ap *Append) *Append {
 
 // sameContent says whether two appends differ in nothing but their expectations.
 func (ap *Append) sameContent(other *Append) bool {
-	return ap.Key == other.Key && ap.Multi == other.Multi && slices.EqualFunc(ap.Events, other.Events, func(a, b event.NewEvent) bool {
-		return a.Stream == b.Stream && a.Name == b.Name && a.ID == b.ID && a.GivenID == b.GivenID &&
-			a.Timestamp == b.Timestamp && a.GivenTime == b.GivenTime &&
-			bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata)
-	})
+	return ap.Key == other.Key && ap.Multi == other.Multi &&
+		slices.EqualFunc(ap.Events, other.Events, func(a, b event.NewEvent) bool {
+			return a.Stream == b.Stream && a.Name == b.Name && a.ID == b.ID && a.GivenID == b.GivenID &&
+				a.Timestamp == b.Timestamp && a.GivenTime == b.GivenTime &&
+				bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata)
+		})
 }
 
 // whichLanded is the variant that is in the log, or the append itself when none is.

@@ -115,7 +115,9 @@ func difference(a, b *Append) string {
 func TestScript_Variants(t *testing.T) {
 	m := newHandmade(t)
 	request := func(payload string) *Append {
-		req := m.w.requestOf(&plan.Request{Args: argv("EAPPEND", "a", plan.EventName(3, 0), "EVENT_ID", route.KeyOf("id").String(), "PAYLOAD", payload)})
+		req := m.w.requestOf(&plan.Request{
+			Args: argv("EAPPEND", "a", plan.EventName(3, 0), "EVENT_ID", route.KeyOf("id").String(), "PAYLOAD", payload),
+		})
 		return req.Append
 	}
 	first, second := request("one"), request("two")

@@ -59,8 +59,11 @@ func newWorld(p *plan.Plan, o Options) *World {
 	k := w.knobs
 	w.recorder = newRecorder(w, o.Spans)
 	options := sched.Options{
-		Knobs:       sched.Knobs{TellMax: k.TellMax, TurnMax: k.TurnMax, BatchMax: k.BatchMax, LateOneIn: k.LateOneIn, HoldEffects: k.HoldEffects},
-		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record, Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.sessionStepped,
+		Knobs: sched.Knobs{
+			TellMax: k.TellMax, TurnMax: k.TurnMax, BatchMax: k.BatchMax, LateOneIn: k.LateOneIn, HoldEffects: k.HoldEffects,
+		},
+		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
+		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.sessionStepped,
 	}
 	if w.recorder != nil {
 		options.Watcher = w.recorder
@@ -70,7 +73,9 @@ func newWorld(p *plan.Plan, o Options) *World {
 	w.model = newModel(k.NodeCount(), k.Buckets, k.Partitions)
 	w.model.checked, w.model.now = w.checked, w.sched.Now
 	w.model.clockShowed = func(millis int64, since actor.Instant) bool {
-		return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.clock.mayHaveShown(millis, since, w.sched.Now()) })
+		return slices.ContainsFunc(w.machines, func(m *machine) bool {
+			return m.clock.mayHaveShown(millis, since, w.sched.Now())
+		})
 	}
 	w.connectMachines()
 	w.skip = make(map[plan.RequestID]bool)
@@ -291,7 +296,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	switch f := fact.(type) {
 	case *event.Applied:
 		w.sched.Note(func() string {
-			return fmt.Sprintf("n%d.%d bucket %d applies %d term %d: %s", p.ID, p.Life, f.Bucket, f.Index, f.Term, w.model.describe(f.Index, f.Data))
+			return fmt.Sprintf("n%d.%d bucket %d applies %d term %d: %s",
+				p.ID, p.Life, f.Bucket, f.Index, f.Term, w.model.describe(f.Index, f.Data))
 		}, 6, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
 		w.counters.Add("entries applied", 1)
 		v := w.model.Apply(p.Node(), f)

@@ -111,7 +111,8 @@ func TestBarrier_FailKeepsPending(t *testing.T) {
 	b := newBox(t, vfs.MemOptions{})
 	f := b.old("f", 1)
 	b.write(f, "1", 0)
-	if err := b.BeginSync([]vfs.File{f}, nil).Fail(false); !errors.Is(err, vfs.ErrIO) || !strings.Contains(err.Error(), "sync f:") {
+	err := b.BeginSync([]vfs.File{f}, nil).Fail(false)
+	if !errors.Is(err, vfs.ErrIO) || !strings.Contains(err.Error(), "sync f:") {
 		t.Fatalf("failed sync: %v", err)
 	}
 	b.ok(f.Evict()) // dirty pages stay

@@ -179,8 +179,10 @@ func TestPowerCut_KeepsSubset(t *testing.T) {
 	cut("1*512 2*1024", vfs.CutReport{KeptSectors: 3}, journal, none, all, 8)
 	cut("o*1536", vfs.CutReport{LostSectors: 3}, journal, none, all, 0, 0, lost, 0, lost, 0, lost)
 	cut("1*512 o*512 2*512", vfs.CutReport{KeptSectors: 2, LostSectors: 1}, journal, none, all, half, 0, 7, lost, 0)
-	cut("1*1024 o*512", vfs.CutReport{KeptSectors: 1, TornSectors: 1, LostSectors: 1}, journal, none, all, half, 0, 7, between, 1, 7, lost)
-	cut("1*100 o*412 2*545 o*479", vfs.CutReport{TornSectors: 2, KeptSectors: 1}, journal, none, all, half, 7, torn, zone, 99, 0, 7, torn, zone, 32)
+	cut("1*1024 o*512", vfs.CutReport{KeptSectors: 1, TornSectors: 1, LostSectors: 1}, journal, none, all, half, 0, 7,
+		between, 1, 7, lost)
+	cut("1*100 o*412 2*545 o*479", vfs.CutReport{TornSectors: 2, KeptSectors: 1}, journal, none, all, half, 7, torn,
+		zone, 99, 0, 7, torn, zone, 32)
 }
 
 func TestPowerCut_GarbageStaysInChangedBytes(t *testing.T) {
@@ -214,7 +216,9 @@ func TestPowerCut_KeepsLast(t *testing.T) {
 	b.create("lost")
 	b.create("tmp")
 	b.ok(b.Rename("tmp", "kept")) // rests upon the creation
-	b.report(b.PowerCut(nil, vfs.CutKeepsLast), vfs.CutReport{Mode: vfs.CutKeepsLast, KeptSectors: 1, LostSectors: 1, KeptNames: 2, LostNames: 1})
+	b.report(b.PowerCut(nil, vfs.CutKeepsLast), vfs.CutReport{
+		Mode: vfs.CutKeepsLast, KeptSectors: 1, LostSectors: 1, KeptNames: 2, LostNames: 1,
+	})
 	b.has("f", "o*1024 0*512 3*512")
 	b.names("f", "kept")
 }

@@ -255,8 +255,10 @@ func TestInject_Strings(t *testing.T) {
 	want(vfs.Op{Kind: vfs.OpSyncDir, Name: "."}, "syncdir .")
 	want(vfs.OpKind(99), "opkind(99)")
 	want(vfs.FailNth(vfs.OpSync, "*.seg", 3, vfs.ErrIO), "sync of *.seg number 3: input/output error")
-	want(vfs.On().From(2, vfs.Verdict{Err: vfs.ErrIO, Short: 4, Drop: true}), "from any operation number 2 on: input/output error after 4 bytes dropping the pages")
-	want(vfs.On(vfs.OpRead, vfs.OpWrite).Nth(1, vfs.Verdict{Flip: []vfs.Bit{{Byte: 3, Bit: 1}}}), "read|write number 1: flip [{3 1}]")
+	want(vfs.On().From(2, vfs.Verdict{Err: vfs.ErrIO, Short: 4, Drop: true}),
+		"from any operation number 2 on: input/output error after 4 bytes dropping the pages")
+	want(vfs.On(vfs.OpRead, vfs.OpWrite).Nth(1, vfs.Verdict{Flip: []vfs.Bit{{Byte: 3, Bit: 1}}}),
+		"read|write number 1: flip [{3 1}]")
 	want(vfs.On(vfs.OpWrite).Crash(5, vfs.MidOp, "x"), "crash in the middle of write number 5")
 	want(vfs.All(vfs.On().Nth(1, vfs.Verdict{}), new(vfs.Counter)), "any operation number 1: pass; 0 operations")
 	c := new(vfs.Counter)

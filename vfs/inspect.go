@@ -123,7 +123,8 @@ func (m *Mem) Corrupt(name string, off int64, p []byte) error {
 		return err
 	}
 	if off < 0 || off > ino.cache.size-int64(len(p)) {
-		return fail("corrupt", name, fmt.Errorf("bytes %d to %d are expected inside the file of %d bytes", off, off+int64(len(p)), ino.cache.size))
+		return fail("corrupt", name,
+			fmt.Errorf("bytes %d to %d are expected inside the file of %d bytes", off, off+int64(len(p)), ino.cache.size))
 	}
 	before := ino.cache.blocks
 	ino.cache.write(p, off)

@@ -50,7 +50,10 @@ func (w *twins) same(t *rapid.T, what string, real, mem error) bool {
 
 var (
 	genName = rapid.SampledFrom([]string{"a", "b", "c", "d", "d/a", "d/b", "d/e", "d/e/a", "a/x", "no/x", "", "../a", "."})
-	genFlag = rapid.SampledFrom([]vfs.Flag{0, vfs.Read, vfs.Write, vfs.Write | vfs.Create, vfs.Write | vfs.Create, vfs.Write | vfs.Create | vfs.Excl, vfs.Read | vfs.Create})
+	genFlag = rapid.SampledFrom([]vfs.Flag{
+		0, vfs.Read, vfs.Write, vfs.Write | vfs.Create, vfs.Write | vfs.Create, vfs.Write | vfs.Create | vfs.Excl,
+		vfs.Read | vfs.Create,
+	})
 	genSize = rapid.OneOf(rapid.Int64Range(-1, 20), rapid.Int64Range(0, 20_000))
 	genText = rapid.OneOf(rapid.SliceOfN(rapid.Byte(), 0, 16), rapid.Map(rapid.IntRange(0, 9_000), func(n int) []byte {
 		return bytes.Repeat([]byte{byte(n), 1, 2}, n/3+1)

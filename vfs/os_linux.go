@@ -48,7 +48,8 @@ func isDeleted(f *os.File) (bool, error) {
 	err := control(f, func(fd int) error {
 		return unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_NLINK, &st)
 	})
-	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) { // an old kernel, or a sandbox that does not know the call
+	if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) {
+		// The kernel is old, or a sandbox does not know the call.
 		var old unix.Stat_t
 		err = control(f, func(fd int) error { return unix.Fstat(fd, &old) })
 		return err == nil && old.Nlink == 0, err
@@ -63,7 +64,10 @@ func identify(f *os.File) (id identity) {
 		var st unix.Statx_t
 		err := unix.Statx(fd, "", unix.AT_EMPTY_PATH, unix.STATX_INO|unix.STATX_BTIME, &st)
 		if err == nil && st.Mask&unix.STATX_BTIME != 0 {
-			id = identity{device: uint64(st.Dev_major)<<32 | uint64(st.Dev_minor), number: st.Ino, born: st.Btime.Sec*1e9 + int64(st.Btime.Nsec)}
+			id = identity{
+				device: uint64(st.Dev_major)<<32 | uint64(st.Dev_minor), number: st.Ino,
+				born: st.Btime.Sec*1e9 + int64(st.Btime.Nsec),
+			}
 		}
 		return err
 	})

@@ -128,7 +128,8 @@ func TestOS_Errors(t *testing.T) {
 	if err == nil || strings.Contains(err.Error(), root) || !strings.HasPrefix(err.Error(), "open no/f: ") {
 		t.Errorf("error %v, want operation and name, and no absolute path", err)
 	}
-	if err = fs.Rename("no", "f"); err == nil || strings.Contains(err.Error(), root) || !strings.HasPrefix(err.Error(), "rename no to f: ") {
+	err = fs.Rename("no", "f")
+	if err == nil || strings.Contains(err.Error(), root) || !strings.HasPrefix(err.Error(), "rename no to f: ") {
 		t.Errorf("error %v, want operation and names, and no absolute path", err)
 	}
 }
@@ -208,7 +209,9 @@ func TestOS_SyncDirAfterRename(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, err := range []error{fs.MkdirAll("d/e"), fs.SyncDir("d"), fs.SyncDir("d/e"), fs.Rename("d", "b"), fs.SyncDir("b/e")} {
+	for _, err := range []error{
+		fs.MkdirAll("d/e"), fs.SyncDir("d"), fs.SyncDir("d/e"), fs.Rename("d", "b"), fs.SyncDir("b/e"),
+	} {
 		if err != nil {
 			t.Fatal(err)
 		}

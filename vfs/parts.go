@@ -121,7 +121,8 @@ func (m *Mem) writeParts(ino *inode, p Part, name string, grows bool) []Part {
 	if len(same) > 0 {
 		part := p
 		part.spans = same
-		part.Text = fmt.Sprintf("write of %s [%d,+%d) where it changes no byte", name, same[0].from, same[len(same)-1].to-same[0].from)
+		part.Text = fmt.Sprintf("write of %s [%d,+%d) where it changes no byte",
+			name, same[0].from, same[len(same)-1].to-same[0].from)
 		parts = append(parts, part)
 	}
 	return parts

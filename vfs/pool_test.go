@@ -201,7 +201,8 @@ func TestPool_Shortage(t *testing.T) {
 func TestPool_Names(t *testing.T) {
 	p := newPooled(t, 1)
 	p.ok(p.pool.MkdirAll("d"))
-	moved, replaced, removed, inside, longer := p.put("moved"), p.put("replaced"), p.put("removed"), p.put("d/inside"), p.put("d2")
+	moved, replaced, removed, inside, longer := p.put("moved"), p.put("replaced"), p.put("removed"),
+		p.put("d/inside"), p.put("d2")
 	p.ok(p.pool.Rename("moved", "replaced"))
 	p.ok(p.pool.Remove("removed"))
 	p.ok(p.pool.Rename("d", "e"))

@@ -103,7 +103,8 @@ func (h *history) synced(version int) {
 // check demands that a file after a power cut is made of what the process saw
 // since the last sync.
 func (h *history) check(t *rapid.T, got []byte, r vfs.CutReport) {
-	if !slices.ContainsFunc(h.versions, func(v []byte) bool { return len(v) == len(got) }) && r.Mode != vfs.CutKeepsLast && r.Mode != vfs.CutKeepsPrefix {
+	if !slices.ContainsFunc(h.versions, func(v []byte) bool { return len(v) == len(got) }) &&
+		r.Mode != vfs.CutKeepsLast && r.Mode != vfs.CutKeepsPrefix {
 		t.Fatalf("%v: the file has %d bytes, which it never had", r, len(got))
 	}
 	shortest, longest := len(h.versions[0]), 0

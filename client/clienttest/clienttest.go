@@ -11,8 +11,8 @@ import (
 	"sierradb/node/tcp"
 )
 
-// New returns a client of a new, empty database. That is the real one, but in memory and without a port, and it ends with the
-// test.
+// New returns a client of a new, empty database. That is the real one, but in memory and without a port, and it ends
+// with the test.
 func New(t testing.TB) *client.Client {
 	t.Helper()
 	db, err := node.OpenMemory(node.Options{SegmentSize: 1 << 20})

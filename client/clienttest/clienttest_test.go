@@ -13,11 +13,13 @@ import (
 func TestNew(t *testing.T) {
 	a, b := clienttest.New(t), clienttest.New(t)
 	for i := range 100 {
-		if _, err := a.Append(t.Context(), client.NewEvent{Stream: "s", Name: fmt.Sprint(i), Payload: make([]byte, 10_000)}); err != nil {
+		_, err := a.Append(t.Context(), client.NewEvent{Stream: "s", Name: fmt.Sprint(i), Payload: make([]byte, 10_000)})
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := a.Append(t.Context(), client.NewEvent{Stream: "s", Name: "Late", Expected: client.Empty}); !errors.Is(err, client.ErrWrongVersion) {
+	if _, err := a.Append(t.Context(), client.NewEvent{Stream: "s", Name: "Late", Expected: client.Empty}); !errors.Is(err,
+		client.ErrWrongVersion) {
 		t.Errorf("an append to a stream that should be empty: %v", err)
 	}
 	next := uint64(0)

@@ -22,8 +22,8 @@ func greet(addr string) (*process.Conn, error) {
 	return c, nil
 }
 
-// ask returns the reply to a command, which is valid until the next call, and how long the reply took. An error reply is
-// returned as an error.
+// ask returns the reply to a command, which is valid until the next call, and how long the reply took. An error reply
+// is returned as an error.
 func ask(c *process.Conn, command []byte) (v resp3.Value, took time.Duration, err error) {
 	began := time.Now()
 	if err := c.Send(command); err != nil {

@@ -33,9 +33,11 @@ type catchUp struct {
 func (b *bench) subscribe(ctx context.Context, where string) (string, error) {
 	var text strings.Builder
 	fmt.Fprintf(&text, "`%s` on %s.\n\n", b.command, where)
-	fmt.Fprintf(&text, "One subscriber reads %s events with payloads of %d bytes by `EPSUB * FROM 0`, in RESP3, from the first push to the last:\n\n",
+	fmt.Fprintf(&text, "One subscriber reads %s events with payloads of %d bytes by `EPSUB * FROM 0`, in RESP3, "+
+		"from the first push to the last:\n\n",
 		thousands(float64(b.events)), payloadBytes)
-	text.WriteString("| buckets | events a second | MB/s | server µs | cores: server + subscriber |\n| --- | --- | --- | --- | --- |\n")
+	text.WriteString("| buckets | events a second | MB/s | server µs | cores: server + subscriber |\n" +
+		"| --- | --- | --- | --- | --- |\n")
 	for _, buckets := range []int{1, 4} {
 		runs, err := b.catchUps(ctx, buckets)
 		if err != nil {
@@ -48,7 +50,8 @@ func (b *bench) subscribe(ctx context.Context, where string) (string, error) {
 			costs = append(costs, perUnit(r.server, float64(b.events)))
 			servers, clients = append(servers, busy(r.server, r.elapsed)), append(clients, busy(r.client, r.elapsed))
 		}
-		fmt.Fprintf(&text, "| %d | %s | %.0f | %.2f | %.2f + %.2f |\n", buckets, thousands(median(rates)), median(sizes), median(costs), median(servers), median(clients))
+		fmt.Fprintf(&text, "| %d | %s | %.0f | %.2f | %.2f + %.2f |\n",
+			buckets, thousands(median(rates)), median(sizes), median(costs), median(servers), median(clients))
 	}
 	more, err := b.latencies(ctx)
 	return text.String() + more, err
@@ -77,7 +80,8 @@ func (b *bench) catchUps(ctx context.Context, buckets int) (runs []catchUp, err 
 		if err = errors.Join(err, finish()); err != nil {
 			return nil, fmt.Errorf("catch up: %w; the server's last words: %s", err, s.LastWords())
 		}
-		fmt.Fprintf(b.stderr, "subscribe, %s, round %d: %s/s\n", bucketCount(buckets), round+1, thousands(float64(b.events)/r.elapsed.Seconds()))
+		fmt.Fprintf(b.stderr, "subscribe, %s, round %d: %s/s\n",
+			bucketCount(buckets), round+1, thousands(float64(b.events)/r.elapsed.Seconds()))
 		runs = append(runs, r)
 	}
 	return runs, nil

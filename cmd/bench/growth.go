@@ -38,8 +38,10 @@ type growth struct {
 // growth measures how a store's size affects it, and returns the text of the section.
 func (b *bench) growth(ctx context.Context, where string) (text string, err error) {
 	rounds := func() [][][]float64 { return make([][][]float64, len(b.sizes)) }
-	g := &growth{bench: b, written: growthRow{"index files: bytes written for an event, merges included", rounds()}, merging: []growthRow{
-		{"ESVER of a cold stream, while files are merged", rounds()}, {"EAPPEND to a cold stream, while files are merged", rounds()}}}
+	g := &growth{bench: b, written: growthRow{"index files: bytes written for an event, merges included", rounds()},
+		merging: []growthRow{
+			{"ESVER of a cold stream, while files are merged", rounds()},
+			{"EAPPEND to a cold stream, while files are merged", rounds()}}}
 	defer func() {
 		for _, s := range g.subjects {
 			err = errors.Join(err, s.stop(), os.RemoveAll(s.dir))
@@ -91,7 +93,9 @@ func (g *growth) load(ctx context.Context, store int) error {
 }
 
 // measure measures all stores by turns. f returns the numbers for the columns of one store.
-func (g *growth) measure(ctx context.Context, name string, rounds int, f func(s *subject) ([]float64, error)) (growthRow, error) {
+func (g *growth) measure(
+	ctx context.Context, name string, rounds int, f func(s *subject) ([]float64, error),
+) (growthRow, error) {
 	row := growthRow{name: name, rounds: make([][][]float64, len(g.subjects))}
 	for round := range rounds {
 		for i, s := range g.subjects {
@@ -192,16 +196,18 @@ func micros(d time.Duration) float64 { return float64(d) / float64(time.Microsec
 
 // fullSpeed measures how many events a second many connections can append.
 func (g *growth) fullSpeed(ctx context.Context) error {
-	return g.total(ctx, "appends at full speed: a second / processor µs of the server for each", g.rounds, func(s *subject) ([]float64, error) {
-		l := load{addr: s.server.addr, pid: s.server.pid(), conns: growthConns, depth: growthDepth, warm: g.warm(), window: g.window(),
-			resp3: true, script: s.atFullSpeed()}
-		sample, err := l.run(ctx)
-		if err != nil {
-			return nil, err
-		}
-		if sample.errors > 0 {
-			return nil, fmt.Errorf("%d appends failed, the first: %s", sample.errors, sample.problem)
-		}
-		return []float64{sample.rate(false), max(perUnit(sample.serverCPU, float64(sample.ops)), 0)}, nil
-	})
+	return g.total(ctx, "appends at full speed: a second / processor µs of the server for each", g.rounds,
+		func(s *subject) ([]float64, error) {
+			l := load{addr: s.server.addr, pid: s.server.pid(), conns: growthConns, depth: growthDepth, warm: g.warm(),
+				window: g.window(),
+				resp3:  true, script: s.atFullSpeed()}
+			sample, err := l.run(ctx)
+			if err != nil {
+				return nil, err
+			}
+			if sample.errors > 0 {
+				return nil, fmt.Errorf("%d appends failed, the first: %s", sample.errors, sample.problem)
+			}
+			return []float64{sample.rate(false), max(perUnit(sample.serverCPU, float64(sample.ops)), 0)}, nil
+		})
 }

@@ -36,7 +36,8 @@ func (g *growth) text(where string, withRequests bool) string {
 	if !withRequests {
 		return b.String()
 	}
-	fmt.Fprintf(&b, "\nOne request after the other on one connection, in µs: median / 99th percentile of the time until the reply / processor time of the server. "+
+	fmt.Fprintf(&b, "\nOne request after the other on one connection, in µs: median / 99th percentile of the time "+
+		"until the reply / processor time of the server. "+
 		"A list has %d streams:\n\n", pageEvents)
 	b.WriteString(growthTable(g.sizes, g.latencies))
 	return b.String()

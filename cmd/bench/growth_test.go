@@ -16,7 +16,10 @@ func TestRun_Growth(t *testing.T) {
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
-	wants := []string{"| events | 10,000 | 12,000 | last / first |", "| start after `kill -9`: s / processor s | ", "| appends at full speed: "}
+	wants := []string{
+		"| events | 10,000 | 12,000 | last / first |", "| start after `kill -9`: s / processor s | ",
+		"| appends at full speed: ",
+	}
 	for _, topic := range topics {
 		wants = append(wants, "\n| "+topic.name+" | ")
 	}
@@ -52,7 +55,8 @@ func TestGrowthTable(t *testing.T) {
 // TestRun_Load loads a store and lets the real program verify it.
 func TestRun_Load(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
-	if status, _, stderr := runBench(t, "load", "--dir", dir, "--events", "2000"); status != 0 || !strings.Contains(stderr, "loaded 2,000 of 2,000") {
+	if status, _, stderr := runBench(t, "load", "--dir", dir, "--events", "2000"); status != 0 ||
+		!strings.Contains(stderr, "loaded 2,000 of 2,000") {
 		t.Fatalf("status %d, %s", status, stderr)
 	}
 	binary, err := buildSierra(t.Context(), t.TempDir(), false)
@@ -63,7 +67,8 @@ func TestRun_Load(t *testing.T) {
 	if err != nil || !strings.Contains(string(out), "2000 events") {
 		t.Errorf("verify: %v\n%s", err, out)
 	}
-	if status, _, stderr := runBench(t, "load", "--dir", dir); status != 1 || !strings.Contains(stderr, "expected an empty one") {
+	if status, _, stderr := runBench(t, "load", "--dir", dir); status != 1 ||
+		!strings.Contains(stderr, "expected an empty one") {
 		t.Errorf("a second load: status %d, %s", status, stderr)
 	}
 }
@@ -71,7 +76,8 @@ func TestRun_Load(t *testing.T) {
 func TestRun_ErrLoadFlags(t *testing.T) {
 	f := func(want string, args ...string) {
 		t.Helper()
-		if status, _, stderr := runBench(t, append([]string{"load"}, args...)...); status != 2 || !strings.Contains(stderr, want) {
+		status, _, stderr := runBench(t, append([]string{"load"}, args...)...)
+		if status != 2 || !strings.Contains(stderr, want) {
 			t.Errorf("load %v = %d, %q, want 2 and %q", args, status, stderr, want)
 		}
 	}
@@ -116,7 +122,8 @@ func TestQuestion_FindsWrongReplies(t *testing.T) {
 	f("is version 1 of x", s.scan(), "%1\r\n+events\r\n*1\r\n%2\r\n+stream_id\r\n+x\r\n+stream_version\r\n:1\r\n")
 
 	list := func(more, id, version string) string {
-		return "%2\r\n+has_more\r\n#" + more + "\r\n+streams\r\n*1\r\n%2\r\n+stream_id\r\n+" + id + "\r\n+stream_version\r\n:" + version + "\r\n"
+		return "%2\r\n+has_more\r\n#" + more + "\r\n+streams\r\n*1\r\n%2\r\n+stream_id\r\n+" + id +
+			"\r\n+stream_version\r\n:" + version + "\r\n"
 	}
 	s.next[4] = 2
 	page := question{check: s.checkStreams(4, 5)}

@@ -16,8 +16,10 @@ import (
 // subscribers, and returns the table.
 func (b *bench) latencies(ctx context.Context) (string, error) {
 	var text strings.Builder
-	fmt.Fprintf(&text, "\nFrom the acknowledgement of an append to the event in the hands of a subscriber, one stream, each subscriber on a connection of its own; "+
-		"the next event is appended when all have the one before. An event that arrives before the acknowledgement counts as 0:\n\n")
+	fmt.Fprintf(&text, "\nFrom the acknowledgement of an append to the event in the hands of a subscriber, "+
+		"one stream, each subscriber on a connection of its own; "+
+		"the next event is appended when all have the one before. An event that arrives before the "+
+		"acknowledgement counts as 0:\n\n")
 	text.WriteString("| subscribers | events | p50 ms | p99 ms | most ms |\n| --- | --- | --- | --- | --- |\n")
 	for _, n := range b.subscribers {
 		h, events, err := b.latency(ctx, n)
@@ -25,7 +27,8 @@ func (b *bench) latencies(ctx context.Context) (string, error) {
 			return "", fmt.Errorf("push latency of %d subscribers: %w", n, err)
 		}
 		ms := func(d time.Duration) float64 { return d.Seconds() * 1000 }
-		fmt.Fprintf(&text, "| %s | %s | %.3f | %.3f | %.3f |\n", thousands(float64(n)), thousands(float64(events)), ms(h.quantile(0.5)), ms(h.quantile(0.99)), ms(h.max))
+		fmt.Fprintf(&text, "| %s | %s | %.3f | %.3f | %.3f |\n",
+			thousands(float64(n)), thousands(float64(events)), ms(h.quantile(0.5)), ms(h.quantile(0.99)), ms(h.max))
 		fmt.Fprintf(b.stderr, "subscribe, %d subscribers: p50 %s, p99 %s\n", n, h.quantile(0.5), h.quantile(0.99))
 	}
 	return text.String(), nil

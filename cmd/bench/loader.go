@@ -60,7 +60,8 @@ func loadStore(ctx context.Context, contents *bulk.Contents, dir string, progres
 	err = contents.Load(ctx, files, func(done int) {
 		if now := done * 10 / contents.Events(); now > tenth {
 			tenth = now
-			fmt.Fprintf(progress, "loaded %s of %s events in %.1f s\n", thousands(float64(done)), thousands(float64(contents.Events())), time.Since(began).Seconds())
+			fmt.Fprintf(progress, "loaded %s of %s events in %.1f s\n",
+				thousands(float64(done)), thousands(float64(contents.Events())), time.Since(began).Seconds())
 		}
 	})
 	if err != nil {

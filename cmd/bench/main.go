@@ -72,18 +72,24 @@ func (o *options) flags() *pflag.FlagSet {
 	f.Float64Var(&o.seconds, "seconds", 3, "length of each measurement")
 	f.Float64Var(&o.warmup, "warmup", 0.5, "seconds of load before each measurement")
 	f.IntVar(&o.rounds, "rounds", 3, "measurements of each cell; the table has their median")
-	f.StringSliceVar(&o.groups, "rows", []string{"append", "scan", "get", "subscribe"}, "which tables: append, scan, get, subscribe, growth")
-	f.IntSliceVar(&o.widths, "connections", []int{1, 16, 64, 256}, "connections of the append rows (and of the get rows, up to 64)")
+	f.StringSliceVar(&o.groups, "rows", []string{"append", "scan", "get", "subscribe"},
+		"which tables: append, scan, get, subscribe, growth")
+	f.IntSliceVar(&o.widths, "connections", []int{1, 16, 64, 256},
+		"connections of the append rows (and of the get rows, up to 64)")
 	f.IntSliceVar(&o.depths, "pipeline", []int{1, 16}, "commands that a connection has in flight")
 	f.IntVar(&o.events, "events", 1_000_000, "events of the log that a subscriber reads")
-	f.IntSliceVar(&o.subscribers, "subscribers", []int{1, 100, 1000}, "subscribers of one stream, for the latency of pushes")
-	f.IntSliceVar(&o.sizes, "sizes", []int{1_000_000, 10_000_000}, "events of the stores that the growth rows compare, 400 bytes of disk each")
+	f.IntSliceVar(&o.subscribers, "subscribers", []int{1, 100, 1000},
+		"subscribers of one stream, for the latency of pushes")
+	f.IntSliceVar(&o.sizes, "sizes", []int{1_000_000, 10_000_000},
+		"events of the stores that the growth rows compare, 400 bytes of disk each")
 	f.StringVar(&o.redisPath, "redis", "auto", "redis-server to compare with; auto: the one in PATH, none: no comparison")
 	f.StringVar(&o.binPath, "sierradb", "auto", "server binary; auto: build ./cmd/sierradb")
 	f.StringArrayVar(&o.settings, "set", nil, "setting key=value for both SierraDB servers, repeatable")
 	f.BoolVar(&o.zeroAhead, "zero-ahead", false, "let the bare loop write zeros ahead, so that it overwrites blocks")
-	f.StringVar(&o.profiles, "profile", "", "existing directory for a processor profile of SierraDB for each row, to be read by go tool pprof")
-	f.StringVar(&o.out, "out", "", "document whose tables are replaced; without it they go to standard output, with what each row cost")
+	f.StringVar(&o.profiles, "profile", "",
+		"existing directory for a processor profile of SierraDB for each row, to be read by go tool pprof")
+	f.StringVar(&o.out, "out", "",
+		"document whose tables are replaced; without it they go to standard output, with what each row cost")
 	f.StringVar(&o.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	return f
 }
@@ -127,13 +133,15 @@ func (o *options) check(rest []string) error {
 		return fmt.Errorf("--seconds %g, --warmup %g: expected above 0 (0 for the warm-up) up to 3600", o.seconds, o.warmup)
 	}
 	if o.profiles != "" && o.binPath != "auto" {
-		return fmt.Errorf("--profile %s: profiles are to be had from a server that is built here; expected --sierradb auto", o.profiles)
+		return fmt.Errorf("--profile %s: profiles are to be had from a server that is built here; expected --sierradb auto",
+			o.profiles)
 	}
 	if o.rounds < 1 {
 		return fmt.Errorf("--rounds %d: expected at least 1", o.rounds)
 	}
 	for _, name := range o.groups {
-		if name != subscribeRows && name != growthRows && !slices.ContainsFunc(plans(nil, nil), func(g group) bool { return g.name == name }) {
+		if name != subscribeRows && name != growthRows &&
+			!slices.ContainsFunc(plans(nil, nil), func(g group) bool { return g.name == name }) {
 			return fmt.Errorf("--rows %s: expected append, scan, get, subscribe or growth", name)
 		}
 	}
@@ -205,7 +213,8 @@ func (o *options) measure(ctx context.Context, stdout, stderr io.Writer) (ok boo
 		}
 	}()
 	if kind := fileSystem(dir); kind == "tmpfs" {
-		fmt.Fprintln(stderr, "bench: the data lies in memory (tmpfs), where a sync costs nothing: name a directory on a disk with --dir")
+		fmt.Fprintln(stderr,
+			"bench: the data lies in memory (tmpfs), where a sync costs nothing: name a directory on a disk with --dir")
 	}
 	b := &bench{options: *o, dir: dir, stderr: stderr}
 	if b.redis, err = findRedis(o.redisPath, stderr); err != nil {

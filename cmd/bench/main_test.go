@@ -31,7 +31,8 @@ func TestRun_WritesAllTables(t *testing.T) {
 		t.Fatal(err)
 	}
 	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--redis", os.Args[0], "--out", doc, "--dir", dir,
-		"--seconds", "0.03", "--warmup", "0.01", "--rounds", "1", "--rows", "append,scan,get", "--connections", "1,3", "--pipeline", "2")
+		"--seconds", "0.03", "--warmup", "0.01", "--rounds", "1", "--rows", "append,scan,get", "--connections", "1,3",
+		"--pipeline", "2")
 	if status != 0 || stdout != "" {
 		t.Fatalf("status %d, output %q, errors\n%s", status, stdout, stderr)
 	}
@@ -42,7 +43,8 @@ func TestRun_WritesAllTables(t *testing.T) {
 	for _, want := range []string{
 		"intro\n", "redis-server 7.1.2", "Durable events a second", "Events a second", "Replies a second",
 		"\n| 1 | 2 | ", "\n| 3 | 2 | ", "\n| EPSCAN | a partition's | 16 | ",
-		"`go run ./cmd/bench --sierradb SIERRADB --redis REDIS --dir DIR --seconds 0.03 --warmup 0.01 --rounds 1 --rows append,scan,get --connections 1,3 --pipeline 2`",
+		"`go run ./cmd/bench --sierradb SIERRADB --redis REDIS --dir DIR --seconds 0.03 --warmup 0.01 --rounds 1 " +
+			"--rows append,scan,get --connections 1,3 --pipeline 2`",
 	} {
 		if !bytes.Contains(got, []byte(want)) {
 			t.Errorf("the document lacks %q:\n%s", want, got)
@@ -59,7 +61,8 @@ func TestRun_WritesAllTables(t *testing.T) {
 
 func TestRun_WithoutRedis(t *testing.T) {
 	t.Setenv(responderVariable, "1")
-	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--redis", "none", "--dir", t.TempDir(), "--rows", "get",
+	status, stdout, stderr := runBench(t, "--sierradb", os.Args[0], "--redis", "none",
+		"--dir", t.TempDir(), "--rows", "get",
 		"--seconds", "0.03", "--warmup", "0", "--rounds", "1", "--connections", "1", "--pipeline", "1")
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
@@ -150,7 +153,9 @@ func TestRun_Subscribe(t *testing.T) {
 	if status != 0 {
 		t.Fatalf("status %d, errors\n%s", status, stderr)
 	}
-	for _, want := range []string{"One subscriber reads 500 events", "| 1 | ", "| 4 | ", "| subscribers | events | p50 ms |", "| 3 | "} {
+	for _, want := range []string{
+		"One subscriber reads 500 events", "| 1 | ", "| 4 | ", "| subscribers | events | p50 ms |", "| 3 | ",
+	} {
 		if !strings.Contains(stdout, want) {
 			t.Errorf("the output lacks %q:\n%s", want, stdout)
 		}

@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// The first server of a loaded store writes index files, and then merges them for a while. That is the time to measure what
-// merging costs others.
+// The first server of a loaded store writes index files, and then merges them for a while. That is the time to measure
+// what merging costs others.
 
 // settledAfter is for how long no index file appears, grows or goes once all merges are done.
 const settledAfter = 3 * time.Second
@@ -58,7 +58,8 @@ func (g *growth) whileMerging(ctx context.Context, store int) error {
 	return nil
 }
 
-// indexFiles returns the names and sizes of all index files, and of those that are being written: a large one takes minutes.
+// indexFiles returns the names and sizes of all index files, and of those that are being written: a large one takes
+// minutes.
 func (s *subject) indexFiles() (files string, err error) {
 	err = s.walk(func(name string, d fs.DirEntry) error {
 		if !strings.Contains(filepath.Base(name), ".idx") {

@@ -51,7 +51,8 @@ func overlay(ctx context.Context, dir string) (string, error) {
 		return "", fmt.Errorf("write an overlay: %w", err)
 	}
 	path := filepath.Join(dir, "overlay.json")
-	if err := errors.Join(os.WriteFile(source, []byte(profileSource), 0o600), os.WriteFile(path, list, 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(source, []byte(profileSource), 0o600),
+		os.WriteFile(path, list, 0o600)); err != nil {
 		return "", fmt.Errorf("write an overlay: %w", err)
 	}
 	return path, nil

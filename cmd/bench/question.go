@@ -47,11 +47,16 @@ var topics = []topic{
 	}},
 	{"ESTREAMS AFTER any stream", func(s *subject) question {
 		stream := s.chance.Intn(s.contents.Streams())
-		return question{resp3.AppendCommand(nil, "ESTREAMS", "AFTER", s.contents.Stream(stream)), s.checkStreams(stream+1, s.contents.Streams())}
+		return question{
+			resp3.AppendCommand(nil, "ESTREAMS", "AFTER", s.contents.Stream(stream)),
+			s.checkStreams(stream+1, s.contents.Streams()),
+		}
 	}},
 	{"ESTREAMS PREFIX", (*subject).prefixed},
 	{"EAPPEND to a hot stream", func(s *subject) question { return s.append(s.hot()) }},
-	{"EAPPEND to a hot stream with a new EVENT_ID", func(s *subject) question { return s.append(s.hot(), "EVENT_ID", s.newID()) }},
+	{"EAPPEND to a hot stream with a new EVENT_ID", func(s *subject) question {
+		return s.append(s.hot(), "EVENT_ID", s.newID())
+	}},
 	{"EAPPEND to a cold stream", func(s *subject) question { return s.append(s.cold()) }},
 	{"EAPPEND to a new stream", func(s *subject) question {
 		return question{appendCommand(s.unknown(), "empty"), checkVersion(0)}
@@ -61,16 +66,18 @@ var topics = []topic{
 // append returns an append that expects the stream's version.
 func (s *subject) append(stream int, options ...string) question {
 	version := s.next[stream]
-	return question{appendCommand(s.contents.Stream(stream), strconv.FormatUint(uint64(version)-1, 10), options...), func(v resp3.Value) error {
-		s.next[stream]++
-		return checkVersion(version)(v)
-	}}
+	return question{appendCommand(s.contents.Stream(stream), strconv.FormatUint(uint64(version)-1, 10), options...),
+		func(v resp3.Value) error {
+			s.next[stream]++
+			return checkVersion(version)(v)
+		}}
 }
 
 var payload = string(newPayload(0))
 
 func appendCommand(stream, version string, options ...string) []byte {
-	args := append([]string{"EAPPEND", stream, bulk.EventName, "EXPECTED_VERSION", version, "PAYLOAD", payload}, options...)
+	args := append([]string{"EAPPEND", stream, bulk.EventName, "EXPECTED_VERSION", version, "PAYLOAD", payload},
+		options...)
 	return resp3.AppendCommand(nil, args...)
 }
 
@@ -127,18 +134,20 @@ func (s *subject) get(ownID bool) question {
 // scan asks for the first events of a stream, which are scattered over the whole log.
 func (s *subject) scan() question {
 	name := s.contents.Stream(s.spread[s.chance.Intn(len(s.spread))])
-	return question{resp3.AppendCommand(nil, "ESCAN", name, "-", "+", "COUNT", strconv.Itoa(pageEvents)), func(v resp3.Value) error {
-		events := field(v, "events").Elems
-		for i, ev := range events {
-			if string(field(ev, "stream_id").Str) != name || field(ev, "stream_version").Int != int64(i) {
-				return fmt.Errorf("event %d of %s is version %d of %s", i, name, field(ev, "stream_version").Int, field(ev, "stream_id").Str)
+	return question{resp3.AppendCommand(nil, "ESCAN", name, "-", "+", "COUNT", strconv.Itoa(pageEvents)),
+		func(v resp3.Value) error {
+			events := field(v, "events").Elems
+			for i, ev := range events {
+				if string(field(ev, "stream_id").Str) != name || field(ev, "stream_version").Int != int64(i) {
+					return fmt.Errorf("event %d of %s is version %d of %s",
+						i, name, field(ev, "stream_version").Int, field(ev, "stream_id").Str)
+				}
 			}
-		}
-		if len(events) != pageEvents {
-			return fmt.Errorf("%d events of %s, expected %d", len(events), name, pageEvents)
-		}
-		return nil
-	}}
+			if len(events) != pageEvents {
+				return fmt.Errorf("%d events of %s, expected %d", len(events), name, pageEvents)
+			}
+			return nil
+		}}
 }
 
 // prefixed asks for streams by a prefix that more than a page of them have.

@@ -19,7 +19,8 @@ func section(g group, results []*result, where, command string, withCosts bool) 
 	fmt.Fprintf(&b, "`%s` on %s.\n\n", command, where)
 	fmt.Fprintf(&b, "%s, median [least..most] of the rounds:\n\n%s", unit, table(rates, results))
 	if withCosts {
-		fmt.Fprintf(&b, "\nWhat it took (server µs: processor time for each of what is counted above; cores: busy in the server + in the generator):\n\n%s",
+		fmt.Fprintf(&b, "\nWhat it took (server µs: processor time for each of what is counted above; cores: "+
+			"busy in the server + in the generator):\n\n%s",
 			table(costs, results))
 	}
 	if text := problems(results); text != "" {

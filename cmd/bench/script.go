@@ -93,7 +93,8 @@ func newXadds(run, conn int) *xadds {
 	x := new(xadds)
 	payload := string(newPayload(uint64(conn)))
 	for k := range x.commands {
-		x.commands[k] = resp3.AppendCommand(nil, "XADD", fmt.Sprintf("stream-%d-%d-%d", run, conn, k), "*", "payload", payload)
+		x.commands[k] = resp3.AppendCommand(nil, "XADD", fmt.Sprintf("stream-%d-%d-%d", run, conn, k),
+			"*", "payload", payload)
 	}
 	return x
 }

@@ -76,7 +76,8 @@ func startRedis(ctx context.Context, binary, dir string) (*server, error) {
 		return nil, fmt.Errorf("free address %s: %w", free[0], err)
 	}
 	p, err := process.Start(exec.Command(binary, "--bind", "127.0.0.1", "--port", port, "--dir", dir,
-		"--daemonize", "no", "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0"),
+		"--daemonize", "no", "--save", "", "--appendonly", "yes", "--appendfsync", "always",
+		"--auto-aof-rewrite-percentage", "0"),
 		filepath.Join(dir, "output"))
 	if err != nil {
 		return nil, err

@@ -43,7 +43,9 @@ func newSubject(events int, dir string) (*subject, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &subject{contents: contents, dir: dir, next: make([]uint32, contents.Streams()), chance: actor.NewRand(uint64(events))}
+	s := &subject{
+		contents: contents, dir: dir, next: make([]uint32, contents.Streams()), chance: actor.NewRand(uint64(events)),
+	}
 	for stream := range s.next {
 		n := contents.Length(stream)
 		s.next[stream] = uint32(n)
@@ -169,7 +171,8 @@ func (s *subject) read(ctx context.Context) error {
 	})
 }
 
-// walk calls visit for each file of the data directory. The server may merge index files meanwhile, and remove the old ones.
+// walk calls visit for each file of the data directory. The server may merge index files meanwhile, and remove the old
+// ones.
 func (s *subject) walk(visit func(name string, f fs.DirEntry) error) error {
 	return filepath.WalkDir(s.data(), func(name string, f fs.DirEntry, err error) error {
 		if err == nil && !f.IsDir() {

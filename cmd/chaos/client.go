@@ -36,7 +36,9 @@ type client struct {
 }
 
 func newClient(r *round, number int) *client {
-	return &client{r: r, number: number, rand: rand.New(rand.NewPCG(r.seed, uint64(number))), node: number % len(r.cluster.servers)}
+	return &client{
+		r: r, number: number, rand: rand.New(rand.NewPCG(r.seed, uint64(number))), node: number % len(r.cluster.servers),
+	}
 }
 
 // run works until ctx ends.

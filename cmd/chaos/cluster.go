@@ -50,13 +50,18 @@ func newCluster(ctx context.Context, o *options, dir string, settings []string) 
 		}
 	}
 	for i := range o.nodes {
-		s := &server{index: i, client: clients[i], dir: filepath.Join(dir, fmt.Sprint("node", i)), log: filepath.Join(dir, fmt.Sprintf("node%d.log", i))}
+		s := &server{
+			index: i, client: clients[i], dir: filepath.Join(dir, fmt.Sprint("node", i)),
+			log: filepath.Join(dir, fmt.Sprintf("node%d.log", i)),
+		}
 		if c.disk != nil && i == o.nodes-1 {
 			s.dir = filepath.Join(c.disk.dir, "data")
 			s.command = c.disk.enter()
 		}
-		s.command = append(s.command, o.binary, "--dir", s.dir, "--client-address", s.client, "--cluster-address", listeners[i],
-			"--node-count", strconv.Itoa(o.nodes), "--node-index", strconv.Itoa(i), "--join", strings.Join(c.network.addresses(i), ","),
+		s.command = append(s.command, o.binary, "--dir", s.dir, "--client-address", s.client,
+			"--cluster-address", listeners[i],
+			"--node-count", strconv.Itoa(o.nodes), "--node-index", strconv.Itoa(i), "--join",
+			strings.Join(c.network.addresses(i), ","),
 			"--set", "bucket.count="+strconv.Itoa(buckets), "--set", "partition.count="+strconv.Itoa(partitions))
 		for _, setting := range settings {
 			s.command = append(s.command, "--set", setting)

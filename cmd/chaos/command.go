@@ -54,14 +54,23 @@ func lastSequence(p event.PartitionID) *operation {
 
 // scanStream reads a page of a stream.
 func scanStream(s event.StreamKey, from uint64, count, partitions int) *operation {
-	op := &operation{args: []string{"ESCAN", s.ID, strconv.FormatUint(from, 10), "+", "PARTITION_KEY", s.Key.String(), "COUNT", strconv.Itoa(count)}}
-	op.Selection = event.Selection{Kind: event.ScanStream, Partition: route.PartitionOf(s.Key, partitions), Stream: s, From: from, To: math.MaxUint64, Limit: count}
+	op := &operation{
+		args: []string{
+			"ESCAN", s.ID, strconv.FormatUint(from, 10), "+", "PARTITION_KEY", s.Key.String(), "COUNT", strconv.Itoa(count),
+		},
+	}
+	op.Selection = event.Selection{
+		Kind: event.ScanStream, Partition: route.PartitionOf(s.Key, partitions), Stream: s, From: from,
+		To: math.MaxUint64, Limit: count,
+	}
 	return op
 }
 
 // scanPartition reads a page of a partition.
 func scanPartition(p event.PartitionID, from uint64, count int) *operation {
-	op := &operation{args: []string{"EPSCAN", strconv.Itoa(int(p)), strconv.FormatUint(from, 10), "+", "COUNT", strconv.Itoa(count)}}
+	op := &operation{
+		args: []string{"EPSCAN", strconv.Itoa(int(p)), strconv.FormatUint(from, 10), "+", "COUNT", strconv.Itoa(count)},
+	}
 	op.Selection = event.Selection{Kind: event.ScanPartition, Partition: p, From: from, To: math.MaxUint64, Limit: count}
 	return op
 }
@@ -175,7 +184,10 @@ func (f *fields) list(name string) []resp3.Value { return f.get(name).Elems }
 
 // event reads what appends and reads tell of an event.
 func (f *fields) event() linear.Event {
-	return linear.Event{ID: f.text("event_id"), Partition: f.number("partition_id"), Sequence: f.number("partition_sequence"), Version: f.number("stream_version")}
+	return linear.Event{
+		ID: f.text("event_id"), Partition: f.number("partition_id"), Sequence: f.number("partition_sequence"),
+		Version: f.number("stream_version"),
+	}
 }
 
 // stored reads an event of a read.

@@ -165,10 +165,12 @@ func (r *round) judgeOrder(final contents) error {
 	for _, op := range r.history.operations {
 		if op.append == nil {
 			before := last[line{op.conn, op.Selection.Partition}]
-			if before == nil || op.Selection.Kind != event.LastVersion || op.Outcome != linear.Done || before.Outcome != linear.Done {
+			if before == nil || op.Selection.Kind != event.LastVersion || op.Outcome != linear.Done ||
+				before.Outcome != linear.Done {
 				continue
 			}
-			if e := places[before.append.Events[0].Name]; before.append.Events[0].Stream == op.Selection.Stream.ID && op.Count <= e.Version {
+			e := places[before.append.Events[0].Name]
+			if before.append.Events[0].Stream == op.Selection.Stream.ID && op.Count <= e.Version {
 				return fmt.Errorf("a read does not see what its connection had appended before:\n    %s\n    %s", before, op)
 			}
 			continue
@@ -180,7 +182,8 @@ func (r *round) judgeOrder(final contents) error {
 		at := line{op.conn, op.append.Partition}
 		if before := last[at]; before != nil {
 			if was := places[before.append.Events[0].Name]; was.Sequence > is.Sequence {
-				return fmt.Errorf("appends of one connection changed their order: sequence %d and then %d:\n    %s\n    %s", was.Sequence, is.Sequence, before, op)
+				return fmt.Errorf("appends of one connection changed their order: sequence %d and then %d:\n    %s\n    %s",
+					was.Sequence, is.Sequence, before, op)
 			}
 		}
 		last[at] = op

@@ -18,7 +18,10 @@ type handmade struct {
 }
 
 func newHandmade() *handmade {
-	h := &handmade{round: &round{options: &options{said: make(map[string]bool)}, history: newHistory(partitions)}, final: make(contents, partitions)}
+	h := &handmade{
+		round: &round{options: &options{said: make(map[string]bool)}, history: newHistory(partitions)},
+		final: make(contents, partitions),
+	}
 	for i := range 3 {
 		op := attempt(h.history.newAppend(uuid.Nil, []event.NewEvent{{Stream: "orders"}}))
 		op.conn = 1

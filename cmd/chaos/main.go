@@ -110,7 +110,8 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.StringArrayVar(&o.set, "set", nil, "a setting of the servers, such as append.timeout_ms=8000; may be repeated")
 	f.BoolVar(&o.keep, "keep", false, "keep directories and histories even if nothing is found")
 	f.IntVar(&o.recovery, "recovery", 0, "instead, measure how long appends fail: so many times for each kind of loss")
-	f.StringSliceVar(&o.bugs, "bugs", nil, "instead, plant these bugs of sim/mutants one by one, and want them found; all: those that need a real cluster")
+	f.StringSliceVar(&o.bugs, "bugs", nil,
+		"instead, plant these bugs of sim/mutants one by one, and want them found; all: those that need a real cluster")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}

@@ -57,7 +57,8 @@ func TestRun_BadUsage(t *testing.T) {
 	f := func(want string, args ...string) {
 		t.Helper()
 		var out, errors strings.Builder
-		if code := run(context.Background(), args, &out, &errors); code != exitError || !strings.Contains(errors.String(), want) {
+		code := run(context.Background(), args, &out, &errors)
+		if code != exitError || !strings.Contains(errors.String(), want) {
 			t.Errorf("%q: exit status %d, %q", args, code, &errors)
 		}
 	}

@@ -41,7 +41,8 @@ func (r *round) awaitAppends(ctx context.Context, since time.Time, nodes []int) 
 	longest := slices.Max(took)
 	if longest > recoveryMax {
 		at := slices.Index(took, longest)
-		return longest, fmt.Errorf("bucket %d took the first append through node %d after %s, more than %s", at%buckets, nodes[at/buckets], longest, recoveryMax)
+		return longest, fmt.Errorf("bucket %d took the first append through node %d after %s, more than %s",
+			at%buckets, nodes[at/buckets], longest, recoveryMax)
 	}
 	return longest, nil
 }

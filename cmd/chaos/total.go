@@ -17,7 +17,9 @@ type total struct {
 }
 
 func newTotal() *total {
-	return &total{operations: make(map[string]int), struck: make(map[string]int), recoveries: make(map[string][]time.Duration)}
+	return &total{
+		operations: make(map[string]int), struck: make(map[string]int), recoveries: make(map[string][]time.Duration),
+	}
 }
 
 func (t *total) add(r *round) {
@@ -54,7 +56,8 @@ func countsText(counts map[string]int) string {
 }
 
 func (t *total) print(w io.Writer) {
-	fmt.Fprintf(w, "\n%d rounds\noperations  %s\nfaults      %s\nviolations  %d\n", t.rounds, countsText(t.operations), countsText(t.struck), t.violations)
+	fmt.Fprintf(w, "\n%d rounds\noperations  %s\nfaults      %s\nviolations  %d\n",
+		t.rounds, countsText(t.operations), countsText(t.struck), t.violations)
 	t.printRecoveries(w)
 }
 
@@ -63,7 +66,8 @@ func (t *total) printRecoveries(w io.Writer) {
 	if len(t.recoveries) == 0 {
 		return
 	}
-	fmt.Fprintf(w, "\nfrom a fault until every bucket takes appends through each node that is left\n%-10s %6s %9s %9s %9s\n", "fault", "times", "median", "p99", "worst")
+	fmt.Fprintf(w, "\nfrom a fault until every bucket takes appends through each node that is left\n"+
+		"%-10s %6s %9s %9s %9s\n", "fault", "times", "median", "p99", "worst")
 	for _, name := range slices.Sorted(maps.Keys(t.recoveries)) {
 		all := slices.Sorted(slices.Values(t.recoveries[name]))
 		show := func(part float64) string {

@@ -84,7 +84,8 @@ func TestCheck_Findings(t *testing.T) {
 	// Calls, and values that could be called later.
 	for _, name := range []string{"time.Now", "time.Since", "time.Until", "time.Sleep", "time.After", "time.AfterFunc",
 		"time.NewTimer", "time.NewTicker", "time.Tick", "time.Local", "time.LoadLocation",
-		"context.WithTimeout", "context.WithTimeoutCause", "context.WithDeadline", "context.WithDeadlineCause", "context.AfterFunc",
+		"context.WithTimeout", "context.WithTimeoutCause", "context.WithDeadline", "context.WithDeadlineCause",
+		"context.AfterFunc",
 		"v.MapRange", "v.MapKeys"} {
 		_, method, isMethod := strings.Cut(name, "v.")
 		if isMethod {
@@ -156,7 +157,8 @@ func TestCheck_Imports(t *testing.T) {
 			t.Errorf("importForbidden(%q) = %v, want %v", path, got, want)
 		}
 	}
-	for _, path := range []string{"os", "os/exec", "syscall", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand",
+	for _, path := range []string{"os", "os/exec", "syscall", "net", "net/http",
+		"math/rand", "math/rand/v2", "crypto/rand",
 		"hash/maphash", "sync", "sync/atomic", "golang.org/x/sync/errgroup", "runtime", "unique", "weak"} {
 		f(path, true)
 	}
@@ -175,7 +177,8 @@ func TestCheck_Imports(t *testing.T) {
 }
 
 func TestCheck_GenericMap(t *testing.T) {
-	got := checkSource(t, "package core\nfunc f[M ~map[K]V, K comparable, V any](m M) {\nfor k := range m {\n_ = k\n}\n}\n")
+	got := checkSource(t,
+		"package core\nfunc f[M ~map[K]V, K comparable, V any](m M) {\nfor k := range m {\n_ = k\n}\n}\n")
 	if len(got) != 1 || got[0].line != 3 {
 		t.Errorf("range over a type parameter that is a map: got %v", got)
 	}

@@ -30,9 +30,12 @@ var exempt = []exemption{
 	{"node/buffers.go", "lends the runner's sessions memory; in the simulator the heap does"},
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
-	{"core/event/encoding_cache.go", "actors share encodings of events through an atomic pointer; each would encode the same"},
-	{"core/index/names.go", "buckets tell each other which streams have a key of their own; it only words refusals, and grows in the order of the log"},
-	{"node/db.go", "the embedding interface, called from goroutines of the caller; the simulator composes a node by node.New"},
+	{"core/event/encoding_cache.go",
+		"actors share encodings of events through an atomic pointer; each would encode the same"},
+	{"core/index/names.go", "buckets tell each other which streams have a key of their own; it only words refusals, " +
+		"and grows in the order of the log"},
+	{"node/db.go",
+		"the embedding interface, called from goroutines of the caller; the simulator composes a node by node.New"},
 	{"node/join.go", "waits for a new cluster when a real node opens; the simulator's nodes are founded beforehand"},
 	{"node/open_error.go", "words the errors of node.Open, which the simulator does not call"},
 }

@@ -19,7 +19,9 @@ func TestDeterministic(t *testing.T) {
 		"node/replica", "node/feed", "node/placement", "node/wire", "sim", "sim/sched"} {
 		f(rel, true)
 	}
-	for _, rel := range []string{".", "vfs", "node/tcp", "node/peer", "node/discovery", "client", "cmd/simrun", "cmd/sierradb", "corelike"} {
+	for _, rel := range []string{
+		".", "vfs", "node/tcp", "node/peer", "node/discovery", "client", "cmd/simrun", "cmd/sierradb", "corelike",
+	} {
 		f(rel, false)
 	}
 }
@@ -52,7 +54,8 @@ func TestRun(t *testing.T) {
 	if status := run([]string{"."}, &out, &errs); status != 0 || out.Len() != 0 {
 		t.Errorf("cmd/detlint: exit status %d, printed %q %q", status, &out, &errs)
 	}
-	if status := run([]string{"./does-not-exist"}, &out, &errs); status != 2 || !strings.Contains(errs.String(), "does-not-exist") {
+	if status := run([]string{"./does-not-exist"}, &out, &errs); status != 2 ||
+		!strings.Contains(errs.String(), "does-not-exist") {
 		t.Errorf("a pattern without package: exit status %d, printed %q", status, &errs)
 	}
 }

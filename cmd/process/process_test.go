@@ -47,7 +47,8 @@ func TestProcess(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := p.Await(ended, func() error { return errors.New("not yet") }); err == nil || !strings.Contains(err.Error(), "does not answer (not yet): first") {
+	if err := p.Await(ended, func() error { return errors.New("not yet") }); err == nil ||
+		!strings.Contains(err.Error(), "does not answer (not yet): first") {
 		t.Errorf("Await = %v, want the last answer and the log", err)
 	}
 	p.Signal(syscall.SIGTERM)
@@ -57,7 +58,8 @@ func TestProcess(t *testing.T) {
 
 	p = start(`echo "panic: second"; exit 3`)
 	err := p.Await(t.Context(), func() error { return errors.New("not yet") })
-	if err == nil || !strings.HasSuffix(err.Error(), "ended: panic: second\n") || !p.Ended(0) || p.Cmd.ProcessState.ExitCode() != 3 {
+	if err == nil || !strings.HasSuffix(err.Error(), "ended: panic: second\n") || !p.Ended(0) ||
+		p.Cmd.ProcessState.ExitCode() != 3 {
 		t.Errorf("Await = %v, %v; want the panic and exit code 3", err, p.Cmd.ProcessState)
 	}
 	if b, err := os.ReadFile(log); err != nil || !strings.HasPrefix(string(b), want) {

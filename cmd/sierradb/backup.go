@@ -148,7 +148,8 @@ func reportCopy(c *toolCall, b *backup.Copy, to string) (int, error) {
 			c.printf("bucket %d was not copied: %s", k.Bucket, k.Error)
 		}
 	}
-	c.printf("%s: %s in %s copied (%s), %s kept", to, plural(entries, "entry", "entries"), plural(copies, "segment"), bytesText(b.Bytes), plural(kept, "segment"))
+	c.printf("%s: %s in %s copied (%s), %s kept",
+		to, plural(entries, "entry", "entries"), plural(copies, "segment"), bytesText(b.Bytes), plural(kept, "segment"))
 	return code, nil
 }
 

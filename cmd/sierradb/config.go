@@ -163,25 +163,30 @@ func (c *Config) validate() []problem {
 		problems = append(problems, problem{c.originOf(key), fmt.Sprintf(format, args...)})
 	}
 	if c.Node.Count%2 == 0 {
-		refuse("node.count", "node.count must be 1, 3 or 5, got %d: an even number survives no more failures than the odd one below it", c.Node.Count)
+		refuse("node.count", "node.count must be 1, 3 or 5, got %d: an even number survives no more failures than "+
+			"the odd one below it", c.Node.Count)
 	} else if c.Node.Index >= c.Node.Count {
 		refuse("node.index", "node.index must be below node.count (%d), got %d", c.Node.Count, c.Node.Index)
 	}
-	if c.Node.Count == 1 && len(joinAddresses(c.Cluster.Join)) > 0 { // it would start empty, and take the events that are meant for the cluster
-		refuse("cluster.join", "cluster.join (--join) names other nodes, but node.count is 1, which is a database of its own: set node.count (--node-count) as they do, or leave cluster.join out")
+	if c.Node.Count == 1 && len(joinAddresses(c.Cluster.Join)) > 0 {
+		// The node would start empty, and take the events that are meant for the cluster.
+		refuse("cluster.join", "cluster.join (--join) names other nodes, but node.count is 1, "+
+			"which is a database of its own: set node.count (--node-count) as they do, or leave cluster.join out")
 	}
 	if t := &c.Cluster; c.Node.Count > 1 && t.TLSCert != "" && (t.TLSKey == "" || t.TLSCA == "") {
 		refuse("cluster.tls_cert", "cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too")
 	}
 	if _, set := c.origins["replication.factor"]; set && c.Replication.Factor < c.Node.Count {
-		refuse("replication.factor", "replication.factor must be node.count (%d), got %d: each node holds all events", c.Node.Count, c.Replication.Factor)
+		refuse("replication.factor", "replication.factor must be node.count (%d), got %d: each node holds all events",
+			c.Node.Count, c.Replication.Factor)
 	}
 	if c.Partition.Count < c.Bucket.Count {
 		refuse(c.firstSet("partition.count", "bucket.count"),
 			"partition.count (%d) must be at least bucket.count (%d)", c.Partition.Count, c.Bucket.Count)
 	}
 	if c.Limits.Memory != 0 && c.Limits.Memory < memoryMin {
-		refuse("limits.memory", "limits.memory must be 0 or at least %s, got %s", sizeText(memoryMin), sizeText(c.Limits.Memory))
+		refuse("limits.memory", "limits.memory must be 0 or at least %s, got %s",
+			sizeText(memoryMin), sizeText(c.Limits.Memory))
 	}
 	if c.Limits.BulkBytes > c.Limits.CommandBytes {
 		refuse(c.firstSet("limits.bulk_bytes", "limits.command_bytes"),
@@ -215,7 +220,9 @@ func (c *Config) adjust() {
 	} else if c.Replication.Factor > c.Node.Count {
 		c.Warnings = append(c.Warnings, fmt.Sprintf(
 			"replication.factor %d is more than the number of nodes: %d is used (%s)", c.Replication.Factor, c.Node.Count, o))
-		c.origins["replication.factor"] = origin{source: o.source, name: fmt.Sprintf("lowered from %d of %s", c.Replication.Factor, o)}
+		c.origins["replication.factor"] = origin{
+			source: o.source, name: fmt.Sprintf("lowered from %d of %s", c.Replication.Factor, o),
+		}
 		c.Replication.Factor = c.Node.Count
 	}
 	var idle []string
@@ -226,15 +233,18 @@ func (c *Config) adjust() {
 	}
 	for i := range deprecatedKeys {
 		if k := &deprecatedKeys[i]; c.origins[k.name] != (origin{}) {
-			c.Warnings = append(c.Warnings, fmt.Sprintf("%s (%s) does nothing any more; remove it. %s", k.name, c.originOf(k.name), k.about))
+			c.Warnings = append(c.Warnings,
+				fmt.Sprintf("%s (%s) does nothing any more; remove it. %s", k.name, c.originOf(k.name), k.about))
 		}
 	}
 	if t := &c.Cluster; t.TLSCert == "" && t.TLSKey+t.TLSCA != "" {
-		c.Warnings = append(c.Warnings, fmt.Sprintf("without cluster.tls_cert, nothing is encrypted between nodes, and cluster.tls_key and cluster.tls_ca do nothing (%s)",
+		c.Warnings = append(c.Warnings, fmt.Sprintf("without cluster.tls_cert, nothing is encrypted between nodes, "+
+			"and cluster.tls_key and cluster.tls_ca do nothing (%s)",
 			c.originOf(c.firstSet("cluster.tls_key", "cluster.tls_ca"))))
 	}
 	if name := c.Cluster.Name; name != withoutQuotes(name) { // nodes of earlier versions have the same name
-		c.Warnings = append(c.Warnings, fmt.Sprintf("cluster.name has blanks or quotes around it, which belong to the name: %q (%s)", name, c.originOf("cluster.name")))
+		c.Warnings = append(c.Warnings, fmt.Sprintf("cluster.name has blanks or quotes around it, "+
+			"which belong to the name: %q (%s)", name, c.originOf("cluster.name")))
 	}
 	if len(idle) > 0 {
 		c.Warnings = append(c.Warnings, "settings that do nothing in this version: "+strings.Join(idle, ", "))

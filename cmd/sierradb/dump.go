@@ -83,7 +83,8 @@ func dump(c *toolCall) (int, error) {
 		return 0, fmt.Errorf("%s is not the name of a segment, an index file, raft.state or store.state", name)
 	}
 	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10)}
-	err = inspect.ReadSegment(files, name, segmentNumber, segment.Seed(id.Salt, b, segmentNumber), d.header, d.frame, d.damage)
+	err = inspect.ReadSegment(files, name, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
+		d.header, d.frame, d.damage)
 	if err = errors.Join(err, d.w.Flush()); err != nil {
 		return 0, err
 	}
@@ -112,7 +113,8 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 			Formed      bool      `json:"formed"`
 		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed()})
 	}
-	c.printf("cluster %s\nnode %s\nbuckets %d\npartitions %d\nsegment size %d\ncomplete %t", id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete)
+	c.printf("cluster %s\nnode %s\nbuckets %d\npartitions %d\nsegment size %d\ncomplete %t",
+		id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete)
 	if len(members) > 1 {
 		c.printf("node index %d\nRaft ids %d\nformed %t", id.Index(), members, id.Formed())
 	}
@@ -181,10 +183,15 @@ func (d *dumper) damage(e *event.DamageError) error {
 }
 
 // kindNames are the kinds of entries as they are printed.
-var kindNames = map[segment.EntryKind]string{segment.Empty: "empty", segment.ConfChange: "members", segment.Transaction: "transaction"}
+var kindNames = map[segment.EntryKind]string{
+	segment.Empty: "empty", segment.ConfChange: "members", segment.Transaction: "transaction",
+}
 
 func (d *dumper) frame(off int64, f *segment.Frame) error {
-	line := dumped{Offset: off, Entry: f.Entry.Index, Term: f.Entry.Term, Kind: kindNames[f.Entry.Kind], Size: f.Size, CRC: fmt.Sprintf("%08x", f.CRC)}
+	line := dumped{
+		Offset: off, Entry: f.Entry.Index, Term: f.Entry.Term, Kind: kindNames[f.Entry.Kind], Size: f.Size,
+		CRC: fmt.Sprintf("%08x", f.CRC),
+	}
 	var events []client.Event
 	if f.Entry.Kind == segment.Transaction {
 		b, err := segment.DecodeBody(f.Entry.Index, f.Entry.Data)
@@ -203,7 +210,8 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 		}
 		return d.line(line)
 	}
-	fmt.Fprintf(d.w, "offset %d  entry %d  term %d  %s  %d bytes  crc %s\n", off, line.Entry, line.Term, line.Kind, line.Size, line.CRC)
+	fmt.Fprintf(d.w, "offset %d  entry %d  term %d  %s  %d bytes  crc %s\n",
+		off, line.Entry, line.Term, line.Kind, line.Size, line.CRC)
 	for i := range events {
 		d.w.WriteString("  ")
 		d.w.Write(append(appendText(nil, &events[i]), '\n'))
@@ -215,7 +223,8 @@ func (d *dumper) line(v dumped) error { return encodeLine(d.w, v) }
 
 // clientEvent returns an event as clients see it. It shares the memory of ev.
 func clientEvent(ev *event.Event) client.Event {
-	return client.Event{ID: ev.ID, TransactionID: ev.Transaction, PartitionKey: ev.Key, Partition: client.PartitionID(ev.Partition),
-		Sequence: uint64(ev.Sequence), Stream: ev.Stream, Version: uint64(ev.Version), Time: time.UnixMilli(ev.Timestamp),
+	return client.Event{ID: ev.ID, TransactionID: ev.Transaction, PartitionKey: ev.Key,
+		Partition: client.PartitionID(ev.Partition),
+		Sequence:  uint64(ev.Sequence), Stream: ev.Stream, Version: uint64(ev.Version), Time: time.UnixMilli(ev.Timestamp),
 		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload}
 }

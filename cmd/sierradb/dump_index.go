@@ -43,7 +43,8 @@ func (c *toolCall) dumpIndex(o index.Options, name string) (int, error) {
 		return 0, err
 	}
 	if !c.json {
-		c.printf("entries %d to %d, %s, at most %s, merged %s, %s", s.First, s.Last, plural(s.Events, "event"), plural(s.Streams, "stream"),
+		c.printf("entries %d to %d, %s, at most %s, merged %s, %s",
+			s.First, s.Last, plural(s.Events, "event"), plural(s.Streams, "stream"),
 			plural(s.Level, "time"), bytesText(s.Size))
 	}
 	return exitOK, nil
@@ -56,7 +57,8 @@ func (*toolCall) printRecord(w *bufio.Writer, r *index.Record) error {
 	case r.ID != uuid.Nil:
 		fmt.Fprintf(w, "event %s  partition %d", r.ID, r.Partition)
 	case r.Stream.ID != "":
-		fmt.Fprintf(w, "stream %s  partition key %s  partition %d  versions %d to %d", appendPrintable(nil, []byte(r.Stream.ID)), r.Stream.Key, r.Partition, r.First, r.First+uint64(len(r.At))-1)
+		fmt.Fprintf(w, "stream %s  partition key %s  partition %d  versions %d to %d",
+			appendPrintable(nil, []byte(r.Stream.ID)), r.Stream.Key, r.Partition, r.First, r.First+uint64(len(r.At))-1)
 	default:
 		fmt.Fprintf(w, "partition %d  sequences %d to %d", r.Partition, r.First, r.First+uint64(len(r.At))-1)
 	}

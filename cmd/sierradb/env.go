@@ -37,7 +37,10 @@ func readEnv(environ []string) ([]entry, []problem) {
 			entries = append(entries, entry{k, rawText(value), origin{source: byEnv, name: name}})
 			continue
 		}
-		problems = append(problems, problem{origin{source: byEnv, name: clip(strings.Map(printable, name))}, "unknown variable" + didYouMean(nearest(name, names))})
+		problems = append(problems, problem{
+			origin{source: byEnv, name: clip(strings.Map(printable, name))},
+			"unknown variable" + didYouMean(nearest(name, names)),
+		})
 	}
 	return entries, problems
 }

@@ -36,7 +36,9 @@ func readFile(path string) (name string, entries []entry, problems []problem) {
 		if e := new(fs.PathError); errors.As(err, &e) {
 			err = e.Err
 		}
-		return name, nil, []problem{{origin{source: byFile, name: name}, "read the configuration file: " + err.Error() + advice}}
+		return name, nil, []problem{
+			{origin{source: byFile, name: name}, "read the configuration file: " + err.Error() + advice},
+		}
 	}
 	if err != nil {
 		return refuse(err)

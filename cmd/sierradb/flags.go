@@ -37,7 +37,8 @@ func (in *invocation) flags() *pflag.FlagSet {
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
 	fs.SortFlags = false
-	fs.StringVarP(&in.file, "config", "c", "", "read `FILE`, settings in TOML (default ./"+defaultFile+", if there is one)")
+	fs.StringVarP(&in.file, "config", "c",
+		"", "read `FILE`, settings in TOML (default ./"+defaultFile+", if there is one)")
 	for i := range keys {
 		if k := &keys[i]; k.flag != "" {
 			fs.VarP(keyFlag{in, k}, k.flag, k.short, k.brief+" (default "+k.def+")")

@@ -92,7 +92,8 @@ func help(topic []string, stdout, stderr io.Writer) int {
 	if keyNamed(topic[0]) != nil {
 		return helpConfig(topic, stdout, stderr)
 	}
-	near := cmp.Or(nearest(topic[0], []string{"commands", "config", "tail"}), nearest(strings.ToUpper(topic[0]), namesOf(set)))
+	near := cmp.Or(nearest(topic[0], []string{"commands", "config", "tail"}),
+		nearest(strings.ToUpper(topic[0]), namesOf(set)))
 	return badUsage(stderr, fmt.Sprintf("no help on %q%s", topic[0], didYouMean(near)))
 }
 

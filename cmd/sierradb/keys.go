@@ -34,28 +34,34 @@ var keys = []key{
 		about: "Directory of the database; it is made when missing. One process serves it at a time.",
 		field: func(c *Config) any { return &c.Dir }},
 	{name: "existing", kind: boolean, def: "false",
-		about: "Refuse to make a new database. Set it once there is one: if its volume is not mounted one day, the server then fails instead of starting empty.",
+		about: "Refuse to make a new database. Set it once there is one: if its volume is not mounted one day, " +
+			"the server then fails instead of starting empty.",
 		field: func(c *Config) any { return &c.Existing }},
 
 	{name: "network.client_address", kind: address, def: "0.0.0.0:9090", flag: "client-address", metavar: "HOST:PORT",
 		brief: "where Redis clients connect",
-		about: "Where Redis clients connect: an IP address or a host name, and a port (0 takes a free one). There is no authentication: whoever reaches it may read and write.",
+		about: "Where Redis clients connect: an IP address or a host name, and a port (0 takes a free one). " +
+			"There is no authentication: whoever reaches it may read and write.",
 		field: func(c *Config) any { return &c.Network.ClientAddress }},
-	{name: "network.cluster_address", kind: peerAddress, def: "/ip4/0.0.0.0/tcp/0", flag: "cluster-address", metavar: "ADDRESS",
-		brief: "where other nodes connect",
-		about: "Where other nodes of the cluster connect: a multiaddr or host:port (port 0 takes a free one).",
-		field: func(c *Config) any { return &c.Network.ClusterAddress }},
+	{name: "network.cluster_address", kind: peerAddress, def: "/ip4/0.0.0.0/tcp/0", flag: "cluster-address",
+		metavar: "ADDRESS",
+		brief:   "where other nodes connect",
+		about:   "Where other nodes of the cluster connect: a multiaddr or host:port (port 0 takes a free one).",
+		field:   func(c *Config) any { return &c.Network.ClusterAddress }},
 	{name: "network.mdns", kind: boolean, def: "false", flag: "mdns", metavar: "BOOL",
 		brief: "find other nodes on the local network, true or false",
-		about: "Find other nodes of the cluster on the local network by multicast DNS, and be found there. It needs a shared secret or certificates.",
+		about: "Find other nodes of the cluster on the local network by multicast DNS, and be found there. " +
+			"It needs a shared secret or certificates.",
 		field: func(c *Config) any { return &c.Network.MDNS }},
 	{name: "network.default_protocol", kind: word, def: "auto", words: []string{"auto", "2", "3"},
-		about: "Protocol of a connection before its HELLO: 2 (RESP2), 3 (RESP3), or auto, which is RESP3 for clients that introduce themselves as redis-rs and RESP2 for all others.",
+		about: "Protocol of a connection before its HELLO: 2 (RESP2), 3 (RESP3), or auto, " +
+			"which is RESP3 for clients that introduce themselves as redis-rs and RESP2 for all others.",
 		field: func(c *Config) any { return &c.Network.DefaultProtocol }},
 
 	{name: "node.count", kind: number, def: "1", min: 1, max: 5, flag: "node-count", short: "n", metavar: "N",
 		brief: "nodes of the cluster: 1, 3 or 5",
-		about: "Nodes of the cluster: 1, 3 or 5. Each holds all events. As long as more than half of them work and reach each other, nothing is lost and everything is served. Fixed when the cluster is made.",
+		about: "Nodes of the cluster: 1, 3 or 5. Each holds all events. As long as more than half of them work and " +
+			"reach each other, nothing is lost and everything is served. Fixed when the cluster is made.",
 		field: func(c *Config) any { return &c.Node.Count }},
 	{name: "node.index", kind: number, def: "0", min: 0, max: 1<<16 - 1, flag: "node-index", short: "i", metavar: "N",
 		brief: "which of the nodes this is",
@@ -64,17 +70,22 @@ var keys = []key{
 
 	{name: "cluster.join", kind: peers, optional: true, flag: "join", metavar: "HOST:PORT,...",
 		brief: "cluster addresses of some other nodes",
-		about: "Cluster addresses of some other nodes, with commas between them. The port is 7100 if it is left out. It needs node.count. Nodes on the same machine and, with network.mdns, on the same local network find each other without.",
+		about: "Cluster addresses of some other nodes, with commas between them. The port is 7100 if it is left out. It " +
+			"needs node.count. Nodes on the same machine and, with network.mdns, on the same local network find " +
+			"each other without.",
 		field: func(c *Config) any { return &c.Cluster.Join }},
 	{name: "cluster.name", kind: text, def: "sierradb",
-		about: "Name of the cluster. New nodes look for others with the same one; give clusters that are neighbours different names.",
+		about: "Name of the cluster. New nodes look for others with the same one; " +
+			"give clusters that are neighbours different names.",
 		field: func(c *Config) any { return &c.Cluster.Name }},
 	{name: "cluster.secret_file", kind: path, optional: true, flag: "secret-file", metavar: "FILE",
 		brief: "file with the secret that all nodes share",
-		about: "File with a secret that all nodes share, at least 16 bytes. Without it and without certificates, nodes accept each other only on the same machine.",
+		about: "File with a secret that all nodes share, at least 16 bytes. Without it and without certificates, " +
+			"nodes accept each other only on the same machine.",
 		field: func(c *Config) any { return &c.Cluster.SecretFile }},
 	{name: "cluster.tls_cert", kind: path, optional: true,
-		about: "File with the certificate of this node, in PEM format. With it, the traffic between nodes is encrypted and both sides are checked. It needs cluster.tls_key and cluster.tls_ca.",
+		about: "File with the certificate of this node, in PEM format. With it, the traffic between nodes is " +
+			"encrypted and both sides are checked. It needs cluster.tls_key and cluster.tls_ca.",
 		field: func(c *Config) any { return &c.Cluster.TLSCert }},
 	{name: "cluster.tls_key", kind: path, optional: true,
 		about: "File with the private key of cluster.tls_cert.",
@@ -87,13 +98,18 @@ var keys = []key{
 		about: "Buckets, each with a log of its own. Fixed when the directory is made; another number is refused.",
 		field: func(c *Config) any { return &c.Bucket.Count }},
 	{name: "bucket.queue_bytes", kind: size, def: "64MiB", min: 4 << 10, max: 512 << 20,
-		about: "Appends that may wait for the disk of a bucket; more are refused with BUSY. It is lowered if the queues of all buckets could take more than a quarter of limits.memory, at three times their size.",
+		about: "Appends that may wait for the disk of a bucket; more are refused with BUSY. " +
+			"It is lowered if the queues of all buckets could take more than a quarter of limits.memory, " +
+			"at three times their size.",
 		field: func(c *Config) any { return &c.Bucket.QueueBytes }},
 	{name: "partition.count", kind: number, def: "32", min: 1, max: 1<<16 - 1,
-		about: "Partitions, spread over the buckets: at least bucket.count. Fixed when the directory is made; another number is refused.",
+		about: "Partitions, spread over the buckets: at least bucket.count. Fixed when the directory is made; " +
+			"another number is refused.",
 		field: func(c *Config) any { return &c.Partition.Count }},
 	{name: "segment.size_bytes", kind: size, def: "256MiB", min: 4 << 10, max: 10 << 30,
-		about: "Size of a segment file. Fixed when the directory is made: if another one is set later, the old one stays in use and a warning says so. Space is reserved ahead, up to 16 MiB per bucket, or less if the disk is nearly full.",
+		about: "Size of a segment file. Fixed when the directory is made: if another one is set later, the old one stays " +
+			"in use and a warning says so. Space is reserved ahead, up to 16 MiB per bucket, " +
+			"or less if the disk is nearly full.",
 		field: func(c *Config) any { return &c.Segment.SizeBytes }},
 
 	{name: "append.strict_versioning", kind: boolean, def: "false",
@@ -104,7 +120,8 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Append.Timeout }},
 
 	{name: "replication.factor", kind: number, def: "1", min: 1, max: 255,
-		about: "Copies of each event. Each node has one, so this is node.count if it is not set. More is lowered to that, with a warning; fewer are refused.",
+		about: "Copies of each event. Each node has one, so this is node.count if it is not set. " +
+			"More is lowered to that, with a warning; fewer are refused.",
 		field: func(c *Config) any { return &c.Replication.Factor }},
 	{name: "replication.buffer_size", kind: number, def: "1000", min: 0, max: 1<<31 - 1, unused: true,
 		about: "Replicated writes that may wait for an earlier one.",
@@ -114,10 +131,14 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Replication.BufferTimeout }},
 
 	{name: "limits.memory", kind: size, def: "0", min: 0, max: 1 << 44,
-		about: "Memory that the process may hold, at least 256MiB; 0 is a quarter of what the machine or its cgroup has. Indexes, queues and connections come off first. The rest, at least 64MiB, is lent to clients for long commands, unread replies and long pipelines; a client that holds much waits for it, and is cut off if it neither sends nor reads while others wait.",
+		about: "Memory that the process may hold, at least 256MiB; 0 is a quarter of what the machine or its cgroup " +
+			"has. Indexes, queues and connections come off first. The rest, at least 64MiB, " +
+			"is lent to clients for long commands, unread replies and long pipelines; a client that holds much waits " +
+			"for it, and is cut off if it neither sends nor reads while others wait.",
 		field: func(c *Config) any { return &c.Limits.Memory }},
 	{name: "limits.connections", kind: number, def: "10000", min: 1, max: 1_000_000,
-		about: "Client connections; more are refused with an error. It is lowered if they could take more than a quarter of limits.memory, at 64KiB each.",
+		about: "Client connections; more are refused with an error. It is lowered if they could take more than a " +
+			"quarter of limits.memory, at 64KiB each.",
 		field: func(c *Config) any { return &c.Limits.Connections }},
 	{name: "limits.arguments", kind: number, def: "1048576", min: 16, max: 1 << 24,
 		about: "Arguments of one command.",
@@ -155,7 +176,8 @@ var keys = []key{
 		about: "Events in the reply to a scan that names no COUNT.",
 		field: func(c *Config) any { return &c.Scan.Count }},
 
-	{name: "log.level", kind: word, def: "info", words: []string{"debug", "info", "warn", "error"}, flag: "log", short: "l", metavar: "LEVEL",
+	{name: "log.level", kind: word, def: "info", words: []string{"debug", "info", "warn", "error"}, flag: "log",
+		short: "l", metavar: "LEVEL",
 		brief: "least important messages to log: debug, info, warn or error",
 		about: "The least important messages that are logged.",
 		field: func(c *Config) any { return &c.Log.Level }},

@@ -24,7 +24,8 @@ func newLogger(c *Config, w io.Writer) *slog.Logger {
 func missingLines(c *Config) func(lines int) []byte {
 	return func(lines int) []byte {
 		var b bytes.Buffer
-		newLogger(c, &b).Error("lines of the log are missing here: nobody read it, or it could not be written", "lines", lines)
+		newLogger(c, &b).Error("lines of the log are missing here: nobody read it, or it could not be written",
+			"lines", lines)
 		return b.Bytes()
 	}
 }

@@ -40,7 +40,10 @@ func main() {
 }
 
 // subcommands are the words that may follow the program's name.
-var subcommands = []string{"backup", "config", "dump", "help", "repair", "replace-node", "restore", "stats", "status", "tail", "verify", "version"}
+var subcommands = []string{
+	"backup", "config", "dump", "help", "repair", "replace-node", "restore", "stats", "status",
+	"tail", "verify", "version",
+}
 
 // run runs the program with the given arguments and environment and returns its exit code.
 func run(args, env []string, stdout, stderr io.Writer) int {

@@ -45,7 +45,9 @@ var echo = commands.Module{
 		Args: []commands.Arg{
 			{Name: "times", About: "how often"},
 			{Name: "who", Token: "TO", Optional: true, About: "who shall hear it"},
-			{Name: "words", Multiple: true, Args: []commands.Arg{{Name: "word"}, {Name: "loud", Token: "LOUD", Type: "pure-token", Optional: true}}},
+			{Name: "words", Multiple: true, Args: []commands.Arg{
+				{Name: "word"}, {Name: "loud", Token: "LOUD", Type: "pure-token", Optional: true},
+			}},
 		},
 		Returns: "The words.", Examples: []string{"XECHO 3 hello"}, Errors: []commands.Code{"SYNTAX", "TOOLARGE"},
 	},
@@ -71,7 +73,8 @@ func TestHelp_Commands(t *testing.T) {
 		if !strings.Contains(builtin, m.Spec.Name) || !strings.Contains(builtin, m.Spec.Summary) {
 			t.Errorf("help commands says nothing of %s", m.Spec.Name)
 		}
-		if one := runWith(nil, "help", "commands", m.Spec.Name); one.code != exitOK || !strings.HasPrefix(one.stdout, m.Spec.Name) {
+		one := runWith(nil, "help", "commands", m.Spec.Name)
+		if one.code != exitOK || !strings.HasPrefix(one.stdout, m.Spec.Name) {
 			t.Errorf("help commands %s: %+v", m.Spec.Name, one)
 		}
 	}

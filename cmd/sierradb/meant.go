@@ -17,8 +17,8 @@ const typographic = "“”„‟‘’‚‛«»‹›"
 func isQuote(r rune) bool { return strings.ContainsRune(`"'`+typographic, r) }
 
 // withoutQuotes removes blanks and quotes around a value. They come from files with variables: "docker --env-file"
-// keeps quotes, and a file from Windows leaves a carriage return. And they come from pages with typographic quotes, which no
-// shell removes.
+// keeps quotes, and a file from Windows leaves a carriage return. And they come from pages with typographic quotes,
+// which no shell removes.
 func withoutQuotes(s string) string {
 	for {
 		s = strings.TrimSpace(s)

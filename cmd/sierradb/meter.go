@@ -77,7 +77,8 @@ func (m *meter) line(now time.Time) string {
 	}
 	done := min(m.done, m.total)
 	left := time.Duration(float64(m.total-done) / rate * float64(time.Second)).Round(time.Second)
-	return fmt.Sprintf("%s: %d %%, %s of %s, %s/s, %s left", m.name, 100*done/m.total, bytesText(done), bytesText(m.total), bytesText(int64(rate)), left)
+	return fmt.Sprintf("%s: %d %%, %s of %s, %s/s, %s left",
+		m.name, 100*done/m.total, bytesText(done), bytesText(m.total), bytesText(int64(rate)), left)
 }
 
 // clear removes the line from the terminal.

@@ -18,7 +18,8 @@ func TestAccessAdvice(t *testing.T) {
 	dir := t.TempDir()
 	secret, data := filepath.Join(dir, "the secret"), filepath.Join(dir, "data")
 	for _, err := range []error{os.WriteFile(secret, nil, 0o600), os.Mkdir(data, 0o700), os.Chown(secret, 1<<20, 0),
-		os.WriteFile(filepath.Join(data, "store.state"), nil, 0o600), os.Chown(filepath.Join(data, "store.state"), 1<<20, 0)} {
+		os.WriteFile(filepath.Join(data, "store.state"), nil, 0o600),
+		os.Chown(filepath.Join(data, "store.state"), 1<<20, 0)} {
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -31,13 +32,17 @@ func TestAccessAdvice(t *testing.T) {
 	}
 	denied := fmt.Errorf("open store.state: %w", fs.ErrPermission)
 	f(data, fs.ErrNotExist, "")
-	f(data, denied, "; /x/data/store.state belongs to 1048576, and this process runs as root: if all of /x/data is meant for root, type as root: chown -R root:root /x/data")
-	f(data, &fs.PathError{Op: "open", Path: secret, Err: fs.ErrPermission}, "; /x/the secret belongs to 1048576, and this process runs as root: type as root: chown root '/x/the secret'")
-	f(filepath.Join(dir, "new"), denied, "; root may not make it, so type as root: install -d -m 700 -o root -g root /x/new")
+	f(data, denied, "; /x/data/store.state belongs to 1048576, and this process runs as root: "+
+		"if all of /x/data is meant for root, type as root: chown -R root:root /x/data")
+	f(data, &fs.PathError{Op: "open", Path: secret, Err: fs.ErrPermission},
+		"; /x/the secret belongs to 1048576, and this process runs as root: type as root: chown root '/x/the secret'")
+	f(filepath.Join(dir, "new"), denied,
+		"; root may not make it, so type as root: install -d -m 700 -o root -g root /x/new")
 	if err := os.Chown(data, 1<<20, 0); err != nil {
 		t.Fatal(err)
 	}
-	f(data, denied, "; /x/data belongs to 1048576, and this process runs as root: run it as 1048576, with sudo -u 1048576 sierradb ...")
+	f(data, denied,
+		"; /x/data belongs to 1048576, and this process runs as root: run it as 1048576, with sudo -u 1048576 sierradb ...")
 	if err := os.Remove(filepath.Join(data, "store.state")); err != nil {
 		t.Fatal(err)
 	}

@@ -89,7 +89,8 @@ func accessAdvice(name string, err error) string {
 	case found == name && owner != 0:
 		return text + "run it as " + userName(owner) + ", with sudo -u " + userName(owner) + " sierradb ..."
 	}
-	return text + fmt.Sprintf("if all of %s is meant for %s, type as root: chown -R %s %s", name, me, mine, shellWord(name))
+	return text + fmt.Sprintf("if all of %s is meant for %s, type as root: chown -R %s %s",
+		name, me, mine, shellWord(name))
 }
 
 // foreignFile returns the first file of another user in a directory, which may be the directory itself or, if that

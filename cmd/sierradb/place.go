@@ -21,7 +21,8 @@ func (c *Config) misplaced() string {
 	if c.File == "" || filepath.IsAbs(c.Dir) || c.Replaces || hasStore(c.Dir) || !hasStore(beside) {
 		return ""
 	}
-	return fmt.Sprintf("there is no database in %s, but one beside %s, in %s: a path is relative to the working directory; "+
+	return fmt.Sprintf("there is no database in %s, but one beside %s, in %s: "+
+		"a path is relative to the working directory; "+
 		"give all of it with --dir, or in the file", c.absDir(), c.File, beside)
 }
 

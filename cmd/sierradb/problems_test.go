@@ -33,10 +33,12 @@ func TestProblem(t *testing.T) {
 	// What TOML itself refuses.
 	f(`dir = "abc`, "sierradb.toml:1:10: unterminated basic string")
 	f("dir = 'a'\ndir = 'b'", "sierradb.toml:2:1: key dir is already defined")
-	f("scan.count = 99999999999999999999", "sierradb.toml:1:14: decimal number is too large to fit in a 64-bit signed integer")
+	f("scan.count = 99999999999999999999",
+		"sierradb.toml:1:14: decimal number is too large to fit in a 64-bit signed integer")
 	f("[scan]\ncount = 1\n[scan]\n", "sierradb.toml:3:2: table scan already exists")
 	f("[scan", "sierradb.toml:1:5: expected ']' to close table name")
-	f("x = "+strings.Repeat("[", fileMax-8), "sierradb.toml:1:10005: arrays and inline tables are nested more than the maximum of 10000 levels deep")
+	f("x = "+strings.Repeat("[", fileMax-8),
+		"sierradb.toml:1:10005: arrays and inline tables are nested more than the maximum of 10000 levels deep")
 
 	// Tables and values in each other's place.
 	f("scan = 4", "sierradb.toml:1:1: scan is a section with keys such as scan.count, not a key")
@@ -56,12 +58,15 @@ func TestProblem(t *testing.T) {
 
 	// Values that don't go together.
 	f("bucket.count = 64", "sierradb.toml:1:16: partition.count (32) must be at least bucket.count (64)")
-	f("", "--set: limits.bulk_bytes (128MiB) must be at most limits.command_bytes (64MiB)", "--set", "limits.bulk_bytes=128MiB")
+	f("", "--set: limits.bulk_bytes (128MiB) must be at most limits.command_bytes (64MiB)", "--set",
+		"limits.bulk_bytes=128MiB")
 	f("limits.memory = 1", "sierradb.toml:1:17: limits.memory must be 0 or at least 256MiB, got 1B")
-	f("", "--node-count: node.count must be 1, 3 or 5, got 2: an even number survives no more failures than the odd one below it",
+	f("", "--node-count: node.count must be 1, 3 or 5, got 2: an even number survives no more failures "+
+		"than the odd one below it",
 		"--dir", "./data1", "--node-index", "0", "--node-count", "2")
 	f("", "--node-index: node.index must be below node.count (1), got 1", "-i", "1")
-	alone := "cluster.join (--join) names other nodes, but node.count is 1, which is a database of its own: set node.count (--node-count) as they do, or leave cluster.join out"
+	alone := "cluster.join (--join) names other nodes, but node.count is 1, which is a database of its own: " +
+		"set node.count (--node-count) as they do, or leave cluster.join out"
 	f("", "--join: "+alone, "--join", "db1:7100")
 	f("[cluster]\njoin = 'db1:7100'", "sierradb.toml:2:8: "+alone)
 	f("[cluster]\njoin = 'db1:7100'", "sierradb.toml:2:8: "+alone, "--node-count", "1")
@@ -69,7 +74,8 @@ func TestProblem(t *testing.T) {
 	f("", `--join: cluster.join must be host:port of other nodes, such as "db1:7100,db2:7100"; got "db1:7100,db2:x" (address "db2:x": expected a port of 1 to 65535)`,
 		"--node-count", "3", "--join", "db1:7100,db2:x")
 
-	f("cluster.tls_cert = 'a.pem'\ncluster.tls_ca = 'a.pem'", "sierradb.toml:1:20: cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too", "--node-count", "3")
+	f("cluster.tls_cert = 'a.pem'\ncluster.tls_ca = 'a.pem'",
+		"sierradb.toml:1:20: cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too", "--node-count", "3")
 
 	// What is no UTF-8, and paths that a shell should have changed.
 	f("# Gr\xf6\xdfe\ndir = 'B\xfccher'", `sierradb.toml:2:7: dir must be a text that is not empty; got the string "B�cher" (it has a character that is not UTF-8: save the file in that encoding)`)
@@ -79,7 +85,8 @@ func TestProblem(t *testing.T) {
 	f(`dir = "C:\new"`, `sierradb.toml:1:7: dir must be a text that is not empty; got the string "C:\new" (it contains a control character; in TOML, a path with backslashes has single quotes: 'C:\new')`)
 
 	// A wrong value is a problem even when a stronger source overrides it.
-	f("scan.count = 0", "sierradb.toml:1:14: scan.count must be an integer of 1 to 1000000; got 0", "--set", "scan.count=4")
+	f("scan.count = 0", "sierradb.toml:1:14: scan.count must be an integer of 1 to 1000000; got 0",
+		"--set", "scan.count=4")
 
 	// Files.
 	f("", "nope.toml: read the configuration file: no such file or directory", "-c", "nope.toml")

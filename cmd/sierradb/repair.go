@@ -117,7 +117,8 @@ func printRepair(c *toolCall, p *repair.Plan) {
 	case p.Acceptable:
 		c.printf("another backup may have what is missing (--from OUT); --accept-loss goes on without")
 	case len(p.Left) > 0 && p.HasPeers:
-		c.printf("a node of a cluster does not accept a loss: others may have what is missing. If none has, back this one up, restore the backup, and accept the loss there")
+		c.printf("a node of a cluster does not accept a loss: others may have what is missing. If none has, " +
+			"back this one up, restore the backup, and accept the loss there")
 	case len(p.Left) > 0 && c.from == "":
 		c.printf("a backup may have what is missing: --from OUT")
 	case len(p.Left) > 0:

@@ -106,7 +106,8 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		log.Warn(w)
 	}
 	if n := m.files; n > 0 && n < filesMin {
-		log.Error(fmt.Sprintf("the operating system allows %d open files, and the server needs %d at least (see ulimit -n)", n, filesMin))
+		log.Error(fmt.Sprintf("the operating system allows %d open files, and the server needs %d at least (see ulimit -n)",
+			n, filesMin))
 		return exitError
 	}
 	if text := c.misplaced(); text != "" {
@@ -122,7 +123,8 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	}
 	defer ln.Close()
 	s.ln, s.conns = ln, s.connectionLimit()
-	if host, port, err := net.SplitHostPort(c.Network.ClientAddress); err == nil && strings.Trim(port, "0") == "" { // other nodes hear which one it is
+	if host, port, err := net.SplitHostPort(c.Network.ClientAddress); err == nil && strings.Trim(port, "0") == "" {
+		// Other nodes hear which port was chosen.
 		_, port, _ = net.SplitHostPort(ln.Addr().String())
 		c.Network.ClientAddress = net.JoinHostPort(host, port)
 	}
@@ -143,8 +145,8 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	return s.stop()
 }
 
-// keepCounts leaves the numbers of buckets and partitions to an existing directory, as far as they are not set. Whoever opens the
-// directory reports what is wrong with it.
+// keepCounts leaves the numbers of buckets and partitions to an existing directory, as far as they are not set. Whoever
+// opens the directory reports what is wrong with it.
 func (c *Config) keepCounts() {
 	if _, err := os.Stat(c.Dir); err != nil {
 		return
@@ -255,11 +257,13 @@ func (s *serverRun) logOpened() {
 // logReady logs that the server is ready, with its main settings.
 func (s *serverRun) logReady(took time.Duration) {
 	if !isLoopback(s.ln.Addr()) {
-		s.log.Warn("there is no authentication: whoever reaches the address may read and write", "address", s.ln.Addr().String())
+		s.log.Warn("there is no authentication: whoever reaches the address may read and write",
+			"address", s.ln.Addr().String())
 	}
 	r := s.db.Report()
 	attrs := []any{"address", s.ln.Addr().String(), "dir", s.c.absDir(),
-		"memory", sizeText(s.memory.total), "buckets", r.Buckets, "partitions", r.Partitions, "segment_size", sizeText(r.SegmentSize),
+		"memory", sizeText(s.memory.total), "buckets", r.Buckets, "partitions", r.Partitions, "segment_size",
+		sizeText(r.SegmentSize),
 		"node_id", r.ID.String(), "took", roundDuration(took)}
 	if len(r.Damaged)+len(r.Holes) == 0 {
 		s.log.Info("ready for clients", attrs...)

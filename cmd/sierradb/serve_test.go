@@ -116,12 +116,13 @@ func (s *stage) now() time.Time {
 
 // logger writes lines without their time.
 func (s *stage) logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(&s.log, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-		if a.Key == slog.TimeKey || a.Key == "pid" {
-			return slog.Attr{}
-		}
-		return a
-	}}))
+	return slog.New(slog.NewTextHandler(&s.log,
+		&slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+			if a.Key == slog.TimeKey || a.Key == "pid" {
+				return slog.Attr{}
+			}
+			return a
+		}}))
 }
 
 // code waits for the end of the server.
@@ -161,7 +162,8 @@ func TestServe_StopsInOrder(t *testing.T) {
 	if code := s.code(t); code != exitOK || !s.drained || !s.closed {
 		t.Errorf("exit code %d, drained %v, closed %v", code, s.drained, s.closed)
 	}
-	if s.wantedDir != "db" || s.wantedOpts.Buckets != 4 || s.wantedOpts.Logger == nil || s.options.MaxConnections != 7 || s.options.WriteTimeout != time.Minute {
+	if s.wantedDir != "db" || s.wantedOpts.Buckets != 4 || s.wantedOpts.Logger == nil ||
+		s.options.MaxConnections != 7 || s.options.WriteTimeout != time.Minute {
 		t.Errorf("dir %q, options %+v and %+v", s.wantedDir, s.wantedOpts, s.options)
 	}
 	dir, _ := os.Getwd()
@@ -172,7 +174,8 @@ func TestServe_StopsInOrder(t *testing.T) {
 		`level=INFO msg="start the replicas" took=0s`,
 		`level=WARN msg="segment.size_bytes is 64 MiB in this directory"`,
 		`level=ERROR msg="a bucket is damaged and not served" error="b/0001/0003.seg: damaged at offset 77: a bit"`,
-		`level=WARN msg="ready for clients, but not all is served" address=`+ln.Addr().String()+` dir=`+dir+`/db memory=256GiB buckets=4 partitions=32 `+
+		`level=WARN msg="ready for clients, but not all is served" address=`+ln.Addr().String()+` dir=`+dir+
+			`/db memory=256GiB buckets=4 partitions=32 `+
 			`segment_size=64MiB node_id=00000000-0000-0000-0000-000000000001`,
 		`level=INFO msg="stopping; another signal stops at once" signal=terminated`,
 		`level=INFO msg=stopped`)

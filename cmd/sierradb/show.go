@@ -21,8 +21,9 @@ func showConfig(c *Config, named bool, stdout, stderr io.Writer) int {
 	case same && named:
 		// Without this line, the next start would take the defaults, and make a new database.
 		fmt.Fprintln(stdout, `dir = ""  # The output of "sierradb config" went to the file that it reads: put the settings back.`)
-		fmt.Fprintf(stderr, "sierradb config: the shell has emptied %s before it could be read, since the output goes there: "+
-			"put its settings back, and write to another file\n", c.File)
+		fmt.Fprintf(stderr,
+			"sierradb config: the shell has emptied %s before it could be read, since the output goes there: "+
+				"put its settings back, and write to another file\n", c.File)
 		return exitError
 	case same:
 		fmt.Fprintf(stderr, "warning: these are the defaults; if %s had settings before, the shell has emptied it, "+

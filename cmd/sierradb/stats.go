@@ -89,9 +89,11 @@ func stats(c *toolCall) (int, error) {
 	if c.json {
 		return code, c.printJSON(r)
 	}
-	c.printf("%s in %s, %s, %s", plural(r.Events, "event"), plural(r.Streams, "stream"), plural(r.Buckets, "bucket"), bytesText(r.Bytes))
+	c.printf("%s in %s, %s, %s", plural(r.Events, "event"), plural(r.Streams, "stream"), plural(r.Buckets, "bucket"),
+		bytesText(r.Bytes))
 	if r.Streams > 0 {
-		c.printf("events of a stream: median %d, 99th percentile %d, most %d", r.Lengths.Median, r.Lengths.P99, r.Lengths.Most)
+		c.printf("events of a stream: median %d, 99th percentile %d, most %d",
+			r.Lengths.Median, r.Lengths.P99, r.Lengths.Most)
 		c.printf("the longest:")
 	}
 	for _, s := range r.Longest {
@@ -105,5 +107,6 @@ func stats(c *toolCall) (int, error) {
 
 // byLength sorts the longest streams first.
 func byLength(a, b event.StreamEnd) int {
-	return cmp.Or(cmp.Compare(b.Last, a.Last), strings.Compare(a.Stream.ID, b.Stream.ID), strings.Compare(a.Stream.Key.String(), b.Stream.Key.String()))
+	return cmp.Or(cmp.Compare(b.Last, a.Last), strings.Compare(a.Stream.ID, b.Stream.ID),
+		strings.Compare(a.Stream.Key.String(), b.Stream.Key.String()))
 }

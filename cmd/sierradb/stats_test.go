@@ -10,8 +10,8 @@ import (
 	"sierradb/node"
 )
 
-// TestStats counts beside a server that has written no index files, when it has stopped, and beside one that has written
-// some more events since.
+// TestStats counts beside a server that has written no index files, when it has stopped, and beside one that has
+// written some more events since.
 func TestStats(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	start := func(streams ...string) *node.DB {
@@ -21,7 +21,8 @@ func TestStats(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, stream := range streams {
-			if _, err := db.Append(t.Context(), event.Transaction{Events: []event.NewEvent{{Stream: stream, Name: "E"}}}); err != nil {
+			_, err := db.Append(t.Context(), event.Transaction{Events: []event.NewEvent{{Stream: stream, Name: "E"}}})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -37,7 +38,8 @@ func TestStats(t *testing.T) {
 		}
 	}
 	db := start("a", "b", "a", "line\nbreak", "a")
-	shows("5 events in 3 streams, 4 buckets, ", "median 1, 99th percentile 3, most 3", "3 events     a (partition key ", `line\nbreak`)
+	shows("5 events in 3 streams, 4 buckets, ", "median 1, 99th percentile 3, most 3",
+		"3 events     a (partition key ", `line\nbreak`)
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
@@ -46,7 +48,8 @@ func TestStats(t *testing.T) {
 	}
 	var r measured
 	got := runWith(nil, "stats", "--json", "--dir", dir)
-	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil || r.Events != 5 || r.Streams != 3 || len(r.Longest) != 3 || r.Longest[0].Events != 3 {
+	if err := json.Unmarshal([]byte(got.stdout), &r); err != nil || r.Events != 5 || r.Streams != 3 ||
+		len(r.Longest) != 3 || r.Longest[0].Events != 3 {
 		t.Errorf("%s: %+v, %v", got.stdout, r, err)
 	}
 	db = start("a", "c")

@@ -29,7 +29,8 @@ a replica is more than a second behind: wait like this before you stop or replac
 next node.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		fs.StringVarP(&c.address, "address", "a", "127.0.0.1:9090", "`HOST:PORT` of a node, or of several with commas between them: the first that answers is asked")
+		fs.StringVarP(&c.address, "address", "a",
+			"127.0.0.1:9090", "`HOST:PORT` of a node, or of several with commas between them: the first that answers is asked")
 		fs.DurationVar(&c.wait, "wait", 0, "ask again for this `TIME`, such as 10m, until all is well")
 	},
 	run: runStatus,
@@ -45,7 +46,9 @@ const (
 )
 
 func runStatus(c *toolCall) (int, error) {
-	db, err := client.New(client.Options{Addr: c.address, Name: "sierradb-status", DialTimeout: statusDialMax, Retry: client.Retry{For: -1}})
+	db, err := client.New(client.Options{
+		Addr: c.address, Name: "sierradb-status", DialTimeout: statusDialMax, Retry: client.Retry{For: -1},
+	})
 	if err != nil {
 		return exitError, fmt.Errorf("--address: %w", errors.Unwrap(err))
 	}

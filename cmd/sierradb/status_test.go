@@ -40,7 +40,8 @@ func TestStatus_Whole(t *testing.T) {
 	f := func(want bool, more ...any) {
 		t.Helper()
 		replica := mapOf(slices.Concat([]any{"state", "ok", "partitions_damaged", 0}, more)...)
-		state := mapOf("nodes", listOf(mapOf("state", "up")), "buckets", listOf(mapOf("state", "ok", "replicas", listOf(replica))))
+		state := mapOf("nodes", listOf(mapOf("state", "up")), "buckets",
+			listOf(mapOf("state", "ok", "replicas", listOf(replica))))
 		if got := isWhole(state); got != want {
 			t.Errorf("with %v all is well: %v, expected %v", more, got, want)
 		}

@@ -61,8 +61,10 @@ func (f *tailOptions) flags() *pflag.FlagSet {
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
 	fs.SortFlags = false
-	fs.StringVarP(&f.address, "address", "a", "127.0.0.1:9090", "`HOST:PORT` of the node, or of several of a cluster with commas between them")
-	fs.StringVarP(&f.from, "from", "f", "latest", "`WHERE` to start: latest, start, or a version (with --partition and --all a sequence)")
+	fs.StringVarP(&f.address, "address", "a",
+		"127.0.0.1:9090", "`HOST:PORT` of the node, or of several of a cluster with commas between them")
+	fs.StringVarP(&f.from, "from", "f",
+		"latest", "`WHERE` to start: latest, start, or a version (with --partition and --all a sequence)")
 	fs.StringVarP(&f.partitions, "partition", "p", "", "partitions to follow: a `LIST` of ids, ranges and UUID keys")
 	fs.BoolVar(&f.all, "all", false, "follow all partitions")
 	fs.StringVarP(&f.key, "key", "k", "", "partition key that the streams were appended with, a `UUID`")
@@ -88,7 +90,9 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	f.streams = fs.Args()
-	c, err := client.New(client.Options{Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr})})
+	c, err := client.New(client.Options{
+		Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr}),
+	})
 	if err != nil {
 		return badTailUsage(stderr, fmt.Errorf("--address: %w", errors.Unwrap(err)))
 	}
@@ -207,8 +211,8 @@ func tailUntilSignal(args []string, stdout, stderr io.Writer) int {
 	return tail(ctx, args, stdout, stderr)
 }
 
-// interruptions tells the user of the errors that the client logs when it tries again. The same one is shown only once in
-// repeatAfter, however often the connection is retried.
+// interruptions tells the user of the errors that the client logs when it tries again. The same one is shown only once
+// in repeatAfter, however often the connection is retried.
 type interruptions struct {
 	w    io.Writer
 	last string

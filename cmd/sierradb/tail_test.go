@@ -40,7 +40,8 @@ func TestTail_Misuse(t *testing.T) {
 	f(`partition "1-": expected`, "--partition", "1-")
 	f(`--address: address "db1:x": expected a port`, "--address", "db1:x", "s")
 	f("did you mean --json?", "--jsom", "s")
-	if got := runWith(nil, "--log", "debug", "tail"); got.code != exitUsage || !strings.Contains(got.stderr, "write tail first") {
+	if got := runWith(nil, "--log", "debug", "tail"); got.code != exitUsage ||
+		!strings.Contains(got.stderr, "write tail first") {
 		t.Errorf("flags before tail: %+v", got)
 	}
 }
@@ -72,7 +73,8 @@ func TestTail_OutputCloses(t *testing.T) {
 func TestPrinter(t *testing.T) {
 	e := client.Event{
 		ID: uuid.UUID{1}, TransactionID: uuid.UUID{2}, PartitionKey: uuid.UUID{3}, Partition: 21, Sequence: 7,
-		Stream: "user-1", Version: 4, Time: time.UnixMilli(1_700_000_000_123), Name: "Cre\nated", Metadata: []byte("m"), Payload: []byte("{\"a\":\"<ü>\"}\x1b"),
+		Stream: "user-1", Version: 4, Time: time.UnixMilli(1_700_000_000_123), Name: "Cre\nated", Metadata: []byte("m"),
+		Payload: []byte("{\"a\":\"<ü>\"}\x1b"),
 	}
 	f := func(asJSON bool, want string) {
 		t.Helper()
@@ -98,7 +100,9 @@ func TestNotices(t *testing.T) {
 	for _, text := range []string{"gone", "gone", "gone", "back and gone", "gone"} {
 		n.report(text)
 	}
-	if want := "sierradb tail: gone; trying again\nsierradb tail: back and gone; trying again\nsierradb tail: gone; trying again\n"; b.String() != want {
+	want := "sierradb tail: gone; trying again\nsierradb tail: back and gone; trying again\n" +
+		"sierradb tail: gone; trying again\n"
+	if b.String() != want {
 		t.Errorf("got %q", b.String())
 	}
 }

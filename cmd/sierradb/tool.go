@@ -143,7 +143,8 @@ func (c *toolCall) paths() []*string {
 }
 
 func (t *tool) badUsage(stderr io.Writer, err error) int {
-	fmt.Fprintf(stderr, "sierradb %s: %s\nRun 'sierradb %s --help' for usage.\n", t.name, strings.TrimSpace(err.Error()), t.name)
+	fmt.Fprintf(stderr, "sierradb %s: %s\nRun 'sierradb %s --help' for usage.\n",
+		t.name, strings.TrimSpace(err.Error()), t.name)
 	return exitUsage
 }
 

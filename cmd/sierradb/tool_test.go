@@ -36,7 +36,8 @@ func TestTools_BadArguments(t *testing.T) {
 		t.Helper()
 		got := runWith(nil, args...)
 		if got.code != code || !strings.HasPrefix(got.stderr, "sierradb "+args[0]+": "+want) || got.stdout != "" {
-			t.Errorf("%q: exit code %d, stdout %q, stderr %q, want %d and %q", args, got.code, got.stdout, got.stderr, code, want)
+			t.Errorf("%q: exit code %d, stdout %q, stderr %q, want %d and %q",
+				args, got.code, got.stdout, got.stderr, code, want)
 		}
 	}
 	f(exitUsage, "--dir is expected", "verify")
@@ -101,7 +102,10 @@ func TestStatus_NobodyThere(t *testing.T) {
 
 // What is wrong with a flag is said with an example.
 func TestStatus_Usage(t *testing.T) {
-	for _, c := range [][3]string{{"--wait", "10", `--wait: "10" is no time such as 10s or 5m`}, {"-wait", "10s", "-wait: flags with long names have two dashes: --wait"}} {
+	for _, c := range [][3]string{
+		{"--wait", "10", `--wait: "10" is no time such as 10s or 5m`},
+		{"-wait", "10s", "-wait: flags with long names have two dashes: --wait"},
+	} {
 		if got := runWith(nil, "status", c[0], c[1]); got.code != exitUsage || !strings.Contains(got.stderr, c[2]) {
 			t.Errorf("%+v, want %s", got, c[2])
 		}
@@ -129,7 +133,8 @@ func TestStatus(t *testing.T) {
 	for tries := 0; got.code == exitDamage && tries < 1000; tries++ { // it may have no leader yet
 		got = runWith(nil, "status", "-a", addr)
 	}
-	if got.code != exitOK || !strings.HasPrefix(got.stdout, "nodes up: 1 of 1, buckets with a leader: 4 of 4, ") || strings.Count(got.stdout, "\n") != 6 {
+	if got.code != exitOK || !strings.HasPrefix(got.stdout, "nodes up: 1 of 1, buckets with a leader: 4 of 4, ") ||
+		strings.Count(got.stdout, "\n") != 6 {
 		t.Errorf("%+v", got)
 	}
 	var state struct {
@@ -137,7 +142,8 @@ func TestStatus(t *testing.T) {
 		Buckets []struct{ Leader *int }
 	}
 	got = runWith(nil, "status", "-a", addr, "--json")
-	if err := json.Unmarshal([]byte(got.stdout), &state); err != nil || len(state.Nodes) != 1 || state.Nodes[0].State != "up" || len(state.Buckets) != 4 || state.Buckets[3].Leader == nil {
+	if err := json.Unmarshal([]byte(got.stdout), &state); err != nil || len(state.Nodes) != 1 ||
+		state.Nodes[0].State != "up" || len(state.Buckets) != 4 || state.Buckets[3].Leader == nil {
 		t.Errorf("%v: %+v", err, got)
 	}
 }

@@ -130,7 +130,8 @@ func TestConfigCommand_OwnFile(t *testing.T) {
 	f(settings, os.O_APPEND, exitError, "nothing is added to sierradb.toml", settings)
 	f(settings, os.O_TRUNC, exitOK, "if sierradb.toml had settings before, the shell has emptied it", "dir  ")
 	f(settings, os.O_TRUNC, exitError, "put its settings back", `dir = ""  #`, "-c", "sierradb.toml")
-	if got := runWith(nil, "-c", "sierradb.toml"); got.code != exitError || !strings.HasPrefix(got.stderr, "sierradb.toml:1:7: dir must be") {
+	got := runWith(nil, "-c", "sierradb.toml")
+	if got.code != exitError || !strings.HasPrefix(got.stderr, "sierradb.toml:1:7: dir must be") {
 		t.Errorf("a server starts with an emptied file: %+v", got)
 	}
 }
@@ -138,17 +139,23 @@ func TestConfigCommand_OwnFile(t *testing.T) {
 // TestMisplaced: a relative directory is not made anew because the server starts elsewhere.
 func TestMisplaced(t *testing.T) {
 	at(t)
-	for _, err := range []error{os.MkdirAll("etc/data", 0o700), os.WriteFile("etc/data/store.state", nil, 0o600), os.WriteFile("etc/s.toml", []byte("dir = 'data'"), 0o600)} {
+	for _, err := range []error{
+		os.MkdirAll("etc/data", 0o700), os.WriteFile("etc/data/store.state", nil, 0o600),
+		os.WriteFile("etc/s.toml", []byte("dir = 'data'"), 0o600),
+	} {
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	s := newStage()
 	s.start(t, "-c", "etc/s.toml")
-	if code := s.code(t); code != exitError || !strings.Contains(s.log.String(), "one beside etc/s.toml, in "+filepath.Join("etc", "data")) {
+	code := s.code(t)
+	if code != exitError || !strings.Contains(s.log.String(), "one beside etc/s.toml, in "+filepath.Join("etc", "data")) {
 		t.Errorf("exit code %d, log\n%s", code, s.log.String())
 	}
-	for _, args := range [][]string{{"-c", "etc/s.toml", "--dir", "etc/data"}, {"-c", "etc/s.toml", "--dir", "other"}, {}} {
+	for _, args := range [][]string{
+		{"-c", "etc/s.toml", "--dir", "etc/data"}, {"-c", "etc/s.toml", "--dir", "other"}, {},
+	} {
 		if text := mustLoad(t, nil, args...).misplaced(); text != "" {
 			t.Errorf("%q: %s", args, text)
 		}
@@ -185,7 +192,8 @@ func TestSecretDoubt(t *testing.T) {
 		if err := secure(mustLoad(t, nil, "--secret-file", "secret"), &o); err != nil {
 			t.Fatal(err)
 		}
-		if !strings.Contains(log.String(), want) || want == "" && log.Len() > 0 || string(o.Secret) != strings.TrimSpace(secret) {
+		if !strings.Contains(log.String(), want) || want == "" && log.Len() > 0 ||
+			string(o.Secret) != strings.TrimSpace(secret) {
 			t.Errorf("secret %q is %q, with the log %q, want %q", secret, o.Secret, log.String(), want)
 		}
 	}

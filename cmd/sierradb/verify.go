@@ -52,7 +52,9 @@ func verify(c *toolCall) (int, error) {
 	if _, warnings, err := core.ReadIdentity(fs); err != nil {
 		return 0, storeError(c.dir, err)
 	} else if len(warnings) > 0 {
-		damage = append(damage, inspect.Damage{DamageError: event.DamageError{File: "store.state", Reason: "one of two copies is damaged"}})
+		damage = append(damage, inspect.Damage{
+			DamageError: event.DamageError{File: "store.state", Reason: "one of two copies is damaged"},
+		})
 	}
 	var events uint64
 	var bytes int64

@@ -59,7 +59,8 @@ func TestWriteACommand(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "overlay.json"), overlay, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	run := exec.Command("go", "run", "-overlay", filepath.Join(dir, "overlay.json"), "./cmd/simrun", "--seeds", "1..20", "--nodes", "1")
+	run := exec.Command("go", "run", "-overlay", filepath.Join(dir, "overlay.json"), "./cmd/simrun",
+		"--seeds", "1..20", "--nodes", "1")
 	run.Dir = root
 	out, err := run.CombinedOutput()
 	if err != nil {

@@ -15,7 +15,8 @@ func TestCrashStates(t *testing.T) {
 		t.Errorf("status %d", status)
 	}
 	text := out.String()
-	if strings.Count(text, "\n") != 3 || !strings.Contains(text, "recoveries") || !strings.Contains(text, "\ncreate ") || !strings.Contains(text, "\n1 scripts ") {
+	if strings.Count(text, "\n") != 3 || !strings.Contains(text, "recoveries") ||
+		!strings.Contains(text, "\ncreate ") || !strings.Contains(text, "\n1 scripts ") {
 		t.Errorf("the table is:\n%s", text)
 	}
 }

@@ -45,14 +45,17 @@ func (r *runner) explainDivergence(x, y report) (string, error) {
 		// If a window differs from its first record on, the first difference may be
 		// before it.
 		if n := firstDifference(x.Window, y.Window); n > 0 || n == 0 && j.After == 0 {
-			fmt.Fprintf(&b, "they part at record %d of %d and %d:\n%s", j.After+uint64(n)+1, x.Records, y.Records, showDifference(x.Window, y.Window, n))
+			fmt.Fprintf(&b, "they part at record %d of %d and %d:\n%s",
+				j.After+uint64(n)+1, x.Records, y.Records, showDifference(x.Window, y.Window, n))
 			if m := firstTextDifference(x.Window[:n], y.Window[:n]); m >= 0 {
-				fmt.Fprintf(&b, "the text of record %d differed already:\n%s", j.After+uint64(m)+1, showDifference(x.Window, y.Window, m))
+				fmt.Fprintf(&b, "the text of record %d differed already:\n%s",
+					j.After+uint64(m)+1, showDifference(x.Window, y.Window, m))
 			}
 			return b.String(), nil
 		}
 	}
-	fmt.Fprintf(&b, "they parted %s; %d more pairs of runs did not show it", whereDiverged(x.Checkpoints, y.Checkpoints), divergenceTries)
+	fmt.Fprintf(&b, "they parted %s; %d more pairs of runs did not show it",
+		whereDiverged(x.Checkpoints, y.Checkpoints), divergenceTries)
 	return b.String(), nil
 }
 

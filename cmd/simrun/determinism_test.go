@@ -8,7 +8,8 @@ import (
 // TestTwice runs seeds in two processes with other GOMAXPROCS and GOGC.
 func TestTwice(t *testing.T) {
 	status, out := call("--seeds", "1..4", "--twice")
-	if status != exitClean || !strings.Contains(out, "4 runs in") || !strings.Contains(out, "each seed ran twice (GOMAXPROCS=1 GOGC=400; GOMAXPROCS=4 GOGC=10)") {
+	if status != exitClean || !strings.Contains(out, "4 runs in") ||
+		!strings.Contains(out, "each seed ran twice (GOMAXPROCS=1 GOGC=400; GOMAXPROCS=4 GOGC=10)") {
 		t.Errorf("status %d: %s", status, out)
 	}
 }
@@ -21,7 +22,10 @@ func TestTwice_FindsWhereRunsPart(t *testing.T) {
 	if status != exitDiverged {
 		t.Fatalf("status %d: %s", status, out)
 	}
-	for _, want := range []string{"violations of determinism", "seed 3 gives two runs", "they part at record ", "replay: go run ./cmd/simrun --seeds 3..3 --twice"} {
+	for _, want := range []string{
+		"violations of determinism", "seed 3 gives two runs", "they part at record ",
+		"replay: go run ./cmd/simrun --seeds 3..3 --twice",
+	} {
 		if !strings.Contains(out, want) {
 			t.Errorf("expected %q in:\n%s", want, out)
 		}
@@ -34,7 +38,8 @@ func TestTwice_FindsWhereRunsPart(t *testing.T) {
 			at = i
 		}
 	}
-	if at < 2 || !strings.Contains(lines[at], "0.301000  -- ") || !strings.HasPrefix(lines[at+1], "  B ") || strings.Contains(lines[at+1], "0.301000  -- ") {
+	if at < 2 || !strings.Contains(lines[at], "0.301000  -- ") || !strings.HasPrefix(lines[at+1], "  B ") ||
+		strings.Contains(lines[at+1], "0.301000  -- ") {
 		t.Errorf("the first record that differs is not that of the planted fault:\n%s", place)
 	}
 	if strings.Contains(out, "4 runs in") || strings.Contains(out, "each seed ran twice") {
@@ -52,7 +57,8 @@ func TestTwice_FindsMapOrder(t *testing.T) {
 		r = fl.reports(t, seed, seed)[seed] // the two maps told the same first
 	}
 	_, cause, _ := strings.Cut(r.Violation, "differed already")
-	if r.Property != sameRun || !strings.Contains(r.Violation, "they part at record ") || !strings.Contains(cause, "  A     0.300000  -- ") || !strings.Contains(cause, "  B     0.300000  -- ") {
+	if r.Property != sameRun || !strings.Contains(r.Violation, "they part at record ") ||
+		!strings.Contains(cause, "  A     0.300000  -- ") || !strings.Contains(cause, "  B     0.300000  -- ") {
 		t.Errorf("%q: %s", r.Property, r.Violation)
 	}
 }
@@ -86,9 +92,11 @@ func TestShowApart(t *testing.T) {
 	f([]record{one, two}, []record{one, two}, -1, "")
 	f([]record{one, two}, []record{one, three}, 1, "    one\n  A two\n  B three\n")
 	f([]record{one, two}, []record{one}, 1, "    one\n  A two\n  B (the run has ended)\n")
-	f([]record{two}, []record{{9, "two"}}, 0, "  A two\n  B two\n    (the text is the same: they differ in bytes that it leaves out)\n")
+	f([]record{two}, []record{{9, "two"}}, 0,
+		"  A two\n  B two\n    (the text is the same: they differ in bytes that it leaves out)\n")
 	long := strings.Repeat("x", 1000)
-	if got := showDifference([]record{{1, long + "A"}}, []record{{2, long + "B"}}, 0); len(got) > 700 || !strings.Contains(got, "xA\n") || !strings.Contains(got, "xB\n") {
+	if got := showDifference([]record{{1, long + "A"}}, []record{{2, long + "B"}}, 0); len(got) > 700 ||
+		!strings.Contains(got, "xA\n") || !strings.Contains(got, "xB\n") {
 		t.Errorf("a long line is clipped to %q", got)
 	}
 }

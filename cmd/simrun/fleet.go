@@ -28,7 +28,10 @@ type fleet struct {
 }
 
 func (f *flags) fleet(stderr io.Writer) *fleet {
-	return &fleet{jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, cpu: f.cpuLimit, wall: wallMax, stderr: stderr}
+	return &fleet{
+		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, cpu: f.cpuLimit,
+		wall: wallMax, stderr: stderr,
+	}
 }
 
 // settings are the environments of the workers of a runner. A run allocates much and

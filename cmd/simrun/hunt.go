@@ -31,8 +31,10 @@ func huntOne(f *flags, stdout, stderr io.Writer) int {
 		}
 		return exitClean
 	}
-	fmt.Fprintf(stdout, "%s found by seed %d (number %d, %s): %s\n", f.mutant, hit.Seed, tried, time.Since(began).Round(time.Millisecond), hit.Violation)
-	fmt.Fprintf(stdout, "replay: go run %s ./cmd/simrun --seed %d%s --mutant %s\n", mutants.BuildFlag, hit.Seed, f.nodesFlag(), f.mutant)
+	fmt.Fprintf(stdout, "%s found by seed %d (number %d, %s): %s\n",
+		f.mutant, hit.Seed, tried, time.Since(began).Round(time.Millisecond), hit.Violation)
+	fmt.Fprintf(stdout, "replay: go run %s ./cmd/simrun --seed %d%s --mutant %s\n",
+		mutants.BuildFlag, hit.Seed, f.nodesFlag(), f.mutant)
 	if f.expectFound {
 		return exitClean
 	}
@@ -59,7 +61,8 @@ func (f fleet) hunt(bug string, first, last uint64) (tried uint64, hit *report, 
 func huntAll(f *flags, stdout, stderr io.Writer) int {
 	budget := f.to - f.from + 1
 	fmt.Fprintf(stdout, "seeds until found, from %d starts, at most %d seeds each (-: not found)\n", f.starts, budget)
-	fmt.Fprintf(stdout, "%-22s %-9s %7s %6s  %-40s %s\n", "planted bug", "group", "median", "worst", "each start", "first found as")
+	fmt.Fprintf(stdout, "%-22s %-9s %7s %6s  %-40s %s\n",
+		"planted bug", "group", "median", "worst", "each start", "first found as")
 	status := exitClean
 	for _, a := range mutants.All() {
 		counts, as, err := huntFrom(a.Name, f, budget, stderr)
@@ -83,7 +86,8 @@ func huntAll(f *flags, stdout, stderr io.Writer) int {
 		if worst > budget {
 			status = exitViolation
 		}
-		fmt.Fprintf(stdout, "%-22s %-9s %7s %6s  %-40s %s\n", a.Name, a.Group, show(sorted[len(sorted)/2]), show(worst), all, as)
+		fmt.Fprintf(stdout, "%-22s %-9s %7s %6s  %-40s %s\n",
+			a.Name, a.Group, show(sorted[len(sorted)/2]), show(worst), all, as)
 	}
 	return status
 }

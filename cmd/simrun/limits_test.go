@@ -23,7 +23,8 @@ func TestLimits(t *testing.T) {
 		}
 		all := fl.reports(t, first, last)
 		r := all[3]
-		if r.Property != property || !strings.Contains(r.Violation, violation) || !strings.Contains(r.Stack, stack) || !r.NotOfRun {
+		if r.Property != property || !strings.Contains(r.Violation, violation) ||
+			!strings.Contains(r.Stack, stack) || !r.NotOfRun {
 			t.Errorf("%s: %q, %q, apart %v, stack:\n%.2000s", what, r.Property, r.Violation, r.NotOfRun, r.Stack)
 		}
 		for seed := first; seed <= last; seed++ {

@@ -36,7 +36,9 @@ func runLong(f *flags, stdout, stderr io.Writer) int {
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(f.hours*float64(time.Hour)))
 		defer cancel()
 	}
-	l := &long{dir: f.long, commit: commit, fleet: f.fleet(stderr), first: uint64(time.Now().Unix()) * 1_000_000, stderr: stderr}
+	l := &long{
+		dir: f.long, commit: commit, fleet: f.fleet(stderr), first: uint64(time.Now().Unix()) * 1_000_000, stderr: stderr,
+	}
 	found, err := l.run(ctx)
 	if err != nil {
 		fmt.Fprintln(stderr, "simrun:", err)
@@ -60,7 +62,8 @@ func builtFrom() (string, error) {
 		}
 	}
 	if commit == "" {
-		return "", errors.New("--long counts by commit, and this program does not know its own: build it with go build -buildvcs=true, as make sim-long does")
+		return "", errors.New("--long counts by commit, and this program does not know its own: " +
+			"build it with go build -buildvcs=true, as make sim-long does")
 	}
 	return commit + dirty, nil
 }
@@ -122,7 +125,8 @@ func (l *long) run(ctx context.Context) (found []report, err error) {
 		}
 		if now.Sub(told) > tellEvery {
 			told = now
-			fmt.Fprintf(l.stderr, "%d seeds in %s, %.1f a second, next %d\n", runs, now.Sub(began).Round(time.Second), float64(runs)/now.Sub(began).Seconds(), l.state.Next)
+			fmt.Fprintf(l.stderr, "%d seeds in %s, %.1f a second, next %d\n",
+				runs, now.Sub(began).Round(time.Second), float64(runs)/now.Sub(began).Seconds(), l.state.Next)
 		}
 		return failure == nil
 	})
@@ -149,7 +153,9 @@ func (l *long) load() error {
 func (l *long) keep(r report) error {
 	name := filepath.Join(l.dir, foundDir, fmt.Sprintf("seed-%d", r.Seed))
 	replay := (&flags{}).replay(r)
-	verdict := fmt.Sprintf("seed     %d\ncommit   %s\nbroke    %s\nreplay   %s\nor       go run ./cmd/simrun --plan %s\n\n%s\n%s",
+	verdict := fmt.Sprintf("seed     %d\ncommit   %s\nbroke    %s\nreplay   %s\n"+
+		"or       go run ./cmd/simrun --plan %s\n\n%s\n%s",
 		r.Seed, l.commit, r.Property, replay, filepath.Base(name)+".plan", r.Violation, r.Stack)
-	return errors.Join(writeSynced(name+".plan", sim.NewClusterPlan(r.Seed, 0).Text()), writeSynced(name+".txt", []byte(verdict)))
+	return errors.Join(writeSynced(name+".plan", sim.NewClusterPlan(r.Seed, 0).Text()),
+		writeSynced(name+".txt", []byte(verdict)))
 }

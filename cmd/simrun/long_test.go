@@ -55,7 +55,8 @@ func TestLong_StopAndResume(t *testing.T) {
 		t.Errorf("first %d, next %d, ahead %v, %d eras, %d seeds", s.First, s.Next, s.Ahead, len(s.Eras), s.Eras[0].Seeds)
 	}
 	if s.Eras[0].Counters["requests"] < 1000 || s.Eras[0].Virtual < 10_000_000 || s.Eras[0].crashes() == 0 {
-		t.Errorf("14 seeds count %d requests, %d microseconds, %d crashes", s.Eras[0].Counters["requests"], s.Eras[0].Virtual, s.Eras[0].crashes())
+		t.Errorf("14 seeds count %d requests, %d microseconds, %d crashes",
+			s.Eras[0].Counters["requests"], s.Eras[0].Virtual, s.Eras[0].crashes())
 	}
 }
 
@@ -86,11 +87,14 @@ func TestLong_Findings(t *testing.T) {
 	dir := t.TempDir()
 	f := planted(t, "exit")
 	l, found := longFor(t, dir, "c1", 5, f)
-	if e := l.state.Eras[0]; e.Seeds != 5 || e.Findings[noPanic] != 1 || !slices.Equal(e.Failed, []uint64{3}) || worst(found) != exitCrash {
+	e := l.state.Eras[0]
+	if e.Seeds != 5 || e.Findings[noPanic] != 1 || !slices.Equal(e.Failed, []uint64{3}) || worst(found) != exitCrash {
 		t.Errorf("era %+v, found %v", e, found)
 	}
 	verdict, err := os.ReadFile(filepath.Join(dir, foundDir, "seed-3.txt"))
-	for _, want := range []string{"seed     3\n", "commit   c1\n", "broke    " + noPanic, "go run ./cmd/simrun --seed 3\n", "planted panic"} {
+	for _, want := range []string{
+		"seed     3\n", "commit   c1\n", "broke    " + noPanic, "go run ./cmd/simrun --seed 3\n", "planted panic",
+	} {
 		if err != nil || !strings.Contains(string(verdict), want) {
 			t.Errorf("%v: expected %q in:\n%s", err, want, verdict)
 		}
@@ -100,7 +104,9 @@ func TestLong_Findings(t *testing.T) {
 		t.Errorf("%v: the plan is not that of the seed: %s", err, text)
 	}
 	l, _ = longFor(t, dir, "c2", 3, f)
-	if s := l.state; len(s.Eras) != 2 || s.Eras[1].Commit != "c2" || s.Eras[1].From != 6 || s.Eras[1].Seeds != 3 || s.Eras[0].Seeds != 5 {
+	s := l.state
+	if len(s.Eras) != 2 || s.Eras[1].Commit != "c2" || s.Eras[1].From != 6 || s.Eras[1].Seeds != 3 ||
+		s.Eras[0].Seeds != 5 {
 		t.Errorf("the second commit: %+v", l.state)
 	}
 }

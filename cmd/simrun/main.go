@@ -90,7 +90,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return exitClean
 	}
 	if (f.mutant != "" || f.mutants) && !mutants.Built {
-		fmt.Fprintln(stderr, "simrun: this binary has no planted bugs; use: go run "+mutants.BuildFlag+" ./cmd/simrun "+strings.Join(args, " "))
+		fmt.Fprintln(stderr, "simrun: this binary has no planted bugs; use: go run "+mutants.BuildFlag+" ./cmd/simrun "+
+			strings.Join(args, " "))
 		return exitUsage
 	}
 	if f.mutant != "" && !mutants.Set(f.mutant) {
@@ -125,26 +126,35 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 	s.Uint64Var(&f.seed, "seed", 0, "run this seed")
 	s.StringVar(&f.seeds, "seeds", "", "run the seeds A..B, B included")
 	s.IntVar(&f.jobs, "jobs", 2, "worker processes")
-	s.StringVar(&f.trace, "trace", "", "with --seed or --plan: print the events of this `LEVEL`: world, requests, actors or files; each includes the ones before")
+	s.StringVar(&f.trace, "trace", "", "with --seed or --plan: print the events of this `LEVEL`: world, requests, "+
+		"actors or files; each includes the ones before")
 	s.Lookup("trace").NoOptDefVal = "files"
-	s.IntVar(&f.lines, "timeline", timelineLines, "with --seed or --plan: print the last `LINES` of the timeline, 0: all; a run that breaks a property prints them anyway")
+	s.IntVar(&f.lines, "timeline", timelineLines, "with --seed or --plan: print the last `LINES` of the timeline, 0: "+
+		"all; a run that breaks a property prints them anyway")
 	s.StringVar(&f.html, "html", "", "with --seed or --plan: write the timeline to this `FILE`, as a page for a browser")
 	s.BoolVar(&f.showPlan, "show-plan", false, "with --seed: print the plan as text and run nothing")
 	s.StringVar(&f.plan, "plan", "", "run the plan in this file, as --show-plan and --shrink write it")
-	s.StringVar(&f.shrink, "shrink", "", "with --seed or --plan: make a failing run as small as can be and write its plan to this file")
-	s.StringVar(&f.without, "without", "", "leave out this class of faults, or several separated by commas; \"list\" shows them")
+	s.StringVar(&f.shrink, "shrink", "",
+		"with --seed or --plan: make a failing run as small as can be and write its plan to this file")
+	s.StringVar(&f.without, "without", "",
+		"leave out this class of faults, or several separated by commas; \"list\" shows them")
 	s.IntVar(&f.nodes, "nodes", 0, "with --seed, --seeds: run a cluster of so many nodes; 0: as each seed says")
-	s.BoolVar(&f.twice, "twice", false, "with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")
-	s.StringVar(&f.long, "long", "", "run fresh seeds until --hours have passed or a signal comes; this folder keeps the sums and the findings, and the next run goes on from there")
+	s.BoolVar(&f.twice, "twice", false,
+		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")
+	s.StringVar(&f.long, "long", "", "run fresh seeds until --hours have passed or a signal comes; "+
+		"this folder keeps the sums and the findings, and the next run goes on from there")
 	s.Float64Var(&f.hours, "hours", 0, "with --long: how long; 0: until a signal")
 	s.DurationVar(&f.cpuLimit, "cpu-limit", cpuMax, "CPU time that one run of many may take, in whole seconds")
 	s.BoolVar(&f.crashStates, "crash-states", false, "visit the crash states of all scripts, one by one")
 	s.StringVar(&f.mutant, "mutant", "", "plant this bug (bugs have to be built in)")
-	s.BoolVar(&f.mutants, "mutants", false, "plant each bug and count the seeds until it is found (bugs have to be built in)")
+	s.BoolVar(&f.mutants, "mutants", false,
+		"plant each bug and count the seeds until it is found (bugs have to be built in)")
 	s.BoolVar(&f.list, "list", false, "with --mutants: print the planted bugs and what they do")
 	s.IntVar(&f.starts, "starts", 10, "with --mutants: look from so many first seeds")
-	s.BoolVar(&f.expectFound, "expect-found", false, "with --mutant: exit with 0 when a violation is found, with 1 when none is")
-	s.BoolVar(&f.requireAll, "require-all", false, "with --seeds: fail unless every declared error and every marked state was seen; fewer than 5000 seeds may miss the rare ones")
+	s.BoolVar(&f.expectFound, "expect-found", false,
+		"with --mutant: exit with 0 when a violation is found, with 1 when none is")
+	s.BoolVar(&f.requireAll, "require-all", false, "with --seeds: fail unless every declared error and every marked "+
+		"state was seen; fewer than 5000 seeds may miss the rare ones")
 	s.BoolVar(&f.worker, "worker", false, "read seeds from standard input, for simrun's own use")
 	if err := s.MarkHidden("worker"); err != nil {
 		return nil, err

@@ -56,13 +56,15 @@ func TestUsage(t *testing.T) {
 	f("--without: ", "--seeds", "1..2", "--without", "no-such-class")
 	f("does not know its own", "--long", "dir")
 	if !mutants.Built {
-		f("go run "+mutants.BuildFlag+" ./cmd/simrun --mutant skip-crc --seeds 1..5", "--mutant", "skip-crc", "--seeds", "1..5")
+		f("go run "+mutants.BuildFlag+" ./cmd/simrun --mutant skip-crc --seeds 1..5", "--mutant", "skip-crc",
+			"--seeds", "1..5")
 	}
 }
 
 func TestOneSeed(t *testing.T) {
 	status, first := call("--seed", "7")
-	if status != exitClean || !strings.Contains(first, "PASS") || !strings.Contains(first, "trace hash ") || !strings.Contains(first, "events acknowledged") {
+	if status != exitClean || !strings.Contains(first, "PASS") || !strings.Contains(first, "trace hash ") ||
+		!strings.Contains(first, "events acknowledged") {
 		t.Fatalf("status %d:\n%s", status, first)
 	}
 	hash := func(out string) string {
@@ -74,7 +76,8 @@ func TestOneSeed(t *testing.T) {
 		t.Errorf("the printed run has hash %s, the quiet one %s", hash(text), hash(first))
 	}
 	_, text = call("--seed", "7", "--trace=world")
-	if hash(text) != hash(first) || !strings.Contains(text, "n1 boots, life 1") || strings.Contains(text, " applies 1 term 1") {
+	if hash(text) != hash(first) || !strings.Contains(text, "n1 boots, life 1") ||
+		strings.Contains(text, " applies 1 term 1") {
 		t.Errorf("the trace of the world has hash %s, the quiet run %s:\n%s", hash(text), hash(first), text)
 	}
 	_, plan := call("--seed", "7", "--show-plan")
@@ -96,13 +99,16 @@ func TestTimeline(t *testing.T) {
 	status, short := call("--seed", "7", "--timeline", "5")
 	_, whole := call("--seed", "7", "--timeline", "0")
 	_, rows, _ := strings.Cut(short, "event\n")
-	if status != exitClean || strings.Count(rows, "\n") != 6 || strings.Count(whole, "\n") < strings.Count(short, "\n")+20 { // and PASS
+	if status != exitClean || strings.Count(rows, "\n") != 6 ||
+		strings.Count(whole, "\n") < strings.Count(short, "\n")+20 {
+		// The last row is PASS.
 		t.Errorf("status %d, five lines:\n%s\nall:\n%s", status, short, whole)
 	}
 	file := filepath.Join(t.TempDir(), "run.html")
 	status, out := call("--seed", "7", "--html", file)
 	page, err := os.ReadFile(file)
-	if status != exitClean || err != nil || !strings.Contains(out, "wrote "+file) || !bytes.Contains(page, []byte("</html>")) || strings.Contains(out, "t(ms)") {
+	if status != exitClean || err != nil || !strings.Contains(out, "wrote "+file) ||
+		!bytes.Contains(page, []byte("</html>")) || strings.Contains(out, "t(ms)") {
 		t.Errorf("status %d, %v, a page of %d bytes: %s", status, err, len(page), out)
 	}
 	if status, out := call("--seed", "7", "--html", filepath.Join(t.TempDir(), "no", "folder")); status != exitUsage {
@@ -112,7 +118,10 @@ func TestTimeline(t *testing.T) {
 
 func TestSweep(t *testing.T) {
 	status, out := call("--seeds", "1..8", "--jobs", "2")
-	for _, want := range []string{"8 runs in", "seeds a second", "runs for a second of CPU time", "violations 0", "states worth reaching", "log rolled", "power cuts"} {
+	for _, want := range []string{
+		"8 runs in", "seeds a second", "runs for a second of CPU time", "violations 0", "states worth reaching",
+		"log rolled", "power cuts",
+	} {
 		if status != exitClean || !strings.Contains(out, want) {
 			t.Errorf("status %d, expected %q in:\n%s", status, want, out)
 		}
@@ -145,7 +154,10 @@ func TestMutant(t *testing.T) {
 	_, seed, _ := strings.Cut(out, "found by seed ")
 	seed, _, _ = strings.Cut(seed, " ")
 	status, out = call("--seed", seed, "--mutant", "skip-fsync")
-	for _, want := range []string{"VIOLATION of", "t(ms)", "!! ", "replay: go run " + mutants.BuildFlag + " ./cmd/simrun --seed " + seed + " --mutant skip-fsync"} {
+	for _, want := range []string{
+		"VIOLATION of", "t(ms)", "!! ",
+		"replay: go run " + mutants.BuildFlag + " ./cmd/simrun --seed " + seed + " --mutant skip-fsync",
+	} {
 		if status != exitViolation || !strings.Contains(out, want) {
 			t.Errorf("status %d, expected %q in:\n%s", status, want, out)
 		}

@@ -34,7 +34,8 @@ func runOne(f *flags, stdout, stderr io.Writer) int {
 	began := time.Now()
 	r := simulate(p, o)
 	took := time.Since(began)
-	fmt.Fprintf(stdout, "trace hash %016x, %d records, %.3f s of virtual time in %s\n", r.Hash, r.Records, seconds(r.Virtual), took.Round(time.Millisecond))
+	fmt.Fprintf(stdout, "trace hash %016x, %d records, %.3f s of virtual time in %s\n",
+		r.Hash, r.Records, seconds(r.Virtual), took.Round(time.Millisecond))
 	printCounters(stdout, r.Counters)
 	if r.Violation != nil {
 		fmt.Fprintf(stdout, "VIOLATION of %s\n", r.Violation.Property)
@@ -88,7 +89,8 @@ func seconds(t actor.Instant) float64 { return float64(t) / float64(actor.Second
 
 func describePlan(out io.Writer, p *plan.Plan) {
 	k := &p.Knobs
-	fmt.Fprintf(out, "seed %d, mode %s: %d buckets, %d partitions, segments of %d bytes, sectors of %d; %d clients with %d requests each, %d in flight\n",
+	fmt.Fprintf(out, "seed %d, mode %s: %d buckets, %d partitions, segments of %d bytes, sectors of %d; "+
+		"%d clients with %d requests each, %d in flight\n",
 		p.Seed, p.Mode, k.Buckets, k.Partitions, k.SegmentSize, k.Sector, k.Clients, k.Requests, k.Depth)
 	for i := range p.Faults {
 		fmt.Fprintf(out, "  fault %d: %s\n", i, p.Faults[i].String())

@@ -135,7 +135,9 @@ func (f *fleet) startWorker(env []string) (*worker, error) {
 // that is a violation, and the worker is gone.
 func (w *worker) run(j job) (rep report, alive bool) {
 	if err := w.jobs.Encode(j); err != nil {
-		rep = report{Seed: j.Seed, Property: noPanic, Violation: "the process of the run is gone: " + err.Error(), NotOfRun: true}
+		rep = report{
+			Seed: j.Seed, Property: noPanic, Violation: "the process of the run is gone: " + err.Error(), NotOfRun: true,
+		}
 		w.stop()
 		return rep, false
 	}
@@ -150,7 +152,8 @@ func (w *worker) run(j job) (rep report, alive bool) {
 	case err == nil:
 	case !intime:
 		rep = report{Seed: j.Seed, Property: runEnds, NotOfRun: true,
-			Violation: fmt.Sprintf("%s violated: the run did not end within %s of real time, though it did not use up its CPU time", runEnds, w.wall)}
+			Violation: fmt.Sprintf("%s violated: the run did not end within %s of real time, "+
+				"though it did not use up its CPU time", runEnds, w.wall)}
 	default:
 		if errors.Is(err, io.EOF) {
 			err = errors.New(w.cmd.ProcessState.String())

@@ -27,7 +27,8 @@ func shrinkPlan(f *flags, stdout, stderr io.Writer) int {
 		Run:     func(p *plan.Plan) *sim.Result { return simulate(p, sim.Options{}) },
 		RunsMax: shrinkMost,
 		Progress: func(step string, runs, faults, requests int) {
-			fmt.Fprintf(stdout, "%-14s %4d faults, %4d requests, after %4d runs and %s\n", step, faults, requests, runs, time.Since(began).Round(100*time.Millisecond))
+			fmt.Fprintf(stdout, "%-14s %4d faults, %4d requests, after %4d runs and %s\n",
+				step, faults, requests, runs, time.Since(began).Round(100*time.Millisecond))
 		},
 	}
 	small := s.Shrink(p)

@@ -51,7 +51,8 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 		t.add(r)
 		if now := time.Now(); now.Sub(shown) > 5*time.Second {
 			shown = now
-			fmt.Fprintf(stderr, "%d of %d seeds, %.1f a second, %d violations\n", t.runs, total, float64(t.runs)/now.Sub(began).Seconds(), len(t.failed))
+			fmt.Fprintf(stderr, "%d of %d seeds, %.1f a second, %d violations\n",
+				t.runs, total, float64(t.runs)/now.Sub(began).Seconds(), len(t.failed))
 		}
 		return r.Property != sameRun // nothing else would be certain
 	})
@@ -61,7 +62,8 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 	}
 	took := time.Since(began)
 	t.print(stdout, took)
-	fmt.Fprintf(stdout, "speed: %.1f runs for a second of CPU time, %.0f s of virtual time for a real second, %d requests a run\n",
+	fmt.Fprintf(stdout,
+		"speed: %.1f runs for a second of CPU time, %.0f s of virtual time for a real second, %d requests a run\n",
 		t.perCPU(workers), t.virtual/took.Seconds(), t.counters["requests"]/t.runs)
 	if f.twice && t.diverged() == 0 {
 		fmt.Fprintf(stdout, "each seed ran twice (%s; %s): the same records, counters and verdicts\n",
@@ -130,10 +132,13 @@ func (t *tally) diverged() int {
 
 // print prints the sums, the most important ones first.
 func (t *tally) print(out io.Writer, took time.Duration) {
-	fmt.Fprintf(out, "%d runs in %s: %.1f seeds a second, %.0f s of virtual time\n", t.runs, took.Round(time.Millisecond), float64(t.runs)/took.Seconds(), t.virtual)
+	fmt.Fprintf(out, "%d runs in %s: %.1f seeds a second, %.0f s of virtual time\n",
+		t.runs, took.Round(time.Millisecond), float64(t.runs)/took.Seconds(), t.virtual)
 	c := t.counters
-	fmt.Fprintf(out, "crashes %d (power cuts %d, in recovery %d), torn sectors %d, acknowledged events %d, violations %d\n",
-		c["process deaths"]+c["power cuts"], c["power cuts"], c["crashes in recovery"], c["sectors torn"], c["events acknowledged"], len(t.failed))
+	fmt.Fprintf(out,
+		"crashes %d (power cuts %d, in recovery %d), torn sectors %d, acknowledged events %d, violations %d\n",
+		c["process deaths"]+c["power cuts"], c["power cuts"], c["crashes in recovery"], c["sectors torn"],
+		c["events acknowledged"], len(t.failed))
 	properties := map[string]int{}
 	var names []string
 	for _, r := range t.failed {

@@ -65,6 +65,8 @@ func (e *era) findings() string {
 // print tells the sums on a terminal.
 func (s *state) print(out io.Writer) {
 	all := total(s.Eras)
-	fmt.Fprintf(out, "%d seeds, commits: %d, %s of virtual time, %d requests, %d events acknowledged, %d crashes; found: %s; next seed %d\n",
-		all.Seeds, len(s.Eras), all.virtualTime(), all.Counters["requests"], all.Counters["events acknowledged"], all.crashes(), all.findings(), s.Next)
+	fmt.Fprintf(out, "%d seeds, commits: %d, %s of virtual time, %d requests, %d events acknowledged, %d crashes; "+
+		"found: %s; next seed %d\n",
+		all.Seeds, len(s.Eras), all.virtualTime(), all.Counters["requests"], all.Counters["events acknowledged"],
+		all.crashes(), all.findings(), s.Next)
 }

@@ -99,7 +99,8 @@ func TestAppend_UserTextStaysInItsFrame(t *testing.T) {
 		if v := one(AppendBulkString(nil, s)); v.Text() != s || v.Kind != KindBulk {
 			t.Fatalf("AppendBulkString(%q) reads as %v", s, v)
 		}
-		if v := one(AppendError(nil, s)); len(v.Str) != len(s) || !v.IsError() || strings.ContainsAny(v.Text(), "\r\n\x00\x7f") {
+		if v := one(AppendError(nil, s)); len(v.Str) != len(s) || !v.IsError() ||
+			strings.ContainsAny(v.Text(), "\r\n\x00\x7f") {
 			t.Fatalf("AppendError(%q) reads as %v", s, v)
 		}
 		f := rapid.Float64().Draw(t, "float")

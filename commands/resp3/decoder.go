@@ -33,8 +33,8 @@ func (d *Decoder) Feed(p []byte) {
 // keptMax is how many bytes of memory a Decoder keeps when it has returned everything.
 const keptMax = 1 << 20
 
-// Peek returns the bytes of the next reply; ok is false if more are needed. They are valid until the next call of Feed. After
-// an error, which is one of [Parse], every call returns it again.
+// Peek returns the bytes of the next reply; ok is false if more are needed. They are valid until the next call of Feed.
+// After an error, which is one of [Parse], every call returns it again.
 func (d *Decoder) Peek() (reply []byte, ok bool, err error) {
 	if d.err != nil {
 		return nil, false, d.err

@@ -129,7 +129,8 @@ func FuzzReader(f *testing.F) {
 // same, a part of a reply is never an error or a reply, and Decoder agrees.
 func FuzzParse(f *testing.F) {
 	for _, s := range append(slices.Clone(hostile),
-		"%2 +has_more #t +events *1 *-1 ", ">3 +message +id :1 ", "|1 +a :1 $1 b ", "~1 (12 ", "!3 ERR ", "=5 txt:a ", ",-1.5e3 ", "$-1 ", "_ ") {
+		"%2 +has_more #t +events *1 *-1 ",
+		">3 +message +id :1 ", "|1 +a :1 $1 b ", "~1 (12 ", "!3 ERR ", "=5 txt:a ", ",-1.5e3 ", "$-1 ", "_ ") {
 		f.Add([]byte(crlf(s)))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

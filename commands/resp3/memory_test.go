@@ -139,6 +139,7 @@ func TestReader_LetsGo(t *testing.T) {
 		}
 	}
 	if cap(r.args) > keepArgs || cap(r.marks) > keepArgs || r.b != nil || r.src != nil {
-		t.Errorf("an idle reader keeps %d arguments, %d marks, %d and %d bytes", cap(r.args), cap(r.marks), cap(r.b), cap(r.src))
+		t.Errorf("an idle reader keeps %d arguments, %d marks, %d and %d bytes",
+			cap(r.args), cap(r.marks), cap(r.b), cap(r.src))
 	}
 }

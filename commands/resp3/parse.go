@@ -110,7 +110,8 @@ func (r *Reader) argument() (ready bool, err *ProtocolError) {
 	case KindSimple, KindInt, KindBig, KindDouble, KindBool, KindNull:
 		r.phase = inLine
 	case KindArray, KindMap, KindSet, KindPush, KindAttribute:
-		return false, protocolError("expected '$', got %s: a command holds no nested %s", printByte(r.kind), aggregateName(r.kind))
+		return false, protocolError("expected '$', got %s: a command holds no nested %s",
+			printByte(r.kind), aggregateName(r.kind))
 	default:
 		return false, protocolError("expected '$', got %s", printByte(r.kind))
 	}
@@ -235,7 +236,8 @@ func (r *Reader) lineEnd() (int, *ProtocolError) {
 	if r.phase == inInline {
 		return -1, protocolError("too big inline request: the line exceeds the limit of %d bytes", r.lim.Inline)
 	}
-	return -1, protocolError("argument of type %s exceeds the limit of %d bytes for a line", printByte(r.kind), r.lim.Inline)
+	return -1, protocolError("argument of type %s exceeds the limit of %d bytes for a line",
+		printByte(r.kind), r.lim.Inline)
 }
 
 // fits checks that n more bytes after pos don't exceed the size limit of a command. This also

@@ -75,7 +75,8 @@ func TestReader_Commands(t *testing.T) {
 		for _, n := range []int{len(in) + 1, 1, 2, 3, 7} {
 			got := read(Limits{}, in, n)
 			if got.err != "" || !slices.Equal(got.commands, want) || got.buffered != 0 {
-				t.Errorf("%q in pieces of %d: got %q, error %q, %d bytes left, want %q", in, n, got.commands, got.err, got.buffered, want)
+				t.Errorf("%q in pieces of %d: got %q, error %q, %d bytes left, want %q",
+					in, n, got.commands, got.err, got.buffered, want)
 			}
 		}
 	}
@@ -118,7 +119,8 @@ func TestReader_ProtocolErrors(t *testing.T) {
 		for _, n := range []int{len(in), 1, 2, 5} {
 			got := read(Limits{}, in, n)
 			if got.err != "Protocol error: "+want || !slices.Equal(got.commands, []string{`"PING"`}) || got.buffered != 0 {
-				t.Errorf("%.60q in pieces of %d:\n got %q after %q, %d bytes left\nwant %q", in, n, got.err, got.commands, got.buffered, want)
+				t.Errorf("%.60q in pieces of %d:\n got %q after %q, %d bytes left\nwant %q",
+					in, n, got.err, got.commands, got.buffered, want)
 			}
 		}
 	}
@@ -253,7 +255,8 @@ func TestReader_Limits(t *testing.T) {
 	f(crlf("*1 $1000000000 "), "command of 1000000019 bytes or more exceeds the limit of 67108864")
 	l.Command = math.MaxInt
 	head := fmt.Sprintf("*%d\r\n$%d\r\n", math.MaxInt, math.MaxInt-1)
-	f(head, fmt.Sprintf("command of %d bytes or more exceeds the limit of %d", uint64(math.MaxInt)+uint64(len(head))+1, math.MaxInt))
+	f(head, fmt.Sprintf("command of %d bytes or more exceeds the limit of %d",
+		uint64(math.MaxInt)+uint64(len(head))+1, math.MaxInt))
 	f(crlf("*1 +a b "), "", `"a"`, `"b"`)
 }
 
@@ -368,15 +371,18 @@ func stream(t *rapid.T) string {
 	for range rapid.IntRange(1, 6).Draw(t, "commands") {
 		switch rapid.IntRange(0, 3).Draw(t, "form") {
 		case 0:
-			b = append(b, rapid.SampledFrom([]string{"\r\n", "*0\r\n", "*-1\r\n", "  \n", "PING\r\n", "a 'b c' \"\\x00\"\n"}).Draw(t, "line")...)
+			b = append(b, rapid.SampledFrom([]string{"\r\n", "*0\r\n", "*-1\r\n", "  \n", "PING\r\n",
+				"a 'b c' \"\\x00\"\n"}).Draw(t, "line")...)
 		case 1:
-			b = append(b, rapid.SampledFrom([]string{"*x\r\n", "*1\r\n$5\r\nabc", "'\r\n", "*1\r\n*1\r\n", "$3\r\n", "*99\r\n"}).Draw(t, "bad")...)
+			b = append(b, rapid.SampledFrom([]string{"*x\r\n", "*1\r\n$5\r\nabc", "'\r\n", "*1\r\n*1\r\n", "$3\r\n",
+				"*99\r\n"}).Draw(t, "bad")...)
 		default:
 			n := rapid.IntRange(1, 5).Draw(t, "arguments")
 			b = AppendArray(b, n)
 			for range n {
 				if rapid.IntRange(0, 3).Draw(t, "type") == 0 {
-					b = append(b, rapid.SampledFrom([]string{"$-1\r\n", "_\r\n", "+x y\r\n", ":12\r\n", "#t\r\n", "=6\r\ntxt:\r\n\r\n", ",1.5\r\n", "(7\r\n"}).Draw(t, "argument")...)
+					b = append(b, rapid.SampledFrom([]string{"$-1\r\n", "_\r\n", "+x y\r\n", ":12\r\n", "#t\r\n",
+						"=6\r\ntxt:\r\n\r\n", ",1.5\r\n", "(7\r\n"}).Draw(t, "argument")...)
 				} else {
 					b = AppendBulk(b, rapid.SliceOfN(rapid.Byte(), 0, 40).Draw(t, "bulk"))
 				}
@@ -420,7 +426,9 @@ func cut(t *rapid.T, l Limits, in string) outcome {
 func TestReader_AnyCutGivesTheSame(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		in := stream(t)
-		l := Limits{Args: rapid.SampledFrom([]int{0, 3}).Draw(t, "args"), Command: rapid.SampledFrom([]int{0, 60}).Draw(t, "command")}
+		l := Limits{
+			Args: rapid.SampledFrom([]int{0, 3}).Draw(t, "args"), Command: rapid.SampledFrom([]int{0, 60}).Draw(t, "command"),
+		}
 		whole := read(l, in, len(in))
 		if got := read(l, in, 1); !got.equal(whole) {
 			t.Fatalf("%q byte by byte: %+v, whole: %+v", in, got, whole)

@@ -169,7 +169,8 @@ func (s *scanner) aggregate(kind byte, text []byte) error {
 		each = 2
 	}
 	if n > int64(MaxElements-s.frames)/each {
-		return fmt.Errorf("%w: %s of %d elements, the limit of a reply is %d frames", ErrReplyLimit, printByte(kind), n, MaxElements)
+		return fmt.Errorf("%w: %s of %d elements, the limit of a reply is %d frames",
+			ErrReplyLimit, printByte(kind), n, MaxElements)
 	}
 	if n == 0 {
 		return nil

@@ -164,7 +164,9 @@ func TestValue_Get(t *testing.T) {
 			}
 		}
 	}
-	for _, in := range []string{"*3\r\n+a\r\n+b\r\n+c\r\n", "~2\r\n+a\r\n+b\r\n", ">2\r\n+a\r\n+b\r\n", "*-1\r\n", "+a\r\n"} {
+	for _, in := range []string{
+		"*3\r\n+a\r\n+b\r\n+c\r\n", "~2\r\n+a\r\n+b\r\n", ">2\r\n+a\r\n+b\r\n", "*-1\r\n", "+a\r\n",
+	} {
 		v, _, err := Parse([]byte(in))
 		if got, ok := v.Get("a"); ok || err != nil {
 			t.Errorf("Get(a) of %v = %v, error %v, want none", v, got, err)
@@ -178,7 +180,8 @@ func TestValue_Accessors(t *testing.T) {
 		v, _, err := Parse([]byte(in))
 		gotB, gotBOK := v.Bool()
 		gotF, gotFOK := v.Float()
-		if err != nil || v.IsNull() != null || v.IsError() != isErr || gotBOK != bOK || bOK && gotB != b || gotFOK != fOK || gotF != fl {
+		if err != nil || v.IsNull() != null || v.IsError() != isErr || gotBOK != bOK || bOK && gotB != b ||
+			gotFOK != fOK || gotF != fl {
 			t.Errorf("%q: null %v, error %v, bool %v %v, float %v %v", in, v.IsNull(), v.IsError(), gotB, gotBOK, gotF, gotFOK)
 		}
 	}
@@ -385,7 +388,8 @@ func TestDecoder_Skip(t *testing.T) {
 	}
 }
 
-// TestDecoder_ValuesStay: replies that are skipped make room for others, but not in the memory of those that were returned.
+// TestDecoder_ValuesStay: replies that are skipped make room for others, but not in the memory of those that were
+// returned.
 func TestDecoder_ValuesStay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var d Decoder

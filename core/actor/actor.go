@@ -63,17 +63,21 @@ type Kind uint16
 
 // The kinds that the runner and the simulator's scheduler send themselves.
 const (
-	Start         Kind = iota + 1 // first event of every actor
-	Tick                          // a timer fired; Token is the timer's
-	BarrierDone                   // a barrier completed; Token is the barrier's, Err its failure
-	Input                         // bytes from the connection; Body is a []byte, which nobody modifies any more
-	Sent                          // Token bytes of the session's output have been written to the connection
-	Closed                        // the connection is closed; Err is the reason, nil for an orderly close by the peer
-	Stop                          // the node is shutting down: finish what is in flight, accept nothing new
-	Received                      // a message from another node; Token is its index, Body a []byte that nobody modifies any more
-	PeerLost                      // the connection to the node with index Token broke; a hint, which may be late, wrong or missing
-	PeerUnreached                 // the node with index Token can't be reached; Err says why, nil: it can, again. The reporter is told
-	Undelivered                   // a message to the node with index Token was dropped, because too many wait for it
+	Start       Kind = iota + 1 // first event of every actor
+	Tick                        // a timer fired; Token is the timer's
+	BarrierDone                 // a barrier completed; Token is the barrier's, Err its failure
+	Input                       // bytes from the connection; Body is a []byte, which nobody modifies any more
+	Sent                        // Token bytes of the session's output have been written to the connection
+	Closed                      // the connection is closed; Err is the reason, nil for an orderly close by the peer
+	Stop                        // the node is shutting down: finish what is in flight, accept nothing new
+	// Received is a message from another node; Token is its index, Body a []byte that nobody modifies any more.
+	Received
+	// PeerLost says that the connection to the node with index Token broke; a hint, which may be late, wrong or missing.
+	PeerLost
+	// PeerUnreached says that the node with index Token can't be reached; Err says why, nil: it can, again. The reporter
+	// is told.
+	PeerUnreached
+	Undelivered // a message to the node with index Token was dropped, because too many wait for it
 )
 
 // Event is an input of an actor.
@@ -182,7 +186,9 @@ func (e *Effects) Reset() {
 	clear(e.Barriers)
 	clear(e.Tells)
 	clear(e.Sends)
-	*e = Effects{Barriers: e.Barriers[:0], Tells: e.Tells[:0], Sends: e.Sends[:0], Output: e.Output[:0], Timers: e.Timers[:0]}
+	*e = Effects{
+		Barriers: e.Barriers[:0], Tells: e.Tells[:0], Sends: e.Sends[:0], Output: e.Output[:0], Timers: e.Timers[:0],
+	}
 }
 
 // Tell is an event for an actor of the same node, which may be the sender itself.

@@ -136,13 +136,13 @@ func (c *Copy) Step() (more bool, err error) {
 	return false, nil
 }
 
-// alone returns the identity of a copy that lives on beside the original, without the other nodes of its cluster. What the log says
-// of them no longer counts: that has to be of earlier terms than all that the copy will say of its own.
+// alone returns the identity of a copy that lives on beside the original, without the other nodes of its cluster. What
+// the log says of them no longer counts: that has to be of earlier terms than all that the copy will say of its own.
 func (c *Copy) alone() (core.Identity, error) {
 	id := c.Identity
 	id.Node = c.o.Node
-	// If a node of the lost cluster comes back, it is a stranger. But positions that consumers have stored must go on being valid, and
-	// name the cluster by its first bytes: see [event.ClusterOf].
+	// If a node of the lost cluster comes back, it is a stranger. But positions that consumers have stored must go on
+	// being valid, and name the cluster by its first bytes: see [event.ClusterOf].
 	copy(id.Cluster[4:], c.o.Node[4:])
 	if !c.grown && !id.HasPeers() {
 		return id.Alone(id.RestoredAt()), nil
@@ -154,7 +154,8 @@ func (c *Copy) alone() (core.Identity, error) {
 			return id, err
 		}
 		st.Term = c.term
-		if err := vfs.WriteFile(c.to, inspect.StatePath(b), segment.EncodeState(segment.Seed(id.Salt, b, 0), st.State)); err != nil {
+		if err := vfs.WriteFile(c.to, inspect.StatePath(b),
+			segment.EncodeState(segment.Seed(id.Salt, b, 0), st.State)); err != nil {
 			return id, err
 		}
 	}
@@ -209,7 +210,8 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 		return 0, nil, err
 	}
 	if !slices.Equal(accepted, c.accepted) {
-		return 0, fmt.Errorf("the older backup may have entries of bucket %d that the store has given up: repair it from there, or back up to a new directory", id), nil
+		return 0, fmt.Errorf("the older backup may have entries of bucket %d that the store has given up: "+
+			"repair it from there, or back up to a new directory", id), nil
 	}
 	crc, ok, err := inspect.FrameCRC(c.to, c.Identity, id, old.Commit)
 	if err != nil || !ok {
@@ -219,9 +221,11 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 	switch {
 	case err != nil || ok && crc == now:
 	case c.Identity.HasPeers(): // what a follower had not synced yet, it may lose
-		why = fmt.Errorf("the older backup has entry %d of bucket %d, which this node lacks: wait until it has caught up with the others, or back up to a new directory", old.Commit, id)
+		why = fmt.Errorf("the older backup has entry %d of bucket %d, which this node lacks: "+
+			"wait until it has caught up with the others, or back up to a new directory", old.Commit, id)
 	default:
-		why = fmt.Errorf("the older backup has entry %d of bucket %d, which the store has lost: repair it from there, or back up to a new directory", old.Commit, id)
+		why = fmt.Errorf("the older backup has entry %d of bucket %d, which the store has lost: "+
+			"repair it from there, or back up to a new directory", old.Commit, id)
 	}
 	return old.Commit, why, err
 }

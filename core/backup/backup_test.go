@@ -67,8 +67,10 @@ func entries(t *testing.T, fs vfs.FS) [][]segment.Entry {
 func samePrefix(t *testing.T, store, made [][]segment.Entry, least []uint64) {
 	t.Helper()
 	for i := range made {
-		if len(made[i]) < int(least[i]) || len(made[i]) > len(store[i]) || !reflect.DeepEqual(made[i], store[i][:len(made[i])]) {
-			t.Errorf("bucket %d: the copy has %d entries of %d, want the same and at least %d", i, len(made[i]), len(store[i]), least[i])
+		if len(made[i]) < int(least[i]) || len(made[i]) > len(store[i]) ||
+			!reflect.DeepEqual(made[i], store[i][:len(made[i])]) {
+			t.Errorf("bucket %d: the copy has %d entries of %d, want the same and at least %d",
+				i, len(made[i]), len(store[i]), least[i])
 		}
 	}
 }
@@ -96,7 +98,9 @@ func TestCopy_Restore(t *testing.T) {
 	samePrefix(t, entries(t, s.FS.Clone()), entries(t, restored), s.Commits())
 	old, _, err := core.ReadIdentity(s.FS)
 	id, _, err2 := core.ReadIdentity(restored)
-	if err = errors.Join(err, err2); err != nil || id.Node != (uuid.UUID{1}) || id.Cluster == old.Cluster || event.ClusterOf(id.Cluster) != event.ClusterOf(old.Cluster) || !id.Same(old) {
+	err = errors.Join(err, err2)
+	if err != nil || id.Node != (uuid.UUID{1}) || id.Cluster == old.Cluster ||
+		event.ClusterOf(id.Cluster) != event.ClusterOf(old.Cluster) || !id.Same(old) {
 		t.Errorf("identity %+v of a copy of %+v, %v", id, old, err)
 	}
 	if _, err := backup.New(out, restored, backup.Options{Node: uuid.UUID{2}}); !errors.Is(err, backup.ErrNotEmpty) {
@@ -115,7 +119,8 @@ func TestCopy_Incomplete(t *testing.T) {
 			err = core.WriteIdentity(s.FS, id)
 		}
 		run(t, s.FS, out, backup.Options{}, nil)
-		if got, _, readErr := core.ReadIdentity(out); err != nil || readErr != nil || !got.Same(id) || got.Node != id.Node || got.Complete != complete {
+		got, _, readErr := core.ReadIdentity(out)
+		if err != nil || readErr != nil || !got.Same(id) || got.Node != id.Node || got.Complete != complete {
 			t.Errorf("identity %+v, want %+v; %v, %v", got, id, err, readErr)
 		}
 	}
@@ -206,7 +211,8 @@ func TestCopy_KnowsMore(t *testing.T) {
 	run(t, s.FS, out, backup.Options{}, nil)
 	want := entries(t, out.Clone())
 	fs := s.FS.Clone()
-	if err := errors.Join(s.Close(), vfs.WriteFile(fs, inspect.StatePath(0), state), fs.FlipBit(inspect.SegmentPath(0, 1), 22, 0)); err != nil {
+	if err := errors.Join(s.Close(), vfs.WriteFile(fs, inspect.StatePath(0), state),
+		fs.FlipBit(inspect.SegmentPath(0, 1), 22, 0)); err != nil {
 		t.Fatal(err)
 	}
 	if b := run(t, fs, out, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || !b.Damage[0].Right {
@@ -243,7 +249,8 @@ func TestCopy_Damage(t *testing.T) {
 	samePrefix(t, whole, entries(t, out.Clone()), s.Commits())
 
 	fresh := vfs.NewMem(vfs.MemOptions{})
-	if b := run(t, fs, fresh, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || b.Damage[0].File != last || b.Damage[0].Right {
+	if b := run(t, fs, fresh, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || b.Damage[0].File != last ||
+		b.Damage[0].Right {
 		t.Errorf("without one: %+v", b)
 	}
 
@@ -284,9 +291,13 @@ func TestCopy_Replaced(t *testing.T) {
 		last, err = segment.DecodeFrame(seed, data[off:])
 	}
 	index := last.Entry.Index
-	other, _ := segment.AppendFrame(append([]byte(nil), data[:off]...), seed, last.PrevCRC, segment.Entry{Kind: segment.Empty, Term: last.Entry.Term, Index: index})
+	other, _ := segment.AppendFrame(append([]byte(nil), data[:off]...), seed, last.PrevCRC, segment.Entry{
+		Kind: segment.Empty, Term: last.Entry.Term, Index: index,
+	})
 	state := segment.EncodeState(segment.Seed(id.Salt, 0, 0), segment.State{Term: last.Entry.Term, Commit: index - 1})
-	if err = errors.Join(err, vfs.WriteFile(out, name, other), vfs.WriteFile(out, inspect.StatePath(0), state), s.Append(20, 0), s.SaveCommits()); err != nil {
+	err = errors.Join(err, vfs.WriteFile(out, name, other), vfs.WriteFile(out, inspect.StatePath(0), state),
+		s.Append(20, 0), s.SaveCommits())
+	if err != nil {
 		t.Fatal(err)
 	}
 	fs := s.FS.Clone()
@@ -304,8 +315,8 @@ func TestCopy_Replaced(t *testing.T) {
 	}
 }
 
-// TestCopy_RestoredFromCluster: a restored copy of one node of several goes on alone. Each of its buckets begins in a higher term
-// than all that the log says of members.
+// TestCopy_RestoredFromCluster: a restored copy of one node of several goes on alone. Each of its buckets begins in a
+// higher term than all that the log says of members.
 func TestCopy_RestoredFromCluster(t *testing.T) {
 	s := newStore(t)
 	_, err := s.Change([]byte("another node"))
@@ -328,7 +339,8 @@ func TestCopy_RestoredFromCluster(t *testing.T) {
 			t.Errorf("the identity is %+v, %v", id, err)
 		}
 		for b := range id.Buckets {
-			if st, err := inspect.ReadState(out, id, event.BucketID(b)); err != nil || st.Term != 7 || st.Commit != s.Commits()[b] {
+			st, err := inspect.ReadState(out, id, event.BucketID(b))
+			if err != nil || st.Term != 7 || st.Commit != s.Commits()[b] {
 				t.Errorf("bucket %d begins with %+v, %v, and %d entries are committed", b, st, err, s.Commits()[b])
 			}
 		}

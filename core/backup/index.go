@@ -12,8 +12,9 @@ import (
 	"sierradb/vfs"
 )
 
-// copyIndex copies the index files of a bucket, so that a server that opens the copy need not read all of its log. It needs
-// no others than those of the original, and can do without any: they never change, but a server may merge them meanwhile.
+// copyIndex copies the index files of a bucket, so that a server that opens the copy need not read all of its log. It
+// needs no others than those of the original, and can do without any: they never change, but a server may merge them
+// meanwhile.
 func (c *Copy) copyIndex(b event.BucketID) error {
 	dir := core.BucketDir(b)
 	has := func(fs vfs.FS) ([]string, error) {

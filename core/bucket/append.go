@@ -111,7 +111,8 @@ func (b *Bucket) Unwrite(first uint64) error {
 func (b *Bucket) validate(entries []segment.Entry) (commit uint64, err error) {
 	first := entries[0].Index
 	if first <= b.applied || first > b.lastIndex+1 {
-		return 0, fmt.Errorf("entry %d does not continue a log that ends at %d and is applied to %d", first, b.lastIndex, b.applied)
+		return 0, fmt.Errorf("entry %d does not continue a log that ends at %d and is applied to %d",
+			first, b.lastIndex, b.applied)
 	}
 	term, _ := b.Term(first - 1)
 	for i, e := range entries {
@@ -123,7 +124,8 @@ func (b *Bucket) validate(entries []segment.Entry) (commit uint64, err error) {
 		case !e.Kind.Known():
 			return 0, fmt.Errorf("entry %d: its kind %d is unknown", e.Index, e.Kind)
 		case len(e.Data) > b.DataMax():
-			return 0, fmt.Errorf("entry %d: %w: its data may have %d bytes, got %d", e.Index, event.ErrTooLarge, b.DataMax(), len(e.Data))
+			return 0, fmt.Errorf("entry %d: %w: its data may have %d bytes, got %d",
+				e.Index, event.ErrTooLarge, b.DataMax(), len(e.Data))
 		}
 		term = e.Term
 		if e.Kind != segment.Transaction {
@@ -300,7 +302,8 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 func (b *Bucket) roll() (*logFile, error) {
 	if b.several() && slices.ContainsFunc(b.suspects, func(n int32) bool { return n > 0 }) {
 		// Its table would be another one than on other nodes, and all behind it would stand elsewhere.
-		return nil, errors.New("no segment can begin while events of this node may be lost: a new start gets them from the others")
+		return nil,
+			errors.New("no segment can begin while events of this node may be lost: a new start gets them from the others")
 	}
 	number := uint64(len(b.segs)) + 1
 	var s *logFile
@@ -326,7 +329,9 @@ func (b *Bucket) header(s *logFile) segment.Header {
 	h := segment.Header{Seed: s.seed, Number: s.number, Base: b.lastIndex + 1, PrevTerm: b.lastTerm, PrevCRC: b.lastCRC}
 	for p, n := range b.nextSequences {
 		if unsure := b.suspect(event.PartitionID(p)); n > 0 || unsure {
-			h.NextSequences = append(h.NextSequences, segment.NextSequence{Partition: event.PartitionID(p), Sequence: n, Unsure: unsure})
+			h.NextSequences = append(h.NextSequences, segment.NextSequence{
+				Partition: event.PartitionID(p), Sequence: n, Unsure: unsure,
+			})
 		}
 	}
 	return h

@@ -115,7 +115,9 @@ type feed struct {
 }
 
 func newFeed(streams int) *feed {
-	f := &feed{placed: make([]event.Assigned, 1), bufs: make([][]byte, 64), distance: 1, versions: make([]event.Version, streams)}
+	f := &feed{
+		placed: make([]event.Assigned, 1), bufs: make([][]byte, 64), distance: 1, versions: make([]event.Version, streams),
+	}
 	for i := range streams {
 		name := fmt.Sprintf("stream-%d", i)
 		f.keys = append(f.keys, event.StreamKey{Key: route.KeyOf(name), ID: name})

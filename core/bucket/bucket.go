@@ -92,9 +92,10 @@ type Bucket struct {
 	changes    []segment.Entry // changes of members among the applied entries
 	grown      bool            // the log changes the members of the Raft group
 
-	index    *index.Index
-	covered  uint64 // the last entry that index files had when the bucket was opened, if the log is read again all the same
-	unsealed int64  // bytes of the entries whose events the table in memory has
+	index *index.Index
+	// covered is the last entry that index files had when the bucket was opened, if the log is read again all the same.
+	covered  uint64
+	unsealed int64 // bytes of the entries whose events the table in memory has
 
 	// What is damaged. Without holes, indexHoles and suspects are nil.
 	holes      []event.Hole // entries that recovery stepped over, in the order of the log
@@ -143,7 +144,8 @@ type Report struct {
 // a *event.DamageError; nothing on disk has changed then.
 func Open(fs vfs.FS, dir string, o Options) (*Bucket, error) {
 	if o.SegmentSize < segment.SizeMin || o.SegmentSize > segment.SizeMax {
-		return nil, fmt.Errorf("%w: segment size must be %d to %d bytes, got %d", event.ErrInvalid, segment.SizeMin, int64(segment.SizeMax), o.SegmentSize)
+		return nil, fmt.Errorf("%w: segment size must be %d to %d bytes, got %d",
+			event.ErrInvalid, segment.SizeMin, int64(segment.SizeMax), o.SegmentSize)
 	}
 	if o.Partitions < 1 || o.Partitions > 1<<16 {
 		return nil, fmt.Errorf("%w: partition count must be 1 to 65536, got %d", event.ErrInvalid, o.Partitions)
@@ -355,13 +357,17 @@ func (b *Bucket) Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Posi
 // StreamPositions appends to dst the positions of the events of a stream with versions from to
 // to: at most limit, in ascending order or, if reverse is set, in descending order. They end
 // before the first event that is lost in a hole, and the error names that.
-func (b *Bucket) StreamPositions(dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool) (_ []segment.Position, err error) {
+func (b *Bucket) StreamPositions(
+	dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
+) (_ []segment.Position, err error) {
 	b.locations, err = b.index.Stream(b.locations[:0], p, key, from, to, limit, reverse)
 	return b.positions(dst), err
 }
 
 // PartitionPositions does the same for the sequences of a partition.
-func (b *Bucket) PartitionPositions(dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool) (_ []segment.Position, err error) {
+func (b *Bucket) PartitionPositions(
+	dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
+) (_ []segment.Position, err error) {
 	b.locations, err = b.index.Partition(b.locations[:0], p, from, to, limit, reverse)
 	return b.positions(dst), err
 }
@@ -371,7 +377,9 @@ func (b *Bucket) SortStreams(n int) bool { return b.index.SortStreams(n) }
 
 // Streams appends to dst the next streams behind one whose ids begin with prefix, in the order of ids and then
 // keys, with their last versions: at most limit. SortStreams must have returned true, with nothing applied since.
-func (b *Bucket) Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error) {
+func (b *Bucket) Streams(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+) ([]event.StreamEnd, error) {
 	return b.index.Streams(dst, prefix, after, limit)
 }
 

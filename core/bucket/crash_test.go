@@ -149,7 +149,8 @@ func everyOperation(t tester) {
 				cut.PowerCut(r, vfs.CutMode(mode))
 				// A crash in recovery, then power goes again.
 				until(func() {
-					b, err := bucket.Open(vfs.Inject(cut, vfs.On().Crash(r.Range(1, 40), vfs.Moment(r.Intn(3)), crashed{})), dir, options)
+					b, err := bucket.Open(vfs.Inject(cut, vfs.On().Crash(r.Range(1, 40), vfs.Moment(r.Intn(3)), crashed{})), dir,
+						options)
 					if err == nil {
 						b.Close()
 					}

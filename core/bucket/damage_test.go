@@ -79,7 +79,8 @@ func checkAround(t tester, b *bucket.Bucket, log []segment.Entry) (lost []uint64
 		next := int(b.NextSequence(p))
 		lostHere := slices.ContainsFunc(all, func(n numbered) bool { return n.gone })
 		if lostHere && hole == nil || next > len(all) || next < len(all) && !atEnd {
-			t.Fatalf("partition %d has %d events, some lost: %v; the bucket goes on with %d, hole %v, at its end: %v", p, len(all), lostHere, next, hole, atEnd)
+			t.Fatalf("partition %d has %d events, some lost: %v; the bucket goes on with %d, hole %v, at its end: %v",
+				p, len(all), lostHere, next, hole, atEnd)
 		}
 		for from := range all {
 			pos, err := b.PartitionPositions(nil, p, uint64(from), event.NoVersion, 1<<20, false)
@@ -89,7 +90,8 @@ func checkAround(t tester, b *bucket.Bucket, log []segment.Entry) (lost []uint64
 			}
 			at, ok, err := b.Find(all[from].ID, p, false)
 			if all[from].gone && (ok || !errors.Is(err, event.ErrDamaged)) || !all[from].gone && (!ok || err != nil) {
-				t.Fatalf("event %s of partition %d, lost: %v, is found at %s: %v, %v", all[from].ID, p, all[from].gone, where(at), ok, err)
+				t.Fatalf("event %s of partition %d, lost: %v, is found at %s: %v, %v",
+					all[from].ID, p, all[from].gone, where(at), ok, err)
 			}
 		}
 		if _, ok, err := b.Find(uuid.UUID{9, byte(p)}, p, false); ok || (err != nil) != (hole != nil) {

@@ -122,7 +122,8 @@ func (m *machine) reopen(t *rapid.T) {
 		t.Fatalf("state is %+v; %+v was synced and then %+v written", st, m.saved, m.tried)
 	}
 	if st.Commit < m.saved.Commit || st.Commit > max(m.commit, m.named) || m.b.Applied() != st.Commit {
-		t.Fatalf("commit is %d, applied %d; %d was synced, %d is committed", st.Commit, m.b.Applied(), m.saved.Commit, m.commit)
+		t.Fatalf("commit is %d, applied %d; %d was synced, %d is committed",
+			st.Commit, m.b.Applied(), m.saved.Commit, m.commit)
 	}
 	if n := uint64(len(m.b.Unapplied())); n != m.b.LastIndex()-m.b.Applied() {
 		t.Fatalf("the tail has %d entries, the log %d above the %d applied", n, m.b.LastIndex(), m.b.Applied())

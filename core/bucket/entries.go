@@ -21,7 +21,9 @@ func (b *Bucket) Entry(i uint64) (segment.Entry, error) {
 	}
 	e, _, err := s.reader.ReadFrame(off, nil)
 	if err == nil && e.Index != i {
-		err = &event.DamageError{File: s.reader.Name(), Offset: off, Reason: fmt.Sprintf("entry %d stands where %d is expected", e.Index, i)}
+		err = &event.DamageError{
+			File: s.reader.Name(), Offset: off, Reason: fmt.Sprintf("entry %d stands where %d is expected", e.Index, i),
+		}
 	}
 	if err == nil && i < s.known {
 		b.behind = place{i + 1, s, off + segment.FrameSize(len(e.Data))}
@@ -79,12 +81,16 @@ func (b *Bucket) locate(i uint64) (*logFile, int64, error) {
 // search finds the frame of entry i behind one that is damaged.
 func (b *Bucket) search(scan *segment.Scanner, damaged place, i uint64) (*logFile, int64, error) {
 	s, off := damaged.file, int64(0)
-	_, err := scan.Search(damaged.off, func(_ int64, index uint64) bool { return index == i }, func(at int64, _ segment.Frame) bool {
+	_, err := scan.Search(damaged.off, func(_ int64, index uint64) bool {
+		return index == i
+	}, func(at int64, _ segment.Frame) bool {
 		off = at
 		return false
 	})
 	if err == nil && off == 0 {
-		err = &event.DamageError{File: s.reader.Name(), Offset: damaged.off, Reason: fmt.Sprintf("entry %d is not found behind it", i)}
+		err = &event.DamageError{
+			File: s.reader.Name(), Offset: damaged.off, Reason: fmt.Sprintf("entry %d is not found behind it", i),
+		}
 	}
 	return s, off, err
 }
@@ -115,7 +121,8 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 				break
 			}
 			from := len(dst)
-			dst, _ = s.reader.ReadFrames(dst, off, min(maxBytes, readMax, s.end-off), i, min(hi, s.known)-1) // the last frame may not fit
+			// The last frame may not fit.
+			dst, _ = s.reader.ReadFrames(dst, off, min(maxBytes, readMax, s.end-off), i, min(hi, s.known)-1)
 			if len(dst) == from {
 				break
 			}

@@ -227,7 +227,10 @@ func TestRoll_Boundary(t *testing.T) {
 		add(half - segment.FrameHead + d)
 	}
 	add(0)
-	if err := b.Append([]segment.Entry{{Kind: segment.ConfChange, Term: 1, Index: uint64(len(log) + 1), Data: make([]byte, most+1)}}); !errors.Is(err, event.ErrTooLarge) {
+	err := b.Append([]segment.Entry{
+		{Kind: segment.ConfChange, Term: 1, Index: uint64(len(log) + 1), Data: make([]byte, most+1)},
+	})
+	if !errors.Is(err, event.ErrTooLarge) {
 		t.Fatalf("one byte more than DataMax: %v", err)
 	}
 }
@@ -235,7 +238,9 @@ func TestRoll_Boundary(t *testing.T) {
 // TestFailedReads: errors of the disk in recovery name the file and are not
 // taken for the end of the log.
 func TestFailedReads(t *testing.T) {
-	for _, kind := range []vfs.OpKind{vfs.OpRead, vfs.OpSize, vfs.OpEvict, vfs.OpSync, vfs.OpSyncDir, vfs.OpOpen, vfs.OpList, vfs.OpTruncate, vfs.OpRemove} {
+	for _, kind := range []vfs.OpKind{
+		vfs.OpRead, vfs.OpSize, vfs.OpEvict, vfs.OpSync, vfs.OpSyncDir, vfs.OpOpen, vfs.OpList, vfs.OpTruncate, vfs.OpRemove,
+	} {
 		for n := 1; ; n++ {
 			fs, _, log := written(t, 12, 12, 500, true)
 			data, _ := fs.ReadFile(seg3)

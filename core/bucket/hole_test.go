@@ -49,8 +49,8 @@ func TestReserve_Hole(t *testing.T) {
 	}
 }
 
-// TestHole_Terms loses entries in the middle of a log whose term changes there, or doesn't. Nobody can tell the terms of lost
-// entries then: a leader that guessed would take a follower's old entry for the one that was committed.
+// TestHole_Terms loses entries in the middle of a log whose term changes there, or doesn't. Nobody can tell the terms
+// of lost entries then: a leader that guessed would take a follower's old entry for the one that was committed.
 func TestHole_Terms(t *testing.T) {
 	for _, next := range []uint64{1, 2} { // term of the entries from 4 on
 		fs := vfs.NewMem(vfs.MemOptions{})
@@ -83,8 +83,8 @@ func TestHole_Terms(t *testing.T) {
 	}
 }
 
-// TestHole_Second: the only event of a partition is lost behind another hole. Whoever has read up to the place between them hears of it,
-// and the partition takes no appends, even if the first hole is given up.
+// TestHole_Second: the only event of a partition is lost behind another hole. Whoever has read up to the place between
+// them hears of it, and the partition takes no appends, even if the first hole is given up.
 func TestHole_Second(t *testing.T) {
 	for _, accept := range []bool{false, true} {
 		for seed := uint64(0); ; seed++ {
@@ -119,7 +119,8 @@ func secondHole(t *testing.T, seed uint64, accept bool) (found bool) {
 	must(t, b.Close())
 	if accept {
 		accepted := segment.Accepted{{First: 2, Last: 2}}
-		must(t, vfs.WriteFile(fs, dir+"/"+bucket.AcceptedName, segment.EncodeAccepted(segment.Seed(salt, options.Bucket, 0), accepted)))
+		must(t, vfs.WriteFile(fs, dir+"/"+bucket.AcceptedName,
+			segment.EncodeAccepted(segment.Seed(salt, options.Bucket, 0), accepted)))
 	}
 	for _, i := range []int{1, 3} {
 		must(t, fs.Corrupt(seg1, offsetOf(t, fs, log[i])+30, make([]byte, 20)))

@@ -21,7 +21,8 @@ const (
 	indexInMemory                     // from the log, and all of it stays in memory: only then it can tell what is lost
 )
 
-// errIndexUnfit says that the index files don't go with the log, or that the log is damaged and the index isn't in memory.
+// errIndexUnfit says that the index files don't go with the log, or that the log is damaged and the index isn't in
+// memory.
 var errIndexUnfit = errors.New("the index does not fit the log")
 
 func (b *Bucket) indexOptions() index.Options {
@@ -59,8 +60,9 @@ func (r *recovery) openIndex() error {
 	return nil
 }
 
-// skipIndexed lets recovery begin behind the entries that the index files have. They say what the log has up to there; its
-// last frame and the names of the segments show that it is the same log. What is damaged there is found when it is read.
+// skipIndexed lets recovery begin behind the entries that the index files have. They say what the log has up to there;
+// its last frame and the names of the segments show that it is the same log. What is damaged there is found when it is
+// read.
 //
 // A reader that changes nothing is there to find damage, so it reads everything.
 func (r *recovery) skipIndexed() error {
@@ -125,8 +127,8 @@ func (r *recovery) skipIndexed() error {
 	return nil
 }
 
-// checkEnds compares the last entry of each index file with the log, since a file can be one of another history: a backup that was
-// interrupted may leave it. An entry that is damaged says nothing.
+// checkEnds compares the last entry of each index file with the log, since a file can be one of another history: a
+// backup that was interrupted may leave it. An entry that is damaged says nothing.
 func (b *Bucket) checkEnds() error {
 	ends, segments := b.index.Ends()
 	for i, end := range ends {
@@ -141,8 +143,8 @@ func (b *Bucket) checkEnds() error {
 	return nil
 }
 
-// beginsAs says whether the header of a segment is whole and says what the index knows of it. So files that were exchanged,
-// cut to nothing or brought from elsewhere are found at once.
+// beginsAs says whether the header of a segment is whole and says what the index knows of it. So files that were
+// exchanged, cut to nothing or brought from elsewhere are found at once.
 func (s *logFile) beginsAs(known index.Segment) (bool, error) {
 	b := make([]byte, known.Start)
 	if n, err := s.file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
@@ -166,8 +168,8 @@ func (b *Bucket) endIndexed() error {
 	return nil
 }
 
-// Finish prepares for an orderly end, so that the next start has little to read: events that are only in memory are written to
-// index files, unless another goroutine is writing one, and the space reserved behind the log is given back.
+// Finish prepares for an orderly end, so that the next start has little to read: events that are only in memory are
+// written to index files, unless another goroutine is writing one, and the space reserved behind the log is given back.
 func (b *Bucket) Finish() error {
 	if b.failed != nil || b.opts.ReadOnly {
 		return nil
@@ -178,8 +180,8 @@ func (b *Bucket) Finish() error {
 	return errors.Join(b.flushSealed(), b.releaseReserved())
 }
 
-// sealedMax is how many sealed tables may wait in memory while recovery reads a log that has no index files. What waits at the
-// end is written when clients are served.
+// sealedMax is how many sealed tables may wait in memory while recovery reads a log that has no index files. What waits
+// at the end is written when clients are served.
 const sealedMax = 2
 
 func (b *Bucket) flushSealed() error {
@@ -223,14 +225,15 @@ func (b *Bucket) sealIndex() {
 // are chained, so their bytes are the same; they stand in the same places if the segments begin as they did.
 func (b *Bucket) isAsIndexed() bool {
 	c := b.index.Sealed()
-	return b.appliedCRC == c.CRC && slices.EqualFunc(b.segs[:b.appliedSeg+1], c.Segments, func(s *logFile, known index.Segment) bool {
-		return s.base == known.Base && s.start == known.Start
-	})
+	return b.appliedCRC == c.CRC &&
+		slices.EqualFunc(b.segs[:b.appliedSeg+1], c.Segments, func(s *logFile, known index.Segment) bool {
+			return s.base == known.Base && s.start == known.Start
+		})
 }
 
-// NextIndexJob returns work on index files that is to be done, nil if there is none. merges says whether that may be something
-// that can wait: files are merged, and one that is damaged is made anew. Another goroutine can do it; then it is given back
-// with IndexJobDone.
+// NextIndexJob returns work on index files that is to be done, nil if there is none. merges says whether that may be
+// something that can wait: files are merged, and one that is damaged is made anew. Another goroutine can do it; then it
+// is given back with IndexJobDone.
 func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	if b.failed != nil || b.opts.ReadOnly {
 		return nil

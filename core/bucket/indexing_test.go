@@ -43,9 +43,9 @@ func doJobs(b *bucket.Bucket) (n int, errs error) {
 	return n, errs
 }
 
-// TestIndex_MadeAnew damages a block of each index file. Lookups fail with the file's name, and work again once the file was
-// made anew from the log, with more and smaller files if there is no room for all in one table. Entries without events end
-// the log.
+// TestIndex_MadeAnew damages a block of each index file. Lookups fail with the file's name, and work again once the
+// file was made anew from the log, with more and smaller files if there is no room for all in one table. Entries
+// without events end the log.
 func TestIndex_MadeAnew(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
 	b := open(t, fs)
@@ -83,7 +83,8 @@ func TestIndex_MadeAnew(t *testing.T) {
 		}
 		checkReads(t, b, log)
 		made := indexFiles(t, fs)
-		if tableEvents > len(log) && len(made) != 1 || tableEvents < len(log) && (len(made) < 2 || slices.Contains(made, files[0])) {
+		if tableEvents > len(log) && len(made) != 1 ||
+			tableEvents < len(log) && (len(made) < 2 || slices.Contains(made, files[0])) {
 			t.Errorf("with tables of %d events the index files are %v", tableEvents, made)
 		}
 		must(t, b.Close())
@@ -97,8 +98,8 @@ func TestIndex_MadeAnew(t *testing.T) {
 	}
 }
 
-// TestIndex_DamagedParts damages each block behind the records before a start. If the file still says what it covers, the start
-// does not read that again; if not, it does. In both cases everything can be read in the end.
+// TestIndex_DamagedParts damages each block behind the records before a start. If the file still says what it covers,
+// the start does not read that again; if not, it does. In both cases everything can be read in the end.
 func TestIndex_DamagedParts(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
@@ -162,7 +163,8 @@ func indexed(t *testing.T, seed uint64) (*vfs.Mem, []segment.Entry, bucket.Optio
 	return fs, log, o
 }
 
-// TestIndex_OfAnotherHistory: the first index file is one of a log that went on differently. An interrupted backup can leave such a file.
+// TestIndex_OfAnotherHistory: the first index file is one of a log that went on differently. An interrupted backup can
+// leave such a file.
 func TestIndex_OfAnotherHistory(t *testing.T) {
 	other, _, _ := indexed(t, 7)
 	fs, log, o := indexed(t, 8)

@@ -33,7 +33,8 @@ func (b *Bucket) Broken() string {
 	case b.applied > b.lastIndex:
 		return fmt.Sprintf("entry %d is applied, and %d is the last", b.applied, b.lastIndex)
 	case uint64(len(b.unapplied)-b.unappliedFrom) != b.lastIndex-b.applied:
-		return fmt.Sprintf("%d entries are to be applied between %d and %d", len(b.unapplied)-b.unappliedFrom, b.applied, b.lastIndex)
+		return fmt.Sprintf("%d entries are to be applied between %d and %d",
+			len(b.unapplied)-b.unappliedFrom, b.applied, b.lastIndex)
 	case len(b.terms) > 0 && b.terms[len(b.terms)-1].term != b.lastTerm:
 		return fmt.Sprintf("the last term is %d, or %+v", b.lastTerm, b.terms[len(b.terms)-1])
 	case n > 0 && b.segs[n-1].nextIndex() != b.lastIndex+1:

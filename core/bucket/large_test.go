@@ -54,7 +54,8 @@ func TestRecover_Large(t *testing.T) {
 		must(t, c.FlipBit(seg1, int64(off), uint8(r.Intn(8))))
 		b, err := bucket.Open(c, dir, o)
 		must(t, err)
-		if h := b.Holes(); len(h) != 1 || h[0].File != seg1 || h[0].Offset > int64(off) || h[0].First != h[0].Last && b.Frozen() == nil {
+		h := b.Holes()
+		if len(h) != 1 || h[0].File != seg1 || h[0].Offset > int64(off) || h[0].First != h[0].Last && b.Frozen() == nil {
 			t.Fatalf("byte %d is damaged: %+v", off, h)
 		}
 		checkAround(t, b, log)

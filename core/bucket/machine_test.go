@@ -66,7 +66,8 @@ func (d *disk) After(op vfs.Op) {
 
 func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 	m := &machine{t: t, ever: map[uint64][]segment.Entry{}, o: options}
-	m.o.SegmentSize = rapid.SampledFrom([]int64{segment.SizeMin, segment.SizeMin + 8, 3 * segment.SizeMin}).Draw(t, "segment")
+	m.o.SegmentSize = rapid.SampledFrom([]int64{segment.SizeMin, segment.SizeMin + 8, 3 * segment.SizeMin}).Draw(t,
+		"segment")
 	m.o.Voters = rapid.SampledFrom([]int{1, 3}).Draw(t, "voters")
 	m.o.TableEvents = rapid.SampledFrom([]int{0, 1, 6}).Draw(t, "events of a table")
 	m.fs = vfs.NewMem(vfs.MemOptions{
@@ -108,7 +109,9 @@ func TestBucket_Machine(t *testing.T) { machinetest.Run(t, startMachine) }
 func FuzzBucket(f *testing.F) { machinetest.Fuzz(f, startMachine) }
 
 // changes are the operations that change the disk; those that check use none.
-var changes = []vfs.OpKind{vfs.OpOpen, vfs.OpRemove, vfs.OpMkdir, vfs.OpSyncDir, vfs.OpWrite, vfs.OpTruncate, vfs.OpPreallocate, vfs.OpSync}
+var changes = []vfs.OpKind{
+	vfs.OpOpen, vfs.OpRemove, vfs.OpMkdir, vfs.OpSyncDir, vfs.OpWrite, vfs.OpTruncate, vfs.OpPreallocate, vfs.OpSync,
+}
 
 // trouble lets one of the next operations fail, or the process die at it.
 func (m *machine) trouble(t *rapid.T) {
@@ -118,10 +121,14 @@ func (m *machine) trouble(t *rapid.T) {
 		return
 	}
 	if rapid.Bool().Draw(t, "full") {
-		m.disk.trouble = vfs.On(vfs.OpWrite, vfs.OpPreallocate, vfs.OpOpen).Nth(n, vfs.Verdict{Err: vfs.ErrNoSpace, Short: rapid.IntRange(0, 3000).Draw(t, "short")})
+		m.disk.trouble = vfs.On(vfs.OpWrite, vfs.OpPreallocate, vfs.OpOpen).Nth(n, vfs.Verdict{
+			Err: vfs.ErrNoSpace, Short: rapid.IntRange(0, 3000).Draw(t, "short"),
+		})
 		return
 	}
-	m.disk.trouble = vfs.On(changes...).Nth(n, vfs.Verdict{Err: vfs.ErrIO, Short: rapid.IntRange(0, 3000).Draw(t, "short"), Drop: rapid.Bool().Draw(t, "drop")})
+	m.disk.trouble = vfs.On(changes...).Nth(n, vfs.Verdict{
+		Err: vfs.ErrIO, Short: rapid.IntRange(0, 3000).Draw(t, "short"), Drop: rapid.Bool().Draw(t, "drop"),
+	})
 }
 
 // fill leaves little room on the disk.
@@ -224,7 +231,8 @@ func (m *machine) write(t *rapid.T, batch []segment.Entry, bytes int64) {
 	for _, e := range batch {
 		m.ever[e.Index] = append(m.ever[e.Index], e)
 	}
-	promised := m.disk.trouble == nil && first == uint64(len(m.log))+1 && len(batch) <= m.room.entries && bytes <= m.room.bytes
+	promised := m.disk.trouble == nil && first == uint64(len(m.log))+1 && len(batch) <= m.room.entries &&
+		bytes <= m.room.bytes
 	alive, err := m.do(t, func() error { return m.b.Append(batch) })
 	switch {
 	case !alive:

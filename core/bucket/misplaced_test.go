@@ -70,16 +70,19 @@ func misplacedWrite(t tester, seeds uint64) {
 				t.Fatalf("seed %d: %s: entry %d is another one", seed, what, i+1)
 			}
 			if err != nil && !hit[uint64(i)+1] {
-				t.Fatalf("seed %d: %s: entry %d of %d is whole, and given up: %v; holes %+v, hit %v", seed, what, i+1, len(log), err, b.Holes(), hit)
+				t.Fatalf("seed %d: %s: entry %d of %d is whole, and given up: %v; holes %+v, hit %v",
+					seed, what, i+1, len(log), err, b.Holes(), hit)
 			}
 		}
 		must(t, b.Close())
-		rep, err := inspect.Verify(fs, core.Identity{Salt: salt, Buckets: 2, Partitions: partitions, SegmentSize: o.SegmentSize}, options.Bucket, nil)
+		rep, err := inspect.Verify(fs,
+			core.Identity{Salt: salt, Buckets: 2, Partitions: partitions, SegmentSize: o.SegmentSize}, options.Bucket, nil)
 		must(t, err)
 		for _, d := range rep.Damage {
 			for e := d.First; e <= d.Last && d.Segment > 0; e++ {
 				if !hit[e] {
-					t.Fatalf("seed %d: %s: entry %d of %d is whole, and verify says that it is damaged: %+v, hit %v", seed, what, e, len(log), rep.Damage, hit)
+					t.Fatalf("seed %d: %s: entry %d of %d is whole, and verify says that it is damaged: %+v, hit %v",
+						seed, what, e, len(log), rep.Damage, hit)
 				}
 			}
 		}
@@ -115,14 +118,15 @@ func TestDamage_MisplacedBesideAnother(t *testing.T) {
 	data = bytes.Clone(data)
 	for i, entry := range []int{5, 7} {
 		from, to := at[entry], at[entry+1]
-		must(t, errors.Join(fs.Corrupt(seg1, at[1]+int64(i)*200, data[from:to]), fs.Corrupt(seg1, from, make([]byte, to-from))))
+		must(t, errors.Join(fs.Corrupt(seg1, at[1]+int64(i)*200, data[from:to]),
+			fs.Corrupt(seg1, from, make([]byte, to-from))))
 	}
 	wholeEntries(t, fs, []bool{true, false, true, true, true, false, true, false, true})
 }
 
-// TestDamage_WentOnBehind lets the disk put entry 4 behind the end of the log, where a server found it at a start and went
-// on in term 2. An older entry 5 stands in its right place. A later start took that one, and cut the other (seed 760800
-// of the simulator).
+// TestDamage_WentOnBehind lets the disk put entry 4 behind the end of the log, where a server found it at a start and
+// went on in term 2. An older entry 5 stands in its right place. A later start took that one, and cut the other (seed
+// 760800 of the simulator).
 func TestDamage_WentOnBehind(t *testing.T) {
 	sizes := []int{900, 900, 900, 0, 0}
 	fs, at := separateWrites(t, sizes, nil)
@@ -178,7 +182,8 @@ func TestDamage_EndMisplaced(t *testing.T) {
 	before, _ := separateWrites(t, sizes[:4], nil)
 	older, err := before.ReadFile(state)
 	must(t, err)
-	must(t, errors.Join(fs.Corrupt(seg1, at[4], make([]byte, len(data)-int(at[4]))), fs.Corrupt(seg1, at[1]+200, bytes.TrimRight(end, "\x00")),
+	must(t, errors.Join(fs.Corrupt(seg1, at[4], make([]byte, len(data)-int(at[4]))),
+		fs.Corrupt(seg1, at[1]+200, bytes.TrimRight(end, "\x00")),
 		fs.Corrupt(state, 0, older)))
 	wholeEntries(t, fs, []bool{true, false, true, true, false, false, false})
 	b, err := bucket.Open(fs, dir, roomy())
@@ -187,7 +192,8 @@ func TestDamage_EndMisplaced(t *testing.T) {
 		t.Errorf("the bucket is frozen: %v, with holes %+v; expected one behind entry 4", b.Frozen(), holes)
 	}
 	must(t, b.Close())
-	rep, err := inspect.Verify(fs, core.Identity{Salt: salt, Buckets: 2, Partitions: partitions, SegmentSize: roomy().SegmentSize}, options.Bucket, nil)
+	rep, err := inspect.Verify(fs,
+		core.Identity{Salt: salt, Buckets: 2, Partitions: partitions, SegmentSize: roomy().SegmentSize}, options.Bucket, nil)
 	must(t, err)
 	if n := len(rep.Damage); n != 2 || rep.Damage[1].First != 5 {
 		t.Errorf("verify finds %+v, expected damage behind entry 4", rep.Damage)

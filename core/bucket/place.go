@@ -26,9 +26,9 @@ func beforeFrame(s *logFile, off int64) event.Place {
 	return event.Place{Segment: s.number, Offset: max(0, off-segment.FrameAlign), Item: math.MaxUint16}
 }
 
-// Behind returns the place behind the lost entries that an error is about, or false if it is about something else. Events that are
-// not lost come before that place if they come before those entries. If nobody knows in which of several holes an event was lost, it is
-// the first one that ends behind a reader's place.
+// Behind returns the place behind the lost entries that an error is about, or false if it is about something else.
+// Events that are not lost come before that place if they come before those entries. If nobody knows in which of
+// several holes an event was lost, it is the first one that ends behind a reader's place.
 func (b *Bucket) Behind(lost error, reader event.Place) (event.Place, bool) {
 	var d *event.DamageError
 	if len(b.holes) == 0 || !errors.As(lost, &d) {
@@ -48,8 +48,8 @@ func (b *Bucket) Behind(lost error, reader event.Place) (event.Place, bool) {
 	return b.holes[i].Behind, true
 }
 
-// CheckPlace returns an error that wraps [event.ErrWrongPosition] if the log was another one when somebody had read it up
-// to a place.
+// CheckPlace returns an error that wraps [event.ErrWrongPosition] if the log was another one when somebody had read it
+// up to a place.
 func (b *Bucket) CheckPlace(p event.Place) error {
 	if p.Segment == 0 {
 		return nil
@@ -62,11 +62,12 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 	} else if b.frozen != nil {
 		return nil // nothing comes behind it before the log is repaired
 	}
-	return fmt.Errorf("%w: events before this position are not in this store, which was restored from an older backup: restore what you have made of them too, or begin with FROM 0", event.ErrWrongPosition)
+	return fmt.Errorf("%w: events before this position are not in this store, which was restored from an older "+
+		"backup: restore what you have made of them too, or begin with FROM 0", event.ErrWrongPosition)
 }
 
-// hasFrame says whether the frame at a place has the checksum of the place. If it is damaged, nobody can tell any more, and
-// it counts as if it had.
+// hasFrame says whether the frame at a place has the checksum of the place. If it is damaged, nobody can tell any more,
+// and it counts as if it had.
 func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	s := b.segs[p.Segment-1]
 	if s.file == nil || p.CRC == 0 {

@@ -57,8 +57,8 @@ func TestCheckPlace(t *testing.T) {
 	must(t, b.Close())
 }
 
-// TestCheckPlace_SegmentEnded: after a restore the first segment ends earlier than it did. A place that it does not reach any more is
-// one of the other log, not of a damaged frame.
+// TestCheckPlace_SegmentEnded: after a restore the first segment ends earlier than it did. A place that it does not
+// reach any more is one of the other log, not of a damaged frame.
 func TestCheckPlace_SegmentEnded(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	b := open(t, fs)
@@ -92,7 +92,8 @@ func TestCheckPlace_SegmentEnded(t *testing.T) {
 	must(t, b.Close())
 }
 
-// TestPlaces_OfThree: a replica that may have lost events begins no segment: the header would be longer than on other nodes.
+// TestPlaces_OfThree: a replica that may have lost events begins no segment: the header would be longer than on other
+// nodes.
 func TestPlaces_OfThree(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	b, log := follower(t, fs, 6, 6)

@@ -70,7 +70,8 @@ func (r *recovery) recheckNextSegment(number uint64) (err error) {
 	if err != nil || flaw != nil {
 		return err
 	}
-	if h.Base != b.lastIndex+1 || h.PrevTerm != b.lastTerm || h.PrevCRC != b.lastCRC || !b.tableContinues(h.NextSequences, false) {
+	if h.Base != b.lastIndex+1 || h.PrevTerm != b.lastTerm || h.PrevCRC != b.lastCRC ||
+		!b.tableContinues(h.NextSequences, false) {
 		return nil
 	}
 	s.start, s.end = size, size
@@ -91,5 +92,6 @@ func (r *recovery) rescan(s *logFile) (*segment.Scanner, error) {
 
 // unstableRead returns the error for bytes that differ between two reads.
 func unstableRead(file string, off int64) error {
-	return fmt.Errorf("%w: %s reads differently twice at offset %d: the disk, its cable or the memory is failing", event.ErrUnavailable, file, off)
+	return fmt.Errorf("%w: %s reads differently twice at offset %d: the disk, its cable or the memory is failing",
+		event.ErrUnavailable, file, off)
 }

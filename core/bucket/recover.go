@@ -50,14 +50,17 @@ type logEnd struct {
 
 func (b *Bucket) recover(from indexSource) error {
 	r := &recovery{b: b, from: from}
-	for _, step := range []func() error{r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.checkState, r.recheck, r.noteAmnesia, r.truncate, r.syncAll} {
+	for _, step := range []func() error{
+		r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.checkState, r.recheck, r.noteAmnesia,
+		r.truncate, r.syncAll,
+	} {
 		if err := step(); err != nil {
 			return err
 		}
 		if b.frozen != nil {
 			if b.state.file != nil && !b.opts.ReadOnly {
-				// Nothing on the disk may change. But what proves that entries are missing may be in the page cache only, and after a
-				// power cut the next start would take the damage for a torn write.
+				// Nothing on the disk may change. But what proves that entries are missing may be in the page cache only, and after
+				// a power cut the next start would take the damage for a torn write.
 				_ = b.state.file.Sync()
 			}
 			break
@@ -165,7 +168,9 @@ func (r *recovery) loadState() error {
 func (r *recovery) readSegments() error {
 	b := r.b
 	missing := func() logEnd {
-		return logEnd{file: b.name(segmentName(uint64(len(b.segs)) + 1)), reason: errors.New("the file is missing"), blank: true}
+		return logEnd{
+			file: b.name(segmentName(uint64(len(b.segs)) + 1)), reason: errors.New("the file is missing"), blank: true,
+		}
 	}
 	if n := len(b.segs); n == 0 {
 		r.end = missing()

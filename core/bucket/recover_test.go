@@ -352,7 +352,8 @@ func TestRecover_Damage(t *testing.T) {
 		return fs
 	}
 	stateLost(setState(segment.State{Term: 0, Vote: 1, Commit: n}))
-	if h := holed(t, setState(segment.State{Term: 1, Vote: 1, Commit: n + 1}), log, true); h.File != last || h.Offset == 0 || h.First != n+1 {
+	if h := holed(t, setState(segment.State{Term: 1, Vote: 1, Commit: n + 1}), log, true); h.File != last ||
+		h.Offset == 0 || h.First != n+1 {
 		t.Fatalf("the end of the log is lost: %+v", h)
 	}
 	b := prefix(t, setState(segment.State{Term: 5, Vote: 2, Commit: 2}), log, n)
@@ -407,7 +408,10 @@ func TestRecover_ReadOnly(t *testing.T) {
 	b, err := bucket.Open(fs, dir, o)
 	must(t, err)
 	checkReads(t, b, log)
-	for what, err := range map[string]error{"append": b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 5}}), "state": b.SaveState(segment.State{Term: 9}, true), "reserve": b.Reserve(1, 1)} {
+	for what, err := range map[string]error{
+		"append": b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 5}}),
+		"state":  b.SaveState(segment.State{Term: 9}, true), "reserve": b.Reserve(1, 1),
+	} {
 		if !errors.Is(err, event.ErrReadOnly) {
 			t.Errorf("%s: %v", what, err)
 		}
@@ -441,7 +445,9 @@ func TestRecover_LaterSegments(t *testing.T) {
 		}
 		must(t, b.Append(newScript(1, log).batch(6, 20, 300)))
 	}
-	header := segment.AppendHeader(nil, segment.Header{Seed: segment.Seed(salt, 1, 2), Number: 2, Base: 9, PrevTerm: 1, PrevCRC: 1})
+	header := segment.AppendHeader(nil, segment.Header{
+		Seed: segment.Seed(salt, 1, 2), Number: 2, Base: 9, PrevTerm: 1, PrevCRC: 1,
+	})
 	leave("empty file", nil)
 	leave("zeros", make([]byte, 9000))
 	leave("half a header", header[:30])

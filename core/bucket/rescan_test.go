@@ -64,7 +64,8 @@ func (m *machine) resume(t *rapid.T) {
 		}
 		body, err := m.b.Transaction(s.pos[0])
 		must(t, err)
-		if body.Transaction != s.want[0].Transaction || body.First > ev.Sequence || int(ev.Sequence-body.First) >= body.Count {
+		if body.Transaction != s.want[0].Transaction || body.First > ev.Sequence ||
+			int(ev.Sequence-body.First) >= body.Count {
 			t.Fatalf("event %+v is in transaction %+v", ev, body)
 		}
 		s.pos, s.want = s.pos[1:], s.want[1:]

@@ -110,7 +110,8 @@ func (b *Bucket) doomPrepared() {
 	b.doomed, b.prepared = append(b.doomed, b.prepared...), nil
 }
 
-// reservedKeep is how much of the reserved space stays after an orderly end. It proves where the log ends if raft.state is lost.
+// reservedKeep is how much of the reserved space stays after an orderly end. It proves where the log ends if raft.state
+// is lost.
 const reservedKeep = 4096
 
 // releaseReserved gives back most of the space behind the log.

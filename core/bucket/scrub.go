@@ -15,9 +15,9 @@ type scrub struct {
 	log    walk
 }
 
-// Scrub returns the work of reading what recovery has skipped, nil if it has read everything. step does a part of it, of about
-// n bytes, and returns true once all was read. After an error of damage it goes on behind that. Any goroutine can do it, while
-// the bucket is open.
+// Scrub returns the work of reading what recovery has skipped, nil if it has read everything. step does a part of it,
+// of about n bytes, and returns true once all was read. After an error of damage it goes on behind that. Any goroutine
+// can do it, while the bucket is open.
 func (b *Bucket) Scrub() (step func(n int64) (done bool, err error)) {
 	if b.scrub == nil {
 		return nil
@@ -46,8 +46,9 @@ func (s *scrub) step(n int64) (done bool, err error) {
 	return false, nil
 }
 
-// Distrust notes that a file is damaged, if found names one of the index: it is made anew, see NextIndexJob. Damage of the log
-// changes nothing here: the index knows the numbers and ids of lost events, so that the next ones can be appended.
+// Distrust notes that a file is damaged, if found names one of the index: it is made anew, see NextIndexJob. Damage of
+// the log changes nothing here: the index knows the numbers and ids of lost events, so that the next ones can be
+// appended.
 func (b *Bucket) Distrust(found error) {
 	var d *event.DamageError
 	if errors.As(found, &d) {
@@ -55,8 +56,8 @@ func (b *Bucket) Distrust(found error) {
 	}
 }
 
-// SuspectName is the name of an empty file which says that an index file is damaged, and can't be made anew because the log is,
-// too. The next start reads all of the log then, as if there were no index files.
+// SuspectName is the name of an empty file which says that an index file is damaged, and can't be made anew because the
+// log is, too. The next start reads all of the log then, as if there were no index files.
 const SuspectName = "suspect"
 
 func (b *Bucket) markSuspect() error {

@@ -129,7 +129,8 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 		return err
 	}
 	if st.Commit > b.lastIndex || st.Term < b.state.state.Term {
-		return fmt.Errorf("%w: state %+v of bucket %d does not follow %+v with a log that ends at %d", event.ErrInvalid, st, b.opts.Bucket, b.state.state, b.lastIndex)
+		return fmt.Errorf("%w: state %+v of bucket %d does not follow %+v with a log that ends at %d",
+			event.ErrInvalid, st, b.opts.Bucket, b.state.state, b.lastIndex)
 	}
 	st.Batch = b.state.state.Batch
 	if err := b.state.save(st, sync); vfs.IsShortage(err) {

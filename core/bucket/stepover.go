@@ -50,7 +50,8 @@ func (r *recovery) stepOver() (over bool, err error) {
 		}
 		r.commitIndex = max(r.commitIndex, proven, again)
 		if off > s.end && f.Entry.Index == b.lastIndex+1 && b.several() {
-			// Nothing is lost, but the frame belongs before its place: nothing from there on would stand where it does on other nodes.
+			// Nothing is lost, but the frame belongs before its place: nothing from there on would stand where it does on other
+			// nodes.
 			b.opts.Hooks.Sometimes("recovery: entry out of place")
 			return false, r.giveUp()
 		}
@@ -134,7 +135,8 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64) {
 	first := b.lastIndex + 1
 	if last >= first {
 		s := b.segs[len(b.segs)-1]
-		b.addHole(event.Hole{Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset, Reason: r.hole.reason.Error(), First: first, Last: last,
+		b.addHole(event.Hole{Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset,
+			Reason: r.hole.reason.Error(), First: first, Last: last,
 			Behind: beforeFrame(s, s.end), Accepted: r.accepted.Has(first, last)})
 		b.opts.Hooks.Observe(&event.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
 		b.opts.Hooks.Sometimes("recovery: stepped over damage")
@@ -195,7 +197,8 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm)
 		}
 		if !b.tableContinues(h.NextSequences, false) {
-			return false, errors.Join(damage(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"), s.file.Close())
+			return false, errors.Join(damage(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"),
+				s.file.Close())
 		}
 		b.tableContinues(h.NextSequences, true)
 		r.hole, b.lastTerm = nil, h.PrevTerm
@@ -221,7 +224,10 @@ func (r *recovery) giveUp() error {
 	if !b.index.KeepWhole() {
 		return errIndexUnfit
 	}
-	h := event.Hole{Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset, Reason: r.hole.reason.Error(), First: b.lastIndex + 1, Behind: b.End()}
+	h := event.Hole{
+		Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset, Reason: r.hole.reason.Error(),
+		First: b.lastIndex + 1, Behind: b.End(),
+	}
 	if b.applied == 0 {
 		return h.Damage() // there is nothing to serve
 	}
@@ -249,7 +255,10 @@ func (r *recovery) checkState() error {
 		return nil // a new bucket
 	case b.several() && len(b.segs) > 0 && b.segs[len(b.segs)-1].full:
 		// The next segment would begin early, and no frame after that would be as on other replicas.
-		r.hole = &logEnd{file: b.segs[len(b.segs)-1].reader.Name(), reason: errors.New("header and first frame are damaged, and nobody knows how much room is left in the segment")}
+		r.hole = &logEnd{
+			file:   b.segs[len(b.segs)-1].reader.Name(),
+			reason: errors.New("header and first frame are damaged, and nobody knows how much room is left in the segment"),
+		}
 		return r.giveUp()
 	case !r.stateFound:
 		why = "no slot is valid, but the log has entries"

@@ -68,7 +68,8 @@ func stateLost(t tester) {
 		before := image(fs)
 		b, err := bucket.Open(fs, dir, ofThree())
 		must(t, err)
-		if b.Frozen() == nil || b.Report().StateRebuilt || b.SaveState(segment.State{Term: 4, Vote: 1}, true) == nil || b.Append(log[7:]) == nil {
+		if b.Frozen() == nil || b.Report().StateRebuilt || b.SaveState(segment.State{Term: 4, Vote: 1}, true) == nil ||
+			b.Append(log[7:]) == nil {
 			t.Fatalf("%s: frozen: %v, report %+v", what, b.Frozen(), b.Report())
 		}
 		checkAround(t, b, log)
@@ -307,5 +308,7 @@ func TestVoters_Amnesia(t *testing.T) {
 	}
 	f("nothing happened", func(*vfs.Mem, int64) {}, 3, 0)
 	f("the last entry is damaged", func(fs *vfs.Mem, at int64) { must(t, fs.FlipBit(seg1, at+30, 1)) }, 3, 3)
-	f("the last entry is gone without a trace", func(fs *vfs.Mem, at int64) { must(t, fs.Corrupt(seg1, at, make([]byte, 300))) }, 3, 3)
+	f("the last entry is gone without a trace", func(fs *vfs.Mem, at int64) {
+		must(t, fs.Corrupt(seg1, at, make([]byte, 300)))
+	}, 3, 3)
 }

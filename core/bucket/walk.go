@@ -11,8 +11,8 @@ import (
 	"sierradb/vfs"
 )
 
-// walk reads frames of the log in order, from the medium, and finds out whether they are whole. Any goroutine can use it
-// while the bucket is open. The frames must be applied: then nothing of them changes.
+// walk reads frames of the log in order, from the medium, and finds out whether they are whole. Any goroutine can use
+// it while the bucket is open. The frames must be applied: then nothing of them changes.
 type walk struct {
 	limit int64
 	files []walked // those that are left
@@ -40,8 +40,8 @@ func (b *Bucket) walk(segs []*logFile) walk {
 	return w
 }
 
-// next returns the next frame and where it is, or io.EOF at the end. Its data is valid until the next call. After an error
-// of damage, it goes on with the next segment.
+// next returns the next frame and where it is, or io.EOF at the end. Its data is valid until the next call. After an
+// error of damage, it goes on with the next segment.
 func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 	for ; len(w.files) > 0; w.files, w.scan = w.files[1:], nil {
 		if w.scan == nil {

@@ -49,7 +49,9 @@ type script struct {
 }
 
 func newScript(seed uint64, log []segment.Entry) *script {
-	s := &script{r: actor.NewRand(seed), seqs: map[event.PartitionID]event.Sequence{}, versions: map[event.StreamKey]event.Version{}}
+	s := &script{
+		r: actor.NewRand(seed), seqs: map[event.PartitionID]event.Sequence{}, versions: map[event.StreamKey]event.Version{},
+	}
 	for _, e := range log {
 		for _, ev := range events(e) {
 			s.seqs[ev.Partition] = ev.Sequence + 1
@@ -72,16 +74,23 @@ func (s *script) txn(term, index, commit uint64, n, size int) segment.Entry {
 		payload := make([]byte, size)
 		s.r.Read(payload)
 		sk := event.StreamKey{Key: key, ID: stream}
-		placed = append(placed, event.Assigned{ID: event.NewID(s.r, 1_700_000_000_000, key), Version: s.versions[sk], Timestamp: int64(index)})
+		placed = append(placed, event.Assigned{
+			ID: event.NewID(s.r, 1_700_000_000_000, key), Version: s.versions[sk], Timestamp: int64(index),
+		})
 		s.versions[sk]++
-		txn.Events = append(txn.Events, event.NewEvent{Stream: stream, Name: "Happened", Payload: payload, Metadata: []byte("m")})
+		txn.Events = append(txn.Events, event.NewEvent{
+			Stream: stream, Name: "Happened", Payload: payload, Metadata: []byte("m"),
+		})
 	}
 	if n == 1 {
 		txn.ID = placed[0].ID
 	}
 	first := s.seqs[txn.Partition]
 	s.seqs[txn.Partition] += event.Sequence(n)
-	return segment.Entry{Kind: segment.Transaction, Term: term, Index: index, Data: segment.AppendBody(nil, &txn, first, placed, index, commit)}
+	return segment.Entry{
+		Kind: segment.Transaction, Term: term, Index: index,
+		Data: segment.AppendBody(nil, &txn, first, placed, index, commit),
+	}
 }
 
 // events returns the events of an entry.

@@ -25,8 +25,8 @@ type wound struct {
 // lookBehind is how many bytes behind damage are read, too: more of it may be there, and a Scanner has them anyway.
 const lookBehind = segment.Lookahead
 
-// FindWound returns the first entry that can't be read between a place of the log that is known to be whole and the one that
-// found names, or a little behind it in the same segment. It returns 0 if all is whole, or if Mend could not help.
+// FindWound returns the first entry that can't be read between a place of the log that is known to be whole and the one
+// that found names, or a little behind it in the same segment. It returns 0 if all is whole, or if Mend could not help.
 func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	b.wound = wound{}
 	var d *event.DamageError
@@ -72,8 +72,8 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	return 0, nil
 }
 
-// openHeadless is walk.open for a segment whose header is damaged: what that says stands before it, too. The next start makes
-// it anew.
+// openHeadless is walk.open for a segment whose header is damaged: what that says stands before it, too. The next start
+// makes it anew.
 func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 	log.off, log.entry, log.prev = s.start, s.base, 0
 	if s.base > 1 {
@@ -98,8 +98,8 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 	return err
 }
 
-// lastBefore returns an applied entry of a segment whose frame begins before an offset, and where: the last one that memory
-// or the index knows, or else the first one.
+// lastBefore returns an applied entry of a segment whose frame begins before an offset, and where: the last one that
+// memory or the index knows, or else the first one.
 func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err error) {
 	s, end := b.segs[segment], b.applied+1
 	if segment+1 < len(b.segs) {
@@ -123,10 +123,10 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 	return entry, at, err
 }
 
-// Mend writes entries again, from the one on that FindWound has returned, and syncs them. They are those of another replica: what is
-// committed is the same everywhere. It ends before the first one that is whole here, or does not belong there, and returns how
-// many it has written and the offset behind them. After event.ErrInvalid or a shortage (vfs.IsShortage) it may be tried again, after
-// any other error the bucket is read-only.
+// Mend writes entries again, from the one on that FindWound has returned, and syncs them. They are those of another
+// replica: what is committed is the same everywhere. It ends before the first one that is whole here, or does not
+// belong there, and returns how many it has written and the offset behind them. After event.ErrInvalid or a shortage
+// (vfs.IsShortage) it may be tried again, after any other error the bucket is read-only.
 func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 	w := b.wound
 	var frames []byte
@@ -167,5 +167,6 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 // isLost says whether e can be the damaged entry at an index.
 func (b *Bucket) isLost(e segment.Entry, index uint64) bool {
 	term, _ := b.Term(index)
-	return b.wound.entry > 0 && e.Index == index && index <= b.wound.last && e.Term == term && e.Kind.Known() && len(e.Data) <= b.DataMax()
+	return b.wound.entry > 0 && e.Index == index && index <= b.wound.last && e.Term == term && e.Kind.Known() &&
+		len(e.Data) <= b.DataMax()
 }

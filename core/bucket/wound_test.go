@@ -77,8 +77,8 @@ func TestMend(t *testing.T) {
 	}
 }
 
-// TestMend_Headless damages a segment's header and the entry behind it. The entry is mended at once, and the header at the
-// next start.
+// TestMend_Headless damages a segment's header and the entry behind it. The entry is mended at once, and the header at
+// the next start.
 func TestMend_Headless(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
@@ -126,8 +126,8 @@ func (s *shifted) Before(op vfs.Op) vfs.Verdict {
 
 func (*shifted) After(vfs.Op) {}
 
-// TestMend_Misread: the header of a segment and its first entries are damaged, and the disk returns another frame for the one that stands
-// before them. What is mended would continue that one.
+// TestMend_Misread: the header of a segment and its first entries are damaged, and the disk returns another frame for
+// the one that stands before them. What is mended would continue that one.
 func TestMend_Misread(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, fs).Close())
@@ -160,7 +160,8 @@ func TestMend_Misread(t *testing.T) {
 	must(t, b.Close())
 }
 
-// TestMend_Run damages many entries in a row. They are mended in one go, whatever stands there now, and nothing else is touched.
+// TestMend_Run damages many entries in a row. They are mended in one go, whatever stands there now, and nothing else is
+// touched.
 func TestMend_Run(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())

@@ -42,15 +42,16 @@ var (
 	ErrClosed = errors.New("store is closed")
 )
 
-// ElsewhereError reports that a stream was named without a partition key and has no event where it would live then, but has some
-// under another key.
+// ElsewhereError reports that a stream was named without a partition key and has no event where it would live then, but
+// has some under another key.
 type ElsewhereError struct {
 	Stream string
 	Key    uuid.UUID // under which it lives
 }
 
 func (e *ElsewhereError) Error() string {
-	return fmt.Sprintf("stream %q lives under partition key %s: add PARTITION_KEY %s to reach it, or PARTITION_KEY {%s} for another stream of that name",
+	return fmt.Sprintf("stream %q lives under partition key %s: add PARTITION_KEY %s to reach it, "+
+		"or PARTITION_KEY {%s} for another stream of that name",
 		e.Stream, e.Key, e.Key, e.Stream)
 }
 

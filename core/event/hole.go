@@ -38,7 +38,10 @@ func (h *Hole) Damage() *DamageError {
 	if h.Accepted {
 		way = "given up by sierradb repair --accept-loss"
 	}
-	return &DamageError{File: h.File, Offset: h.Offset, Reason: fmt.Sprintf("%s; lost from the log of bucket %d: entry %s; %s", h.Reason, h.Bucket, h.EntriesText(), way)}
+	return &DamageError{
+		File: h.File, Offset: h.Offset,
+		Reason: fmt.Sprintf("%s; lost from the log of bucket %d: entry %s; %s", h.Reason, h.Bucket, h.EntriesText(), way),
+	}
 }
 
 // EntriesText names the lost entries: "17", "17 to 19", "from 17 on".

@@ -19,8 +19,8 @@ type Place struct {
 	Segment uint64 // its number
 	Offset  int64  // of the frame that holds the event
 	Item    uint16 // of the event in it, counted from 0; more than there are: behind the whole frame
-	// CRC is that of the frame. Frames are chained, so it vouches for all of the log up to there. 0: nobody knows it, because
-	// somebody goes on behind a damaged frame.
+	// CRC is that of the frame. Frames are chained, so it vouches for all of the log up to there. 0: nobody knows it,
+	// because somebody goes on behind a damaged frame.
 	CRC uint32
 }
 
@@ -47,7 +47,8 @@ type Position struct {
 	Places     []Place       // by bucket
 }
 
-// Pull is a request for the next events of some partitions, or of a stream, behind a position, and where to go on after them.
+// Pull is a request for the next events of some partitions, or of a stream, behind a position, and where to go on after
+// them.
 type Pull struct {
 	Sources []Source // partitions, or one stream
 	Latest  bool     // begin behind the last event, whatever At says
@@ -207,7 +208,8 @@ func (p *Position) Covers(sources []Source) error {
 	}
 	for i := range sources {
 		if _, ok := slices.BinarySearch(p.Partitions, sources[i].Partition); !ok {
-			return fmt.Errorf("%w: the position says nothing of partition %d: begin with FROM 0, or name the partitions that it is about", ErrInvalid, sources[i].Partition)
+			return fmt.Errorf("%w: the position says nothing of partition %d: begin with FROM 0, "+
+				"or name the partitions that it is about", ErrInvalid, sources[i].Partition)
 		}
 	}
 	return nil

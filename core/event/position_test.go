@@ -11,7 +11,9 @@ import (
 func TestPosition(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		buckets, partitions := rapid.IntRange(1, 8).Draw(t, "buckets"), 64
-		p := Position{Cluster: rapid.Uint32().Draw(t, "cluster"), Turn: BucketID(rapid.IntRange(0, buckets-1).Draw(t, "turn"))}
+		p := Position{
+			Cluster: rapid.Uint32().Draw(t, "cluster"), Turn: BucketID(rapid.IntRange(0, buckets-1).Draw(t, "turn")),
+		}
 		for id := range partitions {
 			if rapid.IntRange(0, 9).Draw(t, "named") == 0 {
 				p.Partitions = append(p.Partitions, PartitionID(id))
@@ -20,7 +22,10 @@ func TestPosition(t *testing.T) {
 		for range buckets {
 			at := Place{}
 			if rapid.Bool().Draw(t, "begun") {
-				at = Place{rapid.Uint64Range(1, 1<<30).Draw(t, "segment"), rapid.Int64Range(0, 1<<32).Draw(t, "offset") * 8, rapid.Uint16().Draw(t, "item"), rapid.Uint32().Draw(t, "crc")}
+				at = Place{
+					rapid.Uint64Range(1, 1<<30).Draw(t, "segment"), rapid.Int64Range(0, 1<<32).Draw(t, "offset") * 8,
+					rapid.Uint16().Draw(t, "item"), rapid.Uint32().Draw(t, "crc"),
+				}
 			}
 			p.Places = append(p.Places, at)
 		}

@@ -46,15 +46,16 @@ const (
 
 // Selection says which events are wanted.
 type Selection struct {
-	Kind      QueryKind
-	Partition PartitionID // for all kinds but GetEvent, Subscribe, ListStreams and surveys: that of Stream, if there is one
-	Stream    StreamKey   // for ScanStream, LastVersion and ListStreams
-	Home      bool        // ScanStream, LastVersion: nobody gave a key, it is route.HomeOf Stream.ID
-	Prefix    string      // for ListStreams
-	ID        uuid.UUID   // for GetEvent
-	From, To  uint64      // inclusive bounds of a scan
-	Limit     int         // scans and ListStreams: the most events, or streams, to return
-	Reverse   bool        // scans: from To down to From
+	Kind QueryKind
+	// Partition is set for all kinds but GetEvent, Subscribe, ListStreams and surveys: that of Stream, if there is one.
+	Partition PartitionID
+	Stream    StreamKey // for ScanStream, LastVersion and ListStreams
+	Home      bool      // ScanStream, LastVersion: nobody gave a key, it is route.HomeOf Stream.ID
+	Prefix    string    // for ListStreams
+	ID        uuid.UUID // for GetEvent
+	From, To  uint64    // inclusive bounds of a scan
+	Limit     int       // scans and ListStreams: the most events, or streams, to return
+	Reverse   bool      // scans: from To down to From
 }
 
 // Query is a request for committed events, and its result. All queries are linearizable: a
@@ -62,7 +63,9 @@ type Selection struct {
 type Query struct {
 	Token uint64 // for the sender; nobody else reads or changes it
 	Selection
-	Sink         Sink          // receives the events of GetEvent and of scans, and for ListStreams each stream as an event with its last version
+	// Sink receives the events of GetEvent and of scans, and for ListStreams each stream as an event with its last
+	// version.
+	Sink         Sink
 	Wait         bool          // PullEvents and ascending scans: if there is no event, wait for one
 	Timeout      actor.Instant // with Wait: the longest time to wait; 0 is no limit
 	Subscription *Subscription // for Subscribe

@@ -24,9 +24,9 @@ func (s *Source) Has(ev *Event, number uint64) bool {
 	return uint64(ev.Version) == number && ev.Key == s.Stream.Key && ev.Stream == s.Stream.ID
 }
 
-// Subscription delivers the committed events of its sources to a sink, those of a bucket in the order of its log, without
-// gaps or repeats, until it is closed or ends with an error. A Query of kind Subscribe opens it. It belongs to whoever
-// opened it; the store changes only Next and Owner.
+// Subscription delivers the committed events of its sources to a sink, those of a bucket in the order of its log,
+// without gaps or repeats, until it is closed or ends with an error. A Query of kind Subscribe opens it. It belongs to
+// whoever opened it; the store changes only Next and Owner.
 type Subscription struct {
 	Sources []Source // never changes
 	// Next holds, for each source, the version (of a stream) or sequence (of a partition) of

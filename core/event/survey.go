@@ -11,9 +11,11 @@ type BucketState struct {
 	Bucket BucketID
 	// Err is why the bucket takes no appends, or none that need more space: ErrDamaged or
 	// ErrUnavailable if it is not served at all, ErrReadOnly, ErrDiskFull. Nil: it takes them.
-	Err        error
-	Served     bool   // it can be read
-	Voteless   bool   // the replica does not count towards a majority yet: it joins, or may have forgotten what it confirmed
+	Err    error
+	Served bool // it can be read
+	// Voteless says that the replica does not count towards a majority yet: it joins, or may have forgotten what it
+	// confirmed.
+	Voteless   bool
 	Mending    bool   // damage was found in its log, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
@@ -68,7 +70,8 @@ type NodeState struct {
 	Reason    string        // why it can't be reached, though it may be heard; "" if it can, or nobody knows
 	Speaks    int           // version of the protocol between nodes when it was last connected
 	Holes     int           // damaged places that were found there, as far as it is known: a node says that only of itself
-	Wall      int64         // what its clock shows, in milliseconds since 1970, if it has gone on since it was heard; 0: it did not say
+	// Wall is what its clock shows, in milliseconds since 1970, if it has gone on since it was heard; 0: it did not say.
+	Wall int64
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some

@@ -23,15 +23,19 @@ func (x *Index) Parts() int { return 1 + len(x.sealed) + len(x.files) }
 const mapEntrySize = 2 * (int64(unsafe.Sizeof(streamKey{})) + 4 + 1)
 
 func (t *memtable) bytes() int64 {
-	n := int64(unsafe.Sizeof(*t)) + int64(cap(t.offsets))*4 + int64(cap(t.items))*2 + int64(cap(t.partitions))*2 + int64(cap(t.ids))*16 +
-		int64(cap(t.slots))*8 + int64(cap(t.lists.words))*4 + int64(cap(t.marks))*int64(unsafe.Sizeof(mark{})) + int64(cap(t.keyed))*4 + int64(cap(t.byPartition)+cap(t.streams))*int64(unsafe.Sizeof(source{}))
+	n := int64(unsafe.Sizeof(*t)) + int64(cap(t.offsets))*4 + int64(cap(t.items))*2 + int64(cap(t.partitions))*2 +
+		int64(cap(t.ids))*16 +
+		int64(cap(t.slots))*8 + int64(cap(t.lists.words))*4 + int64(cap(t.marks))*int64(unsafe.Sizeof(mark{})) +
+		int64(cap(t.keyed))*4 + int64(cap(t.byPartition)+cap(t.streams))*int64(unsafe.Sizeof(source{}))
 	n += int64(len(t.streamNumbers))*mapEntrySize + t.nameBytes
 	if t.order != nil {
-		n += int64(t.order.tree.Len()+cap(t.order.unsorted)) * 3 / 2 * int64(unsafe.Sizeof(namedStream{})) // nodes are two thirds full
+		// Nodes are two thirds full.
+		n += int64(t.order.tree.Len()+cap(t.order.unsorted)) * 3 / 2 * int64(unsafe.Sizeof(namedStream{}))
 	}
 	return n
 }
 
 func (f *file) bytes() int64 {
-	return int64(unsafe.Sizeof(*f)) + int64(len(f.filter.BitSet().Words()))*8 + int64(cap(f.fence.keys)+4*cap(f.fence.ends)+8*cap(f.next)+cap(f.block))
+	return int64(unsafe.Sizeof(*f)) + int64(len(f.filter.BitSet().Words()))*8 +
+		int64(cap(f.fence.keys)+4*cap(f.fence.ends)+8*cap(f.next)+cap(f.block))
 }

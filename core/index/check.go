@@ -6,8 +6,8 @@ import (
 	"sierradb/vfs"
 )
 
-// Check reads all records of an index file to find damage, in steps. It has a handle of its own, so that any goroutine can
-// do it.
+// Check reads all records of an index file to find damage, in steps. It has a handle of its own, so that any goroutine
+// can do it.
 type Check struct {
 	o     Options
 	r     blockReader

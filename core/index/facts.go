@@ -52,7 +52,9 @@ type facts struct {
 }
 
 func appendFacts(dst []byte, f *facts) []byte {
-	for _, n := range []uint64{f.first, f.Entry, uint64(f.Offset), uint64(f.CRC), f.level, f.events, f.streams, uint64(len(f.next))} {
+	for _, n := range []uint64{
+		f.first, f.Entry, uint64(f.Offset), uint64(f.CRC), f.level, f.events, f.streams, uint64(len(f.next)),
+	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
 	for _, n := range f.next {

@@ -167,12 +167,16 @@ func (f *file) floor(key []byte) (found bool, err error) {
 
 // seek returns the records of the file from the block on that may have a key.
 func (f *file) seek(key []byte) *fileInput {
-	return &fileInput{f: &f.blockReader, lost: f.lost, from: int64(max(0, f.fence.blockOf(key))), end: int64(len(f.fence.ends))}
+	return &fileInput{
+		f: &f.blockReader, lost: f.lost, from: int64(max(0, f.fence.blockOf(key))), end: int64(len(f.fence.ends)),
+	}
 }
 
 // run finds the run of a source that has event n, and appends its locations to dst. first is the number of the first
 // one. It returns false if the file has no event of the source up to n.
-func (f *file) run(dst []Location, source []byte, n uint64, key *[]byte) (_ []Location, first uint64, ok bool, err error) {
+func (f *file) run(
+	dst []Location, source []byte, n uint64, key *[]byte,
+) (_ []Location, first uint64, ok bool, err error) {
 	count, first, ok, err := f.holding(source, n, key)
 	if err != nil || !ok {
 		return dst, 0, false, err
@@ -202,7 +206,9 @@ func (f *file) holding(source []byte, n uint64, key *[]byte) (count, first uint6
 }
 
 // find returns where the event with an id is, as memtable.find does. id is the key of its records without partition.
-func (f *file) find(id []byte, p event.PartitionID, any bool, key *[]byte) (at Location, partition event.PartitionID, ok bool, err error) {
+func (f *file) find(
+	id []byte, p event.PartitionID, any bool, key *[]byte,
+) (at Location, partition event.PartitionID, ok bool, err error) {
 	if !f.mayHave(id) {
 		return at, 0, false, nil
 	}

@@ -3,8 +3,9 @@
 //
 // It is a log-structured merge tree. The newest events are in a table in memory. A full table is written to an index
 // file, and neighbouring files of one size are merged into a larger one. So each event is in one place, and the newest
-// place that has a stream knows its last version. Only committed events are added, so nothing is ever removed. The files
-// can be lost: the log says it all again. The design follows O'Neil and others, The Log-Structured Merge-Tree, 1996.
+// place that has a stream knows its last version. Only committed events are added, so nothing is ever removed. The
+// files can be lost: the log says it all again. The design follows O'Neil and others, The Log-Structured Merge-Tree,
+// 1996.
 //
 // Where the log is damaged, numbers of events are missing. The index knows which ones, and
 // answers with an error where the answer may be among them. It keeps everything in memory then.
@@ -85,14 +86,16 @@ func (x *Index) Add(ev *event.Event, at Location) error {
 	t := x.active
 	part := &t.byPartition[ev.Partition]
 	if uint64(ev.Sequence) != part.next() {
-		return fmt.Errorf("event %s: partition %d continues with sequence %d, not %d", ev.ID, ev.Partition, part.next(), ev.Sequence)
+		return fmt.Errorf("event %s: partition %d continues with sequence %d, not %d",
+			ev.ID, ev.Partition, part.next(), ev.Sequence)
 	}
 	key := streamKey{ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}}
 	stream := t.stream(key)
 	next, known := x.nextInMemory(key, stream)
 	gap := uint64(ev.Version) > next && x.lostAfter(x.lost, ev.Partition, stream) != nil
 	if known && uint64(ev.Version) != next && !gap {
-		return fmt.Errorf("event %s: stream %q with key %s continues with version %d, not %d", ev.ID, ev.Stream, ev.Key, next, ev.Version)
+		return fmt.Errorf("event %s: stream %q with key %s continues with version %d, not %d",
+			ev.ID, ev.Stream, ev.Key, next, ev.Version)
 	}
 	if stream == nil {
 		if !gap {

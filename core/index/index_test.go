@@ -83,7 +83,10 @@ func TestFiles_LongStreams(t *testing.T) {
 	var at [3][]Location
 	for i := range n {
 		s := streamOf(i)
-		ev := event.Event{ID: uuid.UUID{byte(i), byte(i >> 8)}, Sequence: event.Sequence(i), Version: event.Version(len(at[s])), Stream: names[s]}
+		ev := event.Event{
+			ID: uuid.UUID{byte(i), byte(i >> 8)}, Sequence: event.Sequence(i), Version: event.Version(len(at[s])),
+			Stream: names[s],
+		}
 		where := Location{Segment: i / 3000, Offset: int64(i%3000) * 64}
 		if err := x.Add(&ev, where); err != nil {
 			t.Fatal(err)
@@ -124,7 +127,10 @@ func TestFiles_LongStreams(t *testing.T) {
 func TestLookups_NoAllocation(t *testing.T) {
 	x := New(Options{Partitions: 1})
 	for i := range 1000 {
-		ev := event.Event{ID: uuid.UUID{byte(i), byte(i >> 8)}, Sequence: event.Sequence(i), Version: event.Version(i / 10), Stream: fmt.Sprintf("stream-%d", i%10)}
+		ev := event.Event{
+			ID: uuid.UUID{byte(i), byte(i >> 8)}, Sequence: event.Sequence(i), Version: event.Version(i / 10),
+			Stream: fmt.Sprintf("stream-%d", i%10),
+		}
 		if err := x.Add(&ev, Location{Offset: int64(8 * i)}); err != nil {
 			t.Fatal(err)
 		}

@@ -11,8 +11,8 @@ import (
 	"sierradb/vfs"
 )
 
-// Job writes an index file: from a sealed table, or from files that become one. It needs nothing of the index that it is
-// for, and can be done by another goroutine. Give it back with [Index.Done].
+// Job writes an index file: from a sealed table, or from files that become one. It needs nothing of the index that it
+// is for, and can be done by another goroutine. Give it back with [Index.Done].
 type Job struct {
 	o    Options
 	name string
@@ -114,8 +114,8 @@ func (j *Job) begin() (err error) {
 	return err
 }
 
-// checkSpace returns an error unless the disk has room for the rest of the merged file, and for as much as all of it once more: the log
-// needs it more.
+// checkSpace returns an error unless the disk has room for the rest of the merged file, and for as much as all of it
+// once more: the log needs it more.
 func (j *Job) checkSpace() error {
 	var size uint64
 	for _, f := range j.files {
@@ -229,7 +229,10 @@ func (j *Job) finish() error {
 	if err := j.o.FS.SyncDir(j.o.Dir); err != nil {
 		return err
 	}
-	j.done = &file{blockReader: blockReader{file: w.file, name: j.name, seed: w.seed}, facts: j.facts, fence: fence, filter: j.probe, have: -1}
+	j.done = &file{
+		blockReader: blockReader{file: w.file, name: j.name, seed: w.seed}, facts: j.facts, fence: fence,
+		filter: j.probe, have: -1,
+	}
 	return nil
 }
 

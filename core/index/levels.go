@@ -8,14 +8,14 @@ import (
 const (
 	// fanIn is how many neighbouring files of one level become one of the next.
 	fanIn = 8
-	// fileEventsMax is the most events of a merged file: so many are indexed anew in minutes if it is damaged. A table can have some
-	// more events than it should, since a transaction is in one.
+	// fileEventsMax is the most events of a merged file: so many are indexed anew in minutes if it is damaged. A table can
+	// have some more events than it should, since a transaction is in one.
 	fileEventsMax = 1<<26 + 1<<20
 )
 
 // Open returns the index that the files among names make up: from the first entry of the log on always the one that
-// reaches furthest, and none beyond entry last. Files that can't be used are left out, and flaws says why. What they have
-// is to be added again.
+// reaches furthest, and none beyond entry last. Files that can't be used are left out, and flaws says why. What they
+// have is to be added again.
 func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 	x = New(o)
 	for {
@@ -84,7 +84,8 @@ func (x *Index) Written() uint64 {
 	return x.files[len(x.files)-1].Entry
 }
 
-// Ends returns the last entry of each file, the oldest first: in which segment it is, counted from 0, where, and with which checksum.
+// Ends returns the last entry of each file, the oldest first: in which segment it is, counted from 0, where, and with
+// which checksum.
 func (x *Index) Ends() (ends []Checkpoint, segments []int) {
 	last := -1
 	for _, f := range x.files {

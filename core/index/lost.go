@@ -43,8 +43,8 @@ func (x *Index) AddHole(why error, accepted bool) int {
 	return len(x.holes) - 1
 }
 
-// JoinHoles returns a number that stands for several holes, of which nobody knows which one took an event. The first is named, why is its
-// error.
+// JoinHoles returns a number that stands for several holes, of which nobody knows which one took an event. The first is
+// named, why is its error.
 func (x *Index) JoinHoles(first, last int, why error) int {
 	if first == last {
 		return first
@@ -89,7 +89,9 @@ func (x *Index) lostHere(s *source, g *gap, number string) error {
 		}
 		next = t.gaps[o&^lostBit].next
 	}
-	return &event.LostError{What: fmt.Sprintf("%s %d is lost", number, g.first), Next: strconv.FormatUint(next, 10), Why: x.holes[g.hole].why}
+	return &event.LostError{
+		What: fmt.Sprintf("%s %d is lost", number, g.first), Next: strconv.FormatUint(next, 10), Why: x.holes[g.hole].why,
+	}
 }
 
 // lostAfter returns the error of the hole that may hide later events of a stream or partition,

@@ -37,7 +37,8 @@ const machinePartitions = 3
 
 func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 	m := &machine{o: Options{FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: machinePartitions,
-		Names: new(Names), Salt: rapid.Uint64().Draw(t, "salt"), TableEvents: rapid.SampledFrom([]int{0, 1, 3, 20}).Draw(t, "events of a table")}, segments: []Segment{{Base: 1}}}
+		Names: new(Names), Salt: rapid.Uint64().Draw(t, "salt"),
+		TableEvents: rapid.SampledFrom([]int{0, 1, 3, 20}).Draw(t, "events of a table")}, segments: []Segment{{Base: 1}}}
 	if err := m.o.FS.MkdirAll(m.o.Dir); err != nil {
 		t.Fatal(err)
 	}
@@ -222,11 +223,14 @@ func (m *machine) next(s streamKey, id uuid.UUID) (event.Event, []byte) {
 func (m *machine) add(t *rapid.T, s streamKey) {
 	id := uuid.UUID{byte(len(m.log) >> 8), byte(len(m.log))}
 	if old := rapid.IntRange(0, 2*len(m.log)).Draw(t, "id"); old < len(m.log) {
-		if id = m.log[old].id; slices.ContainsFunc(m.log, func(e indexed) bool { return e.id == id && e.partition == s.partition }) {
+		id = m.log[old].id
+		if slices.ContainsFunc(m.log, func(e indexed) bool { return e.id == id && e.partition == s.partition }) {
 			id = uuid.UUID{0xee, byte(len(m.log) >> 8), byte(len(m.log))}
 		}
 	}
-	m.append(t, indexed{s, id, Location{Segment: len(m.segments) - 1, Offset: 8 * int64(len(m.log)/3), Item: uint16(len(m.log) % 3)}})
+	m.append(t, indexed{
+		s, id, Location{Segment: len(m.segments) - 1, Offset: 8 * int64(len(m.log)/3), Item: uint16(len(m.log) % 3)},
+	})
 }
 
 func (m *machine) append(t *rapid.T, e indexed) {
@@ -288,16 +292,19 @@ func (m *machine) list(t *rapid.T) {
 	if rapid.Bool().Draw(t, "from the start") {
 		after = event.StreamKey{}
 	}
-	prefix, limit := rapid.SampledFrom([]string{"", "a", "ab", "b", "c"}).Draw(t, "prefix"), rapid.IntRange(0, 9).Draw(t, "limit")
+	prefix, limit := rapid.SampledFrom([]string{"", "a", "ab", "b", "c"}).Draw(t, "prefix"),
+		rapid.IntRange(0, 9).Draw(t, "limit")
 	for !m.x.SortStreams(rapid.IntRange(1, 5).Draw(t, "step")) {
 	}
 	var want []event.StreamEnd
 	for _, e := range m.log {
-		if !strings.HasPrefix(e.key.ID, prefix) || cmp.Or(strings.Compare(e.key.ID, after.ID), bytes.Compare(e.key.Key[:], after.Key[:])) <= 0 {
+		if !strings.HasPrefix(e.key.ID, prefix) ||
+			cmp.Or(strings.Compare(e.key.ID, after.ID), bytes.Compare(e.key.Key[:], after.Key[:])) <= 0 {
 			continue
 		}
 		i, known := slices.BinarySearchFunc(want, e, func(a event.StreamEnd, b indexed) int {
-			return cmp.Or(strings.Compare(a.Stream.ID, b.key.ID), bytes.Compare(a.Stream.Key[:], b.key.Key[:]), cmp.Compare(a.Partition, b.partition))
+			return cmp.Or(strings.Compare(a.Stream.ID, b.key.ID), bytes.Compare(a.Stream.Key[:], b.key.Key[:]),
+				cmp.Compare(a.Partition, b.partition))
 		})
 		if known {
 			want[i].Last++
@@ -312,9 +319,12 @@ func (m *machine) list(t *rapid.T) {
 }
 
 // scan draws a range and compares the answer with that part of all.
-func (m *machine) scan(t *rapid.T, all []Location, scan func(dst []Location, from, to uint64, limit int, reverse bool) []Location) {
+func (m *machine) scan(
+	t *rapid.T, all []Location, scan func(dst []Location, from, to uint64, limit int, reverse bool) []Location,
+) {
 	from := rapid.Uint64Range(0, uint64(len(all))+1).Draw(t, "from")
-	to := rapid.SampledFrom([]uint64{0, from, from + 1, from + 9, uint64(len(all)), event.NoVersion, 1<<64 - 1}).Draw(t, "to")
+	to := rapid.SampledFrom([]uint64{0, from, from + 1, from + 9, uint64(len(all)), event.NoVersion, 1<<64 - 1}).Draw(t,
+		"to")
 	limit := rapid.IntRange(-1, len(all)+1).Draw(t, "limit")
 	reverse := rapid.Bool().Draw(t, "reverse")
 	var want []Location
@@ -362,13 +372,15 @@ func (m *machine) check(t *rapid.T) {
 	}
 	seen := map[streamKey]bool{}
 	for p := range event.PartitionID(machinePartitions) {
-		whole(fmt.Sprintf("partition %d", p), uint64(m.x.NextSequence(p)), healthy(m.x.Partition(nil, p, 0, 1<<64-1, 1<<30, false)), m.of(inPartition(p)))
+		whole(fmt.Sprintf("partition %d", p), uint64(m.x.NextSequence(p)),
+			healthy(m.x.Partition(nil, p, 0, 1<<64-1, 1<<30, false)), m.of(inPartition(p)))
 	}
 	for _, e := range m.log {
 		if !seen[e.streamKey] {
 			seen[e.streamKey] = true
 			s := e.streamKey
-			whole(fmt.Sprintf("stream %v", s), uint64(healthy(m.x.NextVersion(s.partition, s.key))), healthy(m.x.Stream(nil, s.partition, s.key, 0, 1<<64-1, 1<<30, false)), m.of(inStream(s)))
+			whole(fmt.Sprintf("stream %v", s), uint64(healthy(m.x.NextVersion(s.partition, s.key))),
+				healthy(m.x.Stream(nil, s.partition, s.key, 0, 1<<64-1, 1<<30, false)), m.of(inStream(s)))
 		}
 		if at, ok, _ := m.x.Find(e.id, e.partition, false); !ok || at != e.at {
 			t.Fatalf("Find(%s, %d) = %+v %v, want %+v", e.id, e.partition, at, ok, e.at)
@@ -381,7 +393,9 @@ func (m *machine) check(t *rapid.T) {
 		}
 	}
 	for _, e := range m.log {
-		if key, ok := m.o.Names.Find(e.key.ID); !ok || !slices.ContainsFunc(m.log, func(o indexed) bool { return o.key == event.StreamKey{Key: key, ID: e.key.ID} }) {
+		key, ok := m.o.Names.Find(e.key.ID)
+		if !ok ||
+			!slices.ContainsFunc(m.log, func(o indexed) bool { return o.key == event.StreamKey{Key: key, ID: e.key.ID} }) {
 			t.Fatalf("stream %q lives under key %v, %v", e.key.ID, key, ok)
 		}
 	}

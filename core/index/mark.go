@@ -25,8 +25,8 @@ func (x *Index) Note(entry uint64, at Location) {
 	t.marks = append(t.marks, mark{entry, at})
 }
 
-// Near returns an entry at or before another one, and where it is: markEvery bytes away at most, or in the segment before.
-// It returns entry 0 if the index does not go that far.
+// Near returns an entry at or before another one, and where it is: markEvery bytes away at most, or in the segment
+// before. It returns entry 0 if the index does not go that far.
 func (x *Index) Near(entry uint64) (uint64, Location, error) {
 	for _, t := range slices.Backward(append(x.sealed[:len(x.sealed):len(x.sealed)], x.active)) {
 		if i := sort.Search(len(t.marks), func(i int) bool { return t.marks[i].entry > entry }); i > 0 {

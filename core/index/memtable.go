@@ -62,7 +62,10 @@ type streamKey struct {
 }
 
 func newMemtable(partitions int, salt uint64) *memtable {
-	return &memtable{salt: salt, slots: make([]uint64, 16), byPartition: make([]source, partitions), streamNumbers: make(map[streamKey]uint32)}
+	return &memtable{
+		salt: salt, slots: make([]uint64, 16), byPartition: make([]source, partitions),
+		streamNumbers: make(map[streamKey]uint32),
+	}
 }
 
 // events returns how many events the table has.
@@ -143,7 +146,9 @@ func (t *memtable) grow() {
 
 // find returns the event with an id in partition p or, if any is set, in the lowest partition
 // that has it.
-func (t *memtable) find(id uuid.UUID, p event.PartitionID, any bool) (at Location, partition event.PartitionID, ok bool) {
+func (t *memtable) find(
+	id uuid.UUID, p event.PartitionID, any bool,
+) (at Location, partition event.PartitionID, ok bool) {
 	h := t.hash(&id)
 	mask := uint64(len(t.slots) - 1)
 	var ordinal uint32
@@ -170,7 +175,9 @@ func (t *memtable) find(id uuid.UUID, p event.PartitionID, any bool) (at Locatio
 
 // run appends to dst the locations of at most limit events of a source: those from number n on or, if reverse is set,
 // from n down. s must have event n. They end before a lost event; if that is n, the gap is returned.
-func (t *memtable) run(dst []Location, s *source, n uint64, limit int, reverse bool, scratch *[]uint32) ([]Location, *gap) {
+func (t *memtable) run(
+	dst []Location, s *source, n uint64, limit int, reverse bool, scratch *[]uint32,
+) ([]Location, *gap) {
 	count := min(uint64(limit), s.next()-n)
 	if reverse {
 		count = min(uint64(limit), n-s.start+1)

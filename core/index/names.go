@@ -8,8 +8,9 @@ import (
 	"github.com/google/uuid"
 )
 
-// Names are the streams of a store that live under a partition key which was given for them, by their ids. Who names such a
-// stream without its key can be told so. All buckets add to them before an append is answered. It is safe for concurrent use.
+// Names are the streams of a store that live under a partition key which was given for them, by their ids. Who names
+// such a stream without its key can be told so. All buckets add to them before an append is answered. It is safe for
+// concurrent use.
 type Names struct {
 	some atomic.Bool // most stores have none
 	mu   sync.RWMutex

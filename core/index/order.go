@@ -30,7 +30,8 @@ const orderDegree = 32
 
 // compare compares ids first, then keys. A key belongs to one partition.
 func (a streamKey) compare(b streamKey) int {
-	return cmp.Or(cmp.Compare(a.key.ID, b.key.ID), bytes.Compare(a.key.Key[:], b.key.Key[:]), cmp.Compare(a.partition, b.partition))
+	return cmp.Or(cmp.Compare(a.key.ID, b.key.ID), bytes.Compare(a.key.Key[:], b.key.Key[:]),
+		cmp.Compare(a.partition, b.partition))
 }
 
 func (a namedStream) isBefore(b namedStream) bool { return a.compare(b.streamKey) < 0 }
@@ -38,7 +39,9 @@ func (a namedStream) isBefore(b namedStream) bool { return a.compare(b.streamKey
 // sortStreams makes order ready, in steps of n streams. It returns true once that is done.
 func (t *memtable) sortStreams(n int) bool {
 	if t.order == nil {
-		t.order = &order{tree: btree.NewG(orderDegree, namedStream.isBefore), unsorted: make([]namedStream, 0, len(t.streams))}
+		t.order = &order{
+			tree: btree.NewG(orderDegree, namedStream.isBefore), unsorted: make([]namedStream, 0, len(t.streams)),
+		}
 		for key, number := range t.streamNumbers { //det:ok they are sorted now
 			t.order.unsorted = append(t.order.unsorted, namedStream{key, number})
 		}
@@ -81,7 +84,9 @@ func (t *memtable) listStreams(dst []event.StreamEnd, l *listing) []event.Stream
 			return false
 		}
 		limit--
-		dst = append(dst, event.StreamEnd{Stream: s.key, Partition: s.partition, Last: event.Version(t.streams[s.number].next() - 1)})
+		dst = append(dst, event.StreamEnd{
+			Stream: s.key, Partition: s.partition, Last: event.Version(t.streams[s.number].next() - 1),
+		})
 		return true
 	})
 	return dst
@@ -149,12 +154,15 @@ func (x *Index) SortStreams(n int) bool {
 
 // Streams appends to dst the next streams behind one whose ids begin with prefix, with their last versions: at most
 // limit. SortStreams must have returned true, with no event added since.
-func (x *Index) Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) (_ []event.StreamEnd, err error) {
+func (x *Index) Streams(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+) (_ []event.StreamEnd, err error) {
 	from := streamKey{maxPartition, after}
 	if prefix > after.ID {
 		from = streamKey{0, event.StreamKey{ID: prefix}}
 	}
-	// Each part says what it has. The oldest ones are the largest: once one of them fills the list, the others need not go further.
+	// Each part says what it has. The oldest ones are the largest: once one of them fills the list, the others need not go
+	// further.
 	had, l := len(dst), listing{prefix: prefix, from: from, limit: limit}
 	for _, f := range x.files {
 		before := len(dst)

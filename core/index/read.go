@@ -19,8 +19,8 @@ type Summary struct {
 	Size        int64  // in bytes
 }
 
-// Record is a record of an index file: where an entry of the log is, or the event with an id, or a run of events of a partition
-// or stream. One of a stream without places says that it lives under a partition key of its own.
+// Record is a record of an index file: where an entry of the log is, or the event with an id, or a run of events of a
+// partition or stream. One of a stream without places says that it lives under a partition key of its own.
 type Record struct {
 	Entry     uint64 // 0 if it is about something else, as are the following ones
 	ID        uuid.UUID
@@ -30,8 +30,8 @@ type Record struct {
 	At        []Location        // valid until the next record
 }
 
-// ReadFile reads an index file of o.Dir from the disk, and checks every byte of it. each, if not nil, gets its records in
-// order.
+// ReadFile reads an index file of o.Dir from the disk, and checks every byte of it. each, if not nil, gets its records
+// in order.
 func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err error) {
 	first, last, ok := parseName(name)
 	if !ok {

@@ -10,11 +10,12 @@ import (
 	"sierradb/vfs"
 )
 
-// Reread adds the next entry of the log to an index, with Note and Add, and returns where it is: Entry, Offset and CRC are
-// set.
+// Reread adds the next entry of the log to an index, with Note and Add, and returns where it is: Entry, Offset and CRC
+// are set.
 type Reread func(*Index) (Checkpoint, error)
 
-// remake reads a part of the log again, to make files that take the place of a damaged one. There may be several of them.
+// remake reads a part of the log again, to make files that take the place of a damaged one. There may be several of
+// them.
 type remake struct {
 	old  *file
 	read Reread
@@ -45,7 +46,8 @@ func (x *Index) IsDamaged() bool {
 	return slices.ContainsFunc(x.files, func(f *file) bool { return f.damaged })
 }
 
-// Damaged returns what comes before the oldest damaged file, or false if there is none, or another job has to end first.
+// Damaged returns what comes before the oldest damaged file, or false if there is none, or another job has to end
+// first.
 func (x *Index) Damaged() (before Checkpoint, found bool) {
 	for i, f := range x.files {
 		if f.damaged && x.merge == nil {
@@ -69,7 +71,9 @@ func (x *Index) Remake(read Reread) *Job {
 			made.active.byPartition[p].start = next
 		}
 	}
-	x.merge = &Job{o: x.o, name: f.name, files: []*file{f}, remake: &remake{old: f, read: read, made: made, left: f.Checkpoint}}
+	x.merge = &Job{
+		o: x.o, name: f.name, files: []*file{f}, remake: &remake{old: f, read: read, made: made, left: f.Checkpoint},
+	}
 	return x.merge
 }
 

@@ -10,7 +10,9 @@ import (
 // Partition appends to dst the locations of the events of a partition whose sequences are from
 // to to: at most limit, in ascending order or, if reverse is set, in descending order. They end
 // before the first lost event, and the error says why it is lost.
-func (x *Index) Partition(dst []Location, p event.PartitionID, from, to uint64, limit int, reverse bool) ([]Location, error) {
+func (x *Index) Partition(
+	dst []Location, p event.PartitionID, from, to uint64, limit int, reverse bool,
+) ([]Location, error) {
 	if int(p) >= x.o.Partitions {
 		return dst, nil
 	}
@@ -22,7 +24,9 @@ func (x *Index) Partition(dst []Location, p event.PartitionID, from, to uint64, 
 }
 
 // Stream does the same for the versions of a stream.
-func (x *Index) Stream(dst []Location, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool) ([]Location, error) {
+func (x *Index) Stream(
+	dst []Location, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
+) ([]Location, error) {
 	next, err := x.NextVersion(p, key)
 	if err != nil && len(x.files) > 0 {
 		return dst, err
@@ -34,9 +38,11 @@ func (x *Index) Stream(dst []Location, p event.PartitionID, key event.StreamKey,
 	return x.scan(dst, func(t *memtable) *source { return t.stream(s) }, "version", uint64(next), from, to, limit, reverse)
 }
 
-// scan finds events of one source: in returns what a table in memory has of it, and x.source is its key in files. number
-// is what its events are counted by, and next the number that comes after the last one.
-func (x *Index) scan(dst []Location, in func(*memtable) *source, number string, next, from, to uint64, limit int, reverse bool) ([]Location, error) {
+// scan finds events of one source: in returns what a table in memory has of it, and x.source is its key in files.
+// number is what its events are counted by, and next the number that comes after the last one.
+func (x *Index) scan(
+	dst []Location, in func(*memtable) *source, number string, next, from, to uint64, limit int, reverse bool,
+) ([]Location, error) {
 	if next == 0 || limit <= 0 {
 		return dst, nil
 	}
@@ -65,8 +71,11 @@ func (x *Index) scan(dst []Location, in func(*memtable) *source, number string, 
 }
 
 // run appends to dst the locations of some events of a source from number n on, or down from there: at most limit, and
-// none if the index lacks it. file is the one that had the events before these, -1 if none had, and is set to that which has them.
-func (x *Index) run(dst []Location, in func(*memtable) *source, number string, n, limit uint64, reverse bool, file *int) ([]Location, error) {
+// none if the index lacks it. file is the one that had the events before these, -1 if none had, and is set to that
+// which has them.
+func (x *Index) run(
+	dst []Location, in func(*memtable) *source, number string, n, limit uint64, reverse bool, file *int,
+) ([]Location, error) {
 	// The newest part that has an event up to n has n itself.
 	if s := in(x.active); s != nil && s.start <= n && s.count > 0 {
 		dst, lost := x.active.run(dst, s, n, int(limit), reverse, &x.ordinals)

@@ -11,7 +11,10 @@ import (
 
 // facts returns those of the file that a sealed table becomes.
 func (t *memtable) facts() facts {
-	f := facts{Checkpoint: t.end, first: t.first, events: uint64(len(t.ids)), streams: uint64(len(t.streams)), next: make([]uint64, len(t.byPartition))}
+	f := facts{
+		Checkpoint: t.end, first: t.first, events: uint64(len(t.ids)), streams: uint64(len(t.streams)),
+		next: make([]uint64, len(t.byPartition)),
+	}
 	for i := range t.byPartition {
 		f.next[i] = t.byPartition[i].next()
 	}

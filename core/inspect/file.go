@@ -13,7 +13,8 @@ import (
 // it is damaged, each valid frame, and each place between them that is not valid. The place
 // after the last valid frame is passed only if it holds anything but zeros.
 func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
-	header func(h *segment.Header) error, frame func(off int64, f *segment.Frame) error, damaged func(d *event.DamageError) error) (err error) {
+	header func(h *segment.Header) error, frame func(off int64, f *segment.Frame) error,
+	damaged func(d *event.DamageError) error) (err error) {
 	f, err := fs.Open(name, vfs.Read)
 	if err != nil {
 		return err

@@ -166,8 +166,8 @@ func StatePath(b event.BucketID) string { return path.Join(core.BucketDir(b), bu
 // stateTries is how often raft.state is read while no slot is valid: a server may be writing it.
 const stateTries = 3
 
-// ReadState reads the raft.state of a bucket: twice at least, since a bad read must not bring back an older term and vote. It
-// can hide a slot, but not make one up.
+// ReadState reads the raft.state of a bucket: twice at least, since a bad read must not bring back an older term and
+// vote. It can hide a slot, but not make one up.
 func ReadState(fs vfs.FS, id core.Identity, b event.BucketID) (st State, err error) {
 	seed, newest := segment.Seed(id.Salt, b, 0), uint64(0)
 	for try := 0; try < 2 || try < stateTries && !st.Valid; try++ {
@@ -274,8 +274,8 @@ type place struct {
 	off     int64
 }
 
-// EndsInReserve says whether the log ended where Walk has stopped, also if raft.state is lost: nothing but reserved space follows the last
-// frame, and there is some. A server decides in the same way.
+// EndsInReserve says whether the log ended where Walk has stopped, also if raft.state is lost: nothing but reserved
+// space follows the last frame, and there is some. A server decides in the same way.
 func (l *Log) EndsInReserve() (bool, error) {
 	numbers, err := Segments(l.fs, l.Bucket)
 	reserved := false

@@ -131,14 +131,21 @@ func TestWalk_Damage(t *testing.T) {
 	last := at.segments[len(at.segments)-1]
 	f("payload", flip(at.files[20], at.offsets[20]+60), at.files[20], "checksum", 20)
 	f("length", flip(at.files[20], at.offsets[20]+1), at.files[20], "", 20)
-	f("last frame of a segment", flip(at.files[third.Base-1], at.offsets[third.Base-1]+40), second.Name, "checksum", third.Base-1)
+	f("last frame of a segment", flip(at.files[third.Base-1], at.offsets[third.Base-1]+40), second.Name,
+		"checksum", third.Base-1)
 	f("last frame", flip(at.files[60], at.offsets[60]+40), at.files[60], "checksum", 60)
 	f("header", flip(second.Name, 30), second.Name, "header's checksum")
 	f("table", flip(second.Name, 75), second.Name, "table")
 	f("header of the first segment", flip(at.segments[0].Name, 30), at.segments[0].Name, "header's checksum")
-	f("first segment lost", func(fs *vfs.Mem) error { return fs.Remove(at.segments[0].Name) }, at.segments[0].Name, "missing", all(1, second.Base-1)...)
-	f("segment lost", func(fs *vfs.Mem) error { return fs.Remove(second.Name) }, second.Name, "missing", all(second.Base, third.Base-1)...)
-	f("last segment lost", func(fs *vfs.Mem) error { return fs.Remove(last.Name) }, last.Name, "missing", all(last.Base, 60)...)
+	f("first segment lost", func(fs *vfs.Mem) error {
+		return fs.Remove(at.segments[0].Name)
+	}, at.segments[0].Name, "missing", all(1, second.Base-1)...)
+	f("segment lost", func(fs *vfs.Mem) error {
+		return fs.Remove(second.Name)
+	}, second.Name, "missing", all(second.Base, third.Base-1)...)
+	f("last segment lost", func(fs *vfs.Mem) error {
+		return fs.Remove(last.Name)
+	}, last.Name, "missing", all(last.Base, 60)...)
 	f("segment truncated", func(fs *vfs.Mem) error {
 		file, err := fs.Open(second.Name, vfs.Write)
 		if err != nil {
@@ -147,7 +154,9 @@ func TestWalk_Damage(t *testing.T) {
 		defer file.Close()
 		return file.Truncate(at.offsets[third.Base-2] + 10)
 	}, second.Name, "", third.Base-2, third.Base-1)
-	f("raft.state lost", func(fs *vfs.Mem) error { return fs.Remove(inspect.StatePath(0)) }, inspect.StatePath(0), "missing")
+	f("raft.state lost", func(fs *vfs.Mem) error {
+		return fs.Remove(inspect.StatePath(0))
+	}, inspect.StatePath(0), "missing")
 }
 
 // TestWalk_Unfinished: what follows the commit index is no damage, but a write in progress.

@@ -50,7 +50,8 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 	}
 	for (w.To == 0 || off < w.To) && (w.Last == 0 || run.Last < w.Last) {
 		f, flaw, err := s.scan.Frame(off)
-		if err != nil || flaw != nil || f.Entry.Index != run.Last+1 || f.PrevCRC != run.LastCRC || w.To > 0 && off+f.Size > w.To {
+		if err != nil || flaw != nil || f.Entry.Index != run.Last+1 || f.PrevCRC != run.LastCRC ||
+			w.To > 0 && off+f.Size > w.To {
 			return run, err
 		}
 		off += f.Size
@@ -83,7 +84,8 @@ func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Damage) (parts 
 		if !empty || len(parts) == 0 {
 			parts = append(parts, Part{w.Segment, w.From, w.First, run})
 		}
-		if run.Last == d.Last || d.Next > 0 && (w.Segment == d.Next || w.Segment+1 == d.Next && d.To == 0) || empty && w.From == 0 {
+		if run.Last == d.Last || d.Next > 0 && (w.Segment == d.Next || w.Segment+1 == d.Next && d.To == 0) ||
+			empty && w.From == 0 {
 			return parts, nil
 		}
 		w = Want{Segment: w.Segment + 1, First: run.Last + 1, Last: d.Last, PrevCRC: run.LastCRC}
@@ -127,7 +129,9 @@ func FrameCRC(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (crc 
 		case flaw == nil && h.Base == index+1:
 			crc, ok = h.PrevCRC, true
 		case flaw != nil || h.Base <= index:
-			_, err = s.scan.Search(segment.HeaderSize, func(_ int64, i uint64) bool { return i == index }, func(_ int64, f segment.Frame) bool {
+			_, err = s.scan.Search(segment.HeaderSize, func(_ int64, i uint64) bool {
+				return i == index
+			}, func(_ int64, f segment.Frame) bool {
 				crc, ok = f.CRC, true
 				return false
 			})

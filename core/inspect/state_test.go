@@ -37,8 +37,8 @@ func (f badReadFile) Evict() error {
 	return f.File.Evict()
 }
 
-// TestReadState_BadRead hides the slot of raft.state that is in use from the first read. The other slot is older or empty: who
-// believed that read would vote twice.
+// TestReadState_BadRead hides the slot of raft.state that is in use from the first read. The other slot is older or
+// empty: who believed that read would vote twice.
 func TestReadState_BadRead(t *testing.T) {
 	s := newStore(t, 3)
 	id, _, err := core.ReadIdentity(s.FS)

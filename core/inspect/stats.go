@@ -12,9 +12,11 @@ import (
 	"sierradb/vfs"
 )
 
-// Streams calls each with every stream of a bucket, in no particular order, and returns how many events there are. It reads the
-// index files, and of the log only what they lack, so it finds no other damage. The store may be in use.
-func Streams(fs vfs.FS, id core.Identity, b event.BucketID, each func(event.StreamEnd)) (events uint64, damage []Damage, err error) {
+// Streams calls each with every stream of a bucket, in no particular order, and returns how many events there are. It
+// reads the index files, and of the log only what they lack, so it finds no other damage. The store may be in use.
+func Streams(
+	fs vfs.FS, id core.Identity, b event.BucketID, each func(event.StreamEnd),
+) (events uint64, damage []Damage, err error) {
 	x, log, err := openIndexed(fs, id, b)
 	if err != nil {
 		return 0, nil, err

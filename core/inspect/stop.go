@@ -38,7 +38,8 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		}
 	}
 	d := &Damage{DamageError: event.DamageError{File: at.Name, Offset: off, Reason: flaw.Error()},
-		Segment: at.Number, From: off, First: l.last + 1, PrevCRC: l.lastCRC, Last: l.Commit, Foreign: flaw == segment.ErrForeign}
+		Segment: at.Number, From: off, First: l.last + 1, PrevCRC: l.lastCRC, Last: l.Commit,
+		Foreign: flaw == segment.ErrForeign}
 	resume := func(number uint64, off int64, index uint64, prev uint32) {
 		d.Next, d.To, d.Last, d.NextCRC = number, off, index-1, prev
 	}
@@ -152,7 +153,9 @@ func (l *Log) nextIsForeign() (bool, error) {
 // is damaged, or 0 if none stands where a table can end.
 func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 	last := segment.HeaderSize + segment.TableSize(len(l.next))
-	_, err = s.scan.Search(segment.HeaderSize, func(off int64, index uint64) bool { return index == l.last+1 && off <= last },
+	_, err = s.scan.Search(segment.HeaderSize, func(off int64, index uint64) bool {
+		return index == l.last+1 && off <= last
+	},
 		func(off int64, f segment.Frame) bool {
 			if f.PrevCRC == l.lastCRC {
 				start = off
@@ -166,9 +169,10 @@ func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 // this segment if that is 0.
 func (l *Log) findFrame(s *Segment, stop int64, resume func(uint64, int64, uint64, uint32)) error {
 	next := l.last + 1
-	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.lastTerm, l.lastCRC, func(off int64, index uint64) bool {
-		return index-1 <= l.Commit && (stop == 0 || off > stop && index-next <= uint64((off-s.Start)/segment.FrameMin))
-	})
+	f, off, err := s.scan.Resume(max(stop, segment.HeaderSize), next, l.lastTerm, l.lastCRC,
+		func(off int64, index uint64) bool {
+			return index-1 <= l.Commit && (stop == 0 || off > stop && index-next <= uint64((off-s.Start)/segment.FrameMin))
+		})
 	if off > 0 {
 		resume(s.Number, off, f.Entry.Index, f.PrevCRC)
 	}

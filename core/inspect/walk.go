@@ -152,7 +152,8 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		return false, err
 	}
 	return true, v.Damage(&Damage{DamageError: event.DamageError{File: s.Name, Reason: flaw.Error()},
-		Segment: s.Number, First: next, PrevCRC: l.lastCRC, Next: s.Number, To: s.Start, Last: l.last, NextCRC: l.lastCRC, Header: right})
+		Segment: s.Number, First: next, PrevCRC: l.lastCRC, Next: s.Number, To: s.Start, Last: l.last,
+		NextCRC: l.lastCRC, Header: right})
 }
 
 // readHeader reads header and table, and checks that they continue the log.
@@ -185,7 +186,8 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 func (l *Log) fitsTable(table []segment.NextSequence) bool {
 	said := 0 // entries of partitions with events
 	for _, n := range table {
-		if int(n.Partition) >= len(l.next) || n.Sequence > l.next[n.Partition] || !n.Unsure && n.Sequence != l.next[n.Partition] {
+		if int(n.Partition) >= len(l.next) || n.Sequence > l.next[n.Partition] ||
+			!n.Unsure && n.Sequence != l.next[n.Partition] {
 			return false
 		}
 		if l.next[n.Partition] > 0 {

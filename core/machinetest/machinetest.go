@@ -70,7 +70,8 @@ func FindsBug(t *testing.T, stepsMax int, start Start) {
 	case len(steps.lastRun) > stepsMax:
 		t.Errorf("%d steps are left, want at most %d: %v\n%s", len(steps.lastRun), stepsMax, steps.lastRun, v)
 	default:
-		t.Logf("found in %d runs, shrinking included; %d steps are left: %v\n%s", steps.runs, len(steps.lastRun), steps.lastRun, v)
+		t.Logf("found in %d runs, shrinking included; %d steps are left: %v\n%s",
+			steps.runs, len(steps.lastRun), steps.lastRun, v)
 	}
 }
 

@@ -30,9 +30,11 @@ func TestRepair_AcceptLoss(t *testing.T) {
 		"two places": func(fs *vfs.Mem) error {
 			return errors.Join(fs.Corrupt(first, 2000, []byte("xxxx")), fs.Corrupt(second, 1000, []byte("xxxx")))
 		},
-		"a segment":            func(fs *vfs.Mem) error { return fs.Remove(second) },
-		"the last segment":     func(fs *vfs.Mem) error { return fs.Remove(last) },
-		"a frame and the last": func(fs *vfs.Mem) error { return errors.Join(fs.Corrupt(first, 2000, []byte("xxxx")), fs.Remove(last)) },
+		"a segment":        func(fs *vfs.Mem) error { return fs.Remove(second) },
+		"the last segment": func(fs *vfs.Mem) error { return fs.Remove(last) },
+		"a frame and the last": func(fs *vfs.Mem) error {
+			return errors.Join(fs.Corrupt(first, 2000, []byte("xxxx")), fs.Remove(last))
+		},
 		"the middle of the last": func(fs *vfs.Mem) error {
 			return fs.Corrupt(last, segment.HeaderSize+200, make([]byte, 2000))
 		},
@@ -72,7 +74,9 @@ func TestRepair_AcceptLoss(t *testing.T) {
 // goOn appends an event to each partition, as a server that was started.
 func goOn(t *testing.T, fs vfs.FS) {
 	t.Helper()
-	s, err := core.Open(fs, core.Options{Buckets: 2, Partitions: 8, SegmentSize: storetest.SegmentSize, Rand: actor.NewRand(7), Owner: "a test"})
+	s, err := core.Open(fs, core.Options{
+		Buckets: 2, Partitions: 8, SegmentSize: storetest.SegmentSize, Rand: actor.NewRand(7), Owner: "a test",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,10 +95,16 @@ func goOn(t *testing.T, fs vfs.FS) {
 		if hole, atEnd := b.Hole(p); hole != nil || atEnd || lost != nil {
 			t.Fatalf("partition %d still waits for what is lost: %v, %v", p, hole, lost)
 		}
-		txn := event.Transaction{ID: event.NewTransactionID(actor.NewRand(b.LastIndex())), Key: key.Key, Partition: p, Events: []event.NewEvent{{Stream: key.ID, Name: "Happened"}}}
+		txn := event.Transaction{
+			ID: event.NewTransactionID(actor.NewRand(b.LastIndex())), Key: key.Key, Partition: p,
+			Events: []event.NewEvent{{Stream: key.ID, Name: "Happened"}},
+		}
 		at := []event.Assigned{{ID: txn.ID, Version: version, Timestamp: 1}}
 		index := b.LastIndex() + 1
-		e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: index, Data: segment.AppendBody(nil, &txn, b.NextSequence(p), at, index, b.Applied())}
+		e := segment.Entry{
+			Kind: segment.Transaction, Term: 1, Index: index,
+			Data: segment.AppendBody(nil, &txn, b.NextSequence(p), at, index, b.Applied()),
+		}
 		if err := errors.Join(b.Append([]segment.Entry{e}), b.Apply(e)); err != nil {
 			t.Fatal(fmt.Errorf("partition %d: %w", p, err))
 		}

@@ -124,7 +124,9 @@ func (m *mender) contradicts(d *inspect.Damage) (bool, error) {
 			return crc != d.NextCRC, err
 		}
 	}
-	first, err := inspect.ReadRun(m.o.From, m.identity, m.bucket, inspect.Want{Segment: d.Segment, From: d.From, First: d.First, Last: d.First, PrevCRC: d.PrevCRC})
+	first, err := inspect.ReadRun(m.o.From, m.identity, m.bucket, inspect.Want{
+		Segment: d.Segment, From: d.From, First: d.First, Last: d.First, PrevCRC: d.PrevCRC,
+	})
 	if err != nil || first.Last != d.First || d.From == 0 {
 		return false, err // it is in the next segment, which is lost
 	}
@@ -140,6 +142,7 @@ func (m *mender) contradicts(d *inspect.Damage) (bool, error) {
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC // or else the head is damaged, and tells nothing
+	// A head that is damaged tells nothing.
+	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC
 	return isHead && crc != 0 && bits.OnesCount32(crc^first.LastCRC) > 1, errors.Join(err, f.Close())
 }

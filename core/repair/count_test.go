@@ -9,8 +9,8 @@ import (
 	"sierradb/core/storetest"
 )
 
-// TestRepair_Counts: of a lost segment, the backup has only a part. The repair says how many entries that is, and names no
-// segment that never existed.
+// TestRepair_Counts: of a lost segment, the backup has only a part. The repair says how many entries that is, and names
+// no segment that never existed.
 func TestRepair_Counts(t *testing.T) {
 	s, err := storetest.New(1, 1, 4)
 	if err == nil {
@@ -31,7 +31,9 @@ func TestRepair_Counts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if have := uint64(len(saved[0])); len(p.Actions) != 1 || p.Actions[0].Entries != have || len(p.Left) != 1 || p.Left[0].First != have+1 || p.Left[0].File != inspect.SegmentPath(0, 1) {
+	have := uint64(len(saved[0]))
+	if len(p.Actions) != 1 || p.Actions[0].Entries != have || len(p.Left) != 1 || p.Left[0].First != have+1 ||
+		p.Left[0].File != inspect.SegmentPath(0, 1) {
 		t.Errorf("the backup has %d entries: %+v, left %+v", have, p.Actions, p.Left)
 	}
 }

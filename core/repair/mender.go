@@ -134,8 +134,9 @@ func (m *mender) fromCopy(d *inspect.Damage, a *Action) (bool, error) {
 	return true, nil
 }
 
-// misplaced returns what is missing if it reaches beyond the frame with which the log goes on: a disk has written that one to the
-// wrong place, into the frame before it. It may be the only copy, so it moves to where it belongs, if nothing is there.
+// misplaced returns what is missing if it reaches beyond the frame with which the log goes on: a disk has written that
+// one to the wrong place, into the frame before it. It may be the only copy, so it moves to where it belongs, if
+// nothing is there.
 func (m *mender) misplaced(d *inspect.Damage) (parts []inspect.Part, moved piece, err error) {
 	all := *d
 	all.Next, all.To = 0, 0
@@ -146,7 +147,9 @@ func (m *mender) misplaced(d *inspect.Damage) (parts []inspect.Part, moved piece
 	if last.Segment != d.Next || last.To <= d.To || last.Last != d.Last || last.LastCRC != d.NextCRC {
 		return nil, moved, nil
 	}
-	run, err := inspect.ReadRun(m.view, m.identity, m.bucket, inspect.Want{Segment: d.Next, From: d.To, First: d.Last + 1, PrevCRC: d.NextCRC})
+	run, err := inspect.ReadRun(m.view, m.identity, m.bucket, inspect.Want{
+		Segment: d.Next, From: d.To, First: d.Last + 1, PrevCRC: d.NextCRC,
+	})
 	if err != nil || run.To == d.To || run.To-d.To > copyMax {
 		return nil, moved, err
 	}

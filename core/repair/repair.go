@@ -139,7 +139,8 @@ func (p *Plan) readIdentity() error {
 		}
 	}
 	if lost && id.HasPeers() {
-		a.Note = fmt.Sprintf("the directory is that of node %d now, as the copy: only use it if it was, and was not restored from a backup since", id.Index())
+		a.Note = fmt.Sprintf("the directory is that of node %d now, as the copy: only use it if it was, "+
+			"and was not restored from a backup since", id.Index())
 	}
 	p.identity = id
 	p.Actions = append(p.Actions, a)
@@ -213,7 +214,8 @@ func (p *Plan) bucket(b event.BucketID) error {
 			return nil
 		}
 		if p.hasPeers(log) {
-			m.state.Reason += "; it held the vote of a replica of several, which must not vote again without it: replace this node"
+			m.state.Reason += "; it held the vote of a replica of several, which must not vote again without " +
+				"it: replace this node"
 			p.Left = append(p.Left, *m.state)
 			return nil
 		}
@@ -265,7 +267,8 @@ func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64)
 	ours, ok, err := inspect.FrameCRC(p.view, p.identity, b, commit)
 	if err == nil && ok && ours != theirs {
 		p.Left = append(p.Left, inspect.Damage{DamageError: event.DamageError{File: core.BucketDir(b),
-			Reason: fmt.Sprintf("entry %d is another one than in the copy: the log has gone on without entries that the copy has; only a restore of the copy has them", commit)}})
+			Reason: fmt.Sprintf("entry %d is another one than in the copy: the log has gone on without entries that "+
+				"the copy has; only a restore of the copy has them", commit)}})
 	}
 	return err
 }
@@ -406,7 +409,8 @@ func same(copied, from vfs.File) error {
 			return readErr
 		}
 		if !bytes.Equal(a, b) {
-			err = fmt.Errorf("%w: the file reads differently twice after offset %d: the disk, its cable or the memory is failing", event.ErrUnavailable, off)
+			err = fmt.Errorf("%w: the file reads differently twice after offset %d: the disk, "+
+				"its cable or the memory is failing", event.ErrUnavailable, off)
 		}
 	}
 	return err

@@ -25,12 +25,12 @@ var Namespace = uuid.MustParse("219bd637-e279-53e9-9e2b-eabe5d9120cc")
 // that a node accepts.
 const streamMax = 255
 
-// HomeOf returns the partition key of a stream for which none was given: the KeyOf its tag. It is called for every append
-// and read, so it does not allocate for valid stream ids.
+// HomeOf returns the partition key of a stream for which none was given: the KeyOf its tag. It is called for every
+// append and read, so it does not allocate for valid stream ids.
 func HomeOf[S ~string | ~[]byte](stream S) uuid.UUID { return KeyOf(TagOf(stream)) }
 
-// TagOf returns the part of a stream id that decides where the stream lives: what stands between its first "{" and the next
-// "}". If there is nothing, it is the whole id. That is the rule of Redis Cluster.
+// TagOf returns the part of a stream id that decides where the stream lives: what stands between its first "{" and the
+// next "}". If there is nothing, it is the whole id. That is the rule of Redis Cluster.
 func TagOf[S ~string | ~[]byte](stream S) S {
 	for i := range len(stream) {
 		if stream[i] != '{' {

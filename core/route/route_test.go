@@ -46,14 +46,17 @@ func TestRouting(t *testing.T) {
 	f("LATEST", "e730c7f2-7733-5c08-bb8f-65854373a278", 60989, 29, 13, 1)
 	f("こんにちは", "cc9565a8-1ea4-591d-b00f-eb5033186b8e", 49215, 31, 15, 3)
 	f("tenant/7:cart#9", "e87d3989-fd5d-5c01-8d83-6514fcf6dd06", 13837, 13, 13, 1)
-	f("0123456789012345678901234567890123456789012345678901234567890123", "0129c25e-4faf-5522-b895-c49d3fbea36c", 57943, 23, 7, 3)
+	f("0123456789012345678901234567890123456789012345678901234567890123", "0129c25e-4faf-5522-b895-c49d3fbea36c", 57943,
+		23, 7, 3)
 	f("key 550e8400", "550e8400-e29b-41d4-a716-446655440000", 40025, 25, 9, 1)
 	f("key 0", "00000000-0000-0000-0000-000000000000", 0, 0, 0, 0)
 	f("key f", "ffffffff-ffff-ffff-ffff-ffffffffffff", 65535, 31, 15, 3)
 }
 
 func TestKeyOf_IsUUID5(t *testing.T) {
-	for _, stream := range []string{"", "user-123", "こんにちは", strings.Repeat("x", streamMax), strings.Repeat("x", streamMax+1)} {
+	for _, stream := range []string{
+		"", "user-123", "こんにちは", strings.Repeat("x", streamMax), strings.Repeat("x", streamMax+1),
+	} {
 		if got, want := KeyOf(stream), uuid.NewSHA1(Namespace, []byte(stream)); got != want || KeyOf([]byte(stream)) != want {
 			t.Errorf("KeyOf of %d bytes is %s, want %s", len(stream), got, want)
 		}

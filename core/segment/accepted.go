@@ -41,7 +41,8 @@ func EncodeAccepted(seed uint32, a Accepted) []byte {
 // DecodeAccepted decodes the file. A damaged one gives nothing up.
 func DecodeAccepted(seed uint32, b []byte) (a Accepted) {
 	le, n := binary.LittleEndian, len(b)-4
-	if n < len(acceptedMagic) || n%16 != 8 || string(b[:8]) != acceptedMagic || le.Uint32(b[n:]) != crc32.Update(seed, castagnoli, b[:n]) {
+	if n < len(acceptedMagic) || n%16 != 8 || string(b[:8]) != acceptedMagic ||
+		le.Uint32(b[n:]) != crc32.Update(seed, castagnoli, b[:n]) {
 		return nil
 	}
 	for b := b[8:n]; len(b) > 0; b = b[16:] {

@@ -59,7 +59,9 @@ type Body struct {
 // AppendBody appends the body of txn to dst. assigned holds the final id, version and
 // timestamp of each event; index is the entry's index, and commit the leader's commit index,
 // which is lower. The fields must have been validated with the request.
-func AppendBody(dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64) []byte {
+func AppendBody(
+	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
+) []byte {
 	count := len(txn.Events)
 	if count == 0 || count > event.EventsMax || count != len(assigned) || commit >= index {
 		panic("segment: a transaction has 1 to 65535 events, all placed, and an index above the commit index")

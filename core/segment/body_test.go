@@ -54,7 +54,8 @@ func TestBody_RoundTrip(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if body.Transaction != txn.ID || body.Key != txn.Key || body.Partition != txn.Partition || body.First != first || body.Commit != commit || body.Count != len(placed) {
+		if body.Transaction != txn.ID || body.Key != txn.Key || body.Partition != txn.Partition ||
+			body.First != first || body.Commit != commit || body.Count != len(placed) {
 			t.Fatalf("decoded %+v from %+v", body, txn)
 		}
 		h, err := DecodeHead(index, data)
@@ -66,8 +67,10 @@ func TestBody_RoundTrip(t *testing.T) {
 			n := 0
 			for ; body.Next(&ev); n++ {
 				w := txn.Events[n]
-				if ev.ID != placed[n].ID || ev.Version != placed[n].Version || ev.Timestamp != placed[n].Timestamp || ev.Sequence != first+event.Sequence(n) ||
-					ev.Stream != w.Stream || ev.Name != w.Name || !bytes.Equal(ev.Metadata, w.Metadata) || !bytes.Equal(ev.Payload, w.Payload) ||
+				if ev.ID != placed[n].ID || ev.Version != placed[n].Version || ev.Timestamp != placed[n].Timestamp ||
+					ev.Sequence != first+event.Sequence(n) ||
+					ev.Stream != w.Stream || ev.Name != w.Name || !bytes.Equal(ev.Metadata, w.Metadata) ||
+					!bytes.Equal(ev.Payload, w.Payload) ||
 					ev.Key != txn.Key || ev.Transaction != txn.ID || ev.Partition != txn.Partition {
 					t.Fatalf("event %d is %+v, want %+v at %+v", n, ev, w, placed[n])
 				}
@@ -131,7 +134,9 @@ func FuzzBody(f *testing.F) {
 		var placed []event.Assigned
 		var ev event.Event
 		for body.Next(&ev) {
-			txn.Events = append(txn.Events, event.NewEvent{Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload})
+			txn.Events = append(txn.Events, event.NewEvent{
+				Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload,
+			})
 			placed = append(placed, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 		}
 		if len(placed) != body.Count {

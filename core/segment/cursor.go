@@ -55,7 +55,8 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 		c.next++
 	}
 	if int(pos.Item) >= c.body.Count {
-		return c.reader.damage(pos.Offset, flaw(fmt.Sprintf("event %d of a transaction of %d is wanted", pos.Item, c.body.Count)))
+		return c.reader.damage(pos.Offset,
+			flaw(fmt.Sprintf("event %d of a transaction of %d is wanted", pos.Item, c.body.Count)))
 	}
 	c.seek(int(pos.Item))
 	if !c.body.Next(ev) {

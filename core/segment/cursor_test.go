@@ -43,7 +43,9 @@ func writeFile(t testing.TB, fs vfs.FS, name string, counts, sizes []int) (*Read
 			pos = append(pos, Position{Segment: r, Offset: int64(len(b)), Item: uint16(item)})
 			payloads = append(payloads, p)
 		}
-		e := Entry{Kind: Transaction, Term: 1, Index: uint64(i + 1), Data: AppendBody(nil, &txn, 0, placed, uint64(i+1), uint64(i))}
+		e := Entry{
+			Kind: Transaction, Term: 1, Index: uint64(i + 1), Data: AppendBody(nil, &txn, 0, placed, uint64(i+1), uint64(i)),
+		}
 		b, prev = AppendFrame(b, seed, prev, e)
 	}
 	if _, err := f.WriteAt(b, 0); err != nil {
@@ -119,7 +121,8 @@ func TestCursor_Damage(t *testing.T) {
 			switch {
 			case !hit && (err != nil || frameErr != nil || string(ev.Payload) != string(payloads[n])):
 				t.Fatalf("bit %d: event %d: %v", i, n, err)
-			case hit && (!errors.As(err, &damage) || damage.File != "x" || damage.Offset != p.Offset || !errors.Is(frameErr, event.ErrDamaged)):
+			case hit && (!errors.As(err, &damage) || damage.File != "x" || damage.Offset != p.Offset ||
+				!errors.Is(frameErr, event.ErrDamaged)):
 				t.Fatalf("bit %d: event %d: %v and %v", i, n, err, frameErr)
 			}
 		}

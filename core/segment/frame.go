@@ -125,7 +125,9 @@ func DecodeFrame(seed uint32, b []byte) (Frame, error) {
 		return Frame{}, flawShort
 	}
 	n := int64(binary.LittleEndian.Uint32(b))
-	f := Frame{Size: size, PrevCRC: binary.LittleEndian.Uint32(b[framePrev:]), CRC: binary.LittleEndian.Uint32(b[frameCRC:])}
+	f := Frame{
+		Size: size, PrevCRC: binary.LittleEndian.Uint32(b[framePrev:]), CRC: binary.LittleEndian.Uint32(b[frameCRC:]),
+	}
 	if sum(seed, b[:n]) != f.CRC {
 		return Frame{}, flawCRC
 	}

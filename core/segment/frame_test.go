@@ -22,12 +22,17 @@ func TestFrame_Overhead(t *testing.T) {
 				for _, payload := range []int{0, 1, 100, 1000, 100_000, 16 << 20} {
 					const stream = "order-123"
 					key := route.KeyOf(stream)
-					txn := event.Transaction{Key: key, Events: []event.NewEvent{{Stream: stream, Name: "Placed", Metadata: make([]byte, 200), Payload: make([]byte, payload)}}}
+					txn := event.Transaction{
+						Key: key, Events: []event.NewEvent{
+							{Stream: stream, Name: "Placed", Metadata: make([]byte, 200), Payload: make([]byte, payload)},
+						},
+					}
 					placed := []event.Assigned{{ID: event.NewID(r, 1, key), Version: version, Timestamp: 1_700_000_000_000}}
 					body := AppendBody(nil, &txn, first, placed, 1<<40, 1<<40-distance)
 					frame, _ := AppendFrame(nil, 1, 2, Entry{Kind: Transaction, Term: 1, Index: 1 << 40, Data: body})
 					if n := len(frame) - len(stream) - len("Placed") - 200 - payload; n > 86 {
-						t.Errorf("sequence %d, version %d, distance %d, payload %d: %d bytes of overhead", first, version, distance, payload, n)
+						t.Errorf("sequence %d, version %d, distance %d, payload %d: %d bytes of overhead",
+							first, version, distance, payload, n)
 					}
 				}
 			}
@@ -42,7 +47,8 @@ func TestFrame_EveryBit(t *testing.T) {
 	for _, data := range []string{"", "x", "some data that is long enough"} {
 		b, crc := AppendFrame(nil, seed, 7, Entry{Kind: ConfChange, Term: 3, Index: 9, Data: []byte(data)})
 		f, err := DecodeFrame(seed, b)
-		if err != nil || f.CRC != crc || f.PrevCRC != 7 || f.Size != int64(len(b)) || string(f.Entry.Data) != data || f.Entry.Index != 9 || f.Entry.Term != 3 {
+		if err != nil || f.CRC != crc || f.PrevCRC != 7 || f.Size != int64(len(b)) || string(f.Entry.Data) != data ||
+			f.Entry.Index != 9 || f.Entry.Term != 3 {
 			t.Fatalf("decoded %+v, %v", f, err)
 		}
 		for i := range len(b) * 8 {
@@ -76,10 +82,15 @@ func TestFrame_Seed(t *testing.T) {
 
 func TestHeader_EveryBit(t *testing.T) {
 	seed := Seed(1, 2, 3)
-	h := Header{Seed: seed, Number: 3, Base: 5, PrevTerm: 2, PrevCRC: 99, NextSequences: []NextSequence{{Partition: 1, Sequence: 2}, {Partition: 5, Sequence: 1 << 40, Unsure: true}, {Partition: 6, Sequence: 1}}}
+	h := Header{
+		Seed: seed, Number: 3, Base: 5, PrevTerm: 2, PrevCRC: 99, NextSequences: []NextSequence{
+			{Partition: 1, Sequence: 2}, {Partition: 5, Sequence: 1 << 40, Unsure: true}, {Partition: 6, Sequence: 1},
+		},
+	}
 	b := AppendHeader(nil, h)
 	got, size, err := DecodeHeader(seed, 3, b)
-	if err != nil || size != int64(len(b)) || got.Base != 5 || got.PrevTerm != 2 || got.PrevCRC != 99 || len(got.NextSequences) != 3 || got.NextSequences[1] != h.NextSequences[1] {
+	if err != nil || size != int64(len(b)) || got.Base != 5 || got.PrevTerm != 2 || got.PrevCRC != 99 ||
+		len(got.NextSequences) != 3 || got.NextSequences[1] != h.NextSequences[1] {
 		t.Fatalf("decoded %+v, %d, %v", got, size, err)
 	}
 	for i := range len(b) * 8 {
@@ -135,7 +146,9 @@ func TestAccepted_EveryBit(t *testing.T) {
 // FuzzFrame: what decodes encodes back to the same bytes, and no length in the
 // input makes the decoder allocate.
 func FuzzFrame(f *testing.F) {
-	for _, e := range []Entry{{Kind: Empty, Term: 1, Index: 1}, {Kind: Transaction, Term: TermMax, Index: 1 << 63, Data: []byte("data")}} {
+	for _, e := range []Entry{
+		{Kind: Empty, Term: 1, Index: 1}, {Kind: Transaction, Term: TermMax, Index: 1 << 63, Data: []byte("data")},
+	} {
 		b, _ := AppendFrame(nil, 0, 5, e)
 		f.Add(b, false)
 	}
@@ -176,7 +189,8 @@ func TestDecodeFrame_NoAllocation(t *testing.T) {
 
 func TestDerives(t *testing.T) {
 	for _, stream := range []string{"a", "order-1", string(bytes.Repeat([]byte("x"), event.StreamMax))} {
-		if !isDerivedKey(stream, route.KeyOf(stream)) || isDerivedKey(stream, route.KeyOf("b")) || isDerivedKey(stream, uuid.Nil) {
+		if !isDerivedKey(stream, route.KeyOf(stream)) || isDerivedKey(stream, route.KeyOf("b")) ||
+			isDerivedKey(stream, uuid.Nil) {
 			t.Errorf("isDerivedKey(%q) is wrong", stream)
 		}
 	}

@@ -73,7 +73,9 @@ func goldenSingle() (event.Transaction, []event.Assigned) {
 func goldenMulti() (event.Transaction, []event.Assigned) {
 	return event.Transaction{
 			ID: goldenTxn, Key: goldenKey, Partition: 0x1234,
-			Events: []event.NewEvent{{Stream: "a", Name: "X", Payload: []byte("p")}, {Stream: "bb", Name: "Y", Metadata: []byte("meta")}},
+			Events: []event.NewEvent{
+				{Stream: "a", Name: "X", Payload: []byte("p")}, {Stream: "bb", Name: "Y", Metadata: []byte("meta")},
+			},
 		}, []event.Assigned{
 			{ID: goldenID, Version: 0, Timestamp: 1},
 			{ID: goldenID2, Version: 127, Timestamp: event.TimestampMax},
@@ -83,12 +85,16 @@ func goldenMulti() (event.Transaction, []event.Assigned) {
 func TestFormat_Frame(t *testing.T) {
 	txn, placed := goldenSingle()
 	body := AppendBody(nil, &txn, 1000, placed, 0x0102030405, 0x0102030402)
-	b, _ := AppendFrame(nil, Seed(42, 3, 9), 0xaabbccdd, Entry{Kind: Transaction, Term: 0x060504030201, Index: 0x0102030405, Data: body})
+	b, _ := AppendFrame(nil, Seed(42, 3, 9), 0xaabbccdd, Entry{
+		Kind: Transaction, Term: 0x060504030201, Index: 0x0102030405, Data: body,
+	})
 	golden(t, "frame", b, []field{
 		{4, "len: bytes without padding"}, {4, "crc32c of len and all after it, seeded with salt 42, bucket 3, segment 9"},
 		{4, "prev: crc of the frame before"}, {1, "kind: transaction"}, {6, "term"}, {8, "index"},
-		{1, "flags: derived key, transaction id is event id, single"}, {2, "partition"}, {2, "first sequence 1000"}, {1, "distance to the commit index: 3"},
-		{16, "event id"}, {6, "timestamp in milliseconds"}, {2, "version 300"}, {1, "bytes of stream id"}, {1, "bytes of event name"}, {1, "bytes of metadata"},
+		{1, "flags: derived key, transaction id is event id, single"}, {2, "partition"}, {2, "first sequence 1000"},
+		{1, "distance to the commit index: 3"},
+		{16, "event id"}, {6, "timestamp in milliseconds"}, {2, "version 300"}, {1, "bytes of stream id"},
+		{1, "bytes of event name"}, {1, "bytes of metadata"},
 		{7, "stream id"}, {6, "event name"}, {1, "metadata"}, {7, "payload"}, {0, "padding"},
 	})
 }
@@ -105,9 +111,11 @@ func TestFormat_Body(t *testing.T) {
 	golden(t, "body-multi", AppendBody(nil, &txn, 5, placed, 10, 9), []field{
 		{1, "flags: none"}, {2, "partition"}, {1, "first sequence 5"}, {1, "distance to the commit index: 1"}, {1, "count"},
 		{16, "partition key"}, {16, "transaction id"},
-		{1, "first event: bytes after this"}, {16, "event id"}, {6, "timestamp"}, {1, "version"}, {1, "bytes of stream id"}, {1, "bytes of event name"}, {1, "bytes of metadata"},
+		{1, "first event: bytes after this"}, {16, "event id"}, {6, "timestamp"}, {1, "version"},
+		{1, "bytes of stream id"}, {1, "bytes of event name"}, {1, "bytes of metadata"},
 		{1, "stream id"}, {1, "event name"}, {1, "payload"},
-		{1, "second event: bytes after this"}, {16, "event id"}, {6, "timestamp: the highest"}, {1, "version 127"}, {1, "bytes of stream id"}, {1, "bytes of event name"}, {1, "bytes of metadata"},
+		{1, "second event: bytes after this"}, {16, "event id"}, {6, "timestamp: the highest"}, {1, "version 127"},
+		{1, "bytes of stream id"}, {1, "bytes of event name"}, {1, "bytes of metadata"},
 		{2, "stream id"}, {1, "event name"}, {4, "metadata"},
 	})
 }
@@ -118,7 +126,8 @@ func TestFormat_Header(t *testing.T) {
 		NextSequences: []NextSequence{{Partition: 3, Sequence: 17}, {Partition: 7, Sequence: 1 << 33}},
 	})
 	golden(t, "header", b, []field{
-		{8, "magic"}, {4, "format"}, {4, "seed"}, {8, "segment number"}, {8, "base index"}, {8, "previous term"}, {4, "previous crc"}, {16, "zeros"},
+		{8, "magic"}, {4, "format"}, {4, "seed"}, {8, "segment number"}, {8, "base index"}, {8, "previous term"},
+		{4, "previous crc"}, {16, "zeros"},
 		{4, "crc of the header, seeded"},
 		{4, "table: bytes without padding"}, {4, "crc of len and entries, seeded with the header's crc"},
 		{2, "partition 3"}, {8, "its next sequence"}, {2, "partition 7"}, {8, "its next sequence"}, {0, "padding"},
@@ -128,7 +137,8 @@ func TestFormat_Header(t *testing.T) {
 func TestFormat_State(t *testing.T) {
 	amnesia := "zeros"
 	fields := func(rest ...field) []field {
-		return append([]field{{8, "magic"}, {4, "format"}, {4, amnesia}, {8, "number of the write"}, {8, "term"}, {8, "vote"}, {8, "commit index"}}, rest...)
+		return append([]field{{8, "magic"}, {4, "format"}, {4, amnesia}, {8, "number of the write"}, {8, "term"},
+			{8, "vote"}, {8, "commit index"}}, rest...)
 	}
 	st := State{Term: 5, Vote: 2, Commit: 1000}
 	golden(t, "state", AppendSlot(nil, Seed(42, 3, 0), 6, st), fields(field{12, "zeros"}, field{4, "crc, seeded"}))
@@ -142,5 +152,6 @@ func TestFormat_State(t *testing.T) {
 
 func TestFormat_Accepted(t *testing.T) {
 	golden(t, "accepted", EncodeAccepted(Seed(42, 3, 0), Accepted{{17, 19}, {1001, 1001}}), []field{
-		{8, "magic"}, {8, "first hole: its first entry"}, {8, "and its last"}, {8, "second hole"}, {8, "and its last"}, {4, "crc, seeded"}})
+		{8, "magic"}, {8, "first hole: its first entry"}, {8, "and its last"}, {8, "second hole"}, {8, "and its last"},
+		{4, "crc, seeded"}})
 }

@@ -62,7 +62,9 @@ func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 		PrevTerm: rapid.Uint64Range(0, 9).Draw(t, "term"), PrevCRC: rapid.Uint32().Draw(t, "prev"),
 	}}
 	for p := range rapid.IntRange(0, 40).Draw(t, "table") {
-		m.head.NextSequences = append(m.head.NextSequences, NextSequence{Partition: event.PartitionID(3 * p), Sequence: event.Sequence(p + 1)})
+		m.head.NextSequences = append(m.head.NextSequences, NextSequence{
+			Partition: event.PartitionID(3 * p), Sequence: event.Sequence(p + 1),
+		})
 	}
 	file, err := m.fs.Open(machineFile, vfs.Write|vfs.Create)
 	if err != nil {
@@ -162,8 +164,12 @@ func (m *machine) frame(t *rapid.T) written {
 			copy(payload, p)
 		}
 		m.seq++
-		placed = append(placed, event.Assigned{ID: uuid.UUID{byte(m.seq), byte(m.seq >> 8), 1}, Version: event.Version(m.seq), Timestamp: int64(m.seq)})
-		txn.Events = append(txn.Events, event.NewEvent{Stream: stream, Name: "N", Metadata: payload[:min(len(payload), 3)], Payload: payload})
+		placed = append(placed, event.Assigned{
+			ID: uuid.UUID{byte(m.seq), byte(m.seq >> 8), 1}, Version: event.Version(m.seq), Timestamp: int64(m.seq),
+		})
+		txn.Events = append(txn.Events, event.NewEvent{
+			Stream: stream, Name: "N", Metadata: payload[:min(len(payload), 3)], Payload: payload,
+		})
 	}
 	if count == 1 {
 		txn.ID = placed[0].ID
@@ -171,7 +177,8 @@ func (m *machine) frame(t *rapid.T) written {
 	first := event.Sequence(m.seq)
 	for i, n := range txn.Events {
 		w.events = append(w.events, event.Event{
-			ID: placed[i].ID, Key: txn.Key, Transaction: txn.ID, Partition: 7, Sequence: first + event.Sequence(i), Version: placed[i].Version,
+			ID: placed[i].ID, Key: txn.Key, Transaction: txn.ID, Partition: 7, Sequence: first + event.Sequence(i),
+			Version:   placed[i].Version,
 			Timestamp: placed[i].Timestamp, Stream: stream, Name: "N", Metadata: n.Metadata, Payload: n.Payload,
 		})
 	}

@@ -11,7 +11,9 @@ package segment
 //
 // A frame that continues the one with checksum prev, and that a later term follows, is right wherever it stands: a
 // server has gone on there.
-func (s *Scanner) Resume(from int64, want, term uint64, prev uint32, likely func(off int64, index uint64) bool) (next Frame, at int64, err error) {
+func (s *Scanner) Resume(
+	from int64, want, term uint64, prev uint32, likely func(off int64, index uint64) bool,
+) (next Frame, at int64, err error) {
 	f, off, err := s.behind(from)
 	if err != nil || off > 0 && f.Entry.Index == want+1 && f.Entry.Term >= term && likely(off, want+1) {
 		return f, off, err
@@ -61,7 +63,9 @@ func (s *Scanner) Resume(from int64, want, term uint64, prev uint32, likely func
 // log stops before them, or 0. last is the batch that was written last. Frames in damaged bytes belong elsewhere:
 // a disk has put a write into a wrong place. But what they say of others is true all the same.
 func (s *Scanner) Proven(from, to int64, last Batch) (commit uint64, err error) {
-	_, err = s.Search(from, func(off int64, index uint64) bool { return off >= to || index > commit }, func(off int64, f Frame) bool {
+	_, err = s.Search(from, func(off int64, index uint64) bool {
+		return off >= to || index > commit
+	}, func(off int64, f Frame) bool {
 		if h, err := DecodeHead(f.Entry.Index, f.Entry.Data); err == nil && f.Entry.Kind == Transaction && off < to {
 			commit = max(commit, last.Proof(f.Entry.Index, h.Commit))
 		}

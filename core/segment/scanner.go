@@ -100,8 +100,8 @@ func (s *Scanner) Frame(off int64) (f Frame, flaw, err error) {
 	return f, flaw, nil
 }
 
-// FrameOf is Frame for that of a certain entry. What does not begin like it is not read any further: a length among damaged bytes
-// can be that of the whole file.
+// FrameOf is Frame for that of a certain entry. What does not begin like it is not read any further: a length among
+// damaged bytes can be that of the whole file.
 func (s *Scanner) FrameOf(off int64, index, term uint64) (f Frame, flaw, err error) {
 	head, err := s.Bytes(off, FrameHead)
 	if err != nil {
@@ -118,7 +118,9 @@ func (s *Scanner) FrameOf(off int64, index, term uint64) (f Frame, flaw, err err
 // candidates by offset and index, before their checksums are computed. Search returns the end
 // of the last bytes that are not zero, or off if there are none; the result is exact only if
 // found never returned false.
-func (s *Scanner) Search(off int64, likely func(off int64, index uint64) bool, found func(off int64, f Frame) bool) (end int64, err error) {
+func (s *Scanner) Search(
+	off int64, likely func(off int64, index uint64) bool, found func(off int64, f Frame) bool,
+) (end int64, err error) {
 	end = off
 	off = (off + FrameAlign - 1) &^ (FrameAlign - 1)
 	for off < s.size {

@@ -92,7 +92,8 @@ func (m *machine) walk(t *rapid.T) (frames int, flaw error) {
 		if frames == len(m.log) {
 			t.Fatalf("entry %d stands after the log", f.Entry.Index)
 		}
-		if w := &m.log[frames]; off != w.off || f.CRC != w.crc || f.Size != FrameSize(len(w.Data)) || !same(f.Entry, w.Entry) {
+		w := &m.log[frames]
+		if off != w.off || f.CRC != w.crc || f.Size != FrameSize(len(w.Data)) || !same(f.Entry, w.Entry) {
 			t.Fatalf("at %d stands %+v, want %+v", off, f, w)
 		}
 		frames, off, prev = frames+1, off+f.Size, f.CRC
@@ -112,7 +113,8 @@ func (m *machine) search(t *rapid.T) {
 	most := rapid.IntRange(1, 20).Draw(t, "most")
 	limit := rapid.SampledFrom([]int64{60, 4096, DataMax}).Draw(t, "limit")
 	var want, got []int64
-	for off := (from + FrameAlign - 1) &^ (FrameAlign - 1); off < int64(len(m.image)) && len(want) < most; off += FrameAlign {
+	for off := (from + FrameAlign - 1) &^ (FrameAlign - 1); off < int64(len(m.image)) &&
+		len(want) < most; off += FrameAlign {
 		f, err := DecodeFrame(m.head.Seed, m.image[off:])
 		if err == nil && f.Entry.Index >= least && int64(FrameHead+len(f.Entry.Data)) <= limit {
 			want = append(want, off)
@@ -122,7 +124,9 @@ func (m *machine) search(t *rapid.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	end, err := scan.Search(from, func(_ int64, index uint64) bool { return index >= least }, func(off int64, f Frame) bool {
+	end, err := scan.Search(from, func(_ int64, index uint64) bool {
+		return index >= least
+	}, func(off int64, f Frame) bool {
 		if f.Entry.Index < least {
 			t.Fatalf("entry %d at %d is not wanted", f.Entry.Index, off)
 		}
@@ -159,7 +163,8 @@ func (m *machine) limit(t *rapid.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if tooLarge := int64(FrameHead+len(w.Data)) > limit; tooLarge != (flaw == flawLength) || !tooLarge && !same(f.Entry, w.Entry) {
+		tooLarge := int64(FrameHead+len(w.Data)) > limit
+		if tooLarge != (flaw == flawLength) || !tooLarge && !same(f.Entry, w.Entry) {
 			t.Fatalf("a frame with %d bytes of data and a limit of %d: %+v, %v", len(w.Data), limit, f, flaw)
 		}
 	}
@@ -186,7 +191,10 @@ type slot struct {
 // save writes a part of the next state: the slot holds the new one, the old one
 // or none, which is told by its bytes alone.
 func (s *slot) save(t *rapid.T, seed uint32) {
-	st := State{Term: rapid.Uint64Range(0, 5).Draw(t, "term"), Vote: rapid.Uint64Range(0, 3).Draw(t, "vote"), Commit: rapid.Uint64().Draw(t, "commit")}
+	st := State{
+		Term: rapid.Uint64Range(0, 5).Draw(t, "term"), Vote: rapid.Uint64Range(0, 3).Draw(t, "vote"),
+		Commit: rapid.Uint64().Draw(t, "commit"),
+	}
 	next := AppendSlot(nil, seed, s.seq+1, st)
 	was := s.b
 	copy(s.b[:], next[:rapid.IntRange(0, SlotUsed).Draw(t, "written")])

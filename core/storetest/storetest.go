@@ -42,7 +42,8 @@ func New(seed uint64, buckets, partitions int) (*Store, error) {
 // NewOfCluster creates the store of the first of several nodes.
 func NewOfCluster(seed uint64, buckets, partitions, nodes int) (*Store, error) {
 	s := &Store{FS: vfs.NewMem(vfs.MemOptions{}), rand: actor.NewRand(seed), partitions: partitions,
-		versions: make(map[event.StreamKey]event.Version), sequences: make([]event.Sequence, partitions), commits: make([]uint64, buckets)}
+		versions: make(map[event.StreamKey]event.Version), sequences: make([]event.Sequence, partitions),
+		commits: make([]uint64, buckets)}
 	if nodes > 1 {
 		s.founding = core.NewFounding(s.rand, nodes)
 	}
@@ -50,7 +51,10 @@ func NewOfCluster(seed uint64, buckets, partitions, nodes int) (*Store, error) {
 }
 
 func (s *Store) open() (err error) {
-	s.store, err = core.Open(s.FS, core.Options{Buckets: len(s.commits), Partitions: s.partitions, SegmentSize: SegmentSize, Founding: s.founding, Rand: s.rand, Owner: "a test"})
+	s.store, err = core.Open(s.FS, core.Options{
+		Buckets: len(s.commits), Partitions: s.partitions, SegmentSize: SegmentSize, Founding: s.founding,
+		Rand: s.rand, Owner: "a test",
+	})
 	return err
 }
 
@@ -125,7 +129,9 @@ func (s *Store) Append(n, size int) error {
 	for range n {
 		stream := fmt.Sprintf("stream-%d", s.rand.Intn(50))
 		key := route.KeyOf(stream)
-		txn := event.Transaction{ID: event.NewTransactionID(s.rand), Key: key, Partition: route.PartitionOf(key, s.partitions)}
+		txn := event.Transaction{
+			ID: event.NewTransactionID(s.rand), Key: key, Partition: route.PartitionOf(key, s.partitions),
+		}
 		id := route.BucketOf(txn.Partition, len(s.commits))
 		b, err := s.store.Bucket(id)
 		if err != nil {
@@ -136,7 +142,9 @@ func (s *Store) Append(n, size int) error {
 			payload := make([]byte, s.rand.Intn(size+1))
 			s.rand.Read(payload)
 			name := event.StreamKey{Key: key, ID: stream}
-			placed = append(placed, event.Assigned{ID: event.NewID(s.rand, 1_700_000_000_000, key), Version: s.versions[name], Timestamp: int64(n)})
+			placed = append(placed, event.Assigned{
+				ID: event.NewID(s.rand, 1_700_000_000_000, key), Version: s.versions[name], Timestamp: int64(n),
+			})
 			s.versions[name]++
 			txn.Events = append(txn.Events, event.NewEvent{Stream: stream, Name: "Happened", Payload: payload})
 		}
@@ -147,7 +155,8 @@ func (s *Store) Append(n, size int) error {
 		e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: index,
 			Data: segment.AppendBody(nil, &txn, s.sequences[txn.Partition], placed, index, s.commits[id])}
 		s.sequences[txn.Partition] += event.Sequence(len(placed))
-		if err := errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1, Commit: b.HardState().Commit}, false), b.Append([]segment.Entry{e})); err != nil {
+		if err := errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1, Commit: b.HardState().Commit}, false),
+			b.Append([]segment.Entry{e})); err != nil {
 			return err
 		}
 		if err := s.sync(id); err != nil {

@@ -109,7 +109,9 @@ func Start(o Options) (*Directory, error) {
 		}
 		o.Self.Client = client.String()
 	}
-	d := &Directory{o: o, self: o.Self, known: make(map[string]Node), changed: make(chan struct{}, 1), lost: make(chan struct{}, 1)}
+	d := &Directory{
+		o: o, self: o.Self, known: make(map[string]Node), changed: make(chan struct{}, 1), lost: make(chan struct{}, 1),
+	}
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.gossip = newGossipNetwork(o.Network, peer)
 	config := memberlist.DefaultLANConfig()
@@ -172,7 +174,8 @@ func (d *Directory) Nodes() []Node {
 		return 0
 	}
 	slices.SortFunc(nodes, func(a, b Node) int {
-		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Life, a.Life), cmp.Compare(a.name(), b.name()))
+		return cmp.Or(cmp.Compare(a.Index, b.Index), cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Life, a.Life),
+			cmp.Compare(a.name(), b.name()))
 	})
 	return nodes
 }

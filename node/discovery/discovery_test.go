@@ -63,7 +63,8 @@ func startNode(t *testing.T, index uint32, life uint64, change func(*Options)) *
 	o := Options{
 		Name: "test",
 		Self: Node{
-			Cluster: testCluster, ID: uuid.MustParse(fmt.Sprintf("00000000-0000-4000-8000-%012d", index)), Index: index, Life: life,
+			Cluster: testCluster, ID: uuid.MustParse(fmt.Sprintf("00000000-0000-4000-8000-%012d", index)),
+			Index: index, Life: life,
 			Peer: n.address, Client: fmt.Sprint("127.0.0.1:", 9090+index),
 		},
 		Nodes: 3, Changed: func(nodes []Node) { n.changes <- nodes },
@@ -436,7 +437,8 @@ func TestMulticast(t *testing.T) {
 		t.Skip("no interface is called lo")
 	}
 	start := func(port int, cluster string) *multicast {
-		m, err := newMulticast(lo, cluster, Node{ID: uuid.New(), Peer: fmt.Sprint("127.0.0.1:", port)}, slog.New(slog.DiscardHandler))
+		m, err := newMulticast(lo, cluster, Node{ID: uuid.New(), Peer: fmt.Sprint("127.0.0.1:", port)},
+			slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Skipf("this machine has no multicast: %v", err)
 		}
@@ -444,7 +446,9 @@ func TestMulticast(t *testing.T) {
 		return m
 	}
 	port, unique := 1000, uuid.NewString()
-	for _, name := range []string{"", "Zürich ", `the "new" one \065 `, "a; b=c, d|e ", strings.Repeat("long", 212/4) + "."} {
+	for _, name := range []string{
+		"", "Zürich ", `the "new" one \065 `, "a; b=c, d|e ", strings.Repeat("long", 212/4) + ".",
+	} {
 		name += unique
 		m := start(port+1, name)
 		start(port+2, name)

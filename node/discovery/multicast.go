@@ -33,12 +33,15 @@ func newMulticast(iface *net.Interface, cluster string, self Node, logger *slog.
 		return nil, err
 	}
 	host := self.ID.String() + ".local."
-	service, err := mdns.NewMDNSService(self.name(), serviceName, "", host, a.Port, []net.IP{a.IP}, []string{clusterField(cluster)})
+	service, err := mdns.NewMDNSService(self.name(), serviceName, "", host, a.Port, []net.IP{a.IP},
+		[]string{clusterField(cluster)})
 	if err != nil {
 		return nil, err
 	}
 	m := &multicast{iface: iface, cluster: cluster, logger: logger}
-	m.server, err = mdns.NewServer(&mdns.Config{Zone: service, Iface: iface, Logger: slog.NewLogLogger(logger.Handler(), slog.LevelDebug)})
+	m.server, err = mdns.NewServer(&mdns.Config{
+		Zone: service, Iface: iface, Logger: slog.NewLogLogger(logger.Handler(), slog.LevelDebug),
+	})
 	return m, err
 }
 
@@ -48,7 +51,10 @@ const fieldMax = 255
 // clusterField says to which cluster a node belongs. What DNS can't carry as it is stands there as a hash.
 func clusterField(cluster string) string {
 	field := "cluster=" + cluster
-	if len(field) > fieldMax || strings.ContainsFunc(cluster, func(c rune) bool { return c < ' ' || c > '~' || c == '"' || c == '\\' }) {
+	if len(field) > fieldMax || strings.ContainsFunc(cluster, func(c rune) bool {
+		return c < ' ' || c > '~' ||
+			c == '"' || c == '\\'
+	}) {
 		return fmt.Sprintf("cluster-sha256=%x", sha256.Sum256([]byte(cluster)))
 	}
 	return field

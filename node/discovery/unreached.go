@@ -43,10 +43,11 @@ func (u *unreached) note(address string, failed bool, now time.Time) (tell bool)
 	return tell
 }
 
-// noteSeed warns of a configured address that leads nowhere, as long as there is a node that was never found. Of the others, the
-// transport says itself when they don't answer.
+// noteSeed warns of a configured address that leads nowhere, as long as there is a node that was never found. Of the
+// others, the transport says itself when they don't answer.
 func (d *Directory) noteSeed(address string, err error) {
-	failed := err != nil && d.ctx.Err() == nil && !strings.Contains(err.Error(), "leads back to the node itself") && d.strangers()
+	failed := err != nil && d.ctx.Err() == nil && !strings.Contains(err.Error(), "leads back to the node itself") &&
+		d.strangers()
 	if d.seeds.note(address, failed, time.Now()) {
 		d.o.Logger.Warn("node not reached", "address", address, "reason", reasonOf(err))
 	}

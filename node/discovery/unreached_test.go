@@ -27,8 +27,8 @@ func TestUnreached(t *testing.T) {
 	f(68*time.Second, "a", true, true)
 }
 
-// TestDirectory_WrongSeeds: the log names each configured address that leads nowhere, with the reason. That an address leads back
-// to the node itself is no fault.
+// TestDirectory_WrongSeeds: the log names each configured address that leads nowhere, with the reason. That an address
+// leads back to the node itself is no fault.
 func TestDirectory_WrongSeeds(t *testing.T) {
 	const nobody, unknown = "127.0.0.1:1", "node.invalid:7100"
 	itself := ""

@@ -15,7 +15,8 @@ type ahead struct {
 	places []segment.Position // where the next events are, as far as they were looked up
 	passed int                // how many of places the subscriber has got
 	lost   error              // why the next event is lost, or may be; nil if places has it
-	at     event.Place        // of the next event; with lost, the end of the damage, or the zero Place if nobody knows that
+	// at is the place of the next event; with lost, the end of the damage, or the zero Place if nobody knows that.
+	at event.Place
 }
 
 // aheadHeap holds the sources that have events: the one whose event comes next in the log is first.
@@ -84,7 +85,9 @@ func (f *Feed) endOfDamage(sub *Subscriber, lost error) event.Place {
 }
 
 // positionsOf appends to dst where events from to to of a source are, at most limit.
-func (f *Feed) positionsOf(dst []segment.Position, src event.Source, from, to uint64, limit int) ([]segment.Position, error) {
+func (f *Feed) positionsOf(
+	dst []segment.Position, src event.Source, from, to uint64, limit int,
+) ([]segment.Position, error) {
 	if src.Stream == nil {
 		return f.log.PartitionPositions(dst, src.Partition, from, to, limit, false)
 	}

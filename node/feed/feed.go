@@ -43,9 +43,13 @@ type Log interface {
 	// StreamPositions appends to dst where events from to to of a stream are,
 	// at most limit, ascending or (reverse) descending from to. They end before
 	// the first lost event, and the error says what happened to it.
-	StreamPositions(dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool) ([]segment.Position, error)
+	StreamPositions(
+		dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
+	) ([]segment.Position, error)
 	// PartitionPositions does the same for a partition, by sequence.
-	PartitionPositions(dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool) ([]segment.Position, error)
+	PartitionPositions(
+		dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
+	) ([]segment.Position, error)
 	// PositionOf is where the first event of an applied transaction is.
 	PositionOf(index uint64) segment.Position
 }

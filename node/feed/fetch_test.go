@@ -24,7 +24,9 @@ func (l *partitionLog) NextSequence(event.PartitionID) event.Sequence { return l
 
 var someSegment = segment.NewReader(nil, "", 1, 0)
 
-func (l *partitionLog) PartitionPositions(dst []segment.Position, _ event.PartitionID, from, to uint64, limit int, _ bool) ([]segment.Position, error) {
+func (l *partitionLog) PartitionPositions(
+	dst []segment.Position, _ event.PartitionID, from, to uint64, limit int, _ bool,
+) ([]segment.Position, error) {
 	for n := from; n <= to && len(dst) < limit; n++ {
 		dst = append(dst, segment.Position{Segment: someSegment, Offset: int64(n)})
 	}

@@ -16,7 +16,10 @@ func TestWatches(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var w watches
 		w.init()
-		sources := []event.Source{{Partition: 1}, {Partition: 2}, {Partition: 1, Stream: &event.StreamKey{ID: "a"}}, {Partition: 1, Stream: &event.StreamKey{ID: "b"}}}
+		sources := []event.Source{
+			{Partition: 1}, {Partition: 2}, {Partition: 1, Stream: &event.StreamKey{ID: "a"}},
+			{Partition: 1, Stream: &event.StreamKey{ID: "b"}},
+		}
 		heads := make([]uint64, len(sources))
 		type waiting struct {
 			f  *Subscriber
@@ -51,7 +54,8 @@ func TestWatches(t *testing.T) {
 						break
 					}
 					i := slices.Index(want, waiting{fired.subscriber, fired.source})
-					if i < 0 || int(fired.source) != n || fired.next >= heads[n] || fired.next < last || fired.subscriber.sources[n].watched {
+					if i < 0 || int(fired.source) != n || fired.next >= heads[n] || fired.next < last ||
+						fired.subscriber.sources[n].watched {
 						t.Fatalf("source %d, now at %d: fired %+v", n, heads[n], fired)
 					}
 					last = fired.next

@@ -92,7 +92,8 @@ var _ actor.Actor = (*Founder)(nil)
 // cluster and has lost its data.
 func New(node int, settings Settings, replaces bool, store Store) *Founder {
 	return &Founder{node: node, settings: settings, replaces: replaces, store: store,
-		joined: make([]int, settings.Nodes), stored: make([]uint64, settings.Nodes), heard: make([]bool, settings.Nodes), others: make(map[int]string)}
+		joined: make([]int, settings.Nodes), stored: make([]uint64, settings.Nodes),
+		heard: make([]bool, settings.Nodes), others: make(map[int]string)}
 }
 
 // message is all that founders send each other.
@@ -231,9 +232,12 @@ func (f *Founder) answerLate(env *actor.Env, from int, m *message) {
 	case m.Kind == "stored" && m.Cluster == cluster:
 		f.send(env, from, message{Kind: "formed", Asking: m.Asking, Cluster: cluster})
 	case m.Kind == "stored":
-		f.refuse(env, from, m.Asking, fmt.Sprintf("its data directory belongs to cluster %s, this is cluster %s; start it with the directory that it had here", m.Cluster, cluster))
-	case m.Kind == "exists", m.Kind == "join" && (from < len(f.store.Founding().Members) || f.store.Joined(from) || f.heard[from]):
-		f.refuse(env, from, m.Asking, "the cluster exists, and a node of this index has been part of it; start it with the data directory that it had or, if that is lost, with sierradb replace-node")
+		f.refuse(env, from, m.Asking, fmt.Sprintf("its data directory belongs to cluster %s, this is cluster %s; "+
+			"start it with the directory that it had here", m.Cluster, cluster))
+	case m.Kind == "exists", m.Kind == "join" &&
+		(from < len(f.store.Founding().Members) || f.store.Joined(from) || f.heard[from]):
+		f.refuse(env, from, m.Asking, "the cluster exists, and a node of this index has been part of it; "+
+			"start it with the data directory that it had or, if that is lost, with sierradb replace-node")
 	case m.Kind == "join", m.Kind == "replace":
 		f.send(env, from, message{Kind: "found", Asking: m.Asking, Founding: f.store.Founding(), Joins: true})
 	}
@@ -301,7 +305,8 @@ func (f *Founder) hasStored(env *actor.Env, from int, m *message) {
 		return
 	}
 	if founding == nil || founding.Cluster != m.Cluster {
-		f.refuse(env, from, m.Asking, fmt.Sprintf("its data directory belongs to cluster %s, which was never formed or lost its node 0; start it with an empty directory, or node 0 with the one that it had", m.Cluster))
+		f.refuse(env, from, m.Asking, fmt.Sprintf("its data directory belongs to cluster %s, which was never formed "+
+			"or lost its node 0; start it with an empty directory, or node 0 with the one that it had", m.Cluster))
 		return
 	}
 	delete(f.others, from)

@@ -77,7 +77,10 @@ func (w *town) fail(format string, args ...any) {
 }
 
 func newTown(t *rapid.T, nodes int, indexes ...int) *town {
-	w := &town{lostDisk: -1, rand: actor.NewRand(rapid.Uint64().Draw(t, "seed")), settings: Settings{Nodes: nodes, Buckets: 4, Partitions: 32}, voted: make(map[uint64]*memStore)}
+	w := &town{
+		lostDisk: -1, rand: actor.NewRand(rapid.Uint64().Draw(t, "seed")),
+		settings: Settings{Nodes: nodes, Buckets: 4, Partitions: 32}, voted: make(map[uint64]*memStore),
+	}
 	for _, i := range indexes {
 		p := &process{node: i}
 		w.processes = append(w.processes, p)
@@ -193,7 +196,8 @@ func formsOneCluster(t *rapid.T) string {
 	w.live(t, false)
 	w.calm()
 	for _, p := range w.processes {
-		if !p.store.formed || len(p.result) != 1 || p.result[0] != nil || p.store.founding.Cluster != w.processes[0].store.founding.Cluster {
+		if !p.store.formed || len(p.result) != 1 || p.result[0] != nil ||
+			p.store.founding.Cluster != w.processes[0].store.founding.Cluster {
 			w.fail("node %d: formed %t, results %v", p.node, p.store.formed, p.result)
 		}
 	}
@@ -253,7 +257,9 @@ func twoNodesZero(t *rapid.T) string {
 }
 
 func TestFounder(t *testing.T) {
-	for name, play := range map[string]func(*rapid.T) string{"forms one cluster": formsOneCluster, "votes once": votesOnce, "hears twice": hearsTwice, "two nodes 0": twoNodesZero} {
+	for name, play := range map[string]func(*rapid.T) string{
+		"forms one cluster": formsOneCluster, "votes once": votesOnce, "hears twice": hearsTwice, "two nodes 0": twoNodesZero,
+	} {
 		t.Run(name, func(t *testing.T) {
 			rapid.Check(t, func(t *rapid.T) {
 				if wrong := play(t); wrong != "" {
@@ -265,7 +271,9 @@ func TestFounder(t *testing.T) {
 }
 
 func TestFounder_FindsBugs(t *testing.T) {
-	for bug, play := range map[string]func(*rapid.T) string{"formed-by-majority": twoNodesZero, "late-node-joins": votesOnce, "answer-of-earlier-life": hearsTwice} {
+	for bug, play := range map[string]func(*rapid.T) string{
+		"formed-by-majority": twoNodesZero, "late-node-joins": votesOnce, "answer-of-earlier-life": hearsTwice,
+	} {
 		t.Run(bug, func(t *testing.T) {
 			mutants.Plant(t, bug)
 			plays := rapid.Custom(play)

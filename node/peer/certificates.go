@@ -106,9 +106,11 @@ func (g *guard) explain(err error) error {
 		return err
 	}
 	if own := g.certificates.check(); own != nil {
-		return refusal(fmt.Sprintf("the certificate of this node, %s, %s", g.certificates.Own, flawOf(own, g.certificates.Authority)))
+		return refusal(fmt.Sprintf("the certificate of this node, %s, %s",
+			g.certificates.Own, flawOf(own, g.certificates.Authority)))
 	}
-	return refusal(fmt.Sprintf("the other node refuses the certificate of this one, %s (%s): its log says why; all nodes need valid certificates that are signed by the same authority",
+	return refusal(fmt.Sprintf("the other node refuses the certificate of this one, %s (%s): its log says why; "+
+		"all nodes need valid certificates that are signed by the same authority",
 		g.certificates.Own, remote.Err))
 }
 
@@ -144,11 +146,14 @@ func flawOf(err error, authority string) string {
 	case errors.As(bad.Err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return "may not be used by a server: nodes need certificates with the usage serverAuth, or without any"
 	case now.After(cert.NotAfter):
-		return fmt.Sprintf("has expired at %s: put a new one in its place; the server reads it without a restart", day(cert.NotAfter))
+		return fmt.Sprintf("has expired at %s: put a new one in its place; the server reads it without a restart",
+			day(cert.NotAfter))
 	case now.Before(cert.NotBefore):
-		return fmt.Sprintf("is not valid before %s, and the clock of this machine shows %s: correct the clock, or wait", day(cert.NotBefore), day(now))
+		return fmt.Sprintf("is not valid before %s, and the clock of this machine shows %s: correct the clock, or wait",
+			day(cert.NotBefore), day(now))
 	case errors.As(bad.Err, new(x509.UnknownAuthorityError)):
-		return fmt.Sprintf("is not signed by an authority in %s: all nodes need certificates that are signed by the same authority; openssl verify -CAfile %s CERTIFICATE tells which are", authority, authority)
+		return fmt.Sprintf("is not signed by an authority in %s: all nodes need certificates that are signed by the "+
+			"same authority; openssl verify -CAfile %s CERTIFICATE tells which are", authority, authority)
 	}
 	return fmt.Sprintf("is refused: %s; all nodes need valid certificates that are signed by the same authority", bad.Err)
 }

@@ -78,7 +78,8 @@ func (c *conn) receive() {
 			continue
 		}
 		if !c.t.actors[f.to] {
-			c.t.log.warn("message dropped", "it is for an actor that takes none from other nodes", "from_node", c.node.Index, "to", f.to.String())
+			c.t.log.warn("message dropped", "it is for an actor that takes none from other nodes", "from_node",
+				c.node.Index, "to", f.to.String())
 			continue
 		}
 		if !c.deliver(f) {

@@ -36,7 +36,8 @@ func startFiles(t *testing.T, content map[string][]byte, change func(*Options)) 
 
 func TestFiles_Read(t *testing.T) {
 	large := bytes.Repeat([]byte("0123456789abcdef"), partMax/8)
-	_, _, fs := startFiles(t, map[string][]byte{"buckets/00000/1.seg": large, "store.state": []byte("who"), "LOCK": []byte("me")}, nil)
+	_, _, fs := startFiles(t, map[string][]byte{"buckets/00000/1.seg": large, "store.state": []byte("who"),
+		"LOCK": []byte("me")}, nil)
 	f, err := fs.Open("buckets/00000/1.seg", vfs.Read)
 	if err != nil {
 		t.Fatal(err)
@@ -86,13 +87,16 @@ func TestFiles_Hung(t *testing.T) {
 	defer ln.Close()
 	a := startNode(t, 0, func(o *Options) { o.SilenceMax = time.Hour })
 	a.SetAddress(1, ln.Addr().String())
-	if _, err := a.Files(1).Open("store.state", vfs.Read); !errors.Is(err, vfs.ErrIO) || !strings.Contains(err.Error(), "not connected") {
+	if _, err := a.Files(1).Open("store.state", vfs.Read); !errors.Is(err, vfs.ErrIO) ||
+		!strings.Contains(err.Error(), "not connected") {
 		t.Error(err)
 	}
 }
 
 func TestFiles_OfMembersOnly(t *testing.T) {
-	_, _, fs := startFiles(t, map[string][]byte{"store.state": []byte("who")}, func(o *Options) { o.Self.Cluster = uuid.Nil })
+	_, _, fs := startFiles(t, map[string][]byte{"store.state": []byte("who")}, func(o *Options) {
+		o.Self.Cluster = uuid.Nil
+	})
 	if _, err := fs.Open("store.state", vfs.Read); !errors.Is(err, vfs.ErrIO) {
 		t.Errorf("a node of no cluster reads the files of a member: %v", err)
 	}

@@ -62,17 +62,26 @@ func TestFormat(t *testing.T) {
 	}
 	dialer.setSpeaks(2)
 	golden(t, "hello", dialer.encode(), field{16, "cluster"}, field{16, "node"}, field{8, "life"}, field{4, "index"},
-		field{4, "peer"}, field{1, "purpose"}, field{7, "zeros"}, field{8, "process"}, field{8, "random"}, field{7, "mark"}, field{1, "speaks"})
+		field{4, "peer"}, field{1, "purpose"}, field{7, "zeros"}, field{8, "process"}, field{8, "random"},
+		field{7, "mark"}, field{1, "speaks"})
 
 	acceptor := hello{Node: Node{Cluster: uuid.UUID{0xc1}, ID: uuid.UUID{0x0e}, Index: 2, Life: 9}, peer: 1, purpose: bulk}
-	tr := transcript{secret: []byte("a secret of 24 bytes ..."), binding: binding{0xbb}, dialer: dialer.encode(), acceptor: acceptor.encode()}
+	tr := transcript{
+		secret: []byte("a secret of 24 bytes ..."), binding: binding{0xbb}, dialer: dialer.encode(),
+		acceptor: acceptor.encode(),
+	}
 	var verdict bytes.Buffer
 	if err := tr.sendVerdict(&verdict, "acceptor", "no"); err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "verdict", verdict.Bytes(), field{2, "length"}, field{2, "text"}, field{32, "proof"})
 
-	f := frame{kind: kindMessage, to: actor.ID{Role: actor.Replica, N: 3}, from: actor.ID{Role: actor.Replica, N: 4}, body: []byte("body")}
-	golden(t, "frame", append(f.appendHead(nil, tr.seed()), f.body...), field{4, "length"}, field{4, "crc"}, field{1, "kind"},
-		field{1, "to, role"}, field{1, "from, role"}, field{1, "zero"}, field{4, "to, number"}, field{4, "from, number"}, field{4, "body"})
+	f := frame{
+		kind: kindMessage, to: actor.ID{Role: actor.Replica, N: 3}, from: actor.ID{Role: actor.Replica, N: 4},
+		body: []byte("body"),
+	}
+	golden(t, "frame", append(f.appendHead(nil, tr.seed()), f.body...), field{4, "length"},
+		field{4, "crc"}, field{1, "kind"},
+		field{1, "to, role"}, field{1, "from, role"}, field{1, "zero"}, field{4, "to, number"},
+		field{4, "from, number"}, field{4, "body"})
 }

@@ -123,7 +123,8 @@ func FuzzHello(f *testing.F) {
 		switch {
 		case who.Cluster != testCluster && who.Cluster != uuid.Nil, who.ID == testIdentity(0).ID, a.purpose > stream:
 			t.Errorf("accepted: %+v", a)
-		case a.purpose != stream && (who.Index != 1 && who.Index != 2 || who.ID == testIdentity(1).ID && who.Index == 1 && who.Life < 5):
+		case a.purpose != stream && (who.Index != 1 && who.Index != 2 ||
+			who.ID == testIdentity(1).ID && who.Index == 1 && who.Life < 5):
 			t.Errorf("accepted: %+v", a)
 		}
 	})

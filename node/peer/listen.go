@@ -110,7 +110,9 @@ func (t *Transport) dial(ctx context.Context, address string, want uint32, p pur
 }
 
 // dialAny connects to whoever is at an address. The end of ctx ends only the wait for a connection.
-func (t *Transport) dialAny(ctx context.Context, address string, want uint32, p purpose) (c net.Conn, a agreed, err error) {
+func (t *Transport) dialAny(
+	ctx context.Context, address string, want uint32, p purpose,
+) (c net.Conn, a agreed, err error) {
 	raw, err := (&net.Dialer{Timeout: t.o.SilenceMax}).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, a, err
@@ -172,7 +174,8 @@ func (t *Transport) logDial(node uint32, address string, err error) {
 // reached says that messages for a node have a way now.
 func (t *Transport) reached(node uint32, c *conn) {
 	if c.inbound {
-		t.log.write(slog.LevelInfo, fmt.Sprint("way back", node), "node can't be dialed: its own connection takes the messages for it", "", logRepeat, []any{"node", node})
+		t.log.write(slog.LevelInfo, fmt.Sprint("way back", node),
+			"node can't be dialed: its own connection takes the messages for it", "", logRepeat, []any{"node", node})
 	}
 	t.tellReporter(node, nil)
 }

@@ -31,7 +31,9 @@ func TestLimitedLog_Connection(t *testing.T) {
 			_, message, _ := strings.Cut(strings.TrimSpace(line), "msg=")
 			got = append(got, message)
 		}
-		want := []string{`"node connected" node=1`, `"node connected" node=2`, `"node lost" node=1 reason=reset`, `"node connected" node=1`}
+		want := []string{
+			`"node connected" node=1`, `"node connected" node=2`, `"node lost" node=1 reason=reset`, `"node connected" node=1`,
+		}
 		if strings.Join(got, "\n") != strings.Join(want, "\n") {
 			t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 		}

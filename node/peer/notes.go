@@ -13,8 +13,9 @@ import (
 	"sierradb/vfs"
 )
 
-// A node notes on disk which life of which other node it has met last. An old copy of a directory looks like the node itself, and lacks
-// what that has acknowledged since. Whoever has met the newer one refuses it, also after a restart; see remote.refuse.
+// A node notes on disk which life of which other node it has met last. An old copy of a directory looks like the node
+// itself, and lacks what that has acknowledged since. Whoever has met the newer one refuses it, also after a restart;
+// see remote.refuse.
 
 // notesName is that file in the data directory, as JSON.
 const notesName = "peers.json"
@@ -24,7 +25,8 @@ const notesMax = 64 << 10
 
 type notes struct {
 	Met map[uuid.UUID]life `json:"met"` // by the id of a node
-	// Outdated is why others refuse this directory. Each start begins a later life, so they would take the next one for new.
+	// Outdated is why others refuse this directory. Each start begins a later life, so they would take the next one for
+	// new.
 	Outdated string `json:"outdated,omitempty"`
 }
 
@@ -44,7 +46,8 @@ func (t *Transport) readNotes() error {
 		t.o.Logger.Warn("who the other nodes were is not known", "file", notesName, "error", err)
 	}
 	if t.notes.Outdated != "" {
-		return fmt.Errorf("the other nodes refuse this directory: %s; if it is the right one all the same, delete %s in it", t.notes.Outdated, notesName)
+		return fmt.Errorf("the other nodes refuse this directory: %s; if it is the right one all the same, delete %s in it",
+			t.notes.Outdated, notesName)
 	}
 	return nil
 }
@@ -79,7 +82,8 @@ func (t *Transport) heed(err error) {
 // hasRun begins a refusal of an old copy of the directory of a node.
 func hasRun(index uint32) string { return fmt.Sprintf("node %d has run ", index) }
 
-// changeNotes writes notes that change returns true for. A node that belongs to no cluster yet has no directory for them.
+// changeNotes writes notes that change returns true for. A node that belongs to no cluster yet has no directory for
+// them.
 func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) {
 	if t.o.Files == nil {
 		return

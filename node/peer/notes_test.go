@@ -16,8 +16,9 @@ func startOn(t *testing.T, index uint32, life uint64, disk vfs.FS) *testNode {
 	return startNode(t, index, func(o *Options) { o.Self.Life, o.Files = life, disk })
 }
 
-// TestNotes_OldCopy: an old copy of a node's directory is started while the node that has met the newer one was away. It must be
-// refused all the same, since it lacks what that had acknowledged: now, when it is started again, and when a blank one was there meanwhile.
+// TestNotes_OldCopy: an old copy of a node's directory is started while the node that has met the newer one was away.
+// It must be refused all the same, since it lacks what that had acknowledged: now, when it is started again, and when a
+// blank one was there meanwhile.
 func TestNotes_OldCopy(t *testing.T) {
 	disk := vfs.NewMem(vfs.MemOptions{})
 	a, b := startOn(t, 0, 1, disk), startOn(t, 1, 5, nil)
@@ -47,7 +48,9 @@ func TestNotes_OldCopy(t *testing.T) {
 		}
 		again := testIdentity(1)
 		again.Life = 7
-		_, err = New(Options{Self: again, Nodes: 3, Listener: ln, Inbox: b.inbox, Files: its, Logger: slog.New(slog.DiscardHandler)})
+		_, err = New(Options{
+			Self: again, Nodes: 3, Listener: ln, Inbox: b.inbox, Files: its, Logger: slog.New(slog.DiscardHandler),
+		})
 		if ln.Close(); err == nil || !strings.Contains(err.Error(), old.why) {
 			t.Errorf("the same directory is started again: %v", err)
 		}

@@ -111,7 +111,8 @@ func (o *Options) validate() error {
 	case o.Self.ID == uuid.Nil:
 		return errors.New("peer: the node has no id")
 	case o.Nodes < 1 || int64(o.Self.Index) >= int64(o.Nodes):
-		return fmt.Errorf("peer: node index %d of %d nodes: indexes are 0 to one less than the number of nodes", o.Self.Index, o.Nodes)
+		return fmt.Errorf("peer: node index %d of %d nodes: indexes are 0 to one less than the number of nodes",
+			o.Self.Index, o.Nodes)
 	case o.MessageMax < 0 || o.MessageMax > messageMax:
 		return fmt.Errorf("peer: the largest message has %d bytes; 1 to %d are allowed", o.MessageMax, messageMax)
 	}

@@ -116,7 +116,9 @@ func awaitTrue(t testing.TB, what string, condition func() bool) {
 // awaitLog waits until the node has logged a text.
 func (n *testNode) awaitLog(t testing.TB, text string) {
 	t.Helper()
-	awaitTrue(t, fmt.Sprintf("node %d to log %q", n.o.Self.Index, text), func() bool { return strings.Contains(n.log.String(), text) })
+	awaitTrue(t, fmt.Sprintf("node %d to log %q", n.o.Self.Index, text), func() bool {
+		return strings.Contains(n.log.String(), text)
+	})
 }
 
 // testNode is a transport under test with what belongs to it.
@@ -140,7 +142,9 @@ func (n *testNode) resetLog() {
 var testCluster = uuid.MustParse("11111111-1111-4111-8111-111111111111")
 
 func testIdentity(index uint32) Node {
-	return Node{Cluster: testCluster, ID: uuid.MustParse(fmt.Sprintf("00000000-0000-4000-8000-%012d", index)), Index: index, Life: 1}
+	return Node{
+		Cluster: testCluster, ID: uuid.MustParse(fmt.Sprintf("00000000-0000-4000-8000-%012d", index)), Index: index, Life: 1,
+	}
 }
 
 // startNode starts a transport on loopback. change may be nil.

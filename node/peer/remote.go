@@ -136,17 +136,21 @@ func (t *Transport) check(them hello, want, got uint32) refusal {
 	case them.ID == self.ID && them.process == self.process:
 		return "the address leads back to the node itself"
 	case them.ID == self.ID:
-		return refusal(fmt.Sprintf("two nodes have the same id %s: a directory must not be copied to make a node; start the second with an index and a new directory of its own", self.ID))
+		return refusal(fmt.Sprintf("two nodes have the same id %s: a directory must not be copied to make a node; "+
+			"start the second with an index and a new directory of its own", self.ID))
 	case them.Cluster != self.Cluster && them.Cluster != uuid.Nil && self.Cluster != uuid.Nil:
-		return refusal(fmt.Sprintf("the nodes belong to different clusters, %s and %s: correct the address, or the directory", self.Cluster, them.Cluster))
+		return refusal(fmt.Sprintf("the nodes belong to different clusters, %s and %s: correct the address, or the directory",
+			self.Cluster, them.Cluster))
 	case them.purpose == stream:
 		return ""
 	case them.purpose == files && them.Cluster != self.Cluster:
 		return "only members of a cluster may read each other's files"
 	case them.Index == self.Index:
-		return refusal(fmt.Sprintf("two nodes have the index %d: give each node of the cluster an index of its own", self.Index))
+		return refusal(fmt.Sprintf("two nodes have the index %d: give each node of the cluster an index of its own",
+			self.Index))
 	case int64(them.Index) >= int64(len(t.remotes)):
-		return refusal(fmt.Sprintf("there is a node with index %d, and one that knows of %d nodes only: give all nodes the same number of nodes, and indexes below it", them.Index, len(t.remotes)))
+		return refusal(fmt.Sprintf("there is a node with index %d, and one that knows of %d nodes only: "+
+			"give all nodes the same number of nodes, and indexes below it", them.Index, len(t.remotes)))
 	case want != got:
 		return refusal(fmt.Sprintf("node %d was looked for at this address, but it is that of node %d", want, got))
 	}
@@ -161,19 +165,23 @@ func (r *remote) refuse(n Node) refusal {
 	}
 	switch {
 	case met && n.Life < last.Number:
-		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))
+		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, "+
+			"or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))
 	case met && n.Life == last.Number && n.process != last.Process && len(r.connected()) == 0:
-		return refusal(hasRun(r.index) + "from another copy of this directory: start it with the newer one, or replace the node")
+		return refusal(hasRun(r.index) +
+			"from another copy of this directory: start it with the newer one, or replace the node")
 	case len(r.connected()) == 0:
 		return ""
 	case n.ID == r.node.ID && n.Life == r.node.Life && n.process != r.node.process:
-		return refusal(fmt.Sprintf("two processes run as node %d with the id %s: a directory must not be copied to make a node; end one of them", r.index, n.ID))
+		return refusal(fmt.Sprintf("two processes run as node %d with the id %s: a directory must not be copied to "+
+			"make a node; end one of them", r.index, n.ID))
 	case n.ID == r.node.ID:
 		return ""
 	case r.node.Cluster == uuid.Nil && n.Cluster != uuid.Nil:
 		return "" // a member comes before a node that only wants to become one
 	}
-	return refusal(fmt.Sprintf("the index %d is in use by node %s, so node %s can't have it: give each node an index of its own, and if one has taken the place of the other, stop the old one", r.index, r.node.ID, n.ID))
+	return refusal(fmt.Sprintf("the index %d is in use by node %s, so node %s can't have it: give each node an index "+
+		"of its own, and if one has taken the place of the other, stop the old one", r.index, r.node.ID, n.ID))
 }
 
 // register notes a connection whose handshake is over, or returns why it is refused after all. It

@@ -14,8 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// Files returns the files of another node, to read them: store.state, and all below buckets. Each call may block for some
-// seconds. It is safe for concurrent use, and to be closed.
+// Files returns the files of another node, to read them: store.state, and all below buckets. Each call may block for
+// some seconds. It is safe for concurrent use, and to be closed.
 func (t *Transport) Files(node uint32) *RemoteFiles {
 	return &RemoteFiles{t: t, remote: t.remotes[node]}
 }
@@ -104,8 +104,8 @@ func (r *RemoteFiles) talk(what byte, name string, count int, off int64) (status
 	return head[0], answer, err
 }
 
-// dial connects with the node, wherever it is. A node without a control connection isn't tried: it may be a machine that
-// hangs, which takes seconds to find out, while others have what is wanted.
+// dial connects with the node, wherever it is. A node without a control connection isn't tried: it may be a machine
+// that hangs, which takes seconds to find out, while others have what is wanted.
 func (r *RemoteFiles) dial() error {
 	err := errors.New("it is not connected")
 	for try := 0; try < 3 && r.remote.isReached(); try++ {

@@ -54,7 +54,8 @@ func newGuard(certificates *Certificates, secret []byte) (*guard, error) {
 	var err error
 	if len(secret) > 0 {
 		if len(secret) < secretMin {
-			return nil, fmt.Errorf("the shared secret has %d bytes; cluster.secret_file needs at least %d, best random ones", len(secret), secretMin)
+			return nil, fmt.Errorf("the shared secret has %d bytes; cluster.secret_file needs at least %d, best random ones",
+				len(secret), secretMin)
 		}
 		g.security |= withSecret
 	}
@@ -137,7 +138,8 @@ func (g *guard) checkAddress(c net.Conn) error {
 	if a, ok := c.RemoteAddr().(*net.TCPAddr); ok && a.IP.IsLoopback() {
 		return nil
 	}
-	return refusal("nodes on other machines need certificates or a shared secret; without them, only loopback addresses are allowed")
+	return refusal("nodes on other machines need certificates or a shared secret; without them, " +
+		"only loopback addresses are allowed")
 }
 
 func (g *guard) preamble() []byte { return preamble{protocolVersion, g.security}.encode() }
@@ -155,10 +157,12 @@ func (g *guard) readPreamble(c io.Reader) error {
 	case !ok:
 		return strangerError(b)
 	case p.version != protocolVersion:
-		return refusal(fmt.Sprintf("the node has version %d of the handshake between nodes, this one version %d: run releases that are nearer to each other",
+		return refusal(fmt.Sprintf("the node has version %d of the handshake between nodes, this one version %d: "+
+			"run releases that are nearer to each other",
 			p.version, protocolVersion))
 	case p.security != g.security:
-		return refusal(fmt.Sprintf("the node is set to use %s, this one %s: give all nodes the same settings", p.security, g.security))
+		return refusal(fmt.Sprintf("the node is set to use %s, this one %s: give all nodes the same settings",
+			p.security, g.security))
 	}
 	return nil
 }
@@ -167,5 +171,6 @@ func (g *guard) readPreamble(c io.Reader) error {
 type strangerError []byte
 
 func (e strangerError) Error() string {
-	return fmt.Sprintf("it is no node of SierraDB: it sent %q; this port is for nodes, clients have another one", []byte(e))
+	return fmt.Sprintf("it is no node of SierraDB: it sent %q; this port is for nodes, clients have another one",
+		[]byte(e))
 }

@@ -120,7 +120,9 @@ func TestSecurity_BadCertificates(t *testing.T) {
 		"has expired at":      ca.issue(&x509.Certificate{NotAfter: now.Add(-time.Hour)}),
 		"is not valid before": ca.issue(&x509.Certificate{NotBefore: now.Add(time.Hour), NotAfter: now.Add(2 * time.Hour)}),
 		"may not be used by a server": ca.issue(&x509.Certificate{
-			NotAfter: now.Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageEmailProtection},
+			NotAfter: now.Add(time.Hour), ExtKeyUsage: []x509.ExtKeyUsage{
+				x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageEmailProtection,
+			},
 		}),
 	} {
 		for _, dials := range []bool{true, false} {
@@ -160,7 +162,8 @@ func TestSecurity_Refusals(t *testing.T) {
 	secret := func(s string) func(*Options) { return func(o *Options) { o.Secret = []byte(s) } }
 	f(none, secret("the secret of this cluster"), "give all nodes the same settings")
 	f(secret("the secret of this cluster"), none, "give all nodes the same settings")
-	f(secret("the secret of this cluster"), secret("the secret of another one"), "the shared secrets of the two nodes differ")
+	f(secret("the secret of this cluster"), secret("the secret of another one"),
+		"the shared secrets of the two nodes differ")
 
 	certificates := func(a *authority) func(*Options) { return func(o *Options) { o.Certificates = a.node() } }
 	f(certificates(ca), secret("the secret of this cluster"), "give all nodes the same settings")
@@ -285,6 +288,7 @@ func TestOptions_Security(t *testing.T) {
 	f(&Certificates{Authority: "none.pem"}, "", "read the certificate authority: open none.pem")
 	own, wrongKey := ca.node(), ca.node().Key
 	f(&Certificates{Authority: own.Key, Own: own.Own, Key: own.Key}, "", "no certificate in PEM format")
-	f(&Certificates{Authority: ca.file, Own: own.Own, Key: wrongKey}, "", "its key "+wrongKey+": tls: private key does not match")
+	f(&Certificates{Authority: ca.file, Own: own.Own, Key: wrongKey},
+		"", "its key "+wrongKey+": tls: private key does not match")
 	f(&Certificates{Authority: ca.file, Own: own.Key, Key: own.Own}, "", "PEM inputs may have been switched")
 }

@@ -46,7 +46,9 @@ func newSender(r *remote, p purpose) *sender {
 	if p == bulk {
 		limit = r.t.o.Bulk
 	}
-	return &sender{t: r.t, remote: r, purpose: p, limit: limit, retry: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	return &sender{
+		t: r.t, remote: r, purpose: p, limit: limit, retry: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+	}
 }
 
 // signal puts a token into a channel that holds one.

@@ -37,7 +37,8 @@ func TestVersions_Read(t *testing.T) {
 		versions actor.Versions
 		version  uint8
 		want     bool
-	}{{nil, 9, true}, {actor.Versions{2, 2, 1}, 2, false}, {actor.Versions{2, 3, 2}, 2, true}, {actor.Versions{2, 3, 2}, 3, false}} {
+	}{{nil, 9, true}, {actor.Versions{2, 2, 1}, 2, false}, {actor.Versions{2, 3, 2}, 2, true},
+		{actor.Versions{2, 3, 2}, 3, false}} {
 		if got := c.versions.Read(c.version); got != c.want {
 			t.Errorf("nodes that speak %v read version %d: %v, want %v", c.versions, c.version, got, c.want)
 		}

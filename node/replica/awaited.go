@@ -42,7 +42,10 @@ func (a *Awaited) Step(env *actor.Env, ev *actor.Event) {
 		env.Tell(ev.From, actor.Event{Kind: LookupReply, Body: l})
 	case SurveyRequest:
 		s := ev.Body.(*Survey)
-		s.State = event.BucketState{Bucket: a.Bucket, Damaged: a.Partitions, Err: a.refusal(), Leadership: event.Leadership{Leader: -1, For: env.Now - a.since}}
+		s.State = event.BucketState{
+			Bucket: a.Bucket, Damaged: a.Partitions, Err: a.refusal(),
+			Leadership: event.Leadership{Leader: -1, For: env.Now - a.since},
+		}
 		env.Tell(ev.From, actor.Event{Kind: SurveyReply, Body: s})
 	}
 }
@@ -58,5 +61,6 @@ func (a *Awaited) refusal() error {
 	if a.gone != nil {
 		return a.gone
 	}
-	return fmt.Errorf("bucket %d: %w on this node, go on at another one: it is damaged, and being mended", a.Bucket, event.ErrUnavailable)
+	return fmt.Errorf("bucket %d: %w on this node, go on at another one: it is damaged, and being mended",
+		a.Bucket, event.ErrUnavailable)
 }

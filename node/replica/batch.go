@@ -36,7 +36,8 @@ func (b *batch) add(data []byte) {
 // propose evaluates the queued appends in order, and proposes those that are
 // accepted as one batch.
 func (r *Replica) propose(env *actor.Env) {
-	if len(r.queue) == 0 || r.transfer || r.forwarded.term != r.term || !r.canAppend() && !(r.disk.full && r.group.alone()) {
+	if len(r.queue) == 0 || r.transfer || r.forwarded.term != r.term ||
+		!r.canAppend() && !(r.disk.full && r.group.alone()) {
 		return
 	}
 	if r.group.onlyVoter() && r.changeIndex > r.log.Applied() {

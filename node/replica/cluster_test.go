@@ -101,7 +101,9 @@ func (s *seededReader) Read(p []byte) (int, error) { return s.rand.Read(p) }
 // newCluster returns three empty nodes with a client each. The caller restores rand.Reader.
 func newCluster(l limits, trace func(string, ...any)) *cluster {
 	rand.Reader = &seededReader{actor.NewRand(1)}
-	c := &cluster{limits: l, trace: trace, founders: []event.Member{{ID: 11, Node: 0}, {ID: 12, Node: 1}, {ID: 13, Node: 2}}}
+	c := &cluster{
+		limits: l, trace: trace, founders: []event.Member{{ID: 11, Node: 0}, {ID: 12, Node: 1}, {ID: 13, Node: 2}},
+	}
 	if l.grows {
 		c.founders, c.ids = c.founders[:1], [nodeCount]uint64{0, 12, 13}
 	}
@@ -142,7 +144,11 @@ func (c *cluster) start(i int, disk diskImage) {
 	if err != nil {
 		c.fail("start: node %d: %v", i, err)
 	}
-	*c.nodes[i] = testNode{replica: r, log: log, durable: disk, env: &actor.Env{Self: ID(0), Rand: actor.NewRand(c.lives), Hooks: actor.NoHooks{}}}
+	*c.nodes[i] = testNode{
+		replica: r, log: log, durable: disk, env: &actor.Env{
+			Self: ID(0), Rand: actor.NewRand(c.lives), Hooks: actor.NoHooks{},
+		},
+	}
 	c.turn(i, actor.Event{Kind: actor.Start})
 }
 
@@ -241,7 +247,9 @@ func (c *cluster) send(o *operation) {
 // append sends an append that nobody sent before.
 func (c *cluster) append(client int, stream string, expected event.Expected, given bool) {
 	id := uuid.UUID{1, byte(c.steps >> 16), byte(c.steps >> 8), byte(c.steps)}
-	ev := event.NewEvent{ID: id, GivenID: given, Stream: stream, Name: "n", Expected: expected, Payload: fmt.Appendf(nil, "e%d", c.steps)}
+	ev := event.NewEvent{
+		ID: id, GivenID: given, Stream: stream, Name: "n", Expected: expected, Payload: fmt.Appendf(nil, "e%d", c.steps),
+	}
 	t := event.Transaction{ID: id, Key: route.KeyOf("key"), Partition: 1, Events: []event.NewEvent{ev}}
 	c.send(&operation{client: client, append: &event.Append{Transaction: t}})
 }
@@ -273,7 +281,9 @@ func (c *cluster) reconnect(client, node int) {
 }
 
 func (c *cluster) deliver(from, to int, s actor.Send) {
-	c.turn(to, actor.Event{From: c.nodes[from].env.Self, Kind: actor.Received, Token: uint64(from), Body: slices.Clone(s.Body)})
+	c.turn(to, actor.Event{
+		From: c.nodes[from].env.Self, Kind: actor.Received, Token: uint64(from), Body: slices.Clone(s.Body),
+	})
 }
 
 // settle delivers and syncs until nothing is under way, but for one node, if that is not -1.
@@ -316,7 +326,8 @@ func (c *cluster) sync(i int, err error) {
 
 func (c *cluster) tick(i, times int) {
 	for range times {
-		if n := c.nodes[i]; n.isForgetful() && !n.replica.disk.saved.Lost && n.replica.leadership.leaderless == amnesiaTicks-1 {
+		n := c.nodes[i]
+		if n.isForgetful() && !n.replica.disk.saved.Lost && n.replica.leadership.leaderless == amnesiaTicks-1 {
 			return // the others come back before it gives up waiting for them
 		}
 		c.nodes[i].env.Now += tickEvery
@@ -401,7 +412,8 @@ func (c *cluster) converged() bool {
 	}
 	end := c.nodes[0].log.applied
 	for _, n := range c.nodes {
-		if n.log.applied != end || n.log.LastIndex() != end || n.replica.QueuedBytes() != 0 || !n.replica.group.votes(n.replica.group.self) {
+		if n.log.applied != end || n.log.LastIndex() != end || n.replica.QueuedBytes() != 0 ||
+			!n.replica.group.votes(n.replica.group.self) {
 			return false
 		}
 	}

@@ -204,7 +204,8 @@ func (r *Replica) saveApplied() error {
 // (rule S1), and it never names an entry that is not durable (rule S2).
 func (r *Replica) saveCommit(env *actor.Env) {
 	d := &r.disk
-	if d.barrierInFlight || len(d.appends) > 0 || d.commit <= d.saved.Commit || env.Hooks.Buggify("replica/commit-unsaved") {
+	if d.barrierInFlight || len(d.appends) > 0 || d.commit <= d.saved.Commit ||
+		env.Hooks.Buggify("replica/commit-unsaved") {
 		return
 	}
 	st := d.saved

@@ -24,7 +24,8 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	}
 	if hole, _ := r.log.Hole(t.Partition); hole != nil {
 		env.Hooks.Sometimes("replica: append to a damaged partition")
-		r.replyAppend(env, q, fmt.Errorf("partition %d: %w: events of it are lost or may be, so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
+		r.replyAppend(env, q, fmt.Errorf("partition %d: %w: events of it are lost or may be, "+
+			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
 		return
 	}
 	b := &r.batch
@@ -67,7 +68,8 @@ func (r *Replica) validate(t *event.Transaction) error {
 		return fmt.Errorf("%w: a transaction has 1 to %d events, got %d", event.ErrInvalid, event.EventsMax, n)
 	}
 	if size, most := segment.BodyMax(t), r.log.DataMax(); size > most {
-		return fmt.Errorf("%w: the transaction takes up to %d bytes in the log, one segment holds %d (segment.size_bytes)", event.ErrTooLarge, size, most)
+		return fmt.Errorf("%w: the transaction takes up to %d bytes in the log, one segment holds %d (segment.size_bytes)",
+			event.ErrTooLarge, size, most)
 	}
 	if len(t.Events) == 1 {
 		return nil

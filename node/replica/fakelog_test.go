@@ -35,7 +35,10 @@ type fakeLog struct {
 }
 
 func newFakeLog() *fakeLog {
-	return &fakeLog{next: map[event.PartitionID]event.Sequence{}, streams: map[streamRef]event.Version{}, ids: map[idRef]segment.Position{}}
+	return &fakeLog{
+		next: map[event.PartitionID]event.Sequence{}, streams: map[streamRef]event.Version{},
+		ids: map[idRef]segment.Position{},
+	}
 }
 
 // restart makes the log what recovery returns if no commit index was saved.
@@ -180,13 +183,17 @@ func (l *fakeLog) Find(id uuid.UUID, p event.PartitionID, anywhere bool) (segmen
 	pos, ok := l.ids[idRef{p, id}]
 	return pos, ok, nil
 }
-func (l *fakeLog) StreamPositions(dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool) ([]segment.Position, error) {
+func (l *fakeLog) StreamPositions(
+	dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
+) ([]segment.Position, error) {
 	for v := from; v <= to && len(dst) < limit; v++ {
 		dst = append(dst, segment.Position{Segment: fakeSegment, Offset: int64(v)})
 	}
 	return dst, nil
 }
-func (l *fakeLog) PartitionPositions(dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool) ([]segment.Position, error) {
+func (l *fakeLog) PartitionPositions(
+	dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
+) ([]segment.Position, error) {
 	return l.StreamPositions(dst, p, event.StreamKey{}, from, to, limit, reverse)
 }
 func (l *fakeLog) PositionOf(index uint64) segment.Position {

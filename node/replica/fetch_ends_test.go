@@ -21,7 +21,11 @@ func TestFetch_Ends(t *testing.T) {
 		c := newCluster(roomy, func(string, ...any) {})
 		c.elect(0)
 		r, env := c.nodes[1].replica, c.nodes[1].env
-		l := &Lookup{Selection: event.Selection{Kind: event.Subscribe}, Subscription: feed.Subscription{Sources: []event.Source{{Partition: 1}}, Next: []uint64{0}}}
+		l := &Lookup{
+			Selection: event.Selection{Kind: event.Subscribe}, Subscription: feed.Subscription{
+				Sources: []event.Source{{Partition: 1}}, Next: []uint64{0},
+			},
+		}
 		r.subscribe(env, asker, l)
 		f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 9}
 		r.stepFetch(env, f)

@@ -155,7 +155,8 @@ func (r *Replica) sendForwarded(env *actor.Env, from uint64) {
 		if b == nil {
 			b = wire.AppendForward([]byte{wire.KindForward}, r.stream(), f.first)
 		}
-		if b = wire.AppendNumbered(b, number, q.deadline-env.Now, &q.append.Transaction); len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
+		b = wire.AppendNumbered(b, number, q.deadline-env.Now, &q.append.Transaction)
+		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
 			send()
 		}
 	})
@@ -180,7 +181,8 @@ const resendTicks = 2
 // resendForwarded sends everything again if the leader has been silent: a message may be lost.
 func (r *Replica) resendForwarded(env *actor.Env) {
 	f := &r.forwarded
-	if f.quiet++; f.left == 0 || f.quiet < max(resendTicks, r.takeover.appends.ticks/2) && !env.Hooks.Buggify("replica/resend") || !r.followsLeader() || f.term != r.term {
+	if f.quiet++; f.left == 0 || f.quiet < max(resendTicks, r.takeover.appends.ticks/2) &&
+		!env.Hooks.Buggify("replica/resend") || !r.followsLeader() || f.term != r.term {
 		return
 	}
 	env.Hooks.Sometimes("replica: appends forwarded again")
@@ -280,7 +282,9 @@ func becomes(a *event.Append, body *segment.Body) bool {
 	a.Assigned = a.Assigned[:0]
 	var ev event.Event
 	for i := 0; body.Next(&ev); i++ {
-		want, have := t.Events[i], event.NewEvent{ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata}
+		want, have := t.Events[i], event.NewEvent{
+			ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata,
+		}
 		want.GivenID = true // whoever chose the id, it names this event
 		if !matchesEvent(&want, &have) || !want.Expected.Holds(ev.Version) {
 			return false
@@ -314,7 +318,8 @@ func (r *Replica) resolveForwarded(env *actor.Env) {
 		case done.append.Err != nil: // this replica led, and had refused it
 			r.replyAppend(env, done, done.append.Err)
 		default:
-			r.replyAppend(env, done, fmt.Errorf("bucket %d: %w: its leader refused the append and is gone", r.o.Bucket, event.ErrUnavailable))
+			r.replyAppend(env, done, fmt.Errorf("bucket %d: %w: its leader refused the append and is gone",
+				r.o.Bucket, event.ErrUnavailable))
 		}
 	})
 	r.forwarded = forwarding{term: r.term, first: 1}

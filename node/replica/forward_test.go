@@ -8,8 +8,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestForward_DiskFull: the disk of a follower is full. What becomes of an append is seen in its own log, which gets nothing: so its clients are sent
-// to other nodes.
+// TestForward_DiskFull: the disk of a follower is full. What becomes of an append is seen in its own log, which gets
+// nothing: so its clients are sent to other nodes.
 func TestForward_DiskFull(t *testing.T) {
 	c := newCluster(roomy, t.Logf)
 	c.elect(0)

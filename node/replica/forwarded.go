@@ -59,7 +59,9 @@ func (r *Replica) takeForwarded(env *actor.Env, node uint32, m *wire.Forward) {
 	f.answers = slices.DeleteFunc(f.answers, func(a answer) bool { return a.number < m.Oldest })
 	for i := range m.Appends {
 		n := &m.Appends[i]
-		q := request{append: n.Append, deadline: env.Now + n.Left, origin: &origin{node: node, stream: m.Stream, number: n.Number}}
+		q := request{
+			append: n.Append, deadline: env.Now + n.Left, origin: &origin{node: node, stream: m.Stream, number: n.Number},
+		}
 		switch {
 		case n.Number <= f.taken:
 			f.repeatAnswer(env, n.Number)
@@ -141,7 +143,9 @@ func (r *Replica) answerForwarded(env *actor.Env, q request) {
 		return
 	}
 	o := q.origin
-	body := wire.AppendAnswer([]byte{wire.KindAnswer}, &wire.Answer{Stream: o.stream, Number: o.number, Err: a.Err, First: a.First, Assigned: a.Assigned})
+	body := wire.AppendAnswer([]byte{wire.KindAnswer}, &wire.Answer{
+		Stream: o.stream, Number: o.number, Err: a.Err, First: a.First, Assigned: a.Assigned,
+	})
 	env.Send(actor.Send{Node: o.node, To: env.Self, Body: body})
 	if f := r.follower(o.stream.Replica, o.node); f.life == o.stream.Life && r.term == o.stream.Term {
 		f.answers = append(f.answers, answer{o.number, body})

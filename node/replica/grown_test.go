@@ -17,8 +17,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestGrown_ForgetsOthers: a node that was alone has grown to three. The change that gave the others their votes is damaged, in
-// the middle of its log or at the end, and nobody is there to mend it. It must not go on alone.
+// TestGrown_ForgetsOthers: a node that was alone has grown to three. The change that gave the others their votes is
+// damaged, in the middle of its log or at the end, and nobody is there to mend it. It must not go on alone.
 func TestGrown_ForgetsOthers(t *testing.T) {
 	for _, atEnd := range []bool{false, true} {
 		s, first, last := grown(t, atEnd)
@@ -29,7 +29,8 @@ func TestGrown_ForgetsOthers(t *testing.T) {
 		lose(t, s.FS, id.Salt, first, last)
 		if atEnd { // the newest notes in raft.state are not synced
 			st := segment.State{Term: 1, Vote: 1, Commit: first - 1, Batch: segment.Batch{First: first, Count: 1}}
-			if err := vfs.WriteFile(s.FS, inspect.StatePath(0), segment.EncodeState(segment.Seed(id.Salt, 0, 0), st)); err != nil {
+			err := vfs.WriteFile(s.FS, inspect.StatePath(0), segment.EncodeState(segment.Seed(id.Salt, 0, 0), st))
+			if err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -60,7 +61,8 @@ func lose(t *testing.T, disk *vfs.Mem, salt, first, last uint64) {
 	}
 }
 
-// grown returns a store whose bucket has got two more members, and the entries of the change that gave them their votes.
+// grown returns a store whose bucket has got two more members, and the entries of the change that gave them their
+// votes.
 func grown(t *testing.T, atEnd bool) (s *storetest.Store, first, last uint64) {
 	t.Helper()
 	must := func(err error) {
@@ -92,7 +94,9 @@ func grown(t *testing.T, atEnd bool) (s *storetest.Store, first, last uint64) {
 		}
 	}
 	must(s.Append(3, 100))
-	first = change(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{single(pb.ConfChangeAddNode, 22), single(pb.ConfChangeAddNode, 33)}})
+	first = change(&pb.ConfChangeV2{
+		Changes: []*pb.ConfChangeSingle{single(pb.ConfChangeAddNode, 22), single(pb.ConfChangeAddNode, 33)},
+	})
 	last = change(nil)
 	if !atEnd {
 		must(s.Append(30, 100))
@@ -102,10 +106,13 @@ func grown(t *testing.T, atEnd bool) (s *storetest.Store, first, last uint64) {
 	return s, first, last
 }
 
-// acknowledgesAlone runs the replica of a node whose others are silent for a while, and returns how many of four appends it acknowledges.
+// acknowledgesAlone runs the replica of a node whose others are silent for a while, and returns how many of four
+// appends it acknowledges.
 func acknowledgesAlone(t *testing.T, disk vfs.FS) (acknowledged int) {
 	t.Helper()
-	store, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
+	store, err := core.Open(disk, core.Options{
+		Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test",
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -114,7 +121,10 @@ func acknowledgesAlone(t *testing.T, disk vfs.FS) (acknowledged int) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := New(b, Options{Partitions: 4, Members: store.Members(), ID: store.RaftID(), Nodes: 3, Timeout: 10 * actor.Second, QueueBytes: 1 << 20})
+	r, err := New(b, Options{
+		Partitions: 4, Members: store.Members(), ID: store.RaftID(), Nodes: 3, Timeout: 10 * actor.Second,
+		QueueBytes: 1 << 20,
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -146,9 +156,14 @@ func acknowledgesAlone(t *testing.T, disk vfs.FS) (acknowledged int) {
 		turn(actor.Event{Kind: actor.Tick, Token: 1})
 	}
 	for p := range 4 {
-		txn := event.Transaction{ID: event.NewTransactionID(env.Rand), Partition: event.PartitionID(p), Events: []event.NewEvent{{Stream: "new", Name: "n"}}}
+		txn := event.Transaction{
+			ID: event.NewTransactionID(env.Rand), Partition: event.PartitionID(p),
+			Events: []event.NewEvent{{Stream: "new", Name: "n"}},
+		}
 		txn.Events[0].ID = txn.ID
-		for _, ev := range turn(actor.Event{Kind: event.AppendRequest, From: actor.ID{Role: actor.Session, N: 1}, Body: &event.Append{Transaction: txn}}) {
+		for _, ev := range turn(actor.Event{
+			Kind: event.AppendRequest, From: actor.ID{Role: actor.Session, N: 1}, Body: &event.Append{Transaction: txn},
+		}) {
 			if a, ok := ev.Body.(*event.Append); ok && a.Err == nil {
 				acknowledged++
 			}

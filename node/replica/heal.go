@@ -36,7 +36,8 @@ func (r *Replica) damageFound(env *actor.Env, found error) {
 	r.log.Distrust(found)
 	var d *event.DamageError
 	if !errors.As(found, &d) || r.group.alone() || r.halted != "" || len(r.healing.found) == woundsMax ||
-		slices.ContainsFunc(r.healing.found, func(f *event.DamageError) bool { return f.File == d.File && f.Offset == d.Offset }) {
+		slices.ContainsFunc(r.healing.found,
+			func(f *event.DamageError) bool { return f.File == d.File && f.Offset == d.Offset }) {
 		return
 	}
 	r.healing.found = append(r.healing.found, d)
@@ -59,9 +60,13 @@ func (r *Replica) heal(env *actor.Env) {
 			return
 		}
 		if entry > 0 { // who needs it asks again, and not as fast as the other nodes answer
-			env.Hooks.Observe(&event.Unreadable{Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, h.found[0])})
+			env.Hooks.Observe(&event.Unreadable{
+				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, h.found[0]),
+			})
 		} else if h.mended > 0 {
-			env.Hooks.Observe(&event.Mended{Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", h.found[0], h.mended)})
+			env.Hooks.Observe(&event.Mended{
+				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", h.found[0], h.mended),
+			})
 			r.mergePause = r.ticks // an index file may have waited for that
 		}
 		h.found, h.mended, h.last, h.end = h.found[1:], 0, 0, 0

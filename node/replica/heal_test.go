@@ -7,8 +7,8 @@ import (
 	"sierradb/core/event"
 )
 
-// TestHeal_StaysDamaged gives a node a disk that doesn't keep what is written: it must not ask the others for the same entry as
-// fast as they answer.
+// TestHeal_StaysDamaged gives a node a disk that doesn't keep what is written: it must not ask the others for the same
+// entry as fast as they answer.
 func TestHeal_StaysDamaged(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(0)
@@ -60,7 +60,8 @@ func TestHeal_Run(t *testing.T) {
 	}
 }
 
-// TestHeal_NodeAway: the node that is asked first is not there. Once another one has answered, that is asked for all else.
+// TestHeal_NodeAway: the node that is asked first is not there. Once another one has answered, that is asked for all
+// else.
 func TestHeal_NodeAway(t *testing.T) {
 	c, n := wounded(t)
 	c.cut[1][0] = true

@@ -44,15 +44,23 @@ const (
 	peerLost                // node a hears that the connection to node b broke
 	handOver                // node a lets another lead, since it will stop
 	loseDisk                // node a starts with an empty disk and another Raft id
-	forget                  // the disk of node a damages its last entries, up to n+1, and the node starts again; with b = a it knows
-	fillDisk                // the disk of node a is full for appends (n%3 = 1), or for all that is written (2), or has space again (0)
+	// The disk of node a damages its last entries, up to n+1, and the node starts again; with b = a it knows.
+	forget
+	// The disk of node a is full for appends (n%3 = 1), or for all that is written (2), or has space again (0).
+	fillDisk
 	actionCount
 )
 
-var actionNames = [actionCount]string{"deliver", "overtake", "repeat", "drop", "dropAll", "synced", "tick", "appends", "reads", "cutLink", "isolate", "heal", "kill", "powerOff", "settleAll", "settle", "elect", "reconnect", "transfer", "retry", "syncFails", "campaign", "peerLost", "handOver", "loseDisk", "forget", "fillDisk"}
+var actionNames = [actionCount]string{
+	"deliver", "overtake", "repeat", "drop", "dropAll", "synced", "tick", "appends", "reads", "cutLink", "isolate",
+	"heal", "kill", "powerOff", "settleAll", "settle", "elect", "reconnect", "transfer", "retry", "syncFails",
+	"campaign", "peerLost", "handOver", "loseDisk", "forget", "fillDisk",
+}
 
 // actionWeights say how often a step is drawn. Those that let the cluster make progress are frequent.
-var actionWeights = [actionCount]int{30, 4, 4, 4, 3, 14, 8, 16, 6, 1, 3, 4, 2, 2, 10, 6, 6, 1, 3, 3, 2, 2, 3, 1, 1, 2, 3}
+var actionWeights = [actionCount]int{
+	30, 4, 4, 4, 3, 14, 8, 16, 6, 1, 3, 4, 2, 2, 10, 6, 6, 1, 3, 3, 2, 2, 3, 1, 1, 2, 3,
+}
 
 type step struct {
 	do      action
@@ -222,7 +230,8 @@ func steps(t *rapid.T) []step {
 
 func TestCluster_Histories(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := rapid.SampledFrom([]limits{roomy, {queueBytes: 500, timeout: roomy.timeout}, {queueBytes: 1 << 20, timeout: actor.Second}, {queueBytes: 1 << 20, timeout: roomy.timeout, grows: true},
+		l := rapid.SampledFrom([]limits{roomy, {queueBytes: 500, timeout: roomy.timeout},
+			{queueBytes: 1 << 20, timeout: actor.Second}, {queueBytes: 1 << 20, timeout: roomy.timeout, grows: true},
 			{queueBytes: 1 << 20, timeout: roomy.timeout, later: true}}).Draw(t, "limits")
 		history := steps(t)
 		if wrong := play(l, history, silent); wrong != "" {

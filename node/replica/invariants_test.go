@@ -24,14 +24,16 @@ func (r *Replica) broken() string {
 	attempt := uint64(0)
 	for _, b := range r.readBatches {
 		if b.attempt <= attempt || b.attempt > r.readID {
-			return fmt.Sprintf("a read index of attempt %d is awaited after %d, and the last one was %d", b.attempt, attempt, r.readID)
+			return fmt.Sprintf("a read index of attempt %d is awaited after %d, and the last one was %d",
+				b.attempt, attempt, r.readID)
 		}
 		attempt = b.attempt
 	}
 	u := &r.uncommitted
 	for what, holds := range map[string]bool{ //det:ok any of them
-		"a leader is the leader":                              !r.isLeader || r.leader == r.group.self,
-		"only a leader has what is a leader's":                r.isLeader || r.termStart+r.changeIndex == 0 && waiting+len(u.streams)+len(u.ids)+len(u.sequences) == 0,
+		"a leader is the leader": !r.isLeader || r.leader == r.group.self,
+		"only a leader has what is a leader's": r.isLeader ||
+			r.termStart+r.changeIndex == 0 && waiting+len(u.streams)+len(u.ids)+len(u.sequences) == 0,
 		"applied entries are committed":                       r.log.Applied() <= d.commit,
 		"committed entries are Raft's":                        d.commit <= r.lastIndex,
 		"what waits for the disk is counted":                  entries == d.waitingEntries && bytes == d.waitingBytes,

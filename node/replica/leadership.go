@@ -92,7 +92,8 @@ func (r *Replica) scheduleCampaign(env *actor.Env) {
 // stepCampaign stands for election if there is still no leader.
 func (r *Replica) stepCampaign(env *actor.Env) {
 	r.leadership.scheduled = false
-	if r.halted != "" || r.leader != 0 || r.isLeader || r.leadership.leaving || r.leadership.tries == campaignTries || !r.mayVote(r.logEnd()) || r.group.mayHaveOthers() {
+	if r.halted != "" || r.leader != 0 || r.isLeader || r.leadership.leaving || r.leadership.tries == campaignTries ||
+		!r.mayVote(r.logEnd()) || r.group.mayHaveOthers() {
 		return
 	}
 	r.leadership.tries++
@@ -131,7 +132,8 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 		}
 	default:
 		l.leading, l.short, l.leaderless = 0, 0, 0
-		if node, ok := r.group.nodeOf(r.leader); ok && r.ticks%declineTicks == 0 && (r.isImpaired() || !r.hasSpaceToLead() || r.rests()) {
+		node, ok := r.group.nodeOf(r.leader)
+		if ok && r.ticks%declineTicks == 0 && (r.isImpaired() || !r.hasSpaceToLead() || r.rests()) {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: []byte{wire.KindDeclined}})
 		}
 		r.tickTakeover(env)
@@ -154,7 +156,8 @@ func (r *Replica) isUnfit() bool {
 
 // isImpaired is isUnfit for all reasons but space.
 func (r *Replica) isImpaired() bool {
-	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasHole || r.log.IndexDamaged() || r.amnesia != nil || r.group.mayHaveOthers()
+	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasHole || r.log.IndexDamaged() || r.amnesia != nil ||
+		r.group.mayHaveOthers()
 }
 
 // moveLeadership hands the leadership to a replica that should have it: one for each bucket in

@@ -83,7 +83,8 @@ func (r *Replica) repeatReadIndex() {
 	if r.group.alone() {
 		return
 	}
-	r.readBatches = slices.DeleteFunc(r.readBatches, func(b readBatch) bool { return !b.known && len(b.requests) == 0 }) // all have given up
+	// A batch goes when all of its readers have given up.
+	r.readBatches = slices.DeleteFunc(r.readBatches, func(b readBatch) bool { return !b.known && len(b.requests) == 0 })
 	if r.ticks-r.readAskedAt >= repeatTicks && r.oldestAttempt() > 0 && r.canReadIndex() {
 		r.attemptReadIndex()
 	}

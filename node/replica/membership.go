@@ -52,7 +52,8 @@ func (r *Replica) askVotes(env *actor.Env) {
 // that a crash tore: a leader alone commits nothing before it is synced.
 func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 	g := &r.group
-	if !g.mayHaveOthers() || slices.Contains(g.newcomers, node) || last > r.log.LastIndex() && (r.amnesia != nil || !r.log.IsWhole()) {
+	if !g.mayHaveOthers() || slices.Contains(g.newcomers, node) ||
+		last > r.log.LastIndex() && (r.amnesia != nil || !r.log.IsWhole()) {
 		return
 	}
 	if g.newcomers = append(g.newcomers, node); len(g.newcomers) < r.o.Nodes-1 {
@@ -128,7 +129,8 @@ func (r *Replica) promoteLearners(env *actor.Env) {
 func (r *Replica) hasCaughtUp(member uint64) (ok bool) {
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == member {
-			ok = p.RecentActive && p.State == tracker.StateReplicate && p.Match+joinBehind >= r.lastAtTick // under load, more than that is always on its way
+			// Under load, more than that is always on its way.
+			ok = p.RecentActive && p.State == tracker.StateReplicate && p.Match+joinBehind >= r.lastAtTick
 		}
 	})
 	return ok

@@ -9,8 +9,9 @@ import (
 	"sierradb/vfs"
 )
 
-// TestMembership_LeavesJoint: the leader tries to hand its leadership over, in vain, at the moment when a change of members is applied. Raft can't leave the
-// joint configuration then, and tries again with the next entry only. An idle bucket must not stay in it.
+// TestMembership_LeavesJoint: the leader tries to hand its leadership over, in vain, at the moment when a change of
+// members is applied. Raft can't leave the joint configuration then, and tries again with the next entry only. An idle
+// bucket must not stay in it.
 func TestMembership_LeavesJoint(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)
@@ -45,7 +46,9 @@ func TestMembership_LeavesJoint(t *testing.T) {
 
 // remove lets a leader take the vote of a member.
 func (c *cluster) remove(leader int, id uint64) {
-	c.nodes[leader].replica.changeMembers(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: &id}}})
+	c.nodes[leader].replica.changeMembers(&pb.ConfChangeV2{
+		Changes: []*pb.ConfChangeSingle{{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: &id}},
+	})
 	c.turn(leader)
 }
 
@@ -133,8 +136,10 @@ func TestReplica_Votes(t *testing.T) {
 		{"the only one", group{conf: &pb.ConfState{Voters: []uint64{1}}}, false, true},
 		{"the only one that it knows", group{conf: &pb.ConfState{Voters: []uint64{1}}, unsure: true}, false, false},
 		{"a learner", group{conf: &pb.ConfState{Voters: []uint64{2, 3, 4}, Learners: []uint64{1}}}, false, false},
-		{"one whose forerunner still votes", group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{2, 3, 4}}}, false, false},
-		{"a member while another one is replaced", group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1, 2, 4}}}, false, true},
+		{"one whose forerunner still votes",
+			group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{2, 3, 4}}}, false, false},
+		{"a member while another one is replaced",
+			group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1, 2, 4}}}, false, true},
 		{"one with amnesia", group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}}}, true, false},
 	} {
 		r := &Replica{group: c.group}

@@ -53,7 +53,8 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 				r.remember(env, m)
 			}
 			if err == nil && r.isContradicted(m) {
-				r.halt(env, errors.New("the leader has other events than this node acknowledged: an old copy of a data directory was put in place of a newer one"))
+				r.halt(env, errors.New("the leader has other events than this node acknowledged: "+
+					"an old copy of a data directory was put in place of a newer one"))
 			}
 			return
 		}
@@ -101,7 +102,8 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		r.stepDeclined(node)
 	case wire.KindRemoved:
 		// A leader that was deposed may not know this member yet.
-		if m, err := wire.DecodeRemoved(body[1:]); err == nil && !r.isLeader && m.Replica == r.group.self && m.Term >= r.term {
+		m, err := wire.DecodeRemoved(body[1:])
+		if err == nil && !r.isLeader && m.Replica == r.group.self && m.Term >= r.term {
 			r.halt(env, errReplaced)
 		}
 	case wire.KindAskEnd:
@@ -230,7 +232,8 @@ func (r *Replica) isContradicted(m *pb.Message) bool {
 // applied all of its predecessors' changes can tell that from one that comes next.
 func (r *Replica) hasRemoved(id uint64) bool {
 	_, known := r.group.nodeOf(id)
-	return known && r.canAppend() && r.changeIndex <= r.log.Applied() && len(r.group.conf.VotersOutgoing) == 0 && !r.group.votes(id) && !r.group.learns(id)
+	return known && r.canAppend() && r.changeIndex <= r.log.Applied() && len(r.group.conf.VotersOutgoing) == 0 &&
+		!r.group.votes(id) && !r.group.learns(id)
 }
 
 // reportUnreachable tells Raft that messages to a node are lost.

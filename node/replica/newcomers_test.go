@@ -8,8 +8,9 @@ import (
 	"sierradb/node/wire"
 )
 
-// TestNewcomers_StaleRead: a node that was alone is one of three now. Power is cut while it writes, and it asks what it has forgotten. Both others
-// say that they have no vote, so it leads. Reads that have waited must not be answered before what it had acknowledged is applied.
+// TestNewcomers_StaleRead: a node that was alone is one of three now. Power is cut while it writes, and it asks what it
+// has forgotten. Both others say that they have no vote, so it leads. Reads that have waited must not be answered
+// before what it had acknowledged is applied.
 func TestNewcomers_StaleRead(t *testing.T) {
 	l := roomy
 	l.grows = true
@@ -36,8 +37,9 @@ func TestNewcomers_StaleRead(t *testing.T) {
 	c.settle(-1)
 }
 
-// TestNewcomers_AppendWaits: an append comes while the change that gives nodes 1 and 2 their votes is being synced. If they got it before they know
-// that the change is committed, and node 0 lost it, nobody could lead: node 0 would have the shorter log, and the others no vote that they know of.
+// TestNewcomers_AppendWaits: an append comes while the change that gives nodes 1 and 2 their votes is being synced. If
+// they got it before they know that the change is committed, and node 0 lost it, nobody could lead: node 0 would have
+// the shorter log, and the others no vote that they know of.
 func TestNewcomers_AppendWaits(t *testing.T) {
 	l := roomy
 	l.grows = true
@@ -57,18 +59,23 @@ func TestNewcomers_AppendWaits(t *testing.T) {
 	}
 	c.finish()
 
-	history := []step{{settleAll, 1, 2, 10}, {tick, 2, 0, 6}, {tick, 1, 2, 14}, {deliver, 1, 0, 6}, {settleAll, 2, 1, 8}, {tick, 0, 0, 7}, {appends, 0, 1, 2}, {appends, 2, 0, 4}, {kill, 0, 1, 10}}
+	history := []step{
+		{settleAll, 1, 2, 10}, {tick, 2, 0, 6}, {tick, 1, 2, 14}, {deliver, 1, 0, 6}, {settleAll, 2, 1, 8},
+		{tick, 0, 0, 7}, {appends, 0, 1, 2}, {appends, 2, 0, 4}, {kill, 0, 1, 10},
+	}
 	if wrong := play(l, history, t.Logf); wrong != "" {
 		t.Error(wrong)
 	}
 }
 
-// TestNewcomers_TornWrite: the first node loses power while the others join. One of them has an entry already that the first one had not synced
-// yet. Nobody has a vote but the first one, so it must lead again.
+// TestNewcomers_TornWrite: the first node loses power while the others join. One of them has an entry already that the
+// first one had not synced yet. Nobody has a vote but the first one, so it must lead again.
 func TestNewcomers_TornWrite(t *testing.T) {
 	l := roomy
 	l.grows = true
-	history := []step{{tick, 1, 2, 5}, {settleAll, 2, 0, 2}, {appends, 0, 1, 4}, {tick, 2, 0, 1}, {overtake, 2, 0, 2}, {kill, 0, 1, 13}}
+	history := []step{
+		{tick, 1, 2, 5}, {settleAll, 2, 0, 2}, {appends, 0, 1, 4}, {tick, 2, 0, 1}, {overtake, 2, 0, 2}, {kill, 0, 1, 13},
+	}
 	if wrong := play(l, history, t.Logf); wrong != "" {
 		t.Error(wrong)
 	}
@@ -95,9 +102,9 @@ func newGrown(t *testing.T) *cluster {
 	return c
 }
 
-// TestNewcomers_TwoForget: a node that was alone is one of three now, and has lost all that came after that. Before the others can tell it, the
-// second one forgets the end of its log, too, and asks both. The first one does not know that there are others, and has to answer all the
-// same: nobody is elected before.
+// TestNewcomers_TwoForget: a node that was alone is one of three now, and has lost all that came after that. Before the
+// others can tell it, the second one forgets the end of its log, too, and asks both. The first one does not know that
+// there are others, and has to answer all the same: nobody is elected before.
 func TestNewcomers_TwoForget(t *testing.T) {
 	c := newGrown(t)
 	for i, later := range []uint64{100, 200, 0} { // terms: it abstains in them, since it has lost how it voted
@@ -115,8 +122,8 @@ func TestNewcomers_TwoForget(t *testing.T) {
 	c.finish()
 }
 
-// TestNewcomers_SilentLeader: a node that was alone is one of three now, and has not yet applied the change that says so. It hears of a leader, which then
-// is silent. It must give that up, and vote for the third node.
+// TestNewcomers_SilentLeader: a node that was alone is one of three now, and has not yet applied the change that says
+// so. It hears of a leader, which then is silent. It must give that up, and vote for the third node.
 func TestNewcomers_SilentLeader(t *testing.T) {
 	c := newGrown(t)
 	d := &c.nodes[0].durable
@@ -140,8 +147,8 @@ func TestNewcomers_SilentLeader(t *testing.T) {
 	c.leaderWithin(t, 60, func(node int) bool { return node == 2 })
 }
 
-// TestNewcomers_PowerCut: a node that was alone is one of three now. All lose power, and it forgets all that came after that. The others have to know that they
-// have a vote.
+// TestNewcomers_PowerCut: a node that was alone is one of three now. All lose power, and it forgets all that came after
+// that. The others have to know that they have a vote.
 func TestNewcomers_PowerCut(t *testing.T) {
 	c := newGrown(t)
 	for i := range c.nodes {
@@ -156,8 +163,9 @@ func TestNewcomers_PowerCut(t *testing.T) {
 	c.finish()
 }
 
-// TestNewcomers_OldWish: a node that was alone is one of three now, and forgets all that came after that. What the others had sent when they wished to join
-// arrives only now. They have a vote meanwhile, so it must not take itself for the only voter.
+// TestNewcomers_OldWish: a node that was alone is one of three now, and forgets all that came after that. What the
+// others had sent when they wished to join arrives only now. They have a vote meanwhile, so it must not take itself for
+// the only voter.
 func TestNewcomers_OldWish(t *testing.T) {
 	c := newGrown(t)
 	d := &c.nodes[0].durable
@@ -166,7 +174,8 @@ func TestNewcomers_OldWish(t *testing.T) {
 	c.nodes[0].forgot = true
 	for i := 1; i < nodeCount; i++ {
 		n := c.nodes[i]
-		c.deliver(i, 0, actor.Send{Body: wire.Join{Replica: n.replica.group.self}.Encode()}) // with an empty log, and nobody had asked
+		// The replica joins with an empty log, and nobody had asked.
+		c.deliver(i, 0, actor.Send{Body: wire.Join{Replica: n.replica.group.self}.Encode()})
 	}
 	if !c.nodes[0].replica.group.mayHaveOthers() {
 		t.Error("the node takes itself for the only voter")

@@ -118,7 +118,8 @@ func (c *cluster) check(o *operation) {
 		}
 		lo, hi := c.count(wrong.Stream.ID, o.known), c.count(wrong.Stream.ID, uint64(len(c.log)))
 		if v := uint64(wrong.Next); v < lo || v > hi || wrong.Expected.Holds(wrong.Next) {
-			c.fail("false refusal: %s is refused because %s has %d events; it had %d to %d", o.payload, wrong.Stream.ID, v, lo, hi)
+			c.fail("false refusal: %s is refused because %s has %d events; it had %d to %d",
+				o.payload, wrong.Stream.ID, v, lo, hi)
 		}
 	}
 }
@@ -149,7 +150,8 @@ func (c *cluster) checkOrder() {
 		var wrong *event.VersionError
 		if before := last[o.session]; before != nil && attempts == 1 && errors.As(o.err, &wrong) {
 			if had := c.count(wrong.Stream.ID, uint64(before.first)+1); uint64(wrong.Next) < had {
-				c.fail("order: client %d sent %s before %s, which is refused because %s has %d events; it had %d when the first was done",
+				c.fail("order: client %d sent %s before %s, which is refused because %s has %d events; "+
+					"it had %d when the first was done",
 					o.client, before.payload, o.payload, wrong.Stream.ID, wrong.Next, had)
 			}
 		}
@@ -157,7 +159,8 @@ func (c *cluster) checkOrder() {
 			continue // a retry may overtake what was sent after its original
 		}
 		if before := last[o.session]; before != nil && before.first > o.first {
-			c.fail("order: client %d sent %s before %s on one connection; they are at %d and %d", o.client, before.payload, o.payload, before.first, o.first)
+			c.fail("order: client %d sent %s before %s on one connection; they are at %d and %d",
+				o.client, before.payload, o.payload, before.first, o.first)
 		}
 		last[o.session] = o
 	}

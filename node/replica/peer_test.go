@@ -20,13 +20,21 @@ func TestReceived_Nonsense(t *testing.T) {
 	term := func(c *cluster, i int) *uint64 { return ptr(c.nodes[i].replica.term) }
 	for name, f := range map[string]func(c *cluster) (from, to int, m *pb.Message){ //det:ok one after the other
 		"short context": func(c *cluster) (int, int, *pb.Message) {
-			return 1, 0, &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: ptr(uint64(12)), To: ptr(uint64(11)), Term: term(c, 0), Context: []byte{1}}
+			return 1, 0, &pb.Message{
+				Type: pb.MsgHeartbeatResp.Enum(), From: ptr(uint64(12)), To: ptr(uint64(11)), Term: term(c, 0), Context: []byte{1},
+			}
 		},
 		"high context": func(c *cluster) (int, int, *pb.Message) {
-			return 1, 0, &pb.Message{Type: pb.MsgHeartbeatResp.Enum(), From: ptr(uint64(12)), To: ptr(uint64(11)), Term: term(c, 0), Context: []byte{1, 1, 1, 1, 1, 1, 1, 1}}
+			return 1, 0, &pb.Message{
+				Type: pb.MsgHeartbeatResp.Enum(), From: ptr(uint64(12)), To: ptr(uint64(11)), Term: term(c, 0),
+				Context: []byte{1, 1, 1, 1, 1, 1, 1, 1},
+			}
 		},
 		"read index with a term": func(c *cluster) (int, int, *pb.Message) {
-			return 1, 2, &pb.Message{Type: pb.MsgReadIndex.Enum(), From: ptr(uint64(12)), To: ptr(uint64(13)), Term: term(c, 2), Entries: []*pb.Entry{{Data: []byte("x")}}}
+			return 1, 2, &pb.Message{
+				Type: pb.MsgReadIndex.Enum(), From: ptr(uint64(12)), To: ptr(uint64(13)), Term: term(c, 2),
+				Entries: []*pb.Entry{{Data: []byte("x")}},
+			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,12 +61,17 @@ func appendLarge(c *cluster, n, without int) {
 		c.steps++
 		id := uuid.UUID{1, byte(c.steps >> 16), byte(c.steps >> 8), byte(c.steps)}
 		ev := event.NewEvent{ID: id, Stream: "s", Name: "n", Payload: append(fmt.Appendf(nil, "e%d", i), large...)}
-		c.send(&operation{append: &event.Append{Transaction: event.Transaction{ID: id, Key: route.KeyOf("key"), Partition: 1, Events: []event.NewEvent{ev}}}})
+		c.send(&operation{
+			append: &event.Append{
+				Transaction: event.Transaction{ID: id, Key: route.KeyOf("key"), Partition: 1, Events: []event.NewEvent{ev}},
+			},
+		})
 		c.settle(without)
 	}
 }
 
-// TestReceived_ManyAtOnce: a replica that is behind gets several messages of its leader in one turn, and takes them all.
+// TestReceived_ManyAtOnce: a replica that is behind gets several messages of its leader in one turn, and takes them
+// all.
 func TestReceived_ManyAtOnce(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)
@@ -101,8 +114,8 @@ func TestReceived_ManyAtOnce(t *testing.T) {
 	}
 }
 
-// TestSend_AppendsKeepOrder: small messages overtake large ones, on a connection of their own. None of those with which a leader
-// replicates its log may, or its followers refuse it, and get their entries twice.
+// TestSend_AppendsKeepOrder: small messages overtake large ones, on a connection of their own. None of those with which
+// a leader replicates its log may, or its followers refuse it, and get their entries twice.
 func TestSend_AppendsKeepOrder(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)
@@ -141,8 +154,8 @@ func TestSend_AppendsKeepOrder(t *testing.T) {
 	}
 }
 
-// TestReceived_CommitAhead: a message that Raft can't take, since entries before it are missing, says nothing of these. They may be in the
-// next one.
+// TestReceived_CommitAhead: a message that Raft can't take, since entries before it are missing, says nothing of these.
+// They may be in the next one.
 func TestReceived_CommitAhead(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)
@@ -162,8 +175,8 @@ func TestReceived_CommitAhead(t *testing.T) {
 	}
 }
 
-// TestRemember_Another: a node has a new disk, and its leader still sends heartbeats to the replica that was there before. The new one has
-// forgotten nothing.
+// TestRemember_Another: a node has a new disk, and its leader still sends heartbeats to the replica that was there
+// before. The new one has forgotten nothing.
 func TestRemember_Another(t *testing.T) {
 	c := newCluster(roomy, func(string, ...any) {})
 	c.elect(0)

@@ -129,5 +129,6 @@ func (r *Replica) refuse(env *actor.Env, q request, why error) {
 
 // leaderlessError is the answer to what was sent to nobody, since no leader is known.
 func (r *Replica) leaderlessError() error {
-	return fmt.Errorf("bucket %d: %w on this node, which knows no leader: nothing was done, go on at another one", r.o.Bucket, event.ErrUnavailable)
+	return fmt.Errorf("bucket %d: %w on this node, which knows no leader: nothing was done, go on at another one",
+		r.o.Bucket, event.ErrUnavailable)
 }

@@ -48,5 +48,6 @@ func (r *Replica) fullEverywhere() error {
 	if len(gone) > 0 {
 		also = fmt.Sprintf(", and node %s can't be reached", strings.Join(gone, ", "))
 	}
-	return fmt.Errorf("bucket %d: %w on node %s%s: no majority of the nodes can store the append, and it was not done", r.o.Bucket, event.ErrDiskFull, strings.Join(full, ", "), also)
+	return fmt.Errorf("bucket %d: %w on node %s%s: no majority of the nodes can store the append, and it was not done",
+		r.o.Bucket, event.ErrDiskFull, strings.Join(full, ", "), also)
 }

@@ -26,7 +26,8 @@ func TestAppend_FullDisks(t *testing.T) {
 		c.steps++
 		c.append(node, "s", event.Expected{}, false)
 		c.settle(-1)
-		if o := c.ops[len(c.ops)-1]; !o.done || !errors.Is(o.err, want) || want != nil && !strings.Contains(o.err.Error(), text) {
+		o := c.ops[len(c.ops)-1]
+		if !o.done || !errors.Is(o.err, want) || want != nil && !strings.Contains(o.err.Error(), text) {
 			t.Errorf("at node %d: done: %v, error: %v; expected %v with %q", node, o.done, o.err, want, text)
 		}
 	}

@@ -89,7 +89,10 @@ func appendTo(stream string, expected event.Expected, ids ...uuid.UUID) *event.A
 		ids = []uuid.UUID{uuid.Nil}
 	}
 	for _, id := range ids {
-		ev := event.NewEvent{ID: id, GivenID: id != uuid.Nil, Stream: stream, Name: "Happened", Expected: expected, Timestamp: 7, Payload: []byte("p")}
+		ev := event.NewEvent{
+			ID: id, GivenID: id != uuid.Nil, Stream: stream, Name: "Happened", Expected: expected, Timestamp: 7,
+			Payload: []byte("p"),
+		}
 		if id == uuid.Nil {
 			counter++
 			ev.ID = uuid.UUID{0xff, byte(counter >> 8), byte(counter)}
@@ -199,8 +202,10 @@ func TestAppend_FailedSyncHalts(t *testing.T) {
 	if errors.Is(inFlight.Err, event.ErrReadOnly) {
 		t.Fatalf("an unknown outcome is told as not done: %v", inFlight.Err)
 	}
-	if !errors.Is(inFlight.Err, event.ErrTimeout) || !errors.Is(gathered.Err, event.ErrTimeout) || !errors.Is(later.Err, event.ErrReadOnly) {
-		t.Fatalf("in flight %v, gathered %v, later %v; want unknown, unknown, read-only", inFlight.Err, gathered.Err, later.Err)
+	if !errors.Is(inFlight.Err, event.ErrTimeout) || !errors.Is(gathered.Err, event.ErrTimeout) ||
+		!errors.Is(later.Err, event.ErrReadOnly) {
+		t.Fatalf("in flight %v, gathered %v, later %v; want unknown, unknown, read-only",
+			inFlight.Err, gathered.Err, later.Err)
 	}
 	ask := &Lookup{Selection: event.Selection{Kind: event.LastSequence, Partition: 1}}
 	b.taken()
@@ -215,7 +220,8 @@ func TestAppend_FailedSyncHalts(t *testing.T) {
 
 func TestAppend_Busy(t *testing.T) {
 	b := newBench(t, 500)
-	first, second, third := appendTo("s", event.Expected{}), appendTo("s", event.Expected{}), appendTo("s", event.Expected{})
+	first, second, third := appendTo("s", event.Expected{}), appendTo("s", event.Expected{}),
+		appendTo("s", event.Expected{})
 	b.turn(appending(first), appending(second), appending(third))
 	if !errors.Is(third.Err, event.ErrBusy) {
 		t.Fatalf("the third append got %v, want busy", third.Err)
@@ -339,7 +345,8 @@ func TestRead_AtStart(t *testing.T) {
 // the next one finds no space, the third must not get the first one's sequence.
 func TestAppend_SequencesSurviveTimeout(t *testing.T) {
 	b := newBench(t, 1<<20)
-	first, second, third := appendTo("a", event.Expected{}), appendTo("b", event.Expected{}), appendTo("c", event.Expected{})
+	first, second, third := appendTo("a", event.Expected{}), appendTo("b", event.Expected{}),
+		appendTo("c", event.Expected{})
 	b.turn(appending(first))
 	b.env.Now += 2 * actor.Second
 	b.turn(actor.Event{Kind: actor.Tick})
@@ -348,8 +355,10 @@ func TestAppend_SequencesSurviveTimeout(t *testing.T) {
 	b.log.reserveErr = nil
 	b.turn(appending(third))
 	b.syncAll()
-	if !errors.Is(first.Err, event.ErrTimeout) || !errors.Is(second.Err, event.ErrDiskFull) || third.Err != nil || third.First != 1 {
-		t.Fatalf("first %v, second %v, third %v at %d; want unknown, disk full, and sequence 1", first.Err, second.Err, third.Err, third.First)
+	if !errors.Is(first.Err, event.ErrTimeout) || !errors.Is(second.Err, event.ErrDiskFull) ||
+		third.Err != nil || third.First != 1 {
+		t.Fatalf("first %v, second %v, third %v at %d; want unknown, disk full, and sequence 1",
+			first.Err, second.Err, third.Err, third.First)
 	}
 }
 
@@ -451,7 +460,9 @@ func BenchmarkAppend(b *testing.B) {
 		for i := range batch {
 			a := batch[i].Body.(*event.Append)
 			counter++
-			a.Transaction.Events[0].ID = uuid.UUID{1, byte(counter >> 24), byte(counter >> 16), byte(counter >> 8), byte(counter)}
+			a.Transaction.Events[0].ID = uuid.UUID{
+				1, byte(counter >> 24), byte(counter >> 16), byte(counter >> 8), byte(counter),
+			}
 		}
 		turn(batch...)
 	}

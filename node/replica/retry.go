@@ -25,7 +25,8 @@ func (r *Replica) answerRetry(env *actor.Env, q request) bool {
 			return true
 		}
 		pos, ok, err := r.log.Find(id, t.Partition, false)
-		if hole, _ := r.log.Hole(t.Partition); err != nil && hole == nil { // with a hole, the partition takes no appends: see evaluate
+		if hole, _ := r.log.Hole(t.Partition); err != nil && hole == nil {
+			// With a hole, the partition takes no appends: see evaluate.
 			r.unreadable(env, err)
 			r.replyAppend(env, q, fmt.Errorf("look for an earlier append of this event id: %w", err))
 			return true
@@ -87,7 +88,9 @@ func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos s
 	body, err := r.log.Transaction(pos)
 	if err == nil && (body.Partition != a.Transaction.Partition || !containsID(&body, id)) {
 		// A partition is compared too: another one may have an event of the same id.
-		err = &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another transaction stands here than the index says"}
+		err = &event.DamageError{
+			File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another transaction stands here than the index says",
+		}
 	}
 	if err != nil {
 		r.unreadable(env, err)
@@ -124,7 +127,9 @@ func matchesBody(a *event.Append, body *segment.Body) bool {
 	same := body.Count == len(t.Events)
 	for i := 0; same && body.Next(&ev); i++ {
 		want := &t.Events[i]
-		have := event.NewEvent{ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata}
+		have := event.NewEvent{
+			ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata,
+		}
 		same = ev.Key == t.Key && matchesEvent(want, &have)
 		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 	}

@@ -47,6 +47,7 @@ func TestAppend_RetryUnseen(t *testing.T) {
 	b.turn(appending(again), appending(unnamed))
 	b.syncAll()
 	if !errors.Is(again.Err, event.ErrDamaged) || unnamed.Err != nil || b.log.next[1] != 2 {
-		t.Fatalf("retry: %v, append without id: %v, %d events landed; want damage, success, 2", again.Err, unnamed.Err, b.log.next[1])
+		t.Fatalf("retry: %v, append without id: %v, %d events landed; want damage, success, 2",
+			again.Err, unnamed.Err, b.log.next[1])
 	}
 }

@@ -62,9 +62,11 @@ func (r *Replica) refusalFor(shortage error) error {
 func (r *Replica) shortageError(shortage error, means string) error {
 	switch {
 	case errors.Is(shortage, vfs.ErrOpenFiles):
-		return fmt.Errorf("bucket %d: %w: the process has too many open files (ulimit -n); %s", r.o.Bucket, event.ErrUnavailable, means)
+		return fmt.Errorf("bucket %d: %w: the process has too many open files (ulimit -n); %s",
+			r.o.Bucket, event.ErrUnavailable, means)
 	case errors.Is(shortage, vfs.ErrNoMemory):
-		return fmt.Errorf("bucket %d: %w: the system has no memory left for files; %s", r.o.Bucket, event.ErrUnavailable, means)
+		return fmt.Errorf("bucket %d: %w: the system has no memory left for files; %s",
+			r.o.Bucket, event.ErrUnavailable, means)
 	}
 	return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrDiskFull, means)
 }
@@ -87,7 +89,8 @@ func (r *Replica) elsewhereError() error {
 	case errors.Is(r.disk.shortage, vfs.ErrNoMemory):
 		lacks = "system has no memory left for files"
 	}
-	return fmt.Errorf("bucket %d: %w on this node, whose %s, so that it may lack the latest events; go on at another one", r.o.Bucket, event.ErrUnavailable, lacks)
+	return fmt.Errorf("bucket %d: %w on this node, whose %s, so that it may lack the latest events; go on at another one",
+		r.o.Bucket, event.ErrUnavailable, lacks)
 }
 
 // lacksSpaceFor says whether an entry can't be applied here before the disk has space: it waits to be written, or has
@@ -137,7 +140,8 @@ func (r *Replica) endUnseen(env *actor.Env) {
 	}
 	if d.fullTicks >= unseenTicks {
 		r.forwarded.each(func(number uint64, q *request) {
-			err := fmt.Errorf("bucket %d: %w: the disk of this node is full, and only the others know whether the append was done", r.o.Bucket, event.ErrTimeout)
+			err := fmt.Errorf("bucket %d: %w: the disk of this node is full, and only the others know whether the "+
+				"append was done", r.o.Bucket, event.ErrTimeout)
 			if q.append.Err != nil { // its leader has refused it
 				err = r.elsewhereError()
 			}

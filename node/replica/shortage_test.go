@@ -8,7 +8,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestLookup_DiskFull: a follower whose disk is full serves what it has, and does not let clients wait for what it can't store.
+// TestLookup_DiskFull: a follower whose disk is full serves what it has, and does not let clients wait for what it
+// can't store.
 func TestLookup_DiskFull(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(0)
@@ -39,8 +40,8 @@ func TestLookup_DiskFull(t *testing.T) {
 	c.finish()
 }
 
-// TestLeadership_NotOfferedToFullDisk fills the disk of the node that should lead while another one does: whoever waits for it to take the
-// leadership takes no appends.
+// TestLeadership_NotOfferedToFullDisk fills the disk of the node that should lead while another one does: whoever waits
+// for it to take the leadership takes no appends.
 func TestLeadership_NotOfferedToFullDisk(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(1)
@@ -64,7 +65,8 @@ func TestLeadership_NotOfferedToFullDisk(t *testing.T) {
 	c.finish()
 }
 
-// TestForwarded_WaitsForSuccessor fills the disk of the leader. Clients of the other nodes wait until one of these leads.
+// TestForwarded_WaitsForSuccessor fills the disk of the leader. Clients of the other nodes wait until one of these
+// leads.
 func TestForwarded_WaitsForSuccessor(t *testing.T) {
 	for _, appendErr := range []error{nil, vfs.ErrNoSpace} {
 		c := newTestCluster(t)
@@ -111,10 +113,11 @@ func TestForwarded_AllFull(t *testing.T) {
 	c.finish()
 }
 
-// TestForwarded_WaitInOrder: a leader without space leaves an append to its successor, and finds space before it comes to a later one of the same
-// client.
+// TestForwarded_WaitInOrder: a leader without space leaves an append to its successor, and finds space before it comes
+// to a later one of the same client.
 func TestForwarded_WaitInOrder(t *testing.T) {
-	wrong := play(roomy, []step{{fillDisk, 2, 0, 2}, {elect, 2, 0, 0}, {appends, 1, 2, 0}, {deliver, 1, 2, 0}, {appends, 1, 2, 0}, {appends, 2, 0, 0}}, t.Logf)
+	wrong := play(roomy, []step{{fillDisk, 2, 0, 2}, {elect, 2, 0, 0}, {appends, 1, 2, 0}, {deliver, 1, 2, 0},
+		{appends, 1, 2, 0}, {appends, 2, 0, 0}}, t.Logf)
 	if wrong != "" {
 		t.Error(wrong)
 	}
@@ -149,7 +152,8 @@ func TestDisk_SyncFindsNoSpace(t *testing.T) {
 		}
 		c.sync(i, vfs.ErrNoSpace)
 		if n := c.nodes[i]; n.replica.Halted() || n.replica.disk.shortage == nil || n.log.LastIndex() > end {
-			t.Fatalf("node %d: halted: %t, shortage: %v, its log ends at %d, before at %d", i, n.replica.Halted(), n.replica.disk.shortage, n.log.LastIndex(), end)
+			t.Fatalf("node %d: halted: %t, shortage: %v, its log ends at %d, before at %d",
+				i, n.replica.Halted(), n.replica.disk.shortage, n.log.LastIndex(), end)
 		}
 		c.tick(i, 1)
 		c.settle(-1)

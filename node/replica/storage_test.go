@@ -7,8 +7,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestStorage_Unreadable fails a read of entries that another member needs: the replica is fit to lead again once they could be
-// read, and not when others were.
+// TestStorage_Unreadable fails a read of entries that another member needs: the replica is fit to lead again once they
+// could be read, and not when others were.
 func TestStorage_Unreadable(t *testing.T) {
 	log := &fakeLog{entries: make([]segment.Entry, 9)}
 	s := newStorage(log, 9, nil)

@@ -160,7 +160,8 @@ func (r *Replica) followersAt(now actor.Instant) []event.Follower {
 	// Of two replicas on a node, the later one takes the place of the other.
 	for _, m := range slices.Backward(r.group.nodes) {
 		i := slices.IndexFunc(r.leadership.lags, func(g lag) bool { return g.id == m.ID })
-		if i < 0 || m.ID == r.group.self || slices.ContainsFunc(out, func(f event.Follower) bool { return f.Node == int(m.Node) }) {
+		if i < 0 || m.ID == r.group.self ||
+			slices.ContainsFunc(out, func(f event.Follower) bool { return f.Node == int(m.Node) }) {
 			continue
 		}
 		g, f := &r.leadership.lags[i], event.Follower{Node: int(m.Node)}

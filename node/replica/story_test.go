@@ -14,7 +14,8 @@ import (
 func (c *cluster) leaderIs(t *testing.T, node int, reason string) {
 	t.Helper()
 	r := c.nodes[node].replica
-	if l := r.leadershipAt(c.nodes[node].env.Now); l.Leader != node || l.Reason != reason || len(l.Followers) != nodeCount-1 {
+	l := r.leadershipAt(c.nodes[node].env.Now)
+	if l.Leader != node || l.Reason != reason || len(l.Followers) != nodeCount-1 {
 		t.Errorf("node %d says %+v, want that it leads, because %q", node, l, reason)
 	}
 }
@@ -63,7 +64,8 @@ func TestStory_Lag(t *testing.T) {
 	want := func(behind int64, least, most actor.Instant) {
 		t.Helper()
 		f := c.nodes[0].replica.leadershipAt(c.nodes[0].env.Now).Followers
-		if f[0] != (event.Follower{Node: 1}) || f[1].Node != 2 || f[1].Behind != behind || f[1].For < least || f[1].For > most {
+		if f[0] != (event.Follower{Node: 1}) || f[1].Node != 2 || f[1].Behind != behind ||
+			f[1].For < least || f[1].For > most {
 			t.Errorf("the followers are %+v, want node 2 to lack %d entries for %d to %d", f, behind, least, most)
 		}
 	}

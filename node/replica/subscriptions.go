@@ -43,7 +43,8 @@ func (r *Replica) stepFetch(env *actor.Env, f *feed.Fetch) {
 // endSubscriptions ends the subscriptions that wait for events, since this replica can't know
 // whether there are any.
 func (r *Replica) endSubscriptions(env *actor.Env) {
-	why := fmt.Errorf("bucket %d: %w: no leader is known to this node; go on at another one", r.o.Bucket, event.ErrUnavailable)
+	why := fmt.Errorf("bucket %d: %w: no leader is known to this node; go on at another one",
+		r.o.Bucket, event.ErrUnavailable)
 	switch {
 	case r.halted != "":
 		why = r.haltedError()

@@ -16,7 +16,10 @@ type Survey struct {
 }
 
 func (r *Replica) stepSurvey(env *actor.Env, from actor.ID, s *Survey) {
-	s.State = event.BucketState{Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.healing.found) > 0 && r.halted == "", QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes(), Leadership: r.leadershipAt(env.Now)}
+	s.State = event.BucketState{
+		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.healing.found) > 0 && r.halted == "",
+		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes(), Leadership: r.leadershipAt(env.Now),
+	}
 	s.State.AppendsWait, s.State.ReadsWait = r.waitsAt(env.Now)
 	if lost := r.lostMajority(); lost != "" {
 		s.State.Reason = lost

@@ -177,7 +177,10 @@ func (r *Replica) complain(env *actor.Env) {
 	end := r.logEnd()
 	for _, id := range r.group.conf.Voters {
 		if id != r.group.self {
-			r.sendRaft(env, &pb.Message{Type: pb.MsgPreVote.Enum(), From: ptr(r.group.self), To: ptr(id), Term: ptr(r.term + 1), LogTerm: ptr(end.term), Index: ptr(end.index)})
+			r.sendRaft(env, &pb.Message{
+				Type: pb.MsgPreVote.Enum(), From: ptr(r.group.self), To: ptr(id), Term: ptr(r.term + 1),
+				LogTerm: ptr(end.term), Index: ptr(end.index),
+			})
 		}
 	}
 }
@@ -194,7 +197,8 @@ func (r *Replica) rank() (n int) {
 
 // isElectable says whether a majority would vote for this replica.
 func (r *Replica) isElectable() bool {
-	return r.group.votes(r.group.self) && r.wouldBeElected(r.group.conf.Voters) && r.wouldBeElected(r.group.conf.VotersOutgoing)
+	return r.group.votes(r.group.self) && r.wouldBeElected(r.group.conf.Voters) &&
+		r.wouldBeElected(r.group.conf.VotersOutgoing)
 }
 
 // wouldBeElected says whether a majority of some voters has told that this replica's log is as good as theirs.
@@ -218,7 +222,9 @@ func (r *Replica) takeOver(env *actor.Env, why string, deaf uint64) {
 	r.decline(r.leader, restTicks)
 	r.decline(deaf, restTicks)
 	t.again, t.contacts = r.ticks+againTicks, nil
-	_ = r.raft.Step(&pb.Message{Type: pb.MsgTimeoutNow.Enum(), From: ptr(r.leader), To: ptr(r.group.self), Term: ptr(r.term)})
+	_ = r.raft.Step(&pb.Message{
+		Type: pb.MsgTimeoutNow.Enum(), From: ptr(r.leader), To: ptr(r.group.self), Term: ptr(r.term),
+	})
 }
 
 // noteTakeover notes that another replica takes over from this one, which has not asked it to.
@@ -226,7 +232,8 @@ func (r *Replica) noteTakeover(m *pb.Message) {
 	if m.GetType() != pb.MsgVote || string(m.GetContext()) != "CampaignTransfer" {
 		return
 	}
-	if st := r.raft.BasicStatus(); st.RaftState == raft.StateLeader && st.LeadTransferee == 0 && m.GetTerm() > st.GetTerm() {
+	st := r.raft.BasicStatus()
+	if st.RaftState == raft.StateLeader && st.LeadTransferee == 0 && m.GetTerm() > st.GetTerm() {
 		r.takeover.rests = r.ticks + restTicks
 	}
 }

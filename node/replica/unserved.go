@@ -92,5 +92,6 @@ func (r *Replica) lostMajority() string {
 		return ""
 	}
 	slices.Sort(lost)
-	return fmt.Sprintf("nodes %s were replaced at the same time, so no majority has the events: see Most nodes are lost in docs/operations.md", strings.Join(lost, " and "))
+	return fmt.Sprintf("nodes %s were replaced at the same time, so no majority has the events: "+
+		"see Most nodes are lost in docs/operations.md", strings.Join(lost, " and "))
 }

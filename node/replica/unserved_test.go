@@ -23,7 +23,8 @@ func TestSurvey_Waits(t *testing.T) {
 	want := func(what string, appends, reads actor.Instant) {
 		t.Helper()
 		if s := c.survey(0); s.AppendsWait != appends || s.ReadsWait != reads {
-			t.Errorf("%s: appends wait for %d and reads for %d, expected %d and %d", what, s.AppendsWait, s.ReadsWait, appends, reads)
+			t.Errorf("%s: appends wait for %d and reads for %d, expected %d and %d",
+				what, s.AppendsWait, s.ReadsWait, appends, reads)
 		}
 	}
 	want("at first", 0, 0)

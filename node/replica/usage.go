@@ -29,7 +29,8 @@ func (r *Replica) Halted() bool { return r.halted != "" }
 func (r *Replica) Votes() bool {
 	g := &r.group
 	// While members change, those before have to agree, too.
-	return g.votes(g.self) && (len(g.conf.VotersOutgoing) == 0 || slices.Contains(g.conf.VotersOutgoing, g.self)) && r.amnesia == nil && !g.mayHaveOthers()
+	return g.votes(g.self) && (len(g.conf.VotersOutgoing) == 0 || slices.Contains(g.conf.VotersOutgoing, g.self)) &&
+		r.amnesia == nil && !g.mayHaveOthers()
 }
 
 // Watches is how many sources are watched for subscribers.

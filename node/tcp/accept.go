@@ -9,8 +9,8 @@ import (
 )
 
 // accept takes connections. It keeps a file open that it does not need: when the process may open no more, its place is
-// enough to refuse a client, who would wait in vain otherwise. What else fails is tried again after a pause that grows, so
-// that it costs no core.
+// enough to refuse a client, who would wait in vain otherwise. What else fails is tried again after a pause that grows,
+// so that it costs no core.
 func (s *Server) accept(open func() (io.Closer, error)) {
 	defer s.done.Done()
 	spare, err := open()

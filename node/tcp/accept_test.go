@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// scarce is a listener of a process that may have one file open besides those of the database: a spare one, or a connection.
+// scarce is a listener of a process that may have one file open besides those of the database: a spare one, or a
+// connection.
 type scarce struct {
 	clients chan net.Conn
 	used    bool

@@ -141,7 +141,8 @@ func (c *conn) Write(p []byte) error {
 		switch silent := now.Sub(progress); {
 		case err == nil && n > 0 && now.Sub(begin) < most:
 		case c.recalled.Load() && (silent >= recallTimeout || now.Sub(begin) >= most):
-			c.s.o.Logger.Info("connection closed: its client reads too slowly while others wait for memory", "remote", c.nc.RemoteAddr().String(), "unread", len(p))
+			c.s.o.Logger.Info("connection closed: its client reads too slowly while others wait for memory",
+				"remote", c.nc.RemoteAddr().String(), "unread", len(p))
 			c.Abort()
 			return os.ErrDeadlineExceeded
 		case err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || silent >= c.s.o.WriteTimeout):

@@ -54,7 +54,8 @@ func TestExample(t *testing.T) {
 	if got := ask("SHOP.ORDER", id, "a book"); !strings.HasPrefix(got, "-WRONGVER ") {
 		t.Errorf("the same order again is answered %q, want WRONGVER", got)
 	}
-	if got, want := ask("SHOP.ORDER", "seven", "a book"), `-INVALIDARG order id must be a UUID, got "seven"`+"\r\n"; got != want {
+	if got, want := ask("SHOP.ORDER", "seven", "a book"),
+		`-INVALIDARG order id must be a UUID, got "seven"`+"\r\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if got, want := ask("ESVER", "order-"+id), ":0\r\n"; got != want {

@@ -115,7 +115,8 @@ func TestServe_ManyConnections(t *testing.T) {
 					if next > 0 {
 						expected = fmt.Sprint(next - 1)
 					}
-					batch.WriteString(command("EAPPEND", stream, "Happened", "EXPECTED_VERSION", expected, "PAYLOAD", fmt.Sprint(next)))
+					batch.WriteString(command("EAPPEND", stream, "Happened", "EXPECTED_VERSION", expected,
+						"PAYLOAD", fmt.Sprint(next)))
 					next++
 				}
 				batch.WriteString(command("ESVER", stream))

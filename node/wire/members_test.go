@@ -15,7 +15,9 @@ import (
 	"sierradb/core/segment"
 )
 
-var sentEntries = []segment.Entry{{Kind: segment.Transaction, Term: 3, Index: 7, Data: []byte("one")}, {Kind: segment.Empty, Term: 4, Index: 8}}
+var sentEntries = []segment.Entry{
+	{Kind: segment.Transaction, Term: 3, Index: 7, Data: []byte("one")}, {Kind: segment.Empty, Term: 4, Index: 8},
+}
 
 // members has one of each message between replicas, as nodes of version 1 send and expect them.
 var members = []struct {
@@ -27,19 +29,25 @@ var members = []struct {
 		"020907ac020506b81701ac02020000000000000000000000000000000100000000000000000000000000000002" +
 			"0d29030000000000000000000000000000008080b3c19c33076f726465722d3106506c61636564016d077061796c6f6164" +
 			"0a040000000000000000000000000000000006636172742d3106436c6f7365640000"},
-	{"answer", AppendAnswer([]byte{KindAnswer}, &Answer{Stream: Stream{9, 7, 300}, Number: 6, First: 2, Assigned: []event.Assigned{{ID: uuid.UUID{8}, Version: 1, Timestamp: 300}}}),
+	{"answer", AppendAnswer([]byte{KindAnswer}, &Answer{
+		Stream: Stream{9, 7, 300}, Number: 6, First: 2,
+		Assigned: []event.Assigned{{ID: uuid.UUID{8}, Version: 1, Timestamp: 300}},
+	}),
 		"030907ac0206000201" + "0800000000000000000000000000000001ac02"},
 	{"stopped", Stopped{}.Encode(), "04"},
 	{"no majority", Stopped{NoMajority: true}.Encode(), "0401"},
 	{"declined", []byte{KindDeclined}, "05"},
-	{"join", Join{Replica: 12, Last: 1, Nonce: 9}.Encode(), "06" + "0c00000000000000" + "0100000000000000" + "0900000000000000"},
-	{"ask end", AskEnd{Nonce: 0x0102030405060708, Replica: 12, Term: 5}.Encode(), "07" + "0807060504030201" + "0c00000000000000" + "0500000000000000"},
+	{"join", Join{Replica: 12, Last: 1, Nonce: 9}.Encode(),
+		"06" + "0c00000000000000" + "0100000000000000" + "0900000000000000"},
+	{"ask end", AskEnd{Nonce: 0x0102030405060708, Replica: 12, Term: 5}.Encode(),
+		"07" + "0807060504030201" + "0c00000000000000" + "0500000000000000"},
 	{"removed", Removed{Replica: 12, Term: 5}.Encode(), "08" + "0c00000000000000" + "0500000000000000"},
 	{"end", End{Nonce: 0x0807060504030201, Replica: 12, Led: 2, Term: 3, Index: 4}.Encode(),
 		"09" + "0102030405060708" + "0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"},
 	{"ask entries", AskEntries{First: 0x0203, Bytes: 1}.Encode(), "0a" + "0302000000000000" + "01000000"},
 	{"entries", AppendEntries([]byte{KindEntries}, sentEntries),
-		"0b" + "0700000000000000" + "03" + "0300000000000000" + "03000000" + "6f6e65" + "01" + "0400000000000000" + "00000000"},
+		"0b" + "0700000000000000" + "03" + "0300000000000000" + "03000000" + "6f6e65" + "01" +
+			"0400000000000000" + "00000000"},
 	{"ask votes", AskVotes{Nonce: 0x0102030405060708}.Encode(), "0c" + "0807060504030201"},
 }
 
@@ -101,7 +109,8 @@ func TestMembers_Cut(t *testing.T) {
 			}
 		}
 	}
-	if m := DecodeStopped([]byte{1, 7}); !m.NoMajority || DecodeStopped([]byte{0, 7}).NoMajority || DecodeStopped(nil).NoMajority {
+	if m := DecodeStopped([]byte{1, 7}); !m.NoMajority || DecodeStopped([]byte{0, 7}).NoMajority ||
+		DecodeStopped(nil).NoMajority {
 		t.Error("Stopped is read wrongly")
 	}
 }

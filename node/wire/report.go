@@ -118,7 +118,10 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 // DecodeReport decodes a report. Its texts are printable and on one line.
 func DecodeReport(b []byte) (Report, error) {
 	r := reader{b: b}
-	m := Report{Life: r.uint(), Number: r.uint(), Stopping: r.byte() != 0, ID: r.id(), Version: r.line(), Address: r.line(), Up: r.time()}
+	m := Report{
+		Life: r.uint(), Number: r.uint(), Stopping: r.byte() != 0, ID: r.id(), Version: r.line(),
+		Address: r.line(), Up: r.time(),
+	}
 	first, count := r.uint(), r.count(bucketMin)
 	if count > ReportBucketsMax || first > 1<<16-ReportBucketsMax {
 		r.fail()

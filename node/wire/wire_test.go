@@ -17,7 +17,8 @@ import (
 var transaction = event.Transaction{
 	ID: uuid.UUID{1}, Key: uuid.UUID{2}, Home: true, Partition: 300,
 	Events: []event.NewEvent{
-		{ID: uuid.UUID{3}, GivenID: true, Stream: "order-1", Name: "Placed", Expected: event.At(41), Timestamp: 1_760_000_000_000, Payload: []byte("payload"), Metadata: []byte("m")},
+		{ID: uuid.UUID{3}, GivenID: true, Stream: "order-1", Name: "Placed", Expected: event.At(41),
+			Timestamp: 1_760_000_000_000, Payload: []byte("payload"), Metadata: []byte("m")},
 		{ID: uuid.UUID{4}, GivenTime: true, Stream: "cart-1", Name: "Closed", Expected: event.Expected{Kind: event.Empty}},
 	},
 }
@@ -66,7 +67,8 @@ func TestForward_RefusesWhatNoClientCanAppend(t *testing.T) {
 func TestAnswer_RoundTrip(t *testing.T) {
 	version := &event.VersionError{Stream: event.StreamKey{Key: uuid.UUID{5}, ID: "s"}, Next: 3, Expected: event.At(7)}
 	for _, a := range []Answer{
-		{Stream: Stream{1, 2, 3}, Number: 3, First: 9, Assigned: []event.Assigned{{ID: uuid.UUID{1}, Version: 4, Timestamp: 5}}},
+		{Stream: Stream{1, 2, 3}, Number: 3, First: 9,
+			Assigned: []event.Assigned{{ID: uuid.UUID{1}, Version: 4, Timestamp: 5}}},
 		{Number: 1, Err: version},
 		{Number: 1, Err: &event.IDConflictError{ID: uuid.UUID{8}}},
 	} {
@@ -111,11 +113,15 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, Version: "0.1.0", Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000,
+var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, Version: "0.1.0",
+	Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000,
 	Buckets: []event.BucketState{
-		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3, AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond, Leadership: event.Leadership{Leader: 2, Term: 5, For: actor.Second, Reason: "first start",
-			Followers: []event.Follower{{Node: 0, Behind: -1, For: actor.Millisecond}, {Node: 1, Behind: 1 << 33}}}},
-		{Bucket: 8, Err: &Error{Text: "no room", Cause: event.ErrDiskFull}, Damaged: 2, Leadership: event.Leadership{Leader: -1}},
+		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3,
+			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
+			Leadership: event.Leadership{Leader: 2, Term: 5, For: actor.Second, Reason: "first start",
+				Followers: []event.Follower{{Node: 0, Behind: -1, For: actor.Millisecond}, {Node: 1, Behind: 1 << 33}}}},
+		{Bucket: 8, Err: &Error{Text: "no room", Cause: event.ErrDiskFull}, Damaged: 2,
+			Leadership: event.Leadership{Leader: -1}},
 	}}
 
 func reportOf(m *Report) []byte {

@@ -1,6 +1,6 @@
-// Package coverage lists what a sweep of the simulator must have seen: each error that a command declares, each property
-// that a run is checked against, each state that the code marks with Sometimes, and each site of Buggify. What was never
-// seen was never checked.
+// Package coverage lists what a sweep of the simulator must have seen: each error that a command declares, each
+// property that a run is checked against, each state that the code marks with Sometimes, and each site of Buggify. What
+// was never seen was never checked.
 package coverage
 
 import (

@@ -73,7 +73,9 @@ func TestRequirements(t *testing.T) {
 		}
 		seen[r.Counter] = true
 	}
-	for _, name := range []string{"answer EAPPEND WRONGVER", "answer EGET UNAVAILABLE", "mark log rolled", "mark buggify router/small-pieces"} {
+	for _, name := range []string{
+		"answer EAPPEND WRONGVER", "answer EGET UNAVAILABLE", "mark log rolled", "mark buggify router/small-pieces",
+	} {
 		if !seen[name] {
 			t.Errorf("%q is not demanded", name)
 		}

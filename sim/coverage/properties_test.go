@@ -41,7 +41,8 @@ func TestProperties(t *testing.T) {
 			t.Errorf("the meaning of %s is no sentence: %q", p.Name, p.Meaning)
 		}
 		if !slices.Contains(judged, p.Name) || !slices.Contains(broken, p.Name) {
-			t.Errorf("nobody judges %s: counted %v, can be violated %v", p.Name, slices.Contains(judged, p.Name), slices.Contains(broken, p.Name))
+			t.Errorf("nobody judges %s: counted %v, can be violated %v",
+				p.Name, slices.Contains(judged, p.Name), slices.Contains(broken, p.Name))
 		}
 	}
 	for _, name := range broken {

@@ -51,12 +51,14 @@ func (x *explorer) check(r *recovered, g *guarantee) {
 			x.violate("D3 the log is what was written", "entry %d of %v was not written in this place", i+1, r)
 		}
 		if i < len(g.synced) && n != g.synced[i] {
-			x.violate("D1 synced entries", "entry %d of %v is not the one that was synced, which has term %d", i+1, r, g.synced[i].entry.Term)
+			x.violate("D1 synced entries", "entry %d of %v is not the one that was synced, which has term %d",
+				i+1, r, g.synced[i].entry.Term)
 		}
 		prev = n
 	}
 	if r.applied > g.commit || r.applied < g.hint || r.applied != r.state.Commit {
-		x.violate("D3 what is applied is committed", "found %v; %d entries are committed, and a synced hint says %d", r, g.commit, g.hint)
+		x.violate("D3 what is applied is committed", "found %v; %d entries are committed, and a synced hint says %d",
+			r, g.commit, g.hint)
 	}
 	known := false
 	for _, st := range g.states {

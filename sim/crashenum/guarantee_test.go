@@ -38,7 +38,9 @@ func TestCheck(t *testing.T) {
 	}
 	is := func(what, property string, change func(*recovered)) {
 		t.Helper()
-		r := &recovered{id: "me", log: []segment.Entry{a.entry, b.entry}, applied: 1, state: segment.State{Term: 2, Vote: 1, Commit: 1}}
+		r := &recovered{
+			id: "me", log: []segment.Entry{a.entry, b.entry}, applied: 1, state: segment.State{Term: 2, Vote: 1, Commit: 1},
+		}
 		change(r)
 		wants(t, what, property, func(x *explorer) { x.check(r, g) })
 	}
@@ -53,8 +55,12 @@ func TestCheck(t *testing.T) {
 		g.synced = g.synced[:1]
 	})
 	g.synced = []*logNode{a, b}
-	is("an uncommitted entry is applied", "D3 what is applied is committed", func(r *recovered) { r.applied, r.state.Commit = 3, 3 })
-	is("a commit that was synced is forgotten", "D3 what is applied is committed", func(r *recovered) { r.applied, r.state.Commit = 0, 0 })
+	is("an uncommitted entry is applied", "D3 what is applied is committed", func(r *recovered) {
+		r.applied, r.state.Commit = 3, 3
+	})
+	is("a commit that was synced is forgotten", "D3 what is applied is committed", func(r *recovered) {
+		r.applied, r.state.Commit = 0, 0
+	})
 	is("the hint is not what is applied", "D3 what is applied is committed", func(r *recovered) { r.applied = 2 })
 	is("an older term", "D1 term and vote", func(r *recovered) { r.state.Term = 1 })
 	is("another vote", "D1 term and vote", func(r *recovered) { r.state.Vote = 2 })
@@ -83,20 +89,26 @@ func TestRecover(t *testing.T) {
 	}
 	is("the bucket", "", oneBucket(1), fresh())
 	is("the store", "", wholeStore(1), fresh())
-	is("a recovery that changes something each time", "recovery is idempotent", func(fs vfs.FS, seed uint64) (*openBucket, error) {
-		if err := leave(fs, "x", seed, true); err != nil {
-			return nil, err
-		}
-		return oneBucket(1)(fs, seed)
-	}, fresh())
-	is("a recovery that says another thing each time", "recovery is idempotent", func(fs vfs.FS, seed uint64) (*openBucket, error) {
-		r, err := oneBucket(1)(fs, seed)
-		r.id = fmt.Sprint(seed)
-		return r, err
-	}, fresh())
+	is("a recovery that changes something each time", "recovery is idempotent",
+		func(fs vfs.FS, seed uint64) (*openBucket, error) {
+			if err := leave(fs, "x", seed, true); err != nil {
+				return nil, err
+			}
+			return oneBucket(1)(fs, seed)
+		}, fresh())
+	is("a recovery that says another thing each time", "recovery is idempotent",
+		func(fs vfs.FS, seed uint64) (*openBucket, error) {
+			r, err := oneBucket(1)(fs, seed)
+			r.id = fmt.Sprint(seed)
+			return r, err
+		}, fresh())
 	false1 := &event.DamageError{File: "x"}
-	is("damage that nobody did", "D6 no false damage", func(vfs.FS, uint64) (*openBucket, error) { return nil, false1 }, fresh())
-	is("an error", "D8 starts on every disk", func(vfs.FS, uint64) (*openBucket, error) { return nil, vfs.ErrNoSpace }, fresh())
+	is("damage that nobody did", "D6 no false damage", func(vfs.FS, uint64) (*openBucket, error) {
+		return nil, false1
+	}, fresh())
+	is("an error", "D8 starts on every disk", func(vfs.FS, uint64) (*openBucket, error) {
+		return nil, vfs.ErrNoSpace
+	}, fresh())
 	is("entries in another bucket", "D8 starts on every disk", func(fs vfs.FS, seed uint64) (*openBucket, error) {
 		r, err := oneBucket(1)(fs, seed)
 		if err == nil {
@@ -108,12 +120,13 @@ func TestRecover(t *testing.T) {
 	flipped.damaged = "x"
 	is("damage that is not reported", "D6 damage is reported", oneBucket(1), flipped)
 	is("damage that is reported", "", func(vfs.FS, uint64) (*openBucket, error) { return nil, false1 }, flipped)
-	is("a recovery that writes beside damage", "D6 damage is left alone", func(fs vfs.FS, seed uint64) (*openBucket, error) {
-		if err := leave(fs, "x", seed, false); err != nil {
-			return nil, err
-		}
-		return nil, false1
-	}, flipped)
+	is("a recovery that writes beside damage", "D6 damage is left alone",
+		func(fs vfs.FS, seed uint64) (*openBucket, error) {
+			if err := leave(fs, "x", seed, false); err != nil {
+				return nil, err
+			}
+			return nil, false1
+		}, flipped)
 	is("a bucket that forgets", "D8 takes entries", func(fs vfs.FS, seed uint64) (*openBucket, error) {
 		if seed == 5 {
 			return oneBucket(1)(vfs.NewMem(vfs.MemOptions{}), seed)
@@ -153,7 +166,8 @@ func TestSubsets(t *testing.T) {
 	if n != 6 {
 		t.Errorf("%d subsets of three parts, of which one rests upon another, expected 6", n)
 	}
-	if text := describe(parts(0, 1), []bool{true, false}); !strings.Contains(text, "kept: part of 0") || !strings.Contains(text, "lost: part of 1") {
+	text := describe(parts(0, 1), []bool{true, false})
+	if !strings.Contains(text, "kept: part of 0") || !strings.Contains(text, "lost: part of 1") {
 		t.Errorf("described as %q", text)
 	}
 }

@@ -24,7 +24,9 @@ type leader struct {
 
 // newLeader starts the replica, which elects itself.
 func newLeader(l *life) *leader {
-	r, err := replica.New(&recordingLog{l.b, l}, replica.Options{Buckets: 1, Partitions: partitions, QueueBytes: 1 << 20, Timeout: actor.Second})
+	r, err := replica.New(&recordingLog{l.b, l}, replica.Options{
+		Buckets: 1, Partitions: partitions, QueueBytes: 1 << 20, Timeout: actor.Second,
+	})
 	l.check("make the replica", err)
 	d := &leader{l: l, r: r, env: actor.Env{Self: replica.ID(0), Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}}
 	d.turn(actor.Event{Kind: actor.Start})

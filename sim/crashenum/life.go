@@ -169,7 +169,9 @@ func (l *life) transaction(log []*logNode, n, size int) segment.Entry {
 	for i := range n {
 		payload := make([]byte, size)
 		l.rand.Read(payload)
-		placed = append(placed, event.Assigned{ID: event.NewID(l.rand, 1_700_000_000_000, key), Version: version + event.Version(i), Timestamp: int64(index)})
+		placed = append(placed, event.Assigned{
+			ID: event.NewID(l.rand, 1_700_000_000_000, key), Version: version + event.Version(i), Timestamp: int64(index),
+		})
 		txn.Events = append(txn.Events, event.NewEvent{Stream: "stream", Name: "Happened", Payload: payload})
 	}
 	txn.ID = placed[0].ID

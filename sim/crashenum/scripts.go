@@ -19,7 +19,9 @@ func oneVoter() []Script {
 			l.commitBatch(singles(1, 700))
 		}},
 		{Name: "bit-flip", Meaning: "a bit of a committed entry flips at rest", run: func(l *life) { damaged(l, 500) }},
-		{Name: "bit-flip-last", Meaning: "a bit of the last committed entry flips at rest", run: func(l *life) { damaged(l, 1300) }},
+		{Name: "bit-flip-last", Meaning: "a bit of the last committed entry flips at rest", run: func(l *life) {
+			damaged(l, 1300)
+		}},
 		{Name: "batch", Meaning: "four appends in one write, then two", run: func(l *life) {
 			l.startWith(singles(1, 100))
 			l.commitBatch(singles(4, 150))
@@ -88,7 +90,9 @@ func oneVoter() []Script {
 			l.commitBatch(singles(2, 1200))
 			l.saveHint(false)
 		}},
-		{Name: "sync-fails", Meaning: "a sync fails, its pages stay, the process ends", run: func(l *life) { failed(l, false) }},
+		{Name: "sync-fails", Meaning: "a sync fails, its pages stay, the process ends", run: func(l *life) {
+			failed(l, false)
+		}},
 		{Name: "sync-drops", Meaning: "a sync fails and the kernel drops its pages", run: func(l *life) { failed(l, true) }},
 		{Name: "recover", Meaning: "the process dies with an append pending, and recovers", run: func(l *life) {
 			l.startWith(singles(1, 200))
@@ -101,17 +105,18 @@ func oneVoter() []Script {
 			l.kill()
 			l.open()
 		}},
-		{Name: "replica", Meaning: "a replica over the bucket: its terms, appends in batches, a stop and a new start", run: func(l *life) {
-			l.open()
-			r := newLeader(l)
-			r.submit(singles(1, 200))
-			r.submit(singles(2, 400))
-			r.stop()
-			l.kill()
-			l.open()
-			r = newLeader(l)
-			r.submit(singles(1, 300))
-		}},
+		{Name: "replica", Meaning: "a replica over the bucket: its terms, appends in batches, a stop and a new start",
+			run: func(l *life) {
+				l.open()
+				r := newLeader(l)
+				r.submit(singles(1, 200))
+				r.submit(singles(2, 400))
+				r.stop()
+				l.kill()
+				l.open()
+				r = newLeader(l)
+				r.submit(singles(1, 300))
+			}},
 		{Name: "replica-roll", Meaning: "a replica whose log rolls", run: func(l *life) {
 			l.open()
 			r := newLeader(l)
@@ -129,18 +134,20 @@ func oneVoter() []Script {
 			r = newLeader(l)
 			r.submit(singles(1, 300))
 		}},
-		{Name: "first-start", Meaning: "a store of two buckets is made, and takes an append", store: true, RecoveriesMax: 1, run: func(l *life) {
-			l.open()
-			l.saveTerm()
-			l.commitBatch(singles(1, 200))
-		}},
-		{Name: "refused-start", Meaning: "a store is started with other settings, and refuses", store: true, run: func(l *life) {
-			l.startWith(singles(1, 200))
-			l.kill()
-			l.startRefused(func(o *core.Options) { o.Buckets = buckets * 2 })
-			l.startRefused(func(o *core.Options) { o.Partitions = partitions + 1 })
-			l.open()
-		}},
+		{Name: "first-start", Meaning: "a store of two buckets is made, and takes an append", store: true,
+			RecoveriesMax: 1, run: func(l *life) {
+				l.open()
+				l.saveTerm()
+				l.commitBatch(singles(1, 200))
+			}},
+		{Name: "refused-start", Meaning: "a store is started with other settings, and refuses", store: true,
+			run: func(l *life) {
+				l.startWith(singles(1, 200))
+				l.kill()
+				l.startRefused(func(o *core.Options) { o.Buckets = buckets * 2 })
+				l.startRefused(func(o *core.Options) { o.Partitions = partitions + 1 })
+				l.open()
+			}},
 	}
 }
 

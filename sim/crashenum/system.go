@@ -34,7 +34,9 @@ type openBucket struct {
 // oneBucket is a bucket without a store, whose group has this many voters.
 func oneBucket(voters int) system {
 	return func(fs vfs.FS, _ uint64) (*openBucket, error) {
-		b, err := bucket.Open(fs, bucketDir, bucket.Options{Partitions: partitions, SegmentSize: segment.SizeMin, Salt: 0x5eed, Voters: voters})
+		b, err := bucket.Open(fs, bucketDir, bucket.Options{
+			Partitions: partitions, SegmentSize: segment.SizeMin, Salt: 0x5eed, Voters: voters,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +52,9 @@ func (lockless) Lock(string, string) (io.Closer, error) { return io.NopCloser(ni
 
 // settings are those of the store.
 func settings(seed uint64) core.Options {
-	return core.Options{Buckets: buckets, Partitions: partitions, SegmentSize: segment.SizeMin, Rand: actor.NewRand(seed), Owner: "crashenum"}
+	return core.Options{
+		Buckets: buckets, Partitions: partitions, SegmentSize: segment.SizeMin, Rand: actor.NewRand(seed), Owner: "crashenum",
+	}
 }
 
 // wholeStore is the store of a node alone, or of one of a cluster with a node for each voter.
@@ -64,7 +68,9 @@ func wholeStore(voters int) system {
 		if err != nil {
 			return nil, err
 		}
-		r := &openBucket{store: s, id: fmt.Sprintf("node %v cluster %v salt %x members %v", s.ID(), s.Cluster(), s.Salt(), s.Members())}
+		r := &openBucket{
+			store: s, id: fmt.Sprintf("node %v cluster %v salt %x members %v", s.ID(), s.Cluster(), s.Salt(), s.Members()),
+		}
 		for i := range s.Buckets() {
 			b, err := s.Bucket(event.BucketID(i))
 			if err != nil {

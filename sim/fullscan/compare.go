@@ -17,8 +17,12 @@ type Index interface {
 	NextSequence(p event.PartitionID) event.Sequence
 	NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error)
 	Find(id uuid.UUID, p event.PartitionID, anywhere bool) (segment.Position, bool, error)
-	StreamPositions(dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool) ([]segment.Position, error)
-	PartitionPositions(dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool) ([]segment.Position, error)
+	StreamPositions(
+		dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
+	) ([]segment.Position, error)
+	PartitionPositions(
+		dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
+	) ([]segment.Position, error)
 }
 
 // Compare says which answer of an index differs from the scan, "" for none. The ranges
@@ -97,11 +101,14 @@ func compareFind(x Index, id uuid.UUID, p event.PartitionID, anywhere bool, want
 	if ok == there && err == nil && (!ok || placeOf(got) == want) {
 		return ""
 	}
-	return fmt.Sprintf("event %s in partition %d (anywhere: %v) is found: %v, the scan says %v, at %+v", id, p, anywhere, ok, there, want)
+	return fmt.Sprintf("event %s in partition %d (anywhere: %v) is found: %v, the scan says %v, at %+v",
+		id, p, anywhere, ok, there, want)
 }
 
 // compareRange asks for all positions in both directions, and for some random ranges.
-func compareRange(rand *actor.Rand, want []place, ask func(from, to uint64, limit int, reverse bool) ([]segment.Position, error)) string {
+func compareRange(
+	rand *actor.Rand, want []place, ask func(from, to uint64, limit int, reverse bool) ([]segment.Position, error),
+) string {
 	n := len(want)
 	for i := range 6 {
 		from, to, limit, reverse := uint64(0), uint64(event.NoVersion), n+1, i%2 == 1

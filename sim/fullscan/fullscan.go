@@ -45,7 +45,10 @@ type streamID struct {
 // Read reads the bucket whose files are in the directory dir of a disk, up to the
 // entry upto. salt is that of the store, partitions how many it has.
 func Read(disk vfs.FS, dir string, bucket event.BucketID, salt uint64, partitions int, upto uint64) (*Scan, error) {
-	s := &Scan{partitions: make([][]place, partitions), streams: make(map[streamID][]place), ids: make(map[uuid.UUID]map[event.PartitionID]place)}
+	s := &Scan{
+		partitions: make([][]place, partitions), streams: make(map[streamID][]place),
+		ids: make(map[uuid.UUID]map[event.PartitionID]place),
+	}
 	names, err := disk.List(dir)
 	if err != nil {
 		return nil, err
@@ -89,7 +92,8 @@ func (s *Scan) readFile(disk vfs.FS, name string, number uint64, seed uint32, up
 			continue // the segment was begun when events were hidden
 		}
 		if int(next.Partition) >= len(s.partitions) || uint64(next.Sequence) != uint64(len(s.partitions[next.Partition])) {
-			return fmt.Errorf("the table of %s says that partition %d continues with sequence %d, the frames before hold other events", name, next.Partition, next.Sequence)
+			return fmt.Errorf("the table of %s says that partition %d continues with sequence %d, "+
+				"the frames before hold other events", name, next.Partition, next.Sequence)
 		}
 	}
 	s.segments++

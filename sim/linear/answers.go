@@ -209,7 +209,8 @@ func (p *Partition) inPlace(r *Request, name string, number uint64) error {
 	if r.Selection.Kind == event.ScanPartition && e.Sequence == number {
 		return nil
 	}
-	if r.Selection.Kind == event.ScanStream && e.Version == number && r.Selection.Stream == (event.StreamKey{Key: e.append.Key, ID: e.append.Events[e.item].Stream}) {
+	if r.Selection.Kind == event.ScanStream && e.Version == number &&
+		r.Selection.Stream == (event.StreamKey{Key: e.append.Key, ID: e.append.Events[e.item].Stream}) {
 		return nil
 	}
 	return fmt.Errorf("%s shows %s as event %d, it is at sequence %d, version %d", r, name, number, e.Sequence, e.Version)

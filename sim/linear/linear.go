@@ -59,8 +59,10 @@ type Request struct {
 	Selection    event.Selection // of a read
 
 	Events []Event // in the answer
-	Count  uint64  // to an append: how many events the answer says there are; to LastVersion and LastSequence: how many it tells of
-	More   bool    // to a scan: has_more
+	// Count is, to an append, how many events the answer says there are; to LastVersion and LastSequence: how many it
+	// tells of.
+	Count uint64
+	More  bool // to a scan: has_more
 }
 
 // Event is one event as an answer shows it.

@@ -17,7 +17,8 @@ func TestNarrow(t *testing.T) {
 	f := func(what string, want porcupine.CheckResult, ops ...*operation) {
 		t.Helper()
 		p := &Partition{seen: newSeen(0, nil, false)}
-		p.ops = append([]*operation{{client: 1, call: 1, ret: 3, events: 1}, {client: 2, call: 4, ret: 8, first: 1, events: 3}}, ops...)
+		p.ops = append([]*operation{{client: 1, call: 1, ret: 3, events: 1},
+			{client: 2, call: 4, ret: 8, first: 1, events: 3}}, ops...)
 		for _, op := range p.ops {
 			p.length += op.events
 		}
@@ -36,9 +37,12 @@ func TestNarrow(t *testing.T) {
 	f("the first append is seen too early", porcupine.Illegal, answer(0, 0, 1, 1))
 	f("the second append is missing after its return", porcupine.Illegal, answer(9, 10, 1, 1))
 	f("a length inside a transaction", porcupine.Illegal, answer(2, 9, 2, 3))
-	f("an answer that no length explains", porcupine.Illegal, &operation{client: 3, call: 2, ret: 9, holds: []lengths{noLength}})
+	f("an answer that no length explains", porcupine.Illegal, &operation{
+		client: 3, call: 2, ret: 9, holds: []lengths{noLength},
+	})
 	f("two answers against their order", porcupine.Illegal, answer(5, 5, 4, 4), answer(6, 6, 1, 1))
-	f("an append that began after a later one was seen", porcupine.Illegal, &operation{client: 4, call: 9, ret: 9, first: 4, events: 1}, answer(5, 6, 5, 5))
+	f("an append that began after a later one was seen", porcupine.Illegal,
+		&operation{client: 4, call: 9, ret: 9, first: 4, events: 1}, answer(5, 6, 5, 5))
 }
 
 // TestSplit_Disagreement: two answers that place one event differently need no search.
@@ -46,7 +50,11 @@ func TestSplit_Disagreement(t *testing.T) {
 	a := &Append{Events: []event.NewEvent{{Stream: "s", Name: "e0.0"}}}
 	ack := &Request{Outcome: Done, Call: 1, Return: 2, Count: 1, Events: []Event{{Name: "e0.0", ID: "x"}}}
 	a.Attempts = []*Request{ack}
-	scan := &Request{Outcome: Done, Call: 3, Return: 4, Selection: event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 9}}
+	scan := &Request{
+		Outcome: Done, Call: 3, Return: 4, Selection: event.Selection{
+			Kind: event.ScanPartition, To: event.NoVersion, Limit: 9,
+		},
+	}
 	h := &History{Partitions: 1, Lost: []bool{false}, Appends: []*Append{a}, Landed: []*Append{a}, Reads: []*Request{scan}}
 	for sequence, good := range []bool{true, false} {
 		scan.Events = []Event{{Name: "e0.0", ID: "x", Sequence: uint64(sequence)}}
@@ -60,20 +68,32 @@ func TestSplit_Disagreement(t *testing.T) {
 	}
 }
 
-// TestSplit_Backwards: a page that is read backwards begins at the end of its range, or at the last event that there was.
+// TestSplit_Backwards: a page that is read backwards begins at the end of its range, or at the last event that there
+// was.
 func TestSplit_Backwards(t *testing.T) {
 	h := &History{Partitions: 1, Lost: []bool{false}}
 	for i := range uint64(3) {
 		name := fmt.Sprintf("e%d.0", i)
-		ack := &Request{Outcome: Done, Call: 2*i + 1, Return: 2*i + 2, Count: 1, Events: []Event{{Name: name, ID: name, Sequence: i, Version: i}}}
-		h.Appends = append(h.Appends, &Append{Number: int(i), Events: []event.NewEvent{{Stream: "s", Name: name}}, Attempts: []*Request{ack}})
+		ack := &Request{
+			Outcome: Done, Call: 2*i + 1, Return: 2*i + 2, Count: 1,
+			Events: []Event{{Name: name, ID: name, Sequence: i, Version: i}},
+		}
+		h.Appends = append(h.Appends, &Append{
+			Number: int(i), Events: []event.NewEvent{{Stream: "s", Name: name}}, Attempts: []*Request{ack},
+		})
 	}
 	h.Landed = h.Appends
 	f := func(good bool, from, to uint64, limit int, more bool, numbers ...uint64) {
 		t.Helper()
-		scan := &Request{Outcome: Done, Call: 9, Return: 10, More: more, Selection: event.Selection{Kind: event.ScanPartition, From: from, To: to, Limit: limit, Reverse: true}}
+		scan := &Request{
+			Outcome: Done, Call: 9, Return: 10, More: more, Selection: event.Selection{
+				Kind: event.ScanPartition, From: from, To: to, Limit: limit, Reverse: true,
+			},
+		}
 		for _, n := range numbers {
-			scan.Events = append(scan.Events, Event{Name: fmt.Sprintf("e%d.0", n), ID: fmt.Sprintf("e%d.0", n), Sequence: n, Version: n})
+			scan.Events = append(scan.Events, Event{
+				Name: fmt.Sprintf("e%d.0", n), ID: fmt.Sprintf("e%d.0", n), Sequence: n, Version: n,
+			})
 		}
 		h.Reads = []*Request{scan}
 		parts, err := Split(h)

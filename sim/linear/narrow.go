@@ -77,7 +77,8 @@ func (p *Partition) narrow() error {
 			op.ret = min(op.ret, before.ret)
 		}
 		if op.call > op.ret {
-			return fmt.Errorf("in partition %d no order explains the answers: %s has no place, it must come after tick %d and before tick %d", p.partition, op, op.call, op.ret)
+			return fmt.Errorf("in partition %d no order explains the answers: %s has no place, "+
+				"it must come after tick %d and before tick %d", p.partition, op, op.call, op.ret)
 		}
 	}
 	return nil

@@ -57,16 +57,19 @@ func (s *seen) add(r *Request, shown Event) error {
 	}
 	if old := s.byName[e.Name]; old != nil {
 		if *old != e {
-			return fmt.Errorf("%s shows %s at sequence %d, version %d with id %s, it was seen at sequence %d, version %d with id %s",
+			return fmt.Errorf("%s shows %s at sequence %d, version %d with id %s, it was seen at sequence %d, "+
+				"version %d with id %s",
 				r, e.Name, e.Sequence, e.Version, e.ID, old.Sequence, old.Version, old.ID)
 		}
 		return nil
 	}
 	if old := s.at[e.Sequence]; old != nil {
-		return fmt.Errorf("%s shows %s at sequence %d of partition %d, where %s was seen", r, e.Name, e.Sequence, s.partition, old.Name)
+		return fmt.Errorf("%s shows %s at sequence %d of partition %d, where %s was seen",
+			r, e.Name, e.Sequence, s.partition, old.Name)
 	}
 	if old := s.byID[e.ID]; old != nil {
-		return fmt.Errorf("%s shows event id %s at sequence %d of partition %d, it was seen at %d", r, e.ID, e.Sequence, s.partition, old.Sequence)
+		return fmt.Errorf("%s shows event id %s at sequence %d of partition %d, it was seen at %d",
+			r, e.ID, e.Sequence, s.partition, old.Sequence)
 	}
 	s.byName[e.Name], s.at[e.Sequence], s.byID[e.ID] = &e, &e, &e
 	return nil
@@ -81,7 +84,8 @@ func (s *seen) addAck(a *Append, r *Request) error {
 		return fmt.Errorf("%s is acknowledged, but %s is what landed", a, other)
 	}
 	if len(r.Events) != len(a.Events) || r.Count != uint64(len(a.Events)) {
-		return fmt.Errorf("%s is answered with %d events and says that there are %d, it has %d", r, len(r.Events), r.Count, len(a.Events))
+		return fmt.Errorf("%s is answered with %d events and says that there are %d, it has %d",
+			r, len(r.Events), r.Count, len(a.Events))
 	}
 	for _, e := range r.Events {
 		if err := s.add(r, e); err != nil {
@@ -108,7 +112,8 @@ func (s *seen) order() error {
 		e := s.at[uint64(s.length)]
 		stream := event.StreamKey{Key: e.append.Key, ID: e.append.Events[e.item].Stream}
 		if want := len(s.streams[stream]); e.Version != uint64(want) {
-			return fmt.Errorf("%s at sequence %d of partition %d was seen with version %d, it is event %d of its stream", e.Name, s.length, s.partition, e.Version, want)
+			return fmt.Errorf("%s at sequence %d of partition %d was seen with version %d, it is event %d of its stream",
+				e.Name, s.length, s.partition, e.Version, want)
 		}
 		if want := e.append.Events[e.item].Expected; !want.Holds(event.Version(e.Version)) {
 			return fmt.Errorf("%s landed at version %d, but expected its stream at %s", e.Name, e.Version, want)
@@ -129,7 +134,8 @@ func (s *seen) order() error {
 			}
 		}
 		if e.append.refused() {
-			return fmt.Errorf("%s was seen at sequence %d, but every attempt was answered that it was not done", e.append, e.Sequence)
+			return fmt.Errorf("%s was seen at sequence %d, but every attempt was answered that it was not done",
+				e.append, e.Sequence)
 		}
 	}
 	return nil

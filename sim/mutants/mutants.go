@@ -33,7 +33,10 @@ import (
 var files embed.FS
 
 // groups are the files, in the order of --mutants --list.
-var groups = []string{"log", "index", "recovery", "raft", "replication", "formation", "session", "subscription", "position", "retry", "memory", "tools", "other"}
+var groups = []string{
+	"log", "index", "recovery", "raft", "replication", "formation", "session", "subscription", "position",
+	"retry", "memory", "tools", "other",
+}
 
 // Bug is a planted bug.
 type Bug struct {

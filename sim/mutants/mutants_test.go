@@ -92,7 +92,8 @@ func TestParse(t *testing.T) {
 	f("log.diff:4: no @@ says which file", "x: y\n@@ a.go\n\n-a\n")
 	f("log.diff:1: expected the name of a bug", "x y: z\n")
 	bugs, err := parse("log", "# Log\n\nx: y: z\n# more\n\n@@ a.go\n-a\n+b\n@@ b.go\n c\n+d\n\nz: z\n")
-	if err != nil || len(bugs) != 2 || bugs[0].Name != "x" || bugs[0].Text != "y: z" || len(bugs[0].edits) != 2 || bugs[1].Group != "log" {
+	if err != nil || len(bugs) != 2 || bugs[0].Name != "x" || bugs[0].Text != "y: z" || len(bugs[0].edits) != 2 ||
+		bugs[1].Group != "log" {
 		t.Errorf("%+v, %v", bugs, err)
 	}
 }

@@ -58,7 +58,8 @@ func Overlay(tree fs.FS) (map[string]string, error) {
 			return nil, fmt.Errorf("plant bugs into %s: %w", name, err)
 		}
 		dir := path.Dir(name)
-		overlay[dir+"/"+switchFile] = fmt.Sprintf("package %s\n\nimport \"sierradb/sim/mutants\"\n\nfunc mutant(name string) bool { return mutants.On(name) }\n", path.Base(dir))
+		overlay[dir+"/"+switchFile] = fmt.Sprintf("package %s\n\nimport \"sierradb/sim/mutants\"\n\n"+
+			"func mutant(name string) bool { return mutants.On(name) }\n", path.Base(dir))
 	}
 	return overlay, nil
 }

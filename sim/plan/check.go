@@ -15,7 +15,8 @@ func (p *Plan) Check() error {
 	case p.Mode != "all" && p.Mode != "swarm" && p.Mode != "calm":
 		return fmt.Errorf("mode is all, swarm or calm, not %q", p.Mode)
 	case k.Buckets < 1 || k.Partitions < k.Buckets || k.Clients < 1 || k.Depth < 1 || k.Streams < 1 || k.Keys < 1:
-		return fmt.Errorf("the knobs Buckets, Partitions, Clients, Depth, Streams and Keys must be at least 1, Partitions not below Buckets")
+		return fmt.Errorf("the knobs Buckets, Partitions, Clients, Depth, Streams and Keys must be at least 1, " +
+			"Partitions not below Buckets")
 	case k.SyncMax < k.SyncMin:
 		return fmt.Errorf("the knob SyncMax must not be below SyncMin")
 	case k.Sector != 512 && k.Sector != 4096:

@@ -88,7 +88,8 @@ func (d faultGen) when() actor.Instant {
 // afterStart draws how long after a start something happens: long enough that there is
 // something to lose.
 func (d faultGen) afterStart() actor.Instant {
-	return actor.Instant(d.Uint64n(uint64(choose(d.Rand, actor.Millisecond, 50*actor.Millisecond, 300*actor.Millisecond, actor.Second))))
+	return actor.Instant(
+		d.Uint64n(uint64(choose(d.Rand, actor.Millisecond, 50*actor.Millisecond, 300*actor.Millisecond, actor.Second))))
 }
 
 // duration draws how long a fault lasts.
@@ -125,15 +126,17 @@ var classes = []FaultClass{
 				return Fault{Kind: PowerInBatch, Op: d.Range(1, 10), Cut: choose(d.Rand, d.cut(), vfs.CutKeepsSubset.String())}
 			})...)
 	}},
-	{"roll-crash", "the process dies while the name of a new segment is synced; power is lost after the next start", func(d faultGen) []Fault {
-		return d.upTo(4, func() Fault {
-			return Fault{Kind: KillInRoll, Op: d.Range(d.k.Buckets, d.k.Buckets+12), Cut: d.cut(), For: d.afterStart()}
-		})
-	}},
+	{"roll-crash", "the process dies while the name of a new segment is synced; power is lost after the next start",
+		func(d faultGen) []Fault {
+			return d.upTo(4, func() Fault {
+				return Fault{Kind: KillInRoll, Op: d.Range(d.k.Buckets, d.k.Buckets+12), Cut: d.cut(), For: d.afterStart()}
+			})
+		}},
 	{"orderly-stop", "sessions drain, the node closes", func(d faultGen) []Fault {
 		return d.upTo(3, func() Fault { return Fault{Kind: Shutdown, At: d.when()} })
 	}},
-	{"crash-at-operation", "death or power loss before, in or after the n-th file operation of a life, recovery's included", opCrashes},
+	{"crash-at-operation",
+		"death or power loss before, in or after the n-th file operation of a life, recovery's included", opCrashes},
 	{"io-error", "a read or a change of a file fails, once or for a while", func(d faultGen) (out []Fault) {
 		if d.Chance(1, 3) {
 			out = append(out, Fault{Kind: WriteError, Life: d.Range(1, 6), Op: d.Range(1, 400)})
@@ -151,30 +154,33 @@ var classes = []FaultClass{
 	}},
 	{"sync-failure", "a sync fails, its pages dropped or not; or all fail for a while", func(d faultGen) []Fault {
 		out := d.upTo(5, func() Fault {
-			return Fault{Kind: SyncError, Life: d.Range(1, 5), Op: d.Range(1, choose(d.Rand, d.k.Buckets, 4, 60)), Drop: d.Chance(1, 2)}
+			return Fault{
+				Kind: SyncError, Life: d.Range(1, 5), Op: d.Range(1, choose(d.Rand, d.k.Buckets, 4, 60)), Drop: d.Chance(1, 2),
+			}
 		})
 		if d.Chance(1, 6) {
 			out = append(out, Fault{Kind: SyncErrors, At: d.when(), For: d.duration(2000), Drop: d.Chance(1, 2)})
 		}
 		return out
 	}},
-	{"sync-stall", "a sync takes 0.1 to 15 s, or hangs until somebody kills the process; or all are slow for a while", func(d faultGen) []Fault {
-		out := d.upTo(6, func() Fault {
-			f := Fault{Kind: SyncStall, Life: d.Range(1, 5), Op: d.Range(1, choose(d.Rand, 10, 60)),
-				For: choose(d.Rand, 100*actor.Millisecond, d.k.AppendTimeout*5/4, 3*d.k.AppendTimeout, 15*actor.Second)}
-			if d.Chance(1, 2) {
-				f.At, f.Life, f.Op = d.when(), 0, 0
+	{"sync-stall", "a sync takes 0.1 to 15 s, or hangs until somebody kills the process; or all are slow for a while",
+		func(d faultGen) []Fault {
+			out := d.upTo(6, func() Fault {
+				f := Fault{Kind: SyncStall, Life: d.Range(1, 5), Op: d.Range(1, choose(d.Rand, 10, 60)),
+					For: choose(d.Rand, 100*actor.Millisecond, d.k.AppendTimeout*5/4, 3*d.k.AppendTimeout, 15*actor.Second)}
+				if d.Chance(1, 2) {
+					f.At, f.Life, f.Op = d.when(), 0, 0
+				}
+				return f
+			})
+			if d.Chance(1, 5) {
+				out = append(out, Fault{Kind: SyncHang, Life: d.Range(1, 5), Op: d.Range(1, 60), For: d.duration(5000)})
 			}
-			return f
-		})
-		if d.Chance(1, 5) {
-			out = append(out, Fault{Kind: SyncHang, Life: d.Range(1, 5), Op: d.Range(1, 60), For: d.duration(5000)})
-		}
-		if d.Chance(1, 4) {
-			out = append(out, Fault{Kind: SlowDisk, At: d.when(), For: d.duration(5000), Arg: int64(d.Range(2, 50))})
-		}
-		return out
-	}},
+			if d.Chance(1, 4) {
+				out = append(out, Fault{Kind: SlowDisk, At: d.when(), For: d.duration(5000), Arg: int64(d.Range(2, 50))})
+			}
+			return out
+		}},
 	{"disk-full", "little or no room for a while", func(d faultGen) []Fault {
 		return d.upTo(2, func() Fault {
 			return Fault{Kind: DiskFull, At: d.when(), Arg: int64(d.Intn(3 * int(d.k.SegmentSize))), For: d.duration(3000)}
@@ -188,7 +194,9 @@ var classes = []FaultClass{
 		if len(out) > 0 && d.Chance(1, 2) { // a backup has what was damaged, and the next one must not replace that
 			f := &out[0]
 			f.At, f.Live = f.At+actor.Second, true
-			out = append(out, Fault{Kind: Backup, At: f.At - d.duration(500), Arg: d.place()}, Fault{Kind: Backup, At: f.At + d.duration(500), Arg: d.place()})
+			out = append(out, Fault{Kind: Backup, At: f.At - d.duration(500), Arg: d.place()}, Fault{
+				Kind: Backup, At: f.At + d.duration(500), Arg: d.place(),
+			})
 		}
 		return out
 	}},
@@ -221,7 +229,9 @@ var classes = []FaultClass{
 	}},
 	{"clock", "the wall clock jumps by milliseconds to decades, or drifts", func(d faultGen) []Fault {
 		out := d.upTo(12, func() Fault {
-			return Fault{Kind: ClockJump, At: d.when(), Arg: int64(d.Range(-100_000, 100_000)) * choose[int64](d.Rand, 1, 1000, 10_000_000)}
+			return Fault{
+				Kind: ClockJump, At: d.when(), Arg: int64(d.Range(-100_000, 100_000)) * choose[int64](d.Rand, 1, 1000, 10_000_000),
+			}
 		})
 		if d.Chance(1, 3) {
 			out = append(out, Fault{Kind: ClockDrift, At: d.when(), Arg: int64(d.Range(-1500, 1500))})
@@ -244,7 +254,9 @@ var classes = []FaultClass{
 	}},
 	{"slow-reader", "a client reads nothing for a while", func(d faultGen) []Fault {
 		return d.upTo(2, func() Fault {
-			return Fault{Kind: SlowReader, At: d.when(), Arg: int64(d.Intn(8)), For: choose(d.Rand, 100*actor.Millisecond, 5*actor.Second)}
+			return Fault{
+				Kind: SlowReader, At: d.when(), Arg: int64(d.Intn(8)), For: choose(d.Rand, 100*actor.Millisecond, 5*actor.Second),
+			}
 		})
 	}},
 	{"backup", "an operator takes backups, and repairs damage from them", func(d faultGen) []Fault {
@@ -259,7 +271,10 @@ func opCrashes(d faultGen) (out []Fault) {
 		if !d.Chance(1, 2) {
 			continue
 		}
-		f := Fault{Kind: PowerAtOp, Life: life, Op: d.Range(1, 300), Cut: d.cut(), Where: choose(d.Rand, "before", "mid", "mid", "after")}
+		f := Fault{
+			Kind: PowerAtOp, Life: life, Op: d.Range(1, 300), Cut: d.cut(),
+			Where: choose(d.Rand, "before", "mid", "mid", "after"),
+		}
 		if d.Chance(1, 3) {
 			f.Kind = KillAtOp
 		}

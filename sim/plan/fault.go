@@ -149,12 +149,14 @@ type faultTraits struct {
 
 // faultKinds are all kinds of faults.
 var faultKinds = map[FaultKind]faultTraits{
-	Kill: {killsProcess: true}, Down: {killsProcess: true}, KillThenPower: {true, true}, KillInRoll: {true, true}, PowerInSync: {true, true}, PowerInBatch: {true, true},
+	Kill: {killsProcess: true}, Down: {killsProcess: true}, KillThenPower: {true, true}, KillInRoll: {true, true},
+	PowerInSync: {true, true}, PowerInBatch: {true, true},
 	Power: {true, true}, Shutdown: {killsProcess: true}, KillAtOp: {killsProcess: true}, PowerAtOp: {true, true},
 	WriteError: {}, ReadError: {}, DiskErrors: {}, ReadErrors: {},
 	SyncError: {}, SyncErrors: {}, SyncStall: {}, SyncHang: {killsProcess: true}, SlowDisk: {}, DiskFull: {}, NoRoom: {},
-	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {}, MisdirectedReads: {},
-	ClockJump: {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
+	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
+	MisdirectedReads: {},
+	ClockJump:        {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
 	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Forget: {}, Depose: {}, Rivalry: {},
 }
 
@@ -176,7 +178,10 @@ func (f *Fault) CutMode() vfs.CutMode {
 
 // harshCuts are the modes from which power cuts are drawn. Harsh ones are more
 // frequent.
-var harshCuts = []vfs.CutMode{vfs.CutLosesAll, vfs.CutLosesAll, vfs.CutKeepsSubset, vfs.CutKeepsSubset, vfs.CutKeepsSubset, vfs.CutKeepsPrefix, vfs.CutKeepsAll, vfs.CutKeepsLast}
+var harshCuts = []vfs.CutMode{
+	vfs.CutLosesAll, vfs.CutLosesAll, vfs.CutKeepsSubset, vfs.CutKeepsSubset, vfs.CutKeepsSubset, vfs.CutKeepsPrefix,
+	vfs.CutKeepsAll, vfs.CutKeepsLast,
+}
 
 // DrawCut draws what a power cut keeps.
 func DrawCut(r *actor.Rand) string { return choose(r, harshCuts...).String() }

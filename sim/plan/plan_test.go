@@ -30,7 +30,9 @@ func TestText(t *testing.T) {
 		p.Comment = []string{"A comment.", "", "Its end."}
 		p.Finds = []Finding{{Bug: "a-bug", Property: "D3 immutable"}}
 		p.Skip = []RequestID{{Client: 1, N: 7}}
-		p.Script = []Request{{Client: 1, At: 5, Bad: true, Sub: 2, Workload: "a b", Args: [][]byte{[]byte("ECHO"), nil, []byte("\x00 \"#")}}}
+		p.Script = []Request{
+			{Client: 1, At: 5, Bad: true, Sub: 2, Workload: "a b", Args: [][]byte{[]byte("ECHO"), nil, []byte("\x00 \"#")}},
+		}
 		again, err := Parse(p.Text())
 		if err != nil {
 			t.Fatalf("%v in\n%s", err, p.Text())
@@ -95,7 +97,8 @@ func TestWithout(t *testing.T) {
 				t.Fatalf("there is no class %s", c.Name)
 			}
 			of := func(f Fault) bool { return f.Class == c.Name }
-			if slices.ContainsFunc(rest.Faults, of) || !reflect.DeepEqual(rest.Knobs, p.Knobs) || !slices.Equal(rest.Faults, slices.DeleteFunc(slices.Clone(p.Faults), of)) {
+			if slices.ContainsFunc(rest.Faults, of) || !reflect.DeepEqual(rest.Knobs, p.Knobs) ||
+				!slices.Equal(rest.Faults, slices.DeleteFunc(slices.Clone(p.Faults), of)) {
 				t.Fatalf("seed %d without %s is\n%s", seed, c.Name, rest.Text())
 			}
 			seen += len(p.Faults) - len(rest.Faults)

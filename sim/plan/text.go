@@ -90,9 +90,11 @@ func (p *Plan) line(line string) error {
 		p.Script = []Request{}
 		return nil
 	}
-	need := map[string]int{"seed": 1, "mode": 1, "knob": 1, "fault": 1, "skip": 2, "off": 1, "request": 3, "finds": 2}[what]
+	need := map[string]int{"seed": 1, "mode": 1, "knob": 1, "fault": 1, "skip": 2, "off": 1,
+		"request": 3, "finds": 2}[what]
 	if need == 0 {
-		return fmt.Errorf("a line begins with seed, mode, knob, fault, skip, scripted, request, finds or #, not with %q", what)
+		return fmt.Errorf("a line begins with seed, mode, knob, fault, skip, scripted, request, finds or #, not with %q",
+			what)
 	}
 	if len(args) < need {
 		return fmt.Errorf("%s needs %d words after it", what, need)

@@ -77,7 +77,8 @@ func (s *Sched) traceEvent(a *hostedActor, ev *actor.Event) {
 		if s.o.Describe != nil {
 			body = s.o.Describe(ev)
 		}
-		return fmt.Sprintf("n%d.%d %-11s kind %d from %s token %d %s", a.process.ID, a.process.Life, a.id, ev.Kind, ev.From, ev.Token, body)
+		return fmt.Sprintf("n%d.%d %-11s kind %d from %s token %d %s",
+			a.process.ID, a.process.Life, a.id, ev.Kind, ev.From, ev.Token, body)
 	}
 	s.Note(text, 3, uint64(a.process.ID), uint64(a.process.Life), uint64(a.id.Role)<<32|uint64(a.id.N),
 		uint64(ev.Kind), uint64(ev.From.Role)<<32|uint64(ev.From.N), ev.Token, failed, digest)
@@ -131,7 +132,8 @@ func (s *Sched) applyEffects(a *hostedActor) bool {
 	}
 	if len(out.Output) > 0 || out.Consumed > 0 || out.Hangup || out.Abort {
 		s.Note(func() string {
-			return fmt.Sprintf("n%d.%d %-11s output %q consumed %d hangup %v", p.ID, p.Life, a.id, out.Output, out.Consumed, out.Hangup)
+			return fmt.Sprintf("n%d.%d %-11s output %q consumed %d hangup %v",
+				p.ID, p.Life, a.id, out.Output, out.Consumed, out.Hangup)
 		}, 4, uint64(a.id.N), DigestBytes(0, out.Output), uint64(out.Consumed))
 		s.o.Environment.Output(p, a.id, out)
 	}

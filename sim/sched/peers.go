@@ -50,7 +50,8 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 	from := a.process
 	to, at := s.o.Environment.Send(from, a.id, m)
 	s.Note(func() string {
-		return fmt.Sprintf("n%d.%d %-11s sends %d bytes to %s of node %d, %d copies arrive", from.ID, from.Life, a.id, len(m.Body), m.To, m.Node, len(at))
+		return fmt.Sprintf("n%d.%d %-11s sends %d bytes to %s of node %d, %d copies arrive",
+			from.ID, from.Life, a.id, len(m.Body), m.To, m.Node, len(at))
 	}, 8, uint64(from.ID), uint64(a.id.N), uint64(m.Node), DigestBytes(0, m.Body), uint64(len(at)))
 	ev := actor.Event{From: a.id, Kind: actor.Received, Token: uint64(from.Node())}
 	message, speaks, sent := *m, from.Speaks, s.now // m is reused

@@ -122,7 +122,9 @@ func (p *Process) Add(id actor.ID, a actor.Actor) {
 	if p.actors[id] != nil {
 		panic("sched: " + id.String() + " is there already")
 	}
-	sl := &hostedActor{process: p, id: id, actor: a, lastArrival: make(map[actor.ID]actor.Instant), senders: make(map[actor.ID]int)}
+	sl := &hostedActor{
+		process: p, id: id, actor: a, lastArrival: make(map[actor.ID]actor.Instant), senders: make(map[actor.ID]int),
+	}
 	seed := p.s.seed ^ uint64(p.ID)<<56 ^ uint64(p.Life)<<40 ^ uint64(id.Role)<<32 ^ uint64(id.N)
 	sl.env = actor.Env{Self: id, Rand: actor.NewRand(actor.Mix(seed + 0xac7)), Hooks: hooks{p}}
 	p.actors[id] = sl
@@ -190,7 +192,8 @@ func (a *hostedActor) arrive(ev actor.Event, sent actor.Instant) {
 		told(a.process, a.id, from, a.senders[from])
 	}
 	if len(a.mail) > mailMax {
-		a.process.s.o.Environment.Panicked(a.process, a.id, fmt.Sprintf("the mailbox of %s holds more than %d events: credits don't bound it (rule S21)", a.id, mailMax), nil)
+		a.process.s.o.Environment.Panicked(a.process, a.id,
+			fmt.Sprintf("the mailbox of %s holds more than %d events: credits don't bound it (rule S21)", a.id, mailMax), nil)
 	}
 	a.queueTurn()
 }

@@ -253,7 +253,8 @@ func isRepeated(p *plan.Plan, request int) bool {
 			continue
 		}
 		for _, name := range p.Script[request].Args {
-			if _, _, ok := plan.ParseEventName(string(name)); ok && slices.ContainsFunc(p.Script[i].Args, func(a []byte) bool { return string(a) == string(name) }) {
+			_, _, ok := plan.ParseEventName(string(name))
+			if ok && slices.ContainsFunc(p.Script[i].Args, func(a []byte) bool { return string(a) == string(name) }) {
 				return true
 			}
 		}
@@ -263,7 +264,9 @@ func isRepeated(p *plan.Plan, request int) bool {
 
 // roundTimes rounds all times, so that people can read them.
 func (s *Shrinker) roundTimes() {
-	for _, unit := range []actor.Instant{10 * actor.Millisecond, actor.Millisecond, 100 * actor.Microsecond, 10 * actor.Microsecond} {
+	for _, unit := range []actor.Instant{
+		10 * actor.Millisecond, actor.Millisecond, 100 * actor.Microsecond, 10 * actor.Microsecond,
+	} {
 		if s.try(func(p *plan.Plan) {
 			for i := range p.Script {
 				p.Script[i].At -= p.Script[i].At % unit

@@ -71,8 +71,10 @@ func pageOf(r *Run) *page {
 	spans := r.spans()
 	k := &r.Plan.Knobs
 	p := &page{Seed: fmt.Sprint(r.Plan.Seed), Mode: r.Plan.Mode, Hash: fmt.Sprintf("%016x", r.Hash),
-		Virtual: int64(r.Virtual), Replay: r.Replay, Knobs: unusual(k), Faults: []string{}, Story: append([]string{}, r.Plan.Comment...), Spans: [][]any{},
-		Size: fmt.Sprintf("%d buckets, %d partitions, segments of %d bytes, %d clients with %d requests each, at most %d in flight on a connection",
+		Virtual: int64(r.Virtual), Replay: r.Replay, Knobs: unusual(k), Faults: []string{},
+		Story: append([]string{}, r.Plan.Comment...), Spans: [][]any{},
+		Size: fmt.Sprintf("%d buckets, %d partitions, segments of %d bytes, %d clients with %d requests each, "+
+			"at most %d in flight on a connection",
 			k.Buckets, k.Partitions, k.SegmentSize, k.Clients, k.Requests, k.Depth)}
 	for i := range r.Plan.Faults {
 		p.Faults = append(p.Faults, r.Plan.Faults[i].String())

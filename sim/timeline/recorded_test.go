@@ -35,7 +35,8 @@ func TestHTML_Data(t *testing.T) {
 	}
 	p := timeline.PageData(t, html.String())
 	if len(p.Spans) != len(r.Spans) || p.Verdict != nil || p.Replay != r.Replay || len(p.Faults) != len(r.Plan.Faults) {
-		t.Fatalf("%d spans of %d, verdict %v, replay %q, %d faults", len(p.Spans), len(r.Spans), p.Verdict, p.Replay, len(p.Faults))
+		t.Fatalf("%d spans of %d, verdict %v, replay %q, %d faults",
+			len(p.Spans), len(r.Spans), p.Verdict, p.Replay, len(p.Faults))
 	}
 	requests := map[string]int{}
 	last := 0.0
@@ -44,7 +45,8 @@ func TestHTML_Data(t *testing.T) {
 			t.Fatalf("row %d has %d columns", i, len(row))
 		}
 		at, lane, kind := row[0].(float64), int(row[2].(float64)), p.Words[int(row[3].(float64))]
-		if at < last || lane >= len(p.Lanes) || p.Lanes[lane].Name != r.Spans[i].Lane.String() || kind != string(r.Spans[i].Kind) || row[6] != r.Spans[i].Text {
+		if at < last || lane >= len(p.Lanes) || p.Lanes[lane].Name != r.Spans[i].Lane.String() ||
+			kind != string(r.Spans[i].Kind) || row[6] != r.Spans[i].Text {
 			t.Fatalf("row %d is %.300v, expected %.300v", i, row, *r.Spans[i])
 		}
 		last = at

@@ -24,8 +24,10 @@ const earlierMax = 30
 func Text(w io.Writer, r *Run, last int) error {
 	t := newTable(r)
 	var b strings.Builder
-	fmt.Fprintln(&b, "node: + up, # down. bucket: # down, r recovers, / serves, x halted, ! damaged; then its last visible entry.")
-	fmt.Fprintln(&b, "-> request, <- reply, ** fault of the plan, -- the world, == entry that becomes visible, !! violation; +n: so many minor events since the line above.")
+	fmt.Fprintln(&b,
+		"node: + up, # down. bucket: # down, r recovers, / serves, x halted, ! damaged; then its last visible entry.")
+	fmt.Fprintln(&b, "-> request, <- reply, ** fault of the plan, -- the world, == entry that becomes visible, "+
+		"!! violation; +n: so many minor events since the line above.")
 	fmt.Fprintln(&b, "c1/7: request 7 of client 1. s0@5=e48.1: event 1 of append #48 at version 5 of stream s0.")
 	fmt.Fprintf(&b, "%12s %6s %s event\n", "t(ms)", "", t.titles())
 	cut := 0
@@ -109,7 +111,9 @@ func newTable(r *Run) *textTable {
 	n := r.Plan.Knobs.Buckets
 	t := &textTable{buckets: make(map[int]bool)}
 	for range r.Plan.Knobs.NodeCount() {
-		t.nodes = append(t.nodes, &nodeStates{node: '#', states: []byte(strings.Repeat("#", n)), last: make([]uint64, n), entriesAgain: make([]entryRange, n)})
+		t.nodes = append(t.nodes, &nodeStates{
+			node: '#', states: []byte(strings.Repeat("#", n)), last: make([]uint64, n), entriesAgain: make([]entryRange, n),
+		})
 	}
 	if at := slices.IndexFunc(spans, func(s *Span) bool { return s.Kind == Broken }); at >= 0 {
 		v := spans[at]
@@ -127,7 +131,8 @@ func newTable(r *Run) *textTable {
 	var edges []edge
 	for _, s := range spans {
 		edges = append(edges, edge{s.At, false, s})
-		if s.End > s.At && !s.Open || s.Kind == Request && s.Outcome != Pending || (s.Kind == Barrier || s.Kind == Life) && !s.Open {
+		if s.End > s.At && !s.Open || s.Kind == Request && s.Outcome != Pending ||
+			(s.Kind == Barrier || s.Kind == Life) && !s.Open {
 			edges = append(edges, edge{s.End, true, s})
 		}
 	}
@@ -209,7 +214,8 @@ func (t *textTable) add(e *edge) {
 			text = "<- " + m.Text
 		}
 	case Barrier:
-		if e.end && (m.Outcome == Failed || m.Outcome == Lost) || !e.end && slices.ContainsFunc(m.Tags, isFault) && m.Outcome != Failed {
+		if e.end && (m.Outcome == Failed || m.Outcome == Lost) ||
+			!e.end && slices.ContainsFunc(m.Tags, isFault) && m.Outcome != Failed {
 			text = "-- " + m.Text
 		} else if e.end && slices.ContainsFunc(m.Tags, isFault) {
 			text = "-- " + m.Text + " is done after all"
@@ -347,7 +353,8 @@ func (t *textTable) flush(at actor.Instant) {
 // push adds a line with the present states.
 func (t *textTable) push(at actor.Instant, text string, near bool) {
 	// Requests that were lost together share a line.
-	if n := len(t.lines) - 1; n >= 0 && t.lines[n].at == at && strings.HasSuffix(text, noReply) && strings.HasSuffix(t.lines[n].text, noReply) {
+	if n := len(t.lines) - 1; n >= 0 && t.lines[n].at == at && strings.HasSuffix(text, noReply) &&
+		strings.HasSuffix(t.lines[n].text, noReply) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(text, "<- "), ":")
 		names, rest, _ := strings.Cut(t.lines[n].text, ":")
 		t.lines[n].text = names + " " + name + ":" + rest

@@ -58,7 +58,8 @@ func (r *Run) violation() *Span {
 
 // common says whether a tag is on too many spans to explain anything.
 func common(tag string) bool {
-	return strings.HasPrefix(tag, "partition ") || strings.HasPrefix(tag, "life ") || strings.HasPrefix(tag, "bucket ") && !strings.Contains(tag, "entry")
+	return strings.HasPrefix(tag, "partition ") || strings.HasPrefix(tag, "life ") ||
+		strings.HasPrefix(tag, "bucket ") && !strings.Contains(tag, "entry")
 }
 
 // related returns the tags of everything that belongs to a span: its own, and those of

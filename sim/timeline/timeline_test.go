@@ -89,30 +89,46 @@ func short() *Run {
 		{At: 0, End: ms, Lane: bucket, Kind: State, Text: "recovers; 0 entries were visible before", Outcome: Recovers},
 		{At: 0, End: 0, Lane: disk, Kind: File, Text: "open buckets/00000/0000000001.seg"},
 		{At: 0, End: 0, Lane: disk, Kind: File, Text: "read buckets/00000/0000000001.seg [0,+4096)"},
-		{At: ms, End: ms, Lane: bucket, Kind: Entry, Index: 1, Text: "entry 1 becomes visible: no data", Tags: []string{"bucket 0 entry 1"}},
+		{At: ms, End: ms, Lane: bucket, Kind: Entry, Index: 1, Text: "entry 1 becomes visible: no data",
+			Tags: []string{"bucket 0 entry 1"}},
 		{At: ms, End: 5 * ms, Lane: bucket, Kind: State, Text: "serves", Outcome: Serves},
 		{At: 2 * ms, End: 4 * ms, Lane: client, Kind: Request, Text: "c0/0 EAPPEND s0 e0.0 -> OK, sequence 0", Outcome: Done,
 			Details: []Detail{{Name: "goes to", Value: "partition 0 in bucket 0"}}, Tags: ofAppend},
-		{At: 2 * ms, End: 2 * ms, Lane: bucket, Kind: Message, Text: "please append", From: session, Sent: 2*ms - 1, Tags: ofAppend[:2]},
+		{At: 2 * ms, End: 2 * ms, Lane: bucket, Kind: Message, Text: "please append", From: session, Sent: 2*ms - 1,
+			Tags: ofAppend[:2]},
 		{At: 2 * ms, End: 3 * ms, Lane: disk, Kind: Barrier, Text: "sync of replica-0", Outcome: Done},
-		{At: 3 * ms, End: 3 * ms, Lane: bucket, Kind: Entry, Index: 2, Text: "entry 2 becomes visible: s0@0=e0.0", Tags: ofAppend[1:]},
-		{At: 4 * ms, End: 4 * ms, Lane: client, Kind: Request, Text: "c0/1 PING -> +PONG", Outcome: Done, Tags: []string{"c0/1"}},
-		{At: 4 * ms, End: 5 * ms, Lane: client, Kind: Request, Text: "c0/2 EAPPEND s0 e1.0 -> no reply: the connection is lost", Outcome: Unknown,
+		{At: 3 * ms, End: 3 * ms, Lane: bucket, Kind: Entry, Index: 2, Text: "entry 2 becomes visible: s0@0=e0.0",
+			Tags: ofAppend[1:]},
+		{At: 4 * ms, End: 4 * ms, Lane: client, Kind: Request, Text: "c0/1 PING -> +PONG", Outcome: Done,
+			Tags: []string{"c0/1"}},
+		{At: 4 * ms, End: 5 * ms, Lane: client, Kind: Request,
+			Text: "c0/2 EAPPEND s0 e1.0 -> no reply: the connection is lost", Outcome: Unknown,
 			Details: []Detail{{Name: "goes to", Value: "partition 0 in bucket 0"}}, Tags: []string{"c0/2", "append #1"}},
-		{At: 4 * ms, End: 5 * ms, Lane: client, Kind: Request, Text: "c0/3 EAPPEND s0 e2.0 -> no reply: the connection is lost", Outcome: Unknown,
+		{At: 4 * ms, End: 5 * ms, Lane: client, Kind: Request,
+			Text: "c0/3 EAPPEND s0 e2.0 -> no reply: the connection is lost", Outcome: Unknown,
 			Details: []Detail{{Name: "goes to", Value: "partition 0 in bucket 0"}}, Tags: []string{"c0/3", "append #2"}},
-		{At: 4 * ms, End: 5 * ms, Lane: disk, Kind: Barrier, Text: "sync of replica-0: the process dies before it is done", Outcome: Lost},
+		{At: 4 * ms, End: 5 * ms, Lane: disk, Kind: Barrier,
+			Text: "sync of replica-0: the process dies before it is done", Outcome: Lost},
 		{At: 5 * ms, End: 5 * ms, Lane: world, Kind: Fault, Text: "power is lost", Tags: fault,
 			Details: []Detail{{Name: "of the plan", Value: "fault 0: " + p.Faults[0].String()}}},
-		{At: 6 * ms, End: 7 * ms, Open: true, Lane: node, Kind: Life, Text: "life 2 of the process", Tags: []string{"life 2"}},
-		{At: 6 * ms, End: 6 * ms, Lane: bucket, Kind: State, Text: "recovers; 2 entries were visible before", Outcome: Recovers},
+		{At: 6 * ms, End: 7 * ms, Open: true, Lane: node, Kind: Life, Text: "life 2 of the process",
+			Tags: []string{"life 2"}},
+		{At: 6 * ms, End: 6 * ms, Lane: bucket, Kind: State, Text: "recovers; 2 entries were visible before",
+			Outcome: Recovers},
 		{At: 6 * ms, End: 6 * ms, Lane: disk, Kind: File, Text: "truncate buckets/00000/0000000001.seg to 104",
 			Details: []Detail{{Name: "during", Value: "recovery"}}},
-		{At: 6 * ms, End: 6 * ms, Lane: bucket, Kind: EntryAgain, Index: 1, Text: "entry 1 is visible again: no data", Tags: []string{"bucket 0 entry 1"}},
-		{At: 7 * ms, End: 7 * ms, Lane: bucket, Kind: Entry, Index: 2, Text: "entry 2 is visible again and breaks D3 immutable: no data", Tags: []string{"bucket 0 entry 2"}},
+		{At: 6 * ms, End: 6 * ms, Lane: bucket, Kind: EntryAgain, Index: 1, Text: "entry 1 is visible again: no data",
+			Tags: []string{"bucket 0 entry 1"}},
+		{At: 7 * ms, End: 7 * ms, Lane: bucket, Kind: Entry, Index: 2,
+			Text: "entry 2 is visible again and breaks D3 immutable: no data", Tags: []string{"bucket 0 entry 2"}},
 	}
-	v := &Violation{Property: "D3 immutable", Text: "bucket 0 entry 2 was visible with s0@0=e0.0, and comes back with no data", At: 7 * ms}
-	spans = append(spans, &Span{At: v.At, End: v.At, Lane: world, Kind: Broken, Text: v.Property + ": " + v.Text, Tags: TagsIn(v.Text)})
+	v := &Violation{
+		Property: "D3 immutable", Text: "bucket 0 entry 2 was visible with s0@0=e0.0, and comes back with no data",
+		At: 7 * ms,
+	}
+	spans = append(spans, &Span{
+		At: v.At, End: v.At, Lane: world, Kind: Broken, Text: v.Property + ": " + v.Text, Tags: TagsIn(v.Text),
+	})
 	return &Run{Plan: p, Virtual: 7 * ms, Violation: v, Spans: spans}
 }
 
@@ -144,10 +160,14 @@ func TestText_Golden(t *testing.T) {
 func TestRun_LateViolation(t *testing.T) {
 	r := short()
 	r.Spans = r.Spans[:len(r.Spans)-1]
-	r.Violation = &Violation{Property: "D4 linearizable", Text: "no order of the 2 operations on partition 0 explains their answers", Meaning: "Some order of all requests explains all answers."}
+	r.Violation = &Violation{
+		Property: "D4 linearizable", Text: "no order of the 2 operations on partition 0 explains their answers",
+		Meaning: "Some order of all requests explains all answers.",
+	}
 	before := len(r.Spans)
 	p := data(t, write(t, r))
-	if p.Verdict == nil || p.Verdict.At != r.Virtual || p.Verdict.Meaning == "" || len(p.Spans) != before+1 || len(r.Spans) != before {
+	if p.Verdict == nil || p.Verdict.At != r.Virtual || p.Verdict.Meaning == "" || len(p.Spans) != before+1 ||
+		len(r.Spans) != before {
 		t.Errorf("verdict %+v, %d spans of %d", p.Verdict, len(p.Spans), before)
 	}
 	var b bytes.Buffer

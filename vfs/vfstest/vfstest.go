@@ -140,7 +140,9 @@ func (d disk) wrong(what string, err, class error) {
 
 func testOpenFlags(d disk) {
 	d.put("f", "abc")
-	for _, flag := range []vfs.Flag{0, vfs.Create, vfs.Excl, vfs.Read | vfs.Create, vfs.Write | vfs.Excl, vfs.Read | vfs.Excl, 1 << 7, vfs.Read | 1<<6} {
+	for _, flag := range []vfs.Flag{
+		0, vfs.Create, vfs.Excl, vfs.Read | vfs.Create, vfs.Write | vfs.Excl, vfs.Read | vfs.Excl, 1 << 7, vfs.Read | 1<<6,
+	} {
 		_, err := d.Open("f", flag)
 		d.wrong("open with odd flags", err, nil)
 	}

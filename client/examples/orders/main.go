@@ -1,5 +1,5 @@
-// Command orders takes orders, and counts them. Each order is a stream of events that several writers extend at the same
-// time; the count is a read model in a file. Both can be killed at any moment, and so can the server.
+// Command orders takes orders, and counts them. Each order is a stream of events that several writers extend at the
+// same time; the count is a read model in a file. Both can be killed at any moment, and so can the server.
 //
 //	orders -address 127.0.0.1:9090 take 1000      add 1,000 lines to orders
 //	orders -address 127.0.0.1:9090 count file     keep in a file how many lines each order has
@@ -37,7 +37,9 @@ func take(ctx context.Context, db *client.Client, lines int) error {
 			if !known {
 				expected = client.Empty
 			}
-			placed, err := db.Append(ctx, client.NewEvent{Stream: order, Name: "LineAdded", Expected: expected, Payload: []byte(strconv.Itoa(n))})
+			placed, err := db.Append(ctx, client.NewEvent{
+				Stream: order, Name: "LineAdded", Expected: expected, Payload: []byte(strconv.Itoa(n)),
+			})
 			if err == nil {
 				last[order] = client.Exactly(placed.Version)
 				break

@@ -36,7 +36,8 @@ func TestZipf(t *testing.T) {
 			sum += int(n)
 		}
 		if sum != events || len(lengths) != streams || slices.Min(lengths) < 1 {
-			t.Errorf("zipf(%d, %d) gives %d events to %d streams, at least %d each", events, streams, sum, len(lengths), slices.Min(lengths))
+			t.Errorf("zipf(%d, %d) gives %d events to %d streams, at least %d each",
+				events, streams, sum, len(lengths), slices.Min(lengths))
 		}
 		return lengths
 	}

@@ -43,7 +43,9 @@ func (c *Contents) Load(ctx context.Context, fs vfs.FS, progress func(events int
 	if err := c.checkRoot(fs); err != nil {
 		return err
 	}
-	store, err := core.Open(fs, core.Options{Buckets: buckets, Partitions: partitions, Rand: actor.NewRand(c.o.Seed), Owner: "a loader"})
+	store, err := core.Open(fs, core.Options{
+		Buckets: buckets, Partitions: partitions, Rand: actor.NewRand(c.o.Seed), Owner: "a loader",
+	})
 	if err != nil {
 		return fmt.Errorf("make a store: %w", err)
 	}

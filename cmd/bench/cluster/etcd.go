@@ -37,9 +37,12 @@ func startEtcd(ctx context.Context, c *cluster) error {
 		members = append(members, fmt.Sprintf("n%d=http://%s", i, p))
 	}
 	for i := range peers {
-		if err := c.launch(i, self, etcdServer, "--name", fmt.Sprintf("n%d", i), "--data-dir", filepath.Join(c.dir, strconv.Itoa(i)), "--log-level", "error",
-			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i], "--quota-backend-bytes", strconv.Itoa(8<<30),
-			"--listen-client-urls", "http://"+c.clients[i], "--advertise-client-urls", "http://"+c.clients[i], "--initial-cluster", strings.Join(members, ",")); err != nil {
+		if err := c.launch(i, self, etcdServer, "--name", fmt.Sprintf("n%d", i),
+			"--data-dir", filepath.Join(c.dir, strconv.Itoa(i)), "--log-level", "error",
+			"--listen-peer-urls", "http://"+peers[i], "--initial-advertise-peer-urls", "http://"+peers[i],
+			"--quota-backend-bytes", strconv.Itoa(8<<30),
+			"--listen-client-urls", "http://"+c.clients[i], "--advertise-client-urls", "http://"+c.clients[i],
+			"--initial-cluster", strings.Join(members, ",")); err != nil {
 			return err
 		}
 	}

@@ -63,10 +63,14 @@ func main() {
 	only := flag.String("only", strings.Join(names(), ","), "systems to measure")
 	dir := flag.String("dir", os.TempDir(), "existing directory on the disk to measure")
 	flag.Parse()
-	systems = slices.DeleteFunc(systems, func(s system) bool { return !slices.Contains(strings.Split(*only, ","), s.name) })
+	systems = slices.DeleteFunc(systems, func(s system) bool {
+		return !slices.Contains(strings.Split(*only, ","), s.name)
+	})
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
-	if err := run(ctx, *binary, *dir, numbers(*connections), numbers(*depths), time.Duration(*seconds*float64(time.Second)), *rounds); err != nil {
+	err := run(ctx, *binary, *dir, numbers(*connections), numbers(*depths),
+		time.Duration(*seconds*float64(time.Second)), *rounds)
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "cluster:", err)
 		os.Exit(1)
 	}
@@ -84,7 +88,9 @@ func numbers(text string) (out []int) {
 	return out
 }
 
-func run(ctx context.Context, binary, dir string, connections, depths []int, window time.Duration, rounds int) (err error) {
+func run(
+	ctx context.Context, binary, dir string, connections, depths []int, window time.Duration, rounds int,
+) (err error) {
 	dir, err = os.MkdirTemp(dir, "cluster-")
 	if err != nil {
 		return err

@@ -50,7 +50,8 @@ func startNATS(ctx context.Context, c *cluster) error {
 	}
 	for i := range routes {
 		config := filepath.Join(c.dir, fmt.Sprintf("node%d.conf", i))
-		text := fmt.Sprintf("server_name: n%d\nlisten: %q\njetstream { store_dir: %q, sync_interval: always }\ncluster { name: bench, listen: %q, routes: [%s] }\n",
+		text := fmt.Sprintf("server_name: n%d\nlisten: %q\njetstream { store_dir: %q, sync_interval: always }\n"+
+			"cluster { name: bench, listen: %q, routes: [%s] }\n",
 			i, c.clients[i], filepath.Join(c.dir, fmt.Sprint(i)), routes[i], `"nats://`+strings.Join(routes, `", "nats://`)+`"`)
 		if err := os.MkdirAll(c.dir, 0o700); err != nil {
 			return err
@@ -81,7 +82,9 @@ func dialNATS(_ context.Context, c *cluster, i int) (client, error) {
 	if err == nil {
 		stream := fmt.Sprintf("s%d", i%natsStreams)
 		if _, err = js.StreamInfo(stream); errors.Is(err, nats.ErrStreamNotFound) {
-			_, err = js.AddStream(&nats.StreamConfig{Name: stream, Subjects: []string{stream + ".*"}, Replicas: nodes, Storage: nats.FileStorage})
+			_, err = js.AddStream(&nats.StreamConfig{
+				Name: stream, Subjects: []string{stream + ".*"}, Replicas: nodes, Storage: nats.FileStorage,
+			})
 		}
 		if err == nil {
 			return &natsClient{conn, js, fmt.Sprintf("%s.%d", stream, i), []byte(strings.Repeat("x", payloadSize))}, nil

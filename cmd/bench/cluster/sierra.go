@@ -28,7 +28,8 @@ func startSierra(count int) func(context.Context, *cluster) error {
 		for i, address := range c.clients {
 			args := []string{"--dir", filepath.Join(c.dir, strconv.Itoa(i)), "--client-address", address}
 			if count > 1 {
-				args = append(args, "--cluster-address", peers[i], "--join", strings.Join(peers, ","), "--node-count", strconv.Itoa(count),
+				args = append(args, "--cluster-address", peers[i], "--join", strings.Join(peers, ","),
+					"--node-count", strconv.Itoa(count),
 					"--node-index", strconv.Itoa(i), "--set", "cluster.name=bench"+filepath.Base(filepath.Dir(c.dir)))
 			}
 			if err := c.launch(i, c.binary, args...); err != nil {
@@ -49,7 +50,8 @@ func dialSierra(_ context.Context, c *cluster, i int) (client, error) {
 	if err != nil {
 		return nil, err
 	}
-	command := resp3.AppendCommand(nil, "EAPPEND", fmt.Sprintf("stream-%d", i), "Bench", "PAYLOAD", strings.Repeat("x", payloadSize))
+	command := resp3.AppendCommand(nil, "EAPPEND", fmt.Sprintf("stream-%d", i), "Bench", "PAYLOAD",
+		strings.Repeat("x", payloadSize))
 	return &sierraClient{conn, command}, nil
 }
 

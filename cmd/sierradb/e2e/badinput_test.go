@@ -162,7 +162,8 @@ func TestBadInput(t *testing.T) {
 	if err == nil && rest > 0 && peak-rest > memoryMax() {
 		t.Errorf("memory rose from %d to %d MiB, want at most %d more", rest>>20, peak>>20, memoryMax()>>20)
 	}
-	t.Logf("memory: %d MiB at rest, %d MiB at most; the bystander's slowest command took %v", rest>>20, peak>>20, bystander.end(t))
+	t.Logf("memory: %d MiB at rest, %d MiB at most; the bystander's slowest command took %v",
+		rest>>20, peak>>20, bystander.end(t))
 	s.stop(t)
 }
 
@@ -193,7 +194,8 @@ func TestStalledReaders(t *testing.T) {
 	if err == nil && rest > 0 && peak-rest > memoryMax() {
 		t.Errorf("memory rose from %d to %d MiB, want at most %d more", rest>>20, peak>>20, memoryMax()>>20)
 	}
-	t.Logf("memory: %d MiB at rest, %d MiB at most; the bystander's slowest command took %v", rest>>20, peak>>20, bystander.end(t))
+	t.Logf("memory: %d MiB at rest, %d MiB at most; the bystander's slowest command took %v",
+		rest>>20, peak>>20, bystander.end(t))
 }
 
 // A bystander is a client that does its work while others misbehave.

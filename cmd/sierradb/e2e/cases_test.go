@@ -288,8 +288,10 @@ func each[W, T any](wanted json.RawMessage, got []T, same func(W, T) bool) strin
 func sameEvent(want caseEvent, got client.Event) bool {
 	text := func(want *caseText, got []byte) bool { return want == nil || bytes.Equal(*want, got) }
 	return text(want.Stream, []byte(got.Stream)) && text(want.Name, []byte(got.Name)) && text(want.Payload, got.Payload) &&
-		text(want.Metadata, got.Metadata) && (want.ID == nil || *want.ID == got.ID) && (want.Version == nil || uint64(*want.Version) == got.Version) &&
-		(want.Time == nil || *want.Time == got.Time.UnixMilli()) && (want.Data == nil || sameValue([]byte(*want.Data), got.Payload))
+		text(want.Metadata, got.Metadata) && (want.ID == nil || *want.ID == got.ID) &&
+		(want.Version == nil || uint64(*want.Version) == got.Version) &&
+		(want.Time == nil || *want.Time == got.Time.UnixMilli()) &&
+		(want.Data == nil || sameValue([]byte(*want.Data), got.Payload))
 }
 
 // sameValue compares two JSON texts by their values, without rounding numbers.

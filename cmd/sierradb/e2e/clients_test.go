@@ -47,7 +47,8 @@ func TestClients(t *testing.T) {
 				t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the client libraries of other languages")
 			}
 			if client.command[0] == "" {
-				t.Skip("SIERRADB_E2E_RUST is not set: .ci/clients builds the program where there is a Rust toolchain of 2024 or later")
+				t.Skip("SIERRADB_E2E_RUST is not set: .ci/clients builds the program where there is a Rust " +
+					"toolchain of 2024 or later")
 			}
 			s := start(t, "")
 			_, port, err := net.SplitHostPort(s.addr)
@@ -169,7 +170,8 @@ func useGoRedis(t *testing.T, client *redis.Client, flat bool) {
 	waiting := make(chan error)
 	go func() {
 		read, err := client.Do(ctx, "EREAD", "user-123", "FROM", 101, "BLOCK", 2500).Result()
-		if events, _ := field(read, "events").([]any); err == nil && (len(events) != 1 || field(events[0], "stream_version") != int64(101)) {
+		events, _ := field(read, "events").([]any)
+		if err == nil && (len(events) != 1 || field(events[0], "stream_version") != int64(101)) {
 			err = fmt.Errorf("got %v, want version 101", read)
 		}
 		waiting <- err

@@ -30,8 +30,9 @@ func (c *cluster) launch(t *testing.T, node int, dir string, args ...string) {
 // launchBy starts a node through another command: see launchIn.
 func (c *cluster) launchBy(t *testing.T, wrapper []string, node int, addr, dir string, args ...string) {
 	t.Helper()
-	c.nodes[node] = launchIn(t, wrapper, addr, dir, append([]string{"--node-index", strconv.Itoa(node), "--node-count", "3",
-		"--cluster-address", c.addresses[node], "--join", strings.Join(c.addresses[:], ",")}, args...)...)
+	c.nodes[node] = launchIn(t, wrapper, addr, dir,
+		append([]string{"--node-index", strconv.Itoa(node), "--node-count", "3",
+			"--cluster-address", c.addresses[node], "--join", strings.Join(c.addresses[:], ",")}, args...)...)
 }
 
 // relaunch starts a node again that has ended, on its directory.

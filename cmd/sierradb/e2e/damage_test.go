@@ -133,11 +133,13 @@ func TestDamage_OneBit(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d of %d events are read, %d are lost, %d of %d partitions take no appends", read, events, lostEvents, refused, len(want))
+	t.Logf("%d of %d events are read, %d are lost, %d of %d partitions take no appends",
+		read, events, lostEvents, refused, len(want))
 	if read+lostEvents != events || lostEvents == 0 || lostEvents > 3 || refused != 0 {
 		t.Errorf("one bit cost %d of %d events, and %d partitions take no appends", events-read, events, refused)
 	}
-	if log := s.log.String(); strings.Count(log, "level=ERROR") != 1 || !strings.Contains(log, `msg="stored data is damaged" file=`+file) {
+	log := s.log.String()
+	if strings.Count(log, "level=ERROR") != 1 || !strings.Contains(log, `msg="stored data is damaged" file=`+file) {
 		t.Errorf("the log does not name the damage once")
 	}
 	if info, err := c.Do("INFO", "store"); err != nil || !strings.Contains(info.Text(), "\nholes:1\r") {
@@ -179,7 +181,8 @@ func TestDamage_MisplacedFile(t *testing.T) {
 	if read+lost != events || lost == 0 || lost > 262144/200 {
 		t.Errorf("one file of 256 KiB cost %d of %d events", events-read, events)
 	}
-	if log := s.log.String(); strings.Count(log, "level=ERROR") != 1 || !strings.Contains(log, `msg="events are lost" file=`+file) {
+	log := s.log.String()
+	if strings.Count(log, "level=ERROR") != 1 || !strings.Contains(log, `msg="events are lost" file=`+file) {
 		t.Errorf("the log does not name the damage once:\n%s", log)
 	}
 	if after, err := os.ReadFile(filepath.Join(s.dir, file)); err != nil || !bytes.Equal(after, foreign) {

@@ -22,7 +22,8 @@ const operations = "../../../docs/operations.md"
 // faultNames are the rows of the table.
 var faultNames = []string{
 	"`kill -9` under load", "full disk", "too many open files", "failed write",
-	"flipped bit in an event", "flipped bit in the last event", "flipped bit in a segment's header", "flipped bit in `raft.state`", "flipped bit in `store.state`",
+	"flipped bit in an event", "flipped bit in the last event", "flipped bit in a segment's header",
+	"flipped bit in `raft.state`", "flipped bit in `store.state`",
 	"lost segment", "lost `raft.state`", "lost `store.state`", "lost directory of a bucket", "lost disk",
 }
 
@@ -46,7 +47,8 @@ func reportFault(t *testing.T, name, first, recipe, then string, took time.Durat
 // writeFaults replaces the table in the manual. All rows must have been measured.
 func writeFaults() error {
 	const begin, end = "<!-- faults begin -->\n", "<!-- faults end -->\n"
-	table := "\n| fault | missing at first | what to type | missing then | time until all is well |\n| --- | --- | --- | --- | --- |\n"
+	table := "\n| fault | missing at first | what to type | missing then | time until all is well |\n" +
+		"| --- | --- | --- | --- | --- |\n"
 	for _, name := range faultNames {
 		if faultRows[name] == "" {
 			return fmt.Errorf("%s was not measured", name)

@@ -61,7 +61,8 @@ func forms() []form {
 		f("ESUB a PARTITION_KEY "+formKey+" FROM 1", byVersion, map[source]int64{keyed: 1}),
 		f("ESUB a a PARTITION_KEY "+formKey+" FROM MAP a=1 a=2", byCount, map[source]int64{a: 1, keyed: 2}),
 		f("ESUB a PARTITION_KEY "+formKey+" a FROM MAP a=1", byCount, map[source]int64{a: 1, keyed: 1}),
-		f("ESUB user-1 user-3 a FROM MAP user-1=1 nobody=7 user-3=0", byCount, map[source]int64{first: 1, third: 0, a: latest}),
+		f("ESUB user-1 user-3 a FROM MAP user-1=1 nobody=7 user-3=0", byCount,
+			map[source]int64{first: 1, third: 0, a: latest}),
 		f("ESUB user-1 user-1 FROM 0", byCount, map[source]int64{first: 0}),
 		f("esub user-1 window 1000 from 0", byVersion, map[source]int64{first: 0}),
 		f("ESUB FROM FROM 0", byVersion, map[source]int64{{13, "FROM"}: 0}), // a stream of that name
@@ -140,7 +141,8 @@ func (f *followed) take(t *testing.T, l *formLog, d delivery) {
 }
 
 // TestSubscribe_Forms has all forms of subscriptions on one connection at a time:
-// each delivers what was there from its begin on, and what comes, among replies; and those that are ended deliver no more.
+// each delivers what was there from its begin on, and what comes, among replies; and those that are ended deliver no
+// more.
 func TestSubscribe_Forms(t *testing.T) {
 	for _, proto := range []string{"2", "3"} {
 		t.Run("RESP"+proto, func(t *testing.T) {

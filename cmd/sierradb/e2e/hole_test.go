@@ -60,7 +60,8 @@ func TestDamage_Subscriptions(t *testing.T) {
 	// The partition stands at the lost event, so that it is not missed if it is repaired first.
 	damaged := slices.Index(positions, fmt.Sprintf("%d=%d", partition, sequence))
 	if lost != sequence || next != sequence+1 || damaged < 0 || len(positions) != defaultPartitions {
-		t.Fatalf("event %d of partition %d is lost; the subscription ends at %d, to go on from %d, with %v", sequence, partition, lost, next, positions)
+		t.Fatalf("event %d of partition %d is lost; the subscription ends at %d, to go on from %d, with %v",
+			sequence, partition, lost, next, positions)
 	}
 	positions[damaged] = fmt.Sprintf("%d=%d", partition, next)
 	u.subscribe(t, 1, append([]string{"EPSUB", "*", "FROM", "MAP"}, positions...)...)
@@ -83,7 +84,8 @@ func TestDamage_Subscriptions(t *testing.T) {
 		u.subscribe(t, 1, "ESUB", stream, "FROM", "0")
 		lost, next, positions := untilClosed(t, u, func(delivery) {})
 		if lost != version || next != version+1 || !slices.Equal(positions, []string{fmt.Sprintf("%s=%d", stream, version)}) {
-			t.Errorf("version %d of %s is lost; the subscription ends at %d, to go on from %d, with %v", version, stream, lost, next, positions)
+			t.Errorf("version %d of %s is lost; the subscription ends at %d, to go on from %d, with %v",
+				version, stream, lost, next, positions)
 		}
 		u.subscribe(t, 1, "ESUB", stream, "FROM", strconv.FormatInt(next, 10))
 		for ; next < events/500; next++ {
@@ -98,8 +100,8 @@ func TestDamage_Subscriptions(t *testing.T) {
 	}
 }
 
-// TestDamage_Projection: a read model that comes to a damaged event is told with which position it gets all others, whether the server
-// has found the damage when it started or comes to it then.
+// TestDamage_Projection: a read model that comes to a damaged event is told with which position it gets all others,
+// whether the server has found the damage when it started or comes to it then.
 func TestDamage_Projection(t *testing.T) {
 	const events = 2000
 	s := start(t, "")
@@ -134,7 +136,8 @@ func TestDamage_Projection(t *testing.T) {
 			at = next.Text()
 		}
 		if len(seen) != events-1 || refused != 1 {
-			t.Errorf("found at the start: %v; %d events of %d were read, and %d pages refused", found, len(seen), events, refused)
+			t.Errorf("found at the start: %v; %d events of %d were read, and %d pages refused",
+				found, len(seen), events, refused)
 		}
 		s.stop(t)
 	}

@@ -162,7 +162,8 @@ func (k *killing) getAll(c *conn) error {
 			if err != nil {
 				return fmt.Errorf("EGET %s (acknowledged: %v): %w", r.id, r.acked, err)
 			}
-			if e.partition >= int64(len(k.dump)) || e.sequence >= int64(len(k.dump[e.partition])) || k.dump[e.partition][e.sequence] != e {
+			if e.partition >= int64(len(k.dump)) || e.sequence >= int64(len(k.dump[e.partition])) ||
+				k.dump[e.partition][e.sequence] != e {
 				return fmt.Errorf("EGET %s shows %v, which EPSCAN does not", r.id, e)
 			}
 		}

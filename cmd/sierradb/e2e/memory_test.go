@@ -144,7 +144,8 @@ func TestMemory_IdleAfterPipeline(t *testing.T) {
 	const conns, depth = 300, 1024
 	var pipeline []byte
 	for i := range depth {
-		pipeline = resp3.AppendCommand(pipeline, "EAPPEND", "s"+strconv.Itoa(i%100), "Made", "PAYLOAD", strings.Repeat("z", 500))
+		pipeline = resp3.AppendCommand(pipeline, "EAPPEND", "s"+strconv.Itoa(i%100), "Made", "PAYLOAD",
+			strings.Repeat("z", 500))
 	}
 	for range conns {
 		c := dial(t, s.addr)

@@ -82,7 +82,9 @@ func TestOwner_Denied(t *testing.T) {
 	if err := errors.Join(os.Chmod(filepath.Dir(dir), 0o755), os.Link(binary(t), program)); err != nil {
 		t.Fatal(err)
 	}
-	as := []string{"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", "-c", `shift; exec "$0" "$@"`, program}
+	as := []string{
+		"setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", "-c", `shift; exec "$0" "$@"`, program,
+	}
 	f := func(wants ...string) {
 		t.Helper()
 		s := launchIn(t, as, freeAddr(t), data)

@@ -10,14 +10,16 @@ import (
 	"sierradb/cmd/process"
 )
 
-// TestPackages runs the tests of the packages for other languages, which start servers of their own: lost replies, a server that
-// is killed while a projection reads, and the lines of their READMEs.
+// TestPackages runs the tests of the packages for other languages, which start servers of their own: lost replies, a
+// server that is killed while a projection reads, and the lines of their READMEs.
 func TestPackages(t *testing.T) {
 	for _, pkg := range []struct {
 		name, dir string
 		command   []string
 	}{
-		{"python", "../../../clients/python", []string{os.Getenv("SIERRADB_E2E_PYTHON"), "-m", "pytest", "-q", "-p", "no:cacheprovider"}},
+		{"python", "../../../clients/python", []string{
+			os.Getenv("SIERRADB_E2E_PYTHON"), "-m", "pytest", "-q", "-p", "no:cacheprovider",
+		}},
 		{"typescript", os.Getenv("SIERRADB_E2E_TYPESCRIPT"), []string{"npm", "test"}},
 	} {
 		t.Run(pkg.name, func(t *testing.T) {

@@ -163,7 +163,8 @@ func TestSubscribe_ClosedBehindFullOutput(t *testing.T) {
 		next++
 	}
 	got, cursor, reason, positions := u.closed(t)
-	if got != id || cursor != next || !strings.HasPrefix(reason, "UNAVAILABLE ") || !slices.Equal(positions, []string{fmt.Sprintf("a=%d", next)}) {
+	if got != id || cursor != next || !strings.HasPrefix(reason, "UNAVAILABLE ") ||
+		!slices.Equal(positions, []string{fmt.Sprintf("a=%d", next)}) {
 		t.Errorf("after version %d closed says %s, cursor %d, %q, %v", next-1, got, cursor, reason, positions)
 	}
 	if next == events {

@@ -39,7 +39,8 @@ func TestREADME(t *testing.T) {
 	if len(outputs) != 5 {
 		t.Fatalf("the README has %d commands, this test expects 5", len(outputs))
 	}
-	if !strings.Contains(outputs[2], `"{\"email\":\"alice@example.com\",\"name\":\"Alice\"}"`) || !strings.Contains(outputs[2], `"EmailVerified"`) {
+	if !strings.Contains(outputs[2], `"{\"email\":\"alice@example.com\",\"name\":\"Alice\"}"`) ||
+		!strings.Contains(outputs[2], `"EmailVerified"`) {
 		t.Errorf("%s shows\n%s\nwant both events", lines[2], outputs[2])
 	}
 	if outputs[3] != "(integer) 1" {
@@ -55,7 +56,8 @@ func TestREADME(t *testing.T) {
 	// At a terminal redis-cli shows pushes by itself. The read that finds nothing
 	// gives them the time that a person takes for the next command.
 	pushed := typeWith(t, cli, s, follow+"\nEREAD nobody FROM 0 BLOCK 500\nPING", "--no-raw", "--show-pushes", "yes")
-	if strings.Count(pushed, ") message") != 2 || !strings.HasSuffix(pushed, "PONG") || !strings.Contains(pushed, `"EmailVerified"`) {
+	if strings.Count(pushed, ") message") != 2 || !strings.HasSuffix(pushed, "PONG") ||
+		!strings.Contains(pushed, `"EmailVerified"`) {
 		t.Errorf("%s, and the next command, show\n%s\nwant both events", follow, pushed)
 	}
 	appendTo(t, dial(t, s.addr), "user-123", "third")

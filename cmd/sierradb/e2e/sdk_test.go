@@ -138,7 +138,9 @@ func TestSDK_Balances(t *testing.T) {
 		t.Helper()
 		for i := range n {
 			stream := fmt.Sprint("account-", i%7)
-			_, err := db.Append(t.Context(), client.NewEvent{Stream: stream, Name: "MoneyMoved", Payload: fmt.Appendf(nil, `{"amount":%d}`, i)})
+			_, err := db.Append(t.Context(), client.NewEvent{
+				Stream: stream, Name: "MoneyMoved", Payload: fmt.Appendf(nil, `{"amount":%d}`, i),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -194,13 +196,16 @@ func TestTail(t *testing.T) {
 	tail := func(args ...string) *command {
 		return run(t, binary(t), append([]string{"tail", "--address", s.addr}, args...)...)
 	}
-	if p := tail("--from", "start", "--count", "1", "user-1"); p.code() != 0 || !strings.Contains(p.stdout.String(), " user-1 0 Created first [") {
+	if p := tail("--from", "start", "--count", "1", "user-1"); p.code() != 0 ||
+		!strings.Contains(p.stdout.String(), " user-1 0 Created first [") {
 		t.Errorf("exit code %d, stdout %q", p.code(), p.stdout.String())
 	}
 	p, all := tail("--from", "0", "user-1", "user-2"), tail("--all", "--json", "--from", "start")
 	lines := func(p *command, want ...string) {
 		t.Helper()
-		eventually(t, fmt.Sprintf("%d lines of %s", len(want), p.Cmd), func() bool { return strings.Count(p.stdout.String(), "\n") >= len(want) })
+		eventually(t, fmt.Sprintf("%d lines of %s", len(want), p.Cmd), func() bool {
+			return strings.Count(p.stdout.String(), "\n") >= len(want)
+		})
 		got := strings.Split(p.stdout.String(), "\n")
 		for i := range want {
 			if !strings.Contains(got[i], want[i]) {

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// service is one of the examples beside the clients: writers who want the same streams, and a read model that counts their
-// events in a file.
+// service is one of the examples beside the clients: writers who want the same streams, and a read model that counts
+// their events in a file.
 type service struct {
 	name    string
 	command []string // its first words
@@ -30,16 +30,25 @@ const (
 	serviceKills  = 10     // of the server, and of each read model
 )
 
-// TestServices runs them all against one server. Every 500th reply on their wire is lost with its connection. The server and the
-// read models are killed ten times. In the end each event is stored once, and counted once.
+// TestServices runs them all against one server. Every 500th reply on their wire is lost with its connection. The
+// server and the read models are killed ten times. In the end each event is stored once, and counted once.
 func TestServices(t *testing.T) {
 	skipUnderRace(t)
 	t.Parallel()
-	services := []service{{name: "orders in Go", command: []string{program(t, "sierradb/client/examples/orders")}, write: "take", prefix: "order-"}}
+	services := []service{
+		{name: "orders in Go", command: []string{program(t, "sierradb/client/examples/orders")}, write: "take",
+			prefix: "order-"},
+	}
 	if clientsWanted() {
 		services = append(services,
-			service{name: "carts in Python", command: []string{os.Getenv("SIERRADB_E2E_PYTHON"), "../../../clients/python/examples/carts.py"}, write: "fill", prefix: "cart-", url: true},
-			service{name: "carts in TypeScript", command: []string{"node", os.Getenv("SIERRADB_E2E_TYPESCRIPT") + "/dist/examples/carts.js"}, write: "fill", prefix: "basket-", url: true})
+			service{
+				name: "carts in Python", command: []string{os.Getenv("SIERRADB_E2E_PYTHON"),
+					"../../../clients/python/examples/carts.py"}, write: "fill", prefix: "cart-", url: true,
+			},
+			service{
+				name: "carts in TypeScript", command: []string{"node",
+					os.Getenv("SIERRADB_E2E_TYPESCRIPT") + "/dist/examples/carts.js"}, write: "fill", prefix: "basket-", url: true,
+			})
 	}
 	s := start(t, "")
 	wire := lossyWire(t, s.addr)
@@ -118,8 +127,8 @@ func (s *server) stored(t *testing.T) (n int) {
 	return n
 }
 
-// lossyWire returns an address from where connections lead to a server. Every 500th piece that comes back is lost, and its
-// connection with it: the server has done what was asked, and nobody hears of it.
+// lossyWire returns an address from where connections lead to a server. Every 500th piece that comes back is lost, and
+// its connection with it: the server has done what was asked, and nobody hears of it.
 func lossyWire(t *testing.T, to string) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

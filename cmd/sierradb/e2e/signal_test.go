@@ -140,7 +140,9 @@ func TestSIGTERM_Repeated(t *testing.T) {
 func TestSignals_Outlived(t *testing.T) {
 	s := start(t, "")
 	c := dial(t, s.addr)
-	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGALRM} {
+	for _, sig := range []syscall.Signal{
+		syscall.SIGHUP, syscall.SIGHUP, syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGPIPE, syscall.SIGALRM,
+	} {
 		s.Signal(sig)
 		c.must(t, "EAPPEND", "s", "E")
 	}
@@ -191,14 +193,16 @@ func TestClusterAddressInUse(t *testing.T) {
 		t.Errorf("exit code %d, want 1", code)
 	}
 	log := second.log.String()
-	if !strings.Contains(log, "listen on "+s.addr+": address already in use") || !strings.Contains(log, "choose another with --cluster-address") || strings.Contains(log, "--client-address") {
+	if !strings.Contains(log, "listen on "+s.addr+": address already in use") ||
+		!strings.Contains(log, "choose another with --cluster-address") || strings.Contains(log, "--client-address") {
 		t.Errorf("the second server says\n%s\nwant its address, and --cluster-address as the only advice", log)
 	}
 }
 
 // TestClientPort_Free: a node of a cluster may serve its clients at any free port, and tells the others which.
 func TestClientPort_Free(t *testing.T) {
-	s := launchAt(t, "127.0.0.1:0", filepath.Join(t.TempDir(), "data"), "--node-count", "3", "--cluster-address", "127.0.0.1:0")
+	s := launchAt(t, "127.0.0.1:0", filepath.Join(t.TempDir(), "data"), "--node-count", "3",
+		"--cluster-address", "127.0.0.1:0")
 	s.awaitLog(t, "waiting for the other nodes of a new cluster")
 	s.stop(t)
 }

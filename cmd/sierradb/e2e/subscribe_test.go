@@ -43,7 +43,8 @@ func TestProductSubscriptions(t *testing.T) {
 			appendTo(t, w, "user-123", "60")
 			got := []delivery{u.message(t), u.message(t)}
 			for _, id := range []string{latest, window} {
-				if !slices.ContainsFunc(got, func(d delivery) bool { return d.id == id && d.cursor == 60 && d.version == 60 && d.payload == "60" }) {
+				if !slices.ContainsFunc(got,
+					func(d delivery) bool { return d.id == id && d.cursor == 60 && d.version == 60 && d.payload == "60" }) {
 					t.Errorf("%s: got %v, want version 60", id, got)
 				}
 			}
@@ -91,7 +92,8 @@ func TestProductSubscriptions(t *testing.T) {
 				}
 			}
 			u.silent(t)
-			if v, err := dial(t, s.addr).Do("EACK", "550e8400-e29b-41d4-a716-446655440000", "1000"); err != nil || !strings.HasPrefix(v.Text(), "NOTFOUND ") {
+			if v, err := dial(t, s.addr).Do("EACK", "550e8400-e29b-41d4-a716-446655440000", "1000"); err != nil ||
+				!strings.HasPrefix(v.Text(), "NOTFOUND ") {
 				t.Errorf("EACK of the sample id: %v, %v", v, err)
 			}
 		})

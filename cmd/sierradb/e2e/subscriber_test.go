@@ -97,7 +97,8 @@ func (u *subscriber) subscribe(t *testing.T, n int, args ...string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !isPush(v) || len(v.Elems) != 3 || v.Elems[0].Text() != "subscribe" || v.Elems[1].Text() != id || v.Elems[2].Int != int64(n) {
+	if !isPush(v) || len(v.Elems) != 3 || v.Elems[0].Text() != "subscribe" || v.Elems[1].Text() != id ||
+		v.Elems[2].Int != int64(n) {
 		t.Fatalf("%q: after the reply %s comes %v, want the confirmation of subscription %d", args, id, v, n)
 	}
 	return id
@@ -114,7 +115,8 @@ func (u *subscriber) message(t *testing.T) delivery {
 }
 
 func deliveryFrom(v resp3.Value) (d delivery, err error) {
-	if len(v.Elems) != 4 || v.Elems[0].Text() != "message" || v.Elems[1].Kind != resp3.KindSimple || v.Elems[2].Kind != resp3.KindInt {
+	if len(v.Elems) != 4 || v.Elems[0].Text() != "message" || v.Elems[1].Kind != resp3.KindSimple ||
+		v.Elems[2].Kind != resp3.KindInt {
 		return d, fmt.Errorf("got %v, want a message", v)
 	}
 	d.id, d.cursor = v.Elems[1].Text(), v.Elems[2].Int

@@ -264,7 +264,9 @@ func TestTools_Repair(t *testing.T) {
 	f("a sector of events", change(first, func(b []byte) []byte { clear(b[30_208:30_720]); return b }), false)
 	f("a truncated segment", change(first, func(b []byte) []byte { return b[:30_000] }), false)
 	f("a lost segment", func(dir string) error { return os.Remove(filepath.Join(dir, second)) }, false)
-	f("a lost bucket", func(dir string) error { return os.RemoveAll(filepath.Join(dir, "buckets/00000")) }, false, "--accept-loss")
+	f("a lost bucket", func(dir string) error {
+		return os.RemoveAll(filepath.Join(dir, "buckets/00000"))
+	}, false, "--accept-loss")
 }
 
 // TestTools_JSON: programs can read what the tools found.

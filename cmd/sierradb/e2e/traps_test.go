@@ -101,8 +101,8 @@ func TestTraps(t *testing.T) {
 	}
 }
 
-// TestTraps_Restored: a store that was restored from a backup and went on differently tells a projection that has seen what is
-// gone, instead of skipping as many new events.
+// TestTraps_Restored: a store that was restored from a backup and went on differently tells a projection that has seen
+// what is gone, instead of skipping as many new events.
 func TestTraps_Restored(t *testing.T) {
 	s := start(t, "")
 	c := dial(t, s.addr)

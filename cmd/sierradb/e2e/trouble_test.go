@@ -152,7 +152,9 @@ func TestFewFiles(t *testing.T) {
 	if err != nil || len(segments) < 128 {
 		t.Errorf("there are %d segments, too few for this test (%v)", len(segments), err)
 	}
-	for _, args := range [][]string{{"verify", "--dir", dir}, {"stats", "--dir", dir}, {"backup", "--dir", dir, dir + ".backup"}} {
+	for _, args := range [][]string{
+		{"verify", "--dir", dir}, {"stats", "--dir", dir}, {"backup", "--dir", dir, dir + ".backup"},
+	} {
 		line := append(slices.Clone(fewFiles), binary(t))
 		if out, err := exec.Command(line[0], append(line[1:], args...)...).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", args[0], err, out)
@@ -194,7 +196,8 @@ func TestTrouble_OpenFiles(t *testing.T) {
 	if _, codes := fill(t, c, 1<<10); len(codes) > 0 {
 		t.Errorf("appends with enough descriptors got %v", codes)
 	}
-	reportFault(t, "too many open files", "nothing; appends get `UNAVAILABLE`", "raise `ulimit -n`, start again", "nothing", took)
+	reportFault(t, "too many open files", "nothing; appends get `UNAVAILABLE`",
+		"raise `ulimit -n`, start again", "nothing", took)
 	s.stop(t)
 }
 
@@ -251,7 +254,8 @@ func TestTrouble_ReadOnly(t *testing.T) {
 	if n := countEvents(t, c); n != int64(acked+1+defaultPartitions-refused) {
 		t.Errorf("%d events are stored, want %d", n, acked+1+defaultPartitions-refused)
 	}
-	reportFault(t, "failed write", fmt.Sprintf("nothing; appends to %d of %d partitions get `READONLY`", refused, defaultPartitions), "start it again", "nothing", took)
+	reportFault(t, "failed write", fmt.Sprintf("nothing; appends to %d of %d partitions get `READONLY`",
+		refused, defaultPartitions), "start it again", "nothing", took)
 	s.stop(t)
 }
 

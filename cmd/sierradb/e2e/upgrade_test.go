@@ -18,8 +18,8 @@ import (
 // directories that every later one must open.
 const oldRelease = "4894c51"
 
-// TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, and appends and
-// reads all the time.
+// TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, and
+// appends and reads all the time.
 func TestUpgrade(t *testing.T) {
 	if os.Getenv("SIERRADB_UPGRADE") == "" {
 		t.Skip("builds an old release and takes a minute: set SIERRADB_UPGRADE=1, as CI does")
@@ -67,8 +67,8 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// buildOld builds the old release from the history of this repository. It returns a command that runs it with the arguments of
-// the command line that follows, whose program it leaves out.
+// buildOld builds the old release from the history of this repository. It returns a command that runs it with the
+// arguments of the command line that follows, whose program it leaves out.
 func buildOld(t *testing.T) []string {
 	t.Helper()
 	dir := t.TempDir()
@@ -108,7 +108,9 @@ func startAppends(t *testing.T, c *cluster) *appends {
 			for n := 0; ctx.Err() == nil; n++ {
 				began := time.Now()
 				// The client repeats what has failed, for 30 seconds.
-				a, err := db.Append(context.Background(), client.NewEvent{Stream: fmt.Sprint("upgrade-", i), Name: "Appended", Payload: fmt.Append(nil, n)})
+				a, err := db.Append(context.Background(), client.NewEvent{
+					Stream: fmt.Sprint("upgrade-", i), Name: "Appended", Payload: fmt.Append(nil, n),
+				})
 				if err != nil || a.Version != uint64(n) {
 					t.Errorf("event %d of stream %d is appended as version %d: %v", n, i, a.Version, err)
 					return

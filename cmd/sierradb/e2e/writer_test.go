@@ -94,7 +94,8 @@ func expected(r *record) string {
 // acknowledge notes what the reply to an append says.
 func acknowledge(records []*record, v resp3.Value) error {
 	if v.IsError() {
-		return fmt.Errorf("append of event %s as version %d of %s: %v", records[0].id, records[0].version, records[0].stream, v)
+		return fmt.Errorf("append of event %s as version %d of %s: %v",
+			records[0].id, records[0].version, records[0].stream, v)
 	}
 	partition, ok := v.Get("partition_id")
 	sequence, single := v.Get("partition_sequence")
