@@ -168,9 +168,17 @@ func TestTrouble_OpenFiles(t *testing.T) {
 	few := []string{"sh", "-c", `ulimit -n 48 && exec "$0" "$@"`}
 	config := writeConfig(t, smallSegments+"[bucket]\ncount = 16\n")
 	dir := filepath.Join(t.TempDir(), "data")
-	s := launchIn(t, few, freeAddr(t), dir, "--config", config)
+	// There are enough descriptors for the buckets and the first client. Other clients take the rest.
+	s := launchIn(t, []string{"sh", "-c", `ulimit -n 80 && exec "$0" "$@"`}, freeAddr(t), dir, "--config", config)
 	s.await(t)
-	acked, codes := fill(t, dial(t, s.addr), 1<<16)
+	first := dial(t, s.addr)
+	first.must(t, "PING")
+	for {
+		if v, err := dial(t, s.addr).Do("PING"); err != nil || v.IsError() {
+			break
+		}
+	}
+	acked, codes := fill(t, first, 1<<16)
 	if len(codes) != 1 || codes["UNAVAILABLE"] == 0 {
 		t.Errorf("appends without a descriptor got %v, want UNAVAILABLE alone", codes)
 	}
