@@ -14,13 +14,16 @@ func Markdown(set *Set) string {
 		"This page is generated from the commands' Specs by `go test ./commands -run TestDocs -update`.\n\n" +
 		wrap("Command names and keywords are case-insensitive. Options may come in any order, each at most once. "+
 			"A UUID may be written with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal, "+
-			"with or without a leading +.") +
+			"with or without a leading +. In a usage line, brackets mark what is optional, and ... what may be repeated.") +
 		"\n\n" +
 		markdownReplies)
 	b.WriteString("## What several commands share\n\n")
 	for _, part := range shared {
 		fmt.Fprintf(&b, "### %s\n\n", part.title)
 		for _, note := range part.notes {
+			if note == returnsSubscription {
+				note = "**Reply:** " + note
+			}
 			if len(part.notes) > 1 {
 				note = "- " + note
 			}
@@ -57,27 +60,21 @@ In both protocols, the names in a map come in the order given below. Payload and
 
 To read replies in a terminal, run redis-cli with -3 (RESP3) and, if you like, --json:
 
-` + "```" + `
-$ redis-cli -p 9090 -3 --json ESCAN orders - + COUNT 1
-{"has_more":false,"events":[{"event_id":"01a203e9-c6ed-7062-b05f-faeff8de93e2", ... "payload":"{\"n\":1}"}]}
-` + "```" + `
+    $ redis-cli -p 9090 -3 --json ESCAN orders - + COUNT 1
+    {"has_more":false,"events":[{"event_id":"01a203e9-c6ed-7062-b05f-faeff8de93e2", ... "payload":"{\"n\":1}"}]}
 
 When its output is a pipe, redis-cli without ` + "`--json`" + ` prints both null and the empty string as an empty line. They
 mean different things: EGET returns null for an unknown id, and ESVER for a stream without events (the first event has
 version 0). A scan that finds nothing returns a map with an empty list. An event without a payload has an empty
 payload.
 
-**Pipelines** send several commands at once and then read the replies in order. They don't need MULTI, after which
-nothing is run. Some client libraries add it by default and have an option to turn it off, such as
-` + "`pipeline(transaction=False)`" + ` in redis-py. The appends in a pipeline are separate transactions, each with its own
-reply; EMAPPEND appends several events in one transaction.
+**Pipelines** send several commands at once and then read the replies in order. Their appends are separate
+transactions, and they must not begin with [MULTI](#multi), which some libraries add by default. Keep a pipeline below
+10,000 commands if the client writes all of it before it reads: the server takes no more commands while too many
+replies wait unread, and both would wait until a time-out.
 
-Keep a pipeline below 10,000 commands if the client writes all of it before it reads: the server takes no more
-commands while too many replies wait unread, and both would wait until a time-out.
-
-**Give each event an EVENT_ID.** Many client libraries send a command again when its reply is lost: redis-py 8 does so
-ten times, ioredis without end. An event without an id is then stored each time. [clients.md](clients.md) says what
-each library does.
+**Give each event an EVENT_ID.** [Many client libraries](clients.md#redis-libraries) send a command again when its
+reply is lost. An event without an id is then stored each time.
 
 `
 
@@ -94,7 +91,10 @@ var shared = []struct {
 }
 
 func (s *Spec) markdown(b *strings.Builder) {
-	fmt.Fprintf(b, "### %s\n\n%s\n\n```\n%s\n```\n\n", s.Name, wrap(s.Summary), s.usageLine())
+	fmt.Fprintf(b, "### %s\n\n%s\n\n", s.Name, wrap(s.Summary))
+	if s.Usage != "" {
+		fmt.Fprintf(b, "    %s\n\n", s.usageLine())
+	}
 	if len(s.Args) > 0 {
 		markdownArgs(b, s.Args, "")
 		b.WriteString("\n")
@@ -117,21 +117,31 @@ func (s *Spec) markdown(b *strings.Builder) {
 	for _, note := range notes {
 		b.WriteString(wrap(note) + "\n\n")
 	}
-	b.WriteString(wrap("- **Returns** "+returns) + "\n")
 	if len(more) > 0 {
-		b.WriteString(wrap("- **See** "+strings.Join(more, ", ")) + "\n")
+		returns += " See " + strings.Join(more, ", ") + "."
 	}
 	codes := make([]string, len(s.Errors))
 	for i, c := range s.Errors {
 		codes[i] = string(c)
 	}
-	b.WriteString(wrap("- **Errors** "+strings.Join(codes, ", ")) + "\n\n")
-	if examples := strings.Join(s.Examples, "\n"); examples != s.usageLine() {
-		fmt.Fprintf(b, "```\n%s\n```\n\n", examples)
-	}
+	outcome := "**Returns:** " + returns + " **Errors:** " + strings.Join(codes, ", ") + "."
+	b.WriteString(wrap(outcome) + markdownExamples(s) + "\n\n")
 }
 
-// wrap breaks a paragraph, or an item of a list, into lines of at most 118 bytes.
+// markdownExamples continues a paragraph with a line of examples, or with a block if they are too long for a line.
+func markdownExamples(s *Spec) string {
+	if len(s.Examples) == 0 || s.Usage == "" {
+		return ""
+	}
+	if line := "**Example:** `" + strings.Join(s.Examples, "` or `") + "`"; len(line) <= markdownWidth {
+		return "\n" + line
+	}
+	return "\n\n    " + strings.Join(s.Examples, "\n    ")
+}
+
+const markdownWidth = 118
+
+// wrap breaks a paragraph, or an item of a list, into lines of at most markdownWidth bytes.
 func wrap(text string) string {
 	item := strings.TrimLeft(text, " ")
 	lead := text[:len(text)-len(item)]
@@ -143,7 +153,7 @@ func wrap(text string) string {
 	b.WriteString(lead)
 	length := len(lead)
 	for i, word := range strings.Fields(item) {
-		if i > 0 && length+1+len(word) > 118 && len(word) > 1 { // a lone - or + would begin a list
+		if i > 0 && length+1+len(word) > markdownWidth && len(word) > 1 { // a lone - or + would begin a list
 			b.WriteString("\n" + hang)
 			length = len(hang)
 		} else if i > 0 {
@@ -162,10 +172,8 @@ func (s *Spec) usageLine() string { return strings.TrimSpace(s.Name + " " + s.Us
 func markdownArgs(b *strings.Builder, args []Arg, indent string) {
 	for i := range args {
 		a := &args[i]
-		line := fmt.Sprintf("%s- `%s`: %s", indent, strings.TrimSpace(a.Token+" "+a.Name), a.About)
-		if marks := argFlags(a); len(marks) > 0 {
-			line += fmt.Sprintf(" (%s)", strings.Join(marks, ", "))
-		}
+		about := strings.ReplaceAll(a.About, "<", `\<`) // Markdown would take <version> for a tag and hide it.
+		line := fmt.Sprintf("%s- `%s`: %s", indent, strings.TrimSpace(a.Token+" "+a.Name), about)
 		b.WriteString(wrap(line) + "\n")
 		markdownArgs(b, a.Args, indent+"  ")
 	}
