@@ -48,18 +48,21 @@ const (
 	forget
 	// The disk of node a is full for appends (n%3 = 1), or for all that is written (2), or has space again (0).
 	fillDisk
+	// As forget, and of raft.state only the slot of the term before is left. It is never drawn: the node is safe only
+	// if it hears its leader before it is asked for a vote.
+	forgetTerm
 	actionCount
 )
 
 var actionNames = [actionCount]string{
 	"deliver", "overtake", "repeat", "drop", "dropAll", "synced", "tick", "appends", "reads", "cutLink", "isolate",
 	"heal", "kill", "powerOff", "settleAll", "settle", "elect", "reconnect", "transfer", "retry", "syncFails",
-	"campaign", "peerLost", "handOver", "loseDisk", "forget", "fillDisk",
+	"campaign", "peerLost", "handOver", "loseDisk", "forget", "fillDisk", "forgetTerm",
 }
 
 // actionWeights say how often a step is drawn. Those that let the cluster make progress are frequent.
 var actionWeights = [actionCount]int{
-	30, 4, 4, 4, 3, 14, 8, 16, 6, 1, 3, 4, 2, 2, 10, 6, 6, 1, 3, 3, 2, 2, 3, 1, 1, 2, 3,
+	30, 4, 4, 4, 3, 14, 8, 16, 6, 1, 3, 4, 2, 2, 10, 6, 6, 1, 3, 3, 2, 2, 3, 1, 1, 2, 3, 0,
 }
 
 type step struct {
@@ -140,6 +143,10 @@ func (c *cluster) do(s step) {
 	case loseDisk:
 		c.loseDisk(s.a)
 	case forget:
+		c.forget(s.a, s.n+1, s.b == s.a)
+	case forgetTerm:
+		st := &c.nodes[s.a].durable.state
+		st.Term, st.Vote = st.Term-1, 0
 		c.forget(s.a, s.n+1, s.b == s.a)
 	case fillDisk:
 		if c.limits.grows {

@@ -66,6 +66,12 @@ var scenarios = []struct {
 			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forget, 1, 0, 0},
 			{kill, 1, 0, 0}, {isolate, 0, 0, 0}, {elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0},
 		}},
+	{"counted-on-what-is-lost", "the same, and it forgets the term too, so that only a heartbeat tells it", "fork",
+		[]step{
+			{elect, 1, 0, 0}, {elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0},
+			{forgetTerm, 1, 0, 0}, {settleAll, 0, 0, 0}, {tick, 0, 0, 0}, {settleAll, 0, 0, 0}, {isolate, 0, 0, 0},
+			{elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0},
+		}},
 	{"refused-too-early", "a leader refuses an append whose forerunner is lost with it, and lands behind others then",
 		"order",
 		[]step{
