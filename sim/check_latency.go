@@ -5,7 +5,6 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/netsim"
-	"sierradb/node/replica"
 	"sierradb/sim/plan"
 )
 
@@ -93,14 +92,9 @@ func latencyMax(k *plan.Knobs, events, posted int) actor.Instant {
 	return linksMax(k) + 3*bound
 }
 
-// pieceMax bounds how long a piece of a scan takes: its replica is asked for positions, and in a
-// cluster the leader for a read index.
+// pieceMax bounds how long a further piece of a scan takes: its replica is asked for positions, and no other node.
 func pieceMax(k *plan.Knobs) actor.Instant {
-	t := 2*lateFactor(k)*k.TellMax + 2*lateFactor(k)*k.TurnMax
-	if k.NodeCount() > 1 {
-		t += 4 * (k.LinkDelayMax + lateFactor(k)*k.TurnMax)
-	}
-	return t
+	return 2*lateFactor(k)*k.TellMax + 2*lateFactor(k)*k.TurnMax
 }
 
 // linksMax bounds how long a request of a cluster may be on its way between nodes: to the leader,
@@ -167,12 +161,6 @@ func (w *World) checkWait(req *Request) *Violation {
 		for _, p := range w.model.partitions {
 			events += len(p.records)
 		}
-	}
-	if w.knobs.LinkDropOneIn > 0 { // each piece of a scan may lose its read index
-		most += actor.Instant(events+1) / 2 * readIndexTicks * tick
-	}
-	if w.linksBrokenUntil > cn.oldest { // each piece of a scan needs a read index, which takes two round trips
-		most += actor.Instant(events+1) * 2 * replica.RoundTripMax
 	}
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))

@@ -17,7 +17,8 @@ import (
 
 // Lookup asks where committed events are. The replica answers with positions, and
 // the asker reads the events itself, since applied frames never change (rule S20).
-// The block goes to the replica and comes back.
+// The block goes to the replica and comes back. A scan sends it again for each further piece, with the last answer
+// still in it; any other question begins with a block that holds no answer.
 type Lookup struct {
 	Owner any // the asker's own, untouched
 	event.Selection
@@ -42,6 +43,22 @@ type readBatch struct {
 	requests []request
 	known    bool   // Raft has answered
 	index    uint64 // if known: what must be applied
+}
+
+// stepLookup lets a lookup wait for a read index. A scan needs only one: all that it shows was applied here when its
+// first piece was answered.
+func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup) {
+	q := request{from: from, lookup: l, deadline: env.Now + r.o.Timeout}
+	if l.continuesScan() && r.halted == "" {
+		r.answerLookup(env, q)
+		return
+	}
+	r.pendingReads = append(r.pendingReads, q)
+}
+
+// continuesScan says whether the block asks for no events but those that its last answer knew of.
+func (l *Lookup) continuesScan() bool {
+	return (l.Kind == event.ScanStream || l.Kind == event.ScanPartition) && l.Found && l.To <= l.Last
 }
 
 func (r *Replica) canRequestReadIndex() bool { return len(r.pendingReads) > 0 && r.canReadIndex() }
@@ -199,6 +216,7 @@ func (r *Replica) serveBatch(env *actor.Env, requests []request) {
 			r.replyAppend(env, q, q.append.Err)
 			continue
 		}
+		r.unservedReads.since = 0
 		if q.lookup.Kind == event.ListStreams {
 			r.listings = append(r.listings, q)
 			continue
@@ -216,7 +234,6 @@ func (r *Replica) refuseReads(env *actor.Env, requests []request, why error) {
 }
 
 func (r *Replica) answerLookup(env *actor.Env, q request) {
-	r.unservedReads.since = 0
 	r.lookUp(env, q.from, q.lookup)
 	if err := cmp.Or(q.lookup.Err, q.lookup.EndLost); errors.Is(err, event.ErrDamaged) {
 		r.damageFound(env, err)

@@ -309,9 +309,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	case event.AppendRequest:
 		r.stepAppend(env, ev.From, ev.Body.(*event.Append))
 	case LookupRequest:
-		r.pendingReads = append(r.pendingReads, request{
-			from: ev.From, lookup: ev.Body.(*Lookup), deadline: env.Now + r.o.Timeout,
-		})
+		r.stepLookup(env, ev.From, ev.Body.(*Lookup))
 	case SurveyRequest:
 		r.stepSurvey(env, ev.From, ev.Body.(*Survey))
 	case feed.FetchRequest:

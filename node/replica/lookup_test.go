@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"math"
+	"testing"
+
+	"sierradb/core/event"
+)
+
+// TestLookup_LaterPieces: a scan asks the leader once. Whatever could see newer events has to ask again.
+func TestLookup_LaterPieces(t *testing.T) {
+	for _, next := range []struct {
+		name   string
+		kind   event.QueryKind
+		to     uint64
+		atOnce bool
+	}{
+		{"up to the end that it was told", event.ScanPartition, 2, true},
+		{"beyond that end", event.ScanPartition, 3, false},
+		{"the end itself", event.LastSequence, 0, false},
+	} {
+		t.Run(next.name, func(t *testing.T) {
+			c := newTestCluster(t)
+			c.elect(0)
+			for c.steps = range 3 {
+				c.append(0, "s", event.Expected{}, false)
+			}
+			c.settle(-1)
+			l := &Lookup{Selection: event.Selection{Kind: event.ScanPartition, Partition: 1, To: math.MaxInt64, Limit: 1}}
+			answeredAtOnce := func() bool {
+				o := &operation{client: 1, lookup: l}
+				c.ops = nil // an operation is known by its block, which is the same each time
+				c.send(o)
+				return o.done
+			}
+			if answeredAtOnce() {
+				t.Fatal("the first piece is answered without the leader")
+			}
+			c.settle(-1)
+			l.Kind, l.From, l.To = next.kind, 1, next.to
+			if got := answeredAtOnce(); got != next.atOnce || l.Err != nil {
+				t.Errorf("answered without the leader: %t, %v; want %t", got, l.Err, next.atOnce)
+			}
+		})
+	}
+}
