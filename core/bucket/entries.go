@@ -112,6 +112,10 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 			hi = min(hi, first)
 		}
 	}
+	atOnce := int64(readMax)
+	if b.opts.Hooks.Buggify("bucket/small-reads") {
+		atOnce = 512
+	}
 	had := len(dst)
 	for i := lo; i < hi && b.holeAt(i) == nil; {
 		s := b.segs[b.segmentOf(i)]
@@ -122,7 +126,7 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 			}
 			from := len(dst)
 			// The last frame may not fit.
-			dst, _ = s.reader.ReadFrames(dst, off, min(maxBytes, readMax, s.end-off), i, min(hi, s.known)-1)
+			dst, _ = s.reader.ReadFrames(dst, off, min(maxBytes, atOnce, s.end-off), i, min(hi, s.known)-1)
 			if len(dst) == from {
 				break
 			}
@@ -133,7 +137,7 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 			b.behind, i, maxBytes = at, at.entry, maxBytes-(at.off-off)
 			continue
 		}
-		next, size := s.run(i, hi, min(maxBytes, readMax))
+		next, size := s.run(i, hi, min(maxBytes, atOnce))
 		if next == i {
 			break
 		}

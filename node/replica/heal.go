@@ -83,6 +83,9 @@ func (r *Replica) askForEntries(env *actor.Env) {
 	size := uint32(1)
 	if h.mended > 0 && h.entry == h.last+1 {
 		size = wire.EntriesBytesMax
+		if env.Hooks.Buggify("replica/heal-in-pieces") {
+			size = fewBytes
+		}
 	}
 	env.Send(actor.Send{Node: h.asked, To: env.Self, Body: wire.AskEntries{First: h.entry, Bytes: size}.Encode()})
 }

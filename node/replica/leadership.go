@@ -103,9 +103,9 @@ func (r *Replica) stepCampaign(env *actor.Env) {
 }
 
 // stepHandOver prepares for the end of the node: another replica shall lead.
-func (r *Replica) stepHandOver() {
+func (r *Replica) stepHandOver(env *actor.Env) {
 	r.leadership.leaving = true
-	r.moveLeadership()
+	r.moveLeadership(env)
 }
 
 // tickLeadership counts, and acts on, the time with and without a leader.
@@ -120,7 +120,7 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 		}
 		r.measureLags(env.Now)
 		if l.leading++; l.leading%moveTicks == 0 || r.isUnfit() && l.leading%shortageTicks == 0 {
-			r.moveLeadership()
+			r.moveLeadership(env)
 		}
 	case r.leader == 0:
 		l.leading, l.short = 0, 0
@@ -162,18 +162,22 @@ func (r *Replica) isImpaired() bool {
 
 // moveLeadership hands the leadership to a replica that should have it: one for each bucket in
 // turn, so that the nodes share the work, or any other if this one is unfit.
-func (r *Replica) moveLeadership() {
+func (r *Replica) moveLeadership(env *actor.Env) {
 	if !r.isLeader || r.group.alone() {
 		return
 	}
 	unfit := r.isUnfit()
 	preferred := r.preferredLeader()
+	behind := uint64(moveBehind)
+	if preferred != r.group.self && env.Hooks.Buggify("replica/move-when-level") {
+		behind = 0
+	}
 	best, match := uint64(0), uint64(0)
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == r.group.self || p.IsLearner || !p.RecentActive || p.State != tracker.StateReplicate || r.hasDeclined(id) {
 			return
 		}
-		if unfit && (best == 0 || p.Match > match) || !unfit && id == preferred && p.Match+moveBehind >= r.lastIndex {
+		if unfit && (best == 0 || p.Match > match) || !unfit && id == preferred && p.Match+behind >= r.lastIndex {
 			best, match = id, p.Match
 		}
 	})

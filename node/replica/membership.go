@@ -105,7 +105,7 @@ func (r *Replica) promoteLearners(env *actor.Env) {
 	var replaced, added []*pb.ConfChangeSingle
 	for _, id := range r.group.conf.Learners {
 		node, _ := r.group.nodeOf(id)
-		if !r.hasCaughtUp(id) {
+		if !r.hasCaughtUp(env, id) {
 			continue
 		}
 		vote := &pb.ConfChangeSingle{Type: pb.ConfChangeAddNode.Enum(), NodeId: ptr(id)}
@@ -126,11 +126,15 @@ func (r *Replica) promoteLearners(env *actor.Env) {
 }
 
 // hasCaughtUp says whether a member has nearly the whole log.
-func (r *Replica) hasCaughtUp(member uint64) (ok bool) {
+func (r *Replica) hasCaughtUp(env *actor.Env, member uint64) (ok bool) {
+	behind := uint64(joinBehind)
+	if env.Hooks.Buggify("replica/join-when-level") {
+		behind = 0
+	}
 	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id == member {
 			// Under load, more than that is always on its way.
-			ok = p.RecentActive && p.State == tracker.StateReplicate && p.Match+joinBehind >= r.lastAtTick
+			ok = p.RecentActive && p.State == tracker.StateReplicate && p.Match+behind >= r.lastAtTick
 		}
 	})
 	return ok

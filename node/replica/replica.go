@@ -270,6 +270,7 @@ func ID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Replica, N: uin
 func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
+		r.storage.hooks = env.Hooks
 		if step := r.log.Scrub(); step != nil {
 			env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: scrubRequest, Body: scrub(step)})
 		}
@@ -305,7 +306,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	case actor.Undelivered:
 		r.reportUnreachable(uint32(ev.Token))
 	case HandOver:
-		r.stepHandOver()
+		r.stepHandOver(env)
 	case event.AppendRequest:
 		r.stepAppend(env, ev.From, ev.Body.(*event.Append))
 	case LookupRequest:

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"sierradb/core/actor"
 	"sierradb/core/segment"
 )
 
@@ -14,6 +15,7 @@ import (
 // memory, so that applying never reads the disk (rule S7).
 type storage struct {
 	log       Log
+	hooks     actor.Hooks
 	unapplied []*pb.Entry   // entries above the applied index that were written, in order
 	commit    uint64        // what Raft takes for committed when it starts
 	conf      *pb.ConfState // as of the applied index when Raft starts
@@ -25,7 +27,7 @@ type storage struct {
 var _ raft.Storage = (*storage)(nil)
 
 func newStorage(log Log, commit uint64, conf *pb.ConfState) *storage {
-	s := &storage{log: log, commit: commit, conf: conf}
+	s := &storage{log: log, hooks: actor.NoHooks{}, commit: commit, conf: conf}
 	for _, e := range log.Unapplied() {
 		s.unapplied = append(s.unapplied, toRaft(e))
 	}
@@ -102,6 +104,10 @@ func (s *storage) Term(i uint64) (uint64, error) {
 }
 
 func (s *storage) Entries(lo, hi, sizeMax uint64) ([]*pb.Entry, error) {
+	// To Raft this looks as if applyBatch, readMax or the size of a message were reached.
+	if hi-lo > 1 && s.hooks.Buggify("replica/few-entries") {
+		sizeMax = min(sizeMax, fewBytes)
+	}
 	if len(s.unapplied) > 0 && lo >= s.unapplied[0].GetIndex() {
 		base := s.unapplied[0].GetIndex()
 		view := s.unapplied[lo-base : hi-base : hi-base]
@@ -129,6 +135,9 @@ func (s *storage) Entries(lo, hi, sizeMax uint64) ([]*pb.Entry, error) {
 // readMax is the most bytes that are read at once for a member that lags behind: the leader must
 // not be busy with it for long.
 const readMax = 4 << 20
+
+// fewBytes takes the place of limits that the short logs of the simulator would never reach.
+const fewBytes = 512
 
 func (s *storage) Snapshot() (*pb.Snapshot, error) {
 	return nil, raft.ErrSnapshotTemporarilyUnavailable
