@@ -10,7 +10,8 @@ import (
 // and that nothing was done.
 
 const (
-	// deposedMax is how long a leader may take to notice that it reaches no majority.
+	// deposedMax is how long a leader may take to notice that it reaches no majority. It counts from the last
+	// message that arrives, which may be a stray copy, seconds after the cut.
 	deposedMax = 3 * actor.Second
 	// cutOffMax is how long a node without a leader may keep what it has sent to nobody.
 	cutOffMax = 4 * actor.Second
@@ -21,7 +22,7 @@ func (w *World) askCutOff(m *machine, bucket int) bool {
 	if w.knobs.AppendTimeout <= cutOffMax {
 		return true // it gives up as soon for another reason
 	}
-	w.pass(deposedMax)
+	w.pass(max(0, m.hearsUntil+deposedMax-w.sched.Now()))
 	c := newClient(w, len(w.clients))
 	w.clients = append(w.clients, c)
 	c.queueOnly, c.toMake, c.resubscribe = true, 0, nil

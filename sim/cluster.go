@@ -54,7 +54,11 @@ func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Proce
 	if len(at) == 0 {
 		w.counters.Add("messages between nodes lost", 1)
 	}
-	return w.machines[m.Node].process, at
+	to := w.machines[m.Node]
+	for _, t := range at {
+		to.hearsUntil = max(to.hearsUntil, t)
+	}
+	return to.process, at
 }
 
 // chooseMachine chooses where a client connects: it stays with its node while that is up, but

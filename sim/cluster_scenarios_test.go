@@ -157,3 +157,25 @@ func TestCluster_Scenarios(t *testing.T) {
 		})
 	}
 }
+
+// TestCluster_CutOffHearsLateCopies: a leader can't know that it is cut off while copies of old answers still arrive.
+// From the last of them on it has no more time than any other.
+func TestCluster_CutOffHearsLateCopies(t *testing.T) {
+	p := NewClusterPlan(1, 3)
+	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
+	p.Knobs.Buckets, p.Knobs.AppendTimeout, p.Knobs.LinkDropOneIn = 1, 10*actor.Second, 0
+	w := newWorld(p, options(t))
+	for _, m := range w.machines {
+		m.boot()
+	}
+	w.awaitLeaders()
+	w.begun = true
+	w.pass(10 * actor.Second) // the leadership comes to rest at the preferred node
+	leader := w.leaderOf(0)
+	w.net.Echo(leader.index, w.sched.Now()+deposedMax, deposedMax)
+	w.pass(deposedMax)
+	w.cutOff(leader)
+	if !w.askCutOff(leader, 0) {
+		t.Fatal(w.violation)
+	}
+}

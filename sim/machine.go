@@ -37,6 +37,7 @@ type machine struct {
 	startedAt   actor.Instant // when this life began to serve
 	downSince   actor.Instant // when the last life ended
 	goneUntil   actor.Instant // the node does not start before
+	hearsUntil  actor.Instant // when the last message arrives that other nodes have sent so far
 	repairs     int           // starts in a row that found damage
 	behind      bool          // it lacks entries that nobody can send
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
