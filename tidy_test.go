@@ -14,17 +14,17 @@ const module = "sierradb"
 // layers defines the import rules: a package may import only packages of lower layers. An entry
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
-	0: {"vfs", "core/actor", "core/route", "commands/resp3"},
+	0: {"vfs", "core/actor", "core/route", "core/access", "commands/resp3"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest"},
 	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
-		"client/examples/..."},
+		"client/examples/...", "node/console"},
 	4:  {"core", "commands", "node/replica"},
 	5:  {"sim/coverage", "node/formation", "core/inspect", "core/storetest", "cmd/bench/bulk", "cmd/process"},
 	6:  {"core/backup", "core/repair"},
 	7:  {"node"},
 	8:  {"node/tcp", "node/peer", "node/discovery", "sim/mutants"},
-	9:  {"sim", "sim/shrink", "sim/crashenum", "client/clienttest"},
+	9:  {"sim", "sim/shrink", "sim/crashenum", "client/clienttest", "node/web"},
 	10: {"cmd/..."},
 }
 
@@ -68,6 +68,7 @@ var dependencies = []dependency{
 	{path: "github.com/spf13/pflag", folders: []string{"cmd/..."}},
 	{path: "github.com/pelletier/go-toml/v2", folders: []string{"cmd/sierradb"}},
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb"}},
+	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
 	{path: "golang.org/x/sys", folders: []string{"vfs"}},
 	{path: "pgregory.net/rapid", folders: []string{"sim/...", "core/machinetest", "vfs/vfstest"}, tests: true},
 	{path: "github.com/anishathalye/porcupine", folders: []string{"sim/..."}, tests: true},

@@ -30,12 +30,26 @@ const MembersMax = 7
 // NewFounding makes a founding for a cluster of n nodes. Raft ids are random, so that none is
 // ever used again.
 func NewFounding(r *actor.Rand, n int) *Founding {
-	f := &Founding{Cluster: newUUID(r), Salt: r.Uint64()}
+	f := &Founding{Cluster: newCluster(r), Salt: r.Uint64()}
 	for i := range n {
 		f.Members = append(f.Members, event.Member{ID: NewRaftID(r), Node: uint32(i)})
 	}
 	return f
 }
+
+// newCluster returns the id of a new cluster, which is protected.
+func newCluster(r *actor.Rand) uuid.UUID {
+	id := newUUID(r)
+	id[6] = id[6]&0x0f | protectedVersion<<4
+	return id
+}
+
+// protectedVersion is the version of UUIDs that RFC 9562 leaves to applications.
+const protectedVersion = 8
+
+// IsProtected reports whether a cluster refuses clients with public addresses while it has no users. The mark is part
+// of its id, so all nodes that join get it, and programs that know nothing of it keep it.
+func IsProtected(cluster uuid.UUID) bool { return cluster.Version() == protectedVersion }
 
 // NewRaftID returns a random Raft id.
 func NewRaftID(r *actor.Rand) uint64 { return 1 + r.Uint64n(raftIDMax) }

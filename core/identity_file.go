@@ -221,7 +221,7 @@ func (f *identityFile) create(o Options) error {
 		o.SegmentSize = DefaultSegmentSize
 	}
 	id := identity{
-		seq: 1, cluster: newUUID(o.Rand), node: newUUID(o.Rand), salt: o.Rand.Uint64(),
+		seq: 1, cluster: newCluster(o.Rand), node: newUUID(o.Rand), salt: o.Rand.Uint64(),
 		buckets: o.Buckets, partitions: o.Partitions, segmentSize: o.SegmentSize,
 	}
 	if o.ID != uuid.Nil {

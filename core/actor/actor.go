@@ -177,6 +177,7 @@ type Effects struct {
 	Consumed int    // sessions only: input bytes processed; the runner reads more once enough are
 	Hangup   bool   // sessions only: close the connection once Output has been written
 	Abort    bool   // sessions only: close the connection now and drop what has not been written
+	LoggedIn bool   // sessions only: the client has shown who it is, and may stay
 	Timers   []Timer
 	Halt     string // not empty: stop the whole node at once, for this reason
 }

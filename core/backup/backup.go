@@ -142,8 +142,9 @@ func (c *Copy) alone() (core.Identity, error) {
 	id := c.Identity
 	id.Node = c.o.Node
 	// If a node of the lost cluster comes back, it is a stranger. But positions that consumers have stored must go on
-	// being valid, and name the cluster by its first bytes: see [event.ClusterOf].
-	copy(id.Cluster[4:], c.o.Node[4:])
+	// being valid, and name the cluster by its first bytes: see [event.ClusterOf]. Its version stays, too: see
+	// [core.IsProtected].
+	copy(id.Cluster[7:], c.o.Node[7:])
 	if !c.grown && !id.HasPeers() {
 		return id.Alone(id.RestoredAt()), nil
 	}

@@ -54,6 +54,7 @@ type Pull struct {
 	Latest  bool     // begin behind the last event, whatever At says
 	At      Position // without places: at the beginning
 	Next    Position // the answer: behind the last event that was delivered
+	Numbers []uint64 // the same by source: the version or sequence that comes next; read-only
 }
 
 // ErrWrongPosition is returned for a position that is not one of this store's history.

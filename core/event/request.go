@@ -42,6 +42,8 @@ const (
 	ListStreams                        // the streams whose ids begin with Prefix, in order, behind Stream
 	SurveyBuckets                      // the states of all buckets on this node
 	SurveyCluster                      // the same, and what this node knows of the others
+	ListClients                        // the connections of this node, and how far consumers are behind
+	KillClients                        // close the connections that Query.Kill selects
 )
 
 // Selection says which events are wanted.
@@ -70,6 +72,7 @@ type Query struct {
 	Timeout      actor.Instant // with Wait: the longest time to wait; 0 is no limit
 	Subscription *Subscription // for Subscribe
 	Pull         *Pull         // for PullEvents
+	Kill         *ClientFilter // for KillClients
 
 	Err     error
 	Found   bool          // GetEvent, LastVersion, LastSequence: it exists
@@ -78,6 +81,7 @@ type Query struct {
 	Buckets []BucketState // surveys: a state for each bucket
 	Memory  MemoryState   // surveys
 	Cluster *Cluster      // SurveyCluster
+	Clients []Client      // ListClients, KillClients: by ID; read-only
 }
 
 // Sink receives the events of a query one at a time. An event and everything it points to are

@@ -1,6 +1,10 @@
 package event
 
 import (
+	"errors"
+	"fmt"
+	"slices"
+
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
@@ -25,6 +29,21 @@ type BucketState struct {
 	AppendsWait, ReadsWait actor.Instant
 	Damaged                int // partitions that take no appends, because events of theirs may be lost
 	Leadership
+}
+
+// Name is the state in a word, as INFO, ECLUSTER and the metrics have it.
+func (b *BucketState) Name() string {
+	switch {
+	case b.Err == nil:
+		return "ok"
+	case errors.Is(b.Err, ErrDiskFull):
+		return "full"
+	case errors.Is(b.Err, ErrReadOnly):
+		return "read_only"
+	case errors.Is(b.Err, ErrDamaged):
+		return "damaged"
+	}
+	return "unavailable"
 }
 
 // Leadership says who leads a bucket, as far as one node knows.
@@ -69,6 +88,7 @@ type NodeState struct {
 	Buckets   []BucketState // nil if it has not been heard
 	Reason    string        // why it can't be reached, though it may be heard; "" if it can, or nobody knows
 	Speaks    int           // version of the protocol between nodes when it was last connected
+	Users     string        // digest of its file of users, "" if it has none
 	Holes     int           // damaged places that were found there, as far as it is known: a node says that only of itself
 	// Wall is what its clock shows, in milliseconds since 1970, if it has gone on since it was heard; 0: it did not say.
 	Wall int64
@@ -93,4 +113,40 @@ type Cluster struct {
 	Leaders     []Leadership // by bucket
 	Clients     int          // connections of clients to that node
 	Connections uint64       // all that it had since it started
+}
+
+// UsersDiffer reports whether a node that is up has other users than the one that says so.
+func (c *Cluster) UsersDiffer() bool {
+	return slices.ContainsFunc(c.Nodes, func(n NodeState) bool {
+		return n.Condition == Up && n.Users != c.Nodes[c.Node].Users
+	})
+}
+
+// Lacks says what the node needs before another one may stop, or "" if it has caught up: it votes in each bucket, and
+// has all events that the others had when they last reported. A bucket that is broken on all nodes doesn't count, since
+// waiting would not mend it.
+func (c *Cluster) Lacks() string {
+	for b, own := range c.Nodes[c.Node].Buckets {
+		broken, events := 0, uint64(0)
+		for i := range c.Nodes {
+			if n := &c.Nodes[i]; n.Condition == Up {
+				events = max(events, n.Buckets[b].Events)
+				if err := n.Buckets[b].Err; err != nil && (!errors.Is(err, ErrUnavailable) || len(c.Nodes) == 1) {
+					broken++
+				}
+			}
+		}
+		switch {
+		case broken == len(c.Nodes):
+		case own.Leader < 0 || c.Nodes[own.Leader].Condition != Up || c.Nodes[own.Leader].Buckets[b].Leader != own.Leader:
+			return fmt.Sprintf("bucket %d has no leader that this node has heard of", b)
+		case own.Err != nil:
+			return fmt.Sprintf("bucket %d takes no appends on this node", b)
+		case own.Voteless:
+			return fmt.Sprintf("this node has no vote in bucket %d yet", b)
+		case own.Events < events:
+			return fmt.Sprintf("this node lacks events of bucket %d", b)
+		}
+	}
+	return ""
 }

@@ -1,0 +1,151 @@
+// Package access says who may do what: the users of a node with their passwords and rights, and the file that names
+// them. Nothing that it returns changes afterwards, so all sessions share it.
+package access
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// DefaultName is the user of a client that gives a password and no name, or neither.
+const DefaultName = "default"
+
+// Hash is what is kept of a password. Passwords are long and random, so a fast hash is enough.
+type Hash [sha256.Size]byte
+
+// HashOf returns the hash of a password.
+func HashOf(password string) Hash { return sha256.Sum256([]byte(password)) }
+
+// String returns the hash as it stands in a file of users.
+func (h Hash) String() string { return "#" + hex.EncodeToString(h[:]) }
+
+// Pattern is the name of a stream, or all names with the same beginning.
+type Pattern struct {
+	Text   string
+	Prefix bool
+}
+
+// AllStreams matches every name.
+var AllStreams = Pattern{Prefix: true}
+
+// String returns the pattern for people to read.
+func (p Pattern) String() string {
+	text := p.Text
+	if quoted := strconv.Quote(text); strings.ContainsAny(quoted, ` ,*\`) {
+		text = quoted
+	}
+	if p.Prefix {
+		return text + "*"
+	}
+	return text
+}
+
+// Streams are the streams that a right is for.
+type Streams []Pattern
+
+// Cover reports whether each stream that p matches is one of s.
+func (s Streams) Cover(p Pattern) bool {
+	for _, own := range s {
+		if own == p || own.Prefix && strings.HasPrefix(p.Text, own.Text) {
+			return true
+		}
+	}
+	return false
+}
+
+func (s Streams) coverAll(other Streams) bool {
+	return !slices.ContainsFunc(other, func(p Pattern) bool { return !s.Cover(p) })
+}
+
+// String returns the patterns with commas between them.
+func (s Streams) String() string {
+	texts := make([]string, len(s))
+	for i, p := range s {
+		texts[i] = p.String()
+	}
+	return strings.Join(texts, ",")
+}
+
+// User is a line of the file.
+type User struct {
+	Name        string
+	Read, Write Streams
+	Admin       bool
+	hashes      []Hash // none: the user is the default one, and needs no password
+}
+
+// Users are all who may use a node.
+type Users struct {
+	byName map[string]*User
+	digest string
+}
+
+// Everybody are the users of a node without a file: the default user needs no password and may do everything.
+var Everybody = &Users{byName: map[string]*User{
+	DefaultName: {Name: DefaultName, Read: Streams{AllStreams}, Write: Streams{AllStreams}, Admin: true},
+}}
+
+// Digest tells files of users apart. That of [Everybody] is empty.
+func (u *Users) Digest() string { return u.digest }
+
+// Has reports whether there is a user of that name.
+func (u *Users) Has(name string) bool { return u.byName[name] != nil }
+
+// Changed returns the names of those who were added, removed or changed since an earlier file, in order.
+func (u *Users) Changed(earlier *Users) (names []string) {
+	for _, users := range []*Users{u, earlier} {
+		for name := range users.byName { //det:ok sorted below
+			a, b := u.byName[name], earlier.byName[name]
+			if a == nil || b == nil || !slices.Equal(a.hashes, b.hashes) || !a.mayAllOf(b) || !b.mayAllOf(a) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (u *User) mayAllOf(other *User) bool {
+	return u.Read.coverAll(other.Read) && u.Write.coverAll(other.Write) && (u.Admin || !other.Admin)
+}
+
+// Login is a user together with the password that was shown. The zero Login is nobody, who has no rights.
+type Login struct {
+	User *User
+	hash Hash
+}
+
+// Anonymous returns who a client is before it logs in: the default user if that needs no password, else nobody.
+func (u *Users) Anonymous() Login { return u.login(DefaultName, Hash{}) }
+
+// Login returns nobody unless there is such a user with such a password.
+func (u *Users) Login(name, password string) Login { return u.login(name, HashOf(password)) }
+
+func (u *Users) login(name string, hash Hash) Login {
+	user := u.byName[name]
+	if user == nil {
+		return Login{}
+	}
+	if len(user.hashes) == 0 {
+		return Login{User: user}
+	}
+	for _, own := range user.hashes {
+		if subtle.ConstantTimeCompare(own[:], hash[:]) == 1 && hash != (Hash{}) {
+			return Login{User: user, hash: hash}
+		}
+	}
+	return Login{}
+}
+
+// Renew carries a login over from earlier users. It reports false if the password or any of the rights is gone.
+func (u *Users) Renew(l Login) (Login, bool) {
+	if l.User == nil {
+		return u.Anonymous(), true
+	}
+	now := u.login(l.User.Name, l.hash)
+	return now, now.User != nil && now.User.mayAllOf(l.User)
+}

@@ -1,0 +1,78 @@
+package event
+
+import "sierradb/core/actor"
+
+// The kinds of event between sessions and the [Reporter].
+const (
+	DescribeRequest actor.Kind = iota + 25 // the session is asked what its client is
+	Described                              // Body is a *Client that nobody changes; Token is 1 if it was asked for
+	PolicyChanged                          // the session has to look at the policy of its node, as any event makes it do
+	Dismiss                                // the session answers with Err, and hangs up
+	Kill                                   // the connection is closed at once
+)
+
+// Reporter is the actor that knows the clients of a node, and the other nodes.
+var Reporter = actor.ID{Role: actor.Reporter}
+
+// Client describes a connection.
+type Client struct {
+	ID                  uint32
+	Address             string // "" if it has none
+	User                string // "" until it has logged in
+	Name                string
+	LibName, LibVersion string
+	Proto               int
+	ReadOnly            bool
+	Began, LastInput    actor.Instant
+
+	Subscriptions []Progress
+	Pulled        Progress // where its last page with a position ended; without sources, there was none
+	// A consumer with a pool asks for each page on any of its connections. PulledTo is the hash of the position of
+	// Pulled. TookOver are those of the last positions that were brought here from elsewhere.
+	PulledTo uint64
+	TookOver [4]uint64
+
+	// Behind counts the events that a consumer has not got, or not acknowledged. The reporter fills it in.
+	Behind uint64
+}
+
+// IsConsumer reports whether the client follows events.
+func (c *Client) IsConsumer() bool { return len(c.Subscriptions)+len(c.Pulled.Sources) > 0 }
+
+// Progress says how far a consumer is.
+type Progress struct {
+	Sources []Source
+	Next    []uint64 // by source: the version or sequence that is delivered next
+	Unacked uint64   // events that were delivered and wait for their acknowledgement
+}
+
+// ClientFilter selects the connections that match all of its fields that are set.
+type ClientFilter struct {
+	ID, NotID     uint32
+	Address, User string
+}
+
+// Matches reports whether the filter selects a client.
+func (f *ClientFilter) Matches(c *Client) bool {
+	return c.ID != f.NotID && (f.ID == 0 || f.ID == c.ID) && (f.Address == "" || f.Address == c.Address) &&
+		(f.User == "" || f.User == c.User)
+}
+
+// Served is the fact that a command was answered. It is valid during Observe only.
+type Served struct {
+	Command string // as its module calls it; "" if there is no such command
+	Code    string // of the error, "" without one
+	Took    actor.Instant
+}
+
+// LoginRefused is the fact that a client gave a wrong name or password.
+type LoginRefused struct {
+	User    string // "" if there is no such user: the name might be a password
+	Address string
+}
+
+// ClientKilled is the fact that one client has closed the connection of another.
+type ClientKilled struct{ Client, By *Client }
+
+// ClientsDenied is the fact that a node serves no clients because of Err, or does so again if that is nil.
+type ClientsDenied struct{ Err error }
