@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -58,7 +59,11 @@ func (c *Client) dialNode(
 	if err != nil {
 		return nil, err
 	}
-	v, err := n.ask(ctx, newCommand("HELLO", "3", "SETNAME", c.o.Name))
+	hello := []string{"HELLO", "3", "SETNAME", c.o.Name}
+	if c.o.User != "" || c.o.Password != "" {
+		hello = append(hello, "AUTH", cmp.Or(c.o.User, "default"), c.o.Password)
+	}
+	v, err := n.ask(ctx, newCommand(hello...))
 	if err == nil {
 		n.node, err = nodeFrom(v)
 	}
@@ -80,7 +85,8 @@ func (c *Client) dialError(ctx context.Context, addr string, err error) error {
 		return ErrClosed
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
-	case code == "NOPROTO" || code == "WRONGPASS" || code == "INVALIDARG" || errors.Is(err, ErrConnection) ||
+	case code == "NOPROTO" || code == "WRONGPASS" || code == "NOAUTH" || code == "INVALIDARG" ||
+		errors.Is(err, ErrConnection) ||
 		errors.Is(err, ErrReply):
 		return err
 	}

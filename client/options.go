@@ -18,6 +18,9 @@ type Options struct {
 	Name string      // name of the connections in CLIENT LIST; "sierradb-go"
 	TLS  *tls.Config // nil: no encryption
 
+	// User and Password log in. With a password alone, the user is "default".
+	User, Password string
+
 	// Connections is how many connections commands share, 4. A new one is opened only when all
 	// others are busy. Subscriptions and reads that block use connections of their own.
 	Connections int

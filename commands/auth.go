@@ -1,21 +1,23 @@
 package commands
 
-// Auth is the AUTH module. There are no passwords: as on a Redis server without any, the user
-// "default" may log in with every password.
+import "sierradb/core/access"
+
+// Auth is the AUTH module: it logs in.
 var Auth = Module{
 	Spec: Spec{
 		Name:    "AUTH",
 		Usage:   "[<username>] <password>",
-		Summary: "Authenticate the connection.",
+		Summary: "Log in.",
 		Group:   "connection",
 		Flags:   Connection,
+		Right:   NeedsNothing,
 		Args: []Arg{
-			{Name: "username", Type: "string", Optional: true, About: "default, the only user"},
-			{Name: "password", Type: "string", About: "anything"},
+			{Name: "username", Type: "string", Optional: true, About: "a name in the file of users; without it, default"},
+			{Name: "password", Type: "string", About: "the password of that user"},
 		},
 		Notes: []string{
-			"There is no authentication: every password is accepted for the user default, which is what most client " +
-				"libraries send. AUTH with a password alone is an error, as on a Redis server without a password.",
+			"Later commands have the rights of this user. After an error the connection is who it was. " +
+				"On a node without users, default may log in with any password, and a password alone is an error, as in Redis.",
 		},
 		Returns:  "OK.",
 		Examples: []string{"AUTH default secret"},
@@ -24,38 +26,30 @@ var Auth = Module{
 	New: func() Command { return new(auth) },
 }
 
-type auth struct{ user string }
+type auth struct {
+	named          bool
+	user, password string
+}
 
 func (c *auth) Parse(a *Args) error {
-	c.user = ""
-	if a.Left() > 1 {
+	*c = auth{named: a.Left() > 1, user: access.DefaultName}
+	if c.named {
 		c.user = a.Str("username")
-		a.Bytes("password")
-		return a.End()
 	}
-	a.Bytes("password")
-	if err := a.End(); err != nil {
-		return err
-	}
-	return Errorf(Err, "AUTH <password> called without any password configured for the default user. "+
-		"Are you sure your configuration is correct?")
+	c.password = a.Str("password")
+	return a.End()
 }
 
 func (c *auth) Run(call *Call) {
-	if err := checkUser(c.user); err != nil {
-		call.Fail(err)
+	if !c.named && call.s.policy.Users == access.Everybody {
+		call.Fail(Errorf(Err, "AUTH <password> called without any password configured for the default user. "+
+			"Are you sure your configuration is correct?"))
+	} else if why := call.s.logIn(c.user, c.password); why != nil {
+		call.Fail(why)
 	} else {
 		call.OK()
 	}
-	c.user = ""
+	*c = auth{}
 }
 
 func (c *auth) Done(*Call) {}
-
-// checkUser returns an error if there is no such user.
-func checkUser(name string) *Error {
-	if name != "default" {
-		return Errorf(WrongPass, "invalid username-password pair or user is disabled.")
-	}
-	return nil
-}

@@ -16,7 +16,9 @@ import (
 type Call struct {
 	s            *Session
 	seq          uint64 // number of the command on its connection, from 0
-	module       int
+	module       int    // or noModule
+	began        actor.Instant
+	code         Code // of the reply, if that is an error
 	cmd          Command
 	proto        resp3.Proto // of the reply: a HELLO changes the replies to later commands only
 	state        callState
@@ -34,6 +36,9 @@ type Call struct {
 	least    int   // of missing, what it can't do without
 	short    bool  // it got less memory than it wanted, and ends there
 }
+
+// noModule is the module of what is no known command.
+const noModule = -1
 
 type callState uint8
 
@@ -57,7 +62,18 @@ const allBuckets = -1
 func (r *request) none() bool { return r.append == nil && r.query == nil }
 
 // heavy reports whether the answer may be large, as that of a scan.
-func (r *request) heavy() bool { return r.query != nil && r.query.Sink != nil }
+func (r *request) heavy() bool {
+	return r.query != nil && (r.query.Sink != nil || r.query.Kind == event.ListClients)
+}
+
+// concernsEvents reports whether the request reads or writes events, and is not about the node.
+func (r *request) concernsEvents() bool {
+	if r.query == nil {
+		return true
+	}
+	k := r.query.Kind
+	return k != event.SurveyBuckets && k != event.SurveyCluster && k != event.ListClients && k != event.KillClients
+}
 
 // Append starts an append; the session calls Done when it is complete. The session sets Token
 // and the partition and clears the fields of the answer; the store fills in missing ids and
@@ -78,7 +94,8 @@ func (c *Call) Query(q *event.Query) {
 	q.Token, q.Err, q.Found, q.Last, q.More = c.seq, nil, false, 0, false
 	bucket := allBuckets
 	switch q.Kind {
-	case event.GetEvent, event.ListStreams, event.PullEvents, event.SurveyBuckets, event.SurveyCluster:
+	case event.GetEvent, event.ListStreams, event.PullEvents, event.SurveyBuckets, event.SurveyCluster,
+		event.ListClients, event.KillClients:
 	case event.Subscribe:
 		bucket = c.s.bucketOf(q.Subscription)
 	case event.ScanStream, event.LastVersion:
@@ -120,7 +137,7 @@ func (c *Call) Quit() { c.s.closing = true }
 
 // reset makes c the call of command number seq.
 func (c *Call) reset(s *Session, seq uint64) {
-	*c = Call{s: s, seq: seq, proto: s.conn.Proto, buf: c.buf[:0]}
+	*c = Call{s: s, seq: seq, module: noModule, began: s.env.Now, proto: s.conn.Proto, buf: c.buf[:0]}
 }
 
 // keepReply is the largest reply buffer, in bytes, that is kept for reuse. Replies to appends

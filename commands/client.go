@@ -1,31 +1,41 @@
 package commands
 
 import (
-	"fmt"
 	"strings"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/event"
 )
 
-// Client is the CLIENT module: names and identity of a connection.
+// Client is the CLIENT module: it names, lists and closes connections.
 var Client = Module{
 	Spec: Spec{
 		Name: "CLIENT",
-		Usage: "ID | INFO | LIST | GETNAME | SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
+		Usage: "ID | INFO | LIST | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] | GETNAME | " +
+			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
 			"| NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
-		Summary: "Name or describe the connection.",
-		Group:   "connection",
-		Flags:   Connection,
+		Summary:   "Name the connection, or list and close connections.",
+		Group:     "connection",
+		Flags:     Connection,
+		Right:     NeedsLogin,
+		SubRights: map[string]Right{"LIST": NeedsAdmin, "KILL": NeedsAdmin},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
 			{Name: "argument", Type: "string", Optional: true, Multiple: true, About: "arguments of the subcommand"},
 		},
 		Notes: []string{
-			"LIST shows only this connection. NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not " +
+			"LIST has a line for each connection to this node, with id, addr, name, age and idle in seconds, " +
+				"sub (its subscriptions) and user. A consumer also has lag: the events that its subscriptions have " +
+				"not delivered, or that it has not acknowledged although it uses WINDOW or EACK, " +
+				"and those behind the position of its last EREAD or EPREAD.",
+			"KILL closes the connections to this node that match all that is given, but never its own. " +
+				"Their appends in flight may still be stored.",
+			"NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not " +
 				"supported: every command gets a reply. Names must be printable ASCII without spaces.",
 		},
-		Returns:  "ID: a number. INFO and LIST: a line of text. GETNAME: the name, or null. All others: OK.",
-		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME"},
+		Returns: "ID: a number. INFO and LIST: text. KILL with ID, ADDR or USER: how many were closed. GETNAME: " +
+			"the name, or null. All others: OK.",
+		Examples: []string{"CLIENT SETNAME projector", "CLIENT GETNAME", "CLIENT LIST", "CLIENT KILL USER app"},
 		Errors:   []Code{Syntax, InvalidArg, Err},
 	},
 	New: func() Command { return new(client) },
@@ -35,10 +45,14 @@ type client struct {
 	sub   string
 	key   string // of SETINFO
 	value string
+
+	req       event.Query // of LIST and KILL
+	kill      event.ClientFilter
+	byAddress bool // KILL has nothing but an address
 }
 
 var (
-	clientSubs = Keywords{"ID", "INFO", "LIST", "GETNAME", "SETNAME", "SETINFO", "NO-EVICT", "NO-TOUCH", "REPLY"}
+	clientSubs = Keywords{"ID", "INFO", "LIST", "KILL", "GETNAME", "SETNAME", "SETINFO", "NO-EVICT", "NO-TOUCH", "REPLY"}
 	clientKeys = Keywords{"LIB-NAME", "LIB-VER"}
 	onOff      = Keywords{"ON", "OFF"}
 	onOnly     = Keywords{"ON"}
@@ -47,6 +61,8 @@ var (
 func (c *client) Parse(a *Args) error {
 	*c = client{sub: a.subcommand(clientSubs)}
 	switch c.sub {
+	case "KILL":
+		c.parseKill(a)
 	case "SETNAME":
 		c.value = a.clientWord("name")
 	case "SETINFO":
@@ -101,8 +117,16 @@ func (c *client) Run(call *Call) {
 	case "ID":
 		call.Int(int64(conn.ID))
 		return
-	case "INFO", "LIST":
-		call.BulkString(clientLine(call))
+	case "INFO":
+		call.Bulk(append(appendClient(nil, call.s.describe(), call.Env().Now), '\n'))
+		return
+	case "LIST":
+		c.req.Kind = event.ListClients
+		call.Query(&c.req)
+		return
+	case "KILL":
+		c.req.Kind, c.req.Kill, c.kill.NotID = event.KillClients, &c.kill, conn.ID
+		call.Query(&c.req)
 		return
 	case "GETNAME":
 		if conn.Name == "" {
@@ -133,15 +157,3 @@ func (c *client) setInfo(call *Call) {
 		conn.Proto = resp3.RESP3
 	}
 }
-
-func clientLine(call *Call) string {
-	conn := call.Conn()
-	flags := "N"
-	if conn.ReadOnly {
-		flags = "r"
-	}
-	return fmt.Sprintf("id=%d name=%s flags=%s db=0 resp=%d lib-name=%s lib-ver=%s\n",
-		conn.ID, conn.Name, flags, conn.Proto, conn.LibName, conn.LibVersion)
-}
-
-func (c *client) Done(*Call) {}

@@ -10,6 +10,7 @@ var Cluster = Module{
 		Summary: "Not supported: clients talk to any node, as to a single Redis.",
 		Group:   "server",
 		Flags:   Connection | Refused,
+		Right:   NeedsLogin,
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, Multiple: true, About: "anything"},
 		},

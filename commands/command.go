@@ -9,6 +9,7 @@ var CommandList = Module{
 		Summary: "Describe the commands.",
 		Group:   "server",
 		Flags:   Connection,
+		Right:   NeedsLogin,
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
 			{Name: "command", Type: "string", Optional: true, Multiple: true,

@@ -5,11 +5,19 @@ import "sierradb/core/event"
 // When the session sends requests to the store: in the order of the commands, unless an earlier
 // request or the size of the answers holds one back.
 
-// dispatch sends a new request to the store, or holds it back.
+// dispatch sends a new request to the store, holds it back or refuses it.
 func (s *Session) dispatch(c *Call) {
+	if why := requestRefusal(s.login.User, &c.req); why != nil {
+		s.refuse(c, why)
+		return
+	}
+	if why := s.policyRefusal(&c.req); why != nil {
+		s.refuse(c, why)
+		return
+	}
 	blocked := s.requests.blocks(&c.req)
 	s.requests.count(&c.req, 1)
-	if blocked || !s.fitsOutput(c, s.waitingHeavy > 0) {
+	if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, s.waitingHeavy > 0) {
 		if blocked {
 			s.env.Hooks.Sometimes("commands/request-waits-for-earlier")
 		}
@@ -21,6 +29,38 @@ func (s *Session) dispatch(c *Call) {
 		return
 	}
 	s.sendRequest(c)
+}
+
+// refuse ends a request as if the store had failed it, so that its command undoes what it has begun.
+func (s *Session) refuse(c *Call, why error) {
+	if c.req.append != nil {
+		c.req.append.Err = why
+	} else {
+		c.req.query.Err = why
+	}
+	c.cmd.Done(c)
+	c.Fail(why)
+	s.finish(c)
+}
+
+// refuseWaiting ends the requests that are held back and that a new policy forbids.
+func (s *Session) refuseWaiting() {
+	for seq := s.head; seq != s.tail; seq++ {
+		c := s.at(seq)
+		if why := s.policyRefusal(&c.req); why != nil && c.state == callWaiting {
+			s.endWait(c)
+			s.requests.count(&c.req, -1)
+			c.missing = 0
+			s.refuse(c, why)
+		}
+	}
+}
+
+func (s *Session) endWait(c *Call) {
+	s.waiting--
+	if c.req.heavy() {
+		s.waitingHeavy--
+	}
 }
 
 // startWaiting sends the requests that no longer have to wait.
@@ -37,13 +77,10 @@ func (s *Session) startWaiting() {
 			continue
 		}
 		if c.state == callWaiting {
-			if s.requestsBefore.blocks(&c.req) || !s.fitsOutput(c, late) {
+			if s.requestsBefore.blocks(&c.req) || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, late) {
 				late = late || c.req.heavy()
 			} else {
-				s.waiting--
-				if c.req.heavy() {
-					s.waitingHeavy--
-				}
+				s.endWait(c)
 				s.sendRequest(c)
 			}
 		}
@@ -116,6 +153,13 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	c := s.at(seq)
 	if c.state != callSent || c.req.append != a || c.req.query != q {
 		panic("commands: the store answered a request that it was not asked")
+	}
+	switch {
+	case q == nil:
+	case s.revoked && c.req.heavy():
+		q.Err = errRevoked // it may have found events that came after its right had gone
+	case q.Kind == event.ListClients:
+		c.reserve(max(c.reserved, clientListSize(q.Clients)))
 	}
 	if c.missing > 0 && q.Err == nil {
 		s.holdBack(c)

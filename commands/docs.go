@@ -2,6 +2,7 @@ package commands
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -124,7 +125,11 @@ func (s *Spec) markdown(b *strings.Builder) {
 	for i, c := range s.Errors {
 		codes[i] = string(c)
 	}
-	outcome := "**Returns:** " + returns + " **Errors:** " + strings.Join(codes, ", ") + "."
+	needs := s.Right.String()
+	for _, sub := range slices.Sorted(maps.Keys(s.SubRights)) {
+		needs += fmt.Sprintf("; %s: %s", sub, s.SubRights[sub])
+	}
+	outcome := "**Returns:** " + returns + " **Needs:** " + needs + ". **Errors:** " + strings.Join(codes, ", ") + "."
 	b.WriteString(wrap(outcome) + markdownExamples(s) + "\n\n")
 }
 

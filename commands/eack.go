@@ -10,6 +10,7 @@ var EAck = Module{
 		Summary: "Acknowledge events of a subscription.",
 		Group:   "subscription",
 		Flags:   Connection | BesideEvents,
+		Right:   NeedsLogin,
 		Args: []Arg{
 			argSubscription,
 			{Name: "sequence_or_version", Type: "integer",

@@ -19,6 +19,7 @@ var EAppend = Module{
 		Summary: "Append an event to a stream.",
 		Group:   "event",
 		Flags:   Write,
+		Right:   NeedsWrite,
 		Args: []Arg{
 			argStream, argName,
 			argEventID,

@@ -8,6 +8,7 @@ var Echo = Module{
 		Summary:  "Return a message.",
 		Group:    "connection",
 		Flags:    Connection,
+		Right:    NeedsLogin,
 		Args:     []Arg{{Name: "message", Type: "string", About: "any bytes"}},
 		Returns:  "The message.",
 		Examples: []string{"ECHO hello"},

@@ -15,6 +15,7 @@ var ECluster = Module{
 		Summary: "Say how the nodes of the cluster are, and who leads each bucket.",
 		Group:   "server",
 		Flags:   Connection,
+		Right:   NeedsLogin,
 		Args:    []Arg{{Name: "subcommand", Type: "string", Optional: true, About: "STATE: the same for programs"}},
 		Notes: []string{
 			"The answer is what the node knows that is asked. Nodes tell each other once a second how they are, " +
@@ -28,7 +29,8 @@ var ECluster = Module{
 				"`up_ms`, how long it had run when it was last heard; `heard_ms`, how long ago that was; `leads`, " +
 				"the number of buckets that it leads; `reason`, why it can't be reached, or null; `clock_ahead_ms`, " +
 				"how much its clock is ahead of that of the node that answers, negative if it is behind, " +
-				"null if it did not say; and `holes` as in INFO store, null for other nodes than the one that answers.",
+				"null if it did not say; `users`, the digest of its file of users, or null; " +
+				"and `holes` as in INFO store, null for other nodes than the one that answers.",
 			"A bucket has `bucket`; `state` as in INFO store, unavailable if no leader has been known for a second; " +
 				"`leader`, the index of a node, or null; `leader_ms`, how long that has been so; `term`; `reason`, " +
 				"why the leader changed last, or null; and `replicas`.",
@@ -101,7 +103,7 @@ func replyCluster(call *Call, c *event.Cluster) {
 func replyNode(call *Call, c *event.Cluster, node int) {
 	n := &c.Nodes[node]
 	known := n.Condition != event.Unheard
-	call.Map(12)
+	call.Map(13)
 	call.Simple("node")
 	call.Int(int64(node))
 	call.Simple("state")
@@ -130,6 +132,8 @@ func replyNode(call *Call, c *event.Cluster, node int) {
 	call.intOrNull(int64(c.Ahead(node)/actor.Millisecond), n.Wall > 0)
 	call.Simple("holes")
 	call.intOrNull(int64(n.Holes), node == c.Node)
+	call.Simple("users")
+	call.textOrNull(n.Users)
 }
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {
@@ -265,5 +269,5 @@ func replicaState(c *event.Cluster, bucket, node int) string {
 	case b.Err == nil && b.Mending:
 		return stateMending
 	}
-	return stateName(b)
+	return b.Name()
 }

@@ -30,6 +30,9 @@ func adviceLines(c *event.Cluster) (lines []string) {
 			say("make room on the disk of node %d", i)
 		}
 	}
+	if c.UsersDiffer() {
+		say("the nodes have different users, and each goes by its own: give all the same file as auth.users")
+	}
 	if len(c.Nodes) == 1 && c.Nodes[0].Holes > 0 {
 		say("stored data is damaged: the log names it. Stop the server and run `sierradb repair`")
 	}

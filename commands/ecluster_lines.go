@@ -50,6 +50,11 @@ func nodeLine(c *event.Cluster, node int) string {
 	} else if -ahead > event.ClockOffMax {
 		line += ", its clock is " + shortTime(-ahead) + " behind"
 	}
+	if n.Users != "" {
+		line += ", users " + n.Users
+	} else if c.UsersDiffer() {
+		line += ", no users"
+	}
 	if n.Holes > 0 {
 		line += fmt.Sprintf(", damaged places found: %d", n.Holes)
 	}

@@ -18,6 +18,7 @@ var EMAppend = Module{
 		Summary: "Append events to streams of one partition in one transaction.",
 		Group:   "event",
 		Flags:   Write,
+		Right:   NeedsWrite,
 		Args: []Arg{
 			{Name: "partition_key", Type: "string", About: "what determines the partition of all events: a UUID, " +
 				"or {name} for the one in which the stream of that name lives"},
@@ -38,7 +39,7 @@ var EMAppend = Module{
 		Returns: "A map with partition_key, partition_id, first_partition_sequence, last_partition_sequence and events: " +
 			"for each event, in order, a map with event_id, stream_id, stream_version and timestamp.",
 		Examples: []string{
-			`EMAPPEND {9} order-{9} OrderPlaced invoice-{9} InvoiceIssued EXPECTED_VERSION empty`,
+			`EMAPPEND {7} order-{7} OrderPlaced invoice-{7} InvoiceIssued EXPECTED_VERSION empty`,
 			`EMAPPEND 550e8400-e29b-41d4-a716-446655440000 stream1 EventA PAYLOAD '{"data":"value1"}' stream2 EventB PAYLOAD '{"data":"value2"}'`,
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg}, appendErrors),

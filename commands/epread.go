@@ -10,6 +10,7 @@ var EPRead = Module{
 		Summary: "Read events of one or more partitions from a place on, optionally waiting for new ones.",
 		Group:   "partition",
 		Flags:   Read,
+		Right:   NeedsRead,
 		Args: []Arg{
 			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
 				"ranges of them (0-7) and UUID keys, separated by commas"},

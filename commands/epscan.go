@@ -10,6 +10,7 @@ var EPScan = Module{
 		Summary: "Read a range of a partition's events, by sequence.",
 		Group:   "partition",
 		Flags:   Read,
+		Right:   NeedsRead,
 		Args: []Arg{
 			argPartition,
 			{Name: "start_sequence", Type: "string", About: "sequence to begin with; - for the first, + for the last"},

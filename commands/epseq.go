@@ -10,6 +10,7 @@ var EPSeq = Module{
 		Summary:  "Get the last sequence of a partition.",
 		Group:    "partition",
 		Flags:    Read,
+		Right:    NeedsRead,
 		Args:     []Arg{argPartition},
 		Returns:  "The sequence of the partition's last event, counted from 0; null if the partition is empty.",
 		Examples: []string{"EPSEQ 31", "EPSEQ 550e8400-e29b-41d4-a716-446655440000"},

@@ -18,6 +18,7 @@ var EPSub = Module{
 		Summary: "Subscribe to the events of one or more partitions.",
 		Group:   "partition",
 		Flags:   Read | BesideEvents,
+		Right:   NeedsRead,
 		Args: []Arg{
 			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
 				"ranges of them (0-7) and UUID keys, separated by commas"},

@@ -16,6 +16,7 @@ var ERead = Module{
 		Summary: "Read events of a stream from a given version on, optionally waiting for new ones.",
 		Group:   "stream",
 		Flags:   Read,
+		Right:   NeedsRead,
 		Args: []Arg{
 			argStream,
 			{Name: "from", Token: "FROM", Type: "string", About: "version of the first event; LATEST for the end, " +

@@ -34,6 +34,9 @@ const (
 	NotFound    Code = "NOTFOUND"
 	NoProto     Code = "NOPROTO"
 	WrongPass   Code = "WRONGPASS"
+	NoAuth      Code = "NOAUTH"
+	NoPerm      Code = "NOPERM"
+	Denied      Code = "DENIED"
 	ExecAbort   Code = "EXECABORT"
 	Err         Code = "ERR"
 )
@@ -82,7 +85,10 @@ var Codes = []CodeInfo{
 	{DBOpFailed, Unknown, "The store failed in a way that has no specific code.", nil},
 	{NotFound, NotDone, "What the command names does not exist.", nil},
 	{NoProto, NotDone, "HELLO asks for a protocol version that the node doesn't support.", nil},
-	{WrongPass, NotDone, "AUTH or HELLO names a user that doesn't exist.", nil},
+	{WrongPass, NotDone, "There is no such user, or the password is wrong.", nil},
+	{NoAuth, NotDone, "The connection has to log in first. Any command may get this, and the next two.", nil},
+	{NoPerm, NotDone, "The user lacks the right for the command, or for one of its streams.", nil},
+	{Denied, NotDone, "The node serves no such client: it needs TLS or users. The text says what to set.", nil},
 	{ExecAbort, NotDone, "EXEC ends what MULTI began, and no command after MULTI was run: " +
 		"EMAPPEND appends several events as one transaction.", nil},
 	{Err, NotDone, "Whatever Redis answers with ERR: an unknown command or subcommand, a command after MULTI or, " +

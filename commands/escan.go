@@ -10,6 +10,7 @@ var EScan = Module{
 		Summary: "Read a range of a stream's events, by version.",
 		Group:   "stream",
 		Flags:   Read,
+		Right:   NeedsRead,
 		Args: []Arg{
 			argStream,
 			{Name: "start_version", Type: "string", About: "version to begin with; - for the first, + for the last"},

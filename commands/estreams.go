@@ -14,6 +14,7 @@ var EStreams = Module{
 		Summary: "List the streams in the order of their ids.",
 		Group:   "stream",
 		Flags:   Read,
+		Right:   NeedsRead,
 		Args: []Arg{
 			{Name: "prefix", Token: "PREFIX", Type: "string", Optional: true, About: "only streams whose ids begin with this"},
 			{Name: "stream_id", Token: "AFTER", Type: "string", Optional: true,

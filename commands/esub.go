@@ -16,6 +16,7 @@ var ESub = Module{
 		Summary: "Subscribe to the events of one or more streams.",
 		Group:   "stream",
 		Flags:   Read | BesideEvents,
+		Right:   NeedsRead,
 		Args: []Arg{
 			{Name: "stream", Type: "block", Multiple: true, About: "a stream to subscribe to",
 				Args: []Arg{argStream, argReadKey}},

@@ -10,6 +10,7 @@ var EUnsub = Module{
 		Summary: "End a subscription.",
 		Group:   "subscription",
 		Flags:   Connection | BesideEvents,
+		Right:   NeedsLogin,
 		Args:    []Arg{argSubscription},
 		Notes: []string{
 			"It must come on the connection that subscribed. After the reply, no more events of the subscription are pushed.",

@@ -10,6 +10,7 @@ var XLast = Module{
 		Summary:  "Get the last event of a stream.",
 		Group:    "stream",
 		Flags:    Read,
+		Right:    NeedsRead,
 		Args:     []Arg{argStream, argReadKey},
 		Returns:  "The event, or null if the stream is empty.",
 		Examples: []string{"XLAST my-stream"},

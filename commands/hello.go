@@ -14,11 +14,12 @@ var Hello = Module{
 		Summary: "Select the protocol and describe the node.",
 		Group:   "connection",
 		Flags:   Connection,
+		Right:   NeedsNothing,
 		Args: []Arg{
 			{Name: "version", Type: "integer", Optional: true, About: "2 or 3; by default the protocol doesn't change"},
 			{Name: "auth", Token: "AUTH", Type: "block", Optional: true, About: "the same as AUTH", Args: []Arg{
-				{Name: "username", Type: "string", About: "default, the only user"},
-				{Name: "password", Type: "string", About: "anything"},
+				{Name: "username", Type: "string", About: "a name in the file of users"},
+				{Name: "password", Type: "string", About: "the password of that user"},
 			}},
 			{Name: "name", Token: "SETNAME", Type: "string", Optional: true, About: "the same as CLIENT SETNAME"},
 		},
@@ -37,10 +38,11 @@ var Hello = Module{
 }
 
 type hello struct {
-	proto   uint64 // 0 if not given
-	hasName bool
-	name    string
-	badUser *Error
+	proto          uint64 // 0 if not given
+	hasName        bool
+	name           string
+	hasUser        bool
+	user, password string
 }
 
 var helloOptions = Keywords{"AUTH", "SETNAME"}
@@ -54,19 +56,12 @@ func (c *hello) Parse(a *Args) error {
 	for a.Option(helloOptions) {
 		switch a.Keyword {
 		case "AUTH":
-			c.badUser = checkUser(a.Str("username"))
-			a.Bytes("password")
+			c.hasUser, c.user, c.password = true, a.Str("username"), a.Str("password")
 		case "SETNAME":
 			c.name, c.hasName = a.clientWord("name"), true
 		}
 	}
-	if err := a.End(); err != nil {
-		return err
-	}
-	if c.badUser != nil {
-		return c.badUser
-	}
-	return nil
+	return a.End()
 }
 
 // protocol reads a protocol version. An unsupported one has its own error code, which tells
@@ -88,6 +83,17 @@ func (a *Args) protocol() uint64 {
 }
 
 func (c *hello) Run(call *Call) {
+	defer func() { *c = hello{} }()
+	if c.hasUser {
+		if why := call.s.logIn(c.user, c.password); why != nil {
+			call.Fail(why)
+			return
+		}
+	}
+	if call.s.login.User == nil {
+		call.Fail(errNoAuth)
+		return
+	}
 	conn := call.Conn()
 	conn.SaidHello = true
 	if c.proto != 0 {
@@ -97,7 +103,6 @@ func (c *hello) Run(call *Call) {
 	if c.hasName {
 		conn.Name = strings.Clone(c.name)
 	}
-	c.name = ""
 	info := call.Info()
 	call.Map(11)
 	call.BulkString("server")

@@ -1,7 +1,6 @@
 package commands
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 
@@ -18,6 +17,7 @@ var InfoText = Module{
 		Summary: "Describe the node as text.",
 		Group:   "server",
 		Flags:   Connection,
+		Right:   NeedsLogin,
 		Args: []Arg{
 			{Name: "section", Type: "string", Optional: true, Multiple: true,
 				About: "names of sections, in any case; all, default and everything stand for all sections"},
@@ -39,7 +39,8 @@ var InfoText = Module{
 			"Replication is about the cluster as this node sees it: nodes and nodes_up; " +
 				"the buckets that this node leads, buckets_led, and buckets_without_leader; " +
 				"and how far the replica that lags most is behind its leader, in committed transactions " +
-				"(entries_behind) and seconds (seconds_behind), -1 if no bucket has a leader. ECLUSTER has more.",
+				"(entries_behind) and seconds (seconds_behind), -1 if no bucket has a leader; " +
+				"caught_up is 1 if this node votes in all buckets and has what the others had a moment ago. ECLUSTER has more.",
 			"redis_version, redis_mode, role and cluster_enabled are there for Redis clients: " +
 				"the node speaks the protocol of that Redis version and has no cluster commands.",
 		},
@@ -182,6 +183,10 @@ func replicationFields(c *event.Cluster) [][2]string {
 	if ledBy(c, -1) == len(c.Leaders) {
 		entries, behind = -1, -actor.Second // only a leader knows
 	}
+	caughtUp := "0"
+	if c.Lacks() == "" {
+		caughtUp = "1"
+	}
 	return [][2]string{
 		{"role", "master"},
 		{"nodes", strconv.Itoa(len(c.Nodes))},
@@ -190,6 +195,7 @@ func replicationFields(c *event.Cluster) [][2]string {
 		{"buckets_without_leader", strconv.Itoa(ledBy(c, -1))},
 		{"entries_behind", strconv.FormatInt(entries, 10)},
 		{"seconds_behind", strconv.FormatInt(int64(behind/actor.Second), 10)},
+		{"caught_up", caughtUp},
 	}
 }
 
@@ -206,7 +212,7 @@ func storeFields(buckets []event.BucketState, holes int) [][2]string {
 		if b.Mending {
 			mending++
 		}
-		state := stateName(b)
+		state := b.Name()
 		count[state]++
 		if b.Err != nil {
 			trouble = append(trouble, [2]string{
@@ -234,17 +240,3 @@ const (
 	stateOK          = "ok"
 	stateUnavailable = "unavailable"
 )
-
-func stateName(b *event.BucketState) string {
-	switch {
-	case b.Err == nil:
-		return stateOK
-	case errors.Is(b.Err, event.ErrDiskFull):
-		return "full"
-	case errors.Is(b.Err, event.ErrReadOnly):
-		return "read_only"
-	case errors.Is(b.Err, event.ErrDamaged):
-		return "damaged"
-	}
-	return stateUnavailable
-}

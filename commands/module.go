@@ -65,11 +65,15 @@ type Spec struct {
 	Group    string // "event", "stream", "partition", "connection", "server" or one of your own
 	Since    string // the version that introduced it; 0.1.0 if nothing is said
 	Flags    Flags
+	Right    Right // what a user needs for it; admin=yes if nothing is said
 	Args     []Arg
 	Notes    []string // paragraphs for docs/commands.md
 	Returns  string   // describes the reply, for docs/commands.md
 	Examples []string // lines as a user would type them
-	Errors   []Code   // every error code it may return, in the order of Codes
+	Errors   []Code   // its error codes, but for NOAUTH, NOPERM and DENIED, in the order of Codes
+
+	// SubRights has the subcommands that need something else than Right, by their names in upper case.
+	SubRights map[string]Right
 }
 
 // Arg documents an argument.

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"sierradb/commands/resp3"
+	"sierradb/core/access"
 	"sierradb/core/actor"
 )
 
@@ -23,6 +24,10 @@ type Options struct {
 
 	Budget    bool // what a client needs beyond FreeBytes is borrowed from event.MemoryBudget
 	FreeBytes int  // what each session may hold anyway, for commands and for replies; 32 KiB
+
+	// The node sets these.
+	Policy  *access.Current // who may do what; nil: everybody may do everything
+	Address string          // of the client
 }
 
 func (o Options) withDefaults() Options {

@@ -10,6 +10,7 @@ func (s *Session) finish(c *Call) {
 		c.Fail(Errorf(Err, "the command gave no reply"))
 	}
 	c.state = callDone
+	s.count(c)
 	if c.reserved > 0 {
 		c.release()
 	}

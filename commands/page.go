@@ -94,6 +94,9 @@ func (b *Page) End(q *event.Query) {
 	pairs := 2
 	if q.Pull != nil {
 		pairs++
+		if q.Limit > 0 {
+			c.s.notePull(q.Pull)
+		}
 	}
 	head := resp3.AppendMap(room[:0], c.proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")

@@ -8,6 +8,7 @@ var Ping = Module{
 		Summary:  "Check that the node answers.",
 		Group:    "connection",
 		Flags:    Connection | BesideEvents,
+		Right:    NeedsLogin,
 		Args:     []Arg{{Name: "message", Type: "string", Optional: true, About: "any bytes"}},
 		Returns:  "PONG, or the message.",
 		Examples: []string{"PING", "PING hello"},

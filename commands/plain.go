@@ -30,6 +30,7 @@ var Multi = Module{
 		Summary: "Begin what can only be given up: transactions as in Redis are not supported.",
 		Group:   "transaction",
 		Flags:   Connection,
+		Right:   NeedsLogin,
 		Notes: []string{
 			"In SierraDB, a transaction is a single command, EMAPPEND. A pipeline doesn't need MULTI: " +
 				"its commands are sent together and answered in order, " +
@@ -54,6 +55,7 @@ var Exec = Module{
 		Summary:  "End what MULTI began, with an error: no command after it was run.",
 		Group:    "transaction",
 		Flags:    Connection | InMulti | Refused,
+		Right:    NeedsLogin,
 		Returns:  "Always an error. Later commands are run normally.",
 		Examples: []string{"EXEC"},
 		Errors:   []Code{Syntax, ExecAbort, Err},
@@ -77,6 +79,7 @@ var Discard = Module{
 		Summary:  "End what MULTI began. No command after it was run.",
 		Group:    "transaction",
 		Flags:    Connection | InMulti,
+		Right:    NeedsLogin,
 		Returns:  "OK after MULTI, otherwise an error.",
 		Examples: []string{"DISCARD"},
 		Errors:   []Code{Syntax, Err},
@@ -100,6 +103,7 @@ var Unwatch = Module{
 		Summary:  "Do nothing: no key is ever watched, since WATCH is not supported.",
 		Group:    "transaction",
 		Flags:    Connection,
+		Right:    NeedsLogin,
 		Returns:  "OK.",
 		Examples: []string{"UNWATCH"},
 		Errors:   []Code{Syntax},
@@ -114,6 +118,7 @@ var ReadOnlyMode = Module{
 		Summary: "Allow stale reads on this connection.",
 		Group:   "connection",
 		Flags:   Connection,
+		Right:   NeedsLogin,
 		Notes: []string{
 			"This sets flags=r in CLIENT INFO. Reads are still linearizable, which is more than the client asks for.",
 		},
@@ -134,6 +139,7 @@ var ReadWriteMode = Module{
 		Summary:  "Make reads on this connection linearizable again, after READONLY.",
 		Group:    "connection",
 		Flags:    Connection,
+		Right:    NeedsLogin,
 		Returns:  "OK.",
 		Examples: []string{"READWRITE"},
 		Errors:   []Code{Syntax},
@@ -148,9 +154,10 @@ var ReadWriteMode = Module{
 var Reset = Module{
 	Spec: Spec{
 		Name:     "RESET",
-		Summary:  "Reset the connection: protocol, names, subscriptions, read mode and the state after MULTI.",
+		Summary:  "Reset the connection: login, protocol, names, subscriptions, read mode and the state after MULTI.",
 		Group:    "connection",
 		Flags:    Connection | InMulti | BesideEvents,
+		Right:    NeedsNothing,
 		Returns:  "RESET.",
 		Examples: []string{"RESET"},
 		Errors:   []Code{Syntax},
@@ -158,6 +165,7 @@ var Reset = Module{
 	New: plain(func(call *Call) {
 		call.s.unsubscribeAll()
 		call.Conn().reset(call.Options())
+		call.s.become(call.s.policy.Users.Anonymous())
 		call.Simple("RESET")
 	}).command,
 }
@@ -169,6 +177,7 @@ var Quit = Module{
 		Summary:  "Close the connection.",
 		Group:    "connection",
 		Flags:    Connection | InMulti | BesideEvents,
+		Right:    NeedsNothing,
 		Notes:    []string{"Earlier commands are answered, later ones are not run."},
 		Returns:  "OK.",
 		Examples: []string{"QUIT"},
@@ -187,6 +196,7 @@ var Time = Module{
 		Summary:  "Get the node's wall clock.",
 		Group:    "server",
 		Flags:    Connection,
+		Right:    NeedsLogin,
 		Returns:  "Two strings: seconds since 1970 and microseconds, in steps of a millisecond.",
 		Examples: []string{"TIME"},
 		Errors:   []Code{Syntax},

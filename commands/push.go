@@ -53,10 +53,13 @@ func (s *Session) appendPush(b []byte, n int) []byte {
 func (s *Session) startSubscription(u *subscription) {
 	s.subs.opened(u)
 	s.subs.add(u)
+	s.hasNews = s.hasNews || len(s.subs.list) == 1
 	s.pushWritten(u.appendConfirmed(s.env.Out.Output, len(s.subs.list)))
 	switch {
 	case u.epoch != s.subs.epoch:
 		s.unsubscribe(u) // a RESET has come in the meantime
+	case s.revoked:
+		s.closeSubscription(u, errRevoked)
 	case s.draining:
 		s.closeSubscription(u, errClosing)
 	default:

@@ -5,14 +5,23 @@ import "sierradb/commands/resp3"
 // What a connection refuses for the state that it is in, whatever the command.
 
 // refusal returns the error for a command that is not run now, nil for one that is.
-func (s *Session) refusal(spec *Spec) *Error {
+func (s *Session) refusal(module int, words [][]byte) *Error {
+	switch {
+	case s.policy.Denied != nil:
+		return Coded(s.policy.Denied)
+	case module == noModule && s.login.User == nil:
+		return errNoAuth
+	case module == noModule:
+		return s.set.unknown(words)
+	}
+	spec := &s.set.modules[module].Spec
 	switch {
 	case s.conn.Multi && spec.Flags&InMulti == 0:
 		return afterMulti(spec.Name)
 	case s.conn.Proto == resp3.RESP2 && s.subs.expected() && !s.conn.RedisCLI && spec.Flags&BesideEvents == 0:
 		return besideEvents(spec.Name, s.set)
 	}
-	return nil
+	return commandRefusal(s.login.User, spec, words[1:])
 }
 
 // useEMAppend is what to tell those who look for the transactions of Redis.

@@ -14,8 +14,8 @@ func (c *Call) Proto() resp3.Proto { return c.proto }
 
 // Fail replies with an error and discards what was built of the reply.
 func (c *Call) Fail(err error) {
-	c.buf, c.start = c.buf[:0], 0
-	c.buf = resp3.AppendError(c.buf, Coded(err).line())
+	coded := Coded(err)
+	c.buf, c.start, c.code = resp3.AppendError(c.buf[:0], coded.line()), 0, coded.Code
 }
 
 // Failed calls Fail if err is not nil, and reports whether it did.

@@ -9,6 +9,7 @@ var Select = Module{
 		Summary:  "Select a database; there is only number 0.",
 		Group:    "connection",
 		Flags:    Connection,
+		Right:    NeedsLogin,
 		Args:     []Arg{{Name: "index", Type: "integer", About: "0"}},
 		Returns:  "OK.",
 		Examples: []string{"SELECT 0"},

@@ -30,8 +30,10 @@ type Session struct {
 	args          Args
 	spare         [][]Command // by module: commands that can be reused
 
-	pipeline // commands in flight
-	memory   // what is borrowed, and the limits that follow from it
+	identity    // who the client is
+	description // what others are told of it
+	pipeline    // commands in flight
+	memory      // what is borrowed, and the limits that follow from it
 
 	// Subscriptions.
 	subs           subscriptions
@@ -45,7 +47,7 @@ type Session struct {
 	timerSet     bool          // a timer is set for checkOutput
 
 	// The end. What is set here stays set.
-	closing      bool   // no more commands are run: after QUIT or a protocol error
+	closing      bool   // no more commands are run: after QUIT, a protocol error or a revocation
 	closeReason  *Error // with closing: the protocol error, nil after QUIT
 	inputClosed  bool   // the client has closed its side of the connection
 	draining     bool   // no more commands are run: the node is shutting down
@@ -79,6 +81,9 @@ func NewSession(set *Set, store Store, o Options) *Session {
 // Step implements [actor.Actor].
 func (s *Session) Step(env *actor.Env, ev *actor.Event) {
 	s.env = env
+	if p := s.o.Policy.Get(); p != s.policy && !s.disconnected {
+		s.adopt(p)
+	}
 	s.handle(ev)
 	if !s.disconnected {
 		if s.busy && (s.lent > 0 || !s.idleSet) {
@@ -96,8 +101,13 @@ func (s *Session) Step(env *actor.Env, ev *actor.Event) {
 	s.env = nil
 }
 
-// Flush implements [actor.Actor]. It does nothing: replicas batch the requests.
-func (s *Session) Flush(*actor.Env) {}
+// Flush implements [actor.Actor].
+func (s *Session) Flush(env *actor.Env) {
+	if s.hasNews {
+		s.hasNews = false
+		env.Tell(event.Reporter, actor.Event{Kind: event.Described, Body: s.describe()})
+	}
+}
 
 func (s *Session) handle(ev *actor.Event) {
 	switch {
@@ -128,6 +138,15 @@ func (s *Session) handle(ev *actor.Event) {
 		s.lentMemory()
 	case ev.Kind == event.LoanRecall:
 		s.recall()
+	case ev.Kind == event.DescribeRequest:
+		s.env.Tell(ev.From, actor.Event{Kind: event.Described, Token: 1, Body: s.describe()})
+	case ev.Kind == event.PolicyChanged: // Step has seen to it
+	case ev.Kind == event.Dismiss:
+		if !s.closing && !s.hungUp && !s.disconnected {
+			s.closeWith(Coded(ev.Err))
+		}
+	case ev.Kind == event.Kill:
+		s.abort()
 	default:
 		s.turnBytes = 0
 		a, q := s.store.Deliver(s.env, ev)
@@ -141,7 +160,7 @@ func (s *Session) start() {
 	info := s.store.Info()
 	s.partitions = info.Partitions
 	s.requests, s.requestsBefore = newOpenRequests(info.Buckets), newOpenRequests(info.Buckets)
-	s.conn.ID = s.env.Self.N
+	s.conn.ID, s.began = s.env.Self.N, s.env.Now
 	s.pushProto = s.conn.Proto
 }
 
@@ -183,6 +202,8 @@ func (s *Session) runCommands() {
 		before := s.reader.Buffered()
 		words, ok, err := s.reader.Next()
 		switch {
+		case err != nil && s.login.User == nil:
+			s.closeWith(Errorf(NoAuth, "%s. Before that: %v", errNoAuth.Text, err))
 		case err != nil:
 			s.closeWith(&Error{Err, err.Error()})
 		case ok:
@@ -256,17 +277,15 @@ func (s *Session) run(words [][]byte, n int) {
 	c := s.push(s, n)
 	s.recognise(words[0])
 	module, ok := s.set.find(words[0])
-	if !ok {
-		c.Fail(s.set.unknown(words))
-		s.finish(c)
-		return
+	if ok {
+		c.module = module
 	}
-	m := &s.set.modules[module]
-	if why := s.refusal(&m.Spec); why != nil {
+	if why := s.refusal(c.module, words); why != nil {
 		c.Fail(why)
 		s.finish(c)
 		return
 	}
+	m := &s.set.modules[module]
 	cmd := s.newCommand(module)
 	s.args.reset(&m.Spec, words[1:], s.partitions)
 	err := cmd.Parse(&s.args)
@@ -277,7 +296,7 @@ func (s *Session) run(words [][]byte, n int) {
 		s.finish(c)
 		return
 	}
-	c.module, c.cmd = module, cmd
+	c.cmd = cmd
 	cmd.Run(c)
 	if c.req.none() {
 		s.finish(c)

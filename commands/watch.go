@@ -8,6 +8,7 @@ var Watch = Module{
 		Summary: "Not supported: a transaction can't span several commands.",
 		Group:   "transaction",
 		Flags:   Connection | Refused,
+		Right:   NeedsLogin,
 		Args: []Arg{
 			{Name: "key", Type: "string", Multiple: true, About: "anything"},
 		},

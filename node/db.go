@@ -52,6 +52,7 @@ type Report struct {
 	Buckets     int
 	Partitions  int
 	SegmentSize int64
+	Protected   bool // without users, the store is not for clients with public addresses
 	Phases      []Phase
 	Warnings    []string
 	Damaged     []error      // buckets that are not served, with file and offset
@@ -117,6 +118,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	}
 	hooks := newEventLogger(o.Logger)
 	db.runner = NewRunner(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
+	hooks.meter, db.runner.meter = o.Meter, o.Meter
 	startup := Startup{
 		Rand: seed, LockOwner: fmt.Sprintf("process %d", os.Getpid()), Version: Version, Hooks: hooks, Found: hooks.found,
 	}
@@ -191,6 +193,7 @@ func (db *DB) describe() {
 	db.report.ID, db.report.Buckets, db.report.Partitions, db.report.SegmentSize = s.ID(), s.Buckets(),
 		s.Partitions(), s.SegmentSize()
 	db.report.Warnings = append(s.Warnings, mended(s)...)
+	db.report.Protected = core.IsProtected(s.Cluster())
 	db.report.Holes = db.node.Holes()
 	for _, err := range db.node.Damaged() {
 		if err != nil {
@@ -355,69 +358,6 @@ type collected struct{ events []event.Event }
 func (c *collected) Event(ev *event.Event) bool {
 	c.events = append(c.events, ev.Clone())
 	return true
-}
-
-// Connect adds a session that talks over conn; Input and Closed feed it.
-func (db *DB) Connect(conn Conn) (actor.ID, error) {
-	db.mu.Lock()
-	defer db.mu.Unlock()
-	if db.closed {
-		return actor.ID{}, event.ErrClosed
-	}
-	id, s := db.node.session()
-	db.runner.add(id, s, conn)
-	return id, nil
-}
-
-// Input hands bytes from the connection to its session, which keeps them. It may
-// run the session, and so block while the client takes its replies.
-func (db *DB) Input(id actor.ID, p []byte) {
-	db.runner.input(id, p)
-}
-
-// InputClosed tells a session that its client has closed its side: it finishes what it
-// was sent and hangs up.
-func (db *DB) InputClosed(id actor.ID) { db.runner.Post(id, actor.Event{Kind: actor.Closed}) }
-
-// Drain asks a session to finish what is in flight and hang up.
-func (db *DB) Drain(id actor.ID) { db.runner.Post(id, actor.Event{Kind: actor.Stop}) }
-
-// Disconnect ends a session whose connection is gone.
-func (db *DB) Disconnect(id actor.ID) {
-	db.mu.Lock()
-	defer db.mu.Unlock()
-	db.node.Disconnect(id)
-}
-
-// handOverMax is how long a node waits for others to lead. That takes milliseconds, unless they stop as well.
-const handOverMax = time.Second
-
-// HandOver lets other nodes lead the buckets that this one leads, and waits a moment for that, at most until
-// ctx ends. Call it before the node stops, so that the others need not find out.
-func (db *DB) HandOver(ctx context.Context) {
-	if db.runner.network == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, handOverMax)
-	defer cancel()
-	for b := range db.report.Buckets {
-		db.runner.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
-	}
-	db.runner.Post(reporterID(), actor.Event{Kind: replica.HandOver})
-	pause := time.NewTicker(10 * time.Millisecond)
-	defer pause.Stop()
-	for leads := true; leads; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-pause.C:
-		}
-		q := &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}}
-		if db.ask(ctx, q) != nil {
-			return
-		}
-		leads = slices.ContainsFunc(q.Buckets, func(b event.BucketState) bool { return b.Leader == db.node.o.Node })
-	}
 }
 
 // disconnect ends all actors and connections.

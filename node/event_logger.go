@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"path"
@@ -18,11 +19,16 @@ import (
 // should know. Safe for concurrent use.
 type eventLogger struct {
 	actor.NoHooks
-	log *slog.Logger
+	log   *slog.Logger
+	meter Meter // may be nil
 
 	mu      sync.Mutex // guards the fields below
 	damaged map[damagedPlace]bool
 	latest  map[string]time.Time // when damage of a file was logged
+
+	loginsSince    time.Time // when the present loginsEvery began
+	logins         int       // refused since then
+	loginsUnlogged int       // refused since the last line
 }
 
 type damagedPlace struct {
@@ -42,10 +48,25 @@ func newEventLogger(log *slog.Logger) *eventLogger {
 	return &eventLogger{log: log, damaged: make(map[damagedPlace]bool), latest: make(map[string]time.Time)}
 }
 
-// Observe logs a fact. The most frequent one, which is not logged, comes first.
+// Observe logs a fact. The most frequent ones, which are not logged, come first.
 func (j *eventLogger) Observe(fact any) {
 	switch f := fact.(type) {
 	case *event.Applied:
+	case *event.Served:
+		if j.meter != nil {
+			j.meter.Served(f)
+		}
+	case *event.LoginRefused:
+		j.loginRefused(f, time.Now())
+	case *event.ClientKilled:
+		j.log.Info("connection killed", "id", f.Client.ID, "user", f.Client.User, "remote", f.Client.Address,
+			"by_user", f.By.User, "by_remote", f.By.Address)
+	case *event.ClientsDenied:
+		if f.Err != nil {
+			j.log.Error("no clients are served", "error", f.Err)
+		} else {
+			j.log.Warn("clients are served again, and need no password: no node has users any more")
+		}
 	case *event.Leading:
 		if f.Reason != "" {
 			j.log.Info("this node leads the bucket now", "bucket", f.Bucket, "term", f.Term, "reason", f.Reason)
@@ -137,6 +158,27 @@ func (j *eventLogger) amnesia(f *event.Amnesia) {
 		j.log.Warn("too few nodes can tell whether the end of the bucket's log is complete: this node votes again",
 			"bucket", f.Bucket)
 	}
+}
+
+// At most loginsMax refused logins are logged in loginsEvery, since anybody can cause them.
+const (
+	loginsMax   = 10
+	loginsEvery = 10 * time.Second
+)
+
+func (j *eventLogger) loginRefused(f *event.LoginRefused, now time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if now.Sub(j.loginsSince) >= loginsEvery {
+		j.loginsSince, j.logins = now, 0
+	}
+	if j.logins++; j.logins > loginsMax {
+		j.loginsUnlogged++
+		return
+	}
+	j.log.Warn("login refused", "user", cmp.Or(f.User, "(no such user)"), "remote", f.Address,
+		"not_logged", j.loginsUnlogged)
+	j.loginsUnlogged = 0
 }
 
 // memoryShort logs the beginning and the end of a time in which clients wait for memory.

@@ -83,7 +83,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 	}
 	self := Self{
 		ID: d.options.ID, Node: o.Node, Nodes: o.Nodes, Life: 1, Files: files,
-		Actors: []actor.ID{formation.ID(), reporterID()},
+		Actors: []actor.ID{formation.ID(), event.Reporter},
 	}
 	if d.store != nil {
 		// A node that was alone becomes the first of several, and others join it.

@@ -16,6 +16,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core"
+	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
@@ -53,6 +54,7 @@ type Node struct {
 	damaged  []error // by bucket: why it is not served and has no replica, nil if it has one
 	info     commands.Info
 	set      *commands.Set
+	policy   access.Current
 	nextConn uint32
 	mender   mender
 	holes    []event.Hole               // that were there at the start
@@ -95,7 +97,8 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n.holes, n.found = n.Holes(), startup.Found
 	n.info = commands.Info{Version: startup.Version, PeerID: store.ID().String(), Partitions: o.Partitions,
 		Buckets: o.Buckets, Mode: "standalone", Sections: n.sections()}
-	host.Add(reporterID(), newReporter(n))
+	n.policy.Set(n.firstPolicy())
+	host.Add(event.Reporter, newReporter(n))
 	return n, nil
 }
 
@@ -238,24 +241,26 @@ func (n *Node) Damaged() []error {
 
 // Connect adds a session for a new client connection and returns its id.
 func (n *Node) Connect() actor.ID {
-	id, s := n.session()
+	id, s := n.session("")
 	n.host.Add(id, s)
 	return id
 }
 
 // session makes the actor of a new connection.
-func (n *Node) session() (actor.ID, *commands.Session) {
+func (n *Node) session(address string) (actor.ID, *commands.Session) {
 	n.nextConn++
-	id := actor.ID{Role: actor.Session, N: n.nextConn}
-	n.host.Post(reporterID(), actor.Event{From: id, Kind: sessionBegan})
-	return id, commands.NewSession(n.set, n.router(), n.o.Session)
+	id := sessionID(n.nextConn)
+	n.host.Post(event.Reporter, actor.Event{From: id, Kind: sessionBegan, Body: &event.Client{ID: id.N, Address: address}})
+	o := n.o.Session
+	o.Policy, o.Address = &n.policy, address
+	return id, commands.NewSession(n.set, n.router(), o)
 }
 
 // Disconnect removes a session. Its appends in flight go on, its subscriptions end.
 func (n *Node) Disconnect(id actor.ID) {
 	n.host.Remove(id)
 	n.host.Post(event.MemoryBudget, actor.Event{From: id, Kind: event.SessionEnded})
-	n.host.Post(reporterID(), actor.Event{From: id, Kind: event.SessionEnded})
+	n.host.Post(event.Reporter, actor.Event{From: id, Kind: event.SessionEnded})
 	for b, err := range n.damaged {
 		if err == nil {
 			n.host.Post(replica.ID(event.BucketID(b)), actor.Event{From: id, Kind: feed.SessionClosed})

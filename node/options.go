@@ -6,6 +6,8 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core"
+	"sierradb/core/access"
+	"sierradb/core/event"
 )
 
 // Options are the settings of a node. The zero value of each field means its
@@ -40,8 +42,16 @@ type Options struct {
 
 	Session  commands.Options // limits and behaviour of client sessions
 	Commands *commands.Set    // the command modules; nil is commands.Builtin()
+	Users    *access.Users    // auth.users: who may do what as a client; nil: everybody everything
 
 	Logger *slog.Logger // of Open: damage, full disks and halted buckets; nil drops it
+	Meter  Meter        // of Open; nil: nothing is counted
+}
+
+// Meter counts what a node does. It is called by many goroutines, and must not block.
+type Meter interface {
+	Served(*event.Served)
+	Synced(took time.Duration)
 }
 
 // Defaults and bounds of Options.

@@ -185,6 +185,7 @@ func (r *router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	if r.reached = (reached{}); p.err != nil && p.taken == 0 {
 		q.Err = p.err
 	} else if q.Pull != nil {
+		q.Pull.Numbers = sub.Next
 		r.reached = reached{sources: sub.Sources, places: q.Pull.Next.Places, next: sub.Next}
 	}
 	return q

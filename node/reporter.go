@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/formation"
@@ -14,7 +15,7 @@ import (
 )
 
 // reporter is the actor that tells the other nodes once a second how this one is, and remembers
-// what they say. A node alone sends nothing.
+// what they say. A node alone sends nothing. It also knows the clients of its node, and whom that serves.
 type reporter struct {
 	node       *Node
 	router     *router
@@ -29,8 +30,7 @@ type reporter struct {
 
 	disks []replica.Disks // by bucket: what its replica was told of the other nodes
 
-	clients     map[actor.ID]struct{} // sessions that are there; one may be said to end twice
-	connections uint64                // all of them since this node started
+	roster roster
 }
 
 // heard is what another node said last.
@@ -52,7 +52,11 @@ const (
 const (
 	clusterRequest actor.Kind = callRequest + 1 + iota // from a session to the reporter; Body is a *clusterSurvey
 	clusterReply                                       // the same block, answered
-	sessionBegan                                       // From is new; event.SessionEnded follows when it is gone
+	sessionBegan                                       // Body is an *event.Client; event.SessionEnded follows
+	clientsRequest                                     // to the reporter; Body is an *event.Query about clients
+	clientsReply                                       // the same query, answered
+	usersChanged                                       // to the reporter; Body is an *access.Users
+	memorySurvey                                       // to the memory budget; Body is a *survey, which comes back
 )
 
 // errUnheard is the state of a bucket of which a node has not reported anything yet.
@@ -64,14 +68,13 @@ type clusterSurvey struct {
 	cluster *event.Cluster
 }
 
-func reporterID() actor.ID { return actor.ID{Role: actor.Reporter} }
-
 func newReporter(n *Node) *reporter {
 	r := &reporter{
 		node: n, router: n.router(), others: make([]heard, max(len(n.store.Members()), n.o.Nodes)),
-		clients: make(map[actor.ID]struct{}), disks: make([]replica.Disks, n.o.Buckets),
+		disks: make([]replica.Disks, n.o.Buckets),
 	}
 	r.self = wire.Report{Life: n.store.Life(), ID: n.store.ID(), Version: n.info.Version, Address: n.o.ClientAddress}
+	r.roster = roster{router: r.router, sessions: make(map[uint32]*rostered)}
 	return r
 }
 
@@ -82,6 +85,11 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 		r.started = env.Now
 		r.begin(env)
 	case actor.Tick:
+		if ev.Token > 0 {
+			r.roster.timerFired(env, ev.Token)
+			return
+		}
+		r.endUndecided(env)
 		r.begin(env)
 	case replica.HandOver:
 		r.stopping = true
@@ -97,16 +105,30 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 		if ev.Token < uint64(len(r.others)) {
 			r.others[ev.Token].why, r.others[ev.Token].silent = ev.Err, ev.Err == nil
 		}
+		if ev.Err == nil {
+			r.report(env) // the clients of a node that has just started wait for it
+		}
 	case clusterRequest:
 		s := ev.Body.(*clusterSurvey)
 		s.cluster = r.cluster(env)
 		env.Tell(ev.From, actor.Event{Kind: clusterReply, Body: s})
+	case usersChanged:
+		r.setPolicy(env, access.Policy{Users: ev.Body.(*access.Users)})
 	case sessionBegan:
-		r.clients[ev.From] = struct{}{}
-		r.connections++
+		c := ev.Body.(*event.Client)
+		c.Began, c.LastInput = env.Now, env.Now
+		r.roster.began(c)
+	case event.Described:
+		r.roster.described(env, ev.Body.(*event.Client), ev.Token > 0)
 	case event.SessionEnded:
-		delete(r.clients, ev.From)
+		r.roster.ended(env, ev.From.N)
+	case clientsRequest:
+		r.roster.query(env, ev.From, ev.Body.(*event.Query))
 	case replica.SurveyReply, memorySurvey:
+		if s, ok := ev.Body.(*replica.Survey); ok && s.Sources != nil {
+			r.roster.measured(env, s.Owner.(*measurement), s)
+			return
+		}
 		if _, q := r.router.Deliver(env, ev); q != nil {
 			r.asked, r.self.Buckets = false, q.Buckets
 			r.tellDisks(env)
@@ -154,13 +176,17 @@ func (r *reporter) noteVotes(env *actor.Env) {
 	r.voteless = r.voteless || voteless
 }
 
-// begin asks the replicas how they are, and reports when all have answered. If one still has not,
-// since its disk hangs, others hear what is known.
+// begin reports now, and again in a while.
 func (r *reporter) begin(env *actor.Env) {
-	if len(r.others) == 1 {
-		return
+	if len(r.others) > 1 {
+		env.After(reportEvery, 0)
+		r.report(env)
 	}
-	env.After(reportEvery, 0)
+}
+
+// report asks the replicas how they are, and reports when all have answered. If one still has not,
+// since its disk hangs, others hear what is known.
+func (r *reporter) report(env *actor.Env) {
 	if r.asked {
 		r.send(env)
 		return
@@ -174,6 +200,7 @@ func (r *reporter) begin(env *actor.Env) {
 func (r *reporter) send(env *actor.Env) {
 	m := r.self
 	m.Stopping, m.Up, m.Wall = r.stopping, env.Now-r.started, env.Wall
+	m.Users = r.node.Policy().Users.Digest()
 	left := m.Buckets
 	for first := true; first || len(left) > 0; first = false {
 		n := min(len(left), wire.ReportBucketsMax)
@@ -214,13 +241,18 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 		}
 	}
 	m.Buckets = buckets
+	first := h.report.Number == 0
 	switch {
-	case h.report.Number == 0:
+	case first:
 		env.Tell(formation.ID(), actor.Event{Kind: formation.Heard, Token: from})
 	case h.report.ID != m.ID:
 		env.Hooks.Observe(&event.NodeReplaced{Node: int(from)})
 	}
 	*h = heard{report: m, at: env.Now, why: h.why, off: h.off}
+	r.heardOfUsers(env, from, first)
+	if !sameLife {
+		r.report(env) // what was sent when the connection was made may have come before that node listened
+	}
 	ahead := actor.Instant(m.Wall-env.Wall) * actor.Millisecond
 	if m.Wall > 0 && h.off != (max(ahead, -ahead) > event.ClockOffMax) {
 		h.off = !h.off
@@ -286,8 +318,8 @@ func (h *heard) reason() string {
 func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 	now := env.Now
 	c := &event.Cluster{
-		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.connections,
-		Clients: len(r.clients),
+		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
+		Clients: len(r.roster.sessions),
 	}
 	for i := range r.others {
 		h, n := &r.others[i], &c.Nodes[i]
@@ -298,6 +330,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 			*n = event.NodeState{
 				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
 				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.damagedPlaces(),
+				Users: r.node.Policy().Users.Digest(),
 			}
 			continue
 		}
@@ -309,7 +342,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 			continue
 		}
 		n.ID, n.Version, n.Address, n.Buckets = h.report.ID, h.report.Version, h.report.Address, h.report.Buckets
-		n.Up, n.Heard = h.report.Up, now-h.at
+		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
 		if h.report.Wall > 0 {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}

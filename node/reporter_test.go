@@ -35,8 +35,8 @@ func reporterOf(t *testing.T, nodes int) (*reporter, *actor.Env) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { n.Close() })
-	env := &actor.Env{Self: reporterID(), Rand: rand, Hooks: actor.NoHooks{}}
-	r := host.actors[reporterID()].(*reporter)
+	env := &actor.Env{Self: event.Reporter, Rand: rand, Hooks: actor.NoHooks{}}
+	r := host.actors[event.Reporter].(*reporter)
 	r.Step(env, &actor.Event{Kind: actor.Start})
 	return r, env
 }

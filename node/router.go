@@ -100,6 +100,8 @@ func (r *router) Query(env *actor.Env, q *event.Query) {
 		r.subscribe(env, q)
 	case event.SurveyBuckets, event.SurveyCluster:
 		r.startSurvey(env, q)
+	case event.ListClients, event.KillClients:
+		env.Tell(event.Reporter, actor.Event{Kind: clientsRequest, Body: q})
 	case event.PullEvents:
 		r.startPage(env, q)
 	default:
@@ -162,6 +164,8 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		answer := ev.Body.(*clusterSurvey)
 		answer.owner.cluster = answer.cluster
 		return answer.owner.surveyed(nil)
+	case clientsReply:
+		return ev.Body.(*event.Query)
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
 		return f.Owner.(fetchOwner).fetched(r, env, f)

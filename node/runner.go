@@ -37,6 +37,13 @@ type Conn interface {
 	Recall()
 }
 
+// GuardedConn is a Conn that comes from an address, and whose server wants to know when its client has logged in.
+type GuardedConn interface {
+	Conn
+	Address() string
+	LoggedIn()
+}
+
 // Runner is the Host of production: it gives each actor a goroutine and a mailbox, and
 // each barrier a goroutine of its own. It is safe for concurrent use.
 type Runner struct {
@@ -44,6 +51,7 @@ type Runner struct {
 	started time.Time
 	fatal   func(reason string)
 	hooks   actor.Hooks
+	meter   Meter // set before the first actor is added; may be nil
 	buffers buffers
 	pages   pageTurns
 	network Network // set before the first actor that sends is added; nil: there are no other nodes
@@ -202,6 +210,9 @@ func (w *worker) post(ev actor.Event) {
 	if ev.Kind == event.LoanRecall && w.conn != nil {
 		w.conn.Recall() // the session may be blocked in Write, and learn of it too late
 	}
+	if ev.Kind == event.Kill && w.conn != nil {
+		w.conn.Abort() // for the same reason
+	}
 	if w.enqueue(ev) {
 		w.signal()
 	}
@@ -333,6 +344,11 @@ func (w *worker) carryOutOnConn(out *actor.Effects) {
 		w.conn.Abort()
 		return
 	}
+	if out.LoggedIn {
+		if c, ok := w.conn.(GuardedConn); ok {
+			c.LoggedIn()
+		}
+	}
 	if out.Consumed > 0 {
 		w.conn.Consumed(out.Consumed)
 	}
@@ -354,7 +370,11 @@ func (w *worker) startBarrier(b actor.Barrier) {
 	w.runner.running.Add(1)
 	go func() {
 		defer w.runner.running.Done()
+		began := time.Now()
 		err := w.runner.sync(b)
+		if w.runner.meter != nil {
+			w.runner.meter.Synced(time.Since(began))
+		}
 		w.post(actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err})
 	}()
 }

@@ -9,9 +9,6 @@ import (
 	"sierradb/node/replica"
 )
 
-// memorySurvey asks the memory budget for its state. Body is a *survey, which comes back.
-const memorySurvey actor.Kind = 70
-
 // survey is a query for the states of all buckets and of the memory budget, and perhaps of the other
 // nodes.
 type survey struct {
@@ -44,7 +41,7 @@ func (r *router) startSurvey(env *actor.Env, q *event.Query) {
 	}
 	if q.Kind == event.SurveyCluster {
 		s.unanswered++
-		env.Tell(reporterID(), actor.Event{Kind: clusterRequest, Body: &clusterSurvey{owner: s}})
+		env.Tell(event.Reporter, actor.Event{Kind: clusterRequest, Body: &clusterSurvey{owner: s}})
 	}
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 
 	"sierradb/core/actor"
@@ -163,12 +164,28 @@ func (w *World) checkWait(req *Request) *Violation {
 		}
 	}
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
+	most += cn.machine.undecidedSince(cn.oldest)
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
 			"before it, expected at most %s", req, seconds(waited), seconds(most))
 	}
 	return nil
+}
+
+// undecidedMax is how long a node without users holds requests back after its start, until it hears of another node.
+// Their time-outs begin after that.
+const undecidedMax = 3 * actor.Second
+
+func (m *machine) noteHeard() {
+	if m.heardAt == 0 && m.node != nil && !m.node.Policy().Undecided && m.node.Policy().Unavailable == nil {
+		m.heardAt = max(1, m.w.sched.Now())
+	}
+}
+
+// undecidedSince is how long the node has held requests back for that reason since t.
+func (m *machine) undecidedSince(t actor.Instant) actor.Instant {
+	return max(0, min(cmp.Or(m.heardAt, m.w.sched.Now()), m.startedAt+undecidedMax+m.pausedSince(m.startedAt))-t)
 }
 
 // noteOldest notes the time at which another request became the oldest.

@@ -181,6 +181,9 @@ func (w *World) awaitLeaders() {
 		most += amnesiaMax
 	}
 	w.runUntil(began+most, func() bool {
+		if slices.ContainsFunc(w.machines, func(m *machine) bool { return m.up() && m.heardAt == 0 }) {
+			return false
+		}
 		return w.withoutLeader(true) < 0 || w.sched.Now() > began+electMax/2 && w.withoutLeader(false) < 0
 	})
 	w.peak("time until all buckets have leaders, % of its bound", uint64(w.sched.Now()-began), uint64(most))

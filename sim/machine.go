@@ -35,6 +35,7 @@ type machine struct {
 	fileOps     int // file operations of this life
 	syncsOfLife int
 	startedAt   actor.Instant // when this life began to serve
+	heardAt     actor.Instant // when this life first knew whom it may serve; 0: it does not yet
 	downSince   actor.Instant // when the last life ended
 	goneUntil   actor.Instant // the node does not start before
 	hearsUntil  actor.Instant // when the last message arrives that other nodes have sent so far
@@ -133,7 +134,7 @@ func (m *machine) boot() {
 	clear(m.isDamaged)
 	clear(m.lost)
 	clear(m.holed)
-	m.amnesias = 0
+	m.amnesias, m.heardAt = 0, 0
 	m.dropReplaced()
 	m.disk.Review()
 	m.noteWhole()

@@ -210,6 +210,9 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 
 // sessionStepped checks a session after each event that it took.
 func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
+	if id == event.Reporter {
+		w.machineOf(p).noteHeard()
+	}
 	if ev.Kind == actor.Received && p.Speaks == 1 {
 		w.violate(w.checkReadable(id, ev))
 		return

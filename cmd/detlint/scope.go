@@ -32,10 +32,12 @@ var exempt = []exemption{
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
 	{"core/event/encoding_cache.go",
 		"actors share encodings of events through an atomic pointer; each would encode the same"},
+	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},
 	{"core/index/names.go", "buckets tell each other which streams have a key of their own; it only words refusals, " +
 		"and grows in the order of the log"},
 	{"node/db.go",
 		"the embedding interface, called from goroutines of the caller; the simulator composes a node by node.New"},
+	{"node/db_server.go", "what a server needs of the embedding interface, called from its goroutines"},
 	{"node/join.go", "waits for a new cluster when a real node opens; the simulator's nodes are founded beforehand"},
 	{"node/open_error.go", "words the errors of node.Open, which the simulator does not call"},
 }

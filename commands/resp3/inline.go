@@ -22,6 +22,10 @@ func (r *Reader) inline() (ready bool, err *ProtocolError) {
 	if len(r.args) > 0 && (bytes.EqualFold(r.args[0], []byte("POST")) || bytes.EqualFold(r.args[0], []byte("Host:"))) {
 		return false, protocolError("an HTTP request is no command")
 	}
+	// A load balancer sends this line unknown to its client, who would take its error for the first reply.
+	if len(r.args) > 0 && string(r.args[0]) == "PROXY" {
+		return false, protocolError("the PROXY protocol is not supported: turn it off in the load balancer")
+	}
 	r.consume()
 	return true, nil
 }

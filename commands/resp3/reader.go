@@ -91,6 +91,9 @@ func NewReader(l Limits) *Reader {
 // Limits returns the limits, with their defaults.
 func (r *Reader) Limits() Limits { return r.lim }
 
+// SetLimits changes the limits for what is read from now on.
+func (r *Reader) SetLimits(l Limits) { r.lim = l.withDefaults() }
+
 // Allow limits the memory that a command may take, in bytes, if it does not arrive in one chunk.
 // For one that needs more, Next returns false, Wants tells how much, and a call of Allow with that
 // lets it go on. At first there is no limit.

@@ -13,6 +13,9 @@ import (
 type Survey struct {
 	Owner any // the asker's own, untouched
 	State event.BucketState
+
+	Sources []event.Source // of the bucket
+	Next    []uint64       // by source: the number of its next event, as far as the replica knows without asking others
 }
 
 func (r *Replica) stepSurvey(env *actor.Env, from actor.ID, s *Survey) {
@@ -41,6 +44,10 @@ func (r *Replica) stepSurvey(env *actor.Env, from actor.ID, s *Survey) {
 		if damage, _ := r.log.Hole(p); damage != nil {
 			s.State.Damaged++
 		}
+	}
+	for _, source := range s.Sources {
+		next, _ := r.feed.NextNumber(source) // nobody will get what damage hides
+		s.Next = append(s.Next, next)
 	}
 	env.Tell(from, actor.Event{Kind: SurveyReply, Body: s})
 }

@@ -19,6 +19,7 @@ type Report struct {
 	Address      string        // where clients connect
 	Up           actor.Instant // how long the node has run
 	Wall         int64         // what its clock shows, in milliseconds since 1970; 0: it did not say
+	Users        string        // digest of its file of users, "" if it has none
 	Buckets      []event.BucketState
 }
 
@@ -36,6 +37,7 @@ const ReportBucketsMax = 64
 //	buckets
 //	wall      since version 2
 //	waits     since version 2: for each bucket, how long appends wait, and reads, in milliseconds
+//	users     since version 2: their digest, with its length before it
 //
 // and a bucket as
 //
@@ -82,7 +84,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	for i := range m.Buckets {
 		dst = appendTime(appendTime(dst, m.Buckets[i].AppendsWait), m.Buckets[i].ReadsWait)
 	}
-	return dst, basic
+	return appendLine(dst, m.Users), basic
 }
 
 func appendState(dst []byte, b *event.BucketState) []byte {
@@ -137,6 +139,7 @@ func DecodeReport(b []byte) (Report, error) {
 		for i := range m.Buckets {
 			m.Buckets[i].AppendsWait, m.Buckets[i].ReadsWait = r.time(), r.time()
 		}
+		m.Users = r.line()
 	}
 	return m, r.end()
 }

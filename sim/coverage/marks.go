@@ -21,6 +21,7 @@ var marks = []Mark{
 	{Name: "append: announced durably",
 		Meaning: "a batch was noted in raft.state before it was written, since it names itself as committed"},
 	{Name: "append: disk full", Meaning: "a write of frames found no space and was undone"},
+	{Name: "commands/login-revoked", Meaning: "a session ended because its password or a right was gone"},
 	{Name: "commands/out-of-credit", Meaning: "a session left input unread because too much was unanswered"},
 	{Name: "commands/output-timeout", Meaning: "a client that read nothing was cut off"},
 	{Name: "commands/page-cut-by-bytes", Meaning: "a scan's page ended before its COUNT, for its bytes"},
@@ -145,6 +146,7 @@ const sitePrefix = "buggify "
 func Sites() []Site { return sites }
 
 var sites = []Site{
+	{"roster/measure-few", "a replica is asked in several turns how far consumers are behind"},
 	{"bucket/early-roll", "a segment ends before it is full"},
 	{"bucket/early-seal", "a table of the index is written to a file before it is full"},
 	{"bucket/no-zeros-ahead", "no zeros are written ahead of the frames"},

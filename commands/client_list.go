@@ -1,0 +1,85 @@
+package commands
+
+import (
+	"fmt"
+	"math"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// The subcommands of CLIENT that concern other connections: LIST and KILL.
+
+var killOptions = Keywords{"ID", "ADDR", "USER"}
+
+// parseKill reads which connections to close. An empty value would select all of them, so it is refused.
+func (c *client) parseKill(a *Args) {
+	word := func(name string) string {
+		w, ok := a.nextArg(name)
+		if ok && len(w) == 0 {
+			a.invalid(name, "one that CLIENT LIST shows", w)
+		}
+		return unsafeString(w)
+	}
+	if c.byAddress = a.Left() < 2; c.byAddress {
+		c.kill.Address = word("address")
+		return
+	}
+	for a.Option(killOptions) {
+		switch a.Keyword {
+		case "ID":
+			if c.kill.ID = uint32(a.number("id", math.MaxUint32)); c.kill.ID == 0 && a.err == nil {
+				a.invalid("id", "one that CLIENT LIST shows", []byte("0"))
+			}
+		case "ADDR":
+			c.kill.Address = word("address")
+		case "USER":
+			c.kill.User = word("username")
+		}
+	}
+}
+
+func (c *client) Done(call *Call) {
+	switch clients := c.req.Clients; {
+	case call.Failed(c.req.Err):
+	case c.sub == "LIST":
+		var text []byte
+		for i := range clients {
+			if text = appendClient(text, &clients[i], call.Env().Now); clients[i].IsConsumer() {
+				text = fmt.Appendf(text, " lag=%d", clients[i].Behind)
+			}
+			text = append(text, '\n')
+		}
+		call.Bulk(text)
+	case !c.byAddress:
+		call.Int(int64(len(clients)))
+	case len(clients) == 0:
+		call.Fail(Errorf(Err, "No such client: expected the addr of another connection in CLIENT LIST of this node, "+
+			"or ID, ADDR or USER with a value"))
+	default:
+		call.OK()
+	}
+	*c = client{}
+}
+
+// appendClient appends the fields of a connection, which are named as in Redis.
+func appendClient(b []byte, c *event.Client, now actor.Instant) []byte {
+	flags := "N"
+	if c.ReadOnly {
+		flags = "r"
+	}
+	return fmt.Appendf(b,
+		"id=%d addr=%s name=%s age=%d idle=%d flags=%s db=0 sub=%d user=%s resp=%d lib-name=%s lib-ver=%s",
+		c.ID, c.Address, c.Name, (now-c.Began)/actor.Second, (now-c.LastInput)/actor.Second, flags, len(c.Subscriptions),
+		c.User, c.Proto, c.LibName, c.LibVersion)
+}
+
+// clientListSize returns the most bytes that the reply to LIST takes.
+func clientListSize(clients []event.Client) (n int) {
+	const namesAndNumbers = 160
+	for i := range clients {
+		c := &clients[i]
+		n += namesAndNumbers + len(c.Address) + len(c.Name) + len(c.User) + len(c.LibName) + len(c.LibVersion)
+	}
+	return n
+}

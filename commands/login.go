@@ -1,0 +1,107 @@
+package commands
+
+import (
+	"slices"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/access"
+	"sierradb/core/event"
+)
+
+// identity is who the client of a session is. All of its logins are valid under policy, unless revoked is set.
+type identity struct {
+	policy *access.Policy // of the node, when the present step began
+	login  access.Login
+	// earlier are logins that the connection had before, and that may still have a request or subscription open.
+	earlier []access.Login
+	revoked bool // the session is closing, and its client gets no more events
+}
+
+// limitsBeforeLogin are enough for HELLO with all of its options.
+var limitsBeforeLogin = resp3.Limits{Args: 10, Bulk: 16 << 10, Command: 16 << 10, Inline: 16 << 10}
+
+// errRevoked makes clients connect again. Only then is it known whether they may still do what they did.
+var errRevoked = Errorf(Unavailable, "the password or a right of this connection was revoked: connect and log in again")
+
+// logIn makes the client a user. After an error it is who it was.
+func (s *Session) logIn(name, password string) *Error {
+	users := s.policy.Users
+	if login := users.Login(name, password); login.User != nil {
+		s.become(login)
+		return nil
+	}
+	refused := &event.LoginRefused{Address: s.o.Address}
+	if users.Has(name) {
+		refused.User = strings.Clone(name)
+	}
+	s.env.Hooks.Observe(refused)
+	return Errorf(WrongPass, "invalid username-password pair or user is disabled.")
+}
+
+// become changes the login for all commands after the one that is being run.
+func (s *Session) become(login access.Login) {
+	if login == s.login {
+		return
+	}
+	if s.outstanding() == 1 && len(s.subs.list) == 0 {
+		s.earlier = nil
+	} else if s.login.User != nil && !slices.Contains(s.earlier, s.login) {
+		s.earlier = append(s.earlier, s.login)
+	}
+	s.setLogin(login)
+}
+
+func (s *Session) setLogin(login access.Login) {
+	s.login, s.hasNews = login, true
+	if login.User == nil {
+		s.reader.SetLimits(limitsBeforeLogin)
+		return
+	}
+	s.reader.SetLimits(s.o.Limits)
+	s.env.Out.LoggedIn = true
+}
+
+// adopt takes a new policy. The session ends if it has lost a password or a right; one that has gained a right goes on.
+func (s *Session) adopt(p *access.Policy) {
+	valid := p.Denied == nil || s.policy == nil
+	s.policy, s.mayStartWaiting = p, true
+	if s.outstanding()+len(s.subs.list) == 0 {
+		s.earlier = nil
+	}
+	for i := range s.earlier {
+		login, ok := p.Users.Renew(s.earlier[i])
+		s.earlier[i], valid = login, valid && ok
+	}
+	login, ok := p.Users.Renew(s.login)
+	if ok && valid {
+		s.setLogin(login)
+	} else {
+		s.revoke()
+	}
+	s.refuseWaiting()
+}
+
+// revoke ends the session. Appends that the store has begun still get their replies.
+func (s *Session) revoke() {
+	s.env.Hooks.Sometimes("commands/login-revoked")
+	s.revoked, s.closing = true, true
+	s.closeSubscriptions(errRevoked)
+	s.store.CancelWaits(s.env, true)
+}
+
+// policyRefusal returns why a request that the store has not seen yet is not sent to it any more, or nil.
+func (s *Session) policyRefusal(r *request) error {
+	switch {
+	case s.policy.Denied != nil:
+		return s.policy.Denied
+	case s.revoked:
+		return errRevoked
+	case s.policy.Unavailable != nil && r.concernsEvents():
+		return s.policy.Unavailable
+	}
+	return nil
+}
+
+// awaitsPolicy reports whether a request has to wait until the node knows whom it may serve.
+func (s *Session) awaitsPolicy(r *request) bool { return s.policy.Undecided && r.concernsEvents() }

@@ -1,0 +1,104 @@
+package commands
+
+import (
+	"strings"
+
+	"sierradb/core/access"
+	"sierradb/core/event"
+)
+
+// Rights are checked twice: that of the Spec before a command is parsed, and the streams of its request before the
+// store sees it. So no module has to check anything itself.
+
+// Right is what a user needs for a command.
+type Right uint8
+
+// The rights. Whichever a command names, it only reaches the streams that its user may read or write.
+const (
+	NeedsAdmin   Right = iota // admin=yes
+	NeedsWrite                // write= with any stream
+	NeedsRead                 // read= with any stream
+	NeedsLogin                // any user
+	NeedsNothing              // also runs before a login
+)
+
+func (r Right) String() string {
+	return [...]string{"admin=yes", "the right to write", "the right to read", "a login", "nothing"}[r]
+}
+
+// errNoAuth begins as that of Redis does, which client libraries know.
+var errNoAuth = Errorf(NoAuth,
+	"Authentication required. Send AUTH <username> <password>, or HELLO 3 AUTH <username> <password>")
+
+// commandRefusal returns the error for a user who may not run a command, or nil.
+func commandRefusal(u *access.User, spec *Spec, args [][]byte) *Error {
+	right, name := spec.Right, spec.Name
+	if len(spec.SubRights) > 0 && len(args) > 0 && len(args[0]) <= nameMax {
+		sub := strings.ToUpper(string(args[0]))
+		if own, ok := spec.SubRights[sub]; ok {
+			right, name = own, name+" "+sub
+		}
+	}
+	switch {
+	case right == NeedsNothing:
+		return nil
+	case u == nil:
+		return errNoAuth
+	case right == NeedsLogin, right == NeedsRead && len(u.Read) > 0, right == NeedsWrite && len(u.Write) > 0,
+		right == NeedsAdmin && u.Admin:
+		return nil
+	}
+	return Errorf(NoPerm, "user %s may not run %s, which needs %s", u.Name, name, right)
+}
+
+// requestRefusal returns the error for a user who may not make a request, or nil. What names no stream may return any,
+// so it needs the right to read all.
+func requestRefusal(u *access.User, r *request) *Error {
+	if u == nil {
+		return errNoAuth
+	}
+	if r.append != nil {
+		for i := range r.append.Transaction.Events {
+			if p := (access.Pattern{Text: r.append.Transaction.Events[i].Stream}); !u.Write.Cover(p) {
+				return Errorf(NoPerm, "user %s may not write %s, but has write=%s", u.Name, p, u.Write)
+			}
+		}
+		return nil
+	}
+	if !r.concernsEvents() {
+		return nil
+	}
+	switch q := r.query; q.Kind {
+	case event.ScanStream, event.LastVersion:
+		return readRefusal(u, access.Pattern{Text: q.Stream.ID})
+	case event.ListStreams:
+		return readRefusal(u, access.Pattern{Text: q.Prefix, Prefix: true})
+	case event.Subscribe:
+		return sourcesRefusal(u, q.Subscription.Sources)
+	case event.PullEvents:
+		return sourcesRefusal(u, q.Pull.Sources)
+	}
+	return readRefusal(u, access.AllStreams)
+}
+
+func sourcesRefusal(u *access.User, sources []event.Source) *Error {
+	for i := range sources {
+		if sources[i].Stream == nil {
+			return readRefusal(u, access.AllStreams)
+		}
+		if why := readRefusal(u, access.Pattern{Text: sources[i].Stream.ID}); why != nil {
+			return why
+		}
+	}
+	return nil
+}
+
+func readRefusal(u *access.User, p access.Pattern) *Error {
+	switch {
+	case u.Read.Cover(p):
+		return nil
+	case p == access.AllStreams:
+		return Errorf(NoPerm, "what names no stream needs read=*, and user %s has read=%s", u.Name, u.Read)
+	}
+	return Errorf(NoPerm, "user %s may not read %s, but has read=%s", u.Name, p, u.Read)
+}

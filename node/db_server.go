@@ -1,0 +1,123 @@
+package node
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"sierradb/core/access"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+)
+
+// What a server needs of its database: sessions, users, the state of the node and an orderly end.
+
+// Connect adds a session that talks over conn; Input and Closed feed it.
+func (db *DB) Connect(conn Conn) (actor.ID, error) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	if db.closed {
+		return actor.ID{}, event.ErrClosed
+	}
+	address := ""
+	if c, ok := conn.(GuardedConn); ok {
+		address = c.Address()
+	}
+	id, s := db.node.session(address)
+	db.runner.add(id, s, conn)
+	return id, nil
+}
+
+// Input hands bytes from the connection to its session, which keeps them. It may
+// run the session, and so block while the client takes its replies.
+func (db *DB) Input(id actor.ID, p []byte) {
+	db.runner.input(id, p)
+}
+
+// InputClosed tells a session that its client has closed its side: it finishes what it
+// was sent and hangs up.
+func (db *DB) InputClosed(id actor.ID) { db.runner.Post(id, actor.Event{Kind: actor.Closed}) }
+
+// Drain asks a session to finish what is in flight and hang up.
+func (db *DB) Drain(id actor.ID) { db.runner.Post(id, actor.Event{Kind: actor.Stop}) }
+
+// Disconnect ends a session whose connection is gone.
+func (db *DB) Disconnect(id actor.ID) {
+	db.mu.Lock()
+	defer db.mu.Unlock()
+	db.node.Disconnect(id)
+}
+
+// Dismiss asks a session to answer with an error, and to hang up.
+func (db *DB) Dismiss(id actor.ID, why error) {
+	db.runner.Post(id, actor.Event{Kind: event.Dismiss, Err: why})
+}
+
+// SetUsers replaces the users in a moment. Sessions end whose password or rights are gone.
+func (db *DB) SetUsers(users *access.Users) { db.node.SetUsers(users) }
+
+// Policy says whom the node serves now.
+func (db *DB) Policy() *access.Policy { return db.node.Policy() }
+
+// CheckLogin reports whether a user has a password, for clients that have no session. A refusal is logged.
+func (db *DB) CheckLogin(name, password, address string) bool {
+	users := db.Policy().Users
+	if users.Login(name, password).User != nil {
+		return true
+	}
+	if !users.Has(name) {
+		name = ""
+	}
+	db.runner.hooks.Observe(&event.LoginRefused{User: name, Address: address})
+	return false
+}
+
+// State says how this node is, and what it knows of the others.
+func (db *DB) State(ctx context.Context) (*event.Cluster, event.MemoryState, error) {
+	q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+	if err := db.ask(ctx, q); err != nil {
+		return nil, event.MemoryState{}, err
+	}
+	return q.Cluster, q.Memory, nil
+}
+
+// Clients lists the connections, and how far consumers are behind. The list is read-only.
+func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
+	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
+	if err := db.ask(ctx, q); err != nil {
+		return nil, err
+	}
+	return q.Clients, nil
+}
+
+// handOverMax is how long a node waits for others to lead. That takes milliseconds, unless they stop as well.
+const handOverMax = time.Second
+
+// HandOver lets other nodes lead the buckets that this one leads, and waits a moment for that, at most until
+// ctx ends. Call it before the node stops, so that the others need not find out.
+func (db *DB) HandOver(ctx context.Context) {
+	if db.runner.network == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, handOverMax)
+	defer cancel()
+	for b := range db.report.Buckets {
+		db.runner.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
+	}
+	db.runner.Post(event.Reporter, actor.Event{Kind: replica.HandOver})
+	pause := time.NewTicker(10 * time.Millisecond)
+	defer pause.Stop()
+	for leads := true; leads; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pause.C:
+		}
+		q := &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}}
+		if db.ask(ctx, q) != nil {
+			return
+		}
+		leads = slices.ContainsFunc(q.Buckets, func(b event.BucketState) bool { return b.Leader == db.node.o.Node })
+	}
+}

@@ -1,0 +1,71 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/commands"
+	"sierradb/core/access"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// The reporter decides whom its node serves. A node with users goes by them alone, so that a password can be revoked
+// without a majority. A node without any must not be a way around the passwords of the others. It goes by the first
+// word of each since it started: those that get users later don't stop it, so users can be introduced node by node.
+
+// errNobodyHeard is for clients of a node without users that could serve no events anyway.
+var errNobodyHeard = fmt.Errorf("%w: no leader is known, since this node has not heard of any other one since it "+
+	"started", event.ErrUnavailable)
+
+// firstPolicy is the policy of a node that starts.
+func (n *Node) firstPolicy() access.Policy {
+	if n.o.Users != nil {
+		return access.Policy{Users: n.o.Users}
+	}
+	return access.Policy{Users: access.Everybody, Undecided: n.nodes() > 1}
+}
+
+// SetUsers replaces the users of the node. Sessions end whose password or rights are gone.
+func (n *Node) SetUsers(users *access.Users) {
+	n.host.Post(event.Reporter, actor.Event{Kind: usersChanged, Body: users})
+}
+
+// Policy says whom the node serves now. It may be called from any goroutine.
+func (n *Node) Policy() *access.Policy { return n.policy.Get() }
+
+// setPolicy changes the policy, and wakes the sessions that would not look at it by themselves.
+func (r *reporter) setPolicy(env *actor.Env, p access.Policy) {
+	if (p.Denied == nil) != (r.node.Policy().Denied == nil) {
+		env.Hooks.Observe(&event.ClientsDenied{Err: p.Denied})
+	}
+	r.node.policy.Set(p)
+	for _, id := range r.roster.ids() {
+		env.Tell(sessionID(id), actor.Event{Kind: event.PolicyChanged})
+	}
+}
+
+// heardOfUsers decides anew after a report.
+func (r *reporter) heardOfUsers(env *actor.Env, from uint64, first bool) {
+	p := r.node.Policy()
+	switch {
+	case p.Users != access.Everybody:
+	case p.Denied != nil:
+		if !slices.ContainsFunc(r.others, func(h heard) bool { return h.report.Users != "" }) {
+			r.setPolicy(env, access.Policy{Users: p.Users})
+		}
+	case first && r.others[from].report.Users != "":
+		r.setPolicy(env, access.Policy{Users: p.Users, Denied: commands.Errorf(commands.Denied,
+			"this node has no users, but node %d of its cluster has: start it with the same file as auth.users (--users)",
+			from)})
+	case p.Undecided || p.Unavailable != nil:
+		r.setPolicy(env, access.Policy{Users: p.Users})
+	}
+}
+
+// endUndecided lets clients wait no longer for the first report than they would for a leader.
+func (r *reporter) endUndecided(env *actor.Env) {
+	if p := r.node.Policy(); p.Undecided && env.Now-r.started >= leaderlessMax {
+		r.setPolicy(env, access.Policy{Users: p.Users, Unavailable: errNobodyHeard})
+	}
+}

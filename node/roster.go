@@ -1,0 +1,218 @@
+package node
+
+import (
+	"maps"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+)
+
+// roster is the part of the reporter that knows the clients of the node. A list is made in a round: the sessions say
+// how far they are, then the replicas say where the logs end. One round runs at a time, for all who asked before it.
+type roster struct {
+	router      *router
+	sessions    map[uint32]*rostered // by the number of their connection
+	connections uint64               // since the node started
+
+	askers, nextAskers []asker // of this round, and of the one after it; without the former none runs
+	round              uint64  // counts from 1, and is the token of the round's timer
+	unanswered         int     // sessions that the round waits for
+	list               []event.Client
+	unmeasured         int // buckets that the round waits for
+}
+
+type rostered struct {
+	client  *event.Client // as its session described it last
+	askedIn uint64        // the round whose question it has not answered, or 0
+	left    uint64        // the PulledTo from which its consumer went on elsewhere
+}
+
+type asker struct {
+	id    actor.ID
+	query *event.Query
+}
+
+const (
+	// describeMax is how long a round waits for sessions. One that waits for its client to read is listed as it was.
+	describeMax = 200 * actor.Millisecond
+	// measuredAtOnce is how many sources a replica looks up before it turns to its clients again.
+	measuredAtOnce = 500
+)
+
+func sessionID(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
+
+func (r *roster) ids() []uint32 { return slices.Sorted(maps.Keys(r.sessions)) }
+
+func (r *roster) began(c *event.Client) {
+	r.sessions[c.ID] = &rostered{client: c}
+	r.connections++
+}
+
+// ended forgets a session. It may be said to end twice.
+func (r *roster) ended(env *actor.Env, id uint32) {
+	if s := r.sessions[id]; s != nil {
+		delete(r.sessions, id)
+		r.answered(env, s)
+	}
+}
+
+// described takes what a session says of itself. A question that was sent before the session ran is lost, so its first
+// word counts as the answer.
+func (r *roster) described(env *actor.Env, c *event.Client, asked bool) {
+	s := r.sessions[c.ID]
+	if s == nil {
+		return
+	}
+	first := s.client.Proto == 0
+	if s.client = c; asked || first {
+		r.answered(env, s)
+	}
+}
+
+func (r *roster) answered(env *actor.Env, s *rostered) {
+	awaited := s.askedIn == r.round && r.unanswered > 0
+	if s.askedIn = 0; awaited {
+		if r.unanswered--; r.unanswered == 0 {
+			r.measure(env)
+		}
+	}
+}
+
+// query takes a query about clients.
+func (r *roster) query(env *actor.Env, from actor.ID, q *event.Query) {
+	if q.Clients = nil; q.Kind == event.KillClients {
+		r.kill(env, from, q)
+		return
+	}
+	r.nextAskers = append(r.nextAskers, asker{from, q})
+	r.beginRound(env)
+}
+
+func (r *roster) kill(env *actor.Env, from actor.ID, q *event.Query) {
+	by := r.sessions[from.N]
+	if by == nil {
+		return // the client is gone, and the log could not say who it was
+	}
+	for _, id := range r.ids() {
+		if c := r.sessions[id].client; q.Kill.Matches(c) {
+			q.Clients = append(q.Clients, *c)
+			env.Hooks.Observe(&event.ClientKilled{Client: c, By: by.client})
+			env.Tell(sessionID(id), actor.Event{Kind: event.Kill})
+		}
+	}
+	env.Tell(from, actor.Event{Kind: clientsReply, Body: q})
+}
+
+func (r *roster) beginRound(env *actor.Env) {
+	if len(r.askers) > 0 || len(r.nextAskers) == 0 {
+		return
+	}
+	r.askers, r.nextAskers = r.nextAskers, nil
+	r.round++
+	for _, id := range r.ids() {
+		if s := r.sessions[id]; s.askedIn == 0 {
+			s.askedIn = r.round
+			r.unanswered++
+			env.Tell(sessionID(id), actor.Event{Kind: event.DescribeRequest})
+		}
+	}
+	if r.unanswered == 0 {
+		r.measure(env)
+		return
+	}
+	env.After(describeMax, r.round)
+}
+
+func (r *roster) timerFired(env *actor.Env, round uint64) {
+	if round == r.round && r.unanswered > 0 {
+		r.unanswered = 0
+		r.measure(env)
+	}
+}
+
+// clients returns what is known of all clients. A consumer that has gone on from its position on another connection of
+// its pool counts there alone.
+func (r *roster) clients() (list []event.Client) {
+	type consumer struct {
+		user, name string
+		at         uint64
+	}
+	ids, moved := r.ids(), make(map[consumer]bool)
+	for _, id := range ids {
+		c := r.sessions[id].client
+		for _, at := range c.TookOver {
+			if at != 0 && at != c.PulledTo {
+				moved[consumer{c.User, c.Name, at}] = true
+			}
+		}
+	}
+	for _, id := range ids {
+		s := r.sessions[id]
+		c := *s.client
+		if s.left == c.PulledTo || moved[consumer{c.User, c.Name, c.PulledTo}] {
+			s.left, c.Pulled = c.PulledTo, event.Progress{}
+		}
+		list = append(list, c)
+	}
+	return list
+}
+
+// measurement is what consumers follow in one bucket, as far as its replica has not been asked about it yet.
+type measurement struct {
+	bucket  event.BucketID
+	sources []event.Source
+	next    []uint64        // by source
+	clients []*event.Client // by source
+}
+
+// measure asks the replicas how many events lie ahead of the consumers.
+func (r *roster) measure(env *actor.Env) {
+	r.list = r.clients()
+	buckets := make([]measurement, r.router.node.o.Buckets)
+	for i := range r.list {
+		c := &r.list[i]
+		for _, p := range append(slices.Clip(c.Subscriptions), c.Pulled) {
+			c.Behind += p.Unacked
+			for j, source := range p.Sources {
+				m := &buckets[r.router.Bucket(source.Partition)]
+				m.sources, m.next, m.clients = append(m.sources, source), append(m.next, p.Next[j]), append(m.clients, c)
+			}
+		}
+	}
+	r.unmeasured = len(buckets)
+	for b := range buckets {
+		buckets[b].bucket = event.BucketID(b)
+		r.measureMore(env, &buckets[b])
+	}
+}
+
+func (r *roster) measureMore(env *actor.Env, m *measurement) {
+	if n := min(len(m.sources), measuredAtOnce); n > 0 {
+		if env.Hooks.Buggify("roster/measure-few") {
+			n = (n + 1) / 2
+		}
+		request := &replica.Survey{Owner: m, Sources: m.sources[:n]}
+		env.Tell(replica.ID(m.bucket), actor.Event{Kind: replica.SurveyRequest, Body: request})
+		return
+	}
+	if r.unmeasured--; r.unmeasured > 0 {
+		return
+	}
+	for _, a := range r.askers {
+		a.query.Clients = r.list
+		env.Tell(a.id, actor.Event{Kind: clientsReply, Body: a.query})
+	}
+	r.askers, r.list = nil, nil
+	r.beginRound(env)
+}
+
+func (r *roster) measured(env *actor.Env, m *measurement, answer *replica.Survey) {
+	for i, end := range answer.Next {
+		m.clients[i].Behind += end - min(end, m.next[i])
+	}
+	n := len(answer.Sources)
+	m.sources, m.next, m.clients = m.sources[n:], m.next[n:], m.clients[n:]
+	r.measureMore(env, m)
+}
