@@ -255,3 +255,6 @@ func (l *osLock) Close() error {
 	l.unlock()
 	return l.f.Close()
 }
+
+// FreeSpace returns how many bytes can still be written below a directory of the operating system.
+func FreeSpace(dir string) (uint64, error) { return freeSpace(dir) }

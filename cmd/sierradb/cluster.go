@@ -37,6 +37,9 @@ func (n network) Files(index uint32) node.RemoteFiles { return n.Transport.Files
 // Close implements [node.Network].
 func (n network) Close() error { return errors.Join(n.directory.Close(), n.Transport.Close()) }
 
+var errOpenCluster = errors.New("auth.users with several nodes needs a secret in cluster.secret_file " +
+	"(--secret-file), or cluster.tls_cert: otherwise any program could pose as a node, and read everything")
+
 // connectWith returns how a node reaches the others of its cluster.
 func connectWith(c *Config, log *slog.Logger) node.Connect {
 	return func(self node.Self, inbox interface {
@@ -51,6 +54,9 @@ func connectWith(c *Config, log *slog.Logger) node.Connect {
 		}
 		address := hostPort(c.Network.ClusterAddress)
 		if len(o.Secret) == 0 && o.Certificates == nil {
+			if c.Auth.Users != "" { // the file of the secret is empty
+				return nil, errOpenCluster
+			}
 			address = onThisMachine(address)
 			log.Info("nodes are accepted on this machine only, since there is neither a secret nor a certificate")
 		}

@@ -24,6 +24,11 @@ type Config struct {
 		MDNS            bool
 		DefaultProtocol string // auto, 2 or 3
 	}
+	Auth struct{ Users string }
+	TLS  struct {
+		Cert, Key string
+		Optional  bool
+	}
 	Node    struct{ Count, Index int }
 	Cluster struct{ Name, Join, SecretFile, TLSCert, TLSKey, TLSCA string }
 
@@ -175,6 +180,12 @@ func (c *Config) validate() []problem {
 	}
 	if t := &c.Cluster; c.Node.Count > 1 && t.TLSCert != "" && (t.TLSKey == "" || t.TLSCA == "") {
 		refuse("cluster.tls_cert", "cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too")
+	}
+	if (c.TLS.Cert == "") != (c.TLS.Key == "") {
+		refuse(c.firstSet("tls.cert", "tls.key"), "tls.cert (--tls-cert) and tls.key (--tls-key) need each other")
+	}
+	if c.Auth.Users != "" && c.Node.Count > 1 && c.Cluster.SecretFile+c.Cluster.TLSCert == "" {
+		refuse("auth.users", "%v", errOpenCluster)
 	}
 	if _, set := c.origins["replication.factor"]; set && c.Replication.Factor < c.Node.Count {
 		refuse("replication.factor", "replication.factor must be node.count (%d), got %d: each node holds all events",

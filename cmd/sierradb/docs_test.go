@@ -12,13 +12,6 @@ func TestDocs(t *testing.T) {
 	b.WriteString(docsHead)
 	for i := range keys {
 		k := &keys[i]
-		if i == 0 || k.section() != keys[i-1].section() {
-			title := "[" + k.section() + "]"
-			if k.section() == "" {
-				title = "At the top"
-			}
-			fmt.Fprintf(&b, "\n### %s\n\n| key | takes | default | flag | meaning |\n| --- | --- | --- | --- | --- |\n", title)
-		}
 		about := k.about
 		if k.unused {
 			about += " **Does nothing in this version;** setting it gives a warning."
@@ -110,17 +103,20 @@ working directory, also those in a file. ` + "`~`" + ` is the home directory, an
 replace are refused.
 
 The file may be saved in UTF-8 or UTF-16, with the line ends of any system. Quotes and blanks around a value, as
-` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `. Settings that only earlier
-versions had do nothing but give a warning.
+` + "`docker --env-file`" + ` keeps them, don't count, except in ` + "`cluster.name`" + `. Deprecated
+settings do nothing but give a warning.
 
 ## Settings
+
+| key | takes | default | flag | meaning |
+| --- | --- | --- | --- | --- |
 `
 
 const docsTail = `
 ## Start and stop
 
-An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" + ` listen on both. There is no
-authentication and no encryption; a warning says so unless the address is a loopback address.
+An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" + ` listen on both. Unless it is a loopback
+address, a warning says if [users or TLS](security.md) are missing.
 
 The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
 ` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" + `, with a warning. What connections

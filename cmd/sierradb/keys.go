@@ -41,7 +41,7 @@ var keys = []key{
 	{name: "network.client_address", kind: address, def: "0.0.0.0:9090", flag: "client-address", metavar: "HOST:PORT",
 		brief: "where Redis clients connect",
 		about: "Where Redis clients connect: an IP address or a host name, and a port (0 takes a free one). " +
-			"There is no authentication: whoever reaches it may read and write.",
+			"The same port has metrics, health and the pages.",
 		field: func(c *Config) any { return &c.Network.ClientAddress }},
 	{name: "network.cluster_address", kind: peerAddress, def: "/ip4/0.0.0.0/tcp/0", flag: "cluster-address",
 		metavar: "ADDRESS",
@@ -57,6 +57,25 @@ var keys = []key{
 		about: "Protocol of a connection before its HELLO: 2 (RESP2), 3 (RESP3), or auto, " +
 			"which is RESP3 for clients that introduce themselves as redis-rs and RESP2 for all others.",
 		field: func(c *Config) any { return &c.Network.DefaultProtocol }},
+
+	{name: "auth.users", kind: path, optional: true, flag: "users", metavar: "FILE",
+		brief: "file with users and their rights",
+		about: "File with users, the hashes of their passwords and their rights. It is read again every second. " +
+			"Without it, all clients may do everything.",
+		field: func(c *Config) any { return &c.Auth.Users }},
+
+	{name: "tls.cert", kind: path, optional: true, flag: "tls-cert", metavar: "FILE",
+		brief: "certificate for clients, who then need TLS",
+		about: "File with the certificate that clients see, and its chain, in PEM format. " +
+			"It is read again every second. With it, clients of other machines have to use TLS, on the same port.",
+		field: func(c *Config) any { return &c.TLS.Cert }},
+	{name: "tls.key", kind: path, optional: true, flag: "tls-key", metavar: "FILE",
+		brief: "private key of that certificate",
+		about: "File with the private key of tls.cert, without a passphrase.",
+		field: func(c *Config) any { return &c.TLS.Key }},
+	{name: "tls.optional", kind: boolean, def: "false",
+		about: "Serve clients of other machines without TLS, too, while they are changed over.",
+		field: func(c *Config) any { return &c.TLS.Optional }},
 
 	{name: "node.count", kind: number, def: "1", min: 1, max: 5, flag: "node-count", short: "n", metavar: "N",
 		brief: "nodes of the cluster: 1, 3 or 5",

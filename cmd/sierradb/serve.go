@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"os/signal"
 	"strings"
@@ -15,9 +14,11 @@ import (
 	"time"
 
 	"sierradb/core"
+	"sierradb/core/access"
 	"sierradb/core/event"
 	"sierradb/node"
 	"sierradb/node/tcp"
+	"sierradb/node/web"
 	"sierradb/vfs"
 )
 
@@ -36,15 +37,17 @@ type database interface {
 	Close() error
 }
 
-// server is the part of *tcp.Server that is used here.
+// server answers clients: see port.
 type server interface {
+	Open(db database)
+	Stopping()
 	Shutdown(ctx context.Context) error
 }
 
 // dependencies are what the server needs of its surroundings. Tests replace them.
 type dependencies struct {
 	open    func(ctx context.Context, dir string, o node.Options) (database, error)
-	accept  func(db database, ln net.Listener, o tcp.Options) server
+	accept  func(ln net.Listener, o tcp.Options, k *credentials, m *web.Metrics) server
 	signals <-chan os.Signal // each is a request to stop
 	now     func() time.Time // called when a signal arrives
 	files   uint64           // limit on open files; 0: unknown
@@ -66,9 +69,7 @@ func realDependencies() dependencies {
 			}
 			return db, nil
 		},
-		accept: func(db database, ln net.Listener, o tcp.Options) server {
-			return tcp.Serve(db.(*node.DB), ln, o)
-		},
+		accept:  openPort,
 		signals: signals,
 		now:     time.Now,
 		files:   openFilesMax(),
@@ -114,6 +115,11 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		log.Error(text)
 		return exitError
 	}
+	k, err := loadCredentials(c, log)
+	if err != nil {
+		log.Error(err.Error())
+		return exitError
+	}
 	// Listen before touching the directory, so that a wrong address neither costs a recovery
 	// nor leaves a new directory behind. Clients that send commands meanwhile get LOADING.
 	ln, err := listen(c.Network.ClientAddress)
@@ -128,16 +134,16 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		_, port, _ = net.SplitHostPort(ln.Addr().String())
 		c.Network.ClientAddress = net.JoinHostPort(host, port)
 	}
-	loading := tcp.Load(ln)
-	if code, ok := s.open(); !ok {
+	metrics := newMetrics(c, k)
+	s.srv = m.accept(ln, tcp.Options{
+		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
+		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true,
+	}, k, metrics)
+	if code, ok := s.open(k.users, metrics); !ok {
 		return code
 	}
-	loading.Ready()
-	s.srv = m.accept(s.db, loading, tcp.Options{
-		MaxConnections: s.conns,
-		WriteTimeout:   c.Session.OutputTimeout,
-		Logger:         log,
-	})
+	s.warnIfOpen(k.users)
+	s.srv.Open(s.db)
 	s.logReady(time.Since(begin))
 	for s.stopSignal == nil {
 		s.handleSignal(<-m.signals)
@@ -186,7 +192,7 @@ func (s *serverRun) handleSignal(sig os.Signal) (atOnce bool) {
 // open opens the database. It returns false and the exit code if that failed or if the process
 // should stop now. A first signal takes effect only when the database is open, because recovery
 // can't be interrupted, but ends a wait for other nodes; a second signal stops at once.
-func (s *serverRun) open() (code int, ok bool) {
+func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bool) {
 	failed := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -195,7 +201,7 @@ func (s *serverRun) open() (code int, ok bool) {
 		o := s.c.nodeOptions()
 		s.memory.apply(&o)
 		o.OpenFiles = s.openFiles()
-		o.Logger = s.log
+		o.Logger, o.Users, o.Meter = s.log, users, meter
 		o.Connect = connectWith(s.c, s.log)
 		o.ClientAddress = clientAddress(s.ln.Addr())
 		s.db, err = s.deps.open(ctx, s.c.Dir, o)
@@ -254,12 +260,25 @@ func (s *serverRun) logOpened() {
 	}
 }
 
+// warnIfOpen says what other machines may do without a password, or may overhear.
+func (s *serverRun) warnIfOpen(users *access.Users) {
+	address := slog.String("address", s.ln.Addr().String())
+	switch {
+	case isLoopback(s.ln.Addr()):
+	case users == nil && s.db.Report().Protected:
+		s.log.Warn("there is no authentication: whoever comes from a private network may read and write (see --users)",
+			address)
+	case users == nil:
+		s.log.Warn("there is no authentication: whoever reaches the address may read and write", address)
+	case users.Anonymous().User != nil:
+		s.log.Warn("the user default has no password: whoever reaches the address has its rights", address)
+	case s.c.TLS.Cert == "":
+		s.log.Warn("there is no TLS: passwords and events can be overheard (see --tls-cert)", address)
+	}
+}
+
 // logReady logs that the server is ready, with its main settings.
 func (s *serverRun) logReady(took time.Duration) {
-	if !isLoopback(s.ln.Addr()) {
-		s.log.Warn("there is no authentication: whoever reaches the address may read and write",
-			"address", s.ln.Addr().String())
-	}
 	r := s.db.Report()
 	attrs := []any{"address", s.ln.Addr().String(), "dir", s.c.absDir(),
 		"memory", sizeText(s.memory.total), "buckets", r.Buckets, "partitions", r.Partitions, "segment_size",
@@ -315,6 +334,7 @@ func (s *serverRun) stop() int {
 	defer cancel()
 	closed := make(chan error, 1)
 	go func() {
+		s.srv.Stopping()
 		s.db.HandOver(ctx)
 		if err := s.srv.Shutdown(ctx); err != nil {
 			s.log.Warn("connections were closed before they took all replies", "waited", s.deps.drain.String())
@@ -336,45 +356,6 @@ func (s *serverRun) stop() int {
 			}
 		}
 	}
-}
-
-// listen listens on an address. With an IPv4 address it listens on IPv4 only; by default,
-// package net also listens on IPv6 for "0.0.0.0".
-func listen(addr string) (net.Listener, error) {
-	network := "tcp"
-	if host, _, err := net.SplitHostPort(addr); err == nil {
-		if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
-			network = "tcp4"
-		}
-	}
-	return net.Listen(network, addr)
-}
-
-// listenError explains in one line why listening on an address failed, which a flag gave.
-func listenError(flag, addr string, err error) string {
-	cause := err
-	if e := new(net.OpError); errors.As(err, &e) {
-		cause = e.Err
-	}
-	if e := new(os.SyscallError); errors.As(cause, &e) {
-		cause = e.Err
-	}
-	advice := ""
-	switch {
-	case errors.Is(err, syscall.EADDRINUSE):
-		advice = ": another program serves there; choose another with " + flag
-	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		advice = ": no interface of this machine has it; choose another with " + flag
-	case errors.Is(err, syscall.EACCES):
-		advice = ": ports below 1024 are for privileged users; choose another with " + flag
-	}
-	return fmt.Sprintf("listen on %s: %v%s", addr, cause, advice)
-}
-
-// isLoopback reports whether an address can be reached only from this machine.
-func isLoopback(addr net.Addr) bool {
-	tcp, ok := addr.(*net.TCPAddr)
-	return ok && tcp.IP.IsLoopback()
 }
 
 // roundDuration formats a duration without meaningless digits.

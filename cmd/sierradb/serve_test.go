@@ -21,6 +21,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/node"
 	"sierradb/node/tcp"
+	"sierradb/node/web"
 	"sierradb/vfs"
 )
 
@@ -31,7 +32,8 @@ const patience = 30 * time.Second
 type stage struct {
 	signals   chan os.Signal
 	accepting chan net.Listener // receives the listener once clients are served
-	options   tcp.Options       // of the server; read it after accepting
+	ln        net.Listener
+	options   tcp.Options // of the server; read it after accepting
 
 	report     node.Report
 	openErr    error
@@ -63,6 +65,8 @@ func newStage() *stage {
 	}
 }
 
+func (s *stage) Open(database)            { s.accepting <- s.ln }
+func (s *stage) Stopping()                {}
 func (s *stage) Report() node.Report      { return s.report }
 func (s *stage) HandOver(context.Context) { s.handedOver = !s.drained }
 
@@ -92,9 +96,8 @@ func (s *stage) start(t *testing.T, args ...string) {
 			s.wantedDir, s.wantedOpts = dir, o
 			return s, s.openErr
 		},
-		accept: func(_ database, ln net.Listener, o tcp.Options) server {
-			s.options = o
-			s.accepting <- ln
+		accept: func(ln net.Listener, o tcp.Options, _ *credentials, _ *web.Metrics) server {
+			s.ln, s.options = ln, o
 			return s
 		},
 		signals: s.signals, now: s.now, files: s.files, memory: 1 << 40, drain: patience,
@@ -360,6 +363,17 @@ func TestServe_Connections(t *testing.T) {
 	f(1<<63, 1000000, 1000000, (1<<30-1000000)/2)
 }
 
+// watchedServer says when it has got its database.
+type watchedServer struct {
+	server
+	opened func()
+}
+
+func (s watchedServer) Open(db database) {
+	s.server.Open(db)
+	s.opened()
+}
+
 // TestServe_Real serves a directory to a client over TCP, twice.
 func TestServe_Real(t *testing.T) {
 	at(t)
@@ -370,9 +384,8 @@ func TestServe_Real(t *testing.T) {
 		m := realDependencies()
 		accept := m.accept
 		m.signals, m.now = s.signals, s.now
-		m.accept = func(db database, ln net.Listener, o tcp.Options) server {
-			s.accepting <- ln
-			return accept(db, ln, o)
+		m.accept = func(ln net.Listener, o tcp.Options, k *credentials, m *web.Metrics) server {
+			return watchedServer{accept(ln, o, k, m), func() { s.accepting <- ln }}
 		}
 		go func() { s.exit <- serve(c, s.logger(), m) }()
 		conn, err := net.Dial("tcp", await(t, s.accepting, "accepting").Addr().String())

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -37,9 +38,8 @@ func (s *Server) accept(open func() (io.Closer, error)) {
 			s.o.Logger.Warn("accept a connection", "error", acceptErr, "retry_in", pause)
 			time.Sleep(pause)
 		case err != nil: // the database needs files more than another client does
-			s.mu.Lock()
-			s.refuse(nc, "connection refused: too many open files (see ulimit -n)")
-			s.mu.Unlock()
+			s.warn("connection refused: too many open files (see ulimit -n)", nc, "limit", s.o.MaxConnections)
+			refuse(nc)
 			spare, err = open()
 		default:
 			pause = 0
@@ -48,14 +48,53 @@ func (s *Server) accept(open func() (io.Closer, error)) {
 	}
 }
 
-// refuse tells a client that there are too many, and logs why, but not each time. The caller holds s.mu.
-func (s *Server) refuse(nc net.Conn, why string) {
-	s.refused++
-	if now := time.Now(); now.Sub(s.refusalLogged) >= refusalsLogged {
-		s.o.Logger.Warn(why, "limit", s.o.MaxConnections, "remote", nc.RemoteAddr().String(), "refused", s.refused)
-		s.refused, s.refusalLogged = 0, now
-	}
+// refuse tells a client that there are too many, and frees its descriptor at once.
+func refuse(nc net.Conn) {
 	nc.SetWriteDeadline(time.Now().Add(time.Second))
-	nc.Write([]byte(refusal))
+	nc.Write(errorReply(errTooMany))
 	nc.Close()
+}
+
+// turnAway answers with an error and closes the connection. What the client still sends is read first: otherwise its
+// system may throw the error away.
+func turnAway(nc net.Conn, why error) {
+	defer nc.Close()
+	nc.SetDeadline(time.Now().Add(lingerMax))
+	if _, err := nc.Write(errorReply(why)); err != nil {
+		return
+	}
+	if half, ok := nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		io.Copy(io.Discard, nc)
+	}
+}
+
+func errorReply(why error) []byte { return []byte("-" + why.Error() + "\r\n") }
+
+// warnEvery is how often a warning about clients is logged: they come again at once.
+const warnEvery = 10 * time.Second
+
+// rareLog remembers, by its message, when a warning was logged and how often it was due since.
+type rareLog struct {
+	mu   sync.Mutex
+	last map[string]warned
+}
+
+type warned struct {
+	at    time.Time
+	since int
+}
+
+// warn logs why a client was refused, but not each time.
+func (s *Server) warn(message string, nc net.Conn, attrs ...any) {
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+	w := s.log.last[message]
+	if w.since++; time.Since(w.at) >= warnEvery {
+		s.o.Logger.Warn(message, append(attrs, "remote", nc.RemoteAddr().String(), "refused", w.since)...)
+		w = warned{at: time.Now()}
+	}
+	if s.log.last == nil {
+		s.log.last = make(map[string]warned)
+	}
+	s.log.last[message] = w
 }

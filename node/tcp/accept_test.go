@@ -65,7 +65,7 @@ func TestAccept_NoFiles(t *testing.T) {
 	s.done.Add(1)
 	go s.accept(ln.open)
 	for range cap(ln.clients) {
-		if got := <-answers; got != refusal {
+		if got := <-answers; got != "-ERR max number of clients reached\r\n" {
 			t.Errorf("a client got %q", got)
 		}
 	}

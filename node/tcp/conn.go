@@ -1,6 +1,8 @@
 package tcp
 
 import (
+	"container/list"
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -26,48 +28,56 @@ const (
 
 // conn is one client connection.
 type conn struct {
-	s  *Server
-	nc net.Conn
-	id actor.ID
+	s   *Server
+	raw net.Conn
+	nc  net.Conn // raw, or TLS on it; it does not change once there is a session
+
+	// Server.mu guards these.
+	stage stage
+	guest *list.Element // in Server.guests; nil if it has logged in, or lost its place
+	timer *time.Timer   // for its login
+	db    *node.DB      // nil while it has no session
+	id    actor.ID
 
 	mu      sync.Mutex
 	room    sync.Cond // signalled when waiting shrinks or the connection ends
 	waiting int       // bytes of input that the session has not taken
 	closed  bool
 
-	recalled atomic.Bool // others wait for the memory that Write may hold
+	recalled  atomic.Bool               // others wait for the memory that Write may hold
+	encrypted atomic.Bool               // it has begun with TLS
+	writeDue  atomic.Pointer[time.Time] // with TLS, during Write: the due of write
 }
 
-var _ node.Conn = (*conn)(nil)
+var _ node.GuardedConn = (*conn)(nil)
 
-// read moves input to the session until the connection ends.
-func (c *conn) read() {
-	defer c.s.end(c)
-	defer c.nc.Close()
-	var slab []byte
-	size := slabMin
-	for {
-		if len(slab) < readMin {
-			slab = make([]byte, size)
-		}
-		n, err := c.nc.Read(slab)
+// Address implements [node.GuardedConn].
+func (c *conn) Address() string { return c.raw.RemoteAddr().String() }
+
+// read moves input to the session until the connection ends. first is the beginning of a slab.
+func (c *conn) read(first []byte) {
+	slab, size := first[:cap(first)], slabMin
+	for n, err := len(first), error(nil); ; n, err = c.nc.Read(slab) {
 		if n > 0 && c.admit(n) {
 			if n == len(slab) {
 				size = min(2*size, slabMax)
 			}
-			c.s.db.Input(c.id, slab[:n:n])
+			c.db.Input(c.id, slab[:n:n])
 			slab = slab[n:]
 		}
 		if err == io.EOF {
 			// The client has closed its side and may still read: what it sent is carried out
 			// and answered before the session hangs up.
-			c.s.db.InputClosed(c.id)
+			c.db.InputClosed(c.id)
 			c.awaitHangup()
 			return
 		}
 		if err != nil {
-			c.s.o.Logger.Debug("connection lost", "remote", c.nc.RemoteAddr().String(), "error", err)
+			c.s.o.Logger.Debug("connection lost", "remote", c.Address(), "error", err)
 			return
+		}
+		if len(slab) < readMin {
+			slab = make([]byte, size)
 		}
 	}
 }
@@ -123,30 +133,41 @@ const (
 // for Options.WriteTimeout, or for recallTimeout if others wait for memory.
 func (c *conn) Write(p []byte) error {
 	c.recalled.Store(false)
-	begin := time.Now()
-	most := recallTimeout + time.Duration(len(p))*time.Second/recallRate
-	for progress := begin; len(p) > 0; {
+	due := time.Now().Add(recallTimeout + time.Duration(len(p))*time.Second/recallRate)
+	if !c.encrypted.Load() {
+		return c.write(p, due)
+	}
+	c.writeDue.Store(new(due))
+	defer c.writeDue.Store(nil)
+	defer c.raw.SetWriteDeadline(time.Time{}) // TLS also writes by itself, when the client changes its key
+	_, err := c.nc.Write(p)
+	return err
+}
+
+// write writes to the socket. If others wait for memory, it gives up when it is due.
+func (c *conn) write(p []byte, due time.Time) error {
+	for progress := time.Now(); len(p) > 0; {
 		now := time.Now()
 		wait := c.s.o.WriteTimeout / writeTries
 		if c.recalled.Load() {
 			wait = min(wait, recallTimeout/4)
 		}
-		if err := c.nc.SetWriteDeadline(now.Add(wait)); err != nil {
+		if err := c.raw.SetWriteDeadline(now.Add(wait)); err != nil {
 			return err
 		}
-		n, err := c.nc.Write(p[:min(len(p), writeMax)])
+		n, err := c.raw.Write(p[:min(len(p), writeMax)])
 		if p = p[n:]; n > 0 {
 			progress = now
 		}
 		switch silent := now.Sub(progress); {
-		case err == nil && n > 0 && now.Sub(begin) < most:
-		case c.recalled.Load() && (silent >= recallTimeout || now.Sub(begin) >= most):
+		case err == nil && n > 0 && now.Before(due):
+		case c.recalled.Load() && (silent >= recallTimeout || !now.Before(due)):
 			c.s.o.Logger.Info("connection closed: its client reads too slowly while others wait for memory",
-				"remote", c.nc.RemoteAddr().String(), "unread", len(p))
+				"remote", c.Address(), "unread", len(p))
 			c.Abort()
 			return os.ErrDeadlineExceeded
 		case err != nil && (!errors.Is(err, os.ErrDeadlineExceeded) || silent >= c.s.o.WriteTimeout):
-			c.s.o.Logger.Debug("connection closed: output was not taken", "remote", c.nc.RemoteAddr().String(), "error", err)
+			c.s.o.Logger.Debug("connection closed: output was not taken", "remote", c.Address(), "error", err)
 			c.Abort()
 			return err
 		}
@@ -158,7 +179,7 @@ func (c *conn) Write(p []byte) error {
 // one does.
 func (c *conn) Recall() {
 	c.recalled.Store(true)
-	c.nc.SetWriteDeadline(time.Now())
+	c.raw.SetWriteDeadline(time.Now())
 }
 
 // Abort is also called by a server that can't wait.
@@ -167,7 +188,7 @@ func (c *conn) Abort() {
 	c.closed = true
 	c.mu.Unlock()
 	c.room.Signal()
-	c.nc.Close()
+	c.raw.Close()
 }
 
 // Hangup is called after the last Write.
@@ -176,10 +197,13 @@ func (c *conn) Hangup() {
 	c.closed = true
 	c.mu.Unlock()
 	c.room.Signal()
-	if t, ok := c.nc.(*net.TCPConn); ok {
+	if t, ok := c.nc.(*tls.Conn); ok {
+		t.CloseWrite()
+	}
+	if t, ok := c.raw.(*net.TCPConn); ok {
 		t.CloseWrite()
 		c.nc.SetReadDeadline(time.Now().Add(lingerMax))
 		return
 	}
-	c.nc.Close()
+	c.raw.Close()
 }

@@ -35,6 +35,15 @@ func (l *Local) Dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	}
 }
 
+// hand gives the listener a connection that another one has accepted.
+func (l *Local) hand(c net.Conn) {
+	select {
+	case l.conns <- c:
+	case <-l.closed:
+		c.Close()
+	}
+}
+
 // Accept implements [net.Listener].
 func (l *Local) Accept() (net.Conn, error) {
 	select {

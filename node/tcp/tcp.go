@@ -1,6 +1,5 @@
-// Package tcp serves the clients of a database over TCP: it accepts
-// connections, moves their bytes to sessions and back, and knows nothing of
-// what they mean.
+// Package tcp serves the clients of a database on one port: it accepts connections, tells TLS, HTTP and commands apart
+// by their first bytes, and moves the bytes of commands to sessions and back. It knows nothing of what they mean.
 //
 // Each connection has one goroutine that reads. Replies are written by whoever runs the
 // session at that moment. If a session does not keep up with its input, the socket is no
@@ -8,15 +7,18 @@
 package tcp
 
 import (
+	"cmp"
+	"container/list"
 	"context"
+	"crypto/tls"
 	"io"
 	"log/slog"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"sierradb/core/actor"
 	"sierradb/node"
 )
 
@@ -24,80 +26,55 @@ import (
 type Options struct {
 	MaxConnections int           // limits.connections: 10,000; more are refused with an error
 	WriteTimeout   time.Duration // session.output_timeout_ms: 60 s without progress end a connection
+	LoginTimeout   time.Duration // from the start of a connection to its login, where one is needed: 10 s
 	Logger         *slog.Logger  // nil drops the log
-	OutputMax      int64         // Deprecated: it has no effect, since node.Options.Memory bounds replies, too
+
+	TLS         *tls.Config // with it, other machines have to use TLS
+	TLSOptional bool        // tls.optional: they need not
+	// Protect refuses public addresses while a store has no users, if that was made so: see node.Report.Protected.
+	Protect bool
+	// HTTP gets the connections that begin with GET or HEAD, each as an [*HTTPConn]. Without it they are taken for
+	// commands.
+	HTTP *Local
+
+	OutputMax int64 // Deprecated: it has no effect, since node.Options.Memory bounds replies, too
 }
-
-const refusal = "-ERR max number of clients reached\r\n"
-
-// refusalsLogged is how often refused connections are logged: clients come again at once.
-const refusalsLogged = 10 * time.Second
 
 // Server is a listener with its connections.
 type Server struct {
-	db *node.DB
-	ln net.Listener
-	o  Options
+	db      atomic.Pointer[node.DB] // nil until Open
+	ln      net.Listener
+	o       Options
+	machine machine
+	log     rareLog
+	done    sync.WaitGroup // the accept loop and the readers
 
-	mu            sync.Mutex // guards the fields below
-	conns         map[*conn]struct{}
-	draining      bool
-	refused       int // connections, since that was logged last
-	refusalLogged time.Time
-	done          sync.WaitGroup // the accept loop and the readers
+	mu       sync.Mutex // guards the fields below, and those that say so in each conn
+	conns    map[*conn]struct{}
+	count    [stages]int // of conns
+	guests   list.List   // the conns that are not loggedIn, the oldest first
+	draining bool
 }
 
 // Serve accepts connections on ln until Shutdown. The database stays the
 // caller's to close.
 func Serve(db *node.DB, ln net.Listener, o Options) *Server {
-	if o.MaxConnections == 0 {
-		o.MaxConnections = 10_000
-	}
-	if o.WriteTimeout == 0 {
-		o.WriteTimeout = time.Minute
-	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
-	s := &Server{db: db, ln: ln, o: o, conns: make(map[*conn]struct{})}
+	o.MaxConnections = cmp.Or(o.MaxConnections, 10_000)
+	o.WriteTimeout = cmp.Or(o.WriteTimeout, time.Minute)
+	o.LoginTimeout = cmp.Or(o.LoginTimeout, 10*time.Second)
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	s := &Server{ln: ln, o: o, conns: make(map[*conn]struct{})}
+	s.db.Store(db)
 	s.done.Add(1)
 	go s.accept(func() (io.Closer, error) { return os.Open(os.DevNull) })
 	return s
 }
 
-// begin starts a connection, or refuses it.
-func (s *Server) begin(nc net.Conn) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.draining {
-		nc.Close()
-		return
-	}
-	if len(s.conns) >= s.o.MaxConnections {
-		s.refuse(nc, "connection refused: limits.connections is reached")
-		return
-	}
-	c := &conn{s: s, nc: nc}
-	c.room.L = &c.mu
-	id, err := s.db.Connect(c)
-	if err != nil {
-		nc.Close()
-		return
-	}
-	c.id = id
-	s.conns[c] = struct{}{}
-	s.done.Add(1)
-	go c.read()
-}
+// Listen is Serve for a database that is still being opened. Until Open, commands get the error LOADING.
+func Listen(ln net.Listener, o Options) *Server { return Serve(nil, ln, o) }
 
-// end forgets a connection.
-func (s *Server) end(c *conn) {
-	s.db.Disconnect(c.id)
-	s.mu.Lock()
-	delete(s.conns, c)
-	s.mu.Unlock()
-	s.done.Done()
-}
+// Open gives the server of Listen its database.
+func (s *Server) Open(db *node.DB) { s.db.Store(db) }
 
 // Shutdown stops accepting, lets every session finish what is in flight, and
 // returns when all connections are closed. When ctx ends first, what is left is
@@ -106,14 +83,14 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.draining = true
 	s.ln.Close()
-	ids := make([]actor.ID, 0, len(s.conns))
 	for c := range s.conns {
-		ids = append(ids, c.id)
+		if c.db != nil {
+			c.db.Drain(c.id)
+		} else {
+			c.Abort()
+		}
 	}
 	s.mu.Unlock()
-	for _, id := range ids {
-		s.db.Drain(id)
-	}
 	finished := make(chan struct{})
 	go func() {
 		s.done.Wait()

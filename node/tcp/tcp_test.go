@@ -215,6 +215,7 @@ func TestServe_RefusesTooManyConnections(t *testing.T) {
 		t.Fatal(err)
 	}
 	second := dial(t, addr)
+	second.send(command("PING"))
 	if v, err := second.reply(); err != nil || !strings.Contains(string(v.Str), "max number of clients") {
 		t.Fatalf("second connection got %v, %v", v, err)
 	}

@@ -2,30 +2,25 @@ package tcp
 
 import (
 	"errors"
-	"io"
 	"net"
 	"os"
 	"sync"
 	"time"
-
-	"sierradb/commands"
 )
 
 // loadingMax is how many connections wait for the database at a time. The database needs file
 // descriptors while it opens.
 const loadingMax = 1000
 
-// loadingLinger is how long a client may take to read that the database is being opened.
-const loadingLinger = time.Second
-
 // Loading is a listener whose clients don't wait in vain while the database is being opened:
 // whoever sends a command gets the error LOADING, and the connection is closed, so that nothing
 // of the node's later greeting is missed. Connections on which nothing was sent wait; [Serve]
 // gets them first, after Ready.
+//
+// Deprecated: use [Listen] and [Server.Open], which also answer TLS and HTTP meanwhile.
 type Loading struct {
 	net.Listener
-	reply []byte
-	done  sync.WaitGroup // the accept loop and the waiting connections
+	done sync.WaitGroup // the accept loop and the waiting connections
 
 	mu      sync.Mutex // guards the fields below
 	ready   bool
@@ -37,9 +32,10 @@ type Loading struct {
 type deadlineListener interface{ SetDeadline(time.Time) error }
 
 // Load answers the clients of ln until Ready.
+//
+// Deprecated: use [Listen].
 func Load(ln net.Listener) *Loading {
-	why := commands.Errorf(commands.Loading, "the database is being opened, connect again in a moment")
-	l := &Loading{Listener: ln, reply: []byte("-" + why.Error() + "\r\n"), waiting: make(map[net.Conn]struct{})}
+	l := &Loading{Listener: ln, waiting: make(map[net.Conn]struct{})}
 	l.done.Add(1)
 	go l.acceptLoading()
 	return l
@@ -60,7 +56,7 @@ func (l *Loading) acceptLoading() {
 			l.done.Add(1)
 			go l.await(nc)
 		case err == nil:
-			go l.refuse(nc)
+			go turnAway(nc, errLoading)
 		}
 		ready := l.ready
 		l.mu.Unlock()
@@ -87,20 +83,7 @@ func (l *Loading) await(nc net.Conn) {
 	l.mu.Unlock()
 	l.done.Done()
 	if nc != nil {
-		l.refuse(nc)
-	}
-}
-
-// refuse sends the error and closes the connection. What the client still sends is read first:
-// otherwise its system may throw the error away.
-func (l *Loading) refuse(nc net.Conn) {
-	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(loadingLinger))
-	if _, err := nc.Write(l.reply); err != nil {
-		return
-	}
-	if half, ok := nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
-		io.Copy(io.Discard, nc)
+		turnAway(nc, errLoading)
 	}
 }
 

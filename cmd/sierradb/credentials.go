@@ -1,0 +1,170 @@
+package main
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"sierradb/core/access"
+)
+
+// credentials are the users and the certificate of a server, as their files had them when they were last whole.
+type credentials struct {
+	c   *Config
+	log *slog.Logger
+
+	certificate atomic.Pointer[tls.Certificate] // nil without tls.cert
+	failing     atomic.Bool                     // a file can't be used as it is now
+
+	// Only one goroutine at a time uses these.
+	users    *access.Users // nil without auth.users
+	seen     string        // digest of the users that the file had a moment ago
+	problems string        // as they were logged last
+}
+
+// reloadEvery is how often the files are read. Users count when they were read twice, which is within a second.
+const reloadEvery = 500 * time.Millisecond
+
+// loadCredentials reads the files for the first time, when there is nothing to fall back on.
+func loadCredentials(c *Config, log *slog.Logger) (*credentials, error) {
+	k := &credentials{c: c, log: log}
+	if c.Auth.Users != "" {
+		var err error
+		if k.users, err = readUsers(c.Auth.Users); err != nil {
+			return nil, fmt.Errorf("auth.users: %w", err)
+		}
+	}
+	if err := k.reloadCertificate(time.Now()); err != nil && k.certificate.Load() == nil {
+		return nil, err
+	}
+	return k, nil
+}
+
+// tlsConfig returns what clients agree on, or nil without a certificate.
+func (k *credentials) tlsConfig() *tls.Config {
+	if k.c.TLS.Cert == "" {
+		return nil
+	}
+	return &tls.Config{
+		MinVersion:     tls.VersionTLS12,
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return k.certificate.Load(), nil },
+	}
+}
+
+// reload reads the files again, and gives new users to setUsers. A problem is logged once.
+func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) {
+	problems := ""
+	if err := errors.Join(k.reloadUsers(setUsers), k.reloadCertificate(now)); err != nil {
+		problems = err.Error()
+	}
+	switch {
+	case problems == k.problems:
+	case problems == "":
+		k.log.Info("the files of users and certificate are in order again")
+	default:
+		k.log.Error("a file can't be used; what was read before stays in use", "error", problems)
+	}
+	k.problems = problems
+	k.failing.Store(problems != "")
+}
+
+// reloadUsers takes users that were read twice. A file that is being written may end behind any line, and the sessions
+// of all users below it would end.
+func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
+	if k.users == nil {
+		return nil
+	}
+	users, err := readUsers(k.c.Auth.Users)
+	if err != nil {
+		return fmt.Errorf("auth.users: %w", err)
+	}
+	if digest := users.Digest(); digest != k.users.Digest() && digest == k.seen {
+		setUsers(users)
+		k.log.Info("the users have changed", "digest", digest, "users", strings.Join(users.Changed(k.users), ","))
+		k.users = users
+	}
+	k.seen = users.Digest()
+	return nil
+}
+
+// reloadCertificate takes a certificate that fits its key. One that is not valid now replaces no other, but a server
+// starts with it: that still serves the other nodes, and takes the renewed one by itself.
+func (k *credentials) reloadCertificate(now time.Time) error {
+	if k.c.TLS.Cert == "" {
+		return nil
+	}
+	pair, err := readCertificate(k.c.TLS.Cert, k.c.TLS.Key)
+	if err != nil {
+		return err
+	}
+	until := pair.Leaf.NotAfter.Format(time.RFC3339)
+	if now.After(pair.Leaf.NotAfter) {
+		err = fmt.Errorf("tls.cert: %s expired at %s, so clients refuse it", k.c.TLS.Cert, until)
+	} else if now.Before(pair.Leaf.NotBefore) {
+		err = fmt.Errorf("tls.cert: %s is not valid before %s", k.c.TLS.Cert, pair.Leaf.NotBefore.Format(time.RFC3339))
+	}
+	old := k.certificate.Load()
+	if old == nil || err == nil && !slices.EqualFunc(old.Certificate, pair.Certificate, bytes.Equal) {
+		k.certificate.Store(pair)
+		k.log.Info("certificate for clients", "names", pair.Leaf.DNSNames, "addresses", pair.Leaf.IPAddresses, "until", until)
+	}
+	return err
+}
+
+func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
+	cert, err := readText(certFile)
+	if err != nil {
+		return nil, fmt.Errorf("tls.cert: %w", err)
+	}
+	key, err := readText(keyFile)
+	if err != nil {
+		return nil, fmt.Errorf("tls.key: %w", err)
+	}
+	if bytes.Count(cert, []byte("-----BEGIN ")) != bytes.Count(cert, []byte("-----END ")) {
+		return nil, fmt.Errorf("tls.cert: %s ends in the middle of a certificate", certFile)
+	}
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("tls.cert and tls.key: expected a certificate in %s and its key in %s, "+
+			"as PEM without a passphrase: %w", certFile, keyFile, err)
+	}
+	return &pair, nil
+}
+
+// readUsers reads a file of users.
+func readUsers(name string) (*access.Users, error) {
+	text, err := readText(name)
+	if err != nil {
+		return nil, err
+	}
+	users, err := access.Parse(string(text))
+	if err != nil {
+		return nil, fmt.Errorf("%s:%w", name, err)
+	}
+	return users, nil
+}
+
+// textMax is the size of the largest file of users, certificates or passwords.
+const textMax = 1 << 20
+
+// readText reads a small text file, however an editor has saved it.
+func readText(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	data, err := io.ReadAll(io.LimitReader(f, textMax+1))
+	if err == nil && len(data) > textMax {
+		err = fmt.Errorf("%s is larger than %s", name, sizeText(textMax))
+	}
+	return plainText(data), err
+}

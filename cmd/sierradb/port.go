@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"syscall"
+	"time"
+
+	"sierradb/node"
+	"sierradb/node/tcp"
+	"sierradb/node/web"
+	"sierradb/vfs"
+)
+
+// port is all that answers on the address for clients.
+type port struct {
+	clients *tcp.Server
+	web     *web.Server
+
+	credentials *credentials
+	closing     chan struct{}
+}
+
+// openPort answers on ln, also before there is a database.
+func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metrics) server {
+	p := &port{credentials: k, closing: make(chan struct{})}
+	o.HTTP = tcp.NewLocal()
+	p.web = web.Serve(o.HTTP, metrics, http.NotFoundHandler(), o.Logger)
+	p.clients = tcp.Listen(ln, o)
+	return p
+}
+
+// Open serves a database.
+func (p *port) Open(opened database) {
+	db := opened.(*node.DB)
+	p.web.Open(db)
+	p.clients.Open(db)
+	go func() {
+		for tick := time.Tick(reloadEvery); ; {
+			p.credentials.reload(time.Now(), db.SetUsers)
+			select {
+			case <-p.closing:
+				return
+			case <-tick:
+			}
+		}
+	}()
+}
+
+// Stopping tells whoever sends clients here to send no more.
+func (p *port) Stopping() { p.web.Stopping() }
+
+// Shutdown lets clients finish what they have begun.
+func (p *port) Shutdown(ctx context.Context) error {
+	close(p.closing)
+	err := p.clients.Shutdown(ctx)
+	p.web.Close()
+	return err
+}
+
+// newMetrics returns the metrics of a server, with those of its files.
+func newMetrics(c *Config, k *credentials) *web.Metrics {
+	m := web.NewMetrics(node.Version)
+	m.Gauge("credentials_failing", "1 if the file of users or the certificate can't be used as it is.", func() float64 {
+		if k.failing.Load() {
+			return 1
+		}
+		return 0
+	})
+	if c.TLS.Cert != "" {
+		m.Gauge("certificate_expiry_timestamp_seconds", "When the certificate for clients expires.", func() float64 {
+			return float64(k.certificate.Load().Leaf.NotAfter.Unix())
+		})
+	}
+	m.Gauge("disk_free_bytes", "Space that is left for the data directory.", func() float64 {
+		free, err := vfs.FreeSpace(c.Dir)
+		if err != nil {
+			return math.NaN()
+		}
+		return float64(free)
+	})
+	return m
+}
+
+// listen listens on an address. With an IPv4 address it listens on IPv4 only; by default,
+// package net also listens on IPv6 for "0.0.0.0".
+func listen(addr string) (net.Listener, error) {
+	network := "tcp"
+	if host, _, err := net.SplitHostPort(addr); err == nil {
+		if ip, err := netip.ParseAddr(host); err == nil && ip.Is4() {
+			network = "tcp4"
+		}
+	}
+	return net.Listen(network, addr)
+}
+
+// listenError explains in one line why listening on an address failed, which a flag gave.
+func listenError(flag, addr string, err error) string {
+	cause := err
+	if e := new(net.OpError); errors.As(err, &e) {
+		cause = e.Err
+	}
+	if e := new(os.SyscallError); errors.As(cause, &e) {
+		cause = e.Err
+	}
+	advice := ""
+	switch {
+	case errors.Is(err, syscall.EADDRINUSE):
+		advice = ": another program serves there; choose another with " + flag
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		advice = ": no interface of this machine has it; choose another with " + flag
+	case errors.Is(err, syscall.EACCES):
+		advice = ": ports below 1024 are for privileged users; choose another with " + flag
+	}
+	return fmt.Sprintf("listen on %s: %v%s", addr, cause, advice)
+}
+
+// isLoopback reports whether an address can be reached only from this machine.
+func isLoopback(addr net.Addr) bool {
+	tcp, ok := addr.(*net.TCPAddr)
+	return ok && tcp.IP.IsLoopback()
+}

@@ -1,0 +1,189 @@
+package tcp
+
+import (
+	"net"
+	"slices"
+	"time"
+
+	"sierradb/commands"
+	"sierradb/core/actor"
+	"sierradb/node"
+)
+
+// Who gets one of the server's places. A client that has logged in keeps its place. All others are guests, of whom the
+// oldest makes room for a newcomer: so connections that say nothing lock nobody out.
+
+// stage is how far a connection has come.
+type stage uint8
+
+const (
+	unknown   stage = iota // its first bytes have not come yet
+	browsing               // it speaks HTTP
+	anonymous              // it has a session, which waits for a login
+	loggedIn               // it has a session, and has logged in or needs not
+	stages
+)
+
+const (
+	// spareMax is how many connections there may be beyond Options.MaxConnections. They get no session, but probes of
+	// health are answered: otherwise a node would be restarted for being busy.
+	spareMax = 16
+	// browsingMax is how many connections may speak HTTP.
+	browsingMax = 128
+)
+
+var (
+	errTooMany = commands.Errorf(commands.Err, "max number of clients reached")
+	errLoading = commands.Errorf(commands.Loading, "the database is being opened, connect again in a moment")
+	errLate    = commands.Errorf(commands.NoAuth,
+		"Authentication required. This connection took too long: connect again, and log in at once")
+)
+
+const fullMessage = "connection refused: limits.connections is reached"
+
+// begin gives a new connection a place.
+func (s *Server) begin(nc net.Conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.draining {
+		nc.Close()
+		return
+	}
+	if len(s.conns) >= s.o.MaxConnections+spareMax {
+		s.evict(unknown, browsing, anonymous)
+	}
+	c := &conn{s: s, raw: nc, nc: nc}
+	c.room.L = &c.mu
+	c.guest = s.guests.PushBack(c)
+	c.timer = time.AfterFunc(s.o.LoginTimeout, func() { s.expire(c) })
+	s.conns[c] = struct{}{}
+	s.count[unknown]++
+	s.done.Go(c.serve)
+}
+
+// evict closes the oldest guest that is in one of some stages, and reports whether there was one. The caller holds
+// s.mu.
+func (s *Server) evict(of ...stage) bool {
+	for e := s.guests.Front(); e != nil; e = e.Next() {
+		if c := e.Value.(*conn); slices.Contains(of, c.stage) {
+			s.forget(c)
+			if c.stage == unknown && !c.encrypted.Load() {
+				s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
+				refuse(c.raw)
+			} else {
+				s.warn("connection without a login closed, to make room for another one", c.raw)
+			}
+			c.Abort()
+			return true
+		}
+	}
+	return false
+}
+
+// advance moves a guest to another stage, unless it has lost its place. The caller holds s.mu.
+func (s *Server) advance(c *conn, to stage) bool {
+	if c.guest == nil {
+		return false
+	}
+	s.count[c.stage]--
+	s.count[to]++
+	if c.stage = to; to == loggedIn {
+		s.endVisit(c)
+	}
+	return true
+}
+
+func (s *Server) endVisit(c *conn) {
+	if c.guest != nil {
+		s.guests.Remove(c.guest)
+		c.timer.Stop()
+		c.guest = nil
+	}
+}
+
+// forget frees the place of a connection, if it still has one. The caller holds s.mu.
+func (s *Server) forget(c *conn) {
+	if _, ok := s.conns[c]; ok {
+		delete(s.conns, c)
+		s.count[c.stage]--
+		s.endVisit(c)
+	}
+}
+
+// end frees the place of a connection that is closed.
+func (s *Server) end(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.forget(c)
+}
+
+// browse counts a connection as one of HTTP.
+func (s *Server) browse(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.count[browsing] >= browsingMax {
+		s.evict(browsing)
+	}
+	return s.advance(c, browsing)
+}
+
+// connect gives a connection its session, or returns what its client is told instead.
+func (s *Server) connect(c *conn) error {
+	db := s.db.Load()
+	if db == nil {
+		return errLoading
+	}
+	if err := s.screen(c, db); err != nil {
+		return err
+	}
+	id, err := db.Connect(c) // not under s.mu, which a running session takes
+	if err != nil {
+		return commands.Coded(err)
+	}
+	if !s.seat(c, db, id) {
+		db.Disconnect(id)
+		return errTooMany
+	}
+	return nil
+}
+
+func (s *Server) seat(c *conn, db *node.DB, id actor.ID) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c.guest == nil || s.count[anonymous]+s.count[loggedIn] >= s.o.MaxConnections && !s.evict(anonymous) {
+		s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
+		return false
+	}
+	if c.db, c.id = db, id; needsLogin(db) {
+		return s.advance(c, anonymous)
+	}
+	return s.advance(c, loggedIn)
+}
+
+func needsLogin(db *node.DB) bool { return db.Policy().Users.Anonymous().User == nil }
+
+// LoggedIn implements [node.GuardedConn].
+func (c *conn) LoggedIn() {
+	c.s.mu.Lock()
+	defer c.s.mu.Unlock()
+	if c.stage == anonymous {
+		c.s.advance(c, loggedIn)
+	}
+}
+
+// expire ends a connection that has not logged in in time. Where nobody has to, pools may keep connections on which
+// they have sent nothing yet. One that is silent gets no word: it may be a browser's, which would show it as a page.
+func (s *Server) expire(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch db := s.db.Load(); {
+	case c.guest == nil || c.stage == browsing:
+	case db == nil || !needsLogin(db):
+		c.timer.Reset(s.o.LoginTimeout)
+	case c.stage == anonymous:
+		db.Dismiss(c.id, errLate)
+		c.timer = time.AfterFunc(2*lingerMax, c.Abort) // its client may read nothing
+	default:
+		c.Abort()
+	}
+}

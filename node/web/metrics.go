@@ -1,0 +1,92 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"sierradb/core/event"
+)
+
+// Metrics counts what a node does, as its node.Meter. All else is asked for with each scrape.
+type Metrics struct {
+	registry *prometheus.Registry
+	duration *prometheus.HistogramVec
+	errors   *prometheus.CounterVec
+	sync     prometheus.Histogram
+	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
+}
+
+type outcome struct{ command, code string }
+
+type series struct {
+	duration prometheus.Observer
+	errors   prometheus.Counter // nil without an error
+}
+
+const prefix = "sierradb_"
+
+// durations reach from a read in memory to the timeout of an append.
+var durations = []float64{.0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
+
+// NewMetrics returns the metrics of a program with that version.
+func NewMetrics(version string) *Metrics {
+	m := &Metrics{
+		registry: prometheus.NewRegistry(),
+		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
+			Name: prefix + "command_duration_seconds", Help: "Time from the start of a command to its reply, BLOCK included.",
+			Buckets: durations,
+		}, []string{"command"}),
+		errors: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: prefix + "command_errors_total", Help: "Commands that were answered with an error.",
+		}, []string{"command", "code"}),
+		sync: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: prefix + "sync_duration_seconds", Help: "Time that the disk took to make writes durable.", Buckets: durations,
+		}),
+	}
+	build := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: prefix + "build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": version},
+	})
+	build.Set(1)
+	m.registry.MustRegister(m.duration, m.errors, m.sync, build, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return m
+}
+
+// Gauge adds what only the program knows. value is called for each scrape.
+func (m *Metrics) Gauge(name, help string, value func() float64) {
+	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: prefix + name, Help: help}, value))
+}
+
+// Served counts a command.
+func (m *Metrics) Served(c *event.Served) {
+	found, ok := m.series.Load(outcome{c.Command, c.Code})
+	if !ok {
+		command := cmp.Or(c.Command, "unknown")
+		s := &series{duration: m.duration.WithLabelValues(command)}
+		if c.Code != "" {
+			s.errors = m.errors.WithLabelValues(command, c.Code)
+		}
+		found, _ = m.series.LoadOrStore(outcome{c.Command, c.Code}, s)
+	}
+	s := found.(*series)
+	if s.duration.Observe(time.Duration(c.Took).Seconds()); s.errors != nil {
+		s.errors.Inc()
+	}
+}
+
+// Synced counts a sync.
+func (m *Metrics) Synced(took time.Duration) { m.sync.Observe(took.Seconds()) }
+
+// scrapesMax is how many scrapes are answered at a time.
+const scrapesMax = 8
+
+func (m *Metrics) handler(node func() Node) http.Handler {
+	m.registry.MustRegister(stateCollector(node))
+	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesMax})
+}

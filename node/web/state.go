@@ -1,0 +1,133 @@
+package web
+
+import (
+	"context"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// stateCollector asks the node how it is. A node reports itself; of the others only whether it hears them and, as a
+// leader, how far they are behind. So sums over all nodes are right. No label names a bucket, of which there may be
+// thousands, or anything that a client chooses.
+type stateCollector func() Node
+
+// Describe sends nothing, since the series depend on the cluster.
+func (stateCollector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect fails the scrape if the node does not answer, so that it counts as down.
+func (node stateCollector) Collect(out chan<- prometheus.Metric) {
+	ctx, cancel := context.WithTimeout(context.Background(), askMax)
+	defer cancel()
+	cluster, memory, err := node().State(ctx)
+	var clients []event.Client
+	if err == nil {
+		clients, err = node().Clients(ctx)
+	}
+	if err != nil {
+		out <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
+		return
+	}
+	s := scrape(out)
+	s.buckets(cluster)
+	s.nodes(cluster)
+	s.consumers(clients)
+	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))
+	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
+	s.gauge("memory_lent_bytes", "Memory that is lent to clients.", float64(memory.Lent))
+	s.gauge("memory_budget_bytes", "Memory that may be lent to clients.", float64(memory.Budget))
+	s.gauge("users_differ", "1 if a node that is up has other users than this one.", one(cluster.UsersDiffer()))
+	if digest := cluster.Nodes[cluster.Node].Users; digest != "" {
+		s.gaugeBy("digest", digest, "users_info", "Always 1, on a node with users.", 1)
+	}
+}
+
+type scrape chan<- prometheus.Metric
+
+func (s scrape) counter(name, help string, v float64) {
+	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(prefix+name, help, nil, nil), prometheus.CounterValue, v)
+}
+
+func (s scrape) gauge(name, help string, v float64) {
+	s <- prometheus.MustNewConstMetric(prometheus.NewDesc(prefix+name, help, nil, nil), prometheus.GaugeValue, v)
+}
+
+func (s scrape) gaugeBy(label, value, name, help string, v float64) {
+	desc := prometheus.NewDesc(prefix+name, help, []string{label}, nil)
+	s <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, v, value)
+}
+
+func (s scrape) buckets(c *event.Cluster) {
+	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
+	var events, queued, damaged, leading, leaderless, voteless, mending float64
+	var unserved actor.Instant
+	for _, b := range c.Nodes[c.Node].Buckets {
+		states[b.Name()]++
+		events += float64(b.Events)
+		queued += float64(b.QueueBytes)
+		damaged += float64(b.Damaged)
+		leading += one(b.Leader == c.Node)
+		leaderless += one(b.Leader < 0)
+		voteless += one(b.Voteless)
+		mending += one(b.Mending)
+		unserved = max(unserved, b.AppendsWait, b.ReadsWait)
+	}
+	for state, n := range states {
+		s.gaugeBy("state", state, "buckets", "Buckets of this node.", n)
+	}
+	s.counter("events_total", "Committed events on this node.", events)
+	s.gauge("queue_bytes", "Appends that wait for the disk.", queued)
+	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", damaged)
+	s.gauge("holes", "Damaged places that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))
+	s.gauge("buckets_leading", "Buckets that this node leads.", leading)
+	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
+	s.gauge("buckets_voteless", "Buckets in which this node does not count towards a majority yet.", voteless)
+	s.gauge("buckets_mending", "Buckets that get damaged events from other nodes.", mending)
+	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
+}
+
+func (s scrape) nodes(c *event.Cluster) {
+	for i := range c.Nodes {
+		s.gaugeBy("node", strconv.Itoa(i), "node_up", "1 if this node hears that one.", one(c.Nodes[i].Condition == event.Up))
+	}
+	worst := make(map[int]event.Follower)
+	for _, b := range c.Nodes[c.Node].Buckets {
+		for _, f := range b.Followers {
+			worst[f.Node] = event.Follower{Behind: max(f.Behind, worst[f.Node].Behind), For: max(f.For, worst[f.Node].For)}
+		}
+	}
+	for i, f := range worst {
+		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_entries",
+			"Most transactions that a node lacks of a bucket that this one leads.", float64(f.Behind))
+		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_seconds",
+			"Longest time that a node is behind in a bucket that this one leads.", seconds(f.For))
+	}
+}
+
+func (s scrape) consumers(clients []event.Client) {
+	count, behind := make(map[string]int), make(map[string]uint64)
+	for i := range clients {
+		if c := &clients[i]; c.IsConsumer() {
+			count[c.User]++
+			behind[c.User] = max(behind[c.User], c.Behind)
+		}
+	}
+	for user, n := range count {
+		s.gaugeBy("user", user, "consumers", "Connections that subscribe, or read on from positions.", float64(n))
+		s.gaugeBy("user", user, "consumer_lag_events", "Events that the slowest consumer of a user is behind.",
+			float64(behind[user]))
+	}
+}
+
+func seconds(t actor.Instant) float64 { return time.Duration(t).Seconds() }
+
+func one(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

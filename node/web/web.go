@@ -1,0 +1,203 @@
+// Package web answers HTTP on the port of a node: health for whoever starts and stops it, metrics for Prometheus, and
+// pages for people. It decides who may ask for which of them.
+package web
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"sierradb/commands"
+	"sierradb/core/access"
+	"sierradb/core/event"
+	"sierradb/node/tcp"
+)
+
+// Node is what the server asks of its database. *node.DB is one.
+type Node interface {
+	State(ctx context.Context) (*event.Cluster, event.MemoryState, error)
+	Clients(ctx context.Context) ([]event.Client, error)
+	Policy() *access.Policy
+	CheckLogin(name, password, address string) bool
+}
+
+// Server runs from before the database is open, so that a node which recovers, or waits for others, counts as alive.
+type Server struct {
+	http     http.Server
+	node     atomic.Pointer[Node] // nil until Open
+	caughtUp atomic.Bool          // the node has lacked nothing once since it started
+	stopping atomic.Bool
+}
+
+const (
+	requestMax = 10 * time.Second // for a request to arrive
+	answerMax  = 30 * time.Second // for its answer to be taken; live pages prolong it
+	idleMax    = 90 * time.Second // more than Prometheus waits between two scrapes by default
+	askMax     = 5 * time.Second  // for the node to say how it is
+	headerMax  = 16 << 10
+)
+
+// challenge makes a browser ask for a name and a password.
+const challenge = `Basic realm="SierraDB", charset="UTF-8"`
+
+type connKey struct{}
+
+// Serve answers the connections that a tcp.Server hands to ln, until Close. pages gets all requests for other paths,
+// once their password is checked; the rights of their user are its business.
+func Serve(ln *tcp.Local, metrics *Metrics, pages http.Handler, log *slog.Logger) *Server {
+	s := new(Server)
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", s.ready)
+	mux.Handle("GET /metrics", s.guard(metrics.handler(func() Node { return *s.node.Load() })))
+	mux.Handle("GET /", s.guard(s.checkHost(pages)))
+	s.http = http.Server{
+		Handler: restrict(mux), ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		ReadHeaderTimeout: requestMax, WriteTimeout: answerMax, IdleTimeout: idleMax, MaxHeaderBytes: headerMax,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
+	}
+	go s.http.Serve(ln)
+	return s
+}
+
+// Open gives the server its database. It must be called before the tcp.Server gets it.
+func (s *Server) Open(n Node) { s.node.Store(&n) }
+
+// Stopping says that the node is not ready any more.
+func (s *Server) Stopping() { s.stopping.Store(true) }
+
+// Close ends all connections.
+func (s *Server) Close() error { return s.http.Close() }
+
+func connOf(r *http.Request) *tcp.HTTPConn { return r.Context().Value(connKey{}).(*tcp.HTTPConn) }
+
+// restrict keeps browsers from running, framing or storing what they get, and refuses bodies, which could come slowly.
+func restrict(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; "+
+			"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Cache-Control", "no-store")
+		h.Set("Referrer-Policy", "no-referrer")
+		if r.ContentLength != 0 {
+			h.Set("Connection", "close")
+			http.NewResponseController(w).SetReadDeadline(time.Now())
+			http.Error(w, "expected GET or HEAD without a body", http.StatusBadRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// guard lets those pass who could also send commands.
+func (s *Server) guard(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := connOf(r).Refusal(); err != nil {
+			status := http.StatusForbidden
+			if commands.Coded(err).Code == commands.Loading {
+				status = http.StatusServiceUnavailable
+			}
+			http.Error(w, err.Error(), status)
+			return
+		}
+		n := *s.node.Load()
+		name, password, given := r.BasicAuth()
+		if name == "" {
+			name = access.DefaultName
+		}
+		switch policy := n.Policy(); {
+		case policy.Denied != nil:
+			http.Error(w, policy.Denied.Error(), http.StatusForbidden)
+		case policy.Users == access.Everybody && isForwarded(r):
+			http.Error(w, "DENIED this node has no users, so it answers no proxy: start it with --users FILE",
+				http.StatusForbidden)
+		case given && !n.CheckLogin(name, password, r.RemoteAddr), !given && policy.Users.Anonymous().User == nil:
+			w.Header().Set("WWW-Authenticate", challenge)
+			http.Error(w, "expected the name and the password of a user", http.StatusUnauthorized)
+		default:
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+// isForwarded reports whether a request came through a proxy, whose private address says nothing of the client's.
+func isForwarded(r *http.Request) bool {
+	for name := range r.Header {
+		if name == "Forwarded" || strings.HasPrefix(name, "X-Forwarded-") {
+			return true
+		}
+	}
+	return false
+}
+
+// checkHost guards against DNS rebinding: a foreign page could point its own name at this node, and read the events
+// through the browser of a colleague. It has neither the certificate nor a password, nor a name without a dot.
+func (s *Server) checkHost(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		host := r.Host
+		if h, _, err := net.SplitHostPort(host); err == nil {
+			host = h
+		}
+		_, notAddress := netip.ParseAddr(host)
+		name, _, _ := r.BasicAuth()
+		users := (*s.node.Load()).Policy().Users
+		hasPassword := users.Anonymous().User == nil || name != "" && name != access.DefaultName
+		if hasPassword || notAddress == nil || !strings.Contains(host, ".") || connOf(r).Encrypted() {
+			next.ServeHTTP(w, r)
+			return
+		}
+		status := http.StatusForbidden
+		if users != access.Everybody {
+			status = http.StatusUnauthorized
+			w.Header().Set("WWW-Authenticate", challenge)
+		}
+		http.Error(w, "DENIED without a password or TLS, open the pages by an IP address, localhost or a name without a dot",
+			status)
+	})
+}
+
+func (s *Server) ready(w http.ResponseWriter, r *http.Request) {
+	if why := s.notReady(r.Context()); why != "" {
+		http.Error(w, why, http.StatusServiceUnavailable)
+		return
+	}
+	fmt.Fprintln(w, "ok")
+}
+
+// notReady says why the node is not ready, or "". It becomes ready when the next node may be stopped. From then on it
+// stays so while any bucket has a leader: otherwise the trouble of one node would take all of them from their clients.
+func (s *Server) notReady(ctx context.Context) string {
+	n := s.node.Load()
+	switch {
+	case s.stopping.Load():
+		return "the node is stopping"
+	case n == nil:
+		return "the database is being opened, or waits for the other nodes of a new cluster"
+	case (*n).Policy().Denied != nil:
+		return "other nodes have users, and this one has none"
+	}
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	cluster, _, err := (*n).State(ctx)
+	if err != nil {
+		return "a bucket does not answer: its disk may hang"
+	}
+	if !s.caughtUp.Load() {
+		if why := cluster.Lacks(); why != "" {
+			return why
+		}
+		s.caughtUp.Store(true)
+	}
+	if !slices.ContainsFunc(cluster.Leaders, func(l event.Leadership) bool { return l.Leader >= 0 }) {
+		return "no bucket has a leader"
+	}
+	return ""
+}
