@@ -414,33 +414,37 @@ func TestServe_Real(t *testing.T) {
 	}
 }
 
-// TestServe_Loading: while the database is being opened, clients are told so.
+// TestServe_Loading: while the database is being opened, clients are told so, and the node is alive but not ready.
 func TestServe_Loading(t *testing.T) {
+	at(t)
 	s := newStage()
-	s.openHold = make(chan struct{})
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	m := dependencies{signals: s.signals, now: s.now, memory: 1 << 40}
+	m.open = func(ctx context.Context, _ string, _ node.Options) (database, error) {
+		<-ctx.Done()
+		return nil, ctx.Err()
 	}
-	addr := ln.Addr().String()
-	ln.Close()
-	s.start(t, "--set", "network.client_address="+addr)
-	var nc net.Conn
-	for begin := time.Now(); ; {
-		if nc, err = net.Dial("tcp", addr); err == nil {
-			break
-		} else if time.Since(begin) > patience {
+	m.accept = func(ln net.Listener, o tcp.Options, k *credentials, m *web.Metrics) server {
+		s.accepting <- ln
+		return openPort(ln, o, k, m)
+	}
+	c := mustLoad(t, nil, "--client-address", "127.0.0.1:0")
+	go func() { s.exit <- serve(c, s.logger(), m) }()
+	addr := await(t, s.accepting, "accepting").Addr().String()
+	for request, want := range map[string]string{
+		"PING": "-LOADING ", "GET /healthz HTTP/1.0": "HTTP/1.0 200", "GET /readyz HTTP/1.0": "HTTP/1.0 503",
+		"GET /metrics HTTP/1.0": "HTTP/1.0 503",
+	} {
+		nc, err := net.Dial("tcp", addr)
+		if err != nil {
 			t.Fatal(err)
 		}
+		defer nc.Close()
+		nc.SetDeadline(time.Now().Add(patience))
+		fmt.Fprint(nc, request+"\r\n\r\n")
+		if line, err := bufio.NewReader(nc).ReadString('\n'); !strings.HasPrefix(line, want) || err != nil {
+			t.Errorf("%s: %q, %v", request, line, err)
+		}
 	}
-	defer nc.Close()
-	nc.SetDeadline(time.Now().Add(patience))
-	fmt.Fprint(nc, "PING\r\n")
-	if line, err := bufio.NewReader(nc).ReadString('\n'); !strings.HasPrefix(line, "-LOADING ") || err != nil {
-		t.Errorf("%q, %v", line, err)
-	}
-	close(s.openHold)
-	await(t, s.accepting, "accepting")
 	s.signals <- syscall.SIGTERM
 	if code := s.code(t); code != exitOK {
 		t.Errorf("exit code %d", code)
