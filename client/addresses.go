@@ -16,6 +16,7 @@ var hostName = regexp.MustCompile(`^[\pL\pN_-]+(\.[\pL\pN_-]+)*\.?$`)
 // ParseAddresses reads addresses of nodes as people type them, such as "db1, db2:9191", "::1" or "redis://db1", and
 // returns each as host:port. Where there is no port, it is the given one, and behind redis:// 6379, as in all libraries
 // for Redis. clients/cases/README.md has the rule, which the clients for other languages share.
+// Credentials and rediss:// are errors here; only [Options] takes them.
 func ParseAddresses(list string, port int) ([]string, error) {
 	var addresses []string
 	for _, typed := range strings.FieldsFunc(list, func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
@@ -45,7 +46,7 @@ func parseAddress(typed string, port int) (string, error) {
 	}
 	host, path := rest[:end], rest[end:]
 	if i := strings.LastIndexByte(host, '@'); i >= 0 {
-		return "", fmt.Errorf("address %q has credentials before it: a node asks for none, leave them out", host[i+1:])
+		return "", fmt.Errorf("address %q has credentials before it: leave them out", host[i+1:])
 	}
 	wrong := func(expected string) (string, error) {
 		return "", fmt.Errorf("address %q: expected %s", typed, expected)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 )
@@ -17,12 +18,25 @@ func (c *Client) dial(ctx context.Context, f *pushQueue) (n *conn, err error) {
 		limits = limits[1:]
 	}
 	for _, limit := range limits {
-		for range c.nodes.addrs {
-			addr, turn := c.nodes.current()
+		var passing, refusal error
+		first := c.nodes.turn.Load()
+		for i := range uint64(len(c.nodes.addrs)) {
+			addr, turn := c.nodes.at(first+i), first+i
 			if n, err = c.dialNode(ctx, addr, turn, limit, f); err == nil || !errors.Is(err, ErrConnection) || ctx.Err() != nil {
 				return n, err
 			}
 			c.nodes.leave(turn)
+			if isRefusal(err) {
+				refusal = err
+			} else {
+				passing = err
+			}
+		}
+		if passing == nil {
+			return nil, refusal
+		}
+		if refusal != nil { // The node that is away may come back and serve, so the refusal is only quoted.
+			err = fmt.Errorf("%w; %s", passing, refusal.Error())
 		}
 	}
 	return nil, err
@@ -111,6 +125,9 @@ func (c *Client) open(ctx context.Context, addr string) (net.Conn, error) {
 	secured := tls.Client(nc, config)
 	if err := secured.HandshakeContext(ctx); err != nil {
 		nc.Close()
+		if errors.As(err, new(*tls.CertificateVerificationError)) {
+			err = fmt.Errorf("%w: %w", ErrCertificate, err)
+		}
 		return nil, err
 	}
 	return secured, nil

@@ -72,8 +72,14 @@ var (
 	ErrNotFound error = &Error{Code: "NOTFOUND"}
 	// ErrNoProto is returned by a node that does not support RESP3.
 	ErrNoProto error = &Error{Code: "NOPROTO"}
-	// ErrWrongPass is returned when AUTH names a user that does not exist.
+	// ErrWrongPass is returned when there is no such user, or the password is wrong.
 	ErrWrongPass error = &Error{Code: "WRONGPASS"}
+	// ErrNoAuth is returned when the node has users, and the client has no password.
+	ErrNoAuth error = &Error{Code: "NOAUTH"}
+	// ErrNoPerm is returned when the user lacks the right for a command, or for one of its streams.
+	ErrNoPerm error = &Error{Code: "NOPERM"}
+	// ErrDenied is returned when no node serves such a client. The text says what to set.
+	ErrDenied error = &Error{Code: "DENIED"}
 	// ErrExecAbort is returned by EXEC.
 	ErrExecAbort error = &Error{Code: "EXECABORT"}
 	// ErrGeneric is returned where Redis returns ERR: for an unknown command, for input that
@@ -87,6 +93,9 @@ var (
 	ErrClosed = errors.New("client: closed")
 	// ErrConnection matches every failure to connect and every loss of a connection.
 	ErrConnection = errors.New("connection failed")
+	// ErrCertificate is returned when the client trusts the certificate of no node. The error is also a
+	// [*crypto/tls.CertificateVerificationError].
+	ErrCertificate = errors.New("certificate refused")
 	// ErrReply is returned when a reply is not one that the command can have. The server is not
 	// SierraDB, or a newer version.
 	ErrReply = errors.New("client: unexpected reply")

@@ -14,7 +14,8 @@ var sentinels = []error{
 	client.ErrIDConflict, client.ErrTooLarge, client.ErrBusy,
 	client.ErrDiskFull, client.ErrReadOnly, client.ErrNotLeader, client.ErrUnavailable, client.ErrLoading,
 	client.ErrTimeout, client.ErrRead,
-	client.ErrDatabase, client.ErrNotFound, client.ErrNoProto, client.ErrWrongPass, client.ErrExecAbort, client.ErrGeneric,
+	client.ErrDatabase, client.ErrNotFound, client.ErrNoProto, client.ErrWrongPass, client.ErrNoAuth, client.ErrNoPerm,
+	client.ErrDenied, client.ErrExecAbort, client.ErrGeneric,
 }
 
 // Each code of the node's table has a sentinel, in its order.

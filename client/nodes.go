@@ -19,6 +19,9 @@ type nodes struct {
 // nodesOf reads Options.Addr. A program that dials by itself may also use addresses that mean something to it alone,
 // such as "local:0".
 func nodesOf(o *Options) ([]string, error) {
+	if err := o.takeLogin(); err != nil {
+		return nil, fmt.Errorf("client: Options.Addr: %w", err)
+	}
 	addrs, err := ParseAddresses(o.Addr, 9090)
 	if err == nil {
 		return addrs, nil
@@ -37,11 +40,8 @@ func nodesOf(o *Options) ([]string, error) {
 	return addrs, nil
 }
 
-// current returns the address to connect to, and its turn.
-func (n *nodes) current() (addr string, turn uint64) {
-	turn = n.turn.Load()
-	return n.addrs[turn%uint64(len(n.addrs))], turn
-}
+// at returns the address to connect to in a turn.
+func (n *nodes) at(turn uint64) string { return n.addrs[turn%uint64(len(n.addrs))] }
 
 // leave goes on to the next node, unless somebody has done so since turn.
 func (n *nodes) leave(turn uint64) {
@@ -51,10 +51,10 @@ func (n *nodes) leave(turn uint64) {
 }
 
 // leaveAfter leaves the node of a connection if err says that another one may serve: this one has lost the others of
-// its cluster, is being started or stopped, or does not answer in time.
+// its cluster, is being started or stopped, lacks their users, or does not answer in time.
 func (n *nodes) leaveAfter(err error, c *conn) {
 	switch code := codeOf(err); {
-	case code == "UNAVAILABLE", code == "LOADING", code == "TIMEOUT", errors.Is(err, errSilent):
+	case code == "UNAVAILABLE", code == "LOADING", code == "TIMEOUT", code == "DENIED", errors.Is(err, errSilent):
 		n.leave(c.turn)
 	}
 }

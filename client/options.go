@@ -13,10 +13,11 @@ import (
 // default, which is the value in their comment.
 type Options struct {
 	// Addr names the node, or the nodes of a cluster with commas between them: see [ParseAddresses]. The port is 9090
-	// if it is left out.
+	// if it is left out. A URL may also have what the next fields say, for all nodes: rediss://app:password@db1:9090.
+	// Fields that are set win.
 	Addr string
 	Name string      // name of the connections in CLIENT LIST; "sierradb-go"
-	TLS  *tls.Config // nil: no encryption
+	TLS  *tls.Config // nil: no encryption, unless Addr has rediss://
 
 	// User and Password log in. With a password alone, the user is "default".
 	User, Password string

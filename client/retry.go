@@ -102,12 +102,16 @@ const (
 // the node.
 func (k retryMode) allows(err error, sent bool) bool {
 	switch code := codeOf(err); {
+	case isRefusal(err):
+		return false
 	case code == "" && !errors.Is(err, ErrConnection):
 		return false // the context has ended, the client is closed, or the reply is invalid
 	case code == "":
 		return !sent || k != retryUnsent
 	case k == retryUnsent:
 		return false
+	case code == "DENIED":
+		return true // the node closes this connection, and the next dial asks all nodes
 	case code == "DBOPFAILED":
 		return k == retryAppend
 	default:

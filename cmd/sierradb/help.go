@@ -15,6 +15,7 @@ Usage:
   sierradb [flags]                   serve
   sierradb tail STREAM...            print events as they are appended (tail -h)
   sierradb status                    print how the nodes of a cluster are
+  sierradb password FILE             make a password, and print its hash
   sierradb verify --dir DIR          check a database for damage
   sierradb stats --dir DIR           say how much a database holds
   sierradb backup --dir DIR OUT      copy it, also while it is in use

@@ -8,7 +8,7 @@
 // setting is an error, wherever it is.
 //
 // "sierradb tail" is a client: it prints the events of a running server as they are appended.
-// "sierradb status" shows a cluster.
+// "sierradb status" shows a cluster, and "sierradb password" makes a password for the file of users.
 // "sierradb replace-node" is the server on a node whose data is lost: it gets all of it from the others.
 // verify, stats, dump, backup, restore and repair work on the files of a database; see tool.go.
 //
@@ -41,7 +41,7 @@ func main() {
 
 // subcommands are the words that may follow the program's name.
 var subcommands = []string{
-	"backup", "config", "dump", "help", "repair", "replace-node", "restore", "stats", "status",
+	"backup", "config", "dump", "help", "password", "repair", "replace-node", "restore", "stats", "status",
 	"tail", "verify", "version",
 }
 

@@ -25,13 +25,16 @@ Usage:
 The exit code is 3 if a node is not up or has found damage, a bucket has no leader, or
 a replica can't do its part, has no vote yet, mends damage, or is more than 10 seconds
 behind; and if clients of a node have not been served for 5 seconds. With --wait also if
-a replica is more than a second behind: wait like this before you stop or replace the
-next node.
+a replica is more than a second behind, or the nodes have different users: wait like
+this before you stop or replace the next node, and after you have revoked a password.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		fs.StringVarP(&c.address, "address", "a",
 			"127.0.0.1:9090", "`HOST:PORT` of a node, or of several with commas between them: the first that answers is asked")
 		fs.DurationVar(&c.wait, "wait", 0, "ask again for this `TIME`, such as 10m, until all is well")
+		fs.StringVar(&c.users, "users", "", "all is well only if each node has the users of this `FILE`")
+		fs.BoolVar(&c.alive, "alive", false, "only ask whether the process answers, without password or TLS")
+		c.login.flags(fs)
 	},
 	run: runStatus,
 }
@@ -46,18 +49,40 @@ const (
 )
 
 func runStatus(c *toolCall) (int, error) {
-	db, err := client.New(client.Options{
-		Addr: c.address, Name: "sierradb-status", DialTimeout: statusDialMax, Retry: client.Retry{For: -1},
-	})
+	if c.alive {
+		return runAlive(c)
+	}
+	digest := ""
+	if c.users != "" {
+		users, err := readUsers(c.users)
+		if err != nil {
+			return exitError, fmt.Errorf("--users: %w", err)
+		}
+		digest = users.Digest()
+	}
+	o := client.Options{Addr: c.address, Name: "sierradb-status", DialTimeout: statusDialMax, Retry: client.Retry{For: -1}}
+	if err := c.login.apply(&o); err != nil {
+		return exitError, err
+	}
+	db, err := client.New(o)
 	if err != nil {
 		return exitError, fmt.Errorf("--address: %w", errors.Unwrap(err))
 	}
 	defer db.Close()
+	code, err := c.untilWell(func(last bool) (int, error) { return c.askStatus(db, digest, last) })
+	return code, withLoginAdvice(err)
+}
+
+// untilWell asks again for the time of --wait, unless the login is refused. With --users a wrong password is tried
+// again, too: it may stand in the file that the node has yet to get.
+func (c *toolCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 	end := time.Now().Add(c.wait)
 	for {
 		last := !time.Now().Before(end)
-		code, err := c.askStatus(db, last)
-		if code == exitOK || last {
+		code, err := ask(last)
+		refused := errors.Is(err, client.ErrNoAuth) || errors.Is(err, client.ErrCertificate) ||
+			errors.Is(err, client.ErrDenied) || errors.Is(err, client.ErrWrongPass) && c.users == ""
+		if code == exitOK || last || refused {
 			return code, err
 		}
 		time.Sleep(statusAgain)
@@ -65,7 +90,7 @@ func runStatus(c *toolCall) (int, error) {
 }
 
 // askStatus asks once, and prints the answer. Unless it is the last time, it prints only that all is well.
-func (c *toolCall) askStatus(db *client.Client, last bool) (int, error) {
+func (c *toolCall) askStatus(db *client.Client, digest string, last bool) (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), statusMax)
 	defer cancel()
 	state, err := db.Do(ctx, "ECLUSTER", "STATE")
@@ -73,10 +98,17 @@ func (c *toolCall) askStatus(db *client.Client, last bool) (int, error) {
 		return exitError, err
 	}
 	code := exitOK
-	if !isWhole(state) || c.wait > 0 && !isRecent(state) {
+	var differences []string
+	if c.wait > 0 || c.users != "" {
+		differences = usersDifferences(state, c.users, digest)
+	}
+	if len(differences) > 0 || !isWhole(state) || c.wait > 0 && !isRecent(state) {
 		if code = exitDamage; !last {
 			return code, nil
 		}
+	}
+	for _, line := range differences {
+		fmt.Fprintln(c.stderr, "sierradb status:", line)
 	}
 	if c.json {
 		return code, c.printJSON(plainValue(state))
@@ -89,6 +121,30 @@ func (c *toolCall) askStatus(db *client.Client, last bool) (int, error) {
 		c.printf("%s", line.Text())
 	}
 	return code, nil
+}
+
+// usersDifferences names the nodes that may have other users than a file with this digest, or, without a file, than
+// the node that was asked.
+func usersDifferences(state client.Value, file, digest string) (lines []string) {
+	field := func(v client.Value, name string) *client.Value {
+		got, _ := v.Get(name)
+		return &got
+	}
+	nodes, model := field(state, "nodes").Elems, "the file "+file
+	for _, n := range nodes {
+		if index := field(n, "node").Int; file == "" && index == field(state, "node").Int {
+			model, digest = fmt.Sprintf("node %d", index), field(n, "users").Text()
+		}
+	}
+	for _, n := range nodes {
+		index, up := field(n, "node").Int, field(n, "state").Text() == "up"
+		if up && field(n, "users").Text() != digest {
+			lines = append(lines, fmt.Sprintf("the users of node %d differ from those of %s", index, model))
+		} else if !up && digest != "" {
+			lines = append(lines, fmt.Sprintf("node %d is not up, so its users are not known", index))
+		}
+	}
+	return lines
 }
 
 // all reports whether something is true of each element of a list.

@@ -46,6 +46,7 @@ Examples:
 // tailOptions are the flags and arguments of tail.
 type tailOptions struct {
 	address    string
+	login      login
 	from       string
 	key        string
 	partitions string
@@ -70,6 +71,7 @@ func (f *tailOptions) flags() *pflag.FlagSet {
 	fs.StringVarP(&f.key, "key", "k", "", "partition key that the streams were appended with, a `UUID`")
 	fs.BoolVarP(&f.json, "json", "j", false, "print each event as a line of JSON, with the field names of the protocol")
 	fs.Uint64VarP(&f.count, "count", "n", 0, "stop after `N` events")
+	f.login.flags(fs)
 	fs.BoolVarP(&f.help, "help", "h", false, "print this help and exit")
 	return fs
 }
@@ -90,9 +92,14 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	f.streams = fs.Args()
-	c, err := client.New(client.Options{
-		Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr}),
-	})
+	if err := f.login.check(f.address); err != nil {
+		return badTailUsage(stderr, err)
+	}
+	o := client.Options{Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr})}
+	if err := f.login.apply(&o); err != nil {
+		return tailFailed(stderr, err)
+	}
+	c, err := client.New(o)
 	if err != nil {
 		return badTailUsage(stderr, fmt.Errorf("--address: %w", errors.Unwrap(err)))
 	}
@@ -108,9 +115,8 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	out := &printer{w: stdout, json: f.json}
 	// If the first connection fails, the address is probably wrong: report it instead of
 	// retrying.
-	if err := checkReachable(ctx, f.address); err != nil && ctx.Err() == nil {
-		fmt.Fprintln(stderr, "sierradb tail:", err)
-		return exitError
+	if err := checkReachable(ctx, o); err != nil && ctx.Err() == nil {
+		return tailFailed(stderr, err)
 	}
 	n := uint64(0)
 	for e, err := range c.Follow(ctx, what, position) {
@@ -125,8 +131,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		case ctx.Err() != nil || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.ErrClosedPipe):
 			return exitOK
 		default:
-			fmt.Fprintln(stderr, "sierradb tail:", err)
-			return exitError
+			return tailFailed(stderr, err)
 		}
 		if n++; n == f.count {
 			break
@@ -136,8 +141,9 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // checkReachable tries once to connect to a node.
-func checkReachable(ctx context.Context, address string) error {
-	c, err := client.New(client.Options{Addr: address, Name: "sierradb-tail", Retry: client.Retry{For: -1}})
+func checkReachable(ctx context.Context, o client.Options) error {
+	o.Retry.For = -1
+	c, err := client.New(o)
 	if err != nil {
 		return err
 	}
@@ -196,6 +202,11 @@ func (f *tailOptions) selection() (what client.Selection, err error) {
 		streams = append(streams, client.StreamID{ID: id, PartitionKey: key})
 	}
 	return client.KeyedStreams(streams...), nil
+}
+
+func tailFailed(stderr io.Writer, err error) int {
+	fmt.Fprintln(stderr, "sierradb tail:", withLoginAdvice(err))
+	return exitError
 }
 
 func badTailUsage(stderr io.Writer, err error) int {

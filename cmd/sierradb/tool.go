@@ -37,7 +37,10 @@ type toolCall struct {
 	acceptLoss bool          // --accept-loss
 	address    string        // --address
 	wait       time.Duration // --wait
-	json       bool          // --json
+	users      string        // --users
+	alive      bool          // --alive
+	login      login
+	json       bool // --json
 	args       []string
 	stdout     io.Writer
 	stderr     io.Writer
@@ -45,7 +48,9 @@ type toolCall struct {
 }
 
 // tools are the subcommands that end with a result.
-var tools = []*tool{&verifyTool, &statsTool, &dumpTool, &backupTool, &restoreTool, &repairTool, &statusTool}
+var tools = []*tool{
+	&verifyTool, &statsTool, &dumpTool, &backupTool, &restoreTool, &repairTool, &statusTool, &passwordTool,
+}
 
 func toolNamed(name string) *tool {
 	for _, t := range tools {
@@ -99,6 +104,9 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	if address := fs.Lookup("address"); address != nil && !address.Changed && len(c.args) > 0 {
 		c.address, c.args = strings.Join(c.args, ","), nil
 	}
+	if err := c.login.check(c.address); err != nil {
+		return t.badUsage(stderr, err)
+	}
 	for _, name := range c.paths() {
 		var err error
 		if *name, err = meantPath(*name); err != nil {
@@ -135,7 +143,7 @@ func (c *toolCall) accessAdvice(err error) string {
 
 // paths returns where the directories and files stand that the command line names.
 func (c *toolCall) paths() []*string {
-	all := []*string{&c.dir, &c.from}
+	all := []*string{&c.dir, &c.from, &c.users}
 	for i := range c.args { // no tool has arguments of another kind
 		all = append(all, &c.args[i])
 	}
