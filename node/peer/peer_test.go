@@ -226,10 +226,14 @@ func TestRemote_Address(t *testing.T) {
 	}
 	f("", "bcab")
 	f("c", "cabc")
-	f("d", "dabc")
+	f("d", "abcd")
 	r := &remote{t: new(Transport), index: 1, addresses: []string{"a", "b", "c"}, proven: "b"}
 	r.t.remotes = []*remote{nil, r, {proven: "c"}}
 	if got := r.address(0) + r.address(1) + r.address(triesElsewhere+2); got != "bac" {
 		t.Errorf("with another node at c it is looked for at %s", got)
+	}
+	r.addresses, r.t.remotes[2].addresses = []string{"c"}, []string{"b"}
+	if got := r.address(0); got != "c" {
+		t.Errorf("after it has changed places with the node at c, it is looked for at %s", got)
 	}
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -21,10 +22,14 @@ type remote struct {
 	reached   bool        // a control connection was made since the last actor.PeerLost
 	addresses []string    // where it may be
 	proven    string      // where it was last
+
+	search    context.Context // ends when the addresses change
+	endSearch context.CancelFunc
 }
 
 func newRemote(t *Transport, index uint32) *remote {
 	r := &remote{t: t, index: index}
+	r.search, r.endSearch = context.WithCancel(t.ctx)
 	for p := range r.senders {
 		r.senders[p] = newSender(r, purpose(p))
 		t.running.Go(r.senders[p].run)
@@ -36,10 +41,27 @@ func (r *remote) setAddresses(addresses []string) {
 	r.t.mu.Lock()
 	changed := !slices.Equal(r.addresses, addresses)
 	r.addresses = slices.Clone(addresses)
+	if changed {
+		r.endSearch()
+		r.search, r.endSearch = context.WithCancel(r.t.ctx)
+	}
 	r.t.mu.Unlock()
 	if changed {
 		r.dialNow()
 	}
+}
+
+// currentSearch returns the context for tries to connect, so that none goes on waiting at an address that is outdated.
+func (r *remote) currentSearch() context.Context {
+	r.t.mu.Lock()
+	defer r.t.mu.Unlock()
+	return r.search
+}
+
+// hasMoved says whether others name the node only at other addresses than its last one, as they do when a container
+// has started again. The caller holds Transport.mu.
+func (r *remote) hasMoved() bool {
+	return r.proven != "" && len(r.addresses) > 0 && !slices.Contains(r.addresses, r.proven)
 }
 
 // dialNow makes the senders that are not connected try at once.
@@ -59,7 +81,7 @@ func (r *remote) isReached() bool {
 // address returns where to look for the node, or "". One try after the other goes through all
 // addresses, so that a wrong one costs only time. That may be seconds if a machine is silent, so the
 // likeliest comes first: where the node was last, else the address at its place in the list, since most
-// operators name the nodes in order.
+// operators name the nodes in order. The address that a node has moved away from comes last.
 func (r *remote) address(try int) string {
 	r.t.mu.Lock()
 	defer r.t.mu.Unlock()
@@ -68,7 +90,9 @@ func (r *remote) address(try int) string {
 		candidates = append(slices.Clip(candidates), r.proven)
 	}
 	first := int(r.index)
-	if r.proven != "" {
+	if r.hasMoved() {
+		first = 0
+	} else if r.proven != "" {
 		first = slices.Index(candidates, r.proven)
 	}
 	if len(candidates) == 0 {
@@ -88,9 +112,11 @@ func (r *remote) address(try int) string {
 // have changed places.
 const triesElsewhere = 20
 
-// isOther says whether another node than r was last at an address. The caller holds Transport.mu.
+// isOther says whether another node than r is still expected at an address. The caller holds Transport.mu.
 func (t *Transport) isOther(address string, r *remote) bool {
-	return slices.ContainsFunc(t.remotes, func(o *remote) bool { return o != nil && o != r && o.proven == address })
+	return slices.ContainsFunc(t.remotes, func(o *remote) bool {
+		return o != nil && o != r && o.proven == address && !o.hasMoved()
+	})
 }
 
 // slot returns where a connection is kept.

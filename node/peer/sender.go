@@ -133,7 +133,11 @@ func (s *sender) run() {
 	var there Node       // who has connected to this node
 	var blocked []string // addresses that led nowhere though it was there
 	pause, try := time.Duration(0), 0
+	search := s.remote.currentSearch()
 	for s.t.ctx.Err() == nil {
+		if search.Err() != nil {
+			search, try = s.remote.currentSearch(), 0
+		}
 		address := s.remote.address(try)
 		if address == "" {
 			s.reset(false, false)
@@ -149,7 +153,7 @@ func (s *sender) run() {
 		}
 		c, err := back, error(nil)
 		if back == nil || !slices.Contains(blocked, address) {
-			c, err = s.dial(address, back != nil)
+			c, err = s.dial(search, address, back != nil)
 		}
 		if errors.Is(err, context.Canceled) {
 			continue
@@ -187,8 +191,8 @@ func (s *sender) run() {
 
 // dial connects to the node. A firewall could make that long, so a node that is there gets less time, and the wait for
 // another one ends when it comes by itself.
-func (s *sender) dial(address string, isThere bool) (*conn, error) {
-	ctx, cancel := context.WithCancel(s.t.ctx)
+func (s *sender) dial(search context.Context, address string, isThere bool) (*conn, error) {
+	ctx, cancel := context.WithCancel(search)
 	defer cancel()
 	if isThere {
 		var stop context.CancelFunc
