@@ -18,6 +18,7 @@ import (
 type Config struct {
 	Dir      string
 	Existing bool
+	RunAs    int
 	Network  struct {
 		ClientAddress   string
 		ClusterAddress  string
@@ -29,7 +30,7 @@ type Config struct {
 		Cert, Key string
 		Optional  bool
 	}
-	Node    struct{ Count, Index int }
+	Node    struct{ Count, Index, Replace int }
 	Cluster struct{ Name, Join, SecretFile, TLSCert, TLSKey, TLSCA string }
 
 	Bucket struct {
@@ -173,6 +174,14 @@ func (c *Config) validate() []problem {
 	} else if c.Node.Index >= c.Node.Count {
 		refuse("node.index", "node.index must be below node.count (%d), got %d", c.Node.Count, c.Node.Index)
 	}
+	if c.Node.Replace >= 0 && c.Node.Count == 1 {
+		refuse("node.replace", "node.replace is for nodes of a cluster, but node.count is 1")
+	} else if c.Node.Replace >= c.Node.Count {
+		refuse("node.replace", "node.replace must be below node.count (%d), got %d", c.Node.Count, c.Node.Replace)
+	}
+	if c.RunAs != 0 && c.originOf("run_as").source == byFile {
+		refuse("run_as", "run_as takes effect before this file is read: set SIERRADB_RUN_AS instead")
+	}
 	if c.Node.Count == 1 && len(joinAddresses(c.Cluster.Join)) > 0 {
 		// The node would start empty, and take the events that are meant for the cluster.
 		refuse("cluster.join", "cluster.join (--join) names other nodes, but node.count is 1, "+
@@ -259,6 +268,18 @@ func (c *Config) adjust() {
 	}
 	if len(idle) > 0 {
 		c.Warnings = append(c.Warnings, "settings that do nothing in this version: "+strings.Join(idle, ", "))
+	}
+}
+
+// applyReplace decides whether node.replace means this start.
+func (c *Config) applyReplace() {
+	switch {
+	case c.Node.Replace != c.Node.Index:
+	case hasStore(c.Dir):
+		c.Warnings = append(c.Warnings, fmt.Sprintf("node.replace (%s) names this node, which has a database: remove the "+
+			"setting, or a volume that is not mounted will be taken for a lost one", c.originOf("node.replace")))
+	default:
+		c.Replaces = true
 	}
 }
 

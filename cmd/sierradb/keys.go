@@ -37,6 +37,10 @@ var keys = []key{
 		about: "Refuse to make a new database. Set it once there is one: if its volume is not mounted one day, " +
 			"the server then fails instead of starting empty.",
 		field: func(c *Config) any { return &c.Existing }},
+	{name: "run_as", kind: number, def: "0", min: 0, max: 1<<31 - 1,
+		about: "User and group id that a server takes if root starts it, after giving them dir if that is new or empty. " +
+			"This happens before any file is read, so only variables and flags count for it. The image sets 10001.",
+		field: func(c *Config) any { return &c.RunAs }},
 
 	{name: "network.client_address", kind: address, def: "0.0.0.0:9090", flag: "client-address", metavar: "HOST:PORT",
 		brief: "where Redis clients connect",
@@ -86,6 +90,10 @@ var keys = []key{
 		brief: "which of the nodes this is",
 		about: "Which of the nodes this is, from 0.",
 		field: func(c *Config) any { return &c.Node.Index }},
+	{name: "node.replace", kind: number, def: "-1", min: -1, max: 4,
+		about: "Index of a node whose data is lost, or -1. If that node has no database, it starts as with replace-node. " +
+			"Other nodes ignore it, so all may have the same settings. Remove it when the node is back.",
+		field: func(c *Config) any { return &c.Node.Replace }},
 
 	{name: "cluster.join", kind: peers, optional: true, flag: "join", metavar: "HOST:PORT,...",
 		brief: "cluster addresses of some other nodes",

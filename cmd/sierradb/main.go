@@ -79,6 +79,12 @@ func run(args, env []string, stdout, stderr io.Writer) int {
 	case command != "" && command != "config" && command != "replace-node":
 		return badUsage(stderr, fmt.Sprintf("unknown command %q%s", command, didYouMean(nearest(command, subcommands))))
 	}
+	if command != "config" {
+		if err := leaveRoot(in, env); err != nil {
+			fmt.Fprintln(stderr, err)
+			return exitError
+		}
+	}
 	c, problems := load(in, env)
 	if len(problems) > 0 {
 		out := newLogQueue(stderr, missingLines(new(Config))) // a server that can't start must not wait for a reader, either
@@ -119,6 +125,7 @@ func load(in *invocation, env []string) (*Config, []problem) {
 		return nil, sortProblems(problems)
 	}
 	c.File = file
+	c.applyReplace()
 	if st, err := os.Stat(file); err == nil && st.Mode().IsRegular() && st.Size() == 0 {
 		c.Warnings = append(c.Warnings, file+" is empty: it sets nothing")
 	}

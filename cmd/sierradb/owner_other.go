@@ -7,3 +7,6 @@ func ownAs([]string, string) error { return nil }
 
 // accessAdvice knows nothing to add to what the system says.
 func accessAdvice(string, error) string { return "" }
+
+// leaveRoot does nothing: there is no root here.
+func leaveRoot(*invocation, []string) error { return nil }
