@@ -399,7 +399,7 @@ func (r *recovery) noteAmnesia() error {
 	found := b.state.state.Commit // by frames that may be in the page cache only
 	st := r.savedState
 	st.Amnesia = st.Term
-	err := b.state.save(st, true)
+	err := b.state.saveInBoth(st)
 	b.state.state.Commit = found
 	return err
 }

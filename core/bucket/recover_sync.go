@@ -56,6 +56,9 @@ func (r *recovery) syncAll() error {
 		return f.save(f.state, true)
 	}
 	if r.stateFound && f.slotsDiffer {
+		if b.several() {
+			return f.writeSynced(f.state) // a crash may have interrupted saveInBoth
+		}
 		return f.write(f.state)
 	}
 	return nil

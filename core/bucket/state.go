@@ -22,7 +22,7 @@ type stateFile struct {
 	seq         uint64 // number of the newest write
 	syncedSlot  int    // the slot with the newest synced write, -1 if there is none
 	state       segment.State
-	slotsDiffer bool // when loaded, the slots held different terms or votes
+	slotsDiffer bool // when loaded, the slots held different promises
 	buf         []byte
 }
 
@@ -46,8 +46,13 @@ func (f *stateFile) load() (found, torn bool, err error) {
 		}
 		torn = torn || !ok && !segment.Blank(slot)
 	}
-	f.slotsDiffer = states[0].Term != states[1].Term || states[0].Vote != states[1].Vote
+	f.slotsDiffer = !samePromise(states[0], states[1])
 	return f.syncedSlot >= 0, torn, nil
+}
+
+// samePromise says whether two states agree in all that limits whom a replica may vote for.
+func samePromise(a, b segment.State) bool {
+	return a.Term == b.Term && a.Vote == b.Vote && a.Amnesia == b.Amnesia && a.Lost == b.Lost
 }
 
 // recheck reads the slots again, from the medium. A bad read must not bring back an older term
@@ -68,8 +73,37 @@ func (f *stateFile) recheck() error {
 
 // save writes st, and syncs it if sync is set.
 func (f *stateFile) save(st segment.State, sync bool) error {
+	if !sync {
+		return f.write(st)
+	}
+	if err := f.writeSynced(st); err != nil {
+		return err
+	}
+	// Write a copy to the other slot, in case a bit of this one rots later. It need not be
+	// durable, and st is saved even if there is no space for it.
+	if err := f.write(st); !vfs.IsShortage(err) {
+		return err
+	}
+	return nil
+}
+
+// saveInBoth makes st durable in one slot and then in the other. Recovery can't tell a damaged slot from a torn one and
+// takes the other, so other voters may rely only on what both slots hold.
+func (f *stateFile) saveInBoth(st segment.State) error {
+	before := f.state
+	for range 2 {
+		if err := f.writeSynced(st); err != nil {
+			f.state = before // after a shortage, st is still new and goes to both slots again
+			return err
+		}
+	}
+	return nil
+}
+
+// writeSynced makes st durable in the writable slot. From then on the other slot is the writable one.
+func (f *stateFile) writeSynced(st segment.State) error {
 	slot, before := f.writableSlot(), f.state
-	if err := f.write(st); err != nil || !sync {
+	if err := f.write(st); err != nil {
 		return err
 	}
 	if err := f.file.Sync(); err != nil {
@@ -77,11 +111,6 @@ func (f *stateFile) save(st segment.State, sync bool) error {
 		return fmt.Errorf("sync %s: %w", f.name, err)
 	}
 	f.syncedSlot = slot
-	// Write a copy to the other slot, in case a bit of this one rots later. It need not be
-	// durable, and st is saved even if there is no space for it.
-	if err := f.write(st); !vfs.IsShortage(err) {
-		return err
-	}
 	return nil
 }
 
@@ -133,7 +162,13 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 			event.ErrInvalid, st, b.opts.Bucket, b.state.state, b.lastIndex)
 	}
 	st.Batch = b.state.state.Batch
-	if err := b.state.save(st, sync); vfs.IsShortage(err) {
+	var err error
+	if sync && b.several() && !samePromise(st, b.state.state) {
+		err = b.state.saveInBoth(st)
+	} else {
+		err = b.state.save(st, sync)
+	}
+	if vfs.IsShortage(err) {
 		return fmt.Errorf("bucket %d: %w", b.opts.Bucket, err)
 	} else if err != nil {
 		return b.poison(fmt.Errorf("bucket %d: %w", b.opts.Bucket, err))

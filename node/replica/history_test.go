@@ -48,8 +48,8 @@ const (
 	forget
 	// The disk of node a is full for appends (n%3 = 1), or for all that is written (2), or has space again (0).
 	fillDisk
-	// As forget, and of raft.state only the slot of the term before is left. It is never drawn: the node is safe only
-	// if it hears its leader before it is asked for a vote.
+	// As forget, and both slots of raft.state have lost the last term. It is never drawn: the node is safe only if it
+	// hears its leader before it is asked for a vote (decision 0065).
 	forgetTerm
 	actionCount
 )
