@@ -64,6 +64,7 @@ type Copy struct {
 	grown    bool             // the log names members of a cluster, since they have changed
 	term     uint64           // the highest of all buckets
 	stale    bool             // store.state of the target is missing or old
+	restored bool             // a restore lies between the store and the older backup: their clusters differ
 	log      *inspect.Log     // of the last of Buckets; nil: it is complete
 	older    uint64           // its commit index in the older backup
 	last     uint64           // its last segment that the copy has
@@ -110,7 +111,8 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 	case !old.Same(c.Identity):
 		return nil, ErrOtherStore
 	}
-	c.stale = old.Complete != c.Identity.Complete || old.Cluster != c.Identity.Cluster
+	c.restored = old.Cluster != c.Identity.Cluster
+	c.stale = old.Complete != c.Identity.Complete || c.restored
 	return c, nil
 }
 
@@ -221,6 +223,10 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 	now, ok, err := inspect.FrameCRC(c.from, c.Identity, id, old.Commit)
 	switch {
 	case err != nil || ok && crc == now:
+	case c.restored:
+		c.stale = false // the backup keeps the identity of the store whose entries it keeps
+		why = fmt.Errorf("the backup there has entry %d of bucket %d, which this store lacks; "+
+			"their histories differ since a restore: back up to a new directory", old.Commit, id)
 	case c.Identity.HasPeers(): // what a follower had not synced yet, it may lose
 		why = fmt.Errorf("the older backup has entry %d of bucket %d, which this node lacks: "+
 			"wait until it has caught up with the others, or back up to a new directory", old.Commit, id)

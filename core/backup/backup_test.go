@@ -197,7 +197,7 @@ func TestCopy_DamagedSegments(t *testing.T) {
 }
 
 // TestCopy_KnowsMore: a power cut has cost the last write of raft.state, and the header of the only segment is
-// damaged. The older backup knows that the entry there was committed (seed 582712 of the simulator).
+// damaged. The older backup knows that the entry there was committed.
 func TestCopy_KnowsMore(t *testing.T) {
 	s, err := storetest.New(1, 1, 8)
 	if err == nil {
@@ -264,8 +264,7 @@ func TestCopy_Damage(t *testing.T) {
 }
 
 // TestCopy_Replaced: the last entry of the older backup was not committed, another one took its place in the log,
-// and that is damaged now. The one of the backup is not put there: nothing after it would fit (seed 670411 of the
-// simulator).
+// and that is damaged now. The one of the backup is not put there: nothing after it would fit.
 func TestCopy_Replaced(t *testing.T) {
 	s := newStore(t)
 	if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil {
