@@ -261,7 +261,7 @@ func (r *Replica) answerLanded(env *actor.Env, e segment.Entry) {
 func (r *Replica) landed(env *actor.Env, number, term uint64, body *segment.Body) {
 	f := &r.forwarded
 	q := f.get(number)
-	if q == nil || !becomes(q.append, body) {
+	if q == nil || !matchesBody(q.append, body) || !expects(q.append) {
 		return
 	}
 	if term == f.term && !q.append.Repeated { // a retry comes later than the entry
@@ -271,25 +271,12 @@ func (r *Replica) landed(env *actor.Env, number, term uint64, body *segment.Body
 	r.replyAppend(env, f.remove(number), nil)
 }
 
-// becomes says whether an append can have become the transaction of a body, and fills in what was
-// assigned to it.
-func becomes(a *event.Append, body *segment.Body) bool {
-	defer body.Reset()
-	t := &a.Transaction
-	if body.Key != t.Key || body.Count != len(t.Events) {
-		return false
-	}
-	a.Assigned = a.Assigned[:0]
-	var ev event.Event
-	for i := 0; body.Next(&ev); i++ {
-		want, have := t.Events[i], event.NewEvent{
-			ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata,
-		}
-		want.GivenID = true // whoever chose the id, it names this event
-		if !matchesEvent(&want, &have) || !want.Expected.Holds(ev.Version) {
+// expects says whether the versions that were assigned to an append are those that it expects.
+func expects(a *event.Append) bool {
+	for i := range a.Assigned {
+		if !a.Transaction.Events[i].Expected.Holds(a.Assigned[i].Version) {
 			return false
 		}
-		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 	}
 	return true
 }

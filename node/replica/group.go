@@ -22,9 +22,9 @@ type group struct {
 	self  uint64 // Raft id of this replica
 	conf  *pb.ConfState
 	nodes []event.Member // where each id is that was ever heard of; ids are never used again
-	// unsure says that the replica had others when this life began, and may have lost the change that
+	// hadOthers says that the replica had others when this life began, and may have lost the change that
 	// added them.
-	unsure    bool
+	hadOthers bool
 	newcomers []uint32 // nodes that have said in this life that they have no vote
 	// restoredAt is the last term of a lost cluster that the store was restored from. Its members don't count.
 	restoredAt uint64
@@ -51,10 +51,10 @@ func newGroup(members []event.Member, node uint32, id uint64) (group, error) {
 }
 
 // alone says whether the replica needs nobody else to commit an entry.
-func (g *group) alone() bool { return !g.unsure && g.onlyVoter() }
+func (g *group) alone() bool { return !g.hadOthers && g.onlyVoter() }
 
 // mayHaveOthers says whether the replica knows no other voter, and there may be some. Then it must not lead.
-func (g *group) mayHaveOthers() bool { return g.unsure && g.onlyVoter() }
+func (g *group) mayHaveOthers() bool { return g.hadOthers && g.onlyVoter() }
 
 // onlyVoter says whether Raft knows no other voter than this replica.
 func (g *group) onlyVoter() bool {

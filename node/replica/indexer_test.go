@@ -7,8 +7,7 @@ import (
 )
 
 // TestIndexed_Commit: when an index file is written, raft.state gets a commit index. Raft may know of a higher one by
-// then, whose entry waits to replace an older one on the disk: a start would take that for committed. (Found by seed 48
-// of five nodes.)
+// then, whose entry waits to replace an older one on the disk: a start would take that for committed.
 func TestIndexed_Commit(t *testing.T) {
 	b := newBench(t, 1<<20)
 	b.turn(appending(appendTo("s", event.Expected{})))

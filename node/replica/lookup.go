@@ -65,7 +65,7 @@ func (r *Replica) canRequestReadIndex() bool { return len(r.pendingReads) > 0 &&
 
 // canReadIndex says whether somebody may know a read index.
 func (r *Replica) canReadIndex() bool {
-	if r.isLeader && r.group.onlyVoter() && (r.group.unsure || len(r.group.newcomers) > 0) && !r.canAppend() {
+	if r.isLeader && r.group.onlyVoter() && (r.group.hadOthers || len(r.group.newcomers) > 0) && !r.canAppend() {
 		return false // Raft would answer at once, and may not know yet all that is committed
 	}
 	return r.isLeader || r.followsLeader()

@@ -59,7 +59,7 @@ func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 	if g.newcomers = append(g.newcomers, node); len(g.newcomers) < r.o.Nodes-1 {
 		return
 	}
-	g.unsure = false
+	g.hadOthers = false
 	if r.amnesia != nil {
 		r.endAmnesia(env, true) // nobody else has confirmed anything
 	}

@@ -134,7 +134,7 @@ func TestReplica_Votes(t *testing.T) {
 	}{
 		{"a member", group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}}}, false, true},
 		{"the only one", group{conf: &pb.ConfState{Voters: []uint64{1}}}, false, true},
-		{"the only one that it knows", group{conf: &pb.ConfState{Voters: []uint64{1}}, unsure: true}, false, false},
+		{"the only one that it knows", group{conf: &pb.ConfState{Voters: []uint64{1}}, hadOthers: true}, false, false},
 		{"a learner", group{conf: &pb.ConfState{Voters: []uint64{2, 3, 4}, Learners: []uint64{1}}}, false, false},
 		{"one whose forerunner still votes",
 			group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{2, 3, 4}}}, false, false},

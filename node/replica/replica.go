@@ -202,7 +202,7 @@ func New(log Log, o Options) (*Replica, error) {
 	}
 	st := log.HardState()
 	last := log.LastIndex()
-	group.unsure = st.Amnesia > 0 || !log.IsWhole() && o.Nodes > 1 // only a replica with others notes amnesia
+	group.hadOthers = st.Amnesia > 0 || !log.IsWhole() && o.Nodes > 1 // only a replica with others notes amnesia
 	if log.Frozen() == nil && group.alone() {
 		if err := applyAlone(log, &group); err != nil {
 			return nil, fmt.Errorf("bucket %d: %w", o.Bucket, err)

@@ -97,7 +97,7 @@ func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos s
 		r.replyAppend(env, q, fmt.Errorf("compare with the first append of this event id: %w", err))
 		return nil
 	}
-	if !matchesBody(a, &body) {
+	if !givesAllIDs(&a.Transaction) || !matchesBody(a, &body) {
 		return &event.IDConflictError{ID: id}
 	}
 	env.Hooks.Sometimes("replica: retry finds its original")
@@ -118,9 +118,20 @@ func containsID(body *segment.Body, id [16]byte) bool {
 	return false
 }
 
+// givesAllIDs says whether the client chose the id of each event. Only such a transaction can be a retry.
+func givesAllIDs(t *event.Transaction) bool {
+	for i := range t.Events {
+		if !t.Events[i].GivenID {
+			return false
+		}
+	}
+	return true
+}
+
 // matchesBody says whether an append asks for the transaction of a body, and fills in
 // what was assigned to that one.
 func matchesBody(a *event.Append, body *segment.Body) bool {
+	defer body.Reset()
 	t := &a.Transaction
 	a.Assigned = a.Assigned[:0]
 	var ev event.Event
@@ -138,7 +149,7 @@ func matchesBody(a *event.Append, body *segment.Body) bool {
 
 // matchesTransaction says whether t asks for the same events as first, in their order.
 func matchesTransaction(t, first *event.Transaction) bool {
-	if t.Key != first.Key || len(t.Events) != len(first.Events) {
+	if t.Key != first.Key || len(t.Events) != len(first.Events) || !givesAllIDs(t) {
 		return false
 	}
 	for i := range t.Events {
@@ -152,7 +163,7 @@ func matchesTransaction(t, first *event.Transaction) bool {
 // matchesEvent says whether want asks for the event have. What it expects of the stream
 // does not count, and a timestamp that it leaves open matches any.
 func matchesEvent(want, have *event.NewEvent) bool {
-	return want.GivenID && want.ID == have.ID && want.Stream == have.Stream && want.Name == have.Name &&
+	return want.ID == have.ID && want.Stream == have.Stream && want.Name == have.Name &&
 		bytes.Equal(want.Payload, have.Payload) &&
 		bytes.Equal(want.Metadata, have.Metadata) &&
 		(!want.GivenTime || want.Timestamp == have.Timestamp)
