@@ -12,7 +12,7 @@ import (
 // listStreams asks all buckets for their next streams. Each may have all of those that are wanted, and one more.
 func (r *router) listStreams(env *actor.Env, q *activeQuery) {
 	s := q.Selection
-	s.Limit = min(s.Limit, q.page) + 1
+	s.Limit = min(s.Limit, q.piece) + 1
 	r.askBuckets(env, q, s)
 }
 
@@ -37,7 +37,7 @@ func (r *router) listed(q *activeQuery) bool {
 	slices.SortFunc(all, func(a, b event.StreamEnd) int {
 		return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]))
 	})
-	for _, s := range all[:min(len(all), q.Limit, q.page)] {
+	for _, s := range all[:min(len(all), q.Limit, q.piece)] {
 		if !q.Sink.Event(&event.Event{Stream: s.Stream.ID, Key: s.Stream.Key, Partition: s.Partition, Version: s.Last}) {
 			break
 		}

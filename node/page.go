@@ -14,6 +14,9 @@ import (
 	"sierradb/node/replica"
 )
 
+// waitOver is the event by which a router tells itself that a page has waited long enough. Body is its *subscription.
+const waitOver actor.Kind = 75
+
 // page is one page of the next events: of several partitions or a stream behind a position, or of one source from a
 // number on. It is the sink of a subscription, which ends with it. If there is no event and the client waits, the first
 // bucket that has one ends that.
@@ -140,7 +143,7 @@ func (r *router) waitForEvent(env *actor.Env, sub *subscription) {
 			continue
 		}
 		f := c.nextFetch()
-		f.Limit, f.AtOnce, c.requested = min(sub.page.Room(), pageMax), false, true
+		f.Limit, f.AtOnce, c.requested = min(sub.page.Room(), pieceMax), false, true
 		env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 	}
 }
@@ -159,13 +162,13 @@ func (r *router) endNextPage(env *actor.Env) {
 	i := slices.IndexFunc(r.pages, func(sub *subscription) bool { return sub.page.waiting && sub.page.canceled })
 	if i >= 0 && !r.endingPage {
 		r.endingPage = true
-		env.Tell(env.Self, actor.Event{Kind: feed.FetchReply, Body: &feed.Fetch{Owner: r.pages[i]}})
+		env.Tell(env.Self, actor.Event{Kind: waitOver, Body: r.pages[i]})
 	}
 }
 
-// fetched ends a page that has waited long enough. One that got events meanwhile ends by itself, once the buckets have
+// endWait ends a page that has waited long enough. One that got events meanwhile ends by itself, once the buckets have
 // said whether there are more.
-func (sub *subscription) fetched(r *router, env *actor.Env, _ *feed.Fetch) (done *event.Query) {
+func (r *router) endWait(env *actor.Env, sub *subscription) (done *event.Query) {
 	if r.endingPage = false; !sub.ended && sub.page.waiting {
 		done = r.endPage(env, sub)
 	}

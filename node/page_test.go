@@ -102,7 +102,8 @@ func (sink) Event(*event.Event) bool { return true }
 func TestPage_TimeUp(t *testing.T) {
 	r, env := new(router), new(actor.Env)
 	p := &page{
-		Query: &event.Query{Selection: event.Selection{Limit: 2 * pageMax, To: event.NoVersion}, Sink: sink{}}, waiting: true,
+		Query:   &event.Query{Selection: event.Selection{Limit: 2 * pieceMax, To: event.NoVersion}, Sink: sink{}},
+		waiting: true,
 	}
 	sub := &subscription{page: p, Subscription: &event.Subscription{Sink: p}}
 	r.pages = []*subscription{sub}

@@ -13,10 +13,10 @@ import (
 	"sierradb/node/replica"
 )
 
-// pageMax is how many events of a scan are located at a time. A long scan goes back to
-// the replica for each page, so that it holds up neither the replica nor the session's
+// pieceMax is how many events of a scan are located at a time. A long scan goes back to
+// the replica for each piece, so that it holds up neither the replica nor the session's
 // other work.
-const pageMax = 1024
+const pieceMax = 1024
 
 // activeQuery is a query under way.
 type activeQuery struct {
@@ -24,7 +24,7 @@ type activeQuery struct {
 	lookup    replica.Lookup
 	started   bool   // of a scan: the first answer has come
 	end       uint64 // of a scan: its last version or sequence when it started
-	page      int    // at most so many events are located at a time
+	piece     int    // at most so many events are located at a time
 	delivered int    // events that the sink has taken
 	endLost   error  // of a scan: why there may be events after end that can't be found
 
@@ -36,16 +36,16 @@ type activeQuery struct {
 // startQuery begins any query but a subscription.
 func (r *router) startQuery(env *actor.Env, query *event.Query) {
 	q := r.newQuery(query)
-	q.page = pageMax
+	q.piece = pieceMax
 	if env.Hooks.Buggify("router/small-pieces") {
-		q.page = 2
+		q.piece = 2
 	}
 	if q.Kind == event.ListStreams {
 		r.listStreams(env, q)
 		return
 	}
 	q.lookup = replica.Lookup{Owner: q, Selection: q.Selection, Positions: q.lookup.Positions}
-	q.lookup.Limit = min(q.Limit, q.page)
+	q.lookup.Limit = min(q.Limit, q.piece)
 	if q.Kind == event.GetEvent {
 		q.lookup.Partition = route.PartitionOf(q.ID, r.node.o.Partitions)
 	}
@@ -81,7 +81,7 @@ func (q *activeQuery) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *ev
 	case event.LastVersion, event.LastSequence:
 		q.Err, q.Found, q.Last, done = l.Err, l.Found, l.Last, true
 	default:
-		done = r.locatedPage(env, q, l)
+		done = r.locatedPiece(env, q, l)
 	}
 	if !done {
 		return nil
@@ -91,9 +91,9 @@ func (q *activeQuery) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *ev
 	return query
 }
 
-// locatedPage reads a page of a scan and asks for the next one. It reports whether the
+// locatedPiece reads a piece of a scan and asks for the next one. It reports whether the
 // scan is done.
-func (r *router) locatedPage(env *actor.Env, q *activeQuery, l *replica.Lookup) bool {
+func (r *router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup) bool {
 	if l.Err != nil {
 		q.fail(l.Err)
 		return true
@@ -127,7 +127,7 @@ func (r *router) locatedPage(env *actor.Env, q *activeQuery, l *replica.Lookup) 
 		l.From = q.From + uint64(q.delivered)
 		l.To = q.end
 	}
-	l.Limit = min(q.Limit-q.delivered, q.page)
+	l.Limit = min(q.Limit-q.delivered, q.piece)
 	r.sendLookup(env, l, r.Bucket(l.Partition))
 	return false
 }

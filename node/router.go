@@ -119,12 +119,6 @@ type lookupOwner interface {
 	lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query
 }
 
-// A fetchOwner is what a fetch is for. fetched takes the events; it returns the query that is done by them, if there is
-// one.
-type fetchOwner interface {
-	fetched(r *router, env *actor.Env, f *feed.Fetch) *event.Query
-}
-
 // sendLookup asks the replica of a bucket where events are.
 func (r *router) sendLookup(env *actor.Env, l *replica.Lookup, b event.BucketID) {
 	if err := r.bucketErr(b); err != nil {
@@ -168,7 +162,9 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		return ev.Body.(*event.Query)
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
-		return f.Owner.(fetchOwner).fetched(r, env, f)
+		return f.Owner.(*bucketCursor).fetched(r, env, f)
+	case waitOver:
+		return r.endWait(env, ev.Body.(*subscription))
 	case actor.Tick:
 		r.timerFired(env)
 	default:

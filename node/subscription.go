@@ -41,11 +41,7 @@ type bucketCursor struct {
 	limit     int         // of the last fetch
 }
 
-var (
-	_ lookupOwner = (*bucketCursor)(nil)
-	_ fetchOwner  = (*bucketCursor)(nil)
-	_ fetchOwner  = (*subscription)(nil)
-)
+var _ lookupOwner = (*bucketCursor)(nil)
 
 // subscribe opens a subscription that lasts.
 func (r *router) subscribe(env *actor.Env, q *event.Query) {
@@ -75,7 +71,7 @@ func (r *router) open(env *actor.Env, sub *subscription) {
 			l.Behind = &place
 		}
 		if p := sub.page; p != nil {
-			c.limit = min(max(p.Limit, 0)/len(sub.cursors)+1, pageMax) // a share, and more later of the buckets that have more
+			c.limit = min(max(p.Limit, 0)/len(sub.cursors)+1, pieceMax) // a share, and more later of the buckets that have more
 			c.fetch.Limit, l.Fetch = c.limit, c.fetch
 			if p.Pull != nil {
 				l.AtEnd, l.Known = p.Pull.Latest, r.reached.isBefore(p.Pull) &&
