@@ -7,7 +7,7 @@ import (
 	"sierradb/sim/plan"
 )
 
-// Without removes something from a plan: a class of faults, one of [plan.Ablations], or
+// Without removes something from a plan: a class of faults, one of [plan.Simplifications], or
 // the check of one of [coverage.Properties]. The rest of the plan stays the same.
 func Without(p *plan.Plan, name string) error {
 	switch {

@@ -18,34 +18,37 @@ import (
 	"sierradb/vfs"
 )
 
-// machine is one computer: a disk, and the process that runs there now.
+// machine is one computer: a disk, and the process that runs there now. A life lasts from one start of the
+// process to its end. Slices by bucket never change their length, and boot resets what is said to be of this life.
 type machine struct {
 	w       *World
 	index   int // of the node in its cluster
 	disk    *damage.Disk
 	process *sched.Process
-	node    *node.Node
+	node    *node.Node  // is nil between lives, and until recovery has succeeded
 	rand    *actor.Rand // draws latencies, power cuts and delays
-	clock   wallClock   // wall clock
+	clock   wallClock   // may drift and jump, unlike the time of the scheduler
 
 	conns              map[actor.ID]*conn // by session, of the present life
 	subscriptionsAsked map[actor.ID]int   // by session: subscriptions that it was asked for
-	peerID             string             // as the first HELLO returned it
+	peerID             string             // is set by the first HELLO, and stays the same as long as the disk does
 
-	fileOps     int // file operations of this life
-	syncsOfLife int
+	fileOps     int           // file operations of this life
+	syncsOfLife int           // restarts at 0 with fileOps
 	startedAt   actor.Instant // when this life began to serve
 	heardAt     actor.Instant // when this life first knew whom it may serve; 0: it does not yet
-	downSince   actor.Instant // when the last life ended
+	downSince   actor.Instant // when the last life ended; it counts only while node is nil
 	goneUntil   actor.Instant // the node does not start before
-	hearsUntil  actor.Instant // when the last message arrives that other nodes have sent so far
+	hearsUntil  actor.Instant // when the last message arrives that other nodes have sent so far; never falls
 	repairs     int           // starts in a row that found damage
 	behind      bool          // it lacks entries that nobody can send
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
-	booting     bool
+	booting     bool          // is true only inside a call that recovers or mends, never between two events
 	remote      []*remoteDisk // of the other machines, to mend damage from
-	stopping    bool          // an orderly stop is under way
+	stopping    bool          // is true from the beginning of an orderly stop to the next boot; no client connects
 
+	// Faults wait here for the number of their operation. The keys of byOp and bySync count within one life; the others
+	// count over all lives, and hold at most one fault for each number.
 	byOp         map[opKey][]*plan.Fault
 	bySync       map[opKey][]*plan.Fault
 	byNameSync   map[int]*plan.Fault
@@ -61,10 +64,10 @@ type machine struct {
 	// whole is, by bucket, the last entry that it would have without damage, 0 if there was none: see noteWhole.
 	whole         []uint64
 	voteLost      []bool        // by bucket: this life started without raft.state
-	amnesias      int           // replicas that ask what they have forgotten
+	amnesias      int           // replicas of this life whose amnesia has begun and not ended
 	amnesiaOverAt actor.Instant // when one last found out
 	isHalted      []bool        // by bucket, in this life
-	haltedTick    []uint64      // by bucket: when it halted
+	haltedTick    []uint64      // by bucket: when it halted; it counts only where isHalted is true
 	isDamaged     []bool        // by bucket: not served in this life
 	inspected     bool          // a checker asks the node's store: what it reads is no operation of the node
 	failures      []ioFailures  // of the store's own files, then by bucket: see failuresOf
@@ -75,7 +78,7 @@ type machine struct {
 	stalledUntil  actor.Instant   // end of the last stalled sync or pause
 	pauses        []pausePeriod
 
-	// How many faults hold each of these states now.
+	// How many faults hold each of these states now. Faults overlap, so a state ends only when its count is 0.
 	lowSpace, noReserve, diskErrors, readErrors, syncErrors, slowDisk, misreads int
 	diskErrorsHitReads, syncErrorsDropPages                                     bool
 	// Syncs take so many times longer.
@@ -87,7 +90,7 @@ type machine struct {
 	holed       map[event.PartitionID]bool  // in this life events of it may be lost, so that it takes no appends
 	writeFaults []*plan.Fault               // they strike the next sync that covers a write
 	syncFaults  []*plan.Fault               // each strikes the next sync
-	unsynced    []unsyncedWrite             // writes that no sync covers yet
+	unsynced    []unsyncedWrite             // writes of this life that no sync covers yet, oldest first
 }
 
 type opKey struct{ life, op int }

@@ -97,7 +97,7 @@ func listClasses(out io.Writer) {
 	for _, c := range plan.Classes() {
 		fmt.Fprintf(out, "%-20s %s\n", c.Name, c.Meaning)
 	}
-	for _, a := range plan.Ablations() {
+	for _, a := range plan.Simplifications() {
 		fmt.Fprintf(out, "%-20s %s\n", a.Name, a.Meaning)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"sierradb/vfs"
 )
 
-// FaultClass is a group of faults that a plan draws together and an ablation leaves out
+// FaultClass is a group of faults that a plan draws together and [Plan.Without] leaves out
 // together.
 type FaultClass struct {
 	Name    string
@@ -18,10 +18,10 @@ type FaultClass struct {
 // Classes lists the classes of faults. Their order is part of what a seed means.
 func Classes() []FaultClass { return slices.Concat(classes, clusterClasses) }
 
-// Without removes a class of faults or one of [Ablations] from a plan. The rest of the
+// Without removes a class of faults or one of [Simplifications] from a plan. The rest of the
 // plan stays the same. It returns false for an unknown name.
 func (p *Plan) Without(name string) bool {
-	for _, a := range ablations {
+	for _, a := range simplifications {
 		if a.Name == name {
 			a.apply(p)
 			return true
@@ -32,18 +32,18 @@ func (p *Plan) Without(name string) bool {
 	return i >= 0
 }
 
-// Ablation removes something other than a class of faults from a plan.
-type Ablation struct {
+// Simplification removes something other than a class of faults from a plan.
+type Simplification struct {
 	Name    string
 	Meaning string
 	apply   func(p *Plan)
 }
 
-// Ablations lists what else can be removed: harsh power cuts, and some behaviour of
+// Simplifications lists what else can be removed: harsh power cuts, and some behaviour of
 // clients.
-func Ablations() []Ablation { return ablations }
+func Simplifications() []Simplification { return simplifications }
 
-var ablations = []Ablation{
+var simplifications = []Simplification{
 	{"tearing", "power cuts tear nothing: they keep all or lose all", func(p *Plan) {
 		for i := range p.Faults {
 			if c := p.Faults[i].Cut; c != "" && c != "keeps-all" {

@@ -67,7 +67,7 @@ type Knobs struct {
 	BulkMax             int           // of the node: bytes of an argument; 0: the default
 	ArgsMax             int           // of the node: arguments of a command; 0: the default
 
-	// Of the last phase; for ablations.
+	// Of the last phase; for [Simplifications].
 	LastCuts   string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing
 	NoLastFlip bool
 }
