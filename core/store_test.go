@@ -168,8 +168,7 @@ func TestOpen_Existing(t *testing.T) {
 }
 
 // TestOpen_TwoLostWrites: two starts of a cluster's node die with their first write of store.state, each after another
-// part of it. The power cut that follows must leave one of the two slots whole (seed 91351 of the simulator with three
-// nodes).
+// part of it. The power cut that follows must leave one of the two slots whole.
 func TestOpen_TwoLostWrites(t *testing.T) {
 	o := settings(1)
 	o.Founding = NewFounding(actor.NewRand(7), 3)

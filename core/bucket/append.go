@@ -328,9 +328,9 @@ func (b *Bucket) roll() (*logFile, error) {
 func (b *Bucket) header(s *logFile) segment.Header {
 	h := segment.Header{Seed: s.seed, Number: s.number, Base: b.lastIndex + 1, PrevTerm: b.lastTerm, PrevCRC: b.lastCRC}
 	for p, n := range b.nextSequences {
-		if unsure := b.suspect(event.PartitionID(p)); n > 0 || unsure {
+		if suspect := b.suspect(event.PartitionID(p)); n > 0 || suspect {
 			h.NextSequences = append(h.NextSequences, segment.NextSequence{
-				Partition: event.PartitionID(p), Sequence: n, Unsure: unsure,
+				Partition: event.PartitionID(p), Sequence: n, Unsure: suspect,
 			})
 		}
 	}

@@ -130,7 +130,7 @@ func until(f func()) (done bool) {
 
 // TestCrash_EveryOperation ends the process before, in and after each file
 // operation of the story, by a kill and by power cuts, and recovers. It also
-// crashes each recovery at a changing operation (W7). sim/crashenum does the
+// crashes each recovery at a changing operation. sim/crashenum does the
 // same for shorter lives with all that a power cut can leave.
 func TestCrash_EveryOperation(t *testing.T) { everyOperation(t) }
 

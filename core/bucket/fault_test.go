@@ -11,7 +11,7 @@ import (
 )
 
 // TestAppend_NoSpace fills the disk at each write of a batch: the log is as it
-// was, and goes on when there is space (W4).
+// was, and goes on when there is space.
 func TestAppend_NoSpace(t *testing.T) {
 	for _, kind := range []vfs.OpKind{vfs.OpWrite, vfs.OpOpen} {
 		for short := 0; short <= 4000; short += 500 {
@@ -199,7 +199,7 @@ func TestAppend_Refuses(t *testing.T) {
 }
 
 // TestRoll_Boundary: entries of exactly the room that is left, one byte less
-// and one more (W1: each is covered by the sync of the right file).
+// and one more (each is covered by the sync of the right file).
 func TestRoll_Boundary(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	b := open(t, fs)

@@ -95,8 +95,7 @@ func misplacedWrite(t tester, seeds uint64) {
 
 // TestDamage_TwoMisplacedWrites lets the disk put two small writes that follow each other into the
 // middle of earlier entries, in their order. They look as if the log went on there, but the second would
-// have to stand right behind the first. Entry 4, between them, is whole: it was given up once (seed
-// 511617 of the simulator).
+// have to stand right behind the first. Entry 4, between them, is whole: it was given up once.
 func TestDamage_TwoMisplacedWrites(t *testing.T) {
 	fs, at := separateWrites(t, []int{900, 900, 900, 900, 0, 0, 900}, nil)
 	data, err := fs.ReadFile(seg1)
@@ -110,7 +109,7 @@ func TestDamage_TwoMisplacedWrites(t *testing.T) {
 }
 
 // TestDamage_MisplacedBesideAnother lets the disk put two later writes into one earlier entry. The second looked like
-// the proof that the log goes on behind the first, and entries 3 to 5 were given up (seed 741572 of the simulator).
+// the proof that the log goes on behind the first, and entries 3 to 5 were given up.
 func TestDamage_MisplacedBesideAnother(t *testing.T) {
 	fs, at := separateWrites(t, []int{900, 900, 900, 900, 900, 0, 0, 0, 900}, nil)
 	data, err := fs.ReadFile(seg1)
@@ -125,8 +124,7 @@ func TestDamage_MisplacedBesideAnother(t *testing.T) {
 }
 
 // TestDamage_WentOnBehind lets the disk put entry 4 behind the end of the log, where a server found it at a start and
-// went on in term 2. An older entry 5 stands in its right place. A later start took that one, and cut the other (seed
-// 760800 of the simulator).
+// went on in term 2. An older entry 5 stands in its right place. A later start took that one, and cut the other.
 func TestDamage_WentOnBehind(t *testing.T) {
 	sizes := []int{900, 900, 900, 0, 0}
 	fs, at := separateWrites(t, sizes, nil)
@@ -155,8 +153,8 @@ func TestDamage_WentOnBehind(t *testing.T) {
 }
 
 // TestDamage_MisplacedIntoZeros lets the disk put a small write into the payload of an earlier event, which is mostly
-// zeros. They look like the place of the events behind it, which were given up once (seed 1519057369141 of the
-// simulator). But the head of the damaged event's frame says where the log goes on.
+// zeros. They look like the place of the events behind it, which were given up once. But the head of the damaged
+// event's frame says where the log goes on.
 func TestDamage_MisplacedIntoZeros(t *testing.T) {
 	fs, at := separateWrites(t, []int{0, 20_000, 0, 0, 0, 0, 0}, func(e segment.Entry) {
 		if len(e.Data) > 20_000 {
@@ -171,8 +169,8 @@ func TestDamage_MisplacedIntoZeros(t *testing.T) {
 }
 
 // TestDamage_EndMisplaced lets the disk lose a write, and put the last ones into an earlier event, while
-// raft.state says no more than the entry before them. The end looks torn, and was cut without a word (seed
-// 2119424423134 of the simulator). But the frames in the damaged event are whole, and name what was committed.
+// raft.state says no more than the entry before them. The end looks torn, and was cut without a word. But the frames in
+// the damaged event are whole, and name what was committed.
 func TestDamage_EndMisplaced(t *testing.T) {
 	sizes := []int{0, 900, 0, 0, 0, 0, 0}
 	fs, at := separateWrites(t, sizes, nil)
@@ -244,7 +242,7 @@ func roomy() bucket.Options {
 }
 
 // TestDamage_HeaderOfAnother lets the disk put the beginning of one segment into another. The later frames tell
-// whose file it is: the bucket is served without the entries that are hit (seed 541498 of the simulator).
+// whose file it is: the bucket is served without the entries that are hit.
 func TestDamage_HeaderOfAnother(t *testing.T) {
 	fs, b, log := written(t, 30, 30, 300, true)
 	must(t, b.Close())
@@ -257,8 +255,7 @@ func TestDamage_HeaderOfAnother(t *testing.T) {
 }
 
 // TestDamage_SpareOverwritten lets the disk put the log's first segment into a file that is reserved for later, behind
-// another one. All entries were said to be lost from the end on, and the bucket was frozen (seed 7018984 of the
-// simulator with three nodes).
+// another one. All entries were said to be lost from the end on, and the bucket was frozen.
 func TestDamage_SpareOverwritten(t *testing.T) {
 	fs, _ := separateWrites(t, []int{0, 0, 900}, nil)
 	data, err := fs.ReadFile(seg1)

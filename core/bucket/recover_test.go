@@ -122,7 +122,7 @@ func fill(t tester, fs *vfs.Mem, name string, off int64, p []byte) {
 }
 
 // TestRecover_TornTail cuts the last batch at every byte, with zeros, nothing
-// and garbage after the cut (W3, W5, W6): what is left is whole transactions,
+// and garbage after the cut: what is left is whole transactions,
 // and nothing that was cut comes back when entries of the same size follow.
 func TestRecover_TornTail(t *testing.T) { tornTail(t) }
 
@@ -424,7 +424,7 @@ func TestRecover_ReadOnly(t *testing.T) {
 	}
 }
 
-// TestRecover_LaterSegments leaves what crashes around a roll leave (W7): no
+// TestRecover_LaterSegments leaves what crashes around a roll leave: no
 // state needs a human.
 func TestRecover_LaterSegments(t *testing.T) {
 	_, _, whole := written(t, 30, 0, 300, false)
