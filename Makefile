@@ -11,7 +11,7 @@ LONG     ?= simlong
 HOURS    ?= 8
 
 .DEFAULT_GOAL := help
-.PHONY: help build test race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
+.PHONY: help build release test race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -20,6 +20,9 @@ help: ## list the targets
 
 build: ## build the server and the simulator into bin/
 	$(GO) build -o bin/ ./cmd/sierradb ./cmd/simrun
+
+release: ## build archives for Linux and macOS into bin/release, with checksums and SBOMs
+	@GO=$(GO) deploy/release
 
 test: ## run all tests
 	$(GO) test -timeout 20m ./...

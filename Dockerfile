@@ -1,0 +1,25 @@
+# docs/install.md says how to build and run this.
+ARG GO_IMAGE=docker.io/library/golang:1.26
+
+FROM --platform=$BUILDPLATFORM $GO_IMAGE AS build
+WORKDIR /source
+COPY go.mod go.sum ./
+RUN ["/usr/local/go/bin/go", "mod", "download"]
+COPY . .
+ARG TARGETARCH
+ENV CGO_ENABLED=0 GOARCH=$TARGETARCH
+RUN ["/usr/local/go/bin/go", "build", "-trimpath", "-ldflags=-w", "-o", "/sierradb", "./cmd/sierradb"]
+WORKDIR /app/data
+
+FROM scratch
+COPY --from=build /sierradb /usr/local/bin/sierradb
+COPY --from=build --chown=10001:10001 /app /app
+COPY LICENSE /
+# There is no USER, because Docker makes the directory of a bind mount for root. The server gives it to 10001, and
+# becomes that user before it reads any file.
+ENV SIERRADB_RUN_AS=10001 XDG_RUNTIME_DIR=/dev/shm PATH=/usr/local/bin
+WORKDIR /app
+VOLUME /app/data
+EXPOSE 9090
+HEALTHCHECK --interval=10s --timeout=6s CMD ["/usr/local/bin/sierradb", "status", "--alive"]
+ENTRYPOINT ["/usr/local/bin/sierradb"]

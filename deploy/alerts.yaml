@@ -1,0 +1,114 @@
+# "What to watch" in docs/operations.md says what to do about each of these.
+groups:
+  - name: sierradb
+    rules:
+      - alert: SierraDown
+        expr: up{job=~"sierradb.*"} == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} gives no metrics"
+
+      # A node that is cut off knows no leader while the others serve, so all have to say so.
+      - alert: SierraNoLeader
+        expr: min by (job) (sierradb_buckets_leaderless) > 0
+        for: 10s
+        labels: {severity: page}
+        annotations:
+          summary: "Buckets have no leader, and take no requests"
+
+      # A node that is cut off misses all others, so the majority decides.
+      - alert: SierraNodeGone
+        expr: avg by (job, node) (sierradb_node_up) <= 0.5
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Node {{ $labels.node }} is gone, so stop no other"
+
+      - alert: SierraUnserved
+        expr: sierradb_unserved_seconds > 10
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Requests wait on {{ $labels.instance }}"
+
+      - alert: SierraReplicaBehind
+        expr: max by (job, node) (sierradb_replica_behind_seconds) > 30
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Node {{ $labels.node }} does not keep up"
+
+      - alert: SierraNoVote
+        expr: sierradb_buckets_voteless > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} has no vote, so touch no other node"
+
+      - alert: SierraEventsLost
+        expr: sierradb_holes + sierradb_partitions_damaged > 0
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: "Events are damaged on {{ $labels.instance }}, and were not mended"
+
+      - alert: SierraBucketFailed
+        expr: sierradb_buckets{state!="ok"} > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "Buckets of {{ $labels.instance }} are {{ $labels.state }}"
+
+      - alert: SierraDiskSlow
+        expr: histogram_quantile(0.99, rate(sierradb_sync_duration_seconds_bucket[5m])) > 0.1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow"
+
+      - alert: SierraDiskFilling
+        expr: predict_linear(sierradb_disk_free_bytes[6h], 3 * 86400) < 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will be full within three days"
+
+      - alert: SierraDiskLow
+        expr: sierradb_disk_free_bytes < 2 ^ 30
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "Less than 1 GiB is free on {{ $labels.instance }}"
+
+      # A read model that is being rebuilt is far behind, too, but gets nearer.
+      - alert: SierraConsumerBehind
+        expr: >-
+          max by (job, user) (sierradb_consumer_lag_events) > 1000
+          and max by (job, user) (sierradb_consumer_lag_events)
+          >= max by (job, user) (sierradb_consumer_lag_events offset 10m)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
+
+      - alert: SierraCertificateExpires
+        expr: sierradb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} has less than 14 days left"
+
+      - alert: SierraCredentialsFailing
+        expr: sierradb_credentials_failing > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its file of users or its certificate"
+
+      - alert: SierraUsersDiffer
+        expr: max by (job) (sierradb_users_differ) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The nodes have different users, so a revoked password may still work"

@@ -1,0 +1,212 @@
+# Run by "promtool test rules". Series have a value for each minute.
+rule_files: [alerts.yaml]
+evaluation_interval: 30s
+
+tests:
+  - name: one node does not answer, and other jobs are not ours
+    interval: 1m
+    input_series:
+      - {series: 'up{job="sierradb",instance="a"}', values: 1 0x9}
+      - {series: 'up{job="sierradb",instance="b"}', values: 1x9}
+      - {series: 'up{job="other",instance="c"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraDown, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a gives no metrics"}
+
+  - name: one node is cut off, and later the others lose their leaders, too
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets_leaderless{job="sierradb",instance="a"}', values: 4x9}
+      - {series: 'sierradb_buckets_leaderless{job="sierradb",instance="b"}', values: 0x4 4x4}
+    alert_rule_test:
+      - {alertname: SierraNoLeader, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraNoLeader
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb}
+            exp_annotations: {summary: "Buckets have no leader, and take no requests"}
+
+  - name: only the node that is cut off is named
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="0"}', values: 1x9}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="0"}', values: 1x9}
+      - {series: 'sierradb_node_up{job="sierradb",instance="c",node="0"}', values: 1 0x9}
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="2"}', values: 1 0x9}
+      - {series: 'sierradb_node_up{job="sierradb",instance="b",node="2"}', values: 1 0x9}
+      - {series: 'sierradb_node_up{job="sierradb",instance="c",node="2"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: SierraNodeGone, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraNodeGone
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, node: "2"}
+            exp_annotations: {summary: "Node 2 is gone, so stop no other"}
+
+  - name: requests wait for long on one node, and for a moment on another
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_unserved_seconds{job="sierradb",instance="a"}', values: 0+60x9}
+      - {series: 'sierradb_unserved_seconds{job="sierradb",instance="b"}', values: 0 2 0 2}
+    alert_rule_test:
+      - {alertname: SierraUnserved, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraUnserved
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Requests wait on a"}
+
+  - name: a node is behind one of two leaders
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_replica_behind_seconds{job="sierradb",instance="a",node="2"}', values: 0+60x9}
+      - {series: 'sierradb_replica_behind_seconds{job="sierradb",instance="b",node="2"}', values: 0x9}
+      - {series: 'sierradb_replica_behind_seconds{job="sierradb",instance="a",node="1"}', values: 1x9}
+    alert_rule_test:
+      - {alertname: SierraReplicaBehind, eval_time: 5m, exp_alerts: []}
+      - alertname: SierraReplicaBehind
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, node: "2"}
+            exp_annotations: {summary: "Node 2 does not keep up"}
+
+  - name: one node gets its vote in time, and one does not
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets_voteless{job="sierradb",instance="a"}', values: 4x20}
+      - {series: 'sierradb_buckets_voteless{job="sierradb",instance="b"}', values: 4x9 0x9}
+    alert_rule_test:
+      - {alertname: SierraNoVote, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraNoVote
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a has no vote, so touch no other node"}
+
+  - name: one node is mended, and one is not
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_holes{job="sierradb",instance="a"}', values: 1x20}
+      - {series: 'sierradb_partitions_damaged{job="sierradb",instance="a"}', values: 0x20}
+      - {series: 'sierradb_holes{job="sierradb",instance="b"}', values: 1 0x20}
+      - {series: 'sierradb_partitions_damaged{job="sierradb",instance="b"}', values: 8 0x20}
+    alert_rule_test:
+      - {alertname: SierraEventsLost, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraEventsLost
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Events are damaged on a, and were not mended"}
+
+  - name: a write fails
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets{job="sierradb",instance="a",state="ok"}', values: 4 3x9}
+      - {series: 'sierradb_buckets{job="sierradb",instance="a",state="read_only"}', values: 0 1x9}
+      - {series: 'sierradb_buckets{job="sierradb",instance="a",state="full"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraBucketFailed, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraBucketFailed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a", state: "read_only"}
+            exp_annotations: {summary: "Buckets of a are read_only"}
+
+  - name: a tenth of the syncs are slow on one node, and a thousandth on another
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_sync_duration_seconds_bucket{job="sierradb",instance="a",le="0.1"}', values: 0+900x9}
+      - {series: 'sierradb_sync_duration_seconds_bucket{job="sierradb",instance="a",le="1"}', values: 0+1000x9}
+      - {series: 'sierradb_sync_duration_seconds_bucket{job="sierradb",instance="a",le="+Inf"}', values: 0+1000x9}
+      - {series: 'sierradb_sync_duration_seconds_bucket{job="sierradb",instance="b",le="0.1"}', values: 0+999x9}
+      - {series: 'sierradb_sync_duration_seconds_bucket{job="sierradb",instance="b",le="1"}', values: 0+1000x9}
+      - {series: 'sierradb_sync_duration_seconds_bucket{job="sierradb",instance="b",le="+Inf"}', values: 0+1000x9}
+    alert_rule_test:
+      - {alertname: SierraDiskSlow, eval_time: 5m, exp_alerts: []}
+      - alertname: SierraDiskSlow
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "The disk of a is slow"}
+
+  - name: one disk lasts for a day, and one for months
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="a"}', values: 15000000000-10000000x70}
+      - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="b"}', values: 15000000000-100000x70}
+    alert_rule_test:
+      - {alertname: SierraDiskFilling, eval_time: 59m, exp_alerts: []}
+      - alertname: SierraDiskFilling
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "The disk of a will be full within three days"}
+
+  - name: a disk is nearly full
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="a"}', values: 2000000000x2 1000000000x5}
+    alert_rule_test:
+      - {alertname: SierraDiskLow, eval_time: 3m, exp_alerts: []}
+      - alertname: SierraDiskLow
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Less than 1 GiB is free on a"}
+
+  - name: one consumer is stuck, one catches up, and one is near the end
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_consumer_lag_events{job="sierradb",instance="a",user="mail"}', values: 5000x20}
+      - {series: 'sierradb_consumer_lag_events{job="sierradb",instance="a",user="search"}', values: 900000-1000x20}
+      - {series: 'sierradb_consumer_lag_events{job="sierradb",instance="a",user="app"}', values: 10+1x20}
+    alert_rule_test:
+      - {alertname: SierraConsumerBehind, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraConsumerBehind
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, user: "mail"}
+            exp_annotations: {summary: "A consumer of mail is behind, and does not catch up"}
+
+  - name: one certificate is renewed, and one is not
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_certificate_expiry_timestamp_seconds{job="sierradb",instance="a"}', values: 1209900x20}
+      - {series: 'sierradb_certificate_expiry_timestamp_seconds{job="sierradb",instance="b"}', values: 1209900x7 9000000x9}
+    alert_rule_test:
+      - {alertname: SierraCertificateExpires, eval_time: 9m, exp_alerts: []}
+      - alertname: SierraCertificateExpires
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "The certificate of a has less than 14 days left"}
+
+  - name: a file has a mistake
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_credentials_failing{job="sierradb",instance="a"}', values: 0 1x9}
+      - {series: 'sierradb_credentials_failing{job="sierradb",instance="b"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraCredentialsFailing, eval_time: 1m, exp_alerts: []}
+      - alertname: SierraCredentialsFailing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a cannot use its file of users or its certificate"}
+
+  - name: one change of users reaches all nodes, and the next does not
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_users_differ{job="sierradb",instance="a"}', values: 1x2 0 1x9}
+      - {series: 'sierradb_users_differ{job="sierradb",instance="b"}', values: 1x2 0 1x9}
+    alert_rule_test:
+      - {alertname: SierraUsersDiffer, eval_time: 8m, exp_alerts: []}
+      - alertname: SierraUsersDiffer
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb}
+            exp_annotations: {summary: "The nodes have different users, so a revoked password may still work"}

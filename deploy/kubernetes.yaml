@@ -1,0 +1,112 @@
+# Three nodes with users, for Kubernetes 1.28 or newer. docs/install.md says how to make the secret and name the image.
+apiVersion: v1
+kind: Service
+metadata:
+  name: sierradb
+  labels: {app: sierradb}
+spec:
+  selector: {app: sierradb}
+  ports:
+    - {name: client, port: 9090}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: sierradb-nodes
+  labels: {app: sierradb}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true # No node is ready before it has found the others.
+  selector: {app: sierradb}
+  ports:
+    - {name: nodes, port: 7100}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: sierradb
+  labels: {app: sierradb}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: sierradb}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: sierradb
+  labels: {app: sierradb}
+spec:
+  serviceName: sierradb-nodes
+  replicas: 3 # This is --node-count, and can't be scaled.
+  podManagementPolicy: Parallel # A new cluster waits for all of its nodes.
+  selector:
+    matchLabels: {app: sierradb}
+  template:
+    metadata:
+      labels: {app: sierradb}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: sierradb}
+      containers:
+        - name: sierradb
+          image: sierradb
+          args:
+            - --node-count=3
+            - --cluster-address=0.0.0.0:7100
+            - --join=sierradb-0.sierradb-nodes,sierradb-1.sierradb-nodes,sierradb-2.sierradb-nodes
+            - --secret-file=/run/secrets/cluster
+            - --users=/run/secrets/users
+          env:
+            - name: SIERRADB_NODE_INDEX
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+            # This comes from a ConfigMap, because a change of the template would restart the healthy nodes, too.
+            - name: SIERRADB_NODE_REPLACE
+              valueFrom:
+                configMapKeyRef: {name: sierradb-replace, key: node, optional: true}
+          ports:
+            - {name: client, containerPort: 9090}
+            - {name: nodes, containerPort: 7100}
+          resources:
+            requests: {cpu: 500m, memory: 2Gi}
+            limits: {memory: 2Gi} # The server takes a quarter, and leaves the rest to the page cache.
+          livenessProbe:
+            httpGet: {path: /healthz, port: client}
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /readyz, port: client}
+            timeoutSeconds: 6
+            periodSeconds: 2
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /app/data}
+            - {name: secrets, mountPath: /run/secrets, readOnly: true} # With subPath, changed users would not arrive.
+      volumes:
+        - name: secrets
+          secret: {secretName: sierradb, defaultMode: 0440}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}
