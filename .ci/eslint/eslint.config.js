@@ -20,5 +20,6 @@ export default ts.config(
     rules: Object.fromEntries(['argument', 'assignment', 'call', 'member-access', 'return'].map((what) => [`@typescript-eslint/no-unsafe-${what}`, 'off'])),
   },
   { files: ['**/*.cjs'], languageOptions: { globals: globals.node }, rules: { '@typescript-eslint/no-require-imports': 'off' } },
+  { files: ['node/console/**/*.{js,cjs}'], languageOptions: { globals: globals.browser } },
   { files: ['sim/timeline/page/*.js'], languageOptions: { globals: { ...globals.browser, length: 'off' }, sourceType: 'script' } },
 );

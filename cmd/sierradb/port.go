@@ -6,13 +6,13 @@ import (
 	"fmt"
 	"math"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"syscall"
 	"time"
 
 	"sierradb/node"
+	"sierradb/node/console"
 	"sierradb/node/tcp"
 	"sierradb/node/web"
 	"sierradb/vfs"
@@ -22,6 +22,7 @@ import (
 type port struct {
 	clients *tcp.Server
 	web     *web.Server
+	pages   *tcp.Server // has the sessions through which the pages read
 
 	credentials *credentials
 	closing     chan struct{}
@@ -30,8 +31,10 @@ type port struct {
 // openPort answers on ln, also before there is a database.
 func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metrics) server {
 	p := &port{credentials: k, closing: make(chan struct{})}
+	local := tcp.NewLocal()
+	p.pages = tcp.Listen(local, tcp.Options{Logger: o.Logger})
 	o.HTTP = tcp.NewLocal()
-	p.web = web.Serve(o.HTTP, metrics, http.NotFoundHandler(), o.Logger)
+	p.web = web.Serve(o.HTTP, metrics, console.New(local.Dial), o.Logger)
 	p.clients = tcp.Listen(ln, o)
 	return p
 }
@@ -39,6 +42,7 @@ func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metri
 // Open serves a database.
 func (p *port) Open(opened database) {
 	db := opened.(*node.DB)
+	p.pages.Open(db)
 	p.web.Open(db)
 	p.clients.Open(db)
 	go func() {
@@ -61,6 +65,10 @@ func (p *port) Shutdown(ctx context.Context) error {
 	close(p.closing)
 	err := p.clients.Shutdown(ctx)
 	p.web.Close()
+	// Pages only read, and their browsers are gone, so there is nothing to wait for.
+	now, cancel := context.WithCancel(ctx)
+	cancel()
+	p.pages.Shutdown(now)
 	return err
 }
 

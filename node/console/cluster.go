@@ -1,0 +1,133 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sierradb/client"
+)
+
+// clusterPage shows nodes, consumers and buckets, of each the worst first.
+type clusterPage struct {
+	Self                       int
+	Nodes                      []nodeRow
+	Buckets                    []client.ClusterBucket
+	Consumers                  []consumer
+	Up, Led                    int // nodes that are up, and buckets with a leader
+	BucketCount, ConsumerCount int
+	NoAdmin                    bool
+	NoConsumers                string // why they are not known
+}
+
+// A nodeRow is a node with the sum of its replicas.
+type nodeRow struct {
+	client.ClusterNode
+	Entries int
+	Behind  time.Duration
+	Unknown bool           // how far some replica is behind
+	Unwell  map[string]int // replicas by their state, if that is not ok
+}
+
+type consumer struct {
+	Name, User, Address string
+	Lag                 uint64
+	Idle                time.Duration
+}
+
+func parseCluster(*query) page { return new(clusterPage) }
+
+func (p *clusterPage) Title() string { return "Cluster" }
+
+func (p *clusterPage) load(ctx context.Context, v *visit) error {
+	c, err := v.db.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	*p = clusterPage{NoAdmin: p.NoAdmin}
+	if p.rank(c); p.NoAdmin {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, turnTime)
+	defer cancel()
+	switch list, err := v.db.Do(ctx, "CLIENT", "LIST"); {
+	case codeOf(err) == "NOPERM":
+		p.NoAdmin = true
+	case err != nil:
+		p.NoConsumers = err.Error()
+	default:
+		all := consumersIn(list.Text())
+		p.Consumers, p.ConsumerCount = firstRows(all), len(all)
+	}
+	return nil
+}
+
+func firstRows[T any](all []T) []T { return slices.Clone(all[:min(len(all), rowsMax)]) }
+
+func (p *clusterPage) rank(c client.Cluster) {
+	for _, n := range c.Nodes {
+		row := nodeRow{ClusterNode: n, Unwell: make(map[string]int)}
+		for _, b := range c.Buckets {
+			for _, r := range b.Replicas {
+				if r.Node == n.Index {
+					row.add(r)
+				}
+			}
+		}
+		p.Nodes, p.Up = append(p.Nodes, row), p.Up+oneIf(n.State == "up")
+	}
+	slices.SortStableFunc(p.Nodes, func(a, b nodeRow) int {
+		return cmp.Or(oneIf(a.State == "up")-oneIf(b.State == "up"), len(b.Unwell)-len(a.Unwell), b.Entries-a.Entries)
+	})
+	for _, b := range c.Buckets {
+		p.Led += oneIf(b.Leader >= 0)
+	}
+	slices.SortStableFunc(c.Buckets, func(a, b client.ClusterBucket) int { return slices.Compare(harm(b), harm(a)) })
+	p.Self, p.Buckets, p.BucketCount = c.Node, firstRows(c.Buckets), len(c.Buckets)
+}
+
+func (n *nodeRow) add(r client.ClusterReplica) {
+	if n.Unknown = n.Unknown || r.EntriesBehind < 0; r.EntriesBehind > 0 {
+		n.Entries, n.Behind = n.Entries+r.EntriesBehind, max(n.Behind, r.Behind)
+	}
+	if r.State != "ok" {
+		n.Unwell[r.State]++
+	}
+}
+
+// harm returns what is wrong with a bucket, the gravest first.
+func harm(b client.ClusterBucket) []int {
+	unwell, entries := 0, 0
+	for _, r := range b.Replicas {
+		unwell, entries = unwell+oneIf(r.State != "ok"), max(entries, r.EntriesBehind)
+	}
+	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, entries}
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// consumersIn returns the connections in a CLIENT LIST that have a lag, the largest first.
+func consumersIn(list string) (all []consumer) {
+	for line := range strings.Lines(list) {
+		fields := make(map[string]string)
+		for word := range strings.FieldsSeq(line) {
+			name, value, _ := strings.Cut(word, "=")
+			fields[name] = strings.Clone(value[:min(len(value), nameMax)])
+		}
+		if lag, err := strconv.ParseUint(fields["lag"], 10, 64); err == nil {
+			idle, _ := time.ParseDuration(fields["idle"] + "s")
+			name := cmp.Or(fields["name"], "connection "+fields["id"])
+			all = append(all, consumer{name, fields["user"], fields["addr"], lag, idle})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b consumer) int { return cmp.Compare(b.Lag, a.Lag) })
+	return all
+}

@@ -1,0 +1,183 @@
+// Package console serves the pages on which people look at streams, events and the cluster. It is an ordinary client
+// of its node: each request logs in with its own name and password, so the pages show nothing that commands would not.
+package console
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	"sierradb/client"
+)
+
+//go:embed static templates
+var files embed.FS
+
+// Dial opens a connection to the node, as [client.Options.Dial] does.
+type Dial = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// turnsMax is how many pages read at a time. Each holds a whole reply, which no limit of the node counts any more.
+const turnsMax = 2
+
+// These are variables so that tests don't depend on the speed of their machine.
+var (
+	loadMax  = 10 * time.Second // to wait for a turn and read
+	turnTime = 2 * time.Second  // after which a turn is spent
+)
+
+// A page is the data of a template. It keeps only what it shows of an event, never the whole.
+type page interface {
+	// load reads from the node. A live page is loaded again and again.
+	load(ctx context.Context, v *visit) error
+	Title() string
+}
+
+// An endpoint answers the requests for one kind of page.
+type endpoint struct {
+	dial  Dial
+	name  string // of its template
+	parse func(*query) page
+	turns chan struct{}
+	lives chan struct{} // the places of live pages; nil: this one never changes
+}
+
+// New returns the handler of all pages. Headers that restrict the browser are left to its caller.
+func New(dial Dial) http.Handler {
+	turns, lives := make(chan struct{}, turnsMax), make(chan struct{}, livesMax)
+	mux := http.NewServeMux()
+	mux.Handle("GET /{$}", &endpoint{dial, "streams", parseStreams, turns, lives})
+	mux.Handle("GET /stream", &endpoint{dial, "stream", parseStream, turns, lives})
+	mux.Handle("GET /latest", &endpoint{dial, "latest", parseLatest, turns, lives})
+	mux.Handle("GET /event", &endpoint{dial, "event", parseEvent, turns, nil})
+	mux.Handle("GET /related", &endpoint{dial, "related", parseRelated, turns, nil})
+	// The cluster has turns of its own, since it is wanted most while reads wait for a leader.
+	mux.Handle("GET /cluster", &endpoint{dial, "cluster", parseCluster, make(chan struct{}, turnsMax), lives})
+	mux.Handle("GET /static/{file}", http.FileServerFS(files))
+	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
+		if userOf(r) == "" {
+			fail(w, r, &failure{http.StatusUnauthorized, "Expected the name and the password of a user."})
+			return
+		}
+		http.Redirect(w, r, "/", http.StatusSeeOther)
+	})
+	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
+		fail(w, r, &failure{http.StatusNotFound, "There is no such page."})
+	})
+	return mux
+}
+
+func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if err := e.serve(w, r); err != nil {
+		fail(w, r, err)
+	}
+}
+
+func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
+	q := parseQuery(r.URL.RawQuery)
+	p := e.parse(q)
+	if q.err != nil {
+		return q.err
+	}
+	_, password, _ := r.BasicAuth()
+	v := &visit{options: client.Options{
+		Addr: "local:0", Dial: e.dial, Name: "sierradb-pages", User: userOf(r), Password: password,
+		Connections: 1, Retry: client.Retry{For: time.Second},
+	}}
+	defer v.disconnect()
+	f := frame{Name: e.name, User: userOf(r), Live: e.lives != nil, Page: p}
+	if f.Live && r.Header.Get("Accept") == eventStream {
+		e.follow(w, r, v, f)
+		return nil
+	}
+	html, err := e.render(r.Context(), v, f, "layout")
+	if err != nil {
+		return err
+	}
+	v.disconnect() // before a slow browser can keep its buffers alive
+	respond(w, http.StatusOK, html)
+	return nil
+}
+
+// render loads a page in its turn, and returns a part of it.
+func (e *endpoint) render(ctx context.Context, v *visit, f frame, part string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, loadMax)
+	defer cancel()
+	select {
+	case e.turns <- struct{}{}:
+		defer func() { <-e.turns }()
+	case <-ctx.Done():
+		return nil, &failure{http.StatusServiceUnavailable, "The node is busy with other pages. Try again in a moment."}
+	}
+	if err := v.turn(ctx, f.Page); err != nil {
+		return nil, err
+	}
+	return f.execute(part)
+}
+
+// userOf returns who has logged in, or "".
+func userOf(r *http.Request) string {
+	if name, _, given := r.BasicAuth(); given {
+		return cmp.Or(name, "default")
+	}
+	return ""
+}
+
+func respond(w http.ResponseWriter, status int, html []byte) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	w.Write(html)
+}
+
+// A failure is an error, and the page that tells of it.
+type failure struct {
+	Status int
+	Text   string
+}
+
+func (f *failure) Error() string                      { return f.Text }
+func (f *failure) Title() string                      { return http.StatusText(f.Status) }
+func (f *failure) load(context.Context, *visit) error { return nil }
+
+var statusOfCode = map[string]int{
+	"NOAUTH": http.StatusUnauthorized, "WRONGPASS": http.StatusUnauthorized,
+	"NOPERM": http.StatusForbidden, "DENIED": http.StatusForbidden,
+	"INVALIDARG": http.StatusBadRequest, "SYNTAX": http.StatusBadRequest, "READERR": http.StatusInternalServerError,
+}
+
+// codeOf returns the code of an error of the node, and "" for any other.
+func codeOf(err error) string {
+	if e, ok := errors.AsType[*client.Error](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+func failureOf(err error) *failure {
+	if f, ok := errors.AsType[*failure](err); ok {
+		return f
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		return &failure{http.StatusServiceUnavailable, "The node did not answer in time. The cluster's page may say why."}
+	}
+	return &failure{cmp.Or(statusOfCode[codeOf(err)], http.StatusServiceUnavailable), err.Error()}
+}
+
+func fail(w http.ResponseWriter, r *http.Request, err error) {
+	f := failureOf(err)
+	if codeOf(err) == "NOPERM" && userOf(r) == "" {
+		f.Status = http.StatusUnauthorized
+	}
+	if f.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", `Basic realm="SierraDB", charset="UTF-8"`)
+	}
+	html, err := frame{Name: "failure", User: userOf(r), Page: f}.execute("layout")
+	if err != nil {
+		http.Error(w, f.Text, f.Status)
+		return
+	}
+	respond(w, f.Status, html)
+}

@@ -1,0 +1,217 @@
+package console
+
+import (
+	"bytes"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+const streamLinks, eventLinks = `<td><a href="(/stream[^"]*)"`, `<td><a href="(/event[^"]*)"`
+
+func wantEachOnce(t *testing.T, links []string, n int) {
+	t.Helper()
+	if different := len(slices.Compact(slices.Sorted(slices.Values(links)))); len(links) != n || different != n {
+		t.Errorf("got %d links, %d different ones, want %d", len(links), different, n)
+	}
+}
+
+func TestHostileDataStaysText(t *testing.T) {
+	s := newSite(t, "")
+	clean := []string{"!<script>", "!<img src=x", "!\r", "!\xff", "!\u202e"}
+	for _, name := range []string{"<script>", `"><img src=x>`, "a\rid: 0\n\n", "\u202eb", "..", " ", "c/?&#%+;"} {
+		s.append(client.NewEvent{Stream: name, Name: name, PartitionKey: uuid.New(), Payload: []byte(name + "\xff"),
+			Metadata: []byte(`{"$causationId":"` + name + "\",\"\xff\":1}")})
+		s.get(link("/stream", "stream", name), 200, "1 event under the key")
+	}
+	streams := found(s.get("/", 200, clean...), streamLinks)
+	wantEachOnce(t, streams, 7)
+	for _, path := range streams {
+		event := found(s.get(path, 200, clean...), eventLinks)[0]
+		for _, format := range (data{}).Formats() {
+			s.get(link(event, "payload", format, "metadata", format), 200, clean...)
+		}
+		s.get(strings.Replace(event, "/event", "/related", 1), 200, clean...)
+	}
+	s.get("/latest", 200, clean...)
+	s.live("/latest")(`a<mark>\r</mark>id: 0`)
+}
+
+func TestMistakesAreNamed(t *testing.T) {
+	s := newSite(t, "")
+	for path, text := range map[string]string{
+		"/stream": "stream: expected", "/stream?stream=a&to=-1": "to: expected", "/event?id=7": "id: expected a UUID",
+		"/event?stream=a": "version: expected", "/event?stream=a&version=0&payload=xml": "one of json, text, hex",
+		"/?prefix=%zz": "percent-encoded", "/stream?stream=%ff": "UTF-8", "/?prefix=" + strings.Repeat("a", 256): "255",
+	} {
+		s.get(path, 400, text)
+	}
+	for _, path := range []string{"/nothing", "/event?stream=a&version=0", "/event?id=" + uuid.NewString()} {
+		s.get(path, 404)
+	}
+}
+
+func TestPagingShowsEverythingOnce(t *testing.T) {
+	s := newSite(t, "app # read=same*,long,sa*")
+	for range 101 {
+		s.append(client.NewEvent{Stream: "long", Name: "E"})
+		s.append(client.NewEvent{Stream: "same", Name: "E", PartitionKey: uuid.New()})
+	}
+	for _, s := range []site{s, s.as("app")} {
+		wantEachOnce(t, found(s.walk("/", "Next"), streamLinks), 102)
+		wantEachOnce(t, found(s.walk("/stream?stream=long", "Older"), eventLinks), 101)
+		wantEachOnce(t, found(s.walk("/stream?stream=long&from=0", "Newer"), eventLinks), 101)
+	}
+	s.get("/stream?stream=long&to=+1,000", 200, "version=100")
+}
+
+func TestRights(t *testing.T) {
+	var many string
+	for i := range 100 {
+		many += fmt.Sprintf("one-of-many-rights-%d,", i)
+	}
+	s := newSite(t, "app # read="+many+"order-*,\"a, \\*\"\nwriter # write=*\ndefault read=public")
+	id := s.append(client.NewEvent{Stream: "hidden", Name: "Secret"})
+	for _, name := range []string{"order-1", "a, *", "a, *hidden", "public"} {
+		s.append(client.NewEvent{Stream: name, Name: "E", Metadata: causedBy(id)})
+	}
+	app, nobody := s.as("app"), s.as("")
+	wantEachOnce(t, found(app.get("/", 200), streamLinks), 2)
+	app.get("/?prefix=o", 200, "stream=order-1", "!stream=a")
+	app.get("/latest", 200, "stream=a", "!Secret")
+	app.get("/event?stream=order-1&version=0", 200, "needs read=*", "!Secret")
+	app.get("/related?stream=order-1&version=0", 200, "!Secret")
+	app.get("/cluster", 200, "admin=yes")
+	s.get("/event?stream=order-1&version=0", 200, "Secret")
+	for _, path := range []string{"/stream?stream=hidden", "/event?id=" + id, "/related?stream=hidden&version=0"} {
+		app.get(path, 403, "!Secret")
+		nobody.get(path, 401, "!Secret")
+	}
+	nobody.get("/", 200, "stream=public", "/login")
+	nobody.get("/login", 401)
+	app.get("/login", 200, "order-1")
+	s.as("writer").get("/", 403, "may read no stream")
+	s.as("stranger").get("/", 401)
+}
+
+func TestLivePagesEndWithTheirRight(t *testing.T) {
+	for _, later := range []string{"", "app # read=prices"} {
+		s := newSite(t, "app # read=order-*")
+		var pages []func(string)
+		for _, path := range []string{"/", "/latest", "/stream?stream=order-1"} {
+			pages = append(pages, s.as("app").live(path))
+		}
+		s.append(client.NewEvent{Stream: "order-1", Name: "E"})
+		for _, await := range pages {
+			await("stream=order-1")
+		}
+		s.node.SetUsers(usersWith(t, later))
+		for _, await := range pages {
+			await("event: ended")
+		}
+	}
+}
+
+func TestLivePagesAreLimited(t *testing.T) {
+	s := newSite(t, "")
+	for range livesMax {
+		s.live("/stream?stream=a")("event: content")
+	}
+	s.live("/")("already serves")
+	s.get("/", 200)
+}
+
+func causedBy(id string) []byte { return fmt.Appendf(nil, `{"$causationId":%q}`, strings.ToUpper(id)) }
+
+func TestSearchSaysWhatItLeftOutAndGoesOn(t *testing.T) {
+	s := newSite(t, "app # read=order-*")
+	id := s.append(client.NewEvent{Stream: "order-1", Name: "Cause", Time: time.Unix(1500, 0)})
+	events := make([]client.NewEvent, 3000)
+	for i := range events {
+		events[i] = client.NewEvent{Stream: "order-2", Name: "E", Time: time.Unix(int64(i+1), 0)}
+		if i >= 1500 && i < 1620 || i == 2999 {
+			events[i].Metadata = causedBy(id)
+		}
+	}
+	_, err := s.db.AppendAll(t.Context(), events...)
+	check(t, err)
+	const path, effects = "/related?stream=order-1&version=0", `>effect</span></td>` + eventLinks
+	for _, s := range []site{s, s.as("app")} {
+		near, all := s.walk(path, "Search further"), s.walk(path+"&scope=all", "Search further")
+		wantEachOnce(t, found(near, effects), 120)
+		wantEachOnce(t, found(all, effects), 121)
+		if !strings.Contains(near, "Left out 2,000") || strings.Contains(near, "That is all") ||
+			strings.Count(all, "That is all") != 1 {
+			t.Errorf("%s is told %q", s.user, found(near+all, `(?s)(Searched.*?)</p>`))
+		}
+	}
+}
+
+func TestPagesKeepLittleOfLargeEvents(t *testing.T) {
+	s := newSite(t, "")
+	s.append(client.NewEvent{Stream: "large", Name: "E", Payload: bytes.Repeat([]byte("<\x01"), 8<<20)})
+	if page := s.get("/event?stream=large&version=0", 200, "of 16,777,216"); len(page) > markupMax {
+		t.Errorf("the page has %d bytes", len(page))
+	}
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.GC() // pools are emptied in two steps
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	before := heap()
+	for range 8 {
+		s.live("/stream?stream=large")("16.0 MiB")
+	}
+	if grown := heap() - before; grown > 64<<20 {
+		t.Errorf("8 live pages hold %d bytes", grown)
+	}
+}
+
+func TestData(t *testing.T) {
+	nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
+	for _, c := range []struct{ payload, format, part string }{
+		{`{"n":12345678901234567890}`, "json", ">12345678901234567890<"},
+		{nested(depthMax), "json", "  []\n"},
+		{nested(depthMax + 1), "text", "[[]]"},
+		{`"\"` + nested(40) + `"`, "json", "[[]]"},
+		{`"` + strings.Repeat("ä", jsonMax) + `"`, "text", "ää"},
+		{"a\u202e\nb", "text", "a<mark>\\u202e</mark>\nb"},
+		{"<\xff", "hex", "3c ff  "},
+	} {
+		var d data
+		d.show([]byte(c.payload), "/event")
+		if got := string(d.HTML); d.Format != c.format || !strings.Contains(got, c.part) || strings.Contains(got, `\x`) {
+			t.Errorf("%.40q: got %s, %.200q; want %s with %q", c.payload, d.Format, got, c.format, c.part)
+		}
+	}
+}
+
+func TestWhoIsBehindComesFirst(t *testing.T) {
+	var p clusterPage
+	p.rank(client.Cluster{
+		Nodes: []client.ClusterNode{{Index: 0, State: "up"}, {Index: 1, State: "up"}, {Index: 2, State: "lost"}},
+		Buckets: []client.ClusterBucket{
+			{Bucket: 0, State: "ok"},
+			{Bucket: 1, State: "ok", Replicas: []client.ClusterReplica{{Node: 1, State: "ok", EntriesBehind: 7}}},
+			{Bucket: 2, State: "unavailable", Leader: -1},
+		},
+	})
+	for i := range 3 {
+		if p.Nodes[i].Index != 2-i || p.Buckets[i].Bucket != 2-i {
+			t.Errorf("place %d: node %d, bucket %d", i, p.Nodes[i].Index, p.Buckets[i].Bucket)
+		}
+	}
+	got := consumersIn("id=1 name=a lag=9\nid=2 name=lag=99\nid=3 name= lag=10\n")
+	if !slices.Equal(got, []consumer{{Name: "connection 3", Lag: 10}, {Name: "a", Lag: 9}}) {
+		t.Errorf("consumers: %+v", got)
+	}
+}

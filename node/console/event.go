@@ -1,0 +1,145 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+// An address names an event: by its id, which needs the right to read everything, or by its stream and version.
+type address struct {
+	id      uuid.UUID
+	stream  stream
+	version uint64
+}
+
+func parseAddress(q *query) address {
+	if q.Get("id") != "" {
+		return address{id: q.uuid("id")}
+	}
+	s := q.stream()
+	version, given := q.number("version")
+	if !given {
+		q.expected("version", "the number of an event in its stream")
+	}
+	return address{stream: s, version: version}
+}
+
+func (a address) get(ctx context.Context, v *visit) (client.Event, error) {
+	if a.stream.ID == "" {
+		e, found, err := v.db.Get(ctx, a.id)
+		if err == nil && !found {
+			err = &failure{http.StatusNotFound, fmt.Sprintf("No event has the id %s.", a.id)}
+		}
+		return e, err
+	}
+	s, err := v.find(ctx, a.stream)
+	if err != nil {
+		return client.Event{}, err
+	}
+	o := client.ScanOptions{PartitionKey: s.Stream.PartitionKey, From: a.version, Before: a.version + 1}
+	p, err := v.db.StreamPage(ctx, a.stream.ID, o)
+	if err != nil {
+		return client.Event{}, err
+	}
+	if len(p.Events) == 0 {
+		return client.Event{}, &failure{http.StatusNotFound, fmt.Sprintf("The stream has no version %d.", a.version)}
+	}
+	return p.Events[0], nil
+}
+
+// lineage is what the metadata of an event says of where it comes from.
+type lineage struct {
+	Causation   reference `json:"$causationId"`
+	Correlation reference `json:"$correlationId"`
+}
+
+func lineageOf(e *client.Event) (l lineage) {
+	_ = json.Unmarshal(e.Metadata, &l) // metadata may be any bytes, and then names nothing
+	return l
+}
+
+// A reference is an id in metadata. A UUID is kept in its usual spelling, so that all of its spellings are equal.
+type reference string
+
+// UnmarshalText ignores what is too long for an id.
+func (r *reference) UnmarshalText(text []byte) error {
+	if id, err := uuid.ParseBytes(text); err == nil {
+		*r = reference(id.String())
+	} else if len(text) <= nameMax {
+		*r = reference(text)
+	}
+	return nil
+}
+
+// causesMax is how far an eventPage follows causes. It also ends a circle of them.
+const causesMax = 5
+
+// eventPage shows one event, and what led to it.
+type eventPage struct {
+	address address
+	row
+	lineage
+	Event        client.Event // without payload and metadata
+	Data         [2]data
+	Causes       []row  // the nearest first
+	NoCause      string // why Causes ends although there is a further id
+	Newer, Older string
+}
+
+func parseEvent(q *query) page {
+	return &eventPage{address: parseAddress(q), Data: [2]data{parseData(q, "payload"), parseData(q, "metadata")}}
+}
+
+func (p *eventPage) Title() string   { return p.Name }
+func (p *eventPage) Related() string { return link("/related?"+p.Stream.Query(), "version", p.Version) }
+
+func (p *eventPage) load(ctx context.Context, v *visit) error {
+	e, err := p.address.get(ctx, v)
+	if err != nil {
+		return err
+	}
+	p.row, p.lineage = rowOf(&e), lineageOf(&e)
+	p.Data[0].show(e.Payload, p.Link())
+	p.Data[1].show(e.Metadata, p.Link())
+	e.Payload, e.Metadata = nil, nil
+	p.Event = e
+	s, err := v.find(ctx, p.Stream)
+	if err != nil {
+		return err
+	}
+	if e.Version+1 < s.Length {
+		p.Newer = p.Stream.EventLink(e.Version + 1)
+	}
+	if e.Version > 0 {
+		p.Older = p.Stream.EventLink(e.Version - 1)
+	}
+	p.NoCause = p.followCauses(ctx, v)
+	return nil
+}
+
+func (p *eventPage) followCauses(ctx context.Context, v *visit) (whyNoMore string) {
+	// The first event of a chain often names itself.
+	for last, next := p.Event.ID, p.Causation; next != "" && string(next) != last.String(); {
+		id, err := uuid.Parse(string(next))
+		if err != nil {
+			return fmt.Sprintf("The cause %q is not the id of an event.", next)
+		}
+		if len(p.Causes) == causesMax {
+			return "The last of these has a cause, too."
+		}
+		e, err := address{id: id}.get(ctx, v)
+		if codeOf(err) == "NOPERM" {
+			return "Opening a cause by its id needs read=*. The search finds it if it is in one of your streams."
+		} else if err != nil {
+			return failureOf(err).Text
+		}
+		p.Causes, last, next = append(p.Causes, rowOf(&e)), id, lineageOf(&e).Causation
+	}
+	return ""
+}

@@ -1,0 +1,196 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+	"sierradb/core/access"
+)
+
+// rowsMax is the length of a list on a page.
+const rowsMax = 50
+
+// A row is an event in a list.
+type row struct {
+	Stream            stream
+	Version, Sequence uint64
+	Name, Preview     string
+	Time              time.Time
+	Size              int
+}
+
+func rowOf(e *client.Event) row {
+	return row{stream{e.Stream, e.PartitionKey}, e.Version, e.Sequence, e.Name, preview(e.Payload), e.Time, len(e.Payload)}
+}
+
+func (r row) Link() string { return r.Stream.EventLink(r.Version) }
+
+func compareRows(a, b row) int {
+	return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Sequence, b.Sequence))
+}
+
+// streamsPage finds streams by the beginning of their ids.
+type streamsPage struct {
+	Prefix  string
+	After   stream
+	Limits  access.Streams
+	Streams []source
+	Next    string
+}
+
+func parseStreams(q *query) page {
+	return &streamsPage{Prefix: q.name("prefix"), After: stream{q.name("after"), q.uuid("key")}}
+}
+
+func (p *streamsPage) Title() string { return "Streams" }
+
+// IsID reports whether what was typed may be the id of an event.
+func (p *streamsPage) IsID() bool { return uuid.Validate(strings.TrimSpace(p.Prefix)) == nil }
+
+func (p *streamsPage) load(ctx context.Context, v *visit) (err error) {
+	p.Streams, err = v.streams(ctx, p.Prefix, p.After, rowsMax+1)
+	if p.Limits, p.Next = v.limits(), ""; len(p.Streams) > rowsMax {
+		p.Streams = p.Streams[:rowsMax]
+		last := p.Streams[rowsMax-1].Stream
+		p.Next = link("/", "prefix", p.Prefix, "after", last.ID, "key", last.PartitionKey)
+	}
+	return err
+}
+
+// streamPage shows a part of a stream, the newest event first. Without from and to, that is its end.
+type streamPage struct {
+	Stream         stream
+	from, to       uint64
+	hasFrom, hasTo bool
+
+	Length       uint64
+	Rows         []row
+	Newer, Older string
+	window       client.ScanOptions // that Rows were read with
+}
+
+func parseStream(q *query) page {
+	p := &streamPage{Stream: q.stream()}
+	p.from, p.hasFrom = q.number("from")
+	p.to, p.hasTo = q.number("to")
+	return p
+}
+
+func (p *streamPage) Title() string { return p.Stream.ID }
+
+func (p *streamPage) load(ctx context.Context, v *visit) error {
+	s, err := v.find(ctx, p.Stream)
+	if err != nil || s.Length == 0 {
+		return err
+	}
+	o := client.ScanOptions{Before: s.Length, Limit: rowsMax, Backwards: !p.hasFrom}
+	if p.hasFrom {
+		o.From = min(p.from, s.Length-1)
+		o.Before = min(o.From+rowsMax, s.Length)
+	} else if p.hasTo {
+		o.Before = min(p.to+1, s.Length)
+	}
+	if o != p.window {
+		var rows []row
+		_, err := v.scan(ctx, s, o, func(e *client.Event, _ uint64) bool {
+			rows = append(rows, rowOf(e))
+			return true
+		})
+		if err != nil {
+			return err
+		}
+		if !o.Backwards {
+			slices.Reverse(rows)
+		}
+		p.Rows, p.window = rows, o
+	}
+	if p.Stream, p.Length, p.Newer, p.Older = s.Stream, s.Length, "", ""; len(p.Rows) == 0 {
+		return nil
+	}
+	if next := p.Rows[0].Version + 1; next < s.Length {
+		p.Newer = link(p.Stream.Link(), "from", next)
+	}
+	if first := p.Rows[len(p.Rows)-1].Version; first > 0 {
+		p.Older = link(p.Stream.Link(), "to", first-1)
+	}
+	return nil
+}
+
+// watchedMax is how many streams or partitions a latestPage watches.
+const watchedMax = 1024
+
+// latestPage shows the last events of many streams. It goes round its sources, and reads the end of those that grew.
+type latestPage struct {
+	Prefix  string
+	Limits  access.Streams
+	Rows    []latestRow
+	Cut     *source // the first one that is not watched
+	Reading bool    // the round goes on in the next turn
+
+	round           int
+	next            source
+	lengths, before map[source]uint64 // in this round and the last one, by sources without their Length
+}
+
+// A latestRow is ordered by its round first, since clients may give a new event any time.
+type latestRow struct {
+	row
+	round int
+}
+
+func parseLatest(q *query) page {
+	return &latestPage{Prefix: q.name("prefix"), lengths: make(map[source]uint64)}
+}
+
+func (p *latestPage) Title() string { return "Latest events" }
+
+func (p *latestPage) load(ctx context.Context, v *visit) error {
+	for s, err := range v.sources(ctx, p.Prefix, p.next) {
+		if err != nil {
+			return err
+		}
+		p.next = source{Stream: s.Stream, Partition: s.Partition}
+		if _, done := p.lengths[p.next]; done {
+			continue
+		}
+		if len(p.lengths) == watchedMax {
+			p.Cut = &s
+			break
+		}
+		if err := p.read(ctx, v, s, p.before[p.next]); err != nil {
+			return err
+		}
+		if p.lengths[p.next] = s.Length; v.spent() {
+			p.Limits, p.Reading = v.limits(), true
+			return nil
+		}
+	}
+	p.round++
+	p.Limits, p.Reading, p.next = v.limits(), false, source{}
+	p.before, p.lengths = p.lengths, make(map[source]uint64)
+	return nil
+}
+
+func (p *latestPage) read(ctx context.Context, v *visit, s source, from uint64) error {
+	if s.Length <= from {
+		return nil
+	}
+	rows := slices.Clone(p.Rows)
+	o := client.ScanOptions{Before: s.Length, Limit: int(min(s.Length-from, rowsMax)), Backwards: true}
+	_, err := v.scan(ctx, s, o, func(e *client.Event, _ uint64) bool {
+		rows = append(rows, latestRow{rowOf(e), p.round})
+		return true
+	})
+	if err != nil {
+		return err
+	}
+	slices.SortStableFunc(rows, func(a, b latestRow) int { return cmp.Or(b.round-a.round, compareRows(b.row, a.row)) })
+	p.Rows = rows[:min(len(rows), rowsMax)]
+	return nil
+}

@@ -1,0 +1,69 @@
+package console
+
+import (
+	"bytes"
+	"fmt"
+	"html"
+	"net/http"
+	"strings"
+	"time"
+)
+
+const (
+	eventStream = "text/event-stream"
+	livesMax    = 64 // half of the connections that a node allows for HTTP
+	restMin     = 500 * time.Millisecond
+	restMax     = 10 * time.Second
+	sendMax     = 30 * time.Second // for the browser to take a message
+)
+
+// oneLine keeps HTML within one field of a server-sent event, which ends at CR as well as at LF.
+var oneLine = strings.NewReplacer("\r", "&#13;", "\n", "&#10;")
+
+// follow sends the content of a page whenever it has changed, until the browser leaves or its user loses the right.
+// Each message replaces the last, so nothing piles up for a slow browser, and one that reconnects needs no position.
+func (e *endpoint) follow(w http.ResponseWriter, r *http.Request, v *visit, f frame) {
+	w.Header().Set("Content-Type", eventStream)
+	w.Header().Set("X-Accel-Buffering", "no")
+	control := http.NewResponseController(w)
+	send := func(event, data string) error {
+		control.SetWriteDeadline(time.Now().Add(sendMax))
+		fmt.Fprintf(w, "event: %s\ndata: %s\n\n", event, oneLine.Replace(data))
+		return control.Flush()
+	}
+	if r.Method == http.MethodHead {
+		return
+	}
+	select {
+	case e.lives <- struct{}{}:
+		defer func() { <-e.lives }()
+	default:
+		send("trouble", fmt.Sprintf("This node already serves %d live pages.", livesMax))
+		return
+	}
+	for shown := []byte(nil); ; {
+		began := time.Now()
+		content, err := e.render(r.Context(), v, f, "content")
+		// An expensive page rests longer, to leave the node to its clients.
+		rest := min(max(restMin, 4*time.Since(began)), restMax)
+		switch {
+		case err != nil && failureOf(err).Status < http.StatusInternalServerError:
+			send("ended", html.EscapeString(plain(err.Error())))
+			return
+		case err != nil:
+			err = send("trouble", html.EscapeString(plain(failureOf(err).Text)))
+		case bytes.Equal(content, shown):
+			err = send("same", "") // so that proxies keep the connection, and a browser that is gone is noticed
+		default:
+			err = send("content", string(content))
+		}
+		if shown = content; err != nil {
+			return
+		}
+		select {
+		case <-r.Context().Done():
+			return
+		case <-time.After(rest):
+		}
+	}
+}

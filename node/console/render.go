@@ -1,0 +1,119 @@
+package console
+
+import (
+	"bytes"
+	"fmt"
+	"html"
+	"html/template"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// A frame is a page with what stands around it.
+type frame struct {
+	Name, User string
+	Live       bool
+	Page       page
+}
+
+// templates are parsed when the first page is asked for, so that no tool pays for them at its start.
+var templates = sync.OnceValue(func() map[string]*template.Template {
+	funcs := template.FuncMap{
+		"text": text, "plain": plain, "link": link, "number": number, "count": count, "size": size, "span": span,
+	}
+	all := make(map[string]*template.Template)
+	for _, name := range []string{"streams", "stream", "latest", "event", "related", "cluster", "failure"} {
+		t := template.New(name).Funcs(funcs)
+		all[name] = template.Must(t.ParseFS(files, "templates/layout.html", "templates/"+name+".html"))
+	}
+	return all
+})
+
+func (f frame) execute(part string) ([]byte, error) {
+	var out bytes.Buffer
+	err := templates()[f.Name].ExecuteTemplate(&out, part, f)
+	return out.Bytes(), err
+}
+
+// reveal writes as escapes, between before and after, what would be invisible, turn the text around or is no UTF-8,
+// but for the characters in keep.
+func reveal(s, keep, before, after string) string {
+	var out strings.Builder
+	for s != "" {
+		r, n := utf8.DecodeRuneInString(s)
+		hidden := !unicode.IsPrint(r) || unicode.Is(unicode.Other_Default_Ignorable_Code_Point, r)
+		if r == utf8.RuneError && n == 1 || hidden && !strings.ContainsRune(keep, r) {
+			out.WriteString(before + strings.Trim(strconv.QuoteToASCII(s[:n]), `"`) + after)
+		} else {
+			out.WriteString(s[:n])
+		}
+		s = s[n:]
+	}
+	return out.String()
+}
+
+// plain makes the text of a user legible where there can be no markup.
+func plain(s string) string { return reveal(s, "", "", "") }
+
+// markup returns the text of a user as HTML.
+func markup(s, keep string) string {
+	return strings.ReplaceAll(reveal(html.EscapeString(s), keep, "<mark>", "</mark>"), "</mark><mark>", "")
+}
+
+// text is markup for one line. Its direction does not affect what stands around it, and blanks at its ends show.
+func text(v any) template.HTML {
+	const blank = `<mark>\x20</mark>`
+	s := markup(fmt.Sprint(v), "")
+	if rest, ok := strings.CutPrefix(s, " "); ok {
+		s = blank + rest
+	}
+	if rest, ok := strings.CutSuffix(s, " "); ok {
+		s = rest + blank
+	}
+	return template.HTML(`<bdi dir="ltr">` + s + "</bdi>")
+}
+
+// number puts commas into an integer that is not negative.
+func number(n any) string {
+	s := fmt.Sprint(n)
+	for i := len(s) - 3; i > 0; i -= 3 {
+		s = s[:i] + "," + s[i:]
+	}
+	return s
+}
+
+func count(n any, noun string) string {
+	if s := number(n); s != "1" {
+		return s + " " + noun + "s"
+	}
+	return "1 " + noun
+}
+
+func size(n int) string {
+	switch {
+	case n < 1<<10:
+		return fmt.Sprintf("%d B", n)
+	case n < 1<<20:
+		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
+	}
+	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
+}
+
+// span rounds a time down to one unit, which stays on the line of its number.
+func span(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return "<\u00a01\u00a0s"
+	case d < 2*time.Minute:
+		return fmt.Sprintf("%d\u00a0s", d/time.Second)
+	case d < 2*time.Hour:
+		return fmt.Sprintf("%d\u00a0min", d/time.Minute)
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%d\u00a0h", d/time.Hour)
+	}
+	return fmt.Sprintf("%d\u00a0days", d/(24*time.Hour))
+}

@@ -1,0 +1,89 @@
+// Keeps a page live, and adds keys. Everything else works without this script.
+const [content, state, pause, trouble] = ['content', 'state', 'pause', 'trouble']
+  .map((id) => document.getElementById(id));
+const rowLinks = () => [...content.querySelectorAll('tbody tr')].flatMap((row) => row.querySelector('a') ?? []);
+
+let source = null;
+let paused = false;
+let pending = null;
+let retry = 0;
+
+// Screen readers announce each change, so the same words are not written twice.
+function say(word, html = '') {
+  if (state.textContent !== word) state.textContent = word;
+  if (trouble.dataset.said !== html) trouble.innerHTML = trouble.dataset.said = html;
+  state.classList.toggle('live', word === 'Live');
+}
+
+// Nothing moves while somebody clicks, selects text, or walks through the rows by keyboard.
+function update() {
+  const selection = getSelection();
+  const selecting = !selection.isCollapsed && content.contains(selection.anchorNode);
+  if (pending && (selecting || content.querySelector(':focus-visible, :active'))) return say('Held');
+  if (pending) {
+    const known = new Set(rowLinks().map((link) => link.href));
+    content.replaceChildren(...pending.childNodes);
+    for (const link of rowLinks()) if (!known.has(link.href)) link.closest('tr').classList.add('new');
+    pending = null;
+  }
+  say('Live');
+}
+
+// Hidden tabs let go of their connections, since a browser opens only six to a server.
+function connect() {
+  source?.close();
+  clearTimeout(retry);
+  pause.textContent = paused ? 'Resume' : 'Pause';
+  if (paused || document.hidden) return say('Paused');
+  source = new EventSource(location.href);
+  source.addEventListener('content', ({ data }) => {
+    pending = content.cloneNode();
+    pending.innerHTML = data;
+    if (pending.isEqualNode(content)) pending = null;
+    update();
+  });
+  source.addEventListener('same', update);
+  source.addEventListener('trouble', ({ data }) => say('Waiting', data));
+  source.addEventListener('ended', ({ data }) => {
+    source.close();
+    document.removeEventListener('visibilitychange', connect);
+    pause.hidden = true;
+    content.replaceChildren();
+    say('Ended', data);
+  });
+  source.addEventListener('error', () => {
+    say('Offline', trouble.dataset.said || 'The connection is lost, so this page may be out of date.');
+    // Browsers give up after an answer such as that of a node which is starting.
+    if (source.readyState === EventSource.CLOSED) retry = setTimeout(connect, 10_000);
+  });
+}
+
+if (pause) {
+  pause.hidden = false;
+  pause.addEventListener('click', () => {
+    paused = !paused;
+    connect();
+  });
+  document.addEventListener('visibilitychange', connect);
+  connect();
+}
+
+function step(by) {
+  const links = rowLinks();
+  links[Math.max(0, links.findIndex((link) => link.closest('tr').matches(':focus-within')) + by)]?.focus();
+}
+
+const keys = new Map([
+  ['/', () => document.querySelector('input:not([type=hidden])')?.focus()],
+  ['j', () => step(1)],
+  ['k', () => step(-1)],
+  ['n', () => document.querySelector('a[rel=next]')?.click()],
+  ['p', () => document.querySelector('a[rel=prev]')?.click()],
+]);
+
+document.addEventListener('keydown', (event) => {
+  if (event.key === 'Escape') document.activeElement.blur();
+  if (!keys.has(event.key) || event.ctrlKey || event.metaKey || event.altKey || event.target.matches('input')) return;
+  event.preventDefault();
+  keys.get(event.key)();
+});

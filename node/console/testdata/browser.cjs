@@ -1,0 +1,196 @@
+// Uses the pages of three nodes in Chromium. .ci/pages runs it, in a folder that has the server.
+const assert = require('node:assert/strict');
+const { spawn, execFileSync } = require('node:child_process');
+const { createHash, randomUUID } = require('node:crypto');
+const events = require('node:events');
+const fs = require('node:fs');
+const net = require('node:net');
+const axe = require('axe-core');
+const { chromium } = require('playwright-core');
+const { createClient } = require('redis');
+
+const dir = fs.mkdtempSync('cluster-');
+const password = randomUUID();
+const nodes = [];
+const faults = [];
+process.on('exit', () => {
+  for (const node of nodes) node.kill('SIGKILL');
+  fs.rmSync(dir, { recursive: true, maxRetries: 10 });
+});
+
+const hostile = [
+  '<script>alert(1)</script>', '"><img src=x onerror=alert(1)>', 'invoice-\u202egpj.exe', 'a\rid: 0\n\ndata: b', '..',
+  ' ', 'a/../b?c=d&e#f%2F+;', 'שלום-12', 'W'.repeat(255), `z${'\u0301'.repeat(100)}`, '{{.}}',
+];
+
+function writeUsers(rightsOfApp) {
+  const hash = createHash('sha256').update(password).digest('hex');
+  fs.writeFileSync(`${dir}/users`, `admin #${hash} read=* write=* admin=yes\napp #${hash} ${rightsOfApp}\n`);
+}
+
+async function startCluster() {
+  const probe = net.createServer().listen(0, '127.0.0.1');
+  await events.once(probe, 'listening');
+  const address = `127.0.0.1:${probe.address().port}`;
+  await events.once(probe.close(), 'close');
+  writeUsers('read=order-*');
+  fs.writeFileSync(`${dir}/secret`, password, { mode: 0o600 });
+  fs.writeFileSync(`${dir}/config.toml`, `cluster.name = "${dir.toLowerCase()}"\n`);
+  for (const i of [0, 1, 2]) {
+    const flags = `--config ${dir}/config.toml --dir ${dir}/${i} --node-index ${i} --node-count 3 --users ${dir}/users
+      --secret-file ${dir}/secret --cluster-address 127.0.0.1:0 --client-address ${i ? '127.0.0.1:0' : address}`;
+    nodes.push(spawn('./sierradb', flags.split(/\s+/), { stdio: [0, 1, fs.openSync(`node${i}.log`, 'w')] }));
+  }
+  execFileSync('./sierradb', `status ${address} --wait 1m --user admin --password-file ${dir}/secret`.split(' '));
+  return address;
+}
+
+async function fill(append) {
+  for (const name of hostile) await append(name, name, Buffer.from(`${name}\r\xff`, 'latin1'), { $causationId: name });
+  for (let n = 0; n < 120; n++) await append('prices', 'PriceChanged', { sku: `tea-${n % 7}`, cents: 450 + n * 5 });
+  for (let order = 1041; order < 1044; order++) {
+    const metadata = { $correlationId: `checkout-${order}` };
+    for (const [stream, name, payload] of [
+      [`cart-${order}`, 'CheckedOut', { items: 2 }],
+      [`order-${order}`, 'OrderPlaced', { order, lines: [{ sku: 'tea-3', quantity: 2 }], gift: false }],
+      [`payment-${order}`, 'PaymentTaken', { order, cents: 930 }],
+      [`order-${order}`, 'OrderShipped', { order, parcels: 1 }],
+    ]) metadata.$causationId = (await append(stream, name, payload, metadata)).event_id;
+  }
+}
+
+// look checks a page as it is on a desk by day and on a phone by night.
+async function look(page, name) {
+  await page.waitForLoadState();
+  await page.evaluate(axe.source);
+  for (const [colorScheme, width] of [['dark', 360], ['light', 1100]]) {
+    await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
+    await page.setViewportSize({ width, height: 720 });
+    await page.screenshot({ path: `${name}-${colorScheme}.png`, caret: 'initial' });
+    const { violations } = await page.evaluate('axe.run({ preload: false })');
+    faults.push(...violations.map((v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`));
+    if (await page.evaluate('document.documentElement.scrollWidth') > width) faults.push(`${name}: too wide`);
+  }
+}
+
+const sees = (page, text) => page.getByText(text).first().waitFor();
+const state = (page, word) => page.locator('#state', { hasText: word }).waitFor();
+const loads = (page, act) => Promise.all([page.waitForEvent('load'), act()]);
+const click = (page, name) => loads(page, () => page.getByRole('link', { name }).first().click());
+const press = (page, key) => loads(page, () => page.keyboard.press(key));
+
+async function hostileNames(page, append) {
+  await page.goto('/');
+  await look(page, 'streams');
+  for (const name of hostile) {
+    await page.goto(`/?prefix=${encodeURIComponent(name)}`);
+    await loads(page, () => page.locator('tbody a').click());
+    await state(page, 'Live');
+    await append(name, name, { [name]: name });
+    await sees(page, '2 events');
+    await page.getByRole('textbox').fill('0');
+    await press(page, 'Enter');
+    await loads(page, () => page.locator('tbody a').click());
+    assert.equal(new URL(page.url()).searchParams.get('stream'), name);
+    assert.equal(await page.locator('main :is(script, img)').count(), 0);
+    assert.doesNotMatch(await page.locator('html').textContent(), /[\u202e\r\ufffd]/);
+    if (name === hostile[1] || name.length === 255) await look(page, `hostile-${name.length}`);
+  }
+  await page.goto('/latest');
+  await look(page, 'latest');
+}
+
+async function keyboard(page, append) {
+  await page.goto('/');
+  await page.keyboard.type('/pri');
+  await press(page, 'Enter');
+  await page.keyboard.press('j');
+  await press(page, 'Enter');
+  await look(page, 'stream');
+  await page.keyboard.type('jjk');
+  await append('prices', 'WhileHeld', {});
+  await state(page, 'Held');
+  assert.match(await page.evaluate('document.activeElement.href'), /version=119/);
+  await page.keyboard.press('Escape');
+  await sees(page, 'WhileHeld');
+  await page.getByRole('button', { name: 'Pause' }).click();
+  await state(page, 'Paused');
+  await append('prices', 'WhilePaused', {});
+  await page.keyboard.press('Enter');
+  await sees(page, 'WhilePaused');
+  await press(page, 'n');
+  assert.equal(await page.locator('td').first().textContent(), '71');
+  await press(page, 'p');
+  await sees(page, 'WhilePaused');
+}
+
+async function causesAndEffects(page) {
+  await page.goto('/stream?stream=order-1042');
+  await click(page, 'OrderShipped');
+  await click(page, 'OrderPlaced');
+  await look(page, 'event');
+  await click(page, 'Search for effects');
+  assert.match(await page.locator('tr', { hasText: 'effect' }).textContent(), /payment-1042/);
+  await look(page, 'related');
+}
+
+async function fewRights(page) {
+  await page.goto('/stream?stream=prices');
+  await sees(page, 'may not read prices');
+  await look(page, 'forbidden');
+  await click(page, 'Latest');
+  await state(page, 'Live');
+  assert.equal(await page.locator('tbody tr').count(), 6);
+  writeUsers('read=prices');
+  await state(page, 'Ended');
+  await look(page, 'ended');
+}
+
+async function main() {
+  const address = await startCluster();
+  const db = await createClient({ url: `redis://admin:${password}@${address}`, RESP: 3, name: 'invoicing' }).connect();
+  const append = (stream, name, payload, metadata = {}) => db.sendCommand(['EAPPEND', stream, name,
+    'PAYLOAD', Buffer.isBuffer(payload) ? payload : JSON.stringify(payload), 'METADATA', JSON.stringify(metadata)]);
+  await fill(append);
+  const args = ['--disable-gpu', '--disable-quic', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'];
+  const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args });
+  const open = async (username, options) => {
+    const httpCredentials = { username, password };
+    const page = await browser.newPage({ baseURL: `http://${address}`, httpCredentials, ...options });
+    page.on('pageerror', (error) => faults.push(error.message));
+    page.on('dialog', () => assert.fail('the data of an event ran as a script'));
+    page.on('console', (line) => /Content Security/.test(line.text()) && faults.push(line.text()));
+    return page;
+  };
+  const page = await open('admin');
+  await hostileNames(page, append);
+  await keyboard(page, append);
+  await causesAndEffects(page);
+  await fewRights(await open('app'));
+
+  const plain = await open('admin', { javaScriptEnabled: false });
+  await plain.goto('/');
+  for (const name of ['prices', 'Oldest', 'PriceChanged']) await click(plain, name);
+  await sees(plain, 'Version 49');
+
+  await page.goto('/cluster');
+  await db.sendCommand(['EPREAD', '*', 'FROM', '0', 'COUNT', '10']);
+  nodes[2].kill();
+  await events.once(nodes[2], 'exit');
+  await append('prices', 'PriceChanged', {});
+  await page.locator('tbody tr').first().filter({ hasText: /node 2.*transaction/s }).waitFor();
+  await sees(page, 'invoicing');
+  await look(page, 'cluster');
+
+  db.destroy();
+  nodes[0].kill();
+  assert.deepEqual(await events.once(nodes[0], 'exit'), [0, null]);
+  await state(page, 'Offline');
+  await browser.close();
+  assert.deepEqual(faults, []);
+}
+
+main().then(() => process.exit(0), (error) => {
+  console.error(error, faults);
+  process.exit(1);
+});

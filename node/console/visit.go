@@ -1,0 +1,269 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"iter"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+	"sierradb/core/access"
+	"sierradb/core/route"
+)
+
+// A visit is the connection of one request, with what its user may read and how much it has read in this turn.
+type visit struct {
+	options  client.Options
+	db       *client.Client // nil while it is not connected
+	readable access.Streams // nil until rights has asked
+
+	began        time.Time
+	events, size int
+}
+
+// A page that has reached one of these, or turnTime, shows what it has, with a way to go on.
+const (
+	turnEvents = 50_000
+	turnSize   = 64 << 20
+)
+
+// keptMax is how many bytes of events a connection may read in a turn, and still be kept for the next.
+const keptMax = 256 << 10
+
+// turn loads a page. The buffers of large replies, and a reply that is still on its way, go with their connection.
+func (v *visit) turn(ctx context.Context, p page) (err error) {
+	if v.db == nil {
+		if v.db, err = client.New(v.options); err != nil {
+			return err
+		}
+	}
+	v.began, v.events, v.size = time.Now(), 0, 0
+	if err = p.load(ctx, v); err != nil || v.size > keptMax {
+		v.disconnect()
+	}
+	return err
+}
+
+func (v *visit) disconnect() {
+	if v.db != nil {
+		v.db.Close()
+		v.db = nil
+	}
+}
+
+func (v *visit) spent() bool {
+	return v.events >= turnEvents || v.size >= turnSize || time.Since(v.began) >= turnTime
+}
+
+var (
+	patternText = regexp.MustCompile(`("(?:[^"\\]|\\.)*"|[^,*]+)(\*?)`)
+	keyText     = regexp.MustCompile(`stream "(?:[^"\\]|\\.)*" lives under partition key ([-0-9a-f]{36})`)
+)
+
+// rights returns the streams that the user may read. The node names them when it refuses what needs all. They only
+// tell the pages what to ask for: the node checks each request.
+func (v *visit) rights(ctx context.Context) (access.Streams, error) {
+	if v.readable != nil {
+		return v.readable, nil
+	}
+	_, _, err := v.db.PartitionSequence(ctx, client.PartitionID(0))
+	if err == nil || errors.Is(err, client.ErrRead) {
+		v.readable = access.Streams{access.AllStreams}
+		return v.readable, nil
+	}
+	if codeOf(err) != "NOPERM" {
+		return nil, err
+	}
+	_, list, named := strings.Cut(err.Error(), " has read=")
+	if !named {
+		return nil, &client.Error{Code: "NOPERM", Text: "this user may read no stream, but may look at the cluster"}
+	}
+	for _, m := range patternText.FindAllStringSubmatch(list, -1) {
+		if text, err := strconv.Unquote(m[1]); err == nil && m[1][0] == '"' {
+			m[1] = text
+		}
+		v.readable = append(v.readable, access.Pattern{Text: m[1], Prefix: m[2] != ""})
+	}
+	return v.readable, nil
+}
+
+// limits returns the rights that were asked for, unless they are for everything.
+func (v *visit) limits() access.Streams {
+	if v.readable.Cover(access.AllStreams) {
+		return nil
+	}
+	return v.readable
+}
+
+// A source is a stream, or a partition if Stream is zero.
+type source struct {
+	Stream    stream
+	Partition uint64
+	Length    uint64
+}
+
+func compareStreams(a, b stream) int {
+	return cmp.Or(strings.Compare(a.ID, b.ID), bytes.Compare(a.PartitionKey[:], b.PartitionKey[:]))
+}
+
+// find returns a stream with its length. If it has events only under a key that was not given, it takes that key.
+func (v *visit) find(ctx context.Context, s stream) (source, error) {
+	last, found, err := v.db.KeyedStreamVersion(ctx, s.ID, s.PartitionKey)
+	if errors.Is(err, client.ErrWrongKey) {
+		if m := keyText.FindStringSubmatch(err.Error()); m != nil && uuid.Validate(m[1]) == nil {
+			s.PartitionKey = uuid.MustParse(m[1])
+			last, found, err = v.db.KeyedStreamVersion(ctx, s.ID, s.PartitionKey)
+		}
+	}
+	if s.PartitionKey = cmp.Or(s.PartitionKey, route.HomeOf(s.ID)); !found {
+		return source{Stream: s}, err
+	}
+	return source{Stream: s, Length: last + 1}, nil
+}
+
+// streams returns, in order, the first n streams behind after that begin with prefix and that the user may read.
+func (v *visit) streams(ctx context.Context, prefix string, after stream, n int) ([]source, error) {
+	patterns, err := v.rights(ctx)
+	if err != nil {
+		return nil, err
+	}
+	wanted := access.Streams{{Text: prefix, Prefix: true}}
+	if patterns.Cover(wanted[0]) {
+		patterns = wanted
+	}
+	var all []source
+	for _, p := range patterns {
+		if !wanted.Cover(p) {
+			continue
+		}
+		some, err := v.matches(ctx, p, after, n)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, some...)
+		slices.SortFunc(all, func(a, b source) int { return compareStreams(a.Stream, b.Stream) })
+		all = slices.CompactFunc(all, func(a, b source) bool { return a.Stream == b.Stream })
+		all = all[:min(n, len(all))]
+	}
+	return all, nil
+}
+
+func (v *visit) matches(ctx context.Context, p access.Pattern, after stream, n int) (list []source, _ error) {
+	if !p.Prefix {
+		s, err := v.find(ctx, stream{ID: p.Text})
+		if s.Length == 0 || compareStreams(s.Stream, after) <= 0 {
+			return nil, err
+		}
+		return []source{s}, nil
+	}
+	for more := true; more && len(list) < n; {
+		words := []any{"ESTREAMS", "PREFIX", p.Text, "COUNT", n - len(list)}
+		if after.ID != "" {
+			words = append(words, "AFTER", after.ID, "PARTITION_KEY", after.PartitionKey)
+		}
+		reply, err := v.db.Do(ctx, words...)
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range field(reply, "streams").Elems {
+			after.ID = field(s, "stream_id").Text()
+			if after.PartitionKey, err = uuid.Parse(field(s, "partition_key").Text()); err != nil {
+				return nil, err
+			}
+			list = append(list, source{Stream: after, Length: uint64(field(s, "stream_version").Int) + 1})
+		}
+		more, _ = field(reply, "has_more").Bool()
+	}
+	return list, nil
+}
+
+func field(v client.Value, name string) client.Value {
+	f, _ := v.Get(name)
+	return f
+}
+
+// sources returns what holds the events that the user may read of the streams with a prefix, beginning with from:
+// partitions if those are all events, and otherwise streams.
+func (v *visit) sources(ctx context.Context, prefix string, from source) iter.Seq2[source, error] {
+	return func(yield func(source, error) bool) {
+		if _, err := v.rights(ctx); err != nil {
+			yield(source{}, err)
+			return
+		}
+		if prefix == "" && v.limits() == nil {
+			v.partitions(ctx, from.Partition, yield)
+			return
+		}
+		if from.Stream.ID != "" && !yield(v.find(ctx, from.Stream)) {
+			return
+		}
+		for after := from.Stream; ; {
+			const count = 256
+			list, err := v.streams(ctx, prefix, after, count)
+			if err != nil {
+				yield(source{}, err)
+			}
+			for _, s := range list {
+				if after = s.Stream; !yield(s, nil) {
+					return
+				}
+			}
+			if len(list) < count {
+				return
+			}
+		}
+	}
+}
+
+func (v *visit) partitions(ctx context.Context, from uint64, yield func(source, error) bool) {
+	node, err := v.db.Hello(ctx)
+	if err != nil {
+		yield(source{}, err)
+		return
+	}
+	for p := from; p < uint64(node.Partitions); p++ {
+		s := source{Partition: p}
+		last, found, err := v.db.PartitionSequence(ctx, client.PartitionID(p))
+		if found {
+			s.Length = last + 1
+		}
+		if !yield(s, err) {
+			return
+		}
+	}
+}
+
+// scan calls each with events of a source and their numbers in it, until that returns false or the turn is spent. It
+// reads at least one event, so that whoever goes on gets further, and reports whether it came to the end.
+func (v *visit) scan(
+	ctx context.Context, s source, o client.ScanOptions, each func(e *client.Event, number uint64) bool,
+) (whole bool, _ error) {
+	o.PartitionKey = s.Stream.PartitionKey
+	events := v.db.ScanStream(ctx, s.Stream.ID, o)
+	if s.Stream.ID == "" {
+		events = v.db.ScanPartition(ctx, client.PartitionID(s.Partition), o)
+	}
+	for e, err := range events {
+		if err != nil {
+			return false, err
+		}
+		v.events++
+		v.size += len(e.Payload) + len(e.Metadata)
+		number := e.Version
+		if s.Stream.ID == "" {
+			number = e.Sequence
+		}
+		if !each(&e, number) || v.spent() {
+			return false, nil
+		}
+	}
+	return true, nil
+}
