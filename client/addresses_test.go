@@ -2,6 +2,8 @@ package client
 
 import (
 	"encoding/json"
+	"fmt"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -15,8 +17,9 @@ func TestParseAddresses(t *testing.T) {
 		t.Fatal(err)
 	}
 	var cases []struct {
-		Input, Needs, Error string
-		Addresses           []string
+		Input, Error, User, Password string
+		TLS                          bool
+		Addresses                    []string
 	}
 	if err := json.Unmarshal(text, &cases); err != nil {
 		t.Fatal(err)
@@ -25,10 +28,14 @@ func TestParseAddresses(t *testing.T) {
 		t.Fatalf("there are %d cases: this test does not see them", len(cases))
 	}
 	for _, c := range cases {
-		if c.Needs != "" { // this client serves neither credentials nor TLS by an address
-			c.Addresses = nil
+		o := Options{Addr: c.Input}
+		addresses, err := nodesOf(&o)
+		if err == nil && (o.User != c.User || o.Password != c.Password || (o.TLS != nil) != c.TLS) {
+			t.Errorf("%q: got %v with the password %q", c.Input, o, o.Password)
 		}
-		addresses, err := ParseAddresses(c.Input, 9090)
+		if bare, err := ParseAddresses(c.Input, 9090); (c.Password != "" || c.TLS) && err == nil {
+			t.Errorf("%q: ParseAddresses drops the login, and returns %q", c.Input, bare)
+		}
 		switch {
 		case !slices.Equal(addresses, c.Addresses):
 			t.Errorf("%q: got %q (%v), want %q", c.Input, addresses, err, c.Addresses)
@@ -40,5 +47,23 @@ func TestParseAddresses(t *testing.T) {
 	}
 	if a, err := ParseAddresses("db1,[::1]", 7100); err != nil || !slices.Equal(a, []string{"db1:7100", "[::1]:7100"}) {
 		t.Errorf("with another port: got %q, %v", a, err)
+	}
+}
+
+func TestOptions_HidePassword(t *testing.T) {
+	for _, o := range []Options{{Addr: "redis://app:secret@db1"}, {Addr: "db1", Password: "secret"}} {
+		c, err := New(o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var out strings.Builder
+		for _, v := range []any{o, &o, c} {
+			fmt.Fprintf(&out, "%v %+v %#v\n", v, v, v)
+			slog.New(slog.NewJSONHandler(&out, nil)).Info("connecting", "to", v)
+		}
+		if got := out.String(); strings.Contains(got, "secret") || !strings.Contains(got, "db1") {
+			t.Errorf("want the address without the password:\n%s", got)
+		}
+		c.Close()
 	}
 }

@@ -229,13 +229,11 @@ func (f *feed) subscribe(ctx context.Context, n *conn) (*command, error) {
 		return f.numbered.command(ctx, n)
 	}
 	if f.at == Start || f.at == Latest {
-		v, err := n.ask(ctx, f.what.edge(n.node.Partitions, from(f.at)))
-		if err == nil {
-			f.at, err = positionIn(v)
-		}
+		at, err := f.what.edgePosition(ctx, n.ask, n.node.Partitions, f.at)
 		if err != nil {
 			return nil, err
 		}
+		f.at = at
 	}
 	return f.what.subscribe(n.node.Partitions, f.at), nil
 }

@@ -44,12 +44,30 @@ func (c *Client) Follow(ctx context.Context, what Selection, position string) it
 }
 
 // End returns the position behind all events that are there. Whoever follows from it gets what is appended from now on.
+// It needs the right to read all streams.
 func (c *Client) End(ctx context.Context) (position string, err error) {
-	v, _, err := c.run(ctx, retryRead, new(Selection).edge(0, Latest))
+	ask, done := c.consumer()
+	defer done()
+	v, err := ask(ctx, new(Selection).edge(0, Latest))
 	if err != nil {
 		return "", err
 	}
 	return positionIn(v)
+}
+
+// consumer returns a connection for reads that give positions, and what closes it. The node counts the lag of a
+// connection from its last position, so a shared one would seem to fall behind ever after.
+func (c *Client) consumer() (ask asker, done func()) {
+	own := newPool(c, 1)
+	ask = func(ctx context.Context, cmd *command) (Value, error) {
+		v, _, err := c.runBy(ctx, retryRead, func() (Value, bool, error) { return own.do(ctx, cmd) })
+		return v, err
+	}
+	return ask, func() {
+		if n := own.slots[0].current.Load(); n != nil {
+			n.close(ErrClosed)
+		}
+	}
 }
 
 // positionIn returns the position that a page of EPREAD has.

@@ -2,11 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
 	"strconv"
-
-	"github.com/google/uuid"
-
-	"sierradb/core/route"
 )
 
 // UntilEnd returns the selection with an end: [Client.Follow] then stops when there is no further event, in place of
@@ -24,29 +21,29 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 		fail(err)
 		return
 	}
+	ask, done := c.consumer()
+	defer done()
 	if at == Start || at == Latest {
-		v, _, err := c.run(ctx, retryRead, what.edge(node.Partitions, from(at)))
-		if err == nil {
-			at, err = positionIn(v)
-		}
-		if err != nil {
+		if at, err = what.edgePosition(ctx, ask, node.Partitions, at); err != nil {
 			fail(err)
 			return
 		}
 	}
 	wanted := make(map[source]bool, len(what.streams))
 	for _, s := range what.streams {
-		if s.PartitionKey == uuid.Nil {
-			s.PartitionKey = route.HomeOf(s.ID)
-		}
-		wanted[source{stream: s.ID, key: s.PartitionKey}] = true
+		wanted[s.source()] = true
 	}
 	for more := true; more; {
 		cmd := newCommand("EPREAD", what.selector(node.Partitions), "FROM", at)
 		if len(what.streams) == 1 {
-			cmd = newCommand("EREAD", what.streams[0].ID).key(what.streams[0].PartitionKey).word("FROM").word(at)
+			cmd = what.streams[0].read(at)
 		}
-		v, _, err := c.run(ctx, retryRead, cmd.word("COUNT").word(strconv.Itoa(pageDefault)))
+		v, err := ask(ctx, cmd.word("COUNT").word(strconv.Itoa(pageDefault)))
+		if errors.Is(err, ErrNoPerm) && len(what.streams) > 1 {
+			if err = c.subscribeUntilEnd(ctx, ask, what, at, yield); err == nil {
+				return
+			}
+		}
 		var p Page
 		if err == nil {
 			p, err = pageFrom(v)

@@ -16,6 +16,7 @@ import (
 // login has the flags with which a tool gets into a server.
 type login struct {
 	user, passwordFile string
+	password           string // only there to be refused with advice
 	tls                bool
 	authority          string
 }
@@ -23,6 +24,8 @@ type login struct {
 func (l *login) flags(fs *pflag.FlagSet) {
 	fs.StringVar(&l.user, "user", "", "`NAME` to log in with; a password alone is that of the user default")
 	fs.StringVar(&l.passwordFile, "password-file", "", "`FILE` that holds the password")
+	fs.StringVar(&l.password, "password", "", "")
+	fs.Lookup("password").Hidden = true
 	fs.BoolVar(&l.tls, "tls", false, "use TLS, and trust the authorities of this machine")
 	fs.StringVar(&l.authority, "tls-ca", "", "use TLS, and trust only the authorities in this `FILE`")
 }
@@ -33,6 +36,8 @@ func (l *login) check(address string) error {
 	case strings.Contains(address, "@") || strings.Contains(address, "password="):
 		return errors.New("the address has credentials, which the list of processes shows to everybody: " +
 			"use --user and --password-file")
+	case l.password != "":
+		return errors.New("--password: the list of processes shows it to everybody: use --password-file")
 	case l.user != "" && !access.ValidName(l.user):
 		return errors.New("--user: only the name of a user is expected; the password comes from --password-file")
 	case l.user != "" && l.passwordFile == "":

@@ -152,12 +152,14 @@ def test_case(single: Server, case: dict[str, Any], client: Any) -> None:
 
 @pytest.mark.parametrize("case", ADDRESSES, ids=lambda case: case["input"])
 def test_address(case: dict[str, Any]) -> None:
-    """redis-py serves credentials and TLS."""
     if "addresses" not in case:
         with pytest.raises(ValueError) as wrong:
             sierradb.SierraDB(case["input"])
         assert case["error"] in str(wrong.value)
+        assert "secret" not in str(wrong.value)
         return
     kept = [node.connection_pool.connection_kwargs for node in sierradb.SierraDB(case["input"])._nodes]
+    logins = {(k.get("username"), k.get("password"), k.get("ssl_check_hostname")) for k in kept}
+    assert logins == {(case.get("user"), case.get("password"), case.get("tls"))}
     hosts = [f"[{k['host']}]" if ":" in k["host"] else k["host"] for k in kept]
     assert [f"{host}:{k['port']}" for host, k in zip(hosts, kept, strict=True)] == case["addresses"]

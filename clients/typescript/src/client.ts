@@ -2,7 +2,7 @@ import { Connection, Nodes } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
 import { behind, type Following } from './follow.js';
-import type { Word } from './link.js';
+import type { Login, Word } from './link.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
 export type Stream = { id: string; version: number; key: string; partition: number };
@@ -19,8 +19,8 @@ export class SierraDB<E extends Events = Events> {
   readonly #shared: Connection;
   readonly #following = new Set<Connection>();
 
-  constructor(url = 'redis://localhost:9090', { patience = 30_000 } = {}) {
-    this.#nodes = new Nodes(url);
+  constructor(url = 'redis://localhost:9090', { patience = 30_000, ...login }: Login & { patience?: number | undefined } = {}) {
+    this.#nodes = new Nodes(url, login);
     this.#shared = new Connection(this.#nodes, patience);
   }
 

@@ -2,13 +2,15 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ErrorReply } from 'redis';
 import { parseAddresses } from './addresses.js';
-import { SierraError, Unknown, WrongVersion } from './errors.js';
+import { CertificateRefused, SierraError, Unknown, WrongVersion } from './errors.js';
 import type { Sent } from './event.js';
 import { Limit } from './limit.js';
-import { Link, Lost, type Word } from './link.js';
+import { Link, Lost, type Login, type Word } from './link.js';
 
 const passing = ['BUSY', 'UNAVAILABLE', 'LOADING', 'NOTLEADER', 'TIMEOUT', 'DBOPFAILED']; // worth another try
-const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT']; // perhaps not at another node
+const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps not at another node
+const refused = ['DENIED', 'CERTIFICATE']; // final once each node has had its turn
+const untrusted = /CERT|CRL|LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH/; // codes of Node.js, which has no type for them
 const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still be
 const shortest = 1000; // milliseconds that a node has for a reply, however short the patience
 const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT']; // true of the tries before, too
@@ -16,11 +18,13 @@ const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT']; // true of the 
 /** The nodes of a cluster. All connections go to the same one, until it fails or can't serve; then all go to the next. */
 export class Nodes {
   readonly #addresses;
+  readonly #login: Login;
   #turn = 0;
   #silent = 0; // how often a node was silent since the last reply
   met = false; // one has answered
 
-  constructor(list: string) {
+  constructor(list: string, login: Login) {
+    this.#login = login;
     this.#addresses = parseAddresses(list);
   }
 
@@ -35,7 +39,7 @@ export class Nodes {
   /** With others to ask, nobody waits for long. It gets longer if all are silent: they may only be slow. */
   connect(patience: number): Link {
     const longest = this.count > 1 ? Math.min(Math.max(patience / this.count, shortest), 5000) : Math.min(Math.max(patience, 5000), 15_000);
-    return new Link(this.#addresses[this.#turn % this.count]!, longest * 2 ** Math.min(this.#silent, 2));
+    return new Link(this.#addresses[this.#turn % this.count]!, this.#login, longest * 2 ** Math.min(this.#silent, 2));
   }
 
   answered(): void {
@@ -94,7 +98,9 @@ export class Connection {
   async #insist(words: Word[], events: Sent[], limit: Limit): Promise<unknown> {
     const began = performance.now();
     let landed = false; // for all we know
+    const refusing = new Set<number>();
     for (let tries = 1, pause = 10; ; tries++, pause = Math.min(2 * pause, 1000)) {
+      const node = this.#nodes.turn % this.#nodes.count;
       let error: unknown;
       let code: string;
       try {
@@ -104,9 +110,12 @@ export class Connection {
         [error, code] = explained(e);
         landed ||= e instanceof Lost ? e.sent : unsure.includes(code);
       }
+      if (refused.includes(code)) refusing.add(node);
+      else refusing.delete(node);
+      const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !passing.includes(code);
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > (this.#nodes.met ? this.#patience : 2000) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
-      if (this.closed || late || limit.over || (code && !passing.includes(code))) {
+      if (this.closed || late || limit.over || final) {
         if (this.closed) error = this.#end.signal.reason;
         if (events.length > 0 && landed && !sure.includes(code) && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
         throw error;
@@ -136,11 +145,12 @@ export class Connection {
 
 const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');
 
-/** An error as the caller gets it, and the code of the server, if it is one of its. */
+/** An error as the caller gets it, and its code, unless the node was only out of reach. */
 function explained(e: unknown): [error: unknown, code: string] {
   const code = codeOf(e);
   if (code) return [code === 'WRONGVER' ? new WrongVersion((e as Error).message) : new SierraError((e as Error).message), code];
   const why = e instanceof Lost ? e.cause : e;
+  if (why instanceof Error && 'code' in why && untrusted.test(String(why.code))) return [new CertificateRefused(why), 'CERTIFICATE'];
   return [why instanceof AggregateError ? why.errors.at(-1) : why, '']; // one for each address of a name, and no text of its own
 }
 

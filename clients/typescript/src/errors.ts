@@ -18,6 +18,15 @@ export class WrongVersion extends SierraError {
   }
 }
 
+/** The client trusts the certificate of no node. */
+export class CertificateRefused extends Error {
+  readonly code = 'CERTIFICATE';
+  constructor(cause: Error) {
+    super(`certificate refused: ${cause.message}`, { cause });
+    this.name = 'CertificateRefused';
+  }
+}
+
 /** The append may have landed. The same events with these `ids` land once, and tell. */
 export class Unknown extends Error {
   constructor(readonly ids: string[], cause: unknown) {

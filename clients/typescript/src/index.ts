@@ -1,5 +1,6 @@
 /** Events in SierraDB: append, read, follow. */
 export { SierraDB, type Stream } from './client.js';
-export { SierraError, Unknown, WrongVersion } from './errors.js';
+export { CertificateRefused, SierraError, Unknown, WrongVersion } from './errors.js';
 export type { Event, Events, Expected, New, Options } from './event.js';
 export { LATEST } from './follow.js';
+export type { Login } from './link.js';

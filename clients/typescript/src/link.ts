@@ -1,7 +1,19 @@
+import { isIP } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
 import { createClient, ErrorReply, RESP_TYPES } from 'redis';
 import type { Address } from './addresses.js';
 
 export type Word = string | number | Buffer;
+
+/** How a client gets into a node. What is given here wins over the URL. */
+export type Login = {
+  user?: string | undefined;
+  password?: string | undefined;
+  /** Turns TLS on. An authority of your own is `{ ca: readFileSync('ca.crt') }`. */
+  tls?: boolean | ConnectionOptions | undefined;
+  /** What CLIENT LIST shows. */
+  name?: string | undefined;
+};
 
 /** There was no reply. `sent` says that the node may have the command. */
 export class Lost extends Error {
@@ -24,11 +36,14 @@ export class Link {
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
 
   /** A node that owes a reply and sends nothing for `silence` milliseconds counts as lost. */
-  constructor({ host, port, tls, username, password }: Address, silence: number) {
+  constructor({ host, port, ...url }: Address, login: Login, silence: number) {
+    const { user: username = url.username, password = url.password, tls, name } = login;
+    const secure = { ...(isIP(host) === 0 && { servername: host }), ...(typeof tls === 'object' && tls) };
     this.#silence = silence;
     const socket = { host, port, connectTimeout: Math.min(silence, 5000), socketTimeout: silence, reconnectStrategy: false, signal: this.#connecting.signal } as const;
     this.#client = createClient({
-      socket: tls ? { ...socket, tls } : socket,
+      socket: tls || url.tls ? { ...secure, ...socket, tls: true } : socket,
+      ...(name !== undefined && { name }),
       ...(username !== undefined && { username }),
       ...(password !== undefined && { password }),
       RESP: 3,

@@ -4,16 +4,17 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { parseAddresses } from '../src/addresses.js';
 
-type Case = { input: string; addresses?: string[]; error?: string };
+type Case = { input: string; addresses?: string[]; error?: string; user?: string; password?: string; tls?: boolean };
 
 const written = ({ host, port }: { host: string; port: number }) => (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`);
 
 test('addresses', () => {
   const cases = JSON.parse(readFileSync('../cases/addresses.json', 'utf8')) as Case[];
   assert.ok(cases.length >= 50);
-  for (const { input, addresses, error } of cases) {
+  for (const { input, addresses, error, user, password, tls = false } of cases) {
     if (addresses) assert.deepEqual(parseAddresses(input).map(written), addresses, input);
-    else assert.throws(() => parseAddresses(input), (e) => e instanceof TypeError && e.message.includes(error!), input);
+    else assert.throws(() => parseAddresses(input), (e) => e instanceof TypeError && e.message.includes(error!) && !e.message.includes('secret'), input);
+    if (addresses) for (const a of parseAddresses(input)) assert.deepEqual([a.username, a.password, a.tls], [user, password, tls], input);
   }
 });
 

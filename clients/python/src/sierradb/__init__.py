@@ -1,7 +1,7 @@
 """Events in SierraDB: append, read, follow."""
 
 import threading
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Self
 
 import redis
@@ -9,11 +9,12 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from . import _addresses, _core
-from ._core import LATEST
+from ._core import LATEST, CertificateRefused
 from ._events import Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
 
 __all__ = [
     "LATEST",
+    "CertificateRefused",
     "Closed",
     "Event",
     "Expected",
@@ -30,16 +31,30 @@ __all__ = [
 class SierraDB:
     """A client for any number of threads. `sierradb.asyncio` has the same with await. Of a cluster, `url` names all
     nodes: `db1:9090, db2:9090, db3:9090`. If one does not answer, the next is asked. What can pass is tried again for
-    `patience` seconds."""
+    `patience` seconds. `user`, `password` and `tls` win over the URL, `tls_ca` is the file of an authority to trust,
+    and `name` is what CLIENT LIST shows."""
 
-    def __init__(self, url: str = "redis://localhost:9090", *, patience: float = 30) -> None:
+    def __init__(
+        self,
+        url: str = "redis://localhost:9090",
+        *,
+        patience: float = 30,
+        user: str | None = None,
+        password: str | None = None,
+        tls: bool = False,
+        tls_ca: _addresses.File | None = None,
+        name: str | None = None,
+    ) -> None:
         # Its own retries are off: they know nothing of ids, and their number depends on its version.
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
-        urls = _addresses.nodes(url)
+        urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
         self._commands = _core.Commands(patience, len(urls))
-        self._nodes, self._hasty, self._waiting = (
-            [redis.Redis.from_url(node, **options, **more) for node in urls] for options in self._commands.options()
-        )
+        self._usual, hasty, self._waiting = self._commands.options()
+        self._open: Callable[[dict[str, Any]], list[redis.Redis]] = lambda options: [
+            redis.Redis.from_url(node, **options, **more) for node in urls
+        ]
+        self._nodes, self._hasty = self._open(self._usual), self._open(hasty)
+        self._following: set[redis.Redis] = set()
         self._closed = threading.Event()
 
     def append(
@@ -91,13 +106,13 @@ class SierraDB:
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of all streams, of one, or of a partition.
         With `until_end` the loop ends when there are no more."""
-        return self._drive(self._commands.follow(position, stream, partition, until_end))
+        return self._follow(self._commands.follow(position, stream, partition, until_end), until_end)
 
     def close(self) -> None:
         """Ends the loops of `follow`. What else waits in other threads, or is called later, raises `Closed`."""
         self._commands.closed = True
         self._closed.set()
-        for node in self._nodes + self._hasty + self._waiting:
+        for node in self._nodes + self._hasty + list(self._following):
             node.close()
 
     def __enter__(self) -> Self:
@@ -115,7 +130,18 @@ class SierraDB:
         except _core.LOST as e:
             raise _core.unmet(e) from e
 
-    def _drive(self, steps: _core.Steps) -> Iterator[Any]:
+    def _follow(self, steps: _core.Steps, until_end: bool) -> Iterator[Event]:
+        """The server counts lag by connection, so each loop has its own for as long as it lasts."""
+        own = self._open(self._usual if until_end else self._waiting)
+        self._following.update(own)
+        try:
+            yield from self._drive(steps, own)
+        finally:
+            self._following.difference_update(own)
+            for node in own:
+                node.close()
+
+    def _drive(self, steps: _core.Steps, own: Sequence[redis.Redis] = ()) -> Iterator[Any]:
         reply, fault = None, None
         while True:
             try:
@@ -128,7 +154,7 @@ class SierraDB:
             elif isinstance(step, float):
                 self._closed.wait(step)
             else:
-                nodes = self._waiting if step.waits else self._hasty if step.hasty else self._nodes
+                nodes = own or (self._hasty if step.hasty else self._nodes)
                 try:
                     reply = nodes[self._commands.node % len(nodes)].execute_command(*step.words)
                 except redis.RedisError as e:

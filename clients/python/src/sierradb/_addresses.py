@@ -1,39 +1,76 @@
 """Addresses of nodes as people type them. clients/cases/README.md has the rule, which all clients share."""
 
 import ipaddress
+import os
 import re
-from urllib.parse import parse_qsl, urlencode
+import ssl
+from urllib.parse import parse_qsl, quote, unquote, urlencode
 
 # The options of redis-py that may stand behind an address. For the others the client relies on its own choice.
 OPTIONS = re.compile(r"ssl_\w+|client_name|socket_connect_timeout|username|password")
+# It quotes nothing, since any part before an @ may be a password.
+UNREADABLE = (
+    "an address with credentials can't be read: expected redis://user:password@host:port, "
+    "with / ? % and blanks in the password percent-encoded"
+)
+File = str | os.PathLike[str]
 
 
-def nodes(typed: str) -> list[str]:
+def nodes(
+    typed: str, user: str | None, password: str | None, tls: bool, tls_ca: File | None, name: str | None
+) -> list[str]:
     """A URL for redis-py of each node. What the first address has before its host holds for all, and so do options."""
     # The password may have commas in it.
     first = re.match(r"\s*(\w+://)?([^/?\s]*@)?", typed)
     assert first  # it matches anything
     urls, options = [], {}
     port = 6379 if first[1] else 9090
-    for part in re.split(r"[\s,]+", typed[first.end() :]):
+    parts = re.split(r"[\s,]+", typed[first.end() :])
+    for i, part in enumerate(parts):
         own = re.fullmatch(r"(\w+://)?([^/?]*@)?(.*)", part)
         if not part or not own:
             continue
         scheme = (own[1] or first[1] or "redis://").lower()
         port = 6379 if own[1] else port  # as in all libraries for Redis, also for the addresses behind it
-        host, query = _read(own[3], scheme, port)
-        urls.append(scheme + (own[2] or first[2] or "") + host)
+        if "@" in re.sub(r"\?\w+=.*", "", own[3]):
+            raise ValueError(UNREADABLE)
+        host, query = _read(own[3], scheme, port, hidden=any("@" in later for later in parts[i + 1 :]))
+        login = _login(own[2] or first[2] or "", user, password)
+        urls.append(("rediss://" if tls or tls_ca else scheme) + login + host)
         options.update({k: v for k, v in parse_qsl(query) if OPTIONS.fullmatch(k)})
     if not urls:
         raise ValueError("no address of a node: expected host:port, or several with commas between")
-    return [url + ("?" + urlencode(options) if options else "") for url in urls]
+    if name:
+        options["client_name"] = name
+    if tls_ca:
+        options["ssl_ca_certs"] = _authority(tls_ca)
+    secure = {"ssl_check_hostname": "true", **options}  # redis-py 5 would take the certificate of any host
+    return [f"{url}?{urlencode(secure if url.startswith('rediss') else options)}" for url in urls]
 
 
-def _read(address: str, scheme: str, otherwise: int) -> tuple[str, str]:
-    """The host and port of an address, and its query."""
+def _login(typed: str, user: str | None, password: str | None) -> str:
+    """What stands before the host, encoded in full: the errors of urllib quote what it can't read."""
+    own_user, _, own_password = typed.removesuffix("@").partition(":")
+    user, password = user or unquote(own_user), password or unquote(own_password)
+    return f"{quote(user, safe='')}:{quote(password, safe='')}@" if user or password else ""
+
+
+def _authority(file: File) -> str:
+    """redis-py would report a file that it can't use as a server that is away."""
+    try:
+        ssl.create_default_context(cafile=file)
+    except OSError as e:
+        raise ValueError(f"tls_ca: expected the path of a file with a certificate as PEM: {e}") from e
+    return os.path.abspath(file)
+
+
+def _read(address: str, scheme: str, otherwise: int, hidden: bool) -> tuple[str, str]:
+    """The host and port of an address, and its query. A `hidden` one may be a piece of a password."""
 
     def wrong(expected: str) -> ValueError:
-        return ValueError(f"address {address!r}: expected {expected}")
+        return ValueError(
+            UNREADABLE if hidden or "@" in address else f"address {address.partition('?')[0]!r}: expected {expected}"
+        )
 
     if scheme not in ("redis://", "rediss://"):
         raise wrong(f"host:port or redis://host:port, not {scheme}")

@@ -5,10 +5,12 @@ reply; what is meant for the caller it yields as `Give`. A client only drives it
 not, so that both clients are the same.
 """
 
+import base64
 import logging
 import math
 import re
 import socket
+import ssl
 import time
 from collections.abc import Callable, Generator, Sequence
 from functools import partial
@@ -19,6 +21,12 @@ import redis
 from ._events import Closed, New, SierraError, Stream, Unknown, WrongVersion, check_order, event, listed, named, words
 
 LATEST = "latest"  # a position: behind all that is there
+
+
+class CertificateRefused(redis.ConnectionError):
+    """The client trusts the certificate of no node."""
+
+    code = "CERTIFICATE"
 
 
 class Send(NamedTuple):
@@ -37,10 +45,11 @@ LOST = (redis.ConnectionError, redis.TimeoutError)
 ANSWERED = (redis.ResponseError, redis.BusyLoadingError, redis.AuthenticationError)  # the last two are in LOST, too
 PASSING = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}  # worth another try
 ELSEWHERE = {"", "UNAVAILABLE", "LOADING", "TIMEOUT"}  # perhaps not at another node
+REFUSED = {"DENIED", CertificateRefused.code}  # final once each node has had its turn
 SURE = {"SYNTAX", "INVALIDARG", "TOOLARGE", "IDCONFLICT"}  # true of the tries before, too
 STRIPPED = {
     "ReadOnlyError": "READONLY", "BusyLoadingError": "LOADING", "ExecAbortError": "EXECABORT",
-    "AuthenticationError": "WRONGPASS",
+    "AuthenticationError": "WRONGPASS", "NoPermissionError": "NOPERM",
 }  # fmt: skip
 PAGE = 1000  # events or streams that are asked for at once
 WAIT = 2000  # milliseconds that a read waits for events before it is asked again
@@ -79,6 +88,7 @@ class Commands:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
+        refusing: set[int] = set()
         while True:
             if self.closed:
                 raise _outcome(Closed(), events, landed)
@@ -95,8 +105,16 @@ class Commands:
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED")
             except LOST as e:
                 code, error = "", e
-                landed = landed or not unsent(e)
-            if code and code not in PASSING and not (code == "DBOPFAILED" and events):
+                if isinstance(e.__context__, ssl.SSLCertVerificationError):
+                    code, error = CertificateRefused.code, CertificateRefused(str(e))
+                else:
+                    landed = landed or not unsent(e)
+            refusing.discard(node % self.nodes)
+            if code in REFUSED:
+                refusing.add(node % self.nodes)
+                if len(refusing) == self.nodes:
+                    raise _outcome(error, events, landed)
+            elif code and code not in PASSING and not (code == "DBOPFAILED" and events):
                 raise _outcome(error, events, landed)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
             took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
@@ -111,7 +129,7 @@ class Commands:
                     raise _outcome(error, events, landed)
                 log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
-            if code in ELSEWHERE and self.node == node:  # else another thread has gone on
+            if code in ELSEWHERE | REFUSED and self.node == node:  # else another thread has gone on
                 self.node += 1
             yield pause
             pause = min(2 * pause, 1.0)
@@ -203,6 +221,8 @@ def unmet(e: Exception) -> Exception:
 def _code(e: Exception) -> tuple[str, str]:
     """The code of an answer, and its text with it: redis-py leaves out those that it knows."""
     text, code = str(e), STRIPPED.get(type(e).__name__)
+    if code == "WRONGPASS" and text.startswith("Authentication required"):  # redis-py has one type for both
+        code = "NOAUTH"
     if not code and (known := re.match(r"[A-Z][A-Z0-9]+(?= |$)", text)):
         return known[0], text
     return code or "ERR", f"{code or 'ERR'} {text}"
@@ -236,15 +256,20 @@ def _since(ask: Callable[[list[Any]], Asked], stream: str, at: int) -> Asked:
     if at > end:
         raise SierraError(f"WRONGPOS stream {stream!r} ends before version {at}: the store is another, or an older one")
     if at == 0 < end:  # all of them, with a position each
-        first = (yield from ask(["ESCAN", stream, 0, 0]))[b"events"][0]
-        home = f"{first[b'partition_id']}-{first[b'partition_id']}"
-        return (yield from ask(["EPREAD", home, "FROM", 0, "COUNT", 0]))[b"position"]
+        return (yield from _beginning(ask, place))
     while at < end:
         page = yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE])
         for e in page[b"events"]:
             at = e[b"stream_version"] + 1
             yield Give(event(e, str(at) if at < end else place.decode(), at < end))
     return place
+
+
+def _beginning(ask: Callable[[list[Any]], Asked], other: bytes) -> Asked:
+    """The position before all events, made from any other one, since only who may read all streams can ask for it. It
+    has the same version and store in five bytes, and then a zero for the selection, the turn and each bucket."""
+    buckets = (yield from ask(["INFO", "keyspace"]))["buckets"]
+    return base64.urlsafe_b64encode(base64.urlsafe_b64decode(other[:8])[:5] + bytes(2 + buckets)).rstrip(b"=")
 
 
 def _with_more(page: dict[bytes, Any]) -> list[tuple[dict[bytes, Any], bool]]:

@@ -2,7 +2,7 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Self
 
 import redis.asyncio
@@ -16,14 +16,26 @@ CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` h
 
 
 class SierraDB:
-    def __init__(self, url: str = "redis://localhost:9090", *, patience: float = 30) -> None:
+    def __init__(
+        self,
+        url: str = "redis://localhost:9090",
+        *,
+        patience: float = 30,
+        user: str | None = None,
+        password: str | None = None,
+        tls: bool = False,
+        tls_ca: _addresses.File | None = None,
+        name: str | None = None,
+    ) -> None:
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
-        urls = _addresses.nodes(url)
+        urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
         self._commands = _core.Commands(patience, len(urls))
-        self._nodes, self._hasty, self._waiting = (
-            [redis.asyncio.Redis.from_url(node, **options, **more) for node in urls]
-            for options in self._commands.options()
-        )
+        self._usual, hasty, self._waiting = self._commands.options()
+        self._open: Callable[[dict[str, Any]], list[redis.asyncio.Redis]] = lambda options: [
+            redis.asyncio.Redis.from_url(node, **options, **more) for node in urls
+        ]
+        self._nodes, self._hasty = self._open(self._usual), self._open(hasty)
+        self._following: set[redis.asyncio.Redis] = set()
         self._free = asyncio.Semaphore(CONNECTIONS)
         self._closed = asyncio.Event()
 
@@ -69,12 +81,12 @@ class SierraDB:
         partition: int | None = None,
         until_end: bool = False,
     ) -> AsyncIterator[Event]:
-        return self._drive(self._commands.follow(position, stream, partition, until_end))
+        return self._follow(self._commands.follow(position, stream, partition, until_end), until_end)
 
     async def close(self) -> None:
         self._commands.closed = True
         self._closed.set()
-        for node in self._nodes + self._hasty + self._waiting:
+        for node in self._nodes + self._hasty + list(self._following):
             await node.aclose()
 
     async def __aenter__(self) -> Self:
@@ -91,7 +103,19 @@ class SierraDB:
         except _core.LOST as e:
             raise _core.unmet(e) from e
 
-    async def _drive(self, steps: _core.Steps) -> AsyncIterator[Any]:
+    async def _follow(self, steps: _core.Steps, until_end: bool) -> AsyncIterator[Event]:
+        """The server counts lag by connection, so each loop has its own for as long as it lasts."""
+        own = self._open(self._usual if until_end else self._waiting)
+        self._following.update(own)
+        try:
+            async for e in self._drive(steps, own):
+                yield e
+        finally:
+            self._following.difference_update(own)
+            for node in own:
+                await node.aclose()
+
+    async def _drive(self, steps: _core.Steps, own: Sequence[redis.asyncio.Redis] = ()) -> AsyncIterator[Any]:
         reply, fault = None, None
         while True:
             try:
@@ -107,9 +131,9 @@ class SierraDB:
                         await self._closed.wait()
             else:
                 async with contextlib.nullcontext() if step.waits else self._free:
-                    reply, fault = await self._send(step)
+                    reply, fault = await self._send(step, own)
 
-    async def _send(self, step: _core.Send) -> tuple[Any, Exception | None]:
+    async def _send(self, step: _core.Send, own: Sequence[redis.asyncio.Redis]) -> tuple[Any, Exception | None]:
         """The reply to a command, or why there is none."""
         task = asyncio.current_task()
         canceled = task.cancelling() if task else 0
@@ -117,7 +141,7 @@ class SierraDB:
         try:
             if self._commands.closed:
                 raise redis.ConnectionError("Closed before connecting to the server")
-            nodes = self._waiting if step.waits else self._hasty if step.hasty else self._nodes
+            nodes = own or (self._hasty if step.hasty else self._nodes)
             reply = await nodes[self._commands.node % len(nodes)].execute_command(*step.words)
         except redis.RedisError as e:
             fault = e

@@ -1,0 +1,147 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// EPREAD is the only command that gives one position for several streams, or that of the beginning, and it needs
+// read=*. For other users, the client puts these together from what EREAD says of each stream.
+
+// An asker sends a read and returns its reply.
+type asker func(context.Context, *command) (Value, error)
+
+// edgePosition returns the position that Start or Latest stands for.
+func (s *Selection) edgePosition(ctx context.Context, ask asker, partitions int, edge string) (string, error) {
+	v, err := ask(ctx, s.edge(partitions, from(edge)))
+	switch {
+	case errors.Is(err, ErrNoPerm) && len(s.streams) > 0:
+		return s.edgeByStream(ctx, ask, partitions, edge)
+	case err != nil:
+		return "", err
+	}
+	return positionIn(v)
+}
+
+func (s *Selection) edgeByStream(ctx context.Context, ask asker, partitions int, edge string) (string, error) {
+	buckets, err := bucketCount(ctx, ask)
+	if err != nil {
+		return "", err
+	}
+	all := event.Position{Places: make([]event.Place, buckets)}
+	for _, stream := range s.streams {
+		v, err := ask(ctx, stream.read(Latest).word("COUNT").number(0))
+		if err != nil {
+			return "", err
+		}
+		text, _ := v.Get("position")
+		end, err := event.ParsePosition(text.Str, buckets, partitions)
+		if err != nil {
+			return "", unexpected("a position", v)
+		}
+		all.Cluster = end.Cluster
+		for b, place := range end.Places {
+			if edge == Latest && place.Compare(all.Places[b]) > 0 {
+				all.Places[b] = place
+			}
+		}
+	}
+	return all.String(), nil
+}
+
+func bucketCount(ctx context.Context, ask asker) (int, error) {
+	v, err := ask(ctx, newCommand("INFO", "keyspace"))
+	if err != nil {
+		return 0, err
+	}
+	var buckets uint16
+	_, rest, _ := strings.Cut(v.Text(), "\nbuckets:")
+	if _, err := fmt.Sscan(rest, &buckets); err != nil {
+		return 0, unexpected("the number of buckets", v)
+	}
+	return int(buckets), nil
+}
+
+// subscribeUntilEnd calls yield for the events of some streams, until each has reached the version that it has now.
+func (c *Client) subscribeUntilEnd(
+	ctx context.Context, ask asker, what *Selection, at string, yield func(Event, error) bool,
+) error {
+	f := newFeed(c, *what, at)
+	defer f.disconnect(ErrClosed)
+	_, _, err := c.runBy(ctx, retryRead, func() (Value, bool, error) {
+		err := f.connect(ctx) // the node checks that the position goes with these streams
+		if err != nil {
+			f.disconnect(err)
+		}
+		return Value{}, false, err
+	})
+	if err != nil {
+		return err
+	}
+	last, err := c.lastVersions(ctx, ask, what, f.link.conn.node.Partitions, at)
+	if err != nil {
+		return err
+	}
+	for len(last) > 0 {
+		e, err := f.event(ctx)
+		if err != nil {
+			return err
+		}
+		if src := (source{stream: e.Stream, key: e.PartitionKey}); e.Version >= last[src] {
+			delete(last, src)
+		}
+		if e.More = len(last) > 0; !yield(e, nil) {
+			break
+		}
+	}
+	return nil
+}
+
+// lastVersions returns the last version of each stream that has events behind a position.
+func (c *Client) lastVersions(
+	ctx context.Context, ask asker, what *Selection, partitions int, at string,
+) (map[source]uint64, error) {
+	buckets, err := bucketCount(ctx, ask)
+	if err != nil {
+		return nil, err
+	}
+	position, err := event.ParsePosition([]byte(at), buckets, partitions)
+	if err != nil {
+		return nil, &Error{Code: "INVALIDARG", Text: err.Error()}
+	}
+	position.Streams = 0 // what holds for all of the streams holds for each
+	last := make(map[source]uint64)
+	for _, s := range what.streams {
+		v, err := ask(ctx, s.read(position.String()).word("COUNT").number(1))
+		var p Page
+		if err == nil {
+			p, err = pageFrom(v)
+		}
+		if err == nil && len(p.Events) > 0 {
+			last[s.source()], _, err = c.KeyedStreamVersion(ctx, s.ID, s.PartitionKey)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return last, nil
+}
+
+// read returns the command that reads the stream behind a position.
+func (s StreamID) read(position string) *command {
+	return newCommand("EREAD", s.ID).key(s.PartitionKey).word("FROM").word(position)
+}
+
+func (s StreamID) source() source {
+	if s.PartitionKey == uuid.Nil {
+		s.PartitionKey = route.HomeOf(s.ID)
+	}
+	return source{stream: s.ID, key: s.PartitionKey}
+}

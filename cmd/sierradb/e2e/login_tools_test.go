@@ -1,0 +1,139 @@
+package e2e
+
+import (
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/cmd/process"
+	"sierradb/core/access"
+)
+
+// TestLogin_SecurityManual types the shell commands of docs/security.md. Only the address is another one.
+func TestLogin_SecurityManual(t *testing.T) {
+	text, err := os.ReadFile("../../../docs/security.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, addr := t.TempDir(), freeAddr(t)
+	issueCertificate(t, dir)
+	host := strings.Replace(addr, "127.0.0.1", "localhost", 1)
+	here := strings.NewReplacer("localhost:9090", host, "sierradb status -", "sierradb status "+addr+" -")
+	var s *server
+	var shown []byte
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		for _, line := range regexp.MustCompile(`.*<<EOF(?s:.*?)\nEOF|.+`).FindAllString(block[1], -1) {
+			if flags, serves := strings.CutPrefix(line, "sierradb --dir ./data "); serves {
+				if s != nil {
+					s.stop(t)
+				}
+				s = launchAt(t, addr, filepath.Join(dir, "data"), strings.Fields(flags)...)
+				awaitRefusal(t, addr, "NOAUTH")
+				continue
+			}
+			cmd := exec.CommandContext(t.Context(), "sh", "-ec", `sierradb() { "$BINARY" "$@"; }; `+here.Replace(line))
+			cmd.Dir, cmd.Env = dir, append(process.Environ(), "BINARY="+binary(t))
+			out, err := cmd.CombinedOutput()
+			if err != nil {
+				t.Fatalf("%s: %v\n%s", line, err, out)
+			}
+			shown = append(shown, out...)
+		}
+	}
+	if strings.Count(string(shown), "nodes up: 1 of 1") < 3 {
+		t.Errorf("want the status three times, got\n%s", shown)
+	}
+}
+
+func TestLogin_Password(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "password")
+	code, hash, stderr := runTool(t, "password", file)
+	made, err := os.ReadFile(file)
+	if code != 0 || stderr != "" || hash != access.HashOf(string(made)).String()+"\n" {
+		t.Fatalf("exit code %d, printed %q and %q, wrote %q (%v)", code, hash, stderr, made, err)
+	}
+	if st, err := os.Stat(file); err != nil || st.Mode().Perm() != 0o600 {
+		t.Errorf("the file is %v (%v)", st, err)
+	}
+	if _, other, _ := runTool(t, "password", file+"2"); other == hash || url.QueryEscape(string(made)) != string(made) {
+		t.Errorf("the password %q comes twice, or does not fit into a URL", made)
+	}
+	f := func(text string, code int, says string) {
+		t.Helper()
+		wantTool(t, code, says, "password", putText(t, file, text))
+		if kept, err := os.ReadFile(file); string(kept) != text {
+			t.Errorf("%q became %q (%v)", text, kept, err)
+		}
+	}
+	f("\ufeff"+string(made)+" \r\n\r\n", 0, hash)
+	f("\xff\xfe"+strings.Join(strings.Split(string(made), ""), "\x00")+"\x00", 0, hash)
+	f("short\n", 1, "too short")
+	f("", 1, "is empty")
+	f("app\n"+string(made), 1, "several lines")
+}
+
+func TestLogin_Tools(t *testing.T) {
+	s, dir := startGuarded(t, "app # read=order-*"), t.TempDir()
+	appendTo(t, s.admin, "order-1", "tea")
+	file := putText(t, filepath.Join(dir, "password"), password+"\r\n")
+	app := []string{"--user", "app", "--password-file", file}
+	for success, tool := range map[string][]string{
+		"nodes up": {"status"}, "tea": {"tail", "--from", "start", "--count", "1", "order-1", "order-2"},
+	} {
+		f := func(want int, text, address string, flags ...string) {
+			t.Helper()
+			code, stdout, stderr := runTool(t, slices.Concat(tool, []string{"--address", address}, flags)...)
+			if out := stdout + stderr; code != want || !strings.Contains(out, text) || strings.Contains(out, "sesame") {
+				t.Errorf("%v %v: exit code %d, want %d and %q\n%s", tool, flags, code, want, text, out)
+			}
+		}
+		f(0, success, s.addr, app...)
+		f(0, success, s.host, append(app, "--tls-ca", s.ca)...)
+		f(1, "log in with --user and --password-file", s.addr)
+		f(1, "Check --user and --password-file", s.addr, "--password-file", file)
+		f(1, "--password-file: open", s.addr, "--password-file", file+"2")
+		f(1, "with --tls-ca", s.host, "--tls")
+		f(1, "--address that the certificate names", s.addr, "--tls-ca", s.ca)
+		f(1, "--tls-ca: expected a certificate", s.host, "--tls-ca", file)
+		f(2, "--password-file", "redis://app:"+password+"@"+s.addr)
+		f(2, "--password-file", s.addr, "--user", "app")
+		f(2, "--password-file", s.addr, "--user", "app:sesame")
+		f(2, "--password-file", s.addr, "--password=sesame")
+	}
+	wantTool(t, 1, "may not read prices", append([]string{"tail", "-a", s.addr, "prices"}, app...)...)
+	wantTool(t, 0, "alive", "status", s.addr, "--alive")
+	s.stop(t)
+	wantTool(t, 1, "refused", "status", s.addr, "--alive")
+}
+
+// TestLogin_StatusComparesUsers revokes a user on one node after the other.
+func TestLogin_StatusComparesUsers(t *testing.T) {
+	c, dir := newCluster(t), t.TempDir()
+	secret := putText(t, filepath.Join(dir, "secret"), "what all the nodes share")
+	file := putText(t, filepath.Join(dir, "password"), password)
+	var users [3]string
+	for i := range users {
+		users[i] = putUsers(t, filepath.Join(dir, fmt.Sprint("users", i)), "app # read=*")
+		c.launch(t, i, filepath.Join(dir, fmt.Sprint(i)), "--secret-file", secret, "--users", users[i])
+	}
+	status := func(flags ...string) []string {
+		return append([]string{"status", c.nodes[0].addr, "--user", "admin", "--password-file", file}, flags...)
+	}
+	wantTool(t, 0, "3 of 3", status("--wait", "60s")...)
+	revoked := putUsers(t, filepath.Join(dir, "revoked"))
+	wantTool(t, 3, "the users of node 0 differ from those of the file", status("--users", revoked)...)
+	putUsers(t, users[0])
+	putUsers(t, users[1])
+	eventually(t, "status names node 2 alone", func() bool {
+		code, _, stderr := runTool(t, status("--wait", "1ms")...)
+		return code == 3 && stderr == "sierradb status: the users of node 2 differ from those of node 0\n"
+	})
+	putUsers(t, users[2])
+	wantTool(t, 0, "3 of 3", status("--wait", "60s", "--users", revoked)...)
+}
