@@ -16,7 +16,7 @@ const module = "sierradb"
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "commands/resp3"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest"},
-	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "client"},
+	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"client/examples/...", "node/console"},
 	4:  {"core", "commands", "node/replica"},

@@ -8,10 +8,12 @@ import (
 // Some clusters are upgraded while they run: each life of a node has an old program or a new one, which may also be
 // taken back. An old one neither sends nor gets what came later than version 1 of the protocol, and must not need it.
 
-// speaks returns which version a life of the node speaks. It follows from the seed alone.
+// speaks returns which version a life of the node speaks. It follows from the seed alone, but old programs have no
+// users.
 func (m *machine) speaks(life int) uint8 {
 	mixed := actor.Mix(m.w.plan.Seed + 0x5ea)
-	if len(m.w.machines) == 1 || mixed%3 > 0 || actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
+	if len(m.w.machines) == 1 || len(m.files) > 0 || mixed%3 > 0 ||
+		actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
 		return wire.Version
 	}
 	return 1

@@ -33,6 +33,8 @@ type machine struct {
 	subscriptionsAsked map[actor.ID]int   // by session: subscriptions that it was asked for
 	peerID             string             // is set by the first HELLO, and stays the same as long as the disk does
 
+	usersFiles
+
 	fileOps     int           // file operations of this life
 	syncsOfLife int           // restarts at 0 with fileOps
 	startedAt   actor.Instant // when this life began to serve
@@ -191,7 +193,7 @@ func (m *machine) founding() *core.Founding {
 
 func (m *machine) options() node.Options {
 	k := m.w.knobs
-	return node.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
+	o := node.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
 		QueueBytes: k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
 		MemoryLentMin: k.MemoryBudget,
 		Node:          m.index, Nodes: m.w.nodes(), Founding: m.founding(),
@@ -199,6 +201,10 @@ func (m *machine) options() node.Options {
 			FreeBytes: k.FreeBytes,
 			ReplyMax:  k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount,
 			Limits: resp3.Limits{Args: k.ArgsMax, Bulk: k.BulkMax}}}
+	if len(m.files) > 0 { // visitors speak RESP3, and try no limits
+		o.Users, o.Memory, o.Session.Proto, o.Session.Limits = m.users(), 0, 3, resp3.Limits{}
+	}
+	return o
 }
 
 // startRefused checks that the node had a reason not to start: a failed operation, no
@@ -316,7 +322,7 @@ func (m *machine) endProcess() {
 		}
 	}
 	m.dropConns() // what still arrives is judged by the node that said it
-	m.node = nil
+	m.node, m.visitors = nil, nil
 	m.tellPeers()
 }
 

@@ -88,6 +88,7 @@ func (w *World) verify() {
 	if w.plan.Mode != "calm" && !w.knobs.NoLastFlip {
 		w.flipBitAtRest(w.machines[0])
 	}
+	w.runWithUsers()
 }
 
 // readEverything reads all events. What is appended later and not acknowledged might never be seen.

@@ -206,6 +206,12 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 	if c := w.machineOf(p).conns[id]; c != nil {
 		c.sessionOutput(out)
 	}
+	for _, v := range w.machineOf(p).visitors {
+		if v.id == id {
+			v.sessionOutput(out)
+			return
+		}
+	}
 }
 
 // sessionStepped checks a session after each event that it took.
@@ -306,6 +312,10 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		v := w.model.Apply(p.Node(), f)
 		w.recorder.applied(p, f, v)
 		w.violate(v)
+	case *event.Served:
+		if m.counted != nil {
+			m.counted[[2]string{f.Command, f.Code}]++
+		}
 	case *event.Mended:
 		m.logf("bucket %d: %s", f.Bucket, f.What)
 	case *event.Reopened:

@@ -35,7 +35,7 @@ var files embed.FS
 // groups are the files, in the order of --mutants --list.
 var groups = []string{
 	"log", "index", "recovery", "raft", "replication", "formation", "session", "subscription", "position",
-	"retry", "memory", "tools", "other",
+	"retry", "memory", "tools", "users", "other",
 }
 
 // Bug is a planted bug.

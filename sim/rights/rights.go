@@ -1,0 +1,168 @@
+// Package rights draws files of users, and says a second time what they allow. It shares no code with core/access: its
+// world has a few streams, and a table says which of them each pattern covers.
+package rights
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+)
+
+// Targets is a set of what a request can ask for.
+type Targets uint8
+
+// The targets: one for each of Streams, then two lists of streams, then whatever names no stream.
+const (
+	streamA Targets = 1 << iota
+	streamAB
+	streamB
+	streamStar
+	ListA // the streams that begin with {u}a
+	ListU // the streams that begin with {u}
+	Anything
+)
+
+// Streams live together, so that a transaction can have any of them. Stream i is the target 1 << i.
+var Streams = []string{"{u}a", "{u}ab", "{u}b, c", "{u}a*"}
+
+var patterns = []struct {
+	text   string
+	covers Targets
+}{
+	{`{u}a`, streamA},
+	{`{u}ab`, streamAB},
+	{`"{u}b, c"`, streamB},
+	{`"{u}a\*"`, streamStar},
+	{`{u}a*`, streamA | streamAB | streamStar | ListA},
+	{`"{u}"*`, Anything - 1},
+	{`*`, 2*Anything - 1},
+}
+
+// Rights are what a user has, or what a command needs.
+type Rights struct {
+	Read, Write Targets
+	Admin       bool
+}
+
+// Cover reports whether r are all of other, or more.
+func (r Rights) Cover(other Rights) bool {
+	return other.Read&^r.Read == 0 && other.Write&^r.Write == 0 && (r.Admin || !other.Admin)
+}
+
+// Login is what a client has shown.
+type Login struct{ Name, Password string }
+
+// Anonymous has shown nothing. Root is in every file, and may do everything.
+var (
+	Anonymous = Login{Name: "default"}
+	Root      = Login{"root", "root's"}
+)
+
+var (
+	names     = [...]string{"default", "app", "desk"}
+	passwords = []string{"one", "two", "three"}
+)
+
+// DrawLogin returns a login that some files have.
+func DrawLogin(r *actor.Rand) Login {
+	return Login{names[r.Intn(len(names))], passwords[r.Intn(len(passwords))]}
+}
+
+// File is a file of users. The zero File has only Root.
+type File struct{ users [len(names)]user }
+
+type user struct {
+	exists      bool
+	passwords   []string
+	read, write []int // of patterns
+	admin       bool
+}
+
+// Changed returns the file with one thing about one user drawn anew.
+func (f File) Changed(r *actor.Rand) File {
+	some := func() []int { return []int{r.Intn(len(patterns)), r.Intn(len(patterns))}[:min(2, r.Intn(4))] }
+	i := r.Intn(len(names))
+	switch u, what := &f.users[i], r.Intn(6); {
+	case !u.exists:
+		*u = user{exists: true, passwords: passwords[:2], read: some(), write: some()}
+	case what == 0:
+		*u = user{}
+	case what == 1:
+		u.read = some()
+	case what == 2:
+		u.write = some()
+	case what == 3:
+		u.admin = !u.admin
+	case what == 4 && names[i] == Anonymous.Name:
+		u.passwords = nil
+	default:
+		u.passwords = passwords[r.Intn(2):][:1+r.Intn(2)]
+	}
+	return f
+}
+
+// String returns the text of the file.
+func (f File) String() string {
+	text := fmt.Sprintf("%s #%x read=* write=* admin=yes\n", Root.Name, sha256.Sum256([]byte(Root.Password)))
+	for i, u := range f.users {
+		if !u.exists {
+			continue
+		}
+		text += names[i]
+		for _, p := range u.passwords {
+			text += fmt.Sprintf(" #%x", sha256.Sum256([]byte(p)))
+		}
+		if u.admin {
+			text += " admin=yes"
+		}
+		text += rightText(" read=", u.read) + rightText(" write=", u.write) + "\n"
+	}
+	return text
+}
+
+func rightText(name string, of []int) string {
+	var texts []string
+	for _, p := range of {
+		texts = append(texts, patterns[p].text)
+	}
+	if texts == nil {
+		return ""
+	}
+	return name + strings.Join(texts, ",")
+}
+
+// Of returns the rights of a login, and whether the file accepts it.
+func (f File) Of(l Login) (r Rights, ok bool) {
+	if l == Root {
+		return Rights{2*Anything - 1, 2*Anything - 1, true}, true
+	}
+	u := f.users[slices.Index(names[:], l.Name)]
+	for _, p := range u.read {
+		r.Read |= patterns[p].covers
+	}
+	for _, p := range u.write {
+		r.Write |= patterns[p].covers
+	}
+	r.Admin = u.admin
+	return r, u.exists && (u.passwords == nil || slices.Contains(u.passwords, l.Password))
+}
+
+// Verdict returns the code of the error for a login that needs some rights, or "".
+func (f File) Verdict(l Login, needs Rights) string {
+	switch has, ok := f.Of(l); {
+	case !ok:
+		return "NOAUTH"
+	case !has.Cover(needs):
+		return "NOPERM"
+	}
+	return ""
+}
+
+// Revokes reports whether a login loses anything when the file follows an earlier one.
+func (f File) Revokes(earlier File, l Login) bool {
+	had, ok := earlier.Of(l)
+	return ok && f.Verdict(l, had) != ""
+}
