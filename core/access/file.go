@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -61,8 +62,8 @@ func Parse(text string) (*Users, error) {
 	return users, nil
 }
 
-// ValidName reports whether a user may be called so. Names stand in URLs, logs and labels without quotes.
-func ValidName(name string) bool {
+// validName reports whether a user may be called so. Names stand in URLs, logs and labels without quotes.
+func validName(name string) bool {
 	return name != "" && len(name) <= nameMax && !strings.ContainsFunc(name, func(c rune) bool {
 		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("-_.@", c)
 	})
@@ -105,12 +106,15 @@ func (l *line) accept(sign string) bool {
 	return found
 }
 
+// strayHash is a hash behind a blank. As a comment, it would leave the default user without a password.
+var strayHash = regexp.MustCompile(`^\s*[[:xdigit:]]{64}`)
+
 const expectedHash = "expected # and 64 hexadecimal digits, the hash that `sierradb password` prints"
 
 func (l *line) user() (*User, error) {
 	begin := l.at
 	u := &User{Name: l.word("")}
-	if !ValidName(u.Name) {
+	if !validName(u.Name) {
 		return nil, l.mistake(begin, "expected a name of up to 64 letters, digits and - _ . @")
 	}
 	var rights []string
@@ -118,7 +122,7 @@ func (l *line) user() (*User, error) {
 		at := l.at
 		var err error
 		switch word := strings.ToLower(l.word("=")); {
-		case word == "#" && len(u.hashes)+len(rights) > 0: // a comment, unless it may be a hash with a blank in it
+		case word == "#" && len(u.hashes)+len(rights) > 0 && !strayHash.MatchString(l.rest()):
 			l.at = len(l.text)
 		case strings.HasPrefix(word, "#"):
 			err = l.hash(u, at, word[1:])

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/node"
 )
 
 // oldRelease is a commit whose program is in use: its nodes speak version 1 of the protocol between nodes, and it made
@@ -35,6 +36,21 @@ func TestUpgrade(t *testing.T) {
 	alone = alone.restart(t)
 	tellNext(t, alone, 3)
 	alone.stop(t)
+	// A store of that release goes on serving public addresses, also when it is restored, and a new one never does.
+	fresh := start(t, "")
+	fresh.stop(t)
+	for dir, want := range map[string]bool{alone.dir: false, fresh.dir: true} {
+		wantTool(t, 0, "", "restore", dir, dir+".restored")
+		for _, dir := range []string{dir, dir + ".restored"} {
+			db, err := node.Open(dir, node.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if db.Close(); db.Report().Protected != want {
+				t.Errorf("%s is protected: %t", dir, !want)
+			}
+		}
+	}
 
 	c := newCluster(t)
 	for i := range c.nodes {

@@ -1,0 +1,124 @@
+package commands
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/access"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// usersOf makes users whose password is pw.
+func usersOf(t testing.TB, text string) access.Policy {
+	t.Helper()
+	users, err := access.Parse(strings.ReplaceAll(text, "#", access.HashOf("pw").String()) + "\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return access.Policy{Users: users}
+}
+
+func guarded(t *testing.T, set *Set, p access.Policy) *harness {
+	o := Options{Policy: new(access.Current)}
+	o.Policy.Set(p)
+	return newHarness(t, set, newFakeStore(), o)
+}
+
+func (h *harness) setPolicy(p access.Policy) {
+	h.s.o.Policy.Set(p)
+	h.step(actor.Event{Kind: event.PolicyChanged})
+	h.settle()
+}
+
+// wantBegin sends a command, and demands how its reply begins.
+func (h *harness) wantBegin(line, want string) {
+	h.t.Helper()
+	if got := h.do(strings.Fields(line)...); !strings.HasPrefix(got, want) {
+		h.t.Errorf("%.50s: %q, want %q", line, got, want)
+	}
+}
+
+// TestRights_Examples runs all examples without a login, and as users without the right or without the stream.
+func TestRights_Examples(t *testing.T) {
+	policy := usersOf(t, "none #\nother # read=other write=other\nall # read=* write=* admin=yes")
+	for _, m := range Builtin().All() {
+		for _, line := range m.Spec.Examples {
+			for _, user := range []string{"", "none", "other", "all"} {
+				h := guarded(t, Builtin(), policy)
+				h.do("AUTH", user, "pw")
+				h.input(line + "\r\n")
+				want := m.Spec.Flags&(Read|Write) != 0 || line == "CLIENT LIST" || strings.HasPrefix(line, "CLIENT KILL")
+				code := "-NOPERM"
+				if user == "" {
+					code, want = "-NOAUTH", !strings.Contains("AUTH QUIT RESET", m.Spec.Name)
+				}
+				got := strings.HasPrefix(string(h.out), code)
+				if got != (want && user != "all") || got && len(h.store.started) > 0 {
+					t.Errorf("%s as %q: %q, and the store got %q", line, user, h.out, h.store.started)
+				}
+			}
+		}
+	}
+}
+
+func TestRights_ModuleThatNamesNone(t *testing.T) {
+	set, m := Builtin(), XLast
+	m.Spec.Right = Spec{}.Right
+	set.Add(m)
+	h := guarded(t, set, usersOf(t, "default read=* write=*\nadmin # read=a admin=yes"))
+	h.wantBegin("XLAST a", "-NOPERM user default may not run XLAST, which needs admin=yes")
+	h.wantBegin("AUTH admin pw", "+OK")
+	h.wantBegin("XLAST a", "$-1")
+	h.wantBegin("XLAST b", "-NOPERM user admin may not read b, but has read=a")
+}
+
+func TestLogin(t *testing.T) {
+	h := guarded(t, Builtin(), usersOf(t, "default # read=a"))
+	h.wantBegin("NOSUCH", "-NOAUTH")
+	h.wantBegin("HELLO 3 AUTH default wrong", "-WRONGPASS")
+	h.wantBegin("AUTH pw", "+OK")
+	h.wantBegin("AUTH wrong", "-WRONGPASS")
+	h.wantBegin("ESUB b", "-NOPERM")
+	h.wantBegin("ESVER a", "$-1") // neither HELLO nor AUTH nor ESUB has changed the connection
+	h.wantBegin("ECHO "+strings.Repeat("x", 17<<10), "$17408")
+	h.wantBegin("RESET", "+RESET")
+	h.wantBegin("ESVER a", "-NOAUTH")
+}
+
+func TestLogin_LimitsBefore(t *testing.T) {
+	for _, input := range []string{"*11\r\n", "*2\r\n$4\r\nAUTH\r\n$16385\r\n", strings.Repeat("x", 17<<10)} {
+		h := guarded(t, Builtin(), usersOf(t, "app #"))
+		if h.input(input); !h.closed || !strings.HasPrefix(string(h.out), "-NOAUTH") {
+			t.Errorf("%.30q: %q, closed: %t", input, h.out, h.closed)
+		}
+	}
+}
+
+func TestLogin_Revoked(t *testing.T) {
+	h := guarded(t, Builtin(), usersOf(t, "app # read=a write=a"))
+	h.do("HELLO", "3", "AUTH", "app", "pw")
+	h.do("ESUB", "a")
+	h.input(lines("EREAD a FROM 0 BLOCK 0\nEAPPEND a Late"))
+	if h.setPolicy(usersOf(t, "app # read=* write=a\nnew #")); h.closed || len(h.out) > 0 {
+		t.Fatalf("more rights end something: %q", h.out)
+	}
+	h.setPolicy(usersOf(t, "app # write=a"))
+	if strings.Count(string(h.out), errRevoked.Error()) != 3 || !h.closed || len(h.store.streams) > 0 {
+		t.Errorf("the subscription, the read and the append behind it end with %q, closed: %t", h.out, h.closed)
+	}
+}
+
+func TestPolicy_Undecided(t *testing.T) {
+	for want, p := range map[string]access.Policy{
+		"*12": {}, "-UNAVAILABLE": {Unavailable: event.ErrUnavailable}, "-DENIED": {Denied: Errorf(Denied, "no users")},
+	} {
+		h := guarded(t, Builtin(), access.Policy{Users: access.Everybody, Undecided: true})
+		h.wantBegin("ECLUSTER", "*")
+		early := h.do("EAPPEND", "a", "Early")
+		p.Users = access.Everybody
+		if h.setPolicy(p); early != "" || !strings.HasPrefix(string(h.out), want) {
+			t.Errorf("an append gets %q and then %q, want %s", early, h.out, want)
+		}
+	}
+}

@@ -1,0 +1,239 @@
+package tcp
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/core/access"
+	"sierradb/node"
+)
+
+// testTLS returns the configurations of a server on loopback and of its clients.
+func testTLS() (server, client *tls.Config) {
+	s := httptest.NewTLSServer(nil)
+	defer s.Close()
+	client = s.Client().Transport.(*http.Transport).TLSClientConfig
+	client.ServerName = "127.0.0.1"
+	return &tls.Config{Certificates: s.TLS.Certificates}, client
+}
+
+// disguised is a listener on loopback whose clients seem to come from another address.
+type disguised struct {
+	net.Listener
+	as string
+}
+
+type disguisedConn struct {
+	*net.TCPConn
+	as string
+}
+
+func (l disguised) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if err != nil || l.as == "" {
+		return nc, err
+	}
+	return disguisedConn{nc.(*net.TCPConn), l.as}, nil
+}
+
+func (c disguisedConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(c.as)} }
+
+var admin = "default " + access.HashOf("pw").String() + " read=* write=* admin=yes\n"
+
+// servePort starts a server with a file of users, unless that is empty, and with HTTP.
+func servePort(t *testing.T, o Options, users, clientsFrom string) (*Server, string) {
+	t.Helper()
+	parsed, _ := access.Parse(users)
+	db, err := node.OpenMemory(node.Options{Users: parsed, SegmentSize: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	o.HTTP = NewLocal()
+	go http.Serve(o.HTTP, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	s := Serve(db, disguised{ln, clientsFrom}, o)
+	t.Cleanup(func() {
+		s.Shutdown(context.Background())
+		o.HTTP.Close()
+		db.Close()
+	})
+	return s, ln.Addr().String()
+}
+
+func (c *client) secured(config *tls.Config) *client {
+	return &client{t: c.t, nc: tls.Client(c.nc, config)}
+}
+
+// want sends a line, and demands that the reply has some text.
+func (c *client) want(line, text string) *client {
+	c.t.Helper()
+	c.send(line + "\r\n")
+	if v, err := c.reply(); err != nil || !strings.Contains(v.String(), text) {
+		c.t.Fatalf("%s: %v, %v, want %s", line, v, err, text)
+	}
+	return c
+}
+
+// wantEnd demands that the connection ends after something that begins with text.
+func (c *client) wantEnd(text string) {
+	c.t.Helper()
+	got, err := io.ReadAll(c.nc)
+	if e, ok := err.(net.Error); ok && e.Timeout() || !strings.HasPrefix(string(got), text) {
+		c.t.Errorf("the connection ends with %.100q, %v, want %q", got, err, text)
+	}
+}
+
+func TestPort_Protocols(t *testing.T) {
+	server, trust := testTLS()
+	_, addr := servePort(t, Options{TLS: server}, "", "")
+	f := func(want string, pieces ...string) {
+		t.Helper()
+		for _, c := range []*client{dial(t, addr), dial(t, addr).secured(trust)} {
+			for _, piece := range pieces { // TLS hands them over one by one
+				c.send(piece)
+			}
+			c.wantEnd(want)
+		}
+	}
+	f("+PONG\r\n+OK\r\n", "PING\r\nQUIT\r\n")
+	f("*22\r\n", "H", "E", "LLO\r\nQUIT\r\n")
+	f("HTTP/1.0 200", "H", "E", "AD / HTTP/1.0\r\n\r\n")
+	f("HTTP/1.0 200", "GET / HTTP/1.0\r\n\r\n")
+	f("-ERR Protocol error: an HTTP", "POST / HTTP/1.0\r\n\r\nEAPPEND a b\r\n")
+	f("-ERR Protocol error: the PROXY", "PROXY TCP4 192.0.2.1 192.0.2.2 1 2\r\nPING\r\n")
+}
+
+func TestPort_Screen(t *testing.T) {
+	server, trust := testTLS()
+	f := func(o Options, users, from, plain, encrypted string) {
+		t.Helper()
+		o.TLS = server
+		_, addr := servePort(t, o, users, from)
+		dial(t, addr).want("PING", plain)
+		dial(t, addr).secured(trust).want("PING", encrypted)
+	}
+	const private, public = "10.255.254.253", "203.0.113.7"
+	f(Options{Protect: true}, "", private, "have to use TLS", "PONG")
+	f(Options{Protect: true, TLSOptional: true}, "", private, "PONG", "PONG")
+	f(Options{Protect: true, TLSOptional: true}, "", public, "no public addresses", "no public addresses")
+	f(Options{Protect: true, TLSOptional: true}, "default\n", public, "PONG", "PONG")
+	f(Options{TLSOptional: true}, "", public, "PONG", "PONG")
+}
+
+func TestIsPublic(t *testing.T) {
+	own := []netip.Addr{netip.MustParseAddr("198.51.100.1"), netip.MustParseAddr("2001:db8:0:1::5")}
+	for want, list := range map[bool]string{
+		false: "10.0.0.1 172.31.0.1 192.168.0.1 100.64.0.1 fd00::1 fe80::1 198.51.100.1 2001:db8:0:1::9",
+		true:  "198.51.100.2 172.32.0.1 100.128.0.1 2001:db8:0:2::5",
+	} {
+		for ip := range strings.FieldsSeq(list) {
+			if isPublic(netip.MustParseAddr(ip), own) != want {
+				t.Errorf("%s is public: %t", ip, !want)
+			}
+		}
+	}
+}
+
+func TestGatewayIn(t *testing.T) {
+	const table = "Iface\tDestination\tGateway\neth0\t0000000A\t00000000\neth0\t00000000\t0A01010A\n"
+	if got := gatewayIn(table); got.String() != "10.1.1.10" {
+		t.Errorf("the gateway is %v", got)
+	}
+}
+
+func TestPlaces_GuestsLockNobodyOut(t *testing.T) {
+	for _, begin := range []string{"", "PING", "GET / HTTP/1.1\r\n"} {
+		_, addr := servePort(t, Options{MaxConnections: 2, LoginTimeout: time.Hour}, admin, "")
+		member := dial(t, addr).want("AUTH pw", "OK")
+		var guests []*client
+		for range 2 * spareMax {
+			c := dial(t, addr)
+			if guests = append(guests, c); begin == "PING" {
+				c.want(begin, "NOAUTH")
+			} else {
+				c.send(begin)
+			}
+		}
+		guests[0].wantEnd("")
+		dial(t, addr).want("AUTH pw", "OK")
+		dial(t, addr).want("AUTH pw", "max number of clients")
+		member.want("PING", "PONG")
+		probe := dial(t, addr)
+		probe.send("GET /healthz HTTP/1.0\r\n\r\n")
+		probe.wantEnd("HTTP/1.0 200")
+	}
+}
+
+func TestPlaces_LoginTimeout(t *testing.T) {
+	_, addr := servePort(t, Options{LoginTimeout: time.Millisecond}, admin, "")
+	dial(t, addr).wantEnd("")
+
+	expireAll := func(s *Server) {
+		for _, c := range s.all() {
+			s.expire(c)
+		}
+	}
+	s, addr := servePort(t, Options{LoginTimeout: time.Hour}, admin, "")
+	member, guest := dial(t, addr).want("AUTH pw", "OK"), dial(t, addr).want("PING", "NOAUTH")
+	expireAll(s)
+	guest.wantEnd("-" + errLate.Error())
+	member.want("PING", "PONG")
+
+	s, addr = servePort(t, Options{}, "", "")
+	pooled := dial(t, addr)
+	dial(t, addr).want("PING", "PONG") // so the one before it was accepted
+	expireAll(s)
+	pooled.want("PING", "PONG")
+}
+
+func (s *Server) all() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.conns))
+}
+
+// largeReply is more than the buffers of a socket take.
+const largeReply = 15 << 20
+
+// TestTLS_SlowReader demands a whole reply although its writes time out, and are tried again.
+func TestTLS_SlowReader(t *testing.T) {
+	server, trust := testTLS()
+	s, addr := servePort(t, Options{TLS: server}, "", "")
+	c := dial(t, addr).secured(trust)
+	c.send(command("ECHO", strings.Repeat("x", largeReply)))
+	for got, buf := 0, make([]byte, 1<<20); got < largeReply; {
+		n, err := c.nc.Read(buf)
+		if got += n; err != nil {
+			t.Fatalf("after %d bytes: %v", got, err)
+		}
+		s.all()[0].raw.SetWriteDeadline(time.Now())
+	}
+}
+
+// TestClientList_StuckConsumer: the session of a client that reads nothing waits in a write, and takes no event.
+func TestClientList_StuckConsumer(t *testing.T) {
+	_, addr := servePort(t, Options{}, "", "")
+	stuck := dial(t, addr).want("HELLO 3 SETNAME stuck", "sierradb").want("ESUB a", "-").want("", "subscribe")
+	stuck.send(command("ECHO", strings.Repeat("x", largeReply)))
+	if _, err := stuck.nc.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	dial(t, addr).want("EAPPEND a One", "event_id").want("CLIENT LIST", "name=stuck").want("CLIENT LIST", "lag=1").
+		want("CLIENT KILL "+stuck.nc.LocalAddr().String(), "OK")
+	if n, _ := io.Copy(io.Discard, stuck.nc); n >= largeReply {
+		t.Error("the connection was closed only after its client had read")
+	}
+}

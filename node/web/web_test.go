@@ -1,0 +1,189 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+
+	"sierradb/core/access"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node"
+	"sierradb/node/tcp"
+)
+
+// site is a node with its port.
+type site struct {
+	*Server
+	t  *testing.T
+	db *node.DB
+	ln *tcp.Local
+}
+
+// newSite starts one. The password of its users is pw.
+func newSite(t *testing.T, users string) *site {
+	parsed, _ := access.Parse(strings.ReplaceAll(users, "#", access.HashOf("pw").String()))
+	metrics := NewMetrics("1.2.3")
+	db, err := node.OpenMemory(node.Options{Users: parsed, Meter: metrics, SegmentSize: 1 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o := tcp.Options{HTTP: tcp.NewLocal()}
+	pages := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "a page") })
+	s := &site{Server: Serve(o.HTTP, metrics, pages, slog.Default()), t: t, db: db, ln: tcp.NewLocal()}
+	s.Open(db)
+	port := tcp.Serve(db, s.ln, o)
+	t.Cleanup(func() {
+		port.Shutdown(context.Background())
+		s.Close()
+		db.Close()
+	})
+	return s
+}
+
+func (s *site) send(text string) *bufio.Reader {
+	nc, err := s.ln.Dial(s.t.Context(), "", "")
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { nc.Close() })
+	nc.SetDeadline(time.Now().Add(time.Minute))
+	io.WriteString(nc, text)
+	return bufio.NewReader(nc)
+}
+
+// get demands a status, and returns the body.
+func (s *site) get(status int, path string, headers ...string) string {
+	s.t.Helper()
+	r, err := http.ReadResponse(s.send(fmt.Sprintf("GET %s HTTP/1.0\r\n%s\r\n\r\n", path, strings.Join(headers, "\r\n"))),
+		nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	body, _ := io.ReadAll(r.Body)
+	if r.StatusCode != status || !strings.Contains(r.Header.Get("Content-Security-Policy"), "frame-ancestors 'none'") {
+		s.t.Errorf("%s with %q: %d %.100s with %v, want %d", path, headers, r.StatusCode, body, r.Header, status)
+	}
+	return string(body)
+}
+
+func as(login string) string {
+	return "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(login))
+}
+
+func TestGuard(t *testing.T) {
+	const foreign, proxied = "Host: db.example.org:9090", "X-Forwarded-For: 192.0.2.1"
+	s := newSite(t, "")
+	for _, host := range []string{"localhost", "db1:9090", "127.0.0.1:9090", "[::1]"} {
+		s.get(200, "/", "Host: "+host)
+	}
+	s.get(403, "/", foreign)
+	s.get(403, "/", foreign, as("default:anything"))
+	s.get(200, "/metrics", foreign)
+	s.get(403, "/metrics", proxied)
+	s.get(403, "/", "Forwarded: for=192.0.2.1")
+	s.get(200, "/healthz", foreign, proxied)
+	s.get(400, "/healthz", "Content-Length: 100")
+
+	s = newSite(t, "app #\ndefault #\n")
+	s.get(200, "/healthz")
+	for _, path := range []string{"/", "/metrics"} {
+		s.get(401, path)
+		s.get(401, path, as("app:wrong"))
+		s.get(200, path, as("app:pw"), foreign, proxied)
+		s.get(200, path, as(":pw"), foreign)
+	}
+
+	s = newSite(t, "app #\ndefault read=*\n")
+	s.get(200, "/")
+	s.get(401, "/", foreign, as(":anything"))
+	s.get(200, "/", foreign, as("app:pw"))
+}
+
+func TestMetrics(t *testing.T) {
+	s := newSite(t, "app # read=* write=a\n")
+	r := s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nEAPPEND a 3\r\nEAPPEND b 1\r\nNOSUCH\r\n" +
+		"EPREAD * FROM 0 COUNT 1\r\nPING\r\n")
+	for line, err := "", error(nil); line != "+PONG\r\n"; line, err = r.ReadString('\n') {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	text := s.get(200, "/metrics", as("app:pw"))
+	for _, line := range []string{
+		`command_duration_seconds_count{command="EAPPEND"} 4`, `command_errors_total{code="NOPERM",command="EAPPEND"} 1`,
+		`command_errors_total{code="ERR",command="unknown"} 1`, `events_total 3`, `consumer_lag_events{user="app"} 2`,
+		`buckets{state="ok"} 4`, `open_connections 1`, `node_up{node="0"} 1`, `build_info{version="1.2.3"} 1`,
+	} {
+		if !strings.Contains(text, "\n"+prefix+line+"\n") {
+			t.Errorf("the metrics lack %s", line)
+		}
+	}
+	if strings.Contains(text, "sync_duration_seconds_count 0") {
+		t.Error("no sync was counted")
+	}
+	if problems, err := promlint.New(strings.NewReader(text)).Lint(); err != nil || len(problems) > 0 {
+		t.Errorf("lint: %v, %v", problems, err)
+	}
+}
+
+// follower is a node whose one bucket is as a test wants it. The other node leads that, and has ten events.
+type follower struct {
+	Node
+	own event.BucketState
+}
+
+func (f follower) State(context.Context) (*event.Cluster, event.MemoryState, error) {
+	return &event.Cluster{Node: 1, Leaders: []event.Leadership{f.own.Leadership}, Nodes: []event.NodeState{
+		{Condition: event.Up, Buckets: []event.BucketState{{Events: 10}}},
+		{Condition: event.Up, Buckets: []event.BucketState{f.own}},
+	}}, event.MemoryState{}, nil
+}
+
+func TestReady(t *testing.T) {
+	s := newSite(t, "app #\n")
+	f := func(own event.BucketState, status int, why string) {
+		t.Helper()
+		s.Open(follower{s.db, own})
+		if got := s.get(status, "/readyz"); !strings.Contains(got, why) {
+			t.Errorf("%+v: %q, want %s", own, got, why)
+		}
+	}
+	leaderless := event.BucketState{Events: 10, Leadership: event.Leadership{Leader: -1}}
+	f(leaderless, 503, "no leader")
+	f(event.BucketState{Events: 9}, 503, "lacks events")
+	f(event.BucketState{Events: 10, Voteless: true}, 503, "no vote")
+	f(event.BucketState{Events: 10, Err: event.ErrDiskFull}, 503, "takes no appends")
+	f(event.BucketState{Events: 10}, 200, "ok")
+	f(event.BucketState{Events: 9}, 200, "ok")
+	f(leaderless, 503, "no bucket has a leader")
+	s.Stopping()
+	f(event.BucketState{Events: 10}, 503, "stopping")
+}
+
+func TestServed_AllocatesNothing(t *testing.T) {
+	m, c := NewMetrics(""), &event.Served{Command: "EAPPEND", Code: "WRONGVER"}
+	if n := testing.AllocsPerRun(100, func() { m.Served(c) }); n > 0 {
+		t.Errorf("%v allocations", n)
+	}
+}
+
+func BenchmarkServed(b *testing.B) {
+	for name, code := range map[string]string{"ok": "", "error": "WRONGVER"} {
+		b.Run(name, func(b *testing.B) {
+			var m node.Meter = NewMetrics("")
+			for c := (&event.Served{Command: "EAPPEND", Code: code, Took: actor.Millisecond}); b.Loop(); {
+				m.Served(c)
+			}
+		})
+	}
+}
