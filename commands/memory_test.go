@@ -9,9 +9,8 @@ import (
 )
 
 // TestSession_BorrowsForItsPipeline: a session with all of its free commands in flight borrows for more
-// until they fit, and each time for something. Once it asked for nothing for ever (seed 521723 of the
-// simulator): with little memory of its own, it had borrowed what it aims at, and that was less than
-// a longer pipeline takes.
+// until they fit, and each time for something. With little memory of its own, what it aims at may be less than a longer
+// pipeline takes.
 func TestSession_BorrowsForItsPipeline(t *testing.T) {
 	const commands = 2 * callsFree
 	h := newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 1500})
@@ -60,7 +59,7 @@ func TestSession_RecalledWhileItWaits(t *testing.T) {
 }
 
 // TestSession_PutOffBehindAWait: a read whose reply lacks memory is done again when there is some, although a later
-// one waits for events meanwhile. It waited for that once, which may take for ever (seed 650848 of the simulator).
+// one waits for events meanwhile. That wait may last for ever.
 func TestSession_PutOffBehindAWait(t *testing.T) {
 	store := newFakeStore()
 	newHarness(t, Builtin(), store, Options{}).do("EAPPEND", "orders", "Made", "PAYLOAD", strings.Repeat("x", 3000))

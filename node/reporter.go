@@ -115,9 +115,7 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 	case usersChanged:
 		r.setPolicy(env, access.Policy{Users: ev.Body.(*access.Users)})
 	case sessionBegan:
-		c := ev.Body.(*event.Client)
-		c.Began, c.LastInput = env.Now, env.Now
-		r.roster.began(c)
+		r.roster.began(env, ev.Body.(*event.Client))
 	case event.Described:
 		r.roster.described(env, ev.Body.(*event.Client), ev.Token > 0)
 	case event.SessionEnded:

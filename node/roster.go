@@ -45,7 +45,10 @@ func sessionID(n uint32) actor.ID { return actor.ID{Role: actor.Session, N: n} }
 
 func (r *roster) ids() []uint32 { return slices.Sorted(maps.Keys(r.sessions)) }
 
-func (r *roster) began(c *event.Client) {
+// began adds a session. That may have run already, and missed the news of a policy which came in between.
+func (r *roster) began(env *actor.Env, c *event.Client) {
+	env.Tell(sessionID(c.ID), actor.Event{Kind: event.PolicyChanged})
+	c.Began, c.LastInput = env.Now, env.Now
 	r.sessions[c.ID] = &rostered{client: c}
 	r.connections++
 }

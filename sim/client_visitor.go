@@ -49,6 +49,10 @@ func (v *visit) code() string {
 
 func command(words ...string) *visit { return &visit{words: words} }
 
+func readVisit(t rights.Targets, words ...string) *visit {
+	return &visit{words: words, needs: rights.Rights{Read: t}}
+}
+
 func logIn(l rights.Login) *visit {
 	return &visit{words: []string{"HELLO", "3", "AUTH", l.Name, l.Password}, becomes: l}
 }
@@ -133,9 +137,6 @@ func (w *World) drawVisit() *visit {
 	r := w.rand
 	i, j := r.Intn(len(rights.Streams)), r.Intn(len(rights.Streams))
 	a, b, login := rights.Streams[i], rights.Streams[j], rights.DrawLogin(r)
-	read := func(t rights.Targets, words ...string) *visit {
-		return &visit{words: words, needs: rights.Rights{Read: t}}
-	}
 	switch r.Intn(10) {
 	case 0:
 		return w.appendVisit(i)
@@ -147,22 +148,23 @@ func (w *World) drawVisit() *visit {
 			&visit{words: []string{"RESET"}, becomes: rights.Anonymous})
 	case 3, 4:
 		if i == j {
-			return read(rights.Anything, "EPSUB", "*")
+			return readVisit(rights.Anything, "EPSUB", "*")
 		}
-		return read(1<<i|1<<j, "ESUB", a, b)
+		return readVisit(1<<i|1<<j, "ESUB", a, b)
 	case 5:
-		return read(1<<i, "EREAD", a, "FROM", "LATEST", "BLOCK", "300")
+		return readVisit(1<<i, "EREAD", a, "FROM", "LATEST", "BLOCK", "300")
 	case 6:
 		return choose(r, command("PING"), command("ECLUSTER"), command("CLIENT", "SETNAME", "x"),
 			&visit{words: []string{"client", "list"}, needs: rights.Rights{Admin: true}},
 			&visit{words: []string{"CLIENT", "KILL", "USER", "nobody"}, needs: rights.Rights{Admin: true}})
 	case 7:
-		return read(rights.Anything, choose(r, []string{"EPSEQ", "0"}, []string{"EPSCAN", "0", "-", "+", "COUNT", "1"},
+		return readVisit(rights.Anything, choose(r, []string{"EPSEQ", "0"}, []string{"EPSCAN", "0", "-", "+", "COUNT", "1"},
 			[]string{"EGET", homeOf(a).String()}, []string{"EPREAD", "*", "FROM", "LATEST"},
 			[]string{"ESTREAMS", "COUNT", "1"})...)
 	}
-	return choose(r, read(1<<i, "ESVER", a), read(1<<i, "ESCAN", a, "-", "+"), read(1<<i, "EREAD", a, "FROM", "0"),
-		read(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"), read(rights.ListU, "ESTREAMS", "PREFIX", "{u}"))
+	return choose(r, readVisit(1<<i, "ESVER", a), readVisit(1<<i, "ESCAN", a, "-", "+"),
+		readVisit(1<<i, "EREAD", a, "FROM", "0"),
+		readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"), readVisit(rights.ListU, "ESTREAMS", "PREFIX", "{u}"))
 }
 
 // appendVisit makes a transaction with an event for each of some of rights.Streams.

@@ -87,7 +87,11 @@ func (w *World) changeUsers() {
 		case what < 12:
 			m.giveFile(choose(w.rand, m.file(), m.file(), w.anyMachine().file()).Changed(w.rand))
 			w.anyMachine().visitAsRoot().send(w.appendVisit(0, 1), w.appendVisit(2, 3))
-		case what < 22 || len(m.visitors) == 0:
+		case what < 16: // a subscription stays that of the user who began it
+			i := w.rand.Intn(len(rights.Streams))
+			m.visit().send(logIn(rights.DrawLogin(w.rand)), readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"),
+				readVisit(1<<i, "ESUB", rights.Streams[i]), logIn(rights.Root))
+		case what < 24 || len(m.visitors) == 0:
 			m.visit().send(logIn(rights.DrawLogin(w.rand)), w.drawVisit(), w.drawVisit())
 		default:
 			choose(w.rand, m.visitors...).send(w.drawVisit(), w.drawVisit(), w.drawVisit())

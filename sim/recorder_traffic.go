@@ -230,7 +230,7 @@ func (r *recorder) tag(p *sched.Process, s *timeline.Span, to actor.ID, ev *acto
 			s.Tags = append(s.Tags, ap.name(), partitionTag(ap.Partition))
 			for v := range ap.withVariants {
 				for _, req := range v.Attempts {
-					if req.Conn.id == session && req.Conn.machine.process == p && req.Conn.life == p.Life {
+					if req.Conn != nil && req.Conn.id == session && req.Conn.machine.process == p && req.Conn.life == p.Life {
 						s.Tags = append(s.Tags, req.name())
 					}
 				}

@@ -25,6 +25,7 @@ var Order = commands.Module{
 		Group:   "shop",
 		Since:   "0.1.0",
 		Flags:   commands.Write,
+		Right:   commands.NeedsWrite,
 		Args: []commands.Arg{
 			{Name: "order_id", Type: "string", About: "UUID of the order"},
 			{Name: "payload", Type: "string", About: "what is ordered"},
