@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -12,49 +11,11 @@ import (
 	"sierradb/core/route"
 )
 
-// EPREAD is the only command that gives one position for several streams, or that of the beginning, and it needs
-// read=*. For other users, the client puts these together from what EREAD says of each stream.
+// EPREAD is the only command that reads several streams and says when they end, and it needs read=*. For other users,
+// the client subscribes to them and asks where each ends.
 
 // An asker sends a read and returns its reply.
 type asker func(context.Context, *command) (Value, error)
-
-// edgePosition returns the position that Start or Latest stands for.
-func (s *Selection) edgePosition(ctx context.Context, ask asker, partitions int, edge string) (string, error) {
-	v, err := ask(ctx, s.edge(partitions, from(edge)))
-	switch {
-	case errors.Is(err, ErrNoPerm) && len(s.streams) > 0:
-		return s.edgeByStream(ctx, ask, partitions, edge)
-	case err != nil:
-		return "", err
-	}
-	return positionIn(v)
-}
-
-func (s *Selection) edgeByStream(ctx context.Context, ask asker, partitions int, edge string) (string, error) {
-	buckets, err := bucketCount(ctx, ask)
-	if err != nil {
-		return "", err
-	}
-	all := event.Position{Places: make([]event.Place, buckets)}
-	for _, stream := range s.streams {
-		v, err := ask(ctx, stream.read(Latest).word("COUNT").number(0))
-		if err != nil {
-			return "", err
-		}
-		text, _ := v.Get("position")
-		end, err := event.ParsePosition(text.Str, buckets, partitions)
-		if err != nil {
-			return "", unexpected("a position", v)
-		}
-		all.Cluster = end.Cluster
-		for b, place := range end.Places {
-			if edge == Latest && place.Compare(all.Places[b]) > 0 {
-				all.Places[b] = place
-			}
-		}
-	}
-	return all.String(), nil
-}
 
 func bucketCount(ctx context.Context, ask asker) (int, error) {
 	v, err := ask(ctx, newCommand("INFO", "keyspace"))

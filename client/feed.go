@@ -229,11 +229,13 @@ func (f *feed) subscribe(ctx context.Context, n *conn) (*command, error) {
 		return f.numbered.command(ctx, n)
 	}
 	if f.at == Start || f.at == Latest {
-		at, err := f.what.edgePosition(ctx, n.ask, n.node.Partitions, f.at)
+		v, err := n.ask(ctx, f.what.edge(n.node.Partitions, from(f.at)))
+		if err == nil {
+			f.at, err = positionIn(v)
+		}
 		if err != nil {
 			return nil, err
 		}
-		f.at = at
 	}
 	return f.what.subscribe(n.node.Partitions, f.at), nil
 }

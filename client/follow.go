@@ -44,11 +44,8 @@ func (c *Client) Follow(ctx context.Context, what Selection, position string) it
 }
 
 // End returns the position behind all events that are there. Whoever follows from it gets what is appended from now on.
-// It needs the right to read all streams.
 func (c *Client) End(ctx context.Context) (position string, err error) {
-	ask, done := c.consumer()
-	defer done()
-	v, err := ask(ctx, new(Selection).edge(0, Latest))
+	v, _, err := c.run(ctx, retryRead, new(Selection).edge(0, Latest))
 	if err != nil {
 		return "", err
 	}

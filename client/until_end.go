@@ -24,7 +24,11 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 	ask, done := c.consumer()
 	defer done()
 	if at == Start || at == Latest {
-		if at, err = what.edgePosition(ctx, ask, node.Partitions, at); err != nil {
+		v, err := ask(ctx, what.edge(node.Partitions, from(at)))
+		if err == nil {
+			at, err = positionIn(v)
+		}
+		if err != nil {
 			fail(err)
 			return
 		}

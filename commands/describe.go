@@ -34,6 +34,11 @@ func (s *Session) describe() *event.Client {
 	if s.login.User != nil {
 		c.User = s.login.User.Name
 	}
+	for _, l := range s.earlier {
+		if l.User != nil {
+			c.EarlierUsers = append(c.EarlierUsers, l.User.Name)
+		}
+	}
 	if s.lastInput-s.pulledAt < pullForgotten {
 		c.Pulled, c.PulledTo = s.pulled, s.pulledTo
 	}

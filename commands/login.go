@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -13,7 +14,8 @@ import (
 type identity struct {
 	policy *access.Policy // of the node, when the present step began
 	login  access.Login
-	// earlier are logins that the connection had before, and that may still have a request or subscription open.
+	// earlier are logins that the connection had before, and that may still have a request or subscription open. After
+	// RESET they are also why a client that is nobody has a place.
 	earlier []access.Login
 	revoked bool // the session is closing, and its client gets no more events
 }
@@ -27,6 +29,7 @@ var errRevoked = Errorf(Unavailable, "the password or a right of this connection
 // logIn makes the client a user. After an error it is who it was.
 func (s *Session) logIn(name, password string) *Error {
 	users := s.policy.Users
+	name = cmp.Or(name, access.DefaultName) // redis-cli sends an empty name for redis://:password@host
 	if login := users.Login(name, password); login.User != nil {
 		s.become(login)
 		return nil
@@ -44,7 +47,7 @@ func (s *Session) become(login access.Login) {
 	if login == s.login {
 		return
 	}
-	if s.outstanding() == 1 && len(s.subs.list) == 0 {
+	if s.outstanding() == 1 && len(s.subs.list) == 0 && login.User != nil {
 		s.earlier = nil
 	} else if s.login.User != nil && !slices.Contains(s.earlier, s.login) {
 		s.earlier = append(s.earlier, s.login)
@@ -66,7 +69,7 @@ func (s *Session) setLogin(login access.Login) {
 func (s *Session) adopt(p *access.Policy) {
 	valid := p.Denied == nil || s.policy == nil
 	s.policy, s.mayStartWaiting = p, true
-	if s.outstanding()+len(s.subs.list) == 0 {
+	if s.outstanding()+len(s.subs.list) == 0 && s.login.User != nil {
 		s.earlier = nil
 	}
 	for i := range s.earlier {

@@ -76,6 +76,9 @@ func requestRefusal(u *access.User, r *request) *Error {
 	case event.Subscribe:
 		return sourcesRefusal(u, q.Subscription.Sources)
 	case event.PullEvents:
+		if q.Limit == 0 && q.Pull.Sources[0].Stream == nil {
+			return nil // a position and no event, which a reader of some streams needs to begin
+		}
 		return sourcesRefusal(u, q.Pull.Sources)
 	}
 	return readRefusal(u, access.AllStreams)

@@ -84,6 +84,24 @@ func TestLogin(t *testing.T) {
 	h.wantBegin("ECHO "+strings.Repeat("x", 17<<10), "$17408")
 	h.wantBegin("RESET", "+RESET")
 	h.wantBegin("ESVER a", "-NOAUTH")
+	if h.setPolicy(usersOf(t, "other #")); !h.closed {
+		t.Error("RESET lets a connection outlive its user")
+	}
+}
+
+func TestLogin_KillFindsEarlierUser(t *testing.T) {
+	h := guarded(t, Builtin(), usersOf(t, "app # read=a\nlow #"))
+	h.input(lines("HELLO 3 AUTH app pw\nESUB a\nAUTH low pw"))
+	if filter := (event.ClientFilter{User: "app"}); !filter.Matches(h.s.describe()) {
+		t.Error("the subscription of app hides behind another login")
+	}
+}
+
+func TestRights_PositionWithoutEvents(t *testing.T) {
+	h := guarded(t, Builtin(), usersOf(t, "default read=a"))
+	h.wantBegin("EPREAD * FROM LATEST COUNT 0", "*6")
+	h.wantBegin("EPREAD * FROM LATEST COUNT 1", "-NOPERM")
+	h.wantBegin("EREAD b FROM LATEST COUNT 0", "-NOPERM")
 }
 
 func TestLogin_LimitsBefore(t *testing.T) {

@@ -32,10 +32,11 @@ const Version = "0.1.0"
 // no listener. The server puts its listener on top (node/tcp); a program that
 // embeds the database calls the methods. They may be called from any goroutine.
 type DB struct {
-	runner *Runner
-	node   *Node
-	report Report
-	calls  sync.WaitGroup // of Append and the reads
+	runner  *Runner
+	node    *Node
+	report  Report
+	calls   sync.WaitGroup // of Append and the reads
+	surveys chan struct{}  // has a token for each that is unanswered: see survey
 
 	others  []RemoteFiles
 	mending sync.WaitGroup // mend
@@ -112,7 +113,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	if err != nil {
 		return nil, err
 	}
-	db := &DB{closing: make(chan struct{}), ballast: make([]byte, ballastSize)}
+	db := &DB{surveys: make(chan struct{}, surveysMax), closing: make(chan struct{}), ballast: make([]byte, ballastSize)}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -76,7 +76,7 @@ func (db *DB) CheckLogin(name, password, address string) bool {
 // State says how this node is, and what it knows of the others.
 func (db *DB) State(ctx context.Context) (*event.Cluster, event.MemoryState, error) {
 	q := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
-	if err := db.ask(ctx, q); err != nil {
+	if err := db.survey(ctx, q); err != nil {
 		return nil, event.MemoryState{}, err
 	}
 	return q.Cluster, q.Memory, nil
@@ -85,10 +85,34 @@ func (db *DB) State(ctx context.Context) (*event.Cluster, event.MemoryState, err
 // Clients lists the connections, and how far consumers are behind. The list is read-only.
 func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 	q := &event.Query{Selection: event.Selection{Kind: event.ListClients}}
-	if err := db.ask(ctx, q); err != nil {
+	if err := db.survey(ctx, q); err != nil {
 		return nil, err
 	}
 	return q.Clients, nil
+}
+
+// surveysMax is how many of those two queries may be unanswered.
+const surveysMax = 8
+
+// survey asks one of them. It keeps its turn after ctx has ended, until it is answered: otherwise probes would fill the
+// mailbox of a replica whose disk hangs (rule S21).
+func (db *DB) survey(ctx context.Context, q *event.Query) error {
+	select {
+	case db.surveys <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	answered := make(chan error, 1)
+	go func() {
+		answered <- db.ask(context.Background(), q)
+		<-db.surveys
+	}()
+	select {
+	case err := <-answered:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // handOverMax is how long a node waits for others to lead. That takes milliseconds, unless they stop as well.

@@ -11,8 +11,8 @@ import (
 )
 
 // The reporter decides whom its node serves. A node with users goes by them alone, so that a password can be revoked
-// without a majority. A node without any must not be a way around the passwords of the others. It goes by the first
-// word of each since it started: those that get users later don't stop it, so users can be introduced node by node.
+// without a majority. A node without any must not be a way around the passwords of the others. That is judged at its
+// start: nodes that get users later don't stop it, so users can be introduced node by node.
 
 // errNobodyHeard is for clients of a node without users that could serve no events anyway.
 var errNobodyHeard = fmt.Errorf("%w: no leader is known, since this node has not heard of any other one since it "+
@@ -48,17 +48,18 @@ func (r *reporter) setPolicy(env *actor.Env, p access.Policy) {
 // heardOfUsers decides anew after a report.
 func (r *reporter) heardOfUsers(env *actor.Env, from uint64, first bool) {
 	p := r.node.Policy()
+	undecided := p.Undecided || p.Unavailable != nil
 	switch {
 	case p.Users != access.Everybody:
 	case p.Denied != nil:
 		if !slices.ContainsFunc(r.others, func(h heard) bool { return h.report.Users != "" }) {
 			r.setPolicy(env, access.Policy{Users: p.Users})
 		}
-	case first && r.others[from].report.Users != "":
+	case (undecided || first && env.Now-r.started < silentMax) && r.others[from].report.Users != "":
 		r.setPolicy(env, access.Policy{Users: p.Users, Denied: commands.Errorf(commands.Denied,
 			"this node has no users, but node %d of its cluster has: start it with the same file as auth.users (--users)",
 			from)})
-	case p.Undecided || p.Unavailable != nil:
+	case undecided:
 		r.setPolicy(env, access.Policy{Users: p.Users})
 	}
 }

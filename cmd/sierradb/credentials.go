@@ -33,6 +33,8 @@ type credentials struct {
 // reloadEvery is how often the files are read. Users count when they were read twice, which is within a second.
 const reloadEvery = 500 * time.Millisecond
 
+const noPasswordWarning = "the user default has no password: whoever reaches the address has its rights"
+
 // loadCredentials reads the files for the first time, when there is nothing to fall back on.
 func loadCredentials(c *Config, log *slog.Logger) (*credentials, error) {
 	k := &credentials{c: c, log: log}
@@ -89,6 +91,9 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 	if digest := users.Digest(); digest != k.users.Digest() && digest == k.seen {
 		setUsers(users)
 		k.log.Info("the users have changed", "digest", digest, "users", strings.Join(users.Changed(k.users), ","))
+		if users.Anonymous().User != nil && k.users.Anonymous().User == nil {
+			k.log.Warn(noPasswordWarning)
+		}
 		k.users = users
 	}
 	k.seen = users.Digest()

@@ -43,6 +43,11 @@ func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metri
 func (p *port) Open(opened database) {
 	db := opened.(*node.DB)
 	p.pages.Open(db)
+	// Opening may have taken long, and a password that went meanwhile must not work. There is no session yet that a half
+	// written file could end, so the second reading need not wait.
+	p.credentials.reload(time.Now(), db.SetUsers)
+	p.credentials.reload(time.Now(), db.SetUsers)
+	db.Clients(context.Background()) // is answered after the users were taken
 	p.web.Open(db)
 	p.clients.Open(db)
 	go func() {

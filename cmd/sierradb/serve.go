@@ -271,7 +271,7 @@ func (s *serverRun) warnIfOpen(users *access.Users) {
 	case users == nil:
 		s.log.Warn("there is no authentication: whoever reaches the address may read and write", address)
 	case users.Anonymous().User != nil:
-		s.log.Warn("the user default has no password: whoever reaches the address has its rights", address)
+		s.log.Warn(noPasswordWarning, address)
 	case s.c.TLS.Cert == "":
 		s.log.Warn("there is no TLS: passwords and events can be overheard (see --tls-cert)", address)
 	}

@@ -62,8 +62,8 @@ func Parse(text string) (*Users, error) {
 	return users, nil
 }
 
-// validName reports whether a user may be called so. Names stand in URLs, logs and labels without quotes.
-func validName(name string) bool {
+// ValidName reports whether a user may be called so. Names stand in URLs, logs and labels without quotes.
+func ValidName(name string) bool {
 	return name != "" && len(name) <= nameMax && !strings.ContainsFunc(name, func(c rune) bool {
 		return !unicode.IsLetter(c) && !unicode.IsDigit(c) && !strings.ContainsRune("-_.@", c)
 	})
@@ -114,7 +114,7 @@ const expectedHash = "expected # and 64 hexadecimal digits, the hash that `sierr
 func (l *line) user() (*User, error) {
 	begin := l.at
 	u := &User{Name: l.word("")}
-	if !validName(u.Name) {
+	if !ValidName(u.Name) {
 		return nil, l.mistake(begin, "expected a name of up to 64 letters, digits and - _ . @")
 	}
 	var rights []string

@@ -1,6 +1,10 @@
 package event
 
-import "sierradb/core/actor"
+import (
+	"slices"
+
+	"sierradb/core/actor"
+)
 
 // The kinds of event between sessions and the [Reporter].
 const (
@@ -17,8 +21,9 @@ var Reporter = actor.ID{Role: actor.Reporter}
 // Client describes a connection.
 type Client struct {
 	ID                  uint32
-	Address             string // "" if it has none
-	User                string // "" until it has logged in
+	Address             string   // "" if it has none
+	User                string   // "" until it has logged in
+	EarlierUsers        []string // whose requests or subscriptions it may still have
 	Name                string
 	LibName, LibVersion string
 	Proto               int
@@ -55,7 +60,7 @@ type ClientFilter struct {
 // Matches reports whether the filter selects a client.
 func (f *ClientFilter) Matches(c *Client) bool {
 	return c.ID != f.NotID && (f.ID == 0 || f.ID == c.ID) && (f.Address == "" || f.Address == c.Address) &&
-		(f.User == "" || f.User == c.User)
+		(f.User == "" || f.User == c.User || slices.Contains(c.EarlierUsers, f.User))
 }
 
 // Served is the fact that a command was answered. It is valid during Observe only.

@@ -137,6 +137,13 @@ func (h *HTTPConn) Refusal() error {
 	return h.c.s.screen(h.c, db)
 }
 
+// Welcome says that the client may ask what it has asked. Others lose their places first.
+func (h *HTTPConn) Welcome() {
+	h.c.s.mu.Lock()
+	defer h.c.s.mu.Unlock()
+	h.c.s.advance(h.c, welcomed)
+}
+
 // Close implements [net.Conn].
 func (h *HTTPConn) Close() error {
 	defer h.c.s.end(h.c)

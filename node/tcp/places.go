@@ -19,6 +19,7 @@ type stage uint8
 const (
 	unknown   stage = iota // its first bytes have not come yet
 	browsing               // it speaks HTTP
+	welcomed               // it speaks HTTP, and has made a request that was allowed
 	anonymous              // it has a session, which waits for a login
 	loggedIn               // it has a session, and has logged in or needs not
 	stages
@@ -49,8 +50,8 @@ func (s *Server) begin(nc net.Conn) {
 		nc.Close()
 		return
 	}
-	if len(s.conns) >= s.o.MaxConnections+spareMax {
-		s.evict(unknown, browsing, anonymous)
+	if len(s.conns) >= s.o.MaxConnections+spareMax && !s.evict(unknown, browsing, anonymous) {
+		s.evict(welcomed)
 	}
 	c := &conn{s: s, raw: nc, nc: nc}
 	c.room.L = &c.mu
@@ -71,7 +72,7 @@ func (s *Server) evict(of ...stage) bool {
 				s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
 				refuse(c.raw)
 			} else {
-				s.warn("connection without a login closed, to make room for another one", c.raw)
+				s.warn("a connection of HTTP, or without a login, is closed to make room", c.raw)
 			}
 			c.Abort()
 			return true
@@ -121,8 +122,8 @@ func (s *Server) end(c *conn) {
 func (s *Server) browse(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.count[browsing] >= browsingMax {
-		s.evict(browsing)
+	if s.count[browsing]+s.count[welcomed] >= browsingMax && !s.evict(browsing) {
+		s.evict(welcomed)
 	}
 	return s.advance(c, browsing)
 }
@@ -177,7 +178,7 @@ func (s *Server) expire(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch db := s.db.Load(); {
-	case c.guest == nil || c.stage == browsing:
+	case c.guest == nil || c.stage == browsing || c.stage == welcomed:
 	case db == nil || !needsLogin(db):
 		c.timer.Reset(s.o.LoginTimeout)
 	case c.stage == anonymous:

@@ -123,6 +123,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 			w.Header().Set("WWW-Authenticate", challenge)
 			http.Error(w, "expected the name and the password of a user", http.StatusUnauthorized)
 		default:
+			connOf(r).Welcome()
 			next.ServeHTTP(w, r)
 		}
 	})

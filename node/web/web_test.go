@@ -109,6 +109,25 @@ func TestGuard(t *testing.T) {
 	s.get(200, "/", foreign, as("app:pw"))
 }
 
+func TestGuard_HalfRequestsPushOutNoUser(t *testing.T) {
+	s := newSite(t, "app #\n")
+	request := "GET / HTTP/1.1\r\nHost: db\r\n" + as("app:pw") + "\r\n\r\n"
+	user := s.send(request + request)
+	wantPage := func() {
+		t.Helper()
+		r, err := http.ReadResponse(user, nil)
+		if err != nil || r.StatusCode != http.StatusOK {
+			t.Fatalf("%v, %v", r, err)
+		}
+		r.Body.Close()
+	}
+	wantPage()
+	for range 300 {
+		s.send("GET /")
+	}
+	wantPage()
+}
+
 func TestMetrics(t *testing.T) {
 	s := newSite(t, "app # read=* write=a\n")
 	r := s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nEAPPEND a 3\r\nEAPPEND b 1\r\nNOSUCH\r\n" +

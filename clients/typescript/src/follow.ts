@@ -23,7 +23,7 @@ export async function* behind<E extends Events>(ask: Ask, position = '', { strea
   } else if (stream && Number(at) > 0) {
     at = yield* behindVersion<E>(ask, stream, Number(at));
   } else if (stream && at === '0') {
-    at = await beginning(ask, await positionAt(ask, read, LATEST));
+    at = await positionAt(ask, ['EPREAD', stream.includes(',') ? '*' : `{${stream}},{${stream}}`], '0');
   }
   for (let more = true; more || !untilEnd; ) {
     const reply: Page = await ask(...read, 'FROM', at, 'COUNT', page, ...(untilEnd ? [] : ['BLOCK', 2000]));
@@ -34,15 +34,6 @@ export async function* behind<E extends Events>(ask: Ask, position = '', { strea
 }
 
 const positionAt = async (ask: Ask, read: Word[], from: string): Promise<string> => (await ask<Page>(...read, 'FROM', from, 'COUNT', 0)).position.toString();
-
-/**
- * The position before all events, made from any other one, since only who may read all streams can ask for it. It has the same
- * version and store in five bytes, and then a zero for the selection, the turn and each bucket.
- */
-async function beginning(ask: Ask, other: string): Promise<string> {
-  const buckets = Number(/^buckets:(\d+)/m.exec(String(await ask<Buffer | string>('INFO', 'keyspace')))?.[1]);
-  return Buffer.concat([Buffer.from(other, 'base64url').subarray(0, 5), Buffer.alloc(2 + buckets)]).toString('base64url');
-}
 
 /**
  * The events of a stream from a version on, which is what programs have stored that began without positions. The last event has

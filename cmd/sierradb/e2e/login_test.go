@@ -153,7 +153,6 @@ func TestLogin_RedisCLI(t *testing.T) {
 	cli := redisCLI(t)
 	s, urls := loginURLs(t)
 	for i, url := range urls {
-		url = strings.Replace(url, "//:", "//", 1) // with the colon, redis-cli sends an empty name
 		want := func(text string, words ...string) {
 			t.Helper()
 			got := outputOf(t, s, append([]string{cli, "--no-raw", "--cacert", s.ca, "-u", url}, words...)...)

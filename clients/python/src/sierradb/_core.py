@@ -5,7 +5,6 @@ reply; what is meant for the caller it yields as `Give`. A client only drives it
 not, so that both clients are the same.
 """
 
-import base64
 import logging
 import math
 import re
@@ -256,20 +255,15 @@ def _since(ask: Callable[[list[Any]], Asked], stream: str, at: int) -> Asked:
     if at > end:
         raise SierraError(f"WRONGPOS stream {stream!r} ends before version {at}: the store is another, or an older one")
     if at == 0 < end:  # all of them, with a position each
-        return (yield from _beginning(ask, place))
+        first = (yield from ask(["ESCAN", stream, 0, 0]))[b"events"][0]
+        home = f"{first[b'partition_id']}-{first[b'partition_id']}"
+        return (yield from ask(["EPREAD", home, "FROM", 0, "COUNT", 0]))[b"position"]
     while at < end:
         page = yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE])
         for e in page[b"events"]:
             at = e[b"stream_version"] + 1
             yield Give(event(e, str(at) if at < end else place.decode(), at < end))
     return place
-
-
-def _beginning(ask: Callable[[list[Any]], Asked], other: bytes) -> Asked:
-    """The position before all events, made from any other one, since only who may read all streams can ask for it. It
-    has the same version and store in five bytes, and then a zero for the selection, the turn and each bucket."""
-    buckets = (yield from ask(["INFO", "keyspace"]))["buckets"]
-    return base64.urlsafe_b64encode(base64.urlsafe_b64decode(other[:8])[:5] + bytes(2 + buckets)).rstrip(b"=")
 
 
 def _with_more(page: dict[bytes, Any]) -> list[tuple[dict[bytes, Any], bool]]:
