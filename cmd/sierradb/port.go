@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"sierradb/core/access"
 	"sierradb/node"
 	"sierradb/node/console"
 	"sierradb/node/tcp"
@@ -20,6 +21,7 @@ import (
 
 // port is all that answers on the address for clients.
 type port struct {
+	db      *node.DB // is set before any page is asked for
 	clients *tcp.Server
 	web     *web.Server
 	pages   *tcp.Server // has the sessions through which the pages read
@@ -34,7 +36,8 @@ func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metri
 	local := tcp.NewLocal()
 	p.pages = tcp.Listen(local, tcp.Options{Logger: o.Logger})
 	o.HTTP = tcp.NewLocal()
-	p.web = web.Serve(o.HTTP, metrics, console.New(local.Dial), o.Logger)
+	p.web = web.Serve(o.HTTP, metrics, console.New(local.Dial, func() *access.Users { return p.db.Policy().Users }),
+		o.Logger)
 	p.clients = tcp.Listen(ln, o)
 	return p
 }
@@ -42,12 +45,13 @@ func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metri
 // Open serves a database.
 func (p *port) Open(opened database) {
 	db := opened.(*node.DB)
-	p.pages.Open(db)
+	p.db = db
 	// Opening may have taken long, and a password that went meanwhile must not work. There is no session yet that a half
 	// written file could end, so the second reading need not wait.
 	p.credentials.reload(time.Now(), db.SetUsers)
 	p.credentials.reload(time.Now(), db.SetUsers)
 	db.Clients(context.Background()) // is answered after the users were taken
+	p.pages.Open(db)
 	p.web.Open(db)
 	p.clients.Open(db)
 	go func() {

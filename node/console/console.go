@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/core/access"
 )
 
 //go:embed static templates
@@ -39,27 +40,29 @@ type page interface {
 // An endpoint answers the requests for one kind of page.
 type endpoint struct {
 	dial  Dial
+	users func() *access.Users
 	name  string // of its template
 	parse func(*query) page
 	turns chan struct{}
 	lives chan struct{} // the places of live pages; nil: this one never changes
 }
 
-// New returns the handler of all pages. Headers that restrict the browser are left to its caller.
-func New(dial Dial) http.Handler {
+// New returns the handler of all pages. users returns those that the node has now. Headers that restrict the browser
+// are left to its caller.
+func New(dial Dial, users func() *access.Users) http.Handler {
 	turns, lives := make(chan struct{}, turnsMax), make(chan struct{}, livesMax)
 	mux := http.NewServeMux()
-	mux.Handle("GET /{$}", &endpoint{dial, "streams", parseStreams, turns, lives})
-	mux.Handle("GET /stream", &endpoint{dial, "stream", parseStream, turns, lives})
-	mux.Handle("GET /latest", &endpoint{dial, "latest", parseLatest, turns, lives})
-	mux.Handle("GET /event", &endpoint{dial, "event", parseEvent, turns, nil})
-	mux.Handle("GET /related", &endpoint{dial, "related", parseRelated, turns, nil})
+	mux.Handle("GET /{$}", &endpoint{dial, users, "streams", parseStreams, turns, lives})
+	mux.Handle("GET /stream", &endpoint{dial, users, "stream", parseStream, turns, lives})
+	mux.Handle("GET /latest", &endpoint{dial, users, "latest", parseLatest, turns, lives})
+	mux.Handle("GET /event", &endpoint{dial, users, "event", parseEvent, turns, nil})
+	mux.Handle("GET /related", &endpoint{dial, users, "related", parseRelated, turns, nil})
 	// The cluster has turns of its own, since it is wanted most while reads wait for a leader.
-	mux.Handle("GET /cluster", &endpoint{dial, "cluster", parseCluster, make(chan struct{}, turnsMax), lives})
+	mux.Handle("GET /cluster", &endpoint{dial, users, "cluster", parseCluster, make(chan struct{}, turnsMax), lives})
 	mux.Handle("GET /static/{file}", http.FileServerFS(files))
 	mux.HandleFunc("GET /login", func(w http.ResponseWriter, r *http.Request) {
 		if userOf(r) == "" {
-			fail(w, r, &failure{http.StatusUnauthorized, "Expected the name and the password of a user."})
+			fail(w, r, errNoLogin)
 			return
 		}
 		http.Redirect(w, r, "/", http.StatusSeeOther)
@@ -83,7 +86,7 @@ func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 		return q.err
 	}
 	_, password, _ := r.BasicAuth()
-	v := &visit{options: client.Options{
+	v := &visit{users: e.users, options: client.Options{
 		Addr: "local:0", Dial: e.dial, Name: "sierradb-pages", User: userOf(r), Password: password,
 		Connections: 1, Retry: client.Retry{For: time.Second},
 	}}
@@ -121,7 +124,7 @@ func (e *endpoint) render(ctx context.Context, v *visit, f frame, part string) (
 // userOf returns who has logged in, or "".
 func userOf(r *http.Request) string {
 	if name, _, given := r.BasicAuth(); given {
-		return cmp.Or(name, "default")
+		return cmp.Or(name, access.DefaultName)
 	}
 	return ""
 }
@@ -141,6 +144,8 @@ type failure struct {
 func (f *failure) Error() string                      { return f.Text }
 func (f *failure) Title() string                      { return http.StatusText(f.Status) }
 func (f *failure) load(context.Context, *visit) error { return nil }
+
+var errNoLogin = &failure{http.StatusUnauthorized, "Expected the name and the password of a user."}
 
 var statusOfCode = map[string]int{
 	"NOAUTH": http.StatusUnauthorized, "WRONGPASS": http.StatusUnauthorized,

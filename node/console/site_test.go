@@ -52,7 +52,8 @@ func newSite(t *testing.T, users string) site {
 	db, err := node.OpenMemory(node.Options{SegmentSize: 32 << 20, Users: usersWith(t, users)})
 	check(t, err)
 	ln := tcp.NewLocal()
-	server, web := tcp.Serve(db, ln, tcp.Options{}), httptest.NewServer(New(ln.Dial))
+	pages := New(ln.Dial, func() *access.Users { return db.Policy().Users })
+	server, web := tcp.Serve(db, ln, tcp.Options{}), httptest.NewServer(pages)
 	c, err := client.New(client.Options{Addr: "local:0", Dial: ln.Dial, User: "admin", Password: "secret"})
 	check(t, err)
 	t.Cleanup(func() {

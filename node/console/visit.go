@@ -8,7 +8,6 @@ import (
 	"iter"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 // A visit is the connection of one request, with what its user may read and how much it has read in this turn.
 type visit struct {
 	options  client.Options
+	users    func() *access.Users
 	db       *client.Client // nil while it is not connected
 	readable access.Streams // nil until rights has asked
 
@@ -63,36 +63,23 @@ func (v *visit) spent() bool {
 	return v.events >= turnEvents || v.size >= turnSize || time.Since(v.began) >= turnTime
 }
 
-var (
-	patternText = regexp.MustCompile(`("(?:[^"\\]|\\.)*"|[^,*]+)(\*?)`)
-	keyText     = regexp.MustCompile(`stream "(?:[^"\\]|\\.)*" lives under partition key ([-0-9a-f]{36})`)
-)
+var keyText = regexp.MustCompile(`stream "(?:[^"\\]|\\.)*" lives under partition key ([-0-9a-f]{36})`)
 
-// rights returns the streams that the user may read. The node names them when it refuses what needs all. They only
-// tell the pages what to ask for: the node checks each request.
-func (v *visit) rights(ctx context.Context) (access.Streams, error) {
-	if v.readable != nil {
+// rights returns the streams that the user may read. They only tell the pages what to ask for: the node checks each
+// request.
+func (v *visit) rights() (access.Streams, error) {
+	if v.readable != nil { // so a live page ends when it loses one, and does not just show less
 		return v.readable, nil
 	}
-	_, _, err := v.db.PartitionSequence(ctx, client.PartitionID(0))
-	if err == nil || errors.Is(err, client.ErrRead) {
-		v.readable = access.Streams{access.AllStreams}
-		return v.readable, nil
-	}
-	if codeOf(err) != "NOPERM" {
-		return nil, err
-	}
-	_, list, named := strings.Cut(err.Error(), " has read=")
-	if !named {
+	switch u := v.users().Login(cmp.Or(v.options.User, access.DefaultName), v.options.Password).User; {
+	case u == nil:
+		return nil, errNoLogin
+	case len(u.Read) == 0:
 		return nil, &client.Error{Code: "NOPERM", Text: "this user may read no stream, but may look at the cluster"}
+	default:
+		v.readable = u.Read
+		return u.Read, nil
 	}
-	for _, m := range patternText.FindAllStringSubmatch(list, -1) {
-		if text, err := strconv.Unquote(m[1]); err == nil && m[1][0] == '"' {
-			m[1] = text
-		}
-		v.readable = append(v.readable, access.Pattern{Text: m[1], Prefix: m[2] != ""})
-	}
-	return v.readable, nil
 }
 
 // limits returns the rights that were asked for, unless they are for everything.
@@ -131,7 +118,7 @@ func (v *visit) find(ctx context.Context, s stream) (source, error) {
 
 // streams returns, in order, the first n streams behind after that begin with prefix and that the user may read.
 func (v *visit) streams(ctx context.Context, prefix string, after stream, n int) ([]source, error) {
-	patterns, err := v.rights(ctx)
+	patterns, err := v.rights()
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +181,7 @@ func field(v client.Value, name string) client.Value {
 // partitions if those are all events, and otherwise streams.
 func (v *visit) sources(ctx context.Context, prefix string, from source) iter.Seq2[source, error] {
 	return func(yield func(source, error) bool) {
-		if _, err := v.rights(ctx); err != nil {
+		if _, err := v.rights(); err != nil {
 			yield(source{}, err)
 			return
 		}
