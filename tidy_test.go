@@ -69,6 +69,7 @@ var dependencies = []dependency{
 	{path: "github.com/pelletier/go-toml/v2", folders: []string{"cmd/sierradb"}},
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb"}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
+	{path: "golang.org/x/sync", folders: []string{"node"}},
 	{path: "golang.org/x/sys", folders: []string{"vfs"}},
 	{path: "pgregory.net/rapid", folders: []string{"sim/...", "core/machinetest", "vfs/vfstest"}, tests: true},
 	{path: "github.com/anishathalye/porcupine", folders: []string{"sim/..."}, tests: true},

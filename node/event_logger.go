@@ -40,6 +40,10 @@ type damagedPlace struct {
 // more.
 const damagedMax = 1 << 12
 
+// headroom is what the limit of the Go runtime leaves free: that counts neither the program's own file, nor the large
+// events that are allocated while it collects.
+const headroom = 64 << 20
+
 // damageEvery is how long nothing is logged of other damaged places in the same file: of a large hole, each read finds
 // another part.
 const damageEvery = 10 * time.Second
@@ -108,7 +112,7 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.MemoryShort:
 		j.memoryShort(f)
 	case *event.MemoryNeeded:
-		debug.SetMemoryLimit(f.Bytes + ballastSize)
+		debug.SetMemoryLimit(f.Bytes + ballastSize - min(headroom, f.Bytes/5))
 	case *event.Unreadable:
 		j.unreadable(f)
 	}

@@ -1,7 +1,10 @@
 package node
 
 import (
+	"context"
 	"runtime"
+
+	"golang.org/x/sync/semaphore"
 
 	"sierradb/core/actor"
 	"sierradb/node/feed"
@@ -32,4 +35,30 @@ func (pageTurns) needed(events []actor.Event) bool {
 		}
 	}
 	return false
+}
+
+// largeFramesMax is how many bytes of large frames all sessions read at the same time. A session knows only from the
+// frame how much it has to borrow for its reply, so the memory budget can't bound that.
+const largeFramesMax = 24 << 20
+
+// frameTurn is a session's share of largeFramesMax, which it has until its batch ends.
+type frameTurn struct {
+	all  *semaphore.Weighted
+	held int64
+}
+
+// take waits for room for the next frame, which replaces the one before it.
+func (t *frameTurn) take(size int64) {
+	if size = min(size, largeFramesMax); size > t.held {
+		t.end()
+		t.all.Acquire(context.Background(), size)
+		t.held = size
+	}
+}
+
+func (t *frameTurn) end() {
+	if t.held > 0 {
+		t.all.Release(t.held)
+		t.held = 0
+	}
 }

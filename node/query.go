@@ -146,6 +146,7 @@ func (q *activeQuery) fail(err error) {
 // page ends before the last of them.
 func (r *router) read(env *actor.Env, q *activeQuery, positions []segment.Position) (full bool) {
 	r.cursor.Plan(positions)
+	defer r.cursor.Plan(nil) // a large frame is not kept while the next piece is located
 	var ev event.Event
 	for i, pos := range positions {
 		err := r.cursor.Event(pos, &ev)

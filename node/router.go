@@ -42,7 +42,8 @@ func (r *router) Bucket(p event.PartitionID) event.BucketID {
 
 // Idle frees what is kept for reuse.
 func (r *router) Idle() {
-	r.cursor, r.spareQueries, r.fromLog, r.reached = segment.Cursor{}, nil, nil, reached{}
+	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge}
+	r.spareQueries, r.fromLog, r.reached = nil, nil, reached{}
 }
 
 // Info tells what HELLO and INFO show.
@@ -95,6 +96,7 @@ func notServed(b event.BucketID, err error) error {
 
 // Query starts a query.
 func (r *router) Query(env *actor.Env, q *event.Query) {
+	r.cursor.BeforeLarge = env.BeforeLarge
 	switch q.Kind {
 	case event.Subscribe:
 		r.subscribe(env, q)

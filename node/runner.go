@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/vfs"
@@ -54,8 +56,9 @@ type Runner struct {
 	meter   Meter // set before the first actor is added; may be nil
 	buffers buffers
 	pages   pageTurns
-	network Network // set before the first actor that sends is added; nil: there are no other nodes
-	peers   peers   // the same, if it knows what the other nodes speak
+	frames  *semaphore.Weighted // see frameTurn
+	network Network             // set before the first actor that sends is added; nil: there are no other nodes
+	peers   peers               // the same, if it knows what the other nodes speak
 
 	mu      sync.RWMutex // guards the fields below
 	rand    *actor.Rand
@@ -83,6 +86,7 @@ type worker struct {
 	// Whoever runs the actor owns these.
 	sent      int         // bytes written to conn that the session does not know of yet
 	sentEvent actor.Event // tells it
+	frame     frameTurn
 }
 
 // NewRunner returns a runner whose barriers sync files of fs. Its actors draw their
@@ -91,7 +95,7 @@ type worker struct {
 func NewRunner(fs vfs.FS, seed *actor.Rand, hooks actor.Hooks, fatal func(reason string)) *Runner {
 	return &Runner{
 		fs: fs, started: time.Now(), fatal: fatal, hooks: hooks, pages: newPageTurns(), rand: seed,
-		workers: make(map[actor.ID]*worker),
+		frames: semaphore.NewWeighted(largeFramesMax), workers: make(map[actor.ID]*worker),
 	}
 }
 
@@ -105,6 +109,7 @@ func (r *Runner) add(id actor.ID, a actor.Actor, conn Conn) {
 	w := &worker{runner: r, actor: a, conn: conn, wake: make(chan struct{}, 1)}
 	w.idle.L = &w.mu
 	w.env = actor.Env{Self: id, Buffers: &r.buffers, Rand: r.rand.Fork(uint64(id.Role)<<32 | uint64(id.N)), Hooks: r.hooks}
+	w.frame.all, w.env.BeforeLarge = r.frames, w.frame.take
 	r.workers[id] = w
 	w.post(actor.Event{Kind: actor.Start})
 	r.running.Add(1)
@@ -276,6 +281,7 @@ func (w *worker) drain() bool {
 // runBatch steps the actor through some events, flushes it and carries out what it wants.
 func (w *worker) runBatch(events []actor.Event) {
 	w.step(events)
+	w.frame.end()
 	w.carryOut(&w.env.Out)
 }
 

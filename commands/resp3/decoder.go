@@ -23,7 +23,8 @@ func (d *Decoder) Feed(p []byte) {
 	}
 	if n := len(d.b) + len(p); n > cap(d.b) {
 		if d.shared || n > cap(d.memory) {
-			d.memory, d.shared = slices.Grow(d.b[:len(d.b):len(d.b)], len(p)), false // it has a copy
+			// In smaller steps than doubling, a large reply would leave four times its size as garbage.
+			d.memory, d.shared = slices.Grow(d.b[:len(d.b):len(d.b)], max(len(p), len(d.b)+1)), false // it has a copy
 		}
 		d.b = append(d.memory[:0], d.b...)
 	}

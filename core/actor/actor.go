@@ -119,6 +119,9 @@ type Env struct {
 	Peers Versions // what the nodes of the cluster speak; nil: the node is alone. Nobody modifies it
 
 	Buffers Buffers // memory for large output; nil: the heap
+	// BeforeLarge is told before the actor reads so many bytes of a file that it won't keep beyond this batch. Like the
+	// read itself, it may take a while. It may be nil.
+	BeforeLarge func(size int64)
 }
 
 // Buffers lends memory for output. Memory that was put into Effects.Output is taken back by

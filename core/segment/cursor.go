@@ -15,6 +15,9 @@ const gapMax = 8 << 10
 // transaction cost one checksum. The zero Cursor is ready to use. Reuse a Cursor for many
 // scans, since it keeps its buffers. It is not safe for concurrent use.
 type Cursor struct {
+	// BeforeLarge, if it is set, is called before a frame of more than Lookahead bytes is read into memory.
+	BeforeLarge func(size int64)
+
 	plan []Position
 	next int // index in plan of the next position
 
@@ -154,6 +157,9 @@ func (c *Cursor) fetch(pos Position) ([]byte, error) {
 	}
 	if size <= int64(len(b)) {
 		return b, nil
+	}
+	if size > Lookahead && c.BeforeLarge != nil {
+		c.BeforeLarge(size)
 	}
 	c.bufStart = pos.Offset
 	c.buf, n, err = c.reader.readMore(c.buf, pos.Offset, size)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -71,6 +72,26 @@ func TestMemory_HalfCommands(t *testing.T) {
 	if !strings.Contains(s.log.String(), "clients wait for memory") {
 		t.Error("the log does not say that clients wait for memory")
 	}
+}
+
+// TestMemory_LargeEvent lets 300 clients ask for an event of 16 MB at the same time, and read nothing.
+func TestMemory_LargeEvent(t *testing.T) {
+	s := startLimited(t)
+	c := dial(t, s.addr)
+	c.must(t, "EAPPEND", "big", "Filled", "PAYLOAD", strings.Repeat("p", 16e6))
+	deaf := make([]*conn, 300)
+	for i := range deaf {
+		deaf[i] = dial(t, s.addr)
+		deaf[i].Add("ESCAN", "big", "0", "0")
+	}
+	for _, d := range deaf {
+		if err := d.Flush(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	many := regexp.MustCompile(`clients_waiting_for_memory:\d{2}`)
+	eventually(t, "clients wait for memory", func() bool { return many.MatchString(c.must(t, "INFO", "memory").Text()) })
+	checkMemory(t, s, "VmHWM", residentMax)
 }
 
 // TestMemory_DeafReaders lets 100 clients ask for pages of 8 MiB and read nothing, while another one
