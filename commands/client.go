@@ -11,7 +11,8 @@ import (
 var Client = Module{
 	Spec: Spec{
 		Name: "CLIENT",
-		Usage: "ID | INFO | LIST | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] | GETNAME | " +
+		Usage: "ID | INFO | LIST | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] " +
+			"[SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
 			"| NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
 		Summary:   "Name the connection, or list and close connections.",
@@ -27,7 +28,7 @@ var Client = Module{
 			"LIST has a line for each connection to this node, with id, addr, name, age and idle in seconds, " +
 				"sub (its subscriptions) and user. A consumer also has lag: the events that its subscriptions have " +
 				"not delivered, or that it has not acknowledged although it uses WINDOW or EACK, " +
-				"and those behind the position of its last EREAD or EPREAD.",
+				"and those behind the position of its last EREAD or EPREAD. Reads from a version or sequence have none.",
 			"KILL closes the connections to this node that match all that is given, but never its own. " +
 				"Their appends in flight may still be stored.",
 			"NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not " +

@@ -10,7 +10,7 @@ import (
 
 // The subcommands of CLIENT that concern other connections: LIST and KILL.
 
-var killOptions = Keywords{"ID", "ADDR", "USER"}
+var killOptions = Keywords{"ID", "ADDR", "USER", "SKIPME"}
 
 // parseKill reads which connections to close. An empty value would select all of them, so it is refused.
 func (c *client) parseKill(a *Args) {
@@ -35,7 +35,12 @@ func (c *client) parseKill(a *Args) {
 			c.kill.Address = word("address")
 		case "USER":
 			c.kill.User = word("username")
+		case "SKIPME":
+			a.Choice("answer", Keywords{"YES"})
 		}
+	}
+	if a.err == nil && !a.More() && c.kill == (event.ClientFilter{}) {
+		a.badUsage("missing ID, ADDR or USER")
 	}
 }
 

@@ -39,6 +39,9 @@ func (s *Session) logIn(name, password string) *Error {
 		refused.User = strings.Clone(name)
 	}
 	s.env.Hooks.Observe(refused)
+	if users == access.Everybody {
+		return Errorf(WrongPass, "invalid username-password pair or user is disabled. This node has no users")
+	}
 	return Errorf(WrongPass, "invalid username-password pair or user is disabled.")
 }
 

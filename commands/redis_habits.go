@@ -22,6 +22,7 @@ var redisHabits = []struct{ names, instead string }{
 	{" SAVE BGSAVE LASTSAVE ", "'sierradb backup' copies a running database"},
 	{" CONFIG ", "settings are in the server's configuration file and flags"},
 	{" MONITOR SLOWLOG ", "INFO and the server's log say how it is doing"},
+	{" ACL ", "users are in the file auth.users, and CLIENT INFO says who you are"},
 	{" SHUTDOWN ", "SIGTERM stops the server"},
 	{" EVAL EVALSHA FCALL SCRIPT FUNCTION ",
 		"there are no scripts; EXPECTED_VERSION makes an append depend on what was read"},

@@ -302,11 +302,11 @@ func (r *reporter) plausible(b *event.BucketState) bool {
 	})
 }
 
-func (h *heard) reason() string {
+func (h *heard) reason(now actor.Instant) string {
 	switch {
 	case h.why != nil:
 		return h.why.Error()
-	case h.silent:
+	case h.silent && h.condition(now) != event.Up: // its report may come before the news of the connection
 		return "it takes connections, but says nothing: it may not be able to reach this node"
 	}
 	return ""
@@ -333,7 +333,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 			continue
 		}
 		if n.Condition = h.condition(now); n.Condition != event.Stopped {
-			n.Reason = h.reason()
+			n.Reason = h.reason(now)
 		}
 		if n.Condition == event.Unheard {
 			n.Heard = now - r.started

@@ -72,7 +72,8 @@ func (k *credentials) reload(now time.Time, setUsers func(*access.Users)) {
 	case problems == "":
 		k.log.Info("the files of users and certificate are in order again")
 	default:
-		k.log.Error("a file can't be used; what was read before stays in use", "error", problems)
+		k.log.Error("a file can't be used; the node goes on with the users and the certificate that it has",
+			"error", problems)
 	}
 	k.problems = problems
 	k.failing.Store(problems != "")
@@ -90,7 +91,7 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 	}
 	if digest := users.Digest(); digest != k.users.Digest() && digest == k.seen {
 		setUsers(users)
-		k.log.Info("the users have changed", "digest", digest, "users", strings.Join(users.Changed(k.users), ","))
+		k.log.Info("the users have changed", "digest", digest, "changed", strings.Join(users.Changed(k.users), ","))
 		if users.Anonymous().User != nil && k.users.Anonymous().User == nil {
 			k.log.Warn(noPasswordWarning)
 		}
@@ -117,12 +118,17 @@ func (k *credentials) reloadCertificate(now time.Time) error {
 		err = fmt.Errorf("tls.cert: %s is not valid before %s", k.c.TLS.Cert, pair.Leaf.NotBefore.Format(time.RFC3339))
 	}
 	old := k.certificate.Load()
+	if old != nil && hasNames(old) && !hasNames(pair) {
+		err = fmt.Errorf("tls.cert: %s has no subjectAltName, so most clients refuse it", k.c.TLS.Cert)
+	}
 	if old == nil || err == nil && !slices.EqualFunc(old.Certificate, pair.Certificate, bytes.Equal) {
 		k.certificate.Store(pair)
 		k.log.Info("certificate for clients", "names", pair.Leaf.DNSNames, "addresses", pair.Leaf.IPAddresses, "until", until)
 	}
 	return err
 }
+
+func hasNames(c *tls.Certificate) bool { return len(c.Leaf.DNSNames)+len(c.Leaf.IPAddresses) > 0 }
 
 func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
 	cert, err := readText(certFile)
@@ -136,10 +142,13 @@ func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
 	if bytes.Count(cert, []byte("-----BEGIN ")) != bytes.Count(cert, []byte("-----END ")) {
 		return nil, fmt.Errorf("tls.cert: %s ends in the middle of a certificate", certFile)
 	}
+	if bytes.Contains(key, []byte("ENCRYPTED")) {
+		return nil, fmt.Errorf("tls.key: %s has a passphrase: `openssl pkey` writes the key without it", keyFile)
+	}
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("tls.cert and tls.key: expected a certificate in %s and its key in %s, "+
-			"as PEM without a passphrase: %w", certFile, keyFile, err)
+			"as PEM: %w", certFile, keyFile, err)
 	}
 	return &pair, nil
 }

@@ -26,7 +26,9 @@ func save(t *testing.T, name, text string) {
 func selfSigned(t *testing.T, name string, lasts time.Duration) (cert, key string) {
 	t.Helper()
 	public, private, _ := ed25519.GenerateKey(nil)
-	template := &x509.Certificate{DNSNames: []string{name}, NotBefore: time.Unix(0, 0), NotAfter: time.Now().Add(lasts)}
+	template := &x509.Certificate{
+		DNSNames: strings.Fields(name), NotBefore: time.Unix(0, 0), NotAfter: time.Now().Add(lasts),
+	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	if err != nil {
 		t.Fatal(err)
@@ -66,6 +68,9 @@ func TestCredentials_Certificate(t *testing.T) {
 	second, secondKey := selfSigned(t, "second", time.Hour)
 	f(expired, expiredKey, "expired", "expired at")
 	f(first, firstKey, "first", "in order again")
+	nameless, namelessKey := selfSigned(t, "", time.Hour)
+	f(nameless, namelessKey, "first", "no subjectAltName")
+	f(second, strings.ReplaceAll(secondKey, "PRIVATE", "ENCRYPTED PRIVATE"), "first", "has a passphrase")
 	f(second, firstKey, "first", "does not match")
 	f(second+first[:100], secondKey, "first", "ends in the middle")
 	f(expired, expiredKey, "first", "expired at")
@@ -94,7 +99,7 @@ func TestCredentials_Users(t *testing.T) {
 	f("", false, true, "users:1:1: expected at least one user")
 	f(line("a"), false, false, "in order again") // the rest is still being written
 	f(line("a")+line("c"), false, false, "")
-	f(line("a")+line("c"), true, false, "users=b,c")
+	f(line("a")+line("c"), true, false, "changed=b,c")
 	f(line("a")+line("c"), false, false, "")
 	f(line("a")+"c pw\n", false, true, "users:2:3:")
 }

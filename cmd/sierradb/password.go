@@ -29,7 +29,9 @@ const passwordMin = 20
 
 func runPassword(c *toolCall) (int, error) {
 	name := c.args[0]
-	if err := createPassword(name); err != nil && !errors.Is(err, os.ErrExist) {
+	if err := createPassword(name); errors.Is(err, os.ErrExist) {
+		fmt.Fprintf(c.stderr, "%s exists, and keeps its password: name another file to get a new one\n", name)
+	} else if err != nil {
 		return exitError, err
 	}
 	password, err := readPassword(name)

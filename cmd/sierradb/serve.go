@@ -272,8 +272,8 @@ func (s *serverRun) warnIfOpen(users *access.Users) {
 		s.log.Warn("there is no authentication: whoever reaches the address may read and write", address)
 	case users.Anonymous().User != nil:
 		s.log.Warn(noPasswordWarning, address)
-	case s.c.TLS.Cert == "":
-		s.log.Warn("there is no TLS: passwords and events can be overheard (see --tls-cert)", address)
+	case s.c.TLS.Cert == "" || s.c.TLS.Optional:
+		s.log.Warn("clients need no TLS: passwords and events can be overheard (see tls.cert, tls.optional)", address)
 	}
 }
 

@@ -40,8 +40,9 @@ func Parse(text string) (*Users, error) {
 	for text := range strings.Lines(text) {
 		text, whole := strings.CutSuffix(text, "\n")
 		l = line{number: l.number + 1, text: text}
-		if !whole {
-			return nil, l.mistake(len(text), "expected a line feed: the file may be half written")
+		if !whole && strings.TrimSpace(text) != "" {
+			return nil, l.mistake(len(text),
+				"expected a line feed: end the last line with Enter, or the file looks half written")
 		}
 		if l.skipBlanks(); l.rest() == "" || l.rest()[0] == '#' {
 			continue
@@ -187,6 +188,8 @@ func (l *line) streams() (s Streams, err error) {
 			return nil, l.mistake(end, `expected a comma or a blank: * may only end a name, and names with signs need "double quotes"`)
 		case p == Pattern{}:
 			return nil, l.mistake(begin, "expected the name of a stream, or its beginning and *, without a blank before it")
+		case l.text[begin] != '"' && strings.ContainsFunc(p.Text, func(c rune) bool { return !unicode.IsPrint(c) }):
+			return nil, l.mistake(begin, "this name has an invisible character: type it again, or put it in quotes")
 		case strings.ContainsRune(p.Text, utf8.RuneError):
 			return nil, l.mistake(begin, "expected UTF-8: save the file in that encoding")
 		}

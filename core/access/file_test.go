@@ -22,7 +22,7 @@ func mustParse(t *testing.T, text string) *Users {
 func TestParse(t *testing.T) {
 	f := func(line, want string) {
 		t.Helper()
-		u := mustParse(t, "# users\n\n"+line+"\n").Login("app", "a").User
+		u := mustParse(t, "# users\n\n"+line+"\n ").Login("app", "a").User
 		if u == nil {
 			t.Fatalf("%q: app can't log in", line)
 		}
@@ -60,6 +60,7 @@ func TestParse_Mistakes(t *testing.T) {
 	f("default read=a read=b\n", "1:16: this right is given twice")
 	f("default admin=secret\n", "1:9: expected admin=yes")
 	f("default read=a, b\n", "1:16: expected the name")
+	f("default read=a\u200b\n", "1:14: this name has an invisible")
 	f("default read=*-log\n", "1:15: expected a comma")
 	f("default read='a'\n", "1:14: expected a comma")
 	f("default read=“a”\n", "1:14: expected a comma")

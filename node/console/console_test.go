@@ -180,6 +180,7 @@ func TestData(t *testing.T) {
 	nested := func(n int) string { return strings.Repeat("[", n) + strings.Repeat("]", n) }
 	for _, c := range []struct{ payload, format, part string }{
 		{`{"n":12345678901234567890}`, "json", ">12345678901234567890<"},
+		{`"Zo\u00eb \\u00eb \u202e \u003c"`, "json", `Zoë \\u00eb \u202e \u003c`},
 		{nested(depthMax), "json", "  []\n"},
 		{nested(depthMax + 1), "text", "[[]]"},
 		{`"\"` + nested(40) + `"`, "json", "[[]]"},

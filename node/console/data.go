@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -90,7 +91,7 @@ func isText(b []byte) bool { return utf8.Valid(b) && bytes.IndexByte(b, 0) < 0 }
 // preview returns the beginning of a payload for one line.
 func preview(b []byte) string {
 	head := b[:runeStart(b, previewMax)]
-	text := strings.Join(strings.Fields(string(head)), " ")
+	text := strings.Join(strings.Fields(unescape(string(head))), " ")
 	if !isText(head) {
 		head = head[:min(len(head), previewMax/4)]
 		text = fmt.Sprintf("% x", head)
@@ -103,6 +104,21 @@ func preview(b []byte) string {
 
 // jsonToken matches the names and values in valid JSON. Only punctuation and blanks are between them.
 var jsonToken = regexp.MustCompile(`"(?:[^"\\]|\\.)*":?|[-+.\w]+`)
+
+// escapes matches a run of \u in JSON, or another escape, whose second character begins none.
+var escapes = regexp.MustCompile(`(?:\\u[[:xdigit:]]{4})+|\\.`)
+
+// unescape writes letters as themselves, since many encoders of JSON write all but ASCII as \u.
+func unescape(text string) string {
+	return escapes.ReplaceAllStringFunc(text, func(escape string) string {
+		var s string
+		stays := func(c rune) bool { return c < utf8.RuneSelf || c == utf8.RuneError || !unicode.IsPrint(c) }
+		if json.Unmarshal([]byte(`"`+escape+`"`), &s) != nil || strings.ContainsFunc(s, stays) {
+			return escape
+		}
+		return s
+	})
+}
 
 // indent returns JSON with indents and colours, unless it is beyond the limits. Numbers and the order of names stay.
 func indent(b []byte) (_ template.HTML, ok bool) {
@@ -126,7 +142,7 @@ func indent(b []byte) (_ template.HTML, ok bool) {
 		} else if token[0] == '"' {
 			class = "string"
 		}
-		return `<span class="` + class + `">` + markup(token, "") + "</span>"
+		return `<span class="` + class + `">` + markup(unescape(token), "") + "</span>"
 	})
 	return template.HTML(html), len(html) <= markupMax
 }

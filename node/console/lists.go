@@ -54,7 +54,7 @@ func (p *streamsPage) Title() string { return "Streams" }
 func (p *streamsPage) IsID() bool { return uuid.Validate(strings.TrimSpace(p.Prefix)) == nil }
 
 func (p *streamsPage) load(ctx context.Context, v *visit) (err error) {
-	p.Streams, err = v.streams(ctx, p.Prefix, p.After, rowsMax+1)
+	p.Streams, err = v.streams(ctx, strings.TrimSuffix(p.Prefix, "*"), p.After, rowsMax+1) // as rights are written
 	if p.Limits, p.Next = v.limits(), ""; len(p.Streams) > rowsMax {
 		p.Streams = p.Streams[:rowsMax]
 		last := p.Streams[rowsMax-1].Stream

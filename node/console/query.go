@@ -47,7 +47,7 @@ func (q *query) number(name string) (n uint64, given bool) {
 	text := strings.ReplaceAll(strings.TrimSpace(q.Get(name)), ",", "")
 	n, err := strconv.ParseUint(text, 10, 63)
 	if text != "" && err != nil {
-		q.expected(name, "a whole number from 0 on")
+		q.expected(name, "a whole number from 0 to 2^63-1")
 	}
 	return n, text != ""
 }

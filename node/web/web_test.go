@@ -91,6 +91,7 @@ func TestGuard(t *testing.T) {
 	s.get(200, "/metrics", foreign)
 	s.get(403, "/metrics", proxied)
 	s.get(403, "/", "Forwarded: for=192.0.2.1")
+	s.get(403, "/", "X-Real-IP: 192.0.2.1")
 	s.get(200, "/healthz", foreign, proxied)
 	s.get(400, "/healthz", "Content-Length: 100")
 
