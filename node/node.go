@@ -55,6 +55,7 @@ type Node struct {
 	info     commands.Info
 	set      *commands.Set
 	policy   access.Current
+	alone    int // buckets that had no other voter at the start
 	nextConn uint32
 	mender   mender
 	holes    []event.Hole               // that were there at the start
@@ -145,6 +146,9 @@ func (n *Node) start(id event.BucketID) error {
 	r, err := n.replica(id, b)
 	if err != nil {
 		return err
+	}
+	if r.Alone() {
+		n.alone++
 	}
 	n.add(id, r)
 	return nil

@@ -18,12 +18,12 @@ import (
 var errNobodyHeard = fmt.Errorf("%w: no leader is known, since this node has not heard of any other one since it "+
 	"started", event.ErrUnavailable)
 
-// firstPolicy is the policy of a node that starts.
+// firstPolicy is the policy of a node that starts. One that is about to grow serves before the others exist.
 func (n *Node) firstPolicy() access.Policy {
 	if n.o.Users != nil {
 		return access.Policy{Users: n.o.Users}
 	}
-	return access.Policy{Users: access.Everybody, Undecided: n.nodes() > 1}
+	return access.Policy{Users: access.Everybody, Undecided: n.nodes() > 1 && n.alone < n.o.Buckets}
 }
 
 // SetUsers replaces the users of the node. Sessions end whose password or rights are gone.

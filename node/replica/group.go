@@ -64,6 +64,9 @@ func (g *group) onlyVoter() bool {
 // Voters returns how many replicas the group of the bucket has, as far as this one knows.
 func (r *Replica) Voters() int { return len(r.group.conf.Voters) }
 
+// Alone says whether the replica serves without hearing of any other.
+func (r *Replica) Alone() bool { return r.group.alone() }
+
 // votes says whether a member votes.
 func (g *group) votes(id uint64) bool { return slices.Contains(g.conf.Voters, id) }
 

@@ -64,3 +64,14 @@ func TestRollingUpdate(t *testing.T) {
 	restart(2).awaitLog(t, "no clients are served")
 	wantError(c.nodes[2], "DENIED this node has no users")
 }
+
+// TestCluster_FirstNodeServesBeforeItGrows: there is nobody yet who could say whether the cluster has users.
+func TestCluster_FirstNodeServesBeforeItGrows(t *testing.T) {
+	alone := start(t, "")
+	tellNext(t, alone, 0)
+	alone.stop(t)
+	c := newCluster(t)
+	c.launch(t, 0, alone.dir)
+	c.nodes[0].await(t)
+	tellNext(t, c.nodes[0], 1)
+}
