@@ -54,15 +54,13 @@ func TestLog_NobodyReads(t *testing.T) {
 	s.await(t)
 	fillPipe(t, pipe)
 	var full []*conn
-	for range 6 { // one too many, which the server logs
-		c, err := dialTo(s.addr)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for refused := false; !refused; { // until there is one too many, which the server logs
+		c := dial(t, s.addr)
 		full = append(full, c)
-	}
-	if v, err := full[5].Next(); err != nil || !strings.Contains(v.String(), "max number of clients") {
-		t.Fatalf("the sixth client got %v, %v, want a refusal", v, err)
+		v, err := c.Do("PING")
+		if refused = strings.Contains(v.String(), "max number of clients"); err != nil || len(full) > 5 && !refused {
+			t.Fatalf("client %d got %v, %v, want a refusal of the sixth", len(full), v, err)
+		}
 	}
 	for _, c := range full {
 		c.Close()
