@@ -228,3 +228,19 @@ func TestCorruption_FrameOverOlderOnes(t *testing.T) {
 	d.Repair("a test")
 	d.want(true, true)
 }
+
+// TestCorruption_InsideRepairedFrame: the wrong bytes stand in a frame that a repair has put there, and are right in
+// it.
+func TestCorruption_InsideRepairedFrame(t *testing.T) {
+	d := newRestingBucket(t)
+	repaired, err := d.ReadFile(d.name)
+	if err = errors.Join(err, d.Corrupt(d.name, d.at, []byte{repaired[d.at] ^ 1})); err != nil {
+		t.Fatal(err)
+	}
+	d.flip(d.name, d.at)
+	d.NoteRepair()
+	d.Repair("a test")
+	if got, _ := d.ReadFile(d.name); !bytes.Equal(got, repaired) || !d.IsBeyondRepair(0) {
+		t.Error("the old bytes were put into the frame, or their loss is forgotten")
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sierradb/core/index"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
@@ -86,6 +87,9 @@ func (d *Disk) NoteRepair() {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
 		state := strings.HasSuffix(c.name, "raft.state")
+		if !c.repaired && c.present(d.ReadFile) && d.isInsideFrame(c) {
+			c.overwritten, c.superseded = true, true // what it has cost is missing elsewhere now
+		}
 		if c.repaired || c.overwritten || c.present(d.ReadFile) {
 			continue
 		}
@@ -101,6 +105,19 @@ func (d *Disk) NoteRepair() {
 		d.noteRepaired(c)
 	}
 	d.Review()
+}
+
+// isInsideFrame says whether a valid frame surrounds the place. A repair that moves misplaced frames may put one there
+// which has the very bytes that were wrong before, such as zeros. Bringing the old ones back would damage it.
+func (d *Disk) isInsideFrame(c *corruption) bool {
+	seed, isLog := d.seed(c.name)
+	data, _ := d.ReadFile(c.name)
+	for off := int64(segment.HeaderSize); isLog && off < c.off; off += segment.FrameAlign {
+		if f, err := segment.DecodeFrame(seed, data[off:]); err == nil && off+f.Size >= c.off+int64(len(c.written)) {
+			return true
+		}
+	}
+	return false
 }
 
 // restoreRest puts the right bytes where the wrong ones still stand. What a repair has written stays, right or not.
