@@ -28,6 +28,9 @@ const (
 	// a leader believes it.
 	declineTicks  = 3
 	declinedTicks = 10
+	// heardTicks is how lately a majority must have answered a leader that hands over. Raft counts its time without a
+	// majority anew then, so that one that is cut off would lead for longer, and take appends in vain.
+	heardTicks = 2
 	// leaderlessTicks is after how many ticks without a leader, or without space for what it sends, subscriptions end.
 	leaderlessTicks = 50
 )
@@ -44,6 +47,7 @@ type leadership struct {
 	leaving    bool   // the node is about to stop
 	story      story
 	declined   map[uint32]int // by node: up to which tick its replica is not asked to lead
+	answered   map[uint64]int // by member: the tick of its last answer to this replica as a leader
 	losses     int            // how often the replica that should lead has lost the leadership lately
 	lostAt     int            // the tick of the last time
 	lags       []lag          // of a leader
@@ -181,10 +185,29 @@ func (r *Replica) moveLeadership(env *actor.Env) {
 			best, match = id, p.Match
 		}
 	})
-	if best != 0 {
+	if best != 0 && r.hearsMajority() {
 		r.leadership.story.handing = r.handOverReason()
 		r.raft.TransferLeader(best)
 	}
+}
+
+// noteAnswer notes that a member has answered its leader.
+func (r *Replica) noteAnswer(member uint64) {
+	if r.leadership.answered == nil {
+		r.leadership.answered = make(map[uint64]int)
+	}
+	r.leadership.answered[member] = r.ticks
+}
+
+// hearsMajority says whether most voters have answered this leader within heardTicks.
+func (r *Replica) hearsMajority() bool {
+	heard := 0
+	for _, id := range r.group.conf.Voters {
+		if at, ok := r.leadership.answered[id]; id == r.group.self || ok && r.ticks-at < heardTicks {
+			heard++
+		}
+	}
+	return heard > len(r.group.conf.Voters)/2
 }
 
 // takesLeadership says whether this replica could use the leadership that it is offered. Raft ignores the offer while

@@ -124,3 +124,22 @@ func TestLeadership_OneTimer(t *testing.T) {
 		t.Errorf("%d timers for campaigns are set, expected 1", timers)
 	}
 }
+
+// TestLeadership_CutOffBeforeHandOver cuts a leader off some ticks before it would hand over to the replica that should
+// lead. Raft begins to count anew when it is asked to do that.
+func TestLeadership_CutOffBeforeHandOver(t *testing.T) {
+	for before := 1; before < electTicks; before++ {
+		c := newTestCluster(t)
+		c.elect(1)
+		for range moveTicks - before {
+			c.tick(1, 1)
+			c.settle(-1)
+		}
+		c.cut[0][1], c.cut[1][0], c.cut[1][2], c.cut[2][1] = true, true, true, true
+		c.tick(1, 2*electTicks+heardTicks)
+		if c.nodes[1].replica.isLeader {
+			t.Errorf("cut off %d ticks before it looks for a successor, it leads %d ticks later", before,
+				2*electTicks+heardTicks)
+		}
+	}
+}

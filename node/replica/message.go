@@ -78,6 +78,9 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		if t := m.GetType(); t == pb.MsgApp || t == pb.MsgHeartbeat {
 			r.leadership.unheard = 0
 		}
+		if t := m.GetType(); r.isLeader && (t == pb.MsgAppResp || t == pb.MsgHeartbeatResp) {
+			r.noteAnswer(m.GetFrom())
+		}
 		r.hear(m)
 		if m.GetType() == pb.MsgTimeoutNow && m.GetFrom() == r.leader && m.GetTerm() == r.term {
 			r.leadership.story.handedOver(node, m.GetContext())
