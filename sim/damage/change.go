@@ -74,7 +74,7 @@ func (c *corruption) isFollowedBy(op vfs.Op) bool {
 	_, log := segmentNumber(c.name)
 	end := c.off + int64(len(c.written))
 	blank := len(bytes.Trim(c.original, "\x00")) == 0
-	return log && c.name == op.Name && !c.repaired && (blank && op.Offset >= end || c.holdsFrame && op.Offset == end)
+	return log && c.name == op.Name && !c.repaired && (blank && op.Offset >= end || c.endsWithFrame && op.Offset == end)
 }
 
 // noteLogRemoved notes that a start removed the first segment of a log that may be lost

@@ -27,7 +27,7 @@ type corruption struct {
 	repaired          bool
 	repairedAt        actor.Instant
 	hitFirst, hitLast uint64 // the entries whose frames it hits, 0: none
-	holdsFrame        bool   // the wrong bytes begin with a whole frame
+	endsWithFrame     bool   // the wrong bytes end with a whole frame, so that the log may seem to go on behind them
 }
 
 // Damage changes bytes on the medium and in the cache without the node's knowledge. It returns false when it can't
@@ -51,8 +51,7 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	if _, log := segmentNumber(name); log && c.bucket >= 0 {
 		d.noteHit(&c, d.Log(c.bucket))
 		seed, _ := d.seed(name)
-		_, err := segment.DecodeFrame(seed, c.written)
-		c.holdsFrame = err == nil
+		c.endsWithFrame = endsWithFrame(seed, c.written)
 	}
 	if err := d.Corrupt(name, off, is); err != nil {
 		panic("damage: " + err.Error())
@@ -67,6 +66,16 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	d.o.Logf("%s: %d bytes at %d of %s are not what was written", why, len(is), off, name)
 	d.Review()
 	return true
+}
+
+// endsWithFrame says whether a whole frame ends where some bytes do.
+func endsWithFrame(seed uint32, b []byte) bool {
+	for at := len(b) - segment.FrameMin; at >= 0; at -= segment.FrameAlign {
+		if f, err := segment.DecodeFrame(seed, b[at:]); err == nil && at+int(f.Size) == len(b) {
+			return true
+		}
+	}
+	return false
 }
 
 // overlaps says whether some of its bytes stand between two offsets.

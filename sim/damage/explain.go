@@ -59,7 +59,7 @@ func (d *Disk) explains(c *corruption, e *event.DamageError, files map[string][]
 		return c.off < d.headerEnd(c, data)
 	}
 	end := c.off + int64(len(c.written))
-	return c.overwritten || e.Offset < end || c.holdsFrame && e.Offset == end
+	return c.overwritten || e.Offset < end || c.endsWithFrame && e.Offset == end
 }
 
 // headerEnd is where header and table of a corrupted segment end. If there is no valid

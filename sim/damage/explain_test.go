@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // TestExplains: a wrong byte explains reports of its own frame, of one before it, and of a later segment that does not
@@ -32,4 +33,21 @@ func TestExplains(t *testing.T) {
 	f(held, "0000000002.seg", 0, true)
 	f(nil, "0000000001.seg", 0, true) // the file is missing
 	f(nil, "0000000001.seg", 8, false)
+}
+
+// TestEndsWithFrame: a sector that lands elsewhere may begin in the middle of a frame, and still end with a whole one.
+func TestEndsWithFrame(t *testing.T) {
+	const seed = 7
+	log, crc := segment.AppendFrame(nil, seed, 0, segment.Entry{Kind: segment.Empty, Term: 1, Index: 1})
+	log, _ = segment.AppendFrame(log, seed, crc, segment.Entry{Kind: segment.Empty, Term: 2, Index: 2})
+	f := func(from, to int, want bool) {
+		t.Helper()
+		if got := endsWithFrame(seed, log[from:to]); got != want {
+			t.Errorf("bytes %d to %d of two frames end with a whole one: %v, expected %v", from, to, got, want)
+		}
+	}
+	f(0, len(log), true)
+	f(8, len(log), true)
+	f(0, len(log)-8, false)
+	f(len(log)-8, len(log), false)
 }
