@@ -54,15 +54,17 @@ func (b *Bucket) recover(from indexSource) error {
 		r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.checkState, r.recheck, r.noteAmnesia,
 		r.truncate, r.syncAll,
 	} {
-		if err := step(); err != nil {
+		err := step()
+		if (b.frozen != nil || errors.Is(err, event.ErrDamaged)) && !b.opts.ReadOnly {
+			// Nothing on the disk may change. But what proves that entries are missing may be in the page cache only,
+			// and after a power cut the next start would take the damage for a torn write. A sync that fails must not
+			// hide the damage.
+			_ = r.syncFound()
+		}
+		if err != nil {
 			return err
 		}
 		if b.frozen != nil {
-			if b.state.file != nil && !b.opts.ReadOnly {
-				// Nothing on the disk may change. But what proves that entries are missing may be in the page cache only, and after
-				// a power cut the next start would take the damage for a torn write.
-				_ = b.state.file.Sync()
-			}
 			break
 		}
 	}

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"errors"
 	"fmt"
 	"path"
 
@@ -62,6 +63,23 @@ func (r *recovery) syncAll() error {
 		return f.write(f.state)
 	}
 	return nil
+}
+
+// syncFound makes raft.state and all segments durable as they are, also those behind the end of the log. It goes on
+// after an error, since any one of them may be what proves damage.
+func (r *recovery) syncFound() (err error) {
+	b := r.b
+	if b.state.file != nil {
+		err = b.state.file.Sync()
+	}
+	for _, number := range r.files {
+		f, syncErr := b.fs.Open(b.name(segmentName(number)), vfs.Write)
+		if syncErr == nil {
+			syncErr = errors.Join(f.Sync(), f.Close())
+		}
+		err = errors.Join(err, syncErr)
+	}
+	return errors.Join(err, r.syncNames())
 }
 
 // syncNames syncs the bucket's directory and, if that may be new, all directories above it.
