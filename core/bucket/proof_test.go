@@ -46,3 +46,34 @@ func TestProof_Unsynced(t *testing.T) {
 		f(whole, 3500) // it begins a segment, whose name is not durable either
 	}
 }
+
+// TestProof_Torn: the only frame that proves a hole belongs to a batch that a crash tore, and is cut off with it. The
+// next start still knows of the hole, wherever this one dies.
+func TestProof_Torn(t *testing.T) {
+	torn := vfs.NewMem(vfs.MemOptions{})
+	b, s := open(t, torn), newScript(1, nil)
+	must(t, b.SaveState(segment.State{Term: 1, Vote: 1}, true))
+	var log []segment.Entry
+	for i, commit := range []uint64{0, 1, 1, 3, 3} {
+		log = append(log, s.txn(1, uint64(i+1), commit, 1, 300))
+	}
+	must(t, b.Append(log))
+	syncAll(t, torn, b)
+	must(t, b.Close())
+	for _, e := range []segment.Entry{log[1], log[3]} {
+		must(t, torn.FlipBit(seg1, offsetOf(t, torn, e)+100, 1))
+	}
+	for n, done := 1, false; !done; n++ {
+		for mode := range vfs.CutMode(vfs.CutModes) {
+			fs := torn.Clone()
+			until(func() {
+				open(t, vfs.Inject(fs, vfs.On(changes...).Crash(n, vfs.AfterOp, crashed{})))
+				done = true
+			})
+			fs.PowerCut(actor.NewRand(uint64(n)), mode)
+			if b := open(t, fs); b.LastIndex() != 3 || len(b.Holes()) != 1 {
+				t.Fatalf("power cut %v after change %d: %d entries, holes %+v", mode, n, b.LastIndex(), b.Holes())
+			}
+		}
+	}
+}

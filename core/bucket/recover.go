@@ -52,7 +52,7 @@ func (b *Bucket) recover(from indexSource) error {
 	r := &recovery{b: b, from: from}
 	for _, step := range []func() error{
 		r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.checkState, r.recheck, r.noteAmnesia,
-		r.truncate, r.syncAll,
+		r.keepProof, r.truncate, r.syncAll,
 	} {
 		err := step()
 		if (b.frozen != nil || errors.Is(err, event.ErrDamaged)) && !b.opts.ReadOnly {
@@ -389,7 +389,7 @@ func (r *recovery) apply(e segment.Entry) error {
 func (r *recovery) noteAmnesia() error {
 	b := r.b
 	announced := r.savedState.Batch.First + uint64(r.savedState.Batch.Count)
-	torn := len(b.segs) > 0 && r.dirtyEnd > b.segs[len(b.segs)-1].end || r.bytesLater || announced > b.lastIndex+1
+	torn := r.cutsBytes() || announced > b.lastIndex+1
 	if !torn || !b.several() || !r.stateFound || b.opts.ReadOnly || b.state.state.Amnesia == b.state.state.Term {
 		return nil
 	}
@@ -404,6 +404,12 @@ func (r *recovery) noteAmnesia() error {
 	err := b.state.saveInBoth(st)
 	b.state.state.Commit = found
 	return err
+}
+
+// cutsBytes says whether more than zeros follow the log.
+func (r *recovery) cutsBytes() bool {
+	segs := r.b.segs
+	return len(segs) > 0 && r.dirtyEnd > segs[len(segs)-1].end || r.bytesLater
 }
 
 // truncate removes what a crash tore. Another crash may end it at any step; recovery then

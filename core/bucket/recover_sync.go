@@ -65,6 +65,23 @@ func (r *recovery) syncAll() error {
 	return nil
 }
 
+// keepProof saves the commit index before a torn write is cut off a damaged log. A frame of that write may be all that
+// proves the damage, and without it the next start would cut the log there.
+func (r *recovery) keepProof() error {
+	b := r.b
+	damaged := len(b.holes) > 0 || len(b.report.Derived) > 0
+	// A raft.state that is lost is rebuilt only if no frame is cut off.
+	unsaved := !r.stateLost && b.state.state.Commit > r.savedState.Commit
+	if !damaged || !unsaved || !r.cutsBytes() || b.opts.ReadOnly {
+		return nil
+	}
+	// The commit index must not name an entry that is in the page cache only.
+	if err := r.syncFound(); err != nil {
+		return fmt.Errorf("sync %s: %w", b.dir, err)
+	}
+	return b.state.save(b.state.state, true)
+}
+
 // syncFound makes raft.state and all segments durable as they are, also those behind the end of the log. It goes on
 // after an error, since any one of them may be what proves damage.
 func (r *recovery) syncFound() (err error) {
