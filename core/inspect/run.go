@@ -141,6 +141,23 @@ func FrameCRC(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (crc 
 	return crc, ok, err
 }
 
+// HighestTerm returns the highest term that a valid frame of an entry of p has, wherever it stands in the segment of p,
+// and 0 if there is none.
+func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term uint64, err error) {
+	l := &Log{Bucket: b, fs: fs, identity: id}
+	f, s, err := l.open(p.Segment)
+	if err != nil {
+		return 0, unlessMissing(err)
+	}
+	_, err = s.scan.Search(0, func(_ int64, i uint64) bool {
+		return p.First <= i && i <= p.Last
+	}, func(_ int64, f segment.Frame) bool {
+		term = max(term, f.Entry.Term)
+		return true
+	})
+	return term, errors.Join(err, f.Close())
+}
+
 // SameSegment reports whether a segment is complete in two copies of a bucket, without reading
 // its frames: the next segment's header says with which frame it ends.
 func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number uint64) (bool, error) {

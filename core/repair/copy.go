@@ -46,9 +46,33 @@ func (m *mender) committed(d *inspect.Damage, parts []inspect.Part) ([]inspect.P
 		return nil, err
 	}
 	if len(parts) == 0 && m.Plan.source.Node == m.identity.Node {
-		return m.scattered(d)
+		var err error
+		if parts, err = m.scattered(d); err != nil {
+			return nil, err
+		}
+	}
+	if older, err := m.isOlder(parts); err != nil || older {
+		return nil, err
 	}
 	return parts, nil
+}
+
+// isOlder says whether a later term has written other entries than the copy has in parts: a disk may have put one of
+// their frames in a wrong place. It looks at the files as they were, since that place may be mended already.
+func (m *mender) isOlder(parts []inspect.Part) (bool, error) {
+	for _, p := range parts {
+		ours, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, p)
+		if err != nil {
+			return false, err
+		}
+		if ours == 0 {
+			continue
+		}
+		if theirs, err := inspect.HighestTerm(m.o.From, m.identity, m.bucket, p); err != nil || ours > theirs {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // scattered returns what the copy has of the missing frames behind damage of its own. No frame before them names them,

@@ -1,0 +1,54 @@
+package repair_test
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/core/segment"
+	"sierradb/core/storetest"
+)
+
+// TestRepair_OlderEnd: the backup has a last entry that damage has cost the log since. The disk has written the entry
+// that took its index to a wrong place, where it shows that the one of the backup is not what is missing.
+func TestRepair_OlderEnd(t *testing.T) {
+	s, err := storetest.New(1, 1, 4)
+	if err == nil {
+		err = errors.Join(s.Append(4, 50), s.SaveCommits(), s.Close())
+	}
+	id, _, idErr := core.ReadIdentity(s.FS)
+	data, readErr := s.FS.ReadFile(first)
+	if err = errors.Join(err, idErr, readErr); err != nil {
+		t.Fatal(err)
+	}
+	backup, seed := copyOf(t, s.FS), segment.Seed(id.Salt, 0, 1)
+	var last segment.Frame
+	var at []int64 // of the frames
+	for off := int64(segment.HeaderSize); off < int64(len(data)); off += segment.FrameAlign {
+		if f, err := segment.DecodeFrame(seed, data[off:]); err == nil {
+			last, at = f, append(at, off)
+		}
+	}
+	f := func(misplaced segment.Entry, entries, left int) {
+		t.Helper()
+		fs := s.FS.Clone()
+		frame, _ := segment.AppendFrame(nil, seed, last.PrevCRC, misplaced)
+		st := segment.EncodeState(segment.Seed(id.Salt, 0, 0), segment.State{Term: 2, Vote: 1, Commit: 4})
+		if err := errors.Join(fs.Corrupt(state, 0, st), fs.Corrupt(first, at[3], make([]byte, last.Size)),
+			fs.Corrupt(first, at[0], frame)); err != nil {
+			t.Fatal(err)
+		}
+		p := apply(t, fs, backup)
+		want := kept(t, backup, 1<<20)
+		if entries < 4 {
+			delete(want, 4)
+		}
+		if got := kept(t, fs, 1<<20); len(p.Left) != left || !reflect.DeepEqual(got, want) {
+			t.Errorf("term %d: %d entries, expected %d: %+v, left %+v", misplaced.Term, len(got), entries, p.Actions,
+				p.Left)
+		}
+	}
+	f(segment.Entry{Kind: segment.Empty, Term: 2, Index: 4}, 3, 1)
+	f(last.Entry, 4, 0) // the log has not gone on in another way
+}
