@@ -201,7 +201,7 @@ func (m *machine) repairByTool() {
 			from = disk
 		}
 	}
-	findStray := m.disk.WatchRepair()
+	findStray, noteEnds := m.disk.WatchRepair(), m.disk.WatchEnds()
 	p, err := repair.New(m.disk, repair.Options{From: from})
 	if err == nil {
 		err = p.Apply()
@@ -226,6 +226,7 @@ func (m *machine) repairByTool() {
 	for _, a := range p.Actions {
 		m.logf("repaired: %v, %s", a.Error(), a.How)
 	}
+	noteEnds(m.endReplaced)
 	m.disk.NoteRepair()
 }
 

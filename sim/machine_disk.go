@@ -29,6 +29,15 @@ func (m *machine) repair(why string) {
 	m.disk.Repair(why)
 }
 
+// endReplaced notes that a repair had to take an older end of a log for the one that damage has wiped out. In a
+// cluster no entry may be lost, so nothing is excused there.
+func (m *machine) endReplaced(bucket int, from uint64) {
+	if w := m.w; len(w.machines) == 1 && from <= uint64(len(w.model.buckets[bucket].entries)) {
+		m.logf("bucket %d: from entry %d on, the backup has brought back what damage had cost before", bucket, from)
+		w.model.loseFrom(bucket, int(from)-1)
+	}
+}
+
 // wasCorrupt says whether any file has corrupted bytes, or had some.
 func (m *machine) wasCorrupt() bool {
 	for i := -1; i < m.w.knobs.Buckets; i++ {

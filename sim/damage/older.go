@@ -1,0 +1,73 @@
+package damage
+
+import (
+	"bytes"
+	"slices"
+
+	"sierradb/core/segment"
+)
+
+// WatchEnds is called before a tool repairs the disk. The function that it returns is called afterwards, before
+// [Disk.NoteRepair], and tells lost from which entry on the tool has put an older end in place of that of a log.
+//
+// A backup may have entries that damage has cost the log since, and whose indexes were given again. If no frame of the
+// newer ones is left either, the disk is as if they had never been written, and the tool has to believe the backup
+// (docs/format.md, section 8). If one is left, or the head of the first, nothing is excused.
+func (d *Disk) WatchEnds() (note func(lost func(bucket int, from uint64))) {
+	logs, files, right := make([][]Frame, len(d.losses)), d.segments(false), d.segments(true)
+	for b := range logs {
+		if d.LogIsCorrupt(b) {
+			logs[b] = d.Log(b)
+		}
+	}
+	return func(lost func(bucket int, from uint64)) {
+		for b, log := range logs {
+			if len(log) == 0 {
+				continue
+			}
+			f, found := firstReplaced(log, d.Log(b))
+			if !found || bytes.Equal(f.headIn(files), f.headIn(right)) || d.hasFrameFrom(files, b, f.Entry) {
+				continue
+			}
+			for i := range d.corruptions {
+				if c := &d.corruptions[i]; c.bucket == b && !c.repaired && c.hitLast >= f.Entry.Index {
+					c.overwritten, c.superseded = true, true // its old bytes would damage what stands there now
+				}
+			}
+			lost(b, f.Entry.Index)
+		}
+	}
+}
+
+// firstReplaced returns the first entry of a log whose index has an entry of an earlier term afterwards.
+func firstReplaced(before, after []Frame) (Frame, bool) {
+	for _, f := range before {
+		if slices.ContainsFunc(after, func(a Frame) bool {
+			return a.Entry.Index == f.Entry.Index && a.Entry.Term < f.Entry.Term
+		}) {
+			return f, true
+		}
+	}
+	return Frame{}, false
+}
+
+// headIn returns what some files have in the place of the head of a frame.
+func (f *Frame) headIn(files map[string][]byte) []byte {
+	data := files[f.File]
+	data = data[min(f.Offset, int64(len(data))):]
+	return data[:min(segment.FrameHead, len(data))]
+}
+
+// hasFrameFrom says whether a whole frame of an entry, or of one that follows it, stands anywhere in its segment.
+func (d *Disk) hasFrameFrom(files map[string][]byte, bucket int, e segment.Entry) bool {
+	for name, data := range files { //det:ok any of them
+		seed, _ := d.seed(name)
+		for off := 0; BucketOf(name) == bucket && off < len(data); off += segment.FrameAlign {
+			f, err := segment.DecodeFrame(seed, data[off:])
+			if err == nil && f.Entry.Index >= e.Index && f.Entry.Term >= e.Term {
+				return true
+			}
+		}
+	}
+	return false
+}
