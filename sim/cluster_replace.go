@@ -58,7 +58,7 @@ func (w *World) replaceNode(c *Client) bool {
 func (w *World) awaitWell(c *Client) bool {
 	c.disconnect()
 	c.at = w.rand.Intn(len(w.machines))
-	began := w.sched.Now()
+	began := max(w.sched.Now(), w.linksBrokenUntil) // with the longest round trip, every second election is split
 	for wrong := "nobody was asked"; wrong != ""; {
 		if w.sched.Now() > began+joinMax {
 			w.violate(violated("D8 liveness", "%s, %s after a node has joined", wrong, seconds(joinMax)))
