@@ -14,7 +14,7 @@ const module = "sierradb"
 // layers defines the import rules: a package may import only packages of lower layers. An entry
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
-	0: {"vfs", "core/actor", "core/route", "core/access", "commands/resp3"},
+	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "commands/resp3"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest"},
 	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",

@@ -1,0 +1,168 @@
+package placement
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// Copies move for balance only from a node above its share to one below it. A difference of one stays, so nothing ever
+// moves back. Which bucket moves is free, and is chosen so that few pairs of nodes have buckets in common: two disks
+// that die together stop a bucket of three copies only if both have it.
+
+// choice is the best move that was found so far.
+type choice struct {
+	bucket int
+	move   Move
+	cost   float64
+	pairs  map[[2]int]int // how many buckets two nodes have in common
+}
+
+// consider compares the moves of a bucket to some nodes with the best one.
+func (p *planning) consider(best *choice, b, from int, why Reason, targets []int) {
+	if best.pairs == nil {
+		best.pairs = p.pairs()
+	}
+	for _, to := range targets {
+		if slices.Contains(p.filling, to) {
+			continue
+		}
+		// By the root, the first bucket that a pair has in common costs most, and each further one less.
+		cost := 0.0
+		for _, other := range p.Buckets[b].Homes {
+			if why != Shortage && other == from {
+				continue
+			}
+			with := float64(best.pairs[pair(other, to)])
+			cost += math.Sqrt(with+1) - math.Sqrt(with)
+			if old := float64(best.pairs[pair(other, from)]); why != Shortage {
+				cost -= math.Sqrt(old) - math.Sqrt(old-1)
+			}
+		}
+		order := cmp.Or(cmp.Compare(cost, best.cost),
+			cmp.Compare(p.view.Buckets[b].Bytes, p.view.Buckets[best.bucket].Bytes),
+			cmp.Compare(p.loads[to], p.loads[best.move.To]))
+		if best.move.Why == NoMove || order < 0 {
+			best.bucket, best.move, best.cost = b, Move{From: from, To: to, Why: why}, cost
+		}
+	}
+}
+
+func pair(a, b int) [2]int { return [2]int{min(a, b), max(a, b)} }
+
+func (p *planning) pairs() map[[2]int]int {
+	pairs := make(map[[2]int]int)
+	for b := range p.Buckets {
+		for i, x := range p.Buckets[b].Homes {
+			for _, y := range p.Buckets[b].Homes[:i] {
+				pairs[pair(x, y)]++
+			}
+		}
+	}
+	return pairs
+}
+
+// shares reports whether a node gets a share of the copies.
+func (p *planning) shares(node int) bool { return p.State(node) == Active && p.view.Nodes[node].Up }
+
+// share returns between how many copies each node has when all are spread evenly.
+func (p *planning) share() (least, most int) {
+	copies, nodes := 0, 0
+	for b := range p.Buckets {
+		copies += p.copies(b)
+	}
+	for node := range p.Nodes {
+		if p.shares(node) {
+			nodes++
+		}
+	}
+	nodes = max(1, nodes)
+	return copies / nodes, (copies + nodes - 1) / nodes
+}
+
+// isCalm reports whether the cluster can afford moves that only spread the work.
+func (p *planning) isCalm() bool {
+	for node, n := range p.Nodes {
+		if n.State == Joining && !p.view.Nodes[node].Away || p.loads[node] > 0 && !p.view.Nodes[node].Up {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(p.view.Buckets, func(b BucketView) bool { return b.Weak || len(b.Members) == 0 })
+}
+
+// balance begins moves from the fullest nodes to the emptiest, and reports whether any are under way or left.
+func (p *planning) balance() (busy bool) {
+	for {
+		var best choice
+		sources, targets := p.uneven()
+		for b := range p.Buckets {
+			settled := p.view.Buckets[b].Settled(&p.Buckets[b])
+			takers := slices.DeleteFunc(slices.Clone(targets), func(node int) bool { return !p.takes(node, b) })
+			busy = busy || !settled
+			for _, from := range p.Buckets[b].Homes {
+				if len(takers) == 0 || !slices.Contains(sources, from) {
+					continue
+				}
+				if busy = true; settled && p.mayBegin(b) {
+					p.consider(&best, b, from, Balance, takers)
+				}
+			}
+		}
+		if !busy && len(targets) > 0 {
+			p.hold("node %s should get more copies, but its disk would be over %d%% full", List(targets), FullPercent)
+		}
+		if best.move.Why == NoMove {
+			return busy
+		}
+		p.begin(best.bucket, best.move)
+	}
+}
+
+// uneven returns the nodes that should give a copy, and those that should take one. Each of the former has two more
+// than each of the latter.
+func (p *planning) uneven() (sources, targets []int) {
+	least, most := p.share()
+	having := func(from, to int) (nodes []int) {
+		for node, load := range p.loads {
+			if p.shares(node) && from <= load && load <= to {
+				nodes = append(nodes, node)
+			}
+		}
+		return nodes
+	}
+	sources, targets = having(most+1, math.MaxInt), having(0, least-1)
+	switch {
+	case len(sources) > 0 && len(targets) == 0:
+		targets = having(least, most-1)
+	case len(sources) == 0 && len(targets) > 0:
+		sources = having(least+1, most)
+	}
+	return sources, targets
+}
+
+// spreadLeaders changes the order of homes, which moves no data. Of two nodes the first has all votes: otherwise
+// either one would stop buckets when it fails.
+func (p *planning) spreadLeaders() {
+	leads := make([]int, len(p.Nodes))
+	for b := range p.Buckets {
+		leads[p.Buckets[b].Homes[0]]++
+	}
+	for again := true; again; {
+		again = false
+		for b := range p.Buckets {
+			homes := p.Buckets[b].Homes
+			next := slices.MinFunc(homes, func(x, y int) int { return leads[x] - leads[y] })
+			if len(homes) == 2 {
+				next = slices.Min(homes)
+			} else if len(homes)%2 == 0 || leads[homes[0]] < leads[next]+2 {
+				continue
+			}
+			if at := slices.Index(homes, next); at > 0 {
+				leads[homes[0]]--
+				leads[next]++
+				homes[0], homes[at] = next, homes[0]
+				p.changed, again = true, true
+			}
+		}
+	}
+}

@@ -1,0 +1,191 @@
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+)
+
+// ChangeKind says what somebody wants of a cluster.
+type ChangeKind uint8
+
+// The kinds. Their numbers are sent to other nodes.
+const (
+	Join      ChangeKind = iota + 1 // the store ID becomes a node: with the index in Nodes, or with the next one
+	DrainNode                       // the copies of Nodes move to others
+	Undrain                         // Nodes get copies again
+	Remove                          // Nodes, which have no copies, leave for good
+	SetFactor                       // Factor copies are wished
+	Abandon                         // Nodes are gone for good, whatever they had
+)
+
+// Change is a wish. To make it again does no harm, so it is repeated until a map shows it.
+type Change struct {
+	Kind   ChangeKind
+	Nodes  []int
+	ID     uuid.UUID
+	Factor int
+}
+
+// ErrNotYet is returned for a change that may be possible in a moment, when the leaders have reported.
+var ErrNotYet = errors.New("not possible yet")
+
+// Index returns the index that a store was given, false if it has none or has reported since.
+func (m *Map) Index(id uuid.UUID) (int, bool) {
+	i := slices.Index(m.Nodes, Node{State: Joining, ID: id})
+	return i, i >= 0
+}
+
+// Shows reports whether the map is as a change wants it.
+func (m *Map) Shows(c *Change) bool {
+	all := func(s State) bool {
+		return !slices.ContainsFunc(c.Nodes, func(node int) bool { return m.State(node) != s })
+	}
+	switch {
+	case c.Kind == Abandon && !m.Known(): // only a map makes nodes pass over those that are removed
+		return false
+	case c.Kind == Join:
+		_, ok := m.Index(c.ID)
+		return ok
+	case c.Kind == DrainNode:
+		return all(Draining)
+	case c.Kind == Undrain:
+		return all(Active)
+	case c.Kind == SetFactor:
+		return m.Factor == c.Factor
+	}
+	return all(Removed)
+}
+
+// With returns the next map, which shows a change, or the reason against it with the way out.
+func (m *Map) With(c *Change, v *View) (*Map, error) {
+	next := m.Next()
+	switch c.Kind {
+	case Join:
+		return next, next.join(c, len(v.Nodes))
+	case SetFactor:
+		if next.Factor = c.Factor; c.Factor != 1 && c.Factor != 3 && c.Factor != 5 {
+			return nil, fmt.Errorf("the factor must be 1, 3 or 5, got %d", c.Factor)
+		}
+		return next, nil
+	}
+	for _, node := range c.Nodes {
+		state := m.State(node)
+		switch {
+		case state == Unused:
+			return nil, fmt.Errorf("the cluster has no node %d: ECLUSTER lists its nodes", node)
+		case c.Kind == Remove || c.Kind == Abandon:
+			state = Removed
+		case state == Removed:
+			return nil, fmt.Errorf("node %d was removed: its machine can join as a new node, with an empty directory", node)
+		case c.Kind == Undrain:
+			state = Active
+		default:
+			state = Draining
+		}
+		next.Nodes[node] = Node{State: state}
+	}
+	switch c.Kind {
+	case DrainNode:
+		return next, next.checkDrain(c.Nodes, v)
+	case Remove:
+		return next, m.checkRemove(c.Nodes, v)
+	}
+	return next, nil
+}
+
+// join gives a store an index. Those below expected are kept for nodes that were started with them.
+func (m *Map) join(c *Change, expected int) error {
+	index := max(len(m.Nodes), expected)
+	if len(c.Nodes) > 0 {
+		index = c.Nodes[0]
+	}
+	switch state := m.State(index); {
+	case index >= NodesMax:
+		return fmt.Errorf("a cluster has the indexes 0 to %d, and gives none twice: restore its backups into a new one",
+			NodesMax-1)
+	case state == Removed:
+		return fmt.Errorf("node %d was removed, and no index is given twice: start without node.index, "+
+			"or with a new one", index)
+	case state != Unused && state != Joining: // one that never reported has no copies, and may have started again
+		return fmt.Errorf("the cluster exists, and a node of index %d has been part of it; start it with the data "+
+			"directory that it had or, if that is lost, with sierradb replace-node", index)
+	}
+	for len(m.Nodes) <= index {
+		m.Nodes = append(m.Nodes, Node{})
+	}
+	m.Nodes[index] = Node{State: Joining, ID: c.ID}
+	return nil
+}
+
+// checkDrain returns why the copies of nodes that have begun to drain can't go elsewhere.
+func (m *Map) checkDrain(nodes []int, v *View) error {
+	switch left := m.Count(Active); {
+	case left == 0:
+		return errors.New("no other node could take the last copy of the events: let one join first")
+	case left < m.Factor:
+		return fmt.Errorf("%d copies need %[1]d nodes, and %d would be left: let another one join first, "+
+			"or wish for fewer copies with ECLUSTER FACTOR", m.Factor, left)
+	}
+	var bytes int64
+	var others NodeView
+	for node := range m.Nodes {
+		if n := v.Nodes[node]; m.State(node) == Active && n.Up {
+			others.Used, others.Free = others.Used+n.Used, others.Free+min(n.Free, 1<<50)
+		}
+	}
+	for b := range m.Buckets {
+		staying := 0
+		for _, home := range m.Buckets[b].Homes {
+			if m.State(home) == Active {
+				staying++
+			}
+		}
+		bytes += int64(max(0, m.Copies(b)-staying)) * v.Buckets[b].Bytes
+	}
+	if !others.hasRoom(bytes) {
+		return fmt.Errorf("the copies of node %s take %d MiB, and would fill the disks of the others to more than "+
+			"%d%%: make room, or let another node join first", List(nodes), bytes>>20, FullPercent)
+	}
+	return nil
+}
+
+// checkRemove returns why nodes can't be removed. The logs decide that: the map only says what they should become.
+func (m *Map) checkRemove(nodes []int, v *View) error {
+	loads := m.Loads()
+	for _, node := range nodes {
+		held := v.Holds(m, node)
+		switch {
+		case m.State(node) == Removed || len(held) == 0:
+		case loads[node] > 0 && m.State(node) != Draining:
+			return fmt.Errorf("node %d has copies of %d buckets: move them away with ECLUSTER DRAIN %[1]d, "+
+				"and remove it when ECLUSTER says that it is drained", node, loads[node])
+		case loads[node] > 0:
+			return fmt.Errorf("node %d still has copies of %d buckets: wait until ECLUSTER says that it is drained",
+				node, loads[node])
+		default:
+			return fmt.Errorf("%w: no leader of bucket %s has said that it does without node %d: "+
+				"wait until ECLUSTER says that it is drained", ErrNotYet, List(held), node)
+		}
+	}
+	return nil
+}
+
+// listMax is how many numbers a list names.
+const listMax = 12
+
+// List writes numbers for people: "3, 4, 7".
+func List(numbers []int) (text string) {
+	for i, n := range numbers {
+		switch {
+		case i == listMax:
+			return fmt.Sprintf("%s and %d more", text, len(numbers)-i)
+		case i > 0:
+			text += ", "
+		}
+		text += fmt.Sprint(n)
+	}
+	return text
+}

@@ -1,0 +1,90 @@
+package placement
+
+import (
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+)
+
+func wantRefused(t *testing.T, c *cluster, change Change, part string) error {
+	t.Helper()
+	err := c.change(change)
+	if err == nil || !strings.Contains(err.Error(), part) {
+		t.Errorf("%+v: %v, expected %q", change, err, part)
+	}
+	return err
+}
+
+func TestChange_Refused(t *testing.T) {
+	c := spread(t, 3)
+	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{1}}, "3 copies need 3 nodes, and 2 would be left")
+	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{0, 1, 2}}, "the last copy")
+	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{3}}, "no node 3")
+	wantRefused(t, c, Change{Kind: Remove, Nodes: []int{1}}, "ECLUSTER DRAIN 1")
+	wantRefused(t, c, Change{Kind: SetFactor, Factor: 2}, "1, 3 or 5")
+	wantRefused(t, c, Change{Kind: Join, Nodes: []int{1}, ID: uuid.New()}, "replace-node")
+	wantRefused(t, c, Change{Kind: Join, Nodes: []int{NodesMax}, ID: uuid.New()}, "gives none twice")
+
+	c = spread(t, 4)
+	for b := range c.v.Buckets {
+		c.v.Buckets[b].Bytes = 10 << 20
+	}
+	for i := range c.v.Nodes {
+		c.v.Nodes[i].Used, c.v.Nodes[i].Free = 60<<20, 30<<20
+	}
+	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{1}}, "take 60 MiB")
+}
+
+// TestChange_RemovedByTheLogs: a node that the map has drained stays until each leader has said that it does without.
+func TestChange_RemovedByTheLogs(t *testing.T) {
+	c := spread(t, 4)
+	remove := Change{Kind: Remove, Nodes: []int{3}}
+	if err := c.change(Change{Kind: DrainNode, Nodes: []int{3}}); err != nil {
+		t.Fatal(err)
+	}
+	wantRefused(t, c, remove, "still has copies")
+	c.settle()
+	moved := c.moves[0][0]
+	for name, spoil := range map[string]func(*BucketView){
+		"it still votes":       func(b *BucketView) { b.Members[0].Node = 3 },
+		"there is no leader":   func(b *BucketView) { b.Members = nil },
+		"the leader is behind": func(b *BucketView) { b.Placed = 1 },
+	} {
+		c.follow()
+		spoil(&c.v.Buckets[moved])
+		if err := wantRefused(t, c, remove, "no leader of bucket"); !errors.Is(err, ErrNotYet) {
+			t.Errorf("%s: %v is final", name, err)
+		}
+	}
+	c.follow()
+	if err := c.change(remove); err != nil {
+		t.Fatal(err)
+	}
+	wantRefused(t, c, Change{Kind: Join, Nodes: []int{3}, ID: uuid.New()}, "no index is given twice")
+	if c.join(1); c.m.State(4) != Joining {
+		t.Errorf("the next node is not number 4: %+v", c.m.Nodes)
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	c := newCluster(f, 3, 4, 3)
+	c.join(2)
+	f.Add(c.m.Append(nil))
+	c.settle()
+	f.Add(c.m.Append(nil))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, err := Decode(b)
+		if err != nil {
+			return
+		}
+		if again, err := Decode(m.Append(nil)); err != nil || !reflect.DeepEqual(m, again) {
+			t.Fatalf("%+v comes back as %+v, %v", m, again, err)
+		}
+		c := &cluster{t: t, m: m, v: View{Nodes: make([]NodeView, len(m.Nodes)), Buckets: make([]BucketView, len(m.Buckets))}}
+		c.follow()
+		Plan(m, &c.v)
+	})
+}

@@ -1,0 +1,103 @@
+package placement
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+)
+
+// A map has one encoding, in the log, in its file and between nodes. All numbers are uvarints:
+//
+//	number, factor
+//	count of nodes, and of each: state; if that is Joining, the 16 bytes of its id
+//	count of buckets, and of each: count of homes, homes, since, reason; unless that is NoMove: from, to
+//
+// What follows came with a later version.
+
+// homesMax is the most homes that a bucket has.
+const homesMax = 5
+
+// ErrMalformed is returned for bytes that are no map.
+var ErrMalformed = errors.New("malformed placement map")
+
+// Append appends the encoding of the map to dst.
+func (m *Map) Append(dst []byte) []byte {
+	put := func(numbers ...int) {
+		for _, n := range numbers {
+			dst = binary.AppendUvarint(dst, uint64(n))
+		}
+	}
+	dst = binary.AppendUvarint(dst, m.Number)
+	put(m.Factor, len(m.Nodes))
+	for _, n := range m.Nodes {
+		if put(int(n.State)); n.State == Joining {
+			dst = append(dst, n.ID[:]...)
+		}
+	}
+	put(len(m.Buckets))
+	for _, b := range m.Buckets {
+		put(len(b.Homes))
+		put(b.Homes...)
+		dst = binary.AppendUvarint(dst, b.Since)
+		if put(int(b.Move.Why)); b.Move.Why != NoMove {
+			put(b.Move.From, b.Move.To)
+		}
+	}
+	return dst
+}
+
+// decoder takes an encoding apart. After the first fault it returns the least that is allowed.
+type decoder struct {
+	b   []byte
+	bad bool
+}
+
+func (d *decoder) uint() uint64 {
+	n, size := binary.Uvarint(d.b)
+	if size <= 0 {
+		d.b, d.bad = nil, true
+		return 0
+	}
+	d.b = d.b[size:]
+	return n
+}
+
+func (d *decoder) within(least, most int) int {
+	n := d.uint()
+	if most < least || n < uint64(least) || n > uint64(most) {
+		d.b, d.bad = nil, true
+		return least
+	}
+	return int(n)
+}
+
+// Decode decodes a map. Each of its buckets has a home, and no two on one node.
+func Decode(b []byte) (*Map, error) {
+	d := &decoder{b: b}
+	m := &Map{Number: d.uint(), Factor: d.within(1, homesMax)}
+	m.Nodes = make([]Node, d.within(1, min(NodesMax, len(d.b))))
+	for i := range m.Nodes {
+		n := &m.Nodes[i]
+		if n.State = State(d.within(0, int(Removed))); n.State == Joining {
+			d.b = d.b[copy(n.ID[:], d.b):] // if it is cut off, so is what follows
+		}
+	}
+	last := len(m.Nodes) - 1
+	m.Buckets = make([]Bucket, d.within(1, min(1<<16, len(d.b))))
+	for i := range m.Buckets {
+		k := &m.Buckets[i]
+		for range d.within(1, homesMax) {
+			home := d.within(0, last)
+			d.bad = d.bad || slices.Contains(k.Homes, home)
+			k.Homes = append(k.Homes, home)
+		}
+		k.Since = d.uint()
+		if k.Move.Why = Reason(d.within(0, int(Shortage))); k.Move.Why != NoMove {
+			k.Move.From, k.Move.To = d.within(0, last), d.within(0, last)
+		}
+	}
+	if d.bad || m.Number == 0 || m.Factor%2 == 0 {
+		return nil, ErrMalformed
+	}
+	return m, nil
+}

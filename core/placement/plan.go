@@ -1,0 +1,284 @@
+package placement
+
+import (
+	"fmt"
+	"slices"
+)
+
+// MovesMax is how many copies are made at the same time, and no two on one node: each costs its leader processor time
+// that clients could use.
+const MovesMax = 2
+
+// planning is one look at a cluster.
+type planning struct {
+	*Map    // the next one
+	view    *View
+	changed bool
+	loads   []int    // by node
+	filling []int    // nodes that are getting a copy
+	held    []string // what should move, and why it does not
+}
+
+// Plan returns the map with the next moves, or nil if nothing is to begin now. held says what waits, and for what.
+// Copies that are needed come before those that spread the work.
+func Plan(m *Map, v *View) (next *Map, held []string) {
+	p := &planning{Map: m.Next(), view: v, loads: m.Loads()}
+	p.welcome()
+	for b := range p.Buckets {
+		if k := &p.Buckets[b]; k.Move.Why != NoMove && v.Buckets[b].Settled(k) {
+			k.Move, p.changed = Move{}, true
+		}
+		p.cancel(b)
+		p.dropSurplus(b)
+		if node, ok := p.fills(b); ok {
+			p.filling = append(p.filling, node)
+		}
+	}
+	needed := p.replace()
+	if needed = p.addCopies() || needed; !needed && p.isCalm() && !p.balance() {
+		p.spreadLeaders()
+	}
+	if !p.changed {
+		return nil, p.held
+	}
+	return p.Map, p.held
+}
+
+func (p *planning) hold(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(p.held, text) {
+		p.held = append(p.held, text)
+	}
+}
+
+// welcome lets nodes take part that have reported, and gives up those that never did. One that no map names has joined
+// while the cluster had none.
+func (p *planning) welcome() {
+	for i, n := range p.view.Nodes {
+		switch state := p.State(i); {
+		case (state == Joining || state == Unused) && n.Up:
+			for len(p.Nodes) <= i {
+				p.Nodes, p.loads = append(p.Nodes, Node{}), append(p.loads, 0)
+			}
+			p.Nodes[i], p.changed = Node{State: Active}, true
+		case state == Joining && n.Lost:
+			p.Nodes[i], p.changed = Node{State: Removed}, true
+		}
+	}
+}
+
+// copies returns how many copies a bucket is given. Those that bucket 0 has beyond the factor are begun when five nodes
+// are up, and given up when lost ones leave fewer: nothing should wait for them.
+func (p *planning) copies(b int) int {
+	all, up, left := p.Copies(b), 0, 0
+	if all <= p.Factor {
+		return all
+	}
+	for node := range p.Nodes {
+		if p.shares(node) {
+			up++
+		}
+		if p.State(node) == Active && !p.view.Nodes[node].Lost {
+			left++
+		}
+	}
+	if up >= all || left >= all && len(p.Buckets[b].Homes) > p.Factor {
+		return all
+	}
+	return p.Factor
+}
+
+// setHomes gives a bucket other homes.
+func (p *planning) setHomes(b int, homes []int, move Move) {
+	for _, node := range p.Buckets[b].Homes {
+		p.loads[node]--
+	}
+	for _, node := range homes {
+		p.loads[node]++
+	}
+	p.Buckets[b], p.changed = Bucket{Homes: homes, Since: p.Number, Move: move}, true
+}
+
+// begin begins a move. A new home does not lead by that: it would have to wait for its copy.
+func (p *planning) begin(b int, move Move) {
+	homes := slices.Clone(p.Buckets[b].Homes)
+	at := slices.Index(homes, move.From)
+	switch {
+	case move.Why == Shortage:
+		homes = append(homes, move.To)
+	case len(homes)%2 == 0: // the order says who votes
+		homes[at] = move.To
+	default:
+		homes = append(slices.Delete(homes, at, at+1), move.To)
+	}
+	p.setHomes(b, homes, move)
+	p.filling = append(p.filling, move.To)
+}
+
+// fills returns a home that is getting its copy of a bucket, or is about to.
+func (p *planning) fills(b int) (node int, ok bool) {
+	now, want := &p.view.Buckets[b], &p.Buckets[b]
+	for _, home := range want.Homes {
+		if n := p.view.Nodes[home]; len(now.Members) > 0 && !now.has(home, Learner) && !n.Away && p.State(home) != Removed {
+			return home, true
+		}
+	}
+	return 0, false
+}
+
+// mayBegin reports whether a bucket can move now.
+func (p *planning) mayBegin(b int) bool {
+	_, fills := p.fills(b)
+	now := &p.view.Buckets[b]
+	return !fills && len(now.Members) > 0 && now.Placed >= p.Buckets[b].Since && len(p.filling) < MovesMax
+}
+
+// cancel takes a move back whose new copy has no vote yet, if its reason is gone or it can't end.
+func (p *planning) cancel(b int) {
+	move, now := p.Buckets[b].Move, &p.view.Buckets[b]
+	at := slices.Index(p.Buckets[b].Homes, move.To)
+	if move.Why == NoMove || at < 0 || len(now.Members) == 0 || now.has(move.To, Learner) {
+		return
+	}
+	to, from := &p.view.Nodes[move.To], &p.view.Nodes[move.From]
+	stuck := to.Away || to.Up && to.Free > 0 && !to.hasRoom(0) || p.State(move.To) != Active
+	needless := (move.Why == Loss || move.Why == Drain) && from.Up && p.State(move.From) == Active
+	homes := slices.Clone(p.Buckets[b].Homes)
+	switch {
+	case move.Why == Shortage && stuck && (p.State(move.To) != Active || len(p.targets(b)) > 0):
+		p.setHomes(b, slices.Delete(homes, at, at+1), Move{})
+	case move.Why != Shortage && (stuck || needless) && now.has(move.From, Learner):
+		homes[at] = move.From
+		p.setHomes(b, homes, Move{})
+	}
+}
+
+// dropSurplus takes homes from a bucket that has too many: first those that should go anyway, then those of the
+// fullest nodes.
+func (p *planning) dropSurplus(b int) {
+	homes := slices.Clone(p.Buckets[b].Homes)
+	if len(homes) <= p.copies(b) || len(p.view.Buckets[b].Members) == 0 {
+		return
+	}
+	worth := func(node int) int {
+		switch {
+		case p.State(node) != Active:
+			return -4 << 20
+		case !p.view.Nodes[node].Up:
+			return -3 << 20
+		case !p.view.Buckets[b].has(node, Learner):
+			return -2 << 20
+		}
+		return -p.loads[node]
+	}
+	for len(homes) > p.copies(b) {
+		least := slices.MinFunc(homes, func(x, y int) int { return worth(x) - worth(y) })
+		homes = slices.DeleteFunc(homes, func(node int) bool { return node == least })
+	}
+	p.setHomes(b, homes, Move{})
+}
+
+// leaving returns the nodes whose copies have to go, with the reason. Lost nodes are given up one at a time, and none
+// while many are silent: then the network is the likelier cause, and the others would only be burdened.
+func (p *planning) leaving() (why []Reason) {
+	why = make([]Reason, len(p.Nodes))
+	nodes, silent, lost := 0, 0, -1
+	for i := range p.Nodes {
+		switch state := p.State(i); {
+		case state == Draining || state == Removed:
+			why[i] = Drain
+		case state != Active:
+		case p.view.Nodes[i].Lost && lost < 0 && p.loads[i] > 0:
+			lost = i
+			fallthrough
+		default:
+			if nodes++; p.view.Nodes[i].Away && p.loads[i] > 0 {
+				silent++
+			}
+		}
+	}
+	switch {
+	case lost < 0:
+	case silent > 1 && 3*silent >= nodes:
+		p.hold("%d of %d nodes are silent, too many to give any up: start them again, or say ECLUSTER DRAIN %d",
+			silent, nodes, lost)
+	default:
+		why[lost] = Loss
+	}
+	return why
+}
+
+// replace moves the copies of nodes that leave, and reports whether any is left that could move.
+func (p *planning) replace() (needed bool) {
+	why := p.leaving()
+	for {
+		var best choice
+		for b := range p.Buckets {
+			for _, from := range p.Buckets[b].Homes {
+				if why[from] == NoMove {
+					continue
+				}
+				targets := p.targets(b)
+				if len(targets) == 0 {
+					p.hold("copies of node %d have nowhere to go: %s", from, p.lack(b))
+				} else if needed = true; p.mayBegin(b) {
+					p.consider(&best, b, from, why[from], targets)
+				}
+			}
+		}
+		if best.move.Why == NoMove {
+			return needed
+		}
+		p.begin(best.bucket, best.move)
+	}
+}
+
+// addCopies gives buckets further homes, and reports whether any is left that could get one.
+func (p *planning) addCopies() (needed bool) {
+	if nodes := p.Count(Active); nodes < p.Factor && nodes > 1 {
+		p.hold("%d copies are wished, and there are %d nodes: let more join", p.Factor, nodes)
+	}
+	for b := range p.Buckets {
+		if len(p.Buckets[b].Homes) >= p.copies(b) {
+			continue
+		}
+		targets := p.targets(b)
+		if len(targets) == 0 {
+			p.hold("buckets lack copies: %s", p.lack(b))
+		} else if needed = true; p.mayBegin(b) {
+			var best choice
+			if p.consider(&best, b, 0, Shortage, targets); best.move.Why != NoMove {
+				p.begin(b, best.move)
+			}
+		}
+	}
+	return needed
+}
+
+// takes reports whether a node can become a home of a bucket.
+func (p *planning) takes(node, b int) bool {
+	n := &p.view.Nodes[node]
+	return p.State(node) == Active && n.Up && !p.IsHome(b, node) && n.hasRoom(p.view.Buckets[b].Bytes)
+}
+
+// targets returns the nodes that should get a copy of a bucket next: of those that can, the ones below their share, or
+// else the emptiest.
+func (p *planning) targets(b int) (nodes []int) {
+	least, _ := p.share()
+	lowest := len(p.Buckets)
+	for node := range p.Nodes {
+		if p.takes(node, b) {
+			nodes, lowest = append(nodes, node), min(lowest, p.loads[node])
+		}
+	}
+	return slices.DeleteFunc(nodes, func(node int) bool { return p.loads[node] > max(lowest, least-1) })
+}
+
+// lack says why no node takes a bucket.
+func (p *planning) lack(b int) string {
+	for node := range p.Nodes {
+		if p.State(node) == Active && p.view.Nodes[node].Up && !p.IsHome(b, node) {
+			return fmt.Sprintf("other disks would be over %d%% full; make room, or let a node join", FullPercent)
+		}
+	}
+	return "each node that is up has one; let a node join"
+}

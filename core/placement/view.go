@@ -1,0 +1,77 @@
+package placement
+
+import "slices"
+
+// Role is what a copy is to the Raft group of its bucket.
+type Role uint8
+
+// The roles. Their numbers are sent to other nodes.
+const (
+	Filling Role = iota // it has no vote, and lacks much of the log, or nobody knows
+	Learner             // it has nearly all of the log, and no vote
+	Voter
+)
+
+// Member is a copy that the log of its bucket names. A node whose disk was replaced may be named twice.
+type Member struct {
+	Node int
+	Role Role
+}
+
+// View is how a cluster is, as its nodes have reported.
+type View struct {
+	Nodes   []NodeView // by index; at least as many as the map has
+	Buckets []BucketView
+}
+
+// NodeView is how a node is.
+type NodeView struct {
+	Up   bool  // it reports
+	Away bool  // no node has heard it for longer than a restart takes
+	Lost bool  // no node has heard it for so long that its copies are made anew
+	Used int64 // bytes of its copies
+	Free int64 // bytes that its disk has left, 0 if it has not said
+}
+
+// BucketView is what the leader of a bucket says of it. Without a leader, it has no members.
+type BucketView struct {
+	Members []Member
+	Placed  uint64 // number of the map that the leader goes by
+	Bytes   int64
+	Weak    bool // one of its voters can't do its part
+}
+
+// has reports whether a node has a copy in a role, or in a higher one.
+func (b *BucketView) has(node int, least Role) bool {
+	return slices.ContainsFunc(b.Members, func(m Member) bool { return m.Node == node && m.Role >= least })
+}
+
+// Settled reports whether the members of a bucket are those that it should have.
+func (b *BucketView) Settled(want *Bucket) bool {
+	for i, node := range want.Homes {
+		if votes := i < len(want.Voting()); !b.has(node, Learner) || b.has(node, Voter) != votes {
+			return false
+		}
+	}
+	return len(b.Members) == len(want.Homes)
+}
+
+// FullPercent is how full a disk may get by a copy that moves there. What others have put on it does not count.
+const FullPercent = 80
+
+// hasRoom reports whether a node may get so many bytes more.
+func (n *NodeView) hasRoom(bytes int64) bool {
+	return float64(n.Used+bytes) <= (float64(n.Used)+float64(n.Free))*FullPercent/100
+}
+
+// Holds returns the buckets that a node still has a part in: it is their home, their log names it, or no leader has
+// said otherwise since their homes changed.
+func (v *View) Holds(m *Map, node int) (buckets []int) {
+	for b := range m.Buckets {
+		now := &v.Buckets[b]
+		if m.IsHome(b, node) || now.has(node, Filling) || len(now.Members) == 0 || now.Placed < m.Buckets[b].Since {
+			buckets = append(buckets, b)
+		}
+	}
+	return buckets
+}
