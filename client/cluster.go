@@ -11,9 +11,12 @@ import (
 
 // Cluster is a cluster as one of its nodes sees it.
 type Cluster struct {
-	Node    int // index of the node that answered
-	Nodes   []ClusterNode
+	Node    int           // index of the node that answered
+	Nodes   []ClusterNode // without those that were removed, so go by their Index
 	Buckets []ClusterBucket
+	Factor  int      // copies of each event that are wished
+	Settled bool     // no copy moves, or is about to
+	Waiting []string // what should move, and why it does not
 }
 
 // ClusterNode is a node of a cluster. What the node that answered does not know is zero.
@@ -27,29 +30,44 @@ type ClusterNode struct {
 	Heard   time.Duration // how long ago that was
 	Leads   int           // buckets that it leads
 	Reason  string        // why it can't be reached, "" if that is not known
+
+	Role      string // "joining", "active", "draining" or "drained"
+	Copies    int    // buckets that it has or gets
+	Bytes     int64  // that these take
+	FreeBytes int64  // of its disk
 }
 
 // ClusterBucket says who leads a bucket and who follows.
 type ClusterBucket struct {
 	Bucket    int
-	State     string        // "ok", "full", "read_only", "damaged" or "unavailable"
-	Leader    int           // index of its node; -1: none is known
-	LeaderFor time.Duration // how long that has been so
-	Term      uint64        // of Raft
-	Reason    string        // why the leader changed last, "" if that is not known
-	Replicas  []ClusterReplica
+	State     string           // "ok", "full", "read_only", "damaged" or "unavailable"
+	Leader    int              // index of its node; -1: none is known
+	LeaderFor time.Duration    // how long that has been so
+	Term      uint64           // of Raft
+	Reason    string           // why the leader changed last, "" if that is not known
+	Replicas  []ClusterReplica // one for each node that has a copy or should have one
+	Move      *ClusterMove     // nil: no node is getting a copy
+}
+
+// ClusterMove is a copy of a bucket that is being made.
+type ClusterMove struct {
+	From, To  int    // indexes of nodes; From is -1 for a further copy
+	Reason    string // "balance", "drain", "loss" or "factor"
+	Bytes     int64  // of the whole copy
+	BytesDone int64
 }
 
 // ClusterReplica is a bucket on one node.
 type ClusterReplica struct {
 	Node int
 	// State is as that of a bucket, or "voteless" while it does not count towards a majority yet, or "mending".
+	// A copy that no majority counts on is "filling", "standby" or "leaving".
 	State         string
 	EntriesBehind int           // committed transactions that it has not stored; -1: not known
 	Behind        time.Duration // what was committed before that has arrived; -1: not known
 }
 
-// Cluster asks a node how the nodes of its cluster are and who leads each bucket. It is answered at
+// Cluster asks a node how the nodes of its cluster are, where each bucket is and who leads it. It is answered at
 // once, also when other nodes are down.
 func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	v, _, err := c.run(ctx, retryRead, newCommand("ECLUSTER", "STATE"))
@@ -59,18 +77,39 @@ func (c *Client) Cluster(ctx context.Context) (Cluster, error) {
 	return clusterFrom(v)
 }
 
+// clusterFrom reads a reply. A node that does not tell the factor is of a release in which each node has all buckets.
 func clusterFrom(v Value) (Cluster, error) {
 	r := &fieldReader{v: v}
-	out := Cluster{Node: int(r.count("node"))}
+	_, placed := v.Get("factor")
+	out := Cluster{Node: int(r.count("node")), Factor: len(r.get("nodes").Elems), Settled: true}
+	if placed {
+		out.Factor, out.Settled = int(r.count("factor")), r.count("settled") == 1
+		for _, text := range r.get("waiting").Elems {
+			out.Waiting = append(out.Waiting, text.Text())
+		}
+	}
 	r.list("nodes", func(n *fieldReader) {
-		out.Nodes = append(out.Nodes,
-			ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),
-				Address: n.maybeText("address"), Version: n.maybeText("version"),
-				Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason")})
+		node := ClusterNode{Index: int(n.count("node")), State: n.text("state"), ID: n.maybeUUID("node_id"),
+			Address: n.maybeText("address"), Version: n.maybeText("version"),
+			Up: n.millis("up_ms"), Heard: n.millis("heard_ms"), Leads: int(n.count("leads")), Reason: n.maybeText("reason"),
+			Role: "active", Copies: len(r.get("buckets").Elems)}
+		if placed {
+			node.Role, node.Copies, node.Bytes = n.text("role"), int(n.count("copies")), int64(n.count("bytes"))
+			if !n.isNull("free_bytes") {
+				node.FreeBytes = int64(n.count("free_bytes"))
+			}
+		}
+		out.Nodes = append(out.Nodes, node)
 	})
 	r.list("buckets", func(b *fieldReader) {
 		bucket := ClusterBucket{Bucket: int(b.count("bucket")), State: b.text("state"), Leader: b.maybeInt("leader"),
 			LeaderFor: b.millis("leader_ms"), Term: b.count("term"), Reason: b.maybeText("reason")}
+		if placed && !b.isNull("move") {
+			b.nested(b.get("move"), func(m *fieldReader) {
+				bucket.Move = &ClusterMove{From: m.maybeInt("from"), To: int(m.count("to")), Reason: m.text("reason"),
+					Bytes: int64(m.count("bytes")), BytesDone: int64(m.count("bytes_done"))}
+			})
+		}
 		b.list("replicas", func(n *fieldReader) {
 			bucket.Replicas = append(bucket.Replicas, ClusterReplica{Node: int(n.count("node")), State: n.text("state"),
 				EntriesBehind: n.maybeInt("entries_behind"), Behind: n.millis("behind_ms")})
@@ -87,11 +126,16 @@ func (r *fieldReader) list(name string, f func(*fieldReader)) {
 		r.fail("a list as " + name)
 	}
 	for _, elem := range v.Elems {
-		e := &fieldReader{v: elem}
-		f(e)
-		if r.err == nil {
-			r.err = e.err
-		}
+		r.nested(elem, f)
+	}
+}
+
+// nested calls f for a map inside this one.
+func (r *fieldReader) nested(v Value, f func(*fieldReader)) {
+	e := &fieldReader{v: v}
+	f(e)
+	if r.err == nil {
+		r.err = e.err
 	}
 }
 

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,8 @@ func TestCluster(t *testing.T) {
 	if err != nil || len(c.Nodes) != 1 || len(c.Buckets) != 4 {
 		t.Fatalf("got %+v, %v", c, err)
 	}
-	if node := c.Nodes[0]; node.State != "up" || node.ID != n.db.Report().ID || node.Leads != 4 || node.Version == "" {
+	if node := c.Nodes[0]; node.State != "up" || node.ID != n.db.Report().ID || node.Leads != 4 || node.Version == "" ||
+		node.Role != "active" || node.Copies != 4 {
 		t.Errorf("the node is %+v", node)
 	}
 	b := c.Buckets[3]
@@ -47,8 +49,32 @@ func TestCluster_Unknown(t *testing.T) {
 		c.Buckets[0].Replicas[0].Behind != -1 {
 		t.Errorf("got %+v, %v", c, err)
 	}
+	if c.Factor != 1 || !c.Settled || c.Nodes[0].Role != "active" || c.Nodes[0].Copies != 1 {
+		t.Errorf("in a release that tells no factor, each node has all and nothing moves; got %+v", c)
+	}
 	_, err = play(t, answer(strings.Replace(reply, "+term", "+turn", 1))).client().Cluster(t.Context())
 	if err == nil || errors.Is(err, client.ErrClosed) || !strings.Contains(err.Error(), "term") {
 		t.Errorf("without a term: %v", err)
+	}
+}
+
+func TestCluster_Moves(t *testing.T) {
+	const reply = "%6 +node :4 +nodes *1 %13 +node :4 +state +up +node_id _ +address _ +version _ +up_ms :0 " +
+		"+heard_ms :0 +leads :0 +reason _ +role +draining +copies :2 +bytes :5000000000 +free_bytes :70 +buckets *1 " +
+		"%8 +bucket :0 +state +ok +leader :4 +leader_ms :5 +term :2 +reason _ +replicas *0 " +
+		"+move %5 +from _ +to :7 +reason +factor +bytes :90 +bytes_done :30 +factor :3 +settled :0 +waiting *1 $4 room "
+	c, err := play(t, func(c *fakeConn) {
+		c.want("ECLUSTER", "STATE")
+		c.write(strings.ReplaceAll(reply, " ", "\r\n"))
+	}).client().Cluster(t.Context())
+	if err != nil || c.Factor != 3 || c.Settled || !slices.Equal(c.Waiting, []string{"room"}) {
+		t.Fatalf("got %+v, %v", c, err)
+	}
+	if n := c.Nodes[0]; n.Role != "draining" || n.Copies != 2 || n.Bytes != 5e9 || n.FreeBytes != 70 {
+		t.Errorf("the node is %+v", n)
+	}
+	want := client.ClusterMove{From: -1, To: 7, Reason: "factor", Bytes: 90, BytesDone: 30}
+	if m := c.Buckets[0].Move; m == nil || *m != want {
+		t.Errorf("the move is %+v, want %+v", m, want)
 	}
 }

@@ -71,8 +71,11 @@ func (r *request) concernsEvents() bool {
 	if r.query == nil {
 		return true
 	}
-	k := r.query.Kind
-	return k != event.SurveyBuckets && k != event.SurveyCluster && k != event.ListClients && k != event.KillClients
+	switch r.query.Kind {
+	case event.SurveyBuckets, event.SurveyCluster, event.ListClients, event.KillClients, event.ChangeCluster:
+		return false
+	}
+	return true
 }
 
 // Append starts an append; the session calls Done when it is complete. The session sets Token
@@ -95,7 +98,7 @@ func (c *Call) Query(q *event.Query) {
 	bucket := allBuckets
 	switch q.Kind {
 	case event.GetEvent, event.ListStreams, event.PullEvents, event.SurveyBuckets, event.SurveyCluster,
-		event.ListClients, event.KillClients:
+		event.ListClients, event.KillClients, event.ChangeCluster:
 	case event.Subscribe:
 		bucket = c.s.bucketOf(q.Subscription)
 	case event.ScanStream, event.LastVersion:

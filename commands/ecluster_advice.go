@@ -4,25 +4,57 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 )
 
 // waitsLong is after which time clients that are not served are worth a word. An election is over by then.
 const waitsLong = 5 * actor.Second
 
 // adviceLines say what to do about what the other lines show, the most urgent first.
-func adviceLines(c *event.Cluster) (lines []string) {
+func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	say := func(format string, args ...any) { lines = append(lines, "advice: "+fmt.Sprintf(format, args...)) }
-	if len(c.Nodes) > 1 && 2*nodesUp(c) <= len(c.Nodes) {
-		say("too few nodes are up to serve: start the others again. If their disks are lost for good, `sierradb backup` "+
-			"and `sierradb restore` make a new cluster of what node %d has: see Most nodes are lost in docs/operations.md",
-			c.Node)
-	} else if ledBy(c, -1) > 0 &&
-		slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong }) {
+	var down []int
+	for i := range c.Nodes {
+		if !c.Nodes[i].Gone && c.Nodes[i].Condition != event.Up && c.Map.State(i) != placement.Joining {
+			down = append(down, i)
+		}
+	}
+	stuck := slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong })
+	switch {
+	case len(down) > 0 && (stuck || c.Map == nil && 2*nodesUp(c) <= c.Size()):
+		say("too few nodes are up to serve: start %s again. If the disks are lost for good, "+
+			"ECLUSTER RECOVER %s goes on from what is left: see Most nodes are lost in docs/operations.md",
+			numbered("node", down), strings.Trim(fmt.Sprint(down), "[]"))
+	case stuck:
 		say("some buckets have no leader: the nodes may not reach each other, or were replaced at the same time. " +
 			"The lines above say why. If that is the reason, see Most nodes are lost in docs/operations.md")
+	}
+	for _, node := range outlook.Drained {
+		if c.Map.State(node) == placement.Draining {
+			say("node %d is drained: move its clients to others, and take it out with ECLUSTER REMOVE %[1]d", node)
+		} else {
+			say("the copies of node %d were made anew: start it again, or take it out with ECLUSTER REMOVE %[1]d", node)
+		}
+	}
+	for _, node := range down {
+		silent := c.Nodes[node].Silent
+		switch left := c.RepairAfter - silent; {
+		case stuck || silent < waitsLong || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
+		case c.Map.Count(placement.Active) <= c.Map.Factor:
+			say("start node %d again; if its disk is lost, let a new node join, and then say ECLUSTER DRAIN %[1]d", node)
+		case left > 0:
+			say("start node %d again; else its copies are made anew in %s, or at once after ECLUSTER DRAIN %[1]d",
+				node, shortTime(left))
+		}
+	}
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; c.Map.State(i) == placement.Joining && n.Condition != event.Up && n.Silent >= waitsLong {
+			say("node %d was given its index, and does not report: read its log, or give it up with ECLUSTER REMOVE %[1]d", i)
+		}
 	}
 	for i := range c.Nodes {
 		if slices.ContainsFunc(c.Nodes[i].Buckets,
@@ -33,7 +65,7 @@ func adviceLines(c *event.Cluster) (lines []string) {
 	if c.UsersDiffer() {
 		say("the nodes have different users, and each goes by its own: give all the same file as auth.users")
 	}
-	if len(c.Nodes) == 1 && c.Nodes[0].Holes > 0 {
+	if factorOf(c) == 1 && c.Nodes[c.Node].Holes > 0 {
 		say("stored data is damaged: the log names it. Stop the server and run `sierradb repair`")
 	}
 	for i := range c.Nodes {

@@ -8,32 +8,72 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 )
 
 // clusterLines describes a cluster for people: a line in all, one for each node and one for each
 // bucket. All are printable ASCII.
 func clusterLines(c *event.Cluster) []string {
 	lines := []string{fmt.Sprintf("nodes up: %d of %d, buckets with a leader: %d of %d, as node %d sees it",
-		nodesUp(c), len(c.Nodes), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
+		nodesUp(c), c.Size(), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
 	if slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool { return isOlder(c, &n) }) {
 		lines[0] += "; an upgrade is under way"
 	}
+	outlook := c.Outlook()
+	if c.Map.Known() {
+		lines = append(lines, copiesLine(c, &outlook))
+	}
 	for i := range c.Nodes {
-		lines = append(lines, nodeLine(c, i))
+		if !c.Nodes[i].Gone {
+			lines = append(lines, nodeLine(c, i, &outlook))
+		}
 	}
 	for b := range c.Leaders {
 		lines = append(lines, bucketLine(c, b))
 	}
-	return append(lines, adviceLines(c)...)
+	for _, text := range outlook.Waiting {
+		lines = append(lines, "waiting: "+text)
+	}
+	return append(lines, adviceLines(c, &outlook)...)
 }
 
-func nodeLine(c *event.Cluster, node int) string {
+func copiesLine(c *event.Cluster, outlook *event.Outlook) string {
+	line := fmt.Sprintf("copies: %d of each event are wished; ", c.Map.Factor)
+	if c.Map.Factor == 1 {
+		line = "copies: 1 of each event is wished, so a lost disk loses events; "
+	}
+	switch {
+	case len(outlook.Moving) > 0:
+		return line + "those of " + numbered("bucket", outlook.Moving) + " are not in place yet"
+	case !outlook.Settled:
+		return line + "some are about to move, or not known to be in place"
+	}
+	return line + "nothing moves"
+}
+
+// roleText says what a node has in a cluster with a map.
+func roleText(c *event.Cluster, node int, outlook *event.Outlook) string {
+	if !c.Map.Known() {
+		return ""
+	}
+	copies, bytes := copiesOn(c, node)
+	text := ", has no copies"
+	if copies > 0 {
+		text = fmt.Sprintf(", has %s (%s)", counted(copies, "copy", "copies"), sizeText(bytes))
+	}
+	if role := roleOf(c, node, outlook); role != placement.Active.String() {
+		text += ", " + role
+	}
+	return text
+}
+
+func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 	n := &c.Nodes[node]
 	line := fmt.Sprintf("node %d: ", node)
 	switch n.Condition {
 	case event.Unheard:
 		return line + fmt.Sprintf("not heard since node %d started %s ago",
-			c.Node, shortTime(n.Heard)) + inParentheses(n.Reason)
+			c.Node, shortTime(n.Heard)) + inParentheses(n.Reason) + roleText(c, node, outlook)
 	case event.Up:
 		line += fmt.Sprintf("up for %s, leads %d of %d buckets", shortTime(n.Up+n.Heard), ledBy(c, node), len(c.Leaders))
 		if n.Reason != "" {
@@ -42,7 +82,7 @@ func nodeLine(c *event.Cluster, node int) string {
 	default:
 		line += fmt.Sprintf("%s, last heard %s ago", n.Condition, shortTime(n.Heard)) + inParentheses(n.Reason)
 	}
-	if n.Address != "" {
+	if line += roleText(c, node, outlook); n.Address != "" {
 		line += ", clients connect to " + n.Address
 	}
 	if ahead := c.Ahead(node); ahead > event.ClockOffMax {
@@ -77,23 +117,34 @@ func bucketLine(c *event.Cluster, bucket int) string {
 	if l.Leader < 0 {
 		line = fmt.Sprintf("bucket %d: no leader for %s", bucket, shortTime(l.For))
 	}
-	line += inParentheses(l.Reason)
+	line += inParentheses(l.Reason) + placeText(c, bucket)
 	for node := range c.Nodes {
-		if f, _ := behindOf(l, node); f.Behind > 0 {
+		if f, _ := behindOf(l, node); f.Behind > 0 && c.CountsOn(bucket, node) {
 			line += fmt.Sprintf("; node %d lacks %d entries, %s behind", node, f.Behind, shortTime(f.For))
 		}
 		if appends, reads := waitsOn(c, bucket, node); max(appends, reads) >= waitsLong {
 			line += fmt.Sprintf("; at node %d, appends have waited for %s and reads for %s",
 				node, shortTime(appends), shortTime(reads))
 		}
+		if !c.Holds(bucket, node) {
+			continue
+		}
 		if n := damagedOn(c, bucket, node); n > 0 {
 			line += fmt.Sprintf("; node %d has lost events of %d partitions", node, n)
-			if len(c.Nodes) > 1 {
+			if len(c.Holders(bucket)) > 1 {
 				line += ", which others may have"
 			}
 		}
 		switch state := replicaState(c, bucket, node); state {
 		case stateOK, stateUnavailable:
+		case stateFilling:
+			if move := moveOf(c, bucket); move.Why == placement.NoMove || move.To != node {
+				line += fmt.Sprintf("; node %d fills its copy", node)
+			}
+		case stateStandby:
+			line += fmt.Sprintf("; the copy of node %d has no vote", node)
+		case stateLeaving:
+			line += fmt.Sprintf("; node %d gives its copy up", node)
 		case stateVoteless:
 			line += fmt.Sprintf("; node %d has no vote yet", node)
 		case stateMending:
@@ -104,6 +155,54 @@ func bucketLine(c *event.Cluster, bucket int) string {
 		}
 	}
 	return line
+}
+
+// moveReasons say for people why a copy moves.
+var moveReasons = [...]string{
+	placement.Balance: "to spread the copies", placement.Drain: "which is taken out", placement.Loss: "which is lost",
+}
+
+// placeText says where a bucket is at home, and what moves.
+func placeText(c *event.Cluster, bucket int) string {
+	if !c.Map.Known() {
+		return ""
+	}
+	text := ", at home on " + numbered("node", slices.Sorted(slices.Values(c.Map.Buckets[bucket].Homes)))
+	move := moveOf(c, bucket)
+	switch move.Why {
+	case placement.NoMove:
+		return text
+	case placement.Shortage:
+		text += fmt.Sprintf("; node %d gets a further copy", move.To)
+	default:
+		text += fmt.Sprintf("; node %d gets the copy of node %d, %s", move.To, move.From, moveReasons[move.Why])
+	}
+	done, all := c.Progress(bucket, move.To)
+	return text + fmt.Sprintf(": %s of %s", sizeText(done), sizeText(all))
+}
+
+// numbered names things by their numbers: "node 3", "nodes 3, 4".
+func numbered(noun string, numbers []int) string {
+	if len(numbers) > 1 {
+		noun += "s"
+	}
+	return noun + " " + placement.List(numbers)
+}
+
+func counted(n int, one, several string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, several)
+}
+
+// sizeText formats bytes for people.
+func sizeText(bytes int64) string {
+	size, unit := float64(bytes)/(1<<10), 0
+	for ; size >= 1<<10 && unit < 3; unit++ {
+		size /= 1 << 10
+	}
+	return fmt.Sprintf("%.1f %ciB", size, "KMGT"[unit])
 }
 
 func inParentheses(reason string) string {

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/core/route"
 )
 
@@ -28,7 +29,9 @@ type fakeStore struct {
 	fail      error // the next request is answered with it
 	failAfter int   // once the sink of a failing query took so many events
 	sections  []InfoSection
-	cluster   *event.Cluster // nil: this node alone
+	cluster   *event.Cluster     // nil: this node alone
+	changes   []placement.Change // that were wished
+	recovered []event.Recovery   // the answer to each
 
 	follows []*event.Subscription // that may go on
 	waits   []*event.Query        // reads that wait for events
@@ -213,6 +216,8 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 		if q.Cluster == nil {
 			q.Cluster = clusterOfOne(q.Buckets)
 		}
+	case event.ChangeCluster:
+		f.changes, q.Recovered = append(f.changes, *q.Change), f.recovered
 	case event.GetEvent:
 		for _, part := range f.parts {
 			for _, ev := range part {

@@ -29,7 +29,9 @@ var InfoText = Module{
 			"Server has uptime_in_seconds, and sierradb_mode: standalone, or cluster if there are several nodes. " +
 				"Clients has connected_clients and total_connections_received, the connections to this node now " +
 				"and since it started.",
-			"Store says how the node is doing now. Each bucket is ok, full (no space on the disk: it can be read), " +
+			"Store says how the node is doing now. copies counts the buckets of which it has a copy, and events " +
+				"is of those alone; it serves the others through other nodes. Each bucket is ok, " +
+				"full (no space on the disk: it can be read), " +
 				"read_only, damaged or unavailable; those that are not ok have a line with the reason. " +
 				"holes counts the damaged places that the last start or a read since has found. " +
 				"partitions_damaged counts the partitions that take no appends, because events of theirs may be " +
@@ -38,9 +40,10 @@ var InfoText = Module{
 				"some; the setting is limits.memory.",
 			"Replication is about the cluster as this node sees it: nodes and nodes_up; " +
 				"the buckets that this node leads, buckets_led, and buckets_without_leader; " +
-				"and how far the replica that lags most is behind its leader, in committed transactions " +
+				"and how far the voting replica that lags most is behind its leader, in committed transactions " +
 				"(entries_behind) and seconds (seconds_behind), -1 if no bucket has a leader; " +
-				"caught_up is 1 if this node votes in all buckets and has what the others had a moment ago. ECLUSTER has more.",
+				"caught_up is 1 if this node votes in all buckets that count on it, and has what the others had " +
+				"a moment ago. ECLUSTER has more.",
 			"redis_version, redis_mode, role and cluster_enabled are there for Redis clients: " +
 				"the node speaks the protocol of that Redis version and has no cluster commands.",
 		},
@@ -121,7 +124,7 @@ func (c *infoText) wants(section string) bool {
 func infoSections(call *Call, survey *event.Query) []InfoSection {
 	info, o, cluster := call.Info(), call.Options(), survey.Cluster
 	mode := info.Mode
-	if len(cluster.Nodes) > 1 {
+	if cluster.Size() > 1 {
 		mode = "cluster" // not in redis_mode: Redis clients would ask for slots
 	}
 	sections := []InfoSection{
@@ -177,7 +180,9 @@ func replicationFields(c *event.Cluster) [][2]string {
 	entries, behind := int64(0), actor.Instant(0)
 	for i := range c.Leaders {
 		for _, f := range c.Leaders[i].Followers {
-			entries, behind = max(entries, f.Behind), max(behind, f.For)
+			if c.CountsOn(i, f.Node) { // a new copy begins with nothing
+				entries, behind = max(entries, f.Behind), max(behind, f.For)
+			}
 		}
 	}
 	if ledBy(c, -1) == len(c.Leaders) {
@@ -189,7 +194,7 @@ func replicationFields(c *event.Cluster) [][2]string {
 	}
 	return [][2]string{
 		{"role", "master"},
-		{"nodes", strconv.Itoa(len(c.Nodes))},
+		{"nodes", strconv.Itoa(c.Size())},
 		{"nodes_up", strconv.Itoa(nodesUp(c))},
 		{"buckets_led", strconv.Itoa(ledBy(c, c.Node))},
 		{"buckets_without_leader", strconv.Itoa(ledBy(c, -1))},
@@ -203,12 +208,15 @@ func replicationFields(c *event.Cluster) [][2]string {
 func storeFields(buckets []event.BucketState, holes int) [][2]string {
 	var events uint64
 	var queued int64
-	var partitions, mending int
+	var copies, partitions, mending int
 	count := make(map[string]int)
 	var trouble [][2]string
 	for i := range buckets {
 		b := &buckets[i]
 		events, queued, partitions = events+b.Events, queued+b.QueueBytes, partitions+b.Damaged
+		if !b.Absent {
+			copies++
+		}
 		if b.Mending {
 			mending++
 		}
@@ -223,6 +231,7 @@ func storeFields(buckets []event.BucketState, holes int) [][2]string {
 	fields := [][2]string{
 		{"events", strconv.FormatUint(events, 10)},
 		{"queue_bytes", strconv.FormatInt(queued, 10)},
+		{"copies", strconv.Itoa(copies)},
 	}
 	for _, state := range bucketStates {
 		fields = append(fields, [2]string{"buckets_" + state, strconv.Itoa(count[state])})

@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"fmt"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -97,7 +99,12 @@ func (c *pullCommand) runPull(call *Call, sources []event.Source) {
 // position reads what FROM got in place of a number or a word. It returns false if that is no position of this store;
 // then the command is answered.
 func (c *Call) position(dst *event.Position, text []byte) bool {
-	p, err := event.ParsePosition(text, c.s.store.Info().Buckets, c.s.partitions)
+	info := c.s.store.Info()
+	p, err := event.ParsePosition(text, info.Buckets, c.s.partitions)
+	if err != nil && p.Cluster != 0 && info.Cluster != 0 && p.Cluster != info.Cluster {
+		c.Fail(fmt.Errorf("%w: it is that of another store", event.ErrWrongPosition))
+		return false
+	}
 	if err != nil {
 		c.Fail(Errorf(InvalidArg, "FROM must be a number, LATEST or a position that this store has returned, got %s",
 			quote(text)))

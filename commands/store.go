@@ -40,6 +40,7 @@ type Info struct {
 	PeerID     string // stable across restarts
 	Partitions int
 	Buckets    int
+	Cluster    uint32 // as positions name it
 	Mode       string // "standalone" or "cluster"
 	// Sections are added to those of the session, in order.
 	Sections []InfoSection

@@ -20,6 +20,8 @@ type Identity struct {
 	SegmentSize   int64  // in bytes
 	Salt          uint64 // secret: see [Store.Salt]
 	Complete      bool   // all buckets were created, so that a missing one is damage
+	// Placed says that the store has only some buckets, or may: it is of format 2. See [ReadCopy].
+	Placed bool
 
 	group group  // see Index, Members and Formed
 	seq   uint64 // number of the write that it was read from; see [Store.Life]
@@ -34,7 +36,7 @@ func (id Identity) Members() []event.Member { return id.group.list() }
 // HasPeers reports whether the node is one of several. One that was founded alone is as long as it is started like
 // that.
 func (id Identity) HasPeers() bool {
-	return len(id.Members()) > 1 || id.group.own != 0 || id.group.grown
+	return len(id.Members()) > 1 || id.group.own != 0 || id.group.grown || id.Placed
 }
 
 // Formed reports whether replicas may vote; see [Store.Formed].
@@ -43,7 +45,7 @@ func (id Identity) Formed() bool { return id.group.isFormed() }
 // Alone returns the identity of a store that goes on without the other nodes of its cluster. Changes of members up to a
 // term don't count any more; see [Founding.RestoredAt].
 func (id Identity) Alone(restoredAt uint64) Identity {
-	id.group = group{since: restoredAt}
+	id.group, id.Placed = group{since: restoredAt}, false
 	return id
 }
 
@@ -66,7 +68,8 @@ func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 		return id, nil, err
 	}
 	return Identity{Cluster: f.id.cluster, Node: f.id.node, Buckets: f.id.buckets, Partitions: f.id.partitions,
-			SegmentSize: f.id.segmentSize, Salt: f.id.salt, Complete: f.id.bucketsMade, group: f.id.group, seq: f.id.seq},
+			SegmentSize: f.id.segmentSize, Salt: f.id.salt, Complete: f.id.bucketsMade, Placed: f.id.placed,
+			group: f.id.group, seq: f.id.seq},
 		f.warnings, nil
 }
 
@@ -80,7 +83,7 @@ const seqSkip = 1 << 20
 // EncodeIdentity returns the content of a store.state that takes the place of a damaged or lost one.
 func EncodeIdentity(id Identity) []byte {
 	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets,
-		partitions:  id.Partitions,
+		partitions: id.Partitions, placed: id.Placed,
 		segmentSize: id.SegmentSize, salt: id.Salt, bucketsMade: id.Complete, group: id.group}.encode()
 	b := make([]byte, IdentitySize)
 	copy(b, slot)

@@ -18,7 +18,7 @@ import (
 // 96 bytes, little endian:
 //
 //	 0  magic       8   "SIERRADB"
-//	 8  format      u32 formatVersion
+//	 8  format      u32 formatWhole or formatPlaced
 //	12  complete    u32 1 once all buckets were created, 0 before
 //	16  seq         u64 number of the write, from 1; the valid slot with the higher one counts
 //	24  cluster     16  uuid
@@ -32,6 +32,7 @@ import (
 //	88  zeros       4
 //	92  crc         u32 crc32c over the 92 bytes before it
 type identity struct {
+	placed      bool // the format is formatPlaced
 	bucketsMade bool
 	seq         uint64
 	cluster     uuid.UUID
@@ -44,12 +45,14 @@ type identity struct {
 }
 
 const (
-	stateName     = "store.state"
-	stateTemp     = "store.state.tmp"
-	stateMagic    = "SIERRADB"
-	slotSize      = 4 << 10
-	slotHead      = 96
-	formatVersion = 1
+	stateName  = "store.state"
+	stateTemp  = "store.state.tmp"
+	stateMagic = "SIERRADB"
+	slotSize   = 4 << 10
+	slotHead   = 96
+
+	formatWhole  = 1 // the store has all buckets
+	formatPlaced = 2 // a map says which ones it should have
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -59,7 +62,9 @@ func (id identity) encode() []byte {
 	b := make([]byte, slotHead, slotHead+len(record))
 	le := binary.LittleEndian
 	copy(b, stateMagic)
-	le.PutUint32(b[8:], formatVersion)
+	if le.PutUint32(b[8:], formatWhole); id.placed {
+		le.PutUint32(b[8:], formatPlaced)
+	}
 	if id.bucketsMade {
 		le.PutUint32(b[12:], 1)
 	}
@@ -92,12 +97,13 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 	if string(b[:8]) != stateMagic || le.Uint32(b[92:]) != crc32.Checksum(b[:92], castagnoli) {
 		return id, false, nil
 	}
-	if v := le.Uint32(b[8:]); v != formatVersion {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d", errFormat, v, formatVersion)
+	format := le.Uint32(b[8:])
+	if format != formatWhole && format != formatPlaced {
+		return id, false, fmt.Errorf("%w: it is %d, expected %d or %d", errFormat, format, formatWhole, formatPlaced)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
 	return identity{
-		bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
+		placed: format == formatPlaced, bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
 		cluster: uuid.UUID(b[24:40]), node: uuid.UUID(b[40:56]),
 		buckets: int(le.Uint32(b[56:])), partitions: int(le.Uint32(b[60:])),
 		segmentSize: int64(le.Uint64(b[64:])), salt: le.Uint64(b[72:]), group: g,
@@ -231,6 +237,12 @@ func (f *identityFile) create(o Options) error {
 		id.cluster, id.salt, id.group = o.Founding.Cluster, o.Founding.Salt, foundingGroup(o.Node, o.Founding)
 		id.group.own = o.RaftID
 	}
+	if o.Map != nil {
+		id.placed, id.bucketsMade = true, true
+		if err := writeMap(f.fs, id.salt, o.Map); err != nil {
+			return err
+		}
+	}
 	b := make([]byte, 2*slotSize)
 	copy(b, id.encode())
 	copy(b[slotSize:], id.encode())
@@ -265,18 +277,19 @@ func (f *identityFile) markComplete() error {
 	return f.save()
 }
 
-// save writes id into both slots, and syncs each before it writes the other.
+// save writes id into both slots, and syncs each before it writes the other. After an error, the next call begins with
+// the slot that may be torn.
 func (f *identityFile) save() error {
 	f.slotDamaged = true
 	for range 2 {
 		f.id.seq++
-		f.slot = 1 - f.slot
-		if _, err := f.file.WriteAt(f.id.encode(), int64(f.slot)*slotSize); err != nil {
+		if _, err := f.file.WriteAt(f.id.encode(), int64(1-f.slot)*slotSize); err != nil {
 			return fmt.Errorf("write %s: %w", stateName, err)
 		}
 		if err := f.sync(); err != nil {
 			return err
 		}
+		f.slot = 1 - f.slot
 	}
 	f.slotDamaged = false
 	return nil

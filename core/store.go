@@ -3,7 +3,8 @@
 //
 //	DIR/LOCK           held by the process that uses the directory
 //	DIR/store.state    the node's identity and the settings that can't change
-//	DIR/buckets/BBBBB  one directory for each bucket
+//	DIR/placement      which node should have which bucket, once not all have all
+//	DIR/buckets/BBBBB  one directory for each bucket that the node has a copy of
 //
 // Open recovers every bucket. A node then puts a replica on top of each; tools open a store
 // for reading.
@@ -19,6 +20,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 
@@ -45,6 +47,8 @@ type Options struct {
 	Founding *Founding
 	// RaftID is the Raft id of a new store whose node joins a cluster that exists; else 0.
 	RaftID uint64
+	// Map is that of the cluster which a new store joins, if it has one. The store then begins without copies.
+	Map *placement.Map
 	// ID is the id of the node that a new store gets; zero: a random one.
 	ID uuid.UUID
 	// ReadOnly changes nothing but the lock file, and fails if there is no store. Buckets and
@@ -74,7 +78,7 @@ func (e *FixedSettingError) Is(target error) bool { return target == event.ErrIn
 const CountMax = 1 << 16
 
 // Store is an open data directory. Its methods are safe for concurrent use, except Close; each
-// bucket must be used by one goroutine at a time.
+// bucket, and the methods that name it, must be used by one goroutine at a time.
 type Store struct {
 	// Warnings are messages for the operator's log.
 	Warnings []string
@@ -87,7 +91,10 @@ type Store struct {
 	identityFile *identityFile // open, and locked
 	names        index.Names
 	buckets      []*bucket.Bucket
-	errs         []error // by bucket: why it could not be opened
+	errs         []error // by bucket: why it could not be opened, or ErrNoCopy
+	copies       []Copy  // by bucket
+	first        *placement.Map
+	raised       bool // store.state says format 2
 }
 
 // Open opens the store in the root of fs, or creates one if there is none. A damaged bucket
@@ -147,20 +154,28 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	if err := s.checkFixed(o); err != nil {
 		return err
 	}
+	if s.raised = s.identity.placed; s.raised {
+		if err := s.loadMap(); err != nil {
+			return err
+		}
+	}
 	if !o.ReadOnly {
-		if err := makeDirs(fs, s.identity.buckets); err != nil {
+		if err := s.makeDirs(); err != nil {
 			return err
 		}
 		if err := s.beginLife(o.Nodes); err != nil {
 			return err
 		}
 	}
-	for i := range s.identity.buckets {
-		b, err := s.openBucket(event.BucketID(i))
-		s.buckets = append(s.buckets, b)
-		s.errs = append(s.errs, err)
+	n := s.identity.buckets
+	s.buckets, s.errs, s.copies = make([]*bucket.Bucket, n), make([]error, n), make([]Copy, n)
+	for i := range n {
+		id := event.BucketID(i)
+		if s.errs[i] = s.loadCopy(id); s.errs[i] == nil {
+			s.buckets[i], s.errs[i] = s.openBucket(id, s.identity.bucketsMade)
+		}
 	}
-	if o.ReadOnly || slices.ContainsFunc(s.errs, func(err error) bool { return err != nil }) {
+	if o.ReadOnly || slices.ContainsFunc(s.errs, func(err error) bool { return err != nil && err != ErrNoCopy }) {
 		return nil
 	}
 	if err := f.markComplete(); err != nil {
@@ -177,10 +192,14 @@ const tableEvents = 1 << 17
 // Names are the streams that live under a partition key of their own. They belong to the store.
 func (s *Store) Names() *index.Names { return &s.names }
 
-func (s *Store) openBucket(id event.BucketID) (*bucket.Bucket, error) {
+func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, error) {
+	voters := max(len(s.Members()), s.o.Nodes)
+	if s.identity.placed || !existing && s.identity.bucketsMade {
+		voters = placement.DefaultFactor // a copy may always get others
+	}
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
-		Voters: max(len(s.Members()), s.o.Nodes), Hooks: s.o.Hooks, Existing: s.identity.bucketsMade, ReadOnly: s.o.ReadOnly,
+		Voters: voters, Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, Names: &s.names, RestoredAt: s.identity.group.since,
 	})
 }
@@ -197,7 +216,7 @@ func (s *Store) Reopen(id event.BucketID, change func() error) error {
 	}
 	s.buckets[id] = nil // its index is garbage before the next one grows
 	s.o.Hooks.Observe(&event.Reopened{Bucket: id, Changed: true})
-	s.buckets[id], s.errs[id] = s.openBucket(id)
+	s.buckets[id], s.errs[id] = s.openBucket(id, s.identity.bucketsMade)
 	return err
 }
 
@@ -223,8 +242,12 @@ func bucketDir(id event.BucketID) string { return fmt.Sprintf("buckets/%05d", id
 
 // makeDirs creates the directories of the buckets. It runs at every start, because an earlier
 // start may have been interrupted, and what a killed process created may not be durable yet.
-func makeDirs(fs vfs.FS, buckets int) error {
-	for i := range buckets {
+func (s *Store) makeDirs() error {
+	fs := s.fs
+	if err := fs.MkdirAll("buckets"); err != nil {
+		return err
+	}
+	for i := 0; i < s.identity.buckets && !s.identity.placed; i++ {
 		// A directory that was lost from a complete store is created again, empty. Its bucket
 		// then reports that raft.state is missing.
 		if err := fs.MkdirAll(bucketDir(event.BucketID(i))); err != nil {
@@ -239,7 +262,7 @@ func makeDirs(fs vfs.FS, buckets int) error {
 	return nil
 }
 
-// Bucket returns a bucket, or the reason why it can't be used.
+// Bucket returns a bucket, or the reason why it can't be used: ErrNoCopy if other nodes have it.
 func (s *Store) Bucket(id event.BucketID) (*bucket.Bucket, error) {
 	if int(id) >= len(s.buckets) {
 		return nil, fmt.Errorf("%w: bucket must be 0 to %d, got %d", event.ErrInvalid, len(s.buckets)-1, id)
@@ -259,6 +282,11 @@ func (s *Store) Node() int { return int(s.identity.group.node) }
 // Members returns the replicas with which each bucket was founded, in the order of their nodes.
 // A node alone has one, with Raft id 1.
 func (s *Store) Members() []event.Member { return s.identity.group.list() }
+
+// Founding returns what the nodes of the cluster agreed on.
+func (s *Store) Founding() *Founding {
+	return &Founding{Cluster: s.Cluster(), Salt: s.Salt(), Members: s.Members(), RestoredAt: s.RestoredAt()}
+}
 
 // RaftID returns the Raft id of a node that joined its cluster after the founding, else 0.
 func (s *Store) RaftID() uint64 { return s.identity.group.own }
@@ -303,7 +331,7 @@ func (s *Store) SetFormed() error {
 func (s *Store) beginLife(nodes int) error {
 	group := &s.identityFile.id.group
 	grown := nodes > 1 && len(s.Members()) == 1 && group.own == 0
-	if max(len(s.Members()), nodes) > 1 || group.grown != grown {
+	if max(len(s.Members()), nodes) > 1 || group.grown != grown || s.identity.placed {
 		group.grown = grown
 		if err := s.identityFile.save(); err != nil {
 			return err

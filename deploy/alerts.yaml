@@ -17,13 +17,39 @@ groups:
         annotations:
           summary: "Buckets have no leader, and take no requests"
 
-      # A node that is cut off misses all others, so the majority decides.
+      # A node that is cut off misses all others, so the majority decides. One without copies endangers no bucket.
       - alert: SierraNodeGone
-        expr: avg by (job, node) (sierradb_node_up) <= 0.5
+        expr: >-
+          avg by (job, node) (sierradb_node_up) <= 0.5
+          unless on (job, node) sierradb_node_role{role=~"joining|drained"}
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "Node {{ $labels.node }} is gone, so stop no other"
+
+      - alert: SierraNodeUnused
+        expr: max by (job, node, role) (sierradb_node_role{role=~"joining|drained"}) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Node {{ $labels.node }} has been {{ $labels.role }} for an hour, and has no copies"
+
+      # A node that is cut off finds no place for any copy, so all have to say so.
+      - alert: SierraMovesHeld
+        expr: min by (job) (sierradb_moves_held) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Copies cannot move as they should"
+
+      - alert: SierraMoveStuck
+        expr: >-
+          sierradb_move_remaining_bytes > 0
+          and sierradb_move_remaining_bytes >= sierradb_move_remaining_bytes offset 5m
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A new copy on {{ $labels.instance }} does not catch up"
 
       - alert: SierraUnserved
         expr: sierradb_unserved_seconds > 10
@@ -67,8 +93,11 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow"
 
+      # Copies that move here fill the disk faster than appends will.
       - alert: SierraDiskFilling
-        expr: predict_linear(sierradb_disk_free_bytes[6h], 3 * 86400) < 0
+        expr: >-
+          predict_linear(sierradb_disk_free_bytes[6h], 3 * 86400) < 0
+          unless on (job, instance) max_over_time(sierradb_moves[6h]) > 0
         for: 1h
         labels: {severity: ticket}
         annotations:

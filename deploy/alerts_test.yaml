@@ -47,6 +47,54 @@ tests:
           - exp_labels: {severity: page, job: sierradb, node: "2"}
             exp_annotations: {summary: "Node 2 is gone, so stop no other"}
 
+  - name: a node is lost, and its copies are made anew
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_node_up{job="sierradb",instance="a",node="3"}', values: 0x80}
+      - {series: 'sierradb_node_role{job="sierradb",instance="a",node="3",role="active"}', values: 1x11 stale}
+      - {series: 'sierradb_node_role{job="sierradb",instance="a",node="3",role="drained"}', values: _x12 1x68}
+      - {series: 'sierradb_node_role{job="sierradb",instance="a",node="0",role="active"}', values: 1x80}
+    alert_rule_test:
+      - alertname: SierraNodeGone
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, node: "3"}
+            exp_annotations: {summary: "Node 3 is gone, so stop no other"}
+      - {alertname: SierraNodeGone, eval_time: 14m, exp_alerts: []}
+      - {alertname: SierraNodeUnused, eval_time: 70m, exp_alerts: []}
+      - alertname: SierraNodeUnused
+        eval_time: 75m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, node: "3", role: drained}
+            exp_annotations: {summary: "Node 3 has been drained for an hour, and has no copies"}
+
+  - name: one node is cut off, and later there is no room for copies
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_moves_held{job="sierradb",instance="a"}', values: 1x40}
+      - {series: 'sierradb_moves_held{job="sierradb",instance="b"}', values: 0x19 1x20}
+    alert_rule_test:
+      - {alertname: SierraMovesHeld, eval_time: 30m, exp_alerts: []}
+      - alertname: SierraMovesHeld
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb}
+            exp_annotations: {summary: "Copies cannot move as they should"}
+
+  - name: one new copy falls behind, one catches up, and one node gets none
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_move_remaining_bytes{job="sierradb",instance="a"}', values: 5000+10x30}
+      - {series: 'sierradb_move_remaining_bytes{job="sierradb",instance="b"}', values: 5000-10x30}
+      - {series: 'sierradb_move_remaining_bytes{job="sierradb",instance="c"}', values: 0x30}
+    alert_rule_test:
+      - {alertname: SierraMoveStuck, eval_time: 19m, exp_alerts: []}
+      - alertname: SierraMoveStuck
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "A new copy on a does not catch up"}
+
   - name: requests wait for long on one node, and for a moment on another
     interval: 1m
     input_series:
@@ -133,11 +181,14 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "The disk of a is slow"}
 
-  - name: one disk lasts for a day, and one for months
+  - name: one disk lasts for a day, one for months, and one has got a copy
     interval: 1m
     input_series:
       - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="a"}', values: 15000000000-10000000x70}
       - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="b"}', values: 15000000000-100000x70}
+      - {series: 'sierradb_disk_free_bytes{job="sierradb",instance="c"}', values: 15000000000-500000000x9 10000000000x60}
+      - {series: 'sierradb_moves{job="sierradb",instance="a",reason="balance"}', values: 0x70}
+      - {series: 'sierradb_moves{job="sierradb",instance="c",reason="balance"}', values: 1x9 0x60}
     alert_rule_test:
       - {alertname: SierraDiskFilling, eval_time: 59m, exp_alerts: []}
       - alertname: SierraDiskFilling

@@ -1,5 +1,5 @@
-# Three nodes on one machine, to try a cluster: see docs/install.md. They have no users, so they are published on
-# 127.0.0.1 only.
+# Three nodes on one machine, and a fourth that can join them, to try a cluster: see docs/install.md. They have no users,
+# so they are published on 127.0.0.1 only.
 name: sierradb
 
 x-node: &node
@@ -37,11 +37,22 @@ services:
     environment: {SIERRADB_NODE_INDEX: "2"}
     ports: ["127.0.0.1:9092:9090"]
     volumes: ["db-2:/app/data"]
+  db-3:
+    <<: *node
+    profiles: [more]
+    hostname: db-3
+    command:
+      - --cluster-address=0.0.0.0:7100
+      - --join=db-0,db-1,db-2
+      - --secret-file=/run/secrets/cluster
+    ports: ["127.0.0.1:9093:9090"]
+    volumes: ["db-3:/app/data"]
 
 volumes:
   db-0:
   db-1:
   db-2:
+  db-3:
 
 secrets:
   cluster:

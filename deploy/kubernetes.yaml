@@ -38,7 +38,7 @@ metadata:
   labels: {app: sierradb}
 spec:
   serviceName: sierradb-nodes
-  replicas: 3 # This is --node-count, and can't be scaled.
+  replicas: 3 # This is --node-count. Further nodes are those of kubernetes-more.yaml.
   podManagementPolicy: Parallel # A new cluster waits for all of its nodes.
   selector:
     matchLabels: {app: sierradb}

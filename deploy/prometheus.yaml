@@ -10,5 +10,5 @@ scrape_configs:
     basic_auth:
       username: monitor
       password_file: monitor.password
-    static_configs:
+    static_configs: # Name each node, and take it out when it is removed.
       - targets: ["db-0:9090", "db-1:9090", "db-2:9090"]

@@ -20,6 +20,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/core/route"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -38,7 +39,9 @@ type DB struct {
 	calls   sync.WaitGroup // of Append and the reads
 	surveys chan struct{}  // has a token for each that is unanswered: see survey
 
-	others  []RemoteFiles
+	others  map[int]RemoteFiles // by node: see filesOf
+	opened  chan struct{}       // closed when the database is open
+	removed <-chan struct{}
 	mending sync.WaitGroup // mend
 	closing chan struct{}  // closed when the database closes
 	ballast []byte         // see ballastSize
@@ -113,7 +116,8 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	if err != nil {
 		return nil, err
 	}
-	db := &DB{surveys: make(chan struct{}, surveysMax), closing: make(chan struct{}), ballast: make([]byte, ballastSize)}
+	db := &DB{surveys: make(chan struct{}, surveysMax), closing: make(chan struct{}), ballast: make([]byte, ballastSize),
+		opened: make(chan struct{}), others: make(map[int]RemoteFiles)}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -121,29 +125,37 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	db.runner = NewRunner(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
 	hooks.meter, db.runner.meter = o.Meter, o.Meter
 	startup := Startup{
-		Rand: seed, LockOwner: fmt.Sprintf("process %d", os.Getpid()), Version: Version, Hooks: hooks, Found: hooks.found,
+		Rand: seed, LockOwner: lockOwner(), Version: Version, Hooks: hooks, Found: hooks.found,
+		Maps: new(placement.Current),
 	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})
 		begin = time.Now()
 	}
-	if o.Nodes > 1 {
+	if needsNetwork(files, &o) {
+		o = o.withDefaults()
 		if err := db.join(ctx, files, o, &startup); err != nil {
 			db.runner.Close()
 			return nil, openError(dir, err)
 		}
-		startup.Phase("join the cluster", fmt.Sprintf("node %d of %d", o.Node, o.Nodes))
+		if o.Nodes > 1 {
+			startup.Phase("join the cluster", fmt.Sprintf("node %d of %d", o.Node, o.Nodes))
+		}
 	}
 	if db.node, err = New(db.runner, files, o, startup); err != nil {
 		return nil, errors.Join(openError(dir, err), db.disconnect())
 	}
 	db.runner.Add(callerID, newCaller(db.node))
 	db.describe()
+	db.removed = hooks.removed
+	close(db.opened)
 	if buckets := db.node.Mending(); len(buckets) > 0 {
 		db.mending.Go(func() { db.mend(buckets) })
 	}
 	return db, nil
 }
+
+func lockOwner() string { return fmt.Sprintf("process %d", os.Getpid()) }
 
 // ballastSize is how much memory a database takes and never touches, so that it costs nothing but addresses. The
 // garbage collector runs when there is as much garbage as there is memory in use. A node uses a few megabytes and makes
@@ -193,43 +205,14 @@ func (db *DB) describe() {
 	s := db.node.Store()
 	db.report.ID, db.report.Buckets, db.report.Partitions, db.report.SegmentSize = s.ID(), s.Buckets(),
 		s.Partitions(), s.SegmentSize()
-	db.report.Warnings = append(s.Warnings, mended(s)...)
+	db.report.Warnings = db.node.warnings
 	db.report.Protected = core.IsProtected(s.Cluster())
-	db.report.Holes = db.node.Holes()
-	for _, err := range db.node.Damaged() {
+	db.report.Holes = db.node.holes
+	for _, err := range db.node.damaged {
 		if err != nil {
 			db.report.Damaged = append(db.report.Damaged, err)
 		}
 	}
-}
-
-// mended lists what recovery put right and what cost nothing.
-func mended(s *core.Store) (warnings []string) {
-	cut := int64(0)
-	for i := range s.Buckets() {
-		b, err := s.Bucket(event.BucketID(i))
-		if err != nil {
-			continue
-		}
-		r := b.Report()
-		cut += r.Cut
-		for _, file := range r.Derived {
-			warnings = append(warnings,
-				fmt.Sprintf("the header of %s is damaged; nothing is lost, because the log before it says the same", file))
-		}
-		for _, flaw := range r.IndexFlaws {
-			warnings = append(warnings, fmt.Sprintf("an index file can't be used, and is made anew from the log: %v", flaw))
-		}
-		if r.StateRebuilt {
-			warnings = append(warnings,
-				fmt.Sprintf("raft.state of bucket %d was lost or damaged and is rebuilt from the log", i))
-		}
-	}
-	if cut > 0 {
-		warnings = append(warnings, fmt.Sprintf("the last process was stopped while it wrote: "+
-			"%d bytes of unfinished writes are cut off, none of them acknowledged", cut))
-	}
-	return warnings
 }
 
 // Report says what opening did.

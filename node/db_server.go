@@ -115,13 +115,17 @@ func (db *DB) survey(ctx context.Context, q *event.Query) error {
 	}
 }
 
+// Removed returns a channel that is closed when the cluster has removed this node. It serves its clients through the
+// others until it is closed, and can't be opened again.
+func (db *DB) Removed() <-chan struct{} { return db.removed }
+
 // handOverMax is how long a node waits for others to lead. That takes milliseconds, unless they stop as well.
 const handOverMax = time.Second
 
 // HandOver lets other nodes lead the buckets that this one leads, and waits a moment for that, at most until
 // ctx ends. Call it before the node stops, so that the others need not find out.
 func (db *DB) HandOver(ctx context.Context) {
-	if db.runner.network == nil {
+	if db.runner.network == nil || db.node.nodes() == 1 && db.node.maps.Get() == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
@@ -142,6 +146,8 @@ func (db *DB) HandOver(ctx context.Context) {
 		if db.ask(ctx, q) != nil {
 			return
 		}
-		leads = slices.ContainsFunc(q.Buckets, func(b event.BucketState) bool { return b.Leader == db.node.o.Node })
+		leads = slices.ContainsFunc(q.Buckets, func(b event.BucketState) bool {
+			return b.Leader == db.node.o.Node && len(b.Members) > 1
+		})
 	}
 }

@@ -19,8 +19,10 @@ import (
 // should know. Safe for concurrent use.
 type eventLogger struct {
 	actor.NoHooks
-	log   *slog.Logger
-	meter Meter // may be nil
+	log     *slog.Logger
+	meter   Meter         // may be nil
+	removed chan struct{} // closed when a map says that this node is
+	remove  sync.Once
 
 	mu      sync.Mutex // guards the fields below
 	damaged map[damagedPlace]bool
@@ -49,7 +51,8 @@ const headroom = 64 << 20
 const damageEvery = 10 * time.Second
 
 func newEventLogger(log *slog.Logger) *eventLogger {
-	return &eventLogger{log: log, damaged: make(map[damagedPlace]bool), latest: make(map[string]time.Time)}
+	return &eventLogger{log: log, removed: make(chan struct{}),
+		damaged: make(map[damagedPlace]bool), latest: make(map[string]time.Time)}
 }
 
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
@@ -115,6 +118,8 @@ func (j *eventLogger) Observe(fact any) {
 		debug.SetMemoryLimit(f.Bytes + ballastSize - min(headroom, f.Bytes/5))
 	case *event.Unreadable:
 		j.unreadable(f)
+	default:
+		j.placement(fact)
 	}
 }
 
@@ -128,13 +133,13 @@ func (j *eventLogger) shortage(f *event.Shortage) {
 		j.log.Error("too many open files: bucket refuses appends that need another one, reads go on (see ulimit -n)",
 			"bucket", f.Bucket)
 	case errors.Is(f.Err, vfs.ErrOpenFiles):
-		j.log.Error("too many open files: this node may lack new events of the bucket, and sends clients that need "+
-			"them to others (see ulimit -n)", "bucket", f.Bucket)
+		j.log.Error("too many open files: this node may lack new events of the bucket, and needs others to serve "+
+			"them (see ulimit -n)", "bucket", f.Bucket)
 	case errors.Is(f.Err, vfs.ErrNoMemory):
 		j.log.Error("out of memory: the system has none left for files, and appends to the bucket wait or are refused",
 			"bucket", f.Bucket)
 	case !f.Alone:
-		j.log.Error("disk is full: this node may lack new events of the bucket, and sends clients that need them to others",
+		j.log.Error("disk is full: this node may lack new events of the bucket, and needs others to serve them",
 			"bucket", f.Bucket)
 	default:
 		j.log.Error("disk is full: bucket refuses appends, reads go on", "bucket", f.Bucket)

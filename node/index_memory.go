@@ -12,8 +12,7 @@ type indexMemory struct {
 	limit   int64 // Options.Memory
 	fixed   int64 // of that, what is needed anyway, without indexes
 	lentMin int64
-	buckets []event.BucketID // those that are served
-	indexes []int64          // in bytes, by bucket
+	indexes []int64 // in bytes, by bucket
 }
 
 const (
@@ -32,11 +31,6 @@ func (x *indexMemory) init(n *Node) (lent int64) {
 	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
 	x.fixed = o.MemoryReserved + QueueCopies*int64(o.Buckets)*o.QueueBytes
 	x.indexes = make([]int64, o.Buckets)
-	for i, err := range n.damaged {
-		if err == nil {
-			x.buckets = append(x.buckets, event.BucketID(i))
-		}
-	}
 	return x.lent()
 }
 
@@ -58,8 +52,8 @@ func (x *indexMemory) observe(env *actor.Env, lent int64) {
 
 // ask asks the replicas.
 func (x *indexMemory) ask(env *actor.Env) {
-	for _, b := range x.buckets {
-		env.Tell(replica.ID(b), actor.Event{Kind: replica.SurveyRequest, Body: new(replica.Survey)})
+	for b := range x.indexes {
+		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.SurveyRequest, Body: new(replica.Survey)})
 	}
 	env.After(surveyEvery, surveyToken)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,9 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/node/formation"
+	"sierradb/node/remote"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
@@ -54,6 +57,10 @@ type Self struct {
 	Life    uint64     // greater in each life of the node
 	Actors  []actor.ID // whom others may send messages
 	Files   vfs.FS     // what Network.Files shows to others
+
+	Maps *placement.Current // the newest map, which says who is removed, and that older programs are refused
+	// Admit answers a node that wants to join and has no index: see [Join].
+	Admit func(ctx context.Context, knock []byte) (answer []byte)
 }
 
 // Connect connects a node with the others. What arrives goes to inbox, whose Post may be called
@@ -62,56 +69,61 @@ type Connect func(self Self, inbox interface {
 	Post(to actor.ID, ev actor.Event)
 }) (Network, error)
 
+// needsNetwork says whether a node has to be connected with others, or be ready for some.
+func needsNetwork(files vfs.FS, o *Options) bool {
+	id, _, err := core.ReadIdentity(files)
+	if err == nil && id.Placed {
+		// The cluster has given the node its index, and perhaps its counts.
+		if o.Nodes <= 1 && o.Node == 0 {
+			o.Node = id.Index()
+		}
+		o.Buckets, o.Partitions, o.Joinable = cmp.Or(o.Buckets, id.Buckets), cmp.Or(o.Partitions, id.Partitions), true
+	}
+	return o.Nodes > 1 || o.Joinable
+}
+
 // join opens the store of a node of a cluster. If that is new, it waits until all nodes have
 // agreed on it, or until ctx ends.
 func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startup) error {
 	if o.Connect == nil {
-		return fmt.Errorf("%w: a cluster of %d nodes needs a way to reach them", event.ErrInvalid, o.Nodes)
+		return fmt.Errorf("%w: a node of a cluster needs a way to reach the others", event.ErrInvalid)
 	}
-	d := &directory{files: files, options: o.storeOptions(*startup)}
+	d := &directory{files: files, options: o.storeOptions(*startup), maps: startup.Maps}
 	d.options.ID = uuid.New()
-	exists, err := core.Exists(files)
-	if err == nil && exists {
-		d.store, err = core.Open(files, d.options)
-	}
-	if err != nil {
-		return err
-	}
-	if exists && o.Replaces {
-		return errors.Join(fmt.Errorf("%w: there is a database in the directory; replace-node makes a new one from "+
-			"the other nodes, so it needs an empty one", event.ErrInvalid), d.store.Close())
+	if err := d.open(&o); err != nil {
+		return errors.Join(err, d.close())
 	}
 	self := Self{
-		ID: d.options.ID, Node: o.Node, Nodes: o.Nodes, Life: 1, Files: files,
-		Actors: []actor.ID{formation.ID(), event.Reporter},
+		ID: d.options.ID, Node: o.Node, Nodes: max(o.Nodes, o.Node+1), Life: 1, Files: files, Maps: d.maps, Admit: db.admit,
+		Actors: []actor.ID{formation.ID(), event.Reporter, event.Planner},
+	}
+	settings := formation.Settings{
+		Nodes: max(o.Nodes, 1), Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize,
 	}
 	if d.store != nil {
-		// A node that was alone becomes the first of several, and others join it.
-		if n := len(d.store.Members()); n != o.Nodes && n != 1 {
-			return errors.Join(&core.FixedSettingError{Setting: "node.count", Configured: o.Nodes, Existing: n}, d.store.Close())
+		self.Cluster, self.ID, self.Life, settings.SegmentSize = d.store.Cluster(), d.store.ID(), d.store.Life(),
+			d.store.SegmentSize()
+		if m := d.store.Map(); m != nil {
+			self.Nodes = max(self.Nodes, len(m.Nodes))
 		}
-		if err := d.mayGrow(); err != nil {
-			return errors.Join(err, d.store.Close())
-		}
-		self.Cluster, self.ID, self.Life = d.store.Cluster(), d.store.ID(), d.store.Life()
 	}
 	for b := range o.Buckets {
-		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)))
+		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)), remote.GuestID(event.BucketID(b)))
 	}
+	var err error
 	if db.runner.network, err = o.Connect(self, peerInbox{db.runner}); err != nil {
 		return errors.Join(&openFailure{"connect with the other nodes: " + err.Error(), err}, d.close())
 	}
 	var known bool
 	if db.runner.peers, known = db.runner.network.(peers); !known {
-		db.runner.peers = oldPeers(slices.Repeat([]uint8{1}, o.Nodes))
+		db.runner.peers = oldPeers(slices.Repeat([]uint8{1}, self.Nodes))
 	}
 	formed := make(latch, 1)
 	db.runner.Add(callerID, formed)
 	defer db.runner.Remove(callerID)
-	settings := formation.Settings{
-		Nodes: o.Nodes, Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize,
-	}
-	db.runner.Add(formation.ID(), formation.New(o.Node, settings, o.Replaces, d))
+	db.runner.Add(formation.ID(), formation.New(formation.Options{
+		Node: o.Node, ID: self.ID, Settings: settings, Factor: o.Factor, Replaces: o.Replaces, Seeded: o.Seeded,
+	}, d))
 	select {
 	case err = <-formed:
 	case <-ctx.Done():
@@ -122,20 +134,49 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		return errors.Join(err, db.runner.network.Close(), d.close())
 	}
 	db.runner.network.SetCluster(d.store.Cluster())
-	startup.Store = d.store
-	for i := range o.Nodes {
-		if i != o.Node {
-			files := db.runner.network.Files(uint32(i))
-			startup.Others, db.others = append(startup.Others, files), append(db.others, files)
-		}
-	}
+	startup.Store, startup.FilesOf = d.store, db.filesOf
 	return nil
+}
+
+// open opens the store if there is one, or if the node is alone and needs nobody to make it.
+func (d *directory) open(o *Options) error {
+	exists, err := core.Exists(d.files)
+	if err != nil || !exists && o.Nodes > 1 {
+		return err
+	}
+	if d.store, err = core.Open(d.files, d.options); err != nil {
+		return err
+	}
+	m, founders := d.store.Map(), len(d.store.Members())
+	d.maps.Set(m)
+	switch {
+	case o.Replaces:
+		return fmt.Errorf("%w: there is a database in the directory; replace-node makes a new one from "+
+			"the other nodes, so it needs an empty one", event.ErrInvalid)
+	case m.State(o.Node) == placement.Removed:
+		return fmt.Errorf("%w: node %d was removed from its cluster, and this directory is not used any more: "+
+			"with an empty one, the machine can join as a new node", event.ErrInvalid, o.Node)
+	case m != nil || o.Nodes <= 1:
+		return nil
+	case o.Nodes < founders:
+		return &core.FixedSettingError{Setting: "node.count", Configured: o.Nodes, Existing: founders}
+	}
+	return d.mayGrow()
+}
+
+// filesOf returns the files of another node. Only the goroutine that mends calls it.
+func (db *DB) filesOf(node int) vfs.FS {
+	if db.others[node] == nil {
+		db.others[node] = db.runner.network.Files(uint32(node))
+	}
+	return db.others[node]
 }
 
 // directory is the data directory of a node that founds a cluster or belongs to one.
 type directory struct {
 	files   vfs.FS
 	options core.Options
+	maps    *placement.Current
 	store   *core.Store // nil until there is one
 	joined  []uint32    // nodes that have joined the cluster since it was founded, as its log says at the start
 }
@@ -167,18 +208,22 @@ func (d *directory) Founding() *core.Founding {
 	if d.store == nil {
 		return nil
 	}
-	return &core.Founding{
-		Cluster: d.store.Cluster(), Salt: d.store.Salt(), Members: d.store.Members(), RestoredAt: d.store.RestoredAt(),
-	}
+	return d.store.Founding()
 }
+
+// Map implements [formation.Store].
+func (d *directory) Map() *placement.Map { return d.maps.Get() }
 
 // Formed implements [formation.Store].
 func (d *directory) Formed() bool { return d.store != nil && d.store.Formed() }
 
 // Found implements [formation.Store].
-func (d *directory) Found(f *core.Founding, id uint64) (err error) {
-	d.options.Founding, d.options.RaftID = f, id
-	d.store, err = core.Open(d.files, d.options)
+func (d *directory) Found(w formation.Welcome) (err error) {
+	o := &d.options
+	o.Founding, o.RaftID, o.Map, o.SegmentSize = w.Founding, w.RaftID, w.Map, cmp.Or(w.Settings.SegmentSize, o.SegmentSize)
+	if d.store, err = core.Open(d.files, *o); err == nil {
+		d.maps.Set(d.store.Map())
+	}
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
 	"sierradb/core/segment"
+	"sierradb/node/home"
 	"sierradb/node/replica"
 	"sierradb/vfs"
 )
@@ -23,15 +24,16 @@ type mender struct {
 	fs      vfs.FS
 	store   *core.Store
 	hooks   actor.Hooks
-	others  []vfs.FS         // the directories of all other nodes, which may not be reachable
-	buckets []event.BucketID // that are to be mended
-	begun   []event.BucketID // of which the log knows
+	filesOf func(node int) vfs.FS // see Startup.FilesOf
+	others  []vfs.FS              // the directories of those that have the bucket; they may not be reachable
+	buckets []event.BucketID      // that are to be mended
+	begun   []event.BucketID      // of which the log knows
 	id      core.Identity
 	silent  bool // a node did not answer when a bucket was to be mended last
 }
 
-// Mending returns the buckets that are damaged, and can be mended from other nodes. They refuse
-// all requests until [Node.Mend] returns true.
+// Mending returns the buckets that are damaged, and can be mended from other nodes. Their copies
+// serve nobody until [Node.Mend] returns true.
 func (n *Node) Mending() []event.BucketID { return slices.Clone(n.mender.buckets) }
 
 // Mend takes what a bucket lacks from the other nodes, and then puts its replica to work. It returns false if another
@@ -51,6 +53,13 @@ func (n *Node) tryToMend(id event.BucketID) (again bool) {
 	if !slices.Contains(m.begun, id) {
 		m.begun = append(m.begun, id)
 		m.hooks.Observe(&event.Mending{Bucket: id})
+	}
+	m.others = nil
+	o := n.replicaOptions(id)
+	for _, node := range o.Hosts() {
+		if files := m.filesOf(int(node)); files != nil {
+			m.others = append(m.others, files)
+		}
 	}
 	var err error
 	if m.id, _, err = core.ReadIdentity(m.fs); err == nil {
@@ -75,11 +84,9 @@ func (n *Node) serve(id event.BucketID) {
 	if damage := n.mender.damage(id); damage != nil {
 		n.mender.hooks.Observe(&event.Mended{Bucket: id, What: fmt.Sprintf("not all could be mended: %v", damage)})
 	}
-	arrived := actor.Event{Kind: replica.Arrived}
-	if b, err := n.store.Bucket(id); err != nil {
-		arrived.Err = notServed(id, err)
-	} else if r, err := n.replica(id, b); err != nil {
-		arrived.Err = notServed(id, err)
+	arrived := actor.Event{Kind: home.Arrived}
+	if r, err := home.NewReplica(n.store, n.replicaOptions(id)); err != nil {
+		arrived.Err = home.NotServed(id, err)
 	} else {
 		arrived.Body = r
 	}
@@ -90,7 +97,7 @@ func (n *Node) serve(id event.BucketID) {
 // damage, too.
 func (m *mender) isDamaged(id event.BucketID) bool {
 	err := m.damage(id)
-	return errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrIO)
+	return m.store.Copy(id).ID != 0 && (errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrIO))
 }
 
 // damage says what is wrong with a bucket, nil if nothing is.
@@ -183,7 +190,7 @@ func (m *mender) raiseTerm(id event.BucketID, p *repair.Plan) error {
 		return err
 	}
 	st := have.State
-	st.Term, st.Vote = p.LastTerm, m.raftID()
+	st.Term, st.Vote = p.LastTerm, m.store.Copy(id).ID
 	return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
 }
 
@@ -214,7 +221,7 @@ func (m *mender) stateOf(id event.BucketID, p *repair.Plan) (segment.State, bool
 	}
 	st := have.State
 	if len(p.Left) > 0 || !have.Valid {
-		st.Vote, st.Term = m.raftID(), max(st.Term, p.LastTerm)
+		st.Vote, st.Term = m.store.Copy(id).ID, max(st.Term, p.LastTerm)
 		for _, fs := range m.others {
 			other, err := inspect.ReadState(fs, m.id, id)
 			if err != nil {
@@ -226,17 +233,4 @@ func (m *mender) stateOf(id event.BucketID, p *repair.Plan) (segment.State, bool
 	}
 	st.Batch, st.Amnesia, st.Lost = segment.Batch{}, st.Term, true
 	return st, true, nil
-}
-
-// raftID returns the id under which this node votes.
-func (m *mender) raftID() uint64 {
-	if id := m.store.RaftID(); id > 0 {
-		return id
-	}
-	for _, member := range m.store.Members() {
-		if int(member.Node) == m.store.Node() {
-			return member.ID
-		}
-	}
-	return 1
 }

@@ -22,7 +22,7 @@ func TestMend_NotKnownYet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := &Node{store: s, mender: mender{fs: disk, store: s, others: []vfs.FS{m.peer, m.peer}, hooks: logged{t: t}}}
+	n := mending(s, disk, logged{t: t}, m.peer, m.peer)
 	if again := n.tryToMend(0); !again || n.isUseful(0) {
 		t.Errorf("another try: %v, useful: %v", again, n.isUseful(0))
 	}
@@ -38,7 +38,7 @@ func TestMend_HoleNeedsOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := &Node{store: s, mender: mender{fs: disk, store: s, others: []vfs.FS{silent{}, silent{}}, hooks: logged{t: t}}}
+	n := mending(s, disk, logged{t: t}, silent{}, silent{})
 	if again := n.tryToMend(0); !again || n.isUseful(0) {
 		t.Errorf("another try: %v, useful: %v", again, n.isUseful(0))
 	}
@@ -72,7 +72,7 @@ func TestMend_Killed(t *testing.T) {
 		return s
 	}
 	s := open()
-	n := &Node{store: s, mender: mender{fs: disk, store: s, others: []vfs.FS{silent{}, m.peer}, hooks: diesAfterMending{}}}
+	n := mending(s, disk, diesAfterMending{}, silent{}, m.peer)
 	func() {
 		defer func() {
 			if recover() == nil {
@@ -88,7 +88,7 @@ func TestMend_Killed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n = &Node{store: s, mender: mender{fs: disk, store: s, hooks: actor.NoHooks{}}}
+	n = mending(s, disk, actor.NoHooks{})
 	if st := b.HardState(); !n.mender.isDamaged(0) && st.Amnesia == 0 {
 		t.Errorf("had confirmed entry 60, has %d, state %+v", b.LastIndex(), st)
 	}

@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/sim/mutants"
@@ -69,7 +70,7 @@ func (m *mendable) mended(t *testing.T, disk vfs.FS, others ...vfs.FS) ([]segmen
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := &Node{store: s, mender: mender{fs: disk, store: s, others: others, hooks: logged{t: t}}}
+	n := mending(s, disk, logged{t: t}, others...)
 	if !n.mender.isDamaged(0) {
 		t.Fatal("nothing is damaged")
 	}
@@ -411,4 +412,11 @@ func TestMayGrow(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+}
+
+// mending returns the first node of a cluster, as far as it takes to mend its store from the files of the others.
+func mending(s *core.Store, disk vfs.FS, hooks actor.Hooks, others ...vfs.FS) *Node {
+	filesOf := func(node int) vfs.FS { return slices.Concat([]vfs.FS{nil}, others, make([]vfs.FS, 2))[node] }
+	return &Node{store: s, maps: new(placement.Current),
+		mender: mender{fs: disk, store: s, filesOf: filesOf, hooks: hooks}}
 }

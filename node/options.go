@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"log/slog"
 	"time"
 
@@ -18,11 +19,19 @@ type Options struct {
 	SegmentSize int64 // segment.size_bytes: the directory's own, 256 MiB for a new one; another value gives a warning
 	Existing    bool  // existing: refuse to make a new database
 
-	Nodes    int            // node.count: nodes of the cluster, each of which holds everything; 0: as many as founded it
+	Nodes    int            // node.count: nodes that the cluster begins with; 0: as many as founded it
 	Node     int            // node.index: which of them this is, from 0; fixed when the directory is made
 	Founding *core.Founding // what the nodes of a new cluster agreed on; nil: Open finds out, or its directory has it
 	Replaces bool           // of Open: the data of this node is lost, so it joins the cluster anew
 	Connect  Connect        // of Open: reaches the other nodes; needed if there are any
+	// Joinable lets a node that is alone listen for others, with Connect.
+	Joinable bool
+	// Seeded says that the node was told where others are. Only then it joins a cluster that was started with another
+	// number of nodes: else it may have found a stranger on the same machine.
+	Seeded bool
+	Factor int // replication.factor: 1, 3 or 5 copies of each event in a new cluster; 3
+	// RepairAfter is replication.repair_after_ms: after so long a silence, the copies of a node are made anew; 10 min.
+	RepairAfter time.Duration
 	// ClientAddress is where clients connect, for the other nodes to tell.
 	ClientAddress string
 
@@ -62,9 +71,64 @@ const (
 	DefaultOpenFiles   = 512
 	DefaultQueueBytes  = 64 << 20
 	DefaultTimeout     = 10 * time.Second
+	DefaultRepairAfter = 10 * time.Minute
 	DefaultLentMin     = 64 << 20
 
 	SegmentSizeMin = 4 << 10
 	SegmentSizeMax = 10 << 30
 	QueueBytesMax  = 512 << 20
+	RepairAfterMin = 5 * time.Second
 )
+
+// withDefaults fills in what is zero.
+func (o Options) withDefaults() Options {
+	if o.Buckets == 0 {
+		o.Buckets = DefaultBuckets
+	}
+	if o.Partitions == 0 {
+		o.Partitions = DefaultPartitions
+	}
+	if o.QueueBytes == 0 {
+		o.QueueBytes = DefaultQueueBytes
+	}
+	if o.Timeout == 0 {
+		o.Timeout = DefaultTimeout
+	}
+	if o.RepairAfter == 0 {
+		o.RepairAfter = DefaultRepairAfter
+	}
+	if o.Commands == nil {
+		o.Commands = commands.Builtin()
+	}
+	if o.MemoryLentMin == 0 {
+		o.MemoryLentMin = DefaultLentMin
+	}
+	o.Session.Budget = o.Memory > 0
+	return o
+}
+
+// Check says what is wrong with options that were given.
+func (o Options) Check() error {
+	o = o.withDefaults()
+	switch {
+	case o.Buckets < 1 || o.Buckets > 1<<16-1:
+		return fmt.Errorf("%w: bucket.count must be 1 to 65535, got %d", event.ErrInvalid, o.Buckets)
+	case o.Partitions < o.Buckets || o.Partitions > 1<<16-1:
+		return fmt.Errorf("%w: partition.count must be at least bucket.count (%d) and at most 65535, got %d",
+			event.ErrInvalid, o.Buckets, o.Partitions)
+	case o.SegmentSize != 0 && o.SegmentSize < SegmentSizeMin || o.SegmentSize > SegmentSizeMax:
+		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
+			event.ErrInvalid, SegmentSizeMin, int64(SegmentSizeMax), o.SegmentSize)
+	case o.QueueBytes < 1 || o.QueueBytes > QueueBytesMax:
+		return fmt.Errorf("%w: bucket.queue_bytes must be 1 to %d, got %d",
+			event.ErrInvalid, int64(QueueBytesMax), o.QueueBytes)
+	case o.Factor != 0 && o.Factor != 1 && o.Factor != 3 && o.Factor != 5:
+		return fmt.Errorf("%w: replication.factor must be 1, 3 or 5, got %d", event.ErrInvalid, o.Factor)
+	case o.RepairAfter < RepairAfterMin:
+		return fmt.Errorf("%w: replication.repair_after_ms must be at least %d",
+			event.ErrInvalid, RepairAfterMin.Milliseconds())
+	case o.Timeout < time.Millisecond:
+		return fmt.Errorf("%w: append.timeout_ms must be at least 1", event.ErrInvalid)
+	}
+	return nil
+}

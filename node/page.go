@@ -222,7 +222,7 @@ func passEvent(p *event.Position, bucket event.BucketID, at event.Place) {
 // behindFrame is the place behind all events that are in one frame, which can't be read. In a cluster it is the zero
 // Place: nobody should leave out what other nodes have.
 func (r *router) behindFrame(p segment.Position) event.Place {
-	if r.node.nodes() > 1 {
+	if r.node.hasSpares() {
 		return event.Place{}
 	}
 	p.Item = math.MaxUint16

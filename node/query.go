@@ -11,6 +11,7 @@ import (
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/node/replica"
+	"sierradb/vfs"
 )
 
 // pieceMax is how many events of a scan are located at a time. A long scan goes back to
@@ -26,6 +27,7 @@ type activeQuery struct {
 	end       uint64 // of a scan: its last version or sequence when it started
 	piece     int    // at most so many events are located at a time
 	delivered int    // events that the sink has taken
+	moved     bool   // the copy that the last positions are in has been deleted since: they are asked for again
 	endLost   error  // of a scan: why there may be events after end that can't be found
 
 	foundIn    event.PartitionID // of GetEvent: the partition that has the event
@@ -153,13 +155,16 @@ func (r *router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 		if err == nil && !q.isNext(&ev) {
 			err = misplaced(pos)
 		}
+		if q.moved = errors.Is(err, vfs.ErrClosed); q.moved {
+			return false
+		}
 		if err != nil {
 			in := q.Partition
 			if q.Kind == event.GetEvent {
 				in = q.foundIn
 			}
 			r.unreadable(env, r.Bucket(in), err)
-			if r.node.nodes() < 2 { // else nobody should leave out what other nodes have
+			if !r.node.hasSpares() { // else nobody should leave out what other nodes have
 				err = q.nameNext(err, positions[i:])
 			}
 			q.fail(err)
@@ -249,17 +254,21 @@ func (r *router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	if l == &q.lookup {
 		if l.Err == nil && l.Found {
 			q.Found, q.foundIn = true, l.Partition
-			r.read(env, q, l.Positions)
+			if r.read(env, q, l.Positions); !q.moved {
+				return true
+			}
+		}
+	} else {
+		if q.unanswered--; q.unanswered > 0 {
+			return false
+		}
+		if r.finishSearch(env, q); !q.moved {
 			return true
 		}
-		r.searchBuckets(env, q)
-		return false
 	}
-	if q.unanswered--; q.unanswered > 0 {
-		return false
-	}
-	r.finishSearch(env, q)
-	return true
+	q.Found, q.moved = false, false
+	r.searchBuckets(env, q)
+	return false
 }
 
 // searchBuckets asks all buckets for an event id.
@@ -305,6 +314,9 @@ func (r *router) finishSearch(env *actor.Env, q *activeQuery) {
 		err := r.cursor.Event(l.Positions[0], &ev)
 		if err == nil && ev.ID != q.ID {
 			err = misplaced(l.Positions[0])
+		}
+		if q.moved = errors.Is(err, vfs.ErrClosed); q.moved {
+			return
 		}
 		if err != nil {
 			r.unreadable(env, event.BucketID(b), err)

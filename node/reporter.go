@@ -9,7 +9,9 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/node/formation"
+	"sierradb/node/planner"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
 )
@@ -17,16 +19,19 @@ import (
 // reporter is the actor that tells the other nodes once a second how this one is, and remembers
 // what they say. A node alone sends nothing. It also knows the clients of its node, and whom that serves.
 type reporter struct {
-	node       *Node
-	router     *router
-	self       wire.Report
-	started    actor.Instant
-	survey     event.Query
-	asked      bool // the replicas have not all answered yet
-	stopping   bool // this node has said so
-	leaderless bool // buckets have no leader, and somebody was told
-	voteless   bool // some replicas of this node have had no vote, and nobody was told yet that all have one
-	others     []heard
+	node                   *Node
+	router                 *router
+	self                   wire.Report
+	started                actor.Instant
+	survey                 event.Query
+	asked                  bool    // the replicas have not all answered yet
+	stopping               bool    // this node has said so
+	leaderless             bool    // buckets have no leader, and somebody was told
+	voteless               bool    // some of its replicas have had no vote, and nobody was told yet that all have one
+	others                 []heard // by index
+	timed                  bool    // it reports once a second
+	again                  bool    // something has changed since the replicas were asked
+	reviewing, reviewAgain bool    // the planner has not answered yet, and there is news since
 
 	disks []replica.Disks // by bucket: what its replica was told of the other nodes
 
@@ -37,6 +42,7 @@ type reporter struct {
 type heard struct {
 	report wire.Report   // its Buckets are those of all reports. They never change: a new report replaces them
 	at     actor.Instant // when it arrived; 0: never
+	seen   actor.Instant // when any node heard it last, as far as they have said; else since when it is expected
 	lost   bool          // its connection broke since then
 	why    error         // it can't be reached
 	off    bool          // its clock differs, and the operator was told
@@ -70,7 +76,7 @@ type clusterSurvey struct {
 
 func newReporter(n *Node) *reporter {
 	r := &reporter{
-		node: n, router: n.router(), others: make([]heard, max(len(n.store.Members()), n.o.Nodes)),
+		node: n, router: n.router(), others: make([]heard, n.nodes()),
 		disks: make([]replica.Disks, n.o.Buckets),
 	}
 	r.self = wire.Report{Life: n.store.Life(), ID: n.store.ID(), Version: n.info.Version, Address: n.o.ClientAddress}
@@ -83,13 +89,23 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
 		r.started = env.Now
-		r.begin(env)
+		for i := range r.others {
+			r.others[i].seen = env.Now
+		}
+		if r.node.maps.Get() != nil || len(r.others) > 1 {
+			r.begin(env)
+		}
+	case replica.Regrouped:
+		r.reportSoon(env)
+	case planner.Reviewed:
+		r.reviewed(env, int64(ev.Token))
 	case actor.Tick:
 		if ev.Token > 0 {
 			r.roster.timerFired(env, ev.Token)
 			return
 		}
 		r.endUndecided(env)
+		r.timed = false
 		r.begin(env)
 	case replica.HandOver:
 		r.stopping = true
@@ -105,7 +121,7 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 		if ev.Token < uint64(len(r.others)) {
 			r.others[ev.Token].why, r.others[ev.Token].silent = ev.Err, ev.Err == nil
 		}
-		if ev.Err == nil {
+		if ev.Err == nil && r.timed {
 			r.report(env) // the clients of a node that has just started wait for it
 		}
 	case clusterRequest:
@@ -133,6 +149,10 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 			r.noteLeaders(env)
 			r.noteVotes(env)
 			r.send(env)
+			if r.review(env); r.again {
+				r.again = false
+				r.report(env)
+			}
 		}
 	}
 }
@@ -165,6 +185,9 @@ func (r *reporter) noteLeaders(env *actor.Env) {
 
 // noteVotes tells the operator when a node that could not vote votes in all buckets.
 func (r *reporter) noteVotes(env *actor.Env) {
+	if r.node.maps.Get() != nil {
+		return // copies come and go
+	}
 	voteless := slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return b.Voteless })
 	if r.voteless && !voteless &&
 		!slices.ContainsFunc(r.self.Buckets, func(b event.BucketState) bool { return !b.Served }) {
@@ -176,10 +199,9 @@ func (r *reporter) noteVotes(env *actor.Env) {
 
 // begin reports now, and again in a while.
 func (r *reporter) begin(env *actor.Env) {
-	if len(r.others) > 1 {
-		env.After(reportEvery, 0)
-		r.report(env)
-	}
+	r.timed = true
+	env.After(reportEvery, 0)
+	r.report(env)
 }
 
 // report asks the replicas how they are, and reports when all have answered. If one still has not,
@@ -199,6 +221,15 @@ func (r *reporter) send(env *actor.Env) {
 	m := r.self
 	m.Stopping, m.Up, m.Wall = r.stopping, env.Now-r.started, env.Wall
 	m.Users = r.node.Policy().Users.Digest()
+	placed := r.followMap(env)
+	if placed != nil {
+		m.Placed = placed.Number
+	}
+	for node := range r.others {
+		if h := &r.others[node]; h.report.Number > 0 && env.Now-h.at <= silentMax {
+			m.Hears = append(m.Hears, node)
+		}
+	}
 	left := m.Buckets
 	for first := true; first || len(left) > 0; first = false {
 		n := min(len(left), wire.ReportBucketsMax)
@@ -207,7 +238,7 @@ func (r *reporter) send(env *actor.Env) {
 		m.Number = r.self.Number
 		body, basic := wire.AppendReport(nil, &m)
 		for node := range r.others {
-			if node != r.node.o.Node {
+			if node != r.node.o.Node && !r.isGone(placed, node) {
 				env.Send(actor.Send{Node: uint32(node), To: env.Self, Body: body, Basic: basic})
 			}
 		}
@@ -217,7 +248,7 @@ func (r *reporter) send(env *actor.Env) {
 // receive takes a report, unless it is older than what is known.
 func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 	m, err := wire.DecodeReport(body)
-	if err != nil || from >= uint64(len(r.others)) || int(from) == r.node.o.Node {
+	if err != nil || from >= placement.NodesMax || int(from) == r.node.o.Node || !r.compareMaps(env, int(from), &m) {
 		return
 	}
 	h := &r.others[from]
@@ -246,10 +277,14 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 	case h.report.ID != m.ID:
 		env.Hooks.Observe(&event.NodeReplaced{Node: int(from)})
 	}
-	*h = heard{report: m, at: env.Now, why: h.why, off: h.off}
+	*h = heard{report: m, at: env.Now, seen: env.Now, why: h.why, off: h.off}
+	r.noteHears(env, m.Hears)
+	if r.isBusy() {
+		r.review(env)
+	}
 	r.heardOfUsers(env, from, first)
 	if !sameLife {
-		r.report(env) // what was sent when the connection was made may have come before that node listened
+		r.reportSoon(env) // what was sent when the connection was made may have come before that node listened
 	}
 	ahead := actor.Instant(m.Wall-env.Wall) * actor.Millisecond
 	if m.Wall > 0 && h.off != (max(ahead, -ahead) > event.ClockOffMax) {
@@ -275,75 +310,9 @@ func (r *reporter) tellDisks(env *actor.Env) {
 		if len(now.Full) == 0 {
 			now.Gone = nil // then it does not matter
 		}
-		if id := event.BucketID(b); len(now.Full)+len(r.disks[b].Full) > 0 && r.router.bucketErr(id) == nil {
+		if len(now.Full)+len(r.disks[b].Full) > 0 {
 			r.disks[b] = *now
-			env.Tell(replica.ID(id), actor.Event{Kind: replica.DisksHeard, Body: now})
+			env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.DisksHeard, Body: now})
 		}
 	}
-}
-
-// condition says how a node is that is not this one.
-func (h *heard) condition(now actor.Instant) event.Condition {
-	switch {
-	case h.report.Number == 0:
-		return event.Unheard
-	case h.report.Stopping:
-		return event.Stopped
-	case h.lost || now-h.at > silentMax:
-		return event.Lost
-	}
-	return event.Up
-}
-
-// plausible reports whether all nodes exist that a state names.
-func (r *reporter) plausible(b *event.BucketState) bool {
-	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f event.Follower) bool {
-		return f.Node >= len(r.others)
-	})
-}
-
-func (h *heard) reason(now actor.Instant) string {
-	switch {
-	case h.why != nil:
-		return h.why.Error()
-	case h.silent && h.condition(now) != event.Up: // its report may come before the news of the connection
-		return "it takes connections, but says nothing: it may not be able to reach this node"
-	}
-	return ""
-}
-
-// cluster says how all nodes are. What it returns does not change any more.
-func (r *reporter) cluster(env *actor.Env) *event.Cluster {
-	now := env.Now
-	c := &event.Cluster{
-		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
-		Clients: len(r.roster.sessions),
-	}
-	for i := range r.others {
-		h, n := &r.others[i], &c.Nodes[i]
-		if len(env.Peers) > i {
-			n.Speaks = int(env.Peers[i])
-		}
-		if i == c.Node {
-			*n = event.NodeState{
-				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
-				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.damagedPlaces(),
-				Users: r.node.Policy().Users.Digest(),
-			}
-			continue
-		}
-		if n.Condition = h.condition(now); n.Condition != event.Stopped {
-			n.Reason = h.reason(now)
-		}
-		if n.Condition == event.Unheard {
-			n.Heard = now - r.started
-			continue
-		}
-		n.ID, n.Version, n.Address, n.Buckets = h.report.ID, h.report.Version, h.report.Address, h.report.Buckets
-		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
-		if h.report.Wall > 0 {
-			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
-		}
-	}
-	return c
 }

@@ -8,6 +8,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 )
 
 // The reporter decides whom its node serves. A node with users goes by them alone, so that a password can be revoked
@@ -23,7 +24,11 @@ func (n *Node) firstPolicy() access.Policy {
 	if n.o.Users != nil {
 		return access.Policy{Users: n.o.Users}
 	}
-	return access.Policy{Users: access.Everybody, Undecided: n.nodes() > 1 && n.alone < n.o.Buckets}
+	others := n.nodes() > 1
+	if m := n.maps.Get(); m.Known() {
+		others = m.Count(placement.Active)+m.Count(placement.Draining)+m.Count(placement.Joining) > 1
+	}
+	return access.Policy{Users: access.Everybody, Undecided: others && n.alone < n.o.Buckets}
 }
 
 // SetUsers replaces the users of the node. Sessions end whose password or rights are gone.

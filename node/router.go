@@ -10,11 +10,12 @@ import (
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
+	"sierradb/node/planner"
 	"sierradb/node/replica"
 )
 
-// router is the commands.Store of one session. It sends each request to the replica
-// that it belongs to, and reads the events that replicas located. It runs inside its
+// router is the commands.Store of one session. It sends each request to the home
+// of its bucket, and reads the events that replicas located. It runs inside its
 // session's Step and is never shared.
 type router struct {
 	node         *Node
@@ -23,6 +24,7 @@ type router struct {
 
 	fromLog []segment.Position // scratch of deliver, with event
 	event   event.Event
+	fetched int // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
 
 	pages         []*subscription // those that may wait for an event
 	reached       reached
@@ -68,30 +70,7 @@ func (r *router) Append(env *actor.Env, a *event.Append) {
 	} else {
 		t.ID = event.NewTransactionID(env.Rand)
 	}
-	b := r.Bucket(t.Partition)
-	if err := r.bucketErr(b); err != nil {
-		a.Err = err
-		env.Tell(env.Self, actor.Event{Kind: event.AppendReply, Token: a.Token, Body: a})
-		return
-	}
-	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Token: a.Token, Body: a})
-}
-
-// bucketErr says why a bucket is not served, nil if it is.
-func (r *router) bucketErr(b event.BucketID) error {
-	if err := r.node.damaged[b]; err != nil {
-		return notServed(b, err)
-	}
-	return nil
-}
-
-// notServed is the answer to requests for a bucket that could not be opened.
-func notServed(b event.BucketID, err error) error {
-	if errors.Is(err, event.ErrDamaged) {
-		return fmt.Errorf("bucket %d is not served: %w", b, err)
-	}
-	// Its files could not be opened or made: that may be better at the next start.
-	return fmt.Errorf("bucket %d is not served: %w: %w", b, event.ErrUnavailable, err)
+	env.Tell(replica.ID(r.Bucket(t.Partition)), actor.Event{Kind: event.AppendRequest, Token: a.Token, Body: a})
 }
 
 // Query starts a query.
@@ -104,6 +83,8 @@ func (r *router) Query(env *actor.Env, q *event.Query) {
 		r.startSurvey(env, q)
 	case event.ListClients, event.KillClients:
 		env.Tell(event.Reporter, actor.Event{Kind: clientsRequest, Body: q})
+	case event.ChangeCluster:
+		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Body: q})
 	case event.PullEvents:
 		r.startPage(env, q)
 	default:
@@ -123,11 +104,6 @@ type lookupOwner interface {
 
 // sendLookup asks the replica of a bucket where events are.
 func (r *router) sendLookup(env *actor.Env, l *replica.Lookup, b event.BucketID) {
-	if err := r.bucketErr(b); err != nil {
-		l.Err = err
-		env.Tell(env.Self, actor.Event{Kind: replica.LookupReply, Body: l})
-		return
-	}
 	env.Tell(replica.ID(b), actor.Event{Kind: replica.LookupRequest, Body: l})
 }
 
@@ -160,7 +136,7 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		answer := ev.Body.(*clusterSurvey)
 		answer.owner.cluster = answer.cluster
 		return answer.owner.surveyed(nil)
-	case clientsReply:
+	case clientsReply, planner.ChangeReply:
 		return ev.Body.(*event.Query)
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
@@ -180,7 +156,7 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 // nowhere.
 func (r *router) orElsewhere(err error) error {
 	lost := (*event.LostError)(nil)
-	if !errors.Is(err, event.ErrDamaged) || errors.As(err, &lost) || r.node.nodes() < 2 {
+	if !errors.Is(err, event.ErrDamaged) || errors.As(err, &lost) || !r.node.hasSpares() {
 		return err
 	}
 	return fmt.Errorf("%w on this node, which gets what is damaged from the others: try again: %v",

@@ -1,11 +1,14 @@
 package node
 
 import (
+	"errors"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
+	"sierradb/vfs"
 )
 
 // subscription is what the router knows of an event.Subscription. It pulls: each bucket
@@ -38,6 +41,9 @@ type bucketCursor struct {
 	spare     *feed.Fetch // for reuse
 	requested bool        // the replica has a fetch
 	caughtUp  bool        // of a page: the bucket had no more events when it was asked last
+	reopening bool        // the bucket is subscribed to anew, see reopen.go
+	failed    bool        // that has failed, with the error of fetch
+	held      int32       // what it counts in router.fetched
 	limit     int         // of the last fetch
 }
 
@@ -78,13 +84,7 @@ func (r *router) open(env *actor.Env, sub *subscription) {
 					r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 			}
 		}
-		if c.sources == nil {
-			l.Sources, l.Next = sub.Sources, append([]uint64(nil), sub.Next...)
-		} else {
-			for _, n := range c.sources {
-				l.Sources, l.Next = append(l.Sources, sub.Sources[n]), append(l.Next, sub.Next[n])
-			}
-		}
+		l.Sources, l.Next = c.selection()
 		r.sendLookup(env, l, c.bucket)
 	}
 }
@@ -140,6 +140,9 @@ func (c *bucketCursor) source(n int32) int {
 // subscription once all buckets have answered.
 func (c *bucketCursor) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query {
 	sub := c.sub
+	if c.reopening {
+		return c.reopened(r, env, l)
+	}
 	if l.Err != nil {
 		if sub.openErr == nil {
 			sub.openErr = l.Err
@@ -185,22 +188,21 @@ func (r *router) Unsubscribe(env *actor.Env, s *event.Subscription) {
 // release gives back what the buckets hold for a subscription.
 func (r *router) release(env *actor.Env, sub *subscription) {
 	for i := range sub.cursors {
-		if c := &sub.cursors[i]; c.subscriber != nil {
-			env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.Unsubscribe, Body: c.subscriber})
-		}
+		sub.cursors[i].release(r, env)
 	}
 	sub.cursors = nil
 }
 
 // fetched takes events that a bucket has for the subscription.
 func (c *bucketCursor) fetched(r *router, env *actor.Env, f *feed.Fetch) *event.Query {
-	if c.sub.ended {
+	if c.sub.ended || f.Subscriber != c.subscriber {
 		return nil
 	}
 	c.requested = false
 	c.ahead, c.caughtUp = f, c.sub.page != nil && f.HasAll()
 	r.pump(env, c.sub)
 	c.dropRecent()
+	c.limitHeld(r, env)
 	if c.sub.page != nil {
 		return r.turnPage(env, c.sub)
 	}
@@ -213,7 +215,12 @@ func (r *router) pump(env *actor.Env, sub *subscription) {
 	for range sub.cursors {
 		c := &sub.cursors[sub.turn]
 		for c.advance(); ; c.advance() {
+			c.countHeld(r)
 			if c.remaining() == 0 && c.fetch != nil && c.fetch.Err != nil {
+				if errors.Is(c.fetch.Err, event.ErrUnavailable) && !c.failed {
+					r.reopen(env, c)
+					break
+				}
 				r.end(c, c.fetch.Err, c.fetch.Behind)
 				return
 			}
@@ -224,6 +231,10 @@ func (r *router) pump(env *actor.Env, sub *subscription) {
 				break
 			}
 			full, err := r.sendToSink(env, c)
+			if errors.Is(err, vfs.ErrClosed) {
+				r.reopen(env, c)
+				break
+			}
 			if err != nil {
 				r.unreadable(env, c.bucket, err)
 				r.end(c, err, r.behindFrame(c.fetch.Events[c.delivered].Position))
@@ -242,7 +253,7 @@ func (r *router) end(c *bucketCursor, why error, behind event.Place) {
 	switch {
 	case c.sub.Behind != nil:
 		why = skipping(why, c.sub.Behind, c.bucket, behind)
-	case c.sub.page != nil && c.remaining() > 0 && r.node.nodes() < 2:
+	case c.sub.page != nil && c.remaining() > 0 && !r.node.hasSpares():
 		why = sayWhereToGoOn(why, c.sub.Sources[0].Stream != nil, c.sub.Next[0], c.unread())
 	}
 	c.sub.Sink.Ended(r.orElsewhere(why))
@@ -315,73 +326,4 @@ func (c *bucketCursor) nextFetch() (f *feed.Fetch) {
 		f = &feed.Fetch{Owner: c, Subscriber: c.subscriber}
 	}
 	return f
-}
-
-// dropRecent drops the events in memory that could not be delivered at once. They are
-// read from the log later, so that a slow subscriber holds no memory.
-func (c *bucketCursor) dropRecent() {
-	if c.remaining() > 0 {
-		dropRecent(c.fetch)
-	}
-	if c.ahead != nil {
-		dropRecent(c.ahead)
-	}
-}
-
-func dropRecent(f *feed.Fetch) {
-	for i := range f.Events {
-		f.Events[i].Recent = nil
-	}
-}
-
-// sendToSink hands the events of the fetch to the sink, until that is full.
-func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err error) {
-	events := c.fetch.Events[c.delivered:]
-	r.fromLog = r.fromLog[:0]
-	for i := range events {
-		if events[i].Recent == nil {
-			r.fromLog = append(r.fromLog, events[i].Position)
-		}
-	}
-	if len(r.fromLog) < len(events) {
-		env.Hooks.Sometimes("subscription: events from memory")
-	}
-	if len(r.fromLog) > 0 {
-		env.Hooks.Sometimes("subscription: events from the log")
-	}
-	r.cursor.Plan(r.fromLog)
-	defer func() {
-		r.cursor.Plan(nil)
-		r.event = event.Event{} // a large frame is not kept
-	}()
-	for i := range events {
-		f := &events[i]
-		ev, encodings, crc := &r.event, (*event.EncodingCache)(nil), uint32(0)
-		if f.Recent != nil {
-			ev, encodings, crc = &f.Recent.Event, &f.Recent.Encodings, f.Recent.CRC
-		} else if err := r.cursor.Event(f.Position, ev); err != nil {
-			return false, err
-		} else {
-			crc = r.cursor.CRC()
-		}
-		source := c.source(f.Source)
-		if !c.sub.Sources[source].Has(ev, c.sub.Next[source]) {
-			return false, misplaced(f.Position)
-		}
-		var place event.Place
-		var turn event.BucketID
-		if at := c.sub.Behind; at != nil {
-			place, turn = at.Places[c.bucket], at.Turn
-			passEvent(at, c.bucket, f.Position.Place(crc))
-		}
-		if !c.sub.Sink.Event(source, ev, encodings) {
-			if at := c.sub.Behind; at != nil {
-				at.Places[c.bucket], at.Turn = place, turn
-			}
-			return true, nil
-		}
-		c.sub.Next[source]++
-		c.delivered++
-	}
-	return false, nil
 }

@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/home"
 	"sierradb/node/replica"
 
 	"github.com/google/uuid"
@@ -108,7 +109,7 @@ func watches(db *DB) (n int) {
 	db.runner.mu.RLock()
 	defer db.runner.mu.RUnlock()
 	for b := range db.report.Buckets {
-		n += db.runner.workers[replica.ID(event.BucketID(b))].actor.(*replica.Replica).Watches()
+		n += db.runner.workers[replica.ID(event.BucketID(b))].actor.(*home.Home).Replica().Watches()
 	}
 	return n
 }

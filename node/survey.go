@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"slices"
 
 	"sierradb/core/actor"
@@ -17,8 +16,7 @@ type survey struct {
 	unanswered int
 }
 
-// startSurvey asks all replicas, and the reporter if the query is about the cluster. For a bucket
-// without replica the router answers itself.
+// startSurvey asks the homes of all buckets, and the reporter if the query is about the cluster.
 func (r *router) startSurvey(env *actor.Env, q *event.Query) {
 	s := &survey{query: q, unanswered: r.node.o.Buckets}
 	if r.node.o.Memory > 0 {
@@ -27,17 +25,7 @@ func (r *router) startSurvey(env *actor.Env, q *event.Query) {
 	}
 	q.Buckets, q.Cluster = make([]event.BucketState, r.node.o.Buckets), nil
 	for b := range q.Buckets {
-		id := event.BucketID(b)
-		request := &replica.Survey{Owner: s}
-		if err := r.bucketErr(id); err != nil {
-			request.State = event.BucketState{Bucket: id, Err: err, Leadership: event.Leadership{Leader: -1}}
-			if errors.Is(err, event.ErrDamaged) {
-				request.State.Damaged = r.node.partitionsOf(id)
-			}
-			env.Tell(env.Self, actor.Event{Kind: replica.SurveyReply, Body: request})
-			continue
-		}
-		env.Tell(replica.ID(id), actor.Event{Kind: replica.SurveyRequest, Body: request})
+		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: s}})
 	}
 	if q.Kind == event.SurveyCluster {
 		s.unanswered++
@@ -53,14 +41,27 @@ func (s *survey) surveyed(state *event.BucketState) *event.Query {
 	if s.unanswered--; s.unanswered > 0 {
 		return nil
 	}
-	if c := s.cluster; c != nil {
-		c.Nodes[c.Node].Buckets = s.query.Buckets
-		for b := range s.query.Buckets {
-			c.Leaders = append(c.Leaders, leaderOf(c, b))
-		}
-		s.query.Cluster = c
+	if s.cluster != nil {
+		s.query.Cluster = withOwn(s.cluster, s.query.Buckets)
 	}
 	return s.query
+}
+
+// withOwn completes what the reporter knows with the states of the node's own buckets. These may name nodes that it has
+// not heard of yet.
+func withOwn(c *event.Cluster, buckets []event.BucketState) *event.Cluster {
+	c.Nodes[c.Node].Buckets = buckets
+	for b := range buckets {
+		last := buckets[b].Leader
+		for _, f := range buckets[b].Followers {
+			last = max(last, f.Node)
+		}
+		for len(c.Nodes) <= last {
+			c.Nodes = append(c.Nodes, event.NodeState{Gone: len(c.Nodes) < last})
+		}
+		c.Leaders = append(c.Leaders, leaderOf(c, b))
+	}
+	return c
 }
 
 // leaderOf puts together what the nodes say of the leader of a bucket. This node knows first who

@@ -13,13 +13,14 @@ import (
 // names only leaders that there were, and none of a time before the last that its node knew.
 func (w *World) checkCluster(req *Request) *Violation {
 	r, asked := &req.Reply, req.Conn.machine.index
-	if v := wantMap(req, r, 3); v != nil {
+	if v := wantMap(req, r, 6); v != nil {
 		return v
 	}
 	w.checked("S26 cluster")
 	nodes, buckets := fieldList(r, "nodes"), fieldList(r, "buckets")
-	if len(nodes) != len(w.machines) || len(buckets) != len(w.model.buckets) || field64(r, "node") != uint64(asked) ||
-		fieldText(&nodes[asked], "state") != "up" {
+	self := slices.IndexFunc(nodes, func(n resp3.Value) bool { return field64(&n, "node") == uint64(asked) })
+	if len(nodes) != len(w.machines) && !w.isSpread() || len(buckets) != len(w.model.buckets) ||
+		field64(r, "node") != uint64(asked) || self < 0 || fieldText(&nodes[self], "state") != "up" {
 		return violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s",
 			req, asked, len(w.machines), len(w.model.buckets), r)
 	}
@@ -43,7 +44,7 @@ func (w *World) checkCluster(req *Request) *Violation {
 // none for sure.
 func (w *World) termKnown(req *Request, bucket int) (term uint64) {
 	m := req.Conn.machine
-	if len(w.machines) == 1 || m.isDamaged[bucket] || m.isMending(bucket) {
+	if len(w.machines) == 1 || m.isDamaged[bucket] || m.isMending(bucket) || m.log(bucket).wasAway {
 		return 0
 	}
 	visible := m.log(bucket).visibleAt(req.Call)
@@ -60,11 +61,11 @@ const heardWithin = 5 * actor.Second
 
 // askCluster asks what a cluster without faults looks like, and then after the death of a node.
 func (w *World) askCluster(c *Client) bool {
-	if slices.ContainsFunc(w.machines, (*machine).isHurt) {
+	if slices.ContainsFunc(w.members, (*machine).isHurt) {
 		return true
 	}
 	asked := w.machines[c.at]
-	dead := w.machines[(c.at+1)%len(w.machines)]
+	dead := w.nextMember(asked, 1)
 	ask := func(down *machine) bool {
 		since := w.sched.Now()
 		for settled := false; !settled && !w.givenUp; {
@@ -101,8 +102,11 @@ func (w *World) askCluster(c *Client) bool {
 // wrongInCluster says what is wrong in a description of a cluster in which all nodes are well but
 // one, or all (nil).
 func (w *World) wrongInCluster(r *resp3.Value, down *machine) string {
-	for i, n := range fieldList(r, "nodes") {
-		want := "up"
+	if nodes := fieldList(r, "nodes"); len(nodes) != len(w.members) {
+		return fmt.Sprintf("there are %d nodes, not %d", len(w.members), len(nodes))
+	}
+	for _, n := range fieldList(r, "nodes") {
+		i, want := int(field64(&n, "node")), "up"
 		if down != nil && i == down.index {
 			want = "lost"
 		}
@@ -118,7 +122,8 @@ func (w *World) wrongInCluster(r *resp3.Value, down *machine) string {
 		if n, ok := isInt(&leader); !ok || down != nil && n == uint64(down.index) {
 			return "a bucket has no leader"
 		}
-		for i, n := range fieldList(&b, "replicas") {
+		for _, n := range fieldList(&b, "replicas") {
+			i := int(field64(&n, "node"))
 			if got := fieldText(&n, "state"); down == nil && got != "ok" {
 				return fmt.Sprintf("a bucket on node %d is %s", i, got)
 			}
@@ -133,7 +138,7 @@ func (w *World) wrongInCluster(r *resp3.Value, down *machine) string {
 
 // checkClusterLines checks what ECLUSTER says for people.
 func (w *World) checkClusterLines(req *Request) *Violation {
-	if n := 1 + len(w.machines) + len(w.model.buckets); len(req.Reply.Elems) < n { // advice may follow
+	if n := 1 + min(w.nodes(), w.votesMin()) + len(w.model.buckets); len(req.Reply.Elems) < n { // advice may follow
 		return violated("replies", "%s is answered with %d lines, expected %d at least", req, len(req.Reply.Elems), n)
 	}
 	for i := range req.Reply.Elems {

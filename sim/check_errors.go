@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"bytes"
+	"slices"
+
 	"sierradb/core/actor"
 )
 
@@ -42,6 +45,8 @@ func (w *World) checkError(req *Request) *Violation {
 		}
 	case code == "READONLY" && req.Append != nil && w.leaderHasHole(req.Append.Partition):
 		return nil
+	case w.plan.Mode == "calm" && w.isSpread() && !w.healed:
+		return w.checkPlanned(req)
 	case req.Append != nil && (code == "UNAVAILABLE" || code == "TIMEOUT" && w.settingsExplain(req, code)) &&
 		w.leaderChanged(req):
 		return nil
@@ -65,6 +70,16 @@ func (w *World) checkError(req *Request) *Violation {
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.spaceShort, m.isHalted)
 }
 
+// checkPlanned checks an error in a cluster to which nothing happens but what an operator has planned (rule S28). A
+// node that is removed sends its clients away, and a leader may hand over before all have heard why it refused an
+// append.
+func (w *World) checkPlanned(req *Request) *Violation {
+	if req.Conn.machine.off || bytes.Contains(req.Reply.Str, []byte("refused the append and is gone")) {
+		return nil
+	}
+	return violated("S28 planned", "%s is answered %s, though nothing has failed", req, req.Reply)
+}
+
 // settingsExplain says whether the settings of the run explain an error. A read that needs the leader on
 // another node waits for it no longer than an append.
 func (w *World) settingsExplain(req *Request, code string) bool {
@@ -86,7 +101,11 @@ func (w *World) checkLost(req *Request) *Violation {
 
 // faultExplains says whether a fault explains an error.
 func (w *World) faultExplains(req *Request, code string) bool {
-	m := req.Conn.machine
+	return slices.ContainsFunc(w.servers(req), func(m *machine) bool { return m.faultExplains(req, code) })
+}
+
+func (m *machine) faultExplains(req *Request, code string) bool {
+	w := m.w
 	touched := func(flags []bool) bool {
 		for i, yes := range flags {
 			if yes && req.concerns(w.model, i) {

@@ -18,7 +18,7 @@ type forwarding struct {
 // everything twice.
 func (w *World) checkForwarding(m *machine, id actor.ID, body []byte) *Violation {
 	f, ok := replica.Forwarded(body)
-	if !ok {
+	if from, relayed := f.Relay(); !ok || relayed && int(from) != m.index { // it passes them on as they come
 		return nil
 	}
 	w.checked("forwarding")

@@ -39,7 +39,7 @@ func (w *World) checkIndexes(m *machine) {
 	rand := actor.NewRand(actor.Mix(w.plan.Seed ^ w.sched.Steps()))
 	for i := range w.knobs.Buckets {
 		id := event.BucketID(i)
-		if m.isDamaged[i] || m.disk.IsCorrupt(i) || m.hasHoles(i) {
+		if m.isDamaged[i] || m.disk.IsCorrupt(i) || m.hasHoles(i) || w.isSpread() && m.served(i) == nil {
 			continue
 		}
 		live, err := m.node.Store().Bucket(id)

@@ -137,6 +137,9 @@ const tick = 100 * actor.Millisecond
 // whether a read is overdue.
 const readIndexTicks = 3
 
+// changeMax is how long an operator may wait for the answer to a command that changes the cluster.
+const changeMax = 30 * actor.Second
+
 // checkWait checks how long the oldest request of a connection waited while nothing was
 // on its way there. A read by event id may take twice as long: it asks one bucket, then
 // all others. So may a read that has to borrow memory for what it found: it starts again.
@@ -156,6 +159,9 @@ func (w *World) checkWait(req *Request) *Violation {
 		if len(w.machines) > 1 && w.knobs.MemoryBudget > 0 {
 			most *= 2
 		}
+	}
+	if req.Workload == changeWork {
+		most += changeMax
 	}
 	events := cn.idle.eventsShown - req.eventsBefore
 	if req.Return == 0 && req.Append == nil { // a scan that has not ended may have read everything

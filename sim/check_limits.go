@@ -56,9 +56,11 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	switch {
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
+	case from.Role == actor.Guest || from.Role == actor.Planner:
+		return // what sessions of other nodes ask, and one event for each map or wish
 	case to.Role == actor.Replica && from.Role == actor.Session:
 		most, who = 4*requestsInFlightMax(w.knobs)+1+2*asked[from], "of a session in a replica" // and one that it has ended
-		w.violate(w.checkQueue(p, to))
+		w.violate(w.checkQueue(to, replicaAt(p, to)))
 	case to.Role == actor.Session && from.Role == actor.Replica:
 		most, who = 2*requestsInFlightMax(w.knobs)+asked[to], "of a replica in a session"
 	case to.Role == actor.Session && from == to:
@@ -79,8 +81,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 
 // checkQueue checks what a replica counts as queued: at most the limit, or a single
 // append.
-func (w *World) checkQueue(p *sched.Process, id actor.ID) *Violation {
-	r := replicaAt(p, id)
+func (w *World) checkQueue(id actor.ID, r *replica.Replica) *Violation {
 	if r == nil {
 		return nil
 	}

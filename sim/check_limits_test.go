@@ -67,8 +67,7 @@ func TestCheck_Queue(t *testing.T) {
 		m.w.knobs.QueueBytes = 1024
 		r := queuing(t, m, limit, payloads...)
 		id := actor.ID{Role: actor.Replica, N: 7}
-		m.w.machines[0].process.Add(id, r)
-		wantBroken(t, m.w.checkQueue(m.w.machines[0].process, id), property)
+		wantBroken(t, m.w.checkQueue(id, r), property)
 		wantBroken(t, m.w.checkHeld(id, r), "")
 	}
 	f(1024, "", 100, 100, 100)

@@ -71,7 +71,7 @@ func (w *World) checkRefused(req *Request) *Violation {
 		return nil
 	}
 	switch code {
-	case "INVALIDARG", "SYNTAX", "ERR", "NOPROTO", "WRONGPASS":
+	case "INVALIDARG", "SYNTAX", "ERR", "NOPROTO", "WRONGPASS", "WRONGPOS":
 		return nil
 	case "TOOLARGE":
 		if len(req.Args) > 2*event.EventsMax {

@@ -122,9 +122,10 @@ func (w *World) wrongDigest(state resp3.Value) int {
 		users, _ := nodes.Elems[i].Get("users")
 		return users.Text()
 	}
+	file := func(i int) string { return w.machines[field64(&nodes.Elems[i], "node")].file().String() }
 	for i := range nodes.Elems {
 		for j := range nodes.Elems {
-			if digest(i) == "" || digest(i) == digest(j) != (w.machines[i].file().String() == w.machines[j].file().String()) {
+			if digest(i) == "" || digest(i) == digest(j) != (file(i) == file(j)) {
 				return i
 			}
 		}

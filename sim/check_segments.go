@@ -14,12 +14,12 @@ import (
 // checkSegments compares the segments of all nodes.
 func (w *World) checkSegments() *Violation {
 	for i, b := range w.model.buckets {
-		commit := b.nodes[0].next - 1
-		for _, n := range b.nodes {
-			commit = min(commit, n.next-1)
+		commit, holders := uint64(len(b.entries)), w.holders(i)
+		for _, m := range holders {
+			commit = min(commit, m.log(i).next-1)
 		}
 		var first map[string][]byte
-		for _, m := range w.machines {
+		for _, m := range holders {
 			if m.isHurt() || m.disk.IsCorrupt(i) || m.hadHole[i] {
 				continue // after damage its segments may be longer (docs/format.md)
 			}
@@ -32,12 +32,12 @@ func (w *World) checkSegments() *Violation {
 				if off := firstDifference(first[name], files[name]); off >= 0 {
 					return violated("D3 same bytes",
 						"bucket %d up to entry %d: %s differs between nodes %d and %d at offset %d; they have %d and %d bytes of it",
-						i, commit, name, w.machines[0].index, m.index, off, len(first[name]), len(files[name]))
+						i, commit, name, holders[0].index, m.index, off, len(first[name]), len(files[name]))
 				}
 			}
 			if len(files) != len(first) {
 				return violated("D3 same bytes", "bucket %d up to entry %d has %d segments on node %d and %d on node %d",
-					i, commit, len(first), w.machines[0].index, len(files), m.index)
+					i, commit, len(first), holders[0].index, len(files), m.index)
 			}
 		}
 	}

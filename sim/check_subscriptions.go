@@ -115,8 +115,8 @@ func (w *World) checkMessage(f *frame) *Violation {
 		return v
 	}
 	w.checked("D5 committed")
-	records := s.records(w.model)
-	if pos >= uint64(len(records)) || records[pos].Index >= sub.conn.machine.log(w.model.bucketOf(s.partition)).next {
+	records, log := s.records(w.model), sub.conn.machine.log(w.model.bucketOf(s.partition))
+	if pos >= uint64(len(records)) || records[pos].Index >= log.next && !log.wasAway {
 		return violated("D5 committed", "%s gets event %d of %s, which is not visible yet: %s",
 			sub.request, pos, s.name, shorten(ev.String()))
 	}

@@ -40,6 +40,10 @@ func (w *World) checkSurvey(req *Request, info string) *Violation {
 		if m.isDamaged[w.model.bucketOf(event.PartitionID(p))] {
 			continue
 		}
+		if w.isSpread() && !w.settledSince(req.CallAt) { // copies come and go
+			most += len(w.model.partitions[p].records)
+			continue
+		}
 		if len(w.machines) > 1 {
 			b, records := w.model.bucketOf(event.PartitionID(p)), w.model.partitions[p].records
 			if most += len(recordsUpTo(records, m.log(b).visibleAt(req.Return))); !m.hadHoles(b, req.CallAt) {

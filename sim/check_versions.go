@@ -12,7 +12,7 @@ import (
 // users.
 func (m *machine) speaks(life int) uint8 {
 	mixed := actor.Mix(m.w.plan.Seed + 0x5ea)
-	if len(m.w.machines) == 1 || len(m.files) > 0 || mixed%3 > 0 ||
+	if len(m.w.machines) == 1 || len(m.files) > 0 || m.w.isSpread() || mixed%3 > 0 ||
 		actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
 		return wire.Version
 	}

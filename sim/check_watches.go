@@ -18,7 +18,7 @@ func checkWatches(n int) *Violation {
 
 // countWatches adds up what all replicas watch.
 func (w *World) countWatches() (n int) {
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		for b := range w.knobs.Buckets {
 			if r := replicaAt(m.process, replica.ID(event.BucketID(b))); r != nil {
 				n += r.Watches()

@@ -52,6 +52,14 @@ func newClient(w *World, n int) *Client {
 	return c
 }
 
+// addClient adds a client of a node that makes only the requests in its queue.
+func (w *World) addClient(node int) *Client {
+	c := newClient(w, len(w.clients))
+	c.at, c.queueOnly, c.toMake, c.resubscribe = node, true, 0, nil
+	w.clients = append(w.clients, c)
+	return c
+}
+
 // finished says whether the client has nothing left to do and no reply to wait for.
 // Nobody waits for a client that never reads.
 func (c *Client) finished() bool {

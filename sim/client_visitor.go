@@ -182,7 +182,7 @@ func (w *World) appendVisit(streams ...int) *visit {
 		c.needs.Write |= 1 << s
 	}
 	w.model.sizes.add(c.append)
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		m.fileAtAppend[c.append.N] = m.fileInUse
 	}
 	return c

@@ -1,19 +1,22 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/netsim"
 	"sierradb/node/replica"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
 )
 
-// Several machines make a cluster: every node has every bucket, and clients may use any of them.
+// Several machines make a cluster, and clients may use any of them. Every node has every bucket, unless the cluster is
+// spread (cluster_spread.go).
 
 // connectMachines makes the machines and the network between them.
 func (w *World) connectMachines() {
@@ -21,14 +24,16 @@ func (w *World) connectMachines() {
 	for i := range k.NodeCount() {
 		w.machines = append(w.machines, newMachine(w, i))
 	}
-	if len(w.machines) == 1 {
+	if w.members = w.machines; len(w.machines) == 1 {
 		return
 	}
 	w.founding = core.NewFounding(w.rand.Fork(12), len(w.machines))
 	w.net = netsim.New(w.rand.Fork(13), len(w.machines),
 		netsim.Options{DelayMax: k.LinkDelayMax, LateOneIn: k.LinkLateOneIn,
 			DropOneIn: k.LinkDropOneIn, CopyOneIn: k.LinkCopyOneIn, InOrder: k.LinkInOrder, BytesMilli: k.LinkBytes})
-	w.slowLinks()
+	if !w.isSpread() {
+		w.slowLinks()
+	}
 	for i, c := range w.clients {
 		c.at = i % len(w.machines)
 	}
@@ -39,12 +44,14 @@ func (w *World) nodes() int {
 	if w.alone {
 		return 1
 	}
-	return len(w.machines)
+	return cmp.Or(w.knobs.Founders, len(w.machines))
 }
 
 // Send implements [sched.Environment].
 func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Process, []actor.Instant) {
-	w.counters.Add("messages between nodes", 1)
+	if w.counters.Add("messages between nodes", 1); int(m.Node) >= len(w.machines) {
+		return nil, nil // an index was given out, and no machine has heard of it
+	}
 	w.violate(w.checkForwarding(w.machineOf(p), id, m.Body))
 	bulk := 0
 	if m.Bulk {
@@ -75,7 +82,9 @@ func (c *Client) chooseMachine() *machine {
 	if r := &c.rivalry; c.w.sched.Now() < r.until {
 		return r.choose(machines)
 	}
-	good := func(m *machine) bool { return m.up() && !(c.w.healed && m.isHurt()) }
+	good := func(m *machine) bool {
+		return m.up() && !(c.w.healed && (m.isHurt() || !slices.Contains(c.w.members, m)))
+	}
 	if !good(machines[c.at]) || !c.queueOnly && c.w.plan.Script == nil && c.rand.Chance(1, 4) {
 		c.at = c.rand.Intn(len(machines))
 	}
@@ -177,11 +186,11 @@ func (w *World) awaitLeaders() {
 	began := w.sched.Now()
 	w.checked("D8 liveness")
 	most := electMax
-	if slices.ContainsFunc(w.machines, (*machine).isHurt) {
+	if slices.ContainsFunc(w.members, (*machine).isHurt) || slices.ContainsFunc(w.machines, (*machine).isMissed) {
 		most += amnesiaMax
 	}
 	w.runUntil(began+most, func() bool {
-		if slices.ContainsFunc(w.machines, func(m *machine) bool { return m.up() && m.heardAt == 0 }) {
+		if slices.ContainsFunc(w.members, func(m *machine) bool { return m.up() && m.heardAt == 0 }) {
 			return false
 		}
 		return w.withoutLeader(true) < 0 || w.sched.Now() > began+electMax/2 && w.withoutLeader(false) < 0
@@ -191,10 +200,11 @@ func (w *World) awaitLeaders() {
 		w.violate(violated("D8 liveness", "bucket %d has no leader that all nodes follow within %s", b, seconds(most)))
 	}
 	w.settledAt = w.sched.Now()
-	for i, m := range w.machines {
-		m.behind = slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool {
-			return b.nodes[i].next <= uint64(len(b.entries))
-		})
+	for _, m := range w.members {
+		m.behind = false
+		for i, b := range w.model.buckets {
+			m.behind = m.behind || m.holds(i) && m.log(i).next <= uint64(len(b.entries))
+		}
 	}
 }
 
@@ -217,8 +227,8 @@ func (w *World) withoutLeader(all bool) int {
 		if l := w.machines[last.node]; !all && (l.hasHoles(i) || l.disk.IsCorrupt(i)) {
 			continue
 		}
-		for node, n := range b.nodes {
-			if m := w.machines[node]; n.next <= max(last.first, uint64(len(b.entries))) && !m.isDamaged[i] && !m.hasHoles(i) {
+		for _, m := range w.members {
+			if m.holds(i) && m.log(i).next <= max(last.first, uint64(len(b.entries))) && !m.isDamaged[i] && !m.hasHoles(i) {
 				return i
 			}
 		}
@@ -248,6 +258,9 @@ func (w *World) troubled(t actor.Instant) (trouble bool, gone int) {
 	}
 	trouble = w.linksBrokenUntil > t || w.knobs.LinkDropOneIn > 0 && w.knobs.AppendTimeout <= 2*actor.Second && !w.healed
 	for _, m := range w.machines {
+		if m.isSpare || m.isGone(t) && w.placed.State(m.index) == placement.Removed {
+			continue
+		}
 		if m.isGone(t) {
 			gone++
 		} else if m.troubledSince(t) {
@@ -260,7 +273,7 @@ func (w *World) troubled(t actor.Instant) (trouble bool, gone int) {
 			return m.amnesias > 0 || m.amnesiaOverAt > t
 		})
 	}
-	return trouble || 2*gone >= len(w.machines), gone
+	return trouble || 2*gone >= w.votesMin(), gone
 }
 
 // clusterExplains says whether the state of other nodes explains an error.

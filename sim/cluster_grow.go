@@ -16,7 +16,7 @@ import (
 
 // grows says whether the cluster of this run begins like that.
 func (w *World) grows() bool {
-	return len(w.machines) > 1 && w.plan.Script == nil && actor.Mix(w.plan.Seed+0x67)%4 == 0
+	return len(w.machines) > 1 && w.plan.Script == nil && !w.isSpread() && actor.Mix(w.plan.Seed+0x67)%4 == 0
 }
 
 func (w *World) grow() {
@@ -25,9 +25,7 @@ func (w *World) grow() {
 	first := w.machines[0]
 	w.alone = true
 	first.boot()
-	c := newClient(w, len(w.clients))
-	c.queueOnly, c.toMake, c.resubscribe = true, 0, nil
-	w.clients = append(w.clients, c)
+	c := w.addClient(0)
 	if !w.appendThrough(c, first, "alone-") {
 		return
 	}

@@ -83,9 +83,7 @@ func (w *World) loseEnd(m, leader *machine, bucket int, known uint64) {
 // clientInside lets a new client make appends to a leader that is cut off. Every second one is refused if refused is
 // set.
 func (w *World) clientInside(m *machine, bucket int, refused bool) *Client {
-	c := newClient(w, len(w.clients))
-	w.clients = append(w.clients, c)
-	c.queueOnly, c.toMake, c.resubscribe = true, 0, nil
+	c := w.addClient(0)
 	c.rivalry = rivalry{until: w.sched.Now() + 2*forLong, node: m.index, inside: true}
 	most := min(w.knobs.Depth, 6)
 	for len(c.queue) < most {
@@ -105,7 +103,7 @@ func (w *World) clientInside(m *machine, bucket int, refused bool) *Client {
 
 // anyDamage says whether anything is wrong with a disk.
 func (w *World) anyDamage() bool {
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		if m.isHurt() {
 			return true
 		}

@@ -85,12 +85,12 @@ func eachLink(nodes, node int, visit func(from, to int)) {
 // over.
 func (w *World) spoilLinks() bool {
 	halted := func(m *machine) bool { return slices.Contains(m.isHalted, true) }
-	if w.knobs.AppendTimeout < 10*actor.Second || w.anyDamage() || slices.ContainsFunc(w.machines, halted) {
+	if w.knobs.AppendTimeout < 10*actor.Second || w.anyDamage() || slices.ContainsFunc(w.members, halted) {
 		return true
 	}
 	bad := &allBadLinks[actor.Mix(w.plan.Seed+0x11)%uint64(len(allBadLinks))]
 	a := w.leaderOf(w.rand.Intn(w.knobs.Buckets)).index
-	b := (a + w.rand.Range(1, len(w.machines)-1)) % len(w.machines)
+	b := w.nextMember(w.machines[a], w.rand.Range(1, len(w.members)-1)).index
 	w.logf("%s: a is %d, b is %d", bad.name, a, b)
 	w.counters.Add("clusters with bad links", 1)
 	began := w.sched.Now()
@@ -98,12 +98,9 @@ func (w *World) spoilLinks() bool {
 	bad.strike(w.net, began, w.linksBrokenUntil, len(w.machines), a, b)
 
 	var clients []*Client
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		if bad.served != others || m.index != a {
-			c := newClient(w, len(w.clients))
-			c.at, c.queueOnly, c.toMake, c.resubscribe = m.index, true, 0, nil
-			w.clients = append(w.clients, c)
-			clients = append(clients, c)
+			clients = append(clients, w.addClient(m.index))
 		}
 	}
 	finished := func() bool { return !slices.ContainsFunc(clients, func(c *Client) bool { return !c.finished() }) }
@@ -162,9 +159,10 @@ func (w *World) slowLinks() {
 		return
 	}
 	w.counters.Add("clusters with slow links", 1)
-	w.linksBrokenUntil = plan.WorkPhase
+	until := w.began + plan.WorkPhase
+	w.linksBrokenUntil = until
 	for node := range w.machines {
-		eachLink(len(w.machines), node, func(from, to int) { w.net.Slow(from, to, plan.WorkPhase, replica.RoundTripMax/2) })
+		eachLink(len(w.machines), node, func(from, to int) { w.net.Slow(from, to, until, replica.RoundTripMax/2) })
 	}
 }
 

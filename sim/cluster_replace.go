@@ -26,8 +26,8 @@ func (w *World) replaceNode(c *Client) bool {
 	if w.plan.Mode == "calm" || actor.Mix(w.plan.Seed+0x3e)%3 != 0 || w.anyDamage() {
 		return true
 	}
-	first := w.machines[w.rand.Intn(len(w.machines))]
-	second := w.machines[(first.index+1+w.rand.Intn(len(w.machines)-1))%len(w.machines)]
+	first := w.anyMachine()
+	second := w.nextMember(first, 1+w.rand.Intn(len(w.members)-1))
 	if !w.appendThrough(c, first, "lost-") {
 		return false
 	}
@@ -57,7 +57,7 @@ func (w *World) replaceNode(c *Client) bool {
 // awaitWell waits like an operator with `sierradb status --wait`: until a node says that all is well.
 func (w *World) awaitWell(c *Client) bool {
 	c.disconnect()
-	c.at = w.rand.Intn(len(w.machines))
+	c.at = w.anyMachine().index
 	began := max(w.sched.Now(), w.linksBrokenUntil) // with the longest round trip, every second election is split
 	for wrong := "nobody was asked"; wrong != ""; {
 		if w.sched.Now() > began+joinMax {
@@ -111,11 +111,17 @@ func (m *machine) newDisk() {
 // beginAnew gives the machine an empty disk, and starts a node on it that takes the place of the one before.
 func (m *machine) beginAnew() {
 	m.newDisk()
+	m.startOn(core.Options{Founding: m.w.founding, RaftID: core.NewRaftID(m.rand), Map: m.w.placed})
+}
+
+// startOn starts a node that comes to a cluster, on a new store with the options that the cluster gives.
+func (m *machine) startOn(o core.Options) {
 	m.joined = true
 	k := m.w.knobs
-	s, err := core.Open(m.disk, core.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
-		Rand: m.rand.Fork(21), Owner: "replace-node",
-		Node: m.index, Nodes: len(m.w.machines), Founding: m.w.founding, RaftID: core.NewRaftID(m.rand)})
+	o.Buckets, o.Partitions, o.SegmentSize = k.Buckets, k.Partitions, k.SegmentSize
+	o.Rand, o.Owner, o.Node, o.Nodes = m.rand.Fork(21), "the simulator", m.index, m.w.nodes()
+	m.disk.SetCapacity(0)
+	s, err := core.Open(m.disk, o)
 	if err == nil {
 		err = s.Close()
 	}

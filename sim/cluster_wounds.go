@@ -18,7 +18,8 @@ func (w *World) awaitMended() {
 	}
 	var node, bucket int
 	mended := func() bool {
-		for node = range w.machines {
+		for _, m := range w.members {
+			node = m.index
 			for bucket = range w.model.buckets {
 				if w.isMendable(node, bucket) {
 					return false
@@ -38,26 +39,27 @@ func (w *World) awaitMended() {
 // isMendable says whether a node has found damage in a bucket that all others have whole.
 func (w *World) isMendable(node, bucket int) bool {
 	hurt := w.machines[node]
-	return (hurt.isDamaged[bucket] || hurt.hasHoles(bucket)) && !slices.ContainsFunc(w.machines, func(m *machine) bool {
-		return m != hurt && (!m.up() || m.isDamaged[bucket] || m.hasHoles(bucket) || m.disk.IsCorrupt(bucket))
-	})
+	return (hurt.isDamaged[bucket] || hurt.hasHoles(bucket)) &&
+		!slices.ContainsFunc(w.holders(bucket), func(m *machine) bool {
+			return m != hurt && (!m.up() || m.isDamaged[bucket] || m.hasHoles(bucket) || m.disk.IsCorrupt(bucket))
+		})
 }
 
 // loseVote damages raft.state of a node that is down. To replace it, the node has to hear from all others, one of which
 // is cut off when it starts.
 func (w *World) loseVote(c *Client) bool {
-	if w.plan.Mode == "calm" || w.knobs.NoLastFlip || slices.ContainsFunc(w.machines, (*machine).isHurt) ||
+	if w.plan.Mode == "calm" || w.knobs.NoLastFlip || slices.ContainsFunc(w.members, (*machine).isHurt) ||
 		w.rand.Chance(1, 2) {
 		return true
 	}
 	m, bucket := w.machines[c.at], w.rand.Intn(w.knobs.Buckets)
-	if slices.ContainsFunc(w.machines, func(m *machine) bool { return m.disk.IsCorrupt(bucket) }) {
+	if !m.holds(bucket) || slices.ContainsFunc(w.members, func(m *machine) bool { return m.disk.IsCorrupt(bucket) }) {
 		return true
 	}
 	m.kill("to lose how it has voted")
 	m.damageState(bucket)
 	w.linksBrokenUntil = w.sched.Now() + actor.Second
-	w.net.Isolate((c.at+1)%len(w.machines), w.linksBrokenUntil)
+	w.net.Isolate(w.nextMember(m, 1).index, w.linksBrokenUntil)
 	m.boot()
 	w.counters.Add("votes lost", 1)
 	return w.awaitStart()
@@ -70,8 +72,8 @@ func (w *World) woundNode(c *Client) bool {
 		return true
 	}
 	m, bucket := w.machines[c.at], w.rand.Intn(w.knobs.Buckets)
-	for _, o := range w.machines {
-		if o.isHurt() || o.disk.IsCorrupt(bucket) {
+	for _, o := range w.members {
+		if o.isHurt() || o.disk.IsCorrupt(bucket) || !m.holds(bucket) {
 			return true
 		}
 	}

@@ -16,6 +16,7 @@ var xlastWork = &Workload{
 		}
 		selection := event.Selection{
 			Kind: event.ScanStream, Partition: route.PartitionOf(name.Key, g.knobs.Partitions), Stream: name,
+			To: event.NoVersion, Reverse: true,
 		}
 		return g.read("XLAST", selection, args...)
 	},

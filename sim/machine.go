@@ -10,6 +10,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/node"
 	"sierradb/node/replica"
 	"sierradb/sim/damage"
@@ -86,6 +87,11 @@ type machine struct {
 	// Syncs take so many times longer.
 	slowFactor actor.Instant
 
+	factor      int  // in its settings, if the cluster is not spread
+	isSpare     bool // it has not joined yet
+	off         bool // it does not start
+	diskLost    bool // by a fault of the plan
+	abandoned   bool // an operator has said that it is gone for good
 	joined      bool // the node came to a cluster that there was
 	backups     backups
 	lost        map[int][]event.EntriesLost // by bucket: what this life can't read
@@ -126,7 +132,7 @@ func (m *machine) up() bool { return m.node != nil && !m.stopping }
 // boot starts the node with what is on the disk.
 func (m *machine) boot() {
 	w := m.w
-	if m.process.Alive() || w.violation != nil || m.goneUntil > w.sched.Now() {
+	if m.process.Alive() || w.violation != nil || m.off || m.goneUntil > w.sched.Now() {
 		return
 	}
 	m.fileOps, m.syncsOfLife, m.stopping, m.unsynced, m.behind = 0, 0, false, nil, false
@@ -155,7 +161,7 @@ func (m *machine) boot() {
 	ended := m.process.Guard(func() {
 		n, err = node.New(m.process, fs, m.options(), node.Startup{
 			Rand: m.process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.process.Life), Hooks: m.process.Hooks(),
-			Version: "sim", Others: m.others(),
+			Version: "sim", FilesOf: m.filesOf(),
 		})
 		if err != nil {
 			return
@@ -201,6 +207,12 @@ func (m *machine) options() node.Options {
 			FreeBytes: k.FreeBytes,
 			ReplyMax:  k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount,
 			Limits: resp3.Limits{Args: k.ArgsMax, Bulk: k.BulkMax}}}
+	if o.Factor = m.factor; m.w.isSpread() {
+		o.Joinable, o.Factor, o.RepairAfter = true, k.Copies, time.Duration(k.RepairAfter)
+		if m.w.settled != nil {
+			o.RepairAfter = 0 // the last phase has nodes down for long
+		}
+	}
 	if len(m.files) > 0 { // visitors speak RESP3, and try no limits
 		o.Users, o.Memory, o.Session.Proto, o.Session.Limits = m.users(), 0, 3, resp3.Limits{}
 	}
@@ -258,6 +270,10 @@ func (m *machine) bootDone() {
 			}
 		})
 	}
+	if m.node.Store().Map().State(m.index) == placement.Removed {
+		m.switchOff() // the program refuses to start
+		return
+	}
 	m.meetPeers()
 	w.checkAfterBoot(m)
 	if len(w.machines) > 1 && !w.begun {
@@ -272,6 +288,10 @@ func (m *machine) bootDone() {
 func (m *machine) checkRecovered(i int) (damaged int) {
 	w := m.w
 	_, err := m.node.Store().Bucket(event.BucketID(i))
+	if errors.Is(err, core.ErrNoCopy) {
+		m.forgetCopy(i)
+		return 0
+	}
 	if m.isDamaged[i] = err != nil; err != nil {
 		damaged++
 		w.recorder.damaged(m, i, err)

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"path"
+	"strconv"
 	"strings"
 
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/backup"
 	"sierradb/core/event"
+	"sierradb/core/inspect"
 	"sierradb/core/repair"
 	"sierradb/core/segment"
 	"sierradb/sim/plan"
@@ -25,6 +27,14 @@ type backups struct {
 	had     []restoredLog // what the last complete backup on disk has; nil: there is none
 	costly  []bool        // by bucket: damage may have cost entries, so nothing is demanded any more
 	step    actor.Instant // longest time between two steps
+}
+
+// forget is called when the node's copy of a bucket goes, or a new one begins. A backup that is being taken may lack
+// it.
+func (k *backups) forget(bucket int) {
+	if k.running != nil {
+		k.running.least[bucket], k.running.lacks[bucket] = 0, true
+	}
 }
 
 // backupRun is a backup that is being taken.
@@ -105,6 +115,9 @@ func (m *machine) copySegment(run *backupRun) (more bool) {
 	m.logf("the backup is complete: %d bytes were copied", run.copy.Bytes)
 	for i := range run.copy.Buckets {
 		b := &run.copy.Buckets[i]
+		if b.Holding != inspect.CopyWhole {
+			k.least[i] = 0
+		}
 		m.w.counters.Add("segments that a backup had", uint64(b.Kept))
 		if (b.Err != nil || len(b.Damage) > 0) && !k.costly[i] && !run.lacks[i] {
 			m.w.violate(violated("D6 backup", "a backup finds damage in bucket %d, but nobody damaged it: %v %v",
@@ -146,7 +159,7 @@ func (m *machine) checkBackup() *Violation {
 	}
 	m.noteCostly()
 	m.w.checked("D6 backup")
-	logs, err := restore(k.disk, m.rand)
+	logs, err := restore(m.rand, backup.PlanOptions{AcceptLoss: m.w.isSpread()}, k.disk)
 	if err != nil {
 		return violated("D6 backup", "a backup can't be restored: %v", err)
 	}
@@ -183,6 +196,37 @@ func (m *machine) checkBackup() *Violation {
 		}
 	}
 	return nil
+}
+
+// restoreAll backs up each node of a cluster, some of which have missed the last appends. Together these backups must
+// have all that was acknowledged.
+func (w *World) restoreAll() bool {
+	bucket := w.rand.Intn(w.knobs.Buckets)
+	cut := w.leaderOf(bucket)
+	w.cutOff(cut)
+	w.appendInVain(cut, bucket) // its log may be the longest
+	w.appendInVain(w.nextMember(cut, 1), bucket)
+	var disks []*vfs.Mem
+	for _, m := range w.members {
+		m.backups = backups{}
+		m.backUpNow()
+		disks = append(disks, m.backups.disk)
+	}
+	w.checked("D6 backup")
+	w.counters.Add("clusters restored from all nodes", 1)
+	logs, err := restore(w.rand, backup.PlanOptions{}, disks...)
+	if err != nil {
+		w.violate(violated("D6 backup", "the backups of all nodes can't be restored: %v", err))
+	}
+	for i, log := range logs {
+		for at, e := range w.model.buckets[i].entries {
+			if at >= len(log.entries) || log.entries[at].Term != e.term || !bytes.Equal(log.entries[at].Data, e.data) {
+				w.violate(violated("D6 backup", "restored from the backups of all nodes, bucket %d lacks entry %d: %v",
+					i, at+1, log.err))
+			}
+		}
+	}
+	return w.rejoin(w.addClient(cut.index))
 }
 
 // repairByTool lets the operator's tool repair the disk, mostly with the help of a backup. Nobody
@@ -266,12 +310,16 @@ type restoredLog struct {
 	err     error           // why the bucket can't be opened
 }
 
-// restore makes a store from a backup, opens it and reads all logs.
-func restore(from *vfs.Mem, r *actor.Rand) (logs []restoredLog, err error) {
+// restore makes a store from backups, opens it and reads all logs.
+func restore(r *actor.Rand, o backup.PlanOptions, from ...*vfs.Mem) (logs []restoredLog, err error) {
 	disk := vfs.NewMem(vfs.MemOptions{})
-	c, err := backup.New(from, disk, backup.Options{Node: core.NewNode(r)})
-	for more := true; more && err == nil; {
-		more, err = c.Step()
+	var sources []backup.Source
+	for i, fs := range from {
+		sources = append(sources, backup.Source{Name: strconv.Itoa(i), FS: fs})
+	}
+	p, err := backup.NewPlan(sources, o)
+	if err == nil {
+		_, _, err = p.Restore(disk, r, nil)
 	}
 	if err != nil {
 		return nil, err

@@ -11,6 +11,8 @@ func (m *machine) schedule(f *plan.Fault) {
 	switch f.Kind {
 	case plan.KillAtOp, plan.PowerAtOp, plan.WriteError, plan.ReadError, plan.MisdirectedRead, plan.BitFlipRead:
 		m.byOp[opKey{f.Life, f.Op}] = append(m.byOp[opKey{f.Life, f.Op}], f)
+	case plan.PowerInMove, plan.IsolateInMove:
+		m.w.inMove[free(m.w.inMove, f.Op)] = f
 	case plan.KillInRoll:
 		m.byNameSync[free(m.byNameSync, f.Op)] = f
 	case plan.PowerInSync:
@@ -19,12 +21,12 @@ func (m *machine) schedule(f *plan.Fault) {
 		m.byBatchSync[free(m.byBatchSync, f.Op)] = f
 	case plan.SyncError, plan.SyncStall, plan.SyncHang:
 		if f.Op == 0 {
-			m.w.sched.At(f.At, func() { m.syncFaults = append(m.syncFaults, f) })
+			m.w.sched.At(m.w.began+f.At, func() { m.syncFaults = append(m.syncFaults, f) })
 			return
 		}
 		m.bySync[opKey{f.Life, f.Op}] = append(m.bySync[opKey{f.Life, f.Op}], f)
 	default:
-		m.w.sched.At(f.At, func() {
+		m.w.sched.At(m.w.began+f.At, func() {
 			if !m.w.healed && m.w.violation == nil {
 				m.inject(f)
 			}
@@ -79,6 +81,8 @@ func (m *machine) inject(f *plan.Fault) {
 		w.counters.Add("slow disks", 1)
 	case plan.LostWrite, plan.MisdirectedWrite:
 		m.writeFaults = append(m.writeFaults, f) // waits for the next sync
+	case plan.Join, plan.Drain, plan.Factor, plan.Lose:
+		w.order(f)
 	case plan.Backup:
 		m.backUp(f)
 	case plan.ConnectionLoss:

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node"
+	"sierradb/node/home"
 	"sierradb/node/replica"
 	"sierradb/sim/sched"
 	"sierradb/vfs"
@@ -57,16 +58,17 @@ func (m *machine) mendLater(b event.BucketID) {
 	})
 }
 
-// others returns the disks of the other machines as a node reads them to mend its own.
-func (m *machine) others() (disks []vfs.FS) {
+// filesOf returns the disks of the other machines as a node reads them to mend its own.
+func (m *machine) filesOf() func(node int) vfs.FS {
 	m.remote = nil
-	for _, o := range m.w.machines {
+	disks := make([]vfs.FS, len(m.w.machines))
+	for i, o := range m.w.machines {
 		if o != m {
 			d := &remoteDisk{machine: o, rand: m.process.Rand().Fork(3)}
-			m.remote, disks = append(m.remote, d), append(disks, d)
+			m.remote, disks[i] = append(m.remote, d), d
 		}
 	}
-	return disks
+	return func(node int) vfs.FS { return disks[node] }
 }
 
 // remoteDisk is the disk of another machine: it can only be read, and not always.
@@ -147,11 +149,8 @@ func (m *machine) reopened(bucket int, changed bool) {
 
 // replicaAt returns the replica with an id, nil if there is none, or not yet.
 func replicaAt(p *sched.Process, id actor.ID) *replica.Replica {
-	switch a := p.Actor(id).(type) {
-	case *replica.Replica:
-		return a
-	case *replica.Awaited:
-		return a.Replica
+	if h, ok := p.Actor(id).(*home.Home); ok {
+		return h.Replica()
 	}
 	return nil
 }

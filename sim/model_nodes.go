@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/home"
 	"sierradb/sim/damage"
 )
 
@@ -16,6 +17,9 @@ type nodeLog struct {
 	ticks []uint64        // when each entry became visible in this life
 
 	loss *damage.Loss // what damage on the disk of the node may cost
+
+	id            uint64 // of the node's copy in its Raft group
+	away, wasAway bool   // other nodes serve its sessions, or did so in this life
 
 	syncFailed bool // in this life: no entry may become visible any more
 	unwritten  bool // it failed for a shortage, and what it covers was neither cut off nor written again since
@@ -41,7 +45,7 @@ func (n *nodeLog) visibleAt(tick uint64) uint64 {
 // of the log.
 func (m *Model) visibleOn(node, bucket int, records []*Record) []*Record {
 	b := m.buckets[bucket]
-	if len(b.nodes) == 1 {
+	if len(b.nodes) == 1 || b.nodes[node].away {
 		return records
 	}
 	return recordsUpTo(records, b.nodes[node].next-1)
@@ -57,17 +61,38 @@ func recordsUpTo(records []*Record, index uint64) []*Record {
 
 // visibleSince is when a record was first visible on the machine's node. It must have been.
 func (m *machine) visibleSince(r *Record) actor.Instant {
-	if len(m.w.machines) == 1 {
+	log := m.log(m.w.model.bucketOf(r.Partition))
+	if len(m.w.machines) == 1 || log.away || r.Index > log.shown() {
 		return r.At
 	}
-	return m.log(m.w.model.bucketOf(r.Partition)).seen[r.Index-1]
+	return log.seen[r.Index-1]
+}
+
+// noteSide notes who serves the sessions of the machine's node for a bucket.
+func (m *machine) noteSide(bucket int, h *home.Home) {
+	log := m.log(bucket)
+	log.away, log.wasAway = h.Away(), log.wasAway || h.Away()
+	if h.Replica() != nil {
+		log.id = h.Replica().ID()
+	}
+}
+
+// servers returns the machines whose disks may have served a request.
+func (w *World) servers(req *Request) []*machine {
+	m := req.Conn.machine
+	for b := range w.model.buckets {
+		if m.log(b).wasAway && req.concerns(w.model, b) {
+			return w.machines
+		}
+	}
+	return []*machine{m}
 }
 
 // beginLife is called when a node starts: it will state every log from the beginning.
 func (m *Model) beginLife(node int) {
 	for _, b := range m.buckets {
 		n := b.nodes[node]
-		n.next, n.syncFailed, n.unwritten, n.ticks = 1, false, false, nil
+		n.next, n.syncFailed, n.unwritten, n.ticks, n.away, n.wasAway = 1, false, false, nil, false, false
 	}
 }
 

@@ -52,7 +52,7 @@ func (w *World) endConnections() {
 // stopNode stops a node in order while all of its clients wait for events: subscriptions get
 // a message, reads an answer. Then the node starts again.
 func (w *World) stopNode() {
-	m := w.machines[w.plan.Seed%uint64(len(w.machines))]
+	m := w.members[w.plan.Seed%uint64(len(w.members))]
 	for _, c := range w.clients {
 		if cn := c.conn; cn != nil && !cn.closing && cn.machine == m {
 			cn.send(c.gen.blockingRead())
@@ -78,6 +78,9 @@ func (g *Gen) blockingRead() *Request {
 	return req
 }
 
+// guestMax is how long a node keeps what it watches for the sessions of one that is gone.
+const guestMax = 5 * actor.Second
+
 // disconnectClients disconnects all clients and demands that no replica watches
 // anything for them.
 func (w *World) disconnectClients() {
@@ -85,6 +88,9 @@ func (w *World) disconnectClients() {
 		c.disconnect()
 	}
 	deadline := w.sched.Now() + 100*actor.Millisecond + latencyMax(w.knobs, 0, 0)
+	if len(w.machines) > 1 {
+		deadline += guestMax + w.net.Longest()
+	}
 	w.checked("D5 watches")
 	w.runUntil(deadline, func() bool { return w.countWatches() == 0 })
 	if w.violation == nil {

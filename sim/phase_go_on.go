@@ -13,23 +13,22 @@ import (
 
 // goOn demands that. It returns false when the run is over.
 func (w *World) goOn() bool {
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		if m.process.Alive() && (m.stalledUntil > w.sched.Now() || m.isHurt() || slices.Contains(m.isHalted, true)) {
 			m.restart(1)
 		}
 	}
-	if !w.awaitStart() {
+	if w.isSpread() && !w.settle() || !w.awaitStart() {
 		return false
 	}
 	w.runUntil(w.sched.Now()+serveMax, w.clientsDone)
 	w.pass(2 * actor.Second) // what clients left in queues is done
-	for i, m := range w.machines {
+	for _, m := range w.members {
 		if m.isHurt() {
 			continue
 		}
-		c := newClient(w, len(w.clients))
-		c.queueOnly, c.toMake, c.at, c.resubscribe = true, 0, i, nil
-		w.clients = append(w.clients, c)
+		i := m.index
+		c := w.addClient(i)
 		c.queue = c.gen.appendToEachBucket(fmt.Sprintf("on-%d-", i))
 		if !w.runClient(c, "D8 liveness",
 			fmt.Sprintf("node %d does not take an append to each bucket, though all faults are over", i)) {

@@ -59,7 +59,7 @@ func (w *World) verify() {
 			return
 		}
 		c := newClient(w, len(w.clients))
-		c.at = (int(w.plan.Seed%16) + round) % len(w.machines)
+		c.at = w.members[(int(w.plan.Seed%16)+round)%len(w.members)].index
 		c.queueOnly, c.toMake = true, 0
 		w.clients = append(w.clients, c)
 		if round == 0 {
@@ -71,13 +71,12 @@ func (w *World) verify() {
 		if !w.readEverything(c) {
 			return
 		}
-		if round == 1 && len(w.machines) > 1 && !(w.spoilLinks() && w.woundNode(c) && w.loseVote(c) &&
-			w.isolateLeader(c) && w.fillDisks(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)) {
+		if round == 1 && len(w.machines) > 1 && !w.drillCluster(c) {
 			return
 		}
 		w.counters.Add("read back", 1)
 		w.readBackDone = true
-		for _, m := range w.machines {
+		for _, m := range w.members {
 			w.checkIndexes(m)
 		}
 		if len(w.machines) > 1 && w.violation == nil {
@@ -85,10 +84,32 @@ func (w *World) verify() {
 			w.violate(w.checkSegments())
 		}
 	}
+	if w.recovered {
+		return // what is left of the cluster may have no second copy
+	}
 	if w.plan.Mode != "calm" && !w.knobs.NoLastFlip {
-		w.flipBitAtRest(w.machines[0])
+		w.flipBitAtRest(w.members[0])
 	}
 	w.runWithUsers()
+}
+
+// drillCluster lets one thing after the other go wrong in a cluster that is well. A spread one takes longer for each,
+// so that a run has some of them, or the loss of a majority, or nothing. It returns false when the run is over.
+func (w *World) drillCluster(c *Client) bool {
+	switch which := actor.Mix(w.plan.Seed+0x12) % 8; {
+	case !w.isSpread():
+		return w.spoilLinks() && w.woundNode(c) && w.loseVote(c) && w.isolateLeader(c) && w.fillDisks(c) &&
+			w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
+	case which < 2:
+		return w.spoilLinks()
+	case which < 4:
+		return w.woundNode(c) && w.loseVote(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
+	case which < 6 && w.plan.Mode != "calm" && !w.anyDamage():
+		return w.loseMajority(c)
+	case which == 6 && w.plan.Mode != "calm" && !w.anyDamage():
+		return w.restoreAll()
+	}
+	return true
 }
 
 // readEverything reads all events. What is appended later and not acknowledged might never be seen.
@@ -122,7 +143,7 @@ func (w *World) flipBitAtRest(m *machine) {
 
 // restart ends the process in some way and starts the next one.
 func (w *World) restart(round int) bool {
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		m.restart(round)
 	}
 	return w.awaitStart()
@@ -131,7 +152,7 @@ func (w *World) restart(round int) bool {
 // awaitStart waits until all nodes serve.
 func (w *World) awaitStart() bool {
 	deadline := w.sched.Now() + serveMax
-	allUp := func() bool { return !slices.ContainsFunc(w.machines, func(m *machine) bool { return !m.up() }) }
+	allUp := func() bool { return !slices.ContainsFunc(w.members, func(m *machine) bool { return !m.up() }) }
 	w.runUntil(deadline, allUp)
 	w.checked("D8 liveness")
 	if w.violation == nil && !allUp() {
@@ -139,7 +160,7 @@ func (w *World) awaitStart() bool {
 	}
 	w.awaitMended()
 	w.awaitLeaders()
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		for i, hurt := range m.isDamaged {
 			if (hurt || m.hasHoles(i)) && w.violation == nil {
 				// The node has written over a corruption, so it can't be repaired.

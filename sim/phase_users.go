@@ -45,7 +45,7 @@ func (w *World) runWithUsers() {
 	for range 6 {
 		file = file.Changed(w.rand)
 	}
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		m.files, m.fileAtAppend = []rights.File{file}, make(map[int]int)
 		m.kill("to get users")
 		m.rebootIn(m.downtime())
@@ -63,7 +63,12 @@ func (w *World) runWithUsers() {
 
 func (w *World) over() bool { return w.violation != nil || w.givenUp }
 
-func (w *World) anyMachine() *machine { return w.machines[w.rand.Intn(len(w.machines))] }
+func (w *World) anyMachine() *machine { return w.members[w.rand.Intn(len(w.members))] }
+
+// nextMember returns the member that comes n after a machine.
+func (w *World) nextMember(m *machine, n int) *machine {
+	return w.members[(slices.Index(w.members, m)+n)%len(w.members)]
+}
 
 // visitAsRoot connects a visitor who may do everything.
 func (m *machine) visitAsRoot() *visitor {
@@ -106,7 +111,7 @@ func (w *World) changeUsers() {
 	}
 	w.awaitDigests()
 	w.pass(actor.Second)
-	for _, m := range w.machines {
+	for _, m := range w.members {
 		for _, v := range slices.Clone(m.visitors) {
 			w.violate(v.checkStillThere())
 			v.leave()

@@ -87,7 +87,7 @@ func (w *World) awaitReady() {
 	m := w.anyMachine()
 	m.kill("for a rolling update")
 	w.pass(actor.Second)
-	w.machines[(m.index+1)%len(w.machines)].visitAsRoot().ask(w.appendVisit(0))
+	w.nextMember(m, 1).visitAsRoot().ask(w.appendVisit(0))
 	var missed []*Record
 	for _, p := range w.model.partitions {
 		missed = append(missed, p.records[max(0, len(p.records)-1):]...)
@@ -109,12 +109,12 @@ func (w *World) awaitReady() {
 	}
 	w.checked("S27 ready")
 	for b := range w.knobs.Buckets {
-		if r := replicaAt(m.process, replica.ID(event.BucketID(b))); r == nil || !r.Votes() {
+		if r := replicaAt(m.process, replica.ID(event.BucketID(b))); m.holds(b) && (r == nil || !r.Votes()) {
 			w.violate(violated("S27 ready", "node %d says that it has caught up, and has no vote in bucket %d", m.index, b))
 		}
 	}
 	for _, r := range missed {
-		if w.model.buckets[w.model.bucketOf(r.Partition)].nodes[m.index].next <= r.Index {
+		if b := w.model.bucketOf(r.Partition); m.holds(b) && m.log(b).next <= r.Index {
 			w.violate(violated("S27 ready", "node %d says that it has caught up, and lacks %s", m.index, r.Append))
 		}
 	}

@@ -34,12 +34,22 @@ func NewPlan(seed uint64) *plan.Plan { return NewClusterPlan(seed, 1) }
 
 // NewClusterPlan draws the plan of a seed for a cluster of so many nodes; with 0 the seed says how
 // many.
-func NewClusterPlan(seed uint64, nodes int) *plan.Plan {
-	var shares []plan.Share
-	for _, wl := range workloads {
-		shares = append(shares, plan.Share{Weight: wl.Weight, Optional: wl.Optional})
+func NewClusterPlan(seed uint64, nodes int) *plan.Plan { return plan.New(seed, shares(), nodes) }
+
+// NewSpreadPlan draws the plan of a seed for a cluster that has so many copies of a bucket, and whose nodes come and
+// go. Without copies it is that of [NewClusterPlan].
+func NewSpreadPlan(seed uint64, nodes, copies int) *plan.Plan {
+	if copies == 0 {
+		return NewClusterPlan(seed, nodes)
 	}
-	return plan.New(seed, shares, nodes)
+	return plan.NewSpread(seed, shares(), nodes, copies)
+}
+
+func shares() (all []plan.Share) {
+	for _, wl := range workloads {
+		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional})
+	}
+	return all
 }
 
 // Workloads lists the workloads of all commands. The order is part of what a

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/netsim"
 	"sierradb/node"
+	"sierradb/node/home"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
 	"sierradb/vfs"
@@ -22,12 +23,15 @@ type World struct {
 	knobs   *plan.Knobs
 	options Options
 
-	sched            *sched.Sched
-	rand             *actor.Rand
-	machines         []*machine // by the index of their node
+	sched    *sched.Sched
+	rand     *actor.Rand
+	machines []*machine // by the index of their node
+	members  []*machine // those of them that should serve
+	spread
 	net              *netsim.Net
+	began            actor.Instant  // the times of the plan count from here
 	linksBrokenUntil actor.Instant  // end of the last fault of a link
-	rivalsUntil      actor.Instant  // end of the last rivalry of clients in the plan
+	rivalsUntil      actor.Instant  // until then the plan has rivalries of clients, or moves
 	founding         *core.Founding // nil: the node is alone
 	alone            bool           // the first node is, though there will be others
 	model            *Model
@@ -92,12 +96,16 @@ func newWorld(p *plan.Plan, o Options) *World {
 func (w *World) run() {
 	if w.grows() {
 		w.grow()
+	} else if w.isSpread() {
+		w.found()
 	}
 	for i := range w.plan.Faults {
 		f := &w.plan.Faults[i]
 		w.machines[f.Node].schedule(f)
 		if f.Kind == plan.Rivalry || f.Kind == plan.Depose {
-			w.rivalsUntil = max(w.rivalsUntil, f.At+f.For)
+			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+f.For)
+		} else if f.Kind == plan.Join || f.Kind == plan.Drain || f.Kind == plan.Factor || f.Kind == plan.Lose {
+			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+max(f.For, w.knobs.RepairAfter)+5*actor.Second)
 		}
 	}
 	for i := range w.plan.Script {
@@ -120,7 +128,7 @@ func (w *World) run() {
 	for _, c := range w.clients {
 		c.wake(0)
 	}
-	w.runUntil(plan.WorkPhase, func() bool { return w.clientsDone() && w.sched.Now() >= w.rivalsUntil })
+	w.runUntil(w.began+plan.WorkPhase, func() bool { return w.clientsDone() && w.sched.Now() >= w.rivalsUntil })
 	if w.violation == nil && w.plan.Mode == "calm" {
 		w.finishSubscriptions(false)
 	}
@@ -218,6 +226,9 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()
+	}
+	if h, ok := p.Actor(id).(*home.Home); ok {
+		w.machineOf(p).noteSide(int(id.N), h)
 	}
 	if ev.Kind == actor.Received && p.Speaks == 1 {
 		w.violate(w.checkReadable(id, ev))
@@ -328,6 +339,25 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.violate(w.model.lead(p.Node(), p.Life, f, w.sched.Now()))
 	case *event.Amnesia:
 		w.noteAmnesia(m, f)
+	case *event.Remapped:
+		w.remapped(m, f)
+	case *event.Regrouped:
+		if w.violate(w.checkRegrouped(f)); w.isSpread() && f.Index == w.groups[f.Bucket].last.Index {
+			w.stepOfMove(m)
+		}
+	case *event.Forced:
+		w.violate(w.forced(m, f))
+	case *event.CopyMade:
+		m.logf("it begins a copy of bucket %d", f.Bucket)
+		w.counters.Add("copies made", 1)
+		m.forgetCopy(int(f.Bucket))
+		w.stepOfMove(m)
+	case *event.CopyDropped:
+		m.logf("it has deleted its copy of bucket %d: %v", f.Bucket, f.Err)
+		w.counters.Add("copies deleted", 1)
+		w.violate(w.checkDropped(m, int(f.Bucket)))
+		m.forgetCopy(int(f.Bucket))
+		w.stepOfMove(m)
 	case *event.Halted:
 		m.logf("bucket %d halts: %s", int(f.Bucket), f.Reason)
 		w.recorder.halted(p, int(f.Bucket), f.Reason)

@@ -24,7 +24,7 @@ func (f *memFile) check(op string) error {
 		panic(fmt.Sprintf("vfs: %s of %s by a process that was killed", op, f.name))
 	}
 	if f.closed {
-		return fail(op, f.name, errClosed)
+		return fail(op, f.name, ErrClosed)
 	}
 	return nil
 }
@@ -177,7 +177,7 @@ func (f *memFile) Close() error {
 
 func (f *memFile) close(op string) error {
 	if f.closed {
-		return fail(op, f.name, errClosed)
+		return fail(op, f.name, ErrClosed)
 	}
 	f.closed = true
 	if f.process == f.m.process {

@@ -68,7 +68,6 @@ var (
 	errNotEmpty = errors.New("directory is not empty")
 	errInside   = errors.New("a directory cannot move into itself")
 	errReadOnly = errors.New("opened for reading only")
-	errClosed   = errors.New("file is closed")
 	errReplaced = errors.New("another program has deleted or replaced the file")
 	errDeleted  = errors.New("the file was deleted while it was open; what it holds is lost when the process ends")
 )

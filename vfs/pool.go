@@ -189,7 +189,7 @@ func (p *Pool) takeName(name string, run func() error) error {
 	for _, f := range files {
 		if _, err = f.hold(); err == nil {
 			held = append(held, f)
-		} else if errors.Is(err, errReplaced) || errors.Is(err, errClosed) {
+		} else if errors.Is(err, errReplaced) || errors.Is(err, ErrClosed) {
 			err = nil // the file is lost already
 		} else {
 			break

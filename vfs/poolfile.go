@@ -79,7 +79,7 @@ func (f *poolFile) hold() (File, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return nil, errClosed
+		return nil, ErrClosed
 	}
 	f.used.Store(true)
 	if f.state.Add(1) >= isOpen {
@@ -232,7 +232,7 @@ func (f *poolFile) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return fail("close", f.name, errClosed)
+		return fail("close", f.name, ErrClosed)
 	}
 	f.closed = true
 	if file := f.pool.forget(f); file != nil {

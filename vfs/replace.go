@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path"
 )
 
@@ -39,4 +40,23 @@ func ReplaceFile(fs FS, name string, write func(File) error) error {
 		return err
 	}
 	return fs.SyncDir(path.Dir(name))
+}
+
+// ReadFile returns the content of a small file: its first bytes, if it has more than most.
+func ReadFile(fs FS, name string, most int64) ([]byte, error) {
+	f, err := fs.Open(name, Read)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	data := make([]byte, min(size, most))
+	n, err := f.ReadAt(data, 0)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return data[:n], err
 }

@@ -105,6 +105,8 @@ var (
 	ErrOpenFiles = errors.New("too many open files")
 	// ErrNoMemory is returned when the system has no memory for the operation.
 	ErrNoMemory = errors.New("out of memory")
+	// ErrClosed is returned by the files of a Mem or a Pool after Close.
+	ErrClosed = errors.New("file is closed")
 	// ErrIO is returned when the device failed.
 	ErrIO = errors.New("input/output error")
 )

@@ -10,7 +10,9 @@ var deterministicRoots = []string{
 	"netsim/...",
 	"node",
 	"node/feed/...",
-	"node/placement/...",
+	"node/home/...",
+	"node/planner/...",
+	"node/remote/...",
 	"node/replica/...",
 	"node/wire/...",
 	"sim/...",
@@ -40,6 +42,7 @@ var exempt = []exemption{
 		"the embedding interface, called from goroutines of the caller; the simulator composes a node by node.New"},
 	{"node/db_server.go", "what a server needs of the embedding interface, called from its goroutines"},
 	{"node/join.go", "waits for a new cluster when a real node opens; the simulator's nodes are founded beforehand"},
+	{"node/admit.go", "a real node knocks, or answers one that does; the simulator asks the planner itself"},
 	{"node/open_error.go", "words the errors of node.Open, which the simulator does not call"},
 }
 

@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 
 	"sierradb/core"
-	"sierradb/core/actor"
 	"sierradb/core/backup"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
@@ -29,27 +27,13 @@ If OUT holds an older backup of this database, only what is new is copied. If th
 backup is interrupted, the older one is still whole. OUT is a database itself:
 'sierradb verify' checks it, 'sierradb restore' copies it to where a server can
 use it.
+
+In a cluster, back up each node, to an OUT of its own. A backup has the buckets of
+which its node has a whole copy.
 `,
 	args:  []string{"OUT"},
 	flags: dirFlag,
-	run:   func(c *toolCall) (int, error) { return copyStore(c, c.dir, c.args[0], backup.Options{}) },
-}
-
-var restoreTool = tool{
-	name: "restore",
-	about: `Make a new database from a backup. It gets a node id of its own.
-
-Usage:
-  sierradb restore OUT NEWDIR
-`,
-	notes: `
-NEWDIR must be missing or empty. From the backup of a node of a cluster comes a database of
-one node, from which a cluster can grow again.
-`,
-	args: []string{"OUT", "NEWDIR"},
-	run: func(c *toolCall) (int, error) {
-		return copyStore(c, c.args[0], c.args[1], backup.Options{Node: core.NewNode(actor.NewRand(rand.Uint64()))})
-	},
+	run:   backUp,
 }
 
 // copied is the result of backup and restore as JSON.
@@ -57,6 +41,7 @@ type copied struct {
 	Buckets []copiedBucket `json:"buckets"`
 	Bytes   int64          `json:"bytes"`
 	Damage  []copiedDamage `json:"damage"`
+	Sources []restoredLog  `json:"sources,omitempty"`
 }
 
 type copiedDamage struct {
@@ -65,35 +50,32 @@ type copiedDamage struct {
 }
 
 type copiedBucket struct {
-	Bucket  event.BucketID `json:"bucket_id"`
-	Entries uint64         `json:"entries"`
-	Copied  int            `json:"segments_copied"`
-	Kept    int            `json:"segments_kept"`
-	Error   string         `json:"error,omitempty"`
+	Bucket   event.BucketID `json:"bucket_id"`
+	Copy     string         `json:"copy"`
+	Outdated bool           `json:"outdated,omitempty"`
+	Entries  uint64         `json:"entries"`
+	Copied   int            `json:"segments_copied"`
+	Kept     int            `json:"segments_kept"`
+	Error    string         `json:"error,omitempty"`
 }
 
-// copyStore copies the store in one directory to another one.
-func copyStore(c *toolCall, from, to string, o backup.Options) (int, error) {
-	source, id, err := openStore(from)
+func backUp(c *toolCall) (int, error) {
+	to := c.args[0]
+	source, id, err := openStore(c.dir)
 	if err != nil {
 		return 0, err
 	}
 	if total, err := inspect.Size(source, id); err == nil {
 		c.meter.expect(total)
 	}
-	if inside, err := isInside(to, from); err != nil || inside {
-		return 0, cmp.Or(err, errors.New("a database can't be copied into itself"))
+	if err := checkOutside(to, c.dir); err != nil {
+		return 0, err
 	}
-	made := missingDirs(to)
-	target, err := vfs.OpenOS(to)
+	target, err := makeTarget(to, c.dir)
 	if err != nil {
 		return 0, err
 	}
-	if err := ownAs(made, from); err != nil {
-		return 0, err
-	}
-	o.Progress = c.meter.add
-	b, err := backup.New(source, target, o)
+	b, err := backup.New(source, target, backup.Options{Progress: c.meter.add})
 	if err != nil {
 		return 0, storeError(to, err)
 	}
@@ -107,49 +89,83 @@ func copyStore(c *toolCall, from, to string, o backup.Options) (int, error) {
 			return 0, err
 		}
 	}
-	return reportCopy(c, b, to)
+	result := copied{Bytes: b.Bytes}
+	return result.report(c, b.Buckets, leftOut(b.Buckets, to), to)
 }
 
-func reportCopy(c *toolCall, b *backup.Copy, to string) (int, error) {
-	result := copied{Bytes: b.Bytes, Damage: []copiedDamage{}}
-	var lines []string
+// leftOut says which buckets a backup lacks.
+func leftOut(buckets []backup.Bucket, to string) (notes []string) {
+	var has holdings
+	for i := range buckets {
+		b := &buckets[i]
+		if has = append(has, b.Holding); b.Outdated && b.Holding == inspect.CopyAbsent {
+			notes = append(notes, fmt.Sprintf("%s has the bucket as it was earlier: delete it once the backup of "+
+				"another node has bucket %d", filepath.Join(to, core.BucketDir(b.ID)), b.ID))
+		}
+	}
+	lines := has.lines()
+	if len(lines) > 0 {
+		lines = append(lines, "the backup lacks these buckets: back up the other nodes, too")
+	}
+	return append(lines, notes...)
+}
+
+// checkOutside returns an error if a copy would lie in its original.
+func checkOutside(to, from string) error {
+	inside, err := isInside(to, from)
+	if err != nil || inside {
+		return cmp.Or(err, errors.New("a database can't be copied into itself"))
+	}
+	return nil
+}
+
+// makeTarget returns the files in the directory for a copy, which it makes if it is missing.
+func makeTarget(to, from string) (vfs.FS, error) {
+	made := missingDirs(to)
+	target, err := vfs.OpenOS(to)
+	if err != nil {
+		return nil, err
+	}
+	return target, ownAs(made, from)
+}
+
+// report adds the buckets to the result and prints it. The notes are for people.
+func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []string, to string) (int, error) {
+	result.Damage = []copiedDamage{}
+	var lines, failed []string
 	var entries uint64
-	copies, kept, failed := 0, 0, 0
-	for i := range b.Buckets {
-		k := &b.Buckets[i]
-		one := copiedBucket{Bucket: k.ID, Entries: k.Entries, Copied: k.Copied, Kept: k.Kept}
+	copies, kept := 0, 0
+	for i := range buckets {
+		k := &buckets[i]
+		one := copiedBucket{Bucket: k.ID, Copy: k.Holding.String(), Outdated: k.Outdated, Entries: k.Entries,
+			Copied: k.Copied, Kept: k.Kept}
 		if k.Err != nil {
 			one.Error = k.Err.Error()
-			failed++
+			failed = append(failed, fmt.Sprintf("bucket %d was not copied: %s", k.ID, one.Error))
 		}
 		for _, d := range k.Damage {
 			result.Damage = append(result.Damage, copiedDamage{damageAsJSON([]inspect.Damage{d.Damage})[0], d.Right})
+			line := describeDamage(&d.Damage)
 			if d.Right {
-				lines = append(lines, describeDamage(&d.Damage)+"; the copy is right there")
-			} else {
-				lines = append(lines, describeDamage(&d.Damage)+"; copied as it is")
+				line += "; the copy is right there"
+			} else if k.Holding != inspect.CopyLost {
+				line += "; copied as it is"
 			}
+			lines = append(lines, line)
 		}
 		entries, copies, kept = entries+k.Entries, copies+k.Copied, kept+k.Kept
 		result.Buckets = append(result.Buckets, one)
 	}
-	code := exitOK
-	if len(lines) > 0 || failed > 0 {
-		code = exitDamage
-	}
+	lines = append(lines, failed...)
+	code := damageUnless(len(lines) == 0)
 	if c.json {
 		return code, c.printJSON(result)
 	}
-	for _, line := range lines {
+	for _, line := range append(lines, notes...) {
 		c.printf("%s", line)
 	}
-	for _, k := range result.Buckets {
-		if k.Error != "" {
-			c.printf("bucket %d was not copied: %s", k.Bucket, k.Error)
-		}
-	}
-	c.printf("%s: %s in %s copied (%s), %s kept",
-		to, plural(entries, "entry", "entries"), plural(copies, "segment"), bytesText(b.Bytes), plural(kept, "segment"))
+	c.printf("%s: %s in %s copied (%s), %s kept", to, plural(entries, "entry", "entries"), plural(copies, "segment"),
+		bytesText(result.Bytes), plural(kept, "segment"))
 	return code, nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -40,48 +41,125 @@ func (n network) Close() error { return errors.Join(n.directory.Close(), n.Trans
 var errOpenCluster = errors.New("auth.users with several nodes needs a secret in cluster.secret_file " +
 	"(--secret-file), or cluster.tls_cert: otherwise any program could pose as a node, and read everything")
 
-// connectWith returns how a node reaches the others of its cluster.
+// noNetwork is that of a node which is alone, and stays so.
+type noNetwork struct{}
+
+func (noNetwork) Send(actor.ID, []actor.Send)   {}
+func (noNetwork) SetCluster(uuid.UUID)          {}
+func (noNetwork) Files(uint32) node.RemoteFiles { return nil }
+func (noNetwork) Close() error                  { return nil }
+
+// connectWith returns how a node reaches the others of its cluster. One that is alone needs none of them to serve, so
+// it goes on if it can't listen for them.
 func connectWith(c *Config, log *slog.Logger) node.Connect {
+	alone := !c.hasPeers() && (!hasStore(c.Dir) || isLoner(c.Dir))
 	return func(self node.Self, inbox interface {
 		Post(to actor.ID, ev actor.Event)
 	}) (node.Network, error) {
-		o := peer.Options{
-			Self:  peer.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life},
-			Nodes: self.Nodes, Inbox: inbox, Actors: self.Actors, Files: self.Files, Logger: log,
+		n, err := connect(c, &self, inbox, alone, log)
+		if err != nil && alone {
+			log.Warn("no other node can join this one", "reason", err)
+			return noNetwork{}, nil
 		}
-		if err := secure(c, &o); err != nil {
-			return nil, err
-		}
-		address := hostPort(c.Network.ClusterAddress)
-		if len(o.Secret) == 0 && o.Certificates == nil {
-			if c.Auth.Users != "" { // the file of the secret is empty
-				return nil, errOpenCluster
-			}
-			address = onThisMachine(address)
-			log.Info("nodes are accepted on this machine only, since there is neither a secret nor a certificate")
-		}
-		ln, err := listen(address)
-		if err != nil {
-			return nil, fmt.Errorf("%s", listenError("--cluster-address", address, err))
-		}
-		o.Listener = ln
-		t, err := peer.New(o)
-		if err != nil {
-			ln.Close()
-			return nil, err
-		}
-		log.Info("listening for other nodes", "address", ln.Addr().String(), "node", self.Node, "nodes", self.Nodes)
-		directory, err := discovery.Start(discovery.Options{
-			Name: c.Cluster.Name, Nodes: self.Nodes, Network: t,
-			Self: discovery.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life,
-				Peer: ln.Addr().String(), Client: c.Network.ClientAddress},
-			Seeds: joinAddresses(c.Cluster.Join), MDNS: c.Network.MDNS, Folder: discovery.RuntimeFolder(), Logger: log,
-		})
-		if err != nil {
-			return nil, errors.Join(err, t.Close())
-		}
-		return network{t, directory}, nil
+		return n, err
 	}
+}
+
+func connect(c *Config, self *node.Self, inbox peer.Inbox, alone bool, log *slog.Logger) (node.Network, error) {
+	o := peer.Options{
+		Self:  peer.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life},
+		Nodes: self.Nodes, Inbox: inbox, Actors: self.Actors, Files: self.Files, Maps: self.Maps,
+		Name: c.Cluster.Name, Admit: self.Admit, Logger: log,
+	}
+	if err := secure(c, &o); err != nil {
+		return nil, err
+	}
+	ln, err := listenForNodes(c, &o)
+	if err != nil {
+		return nil, err
+	}
+	o.Listener = ln
+	t, err := peer.New(o)
+	if err != nil {
+		ln.Close()
+		return nil, err
+	}
+	if !isSecured(&o) {
+		log.Info("nodes are accepted on this machine only, since there is neither a secret nor a certificate")
+	}
+	log.Info("listening for other nodes", "address", ln.Addr().String(), "node", self.Node, "nodes", self.Nodes)
+	search := discovery.Options{
+		Name: c.Cluster.Name, Nodes: self.Nodes, Network: t,
+		Self: discovery.Node{Cluster: self.Cluster, ID: self.ID, Index: uint32(self.Node), Life: self.Life,
+			Peer: ln.Addr().String(), Client: c.Network.ClientAddress},
+		Seeds: joinAddresses(c.Cluster.Join), Known: t.Addresses(), Logger: log,
+	}
+	if !alone { // else the nodes of a new cluster next to it would take it for their node 0
+		search.MDNS, search.Folder = c.Network.MDNS, discovery.RuntimeFolder()
+	}
+	directory, err := discovery.Start(search)
+	if err != nil {
+		return nil, errors.Join(err, t.Close())
+	}
+	return network{t, directory}, nil
+}
+
+func isSecured(o *peer.Options) bool { return len(o.Secret) > 0 || o.Certificates != nil }
+
+// isJoinable reports whether the node listens for others. One that is alone does if its settings speak of them.
+func (c *Config) isJoinable() bool {
+	return c.hasPeers() || c.Cluster.SecretFile+c.Cluster.TLSCert != "" || !c.hasDefaultClusterAddress()
+}
+
+// hasDefaultClusterAddress looks at the value, since the output of "sierradb config" sets each key.
+func (c *Config) hasDefaultClusterAddress() bool {
+	return c.Network.ClusterAddress == keyNamed("network.cluster_address").def
+}
+
+// listenForNodes listens for nodes that are checked as o says.
+func listenForNodes(c *Config, o *peer.Options) (net.Listener, error) {
+	if !isSecured(o) && c.Auth.Users != "" {
+		return nil, errOpenCluster
+	}
+	return listenAtFirst(c.clusterAddresses(isSecured(o)), o.Logger)
+}
+
+// clusterAddresses returns where a node would like to listen for others, the best first. If nobody has chosen, nodes on
+// machines of their own take the port that cluster.join assumes: it is the same at each start, and a firewall can name
+// it.
+func (c *Config) clusterAddresses(secured bool) []string {
+	address := hostPort(c.Network.ClusterAddress)
+	if !secured {
+		return []string{onThisMachine(address)}
+	}
+	if c.Node.Count > 1 || !c.hasDefaultClusterAddress() ||
+		slices.ContainsFunc(joinAddresses(c.Cluster.Join), isThisMachine) {
+		return []string{address}
+	}
+	host, _, _ := net.SplitHostPort(address)
+	return []string{net.JoinHostPort(host, strconv.Itoa(joinPort)), address}
+}
+
+// listenAtFirst listens at the first of some cluster addresses that can be had.
+func listenAtFirst(addresses []string, log *slog.Logger) (net.Listener, error) {
+	ln, err := listen(addresses[0])
+	if err == nil {
+		return ln, nil
+	}
+	reason := listenError("--cluster-address", addresses[0], err)
+	if len(addresses) == 1 {
+		return nil, errors.New(reason)
+	}
+	log.Warn("other nodes connect at another port than usual", "reason", reason)
+	return listenAtFirst(addresses[1:], log)
+}
+
+// isThisMachine reports whether an address is obviously one of this machine.
+func isThisMachine(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	own, _ := os.Hostname()
+	ip := net.ParseIP(host)
+	return strings.EqualFold(host, "localhost") || strings.EqualFold(host, own) || ip != nil && ip.IsLoopback()
 }
 
 // clientAddress returns where clients of other machines connect, for other nodes to tell. If the

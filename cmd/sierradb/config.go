@@ -46,6 +46,7 @@ type Config struct {
 	}
 	Replication struct {
 		Factor        int
+		RepairAfter   time.Duration
 		BufferSize    int
 		BufferTimeout time.Duration
 	}
@@ -168,9 +169,9 @@ func (c *Config) validate() []problem {
 	refuse := func(key, format string, args ...any) {
 		problems = append(problems, problem{c.originOf(key), fmt.Sprintf(format, args...)})
 	}
-	if c.Node.Count%2 == 0 {
-		refuse("node.count", "node.count must be 1, 3 or 5, got %d: an even number survives no more failures than "+
-			"the odd one below it", c.Node.Count)
+	if c.Node.Index > 0 && c.joins() {
+		refuse("node.index", "node.index is %d without node.count: leave it out, and the cluster gives this node an "+
+			"index; or set node.count (--node-count) as the others do", c.Node.Index)
 	} else if c.Node.Index >= c.Node.Count {
 		refuse("node.index", "node.index must be below node.count (%d), got %d", c.Node.Count, c.Node.Index)
 	}
@@ -182,23 +183,17 @@ func (c *Config) validate() []problem {
 	if c.RunAs != 0 && c.originOf("run_as").source == byFile {
 		refuse("run_as", "run_as takes effect before this file is read: set SIERRADB_RUN_AS instead")
 	}
-	if c.Node.Count == 1 && len(joinAddresses(c.Cluster.Join)) > 0 {
-		// The node would start empty, and take the events that are meant for the cluster.
-		refuse("cluster.join", "cluster.join (--join) names other nodes, but node.count is 1, "+
-			"which is a database of its own: set node.count (--node-count) as they do, or leave cluster.join out")
-	}
-	if t := &c.Cluster; c.Node.Count > 1 && t.TLSCert != "" && (t.TLSKey == "" || t.TLSCA == "") {
+	if t := &c.Cluster; c.hasPeers() && t.TLSCert != "" && (t.TLSKey == "" || t.TLSCA == "") {
 		refuse("cluster.tls_cert", "cluster.tls_cert needs cluster.tls_key and cluster.tls_ca, too")
 	}
 	if (c.TLS.Cert == "") != (c.TLS.Key == "") {
 		refuse(c.firstSet("tls.cert", "tls.key"), "tls.cert (--tls-cert) and tls.key (--tls-key) need each other")
 	}
-	if c.Auth.Users != "" && c.Node.Count > 1 && c.Cluster.SecretFile+c.Cluster.TLSCert == "" {
+	if c.Auth.Users != "" && c.hasPeers() && c.Cluster.SecretFile+c.Cluster.TLSCert == "" {
 		refuse("auth.users", "%v", errOpenCluster)
 	}
-	if _, set := c.origins["replication.factor"]; set && c.Replication.Factor < c.Node.Count {
-		refuse("replication.factor", "replication.factor must be node.count (%d), got %d: each node holds all events",
-			c.Node.Count, c.Replication.Factor)
+	if f := c.Replication.Factor; !isFactor(f) && f < c.Node.Count {
+		refuse("replication.factor", "replication.factor must be 1, 3 or 5, got %d", f)
 	}
 	if c.Partition.Count < c.Bucket.Count {
 		refuse(c.firstSet("partition.count", "bucket.count"),
@@ -216,9 +211,27 @@ func (c *Config) validate() []problem {
 	return problems
 }
 
+// factorMax is the most copies that an event has.
+const factorMax = 5
+
+// isFactor reports whether an event can have so many copies. An even number bears no more failures than the one below.
+func isFactor(n int) bool { return n%2 == 1 && n <= factorMax }
+
+// hasPeers reports whether the settings speak of other nodes.
+func (c *Config) hasPeers() bool { return c.Node.Count > 1 || c.joins() }
+
+// joins reports whether the node leaves its index to the cluster.
+func (c *Config) joins() bool { return c.Node.Count == 1 && len(joinAddresses(c.Cluster.Join)) > 0 }
+
+// isSet reports whether a key has a value from any source.
+func (c *Config) isSet(key string) bool {
+	_, set := c.origins[key]
+	return set
+}
+
 // firstSet returns a if that key was set, otherwise b.
 func (c *Config) firstSet(a, b string) string {
-	if _, set := c.origins[a]; set {
+	if c.isSet(a) {
 		return a
 	}
 	return b
@@ -235,16 +248,7 @@ func (c *Config) originOf(key string) origin {
 // adjust lowers settings that are too high for the other settings, and warns about settings
 // that have no effect.
 func (c *Config) adjust() {
-	if o, set := c.origins["replication.factor"]; !set {
-		c.Replication.Factor = c.Node.Count
-	} else if c.Replication.Factor > c.Node.Count {
-		c.Warnings = append(c.Warnings, fmt.Sprintf(
-			"replication.factor %d is more than the number of nodes: %d is used (%s)", c.Replication.Factor, c.Node.Count, o))
-		c.origins["replication.factor"] = origin{
-			source: o.source, name: fmt.Sprintf("lowered from %d of %s", c.Replication.Factor, o),
-		}
-		c.Replication.Factor = c.Node.Count
-	}
+	c.adjustFactor()
 	var idle []string
 	for i := range keys {
 		if o, set := c.origins[keys[i].name]; set && keys[i].unused {
@@ -271,6 +275,27 @@ func (c *Config) adjust() {
 	}
 }
 
+// adjustFactor warns if there are not as many copies as one would think. Files with any factor from node.count on are
+// in use, so none of these is refused.
+func (c *Config) adjustFactor() {
+	o, f := c.originOf("replication.factor"), c.Replication.Factor
+	warn := func(format string, args ...any) { c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...)) }
+	switch {
+	case !c.isSet("replication.factor"):
+	case !isFactor(f):
+		c.Replication.Factor = min(f|1, factorMax)
+		c.origins["replication.factor"] = origin{source: o.source, name: fmt.Sprintf("instead of %d of %s", f, o)}
+		warn("replication.factor must be 1, 3 or 5, got %d: %d is used, as far as there are nodes (%s)",
+			f, c.Replication.Factor, o)
+	case c.joins():
+	case f > c.Node.Count:
+		warn("replication.factor %d is more than node.count (%d): there are fewer copies unless more nodes join (%s)",
+			f, c.Node.Count, o)
+	case f == 1 && c.isJoinable():
+		warn("replication.factor is 1: a new cluster keeps one copy of each event, which is lost with its disk (%s)", o)
+	}
+}
+
 // applyReplace decides whether node.replace means this start.
 func (c *Config) applyReplace() {
 	switch {
@@ -292,7 +317,15 @@ func (c *Config) nodeOptions() node.Options {
 	if _, set := c.origins["segment.size_bytes"]; !set {
 		segmentSize = 0 // use that of the directory, without a warning
 	}
+	factor := 0 // so that a node alone which grows by node.count gets as many copies as nodes
+	if c.isSet("replication.factor") {
+		factor = c.Replication.Factor
+	}
 	return node.Options{
+		Factor:      factor,
+		RepairAfter: c.Replication.RepairAfter,
+		Joinable:    c.isJoinable(),
+		Seeded:      len(joinAddresses(c.Cluster.Join)) > 0,
 		Buckets:     c.Bucket.Count,
 		Partitions:  c.Partition.Count,
 		Existing:    c.Existing,

@@ -91,7 +91,7 @@ func TestDefaults(t *testing.T) {
 	got := mustLoad(t, nil).nodeOptions()
 	want := node.Options{
 		Buckets: node.DefaultBuckets, Partitions: node.DefaultPartitions, Nodes: 1,
-		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout,
+		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout, RepairAfter: node.DefaultRepairAfter,
 		Session: commands.Options{
 			Inflight: 1024, InflightBytes: 8 << 20, OutputMax: 1 << 20, ReplyMax: 8 << 20,
 			OutputTimeout: 60 * actor.Second, Subscriptions: 16384, Count: 100,
@@ -145,6 +145,29 @@ func TestNodeOptions(t *testing.T) {
 	}
 }
 
+// TestFactor: whatever was accepted when each node had a copy still starts, and a node says if it keeps fewer copies.
+func TestFactor(t *testing.T) {
+	at(t)
+	f := func(args string, want int, warning string) {
+		t.Helper()
+		c := mustLoad(t, nil, strings.Fields(strings.Replace(args, "factor", "--set replication.factor", 1))...)
+		o, got := c.nodeOptions(), strings.Join(c.Warnings, "\n")
+		if o.Factor != want || o.Check() != nil || !strings.Contains(got, warning) || (got == "") != (warning == "") {
+			t.Errorf("%s: factor %d, %v, %q; want %d, %q", args, o.Factor, o.Check(), got, want, warning)
+		}
+	}
+	f("-n 5", 0, "")
+	f("-n 5 factor=5", 5, "")
+	f("-n 12 factor=3", 3, "")
+	f("factor=1", 1, "")
+	f("factor=3 --join db1", 3, "")
+	f("factor=2", 3, "got 2: 3 is used")
+	f("-n 3 factor=255", 5, "got 255: 5 is used")
+	f("-n 3 factor=5", 5, "more than node.count (3)")
+	f("-n 3 factor=1", 1, "lost with its disk")
+	f("factor=1 --secret-file s", 1, "lost with its disk")
+}
+
 func TestKeys(t *testing.T) {
 	env, flags := map[string]string{}, map[string]string{}
 	for i := range keys {
@@ -195,11 +218,12 @@ read = 8                     # Read thread pool size
 write = 4                    # Write thread pool size
 `)
 	c := mustLoad(t, nil)
-	if c.Replication.Factor != 1 {
-		t.Errorf("replication.factor is %d on one node, want 1", c.Replication.Factor)
+	if o := c.nodeOptions(); o.Factor != 3 || o.Joinable {
+		t.Errorf("the node wishes for %d copies, and listens for others: %t", o.Factor, o.Joinable)
 	}
 	want := []string{
-		"replication.factor 3 is more than the number of nodes: 1 is used (sierradb.toml:12)",
+		"replication.factor 3 is more than node.count (1): there are fewer copies unless more nodes join " +
+			"(sierradb.toml:12)",
 		"settings that do nothing in this version: " +
 			"replication.buffer_size (sierradb.toml:13), replication.buffer_timeout_ms (sierradb.toml:14), " +
 			"threads.read (sierradb.toml:21), threads.write (sierradb.toml:22)",

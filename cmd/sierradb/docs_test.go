@@ -130,7 +130,7 @@ supervisors send two. SIGHUP changes nothing. [operations.md](operations.md) say
 
 | exit code | when |
 | --- | --- |
-| 0 | after SIGTERM or SIGINT; after help, config and version |
+| 0 | after SIGTERM or SIGINT; when the cluster has removed the node; after help, config and version |
 | 1 | the configuration or the start failed, or a second signal came |
 | 2 | the command line was not understood; or the program has crashed, and the log ends with its stack |
 | 3 | a [tool](operations.md#tools-for-the-files) found damaged data |

@@ -23,8 +23,8 @@ import (
 
 var dumpTool = tool{
 	name: "dump",
-	about: `Print what a file of a database holds: a segment, an index file, raft.state or
-store.state.
+	about: `Print what a file of a database holds: a segment, an index file, raft.state,
+member, placement or store.state.
 
 Usage:
   sierradb dump FILE
@@ -51,6 +51,9 @@ func dump(c *toolCall) (int, error) {
 		}
 		return exitOK, c.dumpIdentity(id)
 	}
+	if name == core.MapName {
+		return c.dumpMap(dir)
+	}
 	// The directory above is needed for raft.state, and for segments with a damaged header.
 	store, id, storeErr := openStore(filepath.Join(dir, "..", ".."))
 	number, err := strconv.ParseUint(filepath.Base(dir), 10, 16)
@@ -58,20 +61,21 @@ func dump(c *toolCall) (int, error) {
 		storeErr = fmt.Errorf("%s is not the directory of a bucket", dir)
 	}
 	b := event.BucketID(number)
-	if name == bucket.StateName {
-		if storeErr != nil {
-			return 0, fmt.Errorf("%s can only be read in its place: %w", name, storeErr)
-		}
+	isIndex := strings.HasSuffix(name, index.Ext)
+	switch {
+	case storeErr != nil && (isIndex || name == bucket.StateName || name == core.CopyName):
+		return 0, fmt.Errorf("%s can only be read in its place: %w", name, storeErr)
+	case storeErr == nil && isElsewhere(store, id, b, name):
+		return 0, fmt.Errorf("this node has no copy of bucket %d", b)
+	case name == core.CopyName:
+		return c.dumpCopy(store, id, b)
+	case name == bucket.StateName:
 		st, err := inspect.ReadState(store, id, b)
 		if err != nil {
 			return 0, err
 		}
 		return c.dumpState(st)
-	}
-	if strings.HasSuffix(name, index.Ext) {
-		if storeErr != nil {
-			return 0, fmt.Errorf("%s can only be read in its place: %w", name, storeErr)
-		}
+	case isIndex:
 		return c.dumpIndex(bucket.IndexOptions(store, core.BucketDir(b), id.Salt, b, id.Partitions), name)
 	}
 	files, err := openDir(dir)
@@ -80,7 +84,8 @@ func dump(c *toolCall) (int, error) {
 	}
 	segmentNumber, ok := bucket.SegmentNumber(name)
 	if !ok {
-		return 0, fmt.Errorf("%s is not the name of a segment, an index file, raft.state or store.state", name)
+		return 0, fmt.Errorf("%s is not the name of a segment, an index file, raft.state, member, placement or "+
+			"store.state", name)
 	}
 	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10)}
 	err = inspect.ReadSegment(files, name, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
@@ -111,21 +116,20 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 			Index       int       `json:"node_index"`
 			Members     []uint64  `json:"raft_ids"`
 			Formed      bool      `json:"formed"`
-		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed()})
+			Placed      bool      `json:"placed"`
+		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed(),
+			id.Placed})
 	}
 	c.printf("cluster %s\nnode %s\nbuckets %d\npartitions %d\nsegment size %d\ncomplete %t",
 		id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete)
-	if len(members) > 1 {
-		c.printf("node index %d\nRaft ids %d\nformed %t", id.Index(), members, id.Formed())
+	if id.HasPeers() {
+		c.printf("node index %d\nRaft ids %d\nformed %t\nplaced %t", id.Index(), members, id.Formed(), id.Placed)
 	}
 	return nil
 }
 
 func (c *toolCall) dumpState(st inspect.State) (int, error) {
-	code := exitOK
-	if !st.Valid {
-		code = exitDamage
-	}
+	code := damageUnless(st.Valid)
 	if c.json {
 		return code, c.printJSON(struct {
 			Valid  bool   `json:"valid"`

@@ -39,12 +39,14 @@ wins. An unknown setting is an error.
 Examples:
   sierradb
   sierradb --dir ./data --client-address 127.0.0.1:9090
+  sierradb --dir ./data --join db1:7100 --secret-file cluster.secret
   sierradb -c /etc/sierradb.toml --set session.inflight=4096 --log debug
   SIERRADB_SEGMENT_SIZE_BYTES=64MiB sierradb
   sierradb config --set reply.max_bytes=16MiB
 
-Exit codes: 0 after SIGTERM or SIGINT, 1 after an error or a second signal,
-2 when the command line was not understood, 3 when a tool found damaged data.
+Exit codes: 0 after SIGTERM, SIGINT or ECLUSTER REMOVE, 1 after an error or a
+second signal, 2 when the command line was not understood, 3 when a tool found
+damaged data.
 `
 
 const replaceHelp = `Serve on a node of a cluster whose data is lost. It gets all events from the others, and

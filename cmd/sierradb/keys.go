@@ -3,6 +3,8 @@ package main
 import (
 	"strconv"
 	"strings"
+
+	"sierradb/core/placement"
 )
 
 // key is one setting. The table of keys is the only description of the settings: the file
@@ -50,8 +52,11 @@ var keys = []key{
 	{name: "network.cluster_address", kind: peerAddress, def: "/ip4/0.0.0.0/tcp/0", flag: "cluster-address",
 		metavar: "ADDRESS",
 		brief:   "where other nodes connect",
-		about:   "Where other nodes of the cluster connect: a multiaddr or host:port (port 0 takes a free one).",
-		field:   func(c *Config) any { return &c.Network.ClusterAddress }},
+		about: "Where other nodes of the cluster connect: a multiaddr or host:port (port 0 takes a free one). " +
+			"With a secret or a certificate and without node.count, the default takes port 7100 if that is free. " +
+			"A node that is alone listens only if it has an address, a secret or a certificate, " +
+			"and serves its clients even if it can't.",
+		field: func(c *Config) any { return &c.Network.ClusterAddress }},
 	{name: "network.mdns", kind: boolean, def: "false", flag: "mdns", metavar: "BOOL",
 		brief: "find other nodes on the local network, true or false",
 		about: "Find other nodes of the cluster on the local network by multicast DNS, and be found there. " +
@@ -81,28 +86,29 @@ var keys = []key{
 		about: "Serve clients of other machines without TLS, too, while they are changed over.",
 		field: func(c *Config) any { return &c.TLS.Optional }},
 
-	{name: "node.count", kind: number, def: "1", min: 1, max: 5, flag: "node-count", short: "n", metavar: "N",
-		brief: "nodes of the cluster: 1, 3 or 5",
-		about: "Nodes of the cluster: 1, 3 or 5. Each holds all events. As long as more than half of them work and " +
-			"reach each other, nothing is lost and everything is served. Fixed when the cluster is made.",
+	{name: "node.count", kind: number, def: "1", min: 1, max: placement.NodesMax, flag: "node-count", short: "n",
+		metavar: "N", brief: "nodes that a new cluster begins with",
+		about: "Nodes that a new cluster begins with, each started with its node.index. It begins when all are there. " +
+			"A node that joins later with cluster.join needs neither.",
 		field: func(c *Config) any { return &c.Node.Count }},
 	{name: "node.index", kind: number, def: "0", min: 0, max: 1<<16 - 1, flag: "node-index", short: "i", metavar: "N",
-		brief: "which of the nodes this is",
-		about: "Which of the nodes this is, from 0.",
+		brief: "which of those nodes this is",
+		about: "Which of the node.count nodes this is, from 0.",
 		field: func(c *Config) any { return &c.Node.Index }},
-	{name: "node.replace", kind: number, def: "-1", min: -1, max: 4,
+	{name: "node.replace", kind: number, def: "-1", min: -1, max: placement.NodesMax - 1,
 		about: "Index of a node whose data is lost, or -1. If that node has no database, it starts as with replace-node. " +
 			"Other nodes ignore it, so all may have the same settings. Remove it when the node is back.",
 		field: func(c *Config) any { return &c.Node.Replace }},
 
 	{name: "cluster.join", kind: peers, optional: true, flag: "join", metavar: "HOST:PORT,...",
-		brief: "cluster addresses of some other nodes",
-		about: "Cluster addresses of some other nodes, with commas between them. The port is 7100 if it is left out. It " +
-			"needs node.count. Nodes on the same machine and, with network.mdns, on the same local network find " +
+		brief: "join the cluster of these nodes",
+		about: "Cluster addresses of some other nodes, with commas between them. The port is 7100 if it is left out. " +
+			"A node without a database and without node.count joins their cluster, which gives it an index. Nodes with " +
+			"node.count on the same machine and, with network.mdns, on the same local network find " +
 			"each other without.",
 		field: func(c *Config) any { return &c.Cluster.Join }},
 	{name: "cluster.name", kind: text, def: "sierradb",
-		about: "Name of the cluster. New nodes look for others with the same one; " +
+		about: "Name of the cluster, the same on all of its nodes. New nodes look for others with that name; " +
 			"give clusters that are neighbours different names.",
 		field: func(c *Config) any { return &c.Cluster.Name }},
 	{name: "cluster.secret_file", kind: path, optional: true, flag: "secret-file", metavar: "FILE",
@@ -122,7 +128,9 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Cluster.TLSCA }},
 
 	{name: "bucket.count", kind: number, def: "4", min: 1, max: 1<<16 - 1,
-		about: "Buckets, each with a log of its own. Fixed when the directory is made; another number is refused.",
+		about: "Buckets, each with a log of its own. Fixed when the directory is made; another number is refused. " +
+			"A bucket is what moves between nodes, and has one leader: " +
+			"take 32 for a cluster that may grow beyond four nodes.",
 		field: func(c *Config) any { return &c.Bucket.Count }},
 	{name: "bucket.queue_bytes", kind: size, def: "64MiB", min: 4 << 10, max: 512 << 20,
 		about: "Appends that may wait for the disk of a bucket; more are refused with BUSY. " +
@@ -135,7 +143,7 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Partition.Count }},
 	{name: "segment.size_bytes", kind: size, def: "256MiB", min: 4 << 10, max: 10 << 30,
 		about: "Size of a segment file. Fixed when the directory is made: if another one is set later, the old one stays " +
-			"in use and a warning says so. Space is reserved ahead, up to 16 MiB per bucket, " +
+			"in use and a warning says so. Space is reserved ahead, 64 KiB to 16 MiB per bucket, " +
 			"or less if the disk is nearly full.",
 		field: func(c *Config) any { return &c.Segment.SizeBytes }},
 
@@ -146,10 +154,14 @@ var keys = []key{
 		about: "After this time, the outcome of an append is reported as unknown (TIMEOUT).",
 		field: func(c *Config) any { return &c.Append.Timeout }},
 
-	{name: "replication.factor", kind: number, def: "1", min: 1, max: 255,
-		about: "Copies of each event. Each node has one, so this is node.count if it is not set. " +
-			"More is lowered to that, with a warning; fewer are refused.",
+	{name: "replication.factor", kind: number, def: "3", min: 1, max: 255,
+		about: "Copies of each event in a new cluster, as far as it has nodes: 1, 3 or 5. As long as more than half of " +
+			"them can be reached, nothing is lost and everything is served. ECLUSTER FACTOR changes it later.",
 		field: func(c *Config) any { return &c.Replication.Factor }},
+	{name: "replication.repair_after_ms", kind: millis, def: "600000", min: 5000, max: 365 * 86_400_000,
+		about: "When no other node has heard a node for so long, its copies are made anew on those that have none. " +
+			"Give all nodes the same.",
+		field: func(c *Config) any { return &c.Replication.RepairAfter }},
 	{name: "replication.buffer_size", kind: number, def: "1000", min: 0, max: 1<<31 - 1, unused: true,
 		about: "Replicated writes that may wait for an earlier one.",
 		field: func(c *Config) any { return &c.Replication.BufferSize }},

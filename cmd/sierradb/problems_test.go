@@ -61,15 +61,14 @@ func TestProblem(t *testing.T) {
 	f("", "--set: limits.bulk_bytes (128MiB) must be at most limits.command_bytes (64MiB)", "--set",
 		"limits.bulk_bytes=128MiB")
 	f("limits.memory = 1", "sierradb.toml:1:17: limits.memory must be 0 or at least 256MiB, got 1B")
-	f("", "--node-count: node.count must be 1, 3 or 5, got 2: an even number survives no more failures "+
-		"than the odd one below it",
-		"--dir", "./data1", "--node-index", "0", "--node-count", "2")
+	f("", "--node-count: node.count must be an integer of 1 to 1024; got \"1025\"", "--node-count", "1025")
 	f("", "--node-index: node.index must be below node.count (1), got 1", "-i", "1")
-	alone := "cluster.join (--join) names other nodes, but node.count is 1, which is a database of its own: " +
-		"set node.count (--node-count) as they do, or leave cluster.join out"
-	f("", "--join: "+alone, "--join", "db1:7100")
-	f("[cluster]\njoin = 'db1:7100'", "sierradb.toml:2:8: "+alone)
-	f("[cluster]\njoin = 'db1:7100'", "sierradb.toml:2:8: "+alone, "--node-count", "1")
+	f("", "--node-index: node.index must be below node.count (3), got 3", "-i", "3", "-n", "3", "--join", "db1")
+	f("[cluster]\njoin = 'db1:7100'", "--node-index: node.index is 3 without node.count: leave it out, and the cluster "+
+		"gives this node an index; or set node.count (--node-count) as the others do", "-i", "3")
+	f("replication.factor = 2", "sierradb.toml:1:22: replication.factor must be 1, 3 or 5, got 2", "-n", "3")
+	f("replication.factor = 7", "sierradb.toml:1:22: replication.factor must be 1, 3 or 5, got 7", "-n", "12")
+	f("", "--users: "+errOpenCluster.Error(), "--users", "users", "--join", "db1")
 
 	f("", `--join: cluster.join must be host:port of other nodes, such as "db1:7100,db2:7100"; got "db1:7100,db2:x" (address "db2:x": expected a port of 1 to 65535)`,
 		"--node-count", "3", "--join", "db1:7100,db2:x")

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"sierradb/core/inspect"
 	"sierradb/core/repair"
 	"sierradb/vfs"
 )
@@ -40,6 +41,7 @@ their sequences, too, if the end of a log is lost.
 type repaired struct {
 	Applied bool           `json:"applied"`
 	Kept    string         `json:"kept,omitempty"`
+	Copies  []string       `json:"copies"` // by bucket
 	Actions []repairAction `json:"actions"`
 	Left    []jsonDamage   `json:"left"`
 }
@@ -83,7 +85,8 @@ func runRepair(c *toolCall) (int, error) {
 		code = exitDamage
 	}
 	if c.json {
-		r := repaired{Applied: c.yes, Kept: p.Kept, Actions: []repairAction{}, Left: damageAsJSON(p.Left)}
+		r := repaired{Applied: c.yes, Kept: p.Kept, Actions: []repairAction{}, Left: damageAsJSON(p.Left),
+			Copies: holdings(p.Holdings).asJSON()}
 		for _, a := range p.Actions {
 			r.Actions = append(r.Actions, repairAction{a.File, a.Offset, a.Reason, a.Entries, a.How, a.Note})
 		}
@@ -111,14 +114,17 @@ func printRepair(c *toolCall, p *repair.Plan) {
 	for i := range p.Left {
 		c.printf("%s: can't be repaired", describeDamage(&p.Left[i]))
 	}
-	switch {
+	c.printHoldings(p.Holdings)
+	switch lost := holdings(p.Holdings).buckets(inspect.CopyLost); {
 	case len(p.Actions)+len(p.Left) == 0:
 		c.printf("no damage")
+	case len(lost) > 0 && len(lost) == len(p.Left):
+		c.printf("start the node; if no other one has a copy, restore the backups of all nodes")
 	case p.Acceptable:
 		c.printf("another backup may have what is missing (--from OUT); --accept-loss goes on without")
 	case len(p.Left) > 0 && p.HasPeers:
 		c.printf("a node of a cluster does not accept a loss: others may have what is missing. If none has, " +
-			"back this one up, restore the backup, and accept the loss there")
+			"back up all nodes, restore the backups, and accept the loss there")
 	case len(p.Left) > 0 && c.from == "":
 		c.printf("a backup may have what is missing: --from OUT")
 	case len(p.Left) > 0:

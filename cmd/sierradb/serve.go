@@ -34,6 +34,7 @@ const sameSignalMax = 500 * time.Millisecond
 type database interface {
 	Report() node.Report
 	HandOver(ctx context.Context)
+	Removed() <-chan struct{}
 	Close() error
 }
 
@@ -96,7 +97,7 @@ type serverRun struct {
 // filesMin is how many open files a server with a bucket and a client needs.
 const filesMin = 32
 
-// serve runs the server until a signal and returns the exit code.
+// serve runs the server until a signal or its removal from the cluster, and returns the exit code.
 func serve(c *Config, log *slog.Logger, m dependencies) int {
 	c.keepCounts()
 	s := &serverRun{c: c, log: log, deps: m}
@@ -139,6 +140,9 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
 		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true,
 	}, k, metrics)
+	if code, ok := s.join(); !ok {
+		return code
+	}
 	if code, ok := s.open(k.users, metrics); !ok {
 		return code
 	}
@@ -146,8 +150,15 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	s.srv.Open(s.db)
 	s.logReady(time.Since(begin))
 	for s.stopSignal == nil {
-		s.handleSignal(<-m.signals)
+		select {
+		case sig := <-m.signals:
+			s.handleSignal(sig)
+		case <-s.db.Removed():
+			log.Info("this node was removed from its cluster, and stops: its directory is not used any more")
+			return s.stop()
+		}
 	}
+	log.Info("stopping; another signal stops at once", "signal", s.stopSignal.String())
 	return s.stop()
 }
 
@@ -165,10 +176,10 @@ func (c *Config) keepCounts() {
 	if err != nil {
 		return
 	}
-	if _, set := c.origins["bucket.count"]; !set {
+	if !c.isSet("bucket.count") {
 		c.Bucket.Count = id.Buckets
 	}
-	if _, set := c.origins["partition.count"]; !set {
+	if !c.isSet("partition.count") {
 		c.Partition.Count = id.Partitions
 	}
 }
@@ -329,7 +340,6 @@ func (s *serverRun) connectionLimit() int {
 
 // stop shuts the server down gracefully, or at once if another signal arrives.
 func (s *serverRun) stop() int {
-	s.log.Info("stopping; another signal stops at once", "signal", s.stopSignal.String())
 	ctx, cancel := context.WithTimeout(context.Background(), s.deps.drain)
 	defer cancel()
 	closed := make(chan error, 1)

@@ -30,6 +30,7 @@ const patience = 30 * time.Second
 
 // stage is a machine whose database and server do what the test says.
 type stage struct {
+	removed   chan struct{} // is closed to take the node out of its cluster
 	signals   chan os.Signal
 	accepting chan net.Listener // receives the listener once clients are served
 	ln        net.Listener
@@ -59,13 +60,14 @@ func newStage() *stage {
 	close(open)
 	return &stage{
 		signals: make(chan os.Signal, 2), accepting: make(chan net.Listener, 1), exit: make(chan int, 1),
-		openHold: open, closeHold: open,
+		openHold: open, closeHold: open, removed: make(chan struct{}),
 		report: node.Report{ID: uuid.UUID{15: 1}, Buckets: 4, Partitions: 32, SegmentSize: 64 << 20,
 			Phases: []node.Phase{{Name: "recover the store", Took: 1234567, Detail: "4 buckets"}, {Name: "start the replicas"}}},
 	}
 }
 
 func (s *stage) Open(database)            { s.accepting <- s.ln }
+func (s *stage) Removed() <-chan struct{} { return s.removed }
 func (s *stage) Stopping()                {}
 func (s *stage) Report() node.Report      { return s.report }
 func (s *stage) HandOver(context.Context) { s.handedOver = !s.drained }
@@ -185,6 +187,18 @@ func TestServe_StopsInOrder(t *testing.T) {
 	if strings.Contains(s.log.String(), "authentication") {
 		t.Error("a loopback address needs no warning")
 	}
+}
+
+func TestServe_StopsWhenRemoved(t *testing.T) {
+	at(t)
+	s := newStage()
+	s.start(t)
+	await(t, s.accepting, "accepting")
+	close(s.removed)
+	if code := s.code(t); code != exitOK || !s.drained || !s.closed {
+		t.Errorf("exit code %d, drained %v, closed %v", code, s.drained, s.closed)
+	}
+	wantLog(t, s, `level=INFO msg="this node was removed from its cluster, and`, `level=INFO msg=stopped`)
 }
 
 func TestServe_SecondSignalStopsAtOnce(t *testing.T) {

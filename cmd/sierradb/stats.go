@@ -19,6 +19,7 @@ Usage:
 `,
 	notes: `
 It reads the index, and of the log only what that lacks. To list the streams of a running server, use ESTREAMS.
+On a node of a cluster it counts the buckets that the node has.
 `,
 	flags: dirFlag,
 	run:   stats,
@@ -27,6 +28,7 @@ It reads the index, and of the log only what that lacks. To list the streams of 
 // measured is the result of stats as JSON.
 type measured struct {
 	Buckets int              `json:"buckets"`
+	Copies  []string         `json:"copies"` // by bucket
 	Events  uint64           `json:"events"`
 	Streams int              `json:"streams"`
 	Bytes   int64            `json:"bytes"` // of the segment files
@@ -62,24 +64,26 @@ func stats(c *toolCall) (int, error) {
 	}
 	var lengths []uint64
 	var longest []event.StreamEnd
+	var has holdings
 	code := exitOK
 	for b := range id.Buckets {
-		events, damage, err := inspect.Streams(fs, id, event.BucketID(b), func(s event.StreamEnd) {
-			lengths = append(lengths, uint64(s.Last)+1)
-			if longest = append(longest, s); len(longest) == 100*longestShown {
-				slices.SortFunc(longest, byLength)
-				longest = longest[:longestShown]
+		var of bucketStats
+		err := inspect.Steadily(fs, id, event.BucketID(b), func(h inspect.Holding) (err error) {
+			if of = (bucketStats{holding: h, lengths: lengths}); h.HasLog() {
+				of.events, of.damage, err = inspect.Streams(fs, id, event.BucketID(b), of.add)
 			}
+			return err
 		})
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		if r.Events += events; len(damage) > 0 {
+		has, lengths, longest = append(has, of.holding), of.lengths, keepLongest(append(longest, of.longest...))
+		if r.Events += of.events; len(of.damage) > 0 || of.holding == inspect.CopyLost {
 			code = exitDamage
 		}
 	}
-	slices.SortFunc(longest, byLength)
-	for _, s := range longest[:min(len(longest), longestShown)] {
+	r.Copies = has.asJSON()
+	for _, s := range longest {
 		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, uint64(s.Last) + 1})
 	}
 	if r.Streams = len(lengths); r.Streams > 0 {
@@ -89,8 +93,8 @@ func stats(c *toolCall) (int, error) {
 	if c.json {
 		return code, c.printJSON(r)
 	}
-	c.printf("%s in %s, %s, %s", plural(r.Events, "event"), plural(r.Streams, "stream"), plural(r.Buckets, "bucket"),
-		bytesText(r.Bytes))
+	c.printf("%s in %s, %s, %s", plural(r.Events, "event"), plural(r.Streams, "stream"), has.count(), bytesText(r.Bytes))
+	c.printHoldings(has)
 	if r.Streams > 0 {
 		c.printf("events of a stream: median %d, 99th percentile %d, most %d",
 			r.Lengths.Median, r.Lengths.P99, r.Lengths.Most)
@@ -103,6 +107,28 @@ func stats(c *toolCall) (int, error) {
 		c.printf("some events are damaged, and left out: see 'sierradb verify'")
 	}
 	return code, nil
+}
+
+// bucketStats is what was found in one bucket.
+type bucketStats struct {
+	holding inspect.Holding
+	events  uint64
+	damage  []inspect.Damage
+	lengths []uint64 // behind those of the buckets before it
+	longest []event.StreamEnd
+}
+
+func (b *bucketStats) add(s event.StreamEnd) {
+	b.lengths = append(b.lengths, uint64(s.Last)+1)
+	if b.longest = append(b.longest, s); len(b.longest) == 100*longestShown {
+		b.longest = keepLongest(b.longest)
+	}
+}
+
+// keepLongest sorts streams, and returns those that are named.
+func keepLongest(streams []event.StreamEnd) []event.StreamEnd {
+	slices.SortFunc(streams, byLength)
+	return streams[:min(len(streams), longestShown)]
 }
 
 // byLength sorts the longest streams first.

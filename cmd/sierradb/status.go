@@ -25,8 +25,9 @@ Usage:
 The exit code is 3 if a node is not up or has found damage, a bucket has no leader, or
 a replica can't do its part, has no vote yet, mends damage, or is more than 10 seconds
 behind; and if clients of a node have not been served for 5 seconds. With --wait also if
-a replica is more than a second behind, or the nodes have different users: wait like
-this before you stop or replace the next node, and after you have revoked a password.
+a replica is more than a second behind, copies move or are about to, or the nodes have
+different users: wait like this before you stop, replace or remove the next node, and
+after you have revoked a password.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		fs.StringVarP(&c.address, "address", "a",
@@ -153,9 +154,11 @@ func all(v client.Value, list string, well func(client.Value) bool) bool {
 	return !slices.ContainsFunc(elements.Elems, func(e client.Value) bool { return !well(e) })
 }
 
-// isRecent reports whether all replicas have what was committed a moment ago.
+// isRecent reports whether all replicas have what was committed a moment ago, and are where they should be. Older
+// nodes don't say the latter, and move nothing.
 func isRecent(state client.Value) bool {
-	return all(state, "buckets", func(b client.Value) bool {
+	settled, said := state.Get("settled")
+	return (!said || settled.Int == 1) && all(state, "buckets", func(b client.Value) bool {
 		return all(b, "replicas", func(r client.Value) bool {
 			entries, _ := r.Get("entries_behind")
 			behind, _ := r.Get("behind_ms")
@@ -164,18 +167,22 @@ func isRecent(state client.Value) bool {
 	})
 }
 
-// isWhole reports whether all nodes are up, and serve all buckets without loss.
+// isWhole reports whether all nodes are up, and serve all buckets without loss. A copy that no majority counts on
+// may lag.
 func isWhole(state client.Value) bool {
 	has := func(v client.Value, field, want string) bool {
 		got, _ := v.Get(field)
 		return got.Text() == want
 	}
-	return all(state, "nodes", func(n client.Value) bool { return has(n, "state", "up") && !hasHoles(n) }) &&
+	serves := func(v client.Value) bool {
+		return !exceeds(v, "appends_wait_ms", unservedMax) && !exceeds(v, "reads_wait_ms", unservedMax)
+	}
+	return all(state, "nodes", func(n client.Value) bool { return has(n, "state", "up") && !hasHoles(n) && serves(n) }) &&
 		all(state, "buckets", func(b client.Value) bool {
 			return has(b, "state", "ok") && all(b, "replicas", func(r client.Value) bool {
 				damaged, _ := r.Get("partitions_damaged")
-				return has(r, "state", "ok") && damaged.Int == 0 && !exceeds(r, "behind_ms", staleMax) &&
-					!exceeds(r, "appends_wait_ms", unservedMax) && !exceeds(r, "reads_wait_ms", unservedMax)
+				return has(r, "state", "filling") || has(r, "state", "leaving") || has(r, "state", "standby") ||
+					has(r, "state", "ok") && damaged.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
 			})
 		})
 }

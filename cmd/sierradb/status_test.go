@@ -52,9 +52,27 @@ func TestStatus_Whole(t *testing.T) {
 	f(false, "behind_ms", 20000)
 	f(false, "appends_wait_ms", 6000)
 	f(false, "reads_wait_ms", 6000)
+	for state, want := range map[string]bool{"filling": true, "standby": true, "leaving": true, "voteless": false} {
+		replica := mapOf("state", state, "behind_ms", 20000)
+		if got := isWhole(mapOf("buckets", listOf(mapOf("state", "ok", "replicas", listOf(replica))))); got != want {
+			t.Errorf("with a copy that is %s all is well: %v, expected %v", state, got, want)
+		}
+	}
+	if isWhole(mapOf("nodes", listOf(mapOf("state", "up", "reads_wait_ms", 6000)))) {
+		t.Error("all is well, though clients wait at a node without copies")
+	}
 	for holes, want := range map[any]bool{nil: true, 0: true, 1: false} {
 		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "up", "holes", holes)), "buckets", listOf())); got != want {
 			t.Errorf("with %v holes all is well: %v, expected %v", holes, got, want)
 		}
+	}
+}
+
+func TestStatus_WaitsForMoves(t *testing.T) {
+	if older, settled := isRecent(mapOf()), isRecent(mapOf("settled", 1)); !older || !settled {
+		t.Errorf("it goes on with an older node: %t, and when nothing moves: %t", older, settled)
+	}
+	if isRecent(mapOf("settled", 0)) {
+		t.Error("it does not wait while copies move")
 	}
 }

@@ -24,8 +24,10 @@ type tool struct {
 	about string   // the help, above the flags
 	notes string   // and below them
 	args  []string // names of the arguments; all are needed
-	flags func(c *toolCall, fs *pflag.FlagSet)
-	run   func(c *toolCall) (code int, err error)
+	// repeats says that the first argument may be given several times.
+	repeats bool
+	flags   func(c *toolCall, fs *pflag.FlagSet)
+	run     func(c *toolCall) (code int, err error)
 }
 
 // toolCall is one run of a tool.
@@ -35,6 +37,7 @@ type toolCall struct {
 	from       string        // --from
 	yes        bool          // --yes
 	acceptLoss bool          // --accept-loss
+	buckets    int           // --set bucket.count
 	address    string        // --address
 	wait       time.Duration // --wait
 	users      string        // --users
@@ -118,7 +121,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		return t.badUsage(stderr, errors.New("--dir is expected"))
 	case len(c.args) < len(t.args):
 		return t.badUsage(stderr, fmt.Errorf("%s is expected", strings.Join(t.args[len(c.args):], " and ")))
-	case len(c.args) > len(t.args):
+	case len(c.args) > len(t.args) && !t.repeats:
 		return t.badUsage(stderr, fmt.Errorf("unexpected argument %q", c.args[len(t.args)]))
 	}
 	c.meter = newMeter(stderr, t.name)
@@ -154,6 +157,14 @@ func (t *tool) badUsage(stderr io.Writer, err error) int {
 	fmt.Fprintf(stderr, "sierradb %s: %s\nRun 'sierradb %s --help' for usage.\n",
 		t.name, strings.TrimSpace(err.Error()), t.name)
 	return exitUsage
+}
+
+// damageUnless returns the exit code of a tool that has done its work.
+func damageUnless(well bool) int {
+	if well {
+		return exitOK
+	}
+	return exitDamage
 }
 
 // printJSON prints the result as one line of JSON.

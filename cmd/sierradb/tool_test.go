@@ -44,6 +44,11 @@ func TestTools_BadArguments(t *testing.T) {
 	f(exitUsage, "--dir is expected", "backup", "out")
 	f(exitUsage, "OUT is expected", "backup", "--dir", "empty")
 	f(exitUsage, "OUT and NEWDIR is expected", "restore")
+	f(exitUsage, "NEWDIR is expected", "restore", "--set", "bucket.count=8", "empty")
+	f(exitUsage, `invalid argument "bucket.count=0" for "--set" flag: bucket.count must be an integer of 1 to`,
+		"restore", "--set", "bucket.count=0", "empty", "new")
+	f(exitUsage, `invalid argument "partition.count=64" for "--set" flag: bucket.count=N is expected`,
+		"restore", "--set", "partition.count=64", "empty", "new")
 	f(exitUsage, "FILE is expected", "dump")
 	f(exitUsage, `unexpected argument "x"`, "verify", "--dir", "empty", "x")
 	f(exitUsage, "unknown flag: --form; did you mean --from?", "repair", "--form", "x")
@@ -53,7 +58,7 @@ func TestTools_BadArguments(t *testing.T) {
 	f(exitError, "file is not a directory", "verify", "--dir", "file")
 	f(exitError, "there is no store in empty", "verify", "--dir", "empty")
 	f(exitError, "there is no store in empty", "backup", "--dir", "empty", "new")
-	f(exitError, "file is not the name of a segment, an index file, raft.state or store.state", "dump", "file")
+	f(exitError, "file is not the name of a segment, an index file, raft.state, member, placement or ", "dump", "file")
 	f(exitError, "raft.state can only be read in its place: ", "dump", "raft.state")
 	for _, name := range []string{"none", "new"} {
 		if _, err := os.Stat(name); err == nil {

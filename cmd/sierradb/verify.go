@@ -17,6 +17,7 @@ Usage:
 	notes: `
 Each damaged place is printed with file and offset, and the events that are lost
 with partition and sequence. 'sierradb repair' mends what can be mended.
+A node of a cluster may have only some buckets: the others are named.
 `,
 	flags: dirFlag,
 	run:   verify,
@@ -31,6 +32,7 @@ type verified struct {
 
 type verifiedBucket struct {
 	Bucket   event.BucketID `json:"bucket_id"`
+	Copy     string         `json:"copy"`
 	Segments int            `json:"segments"`
 	Entries  uint64         `json:"entries"`
 	Events   uint64         `json:"events"`
@@ -56,6 +58,12 @@ func verify(c *toolCall) (int, error) {
 			DamageError: event.DamageError{File: "store.state", Reason: "one of two copies is damaged"},
 		})
 	}
+	ofPlaced, err := inspect.VerifyPlaced(fs, id)
+	if err != nil {
+		return 0, storeError(c.dir, err)
+	}
+	damage = append(damage, harmless(ofPlaced)...)
+	var has holdings
 	var events uint64
 	var bytes int64
 	for b := range id.Buckets {
@@ -68,20 +76,15 @@ func verify(c *toolCall) (int, error) {
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		for _, d := range ofIndex {
-			d.Reason += "; nothing is lost: the server makes this file anew"
-			damage = append(damage, inspect.Damage{DamageError: d})
-		}
+		damage, has = append(damage, harmless(ofIndex)...), append(has, r.Holding)
 		for _, l := range r.Lost {
 			result.Lost = append(result.Lost, jsonLost(l))
 		}
 		events, bytes = events+r.Events, bytes+r.Bytes
-		result.Buckets = append(result.Buckets, verifiedBucket{r.Bucket, r.Segments, r.Entries, r.Events, r.Bytes})
+		result.Buckets = append(result.Buckets,
+			verifiedBucket{r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes})
 	}
-	code := exitOK
-	if len(damage) > 0 {
-		code = exitDamage
-	}
+	code := damageUnless(len(damage) == 0)
 	if c.json {
 		result.Damage = damageAsJSON(damage)
 		return code, c.printJSON(result)
@@ -96,10 +99,20 @@ func verify(c *toolCall) (int, error) {
 			c.printf("partition %d: events %d to %d are damaged", l.Partition, l.First, l.Last)
 		}
 	}
+	c.printHoldings(has)
 	found := "no damage"
 	if len(damage) > 0 {
 		found = plural(len(damage), "damaged place")
 	}
-	c.printf("%s, %s, %s: %s", plural(id.Buckets, "bucket"), plural(events, "event"), bytesText(bytes), found)
+	c.printf("%s, %s, %s: %s", has.count(), plural(events, "event"), bytesText(bytes), found)
 	return code, nil
+}
+
+// harmless returns the damage of files that no event depends on.
+func harmless(files []event.DamageError) (damage []inspect.Damage) {
+	for _, d := range files {
+		d.Reason += "; nothing is lost: the server makes this file anew"
+		damage = append(damage, inspect.Damage{DamageError: d})
+	}
+	return damage
 }

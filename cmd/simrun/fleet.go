@@ -20,6 +20,7 @@ type fleet struct {
 	mutant  string
 	without string // classes of faults
 	nodes   int
+	copies  int
 	cpu     time.Duration // of one run
 	wall    time.Duration // of one run
 	stderr  io.Writer
@@ -29,7 +30,8 @@ type fleet struct {
 
 func (f *flags) fleet(stderr io.Writer) *fleet {
 	return &fleet{
-		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, cpu: f.cpuLimit,
+		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, copies: f.copies,
+		cpu:  f.cpuLimit,
 		wall: wallMax, stderr: stderr,
 	}
 }

@@ -109,7 +109,8 @@ func (f *fleet) startWorker(env []string) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	args := []string{"--worker", "--cpu-limit", f.cpu.String(), "--nodes", strconv.Itoa(f.nodes)}
+	args := []string{"--worker", "--cpu-limit", f.cpu.String(), "--nodes", strconv.Itoa(f.nodes),
+		"--copies", strconv.Itoa(f.copies)}
 	if f.mutant != "" {
 		args = append(args, "--mutant", f.mutant)
 	}

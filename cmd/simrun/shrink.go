@@ -85,7 +85,7 @@ func leaveOut(p *plan.Plan, classes string) error {
 // draw makes the plan of a seed, without the classes that are left out; they
 // were checked with the command line.
 func (f *flags) draw(seed uint64) *plan.Plan {
-	p := sim.NewClusterPlan(seed, f.nodes)
+	p := sim.NewSpreadPlan(seed, f.nodes, f.copies)
 	if err := leaveOut(p, f.without); err != nil {
 		panic(err)
 	}

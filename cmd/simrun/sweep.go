@@ -77,7 +77,8 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 			// It would hang or die here, too.
 			fmt.Fprintf(stdout, "seed %d: %s\n%sreplay: %s\n", r.Seed, r.Violation, r.Stack, f.replay(r))
 		case i < reportedInFull:
-			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes}, stdout, stderr)
+			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, copies: f.copies},
+				stdout, stderr)
 		default:
 			fmt.Fprintf(stdout, "seed %d: %.400s\nreplay: %s\n", r.Seed, r.Violation, f.replay(r))
 		}
@@ -103,6 +104,9 @@ func (t *tally) perCPU(f *fleet) float64 {
 func (f *flags) nodesFlag() string {
 	if f.nodes == 0 {
 		return ""
+	}
+	if f.copies > 0 {
+		return fmt.Sprintf(" --nodes %d --copies %d", f.nodes, f.copies)
 	}
 	return fmt.Sprintf(" --nodes %d", f.nodes)
 }

@@ -38,9 +38,13 @@ const (
 	Budget                   // lends memory to sessions; one per node
 	Reporter                 // tells other nodes how this one is, and hears how they are
 	Indexer                  // writes the index files of a bucket; N is the bucket
+	Guest                    // reads a bucket for the sessions of other nodes; N is the bucket
+	Planner                  // keeps the map of the cluster, and changes it
 )
 
-var roleNames = [...]string{"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer"}
+var roleNames = [...]string{
+	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner",
+}
 
 func (r Role) String() string {
 	if int(r) < len(roleNames) {
@@ -58,7 +62,7 @@ type ID struct {
 func (id ID) String() string { return fmt.Sprintf("%s-%d", id.Role, id.N) }
 
 // Kind is the type of an event. Kinds below 16 belong to this package; core/event starts at
-// 16, node/replica at 32 and 48, node at 64, and all other packages at 128.
+// 16, node/replica at 32 and 48, node at 64, its other parts at 80, and all other packages at 128.
 type Kind uint16
 
 // The kinds that the runner and the simulator's scheduler send themselves.
@@ -210,6 +214,8 @@ type Send struct {
 	// Basic is how many bytes of Body nodes of version 1 get, because they refuse a message with fields that came
 	// later; 0: all.
 	Basic int
+	// Since is the version of the protocol that brought this kind of message. Nodes that speak an older one don't get it.
+	Since uint8
 }
 
 // Timer asks for a Tick with Token after a delay.

@@ -23,3 +23,6 @@ func (v Versions) Read(version uint8) bool {
 	}
 	return true
 }
+
+// Of returns those of the first nodes.
+func (v Versions) Of(nodes int) Versions { return v[:min(nodes, len(v))] }

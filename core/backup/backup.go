@@ -6,6 +6,8 @@
 // up to the last whole one, and raft.state is written anew, since the live one would name
 // entries that the copy lacks. Buckets are copied one after another, so they are from different
 // moments; no transaction spans two of them.
+//
+// A backup has the buckets of which its node has a whole copy. A [Plan] puts those of several nodes together.
 package backup
 
 import (
@@ -28,7 +30,7 @@ import (
 // Options say how to copy.
 type Options struct {
 	// Node is the id of the copy's node if the copy is to live on beside the original, or
-	// uuid.Nil for a backup. With a new id, the target must be empty.
+	// uuid.Nil for a backup. With a new id, the target must be empty, and the original must have all buckets.
 	Node uuid.UUID
 	// Progress, if not nil, is called with the number of bytes that were copied, or found in the
 	// copy, since the last call.
@@ -37,11 +39,15 @@ type Options struct {
 
 // Bucket says what was copied of a bucket.
 type Bucket struct {
-	ID      event.BucketID
-	Entries uint64 // in the copy
-	Copied  int    // segments
-	Kept    int    // segments that the copy had already
-	Damage  []Damage
+	ID event.BucketID
+	// Holding is what the original has. A backup leaves out all but whole copies.
+	Holding inspect.Holding
+	// Outdated says that the bucket was left out, and that the backup still has an older copy.
+	Outdated bool
+	Entries  uint64 // in the copy
+	Copied   int    // segments
+	Kept     int    // segments that the copy had already
+	Damage   []Damage
 	// Err says why the bucket was not copied. The copy has what it had before.
 	Err error
 }
@@ -61,6 +67,8 @@ type Copy struct {
 	Bytes    int64         // that were written
 	from, to vfs.FS
 	o        Options
+	plan     *Plan            // of a restore: it says what from is for each bucket
+	look     inspect.Look     // at the last of Buckets, when it was begun
 	grown    bool             // the log names members of a cluster, since they have changed
 	term     uint64           // the highest of all buckets
 	stale    bool             // store.state of the target is missing or old
@@ -84,6 +92,16 @@ var ErrNotEmpty = errors.New("the directory is not empty")
 // there, only what is new is copied. Whenever a backup is interrupted, the older one is still
 // whole.
 func New(from, to vfs.FS, o Options) (*Copy, error) {
+	if o.Node != uuid.Nil {
+		p, err := NewPlan([]Source{{Name: "the backup", FS: from}}, PlanOptions{})
+		if err != nil {
+			return nil, err
+		}
+		if err := CheckEmpty(to); err != nil {
+			return nil, err
+		}
+		return p.newCopy(to, o), nil
+	}
 	c := &Copy{from: from, to: to, o: o}
 	var err error
 	if c.Identity, _, err = core.ReadIdentity(from); err != nil {
@@ -99,43 +117,42 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 		c.stale = true
 		for _, name := range names {
 			// An interrupted first backup leaves buckets and no store.state.
-			if name != "LOCK" && (o.Node != uuid.Nil || name != "buckets/" && !strings.HasSuffix(name, vfs.TempSuffix)) {
+			if name != lockName && name != "buckets/" && name != core.MapName && !strings.HasSuffix(name, vfs.TempSuffix) {
 				return nil, ErrNotEmpty
 			}
 		}
 		return c, nil
 	case err != nil:
 		return nil, err
-	case o.Node != uuid.Nil:
-		return nil, ErrNotEmpty
 	case !old.Same(c.Identity):
 		return nil, ErrOtherStore
 	}
 	c.restored = old.Cluster != c.Identity.Cluster
-	c.stale = old.Complete != c.Identity.Complete || c.restored
-	return c, nil
+	c.stale = old.Complete != c.Identity.Complete || c.restored || c.Identity.Placed && old != c.Identity
+	return c, c.checkNode(old)
 }
 
 // Step copies the next segment. It returns false when the copy is complete. An error ends the
 // copy; what belongs to one bucket only is in Buckets.
 func (c *Copy) Step() (more bool, err error) {
-	if c.log != nil {
-		return true, c.step()
+	switch {
+	case c.log != nil:
+		return true, c.unlessMoved(c.step(), nil)
+	case len(c.Buckets) < c.Identity.Buckets:
+		err := c.begin(event.BucketID(len(c.Buckets)))
+		return true, c.unlessMoved(err, c.Buckets[len(c.Buckets)-1].Err)
 	}
-	if len(c.Buckets) < c.Identity.Buckets {
-		return true, c.begin(event.BucketID(len(c.Buckets)))
+	id := c.Identity
+	if c.plan != nil {
+		id, err = c.alone()
+	} else if id.Placed && (c.stale || !c.restored) {
+		err = c.copyMap()
 	}
-	if c.stale {
-		id := c.Identity
-		if c.o.Node != uuid.Nil {
-			if id, err = c.alone(); err != nil {
-				return false, err
-			}
-		}
-		c.stale = false
-		return false, core.WriteIdentity(c.to, id)
+	if err != nil || !c.stale {
+		return false, err
 	}
-	return false, nil
+	c.stale = false
+	return false, core.WriteIdentity(c.to, id)
 }
 
 // alone returns the identity of a copy that lives on beside the original, without the other nodes of its cluster. What
@@ -157,8 +174,7 @@ func (c *Copy) alone() (core.Identity, error) {
 			return id, err
 		}
 		st.Term = c.term
-		if err := vfs.WriteFile(c.to, inspect.StatePath(b),
-			segment.EncodeState(segment.Seed(id.Salt, b, 0), st.State)); err != nil {
+		if err := writeState(c.to, id, b, st.State); err != nil {
 			return id, err
 		}
 	}
@@ -166,15 +182,26 @@ func (c *Copy) alone() (core.Identity, error) {
 }
 
 // begin begins a bucket.
-func (c *Copy) begin(id event.BucketID) error {
+func (c *Copy) begin(id event.BucketID) (err error) {
 	c.Buckets = append(c.Buckets, Bucket{ID: id})
 	b := &c.Buckets[len(c.Buckets)-1]
 	dir := core.BucketDir(id)
-	if err := c.to.MkdirAll(dir); err != nil {
+	if c.plan != nil {
+		chosen := &c.plan.Choices[id]
+		c.from, c.look = chosen.FS, chosen.look
+	} else if c.look, err = inspect.LookAt(c.from, c.Identity, id); err != nil {
 		return err
 	}
-	for _, parent := range []string{"buckets", "."} {
-		if err := c.to.SyncDir(parent); err != nil {
+	if err := makeBucketDir(c.to, id); err != nil {
+		return err
+	}
+	switch b.Holding = c.look.Holding; {
+	case c.from == nil: // its loss is accepted
+		return writeState(c.to, c.Identity, id, segment.State{Term: c.Identity.RestoredAt()})
+	case c.plan == nil && b.Holding != inspect.CopyWhole:
+		return c.leaveOut(b)
+	case c.plan == nil && c.Identity.Placed:
+		if err := c.markUntilCopied(id); err != nil {
 			return err
 		}
 	}
@@ -256,6 +283,9 @@ func (c *Copy) step() error {
 	}
 	w := &segmentWriter{copy: c, bucket: b}
 	more, err := c.log.Step(w)
+	if moved := c.checkMoved(); moved != nil {
+		err = moved // what is left of a copy must not take the place of a segment of the older backup
+	}
 	if err = w.finish(err); err != nil || more {
 		return err
 	}
@@ -297,7 +327,22 @@ func (c *Copy) end(b *Bucket, log *inspect.Log) error {
 	if len(b.Damage) == 0 {
 		st.Commit = min(st.Commit, last)
 	}
-	return vfs.WriteFile(c.to, inspect.StatePath(b.ID), segment.EncodeState(segment.Seed(c.Identity.Salt, b.ID, 0), st))
+	if err := writeState(c.to, c.Identity, b.ID, st); err != nil {
+		return err
+	}
+	return c.unmark(b.ID)
+}
+
+func writeState(fs vfs.FS, id core.Identity, b event.BucketID, st segment.State) error {
+	return vfs.WriteFile(fs, inspect.StatePath(b), segment.EncodeState(segment.Seed(id.Salt, b, 0), st))
+}
+
+// makeBucketDir makes the directory of a bucket, durably.
+func makeBucketDir(fs vfs.FS, b event.BucketID) error {
+	if err := fs.MkdirAll(core.BucketDir(b)); err != nil {
+		return err
+	}
+	return errors.Join(fs.SyncDir("buckets"), fs.SyncDir("."))
 }
 
 func (c *Copy) passed(n int64) {

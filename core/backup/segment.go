@@ -172,8 +172,22 @@ func (w *segmentWriter) finish(err error) error {
 	if w.bucket.Copied == 1 && !w.copy.again {
 		w.copy.written = w.segment.Number
 	}
+	if err := w.raiseTerm(); err != nil {
+		return err
+	}
 	if err := to.Rename(name+vfs.TempSuffix, name); err != nil {
 		return err
 	}
 	return to.SyncDir(core.BucketDir(w.bucket.ID))
+}
+
+// raiseTerm puts the term of the segment's frames into raft.state of the older backup. If the bucket is not copied to
+// its end, a lower one would look like damage.
+func (w *segmentWriter) raiseTerm() error {
+	c := w.copy
+	older, err := inspect.ReadState(c.to, c.Identity, w.bucket.ID)
+	if _, term, _ := c.log.Last(); err == nil && older.Valid && older.Term < term {
+		return writeState(c.to, c.Identity, w.bucket.ID, segment.State{Term: term, Commit: older.Commit})
+	}
+	return err
 }

@@ -15,8 +15,11 @@ const bufKeepMax = 4 << 20
 
 // DataMax returns the most bytes of data that an entry can have: its frame must fit into one
 // segment.
-func (b *Bucket) DataMax() int {
-	room := (b.opts.SegmentSize - segment.HeaderSize) &^ (segment.FrameAlign - 1)
+func (b *Bucket) DataMax() int { return DataMax(b.opts.SegmentSize) }
+
+// DataMax returns the same for any size of segments.
+func DataMax(segmentSize int64) int {
+	room := (segmentSize - segment.HeaderSize) &^ (segment.FrameAlign - 1)
 	return int(min(room-segment.FrameHead, segment.DataMax))
 }
 

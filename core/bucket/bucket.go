@@ -209,6 +209,14 @@ func (b *Bucket) Report() Report { return b.report }
 // IndexBytes estimates the memory that the index takes.
 func (b *Bucket) IndexBytes() int64 { return b.index.Bytes() }
 
+// Bytes returns the size of the log.
+func (b *Bucket) Bytes() (n int64) {
+	for _, s := range b.segs {
+		n += s.end
+	}
+	return n
+}
+
 // IndexParts returns of how many tables and files the index consists.
 func (b *Bucket) IndexParts() int { return b.index.Parts() }
 
@@ -400,18 +408,18 @@ func (b *Bucket) position(p index.Location) segment.Position {
 	return segment.Position{Segment: b.segs[p.Segment].reader, Offset: p.Offset, Item: p.Item}
 }
 
-// Transaction reads the whole transaction that the event at pos belongs to. The caller owns
+// Transaction reads the entry that the event at pos belongs to, and decodes it. The caller owns
 // the body and its memory.
-func (b *Bucket) Transaction(pos segment.Position) (segment.Body, error) {
+func (b *Bucket) Transaction(pos segment.Position) (segment.Entry, segment.Body, error) {
 	e, _, err := pos.Segment.ReadFrame(pos.Offset, nil)
 	if err != nil {
-		return segment.Body{}, err
+		return e, segment.Body{}, err
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {
-		return body, &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
+		return e, body, &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
 	}
-	return body, nil
+	return e, body, nil
 }
 
 // poison makes all later appends fail with err, or with the error of the first call. It

@@ -53,7 +53,7 @@ func (r *recovery) syncAll() error {
 	}
 	b.dirDirty = false
 	b.report.StateRebuilt = r.stateLost
-	if r.stateLost || !r.stateFound && b.several() {
+	if r.stateLost || !r.stateFound { // a bucket that is alone now may have others at the next start
 		return f.save(f.state, true)
 	}
 	if r.stateFound && f.slotsDiffer {

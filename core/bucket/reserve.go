@@ -3,6 +3,7 @@ package bucket
 import (
 	"errors"
 	"fmt"
+	"math/bits"
 	"slices"
 
 	"sierradb/core/segment"
@@ -12,8 +13,8 @@ import (
 // reserveStepMax is the largest step in bytes in which space is reserved ahead.
 const reserveStepMax = 16 << 20
 
-// reserveStepMin is the smallest such step. If it does not fit, only what is needed now is
-// reserved.
+// reserveStepMin is the smallest such step, and the first: a store may have hundreds of buckets with few events. If it
+// does not fit, only what is needed now is reserved.
 const reserveStepMin = 64 << 10
 
 // Reserve makes sure that n entries with data bytes in total can be written without running
@@ -134,9 +135,13 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 	if size = min(size, sizeMax); size <= s.allocated {
 		return nil
 	}
+	first := int64(reserveStepMax)
+	if s.number == 1 {
+		first = max(reserveStepMin, min(first, 1<<bits.Len64(uint64(s.allocated))))
+	}
 	// Take the largest step for which the disk has room.
 	b.lowOnSpace = false
-	for step := min(b.opts.SegmentSize, reserveStepMax); ; step /= 8 {
+	for step := min(b.opts.SegmentSize, first); ; step /= 8 {
 		if step < reserveStepMin {
 			step = 1
 		}

@@ -1,6 +1,9 @@
 package event
 
-import "sierradb/core/actor"
+import (
+	"sierradb/core/actor"
+	"sierradb/core/placement"
+)
 
 // The facts that replicas pass to [actor.Hooks.Observe], always as pointers. What they point
 // to is valid only during the call.
@@ -50,6 +53,49 @@ type Mended struct {
 type Reopened struct {
 	Bucket  BucketID
 	Changed bool // since its files were mended
+}
+
+// CopyMade reports that a node begins an empty copy of a bucket.
+type CopyMade struct {
+	Bucket BucketID
+}
+
+// CopyDropped reports that a node has deleted its copy of a bucket, which the bucket's leader does without.
+type CopyDropped struct {
+	Bucket BucketID
+	Err    error // why files are left
+}
+
+// CopyFailed reports that a copy of a bucket can't be made. It is tried again.
+type CopyFailed struct {
+	Bucket BucketID
+	Err    error
+}
+
+// Forced reports that a replica goes on alone, since a majority of its bucket is gone for good.
+type Forced struct {
+	Bucket BucketID
+	Last   uint64 // entry of its log: what was committed behind it is lost
+}
+
+// Regrouped reports that a replica has applied a change of members.
+type Regrouped struct {
+	Bucket  BucketID
+	Index   uint64 // of the entry
+	Voters  []Member
+	Leaving []Member // voters before a change that is not complete
+	Others  []Member // members without a vote
+}
+
+// Remapped reports that a node goes by a new map.
+type Remapped struct {
+	Before, Map *placement.Map // Before is nil for the first one
+	Node        int            // the index of this node
+}
+
+// MapUnsaved reports that a node can't store a new map. It tries again.
+type MapUnsaved struct {
+	Err error
 }
 
 // Leading reports that a replica has begun to lead its bucket.

@@ -4,6 +4,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/placement"
 )
 
 // The kinds of event that carry an append between actors. The replica fills in the result and
@@ -44,6 +45,7 @@ const (
 	SurveyCluster                      // the same, and what this node knows of the others
 	ListClients                        // the connections of this node, and how far consumers are behind
 	KillClients                        // close the connections that Query.Kill selects
+	ChangeCluster                      // make Query.Change
 )
 
 // Selection says which events are wanted.
@@ -68,11 +70,12 @@ type Query struct {
 	// Sink receives the events of GetEvent and of scans, and for ListStreams each stream as an event with its last
 	// version.
 	Sink         Sink
-	Wait         bool          // PullEvents and ascending scans: if there is no event, wait for one
-	Timeout      actor.Instant // with Wait: the longest time to wait; 0 is no limit
-	Subscription *Subscription // for Subscribe
-	Pull         *Pull         // for PullEvents
-	Kill         *ClientFilter // for KillClients
+	Wait         bool              // PullEvents and ascending scans: if there is no event, wait for one
+	Timeout      actor.Instant     // with Wait: the longest time to wait; 0 is no limit
+	Subscription *Subscription     // for Subscribe
+	Pull         *Pull             // for PullEvents
+	Kill         *ClientFilter     // for KillClients
+	Change       *placement.Change // for ChangeCluster
 
 	Err     error
 	Found   bool          // GetEvent, LastVersion, LastSequence: it exists
@@ -82,6 +85,9 @@ type Query struct {
 	Memory  MemoryState   // surveys
 	Cluster *Cluster      // SurveyCluster
 	Clients []Client      // ListClients, KillClients: by ID; read-only
+
+	Map       *placement.Map // ChangeCluster: one that shows the change
+	Recovered []Recovery     // ChangeCluster: the buckets that had lost their majority
 }
 
 // Sink receives the events of a query one at a time. An event and everything it points to are

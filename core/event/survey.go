@@ -8,6 +8,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/placement"
 )
 
 // BucketState says how a bucket is doing on one node.
@@ -29,6 +30,14 @@ type BucketState struct {
 	AppendsWait, ReadsWait actor.Instant
 	Damaged                int // partitions that take no appends, because events of theirs may be lost
 	Leadership
+
+	// Absent says that the node has no copy, and serves the bucket through other nodes. What follows is zero then, and
+	// so are Events and IndexBytes.
+	Absent              bool
+	Bytes               int64              // of the log
+	LastTerm, LastIndex uint64             // of its last entry
+	Members             []placement.Member // as the log names them
+	Placed              uint64             // number of the map that the replica goes by
 }
 
 // Name is the state in a word, as INFO, ECLUSTER and the metrics have it.
@@ -92,6 +101,12 @@ type NodeState struct {
 	Holes     int           // damaged places that were found there, as far as it is known: a node says that only of itself
 	// Wall is what its clock shows, in milliseconds since 1970, if it has gone on since it was heard; 0: it did not say.
 	Wall int64
+
+	// Gone says that the cluster has no node of this index: it was removed, or never was. All else is zero then.
+	Gone   bool
+	Silent actor.Instant // for how long no node has heard it, as far as this one knows
+	Free   int64         // bytes that its disk has left, 0 if it did not say
+	Placed uint64        // number of its map
 }
 
 // ClockOffMax is how much the clocks of two nodes may differ before that is worth a word. A report may be late by some
@@ -113,6 +128,9 @@ type Cluster struct {
 	Leaders     []Leadership // by bucket
 	Clients     int          // connections of clients to that node
 	Connections uint64       // all that it had since it started
+
+	Map         *placement.Map // nil: each node has each bucket
+	RepairAfter actor.Instant  // how long a node may be silent before its copies are made anew
 }
 
 // UsersDiffer reports whether a node that is up has other users than the one that says so.
@@ -122,27 +140,29 @@ func (c *Cluster) UsersDiffer() bool {
 	})
 }
 
-// Lacks says what the node needs before another one may stop, or "" if it has caught up: it votes in each bucket, and
-// has all events that the others had when they last reported. A bucket that is broken on all nodes doesn't count, since
-// waiting would not mend it.
+// Lacks says what the node needs before another one may stop, or "" if it has caught up: it votes in each bucket that
+// counts on it, and has all events that the others had when they last reported. A bucket that is broken on all nodes
+// doesn't count, since waiting would not mend it.
 func (c *Cluster) Lacks() string {
 	for b, own := range c.Nodes[c.Node].Buckets {
 		broken, events := 0, uint64(0)
 		for i := range c.Nodes {
 			if n := &c.Nodes[i]; n.Condition == Up {
 				events = max(events, n.Buckets[b].Events)
-				if err := n.Buckets[b].Err; err != nil && (!errors.Is(err, ErrUnavailable) || len(c.Nodes) == 1) {
+				if err := n.Buckets[b].Err; err != nil && (!errors.Is(err, ErrUnavailable) || c.Size() == 1) {
 					broken++
 				}
 			}
 		}
 		switch {
-		case broken == len(c.Nodes):
-		case own.Leader < 0 || c.Nodes[own.Leader].Condition != Up || c.Nodes[own.Leader].Buckets[b].Leader != own.Leader:
+		case broken > 0 && broken >= len(c.Holders(b)):
+		case own.Leader < 0 || own.Leader >= len(c.Nodes) || c.Nodes[own.Leader].Condition != Up ||
+			c.Nodes[own.Leader].Buckets[b].Leader != own.Leader:
 			return fmt.Sprintf("bucket %d has no leader that this node has heard of", b)
+		case !c.CountsOn(b, c.Node):
 		case own.Err != nil:
 			return fmt.Sprintf("bucket %d takes no appends on this node", b)
-		case own.Voteless:
+		case own.Voteless || own.Absent:
 			return fmt.Sprintf("this node has no vote in bucket %d yet", b)
 		case own.Events < events:
 			return fmt.Sprintf("this node lacks events of bucket %d", b)

@@ -239,6 +239,9 @@ func (j *Job) finish() error {
 // IsMerge says whether the job is made from files. Nothing waits for that.
 func (j *Job) IsMerge() bool { return j.table == nil }
 
+// Abandon closes the file of a job that is not done, and will not be given back.
+func (j *Job) Abandon() { _ = j.close() }
+
 // giveUp removes what the job has written.
 func (j *Job) giveUp() error {
 	if j.out.blocks.file == nil {

@@ -15,6 +15,7 @@ import (
 // Report is what a bucket holds, and what is damaged in it.
 type Report struct {
 	Bucket   event.BucketID
+	Holding  Holding
 	Segments int
 	Entries  uint64 // valid ones
 	Events   uint64 // in them
@@ -24,17 +25,27 @@ type Report struct {
 	Lost     []Lost
 }
 
-// Verify reads a whole bucket from the disk and checks every frame. progress, if not nil, is
+// Verify reads all that a store has of a bucket from the disk, and checks every frame. progress, if not nil, is
 // called with the number of bytes that were read since the last call.
 func Verify(fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes int64)) (Report, error) {
-	r := &reporter{Report: Report{Bucket: b}, progress: progress}
-	l, err := Open(fs, id, b)
-	if err != nil {
-		return r.Report, err
-	}
-	l.Evict = true
-	err = l.Walk(r)
-	r.Last, r.Lost = l.last, l.Lost
+	r := new(reporter)
+	err := Steadily(fs, id, b, func(h Holding) error {
+		*r = reporter{Report: Report{Bucket: b, Holding: h}, progress: progress}
+		if h == CopyLost {
+			r.Report.Damage = []Damage{LostCopy(b)}
+		}
+		if !h.HasLog() {
+			return nil
+		}
+		l, err := Open(fs, id, b)
+		if err != nil {
+			return err
+		}
+		l.Evict = true
+		err = l.Walk(r)
+		r.Last, r.Lost = l.last, l.Lost
+		return err
+	})
 	return r.Report, err
 }
 
@@ -97,24 +108,34 @@ func (r *reporter) Damage(d *Damage) error {
 // Size returns the size in bytes of all segment files of a store.
 func Size(fs vfs.FS, id core.Identity) (size int64, err error) {
 	for b := range id.Buckets {
-		files, err := Segments(fs, event.BucketID(b))
+		n, err := BucketSize(fs, event.BucketID(b))
 		if err != nil {
 			return 0, err
 		}
-		for _, n := range files {
-			f, err := fs.Open(SegmentPath(event.BucketID(b), n), vfs.Read)
-			if errors.Is(err, vfs.ErrNotExist) {
-				continue // removed since
-			}
-			if err != nil {
-				return 0, err
-			}
-			n, err := f.Size()
-			if err = errors.Join(err, f.Close()); err != nil {
-				return 0, err
-			}
-			size += n
+		size += n
+	}
+	return size, nil
+}
+
+// BucketSize returns the same of one bucket.
+func BucketSize(fs vfs.FS, b event.BucketID) (size int64, err error) {
+	files, err := Segments(fs, b)
+	if err != nil {
+		return 0, err
+	}
+	for _, n := range files {
+		f, err := fs.Open(SegmentPath(b, n), vfs.Read)
+		if errors.Is(err, vfs.ErrNotExist) {
+			continue // removed since
 		}
+		if err != nil {
+			return 0, err
+		}
+		n, err := f.Size()
+		if err = errors.Join(err, f.Close()); err != nil {
+			return 0, err
+		}
+		size += n
 	}
 	return size, nil
 }

@@ -9,7 +9,6 @@ package repair
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -46,13 +45,14 @@ type Options struct {
 // Plan says how to repair a store. Nothing is changed before [Plan.Apply].
 type Plan struct {
 	Actions    []Action
-	Left       []inspect.Damage // what can't be repaired
-	EndMended  bool             // entries with nothing behind them were taken from another node: more may have followed
-	Acceptable bool             // AcceptLoss would repair some of Left
-	HasPeers   bool             // AcceptLoss changes nothing, since other nodes may have what is lost
-	Kept       string           // the folder with the replaced files, set by Apply
-	LastTerm   uint64           // of the last log that was read, with what is mended
-	OwnTerm    uint64           // of what was whole before
+	Left       []inspect.Damage  // what can't be repaired
+	Holdings   []inspect.Holding // by bucket, set by New
+	EndMended  bool              // entries with nothing behind them were taken from another node: more may have followed
+	Acceptable bool              // AcceptLoss would repair some of Left
+	HasPeers   bool              // AcceptLoss changes nothing, since other nodes may have what is lost
+	Kept       string            // the folder with the replaced files, set by Apply
+	LastTerm   uint64            // of the last log that was read, with what is mended
+	OwnTerm    uint64            // of what was whole before
 
 	fs       vfs.FS
 	view     *view
@@ -73,21 +73,30 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 		return nil, err
 	}
 	for b := range p.identity.Buckets {
-		left := len(p.Left)
-		if err := p.bucket(event.BucketID(b)); err != nil {
+		b, left := event.BucketID(b), len(p.Left)
+		look, err := inspect.LookAt(fs, p.identity, b)
+		if err != nil {
+			return nil, err
+		}
+		if p.Holdings = append(p.Holdings, look.Holding); look.Holding == inspect.CopyLost {
+			// The log of a backup would be that of a member which has forgotten its votes.
+			p.Left = append(p.Left, inspect.LostCopy(b))
+		}
+		if !look.Holding.HasLog() {
+			continue
+		}
+		if err := p.bucket(b, look.Holding); err != nil {
 			return nil, err
 		}
 		if len(p.Left) > left {
 			continue // the index may know of events that the log has lost
 		}
-		if err := p.indexFiles(event.BucketID(b)); err != nil {
+		if err := p.indexFiles(b); err != nil {
 			return nil, err
 		}
 	}
 	return p, nil
 }
-
-const identityFile = "store.state"
 
 // NewBucket does the same for one bucket of a store that is open and whole otherwise. Nobody may use the bucket.
 func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
@@ -102,75 +111,15 @@ func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
 	case o.From != nil && !p.identity.Same(p.source):
 		return nil, ErrOtherStore
 	}
-	return p, p.bucket(b)
+	return p, p.bucket(b, inspect.CopyWhole)
 }
 
 func newPlan(fs vfs.FS, o Options) *Plan {
 	return &Plan{fs: fs, o: o, view: &view{FS: fs, files: make(map[string]*mended)}, isCut: make(map[event.BucketID]bool)}
 }
 
-// readIdentity reads store.state, or takes it from the copy.
-func (p *Plan) readIdentity() error {
-	var err error
-	if p.o.From != nil {
-		if p.source, _, err = core.ReadIdentity(p.o.From); err != nil {
-			return fmt.Errorf("the copy: %w", err)
-		}
-	}
-	id, warnings, err := core.ReadIdentity(p.fs)
-	lost := errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrNotExist)
-	a := Action{DamageError: event.DamageError{File: identityFile}}
-	switch {
-	case err == nil && p.o.From != nil && !id.Same(p.source):
-		return ErrOtherStore
-	case err == nil && len(warnings) == 0:
-		p.identity = id
-		return nil
-	case err == nil:
-		a.Reason, a.How = "one of two copies is damaged", "from the other"
-	case lost && p.o.From == nil:
-		return fmt.Errorf("%w: without it no checksum can be computed; it can only be repaired from a backup", err)
-	case !lost:
-		return err
-	default:
-		id, a.Reason, a.How = p.source, err.Error(), "from the copy"
-		if known, err := p.provesIdentity(id); err != nil || !known {
-			return cmp.Or(err, ErrOtherStore)
-		}
-	}
-	if lost && id.HasPeers() {
-		a.Note = fmt.Sprintf("the directory is that of node %d now, as the copy: only use it if it was, "+
-			"and was not restored from a backup since", id.Index())
-	}
-	p.identity = id
-	p.Actions = append(p.Actions, a)
-	p.view.replace(identityFile, piece{data: core.EncodeIdentity(id), size: core.IdentitySize}, true)
-	return nil
-}
-
-// provesIdentity reports whether any file of the store has a checksum that the identity explains.
-func (p *Plan) provesIdentity(id core.Identity) (bool, error) {
-	for b := range id.Buckets {
-		b := event.BucketID(b)
-		st, err := inspect.ReadState(p.fs, id, b)
-		if err != nil || st.Valid {
-			return st.Valid, err
-		}
-		files, err := inspect.Segments(p.fs, b)
-		if err != nil {
-			return false, err
-		}
-		for _, n := range files {
-			if ok, err := inspect.HasHeader(p.fs, id, b, n); err != nil || ok {
-				return ok, err
-			}
-		}
-	}
-	return false, nil
-}
-
 // bucket repairs the log of a bucket, as far as it can, and then raft.state.
-func (p *Plan) bucket(b event.BucketID) error {
+func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 	var source inspect.State
 	if p.o.From != nil {
 		var err error
@@ -185,7 +134,7 @@ func (p *Plan) bucket(b event.BucketID) error {
 			return err
 		}
 		log.Evict = true
-		if p.source.Node == p.identity.Node && !p.isCut[b] {
+		if p.source.Node == p.identity.Node && !p.isCut[b] && h == inspect.CopyWhole {
 			log.Commit = max(log.Commit, source.Commit) // what was committed when the copy was made must still be there
 		}
 		m := &mender{Plan: p, bucket: b, source: source, tried: tried}

@@ -68,6 +68,24 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 	return nil
 }
 
+// Frame returns the frame that holds the event at pos, checked but not decoded, for another node. It stays valid until
+// the next call.
+func (c *Cursor) Frame(pos Position) ([]byte, error) {
+	c.decoded = false
+	b, err := c.fetch(pos)
+	if err != nil {
+		return nil, err
+	}
+	for c.next < len(c.plan) && c.plan[c.next].Segment == pos.Segment && c.plan[c.next].Offset == pos.Offset {
+		c.next++
+	}
+	f, err := DecodeFrame(pos.Segment.seed, b)
+	if err != nil {
+		return nil, pos.Segment.damage(pos.Offset, err)
+	}
+	return b[:f.Size], nil
+}
+
 // seek makes item the next event of the body.
 func (c *Cursor) seek(item int) {
 	b := &c.body
@@ -131,6 +149,10 @@ func (c *Cursor) CRC() uint32 { return c.frameCRC }
 
 // fetch returns the bytes of the frame at pos, perhaps followed by more.
 func (c *Cursor) fetch(pos Position) ([]byte, error) {
+	if pos.Segment.file == nil {
+		c.reader, c.buf = pos.Segment, c.buf[:0]
+		return pos.Segment.excerpt(pos.Offset), nil
+	}
 	if b := c.buffered(pos); b != nil {
 		if size, err := frameSizeAt(b, DataMax+FrameHead); err != nil || size <= int64(len(b)) {
 			return b, nil

@@ -143,6 +143,48 @@ func TestCursor_Damage(t *testing.T) {
 	}
 }
 
+// TestCursor_Excerpts: frames that one node has read for another give the same events there, and are checked again.
+func TestCursor_Excerpts(t *testing.T) {
+	fs := vfs.NewMem(vfs.MemOptions{})
+	_, pos, payloads := writeFile(t, fs, "x", []int{1, 3, 1, 1}, []int{10, 100, 300_000, 2})
+	var c Cursor
+	var frames []Excerpt
+	c.Plan(pos)
+	for _, p := range slices.Backward(pos) {
+		frame, err := c.Frame(p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if p.Item == 0 {
+			frames = append(frames, Excerpt{Offset: p.Offset, Frame: slices.Clone(frame)})
+		}
+	}
+	var ev event.Event
+	read := func(seed uint32, p Position) error {
+		p.Segment = NewExcerpts(frames, "there", 1, seed)
+		return c.Event(p, &ev)
+	}
+	for i, p := range pos {
+		if err := read(Seed(1, 1, 1), p); err != nil || string(ev.Payload) != string(payloads[i]) {
+			t.Errorf("event %d: %d bytes, %v", i, len(ev.Payload), err)
+		}
+	}
+	if err := fs.FlipBit("x", 30, 0); err != nil {
+		t.Fatal(err)
+	}
+	c.Plan(nil)
+	_, damaged := c.Frame(pos[0])
+	frames[0].Frame = frames[0].Frame[:20]
+	for what, err := range map[string]error{
+		"damaged on the disk": damaged, "cut on the way": read(Seed(1, 1, 1), pos[0]),
+		"of another bucket": read(Seed(1, 2, 1), pos[1]), "not sent": read(Seed(1, 1, 1), Position{Offset: 8}),
+	} {
+		if !errors.Is(err, event.ErrDamaged) {
+			t.Errorf("a frame that is %s: %v", what, err)
+		}
+	}
+}
+
 func TestCursor_NoAllocation(t *testing.T) {
 	counts, sizes := make([]int, 200), make([]int, 200)
 	for i := range counts {

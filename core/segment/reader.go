@@ -1,9 +1,11 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"sierradb/core/event"
 	"sierradb/vfs"
@@ -16,6 +18,29 @@ type Reader struct {
 	name   string
 	number uint64
 	seed   uint32
+	frames []Excerpt // if there is no file
+}
+
+// Excerpt is a frame of a segment that another node has.
+type Excerpt struct {
+	Offset int64
+	Frame  []byte
+}
+
+// NewExcerpts returns a reader for a [Cursor] that has some frames of a segment, and no file. It checks them as it
+// would those of a file. It takes frames over.
+func NewExcerpts(frames []Excerpt, name string, number uint64, seed uint32) *Reader {
+	slices.SortFunc(frames, func(a, b Excerpt) int { return cmp.Compare(a.Offset, b.Offset) })
+	return &Reader{frames: frames, name: name, number: number, seed: seed}
+}
+
+// excerpt returns the frame at off, nil if there is none.
+func (r *Reader) excerpt(off int64) []byte {
+	i, ok := slices.BinarySearchFunc(r.frames, off, func(e Excerpt, off int64) int { return cmp.Compare(e.Offset, off) })
+	if !ok {
+		return nil
+	}
+	return r.frames[i].Frame
 }
 
 // NewReader returns a reader of file, which the caller must close.

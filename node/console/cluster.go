@@ -11,11 +11,15 @@ import (
 	"sierradb/client"
 )
 
-// clusterPage shows nodes, consumers and buckets, of each the worst first.
+// clusterPage shows what moves, and nodes, consumers and buckets, of each the worst first.
 type clusterPage struct {
 	Self                       int
+	Factor                     int
+	Settled                    bool
+	Waiting                    []string
+	Moves                      []client.ClusterBucket // those with a move
 	Nodes                      []nodeRow
-	Buckets                    []client.ClusterBucket
+	Buckets                    []bucketRow
 	Consumers                  []consumer
 	Up, Led                    int // nodes that are up, and buckets with a leader
 	BucketCount, ConsumerCount int
@@ -30,6 +34,21 @@ type nodeRow struct {
 	Behind  time.Duration
 	Unknown bool           // how far some replica is behind
 	Unwell  map[string]int // replicas by their state, if that is not ok
+}
+
+type bucketRow struct {
+	client.ClusterBucket
+	Replicas []replicaTag
+}
+
+type replicaTag struct {
+	client.ClusterReplica
+	Bad bool
+}
+
+// isSpare reports whether no majority counts on a replica. It is no fault that one lags, or does not vote.
+func isSpare(r client.ClusterReplica) bool {
+	return r.State == "filling" || r.State == "standby" || r.State == "leaving"
 }
 
 type consumer struct {
@@ -72,7 +91,7 @@ func (p *clusterPage) rank(c client.Cluster) {
 		row := nodeRow{ClusterNode: n, Unwell: make(map[string]int)}
 		for _, b := range c.Buckets {
 			for _, r := range b.Replicas {
-				if r.Node == n.Index {
+				if r.Node == n.Index && !isSpare(r) {
 					row.add(r)
 				}
 			}
@@ -83,10 +102,20 @@ func (p *clusterPage) rank(c client.Cluster) {
 		return cmp.Or(oneIf(a.State == "up")-oneIf(b.State == "up"), len(b.Unwell)-len(a.Unwell), b.Entries-a.Entries)
 	})
 	for _, b := range c.Buckets {
-		p.Led += oneIf(b.Leader >= 0)
+		if p.Led += oneIf(b.Leader >= 0); b.Move != nil {
+			p.Moves = append(p.Moves, b)
+		}
 	}
 	slices.SortStableFunc(c.Buckets, func(a, b client.ClusterBucket) int { return slices.Compare(harm(b), harm(a)) })
-	p.Self, p.Buckets, p.BucketCount = c.Node, firstRows(c.Buckets), len(c.Buckets)
+	for _, b := range firstRows(c.Buckets) {
+		row := bucketRow{ClusterBucket: b}
+		for _, r := range b.Replicas {
+			row.Replicas = append(row.Replicas, replicaTag{r, !isSpare(r) && (r.State != "ok" || r.EntriesBehind != 0)})
+		}
+		p.Buckets = append(p.Buckets, row)
+	}
+	p.Self, p.BucketCount, p.Moves = c.Node, len(c.Buckets), firstRows(p.Moves)
+	p.Factor, p.Settled, p.Waiting = c.Factor, c.Settled, firstRows(c.Waiting)
 }
 
 func (n *nodeRow) add(r client.ClusterReplica) {
@@ -102,9 +131,11 @@ func (n *nodeRow) add(r client.ClusterReplica) {
 func harm(b client.ClusterBucket) []int {
 	unwell, entries := 0, 0
 	for _, r := range b.Replicas {
-		unwell, entries = unwell+oneIf(r.State != "ok"), max(entries, r.EntriesBehind)
+		if !isSpare(r) {
+			unwell, entries = unwell+oneIf(r.State != "ok"), max(entries, r.EntriesBehind)
+		}
 	}
-	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, entries}
+	return []int{oneIf(b.State != "ok" || b.Leader < 0), unwell, oneIf(b.Move != nil), entries}
 }
 
 func oneIf(b bool) int {

@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -214,5 +215,37 @@ func TestWhoIsBehindComesFirst(t *testing.T) {
 	got := consumersIn("id=1 name=a lag=9\nid=2 name=lag=99\nid=3 name= lag=10\n")
 	if !slices.Equal(got, []consumer{{Name: "connection 3", Lag: 10}, {Name: "a", Lag: 9}}) {
 		t.Errorf("consumers: %+v", got)
+	}
+}
+
+// TestClusterShowsMoves: a copy that is being made lags by its nature, which is shown as progress and not as a fault.
+func TestClusterShowsMoves(t *testing.T) {
+	p := new(clusterPage)
+	p.rank(client.Cluster{
+		Factor: 3, Waiting: []string{"disks are <full>"},
+		Nodes: []client.ClusterNode{
+			{Index: 2, State: "up", Role: "draining", Copies: 2, Bytes: 5 << 30},
+			{Index: 7, State: "up", Role: "active", Copies: 1},
+		},
+		Buckets: []client.ClusterBucket{{State: "ok", Leader: 2}, {
+			Bucket: 1, State: "ok", Leader: 2,
+			Replicas: []client.ClusterReplica{{Node: 2, State: "ok"}, {Node: 7, State: "filling", EntriesBehind: 900}},
+			Move:     &client.ClusterMove{From: 2, To: 7, Reason: "drain", Bytes: 4 << 30, BytesDone: 1 << 30},
+		}},
+	})
+	page, err := frame{Name: "cluster", Page: p}.execute("content")
+	check(t, err)
+	got := strings.Join(strings.Fields(regexp.MustCompile("<[^>]*>").ReplaceAllString(string(page), "")), " ")
+	for _, part := range []string{
+		"3 copies of each event are wished; not all are in place yet", "Waiting: disks are &lt;full&gt;",
+		"bucket 1 from node 2 to node 7, since node 2 is taken out 1.0 GiB of 4.0 GiB", "s draining",
+		"2 buckets, 5.0 GiB", "node 7, filling, 900 behind",
+	} {
+		if !strings.Contains(got, part) {
+			t.Errorf("there is no %q in %s", part, got)
+		}
+	}
+	if strings.Contains(string(page), "bad") || strings.Contains(got, "transactions") || p.Buckets[0].Bucket != 1 {
+		t.Errorf("the move is shown as a fault, or not first:\n%s", page)
 	}
 }

@@ -23,7 +23,8 @@ type frame struct {
 // templates are parsed when the first page is asked for, so that no tool pays for them at its start.
 var templates = sync.OnceValue(func() map[string]*template.Template {
 	funcs := template.FuncMap{
-		"text": text, "plain": plain, "link": link, "number": number, "count": count, "size": size, "span": span,
+		"text": text, "plain": plain, "link": link, "number": number, "count": count, "span": span,
+		"size": size[int], "size64": size[int64],
 	}
 	all := make(map[string]*template.Template)
 	for _, name := range []string{"streams", "stream", "latest", "event", "related", "cluster", "failure"} {
@@ -93,14 +94,15 @@ func count(n any, noun string) string {
 	return "1 " + noun
 }
 
-func size(n int) string {
-	switch {
-	case n < 1<<10:
+func size[N int | int64](n N) string {
+	if n < 1<<10 {
 		return fmt.Sprintf("%d B", n)
-	case n < 1<<20:
-		return fmt.Sprintf("%.1f KiB", float64(n)/(1<<10))
 	}
-	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
+	v, unit := float64(n)/(1<<10), 0
+	for ; v >= 1<<10 && unit < 3; unit++ {
+		v /= 1 << 10
+	}
+	return fmt.Sprintf("%.1f %ciB", v, "KMGT"[unit])
 }
 
 // span rounds a time down to one unit, which stays on the line of its number.

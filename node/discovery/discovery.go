@@ -49,9 +49,10 @@ type Network interface {
 type Options struct {
 	Name    string // of the cluster; nodes with another one don't see each other
 	Self    Node   // an address without a host, or with 0.0.0.0, gets that of this machine
-	Nodes   int    // of the cluster
+	Nodes   int    // that the cluster is known to have; further ones may come
 	Network Network
 	Seeds   []string // addresses where other nodes may be
+	Known   []string // addresses where nodes have been; nobody is told if they lead nowhere
 	MDNS    bool     // look for nodes on the local network, and be found there
 	Folder  string   // where processes on this machine meet, see RuntimeFolder; empty: they don't
 
@@ -212,9 +213,7 @@ func (d *Directory) report() {
 			addresses[n.Index] = append(addresses[n.Index], n.Peer)
 		}
 		for index, a := range addresses {
-			if int64(index) < int64(d.o.Nodes) {
-				d.o.Network.SetAddress(index, a...)
-			}
+			d.o.Network.SetAddress(index, a...)
 		}
 		if d.o.Changed != nil {
 			d.o.Changed(nodes)
@@ -235,7 +234,7 @@ func (d *Directory) missing() bool {
 
 // search makes contact with all sources of addresses, again and again.
 func (d *Directory) search() {
-	sources := []source{fixed(d.o.Seeds), d}
+	sources := []source{fixed(d.o.Seeds), fixed(d.o.Known), d}
 	if d.o.Folder != "" {
 		f, err := newFolder(d.o.Folder, d.o.Name, d.Self())
 		if err != nil {

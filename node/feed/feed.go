@@ -150,6 +150,13 @@ func (f *Feed) End(env *actor.Env, why error) {
 	}
 }
 
+// Close drops all subscribers, so that no later Feed of the bucket takes them for its own.
+func (f *Feed) Close() {
+	for session := range f.subscribers { //det:ok all go, in any order
+		f.CloseSession(session)
+	}
+}
+
 // CloseSession drops all subscribers of a session.
 func (f *Feed) CloseSession(session actor.ID) {
 	for sub := f.subscribers[session]; sub != nil; sub = f.subscribers[session] {

@@ -21,7 +21,8 @@ type Fetch struct {
 	Events []FetchedEvent
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
-	Broken bool        // the Events end before one that is lost, or may be: the next Fetch says so
+	Broken bool        // the Events end early, before one that is lost or for their size: the next Fetch says more
+	Bytes  int32       // that the Events hold in memory, if another node has sent them
 }
 
 // HasAll says whether there were no more events when the Fetch was answered.

@@ -123,6 +123,9 @@ func (f *Feed) mayHaveLost(p event.PartitionID) bool {
 	return hole != nil
 }
 
+// Fed says whether a Feed has made the subscriber, and has not dropped it.
+func (sub *Subscriber) Fed() bool { return sub.sources != nil }
+
 // Unsubscribe drops a subscriber.
 func (f *Feed) Unsubscribe(sub *Subscriber) {
 	if sub.gone {

@@ -2,15 +2,15 @@
 // salt of its checksums and the Raft ids of its members.
 //
 // Node 0 decides. Each other node asks it to join. Once all have asked, node 0 makes a founding,
-// stores it and hands it out; each node stores it and says so. When all have, node 0 records that
-// the cluster is formed and tells the others. Only then does any replica vote: if two processes
-// call themselves node 0, at most one of them gets all others, and one that has a mere majority
-// can do no harm.
+// stores it and hands it to the founders: the first nodes, as many as there are to be copies. Each
+// stores it and says so. When all have, node 0 records that the cluster is formed and tells the
+// others. Only then does any replica vote: if two processes call themselves node 0, at most one
+// of them gets all founders, and one that has a mere majority can do no harm.
 //
 // A node without data that asks a formed cluster is refused, if it was one of the founders: it may
 // have voted before it lost its disk, and must not vote again under the same Raft id. When an
 // operator says that its data is lost, it joins under a new one. So do nodes that were none of the
-// founders, when a cluster grows.
+// founders: see admit.go.
 //
 // [Founder] is the actor of a node. It lives as long as the node, since others may ask it later.
 // Messages may be lost, repeated and late: all that wait for an answer ask again with every tick,
@@ -18,6 +18,7 @@
 package formation
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
@@ -28,6 +29,8 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/planner"
 )
 
 // Settings are what all nodes of a cluster have in common.
@@ -44,9 +47,10 @@ type Store interface {
 	Founding() *core.Founding
 	// Formed reports whether all nodes are known to have stored the founding.
 	Formed() bool
-	// Found makes the database. When it returns, the founding is durable. id is the Raft id of a
-	// node that joins a cluster that exists, else 0.
-	Found(f *core.Founding, id uint64) error
+	// Found makes the database. When it returns, the founding is durable.
+	Found(w Welcome) error
+	// Map returns the node's newest map, nil while the cluster has none.
+	Map() *placement.Map
 	// Joined reports whether a node had joined the cluster after its founding when this process started.
 	Joined(node int) bool
 	// SetFormed records, durably, that all nodes have stored the founding.
@@ -68,39 +72,60 @@ const (
 	tickToken = 1
 	// freshTicks is how long node 0 remembers that a node wants to join.
 	freshTicks = 20
+	// patientTicks is how long a node asks only node 0.
+	patientTicks = 50
 )
+
+// Options are the settings of a founder.
+type Options struct {
+	Node     int
+	ID       uuid.UUID // that a new store gets
+	Settings Settings
+	Factor   int  // copies that are wished; 0: placement.DefaultFactor
+	Replaces bool // a node of this index was part of the cluster, and has lost its data
+	Seeded   bool // the node was told where others are
+}
 
 // Founder is the actor.
 type Founder struct {
 	node     int
+	id       uuid.UUID
 	settings Settings
-	replaces bool // the data of this node is lost
+	factor   int
+	replaces bool
+	seeded   bool
 	store    Store
 
-	asking uint64         // number of this node's questions, random and not 0
-	joined []int          // of node 0: by node, for how many ticks its wish to join still counts
-	stored []uint64       // of node 0: by node, the number with which it said that it has stored the founding
-	said   event.Forming  // what was reported last
-	others map[int]string // why a node can't take part, by node
-	heard  []bool         // by node: it has run in the cluster that is formed
-	done   bool
+	asking  uint64 // number of this node's questions, random and not 0
+	ticks   int
+	joined  []int          // of node 0: by node, for how many ticks its wish to join still counts
+	stored  []uint64       // of node 0: by node, the number with which it said that it has stored the founding
+	said    event.Forming  // what was reported last
+	others  map[int]string // why a node can't take part, by node
+	heard   map[int]bool   // by node: it has run in the cluster that is formed
+	waiting map[int]uint64 // by node: the number of its question, about which the planner was asked
+	done    bool
 }
 
 var _ actor.Actor = (*Founder)(nil)
 
-// New returns the founder of a node. replaces says that a node of this index was part of the
-// cluster and has lost its data.
-func New(node int, settings Settings, replaces bool, store Store) *Founder {
-	return &Founder{node: node, settings: settings, replaces: replaces, store: store,
-		joined: make([]int, settings.Nodes), stored: make([]uint64, settings.Nodes),
-		heard: make([]bool, settings.Nodes), others: make(map[int]string)}
+// New returns the founder of a node.
+func New(o Options, store Store) *Founder {
+	return &Founder{
+		node: o.Node, id: o.ID, settings: o.Settings, factor: o.Factor, replaces: o.Replaces, seeded: o.Seeded, store: store,
+		joined: make([]int, o.Settings.Nodes), stored: make([]uint64, o.Settings.Nodes),
+		heard: make(map[int]bool), others: make(map[int]string), waiting: make(map[int]uint64),
+	}
 }
 
 // message is all that founders send each other.
 type message struct {
-	Kind     string         `json:"kind"` // join, replace, exists, found, stored, formed, refused
+	Kind     string         `json:"kind"` // join, replace, exists, found, stored, formed, refused, later
 	Asking   uint64         `json:"asking,omitempty"`
-	Settings Settings       `json:"settings,omitzero"` // join
+	Settings Settings       `json:"settings,omitzero"` // join, found
+	Node     uuid.UUID      `json:"node,omitzero"`     // join: the id of its store; older programs don't say
+	Seeded   bool           `json:"seeded,omitempty"`  // join
+	Map      []byte         `json:"map,omitempty"`     // found with Joins
 	Founding *core.Founding `json:"founding,omitempty"`
 	Joins    bool           `json:"joins,omitempty"`  // found: the cluster is formed, and the node joins it
 	Cluster  uuid.UUID      `json:"cluster,omitzero"` // stored, formed
@@ -120,7 +145,9 @@ func (f *Founder) Step(env *actor.Env, ev *actor.Event) {
 		env.After(tickEvery, tickToken)
 		f.tick(env)
 	case Heard:
-		f.heard[ev.Token] = true
+		f.heard[int(ev.Token)] = true
+	case planner.ChangeReply:
+		f.decided(env, int(ev.Token), ev.Body.(*event.Query))
 	case actor.Received:
 		b, _ := ev.Body.([]byte)
 		var m message
@@ -136,12 +163,16 @@ func (f *Founder) ask(env *actor.Env) { f.asking = 1 + env.Rand.Uint64n(math.Max
 // Flush does nothing: every step is complete.
 func (f *Founder) Flush(*actor.Env) {}
 
-func (f *Founder) send(env *actor.Env, to int, m message) {
+func encode(m message) []byte {
 	b, err := json.Marshal(m)
 	if err != nil {
 		panic("formation: a message can't be encoded: " + err.Error())
 	}
-	env.Send(actor.Send{Node: uint32(to), To: env.Self, Body: b})
+	return b
+}
+
+func (f *Founder) send(env *actor.Env, to int, m message) {
+	env.Send(actor.Send{Node: uint32(to), To: env.Self, Body: encode(m)})
 }
 
 func (f *Founder) sendAll(env *actor.Env, m message) {
@@ -154,6 +185,8 @@ func (f *Founder) sendAll(env *actor.Env, m message) {
 
 // tick asks again for what is missing.
 func (f *Founder) tick(env *actor.Env) {
+	f.ticks++
+	wish := message{Kind: "join", Asking: f.asking, Settings: f.settings, Node: f.id, Seeded: f.seeded}
 	switch founding := f.store.Founding(); {
 	case f.store.Formed():
 		f.finish(env, nil)
@@ -167,10 +200,14 @@ func (f *Founder) tick(env *actor.Env) {
 		}
 		f.report(env)
 	case founding == nil && f.replaces:
-		f.sendAll(env, message{Kind: "replace", Asking: f.asking, Settings: f.settings})
+		wish.Kind = "replace"
+		f.sendAll(env, wish)
+		f.report(env)
+	case founding == nil && f.ticks > patientTicks: // a cluster that is formed may have no node 0 any more
+		f.sendAll(env, wish)
 		f.report(env)
 	case founding == nil:
-		f.send(env, 0, message{Kind: "join", Asking: f.asking, Settings: f.settings})
+		f.send(env, 0, wish)
 		f.report(env)
 	default:
 		f.sendAll(env, message{Kind: "stored", Asking: f.asking, Cluster: founding.Cluster})
@@ -180,17 +217,24 @@ func (f *Founder) tick(env *actor.Env) {
 
 func (f *Founder) receive(env *actor.Env, from int, m *message) {
 	founding := f.store.Founding()
+	wishes := m.Kind == "join" || m.Kind == "replace"
+	if wishes && m.Node == uuid.Nil && m.Settings.SegmentSize == 0 {
+		m.Settings.SegmentSize = core.DefaultSegmentSize // an older program takes that, whatever it is told
+	}
 	switch {
-	case (m.Kind == "join" || m.Kind == "replace") && f.settings.difference(m.Settings) != "":
-		f.refuse(env, from, m.Asking, f.settings.difference(m.Settings))
+	case wishes && !f.decides(m):
 		return
-	case from >= f.settings.Nodes:
+	case wishes && f.settings.difference(m.Settings) != "":
+		f.refuse(env, from, m.Asking, f.settings.difference(m.Settings))
 		return
 	case f.store.Formed():
 		f.answerLate(env, from, m)
 		return
-	case f.done:
-		return // it has failed
+	case wishes && f.settings.countDiffers(m.Settings) != "":
+		f.refuse(env, from, m.Asking, f.settings.countDiffers(m.Settings))
+		return
+	case f.done || from >= f.settings.Nodes && m.Kind != "found" && m.Kind != "refused":
+		return
 	}
 	switch m.Kind {
 	case "join":
@@ -198,8 +242,8 @@ func (f *Founder) receive(env *actor.Env, from int, m *message) {
 	case "stored":
 		f.hasStored(env, from, m)
 	case "found":
-		if m.Asking == f.asking && founding == nil && m.Founding != nil {
-			f.found(env, m.Founding, m.Joins)
+		if w, ok := m.welcome(env.Rand); m.Asking == f.asking && founding == nil && ok {
+			f.found(env, w)
 		}
 	case "formed":
 		if m.Asking == f.asking && founding != nil && founding.Cluster == m.Cluster {
@@ -212,53 +256,45 @@ func (f *Founder) receive(env *actor.Env, from int, m *message) {
 	}
 }
 
-// joins answers a node without data.
-func (f *Founder) joins(env *actor.Env, from int, m *message) {
-	if f.node != 0 {
-		return
+// decides says whether this node may answer a wish, since a refusal ends the node that has it. Among those that wait
+// for a cluster, only node 0 has the settings that count. And a node that was started without node.count is not meant
+// by one that has merely found it.
+func (f *Founder) decides(wish *message) bool {
+	if !f.store.Formed() {
+		return f.node == 0 && !f.replaces
 	}
+	return f.settings.Nodes > 1 || wish.Settings.Nodes == 1 || wish.Seeded ||
+		wish.Kind == "replace" && f.store.Map() != nil
+}
+
+// joins answers a node without data, as node 0.
+func (f *Founder) joins(env *actor.Env, from int, m *message) {
 	delete(f.others, from)
 	f.joined[from] = freshTicks
 	f.foundWhenComplete(env)
-	if founding := f.store.Founding(); founding != nil {
-		f.send(env, from, message{Kind: "found", Asking: m.Asking, Founding: founding})
+	if founding := f.store.Founding(); founding != nil && from < len(founding.Members) {
+		f.send(env, from, message{Kind: "found", Asking: m.Asking, Founding: founding, Settings: f.settings})
 	}
 }
 
-// answerLate answers for a cluster that is formed.
-func (f *Founder) answerLate(env *actor.Env, from int, m *message) {
-	cluster := f.store.Founding().Cluster
-	switch {
-	case m.Kind == "stored" && m.Cluster == cluster:
-		f.send(env, from, message{Kind: "formed", Asking: m.Asking, Cluster: cluster})
-	case m.Kind == "stored":
-		f.refuse(env, from, m.Asking, fmt.Sprintf("its data directory belongs to cluster %s, this is cluster %s; "+
-			"start it with the directory that it had here", m.Cluster, cluster))
-	case m.Kind == "exists", m.Kind == "join" &&
-		(from < len(f.store.Founding().Members) || f.store.Joined(from) || f.heard[from]):
-		f.refuse(env, from, m.Asking, "the cluster exists, and a node of this index has been part of it; "+
-			"start it with the data directory that it had or, if that is lost, with sierradb replace-node")
-	case m.Kind == "join", m.Kind == "replace":
-		f.send(env, from, message{Kind: "found", Asking: m.Asking, Founding: f.store.Founding(), Joins: true})
-	}
-}
-
-// difference says what keeps a node with other settings from joining, "" for nothing.
+// difference says what keeps a node with other settings from joining, "" for nothing. One that names no size of
+// segments takes that of the others.
 func (s Settings) difference(other Settings) string {
-	for _, d := range []struct {
-		name         string
-		mine, theirs int64
-	}{
-		{"node-count", int64(s.Nodes), int64(other.Nodes)},
-		{"bucket.count", int64(s.Buckets), int64(other.Buckets)},
-		{"partition.count", int64(s.Partitions), int64(other.Partitions)},
-		{"segment.size_bytes", s.SegmentSize, other.SegmentSize},
-	} {
-		if d.mine != d.theirs {
-			return fmt.Sprintf("it was started with %s = %d, the others with %d", d.name, d.theirs, d.mine)
-		}
+	size := cmp.Or(s.SegmentSize, core.DefaultSegmentSize)
+	return cmp.Or(differs("bucket.count", s.Buckets, other.Buckets),
+		differs("partition.count", s.Partitions, other.Partitions),
+		differs("segment.size_bytes", size, cmp.Or(other.SegmentSize, size)))
+}
+
+func (s Settings) countDiffers(other Settings) string {
+	return differs("node-count", s.Nodes, other.Nodes)
+}
+
+func differs[N int | int64](name string, mine, theirs N) string {
+	if mine == theirs {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("it was started with %s = %d, the others with %d", name, theirs, mine)
 }
 
 func (f *Founder) refuse(env *actor.Env, to int, asking uint64, reason string) {
@@ -274,27 +310,24 @@ func (f *Founder) foundWhenComplete(env *actor.Env) {
 	if slices.Contains(f.joined[1:], 0) {
 		return
 	}
-	f.found(env, core.NewFounding(env.Rand, f.settings.Nodes), false)
+	founders := min(f.settings.Nodes, cmp.Or(f.factor, placement.DefaultFactor))
+	f.found(env, Welcome{Founding: core.NewFounding(env.Rand, founders-1+founders%2)})
 }
 
-// found stores a founding. A node that joins a cluster needs a Raft id that nobody ever had.
-func (f *Founder) found(env *actor.Env, founding *core.Founding, joins bool) {
-	id := uint64(0)
-	if joins {
-		id = core.NewRaftID(env.Rand)
-	}
-	if err := f.store.Found(founding, id); err != nil {
+// found stores a founding.
+func (f *Founder) found(env *actor.Env, w Welcome) {
+	if err := f.store.Found(w); err != nil {
 		f.finish(env, fmt.Errorf("store the founding of the cluster: %w", err))
 		return
 	}
 	env.Hooks.Sometimes("formation: founding stored")
 	f.ask(env) // a late refusal of its wish to join must not end it
-	if joins {
+	if w.RaftID != 0 {
 		f.finish(env, nil)
 		return
 	}
 	if f.node != 0 {
-		f.send(env, 0, message{Kind: "stored", Asking: f.asking, Cluster: founding.Cluster})
+		f.send(env, 0, message{Kind: "stored", Asking: f.asking, Cluster: w.Founding.Cluster})
 	}
 }
 
@@ -311,11 +344,12 @@ func (f *Founder) hasStored(env *actor.Env, from int, m *message) {
 	}
 	delete(f.others, from)
 	f.stored[from] = m.Asking
-	if slices.Contains(f.stored[1:], 0) {
+	founders := min(len(founding.Members), len(f.stored))
+	if slices.Contains(f.stored[1:founders], 0) {
 		return
 	}
 	f.formed(env)
-	for i := 1; i < f.settings.Nodes && f.store.Formed(); i++ {
+	for i := 1; i < founders && f.store.Formed(); i++ {
 		f.send(env, i, message{Kind: "formed", Asking: f.stored[i], Cluster: m.Cluster})
 	}
 }

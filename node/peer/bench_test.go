@@ -117,7 +117,7 @@ func BenchmarkRoundTrip(b *testing.B) {
 			go func() {
 				defer close(stopped)
 				entries := []actor.Send{{Node: 1, To: replica1, Body: make([]byte, 256<<10), Bulk: true}}
-				out := near.remotes[1].senders[bulk]
+				out := near.remote(1).senders[bulk]
 				tick := time.NewTicker(200 * time.Microsecond)
 				defer tick.Stop()
 				for load.entries {

@@ -111,7 +111,7 @@ func TestFiles_Hostile(t *testing.T) {
 		"\x09\x00\x0b\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00store.state", // an unknown question
 		"\x03\x00\x0b\x00\x01\x00\x00\x00\xff\xff\xff\xff\xff\xff\xff\xffstore.state", // a negative offset
 	} {
-		c, _, err := a.dialAny(t.Context(), a.remotes[1].address(0), 1, files)
+		c, _, err := a.dialAny(t.Context(), a.remote(1).address(0), 1, files)
 		if err != nil {
 			t.Fatal(err)
 		}

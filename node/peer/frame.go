@@ -31,7 +31,8 @@ type frame struct {
 	kind     frameKind
 	to, from actor.ID
 	body     []byte
-	basic    int // of a message that waits to be sent: see actor.Send
+	basic    int   // of a message that waits to be sent: see actor.Send
+	since    uint8 // see actor.Send.Since
 }
 
 // bodyFor returns the body that a node gets which speaks a version of the protocol.

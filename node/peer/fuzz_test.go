@@ -12,6 +12,8 @@ import (
 	"sierradb/core/actor"
 
 	"github.com/google/uuid"
+
+	"sierradb/core/placement"
 )
 
 // FuzzFrame reads frames from any bytes. Since none of them would have a valid checksum, each
@@ -90,12 +92,16 @@ func FuzzHandshake(f *testing.F) {
 // FuzzHello has a node that knows the secret say anything of itself.
 func FuzzHello(f *testing.F) {
 	n := startNode(f, 0, func(o *Options) { o.Secret = []byte("a secret of 24 bytes ...") })
-	n.remotes[1].node = Node{Cluster: testCluster, ID: testIdentity(1).ID, Index: 1, Life: 5}
+	n.remote(1).node = Node{Cluster: testCluster, ID: testIdentity(1).ID, Index: 1, Life: 5}
 	add := func(h hello) { f.Add(h.encode()) }
 	add(hello{Node: testIdentity(0)})
 	add(hello{Node: testIdentity(1)})
 	add(hello{Node: testIdentity(2), purpose: bulk})
 	add(hello{Node: Node{ID: uuid.Max, Index: 1 << 31}, peer: anyNode, purpose: stream})
+	add(hello{Node: testIdentity(placement.NodesMax - 1)})
+	add(hello{Node: testIdentity(placement.NodesMax)})
+	add(hello{Node: Node{ID: uuid.Max}, peer: anyNode, purpose: knock})
+	add(hello{Node: Node{ID: uuid.Max, Index: 2}, purpose: files})
 	f.Fuzz(func(t *testing.T, theirs []byte) {
 		if len(theirs) != helloSize {
 			return
@@ -121,9 +127,10 @@ func FuzzHello(f *testing.F) {
 		}
 		who := a.node
 		switch {
-		case who.Cluster != testCluster && who.Cluster != uuid.Nil, who.ID == testIdentity(0).ID, a.purpose > stream:
+		case who.Cluster != testCluster && who.Cluster != uuid.Nil, who.ID == testIdentity(0).ID, a.purpose > knock,
+			a.purpose == files && who.Cluster != testCluster:
 			t.Errorf("accepted: %+v", a)
-		case a.purpose != stream && (who.Index != 1 && who.Index != 2 ||
+		case a.purpose != stream && a.purpose != knock && (who.Index == 0 || who.Index >= placement.NodesMax ||
 			who.ID == testIdentity(1).ID && who.Index == 1 && who.Life < 5):
 			t.Errorf("accepted: %+v", a)
 		}

@@ -61,11 +61,12 @@ const (
 	bulk                   // messages that may be large
 	stream                 // bytes of another protocol: see Transport.DialStream
 	files                  // questions about files, and answers: see Transport.Files
+	knock                  // one question of a node without an index: see Knock
 	purposes
 )
 
 func (p purpose) String() string {
-	return [...]string{"control", "bulk", "stream", "files", "unknown"}[min(p, purposes)]
+	return [...]string{"control", "bulk", "stream", "files", "knock", "unknown"}[min(p, purposes)]
 }
 
 // anyNode stands for the index of whoever answers.
@@ -79,7 +80,7 @@ const anyNode = math.MaxUint32
 //	32  life     u64  greater in each life of the node
 //	40  index    u32  of the node in its cluster
 //	44  peer     u32  index of the node that the sender wants to talk to; 2^32-1: any
-//	48  purpose  u8   0 control, 1 bulk, 2 stream, 3 files: the dialer's choice, which the other side repeats
+//	48  purpose  u8   0 control, 1 bulk, 2 stream, 3 files, 4 knock: the dialer's choice, repeated
 //	49  zeros    7
 //	56  process  u64  random, the same in all hellos of a process
 //	64  random   8    makes each handshake unique

@@ -86,6 +86,9 @@ func (t *Transport) welcome(raw net.Conn) {
 	case a.purpose == files:
 		t.serveFiles(c)
 		return
+	case a.purpose == knock:
+		t.answerKnock(c)
+		return
 	}
 	n := t.newConn(c, a, true)
 	if err := t.register(n); err != nil {

@@ -4,12 +4,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
 
+	"sierradb/core/placement"
 	"sierradb/vfs"
 )
 
@@ -21,10 +22,12 @@ import (
 const notesName = "peers.json"
 
 // notesMax bounds its size in bytes.
-const notesMax = 64 << 10
+const notesMax = 1 << 20
 
 type notes struct {
 	Met map[uuid.UUID]life `json:"met"` // by the id of a node
+	// Addresses are where nodes were reached last, by index. Those that the settings name may be gone one day.
+	Addresses map[uint32]string `json:"addresses,omitempty"`
 	// Outdated is why others refuse this directory. Each start begins a later life, so they would take the next one for
 	// new.
 	Outdated string `json:"outdated,omitempty"`
@@ -37,7 +40,7 @@ type life struct {
 
 // readNotes reads them. If they can't be read, this node has met nobody.
 func (t *Transport) readNotes() error {
-	data, err := readSmall(t.o.Files, notesName)
+	data, err := vfs.ReadFile(t.o.Files, notesName, notesMax)
 	if err == nil {
 		err = json.Unmarshal(data, &t.notes)
 	}
@@ -52,12 +55,20 @@ func (t *Transport) readNotes() error {
 	return nil
 }
 
-// met notes that this node has met another member of its cluster, before it takes a word from it.
-func (t *Transport) met(n Node) {
+// met notes that this node has met another member of its cluster, before it takes a word from it. address
+// is where this node has dialed it, "" if it has not.
+func (t *Transport) met(n Node, address string) {
 	t.changeNotes(func(own uuid.UUID, next *notes) bool {
 		l := life{n.Life, n.process}
-		if n.Cluster != own || next.Met[n.ID] == l {
+		moved := address != "" && next.Addresses[n.Index] != address
+		if n.Cluster != own || next.Met[n.ID] == l && !moved {
 			return false
+		}
+		if moved {
+			if next.Addresses = maps.Clone(next.Addresses); next.Addresses == nil {
+				next.Addresses = make(map[uint32]string)
+			}
+			next.Addresses[n.Index] = address
 		}
 		if next.Met = maps.Clone(next.Met); next.Met == nil {
 			next.Met = make(map[uuid.UUID]life)
@@ -65,6 +76,18 @@ func (t *Transport) met(n Node) {
 		next.Met[n.ID] = l
 		return true
 	})
+}
+
+// Addresses returns where the nodes of the cluster were reached last, also in earlier lives of this one.
+func (t *Transport) Addresses() (addresses []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, node := range slices.Sorted(maps.Keys(t.notes.Addresses)) {
+		if t.o.Maps.Get().State(int(node)) != placement.Removed {
+			addresses = append(addresses, t.notes.Addresses[node])
+		}
+	}
+	return addresses
 }
 
 // heed notes that another node has refused this one for its old directory, if that is what err says.
@@ -107,24 +130,4 @@ func (t *Transport) changeNotes(change func(own uuid.UUID, next *notes) bool) {
 	t.mu.Lock()
 	t.notes = changed
 	t.mu.Unlock()
-}
-
-func readSmall(fs vfs.FS, name string) ([]byte, error) {
-	f, err := fs.Open(name, vfs.Read)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	if size > notesMax {
-		return nil, fmt.Errorf("it has %d bytes, expected at most %d", size, notesMax)
-	}
-	data := make([]byte, size)
-	if n, err := f.ReadAt(data, 0); n < len(data) || err != nil && !errors.Is(err, io.EOF) {
-		return nil, err
-	}
-	return data, nil
 }

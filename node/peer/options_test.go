@@ -25,6 +25,7 @@ func TestNew_RefusesWrongOptions(t *testing.T) {
 	f(func(o *Options) { o.Listener = nil }, "needs a listener")
 	f(func(o *Options) { o.Self.ID = uuid.Nil }, "the node has no id")
 	f(func(o *Options) { o.Self.Index = 3 }, "node index 3 of 3 nodes: indexes are 0 to one less")
+	f(func(o *Options) { o.Nodes = 1025 }, "1025 nodes: at most 1024 are allowed")
 	f(func(o *Options) { o.MessageMax = -1 }, "the largest message has -1 bytes")
 	f(func(o *Options) { o.Secret = []byte("short") }, "the shared secret has 5 bytes")
 }

@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
+	"sierradb/core/placement"
 	"sierradb/node/wire"
 	"sierradb/vfs"
 
@@ -54,13 +55,20 @@ type Inbox interface {
 // Options are the settings of a transport. Zero fields mean their defaults.
 type Options struct {
 	Self     Node
-	Nodes    int          // of the cluster; their indexes are below it
+	Nodes    int          // that the cluster is known to have; further ones may come
 	Listener net.Listener // where other nodes connect; the transport closes it
 	Inbox    Inbox
 	Actors   []actor.ID // whom other nodes may send messages; all of them hear of lost peers
 
 	// Files are those that other members of the cluster may read below store.state and buckets; nil: none.
 	Files vfs.FS
+
+	// Maps has the newest map of the cluster; nil: it has none.
+	Maps *placement.Current
+	// Name is that of the cluster, under which its nodes find each other. A node with another one does not join it.
+	Name string
+	// Admit answers a node that knocks; nil: none is answered. ctx ends when the node waits no more.
+	Admit func(ctx context.Context, question []byte) (answer []byte)
 
 	// Without certificates and secret, only connections from and to this machine are allowed.
 	Certificates *Certificates
@@ -99,6 +107,9 @@ func (o *Options) setDefaults() {
 	if o.SilenceMax == 0 {
 		o.SilenceMax = 3 * time.Second
 	}
+	if o.Maps == nil {
+		o.Maps = new(placement.Current)
+	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -110,6 +121,8 @@ func (o *Options) validate() error {
 		return errors.New("peer: a transport needs a listener and an inbox")
 	case o.Self.ID == uuid.Nil:
 		return errors.New("peer: the node has no id")
+	case o.Nodes > placement.NodesMax:
+		return fmt.Errorf("peer: %d nodes: at most %d are allowed", o.Nodes, placement.NodesMax)
 	case o.Nodes < 1 || int64(o.Self.Index) >= int64(o.Nodes):
 		return fmt.Errorf("peer: node index %d of %d nodes: indexes are 0 to one less than the number of nodes",
 			o.Self.Index, o.Nodes)
@@ -125,9 +138,10 @@ type Transport struct {
 	guard   *guard
 	log     limitedLog
 	actors  map[actor.ID]bool
-	remotes []*remote // by index; nil for this node
+	remotes atomic.Pointer[[]*remote] // by index; nil for this node, and those never heard of. A new list replaces it
 	streams chan net.Conn
 	readers atomic.Int32                   // connections that read files
+	knocks  atomic.Int32                   // connections of nodes that knock
 	speak   atomic.Pointer[actor.Versions] // never changed: a new one replaces it
 	ctx     context.Context                // ends with Close
 	cancel  context.CancelFunc
@@ -148,14 +162,10 @@ func New(o Options) (*Transport, error) {
 	if err := o.validate(); err != nil {
 		return nil, err
 	}
-	g, err := newGuard(o.Certificates, o.Secret)
+	t, err := newTransport(context.Background(), o)
 	if err != nil {
-		return nil, fmt.Errorf("peer: %w", err)
+		return nil, err
 	}
-	o.Self.process, o.Self.speaks = rand.Uint64(), cmp.Or(o.Self.speaks, wire.Version)
-	t := &Transport{o: o, guard: g, self: o.Self, actors: make(map[actor.ID]bool), streams: make(chan net.Conn)}
-	t.log.logger = o.Logger
-	t.ctx, t.cancel = context.WithCancel(context.Background())
 	for _, id := range o.Actors {
 		t.actors[id] = true
 	}
@@ -165,19 +175,27 @@ func New(o Options) (*Transport, error) {
 			return nil, err
 		}
 	}
-	t.remotes = make([]*remote, o.Nodes)
-	for i := range t.remotes {
-		if uint32(i) != o.Self.Index {
-			t.remotes[i] = newRemote(t, uint32(i))
-		}
-	}
-	speak := make(actor.Versions, o.Nodes)
-	for i := range speak {
-		speak[i] = 1
-	}
-	speak[o.Self.Index] = o.Self.speaks
+	speak := slices.Repeat(actor.Versions{1}, o.Nodes)
+	speak[o.Self.Index] = t.self.speaks
 	t.speak.Store(&speak)
+	for i := range uint32(o.Nodes) {
+		t.remote(i)
+	}
 	t.running.Go(t.accept)
+	return t, nil
+}
+
+// newTransport returns one that can dial, and does nothing by itself.
+func newTransport(ctx context.Context, o Options) (*Transport, error) {
+	g, err := newGuard(o.Certificates, o.Secret)
+	if err != nil {
+		return nil, fmt.Errorf("peer: %w", err)
+	}
+	o.Self.process, o.Self.speaks = rand.Uint64(), cmp.Or(o.Self.speaks, wire.Version)
+	t := &Transport{o: o, guard: g, self: o.Self, actors: make(map[actor.ID]bool), streams: make(chan net.Conn)}
+	t.log.logger = o.Logger
+	t.ctx, t.cancel = context.WithCancel(ctx)
+	t.remotes.Store(new([]*remote))
 	return t, nil
 }
 
@@ -186,8 +204,8 @@ func (t *Transport) Versions() actor.Versions { return *t.speak.Load() }
 
 // noteVersion notes which version a node speaks. The caller holds Transport.mu.
 func (t *Transport) noteVersion(n Node) {
-	if speak := t.Versions(); speak[n.Index] != n.speaks {
-		speak = slices.Clone(speak)
+	if speak := t.Versions(); int(n.Index) >= len(speak) || speak[n.Index] != n.speaks {
+		speak = slices.Concat(speak, slices.Repeat(actor.Versions{1}, max(0, int(n.Index)+1-len(speak))))
 		speak[n.Index] = n.speaks
 		t.speak.Store(&speak)
 	}
@@ -216,7 +234,8 @@ func (t *Transport) Send(from actor.ID, sends []actor.Send) {
 		if s.Bulk {
 			out = r.senders[bulk]
 		}
-		if report := out.enqueue(frame{kind: kindMessage, to: s.To, from: from, body: s.Body, basic: s.Basic}); report {
+		f := frame{kind: kindMessage, to: s.To, from: from, body: s.Body, basic: s.Basic, since: s.Since}
+		if report := out.enqueue(f); report {
 			t.announce(actor.Undelivered, s.Node)
 		}
 	}
@@ -236,7 +255,7 @@ func (t *Transport) SetCluster(cluster uuid.UUID) {
 	t.mu.Lock()
 	t.self.Cluster = cluster
 	var conns []*conn
-	for _, r := range t.remotes {
+	for _, r := range *t.remotes.Load() {
 		if r != nil {
 			conns = append(conns, r.connected()...)
 		}
@@ -249,18 +268,37 @@ func (t *Transport) SetCluster(cluster uuid.UUID) {
 
 // Close ends all connections. Afterwards no event is posted, and Send does nothing.
 func (t *Transport) Close() error {
-	t.cancel()
+	t.mu.Lock()
+	t.cancel() // no further node is added
+	t.mu.Unlock()
 	err := t.o.Listener.Close()
 	t.running.Wait()
 	return err
 }
 
-// remote returns another node, or nil if there is none with this index.
+// remote returns another node, or nil if none can have this index.
 func (t *Transport) remote(node uint32) *remote {
-	if int64(node) >= int64(len(t.remotes)) {
-		return nil
+	if r := t.known(node); r != nil || node == t.o.Self.Index || node >= placement.NodesMax {
+		return r
 	}
-	return t.remotes[node]
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if r := t.known(node); r != nil || t.ctx.Err() != nil {
+		return r
+	}
+	remotes := make([]*remote, max(len(*t.remotes.Load()), int(node)+1))
+	copy(remotes, *t.remotes.Load())
+	remotes[node] = newRemote(t, node)
+	t.remotes.Store(&remotes)
+	return remotes[node]
+}
+
+// known returns another node if anything has been heard of it.
+func (t *Transport) known(node uint32) *remote {
+	if remotes := *t.remotes.Load(); int64(node) < int64(len(remotes)) {
+		return remotes[node]
+	}
+	return nil
 }
 
 // announce tells all actors something about a node.

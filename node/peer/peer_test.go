@@ -189,9 +189,10 @@ func connect(a, b *testNode) {
 func awaitConnected(t testing.TB, a, b *testNode) {
 	t.Helper()
 	all := func(n, other *testNode) bool {
+		r := n.remote(other.o.Self.Index)
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		return len(n.remotes[other.o.Self.Index].connected()) == 4
+		return len(r.connected()) == 4
 	}
 	awaitTrue(t, "four connections", func() bool { return all(a, b) && all(b, a) })
 }
@@ -213,9 +214,16 @@ func TestTransport_Exchange(t *testing.T) {
 
 // TestRemote_Address demands the likeliest address first, and all of them in turn.
 func TestRemote_Address(t *testing.T) {
+	o := Options{Nodes: 3}
+	o.setDefaults()
+	among := func(proven string) *remote {
+		r := &remote{t: &Transport{o: o}, index: 1, addresses: []string{"a", "b", "c"}, proven: proven}
+		r.t.remotes.Store(&[]*remote{nil, r})
+		return r
+	}
 	f := func(proven, want string) {
 		t.Helper()
-		r := &remote{t: new(Transport), index: 1, addresses: []string{"a", "b", "c"}, proven: proven}
+		r := among(proven)
 		got := ""
 		for try := range 4 {
 			got += r.address(try)
@@ -227,12 +235,12 @@ func TestRemote_Address(t *testing.T) {
 	f("", "bcab")
 	f("c", "cabc")
 	f("d", "abcd")
-	r := &remote{t: new(Transport), index: 1, addresses: []string{"a", "b", "c"}, proven: "b"}
-	r.t.remotes = []*remote{nil, r, {proven: "c"}}
+	r, other := among("b"), &remote{proven: "c"}
+	r.t.remotes.Store(&[]*remote{nil, r, other})
 	if got := r.address(0) + r.address(1) + r.address(triesElsewhere+2); got != "bac" {
 		t.Errorf("with another node at c it is looked for at %s", got)
 	}
-	r.addresses, r.t.remotes[2].addresses = []string{"c"}, []string{"b"}
+	r.addresses, other.addresses = []string{"c"}, []string{"b"}
 	if got := r.address(0); got != "c" {
 		t.Errorf("after it has changed places with the node at c, it is looked for at %s", got)
 	}

@@ -1,11 +1,14 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/placement"
 
 	"github.com/google/uuid"
 )
@@ -85,6 +88,9 @@ func (r *remote) isReached() bool {
 func (r *remote) address(try int) string {
 	r.t.mu.Lock()
 	defer r.t.mu.Unlock()
+	if !r.isWanted(try) {
+		return ""
+	}
 	candidates := r.addresses
 	if r.proven != "" && !slices.Contains(candidates, r.proven) {
 		candidates = append(slices.Clip(candidates), r.proven)
@@ -108,13 +114,34 @@ func (r *remote) address(try int) string {
 	return candidates[(first+try)%len(candidates)]
 }
 
+func (r *remote) isRemoved() bool { return r.t.o.Maps.Get().State(int(r.index)) == placement.Removed }
+
+// triesStranger is how often a node is looked for that is not known to be one of the cluster. It may have been started
+// with a wrong index, and never come again.
+const triesStranger = 5
+
+// isWanted says whether the node is worth another try. One that connects by itself always is, so that it hears why it
+// has no part. The caller holds Transport.mu.
+func (r *remote) isWanted(try int) bool {
+	m := r.t.o.Maps.Get()
+	switch {
+	case len(r.connected()) > 0:
+		return true
+	case m.State(int(r.index)) != placement.Unused:
+		return !r.isRemoved()
+	case m != nil && !m.Known():
+		return true // any node may have the map that this one has lost
+	}
+	return try < triesStranger || int(r.index) < r.t.o.Nodes || r.node.Cluster != uuid.Nil
+}
+
 // triesElsewhere is after how many tries a node is looked for even where another one was last: they may
 // have changed places.
 const triesElsewhere = 20
 
 // isOther says whether another node than r is still expected at an address. The caller holds Transport.mu.
 func (t *Transport) isOther(address string, r *remote) bool {
-	return slices.ContainsFunc(t.remotes, func(o *remote) bool {
+	return slices.ContainsFunc(*t.remotes.Load(), func(o *remote) bool {
 		return o != nil && o != r && o.proven == address && !o.hasMoved()
 	})
 }
@@ -167,20 +194,22 @@ func (t *Transport) check(them hello, want, got uint32) refusal {
 	case them.Cluster != self.Cluster && them.Cluster != uuid.Nil && self.Cluster != uuid.Nil:
 		return refusal(fmt.Sprintf("the nodes belong to different clusters, %s and %s: correct the address, or the directory",
 			self.Cluster, them.Cluster))
-	case them.purpose == stream:
+	case them.purpose == stream || them.purpose == knock:
 		return ""
 	case them.purpose == files && them.Cluster != self.Cluster:
 		return "only members of a cluster may read each other's files"
 	case them.Index == self.Index:
 		return refusal(fmt.Sprintf("two nodes have the index %d: give each node of the cluster an index of its own",
 			self.Index))
-	case int64(them.Index) >= int64(len(t.remotes)):
-		return refusal(fmt.Sprintf("there is a node with index %d, and one that knows of %d nodes only: "+
-			"give all nodes the same number of nodes, and indexes below it", them.Index, len(t.remotes)))
+	case them.Index >= placement.NodesMax:
+		return refusal(fmt.Sprintf("there is a node with index %d: indexes are 0 to %d", them.Index, placement.NodesMax-1))
 	case want != got:
 		return refusal(fmt.Sprintf("node %d was looked for at this address, but it is that of node %d", want, got))
 	}
-	return t.remotes[them.Index].refuse(them.Node)
+	if r := t.known(them.Index); r != nil {
+		return cmp.Or(t.tooOld(them.Node), r.refuse(them.Node))
+	}
+	return t.tooOld(them.Node)
 }
 
 // refuse returns why a node can't have the index of r. The caller holds Transport.mu.
@@ -213,7 +242,10 @@ func (r *remote) refuse(n Node) refusal {
 // register notes a connection whose handshake is over, or returns why it is refused after all. It
 // ends connections that it replaces.
 func (t *Transport) register(c *conn) error {
-	r := t.remotes[c.node.Index]
+	r := t.remote(c.node.Index)
+	if r == nil {
+		return net.ErrClosed
+	}
 	t.mu.Lock()
 	if refused := r.refuse(c.node); refused != "" {
 		t.mu.Unlock()
@@ -243,7 +275,7 @@ func (t *Transport) register(c *conn) error {
 	if lost {
 		t.announce(actor.PeerLost, r.index)
 	}
-	t.met(c.node)
+	t.met(c.node, c.address)
 	if reached {
 		t.log.connection(r.index, "node connected", "", "address", c.RemoteAddr().String())
 	}
@@ -255,7 +287,7 @@ func (t *Transport) register(c *conn) error {
 
 // unregister forgets a connection that broke, and tells the actors.
 func (t *Transport) unregister(c *conn) {
-	r := t.remotes[c.node.Index]
+	r := t.known(c.node.Index)
 	t.mu.Lock()
 	known := *r.slot(c) == c
 	if known {
@@ -269,7 +301,7 @@ func (t *Transport) unregister(c *conn) {
 	if t.ctx.Err() != nil {
 		return
 	}
-	if lost {
+	if lost && !r.isRemoved() {
 		t.log.connection(r.index, "node lost", c.reason())
 		t.announce(actor.PeerLost, r.index)
 	}

@@ -17,13 +17,13 @@ import (
 // Files returns the files of another node, to read them: store.state, and all below buckets. Each call may block for
 // some seconds. It is safe for concurrent use, and to be closed.
 func (t *Transport) Files(node uint32) *RemoteFiles {
-	return &RemoteFiles{t: t, remote: t.remotes[node]}
+	return &RemoteFiles{t: t, node: node}
 }
 
 // RemoteFiles asks another node about its files. It implements [vfs.FS], as far as reading goes.
 type RemoteFiles struct {
-	t      *Transport
-	remote *remote
+	t    *Transport
+	node uint32
 
 	mu   sync.Mutex // held while a question has no answer
 	conn net.Conn   // nil: there is none
@@ -42,11 +42,11 @@ func (r *RemoteFiles) ask(what byte, name string, count int, off int64) ([]byte,
 	}
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("read %s of node %d: %w: %v", name, r.remote.index, vfs.ErrIO, err)
+		return nil, fmt.Errorf("read %s of node %d: %w: %v", name, r.node, vfs.ErrIO, err)
 	case status == answerNone:
-		return nil, fmt.Errorf("read %s of node %d: %w", name, r.remote.index, vfs.ErrNotExist)
+		return nil, fmt.Errorf("read %s of node %d: %w", name, r.node, vfs.ErrNotExist)
 	case status != answerDone:
-		return nil, fmt.Errorf("read %s of node %d: %w: %s", name, r.remote.index, vfs.ErrIO, answer)
+		return nil, fmt.Errorf("read %s of node %d: %w: %s", name, r.node, vfs.ErrIO, answer)
 	}
 	return answer, nil
 }
@@ -108,8 +108,9 @@ func (r *RemoteFiles) talk(what byte, name string, count int, off int64) (status
 // that hangs, which takes seconds to find out, while others have what is wanted.
 func (r *RemoteFiles) dial() error {
 	err := errors.New("it is not connected")
-	for try := 0; try < 3 && r.remote.isReached(); try++ {
-		c, _, dialErr := r.t.dialAny(r.t.ctx, r.remote.address(try), r.remote.index, files)
+	remote := r.t.known(r.node)
+	for try := 0; try < 3 && remote != nil && remote.isReached(); try++ {
+		c, _, dialErr := r.t.dialAny(r.t.ctx, remote.address(try), r.node, files)
 		if dialErr == nil {
 			r.conn = c
 			context.AfterFunc(r.t.ctx, func() { closeNow(c) })
@@ -156,7 +157,7 @@ type remoteFile struct {
 func (f *remoteFile) askSize() (int64, error) {
 	b, err := f.r.ask(askSize, f.name, 0, 0)
 	if err == nil && len(b) != 8 {
-		err = fmt.Errorf("read %s of node %d: %w: the answer is malformed", f.name, f.r.remote.index, vfs.ErrIO)
+		err = fmt.Errorf("read %s of node %d: %w: the answer is malformed", f.name, f.r.node, vfs.ErrIO)
 	}
 	if err != nil {
 		return 0, err

@@ -156,7 +156,6 @@ func TestSecurity_Refusals(t *testing.T) {
 	f(none, func(o *Options) { o.Self.Cluster = uuid.New() }, "different clusters")
 	f(none, func(o *Options) { o.Self.Index = 0 }, "two nodes have the index 0")
 	f(none, func(o *Options) { o.Self.ID = testIdentity(0).ID }, "a directory must not be copied")
-	f(func(o *Options) { o.Nodes = 5; o.Self.Index = 4 }, none, "index 4, and one that knows of 3 nodes")
 	f(none, func(o *Options) { o.Self.Index = 2 }, "node 1 was looked for at this address, but it is that of node 2")
 
 	secret := func(s string) func(*Options) { return func(o *Options) { o.Secret = []byte(s) } }

@@ -143,6 +143,7 @@ func (s *sender) run() {
 			s.reset(false, false)
 			select {
 			case <-s.retry:
+			case <-time.After(pauseMax): // a new map may want the node
 			case <-s.t.ctx.Done():
 			}
 			continue
@@ -243,6 +244,9 @@ func (s *sender) write(c *conn) error {
 		batch = s.take(batch)
 		for i := range batch {
 			f := batch[i]
+			if f.since > c.node.speaks {
+				continue
+			}
 			f.body = f.bodyFor(c.node.speaks)
 			head = f.appendHead(head[:0], c.seed)
 			w.Write(head)

@@ -9,7 +9,7 @@ import (
 // testSender returns a sender that never connects.
 func testSender(t *testing.T, limit QueueLimit) *sender {
 	n := startNode(t, 0, func(o *Options) { o.Control = limit })
-	s := newSender(n.remotes[1], control)
+	s := newSender(n.remote(1), control)
 	s.open = true
 	return s
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/placement"
 	"sierradb/node/wire"
 )
 
@@ -29,6 +30,34 @@ func TestVersions(t *testing.T) {
 		a.Send(replica0, []actor.Send{{Node: 1, To: replica1, Body: []byte("old and new"), Basic: 3}})
 		b.inbox.await(t, want, isMessage(want))
 		b.Close()
+	}
+}
+
+// TestVersions_Since: a node gets no message of a kind that came after its version, and all others.
+func TestVersions_Since(t *testing.T) {
+	a, b := startNode(t, 0, nil), startNode(t, 1, func(o *Options) { o.Self.speaks = 2 })
+	connect(a, b)
+	awaitConnected(t, a, b)
+	a.Send(replica0, []actor.Send{
+		{Node: 1, To: replica1, Body: []byte("new"), Since: 3}, {Node: 1, To: replica1, Body: []byte("old"), Since: 2},
+	})
+	if got, _ := b.inbox.await(t, "a message", isKind(actor.Received)); !isMessage("old")(got) {
+		t.Errorf("a node of version 2 got %q", got.Body)
+	}
+}
+
+// TestVersions_TooOld: a cluster with a map refuses a program that can't read it, whoever dials.
+func TestVersions_TooOld(t *testing.T) {
+	for _, dials := range []bool{true, false} {
+		a := startNode(t, 0, withMap(placement.Active, placement.Active))
+		b := startNode(t, 1, func(o *Options) { o.Self.speaks = wire.Placing - 1 })
+		if dials {
+			a.SetAddress(1, b.address)
+		} else {
+			b.SetAddress(0, a.address)
+		}
+		a.awaitLog(t, "node 1 runs an older program")
+		b.awaitLog(t, "node 1 runs an older program")
 	}
 }
 

@@ -40,7 +40,7 @@ func TestWayBack_OldNode(t *testing.T) {
 	b.SetAddress(0, a.address)
 	sendUntil(t, b, a, 0, "there")
 	ev, _ := a.inbox.await(t, "the reason", func(p posted) bool { return p.Kind == actor.PeerUnreached && p.Err != nil })
-	if ev.Token != 1 || a.remotes[1].wayBack(control) != nil {
+	if ev.Token != 1 || a.remote(1).wayBack(control) != nil {
 		t.Errorf("node %d can't be reached, or is sent what it does not take", ev.Token)
 	}
 	a.awaitLog(t, "node not reached")

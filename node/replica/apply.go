@@ -16,7 +16,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 		entry := toLog(e)
 		err := r.log.Apply(entry)
 		if err == nil && entry.Kind == segment.ConfChange {
-			err = r.applyChange(entry)
+			err = r.applyChange(env, entry)
 		}
 		if err != nil {
 			// The same entry would end every replica, so it must not end the process.

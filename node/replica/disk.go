@@ -21,6 +21,7 @@ type disk struct {
 	syncing         []*pb.Message // MsgStorageAppend that the barrier in flight covers
 	barrierInFlight bool
 	token           uint64 // of the barrier in flight
+	syncTicks       int    // since it was asked for
 
 	written uint64 // last index in the log
 	covered uint64 // last index that the barrier in flight covers
@@ -66,7 +67,7 @@ func (r *Replica) writeLog(env *actor.Env) {
 	}
 	d.files, d.dirs = r.log.Unsynced(d.files[:0], d.dirs[:0])
 	d.token++
-	d.barrierInFlight, d.covered = true, d.written
+	d.barrierInFlight, d.covered, d.syncTicks = true, d.written, 0
 	env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Files: d.files, Dirs: d.dirs, Token: d.token})
 }
 

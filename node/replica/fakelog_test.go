@@ -52,6 +52,7 @@ func (l *fakeLog) restart() {
 // fakeSegment is that of all positions.
 var fakeSegment = segment.NewReader(nil, "", 1, 0)
 
+func (l *fakeLog) Bytes() int64                     { return 0 }
 func (l *fakeLog) IndexBytes() int64                { return 0 }
 func (l *fakeLog) NextIndexJob(bool) *index.Job     { return nil }
 func (l *fakeLog) IndexJobDone(_ *index.Job) error  { return nil }
@@ -199,6 +200,8 @@ func (l *fakeLog) PartitionPositions(
 func (l *fakeLog) PositionOf(index uint64) segment.Position {
 	return segment.Position{Segment: fakeSegment, Offset: int64(index)}
 }
-func (l *fakeLog) Transaction(pos segment.Position) (segment.Body, error) {
-	return segment.DecodeBody(uint64(pos.Offset), l.entries[pos.Offset-1].Data)
+func (l *fakeLog) Transaction(pos segment.Position) (segment.Entry, segment.Body, error) {
+	e := l.entries[pos.Offset-1]
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	return e, body, err
 }

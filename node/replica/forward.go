@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/google/uuid"
-
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -23,79 +21,6 @@ import (
 //
 // A leader that is deposed treats its own open appends in the same way.
 
-// forwarding is what was given to the leader of one term, and has no answer.
-type forwarding struct {
-	term  uint64
-	first uint64 // number of open[0]; numbers begin at 1
-	open  []request
-	left  int // of open, requests that have no answer; the others have a nil append
-
-	refused bool              // the leader has refused some of open, with append.Err
-	waiting map[actor.ID]bool // scratch of answerRefused
-
-	byID map[uuid.UUID]uint64 // number by transaction id
-	same bool                 // a transaction id was sent twice
-
-	// landed is the arrival of the latest request that became an entry of this term. The
-	// leader takes appends in order, so it has refused each earlier one without an answer.
-	landed uint64
-	quiet  int // ticks since something was sent or answered
-}
-
-// add gives a request the next number.
-func (f *forwarding) add(q request) (number uint64) {
-	if f.byID == nil {
-		f.byID = make(map[uuid.UUID]uint64)
-	}
-	number = f.first + uint64(len(f.open))
-	if _, ok := f.byID[q.append.Transaction.ID]; ok {
-		f.same = true
-	}
-	f.byID[q.append.Transaction.ID] = number
-	f.open = append(f.open, q)
-	f.left++
-	return number
-}
-
-// get returns the request with a number, nil if it has an answer.
-func (f *forwarding) get(number uint64) *request {
-	if number < f.first || number-f.first >= uint64(len(f.open)) {
-		return nil
-	}
-	if q := &f.open[number-f.first]; q.append != nil {
-		return q
-	}
-	return nil
-}
-
-// remove drops a request that gets its answer now, and returns it.
-func (f *forwarding) remove(number uint64) request {
-	at := &f.open[number-f.first]
-	q := *at
-	*at = request{}
-	f.left--
-	f.quiet = 0
-	if id := q.append.Transaction.ID; f.byID[id] == number {
-		delete(f.byID, id)
-	}
-	for len(f.open) > 0 && f.open[0].append == nil {
-		f.open, f.first = f.open[1:], f.first+1
-	}
-	if f.left == 0 {
-		f.open, f.same = nil, false
-	}
-	return q
-}
-
-// each calls visit for all requests without an answer, in order. visit may remove the request.
-func (f *forwarding) each(visit func(number uint64, q *request)) {
-	for n, end := f.first, f.first+uint64(len(f.open)); n < end; n++ {
-		if q := f.get(n); q != nil {
-			visit(n, q)
-		}
-	}
-}
-
 // followsLeader says whether another replica leads the bucket.
 func (r *Replica) followsLeader() bool {
 	return !r.isLeader && r.leader != 0 && r.leader != r.group.self
@@ -105,9 +30,6 @@ func (r *Replica) followsLeader() bool {
 func (r *Replica) stream() wire.Stream {
 	return wire.Stream{Replica: r.group.self, Life: r.o.Life, Term: r.forwarded.term}
 }
-
-// forwardMax is about how many bytes of appends one message takes.
-const forwardMax = 1 << 20
 
 // forward sends the queued appends to the leader.
 func (r *Replica) forward(env *actor.Env) {
@@ -124,12 +46,7 @@ func (r *Replica) forward(env *actor.Env) {
 		r.queue = r.queue[:0]
 		return
 	}
-	from := f.first + uint64(len(f.open))
-	for _, q := range r.queue {
-		q.append.Repeated = false // it may have been compared here before
-		f.add(q)
-	}
-	clear(r.queue)
+	from := f.addAll(r.queue)
 	r.queue = r.queue[:0]
 	env.Hooks.Sometimes("replica: appends forwarded")
 	r.sendForwarded(env, from)
@@ -137,31 +54,9 @@ func (r *Replica) forward(env *actor.Env) {
 
 // sendForwarded sends the open appends from a number on.
 func (r *Replica) sendForwarded(env *actor.Env, from uint64) {
-	f := &r.forwarded
-	f.quiet = 0
-	node, ok := r.group.nodeOf(r.leader)
-	if !ok {
-		return
-	}
-	var b []byte
-	send := func() {
-		env.Send(actor.Send{Node: node, To: env.Self, Body: b, Bulk: true})
-		b = nil
-	}
-	f.each(func(number uint64, q *request) {
-		if number < from {
-			return
-		}
-		if b == nil {
-			b = wire.AppendForward([]byte{wire.KindForward}, r.stream(), f.first)
-		}
-		b = wire.AppendNumbered(b, number, q.deadline-env.Now, &q.append.Transaction)
-		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
-			send()
-		}
-	})
-	if b != nil {
-		send()
+	r.forwarded.quiet = 0
+	if node, ok := r.group.nodeOf(r.leader); ok {
+		r.forwarded.send(env, node, wire.KindForward, r.stream(), from)
 	}
 }
 
@@ -205,32 +100,6 @@ func (r *Replica) takeAnswer(env *actor.Env, a *wire.Answer) {
 	}
 	q.append.First, q.append.Assigned, q.append.Repeated = a.First, a.Assigned, true
 	r.replyAppend(env, q, a.Err)
-}
-
-// answerRefused answers the appends that the leader has refused, unless an earlier one of the same client
-// has no answer yet: its refusal may be lost. If the leader is gone then, the earlier one is sent again, and the
-// later ones must see what comes of it.
-func (r *Replica) answerRefused(env *actor.Env) {
-	f := &r.forwarded
-	if !f.refused {
-		return
-	}
-	f.refused = false
-	if f.waiting == nil {
-		f.waiting = make(map[actor.ID]bool)
-	}
-	f.each(func(number uint64, q *request) {
-		switch {
-		case q.append.Err == nil:
-			f.waiting[q.from] = true
-		case f.waiting[q.from]:
-			f.refused = true
-		default:
-			done := f.remove(number)
-			r.replyAppend(env, done, done.append.Err)
-		}
-	})
-	clear(f.waiting)
 }
 
 // answerLanded answers the forwarded append that has become the applied entry e.
@@ -294,21 +163,12 @@ func (r *Replica) resolveForwarded(env *actor.Env) {
 	if f.left > 0 {
 		env.Hooks.Sometimes("replica: appends of an earlier leader resolved")
 	}
-	var lost []request
-	f.each(func(number uint64, q *request) {
-		done := f.remove(number)
-		switch {
-		case done.arrival > f.landed:
-			done.append.Err = nil
-			lost = append(lost, done)
-		case r.answerStored(env, done):
-		case done.append.Err != nil: // this replica led, and had refused it
-			r.replyAppend(env, done, done.append.Err)
-		default:
-			r.replyAppend(env, done, fmt.Errorf("bucket %d: %w: its leader refused the append and is gone",
-				r.o.Bucket, event.ErrUnavailable))
+	lost, refused := f.sortOut()
+	for _, q := range refused {
+		if !r.answerStored(env, q) {
+			r.replyAppend(env, q, q.refusal(r.o.Bucket))
 		}
-	})
+	}
 	r.forwarded = forwarding{term: r.term, first: 1}
 	if len(lost) > 0 {
 		// One that Raft did not take while leadership was handed over may be older.

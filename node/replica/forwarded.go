@@ -42,10 +42,12 @@ func (r *Replica) takeForwarded(env *actor.Env, node uint32, m *wire.Forward) {
 	if !r.isLeader || m.Term != r.term {
 		return // the follower will hear who leads
 	}
-	if at, ok := r.group.nodeOf(m.Replica); !ok || at != node {
+	_, relayed := m.Relay()
+	if at, ok := r.group.nodeOf(m.Replica); !relayed && (!ok || at != node) {
 		return // no member, or not yet: it sends its appends again
 	}
 	f := r.follower(m.Replica, node)
+	f.node = node // a relay may go through another node now
 	switch {
 	case m.Life < f.life:
 		return // a late message of an earlier life
@@ -64,7 +66,7 @@ func (r *Replica) takeForwarded(env *actor.Env, node uint32, m *wire.Forward) {
 		}
 		switch {
 		case n.Number <= f.taken:
-			f.repeatAnswer(env, n.Number)
+			r.repeatAnswer(env, f, m.Stream, n.Number)
 		case n.Number > f.taken+1:
 			env.Hooks.Sometimes("replica: a forwarded append is missing")
 			f.keepEarly(q, r.o.QueueBytes/4)
@@ -126,28 +128,43 @@ func (r *Replica) follower(id uint64, node uint32) *follower {
 }
 
 // repeatAnswer sends the answer to an append once more, if it has one: the first may be lost.
-func (f *follower) repeatAnswer(env *actor.Env, number uint64) {
-	for _, a := range f.answers {
-		if a.number == number {
-			env.Send(actor.Send{Node: f.node, To: env.Self, Body: a.body})
-			return
-		}
+func (r *Replica) repeatAnswer(env *actor.Env, f *follower, s wire.Stream, number uint64) {
+	if at, found := slices.BinarySearchFunc(f.answers, number, answer.compare); found {
+		r.sendAnswer(env, f.node, s, f.answers[at].body)
 	}
 }
 
+func (a answer) compare(number uint64) int { return cmp.Compare(a.number, number) }
+
 // answerForwarded answers a forwarded append. A follower sees in its log what was done, so it is
-// told only of refusals and of what had been done before.
+// told only of refusals and of what had been done before. A relay is told everything.
 func (r *Replica) answerForwarded(env *actor.Env, q request) {
-	a := q.append
-	if a.Err == nil && !a.Repeated {
+	a, o := q.append, q.origin
+	_, relayed := o.stream.Relay()
+	if a.Err == nil && !a.Repeated && !relayed {
 		return
 	}
-	o := q.origin
-	body := wire.AppendAnswer([]byte{wire.KindAnswer}, &wire.Answer{
-		Stream: o.stream, Number: o.number, Err: a.Err, First: a.First, Assigned: a.Assigned,
-	})
-	env.Send(actor.Send{Node: o.node, To: env.Self, Body: body})
-	if f := r.follower(o.stream.Replica, o.node); f.life == o.stream.Life && r.term == o.stream.Term {
-		f.answers = append(f.answers, answer{o.number, body})
+	m := wire.Answer{
+		Stream: o.stream, Number: o.number, Err: a.Err, First: a.First, Assigned: a.Assigned, Repeated: a.Repeated,
 	}
+	var body []byte
+	if relayed {
+		body = wire.AppendListed(nil, m)
+	} else {
+		body = wire.AppendAnswer([]byte{wire.KindAnswer}, &m)
+	}
+	f := r.follower(o.stream.Replica, o.node)
+	r.sendAnswer(env, f.node, o.stream, body)
+	if f.life == o.stream.Life && r.term == o.stream.Term {
+		at, _ := slices.BinarySearchFunc(f.answers, o.number, answer.compare)
+		f.answers = slices.Insert(f.answers, at, answer{o.number, body})
+	}
+}
+
+func (r *Replica) sendAnswer(env *actor.Env, node uint32, s wire.Stream, body []byte) {
+	if _, relayed := s.Relay(); relayed {
+		r.answerRelay(node, s, body)
+		return
+	}
+	env.Send(actor.Send{Node: node, To: env.Self, Body: body})
 }

@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"encoding/binary"
+	"bytes"
 	"fmt"
 	"slices"
-
-	"google.golang.org/protobuf/proto"
 
 	"go.etcd.io/raft/v3/confchange"
 	"go.etcd.io/raft/v3/tracker"
@@ -28,6 +26,11 @@ type group struct {
 	newcomers []uint32 // nodes that have said in this life that they have no vote
 	// restoredAt is the last term of a lost cluster that the store was restored from. Its members don't count.
 	restoredAt uint64
+	left       []uint64 // ids that the log has named, and names no more
+	logged     []byte   // the last map in the log, encoded; nil: there is none
+	newMap     bool     // the planner has not heard of it
+	// forced says that conf is not that of the log yet: the replica goes on alone, and has to write that first.
+	forced bool
 }
 
 // newGroup returns the group of a replica on a node. Without members the replica is alone. id is
@@ -61,11 +64,25 @@ func (g *group) onlyVoter() bool {
 	return len(g.conf.Voters) == 1 && g.conf.Voters[0] == g.self && len(g.conf.VotersOutgoing) == 0
 }
 
+// ID returns the Raft id of the replica.
+func (r *Replica) ID() uint64 { return r.group.self }
+
 // Voters returns how many replicas the group of the bucket has, as far as this one knows.
 func (r *Replica) Voters() int { return len(r.group.conf.Voters) }
 
 // Alone says whether the replica serves without hearing of any other.
 func (r *Replica) Alone() bool { return r.group.alone() }
+
+// single says whether the group has no other member, not even one without a vote.
+func (g *group) single() bool { return g.alone() && len(g.conf.Learners) == 0 }
+
+// names says whether an id is a member in any role.
+func (g *group) names(id uint64) bool {
+	return g.votes(id) || g.learns(id) || slices.Contains(g.conf.VotersOutgoing, id)
+}
+
+// hasLeft says whether an id was a member and is none any more.
+func (g *group) hasLeft(id uint64) bool { return slices.Contains(g.left, id) }
 
 // votes says whether a member votes.
 func (g *group) votes(id uint64) bool { return slices.Contains(g.conf.Voters, id) }
@@ -102,24 +119,7 @@ func (g *group) learn(m event.Member) {
 }
 
 // nodesMax is far more ids than a group ever has; a peer could invent any number of them.
-const nodesMax = 1024
-
-// memberContext is the context of a change that adds a learner: where it is.
-func memberContext(m event.Member) []byte {
-	return binary.LittleEndian.AppendUint32(binary.LittleEndian.AppendUint64(nil, m.ID), m.Node)
-}
-
-// decodeChange decodes a change of members, and notes where a new one is.
-func (g *group) decodeChange(e segment.Entry) (*pb.ConfChangeV2, error) {
-	change := new(pb.ConfChangeV2)
-	if err := proto.Unmarshal(e.Data, change); err != nil {
-		return nil, fmt.Errorf("the change of members in entry %d: %w", e.Index, err)
-	}
-	if c := change.GetContext(); len(c) == 12 {
-		g.learn(event.Member{ID: binary.LittleEndian.Uint64(c), Node: binary.LittleEndian.Uint32(c[8:])})
-	}
-	return change, nil
-}
+const nodesMax = 1 << 14
 
 // JoinedBy says which nodes have joined a group by changes of its members, as a bucket returns them, after it was
 // restored.
@@ -147,8 +147,15 @@ func (g *group) replay(e segment.Entry) error {
 		return nil
 	}
 	change, err := g.decodeChange(e)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case change.placed != nil:
+		g.logged, g.newMap = bytes.Clone(change.placed), true
+		return nil
+	case change.sole != 0:
+		g.leaveTo(change.sole)
+		return nil
 	}
 	t := tracker.MakeProgressTracker(1, 0)
 	changer := func() confchange.Changer { return confchange.Changer{Tracker: t, LastIndex: e.Index} }
@@ -165,6 +172,16 @@ func (g *group) replay(e segment.Entry) error {
 	if err != nil {
 		return fmt.Errorf("the change of members in entry %d: %w", e.Index, err)
 	}
+	before := slices.Concat(g.conf.Voters, g.conf.VotersOutgoing, g.conf.Learners)
 	g.conf = t.ConfState()
+	// In a cluster without a map a learner may come back under its id.
+	g.left = slices.DeleteFunc(append(g.left, before...), g.names)
 	return nil
+}
+
+// leaveTo makes one replica the only member.
+func (g *group) leaveTo(sole uint64) {
+	g.left = slices.Concat(g.left, g.conf.Voters, g.conf.VotersOutgoing, g.conf.Learners)
+	g.conf = &pb.ConfState{Voters: []uint64{sole}}
+	g.left = slices.DeleteFunc(g.left, g.names)
 }

@@ -35,7 +35,7 @@ const (
 func (r *Replica) damageFound(env *actor.Env, found error) {
 	r.log.Distrust(found)
 	var d *event.DamageError
-	if !errors.As(found, &d) || r.group.alone() || r.halted != "" || len(r.healing.found) == woundsMax ||
+	if !errors.As(found, &d) || r.group.single() || r.halted != "" || len(r.healing.found) == woundsMax ||
 		slices.ContainsFunc(r.healing.found,
 			func(f *event.DamageError) bool { return f.File == d.File && f.Offset == d.Offset }) {
 		return
@@ -77,8 +77,8 @@ func (r *Replica) heal(env *actor.Env) {
 // for those behind it as well.
 func (r *Replica) askForEntries(env *actor.Env) {
 	h := &r.healing
-	if h.asked == r.o.Node {
-		h.asked = (h.asked + 1) % uint32(r.o.Nodes)
+	if h.asked == r.o.Node || r.group.voterOn(h.asked) == 0 {
+		h.asked = r.nextToAsk()
 	}
 	size := uint32(1)
 	if h.mended > 0 && h.entry == h.last+1 {
@@ -90,6 +90,21 @@ func (r *Replica) askForEntries(env *actor.Env) {
 	env.Send(actor.Send{Node: h.asked, To: env.Self, Body: wire.AskEntries{First: h.entry, Bytes: size}.Encode()})
 }
 
+// nextToAsk returns the node after the one that was asked last. Only if the replica knows no other voter, it tries
+// those that have no vote.
+func (r *Replica) nextToAsk() uint32 {
+	nodes := slices.Collect(r.o.Others())
+	voters := slices.DeleteFunc(slices.Clone(nodes), func(n uint32) bool { return r.group.voterOn(n) == 0 })
+	if len(voters) > 0 {
+		nodes = voters
+	}
+	if len(nodes) == 0 {
+		return r.o.Node
+	}
+	at, _ := slices.BinarySearch(nodes, r.healing.asked+1)
+	return nodes[at%len(nodes)]
+}
+
 // tickHealing asks the next node, and looks after what another member could not be sent.
 func (r *Replica) tickHealing(env *actor.Env) {
 	if err := r.storage.failure; err != nil {
@@ -97,7 +112,7 @@ func (r *Replica) tickHealing(env *actor.Env) {
 		r.damageFound(env, err)
 	}
 	if r.healing.entry > 0 && r.ticks%askEntryTicks == 0 {
-		r.healing.asked = (r.healing.asked + 1) % uint32(r.o.Nodes)
+		r.healing.asked = r.nextToAsk()
 		r.askForEntries(env)
 	}
 }

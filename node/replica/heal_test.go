@@ -42,11 +42,7 @@ func wounded(t *testing.T) (*cluster, *testNode) {
 // TestHeal_Run: after the first damaged entry, the others are fetched at once.
 func TestHeal_Run(t *testing.T) {
 	c, n := wounded(t)
-	mends := func() bool {
-		s := new(Survey)
-		n.replica.stepSurvey(new(actor.Env), actor.ID{}, s)
-		return s.State.Mending
-	}
+	mends := func() bool { return n.replica.State(0).Mending }
 	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
 	if !mends() {
 		t.Error("the replica does not say that it mends damage")

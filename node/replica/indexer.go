@@ -10,7 +10,8 @@ import (
 
 // Indexer writes the index files of a bucket beside its replica, which would hold up appends if it did so itself. It
 // does the jobs that the replica sends, in small steps, and by turns: a table can be written while files are merged.
-// When the node has been up for a while, it also reads what recovery has skipped.
+// When the node has been up for a while, it also reads what recovery has skipped. And it deletes a copy that has moved
+// away, since it knows when nothing more is written there.
 type Indexer struct {
 	Bucket  event.BucketID
 	jobs    []*index.Job
@@ -28,6 +29,9 @@ const (
 	scrubRequest                        // Body scrub, to the indexer
 	// DamageFound tells a replica that something of its bucket is damaged: Err says what.
 	DamageFound
+	// Discard tells the indexer that the copy of its bucket is given up. Body is the func() error that deletes it.
+	Discard
+	Discarded // the answer; Err is that of the function
 )
 
 const (
@@ -53,6 +57,12 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		x.awake = false
 	case actor.Stop: // the next start does what is left
 		x.jobs, x.stopped = nil, true
+	case Discard:
+		for _, j := range x.jobs {
+			j.Abandon()
+		}
+		x.jobs, x.scrub = nil, nil
+		env.Tell(ev.From, actor.Event{Kind: Discarded, Err: ev.Body.(func() error)()})
 	case scrubRequest:
 		x.scrub = ev.Body.(scrub)
 		delay := scrubDelay
@@ -67,7 +77,7 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 
 // scrubOn reads a part of what recovery has skipped.
 func (x *Indexer) scrubOn(env *actor.Env) {
-	if x.stopped {
+	if x.stopped || x.scrub == nil {
 		return
 	}
 	done, err := x.scrub(scrubBytes)

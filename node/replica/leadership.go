@@ -31,6 +31,8 @@ const (
 	// heardTicks is how lately a majority must have answered a leader that hands over. Raft counts its time without a
 	// majority anew then, so that one that is cut off would lead for longer, and take appends in vain.
 	heardTicks = 2
+	// hangTicks is after how many ticks a sync counts as one that hangs.
+	hangTicks = 30
 	// leaderlessTicks is after how many ticks without a leader, or without space for what it sends, subscriptions end.
 	leaderlessTicks = 50
 )
@@ -42,6 +44,9 @@ type leadership struct {
 	leading    int    // ticks that this replica has led
 	short      int    // of these, ticks since space became short
 	led        uint64 // the last term in which it led, in this life
+	announced  uint64 // the last term that it has told the nodes without a vote of
+	regrouped  int    // the tick at which it began to lead, or the members changed
+	homeless   int    // ticks that it has led though it should have no vote
 	leaderless int    // ticks without a known leader
 	unheard    int    // ticks since any leader was heard
 	leaving    bool   // the node is about to stop
@@ -116,7 +121,7 @@ func (r *Replica) stepHandOver(env *actor.Env) {
 func (r *Replica) tickLeadership(env *actor.Env) {
 	l := &r.leadership
 	switch {
-	case r.group.alone():
+	case r.group.single() || r.group.alone() && !r.isLeader:
 	case r.isLeader:
 		l.leaderless = 0
 		if l.short++; r.disk.shortage == nil {
@@ -158,10 +163,10 @@ func (r *Replica) isUnfit() bool {
 	return r.disk.full || r.disk.shortage != nil || r.isImpaired()
 }
 
-// isImpaired is isUnfit for all reasons but space.
+// isImpaired is isUnfit for all reasons but space. A leader whose sync hangs applies nothing, and so answers no relay.
 func (r *Replica) isImpaired() bool {
 	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasHole || r.log.IndexDamaged() || r.amnesia != nil ||
-		r.group.mayHaveOthers()
+		r.group.mayHaveOthers() || !r.shouldVote(r.o.Node) || r.disk.barrierInFlight && r.disk.syncTicks >= hangTicks
 }
 
 // moveLeadership hands the leadership to a replica that should have it: one for each bucket in
@@ -181,7 +186,8 @@ func (r *Replica) moveLeadership(env *actor.Env) {
 		if id == r.group.self || p.IsLearner || !p.RecentActive || p.State != tracker.StateReplicate || r.hasDeclined(id) {
 			return
 		}
-		if unfit && (best == 0 || p.Match > match) || !unfit && id == preferred && p.Match+behind >= r.lastIndex {
+		if unfit && (best == 0 || p.Match > match || p.Match == match && id == preferred) ||
+			!unfit && id == preferred && p.Match+behind >= r.lastIndex {
 			best, match = id, p.Match
 		}
 	})

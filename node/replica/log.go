@@ -57,6 +57,8 @@ type Log interface {
 	// synced by the caller, older segments first.
 	Unsynced(files []vfs.File, dirs []string) ([]vfs.File, []string)
 
+	// Bytes is the size of the log.
+	Bytes() int64
 	// IndexBytes estimates the memory that the index takes.
 	IndexBytes() int64
 	// NextIndexJob returns work on the files of the index, nil if there is none. merges says whether some may be
@@ -101,5 +103,5 @@ type Log interface {
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)
 	// Transaction reads the whole transaction that an event at pos belongs to;
 	// for telling a retry from a conflict.
-	Transaction(pos segment.Position) (segment.Body, error)
+	Transaction(pos segment.Position) (segment.Entry, segment.Body, error)
 }

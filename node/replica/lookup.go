@@ -35,6 +35,7 @@ type Lookup struct {
 	// EndLost is why events may follow the last one of a stream or partition that can't be
 	// found, nil if Last is the last. Err says so where the answer itself depends on it.
 	EndLost error
+	By      *Replica // that has answered; nil: one of another node
 }
 
 // readBatch is a group of requests that share a read index.
@@ -46,26 +47,30 @@ type readBatch struct {
 }
 
 // stepLookup lets a lookup wait for a read index. A scan needs only one: all that it shows was applied here when its
-// first piece was answered.
+// first piece was answered, unless another node answered that.
 func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup) {
 	q := request{from: from, lookup: l, deadline: env.Now + r.o.Timeout}
-	if l.continuesScan() && r.halted == "" {
+	if r.halted == "" && r.continuesScan(l) {
 		r.answerLookup(env, q)
 		return
 	}
 	r.pendingReads = append(r.pendingReads, q)
 }
 
-// continuesScan says whether the block asks for no events but those that its last answer knew of.
-func (l *Lookup) continuesScan() bool {
-	return (l.Kind == event.ScanStream || l.Kind == event.ScanPartition) && l.Found && l.To <= l.Last
+// continuesScan says whether the block asks for no events but those that its last answer knew of, and they are here.
+func (r *Replica) continuesScan(l *Lookup) bool {
+	if l.Kind != event.ScanStream && l.Kind != event.ScanPartition || !l.Found || l.To > l.Last {
+		return false
+	}
+	return l.By == r
 }
 
 func (r *Replica) canRequestReadIndex() bool { return len(r.pendingReads) > 0 && r.canReadIndex() }
 
 // canReadIndex says whether somebody may know a read index.
 func (r *Replica) canReadIndex() bool {
-	if r.isLeader && r.group.onlyVoter() && (r.group.hadOthers || len(r.group.newcomers) > 0) && !r.canAppend() {
+	if g := &r.group; r.isLeader && g.onlyVoter() && (g.hadOthers || len(g.newcomers) > 0 || len(g.left) > 0) &&
+		!r.canAppend() {
 		return false // Raft would answer at once, and may not know yet all that is committed
 	}
 	return r.isLeader || r.followsLeader()
@@ -216,7 +221,7 @@ func (r *Replica) serveBatch(env *actor.Env, requests []request) {
 			r.replyAppend(env, q, q.append.Err)
 			continue
 		}
-		r.unservedReads.since = 0
+		r.unservedReads.Served()
 		if q.lookup.Kind == event.ListStreams {
 			r.listings = append(r.listings, q)
 			continue
@@ -243,7 +248,7 @@ func (r *Replica) answerLookup(env *actor.Env, q request) {
 
 // lookUp answers from the applied state.
 func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
-	l.Err, l.Found, l.Last, l.EndLost = nil, false, 0, nil
+	l.Err, l.Found, l.Last, l.EndLost, l.By = nil, false, 0, nil, r
 	clear(l.Positions)
 	l.Positions = l.Positions[:0]
 	switch l.Kind {

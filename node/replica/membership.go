@@ -3,28 +3,23 @@ package replica
 import (
 	"slices"
 
-	"go.etcd.io/raft/v3"
-	"go.etcd.io/raft/v3/tracker"
-
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/segment"
+	"sierradb/core/placement"
 	"sierradb/node/wire"
 )
 
-// How a replica joins a group that exists: on a node that has lost its disk, or in a cluster that
-// grows.
+// How a replica joins a group that exists, and leaves it.
 //
-// It asks all nodes, again and again, until it votes. The leader makes it a learner, which gets the
-// whole log. Once it has nearly all of it, one change gives it a vote and takes that of the replica
-// whose place it has. New nodes get their votes together, so that the number of voters stays odd.
-// What is to be done next follows from the present members alone, so that any leader can go on.
+// It asks all nodes, again and again, until it is a member. The leader makes it a learner, which gets the whole log;
+// regroup.go says when it gets a vote, and when it loses it. A learner whose node is no home of the bucket says when it
+// is needed no more. Then the leader removes it, and tells it so: only that lets a node delete a copy.
 
 const (
-	// joinTicks is how often a replica asks to join, and how often a leader looks what is next. What a learner has to
-	// have then was there the last time, so that a round trip may be between.
+	// joinTicks is how often a replica asks to join, and how often a leader notes where its log ends. A learner has
+	// to reach these marks, so that a round trip may be between.
 	joinTicks = roundTripTicks
 	// joinBehind is how many entries a learner may lack to get a vote.
 	joinBehind = 256
@@ -43,6 +38,9 @@ func (r *Replica) wish(nonce uint64) []byte {
 // askVotes asks who has no vote. What the others have said before this life may not be true any more.
 func (r *Replica) askVotes(env *actor.Env) {
 	r.sendToOthers(env, wire.AskVotes{Nonce: r.readNonce}.Encode())
+	if r.o.Map.Known() { // the nodes that have not answered may be removed by now
+		r.countNewcomers(env)
+	}
 }
 
 // noteNewcomer notes that a node whose log ends with last has no vote. If all others say so, no change that added them
@@ -56,8 +54,21 @@ func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 		last > r.log.LastIndex() && (r.amnesia != nil || !r.log.IsWhole()) {
 		return
 	}
-	if g.newcomers = append(g.newcomers, node); len(g.newcomers) < r.o.Nodes-1 {
+	g.newcomers = append(g.newcomers, node)
+	r.countNewcomers(env)
+}
+
+// countNewcomers lets the replica go on alone if all nodes have answered, homes or not: the change that it has lost may
+// have named any of them.
+func (r *Replica) countNewcomers(env *actor.Env) {
+	g := &r.group
+	if r.o.Map != nil && !r.o.Map.Known() {
 		return
+	}
+	for node := range r.o.Others() {
+		if !slices.Contains(g.newcomers, node) && r.o.Map.State(int(node)) != placement.Joining {
+			return
+		}
 	}
 	g.hadOthers = false
 	if r.amnesia != nil {
@@ -72,112 +83,73 @@ func (r *Replica) stepJoin(env *actor.Env, node uint32, wish *wire.Join) {
 	if wish.Nonce == r.readNonce {
 		r.noteNewcomer(env, node, wish.Last)
 	}
-	if !r.isLeader || !r.canAppend() || m.ID == 0 || r.group.votes(m.ID) || r.group.learns(m.ID) {
+	r.admit(env, m)
+}
+
+// admit makes a replica a learner that is no member yet.
+func (r *Replica) admit(env *actor.Env, m event.Member) {
+	if !r.canAppend() || m.ID == 0 || r.group.names(m.ID) {
+		return
+	}
+	if r.o.Map != nil && r.group.hasLeft(m.ID) { // its node may have deleted it, and with it what it had confirmed
+		r.sendRemoved(env, m)
 		return
 	}
 	if node, ok := r.group.nodeOf(m.ID); ok && node != m.Node {
 		return // somebody uses an id that was another's
 	}
-	changes := []*pb.ConfChangeSingle{{Type: pb.ConfChangeAddLearnerNode.Enum(), NodeId: ptr(m.ID)}}
+	changes := []*pb.ConfChangeSingle{noVote(m.ID)}
 	for _, id := range r.group.conf.Learners {
 		if node, _ := r.group.nodeOf(id); node == m.Node {
 			// It came to the same node before, and its disk is lost as well.
-			changes = append(changes, &pb.ConfChangeSingle{Type: pb.ConfChangeRemoveNode.Enum(), NodeId: ptr(id)})
+			changes = append(changes, removal(id))
 		}
 	}
 	env.Hooks.Sometimes("replica: learner added")
 	r.changeMembers(&pb.ConfChangeV2{Changes: changes, Context: memberContext(m)})
 }
 
-// changeMembers proposes a change, unless one is under way.
-func (r *Replica) changeMembers(c *pb.ConfChangeV2) {
-	if r.changeIndex > r.log.Applied() || len(r.group.conf.VotersOutgoing) > 0 {
-		return
-	}
-	if err := r.raft.ProposeConfChange(c); err == nil {
-		r.lastIndex++
-		r.changeIndex = r.lastIndex
-	}
-}
-
-// promoteLearners gives a vote to learners that have caught up.
-func (r *Replica) promoteLearners(env *actor.Env) {
-	var replaced, added []*pb.ConfChangeSingle
-	for _, id := range r.group.conf.Learners {
-		node, _ := r.group.nodeOf(id)
-		if !r.hasCaughtUp(env, id) {
-			continue
-		}
-		vote := &pb.ConfChangeSingle{Type: pb.ConfChangeAddNode.Enum(), NodeId: ptr(id)}
-		if old := r.group.voterOn(node); old != 0 {
-			replaced = []*pb.ConfChangeSingle{vote, {Type: pb.ConfChangeRemoveNode.Enum(), NodeId: ptr(old)}}
-		} else {
-			added = append(added, vote)
-		}
-	}
+// stepLeave takes the question of a copy whether it is still a member. One that never was becomes one first: only the
+// log can say for good that an id has left.
+func (r *Replica) stepLeave(env *actor.Env, node uint32, m *wire.Leave) {
 	switch {
-	case replaced != nil:
-		env.Hooks.Sometimes("replica: member replaced")
-		r.changeMembers(&pb.ConfChangeV2{Changes: replaced})
-	case len(added) > 0 && (len(r.group.conf.Voters)+len(added))%2 == 1:
-		env.Hooks.Sometimes("replica: members added")
-		r.changeMembers(&pb.ConfChangeV2{Changes: added})
+	case !r.canAppend() || !r.o.Map.Known():
+	case !r.group.names(m.Replica):
+		r.admit(env, event.Member{ID: m.Replica, Node: node})
+	case m.Ready && r.group.learns(m.Replica) && !r.o.Map.IsHome(int(r.o.Bucket), int(node)):
+		env.Hooks.Sometimes("replica: learner left")
+		r.changeMembers(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{removal(m.Replica)}})
 	}
 }
 
-// hasCaughtUp says whether a member has nearly the whole log.
-func (r *Replica) hasCaughtUp(env *actor.Env, member uint64) (ok bool) {
-	behind := uint64(joinBehind)
-	if env.Hooks.Buggify("replica/join-when-level") {
-		behind = 0
-	}
-	r.raft.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
-		if id == member {
-			// Under load, more than that is always on its way.
-			ok = p.RecentActive && p.State == tracker.StateReplicate && p.Match+behind >= r.lastAtTick
-		}
-	})
-	return ok
+func (r *Replica) sendRemoved(env *actor.Env, m event.Member) {
+	env.Send(actor.Send{Node: m.Node, To: env.Self, Body: wire.Removed{Replica: m.ID, Term: r.term}.Encode()})
 }
 
 // tickMembership does what is next.
 func (r *Replica) tickMembership(env *actor.Env) {
-	if r.ticks++; r.ticks%joinTicks != 0 {
-		return
-	}
-	defer func() { r.lastAtTick = r.lastIndex }()
-	if r.group.mayHaveOthers() {
+	r.ticks++
+	g, due := &r.group, r.ticks%joinTicks == 0
+	if due && g.mayHaveOthers() {
 		r.askVotes(env)
 	}
 	switch {
-	case !r.group.votes(r.group.self) && r.o.Nodes > 1:
-		r.askToJoin(env)
-	case r.isLeader && r.canAppend() && len(r.group.conf.VotersOutgoing) > 0 && r.changeIndex <= r.log.Applied():
-		if r.raft.ProposeConfChange(&pb.ConfChangeV2{}) == nil { // Raft gave up leaving it while leadership was handed over
-			r.lastIndex++
-			r.changeIndex = r.lastIndex
+	case g.forced:
+		r.recordForce()
+	case !g.votes(g.self):
+		// Without a map, the others tell from these wishes which disks were replaced.
+		if r.o.Map == nil && due || r.o.Map != nil && (due || r.ticks == 1) && (!g.learns(g.self) || r.leader == 0) {
+			r.askToJoin(env)
 		}
-	case r.isLeader && r.canAppend() && len(r.group.conf.Learners) > 0:
-		r.promoteLearners(env)
+	case !r.canAppend() || r.changeIndex > r.log.Applied():
+	case len(g.conf.VotersOutgoing) == 0:
+		r.regroup(env)
+	case due && r.raft.ProposeConfChange(&pb.ConfChangeV2{}) == nil:
+		// Raft gave up leaving the joint state while leadership was handed over.
+		r.lastIndex++
+		r.changeIndex = r.lastIndex
 	}
-}
-
-// applyChange makes a committed change of members. That it is committed has to be durable: after a power cut of all
-// nodes, only those elect that know that they have a vote.
-func (r *Replica) applyChange(e segment.Entry) error {
-	if e.Term <= r.group.restoredAt {
-		return nil
+	if due {
+		r.marks = [2]uint64{r.marks[1], r.lastIndex}
 	}
-	change, err := r.group.decodeChange(e)
-	if err == nil {
-		err = r.group.replay(e)
-	}
-	switch {
-	case err != nil && !r.log.IsWhole():
-		return nil // see replay
-	case err != nil:
-		return err
-	}
-	r.group.conf = r.raft.ApplyConfChange(change)
-	return r.saveApplied()
 }

@@ -41,7 +41,7 @@ func (r *Replica) sendRaft(env *actor.Env, m *pb.Message) {
 // stepReceived takes a message of another replica of the bucket. Whatever can't be meant is
 // dropped: Raft panics on some of it, and a peer may be of another version or lie.
 func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
-	if r.halted != "" || node == r.o.Node || len(body) == 0 {
+	if r.halted != "" || len(body) == 0 || node == r.o.Node && !IsForRelays(body[0]) && body[0] != wire.KindForce {
 		return
 	}
 	switch body[0] {
@@ -58,8 +58,10 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 			}
 			return
 		}
-		if t := m.GetType(); (t == pb.MsgVote || t == pb.MsgPreVote) && r.hasRemoved(m.GetFrom()) {
-			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Removed{Replica: m.GetFrom(), Term: r.term}.Encode()})
+		if r.hasRemoved(m.GetFrom()) { // after a force it may have a group of its own, and a higher term
+			if t := m.GetType(); t == pb.MsgVote || t == pb.MsgPreVote {
+				r.sendRemoved(env, event.Member{ID: m.GetFrom(), Node: node})
+			}
 			return
 		}
 		r.group.learn(event.Member{ID: m.GetFrom(), Node: node})
@@ -67,7 +69,8 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 			r.heardCandidate(m.GetFrom())
 		}
 		r.noteTakeover(m)
-		if m.GetType() == pb.MsgTimeoutNow && !r.takesLeadership(env) {
+		// To decline an offer that was taken would make the leader believe that it is ousted.
+		if m.GetType() == pb.MsgTimeoutNow && m.GetTerm() >= r.raft.BasicStatus().GetTerm() && !r.takesLeadership(env) {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: []byte{wire.KindDeclined}})
 			return
 		}
@@ -90,6 +93,7 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 	case wire.KindForward:
 		if f, err := wire.DecodeForward(body[1:]); err == nil {
 			r.takeForwarded(env, node, &f)
+			r.passToLeader(env, node, f.Stream, body)
 		}
 	case wire.KindAnswer:
 		if a, err := wire.DecodeAnswer(body[1:]); err == nil {
@@ -133,6 +137,20 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		if m, err := wire.DecodeJoin(body[1:]); err == nil {
 			r.stepJoin(env, node, &m)
 		}
+	case wire.KindLeave:
+		if m, err := wire.DecodeLeave(body[1:]); err == nil {
+			r.stepLeave(env, node, &m)
+		}
+	case wire.KindForce:
+		if m, err := wire.DecodeForce(body[1:]); err == nil {
+			r.stepForce(env, &m)
+		}
+	case wire.KindAskLeader:
+		r.sendLeader(env, node)
+	case wire.KindAskFates:
+		if f, err := wire.DecodeForward(body[1:]); err == nil {
+			r.stepAskFates(env, node, &f)
+		}
 	}
 }
 
@@ -144,10 +162,8 @@ func (r *Replica) sendStopped(env *actor.Env) {
 
 // sendToOthers sends a message to all other nodes, members or not.
 func (r *Replica) sendToOthers(env *actor.Env, body []byte) {
-	for node := range uint32(r.o.Nodes) {
-		if node != r.o.Node {
-			env.Send(actor.Send{Node: node, To: env.Self, Body: body})
-		}
+	for node := range r.o.Others() {
+		env.Send(actor.Send{Node: node, To: env.Self, Body: body})
 	}
 }
 
@@ -232,11 +248,9 @@ func (r *Replica) isContradicted(m *pb.Message) bool {
 }
 
 // hasRemoved says whether this leader knows that a replica was a member and is none any more. Only a leader that has
-// applied all of its predecessors' changes can tell that from one that comes next.
+// applied all of its predecessors' changes knows that it has not come back.
 func (r *Replica) hasRemoved(id uint64) bool {
-	_, known := r.group.nodeOf(id)
-	return known && r.canAppend() && r.changeIndex <= r.log.Applied() && len(r.group.conf.VotersOutgoing) == 0 &&
-		!r.group.votes(id) && !r.group.learns(id)
+	return (r.group.forced || r.canAppend()) && r.group.hasLeft(id)
 }
 
 // reportUnreachable tells Raft that messages to a node are lost.

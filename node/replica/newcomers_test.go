@@ -128,6 +128,7 @@ func TestNewcomers_SilentLeader(t *testing.T) {
 	c := newGrown(t)
 	d := &c.nodes[0].durable
 	d.state.Commit, d.state.Amnesia = 1, d.state.Term
+	d.entries = d.entries[:provenByChanges(d.entries)] // a later change would prove that this one is committed
 	c.cut[0], c.cut[1][0], c.cut[2][0] = [nodeCount]bool{true, true, true}, true, true
 	c.crash(0, true, false)
 	c.nodes[0].replica.endAmnesia(c.nodes[0].env, true) // it had asked the others

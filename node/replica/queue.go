@@ -11,12 +11,12 @@ import (
 // stepAppend takes an append into the queue, or refuses it at once.
 func (r *Replica) stepAppend(env *actor.Env, from actor.ID, a *event.Append) {
 	if r.halted != "" {
-		r.answerAppend(env, from, a, r.haltedError())
+		answerAppend(env, from, a, r.haltedError())
 		return
 	}
 	if r.isCutOff(env.Now) { // whatever else is wrong here, another node may be well
-		r.unservedAppends.fail(env.Now, env.Now)
-		r.answerAppend(env, from, a, cmp.Or(r.fullEverywhere(), r.leaderlessError()))
+		r.unservedAppends.Fail(env.Now, env.Now)
+		answerAppend(env, from, a, cmp.Or(r.fullEverywhere(), LeaderlessError(r.o.Bucket)))
 		return
 	}
 	r.enqueue(env, request{from: from, append: a, deadline: env.Now + r.o.Timeout})
@@ -49,7 +49,7 @@ func sizeOf(a *event.Append) int64 {
 }
 
 // answerAppend sends an append back to its session; err is nil if it is committed.
-func (r *Replica) answerAppend(env *actor.Env, from actor.ID, a *event.Append, err error) {
+func answerAppend(env *actor.Env, from actor.ID, a *event.Append, err error) {
 	a.Err = err
 	env.Tell(from, actor.Event{Kind: event.AppendReply, Token: a.Token, Body: a})
 }
@@ -62,8 +62,8 @@ func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 		r.answerForwarded(env, q)
 		return
 	}
-	r.noteAppend(&q, err, env.Now)
-	r.answerAppend(env, q.from, q.append, err)
+	r.unservedAppends.noteAppend(q.deadline-r.o.Timeout, err, env.Now)
+	answerAppend(env, q.from, q.append, err)
 }
 
 // leaderlessMax is how long requests wait for a leader that nobody knows: longer than an election takes on a slow
@@ -84,9 +84,9 @@ func (r *Replica) expireRequests(env *actor.Env) {
 			r.refuse(env, *q, nowhere)
 		case in == inQueue && cutOff:
 			env.Hooks.Sometimes("replica: append sent to another node")
-			r.refuse(env, *q, r.leaderlessError())
+			r.refuse(env, *q, LeaderlessError(r.o.Bucket))
 		case in == inPendingReads && cutOff:
-			r.refuse(env, *q, r.leaderlessError())
+			r.refuse(env, *q, LeaderlessError(r.o.Bucket))
 		case env.Now < q.deadline || q.append == nil && q.lookup == nil:
 			return false
 		default:
@@ -122,13 +122,13 @@ func (r *Replica) refuse(env *actor.Env, q request, why error) {
 		r.replyAppend(env, q, why)
 		return
 	}
-	r.unservedReads.fail(q.deadline-r.o.Timeout, env.Now)
+	r.unservedReads.Fail(q.deadline-r.o.Timeout, env.Now)
 	q.lookup.Err = why
 	env.Tell(q.from, actor.Event{Kind: LookupReply, Body: q.lookup})
 }
 
-// leaderlessError is the answer to what was sent to nobody, since no leader is known.
-func (r *Replica) leaderlessError() error {
+// LeaderlessError is the answer to what was sent to nobody, since no leader is known.
+func LeaderlessError(b event.BucketID) error {
 	return fmt.Errorf("bucket %d: %w on this node, which knows no leader: nothing was done, go on at another one",
-		r.o.Bucket, event.ErrUnavailable)
+		b, event.ErrUnavailable)
 }

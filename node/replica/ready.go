@@ -88,7 +88,7 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 		r.uncommitted.reset()
 	}
 	if self {
-		r.leadership.led = r.term
+		r.leadership.led, r.leadership.regrouped, r.leadership.homeless = r.term, r.ticks, 0
 	}
 	r.noteLeader(env, leader)
 	r.leader, r.isLeader = leader, self

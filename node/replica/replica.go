@@ -38,7 +38,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"math"
 
 	"go.etcd.io/raft/v3"
 
@@ -47,6 +46,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
@@ -61,7 +61,10 @@ const (
 	resume // from the replica to itself: go on with what was postponed
 
 	HandOver   // to the replica: the node is about to stop, let another lead
-	Arrived    // to an Awaited: Body is the *Replica, or Err says why there will be none
+	Remap      // to a home: there is a newer map; from there to the replica: Body is that *placement.Map
+	ProposeMap // to the replica of bucket 0: Body is the next *placement.Map
+	MapLogged  // from there to the planner: Body is the *placement.Map that was applied last
+	Regrouped  // to the reporter: members or the map have changed, which others wait to hear
 	DisksHeard // to the replica: Body is a *Disks, which never changes
 )
 
@@ -82,25 +85,6 @@ const (
 	uncommittedMax = 1 << 30  // bytes; Raft's own limit, far above bucket.queue_bytes
 	applyBatch     = 16 << 20 // bytes of entries applied in one turn
 )
-
-// Options are the settings of a replica. All fields but Members, Node and Life are needed.
-type Options struct {
-	Bucket     event.BucketID
-	Buckets    int           // of the whole store
-	Partitions int           // of the whole store
-	QueueBytes int64         // of appends that are not answered yet; more are refused with ErrBusy
-	Names      *index.Names  // the streams of all buckets that live under a key of their own
-	Timeout    actor.Instant // after which an append or a lookup that still waits is answered with an error
-
-	Members []event.Member // with which the Raft group was founded; nil: this replica alone
-	ID      uint64         // Raft id of a replica that is none of them and has to join; else 0
-	// RestoredAt is the last term of a lost cluster that the store was restored from, else 0. Changes of members up to
-	// then don't count.
-	RestoredAt uint64
-	Nodes      int    // of the cluster; 0: one
-	Node       uint32 // index of this node
-	Life       uint64 // greater in each life of the node, so that late messages of earlier ones are known
-}
 
 // Replica is the actor. It is made by New and belongs to one runner.
 //
@@ -140,6 +124,7 @@ type Replica struct {
 	arrivals    uint64      // appends that came into the queue so far
 	forwarded   forwarding  // appends that were given to a leader of this term or an earlier one
 	followers   []*follower // who forwards appends to this replica
+	outbox      []relayed   // answers to relays that Flush has not sent yet
 	batch       batch       // scratch of propose
 	transfer    bool        // nothing can be proposed in this Flush, since leadership is being handed over
 	reserveErr  error       // why no space can be reserved any more; the replica halts
@@ -163,13 +148,13 @@ type Replica struct {
 	strangers map[uint32]int // by node: up to which tick it counts that its disk was replaced
 	disks     Disks          // of the other nodes
 
-	ticks         int    // of the clock, in this life
-	lastAtTick    uint64 // last entry when a leader last looked what is next for its members
-	indexPause    int    // up to this tick, no work on the index is begun
-	mergePause    int    // up to this tick, no index files are merged
-	resumePending bool   // a resume event is on its way
+	ticks         int       // of the clock, in this life
+	marks         [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
+	indexPause    int       // up to this tick, no work on the index is begun
+	mergePause    int       // up to this tick, no index files are merged
+	resumePending bool      // a resume event is on its way
 
-	unservedAppends, unservedReads unserved
+	unservedAppends, unservedReads Unserved
 }
 
 // request is an append or a lookup on its way through the replica.
@@ -202,14 +187,16 @@ func New(log Log, o Options) (*Replica, error) {
 	}
 	st := log.HardState()
 	last := log.LastIndex()
-	group.hadOthers = st.Amnesia > 0 || !log.IsWhole() && o.Nodes > 1 // only a replica with others notes amnesia
+	// Only a replica with others notes amnesia.
+	group.hadOthers = (st.Amnesia > 0 || !log.IsWhole() && (o.Nodes > 1 || o.Map != nil)) && !o.Sole
+	st.Commit = max(st.Commit, provenByChanges(log.Unapplied()))
 	if log.Frozen() == nil && group.alone() {
 		if err := applyAlone(log, &group); err != nil {
 			return nil, fmt.Errorf("bucket %d: %w", o.Bucket, err)
 		}
 		st.Commit = log.Applied()
 	}
-	r := &Replica{o: o, log: log, group: group, lastIndex: last, term: st.Term}
+	r := &Replica{o: o, log: log, group: group, lastIndex: last, term: st.Term, marks: [2]uint64{last, last}}
 	for p := range o.Partitions {
 		if hole, _ := log.Hole(event.PartitionID(p)); hole != nil {
 			r.hasHole = true
@@ -280,9 +267,13 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		}
 		env.After(tickEvery, tickToken)
 		r.readNonce = env.Rand.Uint64()
+		r.disk.token = r.readNonce // a sync of an earlier copy of the bucket may still end
 		r.startAmnesia(env)
 		if !r.group.alone() {
 			break
+		}
+		if r.amnesia != nil {
+			r.endAmnesia(env, true) // nobody else has confirmed anything
 		}
 		// A group of one needs nobody's vote, so it does not wait for an election
 		// timeout (rule S6).
@@ -307,12 +298,14 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		r.reportUnreachable(uint32(ev.Token))
 	case HandOver:
 		r.stepHandOver(env)
+	case Remap:
+		r.remap(env, ev.Body.(*placement.Map))
+	case ProposeMap:
+		r.proposeMap(ev.Body.(*placement.Map))
 	case event.AppendRequest:
 		r.stepAppend(env, ev.From, ev.Body.(*event.Append))
 	case LookupRequest:
 		r.stepLookup(env, ev.From, ev.Body.(*Lookup))
-	case SurveyRequest:
-		r.stepSurvey(env, ev.From, ev.Body.(*Survey))
 	case feed.FetchRequest:
 		r.stepFetch(env, ev.Body.(*feed.Fetch))
 	case DisksHeard:
@@ -344,13 +337,15 @@ func (r *Replica) Flush(env *actor.Env) {
 		r.forward(env)
 		r.requestReadIndex()
 		r.process(env)
-		r.answerRefused(env)
+		r.forwarded.answerRefused(env, r)
 		if !r.canGoOn() {
 			break
 		}
 	}
 	r.serveReads(env)
 	r.serveListings(env)
+	r.tellRelays(env)
+	r.tellMap(env)
 }
 
 // canGoOn says whether something can go on that waited for a leader, or that must be evaluated
@@ -368,24 +363,6 @@ func (r *Replica) canGoOn() bool {
 	return len(r.queue) > 0 && (r.canAppend() && !r.transfer || r.followsLeader())
 }
 
-// stop makes the commit index durable before an orderly end of the process, so
-// that the next start knows that all of the log is committed.
-func (r *Replica) stop(env *actor.Env) {
-	r.indexPause = math.MaxInt
-	env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: actor.Stop})
-	if r.halted != "" || r.disk.barrierInFlight || r.disk.saved.Commit == 0 {
-		return
-	}
-	st := r.disk.saved
-	st.Commit = max(st.Commit, r.log.Applied())
-	if err := r.log.SaveState(st, true); err != nil {
-		r.halt(env, fmt.Errorf("save state: %w", err))
-		return
-	}
-	r.disk.saved = st
-	_ = r.log.Finish() // else the next start reads more
-}
-
 func (r *Replica) stepTick(env *actor.Env) {
 	env.After(tickEvery, tickToken)
 	if r.halted != "" {
@@ -397,6 +374,7 @@ func (r *Replica) stepTick(env *actor.Env) {
 		r.raft.Tick()
 	}
 	r.disk.retryWrite = r.disk.full
+	r.disk.syncTicks++
 	r.tickLeadership(env)
 	r.tickMembership(env)
 	r.tickAmnesia(env)
@@ -408,52 +386,11 @@ func (r *Replica) stepTick(env *actor.Env) {
 	r.tickHealing(env)
 }
 
-// errReplaced is why a replica halts whose place another one has.
-var errReplaced = errors.New("another node has taken the place of this one: its data directory is not used any more")
-
-// halt stops the replica for the rest of this process (rule S5, rule D9):
-// appends in flight have an unknown outcome, later ones are refused, and reads
-// go on up to what is applied.
-func (r *Replica) halt(env *actor.Env, why error) {
-	r.halted = why.Error()
-	env.Hooks.Sometimes("replica: halted")
-	env.Hooks.Observe(&event.Halted{Bucket: r.o.Bucket, Reason: r.halted, Replaced: why == errReplaced})
-	// Not wrapped: what the disk said must not make "unknown" a "not done".
-	unknown := fmt.Errorf("bucket %d: %w: %v", r.o.Bucket, event.ErrTimeout, why)
-	r.dropForwarded()
-	r.sweep(func(in list, q *request) bool {
-		switch {
-		case in == inQueue:
-			r.replyAppend(env, *q, r.haltedError()) // not proposed, so surely not done
-		case in == inWaiters && q.append == nil:
-			r.queuedBytes -= q.size
-		case in == inForwarded || in == inWaiters:
-			r.replyAppend(env, *q, unknown)
-		default:
-			return false // Flush answers what waits for a read index
-		}
-		return true
-	})
-	r.waiters.reset()
-	r.disk.appends, r.disk.syncing, r.disk.barrierInFlight = nil, nil, false
-	r.sendStopped(env)
-	if !r.group.alone() {
-		r.endSubscriptions(env) // others go on
-	}
-}
-
-// haltedError is the answer to appends after the replica has halted. If others go on, the client
-// can, too.
-func (r *Replica) haltedError() error {
-	if r.group.alone() {
-		return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrReadOnly, r.halted)
-	}
-	return fmt.Errorf("bucket %d: %w on this node, go on at another one: %s", r.o.Bucket, event.ErrUnavailable, r.halted)
-}
-
 // canAppend says whether this replica may evaluate appends: it leads, and everything
 // from earlier terms is applied.
-func (r *Replica) canAppend() bool {
+func (r *Replica) canAppend() bool { return r.hasAppliedTerm() && !r.group.forced }
+
+func (r *Replica) hasAppliedTerm() bool {
 	return r.isLeader && r.termStart > 0 && r.log.Applied() >= r.termStart
 }
 

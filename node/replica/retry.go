@@ -85,7 +85,7 @@ func (r *Replica) pendingAppend(index uint64) *event.Append {
 // refusal instead.
 func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos segment.Position) (conflict error) {
 	a := q.append
-	body, err := r.log.Transaction(pos)
+	_, body, err := r.log.Transaction(pos)
 	if err == nil && (body.Partition != a.Transaction.Partition || !containsID(&body, id)) {
 		// A partition is compared too: another one may have an event of the same id.
 		err = &event.DamageError{

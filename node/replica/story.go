@@ -43,6 +43,7 @@ var handOverReasons = [...]string{
 	"handed over by node %d, to share the work",
 	"node %d was stopped",
 	"no space on the disk of node %d",
+	"the copy of node %d moves away",
 }
 
 func (r *Replica) handOverReason() byte {
@@ -51,6 +52,8 @@ func (r *Replica) handOverReason() byte {
 		return 1
 	case r.disk.full || r.disk.shortage != nil:
 		return 2
+	case !r.shouldVote(r.o.Node):
+		return 3
 	}
 	return 0
 }
@@ -140,7 +143,7 @@ func (r *Replica) measureLags(now actor.Instant) {
 func (r *Replica) leadershipAt(now actor.Instant) event.Leadership {
 	s := &r.leadership.story
 	node, ok := r.group.nodeOf(r.leader)
-	if !ok || r.halted != "" {
+	if !ok || r.halted != "" || r.group.forced {
 		reason := s.next
 		if reason == "" && s.leader == 0 {
 			reason = whyStarted
@@ -148,7 +151,7 @@ func (r *Replica) leadershipAt(now actor.Instant) event.Leadership {
 		return event.Leadership{Leader: -1, Term: r.term, For: now - s.gone, Reason: reason}
 	}
 	out := event.Leadership{Leader: int(node), Term: r.term, For: now - s.since, Reason: s.reason}
-	if r.isLeader && !r.group.alone() {
+	if r.isLeader && !r.group.single() {
 		out.Followers = r.followersAt(now)
 	}
 	return out

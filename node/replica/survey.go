@@ -8,8 +8,8 @@ import (
 	"sierradb/core/route"
 )
 
-// Survey asks a replica for the state of its bucket. The replica answers at once, whatever
-// state that is. The block goes to the replica and comes back.
+// Survey asks the home of a bucket for its state, which answers at once, whatever state that is. Only the numbers
+// of a bucket on other nodes take a moment, and may be missing. The block goes there and comes back.
 type Survey struct {
 	Owner any // the asker's own, untouched
 	State event.BucketState
@@ -18,36 +18,40 @@ type Survey struct {
 	Next    []uint64       // by source: the number of its next event, as far as the replica knows without asking others
 }
 
-func (r *Replica) stepSurvey(env *actor.Env, from actor.ID, s *Survey) {
-	s.State = event.BucketState{
+// ErrLeaderless is the state of a bucket of which a node has known no leader for a while.
+var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)
+
+// State says how the bucket is doing here.
+func (r *Replica) State(now actor.Instant) event.BucketState {
+	end := r.logEnd()
+	s := event.BucketState{
 		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.healing.found) > 0 && r.halted == "",
-		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes(), Leadership: r.leadershipAt(env.Now),
+		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes(), Leadership: r.leadershipAt(now),
+		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 	}
-	s.State.AppendsWait, s.State.ReadsWait = r.waitsAt(env.Now)
+	if r.o.Map != nil {
+		s.Placed = r.o.Map.Number
+	}
+	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
-		s.State.Reason = lost
+		s.Reason = lost
 	}
 	switch {
 	case r.halted != "":
-		s.State.Err = fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrReadOnly, r.halted)
+		s.Err = fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrReadOnly, r.halted)
 	case r.disk.shortage != nil:
-		s.State.Err = r.shortageState()
-	case !r.group.alone() && s.State.Leader < 0 && r.leadership.leaderless >= electTicks: // a change of leaders takes less
-		s.State.Err = fmt.Errorf("bucket %d: %w: no leader is known", r.o.Bucket, event.ErrUnavailable)
+		s.Err = r.shortageState()
+	case !r.group.alone() && s.Leader < 0 && r.leadership.leaderless >= electTicks: // a change of leaders takes less
+		s.Err = fmt.Errorf("bucket %d: %w", r.o.Bucket, ErrLeaderless)
 	}
-	for p := range r.o.Partitions {
-		p := event.PartitionID(p)
+	for p := range event.PartitionID(r.o.Partitions) {
 		if route.BucketOf(p, r.o.Buckets) != r.o.Bucket {
 			continue
 		}
-		s.State.Events += uint64(r.log.NextSequence(p))
+		s.Events += uint64(r.log.NextSequence(p))
 		if damage, _ := r.log.Hole(p); damage != nil {
-			s.State.Damaged++
+			s.Damaged++
 		}
 	}
-	for _, source := range s.Sources {
-		next, _ := r.feed.NextNumber(source) // nobody will get what damage hides
-		s.Next = append(s.Next, next)
-	}
-	env.Tell(from, actor.Event{Kind: SurveyReply, Body: s})
+	return s
 }

@@ -262,8 +262,11 @@ func (r *Replica) noteLoss(from uint64) {
 }
 
 // preferredLeader is the voter that should lead in the long run: another one for each bucket in turn, so that the nodes
-// share the work.
+// share the work. A map says which.
 func (r *Replica) preferredLeader() uint64 {
+	if r.o.Map.Known() {
+		return r.group.voterOn(uint32(r.o.Map.Buckets[r.o.Bucket].Homes[0]))
+	}
 	return r.group.voterOn(uint32(r.o.Bucket) % uint32(max(1, len(r.group.conf.Voters))))
 }
 

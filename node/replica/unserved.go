@@ -12,8 +12,8 @@ import (
 
 // What clients of this node feel, for a survey: elections and heartbeats can go well while nobody is served.
 
-// unserved is since when requests of one kind that came here have not been served.
-type unserved struct {
+// Unserved is since when requests of one kind that came here have not been served.
+type Unserved struct {
 	since  actor.Instant // when the oldest came that was given up; 0: none was, or a later one was served
 	failed actor.Instant // when the last was given up
 }
@@ -21,16 +21,20 @@ type unserved struct {
 // forgetAfter is how long after the last failure nobody would feel it any more who came now, as far as is known.
 const forgetAfter = 30 * actor.Second
 
-func (u *unserved) fail(came, now actor.Instant) {
+// Served notes that a request was answered.
+func (u *Unserved) Served() { u.since = 0 }
+
+// Fail notes that one was given up.
+func (u *Unserved) Fail(came, now actor.Instant) {
 	if u.since == 0 || now-u.failed > forgetAfter {
 		u.since = max(came, 1)
 	}
 	u.failed = now
 }
 
-// waits returns how long requests have not been served, those that still wait included: oldest is when the first of
+// Waits returns how long requests have not been served, those that still wait included: oldest is when the first of
 // these came.
-func (u *unserved) waits(oldest, now actor.Instant) actor.Instant {
+func (u *Unserved) Waits(oldest, now actor.Instant) actor.Instant {
 	if u.since != 0 && now-u.failed <= forgetAfter {
 		oldest = min(oldest, u.since)
 	}
@@ -38,14 +42,14 @@ func (u *unserved) waits(oldest, now actor.Instant) actor.Instant {
 }
 
 // noteAppend notes how an append ended. Whoever is refused for good reasons is served, too.
-func (r *Replica) noteAppend(q *request, err error, now actor.Instant) {
+func (u *Unserved) noteAppend(came actor.Instant, err error, now actor.Instant) {
 	switch {
 	case err == nil:
-		r.unservedAppends.since = 0
+		u.Served()
 	case errors.Is(err, event.ErrTimeout) || errors.Is(err, event.ErrUnavailable):
-		r.unservedAppends.fail(q.deadline-r.o.Timeout, now)
+		u.Fail(came, now)
 	case !errors.Is(err, event.ErrBusy): // those that wait say more
-		r.unservedAppends.since = 0
+		u.Served()
 	}
 }
 
@@ -61,7 +65,7 @@ func (r *Replica) waitsAt(now actor.Instant) (appends, reads actor.Instant) {
 		}
 		return false
 	})
-	return r.unservedAppends.waits(oldestAppend, now), r.unservedReads.waits(oldestRead, now)
+	return r.unservedAppends.Waits(oldestAppend, now), r.unservedReads.Waits(oldestRead, now)
 }
 
 // strangerTicks is how long the word of a replica counts that it has no vote. It says so more often.

@@ -9,10 +9,7 @@ import (
 )
 
 func (c *cluster) survey(i int) event.BucketState {
-	n, s := c.nodes[i], new(Survey)
-	n.replica.stepSurvey(n.env, asker, s)
-	n.env.Out.Tells = nil
-	return s.State
+	return c.nodes[i].replica.State(c.nodes[i].env.Now)
 }
 
 // TestSurvey_Waits: a survey says since when clients wait, also when they were refused, until one is served or nobody
@@ -37,7 +34,7 @@ func TestSurvey_Waits(t *testing.T) {
 	c.settle(-1)
 	want("both are served", 0, 0)
 	r := c.nodes[0].replica
-	r.unservedReads.fail(c.nodes[0].env.Now-actor.Second, c.nodes[0].env.Now)
+	r.unservedReads.Fail(c.nodes[0].env.Now-actor.Second, c.nodes[0].env.Now)
 	c.nodes[0].env.Now += actor.Second
 	want("a read was given up", 0, 2*actor.Second)
 	c.nodes[0].env.Now += forgetAfter

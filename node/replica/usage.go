@@ -1,8 +1,13 @@
 package replica
 
-import "slices"
+import (
+	"slices"
 
-// What a replica holds, for those who judge it: the simulator compares these numbers
+	"sierradb/core/actor"
+	"sierradb/node/feed"
+)
+
+// What a replica holds and can do, for its home and for those who judge it: the simulator compares these numbers
 // after each step.
 
 // QueuedBytes is what the replica counts against Options.QueueBytes: bytes of appends
@@ -32,6 +37,37 @@ func (r *Replica) Votes() bool {
 	return g.votes(g.self) && (len(g.conf.VotersOutgoing) == 0 || slices.Contains(g.conf.VotersOutgoing, g.self)) &&
 		r.amnesia == nil && !g.mayHaveOthers()
 }
+
+// Serves says whether the sessions of its node are better off with this replica than with those of other nodes.
+func (r *Replica) Serves() bool {
+	return r.group.alone() ||
+		r.halted == "" && (r.isLeader || r.group.votes(r.group.self) && (!r.disk.full || r.fullEverywhere() != nil))
+}
+
+// IsMember says whether the applied log names the replica: it has caught up since it joined.
+func (r *Replica) IsMember() bool { return r.group.names(r.group.self) }
+
+// KnowsLeader says whether the replica leads or follows.
+func (r *Replica) KnowsLeader() bool { return r.leader != 0 && r.halted == "" }
+
+// Syncs says whether a barrier is in flight.
+func (r *Replica) Syncs() bool { return r.disk.barrierInFlight }
+
+// Waiting shows visit who waits for an answer on this node, once for each request.
+func (r *Replica) Waiting(visit func(from actor.ID, isAppend bool)) {
+	r.sweep(func(_ list, q *request) bool {
+		if q.origin == nil && (q.append != nil || q.lookup != nil) {
+			visit(q.from, q.append != nil)
+		}
+		return false
+	})
+	for _, q := range r.listings {
+		visit(q.from, false)
+	}
+}
+
+// Feed returns the subscriptions of the replica.
+func (r *Replica) Feed() *feed.Feed { return r.feed }
 
 // Watches is how many sources are watched for subscribers.
 func (r *Replica) Watches() int { return r.feed.Watches() }

@@ -87,6 +87,6 @@ func (m *Metrics) Synced(took time.Duration) { m.sync.Observe(took.Seconds()) }
 const scrapesMax = 8
 
 func (m *Metrics) handler(node func() Node) http.Handler {
-	m.registry.MustRegister(stateCollector(node))
+	m.registry.MustRegister(&stateCollector{node: node})
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesMax})
 }

@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"strconv"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -11,30 +10,36 @@ import (
 	"sierradb/core/event"
 )
 
-// stateCollector asks the node how it is. A node reports itself; of the others only whether it hears them and, as a
-// leader, how far they are behind. So sums over all nodes are right. No label names a bucket, of which there may be
-// thousands, or anything that a client chooses.
-type stateCollector func() Node
+// stateCollector asks the node how it is. A node reports itself; of the others only their roles, whether it hears them
+// and, as a leader, how far they are behind. So sums over all nodes are right, but for what is said of the whole
+// cluster. No label names a bucket, of which there may be thousands, or anything that a client chooses.
+type stateCollector struct {
+	node   func() Node
+	events eventCount
+}
 
 // Describe sends nothing, since the series depend on the cluster.
-func (stateCollector) Describe(chan<- *prometheus.Desc) {}
+func (*stateCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect fails the scrape if the node does not answer, so that it counts as down.
-func (node stateCollector) Collect(out chan<- prometheus.Metric) {
+func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), askMax)
 	defer cancel()
-	cluster, memory, err := node().State(ctx)
+	cluster, memory, err := sc.node().State(ctx)
 	var clients []event.Client
 	if err == nil {
-		clients, err = node().Clients(ctx)
+		clients, err = sc.node().Clients(ctx)
 	}
 	if err != nil {
 		out <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return
 	}
-	s := scrape(out)
+	s, outlook := scrape(out), cluster.Outlook()
 	s.buckets(cluster)
-	s.nodes(cluster)
+	s.nodes(cluster, &outlook)
+	s.moves(cluster, &outlook)
+	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
+		float64(sc.events.total(cluster)))
 	s.consumers(clients)
 	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
@@ -57,55 +62,45 @@ func (s scrape) gauge(name, help string, v float64) {
 }
 
 func (s scrape) gaugeBy(label, value, name, help string, v float64) {
-	desc := prometheus.NewDesc(prefix+name, help, []string{label}, nil)
-	s <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, v, value)
+	s.gaugeWith([]string{label}, []string{value}, name, help, v)
+}
+
+func (s scrape) gaugeWith(labels, values []string, name, help string, v float64) {
+	desc := prometheus.NewDesc(prefix+name, help, labels, nil)
+	s <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, v, values...)
 }
 
 func (s scrape) buckets(c *event.Cluster) {
 	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
-	var events, queued, damaged, leading, leaderless, voteless, mending float64
+	var copies, bytes, queued, damaged, leading, leaderless, voteless, mending float64
 	var unserved actor.Instant
-	for _, b := range c.Nodes[c.Node].Buckets {
-		states[b.Name()]++
-		events += float64(b.Events)
+	for i, b := range c.Nodes[c.Node].Buckets {
+		if !b.Absent {
+			states[b.Name()]++
+			copies++
+		}
+		bytes += float64(b.Bytes)
 		queued += float64(b.QueueBytes)
 		damaged += float64(b.Damaged)
 		leading += one(b.Leader == c.Node)
 		leaderless += one(b.Leader < 0)
-		voteless += one(b.Voteless)
+		voteless += one((b.Voteless || b.Absent) && c.CountsOn(i, c.Node))
 		mending += one(b.Mending)
 		unserved = max(unserved, b.AppendsWait, b.ReadsWait)
 	}
 	for state, n := range states {
-		s.gaugeBy("state", state, "buckets", "Buckets of this node.", n)
+		s.gaugeBy("state", state, "buckets", "Buckets of which this node has a copy, by its state.", n)
 	}
-	s.counter("events_total", "Committed events on this node.", events)
+	s.gauge("copies", "Buckets of which this node has a copy.", copies)
+	s.gauge("copies_bytes", "Size of the logs of those copies.", bytes)
 	s.gauge("queue_bytes", "Appends that wait for the disk.", queued)
 	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", damaged)
 	s.gauge("holes", "Damaged places that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))
 	s.gauge("buckets_leading", "Buckets that this node leads.", leading)
 	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
-	s.gauge("buckets_voteless", "Buckets in which this node does not count towards a majority yet.", voteless)
+	s.gauge("buckets_voteless", "Buckets that count on a vote of this node, which it does not have yet.", voteless)
 	s.gauge("buckets_mending", "Buckets that get damaged events from other nodes.", mending)
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
-}
-
-func (s scrape) nodes(c *event.Cluster) {
-	for i := range c.Nodes {
-		s.gaugeBy("node", strconv.Itoa(i), "node_up", "1 if this node hears that one.", one(c.Nodes[i].Condition == event.Up))
-	}
-	worst := make(map[int]event.Follower)
-	for _, b := range c.Nodes[c.Node].Buckets {
-		for _, f := range b.Followers {
-			worst[f.Node] = event.Follower{Behind: max(f.Behind, worst[f.Node].Behind), For: max(f.For, worst[f.Node].For)}
-		}
-	}
-	for i, f := range worst {
-		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_entries",
-			"Most transactions that a node lacks of a bucket that this one leads.", float64(f.Behind))
-		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_seconds",
-			"Longest time that a node is behind in a bucket that this one leads.", seconds(f.For))
-	}
 }
 
 func (s scrape) consumers(clients []event.Client) {

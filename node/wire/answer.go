@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"sierradb/core/event"
+	"sierradb/vfs"
 )
 
 // Answer is what the leader says of a forwarded append that did not become an entry of the log:
@@ -15,6 +16,7 @@ type Answer struct {
 	Err      error            // why it was refused; nil: it had been appended before
 	First    event.Sequence   // with Err nil, as Assigned
 	Assigned []event.Assigned // for each event
+	Repeated bool             // to a relay, which hears of all appends: it had been appended before
 }
 
 // An answer is encoded as life, term and number, then
@@ -32,6 +34,7 @@ var errorCodes = [...]error{
 	event.ErrReadOnly, event.ErrNotLeader, event.ErrUnavailable, event.ErrTimeout, event.ErrDamaged, event.ErrClosed,
 	event.ErrElsewhere,
 	nil, // codeOther: those that none of these matches, and for old nodes all that come behind it
+	event.ErrWrongPosition, vfs.ErrIO,
 }
 
 const (
@@ -115,7 +118,7 @@ func DecodeAnswer(b []byte) (Answer, error) {
 // codeOf returns the code of an error.
 func codeOf(err error) byte {
 	for i, cause := range errorCodes {
-		if errors.Is(err, cause) {
+		if cause != nil && errors.Is(err, cause) {
 			return byte(i + 1)
 		}
 	}

@@ -15,4 +15,14 @@ const (
 	KindAskEntries                 // an AskEntries
 	KindEntries                    // entries, see AppendEntries
 	KindAskVotes                   // an AskVotes
+
+	// Since version 3.
+	KindAskLeader // nothing
+	KindLeader    // a Leader
+	KindAskFates  // a Forward: appends that an earlier leader was given
+	KindAnswers   // answers to a relay, see AppendAnswers
+	KindFates     // the same, to a KindAskFates
+	KindLeave     // a Leave
+	KindForce     // a Force
+	KindReplies   // a Packet with replies, from a guest
 )

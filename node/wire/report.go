@@ -2,12 +2,14 @@ package wire
 
 import (
 	"encoding/binary"
+	"math"
 	"strings"
 
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 )
 
 // Report is what a node says of itself. It is about a run of its buckets, so that it stays small.
@@ -20,6 +22,9 @@ type Report struct {
 	Up           actor.Instant // how long the node has run
 	Wall         int64         // what its clock shows, in milliseconds since 1970; 0: it did not say
 	Users        string        // digest of its file of users, "" if it has none
+	Placed       uint64        // number of its map
+	Free         int64         // bytes that its disk has left
+	Hears        []int         // the nodes that it has heard a moment ago
 	Buckets      []event.BucketState
 }
 
@@ -38,6 +43,10 @@ const ReportBucketsMax = 64
 //	wall      since version 2
 //	waits     since version 2: for each bucket, how long appends wait, and reads, in milliseconds
 //	users     since version 2: their digest, with its length before it
+//	placed, free  since version 3
+//	hears     since version 3: their count, and the nodes
+//	copies    since version 3: for each bucket 0 if it is absent; else 1, bytes, last term, last index, placed, the
+//	          count of members, and for each: node, role
 //
 // and a bucket as
 //
@@ -84,7 +93,33 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	for i := range m.Buckets {
 		dst = appendTime(appendTime(dst, m.Buckets[i].AppendsWait), m.Buckets[i].ReadsWait)
 	}
-	return appendLine(dst, m.Users), basic
+	dst = appendNodes(appendNumbers(appendLine(dst, m.Users), m.Placed, uint64(m.Free)), m.Hears)
+	for i := range m.Buckets {
+		dst = appendCopy(dst, &m.Buckets[i])
+	}
+	return dst, basic
+}
+
+func appendCopy(dst []byte, b *event.BucketState) []byte {
+	if dst = appendFlag(dst, !b.Absent); b.Absent {
+		return dst
+	}
+	dst = appendNumbers(dst, uint64(b.Bytes), b.LastTerm, b.LastIndex, b.Placed, uint64(len(b.Members)))
+	for _, m := range b.Members {
+		dst = appendNumbers(dst, uint64(m.Node), uint64(m.Role))
+	}
+	return dst
+}
+
+func (r *reader) copy(b *event.BucketState) {
+	if b.Absent = r.byte() == 0; b.Absent {
+		return
+	}
+	b.Bytes, b.LastTerm, b.LastIndex, b.Placed = int64(r.atMost(1<<62)), r.uint(), r.uint(), r.uint()
+	for range r.count(2) {
+		b.Members = append(b.Members,
+			placement.Member{Node: r.node(), Role: placement.Role(r.atMost(uint64(placement.Voter)))})
+	}
 }
 
 func appendState(dst []byte, b *event.BucketState) []byte {
@@ -140,6 +175,12 @@ func DecodeReport(b []byte) (Report, error) {
 			m.Buckets[i].AppendsWait, m.Buckets[i].ReadsWait = r.time(), r.time()
 		}
 		m.Users = r.line()
+	}
+	if len(r.b) > 0 {
+		m.Placed, m.Free, m.Hears = r.uint(), int64(r.atMost(math.MaxInt64)), r.nodes()
+		for i := range m.Buckets {
+			r.copy(&m.Buckets[i])
+		}
 	}
 	return m, r.end()
 }

@@ -12,6 +12,8 @@ import (
 	"unsafe"
 
 	"github.com/google/uuid"
+
+	"sierradb/core/placement"
 )
 
 // Version is the version of the protocol that this node speaks: the highest one of which it knows everything that nodes
@@ -20,12 +22,16 @@ import (
 //	1  each message is exactly as long as what it says
 //	2  a message may have more at its end, which came with a later version: who does not know it passes over it;
 //	   messages may come on connections that the node has dialed itself
+//	3  a node need not have each bucket: see Placing
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
 // would begin. Before a new kind of message is sent, or one whose old fields mean something else, ask
 // actor.Versions.Read.
-const Version = 2
+const Version = 3
+
+// Placing is the version that brought maps, and all that a node needs to serve a bucket without a copy of it.
+const Placing = 3
 
 // ErrMalformed is returned for a message that can't be decoded.
 var ErrMalformed = errors.New("malformed message")
@@ -90,6 +96,14 @@ func (r *reader) id() (id uuid.UUID) {
 // bytes reads a length and as many bytes. It returns nil for none.
 func (r *reader) bytes() []byte { return r.take(r.uint()) }
 
+// item reads the next one of a list that ends with the message, or with a zero. It returns nil behind the last.
+func (r *reader) item() []byte {
+	if len(r.b) == 0 {
+		return nil
+	}
+	return r.bytes()
+}
+
 // take reads n bytes. It returns nil for none.
 func (r *reader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) {
@@ -132,4 +146,29 @@ func (r *reader) end() error {
 func appendBytes[T string | []byte](dst []byte, v T) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(v)))
 	return append(dst, v...)
+}
+
+func appendNumbers(dst []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		dst = binary.AppendUvarint(dst, n)
+	}
+	return dst
+}
+
+// appendNodes appends a count, and as many indexes of nodes.
+func appendNodes(dst []byte, nodes []int) []byte {
+	dst = appendNumbers(dst, uint64(len(nodes)))
+	for _, node := range nodes {
+		dst = appendNumbers(dst, uint64(node))
+	}
+	return dst
+}
+
+func (r *reader) node() int { return int(r.atMost(placement.NodesMax - 1)) }
+
+func (r *reader) nodes() (nodes []int) {
+	for range r.atMost(placement.NodesMax) {
+		nodes = append(nodes, r.node())
+	}
+	return nodes
 }

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"reflect"
@@ -12,6 +13,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 )
 
 var transaction = event.Transaction{
@@ -114,13 +116,16 @@ func FuzzDecode(f *testing.F) {
 }
 
 var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, Version: "0.1.0",
-	Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000,
+	Address: "127.0.0.1:9090", Up: 90 * actor.Second, Wall: 1_760_000_000_000, Placed: 300, Free: 1 << 40,
+	Hears: []int{0, 200},
 	Buckets: []event.BucketState{
 		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3,
 			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
+			Bytes: 5000, LastTerm: 5, LastIndex: 13, Placed: 299,
+			Members: []placement.Member{{Node: 2, Role: placement.Voter}, {Node: 200, Role: placement.Learner}},
 			Leadership: event.Leadership{Leader: 2, Term: 5, For: actor.Second, Reason: "first start",
 				Followers: []event.Follower{{Node: 0, Behind: -1, For: actor.Millisecond}, {Node: 1, Behind: 1 << 33}}}},
-		{Bucket: 8, Err: &Error{Text: "no room", Cause: event.ErrDiskFull}, Damaged: 2,
+		{Bucket: 8, Err: &Error{Text: "no room", Cause: event.ErrDiskFull}, Damaged: 2, Absent: true,
 			Leadership: event.Leadership{Leader: -1}},
 	}}
 
@@ -129,20 +134,43 @@ func reportOf(m *Report) []byte {
 	return b
 }
 
+// TestReport_Golden has a part for each version.
+func TestReport_Golden(t *testing.T) {
+	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
+		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00"
+	if got := hex.EncodeToString(reportOf(&report)); got != want {
+		t.Errorf("%s, want %s", got, want)
+	}
+}
+
+const (
+	reportVersion1 = "03808080808020010900000000000000000000000000000005302e312e300e3132372e302e302e31" +
+		"3a3930393090bf05070200070c03000305e8070b6669727374207374617274020000010181808080" +
+		"200006076e6f20726f6f6d000000020000000000"
+	reportVersion2 = "8080b3c19c33d83601000000"
+)
+
 func TestReport_RoundTrip(t *testing.T) {
 	b, basic := AppendReport(nil, &report)
 	got, err := DecodeReport(b)
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
+	second := basic + len(reportVersion2)/2
 	for n := range len(b) {
-		if _, err := DecodeReport(b[:n]); err == nil && n != basic {
+		if _, err := DecodeReport(b[:n]); err == nil && n != basic && n != second {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))
 		}
 	}
 	old := report
-	old.Wall, old.Buckets = 0, slices.Clone(report.Buckets)
-	old.Buckets[0].AppendsWait, old.Buckets[0].ReadsWait = 0, 0
+	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
+	first := &old.Buckets[0]
+	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
+	old.Buckets[1].Absent = false
+	if got, err := DecodeReport(b[:second]); err != nil || !reflect.DeepEqual(got, old) {
+		t.Errorf("what a node of version 2 sends is read as %+v, %v", got, err)
+	}
+	old.Wall, first.AppendsWait, first.ReadsWait = 0, 0, 0
 	if got, err := DecodeReport(b[:basic]); err != nil || !reflect.DeepEqual(got, old) {
 		t.Errorf("what an old node sends is read as %+v, %v", got, err)
 	}

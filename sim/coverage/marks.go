@@ -13,8 +13,6 @@ type Mark struct {
 // the list with the code.
 func Marks() []Mark { return marks }
 
-const noGrowth = "the simulator adds no nodes to a cluster"
-
 var marks = []Mark{
 	{Name: "append: a sync found no space",
 		Meaning: "a disk had no room for what was written already, and said so only when it was synced"},
@@ -46,6 +44,9 @@ var marks = []Mark{
 	{Name: "subscription: events from the log", Meaning: "a subscription got events that were read from a segment"},
 	{Name: "formation: founding stored", Meaning: "a node stored what its new cluster agreed on",
 		NeverReached: "the simulator founds its clusters itself"},
+	{Name: "home: sessions change sides", Meaning: "a node's own replica began or ceased to serve its clients"},
+	{Name: "home: append waits for the other side",
+		Meaning: "after a change of sides an append waited for an earlier one of its connection"},
 	{Name: "index: a damaged file is made anew",
 		Meaning: "an index file was found damaged while it was in use, and made from the log again"},
 	{Name: "indexer: all was read", Meaning: "what a start had not read was read later, and is whole"},
@@ -77,6 +78,18 @@ var marks = []Mark{
 		Rare: true},
 	{Name: "recovery: stepped over damage", Meaning: "a start gave up damaged entries and went on after them"},
 	{Name: "recovery: torn tail cut", Meaning: "a start cut bytes that were never acknowledged"},
+	{Name: "relay: appends sent", Meaning: "a node whose replica does not serve sent appends to the leader"},
+	{Name: "relay: appends of an earlier leader resolved",
+		Meaning: "such a node heard what had become of its appends when a leader was gone"},
+	{Name: "relay: detour", Meaning: "such a node sent its appends through another one, since the leader took none"},
+	{Name: "remote: lookup answered", Meaning: "another node served a read"},
+	{Name: "remote: another host is asked", Meaning: "a node that should serve reads could not"},
+	{Name: "remote: packets sent again", Meaning: "a part of a conversation about reads was lost, and repeated"},
+	{Name: "replica: appends passed on", Meaning: "a follower passed the appends of a relay on to its leader"},
+	{Name: "replica: learner left", Meaning: "a copy without a vote said that its node needs it no more"},
+	{Name: "replica: silent learner removed", Meaning: "a copy without a vote was given up that did not answer"},
+	{Name: "replica: vote moved", Meaning: "a copy on one node got the vote of one on another"},
+	{Name: "replica: votes taken", Meaning: "a bucket had more votes than are wished"},
 	{Name: "replica: a follower took over",
 		Meaning: "a replica led, since requests or voters did not reach the leader that it heard"},
 	{Name: "replica: append to a damaged partition",
@@ -108,7 +121,7 @@ var marks = []Mark{
 	{Name: "replica: leader lost", Meaning: "a replica heard that its leader is gone, and did not wait for the timeout"},
 	{Name: "replica: learner added", Meaning: "a replica without a vote was taken into its group"},
 	{Name: "replica: member replaced", Meaning: "a replica got the vote of one whose disk was lost"},
-	{Name: "replica: members added", Meaning: "replicas of new nodes got their votes", NeverReached: noGrowth},
+	{Name: "replica: members added", Meaning: "replicas of new nodes got their votes"},
 	{Name: "replica: message refused", Meaning: "a message of another node made no sense"},
 	{Name: "replica: queued entries replaced", Meaning: "entries that waited for the disk were replaced", Rare: true},
 	{Name: "replica: reads sent elsewhere",
@@ -129,6 +142,9 @@ var marks = []Mark{
 	{Name: "router: scan in pieces", Meaning: "a scan went back to its replica for more positions"},
 	{Name: "state: slot torn", Meaning: "a start found one of the two slots of raft.state torn"},
 	{Name: "store: slot of the identity damaged", Meaning: "a start found one of the two slots of store.state damaged"},
+	{Name: "store: id of a copy lost", Meaning: "a start found a file member lost, or damaged twice", Rare: true},
+	{Name: "store: map lost", Meaning: "a start found the file placement damaged", Rare: true},
+	{Name: "subscription: reopened", Meaning: "a subscription went on at another copy of its bucket"},
 }
 
 // Site is a place where the simulator makes the code take a legal but rare path, by
@@ -153,6 +169,8 @@ var sites = []Site{
 	{"bucket/small-reads", "a run of entries is read from its file in several pieces"},
 	{"commands/cut-page", "a scan's page ends after any event"},
 	{"subscription/small-fetch", "a subscription asks for one event at a time"},
+	{"subscription/keep-nothing", "events that another node has sent are dropped, and fetched again"},
+	{"guest/small-replies", "another node gets one frame at a time"},
 	{"node/loan-waits", "a loan waits though there is memory for it"},
 	{"indexer/scrub-soon", "a server reads at once what it did not read for the start"},
 	{"indexer/small-steps", "an index file is written in many turns"},

@@ -34,8 +34,8 @@ var files embed.FS
 
 // groups are the files, in the order of --mutants --list.
 var groups = []string{
-	"log", "index", "recovery", "raft", "replication", "formation", "session", "subscription", "position",
-	"retry", "memory", "tools", "users", "other",
+	"log", "index", "recovery", "raft", "replication", "placement", "formation", "session", "subscription",
+	"position", "retry", "memory", "tools", "users", "other",
 }
 
 // Bug is a planted bug.

@@ -24,8 +24,14 @@ func (p *Plan) Check() error {
 	case k.SegmentSize < 4096:
 		return fmt.Errorf("the knob SegmentSize must be at least 4096, got %d", k.SegmentSize)
 	}
-	if k.Nodes > 7 {
-		return fmt.Errorf("the knob Nodes is at most 7, got %d", k.Nodes)
+	switch {
+	case k.Nodes-k.Spares > 7:
+		return fmt.Errorf("the knob Nodes is at most 7 more than Spares, got %d", k.Nodes)
+	case k.Copies == 0 && k.Founders+k.Spares > 0:
+		return fmt.Errorf("the knobs Founders and Spares need the knob Copies")
+	case k.Copies > 0 && (k.Copies%2 == 0 || k.Copies > 5 || k.Founders%2 == 0 || k.Founders > 5 ||
+		max(k.Founders, k.Copies) > k.Nodes-k.Spares || k.Nodes < 2):
+		return fmt.Errorf("the knobs Copies and Founders are 1, 3 or 5, and at most Nodes without Spares")
 	}
 	if name := negative(k); name != "" {
 		return fmt.Errorf("the knob %s must not be negative", name)
@@ -33,6 +39,9 @@ func (p *Plan) Check() error {
 	for i := range p.Faults {
 		if err := p.Faults[i].check(k.NodeCount()); err != nil {
 			return fmt.Errorf("fault %d (%s): %w", i, p.Faults[i].Kind, err)
+		}
+		if k.Copies == 0 && faultKinds[p.Faults[i].Kind].needsMap {
+			return fmt.Errorf("fault %d (%s) needs the knob Copies", i, p.Faults[i].Kind)
 		}
 	}
 	for _, s := range p.Skip {

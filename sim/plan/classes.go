@@ -16,7 +16,9 @@ type FaultClass struct {
 }
 
 // Classes lists the classes of faults. Their order is part of what a seed means.
-func Classes() []FaultClass { return slices.Concat(classes, clusterClasses) }
+func Classes() []FaultClass {
+	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses)
+}
 
 // Without removes a class of faults or one of [Simplifications] from a plan. The rest of the
 // plan stays the same. It returns false for an unknown name.

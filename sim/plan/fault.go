@@ -87,6 +87,16 @@ const (
 	// the same streams of bucket Arg.
 	Rivalry FaultKind = "rivalry"
 
+	// Of a cluster with a map. The first three are no faults.
+	Join   FaultKind = "join"   // a spare machine joins
+	Drain  FaultKind = "drain"  // Node is drained and removed; with For it is undrained then, if that is not too late
+	Factor FaultKind = "factor" // Arg copies are wished for For
+	// Lose ends Node for good. An operator drains it after For or, without For, when its copies were made anew.
+	Lose FaultKind = "lose"
+	// PowerInMove and IsolateInMove strike the node that makes the Op-th step of any move.
+	PowerInMove   FaultKind = "power-in-move"
+	IsolateInMove FaultKind = "isolate-in-move"
+
 	// Backup is no fault: an operator begins a backup. Arg chooses how long its steps take.
 	Backup FaultKind = "backup"
 )
@@ -145,20 +155,27 @@ func (f *Fault) String() string {
 type faultTraits struct {
 	cutsPower    bool // it has a Cut
 	killsProcess bool // it ends the process
+	needsMap     bool // only a cluster with the knob Copies can have it
 }
 
 // faultKinds are all kinds of faults.
 var faultKinds = map[FaultKind]faultTraits{
-	Kill: {killsProcess: true}, Down: {killsProcess: true}, KillThenPower: {true, true}, KillInRoll: {true, true},
-	PowerInSync: {true, true}, PowerInBatch: {true, true},
-	Power: {true, true}, Shutdown: {killsProcess: true}, KillAtOp: {killsProcess: true}, PowerAtOp: {true, true},
+	Kill: kills, Down: kills, KillThenPower: cuts, KillInRoll: cuts, PowerInSync: cuts, PowerInBatch: cuts,
+	Power: cuts, Shutdown: kills, KillAtOp: kills, PowerAtOp: cuts,
 	WriteError: {}, ReadError: {}, DiskErrors: {}, ReadErrors: {},
-	SyncError: {}, SyncErrors: {}, SyncStall: {}, SyncHang: {killsProcess: true}, SlowDisk: {}, DiskFull: {}, NoRoom: {},
+	SyncError: {}, SyncErrors: {}, SyncStall: {}, SyncHang: kills, SlowDisk: {}, DiskFull: {}, NoRoom: {},
 	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
-	MisdirectedReads: {},
-	ClockJump:        {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
+	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
 	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Forget: {}, Depose: {}, Rivalry: {},
+	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, Lose: {killsProcess: true, needsMap: true},
+	PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 }
+
+var (
+	kills = faultTraits{killsProcess: true}
+	cuts  = faultTraits{cutsPower: true, killsProcess: true}
+	moves = faultTraits{needsMap: true}
+)
 
 // cutMode returns the mode with this name, and false if there is none.
 func cutMode(name string) (vfs.CutMode, bool) {

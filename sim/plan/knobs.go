@@ -34,6 +34,10 @@ type Knobs struct {
 
 	// Of the cluster.
 	Nodes         int           // 0: one
+	Copies        int           // of a bucket; 0: each node has all, and the cluster has no map
+	Founders      int           // with Copies: so many nodes found the cluster, and the others join
+	Spares        int           // with Copies: so many of the Nodes join only when the plan says so
+	RepairAfter   actor.Instant // with Copies: after so long a silence the copies of a node are made anew
 	LinkDelayMax  actor.Instant // usual delay of a message between nodes
 	LinkLateOneIn int           // of so many messages one takes much longer; 0: none
 	LinkDropOneIn int           // of so many messages one is lost while faults strike; 0: none

@@ -47,12 +47,26 @@ type Share struct {
 // part of them (a fault may mask what another would show), a sixth with none.
 // shares are those of the commands; their order is part of what a seed means. nodes is
 // the size of the cluster; 0 lets the seed decide: half of them have one node, the others
-// three or five. A seed has the same settings and faults with any number of nodes, but for
-// those that only a cluster has.
+// three or five, and some of the latter are spread. A seed has the same settings and faults
+// with any number of nodes, but for those that only a cluster has.
 func New(seed uint64, shares []Share, nodes int) *Plan {
-	if nodes == 0 {
-		nodes = choose(actor.NewRand(actor.Mix(seed)+0x40de5), 1, 1, 1, 1, 3, 3, 3, 5)
+	if nodes > 0 {
+		return draw(seed, shares, nodes, 0)
 	}
+	r := actor.NewRand(actor.Mix(seed) + 0x40de5)
+	if nodes = choose(r, 1, 1, 1, 1, 3, 3, 3, 5); nodes == 5 && r.Chance(2, 3) {
+		return NewSpread(seed, shares, nodes, 3)
+	}
+	return draw(seed, shares, nodes, 0)
+}
+
+// NewSpread draws the plan of a cluster that begins with so many nodes, and has so many copies of a bucket. Nodes join
+// it, are drained and removed, and are lost.
+func NewSpread(seed uint64, shares []Share, nodes, copies int) *Plan {
+	return draw(seed, shares, nodes+spares, copies)
+}
+
+func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	r := actor.NewRand(actor.Mix(seed) + 0x914)
 	p := &Plan{Seed: seed, Mode: "all"}
 	switch r.Intn(6) {
@@ -66,9 +80,13 @@ func New(seed uint64, shares []Share, nodes int) *Plan {
 	if nodes > 1 {
 		drawCluster(cluster, &p.Knobs, nodes, p.Mode == "calm")
 	}
+	if copies > 0 {
+		p.Knobs.drawSpread(cluster, copies)
+	}
+	damaged := 0
 	if p.Mode != "calm" {
 		p.Knobs.drawMemory(actor.NewRand(actor.Mix(seed) + 0x3e3))
-		damaged := cluster.Intn(nodes)
+		damaged = cluster.Intn(nodes)
 		d := faultGen{r.Fork(2), &p.Knobs}
 		on := r.Fork(3)
 		for _, class := range classes {
@@ -91,6 +109,9 @@ func New(seed uint64, shares []Share, nodes int) *Plan {
 		if nodes > 1 {
 			p.drawClusterFaults(faultGen{cluster, &p.Knobs}, damaged)
 		}
+	}
+	if copies > 0 {
+		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, damaged)
 	}
 	return p
 }

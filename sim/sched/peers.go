@@ -58,9 +58,11 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 	for _, t := range at {
 		s.At(t, func() {
 			// An old program neither gets nor sends what came later.
-			ev := ev
-			ev.Body = message.BodyFor(min(speaks, to.Speaks))
-			s.receive(to, from, message.To, ev, sent)
+			if version := min(speaks, to.Speaks); version >= message.Since {
+				ev := ev
+				ev.Body = message.BodyFor(version)
+				s.receive(to, from, message.To, ev, sent)
+			}
 		})
 	}
 }

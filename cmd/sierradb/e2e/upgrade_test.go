@@ -19,8 +19,8 @@ import (
 // directories that every later one must open.
 const oldRelease = "4894c51"
 
-// TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, and
-// appends and reads all the time.
+// TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
+// not once the cluster was changed, and appends and reads all the time.
 func TestUpgrade(t *testing.T) {
 	if os.Getenv("SIERRADB_UPGRADE") == "" {
 		t.Skip("builds an old release and takes a minute: set SIERRADB_UPGRADE=1, as CI does")
@@ -69,12 +69,22 @@ func TestUpgrade(t *testing.T) {
 	change("node 0 is restarted", 0, old)
 	change("node 0 gets the new program", 0, nil)
 	wantTool(t, 0, "an upgrade is under way", "status", "--address", c.nodes[0].addr)
+	c.nodes[0].wantRefusal(t, "FACTOR 5", "runs an older program, with which each node has all buckets: upgrade it first")
 	change("node 0 is taken back", 0, old)
 	for i := range c.nodes {
 		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
 	}
 	change("node 2 is taken back though all were new", 2, old)
 	c.nodes[2].Kill()
+	c.launchBy(t, nil, 2, c.nodes[2].addr, c.nodes[2].dir)
+	c.awaitWell(t)
+
+	// The first change of the cluster writes its map, and from then on there is no way back.
+	dial(t, c.nodes[2].addr).must(t, "ECLUSTER", "FACTOR", "5")
+	c.awaitWell(t)
+	c.nodes[2].stop(t)
+	c.launchBy(t, old, 2, c.nodes[2].addr, c.nodes[2].dir)
+	c.nodes[2].wantEnd(t, 1, "the format is not known to this version: it is 2, expected 1")
 	c.launchBy(t, nil, 2, c.nodes[2].addr, c.nodes[2].dir)
 	c.awaitWell(t)
 	l.stop()

@@ -1,0 +1,161 @@
+package commands
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+)
+
+func TestECluster_Changes(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	f := func(line string, want ...placement.Change) {
+		t.Helper()
+		h.store.changes = nil
+		if reply := h.do(strings.Fields("ECLUSTER " + line)...); !reflect.DeepEqual(h.store.changes, want) {
+			t.Errorf("%s wishes for %+v, and is answered %q; want %+v", line, h.store.changes, reply, want)
+		}
+	}
+	f("drain 4 3 4", placement.Change{Kind: placement.DrainNode, Nodes: []int{4, 3}})
+	f("STATE")
+	f("UNDRAIN 0", placement.Change{Kind: placement.Undrain, Nodes: []int{0}})
+	f("")
+	f("REMOVE 1023", placement.Change{Kind: placement.Remove, Nodes: []int{1023}})
+	f("FACTOR 5", placement.Change{Kind: placement.SetFactor, Factor: 5})
+	f("RECOVER 1 2", placement.Change{Kind: placement.Abandon, Nodes: []int{1, 2}})
+	f("RECOVER", placement.Change{Kind: placement.Abandon})
+	for _, line := range []string{"DRAIN", "DRAIN 1 x", "REMOVE 1024", "FACTOR 4", "FACTOR 3 3", "RECOVER 1,2"} {
+		f(line)
+	}
+	for code, err := range map[Code]error{
+		InvalidArg: event.ErrInvalid, Unavailable: event.ErrUnavailable, Timeout: event.ErrTimeout,
+	} {
+		h.store.fail = fmt.Errorf("%w: the reason", err)
+		if got := h.do("ECLUSTER", "RECOVER", "1"); !strings.HasPrefix(got, "-"+string(code)) ||
+			!strings.Contains(got, "the reason") {
+			t.Errorf("%v is answered %q", err, got)
+		}
+	}
+}
+
+func TestECluster_ChangesNeedAdmin(t *testing.T) {
+	h := guarded(t, Builtin(), usersOf(t, "app # read=* write=*\nboss # admin=yes"))
+	for sub := range clusterChanges {
+		h.do("AUTH", "app", "pw")
+		h.wantBegin("ECLUSTER "+strings.ToLower(sub)+" 1", "-NOPERM")
+		h.do("AUTH", "boss", "pw")
+		h.do("ECLUSTER", sub, "1")
+	}
+	if len(h.store.changes) != len(eclusterSubs)-1 {
+		t.Errorf("the store got %+v, want each change once", h.store.changes)
+	}
+}
+
+func TestECluster_RecoverNamesTheLoss(t *testing.T) {
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	h.store.recovered = []event.Recovery{
+		{Bucket: 1, Node: 4, Events: 90, Reported: 97}, {Bucket: 3, Events: 1, Reported: 1},
+	}
+	want := `*4
++removed: nodes 1, 2; a machine can join again with an empty directory
++bucket 1: goes on from the copy of node 4, with 90 events; another node had reported 97, so the loss is at least 7
++bucket 3: goes on from the copy of node 0, with 1 event; no node is known to have had more
++lost: whatever was acknowledged behind these events.`
+	if got := strings.ReplaceAll(h.do("ECLUSTER", "RECOVER", "1", "2"), "\r", ""); !strings.HasPrefix(got, want) {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}
+
+// drainingCluster has removed node 1, and moves the copy of bucket 1 from node 2 to node 4, which has a quarter of it.
+func drainingCluster() *event.Cluster {
+	c := &event.Cluster{Node: 4, RepairAfter: 600 * actor.Second, Map: &placement.Map{
+		Number: 9, Factor: 3,
+		Nodes: []placement.Node{
+			{State: placement.Active}, {State: placement.Removed}, {State: placement.Draining}, {State: placement.Active},
+			{State: placement.Active},
+		},
+		Buckets: []placement.Bucket{
+			{Homes: []int{0, 3, 4}}, {Homes: []int{3, 0, 4}, Move: placement.Move{From: 2, To: 4, Why: placement.Drain}},
+		},
+	}}
+	voter := func(node int) placement.Member { return placement.Member{Node: node, Role: placement.Voter} }
+	c.Leaders = []event.Leadership{
+		{Leader: 0, Followers: []event.Follower{{Node: 3}, {Node: 4}}},
+		{Leader: 3, Followers: []event.Follower{{Node: 0}, {Node: 2}, {Node: 4, Behind: 900, For: 40 * actor.Second}}},
+	}
+	members := [][]placement.Member{{voter(0), voter(3), voter(4)}, {voter(0), voter(2), voter(3), {Node: 4}}}
+	for range c.Map.Nodes {
+		n := event.NodeState{Condition: event.Up, Version: "1", Free: 1 << 40}
+		for b := range members {
+			n.Buckets = append(n.Buckets, event.BucketState{
+				Served: true, Leadership: c.Leaders[b], Members: members[b], Bytes: 4 << 20, Events: 10,
+			})
+		}
+		c.Nodes = append(c.Nodes, n)
+	}
+	c.Nodes[1] = event.NodeState{Gone: true}
+	c.Nodes[2].Buckets[0] = event.BucketState{Served: true, Absent: true}
+	c.Nodes[4].Buckets[1].Bytes, c.Nodes[4].Buckets[1].Voteless = 1<<20, true
+	return c
+}
+
+func TestECluster_Moves(t *testing.T) {
+	want := `nodes up: 4 of 4, buckets with a leader: 2 of 2, as node 4 sees it
+copies: 3 of each event are wished; those of bucket 1 are not in place yet
+node 0: up for 0s, leads 1 of 2 buckets, has 2 copies (8.0 MiB), version 1
+node 2: up for 0s, leads 0 of 2 buckets, has 1 copy (4.0 MiB), draining, version 1
+node 3: up for 0s, leads 1 of 2 buckets, has 2 copies (8.0 MiB), version 1
+node 4: up for 0s, leads 0 of 2 buckets, has 2 copies (5.0 MiB), version 1
+bucket 0: led by node 0 for 0s, at home on nodes 0, 3, 4
+bucket 1: led by node 3 for 0s, at home on nodes 0, 3, 4; node 4 gets the copy of node 2, which is taken out: 1.0 MiB of 4.0 MiB`
+	if got := strings.Join(clusterLines(drainingCluster()), "\n"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	h := newHarness(t, Builtin(), newFakeStore(), Options{})
+	h.store.cluster = drainingCluster()
+	got := strings.ReplaceAll(h.do("ECLUSTER", "STATE")+h.do("INFO", "replication"), "\r\n", " ")
+	for _, part := range []string{
+		"+nodes *4 ", "+role +draining +copies :1 +bytes :4194304 ", "+move $-1 +replicas *3 ",
+		"+from :2 +to :4 +reason +drain +bytes :4194304 +bytes_done :1048576 +replicas *4 ",
+		"+node :4 +state +filling +partitions_damaged :0 +entries_behind :900 ", "+factor :3 +settled :0 +waiting *0 ",
+		" nodes:4 nodes_up:4 ", " entries_behind:0 seconds_behind:0 caught_up:1 ",
+	} {
+		if !strings.Contains(got, part) {
+			t.Errorf("there is no %q in %s", part, got)
+		}
+	}
+	if got := fmt.Sprint(storeFields(drainingCluster().Nodes[2].Buckets, 0)); !strings.Contains(got,
+		"[events 10] [queue_bytes 0] [copies 1] [buckets_ok 2]") {
+		t.Errorf("INFO store of a node with one copy has %s", got)
+	}
+}
+
+// TestECluster_AdviceCanBeFollowed: DRAIN is refused where no node could take the copies, so it is not advised there.
+func TestECluster_AdviceCanBeFollowed(t *testing.T) {
+	f := func(change func(c *event.Cluster), want string) {
+		t.Helper()
+		c := drainingCluster()
+		change(c)
+		if lines := clusterLines(c); lines[len(lines)-1] != "advice: "+want {
+			t.Errorf("got\n%s\nwant at the end: %s", strings.Join(lines, "\n"), want)
+		}
+	}
+	lose := func(c *event.Cluster) {
+		c.Nodes[4].Condition, c.Nodes[4].Silent, c.Node = event.Lost, 60*actor.Second, 0
+	}
+	f(lose, "start node 4 again; if its disk is lost, let a new node join, and then say ECLUSTER DRAIN 4")
+	f(func(c *event.Cluster) {
+		lose(c)
+		c.Map.Nodes[2].State = placement.Active
+	}, "start node 4 again; else its copies are made anew in 9m0s, or at once after ECLUSTER DRAIN 4")
+	f(func(c *event.Cluster) {
+		c.Map.Nodes[1].State, c.Nodes[1] = placement.Joining, event.NodeState{Silent: 60 * actor.Second}
+	}, "node 1 was given its index, and does not report: read its log, or give it up with ECLUSTER REMOVE 1")
+	f(func(c *event.Cluster) {
+		c.Map.Nodes[1].State, c.Nodes[1] = placement.Draining, event.NodeState{Condition: event.Stopped}
+	}, "node 1 is drained: move its clients to others, and take it out with ECLUSTER REMOVE 1")
+}

@@ -1,0 +1,319 @@
+package commands
+
+import (
+	"errors"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+)
+
+// What ECLUSTER STATE says, and the words for it that the lines for people use, too.
+
+func replyCluster(call *Call, c *event.Cluster) {
+	outlook := c.Outlook()
+	call.Map(6)
+	call.Simple("node")
+	call.Int(int64(c.Node))
+	call.Simple("nodes")
+	call.Array(c.Size())
+	for i := range c.Nodes {
+		if !c.Nodes[i].Gone {
+			replyNode(call, c, i, &outlook)
+		}
+	}
+	call.Simple("buckets")
+	call.Array(len(c.Leaders))
+	for b := range c.Leaders {
+		replyBucket(call, c, b)
+	}
+	call.Simple("factor")
+	call.Int(int64(factorOf(c)))
+	call.Simple("settled")
+	if outlook.Settled {
+		call.Int(1)
+	} else {
+		call.Int(0)
+	}
+	call.Simple("waiting")
+	call.Array(len(outlook.Waiting))
+	for _, text := range outlook.Waiting {
+		call.BulkString(text)
+	}
+}
+
+func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
+	n := &c.Nodes[node]
+	known := n.Condition != event.Unheard
+	call.Map(19)
+	call.Simple("node")
+	call.Int(int64(node))
+	call.Simple("state")
+	call.Simple(n.Condition.String())
+	call.Simple("node_id")
+	if known {
+		call.UUID(n.ID)
+	} else {
+		call.Null()
+	}
+	call.Simple("address")
+	call.textOrNull(n.Address)
+	call.Simple("version")
+	call.textOrNull(n.Version)
+	call.Simple("protocol")
+	call.intOrNull(int64(n.Speaks), known)
+	call.Simple("up_ms")
+	call.Int(int64(n.Up / actor.Millisecond))
+	call.Simple("heard_ms")
+	call.Int(int64(n.Heard / actor.Millisecond))
+	call.Simple("leads")
+	call.Int(int64(ledBy(c, node)))
+	call.Simple("reason")
+	call.textOrNull(n.Reason)
+	call.Simple("clock_ahead_ms")
+	call.intOrNull(int64(c.Ahead(node)/actor.Millisecond), n.Wall > 0)
+	call.Simple("holes")
+	call.intOrNull(int64(n.Holes), node == c.Node)
+	call.Simple("users")
+	call.textOrNull(n.Users)
+	call.Simple("role")
+	call.Simple(roleOf(c, node, outlook))
+	copies, bytes := copiesOn(c, node)
+	call.Simple("copies")
+	call.Int(int64(copies))
+	call.Simple("bytes")
+	call.Int(bytes)
+	call.Simple("free_bytes")
+	call.intOrNull(n.Free, n.Free > 0)
+	var appends, reads actor.Instant
+	for b := range c.Leaders {
+		a, r := waitsOn(c, b, node)
+		appends, reads = max(appends, a), max(reads, r)
+	}
+	call.Simple("appends_wait_ms")
+	call.Int(int64(appends / actor.Millisecond))
+	call.Simple("reads_wait_ms")
+	call.Int(int64(reads / actor.Millisecond))
+}
+
+func replyBucket(call *Call, c *event.Cluster, bucket int) {
+	l := &c.Leaders[bucket]
+	call.Map(8)
+	call.Simple("bucket")
+	call.Int(int64(bucket))
+	call.Simple("state")
+	state := stateUnavailable
+	if l.Leader >= 0 {
+		state = replicaState(c, bucket, l.Leader)
+	}
+	if state == stateMending {
+		state = stateOK // it takes appends
+	}
+	call.Simple(state)
+	call.Simple("leader")
+	call.intOrNull(int64(l.Leader), l.Leader >= 0)
+	call.Simple("leader_ms")
+	call.Int(int64(l.For / actor.Millisecond))
+	call.Simple("term")
+	call.Uint(l.Term)
+	call.Simple("reason")
+	call.textOrNull(l.Reason)
+	call.Simple("move")
+	replyMove(call, c, bucket)
+	call.Simple("replicas")
+	holders := c.Holders(bucket)
+	call.Array(len(holders))
+	for _, node := range holders {
+		behind, known := behindOf(l, node)
+		appends, reads := waitsOn(c, bucket, node)
+		call.Map(7)
+		call.Simple("node")
+		call.Int(int64(node))
+		call.Simple("state")
+		call.Simple(replicaState(c, bucket, node))
+		call.Simple("partitions_damaged")
+		call.Int(int64(damagedOn(c, bucket, node)))
+		call.Simple("entries_behind")
+		call.intOrNull(behind.Behind, known && behind.Behind >= 0)
+		call.Simple("behind_ms")
+		call.intOrNull(int64(behind.For/actor.Millisecond), known)
+		call.Simple("appends_wait_ms")
+		call.Int(int64(appends / actor.Millisecond))
+		call.Simple("reads_wait_ms")
+		call.Int(int64(reads / actor.Millisecond))
+	}
+}
+
+func replyMove(call *Call, c *event.Cluster, bucket int) {
+	move := moveOf(c, bucket)
+	if move.Why == placement.NoMove {
+		call.Null()
+		return
+	}
+	done, all := c.Progress(bucket, move.To)
+	call.Map(5)
+	call.Simple("from")
+	call.intOrNull(int64(move.From), move.Why != placement.Shortage)
+	call.Simple("to")
+	call.Int(int64(move.To))
+	call.Simple("reason")
+	call.Simple(move.Why.String())
+	call.Simple("bytes")
+	call.Int(all)
+	call.Simple("bytes_done")
+	call.Int(done)
+}
+
+func moveOf(c *event.Cluster, bucket int) placement.Move {
+	if !c.Map.Known() {
+		return placement.Move{}
+	}
+	return c.Map.Buckets[bucket].Move
+}
+
+// factorOf returns how many copies are wished.
+func factorOf(c *event.Cluster) int {
+	if !c.Map.Known() {
+		return c.Size()
+	}
+	return c.Map.Factor
+}
+
+const roleDrained = "drained"
+
+// roleOf says what a node is to the cluster.
+func roleOf(c *event.Cluster, node int, outlook *event.Outlook) string {
+	switch state := c.Map.State(node); {
+	case !c.Map.Known():
+		return placement.Active.String()
+	case state == placement.Unused:
+		return placement.Joining.String()
+	case slices.Contains(outlook.Drained, node):
+		return roleDrained
+	default:
+		return state.String()
+	}
+}
+
+// copiesOn counts the copies that a node has or should have, and the bytes that it has said they take.
+func copiesOn(c *event.Cluster, node int) (copies int, bytes int64) {
+	n := &c.Nodes[node]
+	for b := range c.Leaders {
+		if c.Holds(b, node) {
+			if copies++; len(n.Buckets) > 0 {
+				bytes += n.Buckets[b].Bytes
+			}
+		}
+	}
+	return copies, bytes
+}
+
+// textOrNull adds a text, or null for none.
+func (c *Call) textOrNull(s string) {
+	if s == "" {
+		c.Null()
+	} else {
+		c.BulkString(s)
+	}
+}
+
+func (c *Call) intOrNull(n int64, known bool) {
+	if known {
+		c.Int(n)
+	} else {
+		c.Null()
+	}
+}
+
+// behindOf says how far the replica on a node is behind the leader, if that is known.
+func behindOf(l *event.Leadership, node int) (behind event.Follower, known bool) {
+	for _, f := range l.Followers {
+		if f.Node == node {
+			return f, true
+		}
+	}
+	return event.Follower{Node: node}, node == l.Leader
+}
+
+// ledBy counts the buckets that a node leads.
+func ledBy(c *event.Cluster, node int) int {
+	n := 0
+	for i := range c.Leaders {
+		if c.Leaders[i].Leader == node {
+			n++
+		}
+	}
+	return n
+}
+
+// nodesUp counts the nodes that are there.
+func nodesUp(c *event.Cluster) int {
+	n := 0
+	for i := range c.Nodes {
+		if c.Nodes[i].Condition == event.Up {
+			n++
+		}
+	}
+	return n
+}
+
+// waitsOn says how long clients of a node wait for a bucket.
+func waitsOn(c *event.Cluster, bucket, node int) (appends, reads actor.Instant) {
+	if n := &c.Nodes[node]; len(n.Buckets) > 0 && n.Condition == event.Up {
+		return n.Buckets[bucket].AppendsWait, n.Buckets[bucket].ReadsWait
+	}
+	return 0, 0
+}
+
+// damagedOn counts the partitions of a bucket that have lost events on a node, or may have.
+func damagedOn(c *event.Cluster, bucket, node int) int {
+	if b := c.Nodes[node].Buckets; len(b) > 0 {
+		return b[bucket].Damaged
+	}
+	return 0
+}
+
+// stateVoteless is the state of a replica that does its part but does not count towards a majority yet.
+const stateVoteless = "voteless"
+
+// stateMending is the state of a replica that does its part, and gets what is damaged in its log from others.
+const stateMending = "mending"
+
+// The states of copies that no majority counts on.
+const (
+	stateFilling = "filling"
+	stateStandby = "standby"
+	stateLeaving = "leaving"
+)
+
+// replicaState names the state of a bucket on one node. A replica that others follow is there,
+// even if its last report was older.
+func replicaState(c *event.Cluster, bucket, node int) string {
+	leads := c.Leaders[bucket].Leader == node
+	n := &c.Nodes[node]
+	if len(n.Buckets) == 0 || n.Condition != event.Up && !leads {
+		return stateUnavailable
+	}
+	b := &n.Buckets[bucket]
+	if !leads && !c.CountsOn(bucket, node) && c.Map.Known() && (b.Err == nil || errors.Is(b.Err, event.ErrUnavailable)) {
+		switch l := c.Leading(bucket); {
+		case !c.Map.IsHome(bucket, node):
+			return stateLeaving
+		case l != nil && slices.Contains(l.Members, placement.Member{Node: node, Role: placement.Learner}):
+			return stateStandby
+		}
+		return stateFilling
+	}
+	switch {
+	case !leads && b.Absent:
+		return stateVoteless
+	case leads && errors.Is(b.Err, event.ErrUnavailable):
+		return stateOK
+	case !leads && b.Err == nil && b.Voteless:
+		return stateVoteless
+	case b.Err == nil && b.Mending:
+		return stateMending
+	}
+	return b.Name()
+}

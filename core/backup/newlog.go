@@ -1,0 +1,111 @@
+package backup
+
+import (
+	"errors"
+	"math"
+
+	"sierradb/core"
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+const (
+	// tableEvents is how many events the index of a new log keeps in memory.
+	tableEvents = 1 << 17
+	// firstTerm is that of all its entries. Nothing that the old logs say of leaders and members is taken over.
+	firstTerm = 1
+)
+
+// newLog writes the log of a new bucket, and its index.
+type newLog struct {
+	fs          vfs.FS
+	bucket      *bucket.Bucket
+	segmentSize int64
+	unsynced    int64           // bytes
+	waiting     []segment.Entry // not written yet
+	data        []byte          // of these
+}
+
+func openLog(fs vfs.FS, id core.Identity, b event.BucketID) (*newLog, error) {
+	if err := makeBucketDir(fs, b); err != nil {
+		return nil, err
+	}
+	opened, err := bucket.Open(fs, core.BucketDir(b), bucket.Options{
+		Bucket: b, Partitions: id.Partitions, SegmentSize: id.SegmentSize, Salt: id.Salt, TableEvents: tableEvents,
+	})
+	if err != nil {
+		return nil, err
+	}
+	// A log begins with the empty entry of its first leader.
+	first := segment.Entry{Kind: segment.Empty, Term: firstTerm, Index: 1}
+	return &newLog{fs: fs, bucket: opened, segmentSize: id.SegmentSize, waiting: []segment.Entry{first}}, nil
+}
+
+// add adds a transaction. It says that all before it is committed, which is true by the time that anybody reads it, and
+// takes the least room: so it fits into a segment if it did before.
+func (l *newLog) add(txn *event.Transaction, first event.Sequence, assigned []event.Assigned) {
+	index, start := l.bucket.LastIndex()+uint64(len(l.waiting))+1, len(l.data)
+	l.data = segment.AppendBody(l.data, txn, first, assigned, index, index-1)
+	l.waiting = append(l.waiting,
+		segment.Entry{Kind: segment.Transaction, Term: firstTerm, Index: index, Data: l.data[start:]})
+}
+
+// write appends and indexes the entries that wait.
+func (l *newLog) write() error {
+	if err := l.bucket.Append(l.waiting); err != nil {
+		return err
+	}
+	for _, e := range l.waiting {
+		if err := l.bucket.Apply(e); err != nil {
+			return err
+		}
+	}
+	if l.unsynced += int64(len(l.data)); l.unsynced >= l.segmentSize { // a file stays open until it is synced
+		if err := l.sync(); err != nil {
+			return err
+		}
+	}
+	l.waiting, l.data = l.waiting[:0], l.data[:0]
+	for j := l.bucket.NextIndexJob(true); j != nil; j = l.bucket.NextIndexJob(true) {
+		var err error
+		for done := false; !done && err == nil; {
+			done, err = j.Step(math.MaxInt)
+		}
+		if err = errors.Join(err, l.bucket.IndexJobDone(j)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// finish makes all of the log durable and committed.
+func (l *newLog) finish() error {
+	if err := l.write(); err != nil {
+		return err
+	}
+	if err := l.bucket.Finish(); err != nil {
+		return err
+	}
+	if err := l.sync(); err != nil {
+		return err
+	}
+	return l.bucket.SaveState(segment.State{Term: firstTerm, Commit: l.bucket.LastIndex()}, true)
+}
+
+func (l *newLog) sync() error {
+	l.unsynced = 0
+	files, dirs := l.bucket.Unsynced(nil, nil)
+	for _, f := range files {
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
+	for _, dir := range dirs {
+		if err := l.fs.SyncDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,242 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/placement"
+	"sierradb/vfs"
+)
+
+// Source is a backup, or the directory of a node.
+type Source struct {
+	Name string // for people
+	FS   vfs.FS
+}
+
+// PlanOptions say what a restore is to make.
+type PlanOptions struct {
+	// AcceptLoss goes on without what no source has: such a bucket has the best log that is left, or none.
+	AcceptLoss bool
+	// Buckets is the number of buckets of the new store; 0: as before.
+	Buckets int
+}
+
+// Choice says where the log of a bucket comes from.
+type Choice struct {
+	Source      // zero if none has any
+	Lossy  bool // no source has a whole copy, and that loss is accepted
+	// Others are the names of the other sources that have a log of the bucket.
+	Others []string
+
+	id   core.Identity // of the source: the file member is valid under no other
+	look inspect.Look
+	end  inspect.End
+}
+
+// Plan says how the backups of the nodes of one cluster become one store. Making it changes nothing.
+type Plan struct {
+	Identity core.Identity // of the first source
+	Buckets  int           // of the new store
+	Choices  []Choice      // by bucket of the sources
+	Bytes    int64         // of the logs that are chosen
+}
+
+// The reasons why sources can't be put together.
+var (
+	ErrOtherCluster = errors.New("they are backups of different databases")
+	ErrTwice        = errors.New("they are backups of the same node, with the same buckets")
+)
+
+// MissingError says that no source has a whole copy of some buckets.
+type MissingError struct {
+	Buckets []int
+	Nodes   []int // that had them, as far as the sources know
+}
+
+func (e *MissingError) Error() string {
+	return fmt.Sprintf("no backup has the present state of bucket %s", placement.List(e.Buckets))
+}
+
+// source is a Source that was looked at.
+type source struct {
+	Source
+	id    core.Identity
+	looks []inspect.Look // by bucket
+}
+
+// NewPlan chooses the best log of each bucket among one or more sources.
+func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
+	sources, err := readSources(from)
+	if err != nil {
+		return nil, err
+	}
+	id := sources[0].id
+	p := &Plan{Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets)}
+	if p.Buckets != id.Buckets && (p.Buckets < 1 || p.Buckets > id.Partitions) {
+		return nil, fmt.Errorf("bucket.count must be 1 to %d, the partition.count of %s, which can't be changed; got %d",
+			id.Partitions, sources[0].Name, p.Buckets)
+	}
+	var missing []int
+	for b := range id.Buckets {
+		c, err := choose(sources, event.BucketID(b))
+		if err == nil && c.FS != nil {
+			var size int64
+			size, err = inspect.BucketSize(c.FS, event.BucketID(b))
+			p.Bytes += size
+		}
+		if err != nil {
+			return nil, fmt.Errorf("bucket %d: %w", b, err)
+		}
+		if p.Choices = append(p.Choices, c); c.Lossy {
+			missing = append(missing, b)
+		}
+	}
+	if len(missing) > 0 && !o.AcceptLoss {
+		return nil, &MissingError{Buckets: missing, Nodes: homesOf(sources, missing)}
+	}
+	return p, nil
+}
+
+// readSources finds out what the sources have, and whether they belong together.
+func readSources(from []Source) (sources []source, err error) {
+	for _, f := range from {
+		s := source{Source: f}
+		s.id, _, err = core.ReadIdentity(s.FS)
+		for b := 0; b < s.id.Buckets && err == nil; b++ {
+			var look inspect.Look
+			look, err = inspect.LookAt(s.FS, s.id, event.BucketID(b))
+			s.looks = append(s.looks, look)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Name, err)
+		}
+		for i := range sources {
+			if err := sources[i].goesWith(&s); err != nil {
+				return nil, fmt.Errorf("%s and %s: %w", sources[i].Name, s.Name, err)
+			}
+		}
+		sources = append(sources, s)
+	}
+	return sources, nil
+}
+
+// goesWith returns why two sources can't be used together. An older backup of a node can, if it has other buckets.
+func (s *source) goesWith(other *source) error {
+	switch {
+	case !s.id.Same(other.id):
+		return fmt.Errorf("%w: name those of one cluster only; 'sierradb dump OUT/store.state' prints its id",
+			ErrOtherCluster)
+	case s.id.Cluster != other.id.Cluster:
+		return fmt.Errorf("%w, since there was a restore between them: name only those from before it, or only those "+
+			"from after it", ErrOtherCluster)
+	case s.id.Node == other.id.Node &&
+		slices.EqualFunc(s.looks, other.looks, func(a, b inspect.Look) bool { return a.Holding == b.Holding }):
+		return fmt.Errorf("%w: name the newest backup of each node once", ErrTwice)
+	}
+	return nil
+}
+
+// choose returns the best log of a bucket.
+func choose(sources []source, b event.BucketID) (Choice, error) {
+	id, lossy := sources[0].id, true
+	var logs []Choice
+	for i := range sources {
+		if s := &sources[i]; s.looks[b].Holding.HasLog() {
+			logs = append(logs, Choice{Source: s.Source, id: s.id, look: s.looks[b]})
+			lossy = lossy && s.looks[b].Holding != inspect.CopyWhole
+		}
+	}
+	if len(logs) == 0 {
+		return Choice{Lossy: true, look: inspect.Look{Holding: inspect.CopyAbsent}}, nil
+	}
+	best := 0
+	if len(logs) > 1 {
+		var err error
+		if best, err = bestOf(logs, id, b); err != nil {
+			return Choice{}, err
+		}
+	}
+	chosen := logs[best]
+	chosen.Lossy = lossy
+	for _, other := range slices.Delete(logs, best, best+1) {
+		chosen.Others = append(chosen.Others, other.Name)
+	}
+	return chosen, nil
+}
+
+// bestOf sorts several logs of a bucket, and returns which one to take. It is the one that Raft would elect: that with
+// the higher last term, then the longer one. A longer one of an earlier term may be what a leader wrote that was cut
+// off. The commit indexes can't decide, since backups have acknowledged entries beyond them.
+func bestOf(logs []Choice, id core.Identity, b event.BucketID) (best int, err error) {
+	for i := range logs {
+		if logs[i].end, err = inspect.ReadEnd(logs[i].FS, id, b); err != nil {
+			return 0, fmt.Errorf("%s: %w", logs[i].Name, err)
+		}
+	}
+	slices.SortStableFunc(logs, func(x, y Choice) int {
+		return cmp.Or(cmp.Compare(y.end.Term, x.end.Term), cmp.Compare(y.end.Index, x.end.Index))
+	})
+	for i := 1; i < len(logs); i++ {
+		if better, err := logs[i].overrules(&logs[best], id, b); err != nil {
+			return 0, err
+		} else if better {
+			best = i
+		}
+	}
+	return preferUndamaged(logs, best, id, b), nil
+}
+
+// overrules reports whether a log is known to be committed further than another one, which lacks that or has other
+// entries there. An election would tell the same only if the backups were of a majority, and of one moment.
+func (c *Choice) overrules(other *Choice, id core.Identity, b event.BucketID) (bool, error) {
+	commit := min(c.end.Commit, c.end.Index)
+	if commit <= other.end.Commit {
+		return false, nil
+	}
+	differs := func(index uint64) (bool, error) {
+		ours, haveOurs, err := inspect.FrameCRC(c.FS, id, b, index)
+		theirs, haveTheirs, otherErr := inspect.FrameCRC(other.FS, id, b, index)
+		return index > other.end.Index || haveOurs && haveTheirs && ours != theirs, errors.Join(err, otherErr)
+	}
+	if lacks, err := differs(commit); err != nil || !lacks {
+		return false, err
+	}
+	// If both have committed entries of their own, an operator has given up those of the earlier term.
+	parted, err := differs(min(other.end.Commit, other.end.Index))
+	return !parted, err
+}
+
+// preferUndamaged passes over logs that are damaged or can't be read, as long as the next one has the same end.
+func preferUndamaged(logs []Choice, best int, id core.Identity, b event.BucketID) int {
+	for end := logs[best].end; best+1 < len(logs); best++ {
+		if next := logs[best+1].end; next.Term != end.Term || next.Index != end.Index {
+			break
+		}
+		if r, err := inspect.Verify(logs[best].FS, id, b, nil); err == nil && len(r.Damage) == 0 {
+			break
+		}
+	}
+	return best
+}
+
+// homesOf returns the nodes that have some buckets, by the newest map among the sources.
+func homesOf(sources []source, buckets []int) (nodes []int) {
+	newest := new(placement.Map)
+	for i := range sources {
+		if m, err := core.ReadMap(sources[i].FS, sources[i].id); err == nil && m.Number > newest.Number {
+			newest = m
+		}
+	}
+	for node := range newest.Nodes {
+		if slices.ContainsFunc(buckets, func(b int) bool { return newest.IsHome(b, node) }) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}

@@ -1,0 +1,82 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/vfs"
+)
+
+// lockName is the file that whoever writes a directory has made before.
+const lockName = "LOCK"
+
+// CheckEmpty returns ErrNotEmpty unless a store can be restored into the root of fs.
+func CheckEmpty(fs vfs.FS) error {
+	names, err := fs.List(".")
+	if len(names) > 1 || len(names) == 1 && names[0] != lockName {
+		return ErrNotEmpty
+	}
+	return err
+}
+
+// Restore makes the store in the root of to, which must be empty, and returns what its buckets have and how many bytes
+// were written. It is a node alone, with ids that are drawn from r. progress is as in [Options].
+//
+// After an error the directory is empty again. store.state is written last, so that no server uses what a crash leaves.
+func (p *Plan) Restore(to vfs.FS, r *actor.Rand, progress func(bytes int64)) (made []Bucket, bytes int64, err error) {
+	if err := CheckEmpty(to); err != nil {
+		return nil, 0, err
+	}
+	if p.Buckets == p.Identity.Buckets {
+		c := p.newCopy(to, Options{Node: core.NewNode(r), Progress: progress})
+		for more := true; more && err == nil; {
+			more, err = c.Step()
+		}
+		made, bytes = c.Buckets, c.Bytes
+	} else {
+		made, bytes, err = p.rebucket(to, r, progress)
+	}
+	if err == nil {
+		return made, bytes, nil
+	}
+	if undoErr := undo(to); undoErr != nil {
+		return nil, 0, fmt.Errorf("%w; delete what was written, which has failed, too: %v", err, undoErr)
+	}
+	return nil, 0, err
+}
+
+// newCopy prepares a restore that keeps the number of buckets.
+func (p *Plan) newCopy(to vfs.FS, o Options) *Copy {
+	return &Copy{Identity: p.Identity, to: to, o: o, plan: p, stale: true}
+}
+
+// undo deletes what a restore has written. store.state goes first, if it has got that far.
+func undo(fs vfs.FS) error {
+	if exists, err := core.Exists(fs); err != nil {
+		return err
+	} else if exists {
+		if err := errors.Join(fs.Remove("store.state"), fs.SyncDir(".")); err != nil {
+			return err
+		}
+	}
+	return removeBelow(fs, ".")
+}
+
+// removeBelow deletes all that is in a directory but the lock.
+func removeBelow(fs vfs.FS, dir string) error {
+	names, err := fs.List(dir)
+	for _, name := range names {
+		full := path.Join(dir, name)
+		if err == nil && strings.HasSuffix(name, "/") {
+			err = removeBelow(fs, full)
+		}
+		if err == nil && full != lockName {
+			err = fs.Remove(full)
+		}
+	}
+	return err
+}

@@ -1,0 +1,107 @@
+package backup_test
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
+)
+
+// smallPlans returns a restore of two backups that keeps the number of buckets, and one that changes it.
+func smallPlans(t *testing.T) (plans []*backup.Plan) {
+	t.Helper()
+	c := newCluster(t, []int{0}, []int{1})
+	must(t, c.Nodes[0].Get(0, c.Logs[0][:16], 16), c.Nodes[1].Get(1, c.Logs[1][:4], 4))
+	for _, buckets := range []int{2, 3} {
+		p, err := backup.NewPlan(backUp(t, c.Nodes...), backup.PlanOptions{Buckets: buckets})
+		must(t, err)
+		plans = append(plans, p)
+	}
+	return plans
+}
+
+// TestRestore_PowerCut: whenever the power fails, a server finds all of the store, or refuses the directory, or finds
+// nothing at all.
+func TestRestore_PowerCut(t *testing.T) {
+	for _, p := range smallPlans(t) {
+		whole := newDisk()
+		_, _, err := p.Restore(whole, actor.NewRand(1), nil)
+		must(t, err)
+		whole.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
+		want, refused := entries(t, whole), 0
+		for op := 1; ; op++ {
+			disk := newDisk()
+			to, reached := storetest.Meanwhile(disk, op, func() {
+				for mode := range vfs.CutModes {
+					left := disk.Clone()
+					left.PowerCut(actor.NewRand(uint64(op)), vfs.CutMode(mode))
+					if exists, _ := core.Exists(left); exists {
+						if !reflect.DeepEqual(entries(t, left), want) {
+							t.Fatalf("%d buckets, before operation %d: a part of the store is served", p.Buckets, op)
+						}
+						continue
+					}
+					had := len(left.Names())
+					s, err := core.Open(left, core.Options{Buckets: p.Buckets, Partitions: 8, Rand: actor.NewRand(1)})
+					if err != nil {
+						refused++
+					} else if must(t, s.Close()); had > 0 {
+						t.Fatalf("%d buckets, before operation %d: a new store is made among %d files", p.Buckets, op, had)
+					}
+				}
+			})
+			_, _, err := p.Restore(to, actor.NewRand(1), nil)
+			if must(t, err); !reached() {
+				break
+			}
+		}
+		if refused == 0 {
+			t.Errorf("%d buckets: no power cut has left a part of the store", p.Buckets)
+		}
+	}
+}
+
+// TestRestore_Fails: whichever operation fails, the directory is empty again, or has all of the store.
+func TestRestore_Fails(t *testing.T) {
+	for _, p := range smallPlans(t) {
+		whole := newDisk()
+		var count vfs.Counter
+		_, _, err := p.Restore(vfs.Inject(whole, &count), actor.NewRand(1), nil)
+		must(t, err)
+		want := entries(t, whole.Clone())
+		f := func(disk *vfs.Mem, to vfs.FS, cause error) (failed bool) {
+			t.Helper()
+			_, _, err := p.Restore(to, actor.NewRand(1), nil)
+			left, listErr := disk.List(".")
+			if must(t, listErr); err == nil && !reflect.DeepEqual(entries(t, disk), want) ||
+				err != nil && (!errors.Is(err, cause) || len(left) > 0) {
+				t.Fatalf("%d buckets: %v, and there are %q", p.Buckets, err, disk.Names())
+			}
+			return err != nil
+		}
+		for op := 1; op <= count.Ops; op++ {
+			disk := newDisk()
+			f(disk, vfs.Inject(disk, vfs.On().Nth(op, vfs.Verdict{Err: vfs.ErrIO})), vfs.ErrIO)
+		}
+		for size := uint64(4096); size < whole.Used(); size += 4096 {
+			if disk := vfs.NewMem(vfs.MemOptions{Capacity: size}); !f(disk, disk, vfs.ErrNoSpace) {
+				t.Errorf("%d buckets: %d bytes fit into %d", p.Buckets, whole.Used(), size)
+			}
+		}
+	}
+}
+
+// TestRestore_NotEmpty: what is in the way is not cleared away like the rest of a restore that has failed.
+func TestRestore_NotEmpty(t *testing.T) {
+	to := newDisk()
+	must(t, vfs.WriteFile(to, "letter.txt", []byte("Dear")))
+	if _, _, err := smallPlans(t)[1].Restore(to, actor.NewRand(1), nil); !errors.Is(err, backup.ErrNotEmpty) ||
+		len(to.Names()) != 1 {
+		t.Errorf("%v, and there are %q", err, to.Names())
+	}
+}

@@ -1,0 +1,28 @@
+package bucket_test
+
+import (
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// TestReserve_GrowsWithTheLog: a store may have hundreds of buckets with few events. Space is still reserved in few
+// steps.
+func TestReserve_GrowsWithTheLog(t *testing.T) {
+	fs, count := vfs.NewMem(vfs.MemOptions{}), new(vfs.Counter)
+	b, err := bucket.Open(vfs.Inject(fs, count), "b", bucket.Options{Partitions: 1, SegmentSize: 256 << 20})
+	must(t, err)
+	before, data := count.Kinds[vfs.OpPreallocate], make([]byte, 10_000)
+	for i := range uint64(200) {
+		must(t, b.Reserve(1, int64(len(data))))
+		must(t, b.Append([]segment.Entry{{Kind: segment.ConfChange, Term: 1, Index: i + 1, Data: data}}))
+		if size, used := b.Bytes(), int64(fs.Used()); size < int64(i+1)*10_000 || size > used || used > 4*size+128<<10 {
+			t.Fatalf("%d entries are a log of %d bytes, which takes %d", i+1, size, used)
+		}
+	}
+	if steps := count.Kinds[vfs.OpPreallocate] - before; steps > 8 {
+		t.Errorf("2 MB are reserved in %d steps", steps)
+	}
+}

@@ -1,0 +1,264 @@
+package core
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// In a store of format 2 the copies of buckets come and go, and each has a Raft id of its own, in the file member of
+// its directory. That file is written last when a copy is made. To give a copy up, it is renamed to removed, which
+// needs no space; that is deleted last.
+
+// Copy is what a node knows of its copy of a bucket beside the log.
+type Copy struct {
+	ID uint64 // in the bucket's Raft group. No other copy ever has it
+	// Filling says that the copy has not caught up yet since it was made: it may lack anything.
+	Filling bool
+	// Shared says that other copies may have votes, whatever the log says: its end may be lost.
+	Shared bool
+}
+
+// ErrNoCopy is returned for a bucket that this node has no copy of.
+var ErrNoCopy = errors.New("this node has no copy of the bucket")
+
+// The file member has the same record at 0 and at memberSecond, little endian:
+//
+//	 0  magic  8    "SIERRAMB"
+//	 8  id     u64
+//	16  flags  u32  1 filling, 2 shared
+//	20  crc    u32  over the 20 bytes before it, seeded: see memberSeed
+const (
+	memberName   = "member"
+	removedName  = "removed"
+	memberMagic  = "SIERRAMB"
+	memberSize   = 24
+	memberSecond = 4 << 10
+
+	memberFilling = 1 << 0
+	memberShared  = 1 << 1
+)
+
+// memberSeed ties the file to its node, too. Else a directory that somebody copies from another node would give two
+// replicas one id, and their votes would count as those of one.
+func memberSeed(salt uint64, node uuid.UUID, b event.BucketID) uint32 {
+	return crc32.Update(segment.Seed(salt, b, 0), castagnoli, node[:])
+}
+
+func (c Copy) encode(seed uint32) []byte {
+	le, flags := binary.LittleEndian, uint32(0)
+	if c.Filling {
+		flags |= memberFilling
+	}
+	if c.Shared {
+		flags |= memberShared
+	}
+	b := le.AppendUint32(le.AppendUint64([]byte(memberMagic), c.ID), flags)
+	b = le.AppendUint32(b, crc32.Update(seed, castagnoli, b))
+	return slices.Concat(b, make([]byte, memberSecond-memberSize), b)
+}
+
+// decodeCopy returns the zero Copy if neither record is valid. whole says that both are.
+func decodeCopy(seed uint32, file []byte) (c Copy, whole bool) {
+	le, valid := binary.LittleEndian, 0
+	for off := 0; off <= memberSecond && off+memberSize <= len(file); off += memberSecond {
+		b := file[off:]
+		if string(b[:8]) == memberMagic && le.Uint32(b[20:]) == crc32.Update(seed, castagnoli, b[:20]) {
+			flags := le.Uint32(b[16:])
+			c = Copy{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0}
+			valid++
+		}
+	}
+	return c, valid == 2
+}
+
+func hasLog(names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".seg") })
+}
+
+// readCopy returns ErrNoCopy if a directory is missing, was never complete or is being deleted. If it has a log and no
+// id, the Copy is zero.
+func readCopy(fs vfs.FS, seed uint32, b event.BucketID) (c Copy, whole bool, err error) {
+	names, err := fs.List(bucketDir(b))
+	switch {
+	case errors.Is(err, vfs.ErrNotExist) || slices.Contains(names, removedName):
+		return c, false, ErrNoCopy
+	case err != nil:
+		return c, false, err
+	case !slices.Contains(names, memberName):
+		if hasLog(names) {
+			return c, false, nil
+		}
+		return c, false, ErrNoCopy
+	}
+	for try := 0; try < 2 && !whole; try++ { // a disk can return other bytes than it has
+		data, err := vfs.ReadFile(fs, path.Join(bucketDir(b), memberName), memberSecond+memberSize)
+		if err != nil {
+			return c, false, err
+		}
+		if read, both := decodeCopy(seed, data); read.ID != 0 {
+			c, whole = read, both
+		}
+	}
+	return c, whole, nil
+}
+
+// ReadCopy says whether a store has a bucket, for tools that don't open it: it returns ErrNoCopy if not. In format 1 a
+// store has all. The Copy is zero if nobody has noted anything, as in a backup.
+func ReadCopy(fs vfs.FS, id Identity, b event.BucketID) (Copy, error) {
+	if !id.Placed {
+		return Copy{}, nil
+	}
+	c, _, err := readCopy(fs, memberSeed(id.Salt, id.Node, b), b)
+	if errors.Is(err, vfs.ErrNotExist) {
+		err = ErrNoCopy // the node runs, and has just begun to delete it
+	}
+	return c, err
+}
+
+// loadCopy finds out whether the store has a bucket, and under which id. A copy that has lost its id gets a new one,
+// and joins with the log that it has.
+func (s *Store) loadCopy(b event.BucketID) error {
+	if !s.identity.placed {
+		s.copies[b] = Copy{ID: s.foundedAs(), Shared: true}
+		return nil
+	}
+	c, whole, err := readCopy(s.fs, memberSeed(s.Salt(), s.ID(), b), b)
+	switch s.copies[b] = c; {
+	case s.o.ReadOnly:
+	case errors.Is(err, ErrNoCopy):
+		_ = s.deleteCopy(b) // what is left is deleted before a new copy is made
+	case err == nil && c.ID == 0:
+		s.o.Hooks.Sometimes("store: id of a copy lost")
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%s/%s is lost, damaged or of another node: this copy has no vote "+
+			"until it has joined the others anew", bucketDir(b), memberName))
+		return s.SaveCopy(b, Copy{ID: NewRaftID(s.o.Rand), Filling: true, Shared: true})
+	case err == nil && !whole:
+		_ = s.SaveCopy(b, c) // one record is enough
+	}
+	return err
+}
+
+// foundedAs returns the Raft id that all copies of a store of format 1 have.
+func (s *Store) foundedAs() uint64 {
+	if members := s.Members(); s.RaftID() == 0 && s.Node() < len(members) {
+		return members[s.Node()].ID
+	}
+	return s.RaftID()
+}
+
+// Copy returns what is known of the copy of a bucket, the zero Copy if there is none.
+func (s *Store) Copy(b event.BucketID) Copy { return s.copies[b] }
+
+// SaveCopy replaces what is known of the copy of a bucket, durably. Only a store with a map can.
+func (s *Store) SaveCopy(b event.BucketID, c Copy) error {
+	err := s.writeCopy(b, c)
+	if err == nil {
+		s.copies[b] = c
+	}
+	return err
+}
+
+func (s *Store) writeCopy(b event.BucketID, c Copy) error {
+	return vfs.WriteFile(s.fs, path.Join(bucketDir(b), memberName), c.encode(memberSeed(s.Salt(), s.ID(), b)))
+}
+
+// MakeCopy makes an empty copy of a bucket that the store has none of. After an error it has none, though the next
+// start may find the empty one.
+func (s *Store) MakeCopy(b event.BucketID, id uint64) error {
+	if !errors.Is(s.errs[b], ErrNoCopy) {
+		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, b)
+	}
+	if err := s.deleteCopy(b); err != nil {
+		return err
+	}
+	s.o.Hooks.Observe(&event.CopyMade{Bucket: b})
+	made, err := s.openBucket(b, false)
+	if err != nil {
+		return err
+	}
+	if err := s.SaveCopy(b, Copy{ID: id, Filling: true, Shared: true}); err != nil {
+		return errors.Join(err, made.Close())
+	}
+	s.buckets[b], s.errs[b] = made, nil
+	return nil
+}
+
+// DropCopy closes a bucket and deletes its files. After an error MakeCopy goes on with that, and so does the next
+// start, unless it finds the copy whole.
+func (s *Store) DropCopy(b event.BucketID) error {
+	if open := s.buckets[b]; open != nil {
+		_ = open.Close() // nobody wants what it could not write
+	}
+	s.buckets[b], s.errs[b], s.copies[b] = nil, ErrNoCopy, Copy{}
+	return s.deleteCopy(b)
+}
+
+// deleteCopy deletes the directory of a bucket, if there is one. However that is interrupted, what is left is either
+// the whole copy or none.
+func (s *Store) deleteCopy(b event.BucketID) error {
+	names, err := s.fs.List(bucketDir(b))
+	if errors.Is(err, vfs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
+		err = markRemoved(s.fs, bucketDir(b), names)
+	}
+	if err == nil {
+		err = deleteMarked(s.fs, bucketDir(b), names)
+	}
+	if err != nil {
+		return fmt.Errorf("delete the copy of bucket %d: %w", b, err)
+	}
+	return nil
+}
+
+// markRemoved makes sure, durably, that the files in a directory are not taken for a copy any more.
+func markRemoved(fs vfs.FS, dir string, names []string) error {
+	removed := path.Join(dir, removedName)
+	if slices.Contains(names, memberName) {
+		if err := fs.Rename(path.Join(dir, memberName), removed); err != nil {
+			return err
+		}
+	} else if hasLog(names) && !slices.Contains(names, removedName) {
+		return vfs.WriteFile(fs, removed, nil) // else a part of the log would pass for a copy that has lost its id
+	}
+	return fs.SyncDir(dir)
+}
+
+// deleteMarked deletes these files, and then the mark.
+func deleteMarked(fs vfs.FS, dir string, names []string) error {
+	remove := func(name string) error {
+		if err := fs.Remove(path.Join(dir, name)); !errors.Is(err, vfs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	for _, name := range names {
+		if name == removedName || strings.HasSuffix(name, "/") {
+			continue
+		}
+		if err := remove(name); err != nil {
+			return err
+		}
+	}
+	if err := fs.SyncDir(dir); err != nil {
+		return err
+	}
+	if err := remove(removedName); err != nil {
+		return err
+	}
+	// A directory that has others in it, or is a mount point, stays. That must not keep the next copy from being made.
+	_ = fs.Remove(dir)
+	return fs.SyncDir(path.Dir(dir))
+}

@@ -1,0 +1,131 @@
+package inspect
+
+import (
+	"errors"
+	"path"
+	"slices"
+
+	"sierradb/core"
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/vfs"
+)
+
+// Holding says what a store has of a bucket.
+type Holding uint8
+
+// The holdings. A store without a map has a whole copy of each bucket, or damage.
+const (
+	CopyWhole    Holding = iota // it follows the bucket's log, if its node runs
+	CopyAbsent                  // other nodes have the bucket
+	CopyFilling                 // it has not caught up yet since it was made
+	CopyOutdated                // a backup has kept it from a time when its node had the bucket
+	CopyLost                    // the node should have one, and its directory is gone
+)
+
+func (h Holding) String() string {
+	return [...]string{"whole", "none", "filling", "outdated", "lost"}[h]
+}
+
+// HasLog reports whether there is anything to read.
+func (h Holding) HasLog() bool { return h != CopyAbsent && h != CopyLost }
+
+// elsewhereName is an empty file in the directory of a bucket in a backup. It says that the last backup left the bucket
+// out, because the node had no whole copy.
+const elsewhereName = "elsewhere"
+
+// ElsewherePath returns the name of that file below the backup's directory.
+func ElsewherePath(b event.BucketID) string { return path.Join(core.BucketDir(b), elsewhereName) }
+
+// LostCopy is the damage of a bucket whose Holding is CopyLost.
+func LostCopy(b event.BucketID) Damage {
+	return Damage{DamageError: event.DamageError{File: core.BucketDir(b),
+		Reason: "the node's copy of the bucket is missing; a running node gets it anew from the others"}}
+}
+
+// Look is what a store had of a bucket at one moment. A running node deletes copies and makes new ones, so what was
+// read of a copy counts only if a look before and one after are equal.
+type Look struct {
+	Holding Holding
+	raftID  uint64 // tells a copy from the next one
+}
+
+// LookAt says what a store has of a bucket now.
+func LookAt(fs vfs.FS, id core.Identity, b event.BucketID) (Look, error) {
+	if !id.Placed { // a running node may have stored its first map since
+		m, err := core.ReadMap(fs, id)
+		if err != nil || !m.Known() {
+			return Look{}, err
+		}
+		if id, _, err = core.ReadIdentity(fs); err != nil || !id.Placed {
+			return Look{}, err
+		}
+	}
+	c, err := core.ReadCopy(fs, id, b)
+	none := errors.Is(err, core.ErrNoCopy) || errors.Is(err, vfs.ErrNotExist) // it may go while it is read
+	switch {
+	case err != nil && !none:
+		return Look{}, err
+	case !none && c.Filling:
+		return Look{CopyFilling, c.ID}, nil
+	case !none && c.ID != 0:
+		return Look{CopyWhole, c.ID}, nil
+	}
+	names, err := fs.List(core.BucketDir(b))
+	switch left := slices.Contains(names, elsewhereName); {
+	case unlessMissing(err) != nil:
+		return Look{}, err
+	case left && !none && slices.Contains(names, bucket.StateName):
+		return Look{Holding: CopyOutdated}, nil
+	case left: // segments without raft.state are what an interrupted backup has begun
+		return Look{Holding: CopyAbsent}, nil
+	case !none:
+		return Look{Holding: CopyWhole}, nil
+	}
+	m, err := core.ReadMap(fs, id)
+	if err == nil && isSettledOn(m, b, id.Index()) {
+		return Look{Holding: CopyLost}, nil
+	}
+	return Look{Holding: CopyAbsent}, err
+}
+
+// isSettledOn reports whether a node is a home of a bucket, and not one that may have yet to make its copy.
+func isSettledOn(m *placement.Map, b event.BucketID, node int) bool {
+	return m.IsHome(int(b), node) && (m.Buckets[b].Move.Why == placement.NoMove || m.Buckets[b].Move.To != node)
+}
+
+// Steadily tells read what a store has of a bucket. If that has changed when read returns, it calls read again, which
+// must forget what it found before.
+func Steadily(fs vfs.FS, id core.Identity, b event.BucketID, read func(Holding) error) error {
+	look, err := LookAt(fs, id, b)
+	for err == nil {
+		before, readErr := look, read(look.Holding)
+		if look, err = LookAt(fs, id, b); err == nil && look == before {
+			return readErr
+		}
+	}
+	return err
+}
+
+// VerifyPlaced returns what is wrong with the map of a store, and with the files that say who its copies are. No event
+// depends on them.
+func VerifyPlaced(fs vfs.FS, id core.Identity) (damage []event.DamageError, err error) {
+	if !id.Placed {
+		return nil, nil
+	}
+	if m, err := core.ReadMap(fs, id); err != nil {
+		return nil, err
+	} else if !m.Known() {
+		damage = append(damage, event.DamageError{File: core.MapName, Reason: "the file is missing or damaged"})
+	}
+	for b := range id.Buckets {
+		b := event.BucketID(b)
+		if damaged, err := core.IsCopyDamaged(fs, id, b); err != nil {
+			return nil, err
+		} else if damaged {
+			damage = append(damage, event.DamageError{File: core.CopyPath(b), Reason: "a record's checksum is wrong"})
+		}
+	}
+	return damage, nil
+}

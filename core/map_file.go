@@ -1,0 +1,69 @@
+package core
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// The file placement has the newest map that the node knows, so that it finds the others before any of them has
+// spoken: the magic "SIERRAPM", the map, and a crc over both that is seeded like raft.state of bucket 0.
+const (
+	mapName    = "placement"
+	mapMagic   = "SIERRAPM"
+	mapSizeMax = 4 << 20
+)
+
+func writeMap(fs vfs.FS, salt uint64, m *placement.Map) error {
+	b := m.Append([]byte(mapMagic))
+	b = binary.LittleEndian.AppendUint32(b, crc32.Update(segment.Seed(salt, 0, 0), castagnoli, b))
+	return vfs.WriteFile(fs, mapName, b)
+}
+
+// loadMap reads the map of a store of format 2. If it is lost, other nodes have it.
+func (s *Store) loadMap() error {
+	s.first = new(placement.Map)
+	b, err := vfs.ReadFile(s.fs, mapName, mapSizeMax)
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	if end := len(b) - 4; end > len(mapMagic) &&
+		binary.LittleEndian.Uint32(b[end:]) == crc32.Update(segment.Seed(s.identity.salt, 0, 0), castagnoli, b[:end]) {
+		if m, err := placement.Decode(b[len(mapMagic):end]); err == nil && len(m.Buckets) == s.Buckets() {
+			s.first = m
+			return nil
+		}
+	}
+	s.o.Hooks.Sometimes("store: map lost")
+	s.Warnings = append(s.Warnings, fmt.Sprintf("the file %s is lost or damaged: other nodes have it", mapName))
+	return nil
+}
+
+// Map returns the map that the store had when it was opened: nil in format 1, the zero Map if it is lost.
+func (s *Store) Map() *placement.Map { return s.first }
+
+// SaveMap stores a map, durably. The first one raises the store to format 2, which older programs refuse: they would
+// take a bucket that has moved away for a lost one. It may be called while the buckets are used, by one goroutine.
+func (s *Store) SaveMap(m *placement.Map) error {
+	if err := writeMap(s.fs, s.identity.salt, m); err != nil || s.raised {
+		return err
+	}
+	for b := range s.identity.buckets {
+		if err := s.writeCopy(event.BucketID(b), Copy{ID: s.foundedAs(), Shared: true}); err != nil {
+			return err
+		}
+	}
+	s.identityFile.id.placed = true
+	err := s.identityFile.save()
+	s.raised = err == nil
+	return err
+}
+
+// Free returns how many bytes the disk has left.
+func (s *Store) Free() (uint64, error) { return s.fs.Free(".") }

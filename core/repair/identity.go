@@ -1,0 +1,97 @@
+package repair
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/vfs"
+)
+
+const identityFile = "store.state"
+
+// readIdentity reads store.state, or takes it from the copy.
+func (p *Plan) readIdentity() error {
+	var err error
+	if p.o.From != nil {
+		if p.source, _, err = core.ReadIdentity(p.o.From); err != nil {
+			return fmt.Errorf("the copy: %w", err)
+		}
+	}
+	id, warnings, err := core.ReadIdentity(p.fs)
+	lost := errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrNotExist)
+	a := Action{DamageError: event.DamageError{File: identityFile}}
+	switch {
+	case err == nil && p.o.From != nil && !id.Same(p.source):
+		return ErrOtherStore
+	case err == nil && len(warnings) == 0:
+		p.identity = id
+		return nil
+	case err == nil:
+		a.Reason, a.How = "one of two copies is damaged", "from the other"
+	case lost && p.o.From == nil:
+		return fmt.Errorf("%w: without it no checksum can be computed; it can only be repaired from a backup", err)
+	case !lost:
+		return err
+	default:
+		id, a.Reason, a.How = p.source, err.Error(), "from the copy"
+		// The backup may be older than the first map. Without that, the copies would get back Raft ids that are used up.
+		placed, err := p.isPlaced(id)
+		if err != nil {
+			return err
+		}
+		if id.Placed = id.Placed || placed; !placed {
+			if known, err := p.provesIdentity(id); err != nil || !known {
+				return cmp.Or(err, ErrOtherStore)
+			}
+		}
+	}
+	if lost && id.HasPeers() {
+		a.Note = fmt.Sprintf("the directory is that of node %d now, as the copy: only use it if it was, "+
+			"and was not restored from a backup since", id.Index())
+	}
+	p.identity = id
+	p.Actions = append(p.Actions, a)
+	p.view.replace(identityFile, piece{data: core.EncodeIdentity(id), size: core.IdentitySize}, true)
+	return nil
+}
+
+// isPlaced reports whether the store has a file of format 2 whose checksum the identity explains.
+func (p *Plan) isPlaced(id core.Identity) (bool, error) {
+	if m, err := core.ReadMap(p.fs, id); err != nil || m.Known() {
+		return m.Known(), err
+	}
+	id.Placed = true
+	for b := range id.Buckets {
+		if c, err := core.ReadCopy(p.fs, id, event.BucketID(b)); c.ID != 0 {
+			return true, nil
+		} else if err != nil && !errors.Is(err, core.ErrNoCopy) {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+// provesIdentity reports whether any file of the store has a checksum that the identity explains.
+func (p *Plan) provesIdentity(id core.Identity) (bool, error) {
+	for b := range id.Buckets {
+		b := event.BucketID(b)
+		st, err := inspect.ReadState(p.fs, id, b)
+		if err != nil || st.Valid {
+			return st.Valid, err
+		}
+		files, err := inspect.Segments(p.fs, b)
+		if err != nil {
+			return false, err
+		}
+		for _, n := range files {
+			if ok, err := inspect.HasHeader(p.fs, id, b, n); err != nil || ok {
+				return ok, err
+			}
+		}
+	}
+	return false, nil
+}

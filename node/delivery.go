@@ -1,0 +1,78 @@
+package node
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/feed"
+)
+
+// How the events that a subscription has fetched reach its sink.
+
+// dropRecent drops the events in memory that could not be delivered at once. They are
+// read from the log later, so that a slow subscriber holds no memory.
+func (c *bucketCursor) dropRecent() {
+	if c.remaining() > 0 {
+		dropRecent(c.fetch)
+	}
+	if c.ahead != nil {
+		dropRecent(c.ahead)
+	}
+}
+
+func dropRecent(f *feed.Fetch) {
+	for i := range f.Events {
+		f.Events[i].Recent = nil
+	}
+}
+
+// sendToSink hands the events of the fetch to the sink, until that is full.
+func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err error) {
+	events := c.fetch.Events[c.delivered:]
+	r.fromLog = r.fromLog[:0]
+	for i := range events {
+		if events[i].Recent == nil {
+			r.fromLog = append(r.fromLog, events[i].Position)
+		}
+	}
+	if len(r.fromLog) < len(events) {
+		env.Hooks.Sometimes("subscription: events from memory")
+	}
+	if len(r.fromLog) > 0 {
+		env.Hooks.Sometimes("subscription: events from the log")
+	}
+	r.cursor.Plan(r.fromLog)
+	defer func() {
+		r.cursor.Plan(nil)
+		r.event = event.Event{} // a large frame is not kept
+	}()
+	for i := range events {
+		f := &events[i]
+		ev, encodings, crc := &r.event, (*event.EncodingCache)(nil), uint32(0)
+		if f.Recent != nil {
+			ev, encodings, crc = &f.Recent.Event, &f.Recent.Encodings, f.Recent.CRC
+		} else if err := r.cursor.Event(f.Position, ev); err != nil {
+			return false, err
+		} else {
+			crc = r.cursor.CRC()
+		}
+		source := c.source(f.Source)
+		if !c.sub.Sources[source].Has(ev, c.sub.Next[source]) {
+			return false, misplaced(f.Position)
+		}
+		var place event.Place
+		var turn event.BucketID
+		if at := c.sub.Behind; at != nil {
+			place, turn = at.Places[c.bucket], at.Turn
+			passEvent(at, c.bucket, f.Position.Place(crc))
+		}
+		if !c.sub.Sink.Event(source, ev, encodings) {
+			if at := c.sub.Behind; at != nil {
+				at.Places[c.bucket], at.Turn = place, turn
+			}
+			return true, nil
+		}
+		c.sub.Next[source]++
+		c.delivered++
+	}
+	return false, nil
+}

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"sierradb/core/event"
+	"sierradb/core/placement"
+)
+
+// placement logs what becomes of the nodes of the cluster, and of this node's copies.
+func (j *eventLogger) placement(fact any) {
+	switch f := fact.(type) {
+	case *event.Remapped:
+		j.remapped(f)
+	case *event.MapUnsaved:
+		j.log.Error("the new map of the cluster can't be stored; it is tried again", "error", f.Err)
+	case *event.CopyFailed:
+		j.log.Error("a copy of the bucket can't be made; it is tried again", "bucket", f.Bucket, "error", f.Err)
+	case *event.CopyDropped:
+		if f.Err != nil {
+			j.log.Error("the copy of the bucket is not needed any more, and can't be deleted",
+				"bucket", f.Bucket, "error", f.Err)
+		} else {
+			j.log.Info("the copy of the bucket is deleted: other nodes have it", "bucket", f.Bucket)
+		}
+	case *event.Forced:
+		j.log.Warn("the bucket goes on from this node's copy alone: what only the lost nodes had is given up",
+			"bucket", f.Bucket, "last_entry", f.Last)
+	}
+}
+
+func (j *eventLogger) remapped(f *event.Remapped) {
+	before, m := f.Before, f.Map
+	if before.Known() && before.Factor != m.Factor {
+		j.log.Info("the cluster wishes for another number of copies", "factor", m.Factor)
+	}
+	for node := range m.Nodes {
+		state, was := m.State(node), before.State(node)
+		if state == was || !before.Known() && state == placement.Active {
+			continue
+		}
+		j.log.Info("a node of the cluster has another state", "node", node, "state", state.String())
+		if node == f.Node && state == placement.Removed {
+			j.remove.Do(func() { close(j.removed) })
+		}
+	}
+	for b := range m.Buckets {
+		move := m.Buckets[b].Move
+		if move.Why == placement.NoMove || before.Known() && before.Buckets[b].Move == move {
+			continue
+		}
+		if move.Why == placement.Shortage && move.To == f.Node {
+			j.log.Info("this node gets a further copy of the bucket", "bucket", b)
+		} else if move.Why != placement.Shortage && (move.From == f.Node || move.To == f.Node) {
+			j.log.Info("a copy of the bucket moves", "bucket", b, "from_node", move.From, "to_node", move.To,
+				"reason", move.Why.String())
+		}
+	}
+}

@@ -1,0 +1,177 @@
+package home
+
+import (
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// How the node's copy comes and goes. The map says when one is made. It never says when one is deleted, since it may be
+// old, and the others may not have caught up: only the bucket's leader does, once its log has let the copy go.
+
+// copyState is what a home has under way with its copy.
+type copyState struct {
+	removed  bool // the leader has said so
+	dropping bool // the indexer deletes it
+	litter   bool // files of an earlier copy may be left
+	pause    int  // ticks before files are touched again
+	stopping bool // the node is about to close its store
+	ready    bool // the last question to the leader said that the copy is needed no more
+}
+
+const (
+	// retiredTicks is how long the timers of a replica may still fire, which the next one must not take for its own.
+	retiredTicks = 15
+	// failedTicks is after how many ticks it is tried again to make a copy.
+	failedTicks = 30
+	// askTicks is how often a copy asks whether it is still a member.
+	askTicks = 10
+)
+
+// NewReplica makes the replica of a store's copy.
+func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) {
+	log, err := store.Bucket(o.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	c := store.Copy(o.Bucket)
+	o.ID, o.Sole = c.ID, !c.Shared
+	o.SetSole = func(sole bool) error { return store.SaveCopy(o.Bucket, core.Copy{ID: c.ID, Shared: !sole}) }
+	return replica.New(log, o)
+}
+
+func (h *Home) hasCopy() bool { return h.replica != nil || h.broken != nil }
+
+func (h *Home) isHome() bool { return h.o.Map.IsHome(int(h.o.Bucket), int(h.o.Node)) }
+
+// copyNeedsTicks says whether anything may have to be done about the copy.
+func (h *Home) copyNeedsTicks() bool {
+	return h.o.Map.Known() && !h.copy.stopping &&
+		(h.replica == nil || !h.isHome() || !h.replica.KnowsLeader() || h.copy.removed ||
+			h.store.Copy(h.o.Bucket).Filling)
+}
+
+// tickCopy does what is next.
+func (h *Home) tickCopy(env *actor.Env) {
+	c := &h.copy
+	switch c.pause = max(0, c.pause-1); {
+	case !h.o.Map.Known() || c.stopping || c.dropping || h.mending:
+	case h.isRemoved():
+		if h.replica != nil {
+			h.replica.Retire(env)
+		}
+	case c.removed:
+		h.drop(env)
+	case h.hasCopy():
+		h.askToLeave(env)
+		h.noteFilled()
+	case c.pause > 0:
+	case h.isHome():
+		h.makeCopy(env)
+	case c.litter:
+		h.drop(env)
+	}
+}
+
+// makeCopy begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
+func (h *Home) makeCopy(env *actor.Env) {
+	err := h.store.MakeCopy(h.o.Bucket, core.NewRaftID(env.Rand))
+	if err == nil {
+		h.replica, err = NewReplica(h.store, h.o)
+	}
+	if h.copy.litter = err != nil; h.copy.litter {
+		h.copy.pause = failedTicks
+		env.Hooks.Observe(&event.CopyFailed{Bucket: h.o.Bucket, Err: err})
+		return
+	}
+	h.replica.Step(env, &actor.Event{Kind: actor.Start})
+}
+
+// noteFilled stores that the copy has caught up, so that backups take it. After an error that is tried again.
+func (h *Home) noteFilled() {
+	if c := h.store.Copy(h.o.Bucket); c.Filling && h.copy.pause == 0 && h.replica != nil && h.replica.IsMember() {
+		if c.Filling = false; h.store.SaveCopy(h.o.Bucket, c) != nil {
+			h.copy.pause = failedTicks
+		}
+	}
+}
+
+// askToLeave asks whether the copy is still a member, if the map or the leader's silence gives cause to doubt that. All
+// nodes are asked: those that its own log names may be long gone.
+func (h *Home) askToLeave(env *actor.Env) {
+	if h.isHome() && h.replica != nil && h.replica.KnowsLeader() {
+		return
+	}
+	m := wire.Leave{Replica: h.store.Copy(h.o.Bucket).ID, Ready: !h.isHome() && h.away}
+	if h.replica != nil {
+		h.replica.Waiting(func(actor.ID, bool) { m.Ready = false })
+	}
+	if h.ticks%askTicks == 0 || m.Ready && !h.copy.ready {
+		for node := range h.o.Others() {
+			env.Send(actor.Send{Node: node, To: env.Self, Body: m.Encode(), Since: wire.Placing})
+		}
+	}
+	h.copy.ready = m.Ready
+}
+
+// receiveForCopy takes what others say about the node's copy. It returns true if the message is for the replica.
+func (h *Home) receiveForCopy(env *actor.Env, node uint32, body []byte) bool {
+	switch {
+	case h.o.Map == nil:
+	case body[0] == wire.KindRemoved:
+		m, err := wire.DecodeRemoved(body[1:])
+		if err == nil && h.hasCopy() && !h.mending && m.Replica == h.store.Copy(h.o.Bucket).ID {
+			h.copy.removed = true
+		}
+		return false
+	case body[0] == wire.KindAskVotes && !h.hasCopy():
+		if m, err := wire.DecodeAskVotes(body[1:]); err == nil {
+			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Join{Nonce: m.Nonce}.Encode()})
+		}
+	}
+	return true
+}
+
+// drop ends the replica, and has the indexer delete the copy.
+func (h *Home) drop(env *actor.Env) {
+	if h.replica != nil {
+		if h.replica.Syncs() {
+			return
+		}
+		h.replica.Retire(env)
+		h.replica.Feed().Close()
+	}
+	h.replica, h.broken, h.copy = nil, nil, copyState{removed: h.copy.removed, dropping: true}
+	store, b := h.store, h.o.Bucket
+	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: func() error { return store.DropCopy(b) }})
+}
+
+func (h *Home) discarded(env *actor.Env, err error) {
+	c := &h.copy
+	if c.removed {
+		env.Hooks.Observe(&event.CopyDropped{Bucket: h.o.Bucket, Err: err})
+		c.pause = retiredTicks
+	}
+	if c.removed, c.dropping, c.litter = false, false, err != nil; c.litter {
+		c.pause = failedTicks
+	}
+}
+
+// arrived puts the replica of a mended copy to work.
+func (h *Home) arrived(env *actor.Env, ev *actor.Event) {
+	if h.mending, h.broken = false, ev.Err; ev.Err != nil {
+		return
+	}
+	h.replica = ev.Body.(*replica.Replica)
+	h.remap(env)
+	h.replica.Step(env, &actor.Event{Kind: actor.Start})
+}
+
+// remap goes by the node's newest map.
+func (h *Home) remap(env *actor.Env) {
+	if h.o.Map = h.maps.Get(); h.replica != nil {
+		h.replica.Step(env, &actor.Event{Kind: replica.Remap, Body: h.o.Map})
+	}
+}

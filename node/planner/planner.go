@@ -1,0 +1,247 @@
+// Package planner is the actor that keeps the map of a node's cluster: see package placement.
+//
+// The log of bucket 0 says which map is the newest. Each [Planner] stores the newest that it has heard of, from that
+// log or from another node, and then tells the homes of its node. The one whose node leads bucket 0 also plans the next
+// moves, and decides about the wishes of operators and of new nodes (wish.go). A cluster has no map before somebody
+// wishes for one, and none before all of its nodes can read it.
+package planner
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// The kinds of events that a planner takes and sends.
+const (
+	Review        actor.Kind = iota + 96 // from the reporter; Body is an *event.Cluster
+	Reviewed                             // the answer; Token is how many bytes the disk has left, 0 if that is not known
+	ChangeRequest                        // Body is an *event.Query of kind event.ChangeCluster
+	ChangeReply                          // the same query, answered
+)
+
+// Disk is what a planner needs of its node's directory.
+type Disk interface {
+	SaveMap(*placement.Map) error
+	Free() (uint64, error)
+}
+
+// Options are the settings of a planner.
+type Options struct {
+	Node     int
+	Buckets  int
+	Founders int  // how many nodes founded the cluster
+	Factor   int  // that the first map wishes for; 0: placement.DefaultFactor
+	MapMax   int  // bytes of the largest map that the log takes
+	Closed   bool // the node has no way to reach others
+	Disk     Disk
+	Current  *placement.Current
+}
+
+// Planner is the actor. It has the id event.Planner.
+type Planner struct {
+	o       Options
+	saved   *placement.Map // the one on the disk
+	unsaved *placement.Map // a newer one that could not be stored
+	cluster *event.Cluster // as of the last review, nil before the first
+	calmAt  actor.Instant  // nothing is planned before, since more wishes may come
+	wishes  []*wish        // of this node
+	timed   bool           // the timer is set
+}
+
+// New returns a planner that begins with the map that o.Current has.
+func New(o Options) *Planner { return &Planner{o: o, saved: o.Current.Get()} }
+
+// Step takes one event.
+func (p *Planner) Step(env *actor.Env, ev *actor.Event) {
+	switch ev.Kind {
+	case Review:
+		p.review(env, ev.Body.(*event.Cluster))
+	case replica.MapLogged:
+		if m := ev.Body.(*placement.Map); p.adopt(env, m) && p.leads() {
+			p.spread(env, m)
+		}
+	case ChangeRequest:
+		p.request(env, ev)
+	case actor.Tick:
+		p.timed = false
+		p.pursue(env)
+	case actor.Received:
+		if body, _ := ev.Body.([]byte); len(body) > 0 {
+			p.receive(env, int(ev.Token), body)
+		}
+	}
+}
+
+// wishEvery is how often a wish is repeated.
+const wishEvery = 200 * actor.Millisecond
+
+// Flush implements [actor.Actor].
+func (p *Planner) Flush(env *actor.Env) {
+	if len(p.wishes) > 0 && !p.timed {
+		p.timed = true
+		env.After(wishEvery, 0)
+	}
+}
+
+func (p *Planner) receive(env *actor.Env, from int, body []byte) {
+	if p.o.Current.Get().State(from) == placement.Removed && body[0] != wire.PlanVerdict {
+		return
+	}
+	switch body[0] {
+	case wire.PlanMap:
+		if m, err := placement.Decode(body[1:]); err == nil && len(m.Buckets) == p.o.Buckets {
+			p.adopt(env, m)
+		}
+	case wire.PlanWish:
+		if w, err := wire.DecodeWish(body[1:]); err == nil {
+			p.decide(env, from, &w)
+		}
+	case wire.PlanVerdict:
+		if v, err := wire.DecodeVerdict(body[1:]); err == nil {
+			p.takeVerdict(env, &v)
+		}
+	}
+}
+
+func (p *Planner) send(env *actor.Env, node int, body []byte) {
+	if node == p.o.Node {
+		env.Tell(env.Self, actor.Event{Kind: actor.Received, Token: uint64(node), Body: body})
+		return
+	}
+	env.Send(actor.Send{Node: uint32(node), To: event.Planner, Body: body, Since: wire.Placing})
+}
+
+// SendMap sends a map to the planner of another node.
+func SendMap(env *actor.Env, node int, m *placement.Map) {
+	env.Send(actor.Send{Node: uint32(node), To: event.Planner, Body: m.Append([]byte{wire.PlanMap}), Since: wire.Placing})
+}
+
+// spread sends a new map to all nodes at once. Who misses it gets it in answer to its next report.
+func (p *Planner) spread(env *actor.Env, m *placement.Map) {
+	for node := range m.Nodes {
+		if node != p.o.Node && node < len(p.cluster.Nodes) && !p.cluster.Nodes[node].Gone {
+			SendMap(env, node, m)
+		}
+	}
+}
+
+// adopt goes by a map from now on, and reports whether it is new here. It is stored first: a replica that has lost the
+// end of its log must know of each node that it may have given a vote. But a node whose disk is full has to hear that
+// its copies move away, so a map that brings no such node counts all the same.
+func (p *Planner) adopt(env *actor.Env, m *placement.Map) bool {
+	before := p.o.Current.Get()
+	if before != nil && m.Number <= before.Number || p.unsaved != nil && m.Number < p.unsaved.Number {
+		return false
+	}
+	if !p.save(env, m) && (!p.saved.Known() || addsNodes(p.saved, m)) {
+		return false
+	}
+	p.o.Current.Set(m)
+	env.Hooks.Observe(&event.Remapped{Before: before, Map: m, Node: p.o.Node})
+	for b := range p.o.Buckets {
+		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.Remap})
+	}
+	env.Tell(event.Reporter, actor.Event{Kind: replica.Regrouped})
+	p.pursue(env)
+	return true
+}
+
+func (p *Planner) save(env *actor.Env, m *placement.Map) bool {
+	err := p.o.Disk.SaveMap(m)
+	if err == nil {
+		p.saved, p.unsaved = m, nil
+		return true
+	}
+	if p.unsaved == nil {
+		env.Hooks.Observe(&event.MapUnsaved{Err: err})
+	}
+	p.unsaved = m
+	return false
+}
+
+// addsNodes reports whether a later map has nodes that may get votes and an earlier one has not.
+func addsNodes(earlier, later *placement.Map) bool {
+	takesPart := func(s placement.State) bool { return s == placement.Active || s == placement.Draining }
+	for node := range later.Nodes {
+		if takesPart(later.State(node)) && !takesPart(earlier.State(node)) {
+			return true
+		}
+	}
+	return false
+}
+
+// leader returns the node that leads bucket 0, -1 if none is known.
+func (p *Planner) leader() int {
+	if p.cluster == nil {
+		return -1
+	}
+	return p.cluster.Leaders[0].Leader
+}
+
+func (p *Planner) leads() bool { return p.leader() == p.o.Node }
+
+// review takes what the reporter knows of the cluster.
+func (p *Planner) review(env *actor.Env, c *event.Cluster) {
+	first := p.cluster == nil
+	p.cluster = c
+	free, err := p.o.Disk.Free()
+	if free = min(max(free, 1), 1<<62); err != nil {
+		free = 0
+	}
+	env.Tell(event.Reporter, actor.Event{Kind: Reviewed, Token: free})
+	if m := p.unsaved; m != nil && !p.adopt(env, m) {
+		p.save(env, m)
+	}
+	if m := p.o.Current.Get(); m.Known() && p.leads() && env.Now >= p.calmAt {
+		if next, _ := placement.Plan(m, c.View(len(m.Nodes))); next != nil {
+			env.Tell(replica.ID(0), actor.Event{Kind: replica.ProposeMap, Body: next})
+		}
+	}
+	if first {
+		p.pursue(env)
+	}
+}
+
+// base returns the map that a change begins with. A cluster without one gets the one that it has lived by, unless one
+// of its nodes could not read it. Those in except don't count.
+func (p *Planner) base(env *actor.Env, except []int) (*placement.Map, error) {
+	if m := p.o.Current.Get(); m.Known() {
+		return m, nil
+	} else if m != nil {
+		return nil, fmt.Errorf("%w: node %d has lost its map, and no other one has sent it", placement.ErrNotYet, p.o.Node)
+	}
+	nodes := p.o.Founders
+	for i := range p.cluster.Nodes {
+		if p.cluster.Nodes[i].Condition != event.Unheard {
+			nodes = max(nodes, i+1)
+		}
+		for _, b := range p.cluster.Nodes[i].Buckets {
+			for _, m := range b.Members {
+				nodes = max(nodes, m.Node+1)
+			}
+		}
+	}
+	for node := range nodes {
+		switch {
+		case node == p.o.Node || slices.Contains(except, node) || node < len(env.Peers) && env.Peers[node] >= wire.Placing:
+		case node < len(p.cluster.Nodes) && p.cluster.Nodes[node].Condition != event.Unheard:
+			return nil, fmt.Errorf("node %d runs an older program, with which each node has all buckets: upgrade it first", node)
+		default:
+			return nil, fmt.Errorf("%w: node %d has not been heard since node %d started, and may run an older program: "+
+				"start it or, if it is gone for good, say ECLUSTER RECOVER %[2]d", placement.ErrNotYet, node, p.o.Node)
+		}
+	}
+	nodes = min(nodes, 5)
+	nodes -= 1 - nodes%2 // one that is still joining is welcomed like a new one
+	factor := p.o.Factor
+	if factor == 0 {
+		factor = placement.DefaultFactor
+	}
+	return placement.Everywhere(nodes, p.o.Buckets, max(factor, nodes)), nil
+}

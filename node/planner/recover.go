@@ -1,0 +1,227 @@
+package planner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// When an operator says that nodes are gone for good, the map removes them first: from then on nobody listens to them,
+// should they come back after all. Then each bucket without a leader goes on from its best copy, if its log says that
+// too few voters are left. All other nodes must be up, since any of them may have the best one.
+
+// recovery is how far that is.
+type recovery struct {
+	reported []uint64         // by bucket: the most events that any node had reported; nil before the first look
+	forced   []event.Recovery // buckets whose best copy was told to go on
+	terms    []uint64         // in which that was
+}
+
+const (
+	// recoverMax is how long an operator waits for it.
+	recoverMax = 30 * actor.Second
+	// freshAfter is when the planner has had a review that is newer than the wish. Nothing is refused before.
+	freshAfter = 1500 * actor.Millisecond
+	// stuckAfter is how long a bucket must have been without a leader: an election takes less, and all logs stand still.
+	stuckAfter = 5 * actor.Second
+	// decreeStep is by how much a map that no log has confirmed outnumbers those that the lost nodes may have had.
+	decreeStep = 1 << 20
+)
+
+// recover does the next step. removed says that the map shows the wish.
+func (p *Planner) recover(env *actor.Env, w *wish, removed bool) {
+	c, r, gone := p.cluster, w.recovery, w.query.Change.Nodes
+	err := p.checkRecovery(gone)
+	if err != nil && env.Now < w.deadline-recoverMax+freshAfter {
+		err = fmt.Errorf("%w: %v", placement.ErrNotYet, err)
+	}
+	if w.later = ""; err != nil {
+		p.putOff(env, w, err)
+		return
+	}
+	if r.reported == nil {
+		r.reported = make([]uint64, p.o.Buckets)
+		for i := range c.Nodes {
+			for b, state := range c.Nodes[i].Buckets {
+				r.reported[b] = max(r.reported[b], state.Events)
+			}
+		}
+	}
+	switch {
+	case removed, len(gone) == 0 && c.Map == nil && !lacksLeader(c): // a cluster that is well gets no map by this
+		p.force(env, w)
+	case c.Leading(0) != nil:
+		p.sendWish(env, w)
+	case isStuck(c, 0):
+		p.decree(env, w)
+	}
+}
+
+func lacksLeader(c *event.Cluster) bool {
+	for b := range c.Leaders {
+		if c.Leading(b) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// putOff refuses a wish, or notes why it waits.
+func (p *Planner) putOff(env *actor.Env, w *wish, why error) {
+	if errors.Is(why, placement.ErrNotYet) {
+		w.later = why.Error()
+	} else {
+		p.answer(env, w, fmt.Errorf("%w: %v", event.ErrInvalid, why))
+	}
+}
+
+// checkRecovery returns why nothing may be given up.
+func (p *Planner) checkRecovery(gone []int) error {
+	c := p.cluster
+	for i := range c.Nodes {
+		n, named := &c.Nodes[i], slices.Contains(gone, i)
+		switch state := c.Map.State(i); {
+		case n.Gone || c.Map != nil && (state == placement.Joining || state == placement.Unused):
+		case named && n.Condition == event.Up:
+			return fmt.Errorf("node %d is up: stop it for good, or move its copies away with ECLUSTER DRAIN %[1]d", i)
+		case named && n.Silent < stuckAfter:
+			return fmt.Errorf("%w: node %d was heard a moment ago", placement.ErrNotYet, i)
+		case !named && n.Condition != event.Up && n.Silent < stuckAfter:
+			return fmt.Errorf("%w: node %d is not up", placement.ErrNotYet, i)
+		case !named && n.Condition != event.Up:
+			return fmt.Errorf("node %d is not up, and may have the best copy of a bucket: start it or, if it is gone for "+
+				"good, name it, too", i)
+		}
+	}
+	var lost []int
+	for b := range c.Leaders {
+		if c.Leading(b) != nil {
+			continue
+		}
+		if node, err := bestCopy(c, b); err != nil {
+			return err
+		} else if node < 0 {
+			lost = append(lost, b)
+		}
+	}
+	if len(lost) > 0 {
+		return fmt.Errorf("no node that is up has a copy of bucket %s: start one that has, or make a new cluster with "+
+			"sierradb restore, from the last backups of all nodes", placement.List(lost))
+	}
+	return nil
+}
+
+// bestCopy returns the node whose log of a bucket Raft would prefer, -1 if all are empty. A longer one of an earlier
+// term may be what a leader wrote that was cut off.
+func bestCopy(c *event.Cluster, bucket int) (node int, err error) {
+	node, best := -1, &event.BucketState{}
+	for i := range c.Nodes {
+		if c.Nodes[i].Condition != event.Up {
+			continue
+		}
+		s := &c.Nodes[i].Buckets[bucket]
+		if !s.Served || errors.Is(s.Err, event.ErrReadOnly) {
+			return -1, fmt.Errorf("%w: the copy of bucket %d on node %d may be the best, and can't be used: %v",
+				placement.ErrNotYet, bucket, i, s.Err)
+		}
+		if cmp.Or(cmp.Compare(s.LastTerm, best.LastTerm), cmp.Compare(s.LastIndex, best.LastIndex)) > 0 {
+			node, best = i, s
+		}
+	}
+	return node, nil
+}
+
+// isStuck reports whether no copy of a bucket has known a leader for long.
+func isStuck(c *event.Cluster, bucket int) bool {
+	return !slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
+		return n.Condition == event.Up && n.Buckets[bucket].LastIndex > 0 &&
+			(n.Buckets[bucket].Leader >= 0 || n.Buckets[bucket].For < stuckAfter)
+	})
+}
+
+// decree removes the nodes without bucket 0, which can't go on before they are removed. Two nodes that do so at once
+// make maps with different numbers.
+func (p *Planner) decree(env *actor.Env, w *wish) {
+	change := w.query.Change
+	m, err := p.base(env, change.Nodes)
+	if err == nil && !(m.Known() && m.Shows(change)) {
+		if m, err = m.With(change, p.cluster.View(len(m.Nodes))); err == nil {
+			m.Number += decreeStep + uint64(p.o.Node)
+		}
+	}
+	if err != nil {
+		p.putOff(env, w, err)
+		return
+	}
+	w.granted, w.number = true, m.Number
+	if p.adopt(env, m) {
+		p.spread(env, m)
+	}
+}
+
+// force tells the best copy of each bucket without a leader to go on, once all nodes go by the map, and answers when
+// all buckets have one.
+func (p *Planner) force(env *actor.Env, w *wish) {
+	c, r := p.cluster, w.recovery
+	var waiting []int
+	for b := range c.Leaders {
+		if c.Leading(b) != nil {
+			continue
+		}
+		waiting = append(waiting, b)
+		if isStuck(c, b) && !slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
+			return n.Condition == event.Up && n.Placed < w.number
+		}) {
+			p.forceBucket(env, r, b)
+		}
+	}
+	if len(waiting) > 0 {
+		w.later = fmt.Sprintf("bucket %s has no leader yet, though the nodes are removed: ECLUSTER says why, and to "+
+			"repeat the command does no harm", placement.List(waiting))
+		return
+	}
+	w.query.Recovered = nil
+	for i, done := range r.forced {
+		if l := c.Leading(int(done.Bucket)); l.Term >= r.terms[i]+replica.ForceTerms {
+			done.Events, done.Reported = l.Events, max(l.Events, r.reported[done.Bucket])
+			w.query.Recovered = append(w.query.Recovered, done)
+		}
+	}
+	slices.SortFunc(w.query.Recovered, func(a, b event.Recovery) int { return cmp.Compare(a.Bucket, b.Bucket) })
+	p.answer(env, w, nil)
+}
+
+// forceBucket tells the best copy of a bucket to go on. It stays with the one that it has told: that may have begun.
+func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) {
+	c, id := p.cluster, event.BucketID(bucket)
+	i := slices.IndexFunc(r.forced, func(done event.Recovery) bool { return done.Bucket == id })
+	if i < 0 {
+		node, _ := bestCopy(c, bucket)
+		i = len(r.forced)
+		r.forced = append(r.forced, event.Recovery{Bucket: id, Node: node})
+		r.terms = append(r.terms, c.Nodes[node].Buckets[bucket].Term)
+	}
+	node := r.forced[i].Node
+	if c.Nodes[node].Condition != event.Up {
+		return
+	}
+	best := &c.Nodes[node].Buckets[bucket]
+	m := wire.Force{LastTerm: best.LastTerm, LastIndex: best.LastIndex}
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; n.Condition == event.Up && n.Buckets[bucket].LastIndex == 0 {
+			m.Absent = append(m.Absent, i)
+		}
+	}
+	if node == p.o.Node {
+		env.Tell(replica.ID(id), actor.Event{Kind: actor.Received, Token: uint64(node), Body: m.Encode()})
+	} else {
+		env.Send(actor.Send{Node: uint32(node), To: replica.ID(id), Body: m.Encode(), Since: wire.Placing})
+	}
+}

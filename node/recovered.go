@@ -1,0 +1,116 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// What recovery has found, for the operator.
+
+// recovered says what recovery found, for the operator.
+func recovered(store *core.Store) string {
+	var segments, absent int
+	var entries, events uint64
+	for i := range store.Buckets() {
+		b, err := store.Bucket(event.BucketID(i))
+		if err == core.ErrNoCopy {
+			absent++
+		}
+		if err != nil {
+			continue // reported as damaged
+		}
+		r := b.Report()
+		segments, entries, events = segments+r.Segments, entries+r.Entries, events+r.Events
+	}
+	buckets := fmt.Sprintf("%d buckets", store.Buckets())
+	if absent > 0 {
+		buckets = fmt.Sprintf("copies of %d of %s", store.Buckets()-absent, buckets)
+	}
+	if entries == 0 {
+		return buckets + ", no events yet"
+	}
+	return fmt.Sprintf("%s, %d events known to be committed, %d log entries in %d segments",
+		buckets, events, entries, segments)
+}
+
+// mended lists what recovery put right and what cost nothing.
+func mended(s *core.Store) (warnings []string) {
+	cut := int64(0)
+	for i := range s.Buckets() {
+		b, err := s.Bucket(event.BucketID(i))
+		if err != nil {
+			continue
+		}
+		r := b.Report()
+		cut += r.Cut
+		for _, file := range r.Derived {
+			warnings = append(warnings,
+				fmt.Sprintf("the header of %s is damaged; nothing is lost, because the log before it says the same", file))
+		}
+		for _, flaw := range r.IndexFlaws {
+			warnings = append(warnings, fmt.Sprintf("an index file can't be used, and is made anew from the log: %v", flaw))
+		}
+		if r.StateRebuilt {
+			warnings = append(warnings,
+				fmt.Sprintf("raft.state of bucket %d was lost or damaged and is rebuilt from the log", i))
+		}
+	}
+	if cut > 0 {
+		warnings = append(warnings, fmt.Sprintf("the last process was stopped while it wrote: "+
+			"%d bytes of unfinished writes are cut off, none of them acknowledged", cut))
+	}
+	return warnings
+}
+
+// Holes returns the damaged places of all buckets that are served, and are not being mended: what was there is
+// lost, all else is not.
+func (n *Node) Holes() []event.Hole {
+	var holes []event.Hole
+	for i := range n.o.Buckets {
+		b, err := n.store.Bucket(event.BucketID(i))
+		if err != nil || slices.Contains(n.mender.buckets, event.BucketID(i)) {
+			continue
+		}
+		for _, h := range b.Holes() {
+			h.Unsure = slices.DeleteFunc(slices.Clone(h.Unsure), func(p event.PartitionID) bool {
+				// A log doesn't know which are its own.
+				return route.BucketOf(p, n.o.Buckets) != h.Bucket
+			})
+			holes = append(holes, h)
+		}
+	}
+	return holes
+}
+
+// damagedPlaces counts the holes of the start and the places that reads have found since. The nodes of a cluster mend
+// those.
+func (n *Node) damagedPlaces() int {
+	count := len(n.holes)
+	if n.found == nil || n.hasSpares() {
+		return count
+	}
+	for _, d := range n.found() {
+		if !slices.ContainsFunc(n.holes, func(h event.Hole) bool { return h.File == d.File && h.Offset == d.Offset }) {
+			count++
+		}
+	}
+	return count
+}
+
+// Damaged returns, by bucket, why the node's copy is not served; nil for the others, and for those that are being
+// mended.
+func (n *Node) Damaged() []error {
+	damaged := make([]error, n.o.Buckets)
+	for i := range damaged {
+		if id := event.BucketID(i); !slices.Contains(n.mender.buckets, id) {
+			if _, err := n.store.Bucket(id); err != core.ErrNoCopy {
+				damaged[i] = err
+			}
+		}
+	}
+	return damaged
+}

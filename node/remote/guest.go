@@ -1,0 +1,242 @@
+package remote
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/feed"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// Guest is the actor that reads a bucket for other nodes. It runs beside the replica, which would hold up appends if it
+// read the frames itself.
+type Guest struct {
+	Bucket     event.BucketID
+	Partitions int // of the whole store
+
+	visits []*visit // oldest first
+	timed  bool     // the timer is set
+	cursor segment.Cursor
+	plan   []segment.Position // scratch of appendEvents, with events
+	events []byte
+}
+
+// GuestID is the actor id of a bucket's guest.
+func GuestID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Guest, N: uint32(b)} }
+
+// visit is the guest's side of a conversation.
+type visit struct {
+	line
+	subscribers map[uint64]*subscriber // by the id of the ask that made them
+	answered    []*errand              // by the replica; their frames are read when the line has room
+	heard       actor.Instant
+	owesWord    bool   // the reader wants to hear how far this side is
+	nudged      uint64 // the last packet after which it was told that the window is full
+	over        bool
+}
+
+// subscriber is one of the replica's, for a session of another node.
+type subscriber struct {
+	*feed.Subscriber                     // nil until the replica has answered
+	rest             []feed.FetchedEvent // fetched, and too many for one reply
+	gone             bool
+}
+
+// errand is an ask on its way.
+type errand struct {
+	visit      *visit
+	subscriber *subscriber
+	reply      wire.Reply
+	events     []feed.FetchedEvent
+	fetch      bool // the ask is one
+}
+
+// visitMax is how long a reader may be silent. It speaks each second as long as it wants anything.
+const visitMax = 4 * replica.RoundTripMax
+
+// Step takes one event.
+func (g *Guest) Step(env *actor.Env, ev *actor.Event) {
+	switch ev.Kind {
+	case actor.Received:
+		body, _ := ev.Body.([]byte)
+		if p, err := wire.DecodePacket(body); err == nil {
+			g.receive(env, uint32(ev.Token), &p)
+		}
+	case actor.Tick:
+		g.timed = false
+		for _, v := range g.visits {
+			if env.Now-v.heard >= visitMax {
+				g.end(env, v)
+			}
+		}
+	case replica.LookupReply:
+		g.lookedUp(env, ev.Body.(*replica.Lookup))
+	case feed.FetchReply:
+		f := ev.Body.(*feed.Fetch)
+		f.Owner.(*errand).takeFetch(f).done()
+	case replica.SurveyReply:
+		s := ev.Body.(*replica.Survey)
+		e := s.Owner.(*errand)
+		e.reply.Next = s.Next
+		e.done()
+	}
+}
+
+// receive takes a packet. A conversation that this guest does not know begins only if nothing of it has been answered:
+// else an earlier life of the node had it, or it was given up.
+func (g *Guest) receive(env *actor.Env, node uint32, p *wire.Packet) {
+	i := slices.IndexFunc(g.visits, func(v *visit) bool { return v.head.Conversation == p.Conversation && !v.over })
+	if i < 0 {
+		i = len(g.visits)
+		g.visits = append(g.visits, &visit{subscribers: make(map[uint64]*subscriber), line: line{
+			node: node, to: replica.ID(g.Bucket), kind: []byte{wire.KindReplies},
+			head: wire.Packet{Conversation: p.Conversation, Guest: 1 + env.Rand.Uint64n(1<<62)},
+		}})
+	}
+	v := g.visits[i]
+	if p.Over || p.Acked > v.sent {
+		if g.end(env, v); !p.Over {
+			v.end(env)
+		}
+		return
+	}
+	v.heard = env.Now
+	for _, body := range v.take(env, p) {
+		items, _ := wire.Items(body)
+		for _, item := range items {
+			if a, err := wire.DecodeAsk(item); err == nil {
+				g.ask(env, v, &a)
+			}
+		}
+	}
+	v.owesWord = v.owesWord || len(p.Body) == 0 || v.lacks()
+}
+
+// end gives up a conversation, and what the replica holds for it.
+func (g *Guest) end(env *actor.Env, v *visit) {
+	for _, id := range slices.Sorted(maps.Keys(v.subscribers)) {
+		g.forget(env, v, id)
+	}
+	v.over, v.answered = true, nil
+}
+
+func (g *Guest) forget(env *actor.Env, v *visit, id uint64) {
+	if s := v.subscribers[id]; s != nil {
+		delete(v.subscribers, id)
+		if s.gone = true; s.Subscriber != nil {
+			env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: s.Subscriber})
+		}
+	}
+}
+
+// ask passes an ask on to the replica.
+func (g *Guest) ask(env *actor.Env, v *visit, a *wire.Ask) {
+	e, to := &errand{visit: v, reply: wire.Reply{ID: a.ID}}, replica.ID(g.Bucket)
+	outside := func(s event.Source) bool { return int(s.Partition) >= g.Partitions }
+	switch {
+	case outside(event.Source{Partition: a.Selection.Partition}) || slices.ContainsFunc(a.Sources, outside):
+		e.reply.Err = fmt.Errorf("%w: partitions are 0 to %d", event.ErrInvalid, g.Partitions-1)
+		e.done()
+	case a.Kind == wire.AskForget:
+		g.forget(env, v, a.Subscriber)
+	case a.Kind == wire.AskNumbers:
+		env.Tell(to, actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: e, Sources: a.Sources}})
+	case a.Kind == wire.AskFetch:
+		g.fetch(env, e, a)
+	case a.Kind == wire.AskLookup:
+		l := &replica.Lookup{
+			Owner: e, Selection: a.Selection, AllPartitions: a.AllPartitions,
+			Subscription: feed.Subscription{Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd},
+		}
+		if a.Selection.Kind == event.Subscribe {
+			e.subscriber = new(subscriber)
+			if v.subscribers[a.ID] = e.subscriber; a.Fetches {
+				l.Fetch = &feed.Fetch{Limit: a.FetchLimit}
+			}
+		}
+		env.Tell(to, actor.Event{Kind: replica.LookupRequest, Body: l})
+	}
+}
+
+// fetch takes what is left of the last fetch, or asks the replica.
+func (g *Guest) fetch(env *actor.Env, e *errand, a *wire.Ask) {
+	s := e.visit.subscribers[a.Subscriber]
+	e.subscriber, e.fetch = s, true
+	switch {
+	case s == nil || s.Subscriber == nil:
+		e.reply.FetchErr = Moved(g.Bucket)
+		e.done()
+	case len(s.rest) > 0:
+		n := min(len(s.rest), a.FetchLimit)
+		e.events, s.rest, e.reply.Broken = s.rest[:n:n], s.rest[n:], true // more may have come since
+		e.done()
+	default:
+		f := &feed.Fetch{Owner: e, Subscriber: s.Subscriber, Limit: a.FetchLimit, AtOnce: a.AtOnce}
+		env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
+	}
+}
+
+// Moved is the answer to a fetch whose subscriber is gone, since another replica serves its node now. Its session
+// subscribes anew.
+func Moved(b event.BucketID) error {
+	return fmt.Errorf("bucket %d: %w: another copy of it has to be asked", b, event.ErrUnavailable)
+}
+
+// lookedUp takes the answer to a lookup.
+func (g *Guest) lookedUp(env *actor.Env, l *replica.Lookup) {
+	e := l.Owner.(*errand)
+	if l.Subscriber != nil {
+		if e.subscriber.Subscriber = l.Subscriber; e.subscriber.gone {
+			env.Tell(replica.ID(g.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: l.Subscriber})
+			return
+		}
+	} else if e.subscriber != nil {
+		g.forget(env, e.visit, e.reply.ID)
+	}
+	m := &e.reply
+	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
+	if l.Behind != nil {
+		m.Behind = *l.Behind
+	}
+	for _, p := range l.Positions {
+		e.events = append(e.events, feed.FetchedEvent{Position: p})
+	}
+	if l.Fetch != nil {
+		e.takeFetch(l.Fetch)
+	}
+	e.done()
+}
+
+func (e *errand) takeFetch(f *feed.Fetch) *errand {
+	for i := range f.Events {
+		f.Events[i].Recent = nil // it would be kept in memory while the line is full
+	}
+	e.events, e.reply.FetchErr, e.reply.FetchBehind, e.reply.Broken = f.Events, f.Err, f.Behind, f.Broken
+	return e
+}
+
+func (e *errand) done() {
+	if !e.visit.over {
+		e.visit.answered = append(e.visit.answered, e)
+	}
+}
+
+// Flush sends the replies that there is room for.
+func (g *Guest) Flush(env *actor.Env) {
+	g.cursor.BeforeLarge = env.BeforeLarge
+	g.visits = slices.DeleteFunc(g.visits, func(v *visit) bool { return v.over })
+	for _, v := range g.visits {
+		g.reply(env, v)
+	}
+	if len(g.visits) == 0 {
+		g.cursor, g.plan, g.events = segment.Cursor{}, nil, nil
+	} else if !g.timed {
+		g.timed = true
+		env.After(actor.Second, 0)
+	}
+}

@@ -1,0 +1,165 @@
+package remote
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/feed"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// Receive takes a packet of a guest.
+func (r *Reader) Receive(env *actor.Env, node uint32, body []byte) {
+	p, err := wire.DecodePacket(body)
+	l := r.line
+	if err != nil || l == nil || p.Conversation != l.head.Conversation || node != l.node {
+		return
+	}
+	if r.guest == 0 {
+		r.guest = p.Guest
+	}
+	if p.Over || p.Guest != r.guest || p.Acked > l.sent { // the guest has forgotten what it had said
+		r.end(env)
+		return
+	}
+	unacked, lacked := len(l.unacked), l.lacks()
+	bodies := l.take(env, &p)
+	if len(bodies) > 0 || len(l.unacked) < unacked || len(l.unacked) == 0 && !l.lacks() {
+		r.quiet = 0
+	}
+	for _, body := range bodies {
+		items, _ := wire.Items(body)
+		for _, item := range items {
+			if len(items) > 1 {
+				item = bytes.Clone(item) // a session that keeps its frames would keep those of all others
+			}
+			if r.takeReply(env, item); r.line != l {
+				return
+			}
+		}
+	}
+	if l.untaken >= windowBytes/4 || len(p.Body) == 0 && l.untaken > 0 || l.lacks() && !lacked {
+		r.send(env)
+	}
+}
+
+// takeReply answers a question, or goes on with another host.
+func (r *Reader) takeReply(env *actor.Env, item []byte) {
+	m := &r.reply
+	defer func() { clear(m.Events) }()
+	if err := wire.DecodeReply(item, m); err != nil {
+		r.leave(env)
+		return
+	}
+	q := r.questions[m.ID]
+	switch {
+	case q == nil: // it was given up
+	case !r.fits(q, m):
+		r.leave(env)
+	case q.lookup != nil && isHostsFault(m.Err):
+		q.tries, q.why = q.tries+1, m.Err
+		if q.tries >= len(r.hosts()) && (env.Now-q.came >= hopeMax || !errors.Is(m.Err, event.ErrUnavailable)) {
+			r.refuse(env, r.remove(m.ID), m.Err)
+		}
+		r.leave(env)
+	default:
+		r.patience = 0
+		r.answer(env, r.remove(m.ID), m, len(item))
+		if isHostsFault(m.FetchErr) {
+			r.leave(env)
+		} else {
+			r.failed = r.failed[:0]
+		}
+	}
+}
+
+// fits says whether a reply can be that to a question: a session indexes its own lists with what it says.
+func (r *Reader) fits(q *question, m *wire.Reply) bool {
+	sources := 1
+	switch {
+	case q.survey != nil:
+		return len(m.Next) <= len(q.survey.Sources)
+	case m.Err != nil:
+		return q.lookup != nil
+	case q.fetch != nil:
+		sources = r.subscribers[q.fetch.Subscriber].sources
+	case q.lookup.Kind == event.Subscribe:
+		if sources = len(q.lookup.Sources); len(m.Next) != sources {
+			return false
+		}
+	case q.lookup.Kind == event.GetEvent && m.Found && len(m.Events) != 1:
+		return false
+	}
+	return !slices.ContainsFunc(m.Events, func(e wire.Located) bool { return int(e.Source) >= sources })
+}
+
+// answer fills in the block of a question as a replica does, and sends it back. size is that of the reply.
+func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
+	if q.survey != nil {
+		q.survey.Next = m.Next
+		env.Tell(q.from, actor.Event{Kind: replica.SurveyReply, Body: q.survey})
+		return
+	}
+	if q.fetch != nil {
+		r.subscribers[q.fetch.Subscriber].fetch = 0
+		r.fill(q.fetch, m, size)
+		env.Tell(q.from, actor.Event{Kind: feed.FetchReply, Body: q.fetch})
+		return
+	}
+	env.Hooks.Sometimes("remote: lookup answered")
+	r.unserved.Served()
+	l := q.lookup
+	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
+	clear(l.Positions)
+	l.Positions = l.Positions[:0]
+	switch {
+	case l.Kind != event.Subscribe:
+		r.eachEvent(m, func(_ *wire.Located, p segment.Position) { l.Positions = append(l.Positions, p) })
+	case l.Err == nil:
+		l.Subscriber = new(feed.Subscriber)
+		r.subscribers[l.Subscriber] = &subscription{id: m.ID, session: q.from, sources: len(l.Sources)}
+		r.count(q.from, 1)
+		if copy(l.Next, m.Next); l.Behind != nil {
+			*l.Behind = m.Behind
+		}
+		if l.Fetch != nil {
+			l.Fetch.Subscriber = l.Subscriber
+			r.fill(l.Fetch, m, size)
+		}
+	}
+	env.Tell(q.from, actor.Event{Kind: replica.LookupReply, Body: l})
+}
+
+func (r *Reader) fill(f *feed.Fetch, m *wire.Reply, size int) {
+	f.Events, f.Err, f.Behind, f.Broken, f.Bytes = f.Events[:0], m.FetchErr, m.FetchBehind, m.Broken, int32(size)
+	r.eachEvent(m, func(e *wire.Located, p segment.Position) {
+		f.Events = append(f.Events, feed.FetchedEvent{Position: p, Source: e.Source})
+	})
+}
+
+// eachEvent shows where the events of a reply are: in segments that consist of the reply's frames.
+func (r *Reader) eachEvent(m *wire.Reply, visit func(*wire.Located, segment.Position)) {
+	for events := m.Events; len(events) > 0; {
+		number, n := events[0].Segment, 0
+		frames := make([]segment.Excerpt, 0, len(events))
+		for ; n < len(events) && events[n].Segment == number; n++ {
+			if e := &events[n]; e.Frame != nil {
+				frames = append(frames, segment.Excerpt{Offset: e.Offset, Frame: e.Frame})
+			}
+		}
+		if number != r.segment || r.name == "" {
+			r.segment, r.name = number, fmt.Sprintf("buckets/%05d/%010d.seg of node %d", r.o.Bucket, number, r.line.node)
+		}
+		s := segment.NewExcerpts(frames, r.name, number, segment.Seed(r.salt, r.o.Bucket, number))
+		for i := range events[:n] {
+			visit(&events[i], segment.Position{Segment: s, Offset: events[i].Offset, Item: events[i].Item})
+		}
+		events = events[n:]
+	}
+}

@@ -1,0 +1,181 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/wire"
+)
+
+// What followers (forward.go) and relays (relay.go) keep of the appends that they have given to a leader.
+
+// forwarding is what was given to the leader of one term, and has no answer.
+type forwarding struct {
+	term  uint64
+	first uint64 // number of open[0]; numbers begin at 1
+	open  []request
+	left  int // of open, requests that have no answer; the others have a nil append
+
+	refused bool              // the leader has refused some of open, with append.Err
+	waiting map[actor.ID]bool // scratch of answerRefused
+
+	byID map[uuid.UUID]uint64 // number by transaction id
+	same bool                 // a transaction id was sent twice
+
+	// landed is the arrival of the latest request that became an entry of this term. The
+	// leader takes appends in order, so it has refused each earlier one without an answer.
+	landed uint64
+	quiet  int // ticks since something was sent or answered
+}
+
+// add gives a request the next number.
+func (f *forwarding) add(q request) (number uint64) {
+	if f.byID == nil {
+		f.byID = make(map[uuid.UUID]uint64)
+	}
+	number = f.first + uint64(len(f.open))
+	if _, ok := f.byID[q.append.Transaction.ID]; ok {
+		f.same = true
+	}
+	f.byID[q.append.Transaction.ID] = number
+	f.open = append(f.open, q)
+	f.left++
+	return number
+}
+
+// get returns the request with a number, nil if it has an answer.
+func (f *forwarding) get(number uint64) *request {
+	if number < f.first || number-f.first >= uint64(len(f.open)) {
+		return nil
+	}
+	if q := &f.open[number-f.first]; q.append != nil {
+		return q
+	}
+	return nil
+}
+
+// remove drops a request that gets its answer now, and returns it.
+func (f *forwarding) remove(number uint64) request {
+	at := &f.open[number-f.first]
+	q := *at
+	*at = request{}
+	f.left--
+	f.quiet = 0
+	if id := q.append.Transaction.ID; f.byID[id] == number {
+		delete(f.byID, id)
+	}
+	for len(f.open) > 0 && f.open[0].append == nil {
+		f.open, f.first = f.open[1:], f.first+1
+	}
+	if f.left == 0 {
+		f.open, f.same = nil, false
+	}
+	return q
+}
+
+// each calls visit for all requests without an answer, in order. visit may remove the request.
+func (f *forwarding) each(visit func(number uint64, q *request)) {
+	for n, end := f.first, f.first+uint64(len(f.open)); n < end; n++ {
+		if q := f.get(n); q != nil {
+			visit(n, q)
+		}
+	}
+}
+
+// addAll takes all requests of a queue, and returns the number of the first one.
+func (f *forwarding) addAll(queue []request) (from uint64) {
+	from = f.first + uint64(len(f.open))
+	for _, q := range queue {
+		q.append.Repeated = false // it may have been compared here before
+		f.add(q)
+	}
+	clear(queue)
+	return from
+}
+
+// forwardMax is about how many bytes of appends one message takes.
+const forwardMax = 1 << 20
+
+// send sends the open appends from a number on, in messages of a kind.
+func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream, from uint64) {
+	var b []byte
+	send := func() {
+		message := actor.Send{Node: node, To: env.Self, Body: b, Bulk: true}
+		if _, relayed := s.Relay(); relayed {
+			message.Since = wire.Placing
+		}
+		env.Send(message)
+		b = nil
+	}
+	for number := max(from, f.first); number < f.first+uint64(len(f.open)); number++ {
+		q := f.get(number)
+		if q == nil {
+			continue
+		}
+		if b == nil {
+			b = wire.AppendForward([]byte{kind}, s, f.first)
+		}
+		b = wire.AppendNumbered(b, number, q.deadline-env.Now, &q.append.Transaction)
+		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
+			send()
+		}
+	}
+	if b != nil {
+		send()
+	}
+}
+
+// replier answers appends.
+type replier interface {
+	replyAppend(env *actor.Env, q request, err error)
+}
+
+// answerRefused answers the appends that the leader has refused, unless an earlier one of the same client
+// has no answer yet: its refusal may be lost. If the leader is gone then, the earlier one is sent again, and the
+// later ones must see what comes of it.
+func (f *forwarding) answerRefused(env *actor.Env, to replier) {
+	if !f.refused {
+		return
+	}
+	f.refused = false
+	if f.waiting == nil {
+		f.waiting = make(map[actor.ID]bool)
+	}
+	f.each(func(number uint64, q *request) {
+		switch {
+		case q.append.Err == nil:
+			f.waiting[q.from] = true
+		case f.waiting[q.from]:
+			f.refused = true
+		default:
+			done := f.remove(number)
+			to.replyAppend(env, done, done.append.Err)
+		}
+	})
+	clear(f.waiting)
+}
+
+// sortOut removes all appends, none of which has become an entry or ever will. Those that came before one that has were
+// refused; the others are lost, and have to be sent again.
+func (f *forwarding) sortOut() (lost, refused []request) {
+	f.each(func(number uint64, _ *request) {
+		if q := f.remove(number); q.arrival > f.landed {
+			q.append.Err = nil
+			lost = append(lost, q)
+		} else {
+			refused = append(refused, q)
+		}
+	})
+	return lost, refused
+}
+
+// refusal returns why a leader that is gone has refused an append, as far as that is known.
+func (q *request) refusal(b event.BucketID) error {
+	if q.append.Err != nil {
+		return q.append.Err
+	}
+	return fmt.Errorf("bucket %d: %w: its leader refused the append and is gone", b, event.ErrUnavailable)
+}

@@ -1,0 +1,63 @@
+package replica
+
+import (
+	"iter"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/index"
+	"sierradb/core/placement"
+)
+
+// Options are the settings of a replica, and of a relay. All fields up to Timeout are needed.
+type Options struct {
+	Bucket     event.BucketID
+	Buckets    int           // of the whole store
+	Partitions int           // of the whole store
+	QueueBytes int64         // of appends that are not answered yet; more are refused with ErrBusy
+	Names      *index.Names  // the streams of all buckets that live under a key of their own
+	Timeout    actor.Instant // after which an append or a lookup that still waits is answered with an error
+
+	Members []event.Member // with which the Raft group was founded; nil: this replica alone
+	ID      uint64         // Raft id of the replica; 0: that of the member on its node
+	// RestoredAt is the last term of a lost cluster that the store was restored from, else 0. Changes of members up to
+	// then don't count.
+	RestoredAt uint64
+	Nodes      int    // of a cluster without a map; 0: one
+	Node       uint32 // index of this node
+	Life       uint64 // greater in each life of the node, so that late messages of earlier ones are known
+
+	Map *placement.Map // nil: each node is a home of the bucket
+	// Sole says that no other replica has a vote. It is kept beside the log, whose end may be lost: SetSole stores it,
+	// durably. Only a replica with a map calls that.
+	Sole    bool
+	SetSole func(bool) error
+}
+
+// Others yields the other nodes of the cluster in ascending order, homes of the bucket or not.
+func (o *Options) Others() iter.Seq[uint32] {
+	return func(yield func(uint32) bool) {
+		nodes := o.Nodes
+		if o.Map.Known() {
+			nodes = len(o.Map.Nodes)
+		}
+		for node := range nodes {
+			if (!o.Map.Known() || o.Map.State(node).Belongs()) && uint32(node) != o.Node && !yield(uint32(node)) {
+				return
+			}
+		}
+	}
+}
+
+// Hosts returns the other nodes that probably have a copy of the bucket: its homes, and the one that it moves from.
+func (o *Options) Hosts() (hosts []uint32) {
+	for node := range o.Others() {
+		if !o.Map.Known() {
+			hosts = append(hosts, node)
+		} else if move := o.Map.Buckets[o.Bucket].Move; o.Map.IsHome(int(o.Bucket), int(node)) ||
+			move.Why != placement.NoMove && move.Why != placement.Shortage && move.From == int(node) {
+			hosts = append(hosts, node)
+		}
+	}
+	return hosts
+}

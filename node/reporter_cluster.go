@@ -1,0 +1,87 @@
+package node
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/wire"
+)
+
+// What the reporter tells those who ask about the other nodes.
+
+// condition says how a node is that is not this one.
+func (h *heard) condition(now actor.Instant) event.Condition {
+	switch {
+	case h.report.Number == 0:
+		return event.Unheard
+	case h.report.Stopping:
+		return event.Stopped
+	case h.lost || now-h.at > silentMax:
+		return event.Lost
+	}
+	return event.Up
+}
+
+// plausible reports whether all nodes exist that a state names.
+func (r *reporter) plausible(b *event.BucketState) bool {
+	return b.Leader < len(r.others) && !slices.ContainsFunc(b.Followers, func(f event.Follower) bool {
+		return f.Node >= len(r.others)
+	})
+}
+
+func (h *heard) reason(now actor.Instant) string {
+	switch {
+	case h.why != nil:
+		return h.why.Error()
+	case h.silent && h.condition(now) != event.Up: // its report may come before the news of the connection
+		return "it takes connections, but says nothing: it may not be able to reach this node"
+	}
+	return ""
+}
+
+// cluster says how all nodes are. What it returns does not change any more.
+func (r *reporter) cluster(env *actor.Env) *event.Cluster {
+	now, placed := env.Now, r.followMap(env)
+	c := &event.Cluster{
+		Map: placed, RepairAfter: actor.Instant(r.node.o.RepairAfter),
+		Node: r.node.o.Node, Nodes: make([]event.NodeState, len(r.others)), Connections: r.roster.connections,
+		Clients: len(r.roster.sessions),
+	}
+	for i := range r.others {
+		h, n := &r.others[i], &c.Nodes[i]
+		if len(env.Peers) > i {
+			n.Speaks = int(env.Peers[i])
+		}
+		if i == c.Node {
+			*n = event.NodeState{
+				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
+				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.damagedPlaces(),
+				Users: r.node.Policy().Users.Digest(), Free: r.self.Free,
+			}
+			if placed != nil {
+				n.Placed = placed.Number
+			}
+			continue
+		}
+		if r.isGone(placed, i) {
+			*n = event.NodeState{Gone: true}
+			continue
+		}
+		n.Silent = now - h.seen
+		if n.Condition = h.condition(now); n.Condition != event.Stopped {
+			n.Reason = h.reason(now)
+		}
+		if n.Condition == event.Unheard {
+			n.Heard = now - r.started
+			continue
+		}
+		n.ID, n.Version, n.Address, n.Buckets = h.report.ID, h.report.Version, h.report.Address, h.report.Buckets
+		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
+		n.Free, n.Placed = h.report.Free, h.report.Placed
+		if h.report.Wall > 0 {
+			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
+		}
+	}
+	return c
+}

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/planner"
+	"sierradb/node/wire"
+)
+
+// What the reporter does for the map: it follows the nodes that the map names, sends it to those whose report shows an
+// older one, and tells the planner how the cluster is.
+
+// followMap makes room for all nodes of the newest map, and returns that.
+func (r *reporter) followMap(env *actor.Env) *placement.Map {
+	m := r.node.maps.Get()
+	if m != nil {
+		r.expect(env, len(m.Nodes))
+	}
+	return m
+}
+
+func (r *reporter) expect(env *actor.Env, nodes int) {
+	for len(r.others) < nodes {
+		r.others = append(r.others, heard{seen: env.Now})
+	}
+}
+
+// isGone says whether an index is that of no node. One that the settings promise is waited for.
+func (r *reporter) isGone(m *placement.Map, node int) bool {
+	state := m.State(node)
+	promised := node < max(r.node.o.Nodes, len(r.node.store.Members()))
+	return state == placement.Removed || state == placement.Unused && !promised && r.others[node].report.Number == 0
+}
+
+// compareMaps sends a node the map if its own is older, and says whether its report counts.
+func (r *reporter) compareMaps(env *actor.Env, from int, report *wire.Report) bool {
+	m := r.followMap(env)
+	if m.Known() && report.Placed < m.Number && (len(report.Buckets) == 0 || report.Buckets[0].Bucket == 0) {
+		planner.SendMap(env, from, m)
+	}
+	r.expect(env, from+1)
+	return m.State(from) != placement.Removed
+}
+
+// noteHears notes whom another node has heard lately. A node that one link does not reach is not lost.
+func (r *reporter) noteHears(env *actor.Env, nodes []int) {
+	for _, node := range nodes {
+		if node < len(r.others) {
+			r.others[node].seen = max(r.others[node].seen, env.Now-silentMax)
+		}
+	}
+}
+
+// reportSoon reports what has changed, as soon as the replicas have answered what they were asked before.
+func (r *reporter) reportSoon(env *actor.Env) {
+	switch {
+	case !r.timed:
+		r.begin(env)
+	case r.asked:
+		r.again = true
+	default:
+		r.report(env)
+	}
+}
+
+// isBusy says whether this node plans, and waits for the end of a move.
+func (r *reporter) isBusy() bool {
+	m := r.node.maps.Get()
+	return m.Known() && len(r.self.Buckets) > 0 && r.self.Buckets[0].Leader == r.node.o.Node &&
+		slices.ContainsFunc(m.Buckets, func(b placement.Bucket) bool { return b.Move.Why != placement.NoMove })
+}
+
+// review tells the planner how the cluster is, unless it is still busy with the last time (rule S21).
+func (r *reporter) review(env *actor.Env) {
+	if r.reviewAgain = r.reviewing; !r.reviewing {
+		r.reviewing = true
+		env.Tell(event.Planner, actor.Event{Kind: planner.Review, Body: withOwn(r.cluster(env), r.self.Buckets)})
+	}
+}
+
+func (r *reporter) reviewed(env *actor.Env, free int64) {
+	if r.reviewing, r.self.Free = false, free; r.reviewAgain {
+		r.review(env)
+	}
+}

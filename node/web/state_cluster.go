@@ -1,0 +1,115 @@
+package web
+
+import (
+	"slices"
+	"strconv"
+	"sync"
+
+	"sierradb/core/event"
+	"sierradb/core/placement"
+)
+
+// The metrics of a node among others: who is there, who is behind, and what moves.
+
+func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
+	for i := range c.Nodes {
+		if c.Nodes[i].Gone {
+			continue
+		}
+		node := strconv.Itoa(i)
+		s.gaugeBy("node", node, "node_up", "1 if this node hears that one.", one(c.Nodes[i].Condition == event.Up))
+		s.gaugeWith([]string{"node", "role"}, []string{node, roleOf(c, i, outlook)},
+			"node_role", "Always 1: what that node is to the cluster.", 1)
+	}
+	worst := make(map[int]event.Follower)
+	for b, own := range c.Nodes[c.Node].Buckets {
+		for _, f := range own.Followers {
+			if shouldKeepUp(c, b, f.Node) {
+				w := worst[f.Node]
+				worst[f.Node] = event.Follower{Behind: max(f.Behind, w.Behind), For: max(f.For, w.For)}
+			}
+		}
+	}
+	for i, f := range worst {
+		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_entries",
+			"Most transactions that a node lacks of a bucket that this one leads.", float64(f.Behind))
+		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_seconds",
+			"Longest time that a node is behind in a bucket that this one leads.", seconds(f.For))
+	}
+}
+
+// roleOf returns the word that ECLUSTER STATE has.
+func roleOf(c *event.Cluster, node int, outlook *event.Outlook) string {
+	state := c.Map.State(node)
+	if !c.Map.Known() {
+		state = placement.Active
+	} else if state == placement.Unused {
+		state = placement.Joining
+	}
+	if slices.Contains(outlook.Drained, node) {
+		return "drained"
+	}
+	return state.String()
+}
+
+// shouldKeepUp is false for a copy that is just being made, or that has moved away.
+func shouldKeepUp(c *event.Cluster, bucket, node int) bool {
+	return c.CountsOn(bucket, node) || c.Map.IsHome(bucket, node) && moveTo(c, bucket, node) == placement.NoMove
+}
+
+// moveTo returns why a node is getting a copy of a bucket.
+func moveTo(c *event.Cluster, bucket, node int) placement.Reason {
+	if !c.Map.Known() || c.Map.Buckets[bucket].Move.To != node {
+		return placement.NoMove
+	}
+	return c.Map.Buckets[bucket].Move.Why
+}
+
+// moves counts each move on the node that gets the copy.
+func (s scrape) moves(c *event.Cluster, outlook *event.Outlook) {
+	moves := map[placement.Reason]float64{
+		placement.Balance: 0, placement.Drain: 0, placement.Loss: 0, placement.Shortage: 0,
+	}
+	var remaining int64
+	for b := range c.Leaders {
+		if why := moveTo(c, b, c.Node); why != placement.NoMove {
+			has, of := c.Progress(b, c.Node)
+			moves[why]++
+			remaining += of - has
+		}
+	}
+	for why, n := range moves {
+		s.gaugeBy("reason", why.String(), "moves", "Copies that this node is getting.", n)
+	}
+	s.gauge("move_remaining_bytes", "What this node still lacks of the copies that it is getting.", float64(remaining))
+	s.gauge("moves_held", "Reasons why copies can't move as they should.", float64(len(outlook.Waiting)))
+	s.gauge("settled", "1 if no copy in the cluster moves, or is about to.", one(outlook.Settled))
+}
+
+// eventCount counts the events of the whole store. What a node knows of a bucket goes back a little when its source
+// changes, and Prometheus would take that for a restart from 0: so the most that was seen is kept.
+type eventCount struct {
+	mu   sync.Mutex
+	most []uint64 // by bucket
+}
+
+func (e *eventCount) total(c *event.Cluster) (sum uint64) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	own := c.Nodes[c.Node].Buckets
+	if e.most == nil {
+		e.most = make([]uint64, len(own))
+	}
+	for b := range own {
+		e.most[b] = max(e.most[b], own[b].Events)
+		if !c.CountsOn(b, c.Node) {
+			for i := range c.Nodes {
+				if there := c.Nodes[i].Buckets; there != nil {
+					e.most[b] = max(e.most[b], there[b].Events)
+				}
+			}
+		}
+		sum += e.most[b]
+	}
+	return sum
+}

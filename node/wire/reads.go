@@ -1,0 +1,277 @@
+package wire
+
+import (
+	"errors"
+	"math"
+	"strings"
+
+	"sierradb/core/event"
+)
+
+// How a node reads a bucket through the guest of another one: see package remote.
+
+// Packet is a message of a conversation. It is encoded as its numbers in the order of the fields, a byte of flags
+// (1 Missing, 2 Over), and the body with its length before it.
+type Packet struct {
+	Conversation uint64 // drawn by the node that asks
+	Guest        uint64 // drawn by the guest when it hears of the conversation; the other side sends 0
+	Number       uint64 // of this packet if it has a body, from 1; else of the last one that had
+	Acked        uint64 // up to this number, all packets of the other side have arrived
+	Missing      bool   // the one after that has not, though a later one has
+	Over         bool   // the sender has ended the conversation, or does not know it
+	Body         []byte // asks or replies, each with its length before it
+}
+
+// AppendPacket appends a packet to dst.
+func AppendPacket(dst []byte, p *Packet) []byte {
+	dst = appendNumbers(dst, p.Conversation, p.Guest, p.Number, p.Acked)
+	return appendBytes(append(dst, flags(p.Missing, p.Over)), p.Body)
+}
+
+// DecodePacket decodes a packet.
+func DecodePacket(b []byte) (Packet, error) {
+	r := reader{b: b}
+	p := Packet{Conversation: r.uint(), Guest: r.uint(), Number: r.uint(), Acked: r.uint()}
+	r.flags(&p.Missing, &p.Over)
+	p.Body = r.bytes()
+	return p, r.end()
+}
+
+// AppendItem appends an encoded ask or reply to the body of a packet.
+func AppendItem(body, item []byte) []byte { return appendBytes(body, item) }
+
+// Items takes the body of a packet apart.
+func Items(body []byte) (items [][]byte, err error) {
+	r := reader{b: body}
+	for one := r.item(); one != nil; one = r.item() {
+		items = append(items, one)
+	}
+	return items, r.end()
+}
+
+func flags(bits ...bool) (b byte) {
+	for i, set := range bits {
+		if set {
+			b |= 1 << i
+		}
+	}
+	return b
+}
+
+func (r *reader) flags(bits ...*bool) {
+	b := r.byte()
+	for i, set := range bits {
+		*set = b&(1<<i) != 0
+	}
+}
+
+// AskKind says what a guest is asked.
+type AskKind uint8
+
+// The kinds.
+const (
+	AskLookup  AskKind = iota + 1 // Selection; with event.Subscribe it makes a subscriber, which the ask's ID names
+	AskFetch                      // the next events of Subscriber
+	AskForget                     // drop Subscriber; there is no reply
+	AskNumbers                    // the numbers of the next events of Sources
+)
+
+// Ask is a question to a guest. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the order of
+// the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, and the place.
+// AskFetch and AskForget end with the fetch limit.
+type Ask struct {
+	ID         uint64
+	Kind       AskKind
+	Subscriber uint64
+
+	AllPartitions, Known, AtEnd, Fetches, AtOnce bool
+	FetchLimit                                   int
+	Selection                                    event.Selection
+	Sources                                      []event.Source
+	Next                                         []uint64
+	Behind                                       *event.Place
+}
+
+// LocatedMax is the most events, or streams, that an ask may want.
+const LocatedMax = 1 << 12
+
+// AppendAsk appends an ask to dst.
+func AppendAsk(dst []byte, a *Ask) []byte {
+	s := &a.Selection
+	dst = appendNumbers(dst, a.ID, uint64(a.Kind), a.Subscriber)
+	dst = append(dst, flags(a.AllPartitions, a.Known, a.AtEnd, a.Fetches, a.AtOnce, s.Home, s.Reverse, a.Behind != nil))
+	if dst = appendNumbers(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskForget {
+		return dst
+	}
+	dst = appendNumbers(dst, uint64(s.Kind), uint64(s.Partition), s.From, s.To, uint64(max(0, s.Limit)))
+	dst = appendBytes(appendKey(append(dst, s.ID[:]...), s.Stream), s.Prefix)
+	dst = appendNumbers(dst, uint64(len(a.Sources)))
+	for _, src := range a.Sources {
+		if dst = append(appendNumbers(dst, uint64(src.Partition)), flags(src.Home, src.Stream != nil)); src.Stream != nil {
+			dst = appendKey(dst, *src.Stream)
+		}
+	}
+	if dst = appendList(dst, a.Next); a.Behind != nil {
+		dst = appendPlace(dst, *a.Behind)
+	}
+	return dst
+}
+
+// DecodeAsk decodes an ask. Nothing in it refers to b, since a subscriber outlives the message.
+func DecodeAsk(b []byte) (Ask, error) {
+	r := reader{b: b}
+	a := Ask{ID: r.uint(), Kind: AskKind(r.atMost(math.MaxUint8)), Subscriber: r.uint()}
+	s, behind := &a.Selection, false
+	r.flags(&a.AllPartitions, &a.Known, &a.AtEnd, &a.Fetches, &a.AtOnce, &s.Home, &s.Reverse, &behind)
+	if a.FetchLimit = int(r.atMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskForget {
+		return a, r.end()
+	}
+	s.Kind, s.Partition = event.QueryKind(r.atMost(math.MaxUint8)), r.partition()
+	s.From, s.To, s.Limit = r.uint(), r.uint(), int(r.atMost(LocatedMax))
+	s.ID, s.Stream, s.Prefix = r.id(), r.key(), string(r.bytes())
+	for range r.count(2) {
+		src, stream := event.Source{Partition: r.partition()}, false
+		if r.flags(&src.Home, &stream); stream {
+			key := r.key()
+			src.Stream = &key
+		}
+		if a.Sources = append(a.Sources, src); src.Home && !stream {
+			r.fail()
+		}
+	}
+	if a.Next = r.list(); behind {
+		place := r.place()
+		a.Behind = &place
+	}
+	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
+		r.fail()
+	}
+	return a, r.end()
+}
+
+// Reply answers an ask. It is encoded as id, a byte of flags (Found, Broken), last, the three errors, the two places,
+// next, and the streams, each as key, id, partition and last version. The events follow, up to a zero.
+type Reply struct {
+	ID                     uint64
+	Found, Broken          bool
+	Last                   uint64
+	Err, EndLost, FetchErr error
+	Behind, FetchBehind    event.Place
+	Next                   []uint64
+	Streams                []event.StreamEnd
+	Events                 []Located
+}
+
+// Located is an event of a reply. It is encoded as segment, offset, item, source, and the frame with its length before
+// it.
+type Located struct {
+	Segment uint64
+	Offset  int64
+	Item    uint16
+	Source  int32
+	Frame   []byte // as it stands in the segment; nil: that of the event before it
+}
+
+// AppendReply appends a reply to dst, with events that AppendLocated has encoded in place of m.Events.
+func AppendReply(dst []byte, m *Reply, events []byte) []byte {
+	dst = appendNumbers(append(appendNumbers(dst, m.ID), flags(m.Found, m.Broken)), m.Last)
+	dst = appendError(appendError(appendError(dst, m.Err), m.EndLost), m.FetchErr)
+	dst = appendList(appendPlace(appendPlace(dst, m.Behind), m.FetchBehind), m.Next)
+	dst = appendNumbers(dst, uint64(len(m.Streams)))
+	for _, s := range m.Streams {
+		dst = appendNumbers(appendKey(dst, s.Stream), uint64(s.Partition), uint64(s.Last))
+	}
+	return append(append(dst, events...), 0)
+}
+
+// AppendLocated appends an event of a reply to dst.
+func AppendLocated(dst []byte, e Located) []byte {
+	return appendBytes(appendNumbers(dst, e.Segment, uint64(e.Offset), uint64(e.Item), uint64(e.Source)), e.Frame)
+}
+
+// DecodeReply decodes a reply into m, whose Events it reuses. Only their frames refer to b.
+func DecodeReply(b []byte, m *Reply) error {
+	r := reader{b: b}
+	*m = Reply{ID: r.uint(), Events: m.Events[:0]}
+	r.flags(&m.Found, &m.Broken)
+	m.Last, m.Err, m.EndLost, m.FetchErr = r.uint(), r.error(), r.error(), r.error()
+	m.Behind, m.FetchBehind, m.Next = r.place(), r.place(), r.list()
+	for range r.count(16 + 3) {
+		s := event.StreamEnd{Stream: r.key(), Partition: r.partition(), Last: event.Version(r.uint())}
+		m.Streams = append(m.Streams, s)
+	}
+	for segment := r.uint(); segment > 0; segment = r.uint() {
+		e := Located{
+			Segment: segment, Offset: int64(r.atMost(1 << 40)), Item: uint16(r.atMost(math.MaxUint16)),
+			Source: int32(r.atMost(math.MaxInt32)), Frame: r.bytes(),
+		}
+		if m.Events = append(m.Events, e); len(m.Events) > LocatedMax {
+			r.fail()
+		}
+	}
+	return r.end()
+}
+
+// An error is a byte that is 0 for none, or else its code as in an answer, and its text. After codeLost, the text is
+// what is lost, and the next number and the cause follow. Texts have their length before them.
+const codeLost = math.MaxUint8
+
+func appendError(dst []byte, err error) []byte {
+	if lost := (*event.LostError)(nil); errors.As(err, &lost) {
+		dst, err = appendBytes(appendBytes(append(dst, codeLost), lost.What), lost.Next), lost.Why
+	}
+	if err == nil {
+		return append(dst, 0)
+	}
+	return appendBytes(append(dst, codeOf(err)), err.Error())
+}
+
+func (r *reader) error() error {
+	var lost *event.LostError
+	code := r.byte()
+	if code == codeLost {
+		lost = &event.LostError{What: string(r.bytes()), Next: string(r.bytes())}
+		code = r.byte()
+	}
+	var err error
+	if code != 0 {
+		err = errorOf(code, string(r.bytes()))
+	}
+	if lost != nil {
+		lost.Why = err
+		return lost
+	}
+	return err
+}
+
+func appendKey(dst []byte, k event.StreamKey) []byte {
+	return appendBytes(append(dst, k.Key[:]...), k.ID)
+}
+
+func (r *reader) key() event.StreamKey {
+	return event.StreamKey{Key: r.id(), ID: strings.Clone(r.text())}
+}
+
+func (r *reader) partition() event.PartitionID { return event.PartitionID(r.atMost(math.MaxUint16)) }
+
+func appendPlace(dst []byte, p event.Place) []byte {
+	return appendNumbers(dst, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
+}
+
+func (r *reader) place() event.Place {
+	return event.Place{
+		Segment: r.uint(), Offset: int64(r.atMost(1 << 62)), Item: uint16(r.atMost(math.MaxUint16)),
+		CRC: uint32(r.atMost(math.MaxUint32)),
+	}
+}
+
+func appendList(dst []byte, numbers []uint64) []byte {
+	return appendNumbers(appendNumbers(dst, uint64(len(numbers))), numbers...)
+}
+
+func (r *reader) list() (numbers []uint64) {
+	for range r.count(1) {
+		numbers = append(numbers, r.uint())
+	}
+	return numbers
+}

@@ -1,0 +1,401 @@
+package sim
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/sim/damage"
+	"sierradb/sim/mutants"
+	"sierradb/sim/plan"
+)
+
+// Schedules that break simpler designs of a cluster whose buckets move. Each begins with a cluster that is well. All
+// checkers of a run watch it, and in the end everything is read back.
+
+// setting is the cluster with which a scene begins.
+type setting struct{ nodes, founders, copies int }
+
+// stage is a world in which only the scene acts.
+type stage struct {
+	*World
+	c *Client
+}
+
+func newStage(t *testing.T, seed uint64, s setting) *stage {
+	p := NewSpreadPlan(seed, s.nodes, s.copies)
+	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
+	k := &p.Knobs
+	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, 10*actor.Second
+	k.Requests, k.Retries, k.NeverReads, k.LinkDropOneIn, k.LinkLateOneIn, k.LinkInOrder = 0, 0, false, 0, 0, true
+	k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
+	if k.Depth = 16; s.copies > 0 {
+		k.Founders, k.RepairAfter = s.founders, 6*actor.Second
+	}
+	o := options(t)
+	if testing.Verbose() {
+		o.Text, o.Level = func(line string) { t.Log(line) }, TraceWorld
+	}
+	w := newWorld(p, o)
+	if w.isSpread() {
+		w.found()
+	} else {
+		for _, m := range w.machines {
+			m.boot()
+		}
+		w.awaitLeaders()
+	}
+	w.begun = true
+	return &stage{w, w.addClient(0)}
+}
+
+// expect ends the scene unless something is so.
+func (s *stage) expect(is bool, format string, args ...any) {
+	if !is {
+		s.violate(violated("scene", format, args...))
+	}
+}
+
+// start sends a request to a node, over a connection of its own.
+func (s *stage) start(m *machine, req *Request) *Request {
+	c := s.addClient(m.index)
+	c.queue = []*Request{req}
+	c.wake(0)
+	return req
+}
+
+// answer waits for the answer to a request, and returns its code.
+func (s *stage) answer(req *Request) string {
+	s.runUntil(s.sched.Now()+changeMax+serveMax, func() bool { return req.Outcome != Pending })
+	s.expect(req.Outcome != Pending, "%s is not answered", req)
+	return req.code()
+}
+
+func (s *stage) command(m *machine, verb string, n int) *Request {
+	return s.start(m, &Request{Workload: changeWork, Args: argv("ECLUSTER", verb, strconv.Itoa(n))})
+}
+
+func (s *stage) append(m *machine, bucket int) *Request {
+	return s.start(m, s.c.gen.appendTo(s.c.gen.sharedStream(bucket).ID, event.Expected{}))
+}
+
+// until waits until something is so.
+func (s *stage) until(what string, is func() bool) {
+	s.runUntil(s.sched.Now()+movesMax, is)
+	s.expect(is(), "it does not happen that %s", what)
+}
+
+// stranger returns a member that has no copy of a bucket.
+func (s *stage) stranger(bucket int) *machine {
+	return s.members[slices.IndexFunc(s.members, func(m *machine) bool { return !m.holds(bucket) })]
+}
+
+// follower returns a member that has a copy of a bucket, and leads neither that nor bucket 0.
+func (s *stage) follower(bucket int) *machine {
+	holders := s.holders(bucket)
+	i := slices.IndexFunc(holders, func(m *machine) bool { return m != s.leaderOf(bucket) && m != s.leaderOf(0) })
+	return holders[i]
+}
+
+// cut breaks the link between two nodes until the network heals.
+func (s *stage) cut(a, b *machine) {
+	s.linksBrokenUntil = s.sched.Now() + 10*forLong
+	s.net.Cut(a.index, b.index, s.linksBrokenUntil)
+	s.net.Cut(b.index, a.index, s.linksBrokenUntil)
+}
+
+func (s *stage) mend() {
+	s.net.Heal()
+	s.linksBrokenUntil = s.sched.Now()
+}
+
+// starve keeps all entries from the nodes that have no copy of a bucket, so that a move of it can't end.
+func (s *stage) starve(bucket int) {
+	s.linksBrokenUntil = s.sched.Now() + 10*forLong
+	for _, from := range s.holders(bucket) {
+		for _, to := range s.members {
+			if !to.holds(bucket) {
+				s.net.CutBulk(from.index, to.index, s.linksBrokenUntil)
+			}
+		}
+	}
+}
+
+// loseDirectory deletes a copy of a node that is down.
+func (s *stage) loseDirectory(m *machine, bucket int) {
+	for _, name := range slices.Backward(m.disk.Names()) {
+		if damage.BucketOf(name) == bucket && strings.HasPrefix(name, "buckets/") && !strings.HasSuffix(name, "/") {
+			s.expect(m.disk.Remove(name) == nil && m.disk.SyncDir(path.Dir(name)) == nil, "%s can't be removed", name)
+		}
+	}
+}
+
+var (
+	fiveByThree = setting{nodes: 5, founders: 3, copies: 3}
+	fourByThree = setting{nodes: 4, founders: 3, copies: 3}
+	fourByOne   = setting{nodes: 4, founders: 1, copies: 1}
+)
+
+var scenes = []struct {
+	name    string
+	setting setting
+	finds   string // a planted bug
+	play    func(s *stage)
+}{
+	{"two of five restart with three copies in their settings", setting{nodes: 5}, "", func(s *stage) {
+		few, many := s.machines[:2], s.machines[2:]
+		for _, m := range few {
+			m.factor = 3
+			m.restart(1)
+			for _, o := range many {
+				s.cut(m, o)
+			}
+		}
+		s.pass(stableMax)
+		for b := range s.knobs.Buckets {
+			s.expect(s.answer(s.append(few[0], b)) != "", "two of five nodes take an append to bucket %d", b)
+			s.expect(s.answer(s.append(many[0], b)) == "", "three of five nodes take no append to bucket %d", b)
+		}
+		s.expect(s.placed == nil, "the cluster has a map, and nobody has wished for one")
+	}},
+	{"the founder loses the end of its log when its bucket has moved", fourByOne, "", func(s *stage) {
+		founder := s.machines[0]
+		bucket := slices.IndexFunc(s.placed.Buckets, func(b placement.Bucket) bool { return b.Homes[0] == 0 })
+		s.expect(s.answer(s.append(founder, bucket)) == "", "the founder takes no append")
+		known := founder.served(bucket).LastIndex()
+		s.operator.leaves[0] = true
+		s.until("another node leads", func() bool { return s.leaderOf(bucket) != founder })
+		s.operator.leaves[0] = false
+		s.until("it has the only vote", func() bool { return len(s.groups[bucket].last.Voters) == 1 })
+		founder.kill("to lose all that came after it was alone")
+		founder.damageEnd(bucket, known+1)
+		s.cutOff(founder)
+		founder.boot()
+		s.pass(forLong)
+		s.expect(s.leaderOf(bucket) != founder, "the founder leads again, by itself")
+		s.expect(s.answer(s.append(s.leaderOf(bucket), bucket)) == "", "the new home takes no append")
+	}},
+	{"a leader that was cut off has the longest log", fiveByThree, "longest-is-best", func(s *stage) {
+		old := s.leaderOf(0)
+		s.cutOff(old)
+		for range 12 {
+			s.append(old, 0)
+		}
+		s.until("another node leads", func() bool { return s.leaderOf(0) != old })
+		s.expect(s.answer(s.append(s.leaderOf(0), 0)) == "", "four of five nodes take no append")
+		s.pass(actor.Second)
+		for _, second := range s.members {
+			lost := slices.DeleteFunc(slices.Clone(s.members), func(m *machine) bool { return m == old || m == second })
+			if second != old && (old.holds(1) || second.holds(1)) && (old.holds(2) || second.holds(2)) {
+				s.abandon(s.c, lost)
+				return
+			}
+		}
+		s.expect(false, "no two nodes have all buckets")
+	}},
+	{"two disks die that have a bucket in common", fiveByThree, "", func(s *stage) {
+		s.expect(len(s.holders(0)) == 5, "bucket 0 has %d copies", len(s.holders(0)))
+		holders := s.holders(1)
+		s.cutOff(holders[0])
+		s.pass(4 * actor.Second)
+		s.expect(s.answer(s.append(holders[1], 1)) == "", "two of three copies take no append")
+		s.abandon(s.c, holders[1:])
+		s.expect(s.counters["entries given up"] > 0, "nothing was lost")
+	}},
+	{"a node comes back when all its groups have other members", fiveByThree, "", func(s *stage) {
+		old, others := s.follower(1), s.holders(1)
+		old.kill("for long")
+		s.until("its copy is made anew", func() bool { return !old.holds(1) && s.misplaced(1) != "" })
+		s.until("the log does without it", func() bool { return slices.Contains(s.groups[1].left, old.log(1).id) })
+		s.operator.nodes += 2
+		for _, m := range others {
+			s.operator.leaves[m.index] = m != old
+		}
+		s.until("the others are removed", func() bool { return s.placed.Count(placement.Removed) == 2 })
+		before := old.log(1).id
+		old.boot()
+		s.until("it deletes its copy", func() bool { return old.log(1).id != before })
+	}},
+	{"reads come to a new home that is still empty", fiveByThree, "empty-copy-answers", func(s *stage) {
+		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
+		before := s.holders(1)
+		s.operator.leaves[s.follower(1).index] = true
+		var fresh *machine
+		s.until("a copy is begun", func() bool {
+			i := slices.IndexFunc(s.members, func(m *machine) bool { return m.served(1) != nil && !slices.Contains(before, m) })
+			fresh = s.members[max(i, 0)]
+			return i >= 0
+		})
+		reader := s.members[slices.IndexFunc(s.members, func(m *machine) bool {
+			return m != fresh && !slices.Contains(before, m)
+		})]
+		s.linksBrokenUntil = s.sched.Now() + forLong
+		for _, m := range before { // the reader hears who leads, and gets events from the new home alone
+			s.net.CutBulk(m.index, fresh.index, s.linksBrokenUntil)
+			s.net.CutBulk(m.index, reader.index, s.linksBrokenUntil)
+		}
+		for range 3 {
+			read := s.start(reader, s.c.gen.epseq(1, "1"))
+			s.expect(s.answer(read) != "", "%s is answered %s, and no node that it reaches can know", read, read.Reply)
+		}
+	}},
+	{"a drain and a join are proposed together", fiveByThree, "granted-when-proposed", func(s *stage) {
+		leader := s.leaderOf(0)
+		a, b := s.nextMember(leader, 1), s.nextMember(leader, 2)
+		s.operator.nodes++
+		s.knock(s.nextToJoin())
+		first, second := s.command(leader, "DRAIN", a.index), s.command(leader, "DRAIN", b.index)
+		s.expect(s.answer(first) == "" && s.answer(second) == "", "a drain is refused: %s, %s", first.Reply, second.Reply)
+		s.until("the machine joins", func() bool { return s.nextToJoin() == nil })
+	}},
+	{"the only voter leaves", fourByOne, "", func(s *stage) {
+		old := s.leaderOf(1)
+		s.operator.leaves[old.index] = true
+		for range 40 {
+			req := s.append(s.nextMember(s.members[0], 1+max(0, slices.Index(s.members, old))), 1)
+			s.expect(s.answer(req) == "", "%s is answered %s", req, req.Reply)
+			s.pass(100 * actor.Millisecond)
+		}
+		s.until("it is removed", func() bool { return s.placed.State(old.index) == placement.Removed })
+	}},
+	{"five copies become three", setting{nodes: 5, founders: 5, copies: 3}, "", func(s *stage) {
+		s.expect(len(s.groups[1].members()) == 3, "bucket 1 has the members %v", s.groups[1].members())
+	}},
+	{"a node is to be removed while its last vote has not moved", fourByThree, "drained-by-the-map", func(s *stage) {
+		m := s.follower(1)
+		s.starve(1)
+		s.operator.leaves[m.index] = true
+		s.until("the map has no copy for it", func() bool { return s.placed.Loads()[m.index] == 0 })
+		s.pass(3 * actor.Second)
+		s.expect(s.answer(s.command(s.leaderOf(0), "REMOVE", m.index)) != "", "it is removed")
+	}},
+	{"one link is broken for long", fourByThree, "link-is-loss", func(s *stage) {
+		before := s.placed
+		s.cut(s.leaderOf(0), s.stranger(0))
+		s.pass(5 * s.knobs.RepairAfter)
+		s.expect(s.placed == before, "copies move: %v", s.placed.Buckets)
+	}},
+	{"a lost node comes back before its copy is made anew", fourByThree, "", func(s *stage) {
+		m := s.follower(1)
+		id := m.log(1).id
+		s.starve(1)
+		m.kill("for long")
+		s.until("its copy is given away", func() bool { return !m.holds(1) })
+		m.boot()
+		s.until("the move is taken back", func() bool { return m.holds(1) })
+		s.expect(m.log(1).id == id, "it has lost its copy")
+	}},
+	{"all homes lose the directory of a bucket", fiveByThree, "", func(s *stage) {
+		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
+		holders := s.holders(1)
+		for _, m := range holders {
+			m.kill("to lose a directory")
+			s.loseDirectory(m, 1)
+			m.boot()
+		}
+		s.pass(forLong)
+		s.linksBrokenUntil = s.sched.Now() + 10*forLong // any error is right
+		for _, m := range []*machine{holders[0], s.stranger(1)} {
+			s.expect(s.answer(s.append(m, 1)) == "UNAVAILABLE", "node %d takes the bucket for a new one", m.index)
+			s.expect(s.answer(s.start(m, s.c.gen.epseq(1, "1"))) == "UNAVAILABLE", "node %d takes it for empty", m.index)
+		}
+		s.givenUp = true // only a backup would help
+	}},
+	{"one home loses the directory of a bucket", fiveByThree, "", func(s *stage) {
+		m := s.follower(1)
+		id := m.log(1).id
+		m.kill("to lose a directory")
+		s.loseDirectory(m, 1)
+		m.boot()
+		s.until("a new copy has its vote", func() bool { return slices.Contains(s.groups[1].left, id) })
+	}},
+	{"the only copy loses its Raft id", fourByOne, "", func(s *stage) {
+		m := s.leaderOf(1)
+		s.expect(s.answer(s.append(m, 1)) == "", "an append fails")
+		m.kill("to lose a file")
+		s.expect(m.disk.Remove("buckets/00001/member") == nil && m.disk.SyncDir("buckets/00001") == nil, "it stays")
+		m.boot()
+		s.abandon(s.c, nil)
+		s.expect(s.counters["entries given up"] == 0, "entries are lost")
+	}},
+	{"the disk of a new node is nearly full", fiveByThree, "moved-to-full-disk", func(s *stage) {
+		s.operator.nodes++
+		m := s.nextToJoin()
+		s.until("it joins", func() bool { return !m.isSpare })
+		m.disk.SetCapacity(m.disk.Used())
+		m.spaceShort = true
+		s.pass(20 * actor.Second)
+		s.expect(!slices.ContainsFunc(s.maps, func(p *placement.Map) bool {
+			return len(p.Nodes) > m.index && p.Loads()[m.index] > 0
+		}), "it is given copies")
+	}},
+	{"a new leader is asked before it has applied its term", fiveByThree, "asked-too-early", func(s *stage) {
+		old, relay := s.leaderOf(1), s.stranger(1)
+		s.expect(s.answer(s.append(relay, 1)) == "", "an append fails")
+		s.linksBrokenUntil = s.sched.Now() + forLong
+		followers := slices.DeleteFunc(s.holders(1), func(m *machine) bool { return m == old })
+		for _, m := range followers { // they store the append, and don't hear that it is committed
+			s.net.Cut(m.index, old.index, s.linksBrokenUntil)
+		}
+		last := followers[0].served(1).LastIndex()
+		req := s.append(relay, 1)
+		s.until("both have it", func() bool {
+			return followers[0].served(1).LastIndex() > last && followers[1].served(1).LastIndex() > last
+		})
+		s.pass(50 * actor.Millisecond)
+		until := s.sched.Now() + 3*actor.Second // they elect, and commit nothing
+		s.net.CutBulk(followers[0].index, followers[1].index, until)
+		s.net.CutBulk(followers[1].index, followers[0].index, until)
+		old.kill("with an append under way")
+		s.expect(s.answer(req) == "", "%s is answered %s", req, req.Reply)
+		old.boot()
+	}},
+}
+
+// playScene returns what a scene has broken.
+func playScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *Violation {
+	s := newStage(t, seed, setting)
+	if !s.over() {
+		play(s)
+	}
+	s.mend()
+	s.heal()
+	if !s.over() && s.goOn() {
+		s.readEverything(s.addClient(s.anyMachine().index))
+	}
+	return s.violation
+}
+
+func TestCluster_Scenes(t *testing.T) {
+	for _, scene := range scenes {
+		t.Run(scene.name, func(t *testing.T) {
+			for seed := range uint64(2) {
+				if v := playScene(t, seed, scene.setting, scene.play); v != nil {
+					t.Errorf("seed %d: %v", seed, v)
+				}
+			}
+		})
+	}
+}
+
+func TestCluster_ScenesFindBugs(t *testing.T) {
+	for _, scene := range scenes {
+		if scene.finds == "" {
+			continue
+		}
+		t.Run(scene.finds, func(t *testing.T) {
+			mutants.Plant(t, scene.finds)
+			v := playScene(t, 0, scene.setting, scene.play)
+			if v == nil {
+				t.Fatalf("the scene %q does not find it", scene.name)
+			}
+			t.Log(shorten(fmt.Sprint(v)))
+		})
+	}
+}
