@@ -15,6 +15,7 @@ type choice struct {
 	bucket int
 	move   Move
 	cost   float64
+	silent int            // homes of the bucket that are not up: such buckets go first
 	pairs  map[[2]int]int // how many buckets two nodes have in common
 }
 
@@ -22,6 +23,12 @@ type choice struct {
 func (p *planning) consider(best *choice, b, from int, why Reason, targets []int) {
 	if best.pairs == nil {
 		best.pairs = p.pairs()
+	}
+	silent := 0
+	for _, home := range p.Buckets[b].Homes {
+		if !p.view.Nodes[home].Up {
+			silent++
+		}
 	}
 	for _, to := range targets {
 		if slices.Contains(p.filling, to) {
@@ -39,11 +46,11 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 				cost -= math.Sqrt(old) - math.Sqrt(old-1)
 			}
 		}
-		order := cmp.Or(cmp.Compare(cost, best.cost),
+		order := cmp.Or(cmp.Compare(best.silent, silent), cmp.Compare(cost, best.cost),
 			cmp.Compare(p.view.Buckets[b].Bytes, p.view.Buckets[best.bucket].Bytes),
 			cmp.Compare(p.loads[to], p.loads[best.move.To]))
 		if best.move.Why == NoMove || order < 0 {
-			best.bucket, best.move, best.cost = b, Move{From: from, To: to, Why: why}, cost
+			best.bucket, best.move, best.cost, best.silent = b, Move{From: from, To: to, Why: why}, cost, silent
 		}
 	}
 }
@@ -121,7 +128,7 @@ func (p *planning) balance() (busy bool) {
 // uneven returns the nodes that should give a copy, and those that should take one. Each of the former has two more
 // than each of the latter.
 func (p *planning) uneven() (sources, targets []int) {
-	least, most := p.share()
+	least, most := p.least, p.most
 	having := func(from, to int) (nodes []int) {
 		for node, load := range p.loads {
 			if p.shares(node) && from <= load && load <= to {

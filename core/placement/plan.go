@@ -11,12 +11,13 @@ const MovesMax = 2
 
 // planning is one look at a cluster.
 type planning struct {
-	*Map    // the next one
-	view    *View
-	changed bool
-	loads   []int    // by node
-	filling []int    // nodes that are getting a copy
-	held    []string // what should move, and why it does not
+	*Map        // the next one
+	view        *View
+	changed     bool
+	least, most int      // copies of a node, when all are spread evenly
+	loads       []int    // by node
+	filling     []int    // nodes that are getting a copy
+	held        []string // what should move, and why it does not
 }
 
 // Plan returns the map with the next moves, or nil if nothing is to begin now. held says what waits, and for what.
@@ -24,6 +25,7 @@ type planning struct {
 func Plan(m *Map, v *View) (next *Map, held []string) {
 	p := &planning{Map: m.Next(), view: v, loads: m.Loads()}
 	p.welcome()
+	p.least, p.most = p.share()
 	for b := range p.Buckets {
 		if k := &p.Buckets[b]; k.Move.Why != NoMove && v.Buckets[b].Settled(k) {
 			k.Move, p.changed = Move{}, true
@@ -187,7 +189,7 @@ func (p *planning) leaving() (why []Reason) {
 		case state == Draining || state == Removed:
 			why[i] = Drain
 		case state != Active:
-		case p.view.Nodes[i].Lost && lost < 0 && p.loads[i] > 0:
+		case p.view.Nodes[i].Lost && lost < 0 && p.hasMovable(i):
 			lost = i
 			fallthrough
 		default:
@@ -205,6 +207,16 @@ func (p *planning) leaving() (why []Reason) {
 		why[lost] = Loss
 	}
 	return why
+}
+
+// hasMovable reports whether a node is the home of a bucket that has a leader. Others can't move.
+func (p *planning) hasMovable(node int) bool {
+	for b := range p.Buckets {
+		if p.IsHome(b, node) && len(p.view.Buckets[b].Members) > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // replace moves the copies of nodes that leave, and reports whether any is left that could move.
@@ -263,14 +275,13 @@ func (p *planning) takes(node, b int) bool {
 // targets returns the nodes that should get a copy of a bucket next: of those that can, the ones below their share, or
 // else the emptiest.
 func (p *planning) targets(b int) (nodes []int) {
-	least, _ := p.share()
 	lowest := len(p.Buckets)
 	for node := range p.Nodes {
 		if p.takes(node, b) {
 			nodes, lowest = append(nodes, node), min(lowest, p.loads[node])
 		}
 	}
-	return slices.DeleteFunc(nodes, func(node int) bool { return p.loads[node] > max(lowest, least-1) })
+	return slices.DeleteFunc(nodes, func(node int) bool { return p.loads[node] > max(lowest, p.least-1) })
 }
 
 // lack says why no node takes a bucket.

@@ -270,3 +270,28 @@ func TestPlan_Waits(t *testing.T) {
 	f("a node is down", func(c *cluster) { c.v.Nodes[1].Up = false })
 	f("the new disk is small", func(c *cluster) { c.v.Nodes[3].Free = 124 }).wantHeld("over 80% full")
 }
+
+// TestPlan_TwoLost: the buckets that two lost nodes have in common can't move. All their others do.
+func TestPlan_TwoLost(t *testing.T) {
+	c := newCluster(t, 3, 32, 3)
+	c.join(9)
+	c.settle()
+	lost := c.m.Buckets[1].Homes[:2]
+	for _, node := range lost {
+		c.v.Nodes[node] = NodeView{Away: true, Lost: true}
+	}
+	isStuck := func(b int) bool { return b > 0 && c.m.IsHome(b, lost[0]) && c.m.IsHome(b, lost[1]) }
+	for changed := true; changed; _, changed = c.plan() {
+		c.follow()
+		for b := range c.v.Buckets {
+			if isStuck(b) {
+				c.v.Buckets[b].Members = nil
+			}
+		}
+	}
+	for b, k := range c.m.Buckets {
+		if !isStuck(b) && (c.m.IsHome(b, lost[0]) || c.m.IsHome(b, lost[1])) {
+			t.Errorf("nodes %v are lost, and bucket %d stays on %v", lost, b, k.Homes)
+		}
+	}
+}
