@@ -100,7 +100,7 @@ func (r *Replica) fateOf(a *event.Append, term uint64) (wire.Answer, error) {
 	if !found {
 		return wire.Answer{}, err
 	}
-	e, body, err := r.log.Transaction(pos)
+	e, body, err := r.transactionWith(t.Events[0].ID, t.Partition, pos)
 	if err != nil || !matchesBody(a, &body) {
 		return wire.Answer{}, err
 	}
