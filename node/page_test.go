@@ -14,6 +14,8 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/replica"
 )
 
 // TestPage_LargeEvents: a page holds one event. Buckets take turns all the same: the event that has had no room comes
@@ -288,5 +290,16 @@ func TestStop_StateLost(t *testing.T) {
 		if err := errors.Join(db.Close(), os.Remove(filepath.Join(dir, "buckets/00000/raft.state"))); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// TestQuery_Recycled: positions may hold frames that another node has sent. A connection must not keep them for reuse.
+func TestQuery_Recycled(t *testing.T) {
+	positions := []segment.Position{{Offset: 8}, {Offset: 16}}
+	q := &activeQuery{
+		lookup: replica.Lookup{Positions: positions[:1]}, searches: []*replica.Lookup{{Positions: positions[1:]}},
+	}
+	if new(router).recycle(q); positions[0].Offset != 0 || positions[1].Offset != 0 {
+		t.Errorf("%v are kept", positions)
 	}
 }

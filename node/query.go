@@ -68,6 +68,10 @@ func (r *router) newQuery(query *event.Query) *activeQuery {
 
 func (r *router) recycle(q *activeQuery) {
 	q.Query = nil
+	q.lookup.Forget()
+	for _, l := range q.searches {
+		l.Forget()
+	}
 	r.cursor.Plan(nil) // a large frame is not kept for an idle connection
 	r.spareQueries = append(r.spareQueries, q)
 }

@@ -156,6 +156,7 @@ func (c *bucketCursor) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *e
 			sub.Behind.Places[c.bucket] = *l.Behind
 		}
 		c.caughtUp = sub.page != nil && c.fetch.HasAll()
+		c.limitHeld(r, env)
 	}
 	if sub.unopened--; sub.unopened > 0 {
 		return nil

@@ -311,3 +311,9 @@ func (l *Lookup) end(next uint64, lost error) {
 		l.Last = next - 1
 	}
 }
+
+// Forget lets go of what an answer refers to, such as frames that another node has sent. The room for positions stays.
+func (l *Lookup) Forget() {
+	clear(l.Positions)
+	l.Positions, l.By = l.Positions[:0], nil
+}
