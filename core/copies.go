@@ -194,6 +194,11 @@ func (s *Store) MakeCopy(b event.BucketID, id uint64) error {
 	return nil
 }
 
+// RenewCopy gives the copy of a bucket another id, and opens it again. After an error it may have either id.
+func (s *Store) RenewCopy(b event.BucketID, id uint64) error {
+	return s.Reopen(b, func() error { return s.SaveCopy(b, Copy{ID: id, Filling: true, Shared: true}) })
+}
+
 // DropCopy closes a bucket and deletes its files. After an error MakeCopy goes on with that, and so does the next
 // start, unless it finds the copy whole.
 func (s *Store) DropCopy(b event.BucketID) error {

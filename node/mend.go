@@ -100,6 +100,12 @@ func (m *mender) isDamaged(id event.BucketID) bool {
 	return m.store.Copy(id).ID != 0 && (errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrIO))
 }
 
+// lacksOnlyState says whether the only copy with a vote has lost raft.state, for which it needs nobody.
+func (m *mender) lacksOnlyState(id event.BucketID) bool {
+	var d *event.DamageError
+	return !m.store.Copy(id).Shared && errors.As(m.damage(id), &d) && d.File == inspect.StatePath(id)
+}
+
 // damage says what is wrong with a bucket, nil if nothing is.
 func (m *mender) damage(id event.BucketID) error {
 	b, err := m.store.Bucket(id)

@@ -108,6 +108,10 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, fmt.Sprintf("replication.factor is %d, but each of the %d nodes has all events, "+
 			"which stays so: ECLUSTER FACTOR %[1]d changes it", o.Factor, len(store.Members())))
 	}
+	if missing := missingCopies(store); len(missing) > 0 {
+		n.warnings = append(n.warnings, fmt.Sprintf("this node should have bucket %s, and has no directory of it: if "+
+			"another node has a copy, a new one is made from that", placement.List(missing)))
+	}
 	n.info = commands.Info{Version: startup.Version, PeerID: store.ID().String(), Partitions: o.Partitions,
 		Buckets: o.Buckets, Cluster: event.ClusterOf(store.Cluster()), Mode: "standalone", Sections: n.sections()}
 	n.addActors(homes)
@@ -152,7 +156,8 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 	for i := range homes {
 		id := event.BucketID(i)
 		o := n.replicaOptions(id)
-		mending := n.mender.filesOf != nil && len(o.Hosts()) > 0 && n.mender.isDamaged(id)
+		mending := n.mender.filesOf != nil && n.mender.isDamaged(id) &&
+			(len(o.Hosts()) > 0 || n.mender.lacksOnlyState(id))
 		if mending {
 			n.mender.buckets = append(n.mender.buckets, id)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/core/route"
 )
 
@@ -113,4 +114,17 @@ func (n *Node) Damaged() []error {
 		}
 	}
 	return damaged
+}
+
+// missingCopies returns the buckets that a store lacks, though its map has them at home there and not on their way.
+func missingCopies(store *core.Store) (buckets []int) {
+	m := store.Map()
+	for b := 0; m.Known() && b < len(m.Buckets); b++ {
+		move := m.Buckets[b].Move
+		if _, err := store.Bucket(event.BucketID(b)); err == core.ErrNoCopy && m.IsHome(b, store.Node()) &&
+			(move.Why == placement.NoMove || move.To != store.Node()) {
+			buckets = append(buckets, b)
+		}
+	}
+	return buckets
 }

@@ -43,6 +43,7 @@ type heard struct {
 	report wire.Report   // its Buckets are those of all reports. They never change: a new report replaces them
 	at     actor.Instant // when it arrived; 0: never
 	seen   actor.Instant // when any node heard it last, as far as they have said; else since when it is expected
+	joins  bool          // the map has given it its index, and it has not reported yet
 	lost   bool          // its connection broke since then
 	why    error         // it can't be reached
 	off    bool          // its clock differs, and the operator was told

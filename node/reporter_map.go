@@ -16,8 +16,16 @@ import (
 // followMap makes room for all nodes of the newest map, and returns that.
 func (r *reporter) followMap(env *actor.Env) *placement.Map {
 	m := r.node.maps.Get()
-	if m != nil {
-		r.expect(env, len(m.Nodes))
+	if m == nil {
+		return nil
+	}
+	r.expect(env, len(m.Nodes))
+	for i := range m.Nodes {
+		h, joins := &r.others[i], m.State(i) == placement.Joining
+		if joins && !h.joins {
+			h.seen = env.Now // its index may have been expected for long
+		}
+		h.joins = joins
 	}
 	return m
 }

@@ -93,7 +93,7 @@ func (w *World) checkRegrouped(f *event.Regrouped) *Violation {
 // have been there before it.
 func (w *World) checkDropped(m *machine, bucket int) *Violation {
 	w.checked("S28 members")
-	if id := m.log(bucket).id; !slices.Contains(w.groups[bucket].left, id) && !w.recovered {
+	if id := m.log(bucket).id; id != 0 && !slices.Contains(w.groups[bucket].left, id) && !w.recovered {
 		return violated("S28 members", "node %d deletes its copy %d of bucket %d, whose members are %v",
 			m.index, id, bucket, w.groups[bucket].members())
 	}

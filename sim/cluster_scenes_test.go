@@ -2,139 +2,22 @@ package sim
 
 import (
 	"fmt"
-	"path"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
+
+	"github.com/google/uuid"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
+	"sierradb/node/planner"
 	"sierradb/sim/damage"
 	"sierradb/sim/mutants"
-	"sierradb/sim/plan"
 )
 
 // Schedules that break simpler designs of a cluster whose buckets move. Each begins with a cluster that is well. All
 // checkers of a run watch it, and in the end everything is read back.
-
-// setting is the cluster with which a scene begins.
-type setting struct{ nodes, founders, copies int }
-
-// stage is a world in which only the scene acts.
-type stage struct {
-	*World
-	c *Client
-}
-
-func newStage(t *testing.T, seed uint64, s setting) *stage {
-	p := NewSpreadPlan(seed, s.nodes, s.copies)
-	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
-	k := &p.Knobs
-	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, 10*actor.Second
-	k.Requests, k.Retries, k.NeverReads, k.LinkDropOneIn, k.LinkLateOneIn, k.LinkInOrder = 0, 0, false, 0, 0, true
-	k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
-	if k.Depth = 16; s.copies > 0 {
-		k.Founders, k.RepairAfter = s.founders, 6*actor.Second
-	}
-	o := options(t)
-	if testing.Verbose() {
-		o.Text, o.Level = func(line string) { t.Log(line) }, TraceWorld
-	}
-	w := newWorld(p, o)
-	if w.isSpread() {
-		w.found()
-	} else {
-		for _, m := range w.machines {
-			m.boot()
-		}
-		w.awaitLeaders()
-	}
-	w.begun = true
-	return &stage{w, w.addClient(0)}
-}
-
-// expect ends the scene unless something is so.
-func (s *stage) expect(is bool, format string, args ...any) {
-	if !is {
-		s.violate(violated("scene", format, args...))
-	}
-}
-
-// start sends a request to a node, over a connection of its own.
-func (s *stage) start(m *machine, req *Request) *Request {
-	c := s.addClient(m.index)
-	c.queue = []*Request{req}
-	c.wake(0)
-	return req
-}
-
-// answer waits for the answer to a request, and returns its code.
-func (s *stage) answer(req *Request) string {
-	s.runUntil(s.sched.Now()+changeMax+serveMax, func() bool { return req.Outcome != Pending })
-	s.expect(req.Outcome != Pending, "%s is not answered", req)
-	return req.code()
-}
-
-func (s *stage) command(m *machine, verb string, n int) *Request {
-	return s.start(m, &Request{Workload: changeWork, Args: argv("ECLUSTER", verb, strconv.Itoa(n))})
-}
-
-func (s *stage) append(m *machine, bucket int) *Request {
-	return s.start(m, s.c.gen.appendTo(s.c.gen.sharedStream(bucket).ID, event.Expected{}))
-}
-
-// until waits until something is so.
-func (s *stage) until(what string, is func() bool) {
-	s.runUntil(s.sched.Now()+movesMax, is)
-	s.expect(is(), "it does not happen that %s", what)
-}
-
-// stranger returns a member that has no copy of a bucket.
-func (s *stage) stranger(bucket int) *machine {
-	return s.members[slices.IndexFunc(s.members, func(m *machine) bool { return !m.holds(bucket) })]
-}
-
-// follower returns a member that has a copy of a bucket, and leads neither that nor bucket 0.
-func (s *stage) follower(bucket int) *machine {
-	holders := s.holders(bucket)
-	i := slices.IndexFunc(holders, func(m *machine) bool { return m != s.leaderOf(bucket) && m != s.leaderOf(0) })
-	return holders[i]
-}
-
-// cut breaks the link between two nodes until the network heals.
-func (s *stage) cut(a, b *machine) {
-	s.linksBrokenUntil = s.sched.Now() + 10*forLong
-	s.net.Cut(a.index, b.index, s.linksBrokenUntil)
-	s.net.Cut(b.index, a.index, s.linksBrokenUntil)
-}
-
-func (s *stage) mend() {
-	s.net.Heal()
-	s.linksBrokenUntil = s.sched.Now()
-}
-
-// starve keeps all entries from the nodes that have no copy of a bucket, so that a move of it can't end.
-func (s *stage) starve(bucket int) {
-	s.linksBrokenUntil = s.sched.Now() + 10*forLong
-	for _, from := range s.holders(bucket) {
-		for _, to := range s.members {
-			if !to.holds(bucket) {
-				s.net.CutBulk(from.index, to.index, s.linksBrokenUntil)
-			}
-		}
-	}
-}
-
-// loseDirectory deletes a copy of a node that is down.
-func (s *stage) loseDirectory(m *machine, bucket int) {
-	for _, name := range slices.Backward(m.disk.Names()) {
-		if damage.BucketOf(name) == bucket && strings.HasPrefix(name, "buckets/") && !strings.HasSuffix(name, "/") {
-			s.expect(m.disk.Remove(name) == nil && m.disk.SyncDir(path.Dir(name)) == nil, "%s can't be removed", name)
-		}
-	}
-}
 
 var (
 	fiveByThree = setting{nodes: 5, founders: 3, copies: 3}
@@ -192,7 +75,8 @@ var scenes = []struct {
 		s.pass(actor.Second)
 		for _, second := range s.members {
 			lost := slices.DeleteFunc(slices.Clone(s.members), func(m *machine) bool { return m == old || m == second })
-			if second != old && (old.holds(1) || second.holds(1)) && (old.holds(2) || second.holds(2)) {
+			if second != old && second != s.leaderOf(0) &&
+				(old.holds(1) || second.holds(1)) && (old.holds(2) || second.holds(2)) {
 				s.abandon(s.c, lost)
 				return
 			}
@@ -323,6 +207,47 @@ var scenes = []struct {
 		m.boot()
 		s.abandon(s.c, nil)
 		s.expect(s.counters["entries given up"] == 0, "entries are lost")
+	}},
+	{"the only copy loses raft.state", fourByOne, "", func(s *stage) {
+		m := s.leaderOf(1)
+		s.expect(s.answer(s.append(m, 1)) == "", "an append fails")
+		m.kill("to be damaged")
+		m.damageState(1)
+		m.boot()
+		s.pass(stableMax)
+		s.expect(s.answer(s.append(m, 1)) == "", "the bucket takes no appends")
+	}},
+	{"the best copy has damage that nobody has found", setting{nodes: 5, founders: 3, copies: 5}, "", func(s *stage) {
+		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
+		s.pass(2 * actor.Second)
+		best := s.machines[0]
+		log := best.disk.Log(1)
+		f := log[slices.IndexFunc(log, func(f damage.Frame) bool { return f.Entry.Kind == segment.Transaction })]
+		best.spoil(f.File, f.Offset+segment.FrameHead, 1, false, "an event is damaged")
+		s.abandon(s.c, slices.Clone(s.members[2:]))
+		s.answer(s.start(best, s.c.gen.epscan(1, "1", upwards(0, event.NoVersion), 1, argv("COUNT", "1"))))
+		s.until("it is mended from the other copy", func() bool { return best.disk.IsRestored(1) })
+	}},
+	{"a node is lost, and another has lost the end of its log", fiveByThree, "", func(s *stage) {
+		s.loseAndDamage(func(m *machine, last uint64) { m.damageEnd(1, last) })
+	}},
+	{"a node is lost, and another has lost how it voted", fiveByThree, "", func(s *stage) {
+		s.loseAndDamage(func(m *machine, _ uint64) { m.damageState(1) })
+	}},
+	{"a node asks for an index that was long expected", fiveByThree, "", func(s *stage) {
+		for _, index := range []int{6, 5} {
+			id := actor.ID{Role: actor.Founder}
+			if s.leaderOf(0).process.Actor(id) == nil {
+				s.leaderOf(0).process.Add(id, door{s.World})
+			}
+			change := &placement.Change{Kind: placement.Join, ID: uuid.UUID{byte(index)}, Nodes: []int{index}}
+			s.leaderOf(0).process.Post(event.Planner,
+				actor.Event{From: id, Kind: planner.ChangeRequest, Body: &event.Query{Change: change}})
+			s.until("it has its index", func() bool { return s.placed.State(index) == placement.Joining })
+			s.pass(s.knobs.RepairAfter - actor.Second)
+			s.expect(s.placed.State(index) == placement.Joining, "the index %d is given up too soon", index)
+			s.until("it is given up", func() bool { return s.placed.State(index) == placement.Removed })
+		}
 	}},
 	{"the disk of a new node is nearly full", fiveByThree, "moved-to-full-disk", func(s *stage) {
 		s.operator.nodes++

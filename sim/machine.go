@@ -46,6 +46,7 @@ type machine struct {
 	repairs     int           // starts in a row that found damage
 	behind      bool          // it lacks entries that nobody can send
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
+	renews      bool          // an indexer recovers a copy anew, in this step
 	booting     bool          // is true only inside a call that recovers or mends, never between two events
 	remote      []*remoteDisk // of the other machines, to mend damage from
 	stopping    bool          // is true from the beginning of an orderly stop to the next boot; no client connects
@@ -88,6 +89,7 @@ type machine struct {
 	slowFactor actor.Instant
 
 	factor      int  // in its settings, if the cluster is not spread
+	neglected   bool // nobody repairs its disk when it starts with damage
 	isSpare     bool // it has not joined yet
 	off         bool // it does not start
 	diskLost    bool // by a fault of the plan
@@ -155,7 +157,7 @@ func (m *machine) boot() {
 	m.process.Start()
 	w.model.beginLife(m.index)
 	w.counters.Add("boots", 1)
-	m.booting = true
+	m.booting, m.renews = true, false
 	var n *node.Node
 	var err error
 	ended := m.process.Guard(func() {
@@ -249,7 +251,7 @@ func (m *machine) bootDone() {
 	if damaged == 0 {
 		m.repairs = 0
 	}
-	if damaged > 0 && (len(w.machines) == 1 || m.repairs < repairsMax) {
+	if damaged > 0 && !m.neglected && (len(w.machines) == 1 || m.repairs < repairsMax) {
 		m.repairs++
 		// After a while the operator repairs the disk.
 		life := m.process.Life

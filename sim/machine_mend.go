@@ -84,7 +84,7 @@ func (d *remoteDisk) dial(m *machine) {
 	now, net := m.w.sched.Now(), m.w.net
 	cut := !net.Connected(m.index, d.machine.index, now) || !net.Connected(d.machine.index, m.index, now)
 	d.FS = d.machine.disk // maybe a new one
-	d.silent = cut || !d.machine.up() && d.rand.Chance(1, 2) || d.rand.Chance(1, 8)
+	d.silent = cut || d.machine.off || !d.machine.up() && d.rand.Chance(1, 2) || d.rand.Chance(1, 8)
 	d.flaky = d.rand.Chance(1, 4)
 }
 
@@ -137,7 +137,12 @@ func (f remoteFile) Evict() error { return nil }
 
 // reopened is called when the node recovers a bucket once more, maybe since it has mended its files.
 func (m *machine) reopened(bucket int, changed bool) {
-	if changed {
+	if m.renews = !m.booting; m.renews {
+		m.booting = true // until the step of the indexer ends
+		m.disk.Review()
+		m.forgetCopy(bucket)
+		m.disk.NoteMended(bucket)
+	} else if changed {
 		m.w.counters.Add("buckets mended from other nodes", 1)
 		m.dropReplaced()
 		m.disk.NoteMended(bucket)
@@ -145,6 +150,12 @@ func (m *machine) reopened(bucket int, changed bool) {
 	delete(m.lost, bucket)
 	log := m.log(bucket)
 	log.next, log.ticks = 1, nil
+}
+
+// renewed is called when a node has recovered a copy anew that it had served before.
+func (m *machine) renewed(bucket int) {
+	m.renews, m.booting = false, false
+	m.checkRecovered(bucket)
 }
 
 // replicaAt returns the replica with an id, nil if there is none, or not yet.

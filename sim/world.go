@@ -227,6 +227,9 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()
 	}
+	if m := w.machineOf(p); m.renews {
+		m.renewed(int(id.N))
+	}
 	if h, ok := p.Actor(id).(*home.Home); ok {
 		w.machineOf(p).noteSide(int(id.N), h)
 	}
@@ -330,6 +333,9 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	case *event.Mended:
 		m.logf("bucket %d: %s", f.Bucket, f.What)
 	case *event.Reopened:
+		if !m.booting {
+			w.violate(w.checkDropped(m, int(f.Bucket)))
+		}
 		m.reopened(int(f.Bucket), f.Changed)
 	case *event.Skipped:
 		w.violate(w.model.skip(p.Node(), f))

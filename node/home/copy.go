@@ -15,6 +15,7 @@ import (
 type copyState struct {
 	removed  bool // the leader has said so
 	dropping bool // the indexer deletes it
+	renewed  bool // the indexer gives it a new id instead, or has done so
 	litter   bool // files of an earlier copy may be left
 	pause    int  // ticks before files are touched again
 	stopping bool // the node is about to close its store
@@ -68,6 +69,8 @@ func (h *Home) tickCopy(env *actor.Env) {
 		h.askToLeave(env)
 		h.noteFilled()
 	case c.pause > 0:
+	case c.renewed:
+		h.resume(env)
 	case h.isHome():
 		h.makeCopy(env)
 	case c.litter:
@@ -134,28 +137,49 @@ func (h *Home) receiveForCopy(env *actor.Env, node uint32, body []byte) bool {
 	return true
 }
 
-// drop ends the replica, and has the indexer delete the copy.
+// drop ends the replica, and has the indexer delete the copy. One that the node should have keeps its log, and joins
+// anew under another id: after the loss of a majority it may be the only one beside the leader's, which may be damaged.
 func (h *Home) drop(env *actor.Env) {
+	store, b := h.store, h.o.Bucket
+	work := func() error { return store.DropCopy(b) }
 	if h.replica != nil {
 		if h.replica.Syncs() {
 			return
 		}
+		if h.copy.renewed = h.isHome() && !h.replica.Halted(); h.copy.renewed {
+			id := core.NewRaftID(env.Rand)
+			work = func() error { return store.RenewCopy(b, id) }
+		}
 		h.replica.Retire(env)
 		h.replica.Feed().Close()
 	}
-	h.replica, h.broken, h.copy = nil, nil, copyState{removed: h.copy.removed, dropping: true}
-	store, b := h.store, h.o.Bucket
-	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: func() error { return store.DropCopy(b) }})
+	h.replica, h.broken, h.copy.dropping, h.copy.ready = nil, nil, true, false
+	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: work})
 }
 
 func (h *Home) discarded(env *actor.Env, err error) {
 	c := &h.copy
 	if c.removed {
-		env.Hooks.Observe(&event.CopyDropped{Bucket: h.o.Bucket, Err: err})
 		c.pause = retiredTicks
 	}
-	if c.removed, c.dropping, c.litter = false, false, err != nil; c.litter {
+	if c.removed && !c.renewed {
+		env.Hooks.Observe(&event.CopyDropped{Bucket: h.o.Bucket, Err: err})
+	}
+	if c.removed, c.dropping, c.litter = false, false, err != nil && !c.renewed; c.litter {
 		c.pause = failedTicks
+	}
+}
+
+// resume puts the replica of a renewed copy to work. If its log is not whole, the copy is deleted after all.
+func (h *Home) resume(env *actor.Env) {
+	h.copy.renewed = false
+	log, err := h.store.Bucket(h.o.Bucket)
+	if err == nil && log.IsWhole() && log.Frozen() == nil {
+		h.replica, _ = NewReplica(h.store, h.o)
+	}
+	if h.copy.removed = h.replica == nil; !h.copy.removed {
+		env.Hooks.Sometimes("home: a copy joins anew with its log")
+		h.replica.Step(env, &actor.Event{Kind: actor.Start})
 	}
 }
 

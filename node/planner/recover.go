@@ -105,9 +105,7 @@ func (p *Planner) checkRecovery(gone []int) error {
 		if c.Leading(b) != nil {
 			continue
 		}
-		if node, err := bestCopy(c, b); err != nil {
-			return err
-		} else if node < 0 {
+		if node, err := bestCopy(c, b); node < 0 && err == nil {
 			lost = append(lost, b)
 		}
 	}
@@ -128,10 +126,11 @@ func bestCopy(c *event.Cluster, bucket int) (node int, err error) {
 		}
 		s := &c.Nodes[i].Buckets[bucket]
 		if !s.Served || errors.Is(s.Err, event.ErrReadOnly) {
-			return -1, fmt.Errorf("%w: the copy of bucket %d on node %d may be the best, and can't be used: %v",
-				placement.ErrNotYet, bucket, i, s.Err)
+			return -1, fmt.Errorf("the copy of bucket %d on node %d may be the best, and can't be used (%v): restart or "+
+				"repair that node, or stop it and delete that bucket's directory", bucket, i, s.Err)
 		}
-		if cmp.Or(cmp.Compare(s.LastTerm, best.LastTerm), cmp.Compare(s.LastIndex, best.LastIndex)) > 0 {
+		order := cmp.Or(cmp.Compare(s.LastTerm, best.LastTerm), cmp.Compare(s.LastIndex, best.LastIndex))
+		if order > 0 || order == 0 && s.Damaged < best.Damaged {
 			node, best = i, s
 		}
 	}
@@ -153,7 +152,7 @@ func (p *Planner) decree(env *actor.Env, w *wish) {
 	m, err := p.base(env, change.Nodes)
 	if err == nil && !(m.Known() && m.Shows(change)) {
 		if m, err = m.With(change, p.cluster.View(len(m.Nodes))); err == nil {
-			m.Number += decreeStep + uint64(p.o.Node)
+			m.Number += decreeStep * uint64(1+p.o.Node)
 		}
 	}
 	if err != nil {
@@ -171,6 +170,7 @@ func (p *Planner) decree(env *actor.Env, w *wish) {
 func (p *Planner) force(env *actor.Env, w *wish) {
 	c, r := p.cluster, w.recovery
 	var waiting []int
+	why := "ECLUSTER says why, and to repeat the command does no harm"
 	for b := range c.Leaders {
 		if c.Leading(b) != nil {
 			continue
@@ -179,12 +179,13 @@ func (p *Planner) force(env *actor.Env, w *wish) {
 		if isStuck(c, b) && !slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
 			return n.Condition == event.Up && n.Placed < w.number
 		}) {
-			p.forceBucket(env, r, b)
+			if err := p.forceBucket(env, r, b); err != nil {
+				why = err.Error()
+			}
 		}
 	}
 	if len(waiting) > 0 {
-		w.later = fmt.Sprintf("bucket %s has no leader yet, though the nodes are removed: ECLUSTER says why, and to "+
-			"repeat the command does no harm", placement.List(waiting))
+		w.later = fmt.Sprintf("bucket %s has no leader yet, though the nodes are removed: %s", placement.List(waiting), why)
 		return
 	}
 	w.query.Recovered = nil
@@ -199,23 +200,26 @@ func (p *Planner) force(env *actor.Env, w *wish) {
 }
 
 // forceBucket tells the best copy of a bucket to go on. It stays with the one that it has told: that may have begun.
-func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) {
+func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) error {
 	c, id := p.cluster, event.BucketID(bucket)
 	i := slices.IndexFunc(r.forced, func(done event.Recovery) bool { return done.Bucket == id })
 	if i < 0 {
-		node, _ := bestCopy(c, bucket)
+		node, err := bestCopy(c, bucket)
+		if err != nil {
+			return err
+		}
 		i = len(r.forced)
 		r.forced = append(r.forced, event.Recovery{Bucket: id, Node: node})
 		r.terms = append(r.terms, c.Nodes[node].Buckets[bucket].Term)
 	}
 	node := r.forced[i].Node
 	if c.Nodes[node].Condition != event.Up {
-		return
+		return nil
 	}
 	best := &c.Nodes[node].Buckets[bucket]
 	m := wire.Force{LastTerm: best.LastTerm, LastIndex: best.LastIndex}
 	for i := range c.Nodes {
-		if n := &c.Nodes[i]; n.Condition == event.Up && n.Buckets[bucket].LastIndex == 0 {
+		if n := &c.Nodes[i]; n.Condition == event.Up && (n.Buckets[bucket].LastIndex == 0 || n.Buckets[bucket].Voteless) {
 			m.Absent = append(m.Absent, i)
 		}
 	}
@@ -224,4 +228,5 @@ func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) {
 	} else {
 		env.Send(actor.Send{Node: uint32(node), To: replica.ID(id), Body: m.Encode(), Since: wire.Placing})
 	}
+	return nil
 }

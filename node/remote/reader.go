@@ -168,16 +168,14 @@ func (r *Reader) send(env *actor.Env) {
 	r.asks, r.unsaid = nil, 0
 }
 
-// Unsubscribe drops a subscriber, or returns false if it is none of this conversation.
-func (r *Reader) Unsubscribe(env *actor.Env, name *feed.Subscriber) bool {
-	s := r.subscribers[name]
-	if s != nil {
+// Unsubscribe drops a subscriber, if it is one of this conversation.
+func (r *Reader) Unsubscribe(env *actor.Env, name *feed.Subscriber) {
+	if s := r.subscribers[name]; s != nil {
 		delete(r.subscribers, name)
 		r.count(s.session, -1)
 		r.remove(s.fetch)
 		r.say(env, &wire.Ask{Kind: wire.AskForget, Subscriber: s.id})
 	}
-	return s != nil
 }
 
 // CloseSession drops what a session has asked for.

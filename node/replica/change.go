@@ -128,6 +128,8 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 		return nil // see replay
 	case err != nil:
 		return err
+	case c.placed != nil && !g.names(g.self):
+		return nil // a new copy gets all old maps, and has no vote meanwhile
 	case c.placed != nil:
 		return r.saveApplied()
 	case c.sole != 0:
@@ -182,7 +184,7 @@ const mapOverhead = 64
 // MapMax returns the most bytes that a map may take, if an entry may have so many.
 func MapMax(dataMax int) int { return dataMax - mapOverhead }
 
-// proposeMap proposes a map, unless it was made from another one than the last. Whoever wants it tries again.
+// proposeMap proposes a map, unless the log has one with that number. Whoever wants it tries again.
 func (r *Replica) proposeMap(m *placement.Map) {
 	if last := r.LoggedMap(); !r.canAppend() || last != nil && last.Number >= m.Number {
 		return

@@ -26,8 +26,11 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 	g := &r.group
 	isGone := func(id uint64) bool {
 		node, _ := g.nodeOf(id)
-		return id != g.self && (r.o.Map.State(int(node)) == placement.Removed || slices.Contains(m.Absent, int(node)) ||
-			r.ticks < r.strangers[node] || node == r.o.Node)
+		if id == g.self {
+			return r.amnesia != nil
+		}
+		return r.o.Map.State(int(node)) == placement.Removed || slices.Contains(m.Absent, int(node)) ||
+			r.ticks < r.strangers[node] || node == r.o.Node
 	}
 	isStuck := func(voters []uint64) bool {
 		left := slices.DeleteFunc(slices.Clone(voters), isGone)

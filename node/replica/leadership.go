@@ -149,8 +149,8 @@ func (r *Replica) tickLeadership(env *actor.Env) {
 	}
 }
 
-// tickStranger takes the place of Raft's clock in a replica that knows no other voter, though there may be some: with
-// it, it would lead at once. But a silent leader has to be given up, or the replica would never vote for another one.
+// tickStranger gives up a silent leader where Raft does not: in a replica without a vote, which may have been removed,
+// and in one that knows no other voter though there may be some. Raft's clock would make that one lead at once.
 func (r *Replica) tickStranger() {
 	if r.leadership.unheard++; r.leadership.unheard >= electTicks {
 		_ = r.raft.ForgetLeader() // see leaderLost

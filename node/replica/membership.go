@@ -122,7 +122,12 @@ func (r *Replica) stepLeave(env *actor.Env, node uint32, m *wire.Leave) {
 	}
 }
 
+// sendRemoved tells a copy that it is no member. One that would be deleted is not told while the group lacks votes.
 func (r *Replica) sendRemoved(env *actor.Env, m event.Member) {
+	if b := int(r.o.Bucket); r.o.Map.Known() && !r.o.Map.IsHome(b, int(m.Node)) &&
+		len(r.group.conf.Voters) < len(r.o.Map.Buckets[b].Voting()) {
+		return
+	}
 	env.Send(actor.Send{Node: m.Node, To: env.Self, Body: wire.Removed{Replica: m.ID, Term: r.term}.Encode()})
 }
 

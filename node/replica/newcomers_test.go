@@ -3,6 +3,8 @@ package replica
 import (
 	"testing"
 
+	pb "go.etcd.io/raft/v3/raftpb"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/wire"
@@ -182,4 +184,21 @@ func TestNewcomers_OldWish(t *testing.T) {
 		t.Error("the node takes itself for the only voter")
 	}
 	c.finish()
+}
+
+// TestNewcomers_LearnerGivesUp: a replica without a vote may have been removed, and not have heard it. It must not go
+// on believing in its leader, or it would never ask.
+func TestNewcomers_LearnerGivesUp(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.nodes[0].replica.changeMembers(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{noVote(c.nodes[1].replica.ID())}})
+	c.turn(0)
+	c.settle(-1)
+	r := c.nodes[1].replica
+	if r.Votes() || !r.KnowsLeader() {
+		t.Fatalf("members %v, leader %d", r.group.conf, r.leader)
+	}
+	if c.tick(1, electTicks+1); r.KnowsLeader() {
+		t.Error("it still knows a leader")
+	}
 }

@@ -368,10 +368,11 @@ func (r *Replica) stepTick(env *actor.Env) {
 	if r.halted != "" {
 		return
 	}
-	if r.group.mayHaveOthers() {
-		r.tickStranger()
-	} else {
+	if !r.group.mayHaveOthers() {
 		r.raft.Tick()
+	}
+	if r.group.mayHaveOthers() || !r.group.votes(r.group.self) && !r.isLeader {
+		r.tickStranger()
 	}
 	r.disk.retryWrite = r.disk.full
 	r.disk.syncTicks++

@@ -45,6 +45,7 @@ var marks = []Mark{
 	{Name: "formation: founding stored", Meaning: "a node stored what its new cluster agreed on",
 		NeverReached: "the simulator founds its clusters itself"},
 	{Name: "home: sessions change sides", Meaning: "a node's own replica began or ceased to serve its clients"},
+	{Name: "home: a copy joins anew with its log", Meaning: "a copy that had left its group was wanted there again"},
 	{Name: "home: append waits for the other side",
 		Meaning: "after a change of sides an append waited for an earlier one of its connection"},
 	{Name: "index: a damaged file is made anew",
