@@ -24,14 +24,17 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 	}
 	stuck := slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong })
-	switch {
+	switch orphans := orphanedBuckets(c); {
+	case len(orphans) > 0:
+		say("no node that is up has a copy of %s: start one that has. If all copies are lost, only backups help: "+
+			"see Backups of a cluster in docs/operations.md", numbered("bucket", orphans))
 	case len(down) > 0 && (stuck || c.Map == nil && 2*nodesUp(c) <= c.Size()):
 		say("too few nodes are up to serve: start %s again. If the disks are lost for good, "+
 			"ECLUSTER RECOVER %s goes on from what is left: see Most nodes are lost in docs/operations.md",
 			numbered("node", down), strings.Trim(fmt.Sprint(down), "[]"))
 	case stuck:
 		say("some buckets have no leader: the nodes may not reach each other, or were replaced at the same time. " +
-			"The lines above say why. If that is the reason, see Most nodes are lost in docs/operations.md")
+			"In the latter case ECLUSTER RECOVER without nodes goes on: see Most nodes are lost in docs/operations.md")
 	}
 	for _, node := range outlook.Drained {
 		if c.Map.State(node) == placement.Draining {
@@ -43,7 +46,7 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	for _, node := range down {
 		silent := c.Nodes[node].Silent
 		switch left := c.RepairAfter - silent; {
-		case stuck || silent < waitsLong || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
+		case ledBy(c, -1) > 0 || silent < waitsLong || c.Map.State(node) != placement.Active || c.Map.Loads()[node] == 0:
 		case c.Map.Count(placement.Active) <= c.Map.Factor:
 			say("start node %d again; if its disk is lost, let a new node join, and then say ECLUSTER DRAIN %[1]d", node)
 		case left > 0:
@@ -75,4 +78,16 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// orphanedBuckets returns those that have long had no leader, and of which no node that is up has anything.
+func orphanedBuckets(c *event.Cluster) (buckets []int) {
+	for b, l := range c.Leaders {
+		if c.Map != nil && l.Leader < 0 && l.For >= waitsLong && !slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
+			return n.Condition == event.Up && (n.Buckets[b].LastIndex > 0 || !n.Buckets[b].Served)
+		}) {
+			buckets = append(buckets, b)
+		}
+	}
+	return buckets
 }

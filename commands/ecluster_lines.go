@@ -44,11 +44,16 @@ func copiesLine(c *event.Cluster, outlook *event.Outlook) string {
 	}
 	switch {
 	case len(outlook.Moving) > 0:
-		return line + "those of " + numbered("bucket", outlook.Moving) + " are not in place yet"
+		line += "those of " + numbered("bucket", outlook.Moving) + " are not in place yet"
 	case !outlook.Settled:
-		return line + "some are about to move, or not known to be in place"
+		line += "some are about to move, or not known to be in place"
+	default:
+		line += "nothing moves"
 	}
-	return line + "nothing moves"
+	if outlook.Remaining > 0 {
+		line += fmt.Sprintf("; still to be begun: about %d", outlook.Remaining)
+	}
+	return line
 }
 
 // roleText says what a node has in a cluster with a map.

@@ -102,7 +102,8 @@ func (c *Call) position(dst *event.Position, text []byte) bool {
 	info := c.s.store.Info()
 	p, err := event.ParsePosition(text, info.Buckets, c.s.partitions)
 	if err != nil && p.Cluster != 0 && info.Cluster != 0 && p.Cluster != info.Cluster {
-		c.Fail(fmt.Errorf("%w: it is that of another store", event.ErrWrongPosition))
+		c.Fail(fmt.Errorf("%w: it is that of another store, or of this one before it got other buckets: "+
+			"begin with FROM 0", event.ErrWrongPosition))
 		return false
 	}
 	if err != nil {

@@ -231,7 +231,7 @@ func (r *reporter) send(env *actor.Env) {
 			m.Hears = append(m.Hears, node)
 		}
 	}
-	left := m.Buckets
+	left := r.withReported(env.Now, placed)
 	for first := true; first || len(left) > 0; first = false {
 		n := min(len(left), wire.ReportBucketsMax)
 		m.Buckets, left = left[:n], left[n:]

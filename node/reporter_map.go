@@ -62,6 +62,20 @@ func (r *reporter) noteHears(env *actor.Env, nodes []int) {
 	}
 }
 
+// withReported returns the states of this node's buckets, with what silent nodes had last said of them. If those are
+// lost, the node that an operator asks may have heard less of them.
+func (r *reporter) withReported(now actor.Instant, m *placement.Map) []event.BucketState {
+	states := slices.Clone(r.self.Buckets)
+	for node := range r.others {
+		if h := &r.others[node]; h.condition(now) != event.Up && !r.isGone(m, node) {
+			for b := range min(len(states), len(h.report.Buckets)) {
+				states[b].Reported = max(states[b].Reported, h.report.Buckets[b].Events)
+			}
+		}
+	}
+	return states
+}
+
 // reportSoon reports what has changed, as soon as the replicas have answered what they were asked before.
 func (r *reporter) reportSoon(env *actor.Env) {
 	switch {

@@ -65,8 +65,9 @@ func (w *World) abandon(c *Client, lost []*machine) bool {
 	w.linksBrokenUntil = w.sched.Now()
 	w.pass(heardWithin + w.net.Longest())
 	for try := range 5 {
-		c.disconnect()
-		c.at = w.anyMachine().index
+		if c.disconnect(); try > 0 || w.machines[c.at].off {
+			c.at = w.anyMachine().index
+		}
 		if m := w.anyMachine(); try == 0 && w.rand.Chance(1, 3) {
 			w.sched.After(actor.Instant(w.rand.Intn(2000))*actor.Millisecond, func() { m.restart(1) })
 		}

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/uuid"
@@ -89,8 +90,12 @@ var scenes = []struct {
 		s.cutOff(holders[0])
 		s.pass(4 * actor.Second)
 		s.expect(s.answer(s.append(holders[1], 1)) == "", "two of three copies take no append")
+		s.pass(2 * actor.Second)
+		s.c.at = holders[0].index // it has heard less of the lost nodes than the others
 		s.abandon(s.c, holders[1:])
-		s.expect(s.counters["entries given up"] > 0, "nothing was lost")
+		s.expect(slices.ContainsFunc(s.history, func(r *Request) bool {
+			return strings.Contains(r.Reply.String(), "the loss is at least 1")
+		}), "the loss is not named")
 	}},
 	{"a node comes back when all its groups have other members", fiveByThree, "", func(s *stage) {
 		old, others := s.follower(1), s.holders(1)

@@ -141,7 +141,7 @@ func usersDifferences(state client.Value, file, digest string) (lines []string) 
 		index, up := field(n, "node").Int, field(n, "state").Text() == "up"
 		if up && field(n, "users").Text() != digest {
 			lines = append(lines, fmt.Sprintf("the users of node %d differ from those of %s", index, model))
-		} else if !up && digest != "" {
+		} else if !up && digest != "" && !isDrained(n) {
 			lines = append(lines, fmt.Sprintf("node %d is not up, so its users are not known", index))
 		}
 	}
@@ -167,8 +167,8 @@ func isRecent(state client.Value) bool {
 	})
 }
 
-// isWhole reports whether all nodes are up, and serve all buckets without loss. A copy that no majority counts on
-// may lag.
+// isWhole reports whether all nodes are up or drained, and serve all buckets without loss. A copy that no majority
+// counts on may lag.
 func isWhole(state client.Value) bool {
 	has := func(v client.Value, field, want string) bool {
 		got, _ := v.Get(field)
@@ -177,14 +177,21 @@ func isWhole(state client.Value) bool {
 	serves := func(v client.Value) bool {
 		return !exceeds(v, "appends_wait_ms", unservedMax) && !exceeds(v, "reads_wait_ms", unservedMax)
 	}
-	return all(state, "nodes", func(n client.Value) bool { return has(n, "state", "up") && !hasHoles(n) && serves(n) }) &&
-		all(state, "buckets", func(b client.Value) bool {
-			return has(b, "state", "ok") && all(b, "replicas", func(r client.Value) bool {
-				damaged, _ := r.Get("partitions_damaged")
-				return has(r, "state", "filling") || has(r, "state", "leaving") || has(r, "state", "standby") ||
-					has(r, "state", "ok") && damaged.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
-			})
+	return all(state, "nodes", func(n client.Value) bool {
+		return (has(n, "state", "up") || isDrained(n)) && !hasHoles(n) && serves(n)
+	}) && all(state, "buckets", func(b client.Value) bool {
+		return has(b, "state", "ok") && all(b, "replicas", func(r client.Value) bool {
+			damaged, _ := r.Get("partitions_damaged")
+			return has(r, "state", "filling") || has(r, "state", "leaving") || has(r, "state", "standby") ||
+				has(r, "state", "ok") && damaged.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
 		})
+	})
+}
+
+// isDrained reports whether nothing counts on a node any more, so that it need not be up.
+func isDrained(node client.Value) bool {
+	role, _ := node.Get("role")
+	return role.Text() == "drained"
 }
 
 // hasHoles reports whether a node says that it has found damage. It only knows that of itself.

@@ -61,6 +61,11 @@ func TestStatus_Whole(t *testing.T) {
 	if isWhole(mapOf("nodes", listOf(mapOf("state", "up", "reads_wait_ms", 6000)))) {
 		t.Error("all is well, though clients wait at a node without copies")
 	}
+	for role, want := range map[string]bool{"drained": true, "draining": false} {
+		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "lost", "role", role)))); got != want {
+			t.Errorf("with a lost node that is %s all is well: %v, expected %v", role, got, want)
+		}
+	}
 	for holes, want := range map[any]bool{nil: true, 0: true, 1: false} {
 		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "up", "holes", holes)), "buckets", listOf())); got != want {
 			t.Errorf("with %v holes all is well: %v, expected %v", holes, got, want)

@@ -108,10 +108,11 @@ var Planner = actor.ID{Role: actor.Planner}
 
 // Outlook says what is under way in a cluster.
 type Outlook struct {
-	Moving  []int    // buckets whose members are not yet those that the map wants
-	Drained []int    // nodes that are draining or lost, and have no part in any bucket
-	Waiting []string // what should move, and why it does not
-	Settled bool     // nothing moves, nothing is about to, and no node is still joining or draining
+	Moving    []int    // buckets whose members are not yet those that the map wants
+	Remaining int      // copies that are to be made after these, about
+	Drained   []int    // nodes that are draining or lost, and have no part in any bucket
+	Waiting   []string // what should move, and why it does not
+	Settled   bool     // nothing moves, nothing is about to, and no node is still joining or draining
 }
 
 // Outlook returns what the next moves are planned from, in short.
@@ -122,7 +123,7 @@ func (c *Cluster) Outlook() Outlook {
 	}
 	v := c.View(len(m.Nodes))
 	next, held := placement.Plan(m, v)
-	o := Outlook{Waiting: held, Settled: next == nil}
+	o := Outlook{Waiting: held, Remaining: placement.Remaining(m, v), Settled: next == nil}
 	for b := range m.Buckets {
 		if now := &v.Buckets[b]; len(now.Members) == 0 || now.Placed < m.Buckets[b].Since {
 			o.Settled = false

@@ -30,6 +30,8 @@ type BucketState struct {
 	AppendsWait, ReadsWait actor.Instant
 	Damaged                int // partitions that take no appends, because events of theirs may be lost
 	Leadership
+	// Reported is the most events that the node had heard of from nodes that are silent now.
+	Reported uint64
 
 	// Absent says that the node has no copy, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.

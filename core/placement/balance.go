@@ -97,6 +97,17 @@ func (p *planning) isCalm() bool {
 	return !slices.ContainsFunc(p.view.Buckets, func(b BucketView) bool { return b.Weak || len(b.Members) == 0 })
 }
 
+// holdBalance says so if nodes go without their share since another one is away.
+func (p *planning) holdBalance() {
+	_, targets := p.uneven()
+	targets = slices.DeleteFunc(targets, func(node int) bool { return p.loads[node] > 0 && p.loads[node]+1 >= p.least })
+	for node, load := range p.loads {
+		if load > 0 && p.view.Nodes[node].Away && len(targets) > 0 {
+			p.hold("node %s gets its share when node %d is back, or its copies are made anew", List(targets), node)
+		}
+	}
+}
+
 // balance begins moves from the fullest nodes to the emptiest, and reports whether any are under way or left.
 func (p *planning) balance() (busy bool) {
 	for {

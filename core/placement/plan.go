@@ -20,12 +20,32 @@ type planning struct {
 	held        []string // what should move, and why it does not
 }
 
-// Plan returns the map with the next moves, or nil if nothing is to begin now. held says what waits, and for what.
-// Copies that are needed come before those that spread the work.
-func Plan(m *Map, v *View) (next *Map, held []string) {
+func newPlanning(m *Map, v *View) *planning {
 	p := &planning{Map: m.Next(), view: v, loads: m.Loads()}
 	p.welcome()
 	p.least, p.most = p.share()
+	return p
+}
+
+// Remaining returns about how many copies are to be made that are not begun yet.
+func Remaining(m *Map, v *View) int {
+	p, needed, uneven := newPlanning(m, v), 0, 0
+	why := p.leaving()
+	for b := range p.Buckets {
+		staying := slices.DeleteFunc(slices.Clone(p.Buckets[b].Homes), func(node int) bool { return why[node] != NoMove })
+		needed += max(0, p.copies(b)-len(staying))
+	}
+	_, targets := p.uneven()
+	for _, node := range targets {
+		uneven += max(0, p.least-p.loads[node])
+	}
+	return max(needed, uneven) // those that are needed go to the emptiest nodes
+}
+
+// Plan returns the map with the next moves, or nil if nothing is to begin now. held says what waits, and for what.
+// Copies that are needed come before those that spread the work.
+func Plan(m *Map, v *View) (next *Map, held []string) {
+	p := newPlanning(m, v)
 	for b := range p.Buckets {
 		if k := &p.Buckets[b]; k.Move.Why != NoMove && v.Buckets[b].Settled(k) {
 			k.Move, p.changed = Move{}, true
@@ -37,7 +57,11 @@ func Plan(m *Map, v *View) (next *Map, held []string) {
 		}
 	}
 	needed := p.replace()
-	if needed = p.addCopies() || needed; !needed && p.isCalm() && !p.balance() {
+	switch needed = p.addCopies() || needed; {
+	case needed:
+	case !p.isCalm():
+		p.holdBalance()
+	case !p.balance():
 		p.spreadLeaders()
 	}
 	if !p.changed {
@@ -201,8 +225,8 @@ func (p *planning) leaving() (why []Reason) {
 	switch {
 	case lost < 0:
 	case silent > 1 && 3*silent >= nodes:
-		p.hold("%d of %d nodes are silent, too many to give any up: start them again, or say ECLUSTER DRAIN %d",
-			silent, nodes, lost)
+		p.hold("%d of %d nodes are silent, too many to give any up: start them again, or say ECLUSTER DRAIN for "+
+			"each that is gone", silent, nodes)
 	default:
 		why[lost] = Loss
 	}

@@ -295,3 +295,17 @@ func TestPlan_TwoLost(t *testing.T) {
 		}
 	}
 }
+
+// TestPlan_BalanceWaits: an operator hears why new nodes get nothing, and how much is left to do.
+func TestPlan_BalanceWaits(t *testing.T) {
+	c := newCluster(t, 3, 32, 3)
+	c.v.Nodes[1] = NodeView{Away: true}
+	c.join(1)
+	if c.settle() > 0 || len(c.held) != 1 || !strings.Contains(c.held[0], "node 3 gets its share when node 1 is back") {
+		t.Errorf("%d copies move, and this waits: %q", len(c.moves), c.held)
+	}
+	c.v.Nodes[1] = NodeView{Up: true, Free: roomy}
+	if said, made := Remaining(c.m, &c.v), c.settle(); said != made || Remaining(c.m, &c.v) > 0 {
+		t.Errorf("%d copies were to be made, %d were, and %d are left", said, made, Remaining(c.m, &c.v))
+	}
+}

@@ -153,6 +153,17 @@ func TestRemoved(t *testing.T) {
 	}
 }
 
+// TestRemoved_OldCopy: if it were refused, it would never hear that it is removed, and might go on with another one.
+func TestRemoved_OldCopy(t *testing.T) {
+	a := startNode(t, 0, withMap(placement.Active, placement.Removed))
+	for _, life := range []uint64{5, 4} {
+		b := startOn(t, 1, life, nil)
+		connect(a, b)
+		sendUntil(t, a, b, 1, "you were removed")
+		b.Close()
+	}
+}
+
 // TestNotes_Addresses: the next life knows where nodes were dialed, but for those that were removed.
 func TestNotes_Addresses(t *testing.T) {
 	disk := vfs.NewMem(vfs.MemOptions{})

@@ -157,7 +157,7 @@ func (t *Transport) identity() Node {
 // logAccept logs why a connection from somebody else came to nothing.
 func (t *Transport) logAccept(c net.Conn, err error) {
 	from := c.RemoteAddr().String()
-	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || t.ctx.Err() != nil {
+	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, ownAddress) || t.ctx.Err() != nil {
 		t.o.Logger.Debug("connection ended in its handshake", "address", from, "error", err)
 		return
 	}

@@ -187,7 +187,7 @@ func (t *Transport) check(them hello, want, got uint32) refusal {
 	self := t.self
 	switch {
 	case them.ID == self.ID && them.process == self.process:
-		return "the address leads back to the node itself"
+		return ownAddress
 	case them.ID == self.ID:
 		return refusal(fmt.Sprintf("two nodes have the same id %s: a directory must not be copied to make a node; "+
 			"start the second with an index and a new directory of its own", self.ID))
@@ -212,6 +212,9 @@ func (t *Transport) check(them hello, want, got uint32) refusal {
 	return t.tooOld(them.Node)
 }
 
+// ownAddress is no fault: all nodes may be given the same list of addresses.
+const ownAddress refusal = "the address leads back to the node itself"
+
 // refuse returns why a node can't have the index of r. The caller holds Transport.mu.
 func (r *remote) refuse(n Node) refusal {
 	last, met := r.t.notes.Met[n.ID]
@@ -219,6 +222,8 @@ func (r *remote) refuse(n Node) refusal {
 		last, met = life{r.node.Life, r.node.process}, true
 	}
 	switch {
+	case r.t.o.Maps.Get().State(int(r.index)) == placement.Removed:
+		return "" // whichever copy of its directory it runs from, it has to hear that, and stop
 	case met && n.Life < last.Number:
 		return refusal(fmt.Sprintf("%ssince with a newer state: this is an old copy of its directory, "+
 			"or a process that should have ended (life %d after %d)", hasRun(r.index), n.Life, last.Number))

@@ -50,7 +50,9 @@ func (p *Planner) recover(env *actor.Env, w *wish, removed bool) {
 		r.reported = make([]uint64, p.o.Buckets)
 		for i := range c.Nodes {
 			for b, state := range c.Nodes[i].Buckets {
-				r.reported[b] = max(r.reported[b], state.Events)
+				if r.reported[b] = max(r.reported[b], state.Events); c.Nodes[i].Condition == event.Up {
+					r.reported[b] = max(r.reported[b], state.Reported)
+				}
 			}
 		}
 	}

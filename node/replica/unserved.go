@@ -95,6 +95,10 @@ func (r *Replica) lostMajority() string {
 	if r.leader != 0 || len(lost) == 0 || 2*len(lost) < len(r.group.conf.Voters) {
 		return ""
 	}
+	if len(lost) == 1 {
+		return fmt.Sprintf("the copy on node %s has lost its vote, and no other can give it one: "+
+			"ECLUSTER RECOVER without nodes goes on with it", lost[0])
+	}
 	slices.Sort(lost)
 	return fmt.Sprintf("nodes %s were replaced at the same time, so no majority has the events: "+
 		"see Most nodes are lost in docs/operations.md", strings.Join(lost, " and "))

@@ -97,6 +97,9 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	for i := range m.Buckets {
 		dst = appendCopy(dst, &m.Buckets[i])
 	}
+	for i := range m.Buckets {
+		dst = appendNumbers(dst, m.Buckets[i].Reported)
+	}
 	return dst, basic
 }
 
@@ -180,6 +183,9 @@ func DecodeReport(b []byte) (Report, error) {
 		m.Placed, m.Free, m.Hears = r.uint(), int64(r.atMost(math.MaxInt64)), r.nodes()
 		for i := range m.Buckets {
 			r.copy(&m.Buckets[i])
+		}
+		for i := range m.Buckets {
+			m.Buckets[i].Reported = r.uint()
 		}
 	}
 	return m, r.end()

@@ -137,7 +137,7 @@ func reportOf(m *Report) []byte {
 // TestReport_Golden has a part for each version.
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
-		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00"
+		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000"
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
