@@ -24,11 +24,14 @@ func (n *Node) firstPolicy() access.Policy {
 	if n.o.Users != nil {
 		return access.Policy{Users: n.o.Users}
 	}
-	others := n.nodes() > 1
+	return access.Policy{Users: access.Everybody, Undecided: n.hasOthers() && n.alone < n.o.Buckets}
+}
+
+func (n *Node) hasOthers() bool {
 	if m := n.maps.Get(); m.Known() {
-		others = m.Count(placement.Active)+m.Count(placement.Draining)+m.Count(placement.Joining) > 1
+		return m.Count(placement.Active)+m.Count(placement.Draining)+m.Count(placement.Joining) > 1
 	}
-	return access.Policy{Users: access.Everybody, Undecided: others && n.alone < n.o.Buckets}
+	return n.nodes() > 1
 }
 
 // SetUsers replaces the users of the node. Sessions end whose password or rights are gone.
@@ -69,9 +72,13 @@ func (r *reporter) heardOfUsers(env *actor.Env, from uint64, first bool) {
 	}
 }
 
-// endUndecided lets clients wait no longer for the first report than they would for a leader.
+// endUndecided lets clients wait no longer for the first report than they would for a leader, and not at all once
+// the other nodes are removed.
 func (r *reporter) endUndecided(env *actor.Env) {
-	if p := r.node.Policy(); p.Undecided && env.Now-r.started >= leaderlessMax {
+	switch p := r.node.Policy(); {
+	case (p.Undecided || p.Unavailable != nil) && !r.node.hasOthers():
+		r.setPolicy(env, access.Policy{Users: p.Users})
+	case p.Undecided && env.Now-r.started >= leaderlessMax:
 		r.setPolicy(env, access.Policy{Users: p.Users, Unavailable: errNobodyHeard})
 	}
 }

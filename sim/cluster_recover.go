@@ -37,6 +37,9 @@ func (w *World) loseMajority(c *Client) bool {
 			w.appendInVain(lost[0], bucket)
 		}
 	}
+	if m := w.anyMachine(); !slices.Contains(lost, m) && w.rand.Chance(1, 2) { // while the command runs
+		w.sched.After(heardWithin+w.net.Longest()+actor.Instant(w.rand.Intn(2000))*actor.Millisecond, func() { m.restart(1) })
+	}
 	return w.abandon(c, lost) && w.appendThrough(c, w.anyMachine(), "recovered-") && w.readEverything(c)
 }
 
@@ -67,9 +70,6 @@ func (w *World) abandon(c *Client, lost []*machine) bool {
 	for try := range 5 {
 		if c.disconnect(); try > 0 || w.machines[c.at].off {
 			c.at = w.anyMachine().index
-		}
-		if m := w.anyMachine(); try == 0 && w.rand.Chance(1, 3) {
-			w.sched.After(actor.Instant(w.rand.Intn(2000))*actor.Millisecond, func() { m.restart(1) })
 		}
 		req := &Request{Workload: changeWork, Args: argv(words...)}
 		c.queue = []*Request{req}

@@ -21,9 +21,10 @@ import (
 // checkers of a run watch it, and in the end everything is read back.
 
 var (
-	fiveByThree = setting{nodes: 5, founders: 3, copies: 3}
-	fourByThree = setting{nodes: 4, founders: 3, copies: 3}
-	fourByOne   = setting{nodes: 4, founders: 1, copies: 1}
+	fiveByThree  = setting{nodes: 5, founders: 3, copies: 3}
+	fourByThree  = setting{nodes: 4, founders: 3, copies: 3}
+	fourByOne    = setting{nodes: 4, founders: 1, copies: 1}
+	threeByThree = setting{nodes: 3, founders: 1, copies: 3}
 )
 
 var scenes = []struct {
@@ -96,6 +97,14 @@ var scenes = []struct {
 		s.expect(slices.ContainsFunc(s.history, func(r *Request) bool {
 			return strings.Contains(r.Reply.String(), "the loss is at least 1")
 		}), "the loss is not named")
+	}},
+	{"the only node that is left has heard no other since its start", threeByThree, "", func(s *stage) {
+		last := s.machines[0]
+		s.cutOff(last)
+		last.restart(1)
+		s.pass(forLong)
+		s.abandon(s.c, s.machines[1:3])
+		s.expect(s.answer(s.append(last, 1)) == "", "it takes no append")
 	}},
 	{"a node comes back when all its groups have other members", fiveByThree, "", func(s *stage) {
 		old, others := s.follower(1), s.holders(1)
