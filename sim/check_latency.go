@@ -137,6 +137,9 @@ const tick = 100 * actor.Millisecond
 // whether a read is overdue.
 const readIndexTicks = 3
 
+// conversationMax is how long a node waits for events from another one before it asks a third.
+const conversationMax = 10 * actor.Second
+
 // changeMax is how long an operator may wait for the answer to a command that changes the cluster.
 const changeMax = 30 * actor.Second
 
@@ -158,6 +161,12 @@ func (w *World) checkWait(req *Request) *Violation {
 		most *= 2
 		if len(w.machines) > 1 && w.knobs.MemoryBudget > 0 {
 			most *= 2
+		}
+	}
+	if req.Append == nil && w.isSpread() {
+		most *= 2 // a lookup at another node begins anew when the node's own copy takes it over
+		if req.Pulled != nil {
+			most += conversationMax
 		}
 	}
 	if req.Workload == changeWork {
