@@ -145,7 +145,7 @@ func TestPeak(t *testing.T) {
 	for _, n := range []uint64{1, 26, 25} {
 		m.w.peak("of it", n, 50)
 	}
-	if got := m.w.counters["most of it"]; got != 52 {
+	if got := m.w.allCounters()["most of it"]; got != 52 {
 		t.Errorf("the most of 50 is %d %%, expected 52", got)
 	}
 }

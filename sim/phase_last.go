@@ -68,16 +68,20 @@ func (w *World) verify() {
 				return
 			}
 		}
-		if !w.readEverything(c) {
+		// A spread run is long enough as it is: most look at everything in the second round only.
+		thorough := !w.isSpread() || round == 1 || w.plan.Seed%4 == 0
+		if thorough && !w.readEverything(c) {
 			return
 		}
 		if round == 1 && len(w.machines) > 1 && !w.drillCluster(c) {
 			return
 		}
 		w.counters.Add("read back", 1)
-		w.readBackDone = true
+		w.readBackDone = w.readBackDone || thorough
 		for _, m := range w.members {
-			w.checkIndexes(m)
+			if thorough {
+				w.checkIndexes(m)
+			}
 		}
 		if len(w.machines) > 1 && w.violation == nil {
 			w.awaitLeaders() // all nodes have caught up

@@ -30,7 +30,6 @@ package sim
 
 import (
 	"fmt"
-	"sort"
 
 	"sierradb/core/actor"
 	"sierradb/sim/plan"
@@ -91,27 +90,6 @@ type Result struct {
 	Stack       []byte     // of a panic that is the violation
 
 	world *World
-}
-
-// Counters count what happened in a run: without them a run that did nothing would look
-// clean. simrun prints the names.
-type Counters map[string]uint64
-
-// Add counts n more.
-func (c Counters) Add(name string, n uint64) {
-	if n > 0 {
-		c[name] += n
-	}
-}
-
-// Names returns the names in ascending order.
-func (c Counters) Names() []string {
-	names := make([]string, 0, len(c))
-	for name := range c { //det:ok sorted below
-		names = append(names, name)
-	}
-	sort.Strings(names)
-	return names
 }
 
 // Run carries out a plan.

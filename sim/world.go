@@ -43,6 +43,7 @@ type World struct {
 	inSecondBurst bool
 	leaving       bool // clients don't subscribe again
 	counters      Counters
+	checks, peaks Counters
 	violation     *Violation
 	unchecked     map[string]bool // properties that are switched off
 	readBackDone  bool            // the last phase has read everything
@@ -59,7 +60,7 @@ var _ sched.Environment = (*World)(nil)
 
 func newWorld(p *plan.Plan, o Options) *World {
 	w := &World{plan: p, knobs: &p.Knobs, options: o, rand: actor.NewRand(actor.Mix(p.Seed) + 0x3d),
-		counters: make(Counters)}
+		counters: make(Counters), checks: make(Counters), peaks: make(Counters)}
 	k := w.knobs
 	w.recorder = newRecorder(w, o.Spans)
 	options := sched.Options{
@@ -206,7 +207,7 @@ func (w *World) result() *Result {
 	w.checkedTimes("D7 no panic", w.sched.Steps())
 	w.checked("liveness")
 	return &Result{Seed: w.plan.Seed, Hash: t.Hash(), Checkpoints: t.Checkpoints(), Records: t.Count(),
-		Virtual: w.sched.Now(), Counters: w.counters, Violation: w.violation, Stack: w.stack, world: w}
+		Virtual: w.sched.Now(), Counters: w.allCounters(), Violation: w.violation, Stack: w.stack, world: w}
 }
 
 // Output implements [sched.Environment].
@@ -369,27 +370,5 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.recorder.halted(p, int(f.Bucket), f.Reason)
 		w.counters.Add("buckets halted", 1)
 		m.bucketHalted(int(f.Bucket))
-	}
-}
-
-// Mark implements [sched.Environment].
-func (w *World) Mark(name string) { w.counters.Add("mark "+name, 1) }
-
-// checked counts a check of a property. These counters show which checkers a sweep has
-// used; properties that are switched off are not counted.
-func (w *World) checked(property string) { w.checkedTimes(property, 1) }
-
-func (w *World) checkedTimes(property string, n uint64) {
-	if !w.unchecked[property] {
-		w.counters.Add("checked "+property, n)
-	}
-}
-
-// peak notes how near a quantity came to its limit, in percent. The counter keeps the
-// highest value of a run; a sweep does so for all counters that begin with "most".
-func (w *World) peak(name string, n, limit uint64) {
-	name = "most " + name
-	if percent := (100*n + limit - 1) / limit; percent > w.counters[name] {
-		w.counters[name] = percent
 	}
 }

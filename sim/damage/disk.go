@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"strconv"
 	"strings"
 
 	"sierradb/core/actor"
@@ -71,8 +72,9 @@ func segmentNumber(name string) (number uint64, ok bool) {
 
 // BucketOf is the bucket that a file belongs to, -1 for files of the store.
 func BucketOf(name string) int {
-	var n int
-	if _, err := fmt.Sscanf(path.Base(path.Dir(name)), "%d", &n); err != nil {
+	dir := path.Base(path.Dir(name))
+	n, err := strconv.Atoi(dir[:len(dir)-len(strings.TrimLeft(dir, "0123456789"))])
+	if err != nil {
 		return -1
 	}
 	return n

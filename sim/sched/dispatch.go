@@ -24,7 +24,7 @@ func (s *Sched) runTurn(a *hostedActor) {
 		a.mail = a.mail[n:]
 	}
 	for i := range batch {
-		a.senders[senderOf(&batch[i].ev)]--
+		a.senders[idKeyOf(senderOf(&batch[i].ev))]--
 	}
 	for i := range batch {
 		if !s.step(a, &batch[i]) {

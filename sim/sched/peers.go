@@ -69,7 +69,7 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 
 // receive hands a message to an actor of the life that the process has now.
 func (s *Sched) receive(to, from *Process, id actor.ID, ev actor.Event, sent actor.Instant) {
-	a := to.actors[id]
+	a := to.actors[idKeyOf(id)]
 	if a == nil {
 		s.Note(func() string {
 			return fmt.Sprintf("n%d.%d has no %s for a message of node %d", to.ID, to.Life, id, ev.Token)
@@ -77,7 +77,7 @@ func (s *Sched) receive(to, from *Process, id actor.ID, ev actor.Event, sent act
 		return
 	}
 	to.meet(from)
-	if a.senders[senderOf(&ev)] >= peerMailMax {
+	if a.senders[idKeyOf(senderOf(&ev))] >= peerMailMax {
 		from.Post(ev.From, actor.Event{Kind: actor.Undelivered, Token: uint64(to.Node())})
 		return
 	}

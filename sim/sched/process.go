@@ -25,7 +25,7 @@ type Process struct {
 	wallSince   actor.Instant
 	rand        *actor.Rand    // of this life
 	peers       actor.Versions // nil: there is no other process
-	actors      map[actor.ID]*hostedActor
+	actors      map[idKey]*hostedActor
 	order       []*hostedActor // in the order of Add
 }
 
@@ -41,8 +41,8 @@ type hostedActor struct {
 	mail        []message
 	turnQueued  bool
 	gone        bool
-	lastArrival map[actor.ID]actor.Instant // by sender: when its last event arrives
-	senders     map[actor.ID]int           // events in mail, by sender
+	lastArrival map[idKey]actor.Instant // by sender: when its last event arrives
+	senders     map[idKey]int           // events in mail, by sender
 }
 
 // message is an event in a mailbox.
@@ -59,6 +59,11 @@ func (s *Sched) NewProcess(wall int64) *Process {
 	return p
 }
 
+// idKey is an actor's id as one word, by which maps are faster than by a struct with padding.
+type idKey uint64
+
+func idKeyOf(id actor.ID) idKey { return idKey(id.Role)<<32 | idKey(id.N) }
+
 // Start starts a new life without actors; the caller adds them.
 func (p *Process) Start() {
 	if p.alive {
@@ -67,7 +72,7 @@ func (p *Process) Start() {
 	p.Life++
 	p.alive, p.started, p.pausedUntil = true, p.s.now, 0
 	p.rand = actor.NewRand(actor.Mix(p.s.seed^uint64(p.ID)<<32^uint64(p.Life)) + 1)
-	p.actors = make(map[actor.ID]*hostedActor)
+	p.actors = make(map[idKey]*hostedActor)
 	p.order = nil
 	p.meetNobody()
 	p.s.Note(func() string { return fmt.Sprintf("n%d boots, life %d", p.ID, p.Life) }, 1, uint64(p.ID), uint64(p.Life))
@@ -119,40 +124,40 @@ func (p *Process) Pause(t actor.Instant) { p.pausedUntil = t }
 
 // Add adds an actor. actor.Start is the first event that it gets.
 func (p *Process) Add(id actor.ID, a actor.Actor) {
-	if p.actors[id] != nil {
+	if p.actors[idKeyOf(id)] != nil {
 		panic("sched: " + id.String() + " is there already")
 	}
 	sl := &hostedActor{
-		process: p, id: id, actor: a, lastArrival: make(map[actor.ID]actor.Instant), senders: make(map[actor.ID]int),
+		process: p, id: id, actor: a, lastArrival: make(map[idKey]actor.Instant), senders: make(map[idKey]int),
 	}
 	seed := p.s.seed ^ uint64(p.ID)<<56 ^ uint64(p.Life)<<40 ^ uint64(id.Role)<<32 ^ uint64(id.N)
 	sl.env = actor.Env{Self: id, Rand: actor.NewRand(actor.Mix(seed + 0xac7)), Hooks: hooks{p}}
-	p.actors[id] = sl
+	p.actors[idKeyOf(id)] = sl
 	p.order = append(p.order, sl)
 	sl.arrive(actor.Event{Kind: actor.Start}, p.s.now)
 }
 
 // Remove removes an actor.
 func (p *Process) Remove(id actor.ID) {
-	a := p.actors[id]
+	a := p.actors[idKeyOf(id)]
 	if a == nil {
 		return
 	}
 	a.drop()
-	delete(p.actors, id)
+	delete(p.actors, idKeyOf(id))
 	p.order = slices.DeleteFunc(p.order, func(o *hostedActor) bool { return o == a })
 }
 
 // Post sends an event to an actor, with the delays of a message from ev.From.
 func (p *Process) Post(to actor.ID, ev actor.Event) {
-	if a := p.actors[to]; a != nil {
+	if a := p.actors[idKeyOf(to)]; a != nil {
 		a.send(ev)
 	}
 }
 
 // Actor returns an actor of this life, nil if there is none.
 func (p *Process) Actor(id actor.ID) actor.Actor {
-	if a := p.actors[id]; a != nil {
+	if a := p.actors[idKeyOf(id)]; a != nil {
 		return a.actor
 	}
 	return nil
@@ -160,7 +165,7 @@ func (p *Process) Actor(id actor.ID) actor.Actor {
 
 // Mail is how many events wait for an actor.
 func (p *Process) Mail(id actor.ID) int {
-	if a := p.actors[id]; a != nil {
+	if a := p.actors[idKeyOf(id)]; a != nil {
 		return len(a.mail)
 	}
 	return 0
@@ -176,10 +181,10 @@ func (a *hostedActor) drop() {
 func (a *hostedActor) send(ev actor.Event) {
 	s := a.process.s
 	at := s.now + s.delay(s.o.Knobs.TellMax)
-	if last, ok := a.lastArrival[ev.From]; ok && at <= last {
+	if last, ok := a.lastArrival[idKeyOf(ev.From)]; ok && at <= last {
 		at = last + 1
 	}
-	a.lastArrival[ev.From] = at
+	a.lastArrival[idKeyOf(ev.From)] = at
 	s.push(item{at: at, actor: a, ev: ev, sent: s.now})
 }
 
@@ -187,9 +192,9 @@ func (a *hostedActor) send(ev actor.Event) {
 func (a *hostedActor) arrive(ev actor.Event, sent actor.Instant) {
 	a.mail = append(a.mail, message{ev, sent})
 	from := senderOf(&ev)
-	a.senders[from]++
+	a.senders[idKeyOf(from)]++
 	if told := a.process.s.o.MailArrived; told != nil {
-		told(a.process, a.id, from, a.senders[from])
+		told(a.process, a.id, from, a.senders[idKeyOf(from)])
 	}
 	if len(a.mail) > mailMax {
 		a.process.s.o.Environment.Panicked(a.process, a.id,
