@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -10,10 +11,34 @@ import (
 	"sierradb/cmd/process"
 )
 
+// detoursVariable tells a server where it dials in place of other addresses: address=proxy, with commas.
+const detoursVariable = "CHAOS_DETOURS"
+
+// detours makes a server dial proxies. No setting does that: nodes tell each other where they listen, and go there.
+var detours = process.Patch{
+	File:  "node/peer/listen.go",
+	Edits: map[string]string{`DialContext(ctx, "tcp", address)`: `DialContext(ctx, "tcp", detour(address))`},
+	Source: `package peer
+
+import (
+	"os"
+	"strings"
+)
+
+func detour(address string) string {
+	for pair := range strings.SplitSeq(os.Getenv("` + detoursVariable + `"), ",") {
+		if proxy, ok := strings.CutPrefix(pair, address+"="); ok {
+			return proxy
+		}
+	}
+	return address
+}
+`}
+
 // build builds the server from the module that the working directory is in, with all planted bugs or
 // with none.
 func build(ctx context.Context, path string, bugs bool) error {
-	var options []string
+	var base string
 	if bugs {
 		root, err := output(ctx, "", "go", "list", "-m", "-f", "{{.Dir}}")
 		if err != nil {
@@ -23,9 +48,18 @@ func build(ctx context.Context, path string, bugs bool) error {
 		if err != nil {
 			return err
 		}
-		options = []string{"-overlay", filepath.Join(root, overlay)}
+		base = filepath.Join(root, overlay)
 	}
-	return process.Build(ctx, path, process.Server, options...)
+	dir, err := os.MkdirTemp("", "sierradb-chaos-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	overlay, err := detours.Overlay(ctx, dir, base)
+	if err != nil {
+		return err
+	}
+	return process.Build(ctx, path, process.Server, "-overlay", overlay)
 }
 
 // output runs a command in a folder and returns what it prints.

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/cmd/process"
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/sim/linear"
 )
 
@@ -36,8 +37,9 @@ type client struct {
 }
 
 func newClient(r *round, number int) *client {
+	nodes := r.cluster.others()
 	return &client{
-		r: r, number: number, rand: rand.New(rand.NewPCG(r.seed, uint64(number))), node: number % len(r.cluster.servers),
+		r: r, number: number, rand: rand.New(rand.NewPCG(r.seed, uint64(number))), node: nodes[number%len(nodes)],
 	}
 }
 
@@ -45,16 +47,21 @@ func newClient(r *round, number int) *client {
 func (c *client) run(ctx context.Context) {
 	defer c.disconnect()
 	for ctx.Err() == nil {
-		if !c.step() || c.rand.IntN(100) == 0 { // the node is not there, or can't serve: try any
+		if !c.visit() || c.rand.IntN(100) == 0 { // the node is not there, or can't serve: try any
 			c.disconnect()
-			c.node = c.rand.IntN(len(c.r.cluster.servers))
+			c.node = pick(c.rand, c.r.cluster.others())
 		}
 		pause := time.Duration(c.rand.ExpFloat64() * float64(c.r.clients) / c.r.rate * float64(time.Second))
-		select {
-		case <-ctx.Done():
-		case <-time.After(min(pause, time.Second)):
-		}
+		rest(ctx, min(pause, time.Second))
 	}
+}
+
+// visit takes a step, unless the node is about to be removed.
+func (c *client) visit() bool {
+	s := c.r.cluster.servers[c.node]
+	s.use.RLock()
+	defer s.use.RUnlock()
+	return s.member.Load() && c.step()
 }
 
 // step does one thing that clients do. It returns false if the connection failed.
@@ -237,6 +244,9 @@ func dial(address string) (*process.Conn, error) {
 func (c *client) connect() bool {
 	conn, err := dial(c.r.cluster.servers[c.node].client)
 	if err != nil {
+		if c.number < c.r.clients {
+			c.r.history.broke("client %d can't connect to node %d: %v", c.number, c.node, err)
+		}
 		return false
 	}
 	c.conn, c.connID = conn, int(c.r.connections.Add(1))
@@ -256,7 +266,7 @@ func (c *client) finish() {
 	for try := 0; len(c.retries) > 0 && try < 3*retriesMax; try++ {
 		if !c.retry() {
 			c.disconnect()
-			c.node = (c.node + 1) % len(c.r.cluster.servers)
+			c.node = c.r.cluster.after(c.node)
 		}
 	}
 }
@@ -278,7 +288,7 @@ func keysFor(partitions int, r *rand.Rand) []uuid.UUID {
 		for i := range key {
 			key[i] = byte(r.Uint32())
 		}
-		if p := partitionOf(key, partitions); keys[p] == uuid.Nil {
+		if p := route.PartitionOf(key, partitions); keys[p] == uuid.Nil {
 			keys[p] = key
 			missing--
 		}

@@ -4,44 +4,35 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"sierradb/cmd/process"
-	"sierradb/core/event"
-	"sierradb/core/route"
 	"sierradb/sim/mutants"
-
-	"github.com/google/uuid"
 )
-
-const (
-	partitions = 8
-	buckets    = 4
-)
-
-func partitionOf(key uuid.UUID, partitions int) event.PartitionID {
-	return route.PartitionOf(key, partitions)
-}
 
 // A cluster is the servers of a round, with the network between them.
 type cluster struct {
-	servers []*server
-	network *network
-	disk    *smallDisk // of the last server; nil if there is none
+	servers   []*server // also those that join later, and those that were removed
+	listeners []string  // where they listen for each other
+	network   *network
+	disk      *smallDisk // of the last server; nil if there is none
 }
 
 // newCluster starts a new cluster below dir and waits until it serves clients.
 func newCluster(ctx context.Context, o *options, dir string, settings []string) (*cluster, error) {
-	c := new(cluster)
-	free, err := process.FreeAddresses(2 * o.nodes)
+	all := o.nodes + joiners(o.scale)
+	free, err := process.FreeAddresses(2 * all)
 	if err != nil {
 		return nil, err
 	}
-	listeners, clients := free[:o.nodes], free[o.nodes:]
-	if c.network, err = newNetwork(listeners); err != nil {
+	c := &cluster{listeners: free[:all]}
+	if c.network, err = newNetwork(c.listeners); err != nil {
 		return nil, err
 	}
 	if o.wants("disk-full") {
@@ -49,27 +40,38 @@ func newCluster(ctx context.Context, o *options, dir string, settings []string) 
 			o.once("no disk is filled: " + err.Error())
 		}
 	}
-	for i := range o.nodes {
+	for i := range all {
 		s := &server{
-			index: i, client: clients[i], dir: filepath.Join(dir, fmt.Sprint("node", i)),
+			index: i, client: free[all+i], dir: filepath.Join(dir, fmt.Sprint("node", i)),
 			log: filepath.Join(dir, fmt.Sprintf("node%d.log", i)),
 		}
-		if c.disk != nil && i == o.nodes-1 {
+		if c.disk != nil && i == all-1 {
 			s.dir = filepath.Join(c.disk.dir, "data")
 			s.command = c.disk.enter()
 		}
 		s.command = append(s.command, o.binary, "--dir", s.dir, "--client-address", s.client,
-			"--cluster-address", listeners[i],
-			"--node-count", strconv.Itoa(o.nodes), "--node-index", strconv.Itoa(i), "--join",
-			strings.Join(c.network.addresses(i), ","),
-			"--set", "bucket.count="+strconv.Itoa(buckets), "--set", "partition.count="+strconv.Itoa(partitions))
+			"--cluster-address", c.listeners[i])
+		if i < o.nodes {
+			s.command = append(s.command,
+				"--set", "bucket.count="+strconv.Itoa(o.buckets), "--set", "partition.count="+strconv.Itoa(o.partitions()))
+		}
+		if i < o.nodes && o.nodes > 1 {
+			s.command = append(s.command, "--node-count", strconv.Itoa(o.nodes), "--node-index", strconv.Itoa(i),
+				"--join", strings.Join(c.listeners[:o.nodes], ","))
+		}
 		for _, setting := range settings {
 			s.command = append(s.command, "--set", setting)
 		}
-		s.env = append(process.Environ(), mutants.Variable+"="+o.bug)
+		// With a folder of its own, a node meets no other server of this machine by chance.
+		s.env = append(process.Environ(), mutants.Variable+"="+o.bug, "XDG_RUNTIME_DIR=",
+			"TMPDIR="+filepath.Join(dir, fmt.Sprint("tmp", i)))
+		if o.cutsLinks() {
+			s.env = append(s.env, detoursVariable+"="+c.network.detours(i))
+		}
 		c.servers = append(c.servers, s)
 	}
-	for _, s := range c.servers {
+	for _, s := range c.servers[:o.nodes] {
+		s.member.Store(true)
 		if err := s.start(); err != nil {
 			return c, err
 		}
@@ -77,13 +79,79 @@ func newCluster(ctx context.Context, o *options, dir string, settings []string) 
 	return c, c.ready(ctx)
 }
 
+// members returns the servers that are part of the cluster now, whether they run or not.
+func (c *cluster) members() []*server {
+	return slices.DeleteFunc(slices.Clone(c.servers), func(s *server) bool { return !s.member.Load() })
+}
+
+// others returns the indexes of the members but some.
+func (c *cluster) others(but ...int) []int {
+	var list []int
+	for _, s := range c.members() {
+		if !slices.Contains(but, s.index) {
+			list = append(list, s.index)
+		}
+	}
+	return list
+}
+
+// after returns the next member in a ring.
+func (c *cluster) after(node int) int {
+	nodes := c.others()
+	at, _ := slices.BinarySearch(nodes, node+1)
+	return nodes[at%len(nodes)]
+}
+
+// pick returns one of some nodes.
+func pick(r *rand.Rand, nodes []int) int { return nodes[r.IntN(len(nodes))] }
+
 // ready waits until all nodes answer clients.
 func (c *cluster) ready(ctx context.Context) error {
 	var all error
-	for _, s := range c.servers {
+	for _, s := range c.members() {
 		all = errors.Join(all, s.ready(ctx))
 	}
 	return all
+}
+
+const (
+	// wholeMax is how long a cluster without faults may take until each copy does its part.
+	wholeMax = 60 * time.Second
+	// surveyEvery is the pause before a node is asked again how the cluster is.
+	surveyEvery = 100 * time.Millisecond
+)
+
+// whole waits until each node says that all nodes are up, and all copies do their part. Appends and reads don't show
+// that: a node whose copy is of no use has them done by others.
+func (c *cluster) whole(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, wholeMax)
+	defer cancel()
+	members := c.members()
+	for _, s := range members {
+		for {
+			state, err := process.Survey(s.client)
+			if err == nil {
+				err = state.Whole(len(members))
+			}
+			if err == nil {
+				break
+			}
+			if !rest(ctx, surveyEvery) {
+				return fmt.Errorf("the cluster is not whole within %s: %w\n%s", wholeMax, err, process.Describe(s.client))
+			}
+		}
+	}
+	return nil
+}
+
+// rest waits for a while, and returns false if ctx ends before.
+func rest(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
 }
 
 // heal undoes all that faults have done.
@@ -91,7 +159,7 @@ func (c *cluster) heal() error {
 	c.network.heal()
 	c.disk.free()
 	var all error
-	for _, s := range c.servers {
+	for _, s := range c.members() {
 		s.signal(syscall.SIGCONT)
 		if s.told() && s.await(stopMax) {
 			all = errors.Join(all, s.start())
@@ -103,7 +171,7 @@ func (c *cluster) heal() error {
 // died says which nodes have ended though nobody told them to.
 func (c *cluster) died() error {
 	var all error
-	for _, s := range c.servers {
+	for _, s := range c.members() {
 		all = errors.Join(all, s.died())
 	}
 	return all
@@ -118,19 +186,4 @@ func (c *cluster) close() {
 		c.network.close()
 	}
 	c.disk.close()
-}
-
-// others returns the nodes but some.
-func (c *cluster) others(but ...int) []int {
-	var list []int
-next:
-	for i := range c.servers {
-		for _, b := range but {
-			if i == b {
-				continue next
-			}
-		}
-		list = append(list, i)
-	}
-	return list
 }

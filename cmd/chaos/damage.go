@@ -5,24 +5,39 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
+	"slices"
+
+	"sierradb/cmd/process"
 )
 
 // damage kills a node and damages its files: a few sectors, a file, or all files of a bucket. It must mend them from
-// the others when it starts. Before, all nodes must have everything, since two damaged copies of three can be a loss.
+// the others when it starts. Before, all copies must be whole, since two damaged copies of three can be a loss.
 func damage(r *round, node int) ([]int, error) {
 	if r.cluster.disk != nil && node == len(r.cluster.servers)-1 {
 		return nil, errSkipped // its disk is not to be seen from here
 	}
-	if _, err := r.awaitAppends(r.ctx, time.Now(), r.cluster.others()); err != nil {
+	if err := r.cluster.whole(r.ctx); err != nil {
 		return nil, err
 	}
 	s := r.cluster.servers[node]
+	state, err := process.Survey(s.client)
+	if err != nil {
+		return nil, err
+	}
+	var held []int
+	for b := range state.Buckets {
+		if slices.Contains(state.Buckets[b].Copies, process.Copy{Node: node, State: "ok"}) {
+			held = append(held, b)
+		}
+	}
+	if len(held) == 0 || r.fragile {
+		return nil, errSkipped
+	}
 	s.kill()
-	dir := filepath.Join(s.dir, "buckets", fmt.Sprintf("%05d", r.rand.IntN(buckets)))
+	dir := filepath.Join(s.dir, "buckets", fmt.Sprintf("%05d", pick(r.rand, held)))
 	files, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(files) == 0 {
-		return nil, errors.Join(err, fmt.Errorf("there is nothing in %s", dir))
+	if err != nil || len(files) == 0 { // the copy has just moved away
+		return r.cluster.others(node), err
 	}
 	file := files[r.rand.IntN(len(files))]
 	switch r.rand.IntN(6) {

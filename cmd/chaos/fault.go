@@ -47,7 +47,7 @@ var faults = []fault{
 		return others, nil
 	}, 8 * time.Second},
 	{"split", "no link between two nodes, which both reach the others", func(r *round, node int) ([]int, error) {
-		next := (node + 1) % len(r.cluster.servers)
+		next := r.cluster.after(node)
 		r.cut([]int{node}, []int{next})
 		r.cut([]int{next}, []int{node})
 		return nil, nil // who can't reach the leader can't append
@@ -72,10 +72,7 @@ var faults = []fault{
 			if err := s.start(); err != nil {
 				return nil, err
 			}
-			select {
-			case <-r.ctx.Done():
-			case <-time.After(upTo(r.rand, 400*time.Millisecond)):
-			}
+			rest(r.ctx, upTo(r.rand, 400*time.Millisecond))
 		}
 		return r.cluster.others(node), nil
 	}, 0},
@@ -86,7 +83,7 @@ var faults = []fault{
 		return nil, nil
 	}, 2 * time.Second},
 	{"kill-all", "kill -9 of all nodes", func(r *round, _ int) ([]int, error) {
-		for _, s := range r.cluster.servers {
+		for _, s := range r.cluster.members() {
 			s.signal(syscall.SIGKILL)
 		}
 		return nil, nil
@@ -99,6 +96,9 @@ var faults = []fault{
 		return r.cluster.others(len(r.cluster.servers) - 1), r.cluster.disk.fill()
 	}, 4 * time.Second},
 }
+
+// linkFaults are those that need a server which dials proxies.
+var linkFaults = []string{"isolate", "mute", "deaf", "split", "slow", "reset"}
 
 // errSkipped says that a fault is not possible here.
 var errSkipped = errors.New("skipped")
@@ -121,7 +121,7 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 		return fmt.Errorf("%s of node %d: %w", f.name, node, err)
 	}
 	r.struck[f.name]++
-	if len(survivors) > 0 {
+	if len(survivors) > 0 && !r.fragile {
 		took, err := r.awaitAppends(r.ctx, began, survivors)
 		if err != nil {
 			return fmt.Errorf("after %s of node %d: %w", f.name, node, err)
@@ -129,10 +129,7 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 		r.recoveries = append(r.recoveries, recovery{f.name, took})
 		r.history.note("all buckets took appends %s after %s of node %d", took, f.name, node)
 	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(lasts - time.Since(began)):
-	}
+	rest(ctx, lasts-time.Since(began))
 	if also != nil {
 		if err := r.strikeToo(also); err != nil {
 			return err
@@ -145,28 +142,21 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 	if err := r.cluster.heal(); err != nil || f.name != "damage" {
 		return err
 	}
-	return r.awaitMended(ctx)
+	return r.awaitMended()
 }
-
-// mendedAfter is how long a mended node may take, once all nodes take appends, until it votes again.
-const mendedAfter = time.Second
 
 // awaitMended waits until a damaged node has its copies again. One more fault before that may take what only the next
 // node has, and then the cluster is right to refuse appends.
-func (r *round) awaitMended(ctx context.Context) error {
-	if _, err := r.awaitAppends(r.ctx, time.Now(), r.cluster.others()); err != nil {
-		return fmt.Errorf("after damage was mended: %w", err)
-	}
-	select {
-	case <-ctx.Done():
-	case <-time.After(mendedAfter):
+func (r *round) awaitMended() error {
+	if err := r.cluster.whole(r.ctx); err != nil {
+		return fmt.Errorf("after damage: %w", err)
 	}
 	return nil
 }
 
 // strikeToo lets a fault happen while another one lasts: there may be no majority, so nothing is expected.
 func (r *round) strikeToo(f *fault) error {
-	node := r.rand.IntN(len(r.cluster.servers))
+	node := pick(r.rand, r.cluster.others())
 	r.history.note("%s too, node %d", f.name, node)
 	if r.cluster.servers[node].told() || f.name == "stop" || f.name == "damage" {
 		return nil // it is down, or can't end in order without the others, or two copies would be damaged
@@ -175,35 +165,37 @@ func (r *round) strikeToo(f *fault) error {
 		return fmt.Errorf("%s of node %d: %w", f.name, node, err)
 	}
 	r.struck[f.name]++
-	select {
-	case <-r.ctx.Done():
-	case <-time.After(upTo(r.rand, f.lasts/2)):
-	}
+	rest(r.ctx, upTo(r.rand, f.lasts/2))
 	return nil
 }
 
-// trouble lets faults happen until ctx ends.
-func (r *round) trouble(ctx context.Context) error {
-	var kinds []*fault
+// kinds returns the faults that shall strike.
+func (o *options) kinds() (kinds []*fault) {
 	for i := range faults {
-		if r.wants(faults[i].name) {
+		if o.wants(faults[i].name) {
 			kinds = append(kinds, &faults[i])
 		}
 	}
+	return kinds
+}
+
+// trouble lets faults happen for a while.
+func (r *round) trouble(ctx context.Context, lasts time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, lasts)
+	defer cancel()
+	kinds := r.kinds()
 	for ctx.Err() == nil && len(kinds) > 0 {
 		f := kinds[r.rand.IntN(len(kinds))]
 		var also *fault
 		if r.rand.IntN(3) == 0 {
 			also = kinds[r.rand.IntN(len(kinds))]
 		}
-		if err := r.strike(ctx, f, r.rand.IntN(len(r.cluster.servers)), upTo(r.rand, f.lasts), also); err != nil {
+		if err := r.strike(ctx, f, pick(r.rand, r.cluster.others()), upTo(r.rand, f.lasts), also); err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(upTo(r.rand, 2*time.Second)):
-		}
+		rest(ctx, upTo(r.rand, 2*time.Second))
 	}
+	<-ctx.Done()
 	return nil
 }
 

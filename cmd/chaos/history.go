@@ -27,6 +27,7 @@ type history struct {
 	appends    []*linear.Append
 	operations []*operation // each attempt of an append, each read
 	notes      []note
+	breaks     []note // those of them that tell of a connection or a subscription that a client has lost
 }
 
 // An operation is one command and its answer.
@@ -56,6 +57,14 @@ func (h *history) note(format string, args ...any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.notes = append(h.notes, note{h.now(), fmt.Sprintf(format, args...)})
+}
+
+// broke notes that a client has lost a connection or a subscription, or got none.
+func (h *history) broke(format string, args ...any) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := note{h.now(), fmt.Sprintf(format, args...)}
+	h.notes, h.breaks = append(h.notes, n), append(h.breaks, n)
 }
 
 // newAppend makes an append and gives its events their names, which lead back to it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/sim/linear"
 )
 
@@ -44,9 +45,9 @@ func (r *round) agree(ctx context.Context) (contents, error) {
 	for {
 		var first contents
 		var err error
-		for i := range r.cluster.servers {
+		for _, i := range r.cluster.others() {
 			c, readErr := r.readAll(i)
-			if i == 0 {
+			if first == nil {
 				first = c
 			}
 			if err = readErr; err == nil {
@@ -70,10 +71,10 @@ func (r *round) agree(ctx context.Context) (contents, error) {
 
 // readAll reads all events through a node.
 func (r *round) readAll(node int) (contents, error) {
-	c := newClient(r, 2000+int(r.connections.Add(1)))
+	c := newClient(r, r.clients+int(r.connections.Add(1)))
 	c.node = node
 	defer c.disconnect()
-	all := make(contents, partitions)
+	all := make(contents, r.history.partitions)
 	for p := range all {
 		for more := true; more; {
 			op := scanPartition(event.PartitionID(p), uint64(len(all[p])), pageSize)
@@ -205,7 +206,7 @@ func (s *subscriber) wanted(final contents) [][]linear.Event {
 		return final
 	}
 	wanted := make([][]linear.Event, len(s.sources))
-	for _, e := range final[partitionOf(s.key.Key, partitions)] {
+	for _, e := range final[route.PartitionOf(s.key.Key, len(final))] {
 		a, item := s.r.history.eventNamed(e.Name)
 		for i, name := range s.sources {
 			if a.Events[item].Stream == name {

@@ -19,8 +19,8 @@ type handmade struct {
 
 func newHandmade() *handmade {
 	h := &handmade{
-		round: &round{options: &options{said: make(map[string]bool)}, history: newHistory(partitions)},
-		final: make(contents, partitions),
+		round: &round{options: &options{said: make(map[string]bool)}, history: newHistory(partitionsMin)},
+		final: make(contents, partitionsMin),
 	}
 	for i := range 3 {
 		op := attempt(h.history.newAppend(uuid.Nil, []event.NewEvent{{Stream: "orders"}}))
@@ -79,7 +79,7 @@ func TestJudge(t *testing.T) {
 
 func TestSubscriber_Judge(t *testing.T) {
 	h := newHandmade()
-	s := &subscriber{r: h.round, sources: make([]string, partitions), seen: make([][]linear.Event, partitions)}
+	s := &subscriber{r: h.round, sources: make([]string, partitionsMin), seen: make([][]linear.Event, partitionsMin)}
 	s.seen[0] = h.final[0]
 	if err := s.judge(h.final); err != nil {
 		t.Error(err)

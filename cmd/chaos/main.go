@@ -4,8 +4,12 @@
 //	chaos                            two minutes of three nodes
 //	chaos --hours 8 --nodes 5        until morning
 //	chaos --seed 17 --faults kill    one round with the same faults as before
+//	chaos --scale 1,3,5,12,5         nodes join and leave, and faults strike while copies move
+//	chaos --scale 1,3 --faults none  the same without faults: no request may fail
 //	chaos --recovery 50              how long appends fail after a node or a link is lost
 //	chaos --bugs all                 show that planted bugs are found
+//
+// Five nodes have three copies of each event, or five with --set replication.factor=5.
 //
 // A round is the life of one cluster. A seed decides the settings, the faults and what clients want;
 // when things happen is up to the machine, so a seed does not fail each time. In the end all nodes must
@@ -44,6 +48,8 @@ const (
 // options are the command line.
 type options struct {
 	nodes    int
+	scale    []int // numbers of nodes, one after the other
+	buckets  int
 	lasts    time.Duration
 	hours    float64
 	round    time.Duration
@@ -97,16 +103,18 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	f.SortFlags = false
 	f.SetOutput(stdout)
 	f.IntVar(&o.nodes, "nodes", 3, "nodes of the cluster: 3 or 5")
+	f.IntSliceVar(&o.scale, "scale", nil, "instead, numbers of nodes that each round goes through, such as 1,3,5,12,5")
+	f.IntVar(&o.buckets, "buckets", 4, "buckets of the cluster; with --scale 32")
 	f.DurationVar(&o.lasts, "for", 2*time.Minute, "how long to go on")
 	f.Float64Var(&o.hours, "hours", 0, "the same in hours")
 	f.DurationVar(&o.round, "round", 30*time.Second, "how long faults strike one cluster")
 	f.Uint64Var(&o.seed, "seed", 0, "hold one round, with this seed; 0: many rounds with new ones")
-	f.IntVar(&o.clients, "clients", 8, "clients that append and read")
+	f.IntVar(&o.clients, "clients", 8, "clients that append and read; with --scale at least one for each node")
 	f.Float64Var(&o.rate, "rate", 100, "what all clients do in a second")
-	f.StringSliceVar(&o.only, "faults", nil, "only these faults: "+strings.Join(faultNames(), ", "))
+	f.StringSliceVar(&o.only, "faults", nil, "only these faults, or "+noFaults+": "+strings.Join(faultNames(), ", "))
 	f.StringSliceVar(&o.without, "without", nil, "all faults but these")
 	f.StringVar(&o.dir, "dir", "", "where to put clusters; by default a temporary folder")
-	f.StringVar(&o.binary, "binary", "", "the server; by default it is built from this module")
+	f.StringVar(&o.binary, "binary", "", "the server, whose links are not cut; by default it is built from this module")
 	f.StringArrayVar(&o.set, "set", nil, "a setting of the servers, such as append.timeout_ms=8000; may be repeated")
 	f.BoolVar(&o.keep, "keep", false, "keep directories and histories even if nothing is found")
 	f.IntVar(&o.recovery, "recovery", 0, "instead, measure how long appends fail: so many times for each kind of loss")
@@ -118,21 +126,63 @@ func parse(args []string, stdout io.Writer) (*options, error) {
 	if o.hours > 0 {
 		o.lasts = time.Duration(o.hours * float64(time.Hour))
 	}
+	if err := o.takeScale(f); err != nil {
+		return nil, err
+	}
 	switch {
 	case f.NArg() > 0:
 		return nil, fmt.Errorf("unexpected argument %q", f.Arg(0))
-	case o.nodes != 3 && o.nodes != 5:
+	case len(o.scale) == 0 && o.nodes != 3 && o.nodes != 5:
 		return nil, fmt.Errorf("--nodes must be 3 or 5, got %d", o.nodes)
+	case o.buckets < 1 || o.buckets > bucketsMax:
+		return nil, fmt.Errorf("--buckets must be 1 to %d, got %d", bucketsMax, o.buckets)
 	case o.clients < 1 || o.rate <= 0 || o.round <= 0:
 		return nil, errors.New("--clients, --rate and --round must be more than 0")
 	}
 	for _, name := range slices.Concat(o.only, o.without) {
-		if faultNamed(name) == nil {
+		if faultNamed(name) == nil && (name != noFaults || len(o.only) != 1 || o.only[0] != name) {
 			return nil, fmt.Errorf("there is no fault %q; there are %s", name, strings.Join(faultNames(), ", "))
 		}
 	}
 	return o, nil
 }
+
+// noFaults is the word for --faults that names none.
+const noFaults = "none"
+
+// The limits of a cluster on one machine.
+const (
+	nodesMax   = 32 // that it ever has
+	bucketsMax = 256
+)
+
+// takeScale checks --scale, and sets what follows from it.
+func (o *options) takeScale(f *pflag.FlagSet) error {
+	if len(o.scale) == 0 {
+		return nil
+	}
+	switch {
+	case f.Changed("nodes") || f.Changed("round") || f.Changed("recovery"):
+		return errors.New("--scale takes the place of --nodes, --round and --recovery")
+	case len(o.scale) < 2 || slices.Min(o.scale) < 1 || len(slices.Compact(slices.Clone(o.scale))) < len(o.scale):
+		return fmt.Errorf("--scale must be two or more numbers of nodes, each other than the one before, got %v", o.scale)
+	case slices.Max(o.scale) > nodesMax || o.scale[0]+joiners(o.scale) > nodesMax:
+		return fmt.Errorf("--scale must start at most %d nodes in all, got %v", nodesMax, o.scale)
+	}
+	o.without = append(o.without, "disk-full") // the small disk is too small for many buckets
+	if o.nodes = o.scale[0]; !f.Changed("buckets") {
+		o.buckets = 32
+	}
+	if !f.Changed("clients") {
+		o.clients = max(o.clients, slices.Max(o.scale))
+	}
+	return nil
+}
+
+// partitionsMin gives each of four buckets two partitions.
+const partitionsMin = 8
+
+func (o *options) partitions() int { return max(partitionsMin, o.buckets) }
 
 func faultNames() []string {
 	var names []string
@@ -146,6 +196,9 @@ func faultNames() []string {
 func (o *options) wants(name string) bool {
 	return (len(o.only) == 0 || slices.Contains(o.only, name)) && !slices.Contains(o.without, name)
 }
+
+// cutsLinks says whether nodes have to reach each other through proxies.
+func (o *options) cutsLinks() bool { return slices.ContainsFunc(linkFaults, o.wants) }
 
 // once prints a line, but not twice.
 func (o *options) once(line string) {
@@ -177,6 +230,9 @@ func (o *options) run(ctx context.Context) (found bool, err error) {
 		if err := build(ctx, o.binary, len(o.bugs) > 0); err != nil {
 			return false, err
 		}
+	} else if o.cutsLinks() {
+		o.once("no link is cut: only a server that is built here dials proxies")
+		o.without = append(o.without, linkFaults...)
 	}
 	switch {
 	case len(o.bugs) > 0:
@@ -219,5 +275,6 @@ func (o *options) hold(ctx context.Context, seed uint64, lasts time.Duration) (*
 		return r, err
 	}
 	fmt.Fprintf(o.out, "seed %d: %d events, %s\n", seed, len(r.history.appends), r.verdict())
+	r.printSteps(o.out)
 	return r, r.report(o.out)
 }

@@ -63,6 +63,9 @@ func TestRun_BadUsage(t *testing.T) {
 		}
 	}
 	f("--nodes must be 3 or 5, got 4", "--nodes", "4")
+	f("--scale takes the place of --nodes", "--scale", "1,3", "--nodes", "5")
+	f("each other than the one before, got [3 3]", "--scale", "3,3")
+	f(`no fault "none"`, "--faults", "kill,none")
 	f(`no fault "fire"`, "--faults", "fire")
 	f(`unexpected argument "now"`, "now")
 	f("unknown flag", "--fast")

@@ -24,6 +24,9 @@ func (o *options) measure(ctx context.Context) (missed bool, err error) {
 		names = []string{"kill", "pause", "isolate", "stop"}
 	}
 	for _, name := range names {
+		if !o.wants(name) {
+			continue
+		}
 		for i := range o.recovery {
 			if _, err := r.awaitAppends(ctx, time.Now(), r.cluster.others()); err != nil {
 				return true, err

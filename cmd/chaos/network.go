@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -79,6 +80,15 @@ func (n *network) addresses(of int) []string {
 		}
 	}
 	return list
+}
+
+// detours returns the value of detoursVariable for a node.
+func (n *network) detours(of int) string {
+	var pairs []string
+	for i, address := range n.addresses(of) {
+		pairs = append(pairs, n.targets[i]+"="+address)
+	}
+	return strings.Join(pairs, ",")
 }
 
 func (n *network) serve(p *proxy) {

@@ -22,16 +22,23 @@ type recovery struct {
 	took  time.Duration
 }
 
-// awaitAppends appends to every bucket through each of the given nodes until all have succeeded. It
-// returns how long that took since a fault.
+// probesMax is about how many appends are tried at once. More would measure how busy they keep the machine.
+const probesMax = 64
+
+// awaitAppends appends to every bucket through each of the given nodes, in a large cluster through some of them, until
+// all have succeeded. It returns how long that took since a fault.
 func (r *round) awaitAppends(ctx context.Context, since time.Time, nodes []int) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryMax)
 	defer cancel()
 	var probes sync.WaitGroup
+	buckets := r.buckets
 	took := make([]time.Duration, len(nodes)*buckets)
+	every := min(len(nodes), (len(took)+probesMax-1)/probesMax)
 	for n, node := range nodes {
 		for b := range buckets {
-			probes.Go(func() { took[n*buckets+b] = r.probe(ctx, since, node, b) })
+			if took[n*buckets+b] = -1; (n+b)%every == 0 {
+				probes.Go(func() { took[n*buckets+b] = r.probe(ctx, since, node, b) })
+			}
 		}
 	}
 	probes.Wait()
@@ -50,7 +57,7 @@ func (r *round) awaitAppends(ctx context.Context, since time.Time, nodes []int) 
 // probe appends to a bucket through a node until that succeeds. It returns 0 if it never does.
 func (r *round) probe(ctx context.Context, since time.Time, node, bucket int) time.Duration {
 	number := int(r.connections.Add(1))
-	c := &client{r: r, number: 1000 + number, node: node, rand: rand.New(rand.NewPCG(r.seed, uint64(number)))}
+	c := &client{r: r, number: r.clients + number, node: node, rand: rand.New(rand.NewPCG(r.seed, uint64(number)))}
 	defer c.disconnect()
 	for ctx.Err() == nil {
 		a := r.history.newAppend(r.keys[bucket], []event.NewEvent{c.event("probes", false)})

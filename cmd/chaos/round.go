@@ -38,6 +38,10 @@ type round struct {
 	struck      map[string]int
 	recoveries  []recovery
 	subscribers []*subscriber
+	following   context.Context // ends the subscribers
+	followers   sync.WaitGroup
+	steps       []*step
+	fragile     bool // some bucket has too few votes to bear the loss of a node
 
 	mu         sync.Mutex
 	violations []string
@@ -45,6 +49,7 @@ type round struct {
 
 // newRound starts a cluster in a new folder below dir.
 func newRound(ctx context.Context, o *options, seed uint64, dir string) (*round, error) {
+	partitions := o.partitions()
 	r := &round{options: o, ctx: ctx, seed: seed, dir: dir, history: newHistory(partitions), struck: make(map[string]int)}
 	r.rand = rand.New(rand.NewPCG(seed, 0))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -56,10 +61,11 @@ func newRound(ctx context.Context, o *options, seed uint64, dir string) (*round,
 			r.streams = append(r.streams, event.StreamKey{Key: key, ID: name})
 		}
 	}
-	settings := append([]string{
-		fmt.Sprintf("segment.size_bytes=%d", 64<<10<<r.rand.IntN(5)),
-		fmt.Sprintf("append.timeout_ms=%d", 500<<r.rand.IntN(5)),
-	}, o.set...)
+	settings := []string{fmt.Sprintf("segment.size_bytes=%d", 64<<10<<r.rand.IntN(5))}
+	if len(o.scale) == 0 { // a short one would hide how long clients have to wait
+		settings = append(settings, fmt.Sprintf("append.timeout_ms=%d", 500<<r.rand.IntN(5)))
+	}
+	settings = append(settings, o.set...)
 	r.history.note("settings %s", strings.Join(settings, " "))
 	var err error
 	r.cluster, err = newCluster(ctx, o, dir, settings)
@@ -78,31 +84,33 @@ func (r *round) violate(format string, args ...any) {
 	r.violations = append(r.violations, text)
 }
 
-// run lets clients work and faults strike for a while, and judges the outcome. An error says that the
-// round could not be held.
+// run lets clients work and faults strike, for a while or until the cluster has had all sizes, and judges the outcome.
+// An error says that the round could not be held.
 func (r *round) run(ctx context.Context, lasts time.Duration) error {
 	defer r.cluster.close()
-	working, stop := context.WithTimeout(ctx, lasts)
+	working, stop := context.WithCancel(ctx)
 	defer stop()
 	following, unfollow := context.WithCancel(ctx)
 	defer unfollow()
-	var clients, followers sync.WaitGroup
+	r.following = following
+	var clients sync.WaitGroup
 	all := make([]*client, r.clients)
 	for i := range all {
 		all[i] = newClient(r, i)
 		clients.Go(func() { all[i].run(working) })
 	}
-	for node := range r.cluster.servers {
-		for _, s := range subscribersFor(r, node) {
-			r.subscribers = append(r.subscribers, s)
-			followers.Go(func() { s.run(following) })
-		}
+	for _, node := range r.cluster.others() {
+		r.subscribe(node)
 	}
-	if err := r.trouble(working); err != nil {
+	var err error
+	if len(r.scale) > 0 {
+		err = r.resize(ctx)
+	} else {
+		err = r.trouble(ctx, lasts)
+	}
+	if stop(); err != nil && ctx.Err() == nil {
 		r.violate("%v", err)
-		stop()
 	}
-	<-working.Done()
 	if err := errors.Join(r.cluster.died(), r.cluster.heal()); err != nil {
 		r.violate("%v", err)
 	}
@@ -120,7 +128,8 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 		r.awaitSubscribers(ctx, final)
 	}
 	unfollow()
-	followers.Wait()
+	r.followers.Wait()
+	r.judgeSteps()
 	if final != nil {
 		r.judge(final)
 	}
@@ -138,16 +147,20 @@ func (r *round) settle(ctx context.Context) contents {
 		r.violate("after all faults: %v", err)
 		return nil
 	}
+	if err := r.cluster.whole(ctx); err != nil {
+		r.violate("after all faults: %v", err)
+		return nil
+	}
 	before, err := r.agree(ctx)
 	if err != nil {
 		r.violate("after all faults: %v", err)
 		return nil
 	}
-	for _, s := range r.cluster.servers {
+	for _, s := range r.cluster.members() {
 		s.kill()
 	}
 	r.history.note("all nodes are killed once more")
-	if err := errors.Join(r.cluster.heal(), r.cluster.ready(ctx)); err != nil {
+	if err := errors.Join(r.cluster.heal(), r.cluster.ready(ctx), r.cluster.whole(ctx)); err != nil {
 		r.violate("after the last kill: %v", err)
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -29,6 +30,9 @@ type server struct {
 	env     []string
 	log     string // file with the output of all its lives
 
+	member atomic.Bool  // it has joined, and clients have not been sent away
+	use    sync.RWMutex // each client holds it while it waits for the server
+
 	mu     sync.Mutex
 	life   *process.Process // the present or last one; nil before the first
 	ending bool             // it was told to end
@@ -48,6 +52,13 @@ func (s *server) start() error {
 	defer s.mu.Unlock()
 	s.life, s.ending, s.before = life, false, before
 	return nil
+}
+
+// dismiss sends the clients away, and waits until all have their answers.
+func (s *server) dismiss() {
+	s.use.Lock()
+	defer s.use.Unlock()
+	s.member.Store(false)
 }
 
 // signal sends a signal to the process. One that has ended gets none.

@@ -15,8 +15,8 @@ import (
 )
 
 // A subscriber follows partitions, or the streams of one key, at one node. When its subscription or its
-// connection ends it goes on where it was. So it must see each event once and in order. It belongs to
-// one goroutine until that has ended.
+// connection ends it goes on where it was, and at another node if its own is removed. So it must see each event once
+// and in order. It belongs to one goroutine until that has ended.
 type subscriber struct {
 	r       *round
 	node    int
@@ -26,6 +26,22 @@ type subscriber struct {
 	window  int
 	lives   int          // subscriptions that it has opened
 	taken   atomic.Int64 // events
+	opened  uint64       // the tick at which the last subscription began
+	pushes  []push
+}
+
+// push says when an event has arrived, and since when its subscription was open.
+type push struct {
+	name       string
+	opened, at uint64
+}
+
+// subscribe starts the subscribers of a node.
+func (r *round) subscribe(node int) {
+	for _, s := range subscribersFor(r, node) {
+		r.subscribers = append(r.subscribers, s)
+		r.followers.Go(func() { s.run(r.following) })
+	}
 }
 
 // subscribersFor returns the subscribers of a node.
@@ -34,7 +50,7 @@ func subscribersFor(r *round, node int) []*subscriber {
 	for p := range r.history.partitions {
 		all.sources = append(all.sources, strconv.Itoa(p))
 	}
-	streams := &subscriber{r: r, node: node, key: r.streams[node], sources: streamNames, window: 64}
+	streams := &subscriber{r: r, node: node, key: r.streams[node%len(r.streams)], sources: streamNames, window: 64}
 	subscribers := []*subscriber{all, streams}
 	for _, s := range subscribers {
 		s.seen = make([][]linear.Event, len(s.sources))
@@ -53,13 +69,13 @@ func (s *subscriber) String() string {
 // run subscribes again and again until ctx ends.
 func (s *subscriber) run(ctx context.Context) {
 	for ctx.Err() == nil {
-		if err := s.follow(ctx); err != nil {
-			s.r.history.note("%s: %v", s, err)
+		err := s.follow(ctx)
+		if !s.r.cluster.servers[s.node].member.Load() {
+			s.node = s.r.cluster.after(s.node)
+		} else if err != nil {
+			s.r.history.broke("%s: %v", s, err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(50 * time.Millisecond):
-		}
+		rest(ctx, 50*time.Millisecond)
 	}
 }
 
@@ -102,7 +118,7 @@ func (s *subscriber) follow(ctx context.Context) error {
 	if err != nil || id.IsError() {
 		return errors.Join(err, errors.New(id.String()))
 	}
-	s.lives++
+	s.lives, s.opened = s.lives+1, s.r.history.now()
 	c.Patience = silenceMax
 	asked := false
 	for got := 0; ; {
@@ -166,6 +182,7 @@ func (s *subscriber) take(v resp3.Value) error {
 		return fmt.Errorf("expected event %d of %s, got %d: %s", next, s.sources[source], number, v)
 	}
 	s.seen[source] = append(s.seen[source], e)
+	s.pushes = append(s.pushes, push{e.Name, s.opened, s.r.history.now()})
 	s.taken.Add(1)
 	return nil
 }
