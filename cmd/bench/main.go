@@ -13,8 +13,10 @@
 //	go run ./cmd/bench --rows append --connections 16,64 --rounds 5
 //	go run ./cmd/bench --rows growth --sizes 1000000,10000000
 //	go run ./cmd/bench load --dir DIR --events 10000000
+//	go run ./cmd/bench scale --rows room,remote,idle,move
 //
 // The growth rows compare stores of different sizes. load only makes such a store, for other uses.
+// scale measures clusters.
 //
 // Each connection is a closed loop: it writes as many commands at once as the pipeline is deep
 // and reads their replies before it writes the next ones. Every reply is checked. Latencies are
@@ -98,6 +100,9 @@ func (o *options) flags() *pflag.FlagSet {
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if len(args) > 0 && args[0] == loadCommand {
 		return runLoad(ctx, args[1:], stderr)
+	}
+	if len(args) > 0 && args[0] == scaleCommand {
+		return runScale(ctx, args[1:], stdout, stderr)
 	}
 	o := new(options)
 	flags := o.flags()

@@ -102,6 +102,9 @@ func TestRun_ErrFlags(t *testing.T) {
 	one("--pipeline 9999", "--pipeline", "9999")
 	one(`unexpected argument "append"`, "append")
 	one("unknown flag", "--nope")
+	one("--rows all: expected before, idle, move, remote, room", "scale", "--rows", "all")
+	one("--nodes 3: expected 4 to 64", "scale", "--nodes", "3")
+	one("--rows before and --before BINARY need each other", "scale", "--rows", "before")
 	if status, _, stderr := runBench(t, "--help"); status != 0 || !strings.Contains(stderr, "--rounds") {
 		t.Errorf("--help = %d, %q", status, stderr)
 	}

@@ -126,7 +126,7 @@ func TestReplaceSection_DocumentHasAllMarkers(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	names := []string{subscribeRows, growthRows}
+	names := []string{subscribeRows, growthRows, "room", "remote", "move", "idle"}
 	for _, g := range plans(nil, nil) {
 		names = append(names, g.name)
 	}
