@@ -105,7 +105,7 @@ func (w *World) drillCluster(c *Client) bool {
 		return w.spoilLinks() && w.woundNode(c) && w.loseVote(c) && w.isolateLeader(c) && w.fillDisks(c) &&
 			w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
 	case which < 2:
-		return w.spoilLinks()
+		return w.spoilLinks() && w.readEverything(c)
 	case which < 4:
 		return w.woundNode(c) && w.loseVote(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
 	case which < 6 && w.plan.Mode != "calm" && !w.anyDamage():
