@@ -46,6 +46,7 @@ func TestDamage_Subscriptions(t *testing.T) {
 	flipBit(t, filepath.Join(s.dir, "buckets", "00001", "0000000001.seg"), 50_000)
 	removeIndex(t, s.dir)
 	s = s.restart(t)
+	s.awaitLog(t, "events are lost")
 	_, named, _ := strings.Cut(s.log.String(), `events="partition `)
 	var partition, sequence int64
 	if _, err := fmt.Sscanf(named, "%d: %d\"", &partition, &sequence); err != nil {
