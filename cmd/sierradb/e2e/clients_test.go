@@ -47,8 +47,8 @@ func TestClients(t *testing.T) {
 				t.Skip("SIERRADB_E2E_CLIENTS is not 1: .ci/clients installs the client libraries of other languages")
 			}
 			if client.command[0] == "" {
-				t.Skip("SIERRADB_E2E_RUST is not set: .ci/clients builds the program where there is a Rust " +
-					"toolchain of 2024 or later")
+				t.Skip("SIERRADB_E2E_RUST is not set: .ci/clients builds the program for .ci/long, where " +
+					"there is a Rust toolchain of 2024 or later")
 			}
 			s := start(t, "")
 			_, port, err := net.SplitHostPort(s.addr)

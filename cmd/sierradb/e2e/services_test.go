@@ -25,10 +25,16 @@ type service struct {
 	url     bool     // it wants the server as a URL
 }
 
-const (
-	serviceEvents = 34_000 // of each service: together over 100,000
-	serviceKills  = 10     // of the server, and of each read model
-)
+// serviceKills is how often the server is killed, and each read model.
+const serviceKills = 10
+
+// serviceEvents is how many events each service writes: in a long run they make over 100,000 together.
+var serviceEvents = func() int {
+	if os.Getenv("SIERRADB_E2E_LONG") != "" {
+		return 34_000
+	}
+	return 9_000
+}()
 
 // TestServices runs them all against one server. Every 500th reply on their wire is lost with its connection. The
 // server and the read models are killed ten times. In the end each event is stored once, and counted once.
