@@ -26,7 +26,7 @@ type badLinks struct {
 	strike  func(net *netsim.Net, now, until actor.Instant, nodes, a, b int)
 	served  served        // who must have answers then
 	lasts   actor.Instant // until these are demanded
-	changes int           // of the leader of a bucket until then, at most
+	changes int           // of the leader of a bucket with three copies until then, at most
 }
 
 // served says which nodes must serve.
@@ -145,10 +145,11 @@ func (w *World) checkChanges(bad *badLinks, since actor.Instant) {
 				n++
 			}
 		}
-		w.peak("changes of a leader because of bad links, % of their bound", uint64(n), uint64(bad.changes))
-		if n > bad.changes {
+		most := bad.changes + max(0, len(w.holders(i))-3) // each further copy may try once whether it does better
+		w.peak("changes of a leader because of bad links, % of their bound", uint64(n), uint64(most))
+		if n > most {
 			w.violate(violated("D8 bad links", "%s, and the leader of bucket %d has changed %d times in %s; "+
-				"expected at most %d times", bad.name, i, n, seconds(w.sched.Now()-since), bad.changes))
+				"expected at most %d times", bad.name, i, n, seconds(w.sched.Now()-since), most))
 		}
 	}
 }
