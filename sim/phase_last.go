@@ -3,9 +3,11 @@ package sim
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/route"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
@@ -93,8 +95,33 @@ func (w *World) verify() {
 	}
 	if w.plan.Mode != "calm" && !w.knobs.NoLastFlip {
 		w.flipBitAtRest(w.members[0])
+		if len(w.machines) == 1 && w.plan.Seed%2 == 0 {
+			w.flipBitOfIndex(w.members[0])
+		}
 	}
 	w.runWithUsers()
+}
+
+// flipBitOfIndex corrupts the first records of an index file, and asks for all ids and versions: the damage must not
+// be taken for their absence.
+func (w *World) flipBitOfIndex(m *machine) {
+	names := slices.DeleteFunc(m.disk.Names(), func(name string) bool { return !strings.HasSuffix(name, index.Ext) })
+	if len(names) == 0 || w.over() || w.anyDamage() {
+		return
+	}
+	m.kill("to flip a bit of an index")
+	name := choose(w.rand, names...)
+	if data, err := m.disk.ReadFile(name); err == nil && len(data) > 0 {
+		m.disk.Damage(name, 0, []byte{data[0] ^ 1}, "bit 0 flips")
+	}
+	m.rebootIn(m.downtime())
+	w.runUntil(w.sched.Now()+serveMax, m.up)
+	c := w.addClient(m.index)
+	c.queue = slices.DeleteFunc(c.gen.readBack(), func(req *Request) bool {
+		req.NoExcuse = false
+		return string(req.Args[0]) != "ESVER" && string(req.Args[0]) != "EGET"
+	})
+	w.runClient(c, "D8 liveness", "reading through a damaged index does not end")
 }
 
 // drillCluster lets one thing after the other go wrong in a cluster that is well. A spread one takes longer for each,
@@ -134,6 +161,9 @@ func (w *World) flipBitAtRest(m *machine) {
 	}
 	m.corruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.index, Arg: int64(w.rand.Uint64() >> 1)})
 	w.violate(m.acceptLoss())
+	if len(w.machines) == 1 {
+		m.backUpNow() // what the older backup has must stay right
+	}
 	m.rebootIn(m.downtime())
 	w.counters.Add("drills", 1)
 	w.runUntil(w.sched.Now()+serveMax, m.up)
