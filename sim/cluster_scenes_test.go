@@ -173,6 +173,17 @@ var scenes = []struct {
 		s.pass(3 * actor.Second)
 		s.expect(s.answer(s.command(s.leaderOf(0), "REMOVE", m.index)) != "", "it is removed")
 	}},
+	{"a removed node is asked how it is before it stops", fourByThree, "", func(s *stage) {
+		m := s.follower(0)
+		s.cutOff(m) // so that it keeps its copies
+		m.lingers, s.operator.leaves[m.index] = true, true
+		s.until("it is removed", func() bool { return s.placed.State(m.index) == placement.Removed })
+		s.mend()
+		s.pass(3 * actor.Second)
+		info := s.start(m, &Request{Workload: workloadOf("INFO"), Args: argv("INFO")})
+		s.expect(s.answer(info) == "" && info.Conn.machine == m, "it does not answer")
+		m.switchOff()
+	}},
 	{"one link is broken for long", fourByThree, "link-is-loss", func(s *stage) {
 		before := s.placed
 		s.cut(s.leaderOf(0), s.stranger(0))

@@ -99,7 +99,7 @@ func (w *World) remapped(m *machine, f *event.Remapped) {
 			}
 		}
 	}
-	if f.Map.State(m.index) == placement.Removed {
+	if f.Map.State(m.index) == placement.Removed && !m.lingers {
 		m.off = true
 		w.sched.After(0, m.stop)
 	}
@@ -111,7 +111,7 @@ func (w *World) remapped(m *machine, f *event.Remapped) {
 func (w *World) retire(m *machine) {
 	w.counters.Add("nodes removed", 1)
 	m.leave()
-	if m.off = w.plan.Mode != "calm" && w.rand.Chance(1, 2); m.off {
+	if m.off = w.plan.Mode != "calm" && w.rand.Chance(1, 2) && !m.lingers; m.off {
 		w.sched.After(0, m.switchOff)
 	}
 }

@@ -89,6 +89,7 @@ type machine struct {
 
 	factor      int  // in its settings, if the cluster is not spread
 	neglected   bool // nobody repairs its disk when it starts with damage
+	lingers     bool // its node does not stop when it is removed, as in a program that embeds it
 	isSpare     bool // it has not joined yet
 	off         bool // it does not start
 	diskLost    bool // by a fault of the plan

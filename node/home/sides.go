@@ -168,7 +168,9 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 	state := &s.State
 	switch {
 	case h.replica != nil:
-		*state = h.replica.State(env.Now)
+		if *state = h.replica.State(env.Now); h.isRemoved() {
+			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
+		}
 	case h.broken == nil:
 		state.Served, state.Absent = true, true
 	default:
