@@ -66,7 +66,7 @@ func roleText(c *event.Cluster, node int, outlook *event.Outlook) string {
 	if copies > 0 {
 		text = fmt.Sprintf(", has %s (%s)", counted(copies, "copy", "copies"), sizeText(bytes))
 	}
-	if role := roleOf(c, node, outlook); role != placement.Active.String() {
+	if role := c.Role(node, outlook); role != placement.Active.String() {
 		text += ", " + role
 	}
 	return text

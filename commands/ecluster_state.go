@@ -78,7 +78,7 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	call.Simple("users")
 	call.textOrNull(n.Users)
 	call.Simple("role")
-	call.Simple(roleOf(c, node, outlook))
+	call.Simple(c.Role(node, outlook))
 	copies, bytes := copiesOn(c, node)
 	call.Simple("copies")
 	call.Int(int64(copies))
@@ -178,22 +178,6 @@ func factorOf(c *event.Cluster) int {
 		return c.Size()
 	}
 	return c.Map.Factor
-}
-
-const roleDrained = "drained"
-
-// roleOf says what a node is to the cluster.
-func roleOf(c *event.Cluster, node int, outlook *event.Outlook) string {
-	switch state := c.Map.State(node); {
-	case !c.Map.Known():
-		return placement.Active.String()
-	case state == placement.Unused:
-		return placement.Joining.String()
-	case slices.Contains(outlook.Drained, node):
-		return roleDrained
-	default:
-		return state.String()
-	}
 }
 
 // copiesOn counts the copies that a node has or should have, and the bytes that it has said they take.

@@ -142,6 +142,20 @@ func (c *Cluster) Outlook() Outlook {
 	return o
 }
 
+// Role says in a word what a node is to the cluster, as ECLUSTER and the metrics have it.
+func (c *Cluster) Role(node int, o *Outlook) string {
+	switch state := c.Map.State(node); {
+	case !c.Map.Known():
+		return placement.Active.String()
+	case state == placement.Unused:
+		return placement.Joining.String()
+	case slices.Contains(o.Drained, node):
+		return "drained"
+	default:
+		return state.String()
+	}
+}
+
 // Progress returns how many bytes of a bucket a node has, and how many the leader has.
 func (c *Cluster) Progress(bucket, node int) (has, of int64) {
 	if l := c.Leading(bucket); l != nil {

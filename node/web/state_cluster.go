@@ -1,7 +1,6 @@
 package web
 
 import (
-	"slices"
 	"strconv"
 	"sync"
 
@@ -18,7 +17,7 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 		}
 		node := strconv.Itoa(i)
 		s.gaugeBy("node", node, "node_up", "1 if this node hears that one.", one(c.Nodes[i].Condition == event.Up))
-		s.gaugeWith([]string{"node", "role"}, []string{node, roleOf(c, i, outlook)},
+		s.gaugeWith([]string{"node", "role"}, []string{node, c.Role(i, outlook)},
 			"node_role", "Always 1: what that node is to the cluster.", 1)
 	}
 	worst := make(map[int]event.Follower)
@@ -36,20 +35,6 @@ func (s scrape) nodes(c *event.Cluster, outlook *event.Outlook) {
 		s.gaugeBy("node", strconv.Itoa(i), "replica_behind_seconds",
 			"Longest time that a node is behind in a bucket that this one leads.", seconds(f.For))
 	}
-}
-
-// roleOf returns the word that ECLUSTER STATE has.
-func roleOf(c *event.Cluster, node int, outlook *event.Outlook) string {
-	state := c.Map.State(node)
-	if !c.Map.Known() {
-		state = placement.Active
-	} else if state == placement.Unused {
-		state = placement.Joining
-	}
-	if slices.Contains(outlook.Drained, node) {
-		return "drained"
-	}
-	return state.String()
 }
 
 // shouldKeepUp is false for a copy that is just being made, or that has moved away.
