@@ -70,20 +70,16 @@ func (w *World) verify() {
 				return
 			}
 		}
-		// A spread run is long enough as it is: most look at everything in the second round only.
-		thorough := !w.isSpread() || round == 1 || w.plan.Seed%4 == 0
-		if thorough && !w.readEverything(c) {
+		if !w.readEverything(c) {
 			return
 		}
 		if round == 1 && len(w.machines) > 1 && !w.drillCluster(c) {
 			return
 		}
 		w.counters.Add("read back", 1)
-		w.readBackDone = w.readBackDone || thorough
+		w.readBackDone = true
 		for _, m := range w.members {
-			if thorough {
-				w.checkIndexes(m)
-			}
+			w.checkIndexes(m)
 		}
 		if len(w.machines) > 1 && w.violation == nil {
 			w.awaitLeaders() // all nodes have caught up
