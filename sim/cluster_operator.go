@@ -140,14 +140,17 @@ func (w *World) knock(m *machine) {
 	if o.joining == uuid.Nil {
 		o.joining = core.NewFounding(m.rand, 1).Cluster
 	}
+	asked.takeKnock(&placement.Change{Kind: placement.Join, ID: o.joining})
+}
+
+// takeKnock gives the wish to join to the machine's planner.
+func (m *machine) takeKnock(join *placement.Change) {
 	id := actor.ID{Role: actor.Founder}
-	if asked.process.Actor(id) == nil {
-		asked.process.Add(id, door{w})
+	if m.process.Actor(id) == nil {
+		m.process.Add(id, door{m.w})
 	}
-	q := &event.Query{
-		Selection: event.Selection{Kind: event.ChangeCluster}, Change: &placement.Change{Kind: placement.Join, ID: o.joining},
-	}
-	asked.process.Post(event.Planner, actor.Event{From: id, Kind: planner.ChangeRequest, Body: q})
+	q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Change: join}
+	m.process.Post(event.Planner, actor.Event{From: id, Kind: planner.ChangeRequest, Body: q})
 }
 
 // door stands for the connection of a machine that knocks.

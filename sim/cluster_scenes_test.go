@@ -12,7 +12,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
-	"sierradb/node/planner"
 	"sierradb/sim/damage"
 	"sierradb/sim/mutants"
 )
@@ -261,18 +260,31 @@ var scenes = []struct {
 	}},
 	{"a node asks for an index that was long expected", fiveByThree, "", func(s *stage) {
 		for _, index := range []int{6, 5} {
-			id := actor.ID{Role: actor.Founder}
-			if s.leaderOf(0).process.Actor(id) == nil {
-				s.leaderOf(0).process.Add(id, door{s.World})
-			}
-			change := &placement.Change{Kind: placement.Join, ID: uuid.UUID{byte(index)}, Nodes: []int{index}}
-			s.leaderOf(0).process.Post(event.Planner,
-				actor.Event{From: id, Kind: planner.ChangeRequest, Body: &event.Query{Change: change}})
+			s.leaderOf(0).takeKnock(&placement.Change{Kind: placement.Join, ID: uuid.UUID{byte(index)}, Nodes: []int{index}})
 			s.until("it has its index", func() bool { return s.placed.State(index) == placement.Joining })
 			s.pass(s.knobs.RepairAfter - actor.Second)
 			s.expect(s.placed.State(index) == placement.Joining, "the index %d is given up too soon", index)
 			s.until("it is given up", func() bool { return s.placed.State(index) == placement.Removed })
 		}
+	}},
+	{"a new node knocks at two, and one of them passes it on late", fiveByThree, "joined-twice", func(s *stage) {
+		late := s.follower(0)
+		s.linksBrokenUntil = s.sched.Now() + forLong
+		s.net.Isolate(late.index, s.sched.Now()+6*actor.Second)
+		s.operator.joining = uuid.UUID{1}
+		late.takeKnock(&placement.Change{Kind: placement.Join, ID: s.operator.joining})
+		s.operator.nodes++
+		m := s.nextToJoin()
+		s.until("it takes part", func() bool { return s.placed.State(m.index) == placement.Active })
+		s.cutOff(m)
+		s.pass(s.knobs.LinkDelayMax)
+		for _, o := range s.members { // they forget that they have heard it
+			if o != late {
+				o.restart(1)
+			}
+		}
+		s.pass(forLong)
+		s.expect(len(s.placed.Nodes) == m.index+1, "it has two indexes: %v", s.placed.Nodes)
 	}},
 	{"the disk of a new node is nearly full", fiveByThree, "moved-to-full-disk", func(s *stage) {
 		s.operator.nodes++

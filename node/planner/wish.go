@@ -24,10 +24,17 @@ type wish struct {
 	query    *event.Query
 	nonce    uint64
 	deadline actor.Instant
+	began    *placement.Map // that the node went by when the wish came
 	granted  bool
 	number   uint64    // if granted: of a map that shows it
 	later    string    // why it was put off last
 	recovery *recovery // of placement.Abandon
+}
+
+// mayHaveJoined reports whether the store that wishes to join may be a node by now, since another answer has reached
+// it. A map forgets the id of such a store, so that the wish would get a second index.
+func (w *wish) mayHaveJoined(m *placement.Map) bool {
+	return w.query.Change.Kind == placement.Join && m.Known() && !m.Shows(w.query.Change) && addsNodes(w.began, m)
 }
 
 const (
@@ -41,7 +48,10 @@ const (
 // request takes a wish of this node. A node that wants to join asks again until it is answered.
 func (p *Planner) request(env *actor.Env, ev *actor.Event) {
 	q := ev.Body.(*event.Query)
-	w := &wish{from: ev.From, token: ev.Token, query: q, nonce: env.Rand.Uint64(), deadline: env.Now + wishMax}
+	w := &wish{
+		from: ev.From, token: ev.Token, query: q, nonce: env.Rand.Uint64(), deadline: env.Now + wishMax,
+		began: p.o.Current.Get(),
+	}
 	switch {
 	case p.o.Closed:
 		p.answer(env, w, fmt.Errorf("%w: this node is alone, and no other can join it: start it with a secret "+
@@ -76,6 +86,8 @@ func (p *Planner) pursue(env *actor.Env) {
 			p.answer(env, w, nil)
 		case m.State(p.o.Node) == placement.Removed && m.Shows(w.query.Change): // nobody answers this node any more
 			p.answer(env, w, nil)
+		case w.mayHaveJoined(m):
+			p.answer(env, w, fmt.Errorf("%w: another node has joined meanwhile", event.ErrUnavailable))
 		case env.Now >= w.deadline:
 			p.answer(env, w, p.timedOut(w))
 		case p.cluster == nil:
