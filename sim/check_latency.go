@@ -163,11 +163,8 @@ func (w *World) checkWait(req *Request) *Violation {
 			most *= 2
 		}
 	}
-	if req.Append == nil && w.isSpread() {
-		most *= 2 // a lookup at another node begins anew when the node's own copy takes it over
-		if req.Pulled != nil {
-			most += conversationMax
-		}
+	if req.Pulled != nil && w.isSpread() {
+		most += conversationMax
 	}
 	if req.Workload == changeWork {
 		most += changeMax

@@ -76,7 +76,7 @@ func (r *Reader) Close(env *actor.Env, pass func(actor.Event)) {
 	r.end(env)
 	for _, id := range r.open() {
 		if q := r.remove(id); q.lookup != nil {
-			pass(actor.Event{From: q.from, Kind: replica.LookupRequest, Body: q.lookup})
+			pass(actor.Event{From: q.from, Kind: replica.LookupRequest, Token: uint64(env.Now - q.came), Body: q.lookup})
 		} else {
 			pass(actor.Event{From: q.from, Kind: replica.SurveyRequest, Body: q.survey})
 		}

@@ -48,8 +48,8 @@ type readBatch struct {
 
 // stepLookup lets a lookup wait for a read index. A scan needs only one: all that it shows was applied here when its
 // first piece was answered, unless another node answered that.
-func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup) {
-	q := request{from: from, lookup: l, deadline: env.Now + r.o.Timeout}
+func (r *Replica) stepLookup(env *actor.Env, from actor.ID, l *Lookup, waited actor.Instant) {
+	q := request{from: from, lookup: l, deadline: env.Now + r.o.Timeout - waited}
 	if r.halted == "" && r.continuesScan(l) {
 		r.answerLookup(env, q)
 		return

@@ -53,7 +53,7 @@ import (
 
 // The kinds of events between a replica and those who read from it.
 const (
-	LookupRequest actor.Kind = iota + 32 // Body *Lookup, to the replica
+	LookupRequest actor.Kind = iota + 32 // Body *Lookup, to the replica; Token: for how long it has waited elsewhere
 	LookupReply                          // the same block, answered
 	SurveyRequest                        // Body *Survey, to the replica
 	SurveyReply                          // the same block, answered
@@ -305,7 +305,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	case event.AppendRequest:
 		r.stepAppend(env, ev.From, ev.Body.(*event.Append))
 	case LookupRequest:
-		r.stepLookup(env, ev.From, ev.Body.(*Lookup))
+		r.stepLookup(env, ev.From, ev.Body.(*Lookup), actor.Instant(ev.Token))
 	case feed.FetchRequest:
 		r.stepFetch(env, ev.Body.(*feed.Fetch))
 	case DisksHeard:
