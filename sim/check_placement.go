@@ -154,6 +154,23 @@ func (w *World) unsettled() string {
 	if missed < 0 && slices.Max(loads) > slices.Min(loads)+1 {
 		return fmt.Sprintf("the nodes have %v copies", p.Loads())
 	}
+	if missed < 0 && !w.anyDamage() {
+		return unevenLeaders(p)
+	}
+	return ""
+}
+
+// unevenLeaders names a bucket that one of its other homes should lead, since that leads two fewer.
+func unevenLeaders(p *placement.Map) string {
+	leads := make([]int, len(p.Nodes))
+	for _, b := range p.Buckets {
+		leads[b.Homes[0]]++
+	}
+	for i, b := range p.Buckets {
+		if len(b.Homes) > 2 && slices.ContainsFunc(b.Homes, func(n int) bool { return leads[n]+2 <= leads[b.Homes[0]] }) {
+			return fmt.Sprintf("bucket %d has the homes %v, and the nodes lead %v", i, b.Homes, leads)
+		}
+	}
 	return ""
 }
 

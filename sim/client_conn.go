@@ -47,7 +47,8 @@ type conn struct {
 	lastSentAt actor.Instant // when the session last heard that output was read, or had none unsent
 	// silentFor is for how long it had not heard so when it last looked at the clock; 0: it had nothing unsent.
 	silentFor      actor.Instant
-	notRequestSent bool // bytes were sent that are no request: later requests get no reply
+	lookedAt       actor.Instant // when that was
+	notRequestSent bool          // bytes were sent that are no request: later requests get no reply
 	decoder        resp3.Decoder
 
 	frames     []*frame   // on their way from the session to the client

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/netsim"
+	"sierradb/node/home"
 	"sierradb/node/replica"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
@@ -228,6 +229,9 @@ func (w *World) withoutLeader(all bool) int {
 			continue
 		}
 		for _, m := range w.members {
+			if h, ok := m.process.Actor(replica.ID(event.BucketID(i))).(*home.Home); ok && all && h.Seeks() {
+				return i
+			}
 			if m.holds(i) && m.log(i).next <= max(last.first, uint64(len(b.entries))) && !m.isDamaged[i] && !m.hasHoles(i) {
 				return i
 			}

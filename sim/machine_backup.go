@@ -226,7 +226,11 @@ func (w *World) restoreAll() bool {
 			}
 		}
 	}
-	return w.rejoin(w.addClient(cut.index))
+	if !w.rejoin(w.addClient(cut.index)) {
+		return false
+	}
+	w.pass(2 * actor.Second) // what its clients left in queues is done
+	return !w.over()
 }
 
 // repairByTool lets the operator's tool repair the disk, mostly with the help of a backup. Nobody

@@ -134,7 +134,7 @@ func (w *World) drillCluster(c *Client) bool {
 	case which < 6 && w.plan.Mode != "calm" && !w.anyDamage():
 		return w.loseMajority(c)
 	case which == 6 && w.plan.Mode != "calm" && !w.anyDamage():
-		return w.restoreAll()
+		return w.restoreAll() && w.readEverything(c)
 	}
 	return true
 }

@@ -251,8 +251,8 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	switch {
 	case ev.Kind == actor.Sent:
 		sent, cn.lastSentAt = int(ev.Token), w.sched.Now()
-	case ev.Kind == actor.Tick:
-		cn.silentFor = 0
+	case ev.Kind == actor.Tick && cn.lookedAt != w.sched.Now(): // of several in one turn, the first may have cut it off
+		cn.silentFor, cn.lookedAt = 0, w.sched.Now()
 		if cn.unsent > 0 {
 			cn.silentFor = w.sched.Now() - cn.lastSentAt
 		}

@@ -72,6 +72,15 @@ func (h *Home) Replica() *replica.Replica { return h.replica }
 // Away says whether sessions are served by other nodes.
 func (h *Home) Away() bool { return h.away }
 
+// Seeks says whether the side that serves them knows of no node to turn to.
+func (h *Home) Seeks() bool {
+	if !h.away {
+		return h.replica != nil && !h.replica.Halted() && !h.replica.KnowsLeader()
+	}
+	_, known := h.relay.Contact()
+	return !known
+}
+
 // Usage returns what is held for sessions beside the replica: bytes of appends, and subscribers.
 func (h *Home) Usage() (queued int64, subscribers int) {
 	if h.relay == nil {
