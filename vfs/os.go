@@ -9,12 +9,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // osFS is a directory of the operating system. os_linux.go and os_other.go hold what differs
 // between systems: syncing data, reserving space, locks and free space.
 type osFS struct {
-	root string
+	root   string
+	locked atomic.Pointer[os.FileInfo] // what root named when a lock was taken; nil while none is held
 
 	mu   sync.Mutex
 	dirs map[string]*os.File // open handles of directories that were synced, by path
@@ -45,7 +47,22 @@ func (o *osFS) path(op, name string) (string, error) {
 	if !filepath.IsLocal(p) {
 		return "", fail(op, name, errName)
 	}
+	if o.hasMoved() {
+		return "", fail(op, name, fmt.Errorf("the directory %s was moved, replaced or deleted while it is in use: "+
+			"stop this process, and start it with the path that the directory has now", o.root))
+	}
 	return filepath.Join(o.root, p), nil
+}
+
+// hasMoved reports whether root names something else than the directory that is locked. Files would be missed there, and
+// new ones written into another database.
+func (o *osFS) hasMoved() bool {
+	was := o.locked.Load()
+	if was == nil {
+		return false
+	}
+	is, err := os.Stat(o.root)
+	return errors.Is(err, os.ErrNotExist) || err == nil && !os.SameFile(*was, is)
 }
 
 func (o *osFS) file(op, name string) (string, error) {
@@ -226,7 +243,10 @@ func (o *osFS) Lock(name, owner string) (io.Closer, error) {
 		}
 		return nil, &LockedError{Name: name, Owner: string(text[:n])}
 	}
-	l := &osLock{f: f, unlock: unlock}
+	l := &osLock{fs: o, f: f, unlock: unlock}
+	if dir, err := os.Stat(o.root); err == nil {
+		o.locked.Store(&dir)
+	}
 	if err := l.write(owner); err != nil {
 		l.Close()
 		return nil, fail("lock", name, err)
@@ -237,6 +257,7 @@ func (o *osFS) Lock(name, owner string) (io.Closer, error) {
 // osLock is a held lock. Its file is never removed: otherwise two processes could hold locks
 // on two different files of the same name.
 type osLock struct {
+	fs     *osFS
 	f      *os.File
 	unlock func()
 }
@@ -252,6 +273,7 @@ func (l *osLock) write(owner string) error {
 }
 
 func (l *osLock) Close() error {
+	l.fs.locked.Store(nil)
 	l.unlock()
 	return l.f.Close()
 }

@@ -222,3 +222,35 @@ func TestOS_SyncDirAfterRename(t *testing.T) {
 		}
 	}
 }
+
+// TestOS_Moved: who has locked a directory touches no other one that comes to its place, and misses no file there.
+func TestOS_Moved(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "data")
+	fs, err := vfs.OpenOS(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lock, err := fs.Lock("LOCK", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lock.Close()
+	for _, change := range []func() error{
+		func() error { return os.Rename(root, root+".old") },
+		func() error { return os.Mkdir(root, 0o700) },
+	} {
+		if err := change(); err != nil {
+			t.Fatal(err)
+		}
+		_, opened := fs.Open("new", vfs.Write|vfs.Create)
+		_, listed := fs.List(".")
+		for _, err := range []error{opened, listed, fs.MkdirAll("d"), fs.Remove("LOCK"), fs.Rename("LOCK", "b")} {
+			if err == nil || errors.Is(err, vfs.ErrNotExist) || !strings.Contains(err.Error(), "was moved") {
+				t.Errorf("got %v, want to hear that the directory was moved", err)
+			}
+		}
+	}
+	if err := errors.Join(os.Remove(root), os.Rename(root+".old", root), fs.MkdirAll("d")); err != nil {
+		t.Errorf("the directory is back: %v", err)
+	}
+}
