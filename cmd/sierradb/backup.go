@@ -71,7 +71,7 @@ func backUp(c *toolCall) (int, error) {
 	if err := checkOutside(to, c.dir); err != nil {
 		return 0, err
 	}
-	target, err := makeTarget(to, c.dir)
+	target, err := c.makeTarget(to, c.dir)
 	if err != nil {
 		return 0, err
 	}
@@ -120,13 +120,16 @@ func checkOutside(to, from string) error {
 }
 
 // makeTarget returns the files in the directory for a copy, which it makes if it is missing.
-func makeTarget(to, from string) (vfs.FS, error) {
+func (c *toolCall) makeTarget(to, from string) (vfs.FS, error) {
 	made := missingDirs(to)
 	target, err := vfs.OpenOS(to)
 	if err != nil {
 		return nil, err
 	}
-	return target, ownAs(made, from)
+	if err := ownAs(made, from); err != nil { // as on a network volume that does not trust root
+		fmt.Fprintf(c.stderr, "warning: %v\n", err)
+	}
+	return target, nil
 }
 
 // report adds the buckets to the result and prints it. The notes are for people.

@@ -74,6 +74,8 @@ type Config struct {
 	File string
 	// Warnings are shown to the user, one line each.
 	Warnings []string
+	// Unread says where settings may have been meant that were not read.
+	Unread []string
 
 	origins map[string]origin // by the key's name; keys with their default are missing
 }

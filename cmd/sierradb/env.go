@@ -30,6 +30,7 @@ func readEnv(environ []string) ([]entry, []problem) {
 	var problems []problem
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
+		name = strings.Trim(name, "\ufeff \t") // as it comes from the first line of a file, or an indented one
 		if !strings.HasPrefix(name, envPrefix) || kubernetesVariable.MatchString(v) {
 			continue
 		}

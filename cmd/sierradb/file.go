@@ -29,7 +29,11 @@ func readFile(path string) (name string, entries []entry, problems []problem) {
 	}
 	f, err := os.Open(name)
 	if path == "" && errors.Is(err, fs.ErrNotExist) {
-		return "", nil, nil
+		target, notLink := os.Readlink(name)
+		if notLink != nil {
+			return "", nil, nil
+		}
+		err = fmt.Errorf("it is a link to %s, which does not exist", target)
 	}
 	refuse := func(err error) (string, []entry, []problem) {
 		advice := accessAdvice(name, err)

@@ -11,12 +11,13 @@ import (
 
 // invocation is a parsed command line.
 type invocation struct {
-	command  []string // "config", or "help" and its topics; empty: run the server
-	file     string   // the value of --config
-	help     bool
-	version  bool
-	entries  []entry
-	problems []problem
+	command   []string // "config", or "help" and its topics; empty: run the server
+	file      string   // the value of --config
+	emptyFile bool     // that is given, and empty
+	help      bool
+	version   bool
+	entries   []entry
+	problems  []problem
 }
 
 // parseArgs parses the command line, without the program's name. It returns an error if the
@@ -27,7 +28,7 @@ func parseArgs(args []string) (*invocation, error) {
 	if err := parseFlags(fs, args); err != nil {
 		return nil, err
 	}
-	in.command = fs.Args()
+	in.command, in.emptyFile = fs.Args(), fs.Changed("config") && in.file == ""
 	return in, nil
 }
 

@@ -47,7 +47,7 @@ func (s *serverRun) join() (code int, ok bool) {
 			s.log.Error(err.Error() + accessAdvice(c.Dir, err))
 			return exitError, false
 		}
-	case sig := <-s.deps.signals:
+	case sig := <-s.signals:
 		cancel()
 		<-joined
 		s.log.Info("stopped before it had joined the cluster", "signal", sig.String())

@@ -55,7 +55,7 @@ func (l *login) apply(o *client.Options) error {
 			o.Password, err = readPassword(name)
 		}
 		if err != nil {
-			return fmt.Errorf("--password-file: %w", err)
+			return fmt.Errorf("--password-file: %w%s", err, accessAdvice(name, err))
 		}
 	}
 	if l.authority != "" {

@@ -126,6 +126,8 @@ func load(in *invocation, env []string) (*Config, []problem) {
 	}
 	c.File = file
 	c.applyReplace()
+	c.Unread = unread(in, file, env)
+	c.Warnings = append(c.Warnings, c.Unread...)
 	if st, err := os.Stat(file); err == nil && st.Mode().IsRegular() && st.Size() == 0 {
 		c.Warnings = append(c.Warnings, file+" is empty: it sets nothing")
 	}

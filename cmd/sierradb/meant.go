@@ -32,7 +32,12 @@ func withoutQuotes(s string) string {
 }
 
 // variable is what a shell would have replaced.
-var variable = regexp.MustCompile(`\$(\w+|\{[^}]*\})`)
+var variable = regexp.MustCompile(`\$(\w+|\{[^}]*\}|\([^)]*\))|%[A-Z_]{3,}%|` + "`[^`]*`")
+
+// drive is how a path of Windows begins.
+var drive = regexp.MustCompile(`^[A-Za-z]:\\`)
+
+func isInvisible(r rune) bool { return unicode.Is(unicode.Cf, r) }
 
 // meantPath returns the path that somebody means who writes s. Otherwise quotes, blanks or a ~ that no shell has
 // replaced would name a new directory, in which an empty database is made. What exists under exactly this name is
@@ -61,6 +66,14 @@ func meantPath(s string) (string, error) {
 		return "", errors.New("nobody has replaced the ~: write the whole path")
 	case name != "":
 		return "", fmt.Errorf("nobody has replaced %s: write the whole path", clip(name))
+	case s[0] == '-':
+		return "", errors.New("it begins like a flag: is the path missing? If it is the name, write ./ before it")
+	case strings.Contains(s, " # "):
+		return "", errors.New("a comment has become a part of it: give that a line of its own")
+	case drive.MatchString(s) && !filepath.IsAbs(s):
+		return "", errors.New("this system has no drives: write the path as it is here")
+	case isInvisible(first), isInvisible(last):
+		return "", errors.New("it has an invisible character at one end: type it anew")
 	case strings.Contains(s, "://"):
 		return "", errors.New("a path is expected, not a URL")
 	case strings.ContainsFunc(s, unicode.IsControl):

@@ -54,7 +54,8 @@ func ownAs(made []string, other string) error {
 	}
 	for _, dir := range slices.Backward(made) { // the owner of an outer one may rename the others at once
 		if err := os.Lchown(dir, uid, gid); err != nil {
-			return fmt.Errorf("give it to the owner of %s: %w", other, err)
+			return fmt.Errorf("the copy can't be given to the owner of %s (%w): before a server uses it, "+
+				"type where root may do that: chown -R %s:%s %s", other, err, userName(uid), groupName(gid), shellWord(made[0]))
 		}
 	}
 	return nil

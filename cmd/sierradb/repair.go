@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/pflag"
@@ -65,6 +66,8 @@ func runRepair(c *toolCall) (int, error) {
 		if from, err = openDir(c.from); err != nil {
 			return 0, err
 		}
+	} else if text := unfinished(c.dir); text != "" {
+		return 0, errors.New(text)
 	}
 	lock, err := lockStore(c.dir, fs, c.name)
 	if err != nil {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -82,7 +83,7 @@ func restore(c *toolCall) (code int, err error) {
 	}
 	c.meter.expect(p.Bytes)
 	made := missingDirs(to)
-	target, err := makeTarget(to, from[0])
+	target, err := c.makeTarget(to, from[0])
 	if err != nil {
 		return 0, err
 	}
@@ -101,6 +102,9 @@ func restore(c *toolCall) (code int, err error) {
 
 // checkNewDir returns an error unless a directory is missing or empty.
 func checkNewDir(dir string) error {
+	if text := cmp.Or(unfinished(dir), nested(dir)); text != "" {
+		return errors.New(text)
+	}
 	if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
 		return nil
 	}

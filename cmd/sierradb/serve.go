@@ -49,18 +49,16 @@ type server interface {
 type dependencies struct {
 	open    func(ctx context.Context, dir string, o node.Options) (database, error)
 	accept  func(ln net.Listener, o tcp.Options, k *credentials, m *web.Metrics) server
-	signals <-chan os.Signal // each is a request to stop
-	now     func() time.Time // called when a signal arrives
-	files   uint64           // limit on open files; 0: unknown
-	memory  int64            // of the machine or its cgroup, in bytes; 0: unknown
-	drain   time.Duration    // see drainMax
+	signals func() <-chan os.Signal // begins to take requests to stop
+	now     func() time.Time        // called when a signal arrives
+	files   uint64                  // limit on open files; 0: unknown
+	memory  int64                   // of the machine or its cgroup, in bytes; 0: unknown
+	drain   time.Duration           // see drainMax
 }
 
-// realDependencies returns the dependencies of the real program. It also takes over SIGTERM and
-// SIGINT, and keeps SIGPIPE from ending the process when nobody reads its log.
+// realDependencies returns the dependencies of the real program. It also keeps SIGPIPE from ending the process when
+// nobody reads its log.
 func realDependencies() dependencies {
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	signal.Ignore(syscall.SIGPIPE)
 	return dependencies{
 		open: func(ctx context.Context, dir string, o node.Options) (database, error) {
@@ -70,12 +68,16 @@ func realDependencies() dependencies {
 			}
 			return db, nil
 		},
-		accept:  openPort,
-		signals: signals,
-		now:     time.Now,
-		files:   openFilesMax(),
-		memory:  machineMemory(),
-		drain:   drainMax,
+		accept: openPort,
+		signals: func() <-chan os.Signal {
+			signals := make(chan os.Signal, 2)
+			signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
+			return signals
+		},
+		now:    time.Now,
+		files:  openFilesMax(),
+		memory: machineMemory(),
+		drain:  drainMax,
 	}
 }
 
@@ -90,6 +92,7 @@ type serverRun struct {
 	db     database
 	srv    server
 
+	signals    <-chan os.Signal
 	stopSignal os.Signal // the first signal; nil until it arrives
 	stopTime   time.Time // when it arrived
 }
@@ -116,11 +119,16 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		log.Error(text)
 		return exitError
 	}
+	if lockedLastBy(c.Dir) == "backup" {
+		log.Warn("this directory is a backup: once it has taken an append, no later backup can go there. "+
+			"'sierradb restore' makes a database of its own from it", "dir", c.absDir())
+	}
 	k, err := loadCredentials(c, log)
 	if err != nil {
 		log.Error(err.Error())
 		return exitError
 	}
+	s.signals = m.signals() // up to here a signal ends the process, also if a file keeps it waiting
 	// Listen before touching the directory, so that a wrong address neither costs a recovery
 	// nor leaves a new directory behind. Clients that send commands meanwhile get LOADING.
 	ln, err := listen(c.Network.ClientAddress)
@@ -151,7 +159,7 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	s.logReady(time.Since(begin))
 	for s.stopSignal == nil {
 		select {
-		case sig := <-m.signals:
+		case sig := <-s.signals:
 			s.handleSignal(sig)
 		case <-s.db.Removed():
 			log.Info("this node was removed from its cluster, and stops: its directory is not used any more")
@@ -231,7 +239,7 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 			}
 			s.logOpened()
 			return exitOK, true
-		case sig := <-s.deps.signals:
+		case sig := <-s.signals:
 			first := s.stopSignal == nil
 			if s.handleSignal(sig) {
 				return exitError, false
@@ -360,7 +368,7 @@ func (s *serverRun) stop() int {
 			}
 			s.log.Info("stopped")
 			return exitOK
-		case sig := <-s.deps.signals:
+		case sig := <-s.signals:
 			if s.handleSignal(sig) {
 				return exitError
 			}

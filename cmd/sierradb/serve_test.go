@@ -102,7 +102,7 @@ func (s *stage) start(t *testing.T, args ...string) {
 			s.ln, s.options = ln, o
 			return s
 		},
-		signals: s.signals, now: s.now, files: s.files, memory: 1 << 40, drain: patience,
+		signals: func() <-chan os.Signal { return s.signals }, now: s.now, files: s.files, memory: 1 << 40, drain: patience,
 	}
 	go func() { s.exit <- serve(c, s.logger(), m) }()
 }
@@ -397,7 +397,7 @@ func TestServe_Real(t *testing.T) {
 		c := mustLoad(t, nil, "--client-address", "127.0.0.1:0", "--set", "segment.size_bytes=64KiB")
 		m := realDependencies()
 		accept := m.accept
-		m.signals, m.now = s.signals, s.now
+		m.signals, m.now = func() <-chan os.Signal { return s.signals }, s.now
 		m.accept = func(ln net.Listener, o tcp.Options, k *credentials, m *web.Metrics) server {
 			return watchedServer{accept(ln, o, k, m), func() { s.accepting <- ln }}
 		}
@@ -432,7 +432,7 @@ func TestServe_Real(t *testing.T) {
 func TestServe_Loading(t *testing.T) {
 	at(t)
 	s := newStage()
-	m := dependencies{signals: s.signals, now: s.now, memory: 1 << 40}
+	m := dependencies{signals: func() <-chan os.Signal { return s.signals }, now: s.now, memory: 1 << 40}
 	m.open = func(ctx context.Context, _ string, _ node.Options) (database, error) {
 		<-ctx.Done()
 		return nil, ctx.Err()

@@ -29,7 +29,11 @@ func showConfig(c *Config, named bool, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "warning: these are the defaults; if %s had settings before, the shell has emptied it, "+
 			"since the output goes there\n", c.File)
 	}
-	writeConfig(stdout, c)
+	out := &output{to: stdout}
+	if writeConfig(out, c); out.err != nil {
+		fmt.Fprintln(stderr, "sierradb config:", out.err)
+		return exitError
+	}
 	return exitOK
 }
 

@@ -35,7 +35,8 @@ partition and sequence in brackets. Bytes that are not text are shown as \x
 escapes, or with --json as base64, under payload_base64 and metadata_base64.
 
 If the connection is lost, tail reconnects and continues after the last event. It
-ends with SIGINT or SIGTERM, when its output is closed, or after --count events.
+ends with SIGINT or SIGTERM, after --count events, or at the first event after
+its output was closed.
 
 Examples:
   sierradb tail user-123
@@ -219,7 +220,19 @@ func tailUntilSignal(args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	signal.Ignore(syscall.SIGPIPE) // writes return EPIPE instead
-	return tail(ctx, args, stdout, stderr)
+	code := make(chan int, 1)
+	go func() { code <- tail(ctx, args, stdout, stderr) }()
+	select {
+	case c := <-code:
+		return c
+	case <-ctx.Done():
+	}
+	select {
+	case c := <-code:
+		return c
+	case <-time.After(lastLinesMax): // nobody reads its output
+		return exitOK
+	}
 }
 
 // interruptions tells the user of the errors that the client logs when it tries again. The same one is shown only once

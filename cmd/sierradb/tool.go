@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -45,9 +46,21 @@ type toolCall struct {
 	login      login
 	json       bool // --json
 	args       []string
-	stdout     io.Writer
+	stdout     *output
 	stderr     io.Writer
 	meter      *meter
+}
+
+// output remembers that a part of a result could not be written, so that a script does not take the rest for all.
+type output struct {
+	to  io.Writer
+	err error
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	n, err := o.to.Write(p)
+	o.err = cmp.Or(o.err, err)
+	return n, err
 }
 
 // tools are the subcommands that end with a result.
@@ -94,7 +107,7 @@ func (t *tool) writeHelp(w io.Writer) {
 
 // start runs the tool and returns the exit code.
 func (t *tool) start(args []string, stdout, stderr io.Writer) int {
-	c := &toolCall{name: t.name, stdout: stdout, stderr: stderr}
+	c := &toolCall{name: t.name, stdout: &output{to: stdout}, stderr: stderr}
 	fs, help := t.flagSet(c)
 	if err := parseFlags(fs, args); err != nil {
 		return t.badUsage(stderr, err)
@@ -127,7 +140,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	c.meter = newMeter(stderr, t.name)
 	code, err := t.run(c)
 	c.meter.clear()
-	if err != nil {
+	if err = cmp.Or(err, c.stdout.err); err != nil {
 		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(err))
 		return exitError
 	}
@@ -207,6 +220,9 @@ func openStore(dir string) (vfs.FS, core.Identity, error) {
 		return nil, core.Identity{}, err
 	}
 	id, _, err := core.ReadIdentity(fs)
+	if text := unfinished(dir); text != "" {
+		return nil, id, errors.New(text)
+	}
 	return fs, id, storeError(dir, err)
 }
 

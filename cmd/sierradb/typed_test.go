@@ -78,7 +78,9 @@ func TestDir_Meant(t *testing.T) {
 		t.Errorf("a file in quotes is not read: dir is %q", c.Dir)
 	}
 
-	for _, typed := range []string{"“/data", "/data”", `"/data`} {
+	for _, typed := range []string{
+		"“/data", "/data”", `"/data`, "--log=debug", "a # comment", "%APPDATA%/a", "`pwd`/a", "$(pwd)/a", "\u200b/data",
+	} {
 		if _, err := meantPath(typed); err == nil {
 			t.Errorf("%s names a directory", typed)
 		}

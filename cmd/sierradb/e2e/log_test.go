@@ -2,9 +2,11 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -68,6 +70,31 @@ func TestLog_NobodyReads(t *testing.T) {
 	s.await(t)
 	dial(t, s.addr).must(t, "EAPPEND", "s", "E")
 	s.stop(t)
+}
+
+// TestSIGTERM_WhileAFileWaits: a signal ends a server whose start waits for a file, and a tail whose output nobody reads.
+func TestSIGTERM_WhileAFileWaits(t *testing.T) {
+	pipe := pipeForLog(t)
+	waiting := launch(t, filepath.Join(t.TempDir(), "data"), "--users", pipe.Name())
+	waiting.awaitLog(t, "sierradb starts")
+	waiting.Signal(syscall.SIGTERM)
+	waiting.exitCode(t)
+
+	s := start(t, "")
+	dial(t, s.addr).must(t, "EAPPEND", "s", "E", "PAYLOAD", strings.Repeat("x", 256<<10))
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	tail := exec.CommandContext(ctx, binary(t), "tail", "--address", s.addr, "--from", "start", "--json", "s")
+	out, err := tail.StdoutPipe()
+	if err != nil || tail.Start() != nil {
+		t.Fatal("tail does not start: ", err)
+	}
+	if _, err := out.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(tail.Process.Signal(syscall.SIGTERM), tail.Wait()); err != nil {
+		t.Errorf("tail in the middle of a line: %v", err)
+	}
 }
 
 // TestLog_CrashWithoutReader: a crash ends the process, also if the pipe for its last words is full. SIGQUIT ends a
