@@ -32,6 +32,7 @@ class Send(NamedTuple):
     words: list[Any]
     waits: bool = False  # for events that may come, and holds up its connection
     hasty: bool = False  # another node may answer sooner
+    since: float = 0.0  # when its first try began to wait
 
 
 class Give(NamedTuple):
@@ -41,11 +42,11 @@ class Give(NamedTuple):
 Steps: TypeAlias = Generator[Any, Any, None]
 Asked: TypeAlias = Generator[Any, Any, Any]
 LOST = (redis.ConnectionError, redis.TimeoutError)
-ANSWERED = (redis.ResponseError, redis.BusyLoadingError, redis.AuthenticationError)  # the last two are in LOST, too
 PASSING = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}  # worth another try
 ELSEWHERE = {"", "UNAVAILABLE", "LOADING", "TIMEOUT"}  # perhaps not at another node
 REFUSED = {"DENIED", CertificateRefused.code}  # final once each node has had its turn
 SURE = {"SYNTAX", "INVALIDARG", "TOOLARGE", "IDCONFLICT"}  # true of the tries before, too
+# Answers for which redis-py has types, some of them among LOST, and whose codes it leaves out.
 STRIPPED = {
     "ReadOnlyError": "READONLY", "BusyLoadingError": "LOADING", "ExecAbortError": "EXECABORT",
     "AuthenticationError": "WRONGPASS", "NoPermissionError": "NOPERM",
@@ -67,12 +68,17 @@ OPTIONS: dict[str, Any] = {
 log = logging.getLogger("sierradb")
 
 
+class Overdue(redis.TimeoutError):
+    """A command has waited for its turn while no server answered those before it."""
+
+
 class Commands:
     def __init__(self, patience: float, nodes: int) -> None:
         self.patience = patience
         self.nodes = nodes
         self.node = 0  # counts on when one does not answer
         self.met = False  # a server that never answered is not waited for
+        self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
         self.limit = min(LONGEST, max(SHORTEST, patience / parts))
@@ -83,31 +89,39 @@ class Commands:
         limits = self.limit, self.hasty, LONGEST
         return [{**OPTIONS, "socket_timeout": s, "socket_connect_timeout": min(s, 3)} for s in limits]
 
-    def ask(self, words: list[Any], events: Sequence[New] = (), waits: bool = False, endless: bool = False) -> Asked:
+    def is_overdue(self, send: Send) -> bool:
+        """Whether the servers were silent for all the patience of a command, while it waited behind others."""
+        return time.monotonic() - max(send.since, self.silent_since) > 0.9 * max(self.patience, SHORTEST * self.nodes)
+
+    def ask(
+        self,
+        words: list[Any],
+        events: Sequence[New] = (),
+        waits: bool = False,
+        endless: bool = False,
+        follows: bool = False,
+    ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         refusing: set[int] = set()
+        since = time.monotonic()
         while True:
             if self.closed:
                 raise _outcome(Closed(), events, landed)
             node, asked = self.node, time.monotonic()
-            hasty = bool(events) and self.nodes > 1 and not landed
+            hasty = self.nodes > 1 and not landed and not follows
             try:
-                reply = yield Send(words, waits, hasty)
-                self.met = True
+                reply = yield Send(words, waits, hasty, math.inf if endless else since)
+                self.met, self.silent_since = True, math.inf
                 return reply
-            except ANSWERED as e:
-                code, text = _code(e)
-                error: Exception = WrongVersion(text) if code == "WRONGVER" else SierraError(text)
-                self.met = True
-                landed = landed or code in ("TIMEOUT", "DBOPFAILED")
-            except LOST as e:
-                code, error = "", e
-                if isinstance(e.__context__, ssl.SSLCertVerificationError):
-                    code, error = CertificateRefused.code, CertificateRefused(str(e))
-                else:
-                    landed = landed or not unsent(e)
+            except Overdue as e:
+                raise _outcome(e, events, landed) from None
+            except (redis.ResponseError, *LOST) as e:
+                code, error = _explained(e)
+                if _is_answer(e):
+                    self.met, self.silent_since = True, math.inf
+                landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
             refusing.discard(node % self.nodes)
             if code in REFUSED:
                 refusing.add(node % self.nodes)
@@ -119,6 +133,7 @@ class Commands:
             took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
             if 0.9 * limit < took < 2 * limit:  # else the node has refused, or the program was busy
                 silence += took
+                self.silent_since = min(self.silent_since, asked)
             patience = self.patience if self.met else min(self.patience, 2)
             # Each node gets its chance, however long the one before took to fail.
             if (tries > self.nodes and time.monotonic() - began > patience) or (
@@ -186,7 +201,7 @@ class Commands:
         partitions = "*" if partition is None else f"{partition}-{partition}"
         what = ["EPREAD", partitions] if stream is None else ["EREAD", stream]
         place: Any = position or "0"
-        ask = partial(self.ask, endless=not until_end)
+        ask = partial(self.ask, endless=not until_end, follows=True)
         try:
             if place == LATEST:  # a lost connection must not move it
                 place = (yield from ask([*what, "FROM", LATEST, "COUNT", 0]))[b"position"]
@@ -214,7 +229,21 @@ def unsent(e: Exception) -> bool:
 
 def unmet(e: Exception) -> Exception:
     """The error of a connection on which nobody answered the first words, so that no command was sent."""
-    return e if isinstance(e, ANSWERED) else redis.ConnectionError(f"Error connecting to the server. {e}")
+    return e if _is_answer(e) else redis.ConnectionError(f"Error connecting to the server. {e}")
+
+
+def _is_answer(e: Exception) -> bool:
+    return isinstance(e, redis.ResponseError) or type(e).__name__ in STRIPPED
+
+
+def _explained(e: Exception) -> tuple[str, Exception]:
+    """The code of an error, "" if the node was only out of reach, and the error as the caller gets it."""
+    if _is_answer(e):
+        code, text = _code(e)
+        return code, WrongVersion(text) if code == "WRONGVER" else SierraError(text)
+    if isinstance(e.__context__, ssl.SSLCertVerificationError):
+        return CertificateRefused.code, CertificateRefused(str(e))
+    return "", e
 
 
 def _code(e: Exception) -> tuple[str, str]:

@@ -20,7 +20,7 @@ class Event:
     the bytes, too. `raw_metadata` and `metadata` are the same for the metadata.
 
     `position` is the place behind the event: store it together with what you made of the event, and `follow(position)`
-    goes on from there."""
+    goes on from there. It is empty unless `follow` gave the event."""
 
     id: str
     stream: str

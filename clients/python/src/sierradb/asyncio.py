@@ -30,11 +30,16 @@ class SierraDB:
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
         urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
         self._commands = _core.Commands(patience, len(urls))
-        self._usual, hasty, self._waiting = self._commands.options()
+        self._usual, self._hasty_options, self._waiting = self._commands.options()
         self._open: Callable[[dict[str, Any]], list[redis.asyncio.Redis]] = lambda options: [
             redis.asyncio.Redis.from_url(node, **options, **more) for node in urls
         ]
-        self._nodes, self._hasty = self._open(self._usual), self._open(hasty)
+        self._loop: asyncio.AbstractEventLoop | None = None
+        self._begin()
+
+    def _begin(self) -> None:
+        """Makes all that belongs to one event loop."""
+        self._nodes, self._hasty = self._open(self._usual), self._open(self._hasty_options)
         self._following: set[redis.asyncio.Redis] = set()
         self._free = asyncio.Semaphore(CONNECTIONS)
         self._closed = asyncio.Event()
@@ -84,6 +89,7 @@ class SierraDB:
         return self._follow(self._commands.follow(position, stream, partition, until_end), until_end)
 
     async def close(self) -> None:
+        self._enter_loop()
         self._commands.closed = True
         self._closed.set()
         for node in self._nodes + self._hasty + list(self._following):
@@ -95,6 +101,15 @@ class SierraDB:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
+    def _enter_loop(self) -> None:
+        """A connection of another event loop would send a command, and fail to read the reply."""
+        before, now = self._loop, asyncio.get_running_loop()
+        if before is not None and before is not now:
+            if not before.is_closed():
+                raise RuntimeError("this client is in use by another event loop: make one for each")
+            self._begin()
+        self._loop = now
+
     async def _greet(self, connection: Any) -> None:
         try:
             if self._commands.closed:
@@ -105,6 +120,7 @@ class SierraDB:
 
     async def _follow(self, steps: _core.Steps, until_end: bool) -> AsyncIterator[Event]:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
+        self._enter_loop()
         own = self._open(self._usual if until_end else self._waiting)
         self._following.update(own)
         try:
@@ -116,8 +132,10 @@ class SierraDB:
                 await node.aclose()
 
     async def _drive(self, steps: _core.Steps, own: Sequence[redis.asyncio.Redis] = ()) -> AsyncIterator[Any]:
-        reply, fault = None, None
+        reply: Any = None
+        fault: Exception | None = None
         while True:
+            self._enter_loop()
             try:
                 step = steps.throw(fault) if fault else steps.send(reply)
             except StopIteration:
@@ -130,8 +148,12 @@ class SierraDB:
                     async with asyncio.timeout(step):
                         await self._closed.wait()
             else:
+                queued = not step.waits and self._free.locked()
                 async with contextlib.nullcontext() if step.waits else self._free:
-                    reply, fault = await self._send(step, own)
+                    if queued and self._commands.is_overdue(step):
+                        fault = _core.Overdue("No server has answered the calls before this one")
+                    else:
+                        reply, fault = await self._send(step, own)
 
     async def _send(self, step: _core.Send, own: Sequence[redis.asyncio.Redis]) -> tuple[Any, Exception | None]:
         """The reply to a command, or why there is none."""
