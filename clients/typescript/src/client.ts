@@ -16,11 +16,13 @@ const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 
  */
 export class SierraDB<E extends Events = Events> {
   readonly #nodes: Nodes;
+  readonly #patience: number;
   readonly #shared: Connection;
   readonly #following = new Set<Connection>();
 
   constructor(url = 'redis://localhost:9090', { patience = 30_000, ...login }: Login & { patience?: number | undefined } = {}) {
     this.#nodes = new Nodes(url, login);
+    this.#patience = patience;
     this.#shared = new Connection(this.#nodes, patience);
   }
 
@@ -34,7 +36,8 @@ export class SierraDB<E extends Events = Events> {
    * Appends all events or none, and returns their versions. The streams have to live together: `order-{9}` and
    * `invoice-{9}` do.
    */
-  async appendAll(events: New<E>[]): Promise<number[]> {
+  async appendAll(events: New<E>[], ...more: never[]): Promise<number[]> {
+    if (typeof more[0] === 'object') throw new TypeError('appendAll takes no options: each event has its own, as in { stream, name, expected }');
     if (!Array.isArray(events)) throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
     if (events.length === 0) throw new TypeError('appendAll needs at least one event');
     const odd = events.findIndex(({ stream }, i) => i > 0 && keywords.includes(`${stream}`.toUpperCase()));
@@ -88,7 +91,7 @@ export class SierraDB<E extends Events = Events> {
    * the loop ends when it has had all. `signal` and `close` end it, too.
    */
   follow(position?: string, { signal, ...what }: Following & { signal?: AbortSignal } = {}): AsyncGenerator<Event<E>> {
-    const connection = new Connection(this.#nodes, Infinity); // a read that waits holds up what comes behind it
+    const connection = new Connection(this.#nodes, what.untilEnd ? this.#patience : Infinity); // a read that waits holds up what comes behind it
     const events = this.#follow(connection, position, what, signal);
     // Who leaves the loop does not wait for the next event.
     const leave = events.return.bind(events);

@@ -8,7 +8,7 @@ export type Events = Record<string, any>;
 
 /**
  * An event as it is stored; its name tells the type of its data. `position` is the place behind it: store it
- * together with what you made of the event, and `follow(position)` goes on from there.
+ * together with what you made of the event, and `follow(position)` goes on from there. It is empty unless `follow` gave the event.
  */
 export type Event<E extends Events = Events> = {
   [N in keyof E & string]: {
@@ -48,13 +48,23 @@ export type Sent = { id: string; expected: number | string; words: Word[] };
 
 /** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. `at` is where errors say that the event is. */
 export function sent(e: { stream: string; name: string; data?: unknown } & Options, at = ''): Sent {
+  checkNames(e, at);
   const id = e.id ?? randomUUID();
   const expected = 'expected' in e ? (e.expected ?? 'empty') : 'any';
   const words: Word[] = [e.stream, e.name, 'EVENT_ID', id, 'EXPECTED_VERSION', expected];
-  if (e.time !== undefined) words.push('TIMESTAMP', milliseconds(e.time));
+  if (e.time !== undefined && e.time !== null) words.push('TIMESTAMP', milliseconds(e.time));
   if (e.data !== undefined) words.push('PAYLOAD', bytesOf(e.data, `${at}data`));
   if (e.metadata !== undefined) words.push('METADATA', bytesOf(e.metadata, `${at}metadata`));
   return { id, expected, words };
+}
+
+/** Without types, nobody would notice that an append is not checked, or is empty, because other clients have other names. */
+function checkNames(e: object, at: string): void {
+  const keys = Object.keys(e);
+  for (const [name, others] of [['expected', /^expected./], ['data', /^payload$/]] as const) {
+    const other = keys.find((key) => others.test(key));
+    if (other && !keys.includes(name)) throw new TypeError(`${at}${other} is not known: it is called ${name}`);
+  }
 }
 
 function milliseconds(time: Date | number): number {

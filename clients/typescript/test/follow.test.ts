@@ -93,3 +93,13 @@ test('after a restore', async (t) => {
   }
   assert.deepEqual(await versions(other.follow(all[3]!.position, { stream: 'account', untilEnd: true })), [4, 5, 6, 7, 8, 9, 10, 11]);
 });
+
+test('until the end, without a server', async (t) => {
+  const server = await Server.start(t);
+  const db = new SierraDB(server.url, { patience: 1000 });
+  t.after(() => db.close());
+  await db.append('a', 'Happened');
+  await assert.rejects(db.follow(undefined, { stream: '' }).next(), { code: 'INVALIDARG' });
+  await server.kill();
+  await assert.rejects(list(db.follow(undefined, { untilEnd: true })), { code: /^(ECONNREFUSED|ETIMEDOUT)$/ });
+});

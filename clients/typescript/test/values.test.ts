@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test } from 'node:test';
 import { SierraDB } from 'sierradb';
 import { bytesOf, valueOf } from '../src/values.js';
@@ -63,4 +64,17 @@ test('what is no JSON', () => {
     assert.equal(valueOf(bytes), bytes);
   }
   assert.equal(valueOf(Buffer.alloc(0)), undefined);
+});
+
+// Programs without types have these habits from other clients.
+test('names that are not known', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  await assert.rejects(db.append('a', 'Stored', 1, { expectedVersion: 7 } as never), { message: 'expectedVersion is not known: it is called expected' });
+  await assert.rejects(db.appendAll([{ stream: 'a', name: 'Stored', payload: 1 } as never]), { message: 'events[0].payload is not known: it is called data' });
+  await assert.rejects(db.appendAll([{ stream: 'a', name: 'Stored' }], { expected: 7 } as never), /takes no options/);
+  assert.equal(await db.append('a', 'Stored', 1, { time: null } as never), 0);
+  const [e] = await list(db.read('a'));
+  assert.ok(e!.time.getFullYear() > 2000);
+  assert.deepEqual(await db.appendAll([{ ...e!, stream: 'b', id: randomUUID() }]), [0]);
 });
