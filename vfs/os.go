@@ -54,7 +54,7 @@ func (o *osFS) path(op, name string) (string, error) {
 	return filepath.Join(o.root, p), nil
 }
 
-// hasMoved reports whether root names something else than the directory that is locked. Files would be missed there, and
+// hasMoved reports whether root no longer names the directory that is locked. Files would be missed there, and
 // new ones written into another database.
 func (o *osFS) hasMoved() bool {
 	was := o.locked.Load()

@@ -72,7 +72,7 @@ func TestLog_NobodyReads(t *testing.T) {
 	s.stop(t)
 }
 
-// TestSIGTERM_WhileAFileWaits: a signal ends a server whose start waits for a file, and a tail whose output nobody reads.
+// TestSIGTERM_WhileAFileWaits: a signal ends a start that waits for a file, and a tail whose output nobody reads.
 func TestSIGTERM_WhileAFileWaits(t *testing.T) {
 	pipe := pipeForLog(t)
 	waiting := launch(t, filepath.Join(t.TempDir(), "data"), "--users", pipe.Name())
