@@ -138,17 +138,13 @@ func (s *sender) run() {
 		if search.Err() != nil {
 			search, try = s.remote.currentSearch(), 0
 		}
-		address := s.remote.address(try)
+		address, back := s.remote.address(try), s.remote.wayBack(s.purpose)
 		if address == "" {
-			s.reset(false, false)
-			select {
-			case <-s.retry:
-			case <-time.After(pauseMax): // a new map may want the node
-			case <-s.t.ctx.Done():
+			if !s.awaitAddress() || back == nil || back.ctx.Err() != nil {
+				continue
 			}
-			continue
+			blocked, there = append(blocked[:0], address), back.node // gossip may take half a minute to bring one
 		}
-		back := s.remote.wayBack(s.purpose)
 		if back != nil && back.node != there {
 			there, blocked = back.node, nil // an earlier one may have been about to end
 		}
@@ -188,6 +184,19 @@ func (s *sender) run() {
 		case <-s.t.ctx.Done():
 		}
 	}
+}
+
+// awaitAddress waits a while, since a new map may want the node, or its address may be heard. It reports whether
+// nothing has happened meanwhile.
+func (s *sender) awaitAddress() bool {
+	s.reset(false, false)
+	select {
+	case <-time.After(pauseMax):
+		return true
+	case <-s.retry:
+	case <-s.t.ctx.Done():
+	}
+	return false
 }
 
 // dial connects to the node. A firewall could make that long, so a node that is there gets less time, and the wait for

@@ -32,6 +32,13 @@ func TestWayBack(t *testing.T) {
 	a.awaitLog(t, "node can't be dialed")
 }
 
+// TestWayBack_NoAddress: node 1 has dialed, and nobody has said where it is.
+func TestWayBack_NoAddress(t *testing.T) {
+	a, b := startNode(t, 0, nil), startNode(t, 1, nil)
+	b.SetAddress(0, a.address)
+	sendUntil(t, a, b, 1, "back")
+}
+
 // TestWayBack_OldNode: an old node takes no messages on connections that it has made. The reporter hears that, and why.
 func TestWayBack_OldNode(t *testing.T) {
 	a := startNode(t, 0, func(o *Options) { o.Actors = append(o.Actors, actor.ID{Role: actor.Reporter}) })
