@@ -29,7 +29,8 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		say("no node that is up has a copy of %s: start one that has. If all copies are lost, only backups help: "+
 			"see Backups of a cluster in docs/operations.md", numbered("bucket", orphans))
 	case len(down) > 0 && (stuck || c.Map == nil && 2*nodesUp(c) <= c.Size()):
-		say("too few nodes are up to serve: start %s again. If the disks are lost for good, "+
+		say("too few nodes are up to serve: start %s again. If one of them runs, this node is cut off: ask there. "+
+			"Only if their disks are lost for good, "+
 			"ECLUSTER RECOVER %s goes on from what is left: see Most nodes are lost in docs/operations.md",
 			numbered("node", down), strings.Trim(fmt.Sprint(down), "[]"))
 	case stuck:

@@ -162,7 +162,8 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		case sig := <-s.signals:
 			s.handleSignal(sig)
 		case <-s.db.Removed():
-			log.Info("this node was removed from its cluster, and stops: its directory is not used any more")
+			log.Info("this node was removed from its cluster, and stops: its directory is not used any more. " +
+				"Keep that if the node was not drained, but named in ECLUSTER RECOVER: it may have events that the cluster lacks")
 			return s.stop()
 		}
 	}

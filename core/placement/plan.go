@@ -272,6 +272,8 @@ func (p *planning) replace() (needed bool) {
 func (p *planning) addCopies() (needed bool) {
 	if nodes := p.Count(Active); nodes < p.Factor && nodes > 1 {
 		p.hold("%d copies are wished, and there are %d nodes: let more join", p.Factor, nodes)
+	} else if nodes < p.Factor && p.Count(Removed) > 0 { // one that has always been alone lacks nothing
+		p.hold("%d copies are wished, and one node is left: let more join", p.Factor)
 	}
 	for b := range p.Buckets {
 		if len(p.Buckets[b].Homes) >= p.copies(b) {

@@ -309,3 +309,13 @@ func TestPlan_BalanceWaits(t *testing.T) {
 		t.Errorf("%d copies were to be made, %d were, and %d are left", said, made, Remaining(c.m, &c.v))
 	}
 }
+
+// TestPlan_OneIsLeft: who waits for enough copies after a loss must hear that they do not come by themselves.
+func TestPlan_OneIsLeft(t *testing.T) {
+	c := newCluster(t, 3, 4, 3)
+	if err := c.change(Change{Kind: Abandon, Nodes: []int{1, 2}}); err != nil {
+		t.Fatal(err)
+	}
+	c.settle()
+	c.wantHeld("one node is left")
+}
