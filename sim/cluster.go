@@ -229,7 +229,8 @@ func (w *World) withoutLeader(all bool) int {
 			continue
 		}
 		for _, m := range w.members {
-			if h, ok := m.process.Actor(replica.ID(event.BucketID(i))).(*home.Home); ok && all && h.Seeks() {
+			h, ok := m.process.Actor(replica.ID(event.BucketID(i))).(*home.Home)
+			if ok && h.Seeks() && (all || !w.anyDamage()) {
 				return i
 			}
 			if m.holds(i) && m.log(i).next <= max(last.first, uint64(len(b.entries))) && !m.isDamaged[i] && !m.hasHoles(i) {
