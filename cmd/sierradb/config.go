@@ -74,7 +74,7 @@ type Config struct {
 	File string
 	// Warnings are shown to the user, one line each.
 	Warnings []string
-	// Unread says where settings may have been meant that were not read.
+	// Unread says what may have been meant to name the directory, and was not read.
 	Unread []string
 
 	origins map[string]origin // by the key's name; keys with their default are missing

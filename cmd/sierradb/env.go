@@ -30,7 +30,6 @@ func readEnv(environ []string) ([]entry, []problem) {
 	var problems []problem
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
-		name = strings.Trim(name, "\ufeff \t") // as it comes from the first line of a file, or an indented one
 		if !strings.HasPrefix(name, envPrefix) || kubernetesVariable.MatchString(v) {
 			continue
 		}
@@ -38,10 +37,12 @@ func readEnv(environ []string) ([]entry, []problem) {
 			entries = append(entries, entry{k, rawText(value), origin{source: byEnv, name: name}})
 			continue
 		}
-		problems = append(problems, problem{
-			origin{source: byEnv, name: clip(strings.Map(printable, name))},
-			"unknown variable" + didYouMean(nearest(name, names)),
-		})
+		hint := didYouMean(nearest(name, names))
+		if strings.HasPrefix(name, envPrefix+"CONF") {
+			hint = "; a file of settings is named with --config"
+		}
+		problems = append(problems,
+			problem{origin{source: byEnv, name: clip(strings.Map(printable, name))}, "unknown variable" + hint})
 	}
 	return entries, problems
 }

@@ -29,11 +29,7 @@ func readFile(path string) (name string, entries []entry, problems []problem) {
 	}
 	f, err := os.Open(name)
 	if path == "" && errors.Is(err, fs.ErrNotExist) {
-		target, notLink := os.Readlink(name)
-		if notLink != nil {
-			return "", nil, nil
-		}
-		err = fmt.Errorf("it is a link to %s, which does not exist", target)
+		return "", nil, nil
 	}
 	refuse := func(err error) (string, []entry, []problem) {
 		advice := accessAdvice(name, err)

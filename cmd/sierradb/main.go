@@ -126,8 +126,7 @@ func load(in *invocation, env []string) (*Config, []problem) {
 	}
 	c.File = file
 	c.applyReplace()
-	c.Unread = unread(in, file, env)
-	c.Warnings = append(c.Warnings, c.Unread...)
+	c.noteUnread(in, env)
 	if st, err := os.Stat(file); err == nil && st.Mode().IsRegular() && st.Size() == 0 {
 		c.Warnings = append(c.Warnings, file+" is empty: it sets nothing")
 	}

@@ -31,61 +31,83 @@ func (c *Config) misplaced() string {
 		return fmt.Sprintf("there is no database in %s, and %s: if a new one is meant there, say so with --dir",
 			c.absDir(), c.Unread[0])
 	}
-	return cmp.Or(unfinished(c.Dir), nested(c.Dir), holding(c.Dir))
+	return cmp.Or(unfinished(c.Dir), amongBuckets(c.Dir))
 }
 
-// unread says what looks like a source of settings, and is none. file is the one that was read.
-func unread(in *invocation, file string, env []string) (sources []string) {
-	if in.emptyFile && file == "" {
-		sources = append(sources, "--config names no file")
+// noteUnread warns of what looks like a source of settings, and is none. To read it might move a database that has been
+// in the default place for years.
+func (c *Config) noteUnread(in *invocation, env []string) {
+	if c.File == "" {
+		c.Unread = unreadFiles()
 	}
-	if entries, err := os.ReadDir("."); err == nil && file == "" {
-		for _, e := range entries {
-			if name := strings.TrimSuffix(strings.ToLower(e.Name()), ".txt"); name == defaultFile {
-				sources = append(sources, fmt.Sprintf("%s is not read, only %s", e.Name(), defaultFile))
-			}
-		}
+	if in.emptyFile {
+		c.Warnings = append(c.Warnings, "--config is empty, and names no file")
 	}
 	for _, v := range env {
 		name, _, _ := strings.Cut(v, "=")
-		upper := strings.ToUpper(name)
-		if name != upper && slices.ContainsFunc(keys, func(k key) bool { return k.env() == upper }) {
-			sources = append(sources, fmt.Sprintf("the variable %s is not read, only %s", name, upper))
+		meant := strings.ToUpper(strings.Trim(name, "\ufeff \t")) // as in the first line of a file, or an indented one
+		i := slices.IndexFunc(keys, func(k key) bool { return k.env() == meant })
+		if i < 0 || name == meant {
+			continue
+		}
+		if text := fmt.Sprintf("the variable %q is not read, only %s", name, meant); keys[i].name == "dir" {
+			c.Unread = append(c.Unread, text)
+		} else {
+			c.Warnings = append(c.Warnings, text)
 		}
 	}
-	return sources
+	c.Warnings = append(c.Warnings, c.Unread...)
 }
 
-// nested says that a new database would lie in another one.
-func nested(dir string) string {
-	for above, err := filepath.Abs(dir); err == nil && above != filepath.Dir(above); {
-		if above = filepath.Dir(above); hasStore(above) {
-			return fmt.Sprintf("%s lies in the database %s: a new one needs a directory outside of it", dir, above)
+// unreadFiles says what in the working directory may be meant as the default file, which is not there.
+func unreadFiles() (texts []string) {
+	if target, err := os.Readlink(defaultFile); err == nil {
+		return []string{fmt.Sprintf("%s is a link to %s, which does not exist", defaultFile, target)}
+	}
+	entries, _ := os.ReadDir(".") // nothing is meant that can't be seen
+	for _, e := range entries {
+		if strings.TrimSuffix(strings.ToLower(e.Name()), ".txt") == defaultFile {
+			texts = append(texts, fmt.Sprintf("%s is not read, only %s", e.Name(), defaultFile))
+		}
+	}
+	return texts
+}
+
+// amongBuckets says that a new database would lie where another one keeps its events.
+func amongBuckets(dir string) string {
+	for at, err := filepath.Abs(dir); err == nil && at != filepath.Dir(at); at = filepath.Dir(at) {
+		if filepath.Base(at) == "buckets" && hasStore(filepath.Dir(at)) {
+			return fmt.Sprintf("%s lies among the buckets of the database %s: name that one, or a place outside of them",
+				dir, filepath.Dir(at))
 		}
 	}
 	return ""
 }
 
-// holding says that a directory without a database has one in it.
-func holding(dir string) string {
+// doubtful says why a server may have been meant to use another directory.
+func doubtful(dir string) string {
+	if lockedLastBy(dir) == "backup" {
+		return fmt.Sprintf("%s is a backup: once it has taken an append, no later backup can go there. "+
+			"'sierradb restore' makes a database of its own from it", dir)
+	}
 	entries, _ := os.ReadDir(dir) // whoever opens it says what is wrong with it
 	for _, e := range entries {
-		if inner := filepath.Join(dir, e.Name()); hasStore(inner) && lockedLastBy(inner) != "backup" {
-			return fmt.Sprintf("there is no database in %s, but one in %s: name that one or, for a new one, "+
-				"a directory that holds no other", dir, inner)
+		if inner := filepath.Join(dir, e.Name()); hasStore(inner) && !hasStore(dir) {
+			return fmt.Sprintf("there is no database in %s, but one in %s, which is not used", dir, inner)
 		}
 	}
 	return ""
 }
 
-// unfinished says that a tool has not come to the end of a copy. It writes store.state last.
+// unfinished says that a tool may not have come to the end of a copy.
 func unfinished(dir string) string {
-	_, err := os.Stat(filepath.Join(dir, "buckets"))
-	if tool := lockedLastBy(dir); err == nil && !hasStore(dir) && (tool == "backup" || tool == "restore") {
-		return fmt.Sprintf("%s has no store.state, which 'sierradb %s' writes last: unless that still runs, it was "+
-			"interrupted, and has to begin again in an empty directory", dir, tool)
+	tool := lockedLastBy(dir)
+	again := map[string]string{"backup": "run it again", "restore": "run it again with an empty directory"}[tool]
+	if again == "" || hasStore(dir) || !hasBuckets(dir) {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf("%s has no store.state, which 'sierradb %s' writes last: if that was interrupted, %s; "+
+		"if the file was lost later, 'sierradb repair --from' takes it from a backup", dir, tool, again)
 }
 
 // lockedLastBy returns the name of the tool that had a directory last, "" if that was none.

@@ -29,18 +29,21 @@ func TestMisplaced_Unmeant(t *testing.T) {
 			t.Errorf("%q %q: got %q, want %q", env, args, got, want)
 		}
 	}
-	lay(t, "var/db/store.state", "", "volume/copy/store.state", "", "volume/copy/LOCK", "sierradb backup, pid 7",
+	lay(t, "var/db/store.state", "", "copy/store.state", "", "copy/LOCK", "sierradb backup, pid 7",
 		"half/buckets/00000/0000000001.seg", "", "half/LOCK", "sierradb restore, pid 7")
-	f("", nil, "-d", "var/db")
-	f("", nil, "-d", "var/other")
-	f("", nil, "-d", "volume")
-	f("lies in the database", nil, "-d", "var/db/buckets/00000")
-	f("but one in "+filepath.Join("var", "db"), nil, "-d", "var")
+	for _, dir := range []string{"var", "var/db", "var/db/second", "copy"} {
+		f("", nil, "-d", dir)
+	}
+	f("among the buckets", nil, "-d", "var/db/buckets/00000")
 	f("which 'sierradb restore' writes last", nil, "-d", "half")
-	f("--config names no file", nil, "-c", "")
-	f("", nil, "-c", "", "-d", "data")
-	f("sierradb_dir is not read, only SIERRADB_DIR", []string{"sierradb_dir=var/db"})
-	f("", []string{"sierradb_pid=7"})
+	f(`"sierradb_dir" is not read, only SIERRADB_DIR`, []string{"sierradb_dir=var/db"})
+	f("is not read, only SIERRADB_DIR", []string{"\ufeffSIERRADB_DIR=var/db"})
+	f("", []string{"sierradb_dir=var/db"}, "-d", "data")
+	for dir, want := range map[string]string{"var": "which is not used", "copy": "is a backup", "var/db": ""} {
+		if got := doubtful(dir); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q", dir, got, want)
+		}
+	}
 	for _, args := range [][]string{{"verify", "-d", "half"}, {"repair", "-d", "half"}} {
 		if got := runWith(nil, args...); got.code != exitError || !strings.Contains(got.stderr, "interrupted") {
 			t.Errorf("%q: %+v", args, got)
@@ -51,20 +54,22 @@ func TestMisplaced_Unmeant(t *testing.T) {
 	f("sierradb.toml.txt is not read", nil)
 	lay(t, "sierradb.toml.txt", "", "data/store.state", "")
 	f("", nil)
-}
-
-func TestSettings_NotPassedOver(t *testing.T) {
-	at(t)
-	for _, name := range []string{"\ufeffSIERRADB_DIR", " SIERRADB_DIR"} {
-		if c := mustLoad(t, []string{name + "=db"}); c.Dir != "db" {
-			t.Errorf("%q: dir is %q", name, c.Dir)
-		}
-	}
+	lay(t)
 	if err := os.Symlink("volume/sierradb.toml", "sierradb.toml"); err != nil {
 		t.Fatal(err)
 	}
-	if got := runWith(nil, "config"); got.code != exitError || !strings.Contains(got.stderr, "a link to volume/") {
-		t.Errorf("a link to nothing: %+v", got)
+	f("a link to volume/", nil)
+}
+
+// TestSettings_PassedOver: what earlier versions have passed over still is, but not in silence.
+func TestSettings_PassedOver(t *testing.T) {
+	at(t)
+	c := mustLoad(t, []string{" SIERRADB_BUCKET_COUNT=7", "sierradb_pid=7"}, "-c", "")
+	if len(c.Warnings) != 2 || c.Bucket.Count == 7 || c.misplaced() != "" {
+		t.Errorf("%d buckets, warnings %q, refusal %q", c.Bucket.Count, c.Warnings, c.misplaced())
+	}
+	if got := runWith([]string{"SIERRADB_CONFIG=my.toml"}, "config"); !strings.Contains(got.stderr, "with --config") {
+		t.Errorf("a variable for the file: %+v", got)
 	}
 }
 

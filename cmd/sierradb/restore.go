@@ -102,7 +102,7 @@ func restore(c *toolCall) (code int, err error) {
 
 // checkNewDir returns an error unless a directory is missing or empty.
 func checkNewDir(dir string) error {
-	if text := cmp.Or(unfinished(dir), nested(dir)); text != "" {
+	if text := cmp.Or(unfinished(dir), amongBuckets(dir)); text != "" {
 		return errors.New(text)
 	}
 	if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {

@@ -119,9 +119,8 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 		log.Error(text)
 		return exitError
 	}
-	if lockedLastBy(c.Dir) == "backup" {
-		log.Warn("this directory is a backup: once it has taken an append, no later backup can go there. "+
-			"'sierradb restore' makes a database of its own from it", "dir", c.absDir())
+	if text := doubtful(c.Dir); text != "" {
+		log.Warn(text)
 	}
 	k, err := loadCredentials(c, log)
 	if err != nil {
@@ -163,7 +162,7 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 			s.handleSignal(sig)
 		case <-s.db.Removed():
 			log.Info("this node was removed from its cluster, and stops: its directory is not used any more. " +
-				"Keep that if the node was not drained, but named in ECLUSTER RECOVER: it may have events that the cluster lacks")
+				"If the node was named in ECLUSTER RECOVER, keep the directory: it may have events that the cluster lacks")
 			return s.stop()
 		}
 	}

@@ -219,10 +219,10 @@ func openStore(dir string) (vfs.FS, core.Identity, error) {
 	if err != nil {
 		return nil, core.Identity{}, err
 	}
-	id, _, err := core.ReadIdentity(fs)
 	if text := unfinished(dir); text != "" {
-		return nil, id, errors.New(text)
+		return nil, core.Identity{}, errors.New(text)
 	}
+	id, _, err := core.ReadIdentity(fs)
 	return fs, id, storeError(dir, err)
 }
 

@@ -143,7 +143,8 @@ func (s *sender) run() {
 			if !s.awaitAddress() || back == nil || back.ctx.Err() != nil {
 				continue
 			}
-			blocked, there = append(blocked[:0], address), back.node // gossip may take half a minute to bring one
+			// Gossip may take half a minute to bring an address. To have none counts as having one that leads nowhere.
+			blocked, there = append(blocked[:0], address), back.node
 		}
 		if back != nil && back.node != there {
 			there, blocked = back.node, nil // an earlier one may have been about to end

@@ -185,6 +185,8 @@ def test_wrong_arguments(client: Any) -> None:
     """The error says what was expected, and nothing is sent."""
     node = Mock(greeting)
     db = client(node.address)
+    with pytest.raises(TypeError, match="url is a list, expected a text with commas"):
+        client([node.address])
     for events, expected in (
         ([{"stream": "a", "name": "B"}], r"events\[0\] is a dict, expected New"),
         (New("a", "B"), r"append_all\(\[New"),

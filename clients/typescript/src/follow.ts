@@ -14,8 +14,7 @@ type Page = { events: Stored[]; has_more: boolean; position: Buffer };
 const page = 1000; // events that are asked for at once
 
 /** The events behind a position. Each has the position behind it. */
-export async function* behind<E extends Events>(ask: Ask, position = '', { stream, partition = -1, untilEnd = false }: Following): AsyncGenerator<Event<E>> {
-  if (stream === '') throw new SierraError('INVALIDARG stream is empty: leave it out to follow all streams');
+export async function* behind<E extends Events>(ask: Ask, position = '', { stream = '', partition = -1, untilEnd = false }: Following): AsyncGenerator<Event<E>> {
   const partitions = partition < 0 ? '*' : `${partition}-${partition}`;
   const read = stream ? ['EREAD', stream] : ['EPREAD', partitions];
   let at = position || '0';

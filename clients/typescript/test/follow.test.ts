@@ -99,7 +99,6 @@ test('until the end, without a server', async (t) => {
   const db = new SierraDB(server.url, { patience: 1000 });
   t.after(() => db.close());
   await db.append('a', 'Happened');
-  await assert.rejects(db.follow(undefined, { stream: '' }).next(), { code: 'INVALIDARG' });
   await server.kill();
   await assert.rejects(list(db.follow(undefined, { untilEnd: true })), { code: /^(ECONNREFUSED|ETIMEDOUT)$/ });
 });

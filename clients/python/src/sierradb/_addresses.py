@@ -20,6 +20,8 @@ def nodes(
     typed: str, user: str | None, password: str | None, tls: bool, tls_ca: File | None, name: str | None
 ) -> list[str]:
     """A URL for redis-py of each node. What the first address has before its host holds for all, and so do options."""
+    if not isinstance(typed, str):
+        raise TypeError(f"url is a {type(typed).__name__}, expected a text with commas between the nodes: 'db1, db2'")
     # The password may have commas in it.
     first = re.match(r"\s*(\w+://)?([^/?\s]*@)?", typed)
     assert first  # it matches anything
