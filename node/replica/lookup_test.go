@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"math"
 	"testing"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -42,5 +44,19 @@ func TestLookup_LaterPieces(t *testing.T) {
 				t.Errorf("answered without the leader: %t, %v; want %t", got, l.Err, next.atOnce)
 			}
 		})
+	}
+}
+
+// TestLookup_WaitedElsewhere: a lookup that comes from another side has only what is left of its time.
+func TestLookup_WaitedElsewhere(t *testing.T) {
+	c := newCluster(roomy, silent)
+	r, env := c.nodes[1].replica, c.nodes[1].env
+	fresh, old := new(Lookup), new(Lookup)
+	r.Step(env, &actor.Event{From: asker, Kind: LookupRequest, Body: fresh})
+	r.Step(env, &actor.Event{From: asker, Kind: LookupRequest, Token: uint64(r.o.Timeout - tickEvery), Body: old})
+	env.Now += tickEvery
+	r.Step(env, &actor.Event{Kind: actor.Tick, Token: tickToken})
+	if fresh.Err != nil || !errors.Is(old.Err, event.ErrUnavailable) {
+		t.Errorf("after a tick without a leader: the fresh one %v, the old one %v", fresh.Err, old.Err)
 	}
 }
