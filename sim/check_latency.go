@@ -163,7 +163,7 @@ func (w *World) checkWait(req *Request) *Violation {
 			most *= 2
 		}
 	}
-	if req.Pulled != nil && w.isSpread() {
+	if (req.Pulled != nil || req.Blocks) && w.isSpread() { // such a page is a subscription
 		most += conversationMax
 	}
 	if req.Workload == changeWork {
