@@ -163,8 +163,10 @@ func (w *World) checkWait(req *Request) *Violation {
 			most *= 2
 		}
 	}
-	if (req.Pulled != nil || req.Blocks) && w.isSpread() { // such a page is a subscription
+	if req.Pulled != nil && w.isSpread() {
 		most += conversationMax
+	} else if req.Blocks && w.isSpread() {
+		most *= 2 // its events come from another node, which may be out of reach for a while
 	}
 	if req.Workload == changeWork {
 		most += changeMax
