@@ -5,7 +5,9 @@ import (
 	"fmt"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/netsim"
+	"sierradb/node/replica"
 	"sierradb/sim/plan"
 )
 
@@ -20,6 +22,7 @@ type idleTimer struct {
 	eventsShown int           // events that scans have returned so far
 	posted      int           // actor events given to the session so far
 	taken       int           // of these, events that it has taken
+	pieces      int           // of scans, from another node and not the last, while the oldest request was that
 	since       actor.Instant // when the last delivery ended
 	total       actor.Instant // idle time before that
 }
@@ -31,6 +34,14 @@ func (wr *idleTimer) add(now actor.Instant, n int) {
 	}
 	wr.deliveries += n
 	wr.since = now
+}
+
+// notePiece counts an event that the session has taken, if its scan goes on at another node after that.
+func (wr *idleTimer) notePiece(ev *actor.Event) {
+	if l, ok := ev.Body.(*replica.Lookup); ok && l.By == nil && len(l.Positions) > 0 &&
+		(l.Kind == event.ScanStream || l.Kind == event.ScanPartition) {
+		wr.pieces++
+	}
 }
 
 // at returns the idle time up to now.
@@ -140,6 +151,10 @@ const readIndexTicks = 3
 // conversationMax is how long a node waits for events from another one before it asks a third.
 const conversationMax = 10 * actor.Second
 
+// remotePieceMax is what each piece of a scan through another node may add on average: a packet that is lost is missed
+// after two ticks. Only pieces that have come count, so a scan that is stuck gains nothing by it.
+const remotePieceMax = 2 * tick
+
 // changeMax is how long an operator may wait for the answer to a command that changes the cluster.
 const changeMax = 30 * actor.Second
 
@@ -178,7 +193,7 @@ func (w *World) checkWait(req *Request) *Violation {
 		}
 	}
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
-	most += cn.machine.undecidedSince(cn.oldest)
+	most += cn.machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces)*remotePieceMax
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
@@ -205,6 +220,7 @@ func (m *machine) undecidedSince(t actor.Instant) actor.Instant {
 // noteOldest notes the time at which another request became the oldest.
 func (cn *conn) noteOldest() {
 	cn.oldest, cn.oldestIdle, cn.oldestTaken = cn.w.sched.Now(), cn.idle.at(cn.w.sched.Now()), cn.idle.taken
+	cn.idle.pieces = 0
 }
 
 // checkCutOff demands that a client which read nothing for longer than OutputTimeout

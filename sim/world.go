@@ -261,6 +261,7 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 		cn.idle.taken++
 		cn.activeAt = w.sched.Now()
 	}
+	cn.idle.notePiece(ev)
 	held := s.Usage()
 	w.violate(w.checkSession(cn, &held, sent))
 	w.violate(w.checkShare(cn, &held, ev, sent))
