@@ -86,8 +86,11 @@ var shared = []struct {
 }{
 	{"Events", []string{returnsEvent}},
 	{"Retries", []string{noteRetry}},
+	{"Waiting for a reader", []string{noteAppended}},
 	{"Pages", []string{notePages, noteBackwards}},
 	{"Reads that wait", []string{noteBlock}},
+	{"Filters", notesFilter},
+	{"From a time on", []string{noteTime}},
 	{"Subscriptions", append(notesSubscription[:len(notesSubscription):len(notesSubscription)], returnsSubscription)},
 }
 
@@ -178,7 +181,11 @@ func markdownArgs(b *strings.Builder, args []Arg, indent string) {
 	for i := range args {
 		a := &args[i]
 		about := strings.ReplaceAll(a.About, "<", `\<`) // Markdown would take <version> for a tag and hide it.
-		line := fmt.Sprintf("%s- `%s`: %s", indent, strings.TrimSpace(a.Token+" "+a.Name), about)
+		label := strings.TrimSpace(a.Token + " " + a.Name)
+		if a.Type == "pure-token" {
+			label = a.Token
+		}
+		line := fmt.Sprintf("%s- `%s`: %s", indent, label, about)
 		b.WriteString(wrap(line) + "\n")
 		markdownArgs(b, a.Args, indent+"  ")
 	}

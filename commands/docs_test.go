@@ -75,6 +75,9 @@ func render(args []Arg) (line string, ok bool) {
 			return "", false
 		}
 		word := "<" + a.Name + ">"
+		if a.Type == "pure-token" {
+			word = ""
+		}
 		if len(a.Args) > 0 {
 			if word, ok = render(a.Args); !ok {
 				return "", false
@@ -90,7 +93,7 @@ func render(args []Arg) (line string, ok bool) {
 }
 
 func TestSpecs(t *testing.T) {
-	types := Keywords{"string", "integer", "unix-time", "oneof", "block"}
+	types := Keywords{"string", "integer", "unix-time", "oneof", "block", "pure-token"}
 	group, groups := "", map[string]bool{}
 	for _, m := range Builtin().All() {
 		s := &m.Spec

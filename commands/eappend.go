@@ -15,7 +15,7 @@ var EAppend = Module{
 	Spec: Spec{
 		Name: "EAPPEND",
 		Usage: "<stream_id> <event_name> [EVENT_ID <event_id>] [PARTITION_KEY <partition_key>] " +
-			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>]",
+			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] [WITHPOSITION]",
 		Summary: "Append an event to a stream.",
 		Group:   "event",
 		Flags:   Write,
@@ -25,11 +25,12 @@ var EAppend = Module{
 			argEventID,
 			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
 				About: "what chooses the partition: a UUID, or a stream id in braces. Without it, it is that of the stream id"},
-			argExpected, argTimestamp, argPayload, argMetadata,
+			argExpected, argTimestamp, argPayload, argMetadata, argWithPosition,
 		},
 		Notes: []string{
 			"The reply is sent once the event is on disk on a majority of its bucket's replicas. Every later read sees it.",
 			noteRetry,
+			noteAppended,
 			"If the stream id contains braces, only what stands between the first { and the next } chooses the " +
 				"partition: order-{9} and invoice-{9} live together, and EMAPPEND can append to both.",
 			"The same stream id with another PARTITION_KEY, or without one, is another stream: reads need the same key.",
@@ -65,7 +66,16 @@ var (
 	argMetadata = Arg{
 		Name: "metadata", Token: "METADATA", Type: "string", Optional: true, About: "any bytes; none by default",
 	}
+	argWithPosition = Arg{
+		Name: "with_position", Token: "WITHPOSITION", Type: "pure-token", Optional: true,
+		About: "the reply ends with the position behind the events",
+	}
 )
+
+const noteAppended = "With WITHPOSITION, the reply to an append ends with position, that behind its last event. " +
+	"A read of its partition or stream can go on from there. And a read model has the append once its own " +
+	"position has reached that one, which the client packages [can tell](clients.md#waiting-for-a-read-model). " +
+	"The position is null only for a retry that a node of an older version has answered."
 
 const noteRetry = "A client that doesn't know whether an append succeeded can repeat it with the same EVENT_ID: " +
 	"the event is appended only once, and the reply is that of the first append. The same id with different content " +
@@ -73,15 +83,18 @@ const noteRetry = "A client that doesn't know whether an append succeeded can re
 	"event with the same one."
 
 type eappend struct {
-	req         event.Append
-	ev          [1]event.NewEvent // the events of the transaction
-	unversioned int               // 0 if EXPECTED_VERSION is missing, otherwise -1, as checkStrict takes it
+	req          event.Append
+	ev           [1]event.NewEvent // the events of the transaction
+	unversioned  int               // 0 if EXPECTED_VERSION is missing, otherwise -1, as checkStrict takes it
+	withPosition bool
 }
 
-var eappendOptions = Keywords{"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA"}
+var eappendOptions = Keywords{
+	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "WITHPOSITION",
+}
 
 func (c *eappend) Parse(a *Args) error {
-	c.unversioned = 0
+	c.unversioned, c.withPosition = 0, false
 	c.ev[0] = event.NewEvent{Stream: a.Stream(), Name: a.Name()}
 	c.req.Transaction = event.Transaction{Key: route.HomeOf(c.ev[0].Stream), Home: true, Events: c.ev[:]}
 	for a.Option(eappendOptions) {
@@ -93,6 +106,7 @@ func (c *eappend) Parse(a *Args) error {
 		if a.Keyword == "EXPECTED_VERSION" {
 			c.unversioned = -1
 		}
+		c.withPosition = c.withPosition || a.Keyword == "WITHPOSITION"
 		parseEventOption(a, &c.ev[0])
 	}
 	return a.End()
@@ -148,7 +162,7 @@ func (c *eappend) Done(call *Call) {
 		return
 	}
 	t, assigned := &c.req.Transaction, &c.req.Assigned[0]
-	call.Map(6)
+	call.appendedMap(6, c.withPosition)
 	call.Simple("event_id")
 	call.UUID(assigned.ID)
 	call.Simple("partition_key")
@@ -161,6 +175,9 @@ func (c *eappend) Done(call *Call) {
 	call.Uint(uint64(assigned.Version))
 	call.Simple("timestamp")
 	call.Int(assigned.Timestamp)
+	if c.withPosition {
+		call.appended(&c.req)
+	}
 }
 
 // reset drops references to the client's input.

@@ -13,13 +13,15 @@ import (
 var EMAppend = Module{
 	Spec: Spec{
 		Name: "EMAPPEND",
-		Usage: "<partition_key> <stream_id> <event_name> [EVENT_ID <event_id>] [EXPECTED_VERSION <version>] " +
-			"[TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] [<stream_id> <event_name> ...]",
+		Usage: "[WITHPOSITION] <partition_key> <stream_id> <event_name> [EVENT_ID <event_id>] " +
+			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
+			"[<stream_id> <event_name> ...]",
 		Summary: "Append events to streams of one partition in one transaction.",
 		Group:   "event",
 		Flags:   Write,
 		Right:   NeedsWrite,
 		Args: []Arg{
+			argWithPosition,
 			{Name: "partition_key", Type: "string", About: "what determines the partition of all events: a UUID, " +
 				"or {name} for the one in which the stream of that name lives"},
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
@@ -35,6 +37,7 @@ var EMAppend = Module{
 			"Where the next event could begin, the name of an option is always read as that option. " +
 				"So a stream called PAYLOAD can only belong to the first event. The value of an option may be any word.",
 			noteRetry,
+			noteAppended,
 		},
 		Returns: "A map with partition_key, partition_id, first_partition_sequence, last_partition_sequence and events: " +
 			"for each event, in order, a map with event_id, stream_id, stream_version and timestamp.",
@@ -48,15 +51,20 @@ var EMAppend = Module{
 }
 
 type emappend struct {
-	req         event.Append
-	events      []event.NewEvent
-	unversioned int         // index of the first event without EXPECTED_VERSION, -1 if all have one
-	ids         []uuid.UUID // given by the client; used during Parse only
+	req          event.Append
+	events       []event.NewEvent
+	unversioned  int         // index of the first event without EXPECTED_VERSION, -1 if all have one
+	ids          []uuid.UUID // given by the client; used during Parse only
+	withPosition bool
 }
 
 var emappendOptions = Keywords{"EVENT_ID", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "PARTITION_KEY"}
 
+// withPositionWord comes first, since behind the key any word may be the id of a stream.
+var withPositionWord = Keywords{"WITHPOSITION"}
+
 func (c *emappend) Parse(a *Args) error {
+	c.withPosition = a.Word(withPositionWord) != ""
 	c.events, c.unversioned, c.ids = c.events[:0], -1, c.ids[:0]
 	c.req.Transaction = event.Transaction{Key: a.PartitionKey()}
 	for first := true; first || a.More(); first = false {
@@ -114,7 +122,7 @@ func (c *emappend) Done(call *Call) {
 		return
 	}
 	t := &c.req.Transaction
-	call.Map(5)
+	call.appendedMap(5, c.withPosition)
 	call.Simple("partition_key")
 	call.UUID(t.Key)
 	call.Simple("partition_id")
@@ -136,6 +144,9 @@ func (c *emappend) Done(call *Call) {
 		call.Uint(uint64(assigned.Version))
 		call.Simple("timestamp")
 		call.Int(assigned.Timestamp)
+	}
+	if c.withPosition {
+		call.appended(&c.req)
 	}
 }
 

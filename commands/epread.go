@@ -5,21 +5,24 @@ import "sierradb/core/event"
 // EPRead is the EPREAD module: it returns the next events of partitions and can wait for them.
 var EPRead = Module{
 	Spec: Spec{
-		Name:    "EPREAD",
-		Usage:   "*|<partition>[,<partition> ...] FROM <sequence>|<position>|LATEST [COUNT <count>] [BLOCK <milliseconds>]",
+		Name: "EPREAD",
+		Usage: "*|<partition>[,<partition> ...] FROM <sequence>|<position>|LATEST|TIME <timestamp> " + usageFilter +
+			" [COUNT <count>] [BLOCK <milliseconds>]",
 		Summary: "Read events of one or more partitions from a place on, optionally waiting for new ones.",
 		Group:   "partition",
 		Flags:   Read,
 		Right:   NeedsRead,
 		Args: []Arg{
-			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
-				"ranges of them (0-7) and UUID keys, separated by commas"},
+			argPartitions,
 			{Name: "from", Token: "FROM", Type: "string", About: "the position that the last page returned; " +
-				"0 for the beginning, LATEST for the end; for a single partition also the sequence of the first event"},
+				"0 for the beginning, LATEST for the end, or TIME and a timestamp; " +
+				"for a single partition also the sequence of the first event"},
+			argPrefix,
+			argEvents,
 			argCount,
 			argBlock,
 		},
-		Notes: []string{
+		Notes: append([]string{
 			"EPREAD * is the alternative to EPSUB for clients that can't handle pushes, " +
 				"and what a read model over everything needs: begin with FROM 0, store the position of each event, " +
 				"or that of the page, with what you have made of it, and go on from there.",
@@ -34,11 +37,13 @@ var EPRead = Module{
 			"For one partition and a sequence, the map has no position: go on from the sequence after the last returned event.",
 			noteBlock,
 			notePages,
-		},
+			noteTime,
+		}, notesFilter...),
 		Returns: "A map with has_more, position and events. " + returnsEvent + " Each event has its position, too.",
 		Examples: []string{
 			"EPREAD * FROM 0 COUNT 100", "EPREAD * FROM LATEST BLOCK 5000", "EPREAD 31 FROM 100 COUNT 50",
 			"EPREAD 550e8400-e29b-41d4-a716-446655440000 FROM 0 BLOCK 5000",
+			"EPREAD * FROM 0 PREFIX order- EVENTS OrderPlaced,OrderPaid", "EPREAD * FROM TIME 1767225600000",
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
 	},
@@ -51,7 +56,7 @@ type epread struct {
 	partitions []event.PartitionID
 }
 
-var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK"}
+var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS"}
 
 func (c *epread) Parse(a *Args) error {
 	c.init(event.Selection{Kind: event.ScanPartition})
@@ -65,9 +70,9 @@ func (c *epread) Parse(a *Args) error {
 			c.option(a)
 			continue
 		}
-		want := "a sequence, LATEST or a position"
+		want := "a sequence, LATEST, TIME or a position"
 		if !single {
-			want = "0, LATEST or a position, since several partitions are read"
+			want = "0, LATEST, TIME or a position, since several partitions are read"
 		}
 		c.parseFrom(a, "sequence", want)
 		if c.numbered && !single {

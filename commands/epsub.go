@@ -12,34 +12,44 @@ import (
 var EPSub = Module{
 	Spec: Spec{
 		Name: "EPSUB",
-		Usage: "*|<partition>[,<partition> ...] [FROM LATEST | FROM <sequence> | FROM <position> | FROM MAP " +
-			"<partition>=<sequence> ... [DEFAULT <sequence>]] " +
-			"[WINDOW <size>]",
+		Usage: "*|<partition>[,<partition> ...] [FROM LATEST | FROM <sequence> | FROM <position> | " +
+			"FROM TIME <timestamp> | FROM MAP <partition>=<sequence> ... [DEFAULT <sequence>]] " + usageFilter +
+			" [WINDOW <size>]",
 		Summary: "Subscribe to the events of one or more partitions.",
 		Group:   "partition",
 		Flags:   Read | BesideEvents,
 		Right:   NeedsRead,
 		Args: []Arg{
-			{Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
-				"ranges of them (0-7) and UUID keys, separated by commas"},
+			argPartitions,
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
-				About: "LATEST (the default), the sequence to start at, a position, or MAP and a list of <partition>=<sequence>; " +
+				About: "LATEST (the default), the sequence to start at, a position, TIME and a timestamp, " +
+					"or MAP and a list of <partition>=<sequence>; " +
 					"partitions that are not in the list start at DEFAULT, or else at LATEST"},
+			argPrefix,
+			argEvents,
 			argWindow,
 		},
-		Notes: append([]string{
+		Notes: slices.Concat([]string{
 			"A partition that is named twice counts once. FROM MAP may contain partitions that the subscription " +
 				"doesn't include; they are ignored.",
-		}, notesSubscription...),
+			noteTime,
+		}, notesSubscription, notesFilter),
 		Returns: returnsSubscription,
 		Examples: []string{
 			"EPSUB *", "EPSUB * FROM 1000 WINDOW 100", "EPSUB 5 FROM 100 WINDOW 50",
-			"EPSUB 1,2,3 FROM MAP 1=100 2=200 DEFAULT 0 WINDOW 500",
+			"EPSUB 1,2,3 FROM MAP 1=100 2=200 DEFAULT 0 WINDOW 500", "EPSUB * FROM 0 PREFIX order- EVENTS OrderPaid",
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Busy}, readErrors),
 	},
 	New: func() Command { return new(epsub) },
 }
+
+var argPartitions = Arg{
+	Name: "partition", Type: "string", About: "* for all partitions, or a list of partition ids, " +
+		"ranges of them (0-7), UUID keys and stream ids in braces, separated by commas",
+}
+
+var epsubOptions = Keywords{"FROM", "WINDOW", "PREFIX", "EVENTS"}
 
 type epsub struct {
 	subscribeCommand
@@ -53,7 +63,7 @@ func (c *epsub) Parse(a *Args) error {
 	if w, ok := a.nextArg("partition"); ok {
 		c.all, c.partitions, c.single = a.partitionList(w, c.partitions)
 	}
-	for a.Option(subscribeOptions) {
+	for a.Option(epsubOptions) {
 		c.option(a, "sequence")
 	}
 	for _, p := range c.from.pairs {
@@ -66,7 +76,7 @@ func (c *epsub) Parse(a *Args) error {
 var ofStreams = map[string]string{"EPREAD": "EREAD", "EPSUB": "ESUB", "EPSCAN": "ESCAN", "EPSEQ": "ESVER"}
 
 // behindStreams are the options that may follow the name of a stream in these commands.
-var behindStreams = []string{"FROM", "COUNT", "BLOCK", "WINDOW", "PARTITION_KEY"}
+var behindStreams = []string{"FROM", "COUNT", "BLOCK", "WINDOW", "PARTITION_KEY", "PREFIX", "EVENTS"}
 
 // notAStream refuses the name of a stream in place of a partition, and says which command takes one. If more such words
 // follow, a shell has put the names of files in place of a *.
@@ -96,7 +106,7 @@ func (a *Args) partitionList(w []byte, dst []event.PartitionID) (all bool, list 
 	single = true
 	for more := true; more && a.err == nil; {
 		var item []byte
-		item, w, more = bytes.Cut(w, []byte(","))
+		item, w, more = cutPartition(w)
 		item = bytes.TrimSpace(item)
 		single = single && !more && len(dst) == 0
 		from, to := event.PartitionID(0), event.PartitionID(0)
@@ -123,10 +133,25 @@ func (a *Args) partitionList(w []byte, dst []event.PartitionID) (all bool, list 
 	return false, dst, single
 }
 
+// cutPartition cuts the first item off a list of partitions. A comma between braces belongs to the stream id.
+func cutPartition(list []byte) (item, rest []byte, more bool) {
+	braced := bytes.HasPrefix(bytes.TrimSpace(list), []byte("{"))
+	for i, c := range list {
+		if c == ',' && (!braced || bytes.HasSuffix(bytes.TrimSpace(list[:i]), []byte("}"))) {
+			return list[:i], list[i+1:], true
+		}
+	}
+	return list, nil, false
+}
+
 func (c *epsub) Run(call *Call) {
 	n := len(c.partitions)
 	if c.all {
 		n = call.Partitions()
+	}
+	if c.filter != nil {
+		c.single = false // sequences would say nothing of how many events are not acknowledged
+		c.from.asPosition()
 	}
 	sources, next := make([]event.Source, n), make([]uint64, n)
 	at := make([]int, call.Partitions()) // by partition: its index in sources plus one, or 0

@@ -11,8 +11,8 @@ import (
 var ERead = Module{
 	Spec: Spec{
 		Name: "EREAD",
-		Usage: "<stream_id> FROM <version>|<position>|LATEST [PARTITION_KEY <partition_key>] [COUNT <count>] " +
-			"[BLOCK <milliseconds>]",
+		Usage: "<stream_id> FROM <version>|<position>|LATEST|TIME <timestamp> [PARTITION_KEY <partition_key>] " +
+			"[COUNT <count>] [BLOCK <milliseconds>]",
 		Summary: "Read events of a stream from a given version on, optionally waiting for new ones.",
 		Group:   "stream",
 		Flags:   Read,
@@ -20,7 +20,7 @@ var ERead = Module{
 		Args: []Arg{
 			argStream,
 			{Name: "from", Token: "FROM", Type: "string", About: "version of the first event; LATEST for the end, " +
-				"or a position, also one that a read of everything has returned"},
+				"TIME and a timestamp, or a position, also one that a read of everything has returned"},
 			argReadKey,
 			argCount,
 			argBlock,
@@ -28,10 +28,11 @@ var ERead = Module{
 		Notes: []string{
 			"EREAD is the alternative to ESUB for clients that can't handle pushes: read from 0, " +
 				"then always from the version after the last returned event.",
-			"From LATEST or a position on, the map and each event have a position, which stands for a place in the " +
+			"From LATEST, a time or a position on, the map and each event have a position, which stands for a place in the " +
 				"store's history: see EPREAD.",
 			noteBlock,
 			notePages,
+			noteTime,
 		},
 		Returns:  "A map with has_more and events. " + returnsEvent,
 		Examples: []string{"EREAD my-stream FROM 0 COUNT 50", "EREAD my-stream FROM 51 BLOCK 5000"},
@@ -64,7 +65,7 @@ func (c *eread) Parse(a *Args) error {
 		case "PARTITION_KEY":
 			a.OtherKey(&c.req.Selection)
 		case "FROM":
-			c.parseFrom(a, "version", "a version, LATEST or a position")
+			c.parseFrom(a, "version", "a version, LATEST, TIME or a position")
 		default:
 			c.option(a)
 		}

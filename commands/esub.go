@@ -12,7 +12,8 @@ var ESub = Module{
 	Spec: Spec{
 		Name: "ESUB",
 		Usage: "<stream_id> [PARTITION_KEY <partition_key>] [<stream_id> [PARTITION_KEY <partition_key>] ...] " +
-			"[FROM LATEST | FROM <version> | FROM <position> | FROM MAP <stream_id>=<version> ...] [WINDOW <size>]",
+			"[FROM LATEST | FROM <version> | FROM <position> | FROM TIME <timestamp> | " +
+			"FROM MAP <stream_id>=<version> ...] [WINDOW <size>]",
 		Summary: "Subscribe to the events of one or more streams.",
 		Group:   "stream",
 		Flags:   Read | BesideEvents,
@@ -21,7 +22,8 @@ var ESub = Module{
 			{Name: "stream", Type: "block", Multiple: true, About: "a stream to subscribe to",
 				Args: []Arg{argStream, argReadKey}},
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
-				About: "LATEST (the default), the version to start at, a position, or MAP and a list of <stream_id>=<version>"},
+				About: "LATEST (the default), the version to start at, a position, TIME and a timestamp, " +
+					"or MAP and a list of <stream_id>=<version>"},
 			argWindow,
 		},
 		Notes: append([]string{
@@ -30,6 +32,7 @@ var ESub = Module{
 				"pair. Streams that the subscription doesn't include " +
 				"are ignored, and streams that are missing from the map start at LATEST. If a stream id is listed " +
 				"with several partition keys, its pairs apply to them in order; a single pair applies to all of them.",
+			noteTime,
 		}, notesSubscription...),
 		Returns: returnsSubscription,
 		Examples: []string{
@@ -56,7 +59,7 @@ var notesSubscription = []string{
 	"The cursor of an event is its version if the subscription is for one stream, its sequence if it is for a " +
 		"single partition id or " +
 		"key, and otherwise a counter that starts at 0.",
-	"From a position on, which EPREAD has returned or a push, each push has a fifth element, " +
+	"From a time or a position on, which EPREAD has returned or a push, each push has a fifth element, " +
 		"the position behind its event.",
 	"With WINDOW, the node pauses when that many events are not acknowledged by EACK. " +
 		"It also pauses for a client that reads slowly.",

@@ -176,6 +176,7 @@ func (f *fakeStore) commit(a *event.Append) {
 		added[key]++
 	}
 	a.First = event.Sequence(len(f.parts[t.Partition]))
+	a.Place = event.Place{Segment: 1, Offset: 72, Item: uint16(len(t.Events) - 1), CRC: 7}
 	for i := range t.Events {
 		n := &t.Events[i]
 		stored := event.Event{

@@ -16,13 +16,16 @@ type Page struct {
 	events     int
 	cutByBytes bool // an event did not fit
 	pull       *event.Pull
-	position   int // most bytes of a position
+	position   int // most bytes of a position, or of what stands in its place
 	behind     []byte
 }
 
 // headRoom is the size of the longest header: "%2\r\n+has_more\r\n#t\r\n+events\r\n*" and a
 // length.
 const headRoom = 64
+
+// nextSequenceMax is what next_sequence adds to that.
+const nextSequenceMax = len("+next_sequence\r\n:9223372036854775807\r\n")
 
 // Begin starts an empty reply to c.
 func (b *Page) Begin(c *Call) {
@@ -92,11 +95,11 @@ func (b *Page) End(q *event.Query) {
 	}
 	var room [2 * headRoom]byte
 	pairs := 2
-	if q.Pull != nil {
+	if q.Pull != nil || q.Filter != nil {
 		pairs++
-		if q.Limit > 0 {
-			c.s.notePull(q.Pull)
-		}
+	}
+	if q.Pull != nil && q.Limit > 0 {
+		c.s.notePull(q.Pull)
 	}
 	head := resp3.AppendMap(room[:0], c.proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")
@@ -104,6 +107,8 @@ func (b *Page) End(q *event.Query) {
 	if q.Pull != nil {
 		head = resp3.AppendSimple(head, "position")
 		head = resp3.AppendBulkString(head, q.Pull.Next.String())
+	} else if q.Filter != nil {
+		head = resp3.AppendUint(resp3.AppendSimple(head, "next_sequence"), q.Next)
 	}
 	if b.streams {
 		head = resp3.AppendSimple(head, "streams")

@@ -7,7 +7,7 @@ import (
 	"sierradb/core/event"
 )
 
-// pullCommand is the common part of EREAD and EPREAD: FROM a number, LATEST or a position.
+// pullCommand is the common part of EREAD and EPREAD: FROM a number, LATEST, a time or a position.
 type pullCommand struct {
 	req      event.Query
 	hasCount bool // COUNT was given
@@ -16,7 +16,8 @@ type pullCommand struct {
 	hasFrom  bool
 	numbered bool   // FROM is a version, or a sequence of the only partition
 	latest   bool   // FROM LATEST
-	position []byte // FROM, if it is neither
+	since    int64  // FROM TIME
+	position []byte // FROM, if it is none of these
 	pull     event.Pull
 }
 
@@ -26,12 +27,16 @@ func (c *pullCommand) init(s event.Selection) {
 	c.req = event.Query{Selection: s, Sink: &c.batch}
 }
 
-var latestWord = Keywords{"LATEST"}
+var startWords = Keywords{"LATEST", "TIME"}
 
 // parseFrom reads the value of FROM. unit is "version" or "sequence", want says what it may be.
 func (c *pullCommand) parseFrom(a *Args, unit, want string) {
-	if c.hasFrom = true; a.Word(latestWord) != "" {
+	switch c.hasFrom = true; a.Word(startWords) {
+	case "LATEST":
 		c.latest = true
+		return
+	case "TIME":
+		c.since = a.Millis()
 		return
 	}
 	w, ok := a.nextArg(unit)
@@ -47,7 +52,7 @@ func (c *pullCommand) parseFrom(a *Args, unit, want string) {
 	}
 }
 
-// option reads the value of COUNT or BLOCK.
+// option reads the value of COUNT, BLOCK, PREFIX or EVENTS.
 func (c *pullCommand) option(a *Args) {
 	switch a.Keyword {
 	case "COUNT":
@@ -55,6 +60,8 @@ func (c *pullCommand) option(a *Args) {
 	case "BLOCK":
 		c.req.Timeout = actor.Instant(a.Int("milliseconds", blockMax)) * actor.Millisecond
 		c.req.Wait = true
+	default:
+		c.req.Filter = a.parseFilter(c.req.Filter)
 	}
 }
 
@@ -71,6 +78,9 @@ func (c *pullCommand) requireFrom(a *Args, unit string) {
 
 // run reads from a number on.
 func (c *pullCommand) run(call *Call) {
+	if c.req.Filter != nil {
+		c.req.From, c.batch.position = min(c.req.From, event.NoVersion), nextSequenceMax
+	}
 	if c.req.From > event.NoVersion {
 		replyEmptyBatch(call) // no event can have such a number
 		return
@@ -82,9 +92,9 @@ func (c *pullCommand) run(call *Call) {
 	call.Query(&c.req)
 }
 
-// runPull reads from LATEST or a position on, or from the beginning.
+// runPull reads from LATEST, a time or a position on, or from the beginning.
 func (c *pullCommand) runPull(call *Call, sources []event.Source) {
-	c.pull = event.Pull{Sources: sources, Latest: c.latest}
+	c.pull = event.Pull{Sources: sources, Latest: c.latest, Since: c.since}
 	if c.position != nil && !call.position(&c.pull.At, c.position) {
 		return
 	}
@@ -119,4 +129,24 @@ func (c *Call) position(dst *event.Position, text []byte) bool {
 func (s *Session) positionMax(sources []event.Source) int {
 	return event.PositionMax(s.store.Info().Buckets, min(len(sources), s.partitions)) +
 		len("+position\r\n$1000000\r\n\r\n")
+}
+
+// appendedMap begins the reply to an append. It has a position only on request: there are programs that count its
+// fields.
+func (c *Call) appendedMap(pairs int, withPosition bool) {
+	if withPosition {
+		pairs++
+	}
+	c.Map(pairs)
+}
+
+// appended adds the position behind the events of an append to its reply.
+func (c *Call) appended(a *event.Append) {
+	c.Simple("position")
+	if a.Place.Segment == 0 {
+		c.Null()
+		return
+	}
+	var room [56]byte
+	c.Bulk(event.AppendPosition(room[:0], c.s.cluster, a.Transaction.Partition, a.Place))
 }

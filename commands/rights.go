@@ -74,26 +74,35 @@ func requestRefusal(u *access.User, r *request) *Error {
 	case event.ListStreams:
 		return readRefusal(u, access.Pattern{Text: q.Prefix, Prefix: true})
 	case event.Subscribe:
-		return sourcesRefusal(u, q.Subscription.Sources)
+		return sourcesRefusal(u, q.Subscription.Sources, q.Filter)
 	case event.PullEvents:
 		if q.Limit == 0 && q.Pull.Sources[0].Stream == nil {
 			return nil // a position and no event, which a reader of some streams needs to begin
 		}
-		return sourcesRefusal(u, q.Pull.Sources)
+		return sourcesRefusal(u, q.Pull.Sources, q.Filter)
+	case event.ScanPartition:
+		return partitionRefusal(u, q.Filter)
 	}
 	return readRefusal(u, access.AllStreams)
 }
 
-func sourcesRefusal(u *access.User, sources []event.Source) *Error {
+func sourcesRefusal(u *access.User, sources []event.Source, f *event.Filter) *Error {
 	for i := range sources {
 		if sources[i].Stream == nil {
-			return readRefusal(u, access.AllStreams)
+			return partitionRefusal(u, f)
 		}
 		if why := readRefusal(u, access.Pattern{Text: sources[i].Stream.ID}); why != nil {
 			return why
 		}
 	}
 	return nil
+}
+
+func partitionRefusal(u *access.User, f *event.Filter) *Error {
+	if f == nil {
+		return readRefusal(u, access.AllStreams)
+	}
+	return readRefusal(u, access.Pattern{Text: f.Prefix, Prefix: true})
 }
 
 func readRefusal(u *access.User, p access.Pattern) *Error {

@@ -27,6 +27,7 @@ type Session struct {
 	needsInput    bool   // the buffered input has no complete command
 	begun         bool   // a command other than AUTH was received
 	partitions    int    // of the store
+	cluster       uint32 // as positions name it
 	args          Args
 	spare         [][]Command // by module: commands that can be reused
 
@@ -158,7 +159,7 @@ func (s *Session) handle(ev *actor.Event) {
 
 func (s *Session) start() {
 	info := s.store.Info()
-	s.partitions = info.Partitions
+	s.partitions, s.cluster = info.Partitions, info.Cluster
 	s.requests, s.requestsBefore = newOpenRequests(info.Buckets), newOpenRequests(info.Buckets)
 	s.conn.ID, s.began = s.env.Self.N, s.env.Now
 	s.pushProto = s.conn.Proto

@@ -9,15 +9,17 @@ import (
 	"sierradb/core/event"
 )
 
-// What ESUB and EPSUB have in common: the options FROM and WINDOW, and opening a subscription.
+// What ESUB and EPSUB have in common: their options, and opening a subscription.
 
 // startPosition is the value of FROM: where a subscription starts.
 type startPosition struct {
 	kind       startKind
 	at         uint64      // for startAt
 	pairs      []startPair // for startMap
-	position   []byte      // for startBehind
-	defaultAt  uint64      // for startMap: DEFAULT, for sources without a pair
+	position   []byte      // for startBehind; nil: the beginning, unless one of the next two is set
+	atEnd      bool
+	since      int64
+	defaultAt  uint64 // for startMap: DEFAULT, for sources without a pair
 	hasDefault bool
 }
 
@@ -40,6 +42,7 @@ type startPair struct {
 type subscribeCommand struct {
 	from   startPosition
 	window uint64
+	filter *event.Filter
 	single bool // the subscription is for one stream or one partition
 	req    event.Query
 	sub    *subscription
@@ -47,10 +50,10 @@ type subscribeCommand struct {
 
 var (
 	subscribeOptions = Keywords{"FROM", "WINDOW"}
-	fromKeywords     = Keywords{"LATEST", "MAP"}
+	fromKeywords     = Keywords{"LATEST", "MAP", "TIME"}
 )
 
-// option reads the value of FROM or WINDOW. unit is "version" or "sequence".
+// option reads the value of FROM, WINDOW, PREFIX or EVENTS. unit is "version" or "sequence".
 func (c *subscribeCommand) option(a *Args, unit string) {
 	switch a.Keyword {
 	case "FROM":
@@ -65,12 +68,17 @@ func (c *subscribeCommand) option(a *Args, unit string) {
 			a.invalid("window", fmt.Sprintf("a number from 1 to %d", uint64(event.NoVersion)), w)
 		}
 		c.window = n
+	default:
+		c.filter = a.parseFilter(c.filter)
 	}
 }
 
 func (c *subscribeCommand) parseFrom(a *Args, unit string) {
 	switch a.Word(fromKeywords) {
 	case "LATEST":
+		return
+	case "TIME":
+		c.from.kind, c.from.since = startBehind, a.Millis()
 		return
 	case "MAP":
 		c.from.kind = startMap
@@ -87,7 +95,8 @@ func (c *subscribeCommand) parseFrom(a *Args, unit string) {
 		c.from.kind, c.from.position = startBehind, w
 		return
 	case !ok || n > event.NoVersion:
-		a.invalid("FROM", fmt.Sprintf("LATEST, MAP, a %s from 0 to %d or a position", unit, uint64(event.NoVersion)), w)
+		a.invalid("FROM", fmt.Sprintf("LATEST, TIME, MAP, a %s from 0 to %d or a position", unit,
+			uint64(event.NoVersion)), w)
 	}
 	c.from.kind, c.from.at = startAt, n
 }
@@ -97,7 +106,7 @@ func (c *subscribeCommand) parseMap(a *Args, unit string) {
 	partitions := unit == "sequence"
 	for first := true; a.More(); first = false {
 		w := a.words[a.next]
-		if isWord(w, "WINDOW") || isWord(w, "FROM") {
+		if isWord(w, "WINDOW") || isWord(w, "FROM") || partitions && (isWord(w, "PREFIX") || isWord(w, "EVENTS")) {
 			break
 		}
 		if partitions && !first && isWord(w, "DEFAULT") {
@@ -124,6 +133,13 @@ func (c *subscribeCommand) parseMap(a *Args, unit string) {
 	}
 }
 
+// asPosition makes positions of the beginning and the end.
+func (b *startPosition) asPosition() {
+	if b.kind == startLatest || b.kind == startAt && b.at == 0 {
+		b.kind, b.atEnd = startBehind, b.kind == startLatest
+	}
+}
+
 // fallback is where a source without a pair starts.
 func (b *startPosition) fallback() uint64 {
 	switch {
@@ -140,7 +156,7 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 	s := call.s
 	var behind *event.Position
 	if c.from.kind == startBehind {
-		if behind = new(event.Position); !call.position(behind, c.from.position) {
+		if behind = new(event.Position); c.from.position != nil && !call.position(behind, c.from.position) {
 			return
 		}
 	}
@@ -164,7 +180,10 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 		u.positionMax = s.positionMax(sources)
 	}
 	c.sub = u
-	c.req = event.Query{Selection: event.Selection{Kind: event.Subscribe}, Subscription: &u.request}
+	c.req = event.Query{
+		Selection: event.Selection{Kind: event.Subscribe}, Subscription: &u.request, Filter: c.filter,
+		AtEnd: c.from.atEnd, Since: c.from.since,
+	}
 	call.Query(&c.req)
 }
 
@@ -199,7 +218,7 @@ func (c *subscribeCommand) reply(call *Call) {
 		call.UUID(u.id)
 		call.subscription = u
 	}
-	c.sub, c.req = nil, event.Query{}
+	c.sub, c.filter, c.req = nil, nil, event.Query{}
 }
 
 // reset clears the command and drops references to the client's input.

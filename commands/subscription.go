@@ -104,6 +104,23 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 	return true
 }
 
+// passedSize is that of the push passed, without its position.
+const passedSize = 96
+
+// Passed implements [event.PassingSink]. It returns false if the output has no room.
+func (u *subscription) Passed() bool {
+	s := u.s
+	if s.pushesMustWait() || s.limited && !s.pushFits(u, passedSize+u.positionMax) {
+		return false
+	}
+	s.env.Hooks.Sometimes("commands/passed")
+	b := append(s.appendPush(s.pushBuffer(), 4), "+passed\r\n+"...)
+	b = resp3.AppendUint(append(appendUUID(b, u.id), "\r\n"...), u.cursor())
+	u.position = u.request.Behind.Append(u.position[:0])
+	s.pushWritten(resp3.AppendBulk(b, u.position))
+	return true
+}
+
 // encodeShared returns an event as it is sent in protocol p. It is encoded once for all
 // subscriptions that get it.
 func encodeShared(p resp3.Proto, ev *event.Event, cache *event.EncodingCache) []byte {

@@ -65,7 +65,7 @@ func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err err
 			place, turn = at.Places[c.bucket], at.Turn
 			passEvent(at, c.bucket, f.Position.Place(crc))
 		}
-		if !c.sub.Sink.Event(source, ev, encodings) {
+		if !r.offer(env, c.sub, source, ev, encodings) {
 			if at := c.sub.Behind; at != nil {
 				at.Places[c.bucket], at.Turn = place, turn
 			}

@@ -23,7 +23,8 @@ const waitOver actor.Kind = 75
 type page struct {
 	*event.Query
 	taken    int  // events that are on the page
-	full     bool // an event had no room
+	passed   int  // bytes of events that were passed over, see passedMax
+	full     bool // an event had no room, or was not passed over
 	err      error
 	deadline actor.Instant // until then it waits for an event; 0: for ever
 	waiting  bool          // no bucket has an event, and all have been asked for the next one
@@ -43,13 +44,13 @@ type reached struct {
 // isBefore says whether a request goes on where the last page has ended, with the same partitions.
 func (r *reached) isBefore(p *event.Pull) bool {
 	same := func(a, b event.Source) bool { return a.Partition == b.Partition && a.Stream == nil && b.Stream == nil }
-	return r.next != nil && !p.Latest && slices.EqualFunc(r.sources, p.Sources, same)
+	return r.next != nil && !p.Latest && p.Since == 0 && slices.EqualFunc(r.sources, p.Sources, same)
 }
 
 // startPage opens the subscription of a page.
 func (r *router) startPage(env *actor.Env, q *event.Query) {
 	p := &page{Query: q}
-	sub := &subscription{page: p, Subscription: &event.Subscription{Sink: p}}
+	sub := &subscription{page: p, filter: q.Filter, Subscription: &event.Subscription{Sink: p}}
 	if q.Wait && q.Limit > 0 {
 		if q.Timeout > 0 {
 			p.deadline = env.Now + q.Timeout
@@ -72,13 +73,13 @@ func (r *router) startPage(env *actor.Env, q *event.Query) {
 
 // beginBehind lets the subscription of a page begin behind the position that the client has.
 func (r *router) beginBehind(sub *subscription, p *event.Pull) {
-	p.Next = r.positionFrom(&p.At, p.Sources)
+	sub.Sources, sub.Next, sub.Behind = p.Sources, make([]uint64, len(p.Sources)), &p.Next
+	p.Next = r.positionFrom(&p.At, sub)
 	if !p.Latest {
-		if sub.openErr = r.checkPosition(&p.At, p.Sources); sub.openErr == nil {
+		if sub.openErr = r.checkPosition(&p.At, sub); sub.openErr == nil {
 			copy(p.Next.Places, p.At.Places)
 		}
 	}
-	sub.Sources, sub.Next, sub.Behind = p.Sources, make([]uint64, len(p.Sources)), &p.Next
 	if r.reached.isBefore(p) {
 		copy(sub.Next, r.reached.next)
 	}
@@ -88,9 +89,9 @@ func (r *router) beginBehind(sub *subscription, p *event.Pull) {
 func (r *router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
 	if p.err = sub.openErr; p.err == nil {
-		if p.Pull != nil && p.Pull.Latest {
+		if p.Pull != nil && (p.Pull.Latest || p.Pull.Since != 0) {
 			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.
-			p.Pull.Latest, p.Pull.At = false, p.Pull.Next
+			p.Pull.Latest, p.Pull.Since, p.Pull.At = false, 0, p.Pull.Next
 			p.Pull.At.Places = slices.Clone(p.Pull.Next.Places)
 		}
 		r.pump(env, sub)
@@ -176,16 +177,18 @@ func (r *router) endWait(env *actor.Env, sub *subscription) (done *event.Query) 
 	return done
 }
 
-// endPage gives back what the buckets hold, and answers. An error behind events is left to the next page, if it is
-// still true then.
+// endPage gives back what the buckets hold, and answers. An error behind events, also such that were passed
+// over, is left to the next page, if it is still true then.
 func (r *router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	sub.ended = true
 	r.release(env, sub)
 	r.pages = slices.DeleteFunc(r.pages, func(o *subscription) bool { return o == sub })
 	p := sub.page
 	q := p.Query
-	q.More = p.full && (q.Pull != nil || q.From+uint64(p.taken) <= q.To) || p.err != nil && p.taken > 0
-	if r.reached = (reached{}); p.err != nil && p.taken == 0 {
+	moved := p.taken > 0 || p.passed > 0
+	q.Next = sub.Next[0]
+	q.More = p.full && (q.Pull != nil || q.Next <= q.To) || p.err != nil && moved
+	if r.reached = (reached{}); p.err != nil && !moved {
 		q.Err = p.err
 	} else if q.Pull != nil {
 		q.Pull.Numbers = sub.Next
@@ -194,23 +197,24 @@ func (r *router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	return q
 }
 
-// checkPosition refuses a position that some sources can't be gone on with from.
-func (r *router) checkPosition(p *event.Position, sources []event.Source) error {
+// checkPosition refuses a position that a subscription can't go on from.
+func (r *router) checkPosition(p *event.Position, sub *subscription) error {
 	if p.Places == nil {
 		return nil
 	}
 	if own := event.ClusterOf(r.node.store.Cluster()); p.Cluster != own {
 		return fmt.Errorf("%w: it is one of store %08x, this is %08x", event.ErrWrongPosition, p.Cluster, own)
 	}
-	return p.Covers(sources)
+	return p.CoversFiltered(sub.Sources, sub.filter)
 }
 
-// positionFrom returns the position of a reader of some sources that begins at another one.
-func (r *router) positionFrom(at *event.Position, sources []event.Source) event.Position {
+// positionFrom returns the position of a subscription that begins at another one.
+func (r *router) positionFrom(at *event.Position, sub *subscription) event.Position {
 	p := event.Position{
 		Cluster: event.ClusterOf(r.node.store.Cluster()), Turn: at.Turn, Places: make([]event.Place, r.node.o.Buckets),
 	}
-	p.Select(sources, r.node.o.Partitions)
+	p.Select(sub.Sources, r.node.o.Partitions)
+	p.Narrow(sub.filter)
 	return p
 }
 

@@ -28,9 +28,11 @@ type router struct {
 
 	pages         []*subscription // those that may wait for an event
 	reached       reached
-	timerAt       actor.Instant // when the timer for pages fires, 0: it is not set
-	endingPage    bool          // the event that ends one of them is on its way
-	waitsCanceled bool          // no query waits for events any more
+	passing       []*subscription // those that have passed over events since tellAt was set
+	tellAt        actor.Instant   // when they are told, 0: there are none
+	timerAt       actor.Instant   // when the timer for both fires, 0: it is not set
+	endingPage    bool            // the event that ends one of them is on its way
+	waitsCanceled bool            // no query waits for events any more
 }
 
 var _ commands.Store = (*router)(nil)
@@ -88,7 +90,7 @@ func (r *router) Query(env *actor.Env, q *event.Query) {
 	case event.PullEvents:
 		r.startPage(env, q)
 	default:
-		if q.Wait && !q.Reverse {
+		if (q.Wait || q.Filter != nil) && !q.Reverse {
 			r.startPage(env, q)
 			return
 		}

@@ -16,13 +16,16 @@ import (
 // has some. Events of long ago and events that are committed right now come the same way.
 type subscription struct {
 	*event.Subscription
-	page     *page        // of which this is the subscription; nil: it lasts
+	page     *page // of which this is the subscription; nil: it lasts
+	filter   *event.Filter
 	opening  *event.Query // answered once all buckets are subscribed to
 	unopened int          // buckets that are not subscribed to yet
 	openErr  error        // why a bucket could not be
 	cursors  []bucketCursor
 	turn     int // index of the cursor that delivers first
 	ended    bool
+	untold   bool // its position has moved since the sink got an event or was told
+	passing  bool // it is in router.passing
 }
 
 // bucketCursor is how far a subscription is in one bucket. While it catches up there are
@@ -51,13 +54,13 @@ var _ lookupOwner = (*bucketCursor)(nil)
 
 // subscribe opens a subscription that lasts.
 func (r *router) subscribe(env *actor.Env, q *event.Query) {
-	sub := &subscription{Subscription: q.Subscription, opening: q}
+	sub := &subscription{Subscription: q.Subscription, filter: q.Filter, opening: q}
 	q.Subscription.Owner = sub
 	if at := sub.Behind; at != nil {
-		if sub.openErr = r.checkPosition(at, sub.Sources); sub.openErr != nil {
+		if sub.openErr = r.checkPosition(at, sub); sub.openErr != nil {
 			*at = event.Position{}
 		}
-		next := r.positionFrom(at, sub.Sources)
+		next := r.positionFrom(at, sub)
 		copy(next.Places, at.Places)
 		sub.Behind = &next
 	}
@@ -75,18 +78,24 @@ func (r *router) open(env *actor.Env, sub *subscription) {
 		if sub.Behind != nil {
 			place := sub.Behind.Places[c.bucket]
 			l.Behind = &place
+			l.AtEnd, l.Since = sub.beginning()
 		}
 		if p := sub.page; p != nil {
 			c.limit = min(max(p.Limit, 0)/len(sub.cursors)+1, pieceMax) // a share, and more later of the buckets that have more
 			c.fetch.Limit, l.Fetch = c.limit, c.fetch
-			if p.Pull != nil {
-				l.AtEnd, l.Known = p.Pull.Latest, r.reached.isBefore(p.Pull) &&
-					r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
-			}
+			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 		}
 		l.Sources, l.Next = c.selection()
 		r.sendLookup(env, l, c.bucket)
 	}
+}
+
+// beginning says where a subscription with a position that is being opened begins, if not behind that.
+func (sub *subscription) beginning() (atEnd bool, since int64) {
+	if sub.page != nil {
+		return sub.page.Pull.Latest, sub.page.Pull.Since
+	}
+	return sub.opening.AtEnd, sub.opening.Since
 }
 
 // cursorsOf divides the sources of a subscription by bucket.
@@ -298,8 +307,11 @@ func (r *router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	if c.requested || c.caughtUp || c.ahead != nil || remaining > 0 && len(c.fetch.Events) < c.fetch.Limit {
 		return true
 	}
-	room := c.sub.Sink.Room() - remaining
-	if room <= 0 {
+	room := c.sub.Sink.Room()
+	if room > 0 && c.sub.filter != nil {
+		room = remaining + fetchMax // nobody knows how many of them the sink gets
+	}
+	if room -= remaining; room <= 0 {
 		return remaining > 0
 	}
 	if last := c.fetch; last != nil && len(last.Events) < last.Limit {

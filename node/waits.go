@@ -12,9 +12,10 @@ const (
 	timerMax = 10 * actor.Second
 )
 
-// setTimer sets the timer for the earliest deadline of all reads that wait.
+// setTimer sets the timer for the earliest deadline of all reads that wait, and of subscribers that are to be told
+// their positions.
 func (r *router) setTimer(env *actor.Env) {
-	at := actor.Instant(0)
+	at := r.tellAt
 	earlier := func(d actor.Instant) {
 		if d != 0 && (at == 0 || d < at) {
 			at = d
@@ -42,6 +43,9 @@ func (r *router) timerFired(env *actor.Env) {
 		return
 	}
 	r.timerAt = 0
+	if r.tellAt != 0 && r.tellAt <= env.Now {
+		r.tellPassed(env)
+	}
 	r.endWaitingPages(env, func(p *page) bool { return p.deadline != 0 && p.deadline <= env.Now })
 	r.setTimer(env)
 }

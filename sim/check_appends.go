@@ -23,6 +23,9 @@ func (w *World) checkLanded(req *Request) *Violation {
 	if ap.Landed == nil {
 		return violated("D1 acknowledged", "%s is acknowledged before it is visible", ap)
 	}
+	if v := w.checkAppendPosition(req); v != nil {
+		return v
+	}
 	b := w.model.bucketOf(ap.Partition)
 	if len(ap.Attempts) == 1 {
 		w.checked("S15 order")

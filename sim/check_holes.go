@@ -170,11 +170,14 @@ func (m *machine) damageExplains(req *Request) bool {
 	switch {
 	case req.Append != nil:
 		return m.logIsCorrupt(req) // a retry reads its original
+	case req.Sub != nil && req.Sub.since != 0 && req.Sub.state == subRefused && m.logIsCorrupt(req):
+		return true // the search for the time reads entries all over the log
 	case req.Sub != nil:
 		for _, s := range req.Sub.sources {
 			records := s.records(model)
+			read := records[min(s.next, uint64(len(records))):min(s.wantedFrom(s.next, model)+1, uint64(len(records)))]
 			if m.holeIn(s.partition) || !s.decided() ||
-				s.next < uint64(len(records)) && m.isHidden(model.bucketOf(s.partition), records[s.next].Index) {
+				slices.ContainsFunc(read, func(r *Record) bool { return m.isHidden(model.bucketOf(s.partition), r.Index) }) {
 				return true
 			}
 		}

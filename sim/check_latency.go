@@ -19,7 +19,7 @@ import (
 // idleTimer measures how long nothing is on its way on a connection.
 type idleTimer struct {
 	deliveries  int           // pieces on their way
-	eventsShown int           // events that scans have returned so far
+	eventsShown int           // events that scans have returned, or may have passed over, so far
 	posted      int           // actor events given to the session so far
 	taken       int           // of these, events that it has taken
 	pieces      int           // of scans, from another node and not the last, while the oldest request was that
@@ -55,7 +55,7 @@ func (wr *idleTimer) at(now actor.Instant) actor.Instant {
 // checkLatency checks how long the node let a request wait.
 func (w *World) checkLatency(req *Request) *Violation {
 	wr := &req.Conn.idle
-	wr.eventsShown += len(fieldList(&req.Reply, "events"))
+	wr.eventsShown += len(fieldList(&req.Reply, "events")) + req.Pulled.toPass(w.model)
 	if !req.InSecondBurst && w.plan.Mode != "calm" || req.blockedAhead < 0 || !w.settledSince(req.CallAt) {
 		return nil
 	}

@@ -35,7 +35,8 @@ func (w *World) checkDelay(sub *subscription, r *Record) *Violation {
 		return nil
 	}
 	w.checked("D5 liveness")
-	late, most := w.sched.Now()-max(sub.conn.machine.visibleSince(r), sub.conn.activeAt), w.deliveryMax(sub.conn, 0)
+	late, most := w.sched.Now()-max(sub.conn.machine.visibleSince(r), sub.conn.activeAt),
+		w.deliveryMax(sub.conn, sub.toPass(w.model))
 	w.peak("delay of a push, % of its bound", uint64(max(0, late)), uint64(most))
 	if late > most {
 		return violated("D5 liveness", "%s gets an event that was visible for %s while nothing was to do on its "+
@@ -74,7 +75,8 @@ func (w *World) checkStalled() *Violation {
 			if !sub.alive() || sub.mayBeEnding() || sub.overdue(w.model) == 0 {
 				continue
 			}
-			if idle, most := now-max(cn.activeAt, sub.overdueSince(w.model)), w.deliveryMax(cn, 0); idle > most {
+			idle, most := now-max(cn.activeAt, sub.overdueSince(w.model)), w.deliveryMax(cn, sub.toPass(w.model))
+			if idle > most {
 				return violated("D5 liveness", "the subscription of %s is stalled: %d events are visible and were "+
 					"not sent, nothing was to do on its connection for %s, expected at most %s",
 					sub.request, sub.overdue(w.model), seconds(idle), seconds(most))
@@ -101,9 +103,8 @@ func (sub *subscription) overdueSince(m *Model) (at actor.Instant) {
 	at = -1
 	on := sub.conn.machine
 	for _, s := range sub.sources {
-		if n := s.undelivered(m, on.index); n > 0 {
-			list := s.visible(m, on.index)
-			if since := on.visibleSince(list[uint64(len(list))-n]); at < 0 || since < at {
+		if due := s.due(m, on.index); len(due) > 0 {
+			if since := on.visibleSince(due[0]); at < 0 || since < at {
 				at = since
 			}
 		}
@@ -133,7 +134,7 @@ func (w *World) subscriptionsDone() bool {
 			return false
 		}
 		for _, sub := range cn.subs {
-			if sub.alive() && (sub.overdue(w.model) > 0 || sub.ackQueued) {
+			if sub.alive() && (sub.overdue(w.model) > 0 || sub.ackQueued || w.owesPosition(sub)) {
 				return false
 			}
 		}
@@ -184,6 +185,8 @@ func (w *World) nameUndelivered() string {
 		for _, sub := range c.conn.subs {
 			if n := sub.overdue(w.model); sub.alive() && n > 0 {
 				return sub.request.String() + " is owed events"
+			} else if sub.alive() && w.owesPosition(sub) {
+				return sub.request.String() + " is not told how far it is"
 			}
 		}
 		if len(c.acksDue)+len(c.resubscribe)+len(c.conn.waiting) > 0 {

@@ -17,6 +17,9 @@ func (w *World) checkPull(req *Request) *Violation {
 	if p.unknown || p.forked || w.model.lostAny() {
 		return nil // damage has taken events, and places in the log have moved
 	}
+	if p.numbered {
+		return w.checkNumbered(req)
+	}
 	if v := wantMap(req, &req.Reply, 3); v != nil {
 		return v
 	}
@@ -28,11 +31,11 @@ func (w *World) checkPull(req *Request) *Violation {
 		return violated("D3 positions", "%s returns %d events, COUNT is %d", req, len(events), req.Selection.Limit)
 	}
 	w.counters.Add("events read", uint64(len(events)))
-	at := &pullPosition{partitions: p.partitions, streams: p.stream != nil, places: make([]placeRange, w.knobs.Buckets)}
+	at := p.at(make([]placeRange, w.knobs.Buckets))
 	records := make([][]*Record, w.knobs.Buckets)
 	for b := range records {
 		records[b] = w.model.inBucket(b, p)
-		at.places[b] = w.pullFrom(req, b, records[b])
+		at.places[b] = w.pullFrom(req, p, b, req.Return)
 	}
 	for i := range events {
 		b := w.model.bucketOf(event.PartitionID(field64(&events[i], "partition_id")))
@@ -40,18 +43,29 @@ func (w *World) checkPull(req *Request) *Violation {
 		if v != nil {
 			return v
 		}
-		at = &pullPosition{partitions: p.partitions, streams: at.streams, places: slices.Clone(at.places)}
+		at = p.at(slices.Clone(at.places))
 		at.places[b] = placeRange{behind(r), behind(r)}
-		w.positions.note(fieldText(&events[i], "position"), at)
+		text := fieldText(&events[i], "position")
+		if v := w.checkReaches(req, text, r, at.places[b].hi.rest(records[b])); v != nil {
+			return v
+		}
+		w.positions.note(text, at)
+	}
+	text := fieldText(&req.Reply, "position")
+	if len(events) == 0 && more && req.Selection.Limit > 0 && (p.filter == nil || text == p.text) {
+		return violated("D3 positions", "%s says that there is more, and does not get on", req)
 	}
 	left := false // there may be events behind the page
 	for b := range records {
-		for _, r := range records[b] {
+		if v := w.checkNotBehind(req, text, at.places[b].hi.rest(records[b])); v != nil {
+			return v
+		}
+		for _, r := range w.model.readBy(b, p) {
 			if !at.places[b].lo.isBefore(r) || r.Tick > req.Return {
 				continue
 			}
 			left = true
-			had := at.places[b].hi.isBefore(r) && r.Tick <= max(req.Call, req.Conn.ackedTick[b])
+			had := p.filter.wants(r) && at.places[b].hi.isBefore(r) && r.Tick <= max(req.Call, req.Conn.ackedTick[b])
 			if had && !more && req.Selection.Limit > 0 && !req.Conn.machine.holeIn(r.Partition) {
 				return violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+
 					"sent, and says that there is no more", req, r.Index, b)
@@ -61,28 +75,33 @@ func (w *World) checkPull(req *Request) *Violation {
 	if more && !left && !slices.ContainsFunc(w.model.partitions, func(p *partitionLog) bool { return p.hadHole }) {
 		return violated("D3 positions", "%s says that there are more events, and there are none", req)
 	}
-	w.positions.note(fieldText(&req.Reply, "position"), at)
-	return w.checkPullWait(req, len(events) == 0)
+	w.positions.note(text, at)
+	return w.checkPullWait(req, len(events) == 0 && !more)
 }
 
 // checkPulledError learns from an error where the request could go on.
 func (w *World) checkPulledError(req *Request) *Violation {
 	p := req.Pulled
-	if p == nil || p.unknown || p.forked || p.latest || req.code() != "READERR" {
+	if p == nil || p.unknown || p.forked || p.latest || p.since != 0 || p.numbered || req.code() != "READERR" {
 		return nil
 	}
 	from := p.from
 	if from == nil {
 		from = &pullPosition{places: make([]placeRange, w.knobs.Buckets)}
 	}
-	from = &pullPosition{partitions: p.partitions, streams: p.stream != nil, places: from.places}
+	from = p.at(from.places)
 	var v *Violation
 	p.goOn, v = req.Conn.machine.checkSkip(req.Reply.Text(), p, p.text, from)
 	return v
 }
 
 // inBucket returns the records that a request asks for and that are in a bucket, in the order of its log.
-func (m *Model) inBucket(bucket int, want *pulled) (out []*Record) {
+func (m *Model) inBucket(bucket int, want *pulled) []*Record {
+	return want.filter.of(m.readBy(bucket, want))
+}
+
+// readBy is inBucket with those that are passed over.
+func (m *Model) readBy(bucket int, want *pulled) (out []*Record) {
 	partitions := want.partitions
 	if want.stream != nil {
 		if s := m.streams[*want.stream]; s != nil && m.bucketOf(s.partition) == bucket {
@@ -104,19 +123,21 @@ func (m *Model) inBucket(bucket int, want *pulled) (out []*Record) {
 	return out
 }
 
-// pullFrom says where a request begins in a bucket.
-func (w *World) pullFrom(req *Request, bucket int, records []*Record) (from placeRange) {
-	if req.Pulled.from != nil {
-		return req.Pulled.from.places[bucket]
-	}
-	if !req.Pulled.latest {
+// pullFrom says where a request begins in a bucket, which is answered by a tick.
+func (w *World) pullFrom(req *Request, p *pulled, bucket int, until uint64) (from placeRange) {
+	switch {
+	case p.from != nil:
+		return p.from.places[bucket]
+	case p.since != 0:
+		return w.timeRange(req, bucket, p.since, until)
+	case !p.latest:
 		return from
 	}
-	for _, r := range records {
+	for _, r := range w.model.readBy(bucket, p) {
 		if r.Tick <= max(req.Call, req.Conn.ackedTick[bucket]) && !req.Conn.machine.endsBefore(bucket, r.Index) {
 			from.lo = behind(r)
 		}
-		if r.Tick <= req.Return {
+		if r.Tick <= until {
 			from.hi = behind(r)
 		}
 	}

@@ -85,7 +85,7 @@ func (w *World) checkRefused(req *Request) *Violation {
 // wantEvent compares an event in a reply with the log.
 func wantEvent(req *Request, got *resp3.Value, r *Record) *Violation {
 	fields := 11
-	if req.Pulled != nil {
+	if req.Pulled != nil && !req.Pulled.numbered {
 		fields++ // its position
 	}
 	if v := wantMap(req, got, fields); v != nil {

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"math"
-	"slices"
 	"strings"
 
 	"sierradb/core/event"
@@ -25,7 +24,7 @@ func (m *machine) checkSkip(reason string, want *pulled, was string, from *pullP
 		return "", violated("D3 positions", "a reader is told to go on from %s: %v", text, err)
 	}
 	old, _ := event.ParsePosition([]byte(was), w.knobs.Buckets, w.knobs.Partitions) // none: the beginning
-	to := &pullPosition{partitions: from.partitions, streams: from.streams, places: slices.Clone(from.places)}
+	to := from.clone()
 	for b, place := range at.Places {
 		if place == old.Place(event.BucketID(b)) {
 			continue

@@ -142,7 +142,11 @@ func (w *World) checkMessage(f *frame) *Violation {
 		return v
 	}
 	if sub.at != nil {
-		sub.passed(w, records[pos], f.value.Elems[4].Text())
+		text := f.value.Elems[4].Text()
+		if v := w.checkReaches(sub.request, text, records[pos], s.filter.of(records[pos+1:])); v != nil {
+			return v
+		}
+		sub.passed(w, records[pos], text)
 	}
 	if sub.sent == 0 {
 		sub.firstCursor = cursor
@@ -173,14 +177,14 @@ func (w *World) checkOrder(sub *subscription, r *Record) *Violation {
 func (w *World) checkNext(sub *subscription, s *source, pos uint64) *Violation {
 	w.checked("D5 events")
 	if s.decided() {
-		if pos != s.next {
+		if want := s.wantedFrom(s.next, w.model); pos != want {
 			return violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before",
-				sub.request, pos, s.name, s.next, sub.sent)
+				sub.request, pos, s.name, want, sub.sent)
 		}
 		return nil
 	}
-	if !slices.Contains(s.starts, int(pos)) {
-		return violated("D5 events", "%s gets event %d of %s first, but LATEST was one of %v",
+	if !slices.ContainsFunc(s.starts, func(n int) bool { return s.wantedFrom(uint64(n), w.model) == pos }) {
+		return violated("D5 events", "%s gets event %d of %s first, but its beginning was one of %v",
 			sub.request, pos, s.name, s.starts)
 	}
 	s.starts = nil
@@ -210,7 +214,7 @@ func (w *World) checkClosed(f *frame) *Violation {
 	}
 	for i, at := range sub.matched(list.Elems) {
 		s := sub.sources[i]
-		if at == nil || !s.mayResumeAt(*at) {
+		if at == nil || !s.mayResumeAt(*at, w.model) {
 			return violated("D5 closed", "%s is closed with %s: for %s expected position %d %v",
 				sub.request, shorten(f.value.String()), s.name, s.next, s.starts)
 		}
@@ -227,15 +231,21 @@ func (w *World) checkClosed(f *frame) *Violation {
 // checkClosedAt checks the end of a subscription that began at a position: it names the one that the last event had.
 func (w *World) checkClosedAt(f *frame) *Violation {
 	sub, reason, position := f.sub, &f.value.Elems[3], &f.value.Elems[4]
-	if text := position.Text(); position.Kind != resp3.KindBulk || sub.sent > 0 && text != sub.position {
+	if text := position.Text(); position.Kind != resp3.KindBulk ||
+		sub.sent > 0 && sub.filter == nil && text != sub.position {
 		return violated("D5 closed", "%s is closed with %s, expected the position %s of the last event",
 			sub.request, shorten(f.value.String()), sub.position)
+	}
+	for _, s := range sub.sources {
+		if v := w.checkNotBehind(sub.request, position.Text(), s.due(w.model, sub.conn.machine.index)); v != nil {
+			return v
+		}
 	}
 	w.positions.note(position.Text(), sub.at)
 	if v := w.checkReason(sub, reason); v != nil {
 		return v
 	}
-	_, v := sub.conn.machine.checkSkip(reason.Text(), sub.pulled(), position.Text(), sub.at)
+	_, v := sub.conn.machine.checkSkip(reason.Text(), sub.pulled(w.knobs.Partitions), position.Text(), sub.at)
 	return v
 }
 
@@ -274,11 +284,12 @@ func (sub *subscription) matched(words []resp3.Value) []*uint64 {
 }
 
 // mayResumeAt says whether a push may name this position to continue from.
-func (s *source) mayResumeAt(pos uint64) bool {
+func (s *source) mayResumeAt(pos uint64, m *Model) bool {
+	mayReach := func(from int) bool { return uint64(from) <= pos && pos <= s.wantedFrom(uint64(from), m) }
 	if s.decided() {
-		return pos == s.next
+		return mayReach(int(s.next))
 	}
-	return slices.Contains(s.starts, int(pos))
+	return slices.ContainsFunc(s.starts, mayReach)
 }
 
 // mayClose says whether the node had a reason to end a subscription: it stops, the

@@ -11,12 +11,16 @@ import (
 // speaks returns which version a life of the node speaks. It follows from the seed alone, but old programs have no
 // users.
 func (m *machine) speaks(life int) uint8 {
-	mixed := actor.Mix(m.w.plan.Seed + 0x5ea)
-	if len(m.w.machines) == 1 || len(m.files) > 0 || m.w.isSpread() || mixed%3 > 0 ||
+	if mixed := actor.Mix(m.w.plan.Seed + 0x5ea); !m.w.hasOldVersions() || len(m.files) > 0 ||
 		actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
 		return wire.Version
 	}
 	return 1
+}
+
+// hasOldVersions says whether some lives of the nodes may have an old program.
+func (w *World) hasOldVersions() bool {
+	return len(w.machines) > 1 && !w.isSpread() && actor.Mix(w.plan.Seed+0x5ea)%3 == 0
 }
 
 // The messages between replicas that version 1 has, by their first byte, and how long those are whose length is fixed.

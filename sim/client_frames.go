@@ -34,7 +34,7 @@ func isPush(v *resp3.Value) bool {
 		return false
 	}
 	switch v.Elems[0].Text() {
-	case "message", "subscribe", "closed":
+	case "message", "subscribe", "closed", "passed":
 		return true
 	}
 	return false
@@ -132,6 +132,9 @@ func (cn *conn) subscriptionOpened(sub *subscription, v *resp3.Value) *Violation
 			}
 		}
 	}
+	if sub.ownPosition {
+		sub.opened(cn.w)
+	}
 	cn.w.counters.Add("subscriptions", 1)
 	return cn.w.checkSubscriptions(sub, live)
 }
@@ -187,6 +190,8 @@ func (cn *conn) pushLeft(f *frame) *Violation {
 		return w.checkAnnouncement(f)
 	case "message":
 		return w.checkMessage(f)
+	case "passed":
+		return w.checkPassed(f)
 	case "closed":
 		return w.checkClosed(f)
 	}

@@ -31,8 +31,9 @@ type Request struct {
 	Proto    resp3.Proto
 	Bad      bool // malformed on purpose: an error is the only right answer
 
-	Append    *Append         // of an append
-	Selection event.Selection // of a read
+	Append       *Append         // of an append
+	WithPosition bool            // of an append: its reply has one
+	Selection    event.Selection // of a read
 
 	Call, Return     uint64 // ticks
 	CallAt, ReturnAt actor.Instant
@@ -62,7 +63,7 @@ type Request struct {
 	refusing   []*subscription // for which it may be refused: events of theirs look like its reply
 	mustRefuse bool            // one of them surely goes on
 
-	Pulled   *pulled       // of EPREAD with a position, * or a list
+	Pulled   *pulled       // of EPREAD with a position, * or a list, or a filter
 	Blocks   bool          // of EREAD and EPREAD: it waits for events
 	BlockFor actor.Instant // at most so long; 0: without a limit
 }
@@ -76,7 +77,8 @@ func (req *Request) concerns(m *Model, bucket int) bool {
 		return m.bucketOf(req.Append.Partition) == bucket
 	case req.Sub != nil:
 		return req.Sub.concerns(m, bucket)
-	case req.Selection.Kind == event.GetEvent || req.Selection.Kind == event.ListStreams || req.Pulled != nil:
+	case req.Selection.Kind == event.GetEvent || req.Selection.Kind == event.ListStreams ||
+		req.Pulled != nil && !req.Pulled.numbered:
 		return true
 	case req.Selection.Kind != 0:
 		return m.bucketOf(req.Selection.Partition) == bucket

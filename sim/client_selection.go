@@ -28,8 +28,9 @@ func subscriptionOf(args [][]byte, partitions int) *subscription {
 	}
 	sub.selectorWords = n + 1
 	for _, s := range sub.sources {
-		s.from = s.next
+		s.from, s.filter = s.next, sub.filter
 	}
+	sub.cursorIsPosition = sub.cursorIsPosition && sub.filter == nil
 	return sub
 }
 
@@ -105,11 +106,14 @@ func (sub *subscription) selectPartitions(selector string, partitions int) int {
 	return 1
 }
 
-// readOptions parses FROM and WINDOW, in any order, each at most once.
+// readOptions parses FROM, WINDOW and a filter, in any order, each at most once.
 func (sub *subscription) readOptions(words [][]byte) bool {
-	from, window := false, false
+	from, window, atEdge := false, false, true
 	for len(words) > 0 {
 		switch {
+		case isFilterOption(words[0]) && len(words) > 1 && sub.sources[0].wholePartition:
+			sub.filter, _ = sub.filter.with(words[0], words[1])
+			words = words[2:]
 		case isOption(words[0], "WINDOW") && len(words) > 1 && !window:
 			n, err := strconv.ParseUint(string(words[1]), 10, 64)
 			if err != nil || n == 0 {
@@ -117,7 +121,7 @@ func (sub *subscription) readOptions(words [][]byte) bool {
 			}
 			window, sub.window, words = true, n, words[2:]
 		case isOption(words[0], "FROM") && len(words) > 1 && !from:
-			from = true
+			from, atEdge = true, string(words[1]) == "0" || isOption(words[1], "LATEST")
 			n := sub.readFrom(words[1:])
 			if n == 0 {
 				return false
@@ -130,8 +134,11 @@ func (sub *subscription) readOptions(words [][]byte) bool {
 	if !from {
 		sub.fromLatest()
 	}
+	sub.ownPosition = sub.since != 0 || sub.filter != nil && atEdge
 	return true
 }
+
+func isFilterOption(word []byte) bool { return isOption(word, "PREFIX") || isOption(word, "EVENTS") }
 
 func (sub *subscription) fromLatest() {
 	for _, s := range sub.sources {
@@ -145,6 +152,11 @@ func (sub *subscription) readFrom(words [][]byte) int {
 	if isOption(words[0], "LATEST") {
 		sub.fromLatest()
 		return 1
+	}
+	if isOption(words[0], "TIME") && len(words) > 1 {
+		sub.fromLatest()
+		sub.since, _ = strconv.ParseInt(string(words[1]), 10, 64)
+		return 2
 	}
 	if !isOption(words[0], "MAP") {
 		n, err := strconv.ParseUint(string(words[0]), 10, 64)
@@ -163,7 +175,8 @@ func (sub *subscription) readFrom(words [][]byte) int {
 	sub.fromLatest()
 	pairs := make(map[string][]uint64)
 	at := 1
-	for ; at < len(words) && !isOption(words[at], "WINDOW") && !isOption(words[at], "DEFAULT"); at++ {
+	for ; at < len(words) && !isOption(words[at], "WINDOW") && !isOption(words[at], "DEFAULT") &&
+		!isFilterOption(words[at]); at++ {
 		i := bytes.LastIndexByte(words[at], '=')
 		if i < 0 {
 			return 0

@@ -215,7 +215,7 @@ func (c *Client) queueResubscribe(sub *subscription, words []string) {
 	if sub.window > 0 {
 		args = append(args, argv("WINDOW", strconv.FormatUint(sub.window, 10))...)
 	}
-	c.resubscribe = append(c.resubscribe, args)
+	c.resubscribe = append(c.resubscribe, append(args, sub.filter.words()...))
 	c.w.counters.Add("subscriptions taken up again", 1)
 	c.wake(c.thinkTime())
 }
@@ -256,7 +256,11 @@ func (c *Client) afterClose(f *frame) (words []string) {
 		}
 		return words
 	}
-	behind, _ := f.sub.conn.machine.checkSkip(f.value.Elems[3].Text(), f.sub.pulled(), f.value.Elems[4].Text(), f.sub.at)
+	if f.sub.ownPosition && !f.sub.at.isExact() {
+		return nil // nobody knows with which events it would go on; pages are checked from there
+	}
+	behind, _ := f.sub.conn.machine.checkSkip(f.value.Elems[3].Text(), f.sub.pulled(c.w.knobs.Partitions),
+		f.value.Elems[4].Text(), f.sub.at)
 	if behind != "" && c.rand.Chance(1, 2) {
 		return []string{behind}
 	}

@@ -15,9 +15,12 @@ type subscription struct {
 	sources          []*source
 	from             string        // the position after FROM, "" if it is none
 	at               *pullPosition // behind the last event that was sent, if it began at a position
-	position         string        // that the last event was sent with
-	cursorIsPosition bool          // the selector names a single source: cursors are its positions
-	window           uint64        // 0: none
+	position         string        // that was sent last
+	filter           *filter
+	since            int64  // of FROM TIME, else 0
+	ownPosition      bool   // it has positions, and begins at none that it was given
+	cursorIsPosition bool   // the selector names a single source: cursors are its positions
+	window           uint64 // 0: none
 	state            subState
 
 	sent          uint64    // messages that left the session
@@ -56,7 +59,8 @@ type source struct {
 	partition      event.PartitionID
 	stream         event.StreamKey // unless it is a whole partition
 	wholePartition bool
-	latest         bool   // it starts after what is there
+	filter         *filter
+	latest         bool   // it starts after what is there, or at a time
 	starts         []int  // of LATEST: positions at which it may start, until its first event decides
 	from           uint64 // start position, unless it is LATEST
 	next           uint64 // position that the session must send next, if decided
@@ -83,22 +87,30 @@ func (s *source) visible(m *Model, node int) []*Record {
 	return m.visibleOn(node, m.bucketOf(s.partition), s.records(m))
 }
 
-// undelivered is how many events of the source the session certainly has to send.
-func (s *source) undelivered(m *Model, node int) uint64 {
-	n, next := uint64(len(s.visible(m, node))), s.next
+// rest returns the events of the source that the session certainly has to send or to pass over.
+func (s *source) rest(m *Model, node int) []*Record {
+	visible, next := s.visible(m, node), s.next
 	if !s.decided() {
 		next = uint64(s.starts[len(s.starts)-1])
 	}
-	if next >= n {
-		return 0
+	return visible[min(next, uint64(len(visible))):]
+}
+
+// due returns those of them that it has to send.
+func (s *source) due(m *Model, node int) []*Record { return s.filter.of(s.rest(m, node)) }
+
+// wantedFrom returns the first position from n on that is not passed over.
+func (s *source) wantedFrom(n uint64, m *Model) uint64 {
+	for records := s.records(m); n < uint64(len(records)) && !s.filter.wants(records[n]); {
+		n++
 	}
-	return n - next
+	return n
 }
 
 // undelivered is how many events the session would have to send without a window.
 func (sub *subscription) undelivered(m *Model) (n uint64) {
 	for _, s := range sub.sources {
-		n += s.undelivered(m, sub.conn.machine.index)
+		n += uint64(len(s.due(m, sub.conn.machine.index)))
 	}
 	return n
 }

@@ -148,7 +148,8 @@ func (w *World) drawVisit() *visit {
 			&visit{words: []string{"RESET"}, becomes: rights.Anonymous})
 	case 3, 4:
 		if i == j {
-			return readVisit(rights.Anything, "EPSUB", "*")
+			return choose(r, readVisit(rights.Anything, "EPSUB", "*"), readVisit(rights.ListA, "EPSUB", "*", "PREFIX", "{u}a"),
+				readVisit(rights.Anything, "EPSUB", "*", "EVENTS", "e1.0"))
 		}
 		return readVisit(1<<i|1<<j, "ESUB", a, b)
 	case 5:
@@ -164,6 +165,7 @@ func (w *World) drawVisit() *visit {
 	}
 	return choose(r, readVisit(1<<i, "ESVER", a), readVisit(1<<i, "ESCAN", a, "-", "+"),
 		readVisit(1<<i, "EREAD", a, "FROM", "0"),
+		readVisit(rights.ListU, "EPREAD", choose(r, "*", "{u}"), "FROM", "0", "PREFIX", "{u}"),
 		readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"), readVisit(rights.ListU, "ESTREAMS", "PREFIX", "{u}"))
 }
 

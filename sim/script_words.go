@@ -90,12 +90,13 @@ func readOptions(s *event.Selection, words [][]byte) {
 
 // readPoll reads what only EREAD and EPREAD have: FROM and BLOCK.
 func readPoll(req *Request) {
-	for i := 2; i+1 < len(req.Args); i += 2 {
-		n, _ := strconv.ParseUint(string(req.Args[i+1]), 10, 64)
+	args := inPairs(req.Args)
+	for i := 2; i+1 < len(args); i += 2 {
+		n, _ := strconv.ParseUint(string(args[i+1]), 10, 64)
 		switch {
-		case isOption(req.Args[i], "FROM"):
+		case isOption(args[i], "FROM"):
 			req.Selection.From = n
-		case isOption(req.Args[i], "BLOCK"):
+		case isOption(args[i], "BLOCK"):
 			req.Blocks, req.BlockFor = true, actor.Instant(n)*actor.Millisecond
 		}
 	}

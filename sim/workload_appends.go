@@ -42,7 +42,8 @@ var eappendWork = &Workload{
 		if err := needWords(req, 3); err != nil {
 			return err
 		}
-		return readAppend(req, &Append{Key: homeOf(string(req.Args[1]))}, req.Args[1:])
+		args := req.readPosition((len(req.Args) - 1) | 1) // behind the pairs
+		return readAppend(req, &Append{Key: homeOf(string(args[1]))}, args[1:])
 	},
 	Check: func(w *World, req *Request) *Violation {
 		r := &req.Reply
@@ -59,7 +60,7 @@ var eappendWork = &Workload{
 			{"partition_id", number(uint64(rec.Partition))}, {"partition_sequence", number(uint64(rec.Sequence))},
 			{"stream_version", number(uint64(rec.Version))}, {"timestamp", number(uint64(rec.Timestamp))},
 		}
-		if v := wantMap(req, r, len(want)); v != nil {
+		if v := wantMap(req, r, req.fieldsWithPosition(len(want))); v != nil {
 			return v
 		}
 		for _, f := range want {
@@ -110,14 +111,39 @@ func (g *Gen) conflict() *Request {
 // attempt makes a request of an append: the first one or a retry.
 func (g *Gen) attempt(ap *Append) *Request {
 	if ap.Multi {
-		return &Request{Workload: workloadOf("EMAPPEND"), Append: ap, Args: g.emappendArgs(ap)}
+		req := &Request{Workload: workloadOf("EMAPPEND"), Append: ap, Args: g.emappendArgs(ap)}
+		return g.askPosition(req, 1)
 	}
 	ev := &ap.Events[0]
 	args := append(argv(g.mixCase("EAPPEND"), ev.Stream, ev.Name), g.options(ev)...)
 	if g.givesKey(event.StreamKey{Key: ap.Key, ID: ev.Stream}, ap.Key != homeOf(ev.Stream) || g.Chance(1, 20)) {
 		args = append(args, []byte("PARTITION_KEY"), []byte(g.keyText(ap.Key, ev.Stream)))
 	}
-	return &Request{Workload: workloadOf("EAPPEND"), Append: ap, Args: args}
+	return g.askPosition(&Request{Workload: workloadOf("EAPPEND"), Append: ap, Args: args}, len(args))
+}
+
+// askPosition mostly puts WITHPOSITION among the words of an append.
+func (g *Gen) askPosition(req *Request, at int) *Request {
+	if req.WithPosition = g.Chance(3, 4); req.WithPosition {
+		req.Args = slices.Insert(req.Args, at, []byte(g.mixCase("WITHPOSITION")))
+	}
+	return req
+}
+
+// readPosition returns the words of an append without the WITHPOSITION that it may have at a place.
+func (req *Request) readPosition(at int) [][]byte {
+	if req.WithPosition = at < len(req.Args) && isOption(req.Args[at], "WITHPOSITION"); req.WithPosition {
+		return slices.Delete(slices.Clone(req.Args), at, at+1)
+	}
+	return req.Args
+}
+
+// fieldsWithPosition is how many fields the reply to an append has.
+func (req *Request) fieldsWithPosition(n int) int {
+	if req.WithPosition {
+		n++
+	}
+	return n
 }
 
 var emappendWork = &Workload{
@@ -171,7 +197,8 @@ var emappendWork = &Workload{
 		if err := needWords(req, 4); err != nil {
 			return err
 		}
-		return readAppend(req, &Append{Key: keyIn(string(req.Args[1])), Multi: true}, req.Args[2:])
+		args := req.readPosition(1)
+		return readAppend(req, &Append{Key: keyIn(string(args[1])), Multi: true}, args[2:])
 	},
 	Check: func(w *World, req *Request) *Violation {
 		r := &req.Reply
@@ -188,7 +215,7 @@ var emappendWork = &Workload{
 			{"first_partition_sequence", number(uint64(first.Sequence))},
 			{"last_partition_sequence", number(uint64(last.Sequence))},
 		}
-		if v := wantMap(req, r, len(want)+1); v != nil {
+		if v := wantMap(req, r, req.fieldsWithPosition(len(want)+1)); v != nil {
 			return v
 		}
 		for _, f := range want {

@@ -45,7 +45,7 @@ var ereadWork = &Workload{
 			req.Selection = event.Selection{
 				Kind: event.PullEvents, Limit: k.ScanCount, Stream: event.StreamKey{Key: homeOf(id), ID: id},
 			}
-			readOptions(&req.Selection, req.Args[2:])
+			readOptions(&req.Selection, inPairs(req.Args)[2:])
 			readPoll(req)
 			return nil
 		}
@@ -94,6 +94,10 @@ var epreadWork = &Workload{
 		p, selector := g.partition()
 		req := g.read("EPREAD", event.Selection{Kind: event.ScanPartition, Partition: p})
 		opts := g.pollOptions(req, len(g.w.model.partitions[p].records))
+		if f := g.filter(); f != nil {
+			req.Pulled = &pulled{partitions: []event.PartitionID{p}, filter: f, numbered: true}
+			opts = append(opts, f.options()...)
+		}
 		req.Args = append(argv(g.mixCase("EPREAD"), selector), g.shuffled(opts)...)
 		return req
 	},
@@ -101,6 +105,8 @@ var epreadWork = &Workload{
 		return append(argv("EPREAD"), choose(g.Rand, nil, argv("0"), argv("0", "FROM"), argv("x", "FROM", "0"),
 			argv(strconv.Itoa(g.knobs.Partitions), "FROM", "0"), argv("0", "FROM", "all"), argv("*", "FROM", "7"),
 			argv("*", "FROM", "LATES"), argv("0,1", "FROM", "1"), argv("*", "FROM", "ARD5vRYAAAHKATBF"),
+			argv("*", "FROM", "TIME"), argv("*", "FROM", "TIME", "noon"),
+			append(argv("*", "FROM", "0"), argv(choose(g.Rand, badFilters...)...)...),
 			argv("0", "FROM", "0", "COUNT", "-1"), argv("0", "FROM", "0", "BLOCK", "soon"),
 			argv("0", "FROM", "0", "PARTITION_KEY", g.explicitKey().String()))...)
 	},
@@ -110,7 +116,10 @@ var epreadWork = &Workload{
 		}
 		if req.readPull(k.Partitions) {
 			req.Selection = event.Selection{Kind: event.PullEvents, Limit: k.ScanCount}
-			readOptions(&req.Selection, req.Args[2:])
+			if req.Pulled.numbered {
+				req.Selection.Partition = partitionCalled(string(req.Args[1]), k.Partitions)
+			}
+			readOptions(&req.Selection, inPairs(req.Args)[2:])
 			readPoll(req)
 			return nil
 		}

@@ -19,6 +19,9 @@ type pulled struct {
 	from       *pullPosition       // nil: from the beginning, or the end
 	text       string              // that it was written as
 	goOn       string              // position that an error has named, "" for none
+	filter     *filter
+	since      int64 // of FROM TIME, else 0
+	numbered   bool  // with a filter, of one partition from a sequence on: there are no positions
 	latest     bool
 	foreign    bool // the position is one of another store
 	forked     bool // the position is one of another history of the store: of what came after an older backup was restored
@@ -29,7 +32,23 @@ type pulled struct {
 type pullPosition struct {
 	partitions []event.PartitionID
 	streams    bool         // only some streams of them were read: nothing else can go on from there
-	places     []placeRange // by bucket
+	filter     *filter      // only a reader with the same one can go on from there
+	places     []placeRange // by bucket; with a filter, other events than it wants may have been passed, too
+}
+
+// at returns the position of a reader at some places.
+func (p *pulled) at(places []placeRange) *pullPosition {
+	return &pullPosition{partitions: p.partitions, streams: p.stream != nil, filter: p.filter, places: places}
+}
+
+func (p *pullPosition) clone() *pullPosition {
+	at := *p
+	at.places = slices.Clone(p.places)
+	return &at
+}
+
+func (p *pullPosition) isExact() bool {
+	return !slices.ContainsFunc(p.places, func(p placeRange) bool { return p.lo != p.hi })
 }
 
 func (p *pullPosition) covers(id event.PartitionID) bool {
@@ -45,7 +64,7 @@ func (g *Gen) exactPosition() (string, *pullPosition) {
 	}
 	text := h.texts[g.Intn(len(h.texts))]
 	at := h.known[text]
-	if at.streams || slices.ContainsFunc(at.places, func(p placeRange) bool { return p.lo != p.hi }) {
+	if at.streams || at.filter != nil || !at.isExact() {
 		return "", nil
 	}
 	return text, at
@@ -54,54 +73,6 @@ func (g *Gen) exactPosition() (string, *pullPosition) {
 // lostAny says whether damage has taken events from the model, so that places in the log have moved.
 func (m *Model) lostAny() bool {
 	return slices.ContainsFunc(m.partitions, func(p *partitionLog) bool { return p.lostEvents })
-}
-
-// beginAt lets a subscription begin behind a position.
-func (sub *subscription) beginAt(at *pullPosition, m *Model) {
-	sub.at = &pullPosition{places: slices.Clone(at.places)}
-	for _, s := range sub.sources {
-		records := s.records(m)
-		s.next = uint64(len(records))
-		if i := slices.IndexFunc(records, at.places[m.bucketOf(s.partition)].hi.isBefore); i >= 0 {
-			s.next = uint64(i)
-		}
-		s.from = s.next
-		sub.at.partitions, sub.at.streams = append(sub.at.partitions, s.partition), !s.wholePartition
-	}
-	slices.Sort(sub.at.partitions)
-	if len(sub.sources) == len(m.partitions) && !sub.at.streams {
-		sub.at.partitions = nil
-	}
-}
-
-// argsWithoutPosition returns the words of its request. A position differs from run to run: what it stands for is
-// written as FROM MAP.
-func (sub *subscription) argsWithoutPosition(args [][]byte) [][]byte {
-	if sub.from == "" {
-		return args
-	}
-	args = append(slices.Clone(args[:len(args)-1]), []byte("MAP"))
-	for _, s := range sub.sources {
-		args = append(args, []byte(s.name+"="+strconv.FormatUint(s.from, 10)))
-	}
-	return args
-}
-
-// passed notes that an event was sent with a position.
-func (sub *subscription) passed(w *World, r *Record, text string) {
-	at := *sub.at
-	at.places = slices.Clone(at.places)
-	at.places[w.model.bucketOf(r.Partition)] = placeRange{behind(r), behind(r)}
-	sub.at, sub.position = &at, text
-	w.positions.note(text, sub.at)
-}
-
-// pulled is what a subscription that began at a position reads.
-func (sub *subscription) pulled() *pulled {
-	if s := sub.sources[0]; !s.wholePartition {
-		return &pulled{stream: &s.stream}
-	}
-	return &pulled{partitions: sub.at.partitions}
 }
 
 // placeRange says up to which event of a bucket a position goes: one from lo to hi, since LATEST was somewhere in
@@ -118,10 +89,18 @@ func (p logPlace) isBefore(r *Record) bool {
 	return p.entry < r.Index || p.entry == r.Index && p.next <= r.Sequence
 }
 
-// pullWords makes an EPREAD with a position.
+// rest returns those of some records of a bucket, in the order of its log, that come behind the place.
+func (p logPlace) rest(records []*Record) []*Record {
+	if i := slices.IndexFunc(records, p.isBefore); i >= 0 {
+		return records[i:]
+	}
+	return nil
+}
+
+// pull makes an EPREAD with a position.
 func (g *Gen) pull() *Request {
 	w := g.w
-	p := &pulled{}
+	p := &pulled{filter: g.filter()}
 	selector := "*"
 	if g.Chance(1, 3) {
 		selector = g.partitionRange()
@@ -131,6 +110,8 @@ func (g *Gen) pull() *Request {
 	switch n := len(w.positions.texts); {
 	case g.Chance(1, 8):
 		from, p.latest = g.mixCase("LATEST"), true
+	case g.Chance(1, 8):
+		from, p.since = g.mixCase("TIME"), g.since()
 	case n > 0 && g.Chance(7, 8):
 		// Mostly where somebody has just been.
 		text := w.positions.texts[n-1-g.Intn(min(n, choose(g.Rand, 1, 1, 4, 1000)))]
@@ -141,6 +122,9 @@ func (g *Gen) pull() *Request {
 		if from, p.from, p.text = text, at, text; at.partitions != nil {
 			p.partitions = at.partitions
 			selector = listOf(at.partitions)
+		}
+		if at.filter != nil {
+			p.filter = at.filter
 		}
 		if g.Chance(1, 30) {
 			from, p.foreign = foreign(text, g.knobs.Buckets, g.knobs.Partitions), true
@@ -153,11 +137,12 @@ func (g *Gen) pull() *Request {
 	opts := g.pollOptions(req, 0)
 	opts[0] = [2]string{"FROM", from}
 	req.Selection.From, req.Selection.To = 0, 0
-	req.Args = append(argv(g.mixCase("EPREAD"), selector), g.shuffled(opts)...)
+	opts = append(opts, p.filter.options()...)
+	req.Args = withTime(append(argv(g.mixCase("EPREAD"), selector), g.shuffled(opts)...), p.since)
 	return req
 }
 
-// pullStream makes an EREAD that goes on behind a position of a read of everything, or from LATEST.
+// pullStream makes an EREAD that goes on behind a position of a read of everything, or from LATEST or a time.
 func (g *Gen) pullStream() *Request {
 	name, keyed := g.streamToRead()
 	id := route.PartitionOf(name.Key, g.knobs.Partitions)
@@ -165,6 +150,8 @@ func (g *Gen) pullStream() *Request {
 	from := g.mixCase("LATEST")
 	if text, at := g.exactPosition(); at != nil && at.covers(id) {
 		from, p.from, p.text, p.latest = text, at, text, false
+	} else if g.Chance(1, 3) {
+		from, p.since, p.latest = "TIME", g.since(), false
 	}
 	req := g.read("EREAD", event.Selection{Kind: event.PullEvents, Stream: name, Partition: id})
 	req.Pulled = p
@@ -173,7 +160,7 @@ func (g *Gen) pullStream() *Request {
 	if g.givesKey(name, keyed) {
 		opts = append(opts, [2]string{"PARTITION_KEY", g.keyText(name.Key, name.ID)})
 	}
-	req.Args = append(argv(g.mixCase("EREAD"), name.ID), g.shuffled(opts)...)
+	req.Args = withTime(append(argv(g.mixCase("EREAD"), name.ID), g.shuffled(opts)...), p.since)
 	return req
 }
 
@@ -244,7 +231,8 @@ func partitionsOf(selector string, partitions int) (list []event.PartitionID) {
 	return list
 }
 
-// readPull reads the words of a scripted EPREAD that is not for one partition by sequence. It returns false if it is.
+// readPull reads the words of a scripted EPREAD that is not for all events of one partition by sequence. It returns
+// false if it is.
 func (req *Request) readPull(partitions int) bool {
 	selector, stream := string(req.Args[1]), isOption(req.Args[0], "EREAD")
 	p, one := &pulled{}, stream
@@ -253,16 +241,21 @@ func (req *Request) readPull(partitions int) bool {
 		_, notKey := uuid.Parse(selector)
 		p.partitions, one = partitionsOf(selector, partitions), notNumber == nil || notKey == nil
 	}
-	for i := 2; i+1 < len(req.Args); i += 2 {
-		if !isOption(req.Args[i], "FROM") {
+	args := inPairs(req.Args)
+	for i := 2; i+1 < len(args); i += 2 {
+		if p.filter, _ = p.filter.with(args[i], args[i+1]); !isOption(args[i], "FROM") {
 			continue
 		}
-		word := req.Args[i+1]
-		_, err := strconv.ParseUint(string(word), 10, 64)
-		if p.latest = isOption(word, "LATEST"); err == nil && one {
-			return false
+		n, err := strconv.ParseUint(string(args[i+1]), 10, 64)
+		if len(args) < len(req.Args) {
+			p.since = int64(n)
+			continue
 		}
-		p.unknown = err != nil && !p.latest
+		p.latest = isOption(args[i+1], "LATEST")
+		p.numbered, p.unknown = err == nil && one, err != nil && !p.latest
+	}
+	if p.numbered && p.filter == nil {
+		return false
 	}
 	req.Pulled = p
 	return true

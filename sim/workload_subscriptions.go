@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -119,8 +120,10 @@ func (g *Gen) esubArgs() [][]byte {
 // subscribeOptions draws FROM and WINDOW, in any order, for something with n events.
 func (g *Gen) subscribeOptions(n int, pairs func() [][]byte) [][]byte {
 	var from, window [][]byte
-	switch g.Intn(7) {
+	switch g.Intn(8) {
 	case 0:
+	case 7:
+		from = argv(g.mixCase("FROM"), g.mixCase("TIME"), strconv.FormatInt(g.since(), 10))
 	case 1, 2:
 		from = argv(g.mixCase("FROM"), g.mixCase("LATEST"))
 	case 3, 4:
@@ -211,6 +214,7 @@ var epsubWork = &Workload{
 			argv("EPSUB", "0", "FROM", "MAP", "x=1"), argv("EPSUB", "0", "FROM", "MAP", beyond+"=1"),
 			argv("EPSUB", "0", "FROM", "MAP", "DEFAULT", "0"),
 			argv("EPSUB", "0", "FROM", "MAP", "0=1", "DEFAULT"), argv("EPSUB", "*", "DEFAULT", "0"),
+			argv("EPSUB", "*", "FROM", "TIME"), append(argv("EPSUB", "*"), argv(choose(g.Rand, badFilters...)...)...),
 			argv("EPSUB", "*", "WINDOW", "0"), argv("EPSUB", "*", "PARTITION_KEY", g.explicitKey().String()))
 	},
 	Read:  readSubscription,
@@ -225,7 +229,7 @@ func (g *Gen) epsubArgs() [][]byte {
 		if at.partitions != nil {
 			selector = listOf(at.partitions)
 		}
-		return argv(g.mixCase("EPSUB"), selector, g.mixCase("FROM"), text)
+		return append(argv(g.mixCase("EPSUB"), selector, g.mixCase("FROM"), text), g.filter().words()...)
 	}
 	selector := ""
 	switch g.Intn(6) {
@@ -250,7 +254,8 @@ func (g *Gen) epsubArgs() [][]byte {
 	for _, p := range g.w.model.partitions {
 		most = max(most, len(p.records))
 	}
-	return append(argv(g.mixCase("EPSUB"), selector), g.subscribeOptions(most, g.partitionPairs)...)
+	return slices.Concat(argv(g.mixCase("EPSUB"), selector), g.subscribeOptions(most, g.partitionPairs),
+		g.filter().words())
 }
 
 func (g *Gen) partitionRange() string {
@@ -282,7 +287,7 @@ func (g *Gen) subscribeToAll() [][]byte {
 	if g.Chance(1, 2) {
 		args = append(args, argv("WINDOW", choose(g.Rand, "1", "5", "100"))...)
 	}
-	return args
+	return append(args, g.filter().words()...)
 }
 
 // firstSubscriptions draws the subscriptions that a client starts with.
@@ -302,114 +307,4 @@ func partitionCalled(s string, partitions int) event.PartitionID {
 		return event.PartitionID(n)
 	}
 	return route.PartitionOf(keyIn(s), partitions)
-}
-
-var eackWork = &Workload{
-	Name: "EACK", Weight: 1,
-	Gen: func(g *Gen) *Request {
-		sub := g.someSubscription()
-		if g.Chance(1, 8) {
-			sub = g.subscriptionOfOthers()
-		}
-		if sub == nil {
-			return &Request{Workload: workloadOf("EACK"), Args: argv("EACK", g.uuidText(g.freshID(g.explicitKey())), "0")}
-		}
-		return g.eack(sub, g.randomCursor(sub))
-	},
-	Bad: func(g *Gen) [][]byte {
-		id := g.freshID(g.explicitKey()).String()
-		return choose(g.Rand, argv("EACK"), argv("EACK", id), argv("EACK", "seven", "1"), argv("EACK", id, "-1"),
-			argv("EACK", id, "x"),
-			argv("EACK", id, "18446744073709551616"), argv("EACK", id, "1", "more"), argv("EACK", "", "1"))
-	},
-	Read: func(req *Request, _ *plan.Knobs) error {
-		if err := needWords(req, 3); err != nil {
-			return err
-		}
-		req.Cursor, _ = strconv.ParseUint(string(req.Args[2]), 10, 64)
-		return nil
-	},
-	Check: wantOK,
-	Fails: (*Request).notFoundIsRight,
-}
-
-// eack acknowledges a subscription up to a cursor.
-func (g *Gen) eack(sub *subscription, cursor uint64) *Request {
-	req := &Request{
-		Workload: workloadOf("EACK"), Cursor: cursor,
-		Args: argv(g.mixCase("EACK"), g.uuidOf(sub.id), strconv.FormatUint(cursor, 10)),
-	}
-	if sub.conn == g.c.conn {
-		req.AcksSub = sub
-	}
-	return req
-}
-
-// uuidOf writes an id in any of the forms that the node accepts.
-func (g *Gen) uuidOf(id string) string { return g.uuidText(idIn(id)) }
-
-// someSubscription draws a subscription that the client has or has had; nil: make up an
-// id.
-func (g *Gen) someSubscription() *subscription {
-	known := g.c.subs
-	if live := g.c.conn.subs; len(live) > 0 && g.Chance(9, 10) {
-		known = live
-	}
-	if len(known) == 0 || g.Chance(1, 10) {
-		return nil
-	}
-	if sub := known[g.Intn(len(known))]; sub.known {
-		return sub
-	}
-	return nil
-}
-
-// subscriptionOfOthers draws a subscription of another client, as programs do that take any connection of
-// a pool to acknowledge; nil: there is none.
-func (g *Gen) subscriptionOfOthers() *subscription {
-	known := g.w.clients[g.Intn(len(g.w.clients))].subs
-	if len(known) == 0 {
-		return nil
-	}
-	if sub := known[g.Intn(len(known))]; sub.known && sub.conn != g.c.conn {
-		return sub
-	}
-	return nil
-}
-
-// notFoundIsRight says whether NOTFOUND is the only or a possible answer to an EACK or
-// EUNSUB: the connection has no such subscription, or the node ended it. The error says that each
-// connection has its own.
-func (req *Request) notFoundIsRight() bool {
-	notFound := req.errorBegins("NOTFOUND this connection has no subscription " +
-		idIn(string(req.Args[1])).String() + ": ")
-	switch {
-	case req.AcksSub == nil || req.acksState == subEnded:
-		return req.code() == "" || notFound
-	case req.acksState == subClosed:
-		return notFound
-	}
-	return false
-}
-
-var eunsubWork = &Workload{
-	Name: "EUNSUB", Weight: 2,
-	Gen: func(g *Gen) *Request {
-		sub := g.someSubscription()
-		if sub == nil {
-			return &Request{Workload: workloadOf("EUNSUB"), Args: argv("EUNSUB", g.uuidText(g.freshID(g.explicitKey())))}
-		}
-		req := &Request{Workload: workloadOf("EUNSUB"), Args: argv(g.mixCase("EUNSUB"), g.uuidOf(sub.id))}
-		if sub.conn == g.c.conn {
-			req.AcksSub = sub
-		}
-		return req
-	},
-	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("EUNSUB"), argv("EUNSUB", "all"), argv("EUNSUB", ""),
-			argv("EUNSUB", g.freshID(g.explicitKey()).String(), "more"))
-	},
-	Read:  func(req *Request, _ *plan.Knobs) error { return needWords(req, 2) },
-	Check: wantOK,
-	Fails: (*Request).notFoundIsRight,
 }

@@ -99,7 +99,7 @@ func readAll(t *rapid.T, fs vfs.FS, buckets, partitions int) map[string]string {
 		read := func(question string, positions []segment.Position, err error) (ids []uuid.UUID) {
 			check(err)
 			for _, at := range positions {
-				_, body, err := b.Transaction(at)
+				body, err := b.Transaction(at)
 				check(err)
 				var ev event.Event
 				for range at.Item + 1 {

@@ -410,16 +410,17 @@ func (b *Bucket) position(p index.Location) segment.Position {
 
 // Transaction reads the entry that the event at pos belongs to, and decodes it. The caller owns
 // the body and its memory.
-func (b *Bucket) Transaction(pos segment.Position) (segment.Entry, segment.Body, error) {
-	e, _, err := pos.Segment.ReadFrame(pos.Offset, nil)
+func (b *Bucket) Transaction(pos segment.Position) (segment.Stored, error) {
+	e, frame, err := pos.Segment.ReadFrame(pos.Offset, nil)
 	if err != nil {
-		return e, segment.Body{}, err
+		return segment.Stored{}, err
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {
-		return e, body, &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
+		return segment.Stored{}, &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
 	}
-	return e, body, nil
+	pos.Item = uint16(body.Count - 1)
+	return segment.Stored{Body: body, Term: e.Term, Behind: pos.Place(segment.FrameCRC(frame))}, nil
 }
 
 // poison makes all later appends fail with err, or with the error of the first call. It

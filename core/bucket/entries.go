@@ -9,26 +9,35 @@ import (
 
 // Entry reads any entry of the log from its file. The caller owns its data.
 func (b *Bucket) Entry(i uint64) (segment.Entry, error) {
+	e, _, err := b.entry(i)
+	return e, err
+}
+
+// entry also returns the place of the entry's first event.
+func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 	if i == 0 || i > b.lastIndex {
-		return segment.Entry{}, fmt.Errorf("entry %d: the log holds 1 to %d", i, b.lastIndex)
+		return e, at, fmt.Errorf("entry %d: the log holds 1 to %d", i, b.lastIndex)
 	}
 	if h := b.holeAt(i); h != nil {
-		return segment.Entry{}, h.Damage()
+		return e, at, h.Damage()
 	}
 	s, off, err := b.locate(i)
 	if err != nil {
-		return segment.Entry{}, err
+		return e, at, err
 	}
-	e, _, err := s.reader.ReadFrame(off, nil)
-	if err == nil && e.Index != i {
-		err = &event.DamageError{
+	e, frame, err := s.reader.ReadFrame(off, nil)
+	if err != nil {
+		return e, at, err
+	}
+	if e.Index != i {
+		return e, at, &event.DamageError{
 			File: s.reader.Name(), Offset: off, Reason: fmt.Sprintf("entry %d stands where %d is expected", e.Index, i),
 		}
 	}
-	if err == nil && i < s.known {
+	if i < s.known {
 		b.behind = place{i + 1, s, off + segment.FrameSize(len(e.Data))}
 	}
-	return e, err
+	return e, event.Place{Segment: s.number, Offset: off, CRC: segment.FrameCRC(frame)}, nil
 }
 
 // place says where the frame of an entry is.

@@ -110,7 +110,7 @@ func TestApply_Refuses(t *testing.T) {
 	if !ok {
 		t.Fatal("the event is not found")
 	}
-	_, body, err := b.Transaction(pos)
+	body, err := b.Transaction(pos)
 	must(t, err)
 	var ev event.Event
 	if !body.Next(&ev) || !sameEvent(&ev, &events(next[1])[0]) || body.Next(&ev) {

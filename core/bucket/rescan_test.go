@@ -62,7 +62,7 @@ func (m *machine) resume(t *rapid.T) {
 		if err := s.cur.Event(s.pos[0], &ev); err != nil || !sameEvent(&ev, &s.want[0]) {
 			t.Fatalf("event %+v, %v; want %+v", ev, err, s.want[0])
 		}
-		_, body, err := m.b.Transaction(s.pos[0])
+		body, err := m.b.Transaction(s.pos[0])
 		must(t, err)
 		if body.Transaction != s.want[0].Transaction || body.First > ev.Sequence ||
 			int(ev.Sequence-body.First) >= body.Count {

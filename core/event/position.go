@@ -42,7 +42,7 @@ func (p *Position) Skipping(b route.BucketID, to Place) string {
 type Position struct {
 	Cluster    uint32        // the beginning of its id
 	Partitions []PartitionID // ascending; nil: all
-	Streams    uint32        // if only streams of these partitions were read: which, as [DigestSources] says; else 0
+	Streams    uint32        // a digest of the streams or the filter, if not all of these partitions was read; else 0
 	Turn       BucketID      // whose events come first on the next page
 	Places     []Place       // by bucket
 }
@@ -52,6 +52,7 @@ type Position struct {
 type Pull struct {
 	Sources []Source // partitions, or one stream
 	Latest  bool     // begin behind the last event, whatever At says
+	Since   int64    // if not 0: begin with the events from this time on, in milliseconds, whatever At says
 	At      Position // without places: at the beginning
 	Next    Position // the answer: behind the last event that was delivered
 	Numbers []uint64 // the same by source: the version or sequence that comes next; read-only
@@ -66,7 +67,11 @@ func ClusterOf(id uuid.UUID) uint32 { return binary.BigEndian.Uint32(id[:4]) }
 // PositionBegins is the first byte of all positions as text, which no number and no keyword of FROM begins with.
 const PositionBegins = 'A'
 
-const positionVersion = 1
+// The first byte of a position says how it is encoded.
+const (
+	positionVersion = 1
+	appendedVersion = 2 // see AppendPosition
+)
 
 // String returns the position as clients keep it:
 //
@@ -93,84 +98,37 @@ func (p *Position) Append(dst []byte) []byte {
 	}
 	b = binary.AppendUvarint(b, uint64(p.Turn))
 	for _, at := range p.Places {
-		if b = binary.AppendUvarint(b, at.Segment); at.Segment == 0 {
-			continue
-		}
-		offset := uint64(at.Offset) / 8 * 2
-		if at.Item > 0 {
-			b = binary.AppendUvarint(binary.AppendUvarint(b, offset+1), uint64(at.Item))
-		} else {
-			b = binary.AppendUvarint(b, offset)
-		}
-		b = binary.BigEndian.AppendUint32(b, at.CRC)
+		b = appendPlace(b, at)
 	}
 	return base64.RawURLEncoding.AppendEncode(dst, b)
+}
+
+func appendPlace(b []byte, at Place) []byte {
+	if b = binary.AppendUvarint(b, at.Segment); at.Segment == 0 {
+		return b
+	}
+	offset := uint64(at.Offset) / 8 * 2
+	if at.Item > 0 {
+		b = binary.AppendUvarint(binary.AppendUvarint(b, offset+1), uint64(at.Item))
+	} else {
+		b = binary.AppendUvarint(b, offset)
+	}
+	return binary.BigEndian.AppendUint32(b, at.CRC)
+}
+
+// AppendPosition appends the position behind an append to dst. It is about one partition, and names no other bucket
+// than that of the partition, so that replies don't grow with their number:
+//
+//	version 2 | cluster u32 | partition uvarint | place
+func AppendPosition(dst []byte, cluster uint32, p PartitionID, at Place) []byte {
+	var room [40]byte
+	b := binary.BigEndian.AppendUint32(append(room[:0], appendedVersion), cluster)
+	return base64.RawURLEncoding.AppendEncode(dst, appendPlace(binary.AppendUvarint(b, uint64(p)), at))
 }
 
 // PositionMax is the most bytes that a position of a store with so many buckets and partitions takes as text.
 func PositionMax(buckets, partitions int) int {
 	return base64.RawURLEncoding.EncodedLen(1 + 4 + 3 + 4 + 3*partitions + 3 + buckets*(6+6+3+4))
-}
-
-// ParsePosition reads a position of a store with so many buckets and partitions. It returns an error that wraps
-// ErrInvalid if text is none, or was cut off.
-func ParsePosition(text []byte, buckets, partitions int) (p Position, err error) {
-	b, err := base64.RawURLEncoding.DecodeString(string(text))
-	if err != nil || len(b) < 7 || b[0] != positionVersion {
-		return p, fmt.Errorf("%w: it is no position", ErrInvalid)
-	}
-	p.Cluster, b = binary.BigEndian.Uint32(b[1:]), b[5:]
-	whole := true
-	number := func(most uint64) uint64 {
-		n, size := binary.Uvarint(b)
-		if size <= 0 || n > most {
-			whole, b = false, nil
-			return 0
-		}
-		b = b[size:]
-		return n
-	}
-	word := func() (n uint32) {
-		if len(b) < 4 {
-			whole, b = false, nil
-			return 0
-		}
-		n, b = binary.BigEndian.Uint32(b), b[4:]
-		return n
-	}
-	named := number(2*uint64(partitions) + 1)
-	if named%2 > 0 {
-		if p.Streams = word(); p.Streams == 0 {
-			whole = false
-		}
-	}
-	last := uint64(0)
-	for i := range named / 2 {
-		d := number(uint64(partitions))
-		if last += d; last >= uint64(partitions) || i > 0 && d == 0 {
-			whole = false
-		}
-		if !whole {
-			break
-		}
-		p.Partitions = append(p.Partitions, PartitionID(last))
-	}
-	p.Turn = BucketID(number(uint64(buckets - 1)))
-	for range buckets {
-		at := Place{Segment: number(1 << 40)}
-		if at.Segment > 0 {
-			offset := number(1 << 40)
-			if at.Offset = int64(offset/2) * 8; offset%2 > 0 {
-				at.Item = uint16(number(1<<16 - 1))
-			}
-			at.CRC = word()
-		}
-		p.Places = append(p.Places, at)
-	}
-	if !whole || len(b) > 0 {
-		return p, fmt.Errorf("%w: the position is cut off, or that of a store with other counts", ErrInvalid)
-	}
-	return p, nil
 }
 
 // Select says what is read from the position on: some partitions, or streams of them.
@@ -202,7 +160,7 @@ func digestStreams(sources []Source) (sum uint32) {
 func (p *Position) Covers(sources []Source) error {
 	streams := len(sources) > 0 && sources[0].Stream != nil
 	if p.Streams != 0 && (!streams || digestStreams(sources) != p.Streams) {
-		return fmt.Errorf("%w: the position is one of other streams: it says nothing of the rest", ErrInvalid)
+		return errNarrower
 	}
 	if p.Partitions == nil {
 		return nil

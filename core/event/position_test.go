@@ -1,6 +1,7 @@
 package event
 
 import (
+	"errors"
 	"reflect"
 	"strings"
 	"testing"
@@ -63,4 +64,42 @@ func FuzzPosition(f *testing.F) {
 			t.Errorf("%+v comes back as %+v, %v", p, again, err)
 		}
 	})
+}
+
+func TestReached(t *testing.T) {
+	places := []Place{{}, {Segment: 2, Offset: 800, Item: 1, CRC: 9}, {Segment: 1, Offset: 72, CRC: 9}}
+	reader := (&Position{Cluster: 7, Streams: 5, Partitions: []PartitionID{1, 2, 3, 4}, Places: places}).String()
+	appended := func(p PartitionID, segment uint64, offset int64, item uint16) string {
+		return string(AppendPosition(nil, 7, p, Place{segment, offset, item, 1}))
+	}
+	for _, c := range []struct {
+		reader, wanted string
+		want           bool
+	}{
+		{reader, appended(4, 2, 800, 1), true},
+		{reader, appended(1, 1, 8000, 9), true},
+		{reader, appended(4, 2, 800, 2), false},
+		{reader, appended(4, 2, 808, 0), false},
+		{reader, appended(3, 1, 72, 0), false},
+		{reader, reader, true},
+		{reader, (&Position{Cluster: 7, Places: []Place{{}, {}, {Segment: 1, Offset: 80}}}).String(), false},
+		{appended(4, 2, 808, 0), appended(4, 2, 800, 3), true},
+		{appended(4, 2, 800, 0), appended(4, 2, 800, 3), false},
+		{appended(4, 2, 808, 0), appended(5, 1, 72, 0), false},
+	} {
+		if got, err := Reached(c.reader, c.wanted); got != c.want || err != nil {
+			t.Errorf("%s has reached %s: %v, %v", c.reader, c.wanted, got, err)
+		}
+	}
+	if _, err := Reached(reader, string(AppendPosition(nil, 8, 1, places[1]))); !errors.Is(err, ErrWrongPosition) {
+		t.Errorf("a position of another store: %v", err)
+	}
+	if _, err := Reached(reader, appended(1, 1, 72, 0)[:12]); !errors.Is(err, ErrInvalid) {
+		t.Errorf("a position that is cut off: %v", err)
+	}
+	p, err := ParsePosition([]byte(appended(4, 2, 800, 1)), 3, 5)
+	want := Position{Cluster: 7, Partitions: []PartitionID{4}, Places: []Place{{}, {2, 800, 1, 1}, {}}}
+	if err != nil || !reflect.DeepEqual(p, want) {
+		t.Errorf("that of an append is read as %+v, %v", p, err)
+	}
 }

@@ -26,6 +26,7 @@ type Append struct {
 	Assigned []Assigned // one for each event, in order
 	Placed   []Assigned // Deprecated: use Assigned, which it equals when a command is done
 	Repeated bool       // the transaction had been appended before: this was a retry
+	Place    Place      // behind the last event; zero if a leader of an older version has answered a retry
 }
 
 // QueryKind says what a query asks for.
@@ -73,14 +74,18 @@ type Query struct {
 	Wait         bool              // PullEvents and ascending scans: if there is no event, wait for one
 	Timeout      actor.Instant     // with Wait: the longest time to wait; 0 is no limit
 	Subscription *Subscription     // for Subscribe
+	AtEnd        bool              // for Subscribe with Behind: as Pull.Latest
+	Since        int64             // the same, as Pull.Since
 	Pull         *Pull             // for PullEvents
+	Filter       *Filter           // for Subscribe, PullEvents and ascending scans of a partition
 	Kill         *ClientFilter     // for KillClients
 	Change       *placement.Change // for ChangeCluster
 
 	Err     error
 	Found   bool          // GetEvent, LastVersion, LastSequence: it exists
 	Last    uint64        // LastVersion, LastSequence
-	More    bool          // PullEvents, scans and ListStreams: there is at least one more
+	More    bool          // PullEvents, scans and ListStreams: there is at least one more, which Filter may not want
+	Next    uint64        // a scan with Filter: the sequence to go on from
 	Buckets []BucketState // surveys: a state for each bucket
 	Memory  MemoryState   // surveys
 	Cluster *Cluster      // SurveyCluster

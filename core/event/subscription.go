@@ -54,3 +54,10 @@ type SubscriptionSink interface {
 	// store's Unsubscribe, which frees what the store holds for the subscription.
 	Ended(err error)
 }
+
+// PassingSink is a [SubscriptionSink] that wants to hear when Behind has moved over events that the Filter of its Query
+// does not want.
+type PassingSink interface {
+	// Passed is called a moment after that. If it returns false, it is called again later.
+	Passed() bool
+}

@@ -49,3 +49,10 @@ type Position struct {
 func (p Position) Place(crc uint32) event.Place {
 	return event.Place{Segment: p.Segment.Number(), Offset: p.Offset, Item: p.Item, CRC: crc}
 }
+
+// Stored is a transaction that was read from the log.
+type Stored struct {
+	Body
+	Term   uint64      // of its entry
+	Behind event.Place // behind its last event
+}

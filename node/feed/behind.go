@@ -6,14 +6,17 @@ import (
 )
 
 // beginBehind sets where the sources of a new subscriber begin, so that it gets what stands behind a place of the log.
-func (f *Feed) beginBehind(want *Subscription) error {
-	if want.AtEnd {
+func (f *Feed) beginBehind(want *Subscription) (err error) {
+	switch {
+	case want.AtEnd:
 		*want.Behind = f.log.End()
-	} else if err := f.log.CheckPlace(*want.Behind); err != nil {
-		return err
+	case want.Since != 0:
+		*want.Behind, err = f.log.Before(want.Since)
+	default:
+		err = f.log.CheckPlace(*want.Behind)
 	}
-	if want.Known {
-		return nil
+	if err != nil || want.Known {
+		return err
 	}
 	for i, src := range want.Sources {
 		next, err := f.firstBehind(src, *want.Behind, want.AtEnd)

@@ -24,6 +24,8 @@ type Log interface {
 	// place has read another log.
 	End() event.Place
 	CheckPlace(p event.Place) error
+	// Before is the place behind the events that are older than a time in milliseconds.
+	Before(millis int64) (event.Place, error)
 	// Behind is the place behind the lost entries that an error is about: where a reader at a place can go on. It is
 	// false if the error is about something else.
 	Behind(lost error, reader event.Place) (event.Place, bool)

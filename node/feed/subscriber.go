@@ -53,6 +53,7 @@ type Subscription struct {
 	Behind  *event.Place   // begin behind this place of the log instead, and fill in Next
 	Known   bool           // with Behind: Next is right for that place
 	AtEnd   bool           // with Behind: at the end, which is filled in
+	Since   int64          // with Behind, if not 0: before the events from this time on, which is filled in
 	Fetch   *Fetch         // if not nil: is filled with the events that are there already
 }
 

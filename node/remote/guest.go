@@ -151,7 +151,9 @@ func (g *Guest) ask(env *actor.Env, v *visit, a *wire.Ask) {
 	case a.Kind == wire.AskLookup:
 		l := &replica.Lookup{
 			Owner: e, Selection: a.Selection, AllPartitions: a.AllPartitions,
-			Subscription: feed.Subscription{Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd},
+			Subscription: feed.Subscription{
+				Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd, Since: a.Since,
+			},
 		}
 		if a.Selection.Kind == event.Subscribe {
 			e.subscriber = new(subscriber)

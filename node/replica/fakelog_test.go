@@ -75,6 +75,7 @@ func (l *fakeLog) Mend(entries []segment.Entry) (int, int64, error) {
 
 func (l *fakeLog) IsWhole() bool                                 { return l.hole == nil }
 func (l *fakeLog) End() event.Place                              { return event.Place{} }
+func (l *fakeLog) Before(int64) (event.Place, error)             { return event.Place{}, nil }
 func (l *fakeLog) CheckPlace(event.Place) error                  { return nil }
 func (l *fakeLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }
 
@@ -200,8 +201,8 @@ func (l *fakeLog) PartitionPositions(
 func (l *fakeLog) PositionOf(index uint64) segment.Position {
 	return segment.Position{Segment: fakeSegment, Offset: int64(index)}
 }
-func (l *fakeLog) Transaction(pos segment.Position) (segment.Entry, segment.Body, error) {
+func (l *fakeLog) Transaction(pos segment.Position) (segment.Stored, error) {
 	e := l.entries[pos.Offset-1]
 	body, err := segment.DecodeBody(e.Index, e.Data)
-	return e, body, err
+	return segment.Stored{Body: body, Term: e.Term}, err
 }

@@ -98,7 +98,7 @@ func (r *Replica) takeAnswer(env *actor.Env, a *wire.Answer) {
 	if len(a.Assigned) != len(q.append.Transaction.Events) {
 		a.Err = fmt.Errorf("bucket %d: %w: the leader's answer is malformed", r.o.Bucket, event.ErrTimeout)
 	}
-	q.append.First, q.append.Assigned, q.append.Repeated = a.First, a.Assigned, true
+	q.append.First, q.append.Assigned, q.append.Place, q.append.Repeated = a.First, a.Assigned, a.Place, true
 	r.replyAppend(env, q, a.Err)
 }
 
@@ -136,7 +136,7 @@ func (r *Replica) landed(env *actor.Env, number, term uint64, body *segment.Body
 	if term == f.term && !q.append.Repeated { // a retry comes later than the entry
 		f.landed = max(f.landed, q.arrival)
 	}
-	q.append.First = body.First
+	q.append.First, q.append.Place = body.First, r.behindApplied(q.append)
 	r.replyAppend(env, f.remove(number), nil)
 }
 

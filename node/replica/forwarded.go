@@ -35,6 +35,7 @@ type follower struct {
 type answer struct {
 	number uint64
 	body   []byte
+	basic  int // how much of it a node of version 1 gets; 0: all
 }
 
 // takeForwarded takes appends of a follower: each number once, in order.
@@ -130,7 +131,7 @@ func (r *Replica) follower(id uint64, node uint32) *follower {
 // repeatAnswer sends the answer to an append once more, if it has one: the first may be lost.
 func (r *Replica) repeatAnswer(env *actor.Env, f *follower, s wire.Stream, number uint64) {
 	if at, found := slices.BinarySearchFunc(f.answers, number, answer.compare); found {
-		r.sendAnswer(env, f.node, s, f.answers[at].body)
+		r.sendAnswer(env, f.node, s, f.answers[at])
 	}
 }
 
@@ -145,26 +146,27 @@ func (r *Replica) answerForwarded(env *actor.Env, q request) {
 		return
 	}
 	m := wire.Answer{
-		Stream: o.stream, Number: o.number, Err: a.Err, First: a.First, Assigned: a.Assigned, Repeated: a.Repeated,
+		Stream: o.stream, Number: o.number, Err: a.Err, First: a.First, Assigned: a.Assigned, Place: a.Place,
+		Repeated: a.Repeated,
 	}
-	var body []byte
+	sent := answer{number: o.number}
 	if relayed {
-		body = wire.AppendListed(nil, m)
+		sent.body = wire.AppendListed(nil, m)
 	} else {
-		body = wire.AppendAnswer([]byte{wire.KindAnswer}, &m)
+		sent.body, sent.basic = wire.AppendPlaced([]byte{wire.KindAnswer}, &m)
 	}
 	f := r.follower(o.stream.Replica, o.node)
-	r.sendAnswer(env, f.node, o.stream, body)
+	r.sendAnswer(env, f.node, o.stream, sent)
 	if f.life == o.stream.Life && r.term == o.stream.Term {
 		at, _ := slices.BinarySearchFunc(f.answers, o.number, answer.compare)
-		f.answers = slices.Insert(f.answers, at, answer{o.number, body})
+		f.answers = slices.Insert(f.answers, at, sent)
 	}
 }
 
-func (r *Replica) sendAnswer(env *actor.Env, node uint32, s wire.Stream, body []byte) {
+func (r *Replica) sendAnswer(env *actor.Env, node uint32, s wire.Stream, a answer) {
 	if _, relayed := s.Relay(); relayed {
-		r.answerRelay(node, s, body)
+		r.answerRelay(node, s, a.body)
 		return
 	}
-	env.Send(actor.Send{Node: node, To: env.Self, Body: body})
+	env.Send(actor.Send{Node: node, To: env.Self, Body: a.body, Basic: a.basic})
 }

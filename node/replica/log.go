@@ -103,5 +103,5 @@ type Log interface {
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)
 	// Transaction reads the whole transaction that an event at pos belongs to;
 	// for telling a retry from a conflict.
-	Transaction(pos segment.Position) (segment.Entry, segment.Body, error)
+	Transaction(pos segment.Position) (segment.Stored, error)
 }

@@ -133,7 +133,7 @@ func (y *Relay) landed(env *actor.Env, a *wire.Answer) {
 	if len(a.Assigned) != len(q.append.Transaction.Events) {
 		err = fmt.Errorf("bucket %d: %w: the leader's answer is malformed", y.o.Bucket, event.ErrTimeout)
 	}
-	q.append.First, q.append.Assigned, q.append.Repeated = a.First, a.Assigned, a.Repeated
+	q.append.First, q.append.Assigned, q.append.Place, q.append.Repeated = a.First, a.Assigned, a.Place, a.Repeated
 	y.replyAppend(env, q, err)
 }
 

@@ -100,9 +100,11 @@ func (r *Replica) fateOf(a *event.Append, term uint64) (wire.Answer, error) {
 	if !found {
 		return wire.Answer{}, err
 	}
-	e, body, err := r.transactionWith(t.Events[0].ID, t.Partition, pos)
-	if err != nil || !matchesBody(a, &body) {
+	stored, err := r.transactionWith(t.Events[0].ID, t.Partition, pos)
+	if err != nil || !matchesBody(a, &stored.Body) {
 		return wire.Answer{}, err
 	}
-	return wire.Answer{First: body.First, Assigned: a.Assigned, Repeated: e.Term != term || !expects(a)}, nil
+	return wire.Answer{
+		First: stored.First, Assigned: a.Assigned, Place: stored.Behind, Repeated: stored.Term != term || !expects(a),
+	}, nil
 }

@@ -85,33 +85,31 @@ func (r *Replica) pendingAppend(index uint64) *event.Append {
 // refusal instead.
 func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos segment.Position) (conflict error) {
 	a := q.append
-	_, body, err := r.transactionWith(id, a.Transaction.Partition, pos)
+	stored, err := r.transactionWith(id, a.Transaction.Partition, pos)
 	if err != nil {
 		r.unreadable(env, err)
 		r.replyAppend(env, q, fmt.Errorf("compare with the first append of this event id: %w", err))
 		return nil
 	}
-	if !givesAllIDs(&a.Transaction) || !matchesBody(a, &body) {
+	if !givesAllIDs(&a.Transaction) || !matchesBody(a, &stored.Body) {
 		return &event.IDConflictError{ID: id}
 	}
 	env.Hooks.Sometimes("replica: retry finds its original")
-	a.First, a.Repeated = body.First, true
+	a.First, a.Place, a.Repeated = stored.First, stored.Behind, true
 	r.replyAppend(env, q, nil)
 	return nil
 }
 
 // transactionWith reads the transaction in which the index has an event. A disk may return another frame, with a right
 // checksum; its partition is compared too, since another one may have an event of the same id.
-func (r *Replica) transactionWith(
-	id [16]byte, p event.PartitionID, pos segment.Position,
-) (segment.Entry, segment.Body, error) {
-	e, body, err := r.log.Transaction(pos)
-	if err == nil && (body.Partition != p || !containsID(&body, id)) {
+func (r *Replica) transactionWith(id [16]byte, p event.PartitionID, pos segment.Position) (segment.Stored, error) {
+	stored, err := r.log.Transaction(pos)
+	if err == nil && (stored.Partition != p || !containsID(&stored.Body, id)) {
 		err = &event.DamageError{
 			File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another transaction stands here than the index says",
 		}
 	}
-	return e, body, err
+	return stored, err
 }
 
 // containsID says whether an event of the body has an id.

@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/segment"
 )
 
@@ -134,6 +135,14 @@ func (r *Replica) completeWaiter(env *actor.Env, w *waiter) {
 		if w.origin == nil && !w.append.Repeated {
 			r.forwarded.landed = max(r.forwarded.landed, w.arrival)
 		}
+		w.append.Place = r.behindApplied(w.append)
 		r.replyAppend(env, w.request, w.refusal)
 	}
+}
+
+// behindApplied returns the place behind the last event of an append whose entry was applied last.
+func (r *Replica) behindApplied(a *event.Append) event.Place {
+	at := r.log.End()
+	at.Item = uint16(len(a.Transaction.Events) - 1)
+	return at
 }

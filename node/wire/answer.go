@@ -16,13 +16,14 @@ type Answer struct {
 	Err      error            // why it was refused; nil: it had been appended before
 	First    event.Sequence   // with Err nil, as Assigned
 	Assigned []event.Assigned // for each event
+	Place    event.Place      // behind the last one; zero if the leader does not say
 	Repeated bool             // to a relay, which hears of all appends: it had been appended before
 }
 
 // An answer is encoded as life, term and number, then
 //
 //	code      u8  0: success, else an index in errorCodes, from 1
-//	success:  first, count, {id 16, version, timestamp} for each event
+//	success:  first, count, {id 16, version, timestamp} for each event; not in version 1: the place
 //	failure:  the text of the error, and of the codes below
 //	          wrong version: key 16, stream id, next version, kind of expectation u8, version
 //	          id conflict:   id 16
@@ -56,7 +57,15 @@ func (e *Error) Error() string { return e.Text }
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// AppendAnswer appends an answer to dst.
+// AppendPlaced appends an answer to dst. A node of version 1 gets the first basic bytes of the result; 0: all.
+func AppendPlaced(dst []byte, a *Answer) (_ []byte, basic int) {
+	if dst = AppendAnswer(dst, a); a.Err != nil || a.Place.Segment == 0 {
+		return dst, 0
+	}
+	return appendPlace(dst, a.Place), len(dst)
+}
+
+// AppendAnswer appends an answer to dst, without its place.
 func AppendAnswer(dst []byte, a *Answer) []byte {
 	dst = appendStream(dst, a.Stream)
 	dst = binary.AppendUvarint(dst, a.Number)
@@ -98,6 +107,9 @@ func DecodeAnswer(b []byte) (Answer, error) {
 		a.Assigned = make([]event.Assigned, r.count(assignedMin))
 		for i := range a.Assigned {
 			a.Assigned[i] = event.Assigned{ID: r.id(), Version: event.Version(r.uint()), Timestamp: int64(r.uint())}
+		}
+		if len(r.b) > 0 {
+			a.Place = r.place()
 		}
 		return a, r.end()
 	}

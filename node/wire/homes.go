@@ -87,7 +87,8 @@ func AppendAnswers(dst []byte, s Stream) []byte { return appendStream(dst, s) }
 func AppendListed(dst []byte, a Answer) []byte {
 	var room [128]byte
 	a.Stream = Stream{} // the list has it
-	return appendBytes(dst, AppendAnswer(appendFlag(room[:0], a.Repeated), &a))
+	one, _ := AppendPlaced(appendFlag(room[:0], a.Repeated), &a)
+	return appendBytes(dst, one)
 }
 
 // DecodeAnswers decodes a list of answers.

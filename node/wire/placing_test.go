@@ -176,7 +176,7 @@ func TestPlacing_Cut(t *testing.T) {
 
 // TestAnswers_LaterField: each answer of a list may grow, too.
 func TestAnswers_LaterField(t *testing.T) {
-	want := Answer{Stream: relayed, Number: 6, Assigned: []event.Assigned{}}
+	want := Answer{Stream: relayed, Number: 6, Assigned: []event.Assigned{}, Place: event.Place{Segment: 1, Offset: 72}}
 	one := append(AppendListed(nil, want), "later"...)
 	one[0] += byte(len("later"))
 	got, err := DecodeAnswers(append(AppendAnswers(nil, relayed), one...))

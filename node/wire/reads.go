@@ -77,8 +77,8 @@ const (
 )
 
 // Ask is a question to a guest. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the order of
-// the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, and the place.
-// AskFetch and AskForget end with the fetch limit.
+// the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the place, and
+// Since unless it is 0. AskFetch and AskForget end with the fetch limit.
 type Ask struct {
 	ID         uint64
 	Kind       AskKind
@@ -90,6 +90,7 @@ type Ask struct {
 	Sources                                      []event.Source
 	Next                                         []uint64
 	Behind                                       *event.Place
+	Since                                        int64
 }
 
 // LocatedMax is the most events, or streams, that an ask may want.
@@ -113,6 +114,9 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	}
 	if dst = appendList(dst, a.Next); a.Behind != nil {
 		dst = appendPlace(dst, *a.Behind)
+	}
+	if a.Since != 0 {
+		dst = appendNumbers(dst, uint64(a.Since))
 	}
 	return dst
 }
@@ -142,6 +146,9 @@ func DecodeAsk(b []byte) (Ask, error) {
 	if a.Next = r.list(); behind {
 		place := r.place()
 		a.Behind = &place
+	}
+	if len(r.b) > 0 {
+		a.Since = int64(r.atMost(event.TimestampMax))
 	}
 	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
 		r.fail()

@@ -55,6 +55,8 @@ var properties = []Property{
 	{"D5 long polls", "A read that waits is answered with nothing only when its time has passed, or when the node stops."},
 	{"D5 order",
 		"A subscription gets the events of a bucket in the order of its log, whatever their partitions and streams."},
+	{"D5 passed", "A subscriber with a filter is told when its position has moved, and that is behind no event " +
+		"which it wants and has not got."},
 	{"D5 pushes",
 		"Pushes are well formed, belong to a subscription that goes on, and come after its reply and its announcement."},
 	{"D5 watches", "A replica watches nothing for connections that are gone."},

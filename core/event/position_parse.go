@@ -1,0 +1,139 @@
+package event
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"sierradb/core/route"
+)
+
+// ParsePosition reads a position of a store with so many buckets and partitions. It returns an error that wraps
+// ErrInvalid if text is none, or was cut off.
+func ParsePosition(text []byte, buckets, partitions int) (Position, error) {
+	p, appended, err := decodePosition(text, buckets, partitions)
+	switch {
+	case err != nil:
+	case appended:
+		at := p.Places[0]
+		p.Places = make([]Place, buckets)
+		p.Places[route.BucketOf(p.Partitions[0], buckets)] = at
+	case len(p.Places) != buckets:
+		err = errCutOff
+	}
+	return p, err
+}
+
+// Reached says whether a reader at one position has come as far as another one, such as that of an append. It returns
+// an error that wraps ErrInvalid if either is no position, and ErrWrongPosition if they are of two stores.
+func Reached(reader, wanted string) (bool, error) {
+	const most = 1 << 16
+	have, haveOne, err := decodePosition([]byte(reader), most, most)
+	if err != nil {
+		return false, err
+	}
+	want, wantOne, err := decodePosition([]byte(wanted), most, most)
+	switch {
+	case err != nil:
+		return false, err
+	case have.Cluster != want.Cluster || !haveOne && !wantOne && len(have.Places) != len(want.Places):
+		return false, fmt.Errorf("%w: the positions are of two stores", ErrWrongPosition)
+	case haveOne:
+		return slices.Equal(have.Partitions, want.Partitions) &&
+			!slices.ContainsFunc(want.Places, func(at Place) bool { return !have.Places[0].reached(at) }), nil
+	case wantOne:
+		return have.Places[route.BucketOf(want.Partitions[0], len(have.Places))].reached(want.Places[0]), nil
+	}
+	for b, at := range want.Places {
+		if !have.Places[b].reached(at) {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+func (p Place) reached(wanted Place) bool { return p.Compare(wanted) >= 0 }
+
+var errCutOff = fmt.Errorf("%w: the position is cut off, or that of a store with other counts", ErrInvalid)
+
+// decodePosition reads a position with at most so many buckets and partitions. That of an append has only the place of
+// its partition.
+func decodePosition(text []byte, buckets, partitions int) (p Position, appended bool, err error) {
+	b, err := base64.RawURLEncoding.DecodeString(string(text))
+	if err != nil || len(b) < 7 || b[0] != positionVersion && b[0] != appendedVersion {
+		return p, false, fmt.Errorf("%w: it is no position", ErrInvalid)
+	}
+	r := positionReader{b: b[1:]}
+	p.Cluster = r.word()
+	if appended = b[0] == appendedVersion; appended {
+		p.Partitions, buckets = []PartitionID{PartitionID(r.number(uint64(partitions - 1)))}, 1
+	} else {
+		r.selection(&p, partitions)
+		p.Turn = BucketID(r.number(uint64(buckets - 1)))
+	}
+	for len(r.b) > 0 && len(p.Places) < buckets {
+		p.Places = append(p.Places, r.place())
+	}
+	if r.bad || len(r.b) > 0 || len(p.Places) == 0 {
+		return p, false, errCutOff
+	}
+	return p, appended, nil
+}
+
+// positionReader takes the bytes of a position apart. After a flaw, none are left.
+type positionReader struct {
+	b   []byte
+	bad bool
+}
+
+func (r *positionReader) fail() { r.b, r.bad = nil, true }
+
+func (r *positionReader) number(most uint64) uint64 {
+	n, size := binary.Uvarint(r.b)
+	if size <= 0 || n > most {
+		r.fail()
+		return 0
+	}
+	r.b = r.b[size:]
+	return n
+}
+
+func (r *positionReader) word() (n uint32) {
+	if len(r.b) < 4 {
+		r.fail()
+		return 0
+	}
+	n, r.b = binary.BigEndian.Uint32(r.b), r.b[4:]
+	return n
+}
+
+// selection reads what a position is about.
+func (r *positionReader) selection(p *Position, partitions int) {
+	named := r.number(2*uint64(partitions) + 1)
+	if named%2 > 0 {
+		if p.Streams = r.word(); p.Streams == 0 {
+			r.fail()
+		}
+	}
+	last := uint64(0)
+	for i := uint64(0); i < named/2 && !r.bad; i++ {
+		d := r.number(uint64(partitions))
+		if last += d; last >= uint64(partitions) || i > 0 && d == 0 {
+			r.fail()
+		}
+		p.Partitions = append(p.Partitions, PartitionID(last))
+	}
+}
+
+func (r *positionReader) place() Place {
+	at := Place{Segment: r.number(1 << 40)}
+	if at.Segment > 0 {
+		offset := r.number(1 << 40)
+		if at.Offset = int64(offset/2) * 8; offset%2 > 0 {
+			at.Item = uint16(r.number(1<<16 - 1))
+		}
+		at.CRC = r.word()
+	}
+	return at
+}

@@ -1,0 +1,72 @@
+package node
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// What becomes of the events that a reader's filter does not want. They are read like all others, and its numbers and
+// its position move on behind them.
+
+const (
+	// passedMax is how many bytes of events a page passes over. It ends then, so that its client keeps what is gained,
+	// and is answered within its time-out however rare the wanted events are.
+	passedMax = 32 << 20
+	// passedEach is what an event counts in that, beyond its content.
+	passedEach = 256
+	// passedDelay is how long a subscriber may not know that its position has moved. It bounds the pushes for that, too.
+	passedDelay = 100 * actor.Millisecond
+)
+
+// offer hands an event to the sink of a subscription, or passes over it. It returns false if the subscription has to
+// stop before the event.
+func (r *router) offer(env *actor.Env, sub *subscription, source int, ev *event.Event, c *event.EncodingCache) bool {
+	switch {
+	case sub.filter.Wants(ev):
+		taken := sub.Sink.Event(source, ev, c)
+		sub.untold = sub.untold && !taken
+		return taken
+	case sub.page != nil:
+		return sub.page.pass(env, ev)
+	case sub.Behind != nil:
+		sub.untold = true
+		r.tellLater(env, sub)
+	}
+	return true
+}
+
+// pass counts an event that is not for the page. It returns false if the page ends before it. One that has all its
+// events does not search for another just to tell whether there is one.
+func (p *page) pass(env *actor.Env, ev *event.Event) bool {
+	if p.taken == max(p.Limit, 0) || p.passed >= passedMax || p.passed > 0 && env.Hooks.Buggify("page/pass-few") {
+		p.full = true
+		return false
+	}
+	p.passed += passedEach + len(ev.Metadata) + len(ev.Payload)
+	return true
+}
+
+// tellLater has a subscriber told of its position soon, unless an event tells it before.
+func (r *router) tellLater(env *actor.Env, sub *subscription) {
+	if sub.passing {
+		return
+	}
+	sub.passing, r.passing = true, append(r.passing, sub)
+	if r.tellAt == 0 {
+		r.tellAt = env.Now + passedDelay
+		r.setTimer(env)
+	}
+}
+
+// tellPassed tells the subscribers whose positions have moved without an event.
+func (r *router) tellPassed(env *actor.Env) {
+	passing := r.passing
+	r.passing, r.tellAt = nil, 0
+	for _, sub := range passing {
+		sub.passing = false
+		sink, listens := sub.Sink.(event.PassingSink)
+		if sub.untold = sub.untold && listens && !sub.ended && !sink.Passed(); sub.untold {
+			r.tellLater(env, sub)
+		}
+	}
+}

@@ -1,0 +1,123 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/sim/plan"
+)
+
+// filter is what PREFIX and EVENTS ask for. A nil filter wants all events.
+type filter struct {
+	prefix string
+	names  []string    // nil: any
+	opts   [][2]string // that it was written as
+}
+
+func (f *filter) wants(r *Record) bool {
+	return f == nil || strings.HasPrefix(r.Stream, f.prefix) && (f.names == nil || slices.Contains(f.names, r.Name))
+}
+
+// of returns the records that are wanted.
+func (f *filter) of(records []*Record) []*Record {
+	if f == nil {
+		return records
+	}
+	return slices.DeleteFunc(slices.Clone(records), func(r *Record) bool { return !f.wants(r) })
+}
+
+// with returns the filter with an option, and false if that is none of a filter.
+func (f *filter) with(option, value []byte) (*filter, bool) {
+	var more filter
+	if f != nil {
+		more = *f
+	}
+	switch {
+	case isOption(option, "PREFIX"):
+		more.prefix = string(value)
+	case isOption(option, "EVENTS"):
+		more.names = strings.Split(string(value), ",")
+	default:
+		return f, false
+	}
+	more.opts = append(slices.Clip(more.opts), [2]string{string(option), string(value)})
+	return &more, true
+}
+
+// options returns what asks for the filter again.
+func (f *filter) options() [][2]string {
+	if f == nil {
+		return nil
+	}
+	return f.opts
+}
+
+func (f *filter) words() (words [][]byte) {
+	for _, o := range f.options() {
+		words = append(words, argv(o[0], o[1])...)
+	}
+	return words
+}
+
+// filter draws one for a third of all readers: the beginning of a stream id, names of events that are there or about
+// to come, or both.
+func (g *Gen) filter() (f *filter) {
+	if !g.Chance(1, 3) {
+		return nil
+	}
+	which := g.Intn(3)
+	if id := g.stream(); which != 0 {
+		f, _ = f.with([]byte("PREFIX"), []byte(id[:min(len(id), choose(g.Rand, 0, 1, 1, 2, 3, len(id)))]))
+	}
+	if which != 1 {
+		var names []string
+		for range choose(g.Rand, 1, 5, 40) {
+			names = append(names, plan.EventName(g.Intn(len(g.w.model.appends)+30), choose(g.Rand, 0, 0, 0, 1, 2)))
+		}
+		f, _ = f.with([]byte("EVENTS"), []byte(strings.Join(names, ",")))
+	}
+	return f
+}
+
+// badFilters are options that EPREAD and EPSUB refuse.
+var badFilters = [][]string{
+	{"PREFIX"}, {"EVENTS"}, {"EVENTS", ""}, {"EVENTS", "a,"}, {"EVENTS", "a, b"}, {"EVENTS", "a", "EVENTS", "b"},
+	{"PREFIX", strings.Repeat("p", 256)},
+}
+
+// since draws what FROM TIME takes: about the time of some event. It is not 0.
+func (g *Gen) since() int64 {
+	at := int64(wallStart)
+	if records := choose(g.Rand, g.w.model.partitions...).records; len(records) > 0 {
+		at = choose(g.Rand, records...).Timestamp
+	}
+	return min(max(1, at+choose[int64](g.Rand, 0, 0, 1, -1, 1000)), event.TimestampMax)
+}
+
+// withTime returns the words of a request that has FROM TIME, with the time.
+func withTime(args [][]byte, since int64) [][]byte {
+	if since == 0 {
+		return args
+	}
+	return slices.Insert(args, indexOfTime(args)+1, []byte(strconv.FormatInt(since, 10)))
+}
+
+// indexOfTime returns where the TIME of FROM TIME stands, or -1.
+func indexOfTime(args [][]byte) int {
+	for i := 3; i < len(args); i++ {
+		if isOption(args[i-1], "FROM") && isOption(args[i], "TIME") {
+			return i
+		}
+	}
+	return -1
+}
+
+// inPairs returns the words of a read without the TIME of FROM TIME, so that each option has one value.
+func inPairs(args [][]byte) [][]byte {
+	if i := indexOfTime(args); i >= 0 {
+		return slices.Delete(slices.Clone(args), i, i+1)
+	}
+	return args
+}
