@@ -79,10 +79,28 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 // AppendAll appends events to streams that live together: either all of them or none, as AppendTransaction does. Their
 // ids have the same part in braces, as order-{9} and invoice-{9}, or are equal to that.
 func (c *Client) AppendAll(ctx context.Context, events ...NewEvent) ([]Appended, error) {
+	key, word := homeOfFirst(events)
+	placed, _, err := c.appendAll(ctx, key, newCommand("EMAPPEND", word), events)
+	return placed, err
+}
+
+// homeOfFirst returns the key of the first event's stream, and how a node is told that all streams must live there.
+func homeOfFirst(events []NewEvent) (key uuid.UUID, word string) {
 	if len(events) == 0 {
-		return c.appendAll(ctx, uuid.Nil, "", events)
+		return uuid.Nil, ""
 	}
-	return c.appendAll(ctx, route.HomeOf(events[0].Stream), "{"+events[0].Stream+"}", events)
+	return route.HomeOf(events[0].Stream), "{" + events[0].Stream + "}"
+}
+
+// Commit is [Client.AppendAll], or [Client.AppendTransaction] if the first event has a PartitionKey. It also returns
+// the position behind the last event, for [Reached]. That is empty if the append was repeated, and the leader is a node
+// of an older version.
+func (c *Client) Commit(ctx context.Context, events ...NewEvent) (_ []Appended, position string, _ error) {
+	key, word := homeOfFirst(events)
+	if len(events) > 0 && events[0].PartitionKey != uuid.Nil {
+		key, word = events[0].PartitionKey, events[0].PartitionKey.String()
+	}
+	return c.appendAll(ctx, key, newCommand("EMAPPEND", "WITHPOSITION", word), events)
 }
 
 // AppendTransaction appends events to streams of the partition of key: either all of them or
@@ -96,25 +114,27 @@ func (c *Client) AppendTransaction(ctx context.Context, key uuid.UUID, events ..
 			Text: "a transaction with the nil UUID as partition key: expected one that the events' streams have in common",
 		}
 	}
-	return c.appendAll(ctx, key, key.String(), events)
+	placed, _, err := c.appendAll(ctx, key, newCommand("EMAPPEND", key.String()), events)
+	return placed, err
 }
 
-// appendAll appends events under a key, which the node is told as word.
-func (c *Client) appendAll(ctx context.Context, key uuid.UUID, word string, events []NewEvent) ([]Appended, error) {
+// appendAll appends events under a key, which cmd ends with.
+func (c *Client) appendAll(
+	ctx context.Context, key uuid.UUID, cmd *command, events []NewEvent,
+) (_ []Appended, position string, _ error) {
 	if len(events) == 0 {
-		return nil, &Error{Code: "INVALIDARG", Text: "a transaction without events"}
+		return nil, "", &Error{Code: "INVALIDARG", Text: "a transaction without events"}
 	}
-	cmd := newCommand("EMAPPEND", word)
 	events = slices.Clone(events)
 	for i := range events {
 		e := &events[i]
 		if e.PartitionKey != uuid.Nil && e.PartitionKey != key {
-			return nil, &Error{
+			return nil, "", &Error{
 				Code: "INVALIDARG", Text: fmt.Sprintf("event %d has a partition key of its own, %s", i, e.PartitionKey),
 			}
 		}
 		if i > 0 && isAppendOption(e.Stream) {
-			return nil, &Error{
+			return nil, "", &Error{
 				Code: "INVALIDARG", Text: fmt.Sprintf("stream %q can only be that of a transaction's first event", e.Stream),
 			}
 		}
@@ -123,13 +143,14 @@ func (c *Client) appendAll(ctx context.Context, key uuid.UUID, word string, even
 	}
 	v, err := c.append(ctx, cmd, events)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	placed, err := appendedFrom(v, key, events)
 	if err != nil {
-		return nil, &UnknownError{IDs: idsOf(events), Attempts: 1, Err: err}
+		return nil, "", &UnknownError{IDs: idsOf(events), Attempts: 1, Err: err}
 	}
-	return placed, nil
+	behind, _ := v.Get("position")
+	return placed, behind.Text(), nil
 }
 
 // appendedFrom parses the reply to EMAPPEND.

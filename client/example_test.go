@@ -190,6 +190,36 @@ func ExampleSelection_UntilEnd() {
 	// box Filled
 }
 
+func ExampleSelection_Events() {
+	db, ctx, stop := exampleClient()
+	defer stop()
+	if _, err := db.Append(ctx, client.NewEvent{Stream: "order-7", Name: "OrderPlaced"}); err != nil {
+		log.Fatal(err)
+	}
+	_, written, err := db.Commit(ctx, client.NewEvent{Stream: "order-7", Name: "OrderSent"})
+	if err != nil {
+		log.Fatal(err)
+	}
+	position := client.Start
+	store := func(p string) error {
+		position = p
+		return nil
+	}
+	orders := client.All().Prefix("order-").Events("OrderPlaced", "OrderPaid").OnPassed(store)
+	for e, err := range db.Follow(ctx, orders.UntilEnd(), position) {
+		if err != nil {
+			log.Fatal(err)
+		}
+		fmt.Println(e.Name)
+		position = e.Position
+	}
+	done, err := client.Reached(position, written)
+	fmt.Println(done, err)
+	// Output:
+	// OrderPlaced
+	// true <nil>
+}
+
 // exampleNode serves a new database on a loopback port.
 func exampleNode() (addr string, stop func()) {
 	dir, err := os.MkdirTemp("", "sierradb-client")

@@ -41,6 +41,7 @@ type link struct {
 	id       string
 	batch    []delivery // taken from pushes; batch[at:] has not been passed to the loop
 	at       int
+	passed   string // the position behind the batch, if it has moved without an event
 	cursor   uint64 // of the last event that was passed to the loop
 	finished int    // events that are not acknowledged
 }
@@ -56,6 +57,9 @@ func (f *feed) event(ctx context.Context) (Event, error) {
 		}
 		if f.c.life.Err() != nil {
 			return Event{}, ErrClosed
+		}
+		if err := f.takePassed(); err != nil {
+			return Event{}, err
 		}
 		err := f.connect(ctx)
 		if err == nil {
@@ -78,6 +82,18 @@ func (f *feed) event(ctx context.Context) (Event, error) {
 	}
 }
 
+// takePassed moves the position behind what the node has passed over, once the loop is done with all events before it.
+func (f *feed) takePassed() error {
+	l := f.link
+	if l == nil || l.passed == "" || l.at < len(l.batch) {
+		return nil
+	}
+	f.at, l.passed = l.passed, ""
+	f.began = time.Time{}
+	f.pauses.reset()
+	return f.what.passed(f.at)
+}
+
 // accept moves the position behind an event. isNew is false for an event that the loop has had before. If events are
 // missing before it, accept returns an error.
 func (f *feed) accept(d *delivery) (isNew bool, err error) {
@@ -90,7 +106,7 @@ func (f *feed) accept(d *delivery) (isNew bool, err error) {
 	f.link.finished++
 	next, known := f.next[src]
 	switch {
-	case known && n > next:
+	case known && n > next && !f.what.hasFilter():
 		err := fmt.Errorf("%w: %d came where %d comes next (stream %q, partition %d)", ErrGap, n, next, e.Stream, e.Partition)
 		if f.sawGap {
 			return false, err
@@ -122,10 +138,10 @@ func (f *feed) nextDelivery(ctx context.Context) (*delivery, error) {
 	}
 	clear(l.batch) // drop references to events
 	dead, closed := l.conn.fault(), error(nil)
-	l.batch, closed = l.pushes.drain(l.batch)
+	l.batch, l.passed, closed = l.pushes.drain(l.batch)
 	l.at = 0
 	switch {
-	case len(l.batch) > 0:
+	case len(l.batch) > 0 || l.passed != "":
 		return nil, nil
 	case closed != nil:
 		return nil, closed
@@ -196,7 +212,7 @@ func (f *feed) backOff(ctx context.Context, err error) error {
 	return f.c.wait(ctx, pause)
 }
 
-// connect connects and subscribes, unless that was done before. The beginning and the end are replaced by their
+// connect connects and subscribes, unless that was done before. Start, Latest and times are replaced by their
 // positions at once, so that no event is lost if the connection breaks before the first one.
 func (f *feed) connect(ctx context.Context) error {
 	if f.link != nil {
@@ -228,8 +244,8 @@ func (f *feed) subscribe(ctx context.Context, n *conn) (*command, error) {
 	if f.numbered != nil {
 		return f.numbered.command(ctx, n)
 	}
-	if f.at == Start || f.at == Latest {
-		v, err := n.ask(ctx, f.what.edge(n.node.Partitions, from(f.at)))
+	if isOpen(f.at) {
+		v, err := n.ask(ctx, f.what.edge(n.node.Partitions, f.at))
 		if err == nil {
 			f.at, err = positionIn(v)
 		}

@@ -5,12 +5,6 @@ import (
 	"iter"
 )
 
-// Positions that no event has.
-const (
-	Start  = ""       // before the first event
-	Latest = "LATEST" // behind all events that are there when the loop begins
-)
-
 // Follow returns an iterator over the events behind a position, and then over each new one as it is committed, unless
 // [Selection.UntilEnd] gives it an end. The events of a
 // bucket come in the order in which they were stored, so those of a stream or partition do, without gap or repeat.
@@ -65,10 +59,4 @@ func (c *Client) consumer() (ask asker, done func()) {
 			n.close(ErrClosed)
 		}
 	}
-}
-
-// positionIn returns the position that a page of EPREAD has.
-func positionIn(v Value) (string, error) {
-	r := fieldReader{v: v}
-	return r.text("position"), r.err
 }

@@ -99,8 +99,18 @@ var notShared = []string{
 // sent it. The command is retried only if it did not reach the node. If it blocks, later
 // commands on the same connection wait too.
 func (c *Client) Do(ctx context.Context, words ...any) (Value, error) {
+	cmd, err := commandOf(words)
+	if err != nil {
+		return Value{}, err
+	}
+	v, _, err := c.run(ctx, retryUnsent, cmd)
+	return v, err
+}
+
+// commandOf encodes the words of a command for a connection that is shared.
+func commandOf(words []any) (*command, error) {
 	if len(words) == 0 {
-		return Value{}, &Error{Code: "SYNTAX", Text: "no command"}
+		return nil, &Error{Code: "SYNTAX", Text: "no command"}
 	}
 	cmd, name := newCommand(), ""
 	for i, w := range words {
@@ -114,8 +124,7 @@ func (c *Client) Do(ctx context.Context, words ...any) (Value, error) {
 		}
 	}
 	if slices.Contains(notShared, name) {
-		return Value{}, &Error{Code: "INVALIDARG", Text: name + " is not for connections that are shared"}
+		return nil, &Error{Code: "INVALIDARG", Text: name + " is not for connections that are shared"}
 	}
-	v, _, err := c.run(ctx, retryUnsent, cmd)
-	return v, err
+	return cmd, nil
 }

@@ -12,8 +12,9 @@ import (
 type pushQueue struct {
 	mu     sync.Mutex
 	events []delivery
-	bytes  int   // size of the events, as queueMax counts it
-	closed error // the node's reason for ending the subscription
+	bytes  int    // size of the events, as queueMax counts it
+	closed error  // the node's reason for ending the subscription
+	passed string // the position behind the events, if it has moved without one
 	id     string
 
 	reader messageReader // used by the connection's readLoop only
@@ -55,6 +56,12 @@ func (f *pushQueue) push(dead <-chan struct{}, v Value) error {
 		f.mu.Unlock()
 		f.signal()
 		return nil
+	case kind == "passed" && len(v.Elems) >= 4:
+		f.mu.Lock()
+		f.passed = v.Elems[3].Text()
+		f.mu.Unlock()
+		f.signal()
+		return nil
 	case kind == "message" && len(v.Elems) >= 4:
 		return f.message(dead, v)
 	}
@@ -93,7 +100,7 @@ func (f *pushQueue) deliver(dead <-chan struct{}, m message) error {
 		f.mu.Unlock()
 		return fmt.Errorf("%w: an event of subscription %.40q, which is not that of the connection", ErrReply, m.id)
 	}
-	f.events = append(f.events, m.delivery)
+	f.events, f.passed = append(f.events, m.delivery), ""
 	f.bytes += m.size + eventOverhead
 	full := f.bytes > queueMax
 	f.mu.Unlock()
@@ -126,13 +133,14 @@ func (f *pushQueue) hasEvents() bool {
 
 // drain returns all queued events and reuses spare for the next ones. closed is the node's
 // reason if it has ended the subscription after these events.
-func (f *pushQueue) drain(spare []delivery) (events []delivery, closed error) {
+func (f *pushQueue) drain(spare []delivery) (events []delivery, passed string, closed error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	events, f.events, f.bytes = f.events, spare[:0], 0
+	passed, f.passed = f.passed, ""
 	select {
 	case f.room <- struct{}{}:
 	default:
 	}
-	return events, f.closed
+	return events, passed, f.closed
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -15,6 +16,9 @@ import (
 type Selection struct {
 	partitions []Partition // nil: all, unless there are streams
 	streams    []StreamID
+	prefix     string
+	events     string // as EVENTS takes them; "": any
+	onPassed   func(position string) error
 	untilEnd   bool
 	err        error // what is wrong with it
 }
@@ -88,23 +92,21 @@ func (s *Selection) selector(n int) string {
 	return strings.Join(ids, ",")
 }
 
-// from is what FROM takes for a position.
-func from(position string) string {
-	if position == Start {
-		return "0"
+// edge returns the command that asks which position Start, Latest or one of Since stands for.
+func (s *Selection) edge(n int, position string) *command {
+	cmd := newCommand("EPREAD", s.selector(n), "FROM")
+	if millis, ok := strings.CutPrefix(position, sinceBegins); ok {
+		cmd.word("TIME").word(millis)
+	} else {
+		cmd.word(cmp.Or(position, "0"))
 	}
-	return position
-}
-
-// edge returns the command that asks for the position at the beginning or the end of a selection.
-func (s *Selection) edge(n int, from string) *command {
-	return newCommand("EPREAD", s.selector(n), "FROM", from, "COUNT", "0")
+	return cmd.word("COUNT").number(0)
 }
 
 // subscribe returns the command that subscribes to the events behind a position.
 func (s *Selection) subscribe(n int, position string) *command {
 	if len(s.streams) == 0 {
-		return newCommand("EPSUB", s.selector(n), "FROM", position, "WINDOW", strconv.Itoa(window))
+		return s.filter(newCommand("EPSUB", s.selector(n), "FROM", position, "WINDOW", strconv.Itoa(window)))
 	}
 	cmd := newCommand("ESUB")
 	for _, stream := range s.streams {

@@ -23,8 +23,8 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 	}
 	ask, done := c.consumer()
 	defer done()
-	if at == Start || at == Latest {
-		v, err := ask(ctx, what.edge(node.Partitions, from(at)))
+	if isOpen(at) {
+		v, err := ask(ctx, what.edge(node.Partitions, at))
 		if err == nil {
 			at, err = positionIn(v)
 		}
@@ -38,7 +38,7 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 		wanted[s.source()] = true
 	}
 	for more := true; more; {
-		cmd := newCommand("EPREAD", what.selector(node.Partitions), "FROM", at)
+		cmd := what.filter(newCommand("EPREAD", what.selector(node.Partitions), "FROM", at))
 		if len(what.streams) == 1 {
 			cmd = what.streams[0].read(at)
 		}
@@ -64,6 +64,12 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 				continue
 			}
 			if !yield(*e, nil) {
+				return
+			}
+		}
+		if end, _ := positionIn(v); what.hasFilter() && end != at {
+			if at, err = end, what.passed(end); err != nil {
+				fail(err)
 				return
 			}
 		}

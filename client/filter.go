@@ -1,0 +1,62 @@
+package client
+
+import (
+	"slices"
+	"strings"
+)
+
+// Prefix returns [All] or [Partitions] with only the streams whose ids begin with prefix. The node passes over the
+// other events, and positions move on behind them. So they go with the same Prefix and Events only.
+func (s Selection) Prefix(prefix string) Selection {
+	s.prefix = prefix
+	return s.narrowed()
+}
+
+// Events is [Selection.Prefix] for the events that have one of some names. A selection may have both.
+func (s Selection) Events(names ...string) Selection {
+	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return name == "" || name[0] == ',' }) {
+		s.err = &Error{Code: "INVALIDARG", Text: "no name of events to follow, or one that is empty or begins with a comma"}
+	}
+	escaped := make([]string, len(names))
+	for i, name := range names {
+		escaped[i] = strings.ReplaceAll(name, ",", ",,")
+	}
+	s.events = strings.Join(escaped, ",")
+	return s.narrowed()
+}
+
+func (s Selection) narrowed() Selection {
+	if len(s.streams) > 0 {
+		s.err = &Error{Code: "INVALIDARG", Text: "Prefix and Events go with All and Partitions, not with streams"}
+	}
+	return s
+}
+
+// OnPassed has [Client.Follow] call store when the position has moved without an event, since Prefix or Events have
+// passed over some. That happens between two turns of the loop, which an error of store ends. Who stores these
+// positions too need not pass over the same events after a restart.
+func (s Selection) OnPassed(store func(position string) error) Selection {
+	s.onPassed = store
+	return s
+}
+
+func (s *Selection) hasFilter() bool { return s.prefix != "" || s.events != "" }
+
+// filter adds PREFIX and EVENTS to a command.
+func (s *Selection) filter(cmd *command) *command {
+	if s.prefix != "" {
+		cmd.word("PREFIX").word(s.prefix)
+	}
+	if s.events != "" {
+		cmd.word("EVENTS").word(s.events)
+	}
+	return cmd
+}
+
+// passed tells the loop of a position without an event.
+func (s *Selection) passed(position string) error {
+	if s.onPassed == nil {
+		return nil
+	}
+	return s.onPassed(position)
+}
