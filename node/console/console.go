@@ -55,6 +55,7 @@ func New(dial Dial, users func() *access.Users) http.Handler {
 	mux.Handle("GET /{$}", &endpoint{dial, users, "streams", parseStreams, turns, lives})
 	mux.Handle("GET /stream", &endpoint{dial, users, "stream", parseStream, turns, lives})
 	mux.Handle("GET /latest", &endpoint{dial, users, "latest", parseLatest, turns, lives})
+	mux.Handle("GET /search", &endpoint{dial, users, "search", parseSearch, turns, nil})
 	mux.Handle("GET /event", &endpoint{dial, users, "event", parseEvent, turns, nil})
 	mux.Handle("GET /related", &endpoint{dial, users, "related", parseRelated, turns, nil})
 	// The cluster has turns of its own, since it is wanted most while reads wait for a leader.

@@ -89,6 +89,8 @@ func TestRights(t *testing.T) {
 	app.get("/latest", 200, "stream=a", "!Secret")
 	app.get("/event?stream=order-1&version=0", 200, "needs read=*", "!Secret")
 	app.get("/related?stream=order-1&version=0", 200, "!Secret")
+	app.get("/search?prefix=order-", 200, "stream=order-1", "!Secret")
+	app.get("/search?events=Secret", 200, "of which you may read all", "!hidden")
 	app.get("/cluster", 200, "admin=yes")
 	s.get("/event?stream=order-1&version=0", 200, "Secret")
 	for _, path := range []string{"/stream?stream=hidden", "/event?id=" + id, "/related?stream=hidden&version=0"} {
