@@ -3,6 +3,8 @@ package main
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
+	"io"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -51,4 +53,43 @@ func secretDoubt(secret []byte) string {
 		}
 	}
 	return ""
+}
+
+// utf16Reader reads a text in UTF-16 as UTF-8, for files that are too large for plainText.
+type utf16Reader struct {
+	in    io.Reader
+	order binary.ByteOrder
+	rest  []byte // of the last character
+}
+
+func (r *utf16Reader) Read(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		if len(r.rest) == 0 {
+			err = r.decode()
+		}
+		got := copy(p[n:], r.rest)
+		n, r.rest = n+got, r.rest[got:]
+	}
+	return n, err
+}
+
+// decode reads the next character.
+func (r *utf16Reader) decode() error {
+	c, err := r.unit()
+	if err == nil && utf16.IsSurrogate(c) {
+		second, _ := r.unit()
+		if c = utf16.DecodeRune(c, second); c == utf8.RuneError {
+			err = errors.New("the file begins as UTF-16 and does not go on so")
+		}
+	}
+	if err == nil {
+		r.rest = utf8.AppendRune(nil, c)
+	}
+	return err
+}
+
+func (r *utf16Reader) unit() (rune, error) {
+	var b [2]byte
+	_, err := io.ReadFull(r.in, b[:])
+	return rune(r.order.Uint16(b[:])), err
 }

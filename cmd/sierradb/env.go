@@ -13,6 +13,9 @@ import (
 // number, it was meant as a setting and must not be ignored.
 var kubernetesVariable = regexp.MustCompile(`^SIERRADB_(.+_)?(SERVICE_HOST=|SERVICE_PORT(_.+)?=|PORT=[a-z]+://|PORT_[0-9]+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?=)`)
 
+// clientVariables are those of clients/eventsourcing. A program and its server often share one file of variables.
+var clientVariables = []string{"SIERRADB_URL", "SIERRADB_APPLICATION"}
+
 // readEnv returns the settings in the environment, sorted by name. An unknown variable with the
 // prefix is a problem: otherwise a misspelled setting would be silently ignored.
 func readEnv(environ []string) ([]entry, []problem) {
@@ -30,7 +33,8 @@ func readEnv(environ []string) ([]entry, []problem) {
 	var problems []problem
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
-		if !strings.HasPrefix(name, envPrefix) || kubernetesVariable.MatchString(v) {
+		if !strings.HasPrefix(name, envPrefix) || kubernetesVariable.MatchString(v) ||
+			slices.Contains(clientVariables, name) {
 			continue
 		}
 		if k := byName[name]; k != nil {

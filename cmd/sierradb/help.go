@@ -14,6 +14,8 @@ const helpHead = `SierraDB stores events and serves them to Redis clients.
 Usage:
   sierradb [flags]                   serve
   sierradb tail STREAM...            print events as they are appended (tail -h)
+  sierradb import FILE               append events from lines of JSON
+  sierradb export                    print all events as lines of JSON
   sierradb status                    print how the nodes of a cluster are
   sierradb password FILE             make a password, and print its hash
   sierradb verify --dir DIR          check a database for damage

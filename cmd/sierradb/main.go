@@ -8,6 +8,7 @@
 // setting is an error, wherever it is.
 //
 // "sierradb tail" is a client: it prints the events of a running server as they are appended.
+// "sierradb import" and "sierradb export" move events in and out as lines of JSON.
 // "sierradb status" shows a cluster, and "sierradb password" makes a password for the file of users.
 // "sierradb replace-node" is the server on a node whose data is lost: it gets all of it from the others.
 // verify, stats, dump, backup, restore and repair work on the files of a database; see tool.go.
@@ -41,8 +42,8 @@ func main() {
 
 // subcommands are the words that may follow the program's name.
 var subcommands = []string{
-	"backup", "config", "dump", "help", "password", "repair", "replace-node", "restore", "stats", "status",
-	"tail", "verify", "version",
+	"backup", "config", "dump", "export", "help", "import", "password", "repair", "replace-node", "restore", "stats",
+	"status", "tail", "verify", "version",
 }
 
 // run runs the program with the given arguments and environment and returns its exit code.

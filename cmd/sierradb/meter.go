@@ -47,6 +47,13 @@ func (m *meter) expect(total int64) {
 	m.shownAt = m.began
 }
 
+// estimate corrects the total.
+func (m *meter) estimate(total int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.total = total
+}
+
 // add counts n more bytes.
 func (m *meter) add(n int64) {
 	m.mu.Lock()

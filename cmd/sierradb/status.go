@@ -37,7 +37,8 @@ after you have revoked a password.
 		fs.BoolVar(&c.alive, "alive", false, "only ask whether the process answers, without password or TLS")
 		c.login.flags(fs)
 	},
-	run: runStatus,
+	addressed: true,
+	run:       runStatus,
 }
 
 const (

@@ -41,6 +41,7 @@ its output was closed.
 Examples:
   sierradb tail user-123
   sierradb tail --from start --count 10 user-123 user-124
+  sierradb tail --prefix order- --events OrderPlaced,OrderPaid --from 2026-03-01
   sierradb tail --all --json | jq .event_name
 `
 
@@ -52,6 +53,7 @@ type tailOptions struct {
 	key        string
 	partitions string
 	all        bool
+	filter     filterFlags
 	json       bool
 	count      uint64
 	help       bool
@@ -66,9 +68,11 @@ func (f *tailOptions) flags() *pflag.FlagSet {
 	fs.StringVarP(&f.address, "address", "a",
 		"127.0.0.1:9090", "`HOST:PORT` of the node, or of several of a cluster with commas between them")
 	fs.StringVarP(&f.from, "from", "f",
-		"latest", "`WHERE` to start: latest, start, or a version (with --partition and --all a sequence)")
+		"latest", "`WHERE` to start: latest, start, a version (with --partition and --all a sequence), "+
+			"or a time such as 2026-03-01T14:30:00Z")
 	fs.StringVarP(&f.partitions, "partition", "p", "", "partitions to follow: a `LIST` of ids, ranges and UUID keys")
 	fs.BoolVar(&f.all, "all", false, "follow all partitions")
+	f.filter.flags(fs)
 	fs.StringVarP(&f.key, "key", "k", "", "partition key that the streams were appended with, a `UUID`")
 	fs.BoolVarP(&f.json, "json", "j", false, "print each event as a line of JSON, with the field names of the protocol")
 	fs.Uint64VarP(&f.count, "count", "n", 0, "stop after `N` events")
@@ -96,7 +100,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err := f.login.check(f.address); err != nil {
 		return badTailUsage(stderr, err)
 	}
-	o := client.Options{Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr})}
+	o := client.Options{Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr, tool: "tail"})}
 	if err := f.login.apply(&o); err != nil {
 		return tailFailed(stderr, err)
 	}
@@ -160,10 +164,14 @@ func (f *tailOptions) start() (position string, first uint64, err error) {
 	case "start":
 		return client.Start, 0, nil
 	}
-	if first, err = strconv.ParseUint(f.from, 10, 63); err != nil {
-		err = fmt.Errorf("--from %q: latest, start or a number is expected", f.from)
+	if first, err = strconv.ParseUint(f.from, 10, 63); err == nil {
+		return client.Start, first, nil
 	}
-	return client.Start, first, err
+	t, err := parseTime(f.from)
+	if err != nil {
+		return "", 0, fmt.Errorf("--from %q: latest, start, a number or a time is expected", f.from)
+	}
+	return client.Since(t), 0, nil
 }
 
 // number returns the number of an event that --from means.
@@ -182,21 +190,24 @@ func (f *tailOptions) selection() (what client.Selection, err error) {
 			return what, fmt.Errorf("--key %q: a UUID is expected", f.key)
 		}
 	}
+	filtered := f.filter != filterFlags{}
 	switch {
-	case !f.all && f.partitions == "" && len(f.streams) == 0:
+	case filtered && len(f.streams) > 0:
+		return what, errors.New("--prefix and --events choose among all streams: name none")
+	case !f.all && !filtered && f.partitions == "" && len(f.streams) == 0:
 		return what, errors.New("a stream, --partition or --all is expected")
 	case f.all && f.partitions != "", len(f.streams) > 0 && (f.all || f.partitions != ""):
 		return what, errors.New("streams, --partition and --all exclude each other")
 	case f.key != "" && len(f.streams) == 0:
 		return what, errors.New("--key is for streams")
-	case f.all:
-		return client.All(), nil
 	case f.partitions != "":
 		list, err := client.ParsePartitions(f.partitions)
 		if err != nil {
 			return what, fmt.Errorf("--partition: %w", err)
 		}
-		return client.Partitions(list...), nil
+		return f.filter.narrow(client.Partitions(list...))
+	case len(f.streams) == 0:
+		return f.filter.narrow(client.All())
 	}
 	var streams []client.StreamID
 	for _, id := range f.streams {
@@ -239,6 +250,7 @@ func tailUntilSignal(args []string, stdout, stderr io.Writer) int {
 // in repeatAfter, however often the connection is retried.
 type interruptions struct {
 	w    io.Writer
+	tool string
 	last string
 	when time.Time
 }
@@ -267,7 +279,7 @@ func (n *interruptions) Handle(_ context.Context, r slog.Record) error {
 
 func (n *interruptions) report(text string) {
 	if text != n.last || time.Since(n.when) > repeatAfter {
-		fmt.Fprintf(n.w, "sierradb tail: %s; trying again\n", text)
+		fmt.Fprintf(n.w, "sierradb %s: %s; trying again\n", n.tool, text)
 		n.last, n.when = text, time.Now()
 	}
 }

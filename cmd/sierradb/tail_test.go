@@ -36,7 +36,9 @@ func TestTail_Misuse(t *testing.T) {
 	f("exclude each other", "--partition", "1", "s")
 	f("--key is for streams", "--all", "--key", uuid.Nil.String())
 	f(`--key "x": a UUID is expected`, "--key", "x", "s")
-	f(`--from "soon": latest, start or a number is expected`, "--from", "soon", "s")
+	f(`--from "soon": latest, start, a number or a time is expected`, "--from", "soon", "s")
+	f("choose among all streams", "--prefix", "a", "s")
+	f("no spaces between them", "--events", "a, b")
 	f(`partition "1-": expected`, "--partition", "1-")
 	f(`--address: address "db1:x": expected a port`, "--address", "db1:x", "s")
 	f("did you mean --json?", "--jsom", "s")
@@ -96,7 +98,7 @@ func TestPrinter(t *testing.T) {
 // Trying again is told once, not each time.
 func TestNotices(t *testing.T) {
 	var b strings.Builder
-	n := interruptions{w: &b}
+	n := interruptions{w: &b, tool: "tail"}
 	for _, text := range []string{"gone", "gone", "gone", "back and gone", "gone"} {
 		n.report(text)
 	}

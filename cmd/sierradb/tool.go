@@ -27,9 +27,16 @@ type tool struct {
 	args  []string // names of the arguments; all are needed
 	// repeats says that the first argument may be given several times.
 	repeats bool
-	flags   func(c *toolCall, fs *pflag.FlagSet)
-	run     func(c *toolCall) (code int, err error)
+	// addressed says that arguments stand for --address.
+	addressed bool
+	// piped says that standardStream may stand for a file.
+	piped bool
+	flags func(c *toolCall, fs *pflag.FlagSet)
+	run   func(c *toolCall) (code int, err error)
 }
+
+// standardStream stands for standard input.
+const standardStream = "-"
 
 // toolCall is one run of a tool.
 type toolCall struct {
@@ -43,6 +50,8 @@ type toolCall struct {
 	wait       time.Duration // --wait
 	users      string        // --users
 	alive      bool          // --alive
+	since      string        // --since
+	filter     filterFlags
 	login      login
 	json       bool // --json
 	args       []string
@@ -66,6 +75,7 @@ func (o *output) Write(p []byte) (int, error) {
 // tools are the subcommands that end with a result.
 var tools = []*tool{
 	&verifyTool, &statsTool, &dumpTool, &backupTool, &restoreTool, &repairTool, &statusTool, &passwordTool,
+	&importTool, &exportTool,
 }
 
 func toolNamed(name string) *tool {
@@ -117,13 +127,16 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	c.args = fs.Args()
-	if address := fs.Lookup("address"); address != nil && !address.Changed && len(c.args) > 0 {
+	if t.addressed && !fs.Changed("address") && len(c.args) > 0 {
 		c.address, c.args = strings.Join(c.args, ","), nil
 	}
 	if err := c.login.check(c.address); err != nil {
 		return t.badUsage(stderr, err)
 	}
 	for _, name := range c.paths() {
+		if *name == standardStream && t.piped {
+			continue
+		}
 		var err error
 		if *name, err = meantPath(*name); err != nil {
 			return t.badUsage(stderr, err)

@@ -1,0 +1,217 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// eventLine is an event as import reads it and export writes it: see docs/moving.md.
+type eventLine struct {
+	Stream         string          `json:"stream"`
+	Name           string          `json:"name"`
+	ID             string          `json:"id"`
+	Time           json.RawMessage `json:"time"`
+	Data           json.RawMessage `json:"data"`
+	DataBase64     string          `json:"data_base64"`
+	Metadata       json.RawMessage `json:"metadata"`
+	MetadataBase64 string          `json:"metadata_base64"`
+	Key            string          `json:"key"`
+	Transaction    json.RawMessage `json:"transaction"`
+}
+
+const lineFields = "stream, name, id, time, data, data_base64, metadata, metadata_base64, key or transaction"
+
+// parseLine returns the event of a line, with its partition key, and what names its transaction, "" for none.
+func parseLine(text []byte) (e client.NewEvent, transaction string, err error) {
+	l, err := decodeLine(text)
+	if err != nil {
+		return e, "", err
+	}
+	e = client.NewEvent{Stream: l.Stream, Name: l.Name, PartitionKey: route.HomeOf(l.Stream)}
+	if err := event.CheckStream(l.Stream); err != nil {
+		return e, "", fmt.Errorf("stream: %w", err)
+	}
+	if err := event.CheckName(l.Name); err != nil {
+		return e, "", fmt.Errorf("name: %w", err)
+	}
+	if e.ID, err = uuid.Parse(l.ID); err != nil || e.ID == uuid.Nil {
+		return e, "", fmt.Errorf("id: expected a UUID that is not all zeros, got %.60q; "+
+			"by it an import knows what it has stored", l.ID)
+	}
+	if l.Key != "" {
+		if e.PartitionKey, err = uuid.Parse(l.Key); err != nil || e.PartitionKey == uuid.Nil {
+			return e, "", fmt.Errorf("key: expected a UUID that is not all zeros, got %.60q", l.Key)
+		}
+	}
+	if e.Time, err = lineTime(l.Time); err != nil {
+		return e, "", err
+	}
+	if e.Payload, err = lineBytes("data", l.Data, l.DataBase64); err != nil {
+		return e, "", err
+	}
+	if e.Metadata, err = lineBytes("metadata", l.Metadata, l.MetadataBase64); err != nil {
+		return e, "", err
+	}
+	if isAbsent(l.Transaction) || string(l.Transaction) == `""` {
+		return e, "", nil
+	}
+	return e, string(l.Transaction), nil
+}
+
+// decodeLine refuses fields that it does not know: what is called payload would be lost without a word.
+func decodeLine(text []byte) (l eventLine, err error) {
+	switch {
+	case !utf8.Valid(text):
+		return l, errors.New("expected UTF-8: convert the file, and give other bytes as data_base64")
+	case text[0] == '[':
+		return l, errors.New("expected one object a line, got an array: jq -c '.[]' takes it apart")
+	}
+	in := json.NewDecoder(bytes.NewReader(text))
+	in.DisallowUnknownFields()
+	err = in.Decode(&l)
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return l, fmt.Errorf("%s: expected a string, got %s", wrong.Field, wrong.Value)
+	}
+	switch field, unknown := strings.CutPrefix(fmt.Sprint(err), "json: unknown field "); {
+	case unknown:
+		return l, fmt.Errorf("unknown field %.60s, expected %s", field, lineFields)
+	case err != nil:
+		return l, fmt.Errorf("expected a whole object of JSON on each line, as jq -c writes them: %w", err)
+	case in.InputOffset() < int64(len(text)):
+		return l, fmt.Errorf("expected the end of the line behind the object, got %.20q", text[in.InputOffset():])
+	}
+	return l, nil
+}
+
+func isAbsent(v json.RawMessage) bool { return len(v) == 0 || string(v) == "null" }
+
+// timeLayouts are those of RFC 3339 and of databases. A time without a zone is in UTC; seconds may have a fraction.
+var timeLayouts = []string{
+	time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05", "2006-01-02T15:04",
+	time.DateOnly,
+}
+
+// parseTime reads a time as text, or in milliseconds since 1970. A number that would be a time before 1973 is more
+// likely one of seconds.
+func parseTime(text string) (time.Time, error) {
+	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 1e11 && n <= event.TimestampMax {
+		return time.UnixMilli(n), nil
+	}
+	for _, layout := range timeLayouts {
+		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil && t.UnixMilli() >= 0 {
+			return t, nil
+		}
+	}
+	return time.Time{}, fmt.Errorf("expected a time since 1970 such as 2026-03-01T14:30:00Z, or its milliseconds "+
+		"(not seconds), got %.60q", text)
+}
+
+func lineTime(v json.RawMessage) (t time.Time, err error) {
+	if isAbsent(v) {
+		return t, nil
+	}
+	if t, err = parseTime(strings.Trim(string(v), `"`)); err != nil {
+		err = fmt.Errorf("time: %w", err)
+	}
+	return t, err
+}
+
+// lineBytes returns what is stored of a value: the text of a string, and other JSON as it is written.
+func lineBytes(name string, v json.RawMessage, encoded string) ([]byte, error) {
+	switch {
+	case encoded != "" && !isAbsent(v):
+		return nil, fmt.Errorf("expected %s or %s_base64, got both", name, name)
+	case encoded != "":
+		b, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "=\r\n"))
+		if err != nil {
+			return nil, fmt.Errorf("%s_base64: expected base64: %w", name, err)
+		}
+		return b, nil
+	case isAbsent(v):
+		return nil, nil
+	case v[0] != '"':
+		return v, nil
+	}
+	var text string
+	err := json.Unmarshal(v, &text)
+	return []byte(text), err
+}
+
+// appendLine appends the line of an event, from which parseLine gets the same bytes. encoding/json would take the
+// blanks out of its data.
+func appendLine(b []byte, e *client.Event) []byte {
+	b = appendString(append(b, `{"stream":`...), e.Stream)
+	b = appendString(append(b, `,"name":`...), e.Name)
+	b = append(append(b, `,"id":"`...), e.ID.String()...)
+	if b = append(b, `","time":`...); e.Time.UTC().Year() > 9999 {
+		b = strconv.AppendInt(b, e.Time.UnixMilli(), 10)
+	} else {
+		b = e.Time.UTC().AppendFormat(b, `"`+timeLayout+`"`)
+	}
+	b = appendValue(appendValue(b, "data", e.Payload), "metadata", e.Metadata)
+	if e.PartitionKey != route.HomeOf(e.Stream) {
+		b = fmt.Appendf(b, `,"key":"%s"`, e.PartitionKey)
+	}
+	if cmp.Or(e.TransactionID, e.ID) != e.ID {
+		b = fmt.Appendf(b, `,"transaction":"%s"`, e.TransactionID)
+	}
+	return append(b, "}\n"...)
+}
+
+func appendValue(b []byte, name string, v []byte) []byte {
+	if len(v) == 0 {
+		return b
+	}
+	b = append(append(b, `,"`...), name...)
+	if !utf8.Valid(v) {
+		return append(base64.StdEncoding.AppendEncode(append(b, `_base64":"`...), v), '"')
+	}
+	// Parsers limit the depth, that of import too, and the line adds a level.
+	const nestedMax = 100
+	ends := string([]byte{v[0], v[len(v)-1]})
+	if b = append(b, `":`...); (ends == "{}" || ends == "[]") && !bytes.ContainsAny(v, "\r\n") && json.Valid(v) &&
+		!isDeeper(v, nestedMax) {
+		return append(b, v...)
+	}
+	return appendString(b, string(v))
+}
+
+// isDeeper says whether valid JSON has more levels than most.
+func isDeeper(v []byte, most int) bool {
+	depth, quoted := 0, false
+	for i := 0; i < len(v) && depth <= most; i++ {
+		switch c := v[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case !quoted && (c == '[' || c == '{'):
+			depth++
+		case !quoted && (c == ']' || c == '}'):
+			depth--
+		}
+	}
+	return depth > most
+}
+
+func appendString(b []byte, s string) []byte {
+	out := bytes.NewBuffer(b)
+	if err := encodeLine(out, s); err != nil {
+		panic("a string can't be written as JSON: " + err.Error())
+	}
+	return bytes.TrimSuffix(out.Bytes(), []byte("\n"))
+}

@@ -1,0 +1,212 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+
+	"sierradb/client"
+)
+
+// An importer appends transactions in pipelines, which keep their order. Each event expects the exact version of its
+// stream, so if one fails, no later one of that stream is stored before it.
+type importer struct {
+	db      *client.Client
+	streams map[client.StreamID]*importedStream
+	imported
+}
+
+// imported is the result of an import.
+type imported struct {
+	Appended int    `json:"appended"`
+	Found    int    `json:"already_there"`
+	Streams  int    `json:"streams"`
+	Behind   int    `json:"streams_with_other_events"`
+	Example  string `json:"-"` // of those
+}
+
+// importedStream is what is known of a stream of the file.
+type importedStream struct {
+	length  uint64 // as far as appends were answered
+	planned uint64 // the same with the appends of the pipeline that is being made
+	older   bool   // it had events, and none was appended yet: the next ones of the file may be there
+	met     bool   // one of its events in the file is stored
+}
+
+// A pipeline ends with one of these.
+const (
+	pipelineTransactions = 1000
+	pipelineBytes        = 4 << 20
+)
+
+func newImporter(db *client.Client) *importer {
+	return &importer{db: db, streams: make(map[client.StreamID]*importedStream)}
+}
+
+func (im *importer) summary() string {
+	return fmt.Sprintf("%d events appended and %d already there, in %d streams", im.Appended, im.Found, im.Streams)
+}
+
+func (im *importer) streamOf(e *client.NewEvent) *importedStream {
+	return im.streams[client.StreamID{ID: e.Stream, PartitionKey: e.PartitionKey}]
+}
+
+// importAll appends all transactions up to the first error.
+func (im *importer) importAll(ctx context.Context, all iter.Seq2[*lineGroup, error]) error {
+	var some []*lineGroup
+	size := 0
+	for g, err := range all {
+		if err != nil {
+			return errors.Join(im.store(ctx, some), err)
+		}
+		if some, size = append(some, g), size+g.size; len(some) == pipelineTransactions || size >= pipelineBytes {
+			if err := im.store(ctx, some); err != nil {
+				return err
+			}
+			some, size = nil, 0
+		}
+	}
+	return im.store(ctx, some)
+}
+
+// store appends the transactions that are not there. The first one that fails in a pipeline is sent alone, with all the
+// patience of a client, so that either there is progress or its error is final.
+func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
+	if err := im.learnLengths(ctx, groups); err != nil {
+		return err
+	}
+	groups = im.withoutStored(ctx, groups)
+	for len(groups) > 0 {
+		im.expect(groups)
+		if groups = im.send(ctx, groups); len(groups) == 0 {
+			break
+		}
+		g := groups[0]
+		im.expect(groups[:1])
+		placed, err := im.db.AppendTransaction(ctx, g.events[0].PartitionKey, g.events...)
+		if errors.Is(err, client.ErrWrongVersion) {
+			err = fmt.Errorf("somebody else appends to its stream: %w", err)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %w", g.line, err)
+		}
+		for i := range placed {
+			im.note(&g.events[i], placed[i].Version)
+		}
+		groups = groups[1:]
+	}
+	return nil
+}
+
+// learnLengths asks how long the streams are that the file names for the first time.
+func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error {
+	var ids []client.StreamID
+	var commands [][]any
+	for _, g := range groups {
+		for i := range g.events {
+			if e := &g.events[i]; im.streamOf(e) == nil {
+				id := client.StreamID{ID: e.Stream, PartitionKey: e.PartitionKey}
+				im.streams[id] = new(importedStream)
+				ids, commands = append(ids, id), append(commands, []any{"ESVER", id.ID, "PARTITION_KEY", id.PartitionKey})
+			}
+		}
+	}
+	for i, r := range im.db.Pipeline(ctx, commands...) {
+		last, found, err := uint64(r.Value.Int), !r.Value.IsNull(), r.Err
+		if err != nil {
+			if last, found, err = im.db.KeyedStreamVersion(ctx, ids[i].ID, ids[i].PartitionKey); err != nil {
+				return fmt.Errorf("the version of stream %q: %w", ids[i].ID, err)
+			}
+		}
+		if found {
+			*im.streams[ids[i]] = importedStream{length: last + 1, older: true}
+		}
+	}
+	return nil
+}
+
+// withoutStored returns the transactions that an earlier import has not stored. Those that may be there are sent with a
+// version that no stream has: a node looks for the ids first, and refuses only what it does not know.
+func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) []*lineGroup {
+	var doubtful []*lineGroup
+	for _, g := range groups {
+		if im.streamOf(&g.events[0]).older {
+			g.events[0].Expected = client.Exactly(1 << 62)
+			doubtful = append(doubtful, g)
+		}
+	}
+	im.send(ctx, doubtful)
+	return slices.DeleteFunc(groups, func(g *lineGroup) bool { return g.stored })
+}
+
+// expect gives the events of some transactions the versions that they come behind, if all are appended.
+func (im *importer) expect(groups []*lineGroup) {
+	for _, g := range groups {
+		for i := range g.events {
+			s := im.streamOf(&g.events[i])
+			s.planned = s.length
+		}
+	}
+	for _, g := range groups {
+		for i := range g.events {
+			e := &g.events[i]
+			s := im.streamOf(e)
+			if e.Expected = client.Empty; s.planned > 0 {
+				e.Expected = client.Exactly(s.planned - 1)
+			}
+			s.planned++
+		}
+	}
+}
+
+// send appends transactions in one pipeline, and returns those that have failed.
+func (im *importer) send(ctx context.Context, groups []*lineGroup) (failed []*lineGroup) {
+	commands := make([][]any, len(groups))
+	for i, g := range groups {
+		commands[i] = g.command()
+	}
+	for i, r := range im.db.Pipeline(ctx, commands...) {
+		g := groups[i]
+		placed, _ := r.Value.Get("events")
+		if g.stored = r.Err == nil && len(placed.Elems) == len(g.events); !g.stored {
+			failed = append(failed, g)
+			continue
+		}
+		for j := range g.events {
+			version, _ := placed.Elems[j].Get("stream_version")
+			im.note(&g.events[j], uint64(version.Int))
+		}
+	}
+	return failed
+}
+
+// note takes the version that an event has.
+func (im *importer) note(e *client.NewEvent, version uint64) {
+	s := im.streamOf(e)
+	if !s.met {
+		s.met = true
+		if im.Streams++; s.older && version >= s.length {
+			im.Behind, im.Example = im.Behind+1, e.Stream
+		}
+	}
+	if version < s.length {
+		im.Found++
+		return
+	}
+	im.Appended++
+	s.length, s.older = version+1, false
+}
+
+func (g *lineGroup) command() []any {
+	words := []any{"EMAPPEND", g.events[0].PartitionKey}
+	for i := range g.events {
+		e := &g.events[i]
+		words = append(words, e.Stream, e.Name, "EVENT_ID", e.ID, "EXPECTED_VERSION", e.Expected)
+		if words = append(words, "PAYLOAD", e.Payload, "METADATA", e.Metadata); !e.Time.IsZero() {
+			words = append(words, "TIMESTAMP", e.Time.UnixMilli())
+		}
+	}
+	return words
+}
