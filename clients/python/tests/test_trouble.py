@@ -282,7 +282,7 @@ def test_follow_from_a_version_while_others_write(server: Server) -> None:
     with sierradb.SierraDB(f"127.0.0.1:{server.port}") as db:
         seen, position = 0, "0"
         for _ in range(20):
-            steps = db._commands.follow(position, "a", None, True)
+            steps = sierradb._follow.follow(db._commands, position, "a", None, [], True)
             reply = None
             while True:  # as the client does it, with an append between any two commands
                 try:

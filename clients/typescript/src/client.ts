@@ -1,11 +1,17 @@
 import { Connection, Nodes } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
-import { behind, type Following } from './follow.js';
+import { behind, narrowing, type Filter, type Following } from './follow.js';
 import type { Login, Word } from './link.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
 export type Stream = { id: string; version: number; key: string; partition: number };
+
+/**
+ * Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind the last one,
+ * for `reached`; it is empty if a leader of an older version has answered a retry.
+ */
+export type Appended = { versions: number[]; partition: number; sequence: number; position: string };
 
 const page = 1000; // events or streams that are asked for at once
 const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 'PAYLOAD', 'METADATA']; // of the event before, where the next one could begin
@@ -37,14 +43,25 @@ export class SierraDB<E extends Events = Events> {
    * `invoice-{9}` do.
    */
   async appendAll(events: New<E>[], ...more: never[]): Promise<number[]> {
+    return (await this.#commit([], events, more)).versions;
+  }
+
+  /** The same as `appendAll`, but says where the events stand. */
+  commit(events: New<E>[], ...more: never[]): Promise<Appended> {
+    return this.#commit(['WITHPOSITION'], events, more);
+  }
+
+  async #commit(options: string[], events: New<E>[], more: never[]): Promise<Appended> {
     if (typeof more[0] === 'object') throw new TypeError('appendAll takes no options: each event has its own, as in { stream, name, expected }');
     if (!Array.isArray(events)) throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
     if (events.length === 0) throw new TypeError('appendAll needs at least one event');
     const odd = events.findIndex(({ stream }, i) => i > 0 && keywords.includes(`${stream}`.toUpperCase()));
     if (odd > 0) throw new SierraError(`INVALIDARG stream ${events[odd]!.stream} can only be that of the first event`);
     const all = events.map((e, i) => sent(e, `events[${i}].`));
-    const words = ['EMAPPEND', `{${events[0]?.stream}}`, ...all.flatMap((one) => one.words)];
-    return (await this.#shared.ask<{ events: { stream_version: number }[] }>(words, all)).events.map((e) => e.stream_version);
+    const words = ['EMAPPEND', ...options, `{${events[0]?.stream}}`, ...all.flatMap((one) => one.words)];
+    const reply: Committed = await this.#shared.ask(words, all);
+    const versions = reply.events.map((e) => e.stream_version);
+    return { versions, partition: reply.partition_id, sequence: reply.first_partition_sequence, position: reply.position?.toString() ?? '' };
   }
 
   /** The events of a stream, from a version on, or back from it. */
@@ -57,6 +74,16 @@ export class SierraDB<E extends Events = Events> {
         at = e.stream_version + (backwards ? -1 : 1);
         yield event(e);
       }
+      more = reply.has_more;
+    }
+  }
+
+  /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
+  async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Filter = {}): AsyncGenerator<Event<E>> {
+    for (let more = true; more && start < stop; ) {
+      const reply: Page = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
+      for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
+      start = reply.next_sequence ?? start + reply.events.length;
       more = reply.has_more;
     }
   }
@@ -127,5 +154,6 @@ export class SierraDB<E extends Events = Events> {
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });
 
-type Page = { events: Stored[]; has_more: boolean };
+type Committed = { events: { stream_version: number }[]; partition_id: number; first_partition_sequence: number; position?: Buffer | null };
+type Page = { events: Stored[]; has_more: boolean; next_sequence?: number };
 type StreamPage = { streams: { stream_id: Buffer; stream_version: number; partition_key: string; partition_id: number }[]; has_more: boolean };

@@ -67,7 +67,7 @@ function checkNames(e: object, at: string): void {
   }
 }
 
-function milliseconds(time: Date | number): number {
+export function milliseconds(time: Date | number): number {
   const ms = Math.floor(Number(time));
   if (!Number.isFinite(ms)) throw new TypeError(`time is ${String(time)}, expected a Date or milliseconds since 1970`);
   return ms;

@@ -1,9 +1,25 @@
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
 import type { Word } from './link.js';
+import { SINCE } from './position.js';
 
-/** What to follow, and whether the loop ends when it has had all. */
-export type Following = { stream?: string; partition?: number; untilEnd?: boolean };
+/** Of which streams, by the beginning of their ids, and with which names events are wanted. The server passes over the others. */
+export type Filter = { prefix?: string; events?: readonly string[] };
+
+/**
+ * What to follow, and whether the loop ends when it has had all. A partition is a number, or '{9}' for the one in which order-{9}
+ * lives. `onPassed` gets the position if that has moved without an event; the loop waits for it.
+ */
+export type Following = Filter & { stream?: string; partition?: number | string; untilEnd?: boolean; onPassed?: (position: string) => unknown };
+
+/** The options of EPREAD for a filter. */
+export function narrowing({ prefix, events }: Filter): Word[] {
+  const words = prefix ? ['PREFIX', prefix] : [];
+  if (events === undefined) return words;
+  const names = [events].flat(); // without types, one name may stand alone
+  if (names.length === 0 || names.some((name) => /^(,|$)/.test(name))) throw new TypeError('events must be names that are not empty and begin with no comma');
+  return [...words, 'EVENTS', names.map((name) => name.replaceAll(',', ',,')).join(',')];
+}
 
 /** A position: behind all that is there. */
 export const LATEST = 'latest';
@@ -14,26 +30,34 @@ type Page = { events: Stored[]; has_more: boolean; position: Buffer };
 const page = 1000; // events that are asked for at once
 
 /** The events behind a position. Each has the position behind it. */
-export async function* behind<E extends Events>(ask: Ask, position = '', { stream = '', partition = -1, untilEnd = false }: Following): AsyncGenerator<Event<E>> {
-  const partitions = partition < 0 ? '*' : `${partition}-${partition}`;
+export async function* behind<E extends Events>(ask: Ask, position = '', what: Following): AsyncGenerator<Event<E>> {
+  const { stream = '', partition = -1, untilEnd = false } = what;
+  const only = narrowing(what);
+  if (stream && only.length > 0) throw new TypeError('prefix and events go with no stream');
+  const partitions = Number(partition) < 0 ? '*' : `${partition},${partition}`; // of a list, the server returns positions
   const read = stream ? ['EREAD', stream] : ['EPREAD', partitions];
   let at = position || '0';
-  if (at === LATEST) {
-    at = await positionAt(ask, read, LATEST); // a lost connection must not move it
+  if (at === LATEST || `${at}`.startsWith(SINCE)) {
+    at = await positionAt(ask, read, ...at.split(' ')); // a lost connection must not move it
   } else if (stream && Number(at) > 0) {
     at = yield* behindVersion<E>(ask, stream, Number(at));
   } else if (stream && at === '0') {
     at = await positionAt(ask, ['EPREAD', stream.includes(',') ? '*' : `{${stream}},{${stream}}`], '0');
   }
   for (let more = true; more || !untilEnd; ) {
-    const reply: Page = await ask(...read, 'FROM', at, 'COUNT', page, ...(untilEnd ? [] : ['BLOCK', 2000]));
-    at = reply.position.toString();
+    const reply: Page = await ask(...read, 'FROM', at, 'COUNT', page, ...only, ...(untilEnd ? [] : ['BLOCK', 2000]));
     more = reply.has_more;
-    for (const [i, e] of reply.events.entries()) yield event(e, e.position!.toString(), more || i + 1 < reply.events.length);
+    for (const [i, e] of reply.events.entries()) {
+      at = e.position!.toString();
+      yield event(e, at, (more && only.length === 0) || i + 1 < reply.events.length); // with a filter, no further event may come
+    }
+    const end = reply.position.toString();
+    if (only.length > 0 && end !== at) await what.onPassed?.(end);
+    at = end;
   }
 }
 
-const positionAt = async (ask: Ask, read: Word[], from: string): Promise<string> => (await ask<Page>(...read, 'FROM', from, 'COUNT', 0)).position.toString();
+const positionAt = async (ask: Ask, read: Word[], ...from: string[]): Promise<string> => (await ask<Page>(...read, 'FROM', ...from, 'COUNT', 0)).position.toString();
 
 /**
  * The events of a stream from a version on, which is what programs have stored that began without positions. The last event has

@@ -1,6 +1,7 @@
 /** Events in SierraDB: append, read, follow. */
-export { SierraDB, type Stream } from './client.js';
+export { SierraDB, type Appended, type Stream } from './client.js';
 export { CertificateRefused, SierraError, Unknown, WrongVersion } from './errors.js';
 export type { Event, Events, Expected, New, Options } from './event.js';
-export { LATEST } from './follow.js';
+export { LATEST, type Filter } from './follow.js';
 export type { Login } from './link.js';
+export { reached, since } from './position.js';

@@ -1,19 +1,21 @@
 """Events in SierraDB: append, read, follow."""
 
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Self
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _core
+from . import _addresses, _core, _follow
 from ._core import LATEST, CertificateRefused
-from ._events import Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
+from ._events import Appended, Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
+from ._positions import reached, since
 
 __all__ = [
     "LATEST",
+    "Appended",
     "CertificateRefused",
     "Closed",
     "Event",
@@ -25,6 +27,8 @@ __all__ = [
     "Time",
     "Unknown",
     "WrongVersion",
+    "reached",
+    "since",
 ]
 
 
@@ -75,12 +79,36 @@ class SierraDB:
     def append_all(self, events: Sequence[New]) -> list[int]:
         """Appends all events or none, and returns their versions. The streams have to live
         together: `order-{9}` and `invoice-{9}` do."""
-        versions: list[int] = next(self._drive(self._commands.append_all(events)))
-        return versions
+        appended: Appended = next(self._drive(self._commands.commit(events)))
+        return appended.versions
+
+    def commit(self, events: Sequence[New]) -> Appended:
+        """The same as `append_all`, but says where the events stand."""
+        appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION")))
+        return appended
 
     def read(self, stream: str, start: int | None = None, *, backwards: bool = False) -> Iterator[Event]:
         """The events of a stream, from a version on, or back from it."""
         return self._drive(self._commands.read(stream, start, backwards))
+
+    def read_partition(
+        self,
+        partition: int | str,
+        start: int = 0,
+        stop: int | None = None,
+        *,
+        limit: int | None = None,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+    ) -> Iterator[Event]:
+        """The events of a partition with sequences from `start` up to, but not including, `stop`."""
+        only = _follow.narrowing(prefix, events)
+        return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
+
+    def sequence(self, partition: int | str) -> int | None:
+        """The sequence of the last event of a partition, None if it is empty."""
+        last: int | None = next(self._drive(self._commands.sequence(partition)))
+        return last
 
     def get(self, id: str) -> Event | None:
         """The event with an id, None if there is none."""
@@ -101,12 +129,18 @@ class SierraDB:
         position: str | None = None,
         *,
         stream: str | None = None,
-        partition: int | None = None,
+        partition: int | str | None = None,
         until_end: bool = False,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        on_passed: Callable[[str], object] | None = None,
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of all streams, of one, or of a partition.
-        With `until_end` the loop ends when there are no more."""
-        return self._follow(self._commands.follow(position, stream, partition, until_end), until_end)
+        With `until_end` the loop ends when there are no more. With `prefix` or `events`, the server passes over
+        other streams and names, and `on_passed` gets the position if that has moved without an event."""
+        only = _follow.narrowing(prefix, events)
+        steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
+        return self._follow(steps, until_end, on_passed)
 
     def close(self) -> None:
         """Ends the loops of `follow`. What else waits in other threads, or is called later, raises `Closed`."""
@@ -130,12 +164,18 @@ class SierraDB:
         except _core.LOST as e:
             raise _core.unmet(e) from e
 
-    def _follow(self, steps: _core.Steps, until_end: bool) -> Iterator[Event]:
+    def _follow(
+        self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
+    ) -> Iterator[Event]:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
         own = self._open(self._usual if until_end else self._waiting)
         self._following.update(own)
         try:
-            yield from self._drive(steps, own)
+            for e in self._drive(steps, own):
+                if not isinstance(e, _follow.Passed):
+                    yield e
+                elif on_passed:
+                    on_passed(e.position)
         finally:
             self._following.difference_update(own)
             for node in own:

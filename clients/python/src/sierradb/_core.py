@@ -11,13 +11,25 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import Callable, Generator, Sequence
-from functools import partial
+from collections.abc import Generator, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
 import redis
 
-from ._events import Closed, New, SierraError, Stream, Unknown, WrongVersion, check_order, event, listed, named, words
+from ._events import (
+    Appended,
+    Closed,
+    New,
+    SierraError,
+    Stream,
+    Unknown,
+    WrongVersion,
+    check_order,
+    event,
+    listed,
+    named,
+    words,
+)
 
 LATEST = "latest"  # a position: behind all that is there
 
@@ -153,13 +165,14 @@ class Commands:
         reply = yield from self.ask(["EAPPEND", *words(new)], [new])
         yield Give(reply[b"stream_version"])
 
-    def append_all(self, events: Sequence[New]) -> Steps:
+    def commit(self, events: Sequence[New], *options: str) -> Steps:
         events = listed(events)
         check_order(events)
         events = [named(new) for new in events]
         arguments = [word for new in events for word in words(new)]
-        reply = yield from self.ask(["EMAPPEND", "{" + events[0].stream + "}", *arguments], events)
-        yield Give([e[b"stream_version"] for e in reply[b"events"]])
+        reply = yield from self.ask(["EMAPPEND", *options, "{" + events[0].stream + "}", *arguments], events)
+        versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
+        yield Give(Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode()))
 
     def read(self, stream: str, start: int | None, backwards: bool) -> Steps:
         at: int | str = ("+" if backwards else "-") if start is None else start
@@ -193,33 +206,8 @@ class Commands:
                 yield Give(last)
             more = page[b"has_more"]
 
-    def follow(self, position: str | None, stream: str | None, partition: int | None, until_end: bool) -> Steps:
-        if stream is not None and partition is not None:
-            raise ValueError("follow takes a stream or a partition, not both")
-        if self.closed:
-            raise Closed
-        partitions = "*" if partition is None else f"{partition}-{partition}"
-        what = ["EPREAD", partitions] if stream is None else ["EREAD", stream]
-        place: Any = position or "0"
-        ask = partial(self.ask, endless=not until_end, follows=True)
-        try:
-            if place == LATEST:  # a lost connection must not move it
-                place = (yield from ask([*what, "FROM", LATEST, "COUNT", 0]))[b"position"]
-            elif stream is not None and str(place).isdecimal():
-                place = yield from _since(ask, stream, int(place))
-            block = [] if until_end else ["BLOCK", WAIT]
-            while True:
-                page = yield from ask([*what, "FROM", place, "COUNT", PAGE, *block], waits=not until_end)
-                for e, more in _with_more(page):
-                    if self.closed:
-                        raise Closed
-                    yield Give(event(e, e[b"position"].decode(), more))
-                place = page[b"position"]
-                if until_end and not page[b"has_more"]:
-                    return
-        except Closed:
-            if until_end:  # what is there has not all been seen
-                raise
+    def sequence(self, partition: int | str) -> Steps:
+        yield Give((yield from self.ask(["EPSEQ", partition])))
 
 
 def unsent(e: Exception) -> bool:
@@ -270,32 +258,3 @@ def _passed(error: Exception, events: Sequence[New]) -> bool:
     if at is None or any(e.expected == "exists" for e in events):
         return False
     return all(e.expected < at for e in events if isinstance(e.expected, int))
-
-
-def _since(ask: Callable[[list[Any]], Asked], stream: str, at: int) -> Asked:
-    """Gives the events from a version on that are there, and returns the position behind them. A version does not
-    say to which history it belongs: so only who has stored one begins with it, and goes on from a position."""
-    place = (yield from ask(["EREAD", stream, "FROM", LATEST, "COUNT", 0]))[b"position"]
-    last = yield from ask(["ESVER", stream])
-    later = yield from ask(["EREAD", stream, "FROM", place, "COUNT", 1])
-    for e in later[b"events"]:  # came in between: it tells its own place
-        last, place = e[b"stream_version"], e[b"position"]
-    end = 0 if last is None else last + 1
-    if at > end:
-        raise SierraError(f"WRONGPOS stream {stream!r} ends before version {at}: the store is another, or an older one")
-    if at == 0 < end:  # all of them, with a position each
-        first = (yield from ask(["ESCAN", stream, 0, 0]))[b"events"][0]
-        home = f"{first[b'partition_id']}-{first[b'partition_id']}"
-        return (yield from ask(["EPREAD", home, "FROM", 0, "COUNT", 0]))[b"position"]
-    while at < end:
-        page = yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE])
-        for e in page[b"events"]:
-            at = e[b"stream_version"] + 1
-            yield Give(event(e, str(at) if at < end else place.decode(), at < end))
-    return place
-
-
-def _with_more(page: dict[bytes, Any]) -> list[tuple[dict[bytes, Any], bool]]:
-    """The events of a page, and whether another one follows each of them at once."""
-    last = len(page[b"events"]) - 1
-    return [(e, i < last or bool(page[b"has_more"])) for i, e in enumerate(page[b"events"])]

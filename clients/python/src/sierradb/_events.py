@@ -54,6 +54,17 @@ class New:
 
 
 @dataclass(frozen=True)
+class Appended:
+    """Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind
+    the last one, for `reached`; it is empty if a leader of an older version has answered a retry."""
+
+    versions: list[int]
+    partition: int
+    sequence: int
+    position: str
+
+
+@dataclass(frozen=True)
 class Stream:
     """A stream, and the version of its last event. `key` is its partition key."""
 
@@ -118,7 +129,7 @@ def words(event: New) -> list[Any]:
     expected = "empty" if event.expected is None else event.expected
     words: list[Any] = [event.stream, event.name, "EVENT_ID", event.id, "EXPECTED_VERSION", expected]
     if event.time is not None:
-        words += ["TIMESTAMP", _milliseconds(event.time)]
+        words += ["TIMESTAMP", milliseconds(event.time)]
     for word, value in (("PAYLOAD", event.data), ("METADATA", event.metadata)):
         if isinstance(value, bytes | bytearray | memoryview):
             words += [word, bytes(value)]
@@ -155,12 +166,12 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
     )
 
 
-def _milliseconds(time: Time) -> int:
+def milliseconds(time: Time) -> int:
     try:
         moment = datetime.fromisoformat(time) if isinstance(time, str) else time
-        milliseconds = (moment.timestamp() if isinstance(moment, datetime) else moment) * 1000
-        if -0.5 <= milliseconds < 1 << 48:  # false of what is no number, too
-            return round(milliseconds)
+        count = (moment.timestamp() if isinstance(moment, datetime) else moment) * 1000
+        if -0.5 <= count < 1 << 48:  # false of what is no number, too
+            return round(count)
     except (TypeError, ValueError, OverflowError):
         pass  # the same is wrong with it
     expected = "a datetime, its ISO text or seconds since 1970, up to the year 10889"

@@ -2,15 +2,16 @@
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Callable, Sequence
+import inspect
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from typing import Any, Self
 
 import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _core
-from ._events import Event, Expected, New, Stream, Time
+from . import _addresses, _core, _follow
+from ._events import Appended, Event, Expected, New, Stream, Time
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -61,11 +62,32 @@ class SierraDB:
         return version
 
     async def append_all(self, events: Sequence[New]) -> list[int]:
-        versions: list[int] = await anext(self._drive(self._commands.append_all(events)))
-        return versions
+        appended: Appended = await anext(self._drive(self._commands.commit(events)))
+        return appended.versions
+
+    async def commit(self, events: Sequence[New]) -> Appended:
+        appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION")))
+        return appended
 
     def read(self, stream: str, start: int | None = None, *, backwards: bool = False) -> AsyncIterator[Event]:
         return self._drive(self._commands.read(stream, start, backwards))
+
+    def read_partition(
+        self,
+        partition: int | str,
+        start: int = 0,
+        stop: int | None = None,
+        *,
+        limit: int | None = None,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+    ) -> AsyncIterator[Event]:
+        only = _follow.narrowing(prefix, events)
+        return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
+
+    async def sequence(self, partition: int | str) -> int | None:
+        last: int | None = await anext(self._drive(self._commands.sequence(partition)))
+        return last
 
     async def get(self, id: str) -> Event | None:
         event: Event | None = await anext(self._drive(self._commands.get(id)))
@@ -83,10 +105,15 @@ class SierraDB:
         position: str | None = None,
         *,
         stream: str | None = None,
-        partition: int | None = None,
+        partition: int | str | None = None,
         until_end: bool = False,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        on_passed: Callable[[str], object] | None = None,
     ) -> AsyncIterator[Event]:
-        return self._follow(self._commands.follow(position, stream, partition, until_end), until_end)
+        only = _follow.narrowing(prefix, events)
+        steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
+        return self._follow(steps, until_end, on_passed)
 
     async def close(self) -> None:
         self._enter_loop()
@@ -118,14 +145,19 @@ class SierraDB:
         except _core.LOST as e:
             raise _core.unmet(e) from e
 
-    async def _follow(self, steps: _core.Steps, until_end: bool) -> AsyncIterator[Event]:
+    async def _follow(
+        self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
+    ) -> AsyncIterator[Event]:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
         self._enter_loop()
         own = self._open(self._usual if until_end else self._waiting)
         self._following.update(own)
         try:
             async for e in self._drive(steps, own):
-                yield e
+                if not isinstance(e, _follow.Passed):
+                    yield e
+                elif on_passed and inspect.isawaitable(storing := on_passed(e.position)):
+                    await storing
         finally:
             self._following.difference_update(own)
             for node in own:

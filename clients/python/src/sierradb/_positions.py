@@ -1,0 +1,83 @@
+"""Positions that stand for a time, and which of two positions is further."""
+
+import base64
+from collections import deque
+from typing import NamedTuple
+
+from ._events import SierraError, Time, milliseconds
+
+SINCE = "time "  # before the milliseconds
+_APPENDED = 2  # the first byte of the position of an append; 1 is that of a reader
+
+
+def since(time: Time) -> str:
+    """The position before the events that were stored at a time or later. It goes by their `time`."""
+    return f"{SINCE}{milliseconds(time)}"
+
+
+def reached(reader: str | None, wanted: str) -> bool:
+    """Whether a reader has come as far as an append or another event. `reader` is the position that a read model has
+    stored, `wanted` that of `commit`. No server is asked."""
+    if not reader:
+        return False
+    have, want = _parse(reader), _parse(wanted)
+    of_readers = have.partition is None and want.partition is None
+    if have.store != want.store or (of_readers and len(have.places) != len(want.places)):
+        raise SierraError("WRONGPOS the positions are of two stores")
+    if have.partition is not None:
+        return have.partition == want.partition and have.places[0] >= want.places[0]
+    if want.partition is not None:
+        return have.places[want.partition % len(have.places)] >= want.places[0]
+    return all(a >= b for a, b in zip(have.places, want.places, strict=True))
+
+
+class _Position(NamedTuple):
+    store: bytes
+    partition: int | None  # of an append, which has only the place of that
+    places: list[tuple[int, int, int]]  # segment, offset and item in the log of each bucket
+
+
+def _parse(text: str) -> _Position:
+    try:
+        b = base64.urlsafe_b64decode(text + "==")
+        rest = deque(b[5:])
+        partition = None
+        if b[0] == _APPENDED:
+            partition = _number(rest)
+        elif b[0] == 1:
+            _skip_selection(rest)
+        else:
+            raise ValueError(b[0])
+        places = []
+        while rest:
+            places.append(_place(rest))
+        if places:
+            return _Position(b[1:5], partition, places)
+    except (ValueError, IndexError):
+        pass  # the same is wrong with it
+    raise SierraError(f"INVALIDARG expected a position that the server has returned, got {text!r}")
+
+
+def _skip_selection(b: deque[int]) -> None:
+    partitions, narrowed = divmod(_number(b), 2)
+    for _ in range(4 * narrowed):
+        b.popleft()
+    for _ in range(partitions + 1):  # and whose turn it is
+        _number(b)
+
+
+def _place(b: deque[int]) -> tuple[int, int, int]:
+    if (segment := _number(b)) == 0:
+        return 0, 0, 0
+    offset, has_item = divmod(_number(b), 2)
+    item = _number(b) if has_item else 0
+    for _ in range(4):  # its checksum
+        b.popleft()
+    return segment, offset, item
+
+
+def _number(b: deque[int]) -> int:
+    n = shift = 0
+    while (byte := b.popleft()) >= 0x80:
+        n, shift = n | (byte & 0x7F) << shift, shift + 7
+    return n | byte << shift

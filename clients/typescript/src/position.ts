@@ -1,0 +1,57 @@
+/** Positions that stand for a time, and which of two positions is further. */
+import { SierraError } from './errors.js';
+import { milliseconds } from './event.js';
+
+export const SINCE = 'time '; // before the milliseconds
+
+/** The position before the events that were stored at a time or later. It goes by their `time`. */
+export const since = (time: Date | number): string => SINCE + Math.max(0, milliseconds(time));
+
+/**
+ * Whether a reader has come as far as an append or another event. `reader` is the position that a read model has stored,
+ * `wanted` that of `commit`. No server is asked.
+ */
+export function reached(reader: string | undefined, wanted: string): boolean {
+  if (!reader) return false;
+  const [have, want] = [parse(reader), parse(wanted)];
+  const ofReaders = have.partition === undefined && want.partition === undefined;
+  if (have.store !== want.store || (ofReaders && have.places.length !== want.places.length)) throw new SierraError('WRONGPOS the positions are of two stores');
+  if (have.partition !== undefined) return have.partition === want.partition && have.places[0]! >= want.places[0]!;
+  if (want.partition !== undefined) return have.places[want.partition % have.places.length]! >= want.places[0]!;
+  return have.places.every((place, bucket) => place >= want.places[bucket]!);
+}
+
+/** Segment, offset and item in the log of each bucket are one number. That of an append has a partition, and only the place of that. */
+type Position = { store: number; partition?: number; places: bigint[] };
+
+const [ofReader, ofAppend] = [1, 2]; // the first byte
+
+function parse(text: string): Position {
+  const b = Buffer.from(text, 'base64url');
+  const wrong = () => new SierraError(`INVALIDARG expected a position that the server has returned, got ${JSON.stringify(text)}`);
+  let at = 5;
+  const number = (): number => {
+    for (let n = 0, unit = 1; at < b.length && unit < 2 ** 49; unit *= 128) {
+      const byte = b[at++]!;
+      n += (byte & 127) * unit;
+      if (byte < 128) return n;
+    }
+    throw wrong();
+  };
+  if (b[0] !== ofReader && b[0] !== ofAppend) throw wrong();
+  const first = number();
+  if (b[0] === ofReader) {
+    at += 4 * (first % 2); // what was read of the partitions
+    for (let left = Math.floor(first / 2) + 1; left > 0; left--) number(); // which they are, and whose turn it is
+  }
+  const places: bigint[] = [];
+  while (at < b.length) {
+    const segment = number();
+    const offset = segment && number();
+    const item = offset % 2 && number();
+    if (segment) at += 4; // its checksum
+    places.push((BigInt(segment) << 64n) | (BigInt(Math.floor(offset / 2)) << 16n) | BigInt(item));
+  }
+  if (at > b.length || places.length === 0) throw wrong();
+  return { store: b.readUInt32BE(1), places, ...(b[0] === ofAppend && { partition: first }) };
+}
