@@ -4,23 +4,26 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"sierradb/cmd/process"
 )
 
-// TestPackages runs the tests of the packages for other languages, which start servers of their own: lost replies, a
-// server that is killed while a projection reads, and the lines of their READMEs.
+// TestPackages runs the tests of the packages for other languages and frameworks, which start servers of their own:
+// lost replies, a server that is killed while a projection reads, and the lines of their READMEs.
 func TestPackages(t *testing.T) {
+	pytest := []string{os.Getenv("SIERRADB_E2E_PYTHON"), "-m", "pytest", "-q", "-p", "no:cacheprovider"}
+	typescript := os.Getenv("SIERRADB_E2E_TYPESCRIPT")
 	for _, pkg := range []struct {
 		name, dir string
 		command   []string
 	}{
-		{"python", "../../../clients/python", []string{
-			os.Getenv("SIERRADB_E2E_PYTHON"), "-m", "pytest", "-q", "-p", "no:cacheprovider",
-		}},
-		{"typescript", os.Getenv("SIERRADB_E2E_TYPESCRIPT"), []string{"npm", "test"}},
+		{"python", "../../../clients/python", pytest},
+		{"eventsourcing", "../../../clients/eventsourcing", pytest},
+		{"typescript", typescript, []string{"npm", "test"}},
+		{"emmett", filepath.Join(typescript, "../emmett"), []string{"npm", "test"}},
 	} {
 		t.Run(pkg.name, func(t *testing.T) {
 			if !clientsWanted() {

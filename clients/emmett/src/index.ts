@@ -1,0 +1,122 @@
+/** An event store for Emmett. Its positions count from 1, where the versions of SierraDB count from 0: a stream at 0n has no events. */
+import {
+  assertExpectedVersionMatchesCurrent,
+  downcastRecordedMessages,
+  ExpectedVersionConflictError,
+  JSONParser,
+  NO_CONCURRENCY_CHECK,
+  STREAM_DOES_NOT_EXIST,
+  STREAM_EXISTS,
+  tryPublishMessagesAfterCommit,
+  upcastRecordedMessages,
+  type AggregateStreamOptions,
+  type AggregateStreamResult,
+  type AppendToStreamOptions,
+  type AppendToStreamResult,
+  type DefaultEventStoreOptions,
+  type Event,
+  type EventStore,
+  type ExpectedStreamVersion,
+  type ReadEvent,
+  type ReadEventMetadataWithoutGlobalPosition,
+  type ReadStreamOptions,
+  type ReadStreamResult,
+} from '@event-driven-io/emmett';
+import { randomUUID } from 'node:crypto';
+import type { Event as Stored, Expected, SierraDB } from 'sierradb';
+
+export type SierraDBReadEventMetadata = ReadEventMetadataWithoutGlobalPosition;
+export type SierraDBReadEvent<E extends Event = Event> = ReadEvent<E, SierraDBReadEventMetadata>;
+export type SierraDBEventStoreOptions = DefaultEventStoreOptions<EventStore<SierraDBReadEventMetadata>>;
+
+/** `position` is behind the last event, for `reached` of the client. It is empty if there was none to append. */
+export type SierraDBAppendResult = AppendToStreamResult & { position: string };
+
+/** Returns the event store on a client, which stays the caller's to close. */
+export const getSierraDBEventStore = (db: SierraDB, options: SierraDBEventStoreOptions = {}): SierraDBEventStore => new SierraDBEventStore(db, options);
+
+/** An event of the client, such as one of `follow`, as Emmett's handlers take it. */
+export function toReadEvent<E extends Event = Event>(e: Stored): SierraDBReadEvent<E> {
+  const metadata = parsed(e.rawMetadata, e.metadata);
+  return recorded<E>({ type: e.name, data: parsed(e.payload, e.data) ?? {}, metadata: Buffer.isBuffer(metadata) ? {} : metadata }, e.stream, e.id, e.version);
+}
+
+export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata> {
+  constructor(
+    private readonly db: SierraDB,
+    private readonly options: SierraDBEventStoreOptions,
+  ) {}
+
+  /** `from` and `to` are inclusive, and the current version is that of the last event that was read. */
+  async readStream<E extends Event, P extends Event = E>(streamName: string, read?: ReadStreamOptions<bigint, E, P>): Promise<ReadStreamResult<E, SierraDBReadEventMetadata>> {
+    const first = Math.max(Number(read?.from ?? 1n) - 1, 0);
+    const end = Math.min(Number(read?.to ?? Infinity), first + Number(read?.maxCount ?? Infinity));
+    const events: SierraDBReadEvent<P>[] = [];
+    for await (const e of this.db.read(streamName, first)) {
+      if (e.version >= end) break;
+      events.push(toReadEvent<P>(e));
+    }
+    // Who reads from behind the last event, as after a snapshot, still has to append at the right version.
+    const currentStreamVersion = events.length > 0 ? BigInt(first + events.length) : BigInt(first && Math.min(first, await this.length(streamName)));
+    assertExpectedVersionMatchesCurrent(currentStreamVersion, read?.expectedStreamVersion, 0n);
+    return { currentStreamVersion, streamExists: currentStreamVersion > 0n, events: upcastRecordedMessages<E, P, SierraDBReadEventMetadata>(events, read?.schema?.versioning) };
+  }
+
+  async aggregateStream<State, E extends Event, P extends Event = E>(
+    streamName: string,
+    { evolve, initialState, read }: AggregateStreamOptions<State, E, SierraDBReadEventMetadata, P>,
+  ): Promise<AggregateStreamResult<State>> {
+    const { events, ...stream } = await this.readStream<E, P>(streamName, read);
+    return { ...stream, state: events.reduce((state, e) => evolve(state, e), initialState()) };
+  }
+
+  async appendToStream<E extends Event, P extends Event = E>(streamName: string, events: E[], append?: AppendToStreamOptions<bigint, E, P>): Promise<SierraDBAppendResult> {
+    const expected = append?.expectedStreamVersion ?? NO_CONCURRENCY_CHECK;
+    if (events.length === 0) {
+      const current = BigInt(await this.length(streamName));
+      assertExpectedVersionMatchesCurrent(current, expected, 0n);
+      return { nextExpectedStreamVersion: current, createdNewStream: false, position: '' };
+    }
+    const sent = downcastRecordedMessages<E, P>(events, append?.schema?.versioning).map((e: Message, i) => ({
+      stream: streamName,
+      name: e.type,
+      id: randomUUID(),
+      data: written(e.data),
+      metadata: written(e.metadata),
+      expected: i === 0 ? expectedOf(expected) : ('any' as const),
+    }));
+    const { versions, position } = await this.db.commit(sent).catch((e: Error & { code?: string; current?: number }) => {
+      throw e.code === 'WRONGVER' ? new ExpectedVersionConflictError(BigInt((e.current ?? -1) + 1), expected) : e;
+    });
+    await tryPublishMessagesAfterCommit<EventStore<SierraDBReadEventMetadata>>(
+      events.map((e, i) => recorded<Event>(e, streamName, sent[i]!.id, versions[i]!)),
+      this.options.hooks,
+    );
+    return { nextExpectedStreamVersion: BigInt(versions.at(-1)! + 1), createdNewStream: versions[0] === 0, position };
+  }
+
+  async streamExists(streamName: string): Promise<boolean> {
+    return (await this.length(streamName)) > 0;
+  }
+
+  private async length(streamName: string): Promise<number> {
+    return ((await this.db.version(streamName)) ?? -1) + 1;
+  }
+}
+
+type Message = { type: string; data: unknown; metadata?: unknown };
+
+function recorded<E extends Event>(e: Message, streamName: string, messageId: string, version: number): SierraDBReadEvent<E> {
+  const own = typeof e.metadata === 'object' ? e.metadata : {};
+  return { ...e, kind: 'Event', metadata: { ...own, streamName, messageId, streamPosition: BigInt(version + 1) } } as SierraDBReadEvent<E>;
+}
+
+function expectedOf(version: ExpectedStreamVersion): Expected {
+  if (version === NO_CONCURRENCY_CHECK) return 'any';
+  if (version === STREAM_EXISTS) return 'exists';
+  return version === STREAM_DOES_NOT_EXIST || version === 0n ? 'empty' : Number(version) - 1;
+}
+
+// Values are written and read as in Emmett's other stores, where a bigint becomes a string and no number becomes a bigint.
+const written = (value: unknown): Buffer | undefined => (value === undefined ? undefined : Buffer.from(JSONParser.stringify(value)));
+const parsed = (bytes: Buffer, value: unknown): unknown => (value === undefined || Buffer.isBuffer(value) ? value : JSON.parse(bytes.toString()));

@@ -1,0 +1,34 @@
+"""One server for all tests: SIERRADB names its binary. Each test takes a partition that is still empty."""
+
+import os
+import random
+import socket
+import subprocess
+from collections.abc import Iterator
+
+import pytest
+
+
+def free_port() -> int:
+    """Below the ports of outgoing connections, and above those that the tests of the clients take."""
+    while True:
+        port = random.randrange(20000, 25000)
+        try:
+            socket.create_server(("127.0.0.1", port)).close()
+            return port
+        except OSError:
+            pass
+
+
+@pytest.fixture(scope="session", autouse=True)
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    address = f"127.0.0.1:{free_port()}"
+    flags = ["--client-address", address, "--log", "error", "--set", "partition.count=1024"]
+    binary = os.environ.get("SIERRADB", "sierradb")
+    with subprocess.Popen([binary, "--dir", tmp_path_factory.mktemp("data"), *flags]) as process:
+        try:
+            subprocess.run([binary, "status", address, "--wait", "60s"], check=True, capture_output=True)
+            os.environ.update(SIERRADB_URL=address, PERSISTENCE_MODULE="eventsourcing_sierradb")
+            yield
+        finally:
+            process.kill()

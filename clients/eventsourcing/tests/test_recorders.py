@@ -1,0 +1,41 @@
+"""What the library's suites do not try."""
+
+import os
+import pathlib
+import re
+from uuid import uuid4
+
+import pytest
+from eventsourcing.persistence import InfrastructureFactoryError, StoredEvent
+
+import eventsourcing_sierradb as sierra
+
+
+def test_readme(capsys, monkeypatch):
+    readme = pathlib.Path(__file__).parent.parent.joinpath("README.md").read_text()
+    code = re.search(r"```python\n(.*?)```", readme, re.DOTALL)[1]
+    monkeypatch.delenv("PERSISTENCE_MODULE")
+    exec(code.replace("localhost:9090", os.environ["SIERRADB_URL"]), globals())
+    assert capsys.readouterr().out == "['tea'] 2\n"
+
+
+def test_notifications_among_other_streams():
+    datastore = sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], f"a,{uuid4()}", text_ids=True)
+    recorder = sierra.SierraDBApplicationRecorder(datastore)
+    snapshots = sierra.SierraDBAggregateRecorder(datastore, "snapshots")
+    ids = []
+    for version in (1, 2):
+        ids += recorder.insert_events([StoredEvent("cart", version, f"Shop:Cart.E{version}", b"")])
+        snapshots.insert_events([StoredEvent("cart", 100 * version + i, "Snapshot", b"") for i in range(50)])
+    assert [(n.id, n.originator_id) for n in recorder.select_notifications(None, 10)] == [(i, "cart") for i in ids]
+    assert [n.id for n in recorder.select_notifications(None, 10, topics=["Shop:Cart.E2"])] == ids[1:]
+    assert recorder.select_notifications(ids[0], 10, ids[1] - 1, inclusive_of_start=False) == []
+    assert recorder.max_notification_id() == ids[1]
+    assert [e.originator_version for e in snapshots.select_events("cart", lte=199, desc=True, limit=1)] == [149]
+
+
+def test_settings_are_named():
+    with pytest.raises(InfrastructureFactoryError, match="SIERRADB_URL"):
+        sierra.SierraDBFactory({})
+    with pytest.raises(ValueError, match="without braces"):
+        sierra.SierraDBFactory({"SIERRADB_URL": "localhost", "SIERRADB_APPLICATION": "{shop}"})
