@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/commands/resp3"
@@ -108,7 +109,7 @@ func (w *World) owesPosition(sub *subscription) bool {
 		if len(rest) == 0 {
 			return false
 		}
-		reached, known := w.reaches(sub.position, rest[len(rest)-1])
+		reached, known := w.reaches(cmp.Or(sub.position, sub.from), rest[len(rest)-1])
 		return known && !reached
 	})
 }
