@@ -154,8 +154,9 @@ func (f *feed) nextDelivery(ctx context.Context) (*delivery, error) {
 	return nil, f.await(ctx)
 }
 
-// more reports whether the next event is here already.
-func (l *link) more() bool { return l.at < len(l.batch) || l.pushes.hasEvents() }
+// more reports whether the next event is here already, and no position comes before it: who stores that must have
+// stored what the events before it have brought.
+func (l *link) more() bool { return l.at < len(l.batch) || l.passed == "" && l.pushes.hasEvents() }
 
 // heartbeat is how long the loop waits for events before it sends a PING. If the node doesn't
 // answer for Options.ReplyTimeout, it counts as lost.

@@ -111,3 +111,24 @@ func TestReached(t *testing.T) {
 		t.Errorf("positions of two stores: %v", err)
 	}
 }
+
+// TestFollow_FilterEndsBatches: a full page is followed by events that are not wanted. Whoever puts off storing while
+// More is true must have stored before the position moves on.
+func TestFollow_FilterEndsBatches(t *testing.T) {
+	db := clienttest.New(t)
+	events := slices.Repeat([]client.NewEvent{{Stream: "a", Name: "Wanted"}}, 1000)
+	if _, err := db.AppendAll(within(t), append(events, client.NewEvent{Stream: "a", Name: "Other"})...); err != nil {
+		t.Fatal(err)
+	}
+	more, passed := false, errors.New("passed")
+	wanted := client.All().Events("Wanted").OnPassed(func(string) error { return passed })
+	for _, what := range []client.Selection{wanted, wanted.UntilEnd()} {
+		for e, err := range db.Follow(within(t), what, client.Start) {
+			if err == nil {
+				more = e.More
+			} else if more || !errors.Is(err, passed) {
+				t.Errorf("the loop ends with %v, and More of the last event is %v", err, more)
+			}
+		}
+	}
+}

@@ -59,7 +59,7 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 		more = p.More
 		for i := range p.Events {
 			e := &p.Events[i]
-			at, e.More = e.Position, more || i+1 < len(p.Events)
+			at, e.More = e.Position, i+1 < len(p.Events) || more && !what.hasFilter() // else no further event may come
 			if len(wanted) > 1 && !wanted[source{stream: e.Stream, key: e.PartitionKey}] {
 				continue
 			}

@@ -93,7 +93,7 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 			return err
 		}
 		v.size += len(e.Payload) + len(e.Metadata)
-		if p.Rows = append(p.Rows, rowOf(&e)); e.More && (len(p.Rows) == rowsMax || v.spent()) {
+		if p.Rows = append(p.Rows, rowOf(&e)); len(p.Rows) == rowsMax || v.spent() {
 			stop(e.Position)
 			break
 		}
