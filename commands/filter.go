@@ -30,7 +30,8 @@ var notesFilter = []string{
 		"From a sequence on, the map has next_sequence in place of a position.",
 	"The cursor of EPSUB is always a counter then, and FROM 0 and LATEST count as positions. " +
 		"When a position has moved without an event, the push passed follows within a tenth of a second, " +
-		"with the id, the cursor of the next event, and the position. It needs no EACK.",
+		"with the id, the cursor of the next event, and the position. " +
+		"It needs no EACK, but nothing is passed over while the WINDOW is full.",
 	"A user who may read the streams of a prefix, and not all, may read partitions with that PREFIX.",
 }
 

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -28,20 +29,20 @@ buckets take turns by the times of their events. An export ends when it has caug
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		c.filter.flags(fs)
-		fs.StringVar(&c.since, "since", "", "only what was stored from this `TIME` on, such as 2026-03-01T14:30:00Z")
+		fs.StringVar(&c.since, "since", "", "only events with this `TIME` or a later one, such as 2026-03-01T14:30:00Z")
 		serverFlags(c, fs)
 	},
 	run: runExport,
 }
 
 func runExport(c *toolCall) (int, error) {
-	ctx, from := context.Background(), client.Start
+	ctx := context.Background()
+	var since time.Time
 	if c.since != "" {
-		t, err := parseTime(c.since)
-		if err != nil {
+		var err error
+		if since, err = parseTime(c.since); err != nil {
 			return 0, fmt.Errorf("--since: %w", err)
 		}
-		from = client.Since(t)
 	}
 	db, err := c.connect(ctx)
 	if err != nil {
@@ -54,17 +55,26 @@ func runExport(c *toolCall) (int, error) {
 	}
 	var sources []iter.Seq2[client.Event, error]
 	for _, partitions := range buckets {
-		what, err := c.filter.narrow(client.Partitions(partitions...))
-		if err != nil {
-			return 0, err
-		}
-		sources = append(sources, db.Follow(ctx, what.UntilEnd(), from))
+		what := c.filter.narrow(client.Partitions(partitions...))
+		sources = append(sources, notBefore(since, db.Follow(ctx, what.UntilEnd(), client.Start)))
 	}
 	total := int64(0)
-	if c.filter == (filterFlags{}) && from == client.Start {
+	if !c.filter.isSet() && since.IsZero() {
 		total = countEvents(ctx, db, slices.Concat(buckets...))
 	}
 	return exitOK, withLoginAdvice(writeEvents(c.stdout, byTime(sources), c.meter, total))
+}
+
+// notBefore leaves out older events. FROM TIME would be faster, but may skip newer ones where old events were imported
+// behind them.
+func notBefore(t time.Time, events iter.Seq2[client.Event, error]) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		for e, err := range events {
+			if (err != nil || !e.Time.Before(t)) && !yield(e, err) {
+				return
+			}
+		}
+	}
 }
 
 // partitionsByBucket returns the partitions of each bucket that has any.

@@ -1,7 +1,8 @@
 package main
 
 import (
-	"fmt"
+	"errors"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -10,21 +11,32 @@ import (
 )
 
 // filterFlags are those with which tail and export choose events.
-type filterFlags struct{ prefix, events string }
-
-func (f *filterFlags) flags(fs *pflag.FlagSet) {
-	fs.StringVar(&f.prefix, "prefix", "", "only streams whose ids begin with this `TEXT`")
-	fs.StringVar(&f.events, "events", "", "only events with one of these `NAMES`, with commas between them")
+type filterFlags struct {
+	prefix string
+	events []string
 }
 
+func (f *filterFlags) flags(fs *pflag.FlagSet) {
+	fs.Func("prefix", "only streams whose ids begin with this `TEXT`", func(text string) error {
+		if f.prefix != "" {
+			return errors.New("only one prefix is expected")
+		}
+		f.prefix = strings.TrimSuffix(text, "*") // as rights are written
+		return nil
+	})
+	fs.Func("events", "only events with one of these `NAMES`, with commas between them", func(list string) error {
+		names, err := event.ParseNames(list)
+		f.events = append(f.events, names...)
+		return err
+	})
+}
+
+func (f *filterFlags) isSet() bool { return f.prefix != "" || f.events != nil }
+
 // narrow returns a selection of partitions with the filter.
-func (f *filterFlags) narrow(what client.Selection) (client.Selection, error) {
-	if what = what.Prefix(f.prefix); f.events == "" {
-		return what, nil
+func (f *filterFlags) narrow(what client.Selection) client.Selection {
+	if f.events != nil {
+		what = what.Events(f.events...)
 	}
-	names, err := event.ParseNames(f.events)
-	if err != nil {
-		return what, fmt.Errorf("--events: %w", err)
-	}
-	return what.Events(names...), nil
+	return what.Prefix(f.prefix)
 }

@@ -81,7 +81,7 @@ func runImport(c *toolCall) (int, error) {
 	}
 	im := newImporter(db)
 	if err := im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter})); err != nil {
-		return 0, fmt.Errorf("%s: %w\n%s so far; the same command goes on from there",
+		return 0, fmt.Errorf("%s: %w\n%s so far; once that is mended, the same command goes on",
 			name, withLoginAdvice(err), im.summary())
 	}
 	if c.json {
@@ -90,6 +90,9 @@ func runImport(c *toolCall) (int, error) {
 	c.printf("%s", im.summary())
 	if im.Behind > 0 {
 		c.printf("%d streams had other events before, such as %q: those of the file come behind them", im.Behind, im.Example)
+	}
+	if im.Late > 0 {
+		c.printf("%d events are stored behind newer ones: a read from a time on may skip events of this store", im.Late)
 	}
 	return exitOK, nil
 }

@@ -23,7 +23,9 @@ type lineGroup struct {
 	line   int // of the first one
 	size   int // of all their lines
 	events []client.NewEvent
-	stored bool
+
+	versions []uint64 // of the events, once they are known to be stored
+	refusal  error    // of the last attempt
 }
 
 // transactionsIn returns the transactions of a file. It ends with the first error, which names its line.

@@ -75,7 +75,8 @@ func TestImport_GoesOn(t *testing.T) {
 	if got := exported(t, addr); !slices.Equal(got, lines) {
 		t.Errorf("%d lines come back, or in another order", len(got))
 	}
-	got := exported(t, addr, "--prefix", "s-0", "--events", "E0,E7", "--since", "2024-01-01 00:30")
+	got := exported(t, addr, "--prefix", "s-0*", "--events", "E0", "--events", "E7",
+		"--since", "2024-01-01 00:30")
 	if want := []string{lines[2037], lines[2328]}; !slices.Equal(got, want) {
 		t.Errorf("with a filter: %q, expected %q", got, want)
 	}
@@ -98,6 +99,33 @@ func TestImport_Refusals(t *testing.T) {
 	importLines(t, addr, []string{changed, history(389)[388]}, exitError, "line 1: IDCONFLICT")
 	if got := exported(t, addr, "--prefix", "s-0"); len(got) != 4 {
 		t.Errorf("an event was stored behind one that was refused: %q", got)
+	}
+}
+
+func TestImport_RepeatedLines(t *testing.T) {
+	at(t)
+	addr, lines := serving(t, node.Options{Buckets: 1}), history(1500)
+	var doubled []string
+	for _, line := range lines {
+		doubled = append(doubled, line, line)
+	}
+	importLines(t, addr, slices.Concat(doubled[:2400], lines[5:]), exitOK, "1500 events appended and 2395 already")
+	if got := exported(t, addr); !slices.Equal(got, lines) {
+		t.Errorf("%d lines come back, or in another order", len(got))
+	}
+}
+
+// TestImport_Gaps: an event is not appended behind one that comes later in the file.
+func TestImport_Gaps(t *testing.T) {
+	at(t)
+	addr, all := serving(t, node.Options{}), history(300)
+	a, b, c, d := all[0], all[97], all[194], all[291]
+	importLines(t, addr, []string{b, d}, exitOK, "2 events appended")
+	importLines(t, addr, []string{a, b}, exitError, `line 1: stream "s-0" has other events where this one belongs`)
+	importLines(t, addr, []string{b, c}, exitError, `line 2: stream "s-0" has other events where this one belongs`)
+	importLines(t, addr, []string{b, d, b, a}, exitOK, "3 already there, in 1 streams\n1 events are stored behind")
+	if got := exported(t, addr, "--since", "2024-01-01T00:01"); !slices.Equal(got, []string{b, d}) {
+		t.Errorf("an old event hides newer ones: %q", got)
 	}
 }
 

@@ -6,6 +6,9 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
+
+	"github.com/google/uuid"
 
 	"sierradb/client"
 )
@@ -15,6 +18,8 @@ import (
 type importer struct {
 	db      *client.Client
 	streams map[client.StreamID]*importedStream
+	repeats bool      // the file has a line twice, so any may be there
+	latest  time.Time // of the events that were appended, and of one that the store had before
 	imported
 }
 
@@ -24,6 +29,7 @@ type imported struct {
 	Found    int    `json:"already_there"`
 	Streams  int    `json:"streams"`
 	Behind   int    `json:"streams_with_other_events"`
+	Late     int    `json:"behind_newer_events"`
 	Example  string `json:"-"` // of those
 }
 
@@ -32,6 +38,7 @@ type importedStream struct {
 	length  uint64 // as far as appends were answered
 	planned uint64 // the same with the appends of the pipeline that is being made
 	older   bool   // it had events, and none was appended yet: the next ones of the file may be there
+	found   uint64 // while it is older: behind the last event of the file that is there
 	met     bool   // one of its events in the file is stored
 }
 
@@ -77,27 +84,45 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 	if err := im.learnLengths(ctx, groups); err != nil {
 		return err
 	}
-	groups = im.withoutStored(ctx, groups)
-	for len(groups) > 0 {
+	groups, err := im.withoutStored(ctx, groups)
+	if len(groups) > 0 && im.Appended == 0 {
+		im.findNewer(ctx, groups[0].events[0].Time)
+	}
+	for len(groups) > 0 && err == nil {
 		im.expect(groups)
+		repeats := im.repeats
 		if groups = im.send(ctx, groups); len(groups) == 0 {
 			break
 		}
+		if im.repeats != repeats {
+			groups, err = im.withoutStored(ctx, groups)
+			continue
+		}
 		g := groups[0]
 		im.expect(groups[:1])
-		placed, err := im.db.AppendTransaction(ctx, g.events[0].PartitionKey, g.events...)
-		if errors.Is(err, client.ErrWrongVersion) {
-			err = fmt.Errorf("somebody else appends to its stream: %w", err)
-		}
-		if err != nil {
-			return fmt.Errorf("line %d: %w", g.line, err)
-		}
-		for i := range placed {
-			im.note(&g.events[i], placed[i].Version)
+		if im.sendAlone(ctx, g); errors.Is(g.refusal, client.ErrWrongVersion) {
+			return fmt.Errorf("line %d: somebody else appends to its stream: %w", g.line, g.refusal)
+		} else if g.refusal != nil {
+			return fmt.Errorf("line %d: %w", g.line, g.refusal)
 		}
 		groups = groups[1:]
 	}
-	return nil
+	return err
+}
+
+// lateBy is from when on an event counts as older than one before it: the clocks of writers differ.
+const lateBy = time.Minute
+
+// findNewer looks for an event of the store that is newer than the first one to append. A user who may not read all
+// gets no warning.
+func (im *importer) findNewer(ctx context.Context, first time.Time) {
+	if first.IsZero() {
+		return
+	}
+	for e := range im.db.Follow(ctx, client.All().UntilEnd(), client.Since(first.Add(lateBy))) {
+		im.latest = e.Time
+		return
+	}
 }
 
 // learnLengths asks how long the streams are that the file names for the first time.
@@ -129,19 +154,60 @@ func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error
 
 // withoutStored returns the transactions that an earlier import has not stored. Those that may be there are sent with a
 // version that no stream has: a node looks for the ids first, and refuses only what it does not know.
-func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) []*lineGroup {
+func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) ([]*lineGroup, error) {
 	var doubtful []*lineGroup
 	for _, g := range groups {
-		if im.streamOf(&g.events[0]).older {
-			g.events[0].Expected = client.Exactly(1 << 62)
+		if im.repeats || im.streamOf(&g.events[0]).older {
+			g.events[0].Expected = impossible
 			doubtful = append(doubtful, g)
 		}
 	}
-	im.send(ctx, doubtful)
-	return slices.DeleteFunc(groups, func(g *lineGroup) bool { return g.stored })
+	for _, g := range im.send(ctx, doubtful) {
+		if !errors.Is(g.refusal, client.ErrWrongVersion) {
+			im.sendAlone(ctx, g)
+		}
+		if g.refusal != nil && !errors.Is(g.refusal, client.ErrWrongVersion) {
+			return nil, fmt.Errorf("line %d: %w", g.line, g.refusal)
+		}
+	}
+	if err := im.checkGaps(groups); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(groups, func(g *lineGroup) bool { return g.versions != nil }), nil
 }
 
-// expect gives the events of some transactions the versions that they come behind, if all are appended.
+var impossible = client.Exactly(1 << 62)
+
+// checkGaps refuses a new event that belongs before the end of its stream: the stream has earlier or later events of
+// the file, and does not end with the one before it.
+func (im *importer) checkGaps(groups []*lineGroup) error {
+	missing := make(map[*importedStream]*lineGroup)
+	for _, g := range groups {
+		for i := range g.events {
+			s := im.streamOf(&g.events[i])
+			switch {
+			case !s.older:
+			case g.versions == nil && missing[s] == nil:
+				if missing[s] = g; s.found > 0 && s.found < s.length {
+					return errGap(g, g.events[i].Stream)
+				}
+			case g.versions != nil && g.versions[i] >= s.found:
+				if s.found = g.versions[i] + 1; missing[s] != nil {
+					return errGap(missing[s], g.events[i].Stream)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func errGap(g *lineGroup, stream string) error {
+	return fmt.Errorf("line %d: stream %q has other events where this one belongs, so it can't get the order of the "+
+		"file: import into a new store", g.line, stream)
+}
+
+// expect gives the events of some transactions the versions that they come behind, if all are appended. A
+// line that comes again takes no version.
 func (im *importer) expect(groups []*lineGroup) {
 	for _, g := range groups {
 		for i := range g.events {
@@ -149,7 +215,14 @@ func (im *importer) expect(groups []*lineGroup) {
 			s.planned = s.length
 		}
 	}
+	seen := make(map[[2]uuid.UUID]bool, len(groups))
 	for _, g := range groups {
+		first := [2]uuid.UUID{g.events[0].PartitionKey, g.events[0].ID}
+		if seen[first] {
+			g.events[0].Expected = impossible
+			continue
+		}
+		seen[first] = true
 		for i := range g.events {
 			e := &g.events[i]
 			s := im.streamOf(e)
@@ -170,20 +243,31 @@ func (im *importer) send(ctx context.Context, groups []*lineGroup) (failed []*li
 	for i, r := range im.db.Pipeline(ctx, commands...) {
 		g := groups[i]
 		placed, _ := r.Value.Get("events")
-		if g.stored = r.Err == nil && len(placed.Elems) == len(g.events); !g.stored {
+		if g.refusal = r.Err; r.Err != nil || len(placed.Elems) != len(g.events) {
 			failed = append(failed, g)
 			continue
 		}
 		for j := range g.events {
 			version, _ := placed.Elems[j].Get("stream_version")
-			im.note(&g.events[j], uint64(version.Int))
+			im.note(g, uint64(version.Int))
 		}
 	}
 	return failed
 }
 
-// note takes the version that an event has.
-func (im *importer) note(e *client.NewEvent, version uint64) {
+// sendAlone appends a transaction with the retries of the client.
+func (im *importer) sendAlone(ctx context.Context, g *lineGroup) {
+	var placed []client.Appended
+	placed, g.refusal = im.db.AppendTransaction(ctx, g.events[0].PartitionKey, g.events...)
+	for i := range placed {
+		im.note(g, placed[i].Version)
+	}
+}
+
+// note takes the version that the next event of a transaction has.
+func (im *importer) note(g *lineGroup, version uint64) {
+	e := &g.events[len(g.versions)]
+	g.versions = append(g.versions, version)
 	s := im.streamOf(e)
 	if !s.met {
 		s.met = true
@@ -192,10 +276,15 @@ func (im *importer) note(e *client.NewEvent, version uint64) {
 		}
 	}
 	if version < s.length {
-		im.Found++
+		im.Found, im.repeats = im.Found+1, im.repeats || !s.older
 		return
 	}
 	im.Appended++
+	if e.Time.After(im.latest) {
+		im.latest = e.Time
+	} else if !e.Time.IsZero() && im.latest.Sub(e.Time) >= lateBy {
+		im.Late++
+	}
 	s.length, s.older = version+1, false
 }
 

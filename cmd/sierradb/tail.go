@@ -190,7 +190,7 @@ func (f *tailOptions) selection() (what client.Selection, err error) {
 			return what, fmt.Errorf("--key %q: a UUID is expected", f.key)
 		}
 	}
-	filtered := f.filter != filterFlags{}
+	filtered := f.filter.isSet()
 	switch {
 	case filtered && len(f.streams) > 0:
 		return what, errors.New("--prefix and --events choose among all streams: name none")
@@ -205,9 +205,9 @@ func (f *tailOptions) selection() (what client.Selection, err error) {
 		if err != nil {
 			return what, fmt.Errorf("--partition: %w", err)
 		}
-		return f.filter.narrow(client.Partitions(list...))
+		return f.filter.narrow(client.Partitions(list...)), nil
 	case len(f.streams) == 0:
-		return f.filter.narrow(client.All())
+		return f.filter.narrow(client.All()), nil
 	}
 	var streams []client.StreamID
 	for _, id := range f.streams {

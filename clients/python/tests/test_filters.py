@@ -79,6 +79,7 @@ def test_reached(server):
     for e in db.follow(until_end=True):
         whole |= {e.stream} if e.name == "B" else set()
         assert {s for s, position in appended.items() if reached(e.position, position)} == whole
+    assert reached(e.position.encode(), appended["0"].encode())
     assert not reached(None, appended["0"])
     for wrong in (appended["0"][:-3], "7", ""):
         with pytest.raises(sierradb.SierraError, match="expected a position"):

@@ -15,7 +15,7 @@ def since(time: Time) -> str:
     return f"{SINCE}{milliseconds(time)}"
 
 
-def reached(reader: str | None, wanted: str) -> bool:
+def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:
     """Whether a reader has come as far as an append or another event. `reader` is the position that a read model has
     stored, `wanted` that of `commit`. No server is asked."""
     if not reader:
@@ -37,9 +37,9 @@ class _Position(NamedTuple):
     places: list[tuple[int, int, int]]  # segment, offset and item in the log of each bucket
 
 
-def _parse(text: str) -> _Position:
+def _parse(text: str | bytes) -> _Position:
     try:
-        b = base64.urlsafe_b64decode(text + "==")
+        b = base64.urlsafe_b64decode((text.encode() if isinstance(text, str) else text) + b"==")
         rest = deque(b[5:])
         partition = None
         if b[0] == _APPENDED:
