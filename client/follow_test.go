@@ -83,7 +83,7 @@ func TestFollow(t *testing.T) {
 // TestFollow_UntilEnd reads what is there, for each kind of selection, and then nothing more.
 func TestFollow_UntilEnd(t *testing.T) {
 	db := clienttest.New(t)
-	key := uuid.New()
+	key := uuid.UUID{1} // of another partition than the other streams have
 	var keyed client.Appended
 	for i := range 2500 {
 		for _, e := range []client.NewEvent{
