@@ -15,7 +15,7 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "commands/resp3"},
-	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest"},
+	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"client/examples/...", "node/console"},

@@ -1,0 +1,194 @@
+package packed
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+	"sync/atomic"
+
+	"sierradb/vfs"
+)
+
+// ErrPacked is the error of whatever would change a packed file.
+var ErrPacked = errors.New("a packed file can't be changed")
+
+// readBlocks is the largest number of blocks that one read of the disk brings.
+const readBlocks = 16
+
+// A File is a packed file that reads like the plain one. It keeps two bytes for each block in memory, and the last two
+// blocks of which a part was read.
+type File struct {
+	file    vfs.File
+	name    string
+	stored  int64
+	summary summary
+	table   *table // nil if both are lost
+
+	// The blocks belong to the file and not to the process, so that the reads of a simulated disk do not depend on
+	// what other simulations do.
+	recent [2]atomic.Pointer[block]
+}
+
+// A block is inflated, and does not change.
+type block struct {
+	number int64
+	data   []byte
+}
+
+// Stored returns the length of the file on disk.
+func (p *File) Stored() int64 { return p.stored }
+
+// Size returns the length of the plain file.
+func (p *File) Size() (int64, error) { return p.summary.size, nil }
+
+// ReadAt implements [vfs.File].
+func (p *File) ReadAt(b []byte, off int64) (n int, err error) {
+	if off < 0 && len(b) > 0 {
+		return 0, fmt.Errorf("read %s: the offset %d is negative", p.name, off)
+	}
+	there := b[:max(0, min(int64(len(b)), p.summary.size-off))]
+	for n < len(there) {
+		got, err := p.readSome(there[n:], off+int64(n))
+		if n += got; err != nil {
+			return n, err
+		}
+	}
+	if n < len(b) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+// readSome fills a beginning of b, which does not reach beyond the plain file.
+func (p *File) readSome(b []byte, off int64) (n int, err error) {
+	if p.table == nil {
+		return lose(b), nil
+	}
+	first, skip := off/blockSize, off%blockSize
+	for i := range p.recent {
+		if known := p.recent[i].Load(); known != nil && known.number == first {
+			return copy(b, known.data[skip:]), nil
+		}
+	}
+	last := min((off+int64(len(b))-1)/blockSize, first+readBlocks-1)
+	from := p.table.offset(first)
+	in := inflaters.Get().(*inflater)
+	defer inflaters.Put(in)
+	stored, err := p.readStored(in.buffer(p.table.offset(last)+p.table.length(last)-from), from)
+	for number := first; number <= last && err == nil; number++ {
+		length := min(p.table.length(number), int64(len(stored)))
+		var got int
+		got, err = p.readBlock(in, b[n:], number, skip, stored[:length])
+		n, skip, stored = n+got, 0, stored[length:]
+	}
+	return n, err
+}
+
+// readBlock fills a beginning of b with a block, less its first skip bytes. stored is what the disk has returned.
+func (p *File) readBlock(in *inflater, b []byte, number, skip int64, stored []byte) (n int, err error) {
+	size := min(blockSize, p.summary.size-number*blockSize)
+	b = b[:min(int64(len(b)), size-skip)]
+	data, isPart := b, int64(len(b)) < size
+	if isPart {
+		data = make([]byte, size)
+	}
+	for reading := 1; !p.isIntact(number, stored) || !in.inflate(data, stored); reading++ {
+		if reading == readings {
+			return lose(b), nil
+		}
+		if stored, err = p.readStored(make([]byte, p.table.length(number)), p.table.offset(number)); err != nil {
+			return 0, err
+		}
+	}
+	if isPart {
+		p.recent[1].Store(p.recent[0].Swap(&block{number, data}))
+		copy(b, data[skip:])
+	}
+	return len(b), nil
+}
+
+func (p *File) isIntact(number int64, stored []byte) bool {
+	end := len(stored) - crcSize
+	return end > 0 && p.summary.blockCRC(number, stored[:end]) == binary.LittleEndian.Uint32(stored[end:])
+}
+
+func lose(b []byte) int {
+	for i := range b {
+		b[i] = lostByte
+	}
+	return len(b)
+}
+
+// An inflater is the memory that a read needs while it lasts.
+type inflater struct {
+	stored []byte
+	source bytes.Reader
+	reader io.ReadCloser
+}
+
+var inflaters = sync.Pool{New: func() any {
+	in := new(inflater)
+	in.reader = flate.NewReader(&in.source)
+	return in
+}}
+
+func (in *inflater) buffer(size int64) []byte {
+	if int64(cap(in.stored)) < size {
+		in.stored = make([]byte, size)
+	}
+	return in.stored[:size]
+}
+
+// inflate reports whether the compressed bytes have filled data.
+func (in *inflater) inflate(data, compressed []byte) bool {
+	in.source.Reset(compressed)
+	if in.reader.(flate.Resetter).Reset(&in.source, nil) != nil {
+		return false
+	}
+	_, err := io.ReadFull(in.reader, data)
+	return err == nil
+}
+
+// WriteAt fails with [ErrPacked].
+func (p *File) WriteAt(b []byte, _ int64) (int, error) { return 0, p.refuse("write", len(b) > 0) }
+
+// Truncate fails with [ErrPacked], unless the plain file has that size.
+func (p *File) Truncate(size int64) error { return p.refuse("truncate", size != p.summary.size) }
+
+// Preallocate fails with [ErrPacked], unless the plain file has that size at least.
+func (p *File) Preallocate(size int64) error { return p.refuse("preallocate", size > p.summary.size) }
+
+func (p *File) refuse(op string, changes bool) error {
+	if !changes {
+		return nil
+	}
+	return fmt.Errorf("%s %s: %w", op, p.name, ErrPacked)
+}
+
+// Sync implements [vfs.File].
+func (p *File) Sync() error { return p.file.Sync() }
+
+// TryLock implements [vfs.File].
+func (p *File) TryLock() (bool, error) { return p.file.TryLock() }
+
+// Evict implements [vfs.File].
+func (p *File) Evict() error {
+	p.forgetBlocks()
+	return p.file.Evict()
+}
+
+// Close implements [vfs.File].
+func (p *File) Close() error {
+	p.forgetBlocks()
+	return p.file.Close()
+}
+
+func (p *File) forgetBlocks() {
+	for i := range p.recent {
+		p.recent[i].Store(nil)
+	}
+}

@@ -1,0 +1,108 @@
+package packed
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"sync"
+
+	"sierradb/vfs"
+)
+
+// writeSize is how many compressed bytes are collected before they are written.
+const writeSize = 256 << 10
+
+// deflaters are shared, because one takes a megabyte. What it has done before does not show in its output.
+var deflaters = sync.Pool{New: func() any {
+	w, _ := flate.NewWriter(nil, flate.BestSpeed) // only an unknown level is an error
+	return w
+}}
+
+// A Writer makes a packed file. The same content and label give the same bytes, however they are cut into writes.
+type Writer struct {
+	file    vfs.File
+	summary summary
+	taken   int64        // bytes of the plain file so far
+	block   []byte       // those of them that fill no block yet
+	lengths []byte       // the table so far
+	out     bytes.Buffer // what is not written yet
+	off     int64        // where that goes
+	err     error
+}
+
+// NewWriter returns a writer to the empty file f, for a plain file of size bytes.
+func NewWriter(f vfs.File, size int64, label Label) *Writer {
+	w := &Writer{file: f, summary: summary{size: size, label: label}}
+	w.off = w.summary.blocksStart()
+	if size < 0 || size > sizeMax {
+		w.err = fmt.Errorf("a file of %d bytes can't be packed: expected 0 to %d", size, int64(sizeMax))
+	}
+	return w
+}
+
+// Write takes the next bytes of the plain file. After an error, the writer is of no use.
+func (w *Writer) Write(b []byte) error {
+	if w.taken += int64(len(b)); w.err == nil && w.taken > w.summary.size {
+		w.err = fmt.Errorf("a packed file of %d bytes was given %d", w.summary.size, w.taken)
+	}
+	for len(b) > 0 && w.err == nil {
+		n := min(len(b), blockSize-len(w.block))
+		if w.block, b = append(w.block, b[:n]...), b[n:]; len(w.block) == blockSize {
+			w.packBlock()
+		}
+		if w.out.Len() >= writeSize {
+			w.flush()
+		}
+	}
+	return w.err
+}
+
+// Finish completes the file. It neither syncs nor closes it.
+func (w *Writer) Finish() error {
+	if w.err == nil && w.taken < w.summary.size {
+		w.err = fmt.Errorf("a packed file of %d bytes was given %d", w.summary.size, w.taken)
+	}
+	if w.err != nil {
+		return w.err
+	}
+	if len(w.block) > 0 {
+		w.packBlock()
+	}
+	w.summary.tableCRC = crc32.Checksum(w.lengths, castagnoli)
+	if (w.off+int64(w.out.Len()))%2 == 0 {
+		w.out.WriteByte(0) // see storedSize
+	}
+	w.out.Write(w.lengths)
+	w.out.Write(w.summary.append(nil))
+	w.flush()
+
+	w.off = 0
+	w.out.Write(w.summary.append(nil))
+	w.out.Write(w.lengths)
+	w.flush()
+	return w.err
+}
+
+func (w *Writer) packBlock() {
+	deflater := deflaters.Get().(*flate.Writer)
+	defer deflaters.Put(deflater)
+	start := w.out.Len()
+	deflater.Reset(&w.out)
+	_, err := deflater.Write(w.block)
+	w.err = errors.Join(err, deflater.Close())
+	crc := w.summary.blockCRC(int64(len(w.lengths)/entrySize), w.out.Bytes()[start:])
+	w.out.Write(binary.LittleEndian.AppendUint32(w.out.AvailableBuffer(), crc))
+	w.lengths = binary.LittleEndian.AppendUint16(w.lengths, uint16(w.out.Len()-start))
+	w.block = w.block[:0]
+}
+
+func (w *Writer) flush() {
+	if w.err == nil {
+		_, w.err = w.file.WriteAt(w.out.Bytes(), w.off)
+	}
+	w.off += int64(w.out.Len())
+	w.out.Reset()
+}
