@@ -16,7 +16,7 @@ const module = "sierradb"
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "commands/resp3"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
-	2: {"core/segment", "core/index", "sim/sched", "sim/plan", "sim/rights", "client"},
+	2: {"core/segment", "core/index", "core/forget", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"client/examples/...", "node/console"},
 	4: {"core", "commands", "node/replica"},
@@ -65,7 +65,7 @@ var dependencies = []dependency{
 	{path: "go.etcd.io/raft/v3", folders: []string{"node/replica"}},
 	{path: "google.golang.org/protobuf", folders: []string{"node/replica"}},
 	{path: "github.com/bits-and-blooms/bloom/v3", folders: []string{"core/index"}},
-	{path: "github.com/google/btree", folders: []string{"core/index"}},
+	{path: "github.com/google/btree", folders: []string{"core/index", "core/forget"}},
 	{path: "github.com/spf13/pflag", folders: []string{"cmd/..."}},
 	{path: "github.com/pelletier/go-toml/v2", folders: []string{"cmd/sierradb"}},
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb"}},

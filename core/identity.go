@@ -20,8 +20,10 @@ type Identity struct {
 	SegmentSize   int64  // in bytes
 	Salt          uint64 // secret: see [Store.Salt]
 	Complete      bool   // all buckets were created, so that a missing one is damage
-	// Placed says that the store has only some buckets, or may: it is of format 2. See [ReadCopy].
+	// Placed says that the store has only some buckets, or may, as of format 2. See [ReadCopy].
 	Placed bool
+	// Stamped says that the store is of format 3: its logs may have stamps, shells, own partitions and packed segments.
+	Stamped bool
 
 	group group  // see Index, Members and Formed
 	seq   uint64 // number of the write that it was read from; see [Store.Life]
@@ -69,7 +71,7 @@ func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 	}
 	return Identity{Cluster: f.id.cluster, Node: f.id.node, Buckets: f.id.buckets, Partitions: f.id.partitions,
 			SegmentSize: f.id.segmentSize, Salt: f.id.salt, Complete: f.id.bucketsMade, Placed: f.id.placed,
-			group: f.id.group, seq: f.id.seq},
+			Stamped: f.id.stamped, group: f.id.group, seq: f.id.seq},
 		f.warnings, nil
 }
 
@@ -83,7 +85,7 @@ const seqSkip = 1 << 20
 // EncodeIdentity returns the content of a store.state that takes the place of a damaged or lost one.
 func EncodeIdentity(id Identity) []byte {
 	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets,
-		partitions: id.Partitions, placed: id.Placed,
+		partitions: id.Partitions, placed: id.Placed, stamped: id.Stamped,
 		segmentSize: id.SegmentSize, salt: id.Salt, bucketsMade: id.Complete, group: id.group}.encode()
 	b := make([]byte, IdentitySize)
 	copy(b, slot)

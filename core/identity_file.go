@@ -18,7 +18,7 @@ import (
 // 96 bytes, little endian:
 //
 //	 0  magic       8   "SIERRADB"
-//	 8  format      u32 formatWhole or formatPlaced
+//	 8  format      u32 formatWhole, formatPlaced or formatStamped
 //	12  complete    u32 1 once all buckets were created, 0 before
 //	16  seq         u64 number of the write, from 1; the valid slot with the higher one counts
 //	24  cluster     16  uuid
@@ -29,10 +29,11 @@ import (
 //	72  salt        u64
 //	80  founding    u32 bytes of the founding record, which follows at 96; 0: a node alone
 //	84  crc         u32 crc32c of the founding record
-//	88  zeros       4
+//	88  placed      u32 with formatStamped: 1 if a map says which buckets the store should have; else 0
 //	92  crc         u32 crc32c over the 92 bytes before it
 type identity struct {
-	placed      bool // the format is formatPlaced
+	placed      bool // a map says which buckets the store should have
+	stamped     bool // the format is formatStamped
 	bucketsMade bool
 	seq         uint64
 	cluster     uuid.UUID
@@ -51,8 +52,9 @@ const (
 	slotSize   = 4 << 10
 	slotHead   = 96
 
-	formatWhole  = 1 // the store has all buckets
-	formatPlaced = 2 // a map says which ones it should have
+	formatWhole   = 1 // the store has all buckets
+	formatPlaced  = 2 // a map says which ones it should have
+	formatStamped = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -62,8 +64,15 @@ func (id identity) encode() []byte {
 	b := make([]byte, slotHead, slotHead+len(record))
 	le := binary.LittleEndian
 	copy(b, stateMagic)
-	if le.PutUint32(b[8:], formatWhole); id.placed {
+	switch {
+	case id.stamped:
+		if le.PutUint32(b[8:], formatStamped); id.placed {
+			le.PutUint32(b[88:], 1)
+		}
+	case id.placed:
 		le.PutUint32(b[8:], formatPlaced)
+	default:
+		le.PutUint32(b[8:], formatWhole)
 	}
 	if id.bucketsMade {
 		le.PutUint32(b[12:], 1)
@@ -98,12 +107,13 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 		return id, false, nil
 	}
 	format := le.Uint32(b[8:])
-	if format != formatWhole && format != formatPlaced {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d or %d", errFormat, format, formatWhole, formatPlaced)
+	if format < formatWhole || format > formatStamped {
+		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatStamped)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
 	return identity{
-		placed: format == formatPlaced, bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
+		placed: format == formatPlaced || le.Uint32(b[88:]) == 1, stamped: format == formatStamped,
+		bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
 		cluster: uuid.UUID(b[24:40]), node: uuid.UUID(b[40:56]),
 		buckets: int(le.Uint32(b[56:])), partitions: int(le.Uint32(b[60:])),
 		segmentSize: int64(le.Uint64(b[64:])), salt: le.Uint64(b[72:]), group: g,

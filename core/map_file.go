@@ -59,8 +59,7 @@ func (s *Store) SaveMap(m *placement.Map) error {
 			return err
 		}
 	}
-	s.identityFile.id.placed = true
-	err := s.identityFile.save()
+	err := s.format.raise(func(id *identity) { id.placed = true })
 	s.raised = err == nil
 	return err
 }

@@ -89,6 +89,7 @@ type Store struct {
 	life         uint64
 	lock         io.Closer
 	identityFile *identityFile // open, and locked
+	format       format
 	names        index.Names
 	buckets      []*bucket.Bucket
 	errs         []error // by bucket: why it could not be opened, or ErrNoCopy
@@ -149,7 +150,7 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	if err := lockState(f.file); err != nil {
 		return err
 	}
-	s.identity = f.id
+	s.identity, s.format.file, s.format.stamped = f.id, f, f.id.stamped
 	s.Warnings = append(s.Warnings, f.warnings...)
 	if err := s.checkFixed(o); err != nil {
 		return err
@@ -201,6 +202,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, Names: &s.names, RestoredAt: s.identity.group.since,
+		Stamped: s.format.isStamped(), Stamp: s.format.stamp,
 	})
 }
 

@@ -36,6 +36,8 @@ var exempt = []exemption{
 		"actors share encodings of events through an atomic pointer; each would encode the same"},
 	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
+	{"core/forget/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
+	{"core/format.go", "buckets raise the format of their store under a lock; each would write the same"},
 	{"core/index/names.go", "buckets tell each other which streams have a key of their own; it only words refusals, " +
 		"and grows in the order of the log"},
 	{"node/db.go",

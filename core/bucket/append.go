@@ -46,6 +46,11 @@ func (b *Bucket) append(entries []segment.Entry) error {
 	if err != nil {
 		return err
 	}
+	if !b.opts.Stamped && slices.ContainsFunc(entries, segment.Entry.IsNew) {
+		if err := b.stamp(); err != nil {
+			return err
+		}
+	}
 	first, replaces := entries[0].Index, entries[0].Index <= b.lastIndex
 	if replaces {
 		if err := b.reserveForReplacement(entries); err != nil {
@@ -139,7 +144,7 @@ func (b *Bucket) validate(entries []segment.Entry) (commit uint64, err error) {
 			return 0, fmt.Errorf("entry %d: %w", e.Index, err)
 		}
 		commit = max(commit, h.Commit)
-		if int(h.Partition) >= b.opts.Partitions {
+		if int(h.Partition) >= len(b.nextSequences) {
 			return 0, fmt.Errorf("entry %d: partition %d is not below the count of %d", e.Index, h.Partition, b.opts.Partitions)
 		}
 	}
@@ -160,7 +165,7 @@ func (b *Bucket) write(entries []segment.Entry) error {
 	}
 	for _, e := range entries {
 		size := segment.FrameSize(len(e.Data))
-		if s == nil || !s.fits(s.end+int64(len(buf)), size, b.opts.SegmentSize) || b.rollsEarly(s, len(buf), e.Index) {
+		if s == nil || !s.fits(s.end+int64(len(buf)), size, b.opts.SegmentSize) || b.rollsEarly(s, len(buf), &e) {
 			if s != nil {
 				if err := b.writeFrames(s, buf); err != nil {
 					return err
@@ -193,11 +198,11 @@ func (b *Bucket) write(entries []segment.Entry) error {
 	return nil
 }
 
-// rollsEarly says whether the simulator wants entry i to begin a segment although s is not full.
-// By then s must hold a frame, counting the unwritten bytes. All replicas of the bucket decide
-// alike.
-func (b *Bucket) rollsEarly(s *logFile, unwritten int, i uint64) bool {
-	return s.end+int64(unwritten) > s.start && b.opts.Hooks.BuggifyFor("bucket/early-roll", uint64(b.opts.Bucket)<<48^i)
+// rollsEarly says whether an entry begins a segment although s is not full: it is a seal, or the simulator wants it. By
+// then s must hold a frame, counting the unwritten bytes. All replicas of the bucket decide alike.
+func (b *Bucket) rollsEarly(s *logFile, unwritten int, e *segment.Entry) bool {
+	return s.end+int64(unwritten) > s.start &&
+		(b.opts.Hooks.BuggifyFor("bucket/early-roll", uint64(b.opts.Bucket)<<48^e.Index) || b.isSeal(e))
 }
 
 // writeFrames writes buf after the frames of s.
@@ -289,6 +294,7 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 		}
 		p.isTransaction, p.partition, p.first = true, h.Partition, h.First
 		b.nextSequences[h.Partition] = h.First + event.Sequence(h.Count)
+		b.stored = max(b.stored, h.Stored)
 	}
 	b.grown = b.grown || b.isGrowth(&e)
 	s.offsets = append(s.offsets, uint32(off/segment.FrameAlign))

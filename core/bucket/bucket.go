@@ -45,6 +45,11 @@ type Options struct {
 	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
 	Hooks       actor.Hooks  // nil: none
 
+	// Stamped says that the store is of format 3. Stamp makes it so, durably, before the first frame of that format is
+	// written; nil: there is no store.
+	Stamped bool
+	Stamp   func() error
+
 	// Existing says that the bucket was completely created before. A missing raft.state is
 	// then damage, not a new bucket.
 	Existing bool
@@ -78,6 +83,7 @@ type Bucket struct {
 	lastIndex     uint64           // index of the last entry
 	lastTerm      uint64           // of the last entry; that of the last run in terms
 	lastCRC       uint32           // of the last frame; the next frame refers to it
+	stored        int64            // the latest stamp of any entry that was appended
 	terms         []termRun        // in the order of the log; a term begins where the one before it ends
 	nextSequences []event.Sequence // by partition, counting all appended entries: never below that of index
 	unapplied     []unappliedEntry
@@ -168,7 +174,7 @@ func keyCacheSize(o Options) int { return int(min(4096, o.SegmentSize/64)) }
 func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	b := &Bucket{
 		fs: fs, dir: dir, opts: o,
-		nextSequences: make([]event.Sequence, o.Partitions),
+		nextSequences: make([]event.Sequence, event.WithOwn(o.Partitions)),
 		keys:          segment.NewKeyCache(keyCacheSize(o)),
 	}
 	b.index = index.New(b.indexOptions())

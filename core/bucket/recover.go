@@ -73,7 +73,7 @@ func (b *Bucket) recover(from indexSource) error {
 	if b.closeHoles(); len(b.holes) == 0 {
 		b.index.AllowFiles()
 	}
-	return nil
+	return b.findStamps()
 }
 
 // readLog reads the whole log, and steps over what is damaged.
@@ -374,7 +374,8 @@ func (r *recovery) apply(e segment.Entry) error {
 		s := b.segs[b.segmentOf(e.Index)]
 		return damage(s.reader.Name(), s.offset(e.Index), err.Error())
 	}
-	if h, err := segment.DecodeHead(e.Index, e.Data); err == nil && e.Kind == segment.Transaction {
+	if h, err := segment.DecodeHead(e.Index, e.Data); err == nil && e.Kind == segment.Transaction &&
+		!event.IsOwn(h.Partition, b.opts.Partitions) {
 		b.report.Events += uint64(h.Count)
 	}
 	if b.index.Waiting() > sealedMax && !b.opts.ReadOnly && !r.flushFailed {

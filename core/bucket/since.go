@@ -5,29 +5,44 @@ import (
 	"sierradb/core/segment"
 )
 
-// Before returns the place behind the applied transactions whose events are all older than a time in milliseconds. It
-// halves the log, so if the timestamps don't ascend, it is one of the places where an older transaction is followed by
-// one that is not. Lost entries between the two come behind the place: the reader has to hear of them.
+// Before returns the place behind the applied transactions that are older than a time in milliseconds: by their stamps,
+// or without those by the latest of their timestamps. It halves the log, so if timestamps don't ascend, it is one of
+// the places where an older transaction is followed by one that is not. Lost entries between the two come behind the
+// place: the reader has to hear of them.
 func (b *Bucket) Before(millis int64) (event.Place, error) {
-	var older event.Place
+	older, _, err := b.lastOlder(func(t *segment.Body) bool { return t.Latest() < millis })
+	return older, err
+}
+
+// StoredBefore does the same by stamps alone, which clients can't choose. What has none is as old as the first one.
+func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
+	older, stored, err := b.lastOlder(func(t *segment.Body) bool { return t.Stored < millis })
+	if stored == 0 {
+		older = event.Place{}
+	}
+	return older, err
+}
+
+// lastOlder returns the place behind the last transaction that is older, and its stamp.
+func (b *Bucket) lastOlder(isOlder func(*segment.Body) bool) (older event.Place, stored int64, err error) {
 	for lo, hi := uint64(1), b.applied+1; lo < hi; {
 		mid := lo + (hi-lo)/2
-		i, latest, behind, err := b.firstTransaction(mid, hi)
+		i, body, behind, err := b.firstTransaction(mid, hi)
 		if err != nil {
-			return event.Place{}, err
+			return event.Place{}, 0, err
 		}
-		if i < hi && latest < millis {
-			older, lo = behind, i+1
+		if i < hi && isOlder(&body) {
+			older, stored, lo = behind, body.Stored, i+1
 		} else {
 			hi = mid
 		}
 	}
-	return older, nil
+	return older, stored, nil
 }
 
-// firstTransaction returns the first entry from lo on that has events and is not lost, their latest timestamp, and the
-// place behind them. If there is none below hi, i is not below it.
-func (b *Bucket) firstTransaction(lo, hi uint64) (i uint64, latest int64, behind event.Place, err error) {
+// firstTransaction returns the first entry from lo on that has events and is not lost, its body, and the place behind
+// it. If there is none below hi, i is not below it.
+func (b *Bucket) firstTransaction(lo, hi uint64) (i uint64, body segment.Body, behind event.Place, err error) {
 	for i = lo; i < hi; i++ {
 		if h := b.holeAt(i); h != nil {
 			i = min(h.Last, hi)
@@ -35,20 +50,14 @@ func (b *Bucket) firstTransaction(lo, hi uint64) (i uint64, latest int64, behind
 		}
 		e, at, err := b.entry(i)
 		if err != nil {
-			return i, 0, behind, err
+			return i, body, behind, err
 		}
 		if e.Kind != segment.Transaction {
 			continue
 		}
-		body, err := segment.DecodeBodyWith(e.Index, e.Data, b.keys)
-		if err != nil {
-			return i, 0, behind, err
-		}
-		for ev := (event.Event{}); body.Next(&ev); {
-			latest = max(latest, ev.Timestamp)
-		}
+		body, err = segment.DecodeBodyWith(e.Index, e.Data, b.keys)
 		at.Item = uint16(body.Count - 1)
-		return i, latest, at, nil
+		return i, body, at, err
 	}
-	return i, 0, behind, nil
+	return i, body, behind, nil
 }

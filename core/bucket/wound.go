@@ -150,6 +150,11 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 	if n == 0 {
 		return 0, 0, fmt.Errorf("%w: what another node has sent is not the damaged entry %d", event.ErrInvalid, w.entry)
 	}
+	if !b.opts.Stamped && slices.ContainsFunc(entries[:n], segment.Entry.IsNew) {
+		if err := b.stamp(); err != nil {
+			return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
+		}
+	}
 	if _, err = w.file.file.WriteAt(frames, w.off); err == nil {
 		if err = w.file.file.Sync(); vfs.IsShortage(err) {
 			err = cmp.Or(w.file.file.Evict(), err) // the cache may have what is not on the disk

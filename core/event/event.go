@@ -61,6 +61,7 @@ type Event struct {
 	Name        string
 	Metadata    []byte
 	Payload     []byte
+	Fate        Fate // other than Kept: it has no content
 }
 
 // Clone returns a copy that shares no memory with ev.

@@ -37,7 +37,7 @@ type Location struct {
 type Options struct {
 	FS         vfs.FS
 	Dir        string // of the index files
-	Partitions int    // in the whole store
+	Partitions int    // in the whole store, without the own partition of buckets
 	Salt       uint64 // seeds the hash of event ids, so that clients can't choose ids that collide
 	Seed       uint32 // of the checksums in files
 	// Names gets the streams that live under a key of their own; nil: nobody wants to know
@@ -80,7 +80,7 @@ func New(o Options) *Index {
 // otherwise nothing changes and the error says what was expected. (Who appended it has compared the version of a stream
 // that is not in memory.) The index keeps no reference to the memory of ev.
 func (x *Index) Add(ev *event.Event, at Location) error {
-	if int(ev.Partition) >= x.o.Partitions {
+	if int(ev.Partition) >= event.WithOwn(x.o.Partitions) {
 		return fmt.Errorf("event %s: partition %d is not below the count of %d", ev.ID, ev.Partition, x.o.Partitions)
 	}
 	t := x.active
@@ -133,7 +133,7 @@ func (x *Index) nextInMemory(key streamKey, stream *source) (next uint64, known 
 // NextSequence returns the sequence of the next event of p. Lost events count as far as they
 // are known.
 func (x *Index) NextSequence(p event.PartitionID) event.Sequence {
-	if int(p) >= x.o.Partitions {
+	if int(p) >= event.WithOwn(x.o.Partitions) {
 		return 0
 	}
 	return event.Sequence(x.active.byPartition[p].next())
@@ -165,15 +165,15 @@ func (x *Index) NextVersion(p event.PartitionID, key event.StreamKey) (event.Ver
 }
 
 // Find returns where the event with an id is. It looks in partition p or, if any is set, in
-// all partitions; if several have the id, the lowest partition wins. An error says that the event is not found and may
-// be there all the same.
+// all partitions of clients; if several have the id, the lowest partition wins. An error says that the event is not
+// found and may be there all the same.
 func (x *Index) Find(id uuid.UUID, p event.PartitionID, any bool) (Location, bool, error) {
 	var best Location
 	var lowest event.PartitionID
 	found := false
 	// better takes what one part of the index has, and says whether no other can have anything better.
 	better := func(at Location, q event.PartitionID, ok bool) bool {
-		if ok && (!found || q < lowest) {
+		if ok && (!found || q < lowest) && !(any && event.IsOwn(q, x.o.Partitions)) {
 			best, lowest, found = at, q, true
 		}
 		return found && (!any || lowest == 0)

@@ -23,7 +23,7 @@ func TestAdd_Refuses(t *testing.T) {
 	}
 	add(0, 1, 0, false)
 	add(0, 0, 1, false)
-	add(2, 0, 0, false)
+	add(3, 0, 0, false) // 2 is the own one
 	add(0, 0, 0, true)
 	add(0, 0, 0, false)
 	add(0, 1, 0, false)

@@ -48,6 +48,9 @@ func newJob(o Options, table *memtable, files []*file) *Job {
 	j := &Job{o: o, table: table, files: files}
 	if table != nil {
 		j.facts = table.facts()
+		if own := j.facts.next[o.Partitions:]; len(own) > 0 && own[0] == 0 { // older programs can use the file then
+			j.facts.next = j.facts.next[:o.Partitions]
+		}
 		j.in = []input{&tableInput{t: table}}
 	} else {
 		j.facts = mergeFacts(files)

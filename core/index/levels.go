@@ -3,6 +3,8 @@ package index
 import (
 	"errors"
 	"slices"
+
+	"sierradb/core/event"
 )
 
 const (
@@ -29,7 +31,8 @@ func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 		var f *file
 		for _, end := range slices.Backward(ends) {
 			var err error
-			if f, err = openFile(o.FS, o.Dir, o.Seed, x.active.first, end); err == nil && len(f.next) != o.Partitions {
+			f, err = openFile(o.FS, o.Dir, o.Seed, x.active.first, end)
+			if err == nil && len(f.next) != o.Partitions && len(f.next) != event.WithOwn(o.Partitions) {
 				err = errors.Join(f.damage(0, "it has another number of partitions"), f.file.Close())
 			}
 			if err == nil {
@@ -95,10 +98,13 @@ func (x *Index) Ends() (ends []Checkpoint, segments []int) {
 	return ends, segments
 }
 
-// Events returns how many events the files have.
+// Events returns how many events of clients the files have.
 func (x *Index) Events() (n uint64) {
 	for _, f := range x.files {
 		n += f.events
+	}
+	if last := len(x.files) - 1; last >= 0 && len(x.files[last].next) > x.o.Partitions {
+		n -= x.files[last].next[x.o.Partitions]
 	}
 	return n
 }

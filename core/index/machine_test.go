@@ -262,7 +262,7 @@ func (m *machine) refuse(t *rapid.T) {
 		}
 		ev.Version += event.Version(off)
 	default:
-		ev.Partition += machinePartitions
+		ev.Partition += machinePartitions + 1
 	}
 	if err := m.x.Add(&ev, Location{Offset: 8}); err == nil {
 		t.Fatalf("%+v was added", ev)

@@ -63,7 +63,7 @@ type streamKey struct {
 
 func newMemtable(partitions int, salt uint64) *memtable {
 	return &memtable{
-		salt: salt, slots: make([]uint64, 16), byPartition: make([]source, partitions),
+		salt: salt, slots: make([]uint64, 16), byPartition: make([]source, event.WithOwn(partitions)),
 		streamNumbers: make(map[streamKey]uint32),
 	}
 }

@@ -13,7 +13,7 @@ import (
 func (x *Index) Partition(
 	dst []Location, p event.PartitionID, from, to uint64, limit int, reverse bool,
 ) ([]Location, error) {
-	if int(p) >= x.o.Partitions {
+	if int(p) >= event.WithOwn(x.o.Partitions) {
 		return dst, nil
 	}
 	next := x.active.byPartition[p].next()

@@ -13,10 +13,11 @@ import (
 // The body of a transaction is the data of its entry. uvarint is the unsigned LEB128 of
 // encoding/binary, in its shortest form.
 //
-//	flags        u8       bodyDerived | bodyEventID | bodySingle
+//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept
 //	partition    u16
 //	first        uvarint  sequence of the first event
 //	distance     uvarint  index of the entry minus the leader's commit index when it was proposed
+//	stamp        u48 u32  see Stamp; only with bodyStamped
 //	count        uvarint  of events, at least 2; absent with bodySingle
 //	key          16       partition key; absent with bodyDerived
 //	transaction  16       transaction id; absent with bodyEventID
@@ -36,9 +37,21 @@ const (
 	bodyDerived = 1 << iota // the partition key is route.KeyOf the first event's stream
 	bodyEventID             // the transaction id is the id of the only event
 	bodySingle              // there is one event
+	bodyStamped             // there is a stamp
+	bodySwept               // some events are shells: see shell.go
 
-	bodyFlags = bodyDerived | bodyEventID | bodySingle
+	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept
 )
+
+// Stamp is what a transaction of format 3 has beyond one of format 1.
+type Stamp struct {
+	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no stamp
+	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
+	// which of some likely contents that had.
+	Noise uint32
+}
+
+const noiseSize = 4
 
 // Body is a decoded transaction. It aliases the entry's data.
 type Body struct {
@@ -48,8 +61,10 @@ type Body struct {
 	First       event.Sequence
 	Commit      uint64 // the leader's commit index when it proposed the entry
 	Count       int
+	Stored      int64 // see Stamp
 
 	data        []byte
+	noiseStart  int // offset of the stamp's noise in data
 	eventsStart int // offset of the first event in data
 	nextOffset  int // offset of the event that Next returns next
 	nextItem    int // and its number, from 0
@@ -60,6 +75,13 @@ type Body struct {
 // timestamp of each event; index is the entry's index, and commit the leader's commit index,
 // which is lower. The fields must have been validated with the request.
 func AppendBody(
+	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
+) []byte {
+	return Stamp{}.AppendBody(dst, txn, first, assigned, index, commit)
+}
+
+// AppendBody does the same with a stamp.
+func (s Stamp) AppendBody(
 	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
 ) []byte {
 	count := len(txn.Events)
@@ -80,10 +102,18 @@ func AppendBody(
 	if derived {
 		flags |= bodyDerived
 	}
+	if s.Stored > 0 {
+		flags |= bodyStamped
+	}
 	dst = append(dst, flags)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(txn.Partition))
 	dst = binary.AppendUvarint(dst, uint64(first))
 	dst = binary.AppendUvarint(dst, index-commit)
+	if s.Stored > 0 {
+		dst = append(dst, 0, 0, 0, 0, 0, 0)
+		put48(dst[len(dst)-6:], uint64(s.Stored))
+		dst = binary.LittleEndian.AppendUint32(dst, s.Noise)
+	}
 	if flags&bodySingle == 0 {
 		dst = binary.AppendUvarint(dst, uint64(count))
 	}
@@ -121,7 +151,8 @@ func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, single bool)
 	return append(dst, ev.Payload...)
 }
 
-// BodyMax returns an upper bound of the size in bytes of a transaction's body.
+// BodyMax returns an upper bound of the size in bytes of a transaction's body. No number takes all the
+// bytes that it counts, which leaves room for a stamp.
 func BodyMax(txn *event.Transaction) int {
 	const head = 1 + 2 + 3*binary.MaxVarintLen64 + 16 + 16
 	const each = 16 + 6 + 2 + 3*binary.MaxVarintLen64
@@ -214,6 +245,12 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 	if distance == 0 || distance > index {
 		return Body{}, flawBodyCommit
 	}
+	if flags&bodyStamped != 0 {
+		if len(data)-off < 6+noiseSize {
+			return Body{}, flawBodyEnd
+		}
+		b.Stored, b.noiseStart, off = int64(get48(data[off:])), off+6, off+6+noiseSize
+	}
 	if !b.single {
 		var count uint64
 		if count, off = uvarint(data, off); off < 0 || count < 2 || count > event.EventsMax {
@@ -248,12 +285,13 @@ type Head struct {
 	First     event.Sequence
 	Count     int
 	Commit    uint64 // the leader's commit index when it proposed the entry
+	Stored    int64  // see Stamp
 }
 
 // DecodeHead decodes only the head of a body.
 func DecodeHead(index uint64, data []byte) (Head, error) {
 	b, err := decodeHead(index, data)
-	return Head{Partition: b.Partition, First: b.First, Count: b.Count, Commit: b.Commit}, err
+	return Head{Partition: b.Partition, First: b.First, Count: b.Count, Commit: b.Commit, Stored: b.Stored}, err
 }
 
 // eventHead says where the parts of an event are, as offsets into the body, and how long they
@@ -266,6 +304,7 @@ type eventHead struct {
 	metadata    int
 	streamStart int // where the stream id starts
 	end         int
+	fate        event.Fate
 }
 
 func (b *Body) eventAt(off int) (h eventHead, err error) {
@@ -296,10 +335,13 @@ func (b *Body) eventAt(off int) (h eventHead, err error) {
 	if off < 0 {
 		return h, flawBodyNumber
 	}
+	if h.name == 0 && data[0]&bodySwept != 0 && (metadata == uint64(event.Erased) || metadata == uint64(event.Trimmed)) {
+		h.fate, metadata = event.Fate(metadata), 0
+	}
 	if left := uint64(h.end - off); metadata > left || uint64(h.stream+h.name) > left-metadata {
 		return h, flawBodyEnd
 	}
-	if h.stream == 0 || h.name == 0 {
+	if h.stream == 0 || h.name == 0 && h.fate == event.Kept {
 		return h, flawBodyText
 	}
 	h.metadata, h.streamStart = int(metadata), off
@@ -328,7 +370,8 @@ func (b *Body) Next(ev *event.Event) bool {
 	ev.Stream = text(d[h.streamStart:name])
 	ev.Name = text(d[name:metadata])
 	ev.Metadata = d[metadata:payload:payload]
-	ev.Payload = d[payload:h.end:h.end]
+	ev.Payload, ev.Fate = d[payload:h.end:h.end], event.Kept
+	ev.Meet(h.fate)
 	b.nextOffset, b.nextItem = h.end, b.nextItem+1
 	return true
 }
@@ -362,4 +405,17 @@ func uvarintSize(v uint64) int {
 		n++
 	}
 	return n
+}
+
+// Partition returns that of an entry which is a transaction.
+func (e *Entry) Partition() (p event.PartitionID, ok bool) {
+	if e.Kind != Transaction || len(e.Data) < 3 {
+		return 0, false
+	}
+	return event.PartitionID(binary.LittleEndian.Uint16(e.Data[1:])), true
+}
+
+// IsNew says whether an entry needs format 3.
+func (e Entry) IsNew() bool {
+	return e.Kind == Transaction && len(e.Data) > 0 && e.Data[0]&(bodyStamped|bodySwept) != 0
 }

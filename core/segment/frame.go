@@ -74,6 +74,9 @@ func AppendFrame(dst []byte, seed, prev uint32, e Entry) (out []byte, crc uint32
 	dst = append(dst, e.Data...)
 	crc = sum(seed, dst[at:at+n])
 	binary.LittleEndian.PutUint32(dst[at+frameCRC:], crc)
+	if former, ok := formerCRC(&e); ok {
+		crc = former
+	}
 	var zeros [FrameAlign]byte
 	return append(dst, zeros[:FrameSize(len(e.Data))-int64(n)]...), crc
 }
@@ -89,7 +92,7 @@ type Frame struct {
 	Entry   Entry // Data aliases the bytes that were decoded
 	Size    int64 // in the file, including padding
 	PrevCRC uint32
-	CRC     uint32
+	CRC     uint32 // by which the log knows it: with shells, the former one
 }
 
 // flaw is a reason to reject bytes that were read.
@@ -144,6 +147,9 @@ func DecodeFrame(seed uint32, b []byte) (Frame, error) {
 	}
 	if !f.Entry.Kind.Known() {
 		return Frame{}, flawKind
+	}
+	if former, ok := formerCRC(&f.Entry); ok {
+		f.CRC = former
 	}
 	return f, nil
 }

@@ -74,8 +74,17 @@ func flipBack(seed uint32, b []byte, n int) {
 	}
 }
 
-// FrameCRC returns the crc that a frame holds.
-func FrameCRC(frame []byte) uint32 { return binary.LittleEndian.Uint32(frame[frameCRC:]) }
+// FrameCRC returns the crc by which the log knows a frame, as far as these bytes of it say.
+func FrameCRC(frame []byte) uint32 {
+	le := binary.LittleEndian
+	if n := int64(le.Uint32(frame)); n > FrameHead && n <= int64(len(frame)) {
+		e := Entry{Kind: EntryKind(frame[frameKind]), Index: le.Uint64(frame[frameIdx:]), Data: frame[FrameHead:n]}
+		if former, ok := formerCRC(&e); ok {
+			return former
+		}
+	}
+	return le.Uint32(frame[frameCRC:])
+}
 
 // FramePrev returns the crc of the frame before it that a frame holds.
 func FramePrev(frame []byte) uint32 { return binary.LittleEndian.Uint32(frame[framePrev:]) }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"time"
 
+	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/node/wire"
 )
@@ -108,8 +109,14 @@ func readSized(r io.Reader, most uint32) ([]byte, error) {
 	return b, unexpectedEOF(err)
 }
 
-// tooOld returns why a node is refused that can't read the map of the cluster, or "".
+// tooOld returns why a node is refused that can't read the logs or the map of the cluster, or "".
 func (t *Transport) tooOld(n Node) refusal {
+	if n.speaks < wire.Forgetting && t.o.Files != nil {
+		if id, _, err := core.ReadIdentity(t.o.Files); err == nil && id.Stamped {
+			return refusal(fmt.Sprintf("node %d runs an older program, which can't read format 3, and this cluster has "+
+				"deletions or groups: upgrade it", n.Index))
+		}
+	}
 	if t.o.Maps.Get() == nil || n.speaks >= wire.Placing {
 		return ""
 	}

@@ -137,7 +137,7 @@ func (g *Guest) forget(env *actor.Env, v *visit, id uint64) {
 // ask passes an ask on to the replica.
 func (g *Guest) ask(env *actor.Env, v *visit, a *wire.Ask) {
 	e, to := &errand{visit: v, reply: wire.Reply{ID: a.ID}}, replica.ID(g.Bucket)
-	outside := func(s event.Source) bool { return int(s.Partition) >= g.Partitions }
+	outside := func(s event.Source) bool { return int(s.Partition) >= event.WithOwn(g.Partitions) }
 	switch {
 	case outside(event.Source{Partition: a.Selection.Partition}) || slices.ContainsFunc(a.Sources, outside):
 		e.reply.Err = fmt.Errorf("%w: partitions are 0 to %d", event.ErrInvalid, g.Partitions-1)

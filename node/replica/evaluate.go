@@ -19,6 +19,10 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
+	if err := r.gate(env, t.Partition); err != nil {
+		r.replyAppend(env, q, err)
+		return
+	}
 	if r.answerRetry(env, q) {
 		return
 	}
@@ -42,7 +46,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	a.Repeated = false // it may have been one of an entry that is lost
 	a.First = r.uncommitted.assignSequences(t.Partition, len(t.Events), r.log.NextSequence(t.Partition))
 	ends, data := len(b.ends), len(b.data)
-	b.add(segment.AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
+	b.add(r.stamp(env).AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
 	// What waits to be written needs its space, too.
 	if err := r.log.Reserve(r.disk.waitingEntries+len(b.ends), r.disk.waitingBytes+int64(len(b.data))); err != nil {
 		b.ends, b.data = b.ends[:ends], b.data[:data]

@@ -117,7 +117,8 @@ func (l *fakeLog) Reserve(entries int, _ int64) error {
 	}
 	return l.reserveErr
 }
-func (l *fakeLog) DataMax() int { return 1 << 20 }
+func (l *fakeLog) Stored() int64 { return 0 }
+func (l *fakeLog) DataMax() int  { return 1 << 20 }
 func (l *fakeLog) Append(entries []segment.Entry) error {
 	if l.appendErr != nil {
 		return l.appendErr

@@ -81,7 +81,7 @@ func (r *Replica) takeForwarded(env *actor.Env, node uint32, m *wire.Forward) {
 // takeNumbered takes the next append of a follower.
 func (r *Replica) takeNumbered(env *actor.Env, f *follower, q request) {
 	f.taken = q.origin.number
-	if p := q.append.Transaction.Partition; int(p) >= r.o.Partitions {
+	if p := q.append.Transaction.Partition; int(p) >= event.WithOwn(r.o.Partitions) {
 		r.replyAppend(env, q, fmt.Errorf("%w: partition %d is out of range 0..%d", event.ErrInvalid, p, r.o.Partitions-1))
 		return
 	}

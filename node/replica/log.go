@@ -44,6 +44,8 @@ type Log interface {
 	Reserve(n int, data int64) error
 	// LowOnSpace says whether Reserve found less space than it likes to reserve ahead.
 	LowOnSpace() bool
+	// Stored is the latest stamp in the log, 0 if there is none.
+	Stored() int64
 	// DataMax is the largest Data an entry may have: it must fit one segment.
 	DataMax() int
 	// Append writes entries. The first continues the log, or replaces what is

@@ -265,7 +265,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		}
 		return
 	}
-	if int(l.Partition) >= r.o.Partitions {
+	if int(l.Partition) >= event.WithOwn(r.o.Partitions) {
 		l.Err = fmt.Errorf("%w: partition %d is out of range 0..%d", event.ErrInvalid, l.Partition, r.o.Partitions-1)
 		return
 	}

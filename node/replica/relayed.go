@@ -79,7 +79,7 @@ func (r *Replica) stepAskFates(env *actor.Env, node uint32, m *wire.Forward) {
 	}
 	body := wire.AppendAnswers([]byte{wire.KindFates}, m.Stream)
 	for _, n := range m.Appends {
-		if int(n.Append.Transaction.Partition) >= r.o.Partitions {
+		if int(n.Append.Transaction.Partition) >= event.WithOwn(r.o.Partitions) {
 			return
 		}
 		fate, err := r.fateOf(n.Append, m.Term)

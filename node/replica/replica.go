@@ -109,6 +109,7 @@ type Replica struct {
 	termStart   uint64      // index of this term's first entry; the leader takes appends once the entry is applied
 	changeIndex uint64      // of the last change of members that this leader proposed
 	uncommitted uncommitted // what the entries behind log.Applied will change
+	stored      int64       // the last stamp that this leader has given
 	waiters     waiters     // requests that are answered when an entry is applied
 
 	// log.Applied() <= disk.commit <= lastIndex. What Raft has and the disk has not waits in disk.appends.

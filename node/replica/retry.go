@@ -147,6 +147,9 @@ func matchesBody(a *event.Append, body *segment.Body) bool {
 		have := event.NewEvent{
 			ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata,
 		}
+		if ev.Fate != event.Kept { // nothing is left to compare, and a conflict would break the promise of a retry
+			have.Name, have.Timestamp, have.Payload, have.Metadata = want.Name, want.Timestamp, want.Payload, want.Metadata
+		}
 		same = ev.Key == t.Key && matchesEvent(want, &have)
 		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 	}

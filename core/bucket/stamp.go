@@ -1,0 +1,65 @@
+package bucket
+
+import (
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+)
+
+// Stored returns the latest stamp in the log, 0 if there is none.
+func (b *Bucket) Stored() int64 { return b.stored }
+
+// stamp raises the store to format 3.
+func (b *Bucket) stamp() (err error) {
+	if b.opts.Stamp != nil {
+		err = b.opts.Stamp()
+	}
+	b.opts.Stamped = err == nil
+	return err
+}
+
+// own returns the bucket's own partition, and whether that has any event, applied or not.
+func (b *Bucket) own() (p event.PartitionID, used bool) {
+	p, err := event.OwnPartition(b.opts.Partitions)
+	return p, err == nil && b.nextSequences[p] > 0
+}
+
+// findStamps ends the recovery of a log that may be of format 3. Its store may not say so yet, if the files were
+// brought from elsewhere; and its latest stamp may stand in what recovery has skipped.
+func (b *Bucket) findStamps() error {
+	if _, used := b.own(); !used {
+		return nil
+	}
+	for i := b.applied; i > 0 && b.stored == 0; i-- {
+		e, err := b.Entry(i)
+		if err == nil && e.Kind != segment.Transaction {
+			continue
+		}
+		if h, flaw := segment.DecodeHead(i, e.Data); err == nil && flaw == nil {
+			b.stored = h.Stored
+		}
+		break // damage is reported to whoever needs the entry
+	}
+	if b.opts.Stamped || b.opts.ReadOnly {
+		return nil
+	}
+	return b.stamp()
+}
+
+// recordOf returns the record that an entry is, if it is one.
+func (b *Bucket) recordOf(e *segment.Entry) (r forget.Record, ev event.Event, stored int64, ok bool) {
+	if p, ok := e.Partition(); !ok || !event.IsOwn(p, b.opts.Partitions) {
+		return r, ev, 0, false
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	if err != nil || !body.Next(&ev) || !forget.IsRecord(&ev) {
+		return r, ev, 0, false
+	}
+	return forget.Decode(&ev), ev, body.Stored, true
+}
+
+// isSeal says whether an entry is to begin a segment.
+func (b *Bucket) isSeal(e *segment.Entry) bool {
+	r, _, _, _ := b.recordOf(e)
+	return r.Kind == forget.Seal
+}

@@ -1,0 +1,53 @@
+package event
+
+import "fmt"
+
+// Fate says what deletions have made of an event. A higher one includes the lower ones.
+type Fate uint8
+
+// The fates.
+const (
+	Kept    Fate = iota // it is as it was appended
+	Erased              // it keeps its place in its stream, without its content
+	Trimmed             // readers pass over it
+)
+
+// ErasedName is the name of an event that has lost its content.
+const ErasedName = "$erased"
+
+// Meet takes from an event what a fate takes. Its ids, its stream and its numbers stay.
+func (ev *Event) Meet(f Fate) {
+	if f > ev.Fate {
+		ev.Fate, ev.Name, ev.Timestamp, ev.Metadata, ev.Payload = f, ErasedName, 0, nil, nil
+	}
+}
+
+// Each bucket has a partition of its own, in which the store keeps what it has to remember itself, as events. Its
+// number is the count of the clients' partitions, and so says nothing of its bucket.
+
+// WithOwn returns how many partitions a bucket tells apart, in a store with so many for clients.
+func WithOwn(partitions int) int { return min(partitions+1, 1<<16) }
+
+// IsOwn says whether p is the own partition of buckets.
+func IsOwn(p PartitionID, partitions int) bool { return int(p) == partitions }
+
+// OwnPartition returns that partition, unless no number is left for it.
+func OwnPartition(partitions int) (PartitionID, error) {
+	if WithOwn(partitions) == partitions {
+		return 0, fmt.Errorf("%w: deletions and groups need a partition.count below %d", ErrInvalid, partitions)
+	}
+	return PartitionID(partitions), nil
+}
+
+// LatestPrefix begins the ids of streams in the own partition of which only the last event is kept.
+const LatestPrefix = "latest/"
+
+// Rule says how much is kept of each stream whose id begins with Prefix. Where several rules apply, each one deletes.
+type Rule struct {
+	Prefix    string
+	MaxAge    int64  // milliseconds since an event was stored; 0: any
+	MaxLength uint64 // newest events; 0: all
+}
+
+// Limits says whether the rule deletes anything.
+func (r Rule) Limits() bool { return r.MaxAge > 0 || r.MaxLength > 0 }

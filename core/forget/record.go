@@ -1,0 +1,186 @@
+// Package forget knows what is deleted in a bucket.
+//
+// Each deletion is a [Record]: an event in the bucket's own partition. So it is committed, copied, backed up and
+// restored like any other. Records say what is gone in absolute numbers, so that one may come twice, and so that
+// anybody who reads them in order comes to the same [State] without an index.
+package forget
+
+import (
+	"encoding/binary"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// Stream has the records of a bucket, in its own partition.
+var Stream = event.StreamKey{Key: route.HomeOf(streamID), ID: streamID}
+
+const streamID = "deletions"
+
+// Kind is the name of the event that a record is.
+type Kind string
+
+// The kinds. A record of an unknown one means nothing.
+const (
+	Trim    Kind = "trim"    // Firsts: the streams begin there from now on
+	Erase   Kind = "erase"   // Event loses its content
+	Expire  Kind = "expire"  // Expiry says what is trimmed
+	Keep    Kind = "keep"    // Rule takes the place of the one with its prefix
+	Hurry   Kind = "hurry"   // what is deleted so far is to leave the files at once
+	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be swept
+	Upgrade Kind = "upgrade" // nothing but that the bucket's transactions are stamped from here on
+)
+
+// Record is a deletion, or something that concerns deletions. Its kind says which other field counts.
+type Record struct {
+	Kind   Kind
+	Firsts []First
+	Event  Numbered
+	Expiry Expiry
+	Rule   event.Rule
+}
+
+// First is the first version of a stream that is kept. It may be that of its next event.
+type First struct {
+	Partition event.PartitionID
+	Stream    event.StreamKey
+	Version   event.Version
+}
+
+// Numbered names an event.
+type Numbered struct {
+	Partition event.PartitionID
+	Sequence  event.Sequence
+}
+
+// Expiry says that clients' streams whose ids begin with Prefix have lost their events up to a frame of the log.
+type Expiry struct {
+	Prefix  string
+	Through Mark
+}
+
+// Mark is the place of a frame as one number, in the order of the log. The zero Mark is before all frames.
+type Mark uint64
+
+// MarkOf returns the mark of the frame at a place.
+func MarkOf(p event.Place) Mark { return Mark(p.Segment<<32 | uint64(p.Offset/8)) }
+
+// Segment returns the number of the mark's segment.
+func (m Mark) Segment() uint64 { return uint64(m >> 32) }
+
+// Transaction returns what is appended for a record, to the own partition of a bucket.
+func (r *Record) Transaction(own event.PartitionID) event.Transaction {
+	return event.Transaction{Key: Stream.Key, Partition: own, Events: []event.NewEvent{
+		{Stream: Stream.ID, Name: string(r.Kind), Payload: r.appendTo(nil)},
+	}}
+}
+
+// appendTo appends the payload of a record. Numbers are uvarints, and a text has its length before it:
+//
+//	trim    for each stream: partition | key 16 | stream id | version
+//	erase   partition | sequence
+//	expire  prefix | mark
+//	keep    prefix | age in milliseconds | length
+func (r *Record) appendTo(b []byte) []byte {
+	switch r.Kind {
+	case Trim:
+		for i := range r.Firsts {
+			b = appendFirst(b, &r.Firsts[i])
+		}
+	case Erase:
+		b = appendNumbers(b, uint64(r.Event.Partition), uint64(r.Event.Sequence))
+	case Expire:
+		b = appendNumbers(appendText(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
+	case Keep:
+		b = appendRule(b, r.Rule)
+	}
+	return b
+}
+
+// FirstMax is the most bytes that a stream takes in a record, beside its id.
+const FirstMax = 3 + 16 + 2 + binary.MaxVarintLen64
+
+// IsRecord says whether an event of the own partition is a record.
+func IsRecord(ev *event.Event) bool { return ev.Stream == Stream.ID && ev.Key == Stream.Key }
+
+// Decode returns the record that an event of [Stream] is, which shares no memory with it. One that is cut short has no
+// kind.
+func Decode(ev *event.Event) Record {
+	rec, r := Record{Kind: Kind([]byte(ev.Name))}, reader{b: ev.Payload}
+	switch rec.Kind {
+	case Trim:
+		for len(r.b) > 0 {
+			rec.Firsts = append(rec.Firsts, r.first())
+		}
+	case Erase:
+		rec.Event = r.numbered()
+	case Expire:
+		rec.Expiry = Expiry{r.text(), Mark(r.number())}
+	case Keep:
+		rec.Rule = r.rule()
+	}
+	if r.bad {
+		return Record{}
+	}
+	return rec
+}
+
+func appendNumbers(b []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendUvarint(b, n)
+	}
+	return b
+}
+
+func appendText(b []byte, s string) []byte { return append(appendNumbers(b, uint64(len(s))), s...) }
+
+func appendFirst(b []byte, f *First) []byte {
+	b = append(appendNumbers(b, uint64(f.Partition)), f.Stream.Key[:]...)
+	return appendNumbers(appendText(b, f.Stream.ID), uint64(f.Version))
+}
+
+func appendRule(b []byte, r event.Rule) []byte {
+	return appendNumbers(appendText(b, r.Prefix), uint64(r.MaxAge), r.MaxLength)
+}
+
+// reader takes bytes apart. After a flaw, none are left.
+type reader struct {
+	b   []byte
+	bad bool
+}
+
+func (r *reader) number() uint64 {
+	n, size := binary.Uvarint(r.b)
+	if size <= 0 {
+		r.b, r.bad = nil, true
+		return 0
+	}
+	r.b = r.b[size:]
+	return n
+}
+
+func (r *reader) bytes(n uint64) (b []byte) {
+	if n > uint64(len(r.b)) {
+		r.b, r.bad = nil, true
+		return nil
+	}
+	b, r.b = r.b[:n], r.b[n:]
+	return b
+}
+
+func (r *reader) text() string { return string(r.bytes(r.number())) }
+
+func (r *reader) first() (f First) {
+	f.Partition = event.PartitionID(r.number())
+	copy(f.Stream.Key[:], r.bytes(16))
+	f.Stream.ID, f.Version = r.text(), event.Version(r.number())
+	return f
+}
+
+func (r *reader) numbered() Numbered {
+	return Numbered{event.PartitionID(r.number()), event.Sequence(r.number())}
+}
+
+func (r *reader) rule() event.Rule {
+	return event.Rule{Prefix: r.text(), MaxAge: int64(r.number()), MaxLength: r.number()}
+}

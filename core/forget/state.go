@@ -1,0 +1,156 @@
+package forget
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/google/btree"
+
+	"sierradb/core/event"
+)
+
+// State is what the records of a bucket add up to. It takes about 100 bytes for each stream that was trimmed by itself,
+// 20 for each erased event, and none for what has expired.
+type State struct {
+	partitions int // of clients
+	firsts     *btree.BTreeG[First]
+	erased     *btree.BTreeG[Numbered]
+	expiries   []Expiry     // by prefix; replaced, never changed, like rules
+	rules      []event.Rule // by prefix
+}
+
+// degree is small, since each record copies the nodes on its path that a snapshot has.
+const degree = 16
+
+// NewState returns that of a bucket without records, in a store with so many partitions.
+func NewState(partitions int) *State {
+	return &State{partitions: partitions, firsts: btree.NewG(degree, First.isBefore),
+		erased: btree.NewG(degree, Numbered.isBefore)}
+}
+
+func (a First) isBefore(b First) bool {
+	if c := bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]); c != 0 {
+		return c < 0
+	}
+	return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), cmp.Compare(a.Partition, b.Partition)) < 0
+}
+
+func (a Numbered) isBefore(b Numbered) bool {
+	return a.Partition < b.Partition || a.Partition == b.Partition && a.Sequence < b.Sequence
+}
+
+// Snapshot returns a copy that any goroutine may read while s goes on. It costs nothing until s changes.
+func (s *State) Snapshot() *State {
+	c := *s
+	c.firsts, c.erased = s.firsts.Clone(), s.erased.Clone()
+	return &c
+}
+
+// Apply adds the next record.
+func (s *State) Apply(r *Record) {
+	switch r.Kind {
+	case Trim:
+		for _, f := range r.Firsts {
+			if f.Version > s.First(f.Partition, f.Stream) {
+				s.firsts.ReplaceOrInsert(f)
+			}
+		}
+	case Erase:
+		s.erased.ReplaceOrInsert(r.Event)
+	case Expire:
+		if r.Expiry.Through > s.Expired(r.Expiry.Prefix) {
+			s.expiries = slices.DeleteFunc(slices.Clone(s.expiries), func(e Expiry) bool {
+				return strings.HasPrefix(e.Prefix, r.Expiry.Prefix) && e.Through <= r.Expiry.Through
+			})
+			s.expiries = append(s.expiries, r.Expiry)
+		}
+	case Keep:
+		s.rules = slices.DeleteFunc(slices.Clone(s.rules), func(o event.Rule) bool { return o.Prefix == r.Rule.Prefix })
+		if r.Rule.Limits() {
+			s.rules = append(s.rules, r.Rule)
+			slices.SortFunc(s.rules, func(a, b event.Rule) int { return cmp.Compare(a.Prefix, b.Prefix) })
+		}
+	}
+}
+
+// Any says whether anything is deleted.
+func (s *State) Any() bool { return s.firsts.Len()+s.erased.Len()+len(s.expiries) > 0 }
+
+// Fate says what became of an event whose frame is at a place.
+func (s *State) Fate(ev *event.Event, at event.Place) event.Fate {
+	switch {
+	case len(s.expiries) > 0 && !event.IsOwn(ev.Partition, s.partitions) && MarkOf(at) <= s.Expired(ev.Stream),
+		ev.Version < s.First(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}):
+		return event.Trimmed
+	case s.IsErased(Numbered{ev.Partition, ev.Sequence}):
+		return event.Erased
+	}
+	return event.Kept
+}
+
+// First returns the version below which a stream was trimmed by itself. Later events may have expired.
+func (s *State) First(p event.PartitionID, stream event.StreamKey) event.Version {
+	f, _ := s.firsts.Get(First{Partition: p, Stream: stream})
+	return f.Version
+}
+
+// IsErased says whether an event was erased.
+func (s *State) IsErased(n Numbered) bool { return s.erased.Has(n) }
+
+// Expired returns up to which frame all streams of clients whose ids begin with prefix have lost their events.
+func (s *State) Expired(prefix string) (through Mark) {
+	for _, e := range s.expiries {
+		if e.Through > through && strings.HasPrefix(prefix, e.Prefix) {
+			through = e.Through
+		}
+	}
+	return through
+}
+
+// Rules returns the rules by ascending prefix. Nobody may change them.
+func (s *State) Rules() []event.Rule { return s.rules }
+
+// Append appends the state to b: its firsts, erased events, expiries and rules as in records, each list with its count
+// before it.
+func (s *State) Append(b []byte) []byte {
+	b = appendNumbers(b, uint64(s.firsts.Len()))
+	s.firsts.Ascend(func(f First) bool {
+		b = appendFirst(b, &f)
+		return true
+	})
+	b = appendNumbers(b, uint64(s.erased.Len()))
+	s.erased.Ascend(func(n Numbered) bool {
+		b = appendNumbers(b, uint64(n.Partition), uint64(n.Sequence))
+		return true
+	})
+	b = appendNumbers(b, uint64(len(s.expiries)))
+	for _, e := range s.expiries {
+		b = appendNumbers(appendText(b, e.Prefix), uint64(e.Through))
+	}
+	b = appendNumbers(b, uint64(len(s.rules)))
+	for _, r := range s.rules {
+		b = appendRule(b, r)
+	}
+	return b
+}
+
+// DecodeState reads what Append has written. It returns nil if that is cut short.
+func DecodeState(b []byte, partitions int) *State {
+	s, r := NewState(partitions), reader{b: b}
+	for _, one := range []func(){
+		func() { s.firsts.ReplaceOrInsert(r.first()) },
+		func() { s.erased.ReplaceOrInsert(r.numbered()) },
+		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.number())}) },
+		func() { s.rules = append(s.rules, r.rule()) },
+	} {
+		for n := r.number(); n > 0 && !r.bad; n-- {
+			one()
+		}
+	}
+	if r.bad {
+		return nil
+	}
+	return s
+}

@@ -1,0 +1,108 @@
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"math"
+
+	"sierradb/core/event"
+)
+
+// A deleted event leaves a shell of the same length in its body, so that every frame keeps its place, and all that
+// knows a frame by its place goes on: indexes, positions, other replicas.
+//
+//	id        16
+//	former    u32      crc that the frame had with all of its events
+//	day       u16      of the timestamp, counted from 1970 and rounded up
+//	version   uvarint
+//	stream    u8       bytes of the stream id
+//	0         u8       where an event has the length of its name
+//	fate      u8       1 erased, 2 trimmed
+//	stream id, and zeros for the rest
+//
+// The frame has a crc over its bytes like any other. But the log knows it by the former one: that is the prev of the
+// next frame, and what positions name.
+const (
+	shellFormer = 16
+	shellDay    = 20
+	dayMillis   = 24 * 60 * 60 * 1000
+)
+
+// Judge knows of deletions that files may not show yet. Any goroutine may ask it.
+type Judge interface {
+	// Any says whether anything is deleted.
+	Any() bool
+	// Fate says what became of an event whose frame is at a place.
+	Fate(ev *event.Event, at event.Place) event.Fate
+}
+
+// Sweep returns the entry of a frame with shells in place of the events that are deleted, and whether that is another
+// one. The frame stays as it is.
+func Sweep(f *Frame, at event.Place, j Judge, keys *KeyCache) (swept Entry, changed bool, err error) {
+	swept = f.Entry
+	if swept.Kind != Transaction {
+		return swept, false, nil
+	}
+	body, err := DecodeBodyWith(swept.Index, swept.Data, keys)
+	if err != nil {
+		return swept, false, err
+	}
+	var ev event.Event
+	for off := body.nextOffset; body.Next(&ev); off = body.nextOffset {
+		fate := j.Fate(&ev, at)
+		if fate <= ev.Fate {
+			continue
+		}
+		if !changed {
+			swept.Data, changed = bytes.Clone(swept.Data), true
+			swept.Data[0] |= bodySwept
+			if body.Stored > 0 {
+				clear(swept.Data[body.noiseStart:][:noiseSize])
+			}
+		}
+		h, _ := body.eventAt(off) // Next has just read it
+		shell := swept.Data[h.start:h.end]
+		if ev.Fate == event.Kept {
+			binary.LittleEndian.PutUint32(shell[shellFormer:], f.CRC)
+			day := min((ev.Timestamp+dayMillis-1)/dayMillis, math.MaxUint16)
+			binary.LittleEndian.PutUint16(shell[shellDay:], uint16(day))
+		}
+		rest := shell[22+uvarintSize(h.version)+1:]
+		clear(rest)
+		rest[1] = byte(fate)
+		copy(rest[2:], ev.Stream)
+	}
+	return swept, changed, nil
+}
+
+// formerCRC returns the crc by which the log knows the frame of an entry, if that has shells.
+func formerCRC(e *Entry) (crc uint32, ok bool) {
+	if e.Kind != Transaction || len(e.Data) == 0 || e.Data[0]&bodySwept == 0 {
+		return 0, false
+	}
+	b, err := decodeHead(e.Index, e.Data)
+	for h := (eventHead{end: b.eventsStart}); err == nil && h.end < len(e.Data); {
+		if h, err = b.eventAt(h.end); err == nil && h.fate != event.Kept {
+			return binary.LittleEndian.Uint32(e.Data[h.start+shellFormer:]), true
+		}
+	}
+	return 0, false
+}
+
+// Latest returns the time of a transaction in milliseconds: when it was stored, or without a stamp the latest of its
+// timestamps.
+func (b *Body) Latest() (millis int64) {
+	if b.Stored > 0 {
+		return b.Stored
+	}
+	h := eventHead{end: b.eventsStart}
+	for range b.Count {
+		h, _ = b.eventAt(h.end) // DecodeBody has checked every event
+		if h.fate == event.Kept {
+			millis = max(millis, int64(get48(b.data[h.start+16:])))
+		} else {
+			millis = max(millis, int64(binary.LittleEndian.Uint16(b.data[h.start+shellDay:]))*dayMillis)
+		}
+	}
+	return millis
+}

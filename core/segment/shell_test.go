@@ -1,0 +1,85 @@
+package segment
+
+import (
+	"bytes"
+	"reflect"
+	"testing"
+
+	"github.com/google/uuid"
+	"pgregory.net/rapid"
+
+	"sierradb/core/event"
+)
+
+// fates judges the events of one transaction, whose first sequence is 0.
+type fates []event.Fate
+
+func (fates) Any() bool                                        { return true }
+func (f fates) Fate(ev *event.Event, _ event.Place) event.Fate { return f[ev.Sequence] }
+
+func eventsOf(t *rapid.T, e Entry) (events []event.Event) {
+	body, err := DecodeBody(e.Index, e.Data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for ev := (event.Event{}); body.Next(&ev); {
+		events = append(events, ev.Clone())
+	}
+	return events
+}
+
+// However often a frame is swept, it keeps its size and its crc, and loses just what is deleted.
+func TestSweep(t *testing.T) {
+	const secret, seed, prev = "\xffsecret\xff", 7, 9
+	rapid.Check(t, func(t *rapid.T) {
+		txn := event.Transaction{ID: uuid.UUID{1}, Key: uuid.UUID{2}}
+		var assigned []event.Assigned
+		for i := range rapid.IntRange(1, 4).Draw(t, "events") {
+			content := rapid.SampledFrom([]string{"", secret})
+			txn.Events = append(txn.Events, event.NewEvent{
+				Stream: rapid.StringMatching(`[a-z]{1,20}`).Draw(t, "stream"), Name: "n" + content.Draw(t, "name"),
+				Metadata: bytes.Repeat([]byte(content.Draw(t, "metadata")), 20), Payload: []byte(content.Draw(t, "payload")),
+			})
+			assigned = append(assigned, event.Assigned{ID: uuid.UUID{3, byte(i)}, Timestamp: 1e12 + 1,
+				Version: event.Version(rapid.Uint64Max(1<<40).Draw(t, "version"))})
+		}
+		stamp := Stamp{Stored: rapid.Int64Range(0, 1).Draw(t, "stored"), Noise: 0xfefefefe}
+		e := Entry{Kind: Transaction, Term: 1, Index: 2, Data: stamp.AppendBody(nil, &txn, 0, assigned, 2, 1)}
+		if len(e.Data) > BodyMax(&txn) {
+			t.Fatalf("%d bytes, at most %d were announced", len(e.Data), BodyMax(&txn))
+		}
+		want := eventsOf(t, e)
+		frame, crc := AppendFrame(nil, seed, prev, e)
+		for range 3 {
+			f, err := DecodeFrame(seed, frame)
+			if err != nil || f.CRC != crc || FrameCRC(frame) != crc {
+				t.Fatalf("crc %x and %x, want %x: %v", f.CRC, FrameCRC(frame), crc, err)
+			}
+			judge, changes, kept := make(fates, len(want)), false, 0
+			for i := range want {
+				judge[i] = event.Fate(rapid.IntRange(0, 2).Draw(t, "fate"))
+				changes = changes || judge[i] > want[i].Fate
+				if want[i].Meet(judge[i]); want[i].Fate == event.Kept {
+					kept++
+				}
+			}
+			swept, changed, err := Sweep(&f, event.Place{}, judge, nil)
+			again, same := AppendFrame(nil, seed, prev, swept)
+			if err != nil || changed != changes || same != crc || len(again) != len(frame) {
+				t.Fatalf("changed %v, crc %x for %x, %d bytes for %d: %v", changed, same, crc, len(again), len(frame), err)
+			}
+			if got := eventsOf(t, swept); !reflect.DeepEqual(got, want) {
+				t.Fatalf("got %+v, want %+v", got, want)
+			}
+			if kept == 0 && bytes.Contains(again, []byte(secret)) ||
+				kept < len(want) && bytes.Contains(again, []byte("\xfe\xfe\xfe\xfe")) {
+				t.Fatalf("content or noise is left: %q", again)
+			}
+			body, _ := DecodeBody(swept.Index, swept.Data)
+			if at := body.Latest(); stamp.Stored > 0 && at != 1 || stamp.Stored == 0 && (at <= 1e12 || at > 1e12+dayMillis) {
+				t.Fatalf("the transaction's time is %d", at)
+			}
+			frame = again
+		}
+	})
+}

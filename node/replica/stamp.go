@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/wire"
+)
+
+// The first event in the bucket's own partition begins format 3 in its log.
+
+// isStamped says whether the own partition has an event, counting those that this leader has proposed.
+func (r *Replica) isStamped() bool {
+	own := event.PartitionID(r.o.Partitions)
+	return event.IsOwn(own, r.o.Partitions) && (r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0)
+}
+
+// gate refuses that first event while some node could not read it.
+func (r *Replica) gate(env *actor.Env, p event.PartitionID) error {
+	if !event.IsOwn(p, r.o.Partitions) || r.isStamped() {
+		return nil
+	}
+	for node := range r.o.Others() {
+		if int(node) >= len(env.Peers) || env.Peers[node] < wire.Forgetting {
+			env.Hooks.Sometimes("replica: format 3 has to wait")
+			return fmt.Errorf("bucket %d: %w: deletions and groups need format 3, and node %d has not said that it reads "+
+				"that: start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
+		}
+	}
+	return nil
+}
+
+// stamp returns that of the next transaction, whose sequences are assigned. Its time never goes back, whatever the
+// clocks do: else one event that seems old would let all before it expire.
+func (r *Replica) stamp(env *actor.Env) segment.Stamp {
+	if !r.isStamped() {
+		return segment.Stamp{}
+	}
+	r.stored = max(1, r.stored, r.log.Stored(), min(env.Wall, event.TimestampMax))
+	// The noise of other transactions must not tell the state of the generator.
+	var secret [16]byte
+	env.Rand.Read(secret[:])
+	noise := sha256.Sum256(secret[:])
+	return segment.Stamp{Stored: r.stored, Noise: binary.LittleEndian.Uint32(noise[:])}
+}
