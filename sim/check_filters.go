@@ -176,7 +176,7 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 		if r != landed[len(landed)-1] || r.Tick > until {
 			continue
 		}
-		older := !slices.ContainsFunc(landed, func(r *Record) bool { return r.Timestamp >= since })
+		older := !slices.ContainsFunc(landed, func(r *Record) bool { return cmp.Or(r.Stored, r.Timestamp) >= since })
 		if reached = reached || !older || r.Tick > max(req.Call, req.Conn.ackedTick[bucket]); !reached {
 			from.lo = behind(r)
 		}

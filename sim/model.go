@@ -48,6 +48,7 @@ type bucketLog struct {
 	entries []logEntry // entry i has index i+1
 	nodes   []*nodeLog // what each node shows of it
 	leaders []leader   // by term: one that is slow may say later that it led
+	own     []*Record  // of its own partition, by sequence
 }
 
 type logEntry struct {
@@ -77,7 +78,8 @@ type Record struct {
 	Index  uint64        // of its entry
 	Tick   uint64        // when it was first visible
 	At     actor.Instant // time at which it was first visible
-	Append *Append
+	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
+	Append *Append       // nil in a bucket's own partition
 }
 
 // Append is a transaction that a client wants in the log: one or more requests with the
@@ -283,10 +285,15 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	var records []*Record
 	var ev event.Event
 	for body.Next(&ev) {
-		records = append(records, &Record{Event: ev.Clone(), Index: f.Index, Tick: m.tick, At: m.lastVisibleAt})
+		records = append(records, &Record{
+			Event: ev.Clone(), Index: f.Index, Tick: m.tick, At: m.lastVisibleAt, Stored: body.Stored,
+		})
 	}
 	if len(records) == 0 {
 		return violated("D2 whole", "bucket %d entry %d is a transaction without events", bucket, f.Index)
+	}
+	if m.isOwn(body.Partition) {
+		return m.landOwn(bucket, records)
 	}
 	ap, v := m.findAppend(records)
 	if v != nil {
@@ -384,7 +391,7 @@ func (m *Model) loseFrom(bucket, at int) {
 		e.append.Landed, e.append.LostToDamage = nil, true
 		m.partitions[e.append.Partition].lostEvents = true
 	}
-	b.entries = b.entries[:at]
+	b.entries, b.own = b.entries[:at], recordsUpTo(b.own, uint64(at))
 	for _, n := range b.nodes {
 		n.seen = n.seen[:min(at, len(n.seen))]
 	}

@@ -78,17 +78,17 @@ func (s *Scan) compareIDs(x Index, rand *actor.Rand) string {
 		unknown := id
 		unknown[rand.Intn(16)] ^= 1 << rand.Intn(8)
 		for _, ask := range []uuid.UUID{id, unknown} {
-			lowest := place{}
+			lowest, anywhere := place{}, false
 			for p := len(s.partitions) - 1; p >= 0; p-- {
 				at, there := s.ids[ask][event.PartitionID(p)]
-				if there {
-					lowest = at
+				if there && p < len(s.partitions)-1 { // the bucket's own partition has to be asked for
+					lowest, anywhere = at, true
 				}
 				if what := compareFind(x, ask, event.PartitionID(p), false, at, there); what != "" {
 					return what
 				}
 			}
-			if what := compareFind(x, ask, 0, true, lowest, len(s.ids[ask]) > 0); what != "" {
+			if what := compareFind(x, ask, 0, true, lowest, anywhere); what != "" {
 				return what
 			}
 		}

@@ -43,10 +43,10 @@ type streamID struct {
 }
 
 // Read reads the bucket whose files are in the directory dir of a disk, up to the
-// entry upto. salt is that of the store, partitions how many it has.
+// entry upto. salt is that of the store, partitions how many it has besides the bucket's own.
 func Read(disk vfs.FS, dir string, bucket event.BucketID, salt uint64, partitions int, upto uint64) (*Scan, error) {
 	s := &Scan{
-		partitions: make([][]place, partitions), streams: make(map[streamID][]place),
+		partitions: make([][]place, partitions+1), streams: make(map[streamID][]place),
 		ids: make(map[uuid.UUID]map[event.PartitionID]place),
 	}
 	names, err := disk.List(dir)
