@@ -30,6 +30,9 @@ func (f *format) stamp() error {
 	return err
 }
 
+// Stamp raises the store to format 3, for whoever brings frames of that format into its files.
+func (s *Store) Stamp() error { return s.format.stamp() }
+
 func (f *format) isStamped() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -149,8 +149,7 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 			return again, tryErr
 		}
 		if p = attempt; len(p.Actions) > 0 {
-			err = m.store.Reopen(id, func() error { return errors.Join(m.raiseTerm(id, p), m.forget(id, p), p.Apply()) })
-			if err != nil {
+			if err = m.store.Reopen(id, func() error { return m.apply(id, p) }); err != nil {
 				again = true
 				continue // the other node may be gone
 			}
@@ -186,6 +185,16 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 	return false, m.store.Reopen(id, func() error {
 		return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
 	})
+}
+
+// apply changes the files of a bucket that is closed.
+func (m *mender) apply(id event.BucketID, p *repair.Plan) error {
+	if p.Stamped {
+		if err := m.store.Stamp(); err != nil {
+			return err
+		}
+	}
+	return errors.Join(m.raiseTerm(id, p), m.forget(id, p), p.Apply())
 }
 
 // raiseTerm takes over the term of entries that this node will get, as it does when a leader sends them. raft.state is

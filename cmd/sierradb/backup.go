@@ -26,7 +26,8 @@ Usage:
 If OUT holds an older backup of this database, only what is new is copied. If the
 backup is interrupted, the older one is still whole. OUT is a database itself:
 'sierradb verify' checks it, 'sierradb restore' copies it to where a server can
-use it.
+use it. Segments that the server has swept are copied again, so that what is
+deleted leaves OUT, too.
 
 In a cluster, back up each node, to an OUT of its own. A backup has the buckets of
 which its node has a whole copy.
@@ -42,6 +43,10 @@ type copied struct {
 	Bytes   int64          `json:"bytes"`
 	Damage  []copiedDamage `json:"damage"`
 	Sources []restoredLog  `json:"sources,omitempty"`
+
+	// What a restore to another number of buckets has left out.
+	LeftRules  []string `json:"rules_left_out,omitempty"`
+	LeftGroups []string `json:"groups_left_out,omitempty"`
 }
 
 type copiedDamage struct {

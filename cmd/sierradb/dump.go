@@ -33,6 +33,8 @@ Usage:
 A segment is printed frame by frame, each with its events. Damaged places are
 printed, too, and passed over. With --json each of them is a line. An index file says
 where events are: in which segment, at which offset.
+
+dump shows what is in the file, so also events that are deleted and not swept yet.
 `,
 	args: []string{"FILE"},
 	run:  dump,
@@ -87,7 +89,7 @@ func dump(c *toolCall) (int, error) {
 		return 0, fmt.Errorf("%s is not the name of a segment, an index file, raft.state, member, placement or "+
 			"store.state", name)
 	}
-	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10)}
+	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10), partitions: id.Partitions}
 	err = inspect.ReadSegment(files, name, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
 		d.header, d.frame, d.damage)
 	if err = errors.Join(err, d.w.Flush()); err != nil {
@@ -117,11 +119,15 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 			Members     []uint64  `json:"raft_ids"`
 			Formed      bool      `json:"formed"`
 			Placed      bool      `json:"placed"`
+			Stamped     bool      `json:"stamped,omitempty"`
 		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed(),
-			id.Placed})
+			id.Placed, id.Stamped})
 	}
 	c.printf("cluster %s\nnode %s\nbuckets %d\npartitions %d\nsegment size %d\ncomplete %t",
 		id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete)
+	if id.Stamped {
+		c.printf("format 3")
+	}
 	if id.HasPeers() {
 		c.printf("node index %d\nRaft ids %d\nformed %t\nplaced %t", id.Index(), members, id.Formed(), id.Placed)
 	}
@@ -151,6 +157,8 @@ type dumper struct {
 	*toolCall
 	w       *bufio.Writer
 	damaged bool
+	// partitions is the count of the store. If it is 0, nobody knows which one is the bucket's own.
+	partitions int
 }
 
 // dumped is a line of JSON: a frame or a damaged place.
@@ -164,6 +172,9 @@ type dumped struct {
 	CRC    string            `json:"crc,omitempty"`
 	Commit uint64            `json:"commit_index,omitempty"`
 	Events []json.RawMessage `json:"events,omitempty"`
+	Stored int64             `json:"stored,omitempty"`
+	Shells []dumpedShell     `json:"shells,omitempty"`
+	Own    []dumpedOwn       `json:"own,omitempty"`
 }
 
 func (d *dumper) header(h *segment.Header) error {
@@ -172,7 +183,11 @@ func (d *dumper) header(h *segment.Header) error {
 	}
 	fmt.Fprintf(d.w, "segment %d, from entry %d on\n", h.Number, h.Base)
 	for _, n := range h.NextSequences {
-		fmt.Fprintf(d.w, "  partition %d continues with sequence %d\n", n.Partition, n.Sequence)
+		name := fmt.Sprint("partition ", n.Partition)
+		if d.isOwn(n.Partition) {
+			name = "the bucket's own partition"
+		}
+		fmt.Fprintf(d.w, "  %s continues with sequence %d\n", name, n.Sequence)
 	}
 	return nil
 }
@@ -202,10 +217,17 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 		if err != nil {
 			return d.damage(&event.DamageError{Offset: off, Reason: err.Error()})
 		}
-		line.Commit = b.Commit
+		line.Commit, line.Stored = b.Commit, b.Stored
 		var ev event.Event
 		for b.Next(&ev) {
-			events = append(events, clientEvent(&ev))
+			switch {
+			case d.isOwn(ev.Partition):
+				line.Own = append(line.Own, ownOf(&ev))
+			case ev.Fate != event.Kept:
+				line.Shells = append(line.Shells, shellOf(&ev))
+			default:
+				events = append(events, clientEvent(&ev))
+			}
 		}
 	}
 	if d.json {
@@ -214,8 +236,13 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 		}
 		return d.line(line)
 	}
-	fmt.Fprintf(d.w, "offset %d  entry %d  term %d  %s  %d bytes  crc %s\n",
+	fmt.Fprintf(d.w, "offset %d  entry %d  term %d  %s  %d bytes  crc %s",
 		off, line.Entry, line.Term, line.Kind, line.Size, line.CRC)
+	if line.Stored > 0 {
+		fmt.Fprintf(d.w, "  stored %s", timeText(line.Stored))
+	}
+	d.w.WriteByte('\n')
+	d.printDeletions(&line)
 	for i := range events {
 		d.w.WriteString("  ")
 		d.w.Write(append(appendText(nil, &events[i]), '\n'))

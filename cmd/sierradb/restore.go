@@ -32,7 +32,9 @@ log. The new database is one node that has everything, and others can join it.
 
 bucket.count can be 1 to the partition.count of the backups. With another number of
 buckets all events stay as they are, but positions that consumers have stored are
-refused.
+refused, and groups have to be created again.
+
+Events that were deleted after the backup was made are back in the new database.
 `,
 	args:    []string{"OUT", "NEWDIR"},
 	repeats: true,
@@ -161,6 +163,7 @@ type restoredLog struct {
 	Bucket event.BucketID `json:"bucket_id"`
 	From   string         `json:"from,omitempty"`
 	Lossy  bool           `json:"loss_accepted,omitempty"`
+	Stored int64          `json:"deletions_until,omitempty"`
 }
 
 func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes int64, to string) (int, error) {
@@ -169,7 +172,7 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 	taken := make(map[string][]int)
 	for b := range p.Choices {
 		chosen := &p.Choices[b]
-		result.Sources = append(result.Sources, restoredLog{event.BucketID(b), chosen.Name, chosen.Lossy})
+		result.Sources = append(result.Sources, restoredLog{event.BucketID(b), chosen.Name, chosen.Lossy, chosen.Stored})
 		taken[chosen.Name] = append(taken[chosen.Name], b)
 		if chosen.Lossy && chosen.FS != nil {
 			notes = append(notes, fmt.Sprintf("bucket %d is as %s had it once: later events are lost, and their numbers "+
@@ -189,6 +192,8 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 		notes = append(notes, fmt.Sprintf("%s instead of %d: positions that consumers have stored are refused",
 			plural(p.Buckets, "bucket"), p.Identity.Buckets))
 	}
+	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftStreams
+	notes = append(notes, undoneDeletions(p)...)
 	for i := range buckets {
 		b := &buckets[i]
 		b.Holding = inspect.CopyWhole // whatever the log came from
@@ -197,4 +202,36 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 		}
 	}
 	return result.report(c, buckets, notes, to)
+}
+
+// undoneDeletions says which deletions and rules the restored database lacks.
+func undoneDeletions(p *backup.Plan) (notes []string) {
+	var without []int
+	var since int64
+	for b := range p.Choices {
+		if stored := p.Choices[b].Stored; stored == 0 {
+			without = append(without, b)
+		} else if since == 0 || stored < since {
+			since = stored
+		}
+	}
+	switch {
+	case since == 0:
+		notes = append(notes, "the backup has no deletions: any that were made since are undone")
+	case len(without) > 0:
+		notes = append(notes, fmt.Sprintf("bucket %s of the backup has no deletions: any that were made there are undone",
+			numbersText(without)))
+		fallthrough
+	default:
+		notes = append(notes, fmt.Sprintf("deletions that were made after %s may be undone: repeat them", timeText(since)))
+	}
+	for _, prefix := range p.LeftRules {
+		notes = append(notes, fmt.Sprintf("the rule for the prefix %q is left out, since not all buckets had it: set it "+
+			"again with EKEEP", prefix))
+	}
+	if len(p.LeftStreams) > 0 {
+		notes = append(notes, "groups are left out, with their progress and their parked events, since they name places "+
+			"in the old logs: create them again")
+	}
+	return notes
 }

@@ -19,6 +19,7 @@ Usage:
 `,
 	notes: `
 It reads the index, and of the log only what that lacks. To list the streams of a running server, use ESTREAMS.
+Trimmed events are not counted, nor streams that have no others.
 On a node of a cluster it counts the buckets that the node has.
 `,
 	flags: dirFlag,
@@ -59,18 +60,18 @@ func stats(c *toolCall) (int, error) {
 		return 0, err
 	}
 	r := measured{Buckets: id.Buckets, Longest: []measuredStream{}}
-	if r.Bytes, err = inspect.Size(fs, id); err != nil {
+	if r.Bytes, err = inspect.StoredSize(fs, id); err != nil {
 		return 0, storeError(c.dir, err)
 	}
 	var lengths []uint64
-	var longest []event.StreamEnd
+	var longest []countedStream
 	var has holdings
 	code := exitOK
 	for b := range id.Buckets {
 		var of bucketStats
 		err := inspect.Steadily(fs, id, event.BucketID(b), func(h inspect.Holding) (err error) {
 			if of = (bucketStats{holding: h, lengths: lengths}); h.HasLog() {
-				of.events, of.damage, err = inspect.Streams(fs, id, event.BucketID(b), of.add)
+				of.events, of.damage, err = inspect.KeptStreams(fs, id, event.BucketID(b), of.add)
 			}
 			return err
 		})
@@ -84,7 +85,7 @@ func stats(c *toolCall) (int, error) {
 	}
 	r.Copies = has.asJSON()
 	for _, s := range longest {
-		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, uint64(s.Last) + 1})
+		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, s.events})
 	}
 	if r.Streams = len(lengths); r.Streams > 0 {
 		slices.Sort(lengths)
@@ -115,24 +116,30 @@ type bucketStats struct {
 	events  uint64
 	damage  []inspect.Damage
 	lengths []uint64 // behind those of the buckets before it
-	longest []event.StreamEnd
+	longest []countedStream
 }
 
-func (b *bucketStats) add(s event.StreamEnd) {
-	b.lengths = append(b.lengths, uint64(s.Last)+1)
+type countedStream struct {
+	event.StreamEnd
+	events uint64
+}
+
+func (b *bucketStats) add(end event.StreamEnd, first event.Version) {
+	s := countedStream{end, uint64(end.Last-first) + 1}
+	b.lengths = append(b.lengths, s.events)
 	if b.longest = append(b.longest, s); len(b.longest) == 100*longestShown {
 		b.longest = keepLongest(b.longest)
 	}
 }
 
 // keepLongest sorts streams, and returns those that are named.
-func keepLongest(streams []event.StreamEnd) []event.StreamEnd {
+func keepLongest(streams []countedStream) []countedStream {
 	slices.SortFunc(streams, byLength)
 	return streams[:min(len(streams), longestShown)]
 }
 
 // byLength sorts the longest streams first.
-func byLength(a, b event.StreamEnd) int {
-	return cmp.Or(cmp.Compare(b.Last, a.Last), strings.Compare(a.Stream.ID, b.Stream.ID),
+func byLength(a, b countedStream) int {
+	return cmp.Or(cmp.Compare(b.events, a.events), strings.Compare(a.Stream.ID, b.Stream.ID),
 		strings.Compare(a.Stream.Key.String(), b.Stream.Key.String()))
 }

@@ -51,6 +51,7 @@ type toolCall struct {
 	users      string        // --users
 	alive      bool          // --alive
 	since      string        // --since
+	deleted    string        // --deleted
 	filter     filterFlags
 	login      login
 	json       bool // --json

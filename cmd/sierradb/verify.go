@@ -1,6 +1,12 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/pflag"
+
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
@@ -12,15 +18,36 @@ var verifyTool = tool{
 may use it meanwhile. Nothing is changed.
 
 Usage:
-  sierradb verify --dir DIR
+  sierradb verify --dir DIR [--deleted POSITION]
 `,
 	notes: `
 Each damaged place is printed with file and offset, and the events that are lost
 with partition and sequence. 'sierradb repair' mends what can be mended.
 A node of a cluster may have only some buckets: the others are named.
+
+--deleted takes the position in the reply to ETRIM or EERASE. Files that still have
+what was deleted up to there, or may have, are named, and the exit code is 3. So it
+is for a backup that was made before.
 `,
-	flags: dirFlag,
-	run:   verify,
+	flags: func(c *toolCall, fs *pflag.FlagSet) {
+		dirFlag(c, fs)
+		fs.Var(positionFlag{&c.deleted}, "deleted", "also look for what was deleted up to a position")
+	},
+	run: verify,
+}
+
+// positionFlag refuses an empty position, which a script may pass by mistake: no file would be named then.
+type positionFlag struct{ text *string }
+
+func (positionFlag) String() string { return "" }
+func (positionFlag) Type() string   { return "POSITION" }
+
+func (f positionFlag) Set(s string) error {
+	*f.text = strings.Trim(s, "\" \t\r\n") // as redis-cli prints it
+	if _, err := event.Reached(*f.text, *f.text); err != nil {
+		return errors.New("the position in the reply to a deletion is expected")
+	}
+	return nil
 }
 
 // verified is the result of verify as JSON.
@@ -28,6 +55,13 @@ type verified struct {
 	Buckets []verifiedBucket `json:"buckets"`
 	Damage  []jsonDamage     `json:"damage"`
 	Lost    []jsonLost       `json:"lost"`
+	Deleted []jsonRemnant    `json:"deleted,omitzero"` // with --deleted
+}
+
+type jsonRemnant struct {
+	File   string `json:"file"`
+	Events uint64 `json:"events"`
+	Reason string `json:"reason"`
 }
 
 type verifiedBucket struct {
@@ -37,10 +71,15 @@ type verifiedBucket struct {
 	Entries  uint64         `json:"entries"`
 	Events   uint64         `json:"events"`
 	Bytes    int64          `json:"bytes"`
+	Shells   uint64         `json:"swept_events,omitempty"`
 }
 
 func verify(c *toolCall) (int, error) {
 	fs, id, err := openStore(c.dir)
+	if err != nil {
+		return 0, err
+	}
+	upTo, err := c.deletedUpTo(id)
 	if err != nil {
 		return 0, err
 	}
@@ -64,27 +103,48 @@ func verify(c *toolCall) (int, error) {
 	}
 	damage = append(damage, harmless(ofPlaced)...)
 	var has holdings
-	var events uint64
+	var remnants []inspect.Remnant
+	var events, shells uint64
 	var bytes int64
 	for b := range id.Buckets {
-		r, err := inspect.Verify(fs, id, event.BucketID(b), c.meter.add)
+		r, left, err := inspect.VerifyDeleted(fs, id, event.BucketID(b), upTo.Place(event.BucketID(b)), c.meter.add)
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		damage = append(damage, r.Damage...)
+		damage, remnants = append(damage, r.Damage...), append(remnants, left...)
+		for _, name := range r.Frail {
+			d := inspect.FrailDamage(name)
+			d.Reason += "; nothing is lost, and repair mends it"
+			damage = append(damage, inspect.Damage{DamageError: d})
+		}
 		ofIndex, err := inspect.VerifyIndex(fs, id, event.BucketID(b))
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
 		damage, has = append(damage, harmless(ofIndex)...), append(has, r.Holding)
 		for _, l := range r.Lost {
-			result.Lost = append(result.Lost, jsonLost(l))
+			if event.IsOwn(l.Partition, id.Partitions) {
+				damage = append(damage, inspect.Damage{DamageError: event.DamageError{File: core.BucketDir(r.Bucket),
+					Reason: "deletions or the progress of groups are among the damaged entries"}})
+			} else {
+				result.Lost = append(result.Lost, jsonLost(l))
+			}
 		}
-		events, bytes = events+r.Events, bytes+r.Bytes
+		events, shells, bytes = events+r.Events, shells+r.Shells, bytes+r.Bytes
 		result.Buckets = append(result.Buckets,
-			verifiedBucket{r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes})
+			verifiedBucket{r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Shells})
 	}
-	code := damageUnless(len(damage) == 0)
+	if c.deleted != "" {
+		aside, err := inspect.SetAside(fs)
+		if err != nil {
+			return 0, storeError(c.dir, err)
+		}
+		result.Deleted = []jsonRemnant{}
+		for _, r := range append(remnants, aside...) {
+			result.Deleted = append(result.Deleted, jsonRemnant(r))
+		}
+	}
+	code := damageUnless(len(damage)+len(result.Deleted) == 0)
 	if c.json {
 		result.Damage = damageAsJSON(damage)
 		return code, c.printJSON(result)
@@ -104,8 +164,40 @@ func verify(c *toolCall) (int, error) {
 	if len(damage) > 0 {
 		found = plural(len(damage), "damaged place")
 	}
-	c.printf("%s, %s, %s: %s", has.count(), plural(events, "event"), bytesText(bytes), found)
+	counted := plural(events, "event")
+	if shells > 0 {
+		counted += fmt.Sprintf(" (%d deleted and swept)", shells)
+	}
+	c.printf("%s, %s, %s: %s", has.count(), counted, bytesText(bytes), found)
+	c.printRemnants(result.Deleted, len(damage) > 0)
 	return code, nil
+}
+
+// deletedUpTo returns the position of --deleted; without one, that before all events.
+func (c *toolCall) deletedUpTo(id core.Identity) (p event.Position, err error) {
+	if c.deleted == "" {
+		return p, nil
+	}
+	p, err = event.ParsePosition([]byte(c.deleted), id.Buckets, id.Partitions)
+	if err != nil || p.Cluster != event.ClusterOf(id.Cluster) {
+		return p, fmt.Errorf("--deleted: the position is not of %s, but of another database, or of one with another "+
+			"number of buckets", c.dir)
+	}
+	return p, nil
+}
+
+func (c *toolCall) printRemnants(files []jsonRemnant, damaged bool) {
+	for _, f := range files {
+		c.printf("%s: %s", f.File, f.Reason)
+	}
+	switch {
+	case len(files) > 0:
+		c.printf("what was deleted up to the position is or may be in %s", plural(len(files), "file"))
+	case c.deleted != "" && damaged:
+		c.printf("nothing deleted was found, but damaged entries may have been deletions")
+	case c.deleted != "":
+		c.printf("nothing that was deleted up to the position is left")
+	}
 }
 
 // harmless returns the damage of files that no event depends on.

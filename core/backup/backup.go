@@ -78,6 +78,7 @@ type Copy struct {
 	last     uint64           // its last segment that the copy has
 	written  uint64           // its first segment that was copied now
 	again    bool             // it is read for the second time
+	stamped  bool             // store.state of the target is known to allow frames of format 3
 	accepted segment.Accepted // lost entries that were given up
 }
 
@@ -128,7 +129,9 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 		return nil, ErrOtherStore
 	}
 	c.restored = old.Cluster != c.Identity.Cluster
-	c.stale = old.Complete != c.Identity.Complete || c.restored || c.Identity.Placed && old != c.Identity
+	c.Identity.Stamped = c.Identity.Stamped || old.Stamped // buckets that are left out may need it
+	c.stale = old.Complete != c.Identity.Complete || c.restored || c.Identity.Placed && old != c.Identity ||
+		old.Stamped != c.Identity.Stamped
 	return c, c.checkNode(old)
 }
 
@@ -192,7 +195,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	} else if c.look, err = inspect.LookAt(c.from, c.Identity, id); err != nil {
 		return err
 	}
-	if err := makeBucketDir(c.to, id); err != nil {
+	if err := errors.Join(makeBucketDir(c.to, id), removeUnfinished(c.to, id)); err != nil {
 		return err
 	}
 	switch b.Holding = c.look.Holding; {
@@ -321,7 +324,9 @@ func (c *Copy) end(b *Bucket, log *inspect.Log) error {
 		}
 	}
 	last, term, _ := log.Last()
-	b.Entries = last
+	if b.Entries = last; c.plan != nil {
+		c.plan.Choices[b.ID].Stored = log.Stored
+	}
 	st := segment.State{Term: max(term, log.State.Term, c.Identity.RestoredAt()), Commit: log.Commit}
 	c.term = max(c.term, st.Term)
 	if len(b.Damage) == 0 {
@@ -343,6 +348,17 @@ func makeBucketDir(fs vfs.FS, b event.BucketID) error {
 		return err
 	}
 	return errors.Join(fs.SyncDir("buckets"), fs.SyncDir("."))
+}
+
+// removeUnfinished removes what an interrupted backup has left of a bucket: it may have events that are deleted by now.
+func removeUnfinished(fs vfs.FS, b event.BucketID) error {
+	names, err := fs.List(core.BucketDir(b))
+	for _, name := range names {
+		if err == nil && strings.HasSuffix(name, vfs.TempSuffix) {
+			err = fs.Remove(path.Join(core.BucketDir(b), name))
+		}
+	}
+	return err
 }
 
 func (c *Copy) passed(n int64) {

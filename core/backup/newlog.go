@@ -5,8 +5,10 @@ import (
 	"math"
 
 	"sierradb/core"
+	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -26,9 +28,18 @@ type newLog struct {
 	unsynced    int64           // bytes
 	waiting     []segment.Entry // not written yet
 	data        []byte          // of these
+
+	rand       *actor.Rand
+	own        event.PartitionID
+	records    uint64 // in the own partition
+	firstStamp int64
+	isNew      bool                    // it has shells, or one of its old logs has stamps
+	stored     int64                   // the latest stamp; 0: there is none yet
+	firsts     []forget.First          // of the streams that are trimmed
+	firstOf    map[event.StreamKey]int // index in firsts
 }
 
-func openLog(fs vfs.FS, id core.Identity, b event.BucketID) (*newLog, error) {
+func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*newLog, error) {
 	if err := makeBucketDir(fs, b); err != nil {
 		return nil, err
 	}
@@ -40,17 +51,21 @@ func openLog(fs vfs.FS, id core.Identity, b event.BucketID) (*newLog, error) {
 	}
 	// A log begins with the empty entry of its first leader.
 	first := segment.Entry{Kind: segment.Empty, Term: firstTerm, Index: 1}
-	return &newLog{fs: fs, bucket: opened, segmentSize: id.SegmentSize, waiting: []segment.Entry{first}}, nil
+	return &newLog{fs: fs, bucket: opened, segmentSize: id.SegmentSize, waiting: []segment.Entry{first},
+		rand: r, own: event.PartitionID(id.Partitions), firstOf: make(map[event.StreamKey]int)}, nil
 }
 
 // add adds a transaction. It says that all before it is committed, which is true by the time that anybody reads it, and
 // takes the least room: so it fits into a segment if it did before.
-func (l *newLog) add(txn *event.Transaction, first event.Sequence, assigned []event.Assigned) {
+func (l *newLog) add(stamp segment.Stamp, txn *event.Transaction, first event.Sequence, assigned []event.Assigned) {
 	index, start := l.bucket.LastIndex()+uint64(len(l.waiting))+1, len(l.data)
-	l.data = segment.AppendBody(l.data, txn, first, assigned, index, index-1)
+	l.data = stamp.AppendBody(l.data, txn, first, assigned, index, index-1)
 	l.waiting = append(l.waiting,
 		segment.Entry{Kind: segment.Transaction, Term: firstTerm, Index: index, Data: l.data[start:]})
 }
+
+// isDue says whether enough entries wait to be written.
+func (l *newLog) isDue() bool { return int64(len(l.data)) >= min(writeMax, l.segmentSize) }
 
 // write appends and indexes the entries that wait.
 func (l *newLog) write() error {
@@ -81,7 +96,10 @@ func (l *newLog) write() error {
 }
 
 // finish makes all of the log durable and committed.
-func (l *newLog) finish() error {
+func (l *newLog) finish(rules []event.Rule) error {
+	if err := l.addRecords(rules); err != nil {
+		return err
+	}
 	if err := l.write(); err != nil {
 		return err
 	}

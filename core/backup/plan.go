@@ -33,6 +33,8 @@ type Choice struct {
 	Lossy  bool // no source has a whole copy, and that loss is accepted
 	// Others are the names of the other sources that have a log of the bucket.
 	Others []string
+	// Stored is the latest stamp of the log, once it is restored: it has the deletions up to then. 0: it has none.
+	Stored int64
 
 	id   core.Identity // of the source: the file member is valid under no other
 	look inspect.Look
@@ -45,6 +47,10 @@ type Plan struct {
 	Buckets  int           // of the new store
 	Choices  []Choice      // by bucket of the sources
 	Bytes    int64         // of the logs that are chosen
+
+	// What a restore to another number of buckets has left out: the prefixes of rules that not all old buckets had,
+	// and the streams of their own partitions but for the deletions, both in ascending order.
+	LeftRules, LeftStreams []string
 }
 
 // The reasons why sources can't be put together.

@@ -3,12 +3,13 @@ package backup
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/inspect"
 	"sierradb/core/route"
 	"sierradb/core/segment"
@@ -34,23 +35,37 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 	fresh.Cluster[6] = id.Cluster[6]
 	id.Cluster, id.Salt, id.Node, id.Buckets, id.Complete = fresh.Cluster, fresh.Salt, core.NewNode(r), p.Buckets, true
 
+	old, err := p.survey()
+	if err != nil {
+		return nil, 0, err
+	}
+	all := p.sourcesOf(old, p.rounds()...)
+	var rules []event.Rule
+	rules, p.LeftRules = carriedRules(all)
+
 	made = make([]Bucket, id.Buckets)
 	files := vfs.NewPool(to, filesMax)
 	for buckets := range slices.Chunk(p.rounds(), logsMax) {
-		d := &dealer{plan: p, progress: progress, logs: make([]*newLog, id.Buckets), keys: segment.NewKeyCache(4096)}
+		d := &dealer{plan: p, progress: progress, logs: make([]*newLog, id.Buckets)}
 		for _, b := range buckets {
 			if err == nil {
-				d.logs[b], err = openLog(files, id, b)
+				d.logs[b], err = openLog(files, id, b, r)
+			}
+			if err == nil {
+				from := p.sourcesOf(old, b)
+				d.logs[b].firstStamp = firstStamp(all, from)
+				d.logs[b].isNew = slices.ContainsFunc(from, func(o *oldLog) bool { return o.Stored > 0 })
 			}
 		}
 		if err == nil {
-			err = d.deal()
+			err = merge(p.sourcesOf(old, buckets...), d.deal)
 		}
 		for _, b := range buckets {
 			if l := d.logs[b]; l != nil {
 				if err == nil {
-					err = l.finish()
+					err = l.finish(rules)
 				}
+				id.Stamped = id.Stamped || l.stored > 0
 				made[b], bytes = Bucket{ID: b, Entries: l.bucket.LastIndex()}, bytes+l.bucket.Bytes()
 				err = errors.Join(err, l.bucket.Close())
 			}
@@ -91,100 +106,87 @@ func countSegments(fs vfs.FS, made []Bucket, buckets []event.BucketID) error {
 	return nil
 }
 
-// dealer visits old logs, and hands each transaction to its new log, if that is being written.
+// survey reads all old logs, for what is deleted in them. The result is by bucket, and nil where there is none.
+func (p *Plan) survey() (old []*oldLog, err error) {
+	old = make([]*oldLog, len(p.Choices))
+	for b := range p.Choices {
+		if c := &p.Choices[b]; c.FS != nil && err == nil {
+			old[b] = &oldLog{Choice: c, identity: p.Identity, bucket: event.BucketID(b)}
+			err = old[b].survey()
+		}
+	}
+	return old, err
+}
+
+// sourcesOf returns those of the old logs that have partitions of some new buckets.
+func (p *Plan) sourcesOf(old []*oldLog, buckets ...event.BucketID) []*oldLog {
+	needed := make([]*oldLog, len(old))
+	for _, b := range buckets {
+		for partition := int(b); partition < p.Identity.Partitions; partition += p.Buckets {
+			from := route.BucketOf(event.PartitionID(partition), len(old))
+			needed[from] = old[from]
+		}
+	}
+	return slices.DeleteFunc(needed, func(o *oldLog) bool { return o == nil })
+}
+
+// dealer hands each transaction of old logs to its new log, if that is being written.
 type dealer struct {
 	plan     *Plan
 	progress func(int64)
 	logs     []*newLog // by new bucket
-	old      event.BucketID
-	last     uint64 // index of the last entry that was read there
 
 	// Memory that is used again.
-	keys     *segment.KeyCache
 	events   []event.NewEvent
 	assigned []event.Assigned
+	fates    fates
 }
 
-// deal reads the old logs that have partitions of the new ones, one after the other.
-func (d *dealer) deal() error {
-	id := d.plan.Identity
-	needed := make([]bool, id.Buckets)
-	for p := range id.Partitions {
-		if p := event.PartitionID(p); d.logs[route.BucketOf(p, len(d.logs))] != nil {
-			needed[route.BucketOf(p, id.Buckets)] = true
-		}
-	}
-	for b := range needed {
-		from := &d.plan.Choices[b]
-		if !needed[b] || from.FS == nil {
-			continue
-		}
-		d.old, d.last = event.BucketID(b), 0
-		log, err := inspect.Open(from.FS, id, d.old)
-		if err == nil {
-			err = log.Walk(d)
-		}
-		if err = cmp.Or(checkLook(from.FS, from.id, d.old, from.look), err); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// Segment implements [inspect.Visitor].
-func (d *dealer) Segment(*inspect.Segment) error { return nil }
-
-// Damage implements [inspect.Visitor]. A new log could not say that events are missing in it.
-func (d *dealer) Damage(damage *inspect.Damage) error {
-	if damage.Segment == 0 || damage.Header != nil {
-		return nil // all entries are there
-	}
-	return &LossError{Choice: &d.plan.Choices[d.old], Damage: &damage.DamageError}
-}
-
-// LossError says that the number of buckets can't be changed, because a log lacks entries.
-type LossError struct {
-	Choice *Choice
-	Damage *event.DamageError // nil: an operator has given the entries up
-}
-
-func (e *LossError) Error() string {
-	if e.Damage == nil {
-		return fmt.Sprintf("%s has given up lost events, and a new log can't have gaps", e.Choice.Name)
-	}
-	return fmt.Sprintf("%s: %v", e.Choice.Name, e.Damage)
-}
-
-// Frame implements [inspect.Visitor].
-func (d *dealer) Frame(_ int64, f *segment.Frame) error {
-	if d.last++; f.Entry.Index != d.last {
-		return &LossError{Choice: &d.plan.Choices[d.old]}
-	}
-	if f.Entry.Kind != segment.Transaction {
+func (d *dealer) deal(f *oldFrame) error {
+	body := &f.body
+	if event.IsOwn(body.Partition, d.plan.Identity.Partitions) {
+		d.leaveOut(body)
 		return nil
-	}
-	body, err := segment.DecodeBodyWith(f.Entry.Index, f.Entry.Data, d.keys)
-	if err != nil {
-		return err
 	}
 	l := d.logs[route.BucketOf(body.Partition, len(d.logs))]
 	if l == nil {
 		return nil
 	}
-	d.events, d.assigned = d.events[:0], d.assigned[:0]
+	d.events, d.assigned, d.fates = d.events[:0], d.assigned[:0], fates{body.First, d.fates.of[:0]}
 	var ev event.Event
 	for body.Next(&ev) {
+		if ev.Meet(f.log.deletions.Fate(&ev, f.at)); ev.Fate != event.Kept {
+			// No name is shorter, so the entry fits a segment if it did. The shell keeps the day of the time.
+			ev.Name, ev.Timestamp = "-", body.Latest()
+		}
+		if ev.Fate == event.Trimmed {
+			l.noteTrimmed(&ev)
+		}
 		d.events = append(d.events,
 			event.NewEvent{Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload})
 		d.assigned = append(d.assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
+		d.fates.of = append(d.fates.of, ev.Fate)
 	}
-	l.add(&event.Transaction{ID: body.Transaction, Key: body.Key, Partition: body.Partition, Events: d.events},
-		body.First, d.assigned)
-	if int64(len(l.data)) < min(writeMax, l.segmentSize) {
+	txn := event.Transaction{ID: body.Transaction, Key: body.Key, Partition: body.Partition, Events: d.events}
+	if l.add(l.stamp(body.Stored), &txn, body.First, d.assigned); d.fates.Any() {
+		if err := l.sweepLast(&d.fates); err != nil {
+			return err
+		}
+	}
+	if !l.isDue() {
 		return nil
 	}
 	if d.progress != nil {
 		d.progress(int64(len(l.data) + len(l.waiting)*segment.FrameHead))
 	}
 	return l.write()
+}
+
+// leaveOut notes the streams of a transaction of an own partition.
+func (d *dealer) leaveOut(body *segment.Body) {
+	for ev := new(event.Event); body.Next(ev); {
+		if i, known := slices.BinarySearch(d.plan.LeftStreams, ev.Stream); !known && !forget.IsRecord(ev) {
+			d.plan.LeftStreams = slices.Insert(d.plan.LeftStreams, i, strings.Clone(ev.Stream))
+		}
+	}
 }

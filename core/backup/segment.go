@@ -1,12 +1,14 @@
 package backup
 
 import (
+	"cmp"
 	"errors"
 
 	"sierradb/core"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // writeMax is the most bytes that are written at once.
@@ -21,6 +23,8 @@ type segmentWriter struct {
 	end     int64 // of what was copied
 	written int64 // of that, what is in the file
 	buf     []byte
+	packed  bool // file is a whole copy of the packed segment, which will do unless that has damage
+	isNew   bool // it needs format 3
 }
 
 // Segment implements [inspect.Visitor].
@@ -34,12 +38,38 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 	if err := w.file.Truncate(0); err != nil {
 		return err
 	}
+	if s.Packed != nil {
+		if w.packed, err = s.Packed.CopyTo(w.file); err != nil {
+			return err
+		}
+		if w.packed {
+			w.end = s.Start
+			return nil
+		}
+		if err := w.file.Truncate(0); err != nil {
+			return err
+		}
+	}
 	return w.copyTo(s.Start)
+}
+
+// unpack goes on with a plain file, into which parts of the older backup can be put.
+func (w *segmentWriter) unpack() error {
+	end := w.end
+	w.packed, w.end = false, 0
+	if err := w.file.Truncate(0); err != nil {
+		return err
+	}
+	return w.copyTo(end)
 }
 
 // Frame implements [inspect.Visitor].
 func (w *segmentWriter) Frame(off int64, f *segment.Frame) error {
 	w.copy.grown = w.copy.grown || f.Entry.Kind == segment.ConfChange && f.Entry.Term > w.copy.Identity.RestoredAt()
+	if w.isNew = w.isNew || f.Entry.IsNew(); w.packed {
+		w.end = off + f.Size
+		return nil
+	}
 	return w.copyTo(off + f.Size)
 }
 
@@ -63,6 +93,13 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 	}
 	if w.segment == nil || d.Segment != w.segment.Number {
 		return nil // the file is missing; that of the older backup stays
+	}
+	if w.packed && d.From < w.segment.Size {
+		if err := w.unpack(); err != nil {
+			return err
+		}
+	} else if w.packed {
+		return nil // what is missing comes behind it
 	}
 	if d.From == 0 {
 		w.buf, w.end = w.buf[:0], 0 // the header that Segment has copied is damaged
@@ -105,7 +142,7 @@ func (w *segmentWriter) copyOlder(run inspect.Part) error {
 	if run.To <= w.end {
 		return nil
 	}
-	f, err := w.copy.to.Open(w.segment.Name, vfs.Read)
+	f, err := packed.Open(w.copy.to, w.segment.Name, vfs.Read)
 	if err != nil {
 		return err
 	}
@@ -156,7 +193,10 @@ func (w *segmentWriter) finish(err error) error {
 	if w.file == nil {
 		return err
 	}
-	if err == nil {
+	if err == nil && w.packed {
+		w.copy.Bytes += w.segment.Packed.Stored()
+		w.copy.passed(w.end)
+	} else if err == nil {
 		err = w.flush()
 	}
 	if err == nil {
@@ -172,13 +212,32 @@ func (w *segmentWriter) finish(err error) error {
 	if w.bucket.Copied == 1 && !w.copy.again {
 		w.copy.written = w.segment.Number
 	}
-	if err := w.raiseTerm(); err != nil {
+	if err := cmp.Or(w.raiseFormat(), w.raiseTerm()); err != nil {
 		return err
 	}
 	if err := to.Rename(name+vfs.TempSuffix, name); err != nil {
 		return err
 	}
 	return to.SyncDir(core.BucketDir(w.bucket.ID))
+}
+
+// raiseFormat makes store.state of the older backup say format 3 before that has a segment which needs it: older
+// programs would take that for damage. The original may have got that format since the backup began.
+func (w *segmentWriter) raiseFormat() error {
+	c := w.copy
+	if c.stamped || !w.isNew && w.segment.Packed == nil {
+		return nil
+	}
+	old, _, err := core.ReadIdentity(c.to)
+	if err == nil && !old.Stamped {
+		old.Stamped = true
+		err = core.WriteIdentity(c.to, old)
+	}
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) { // without a store.state nobody opens it
+		return err
+	}
+	c.Identity.Stamped, c.stamped = true, true
+	return nil
 }
 
 // raiseTerm puts the term of the segment's frames into raft.state of the older backup. If the bucket is not copied to

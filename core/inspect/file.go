@@ -6,6 +6,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // ReadSegment reads a segment file by itself, whatever store it is from: the header says how its
@@ -15,7 +16,7 @@ import (
 func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
 	header func(h *segment.Header) error, frame func(off int64, f *segment.Frame) error,
 	damaged func(d *event.DamageError) error) (err error) {
-	f, err := fs.Open(name, vfs.Read)
+	f, err := packed.Open(fs, name, vfs.Read)
 	if err != nil {
 		return err
 	}

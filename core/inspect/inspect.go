@@ -22,6 +22,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // Visitor gets what a [Log] finds, in the order of the log. An error ends the walk.
@@ -39,9 +40,10 @@ type Visitor interface {
 type Segment struct {
 	Name   string
 	Number uint64
-	Size   int64 // of the file in bytes
+	Size   int64 // of the plain file in bytes
 	Start  int64 // offset of the first frame
 	Base   uint64
+	Packed *packed.File // nil: the file is plain
 	scan   *segment.Scanner
 }
 
@@ -98,6 +100,8 @@ type Log struct {
 	Lost []Lost
 	// Grown says that the members of the Raft group have changed: it isn't that of the founding.
 	Grown bool
+	// Stored is the latest stamp of the transactions that were read, 0 if they have none.
+	Stored int64
 
 	fs       vfs.FS
 	accepted segment.Accepted // lost entries that are given up: no visitor hears of them
@@ -125,7 +129,7 @@ type Log struct {
 // Open prepares to read the log of a bucket. The store may be in use.
 func Open(fs vfs.FS, id core.Identity, b event.BucketID) (*Log, error) {
 	l := &Log{Bucket: b, Dir: core.BucketDir(b), fs: fs, identity: id,
-		next: make([]event.Sequence, id.Partitions), keys: segment.NewKeyCache(4096)}
+		next: make([]event.Sequence, event.WithOwn(id.Partitions)), keys: segment.NewKeyCache(4096)}
 	// First raft.state, then the files: what it names is there.
 	var err error
 	if l.State, err = ReadState(fs, id, b); err != nil {
@@ -229,11 +233,12 @@ func (l *Log) Walk(v Visitor) error {
 // open opens a segment file for reading.
 func (l *Log) open(number uint64) (vfs.File, *Segment, error) {
 	name := SegmentPath(l.Bucket, number)
-	f, err := l.fs.Open(name, vfs.Read)
+	f, err := packed.Open(l.fs, name, vfs.Read)
 	if err != nil {
 		return nil, nil, err
 	}
 	s := &Segment{Name: name, Number: number}
+	s.Packed, _ = f.(*packed.File)
 	if err := l.rescan(f, s); err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
@@ -297,7 +302,7 @@ func (l *Log) EndsInReserve() (bool, error) {
 
 // zerosFrom returns how many bytes a file has from an offset on, or -1 if not all of them are zero.
 func zerosFrom(fs vfs.FS, name string, off int64) (n int64, err error) {
-	f, err := fs.Open(name, vfs.Read)
+	f, err := packed.Open(fs, name, vfs.Read)
 	if err != nil {
 		return 0, err
 	}

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // Want says which frames of a segment ReadRun wants.
@@ -159,13 +160,14 @@ func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term ui
 }
 
 // SameSegment reports whether a segment is complete in two copies of a bucket, without reading
-// its frames: the next segment's header says with which frame it ends.
+// its frames: the next segment's header says with which frame it ends. Both must be swept equally far.
 func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number uint64) (bool, error) {
 	type ends struct {
 		size              int64
 		base, next        uint64
 		prevCRC, lastCRC  uint32
 		prevTerm, endTerm uint64
+		label             packed.Label
 	}
 	read := func(fs vfs.FS) (e ends, ok bool, err error) {
 		l := &Log{Bucket: bucket, fs: fs, identity: id}
@@ -183,6 +185,7 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 			}
 			if i == 0 {
 				e.size, e.base, e.prevCRC, e.prevTerm = s.Size, h.Base, h.PrevCRC, h.PrevTerm
+				e.label = packed.LabelOf(f)
 			} else {
 				e.next, e.lastCRC, e.endTerm = h.Base, h.PrevCRC, h.PrevTerm
 			}

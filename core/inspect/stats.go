@@ -1,30 +1,46 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
-	"strings"
 
 	"sierradb/core"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
-	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
-// Streams calls each with every stream of a bucket, in no particular order, and returns how many events there are. It
-// reads the index files, and of the log only what they lack, so it finds no other damage. The store may be in use.
+// Streams is [KeptStreams] for those who need no first versions.
 func Streams(
 	fs vfs.FS, id core.Identity, b event.BucketID, each func(event.StreamEnd),
+) (events uint64, damage []Damage, err error) {
+	return KeptStreams(fs, id, b, func(s event.StreamEnd, _ event.Version) { each(s) })
+}
+
+// KeptStreams calls each with every stream of a bucket that has events and the first version that is not trimmed, in no
+// particular order, and returns how many such events there are. It reads the index files, and of the log only the
+// deletions and what they lack, so it finds no other damage. The store may be in use.
+func KeptStreams(
+	fs vfs.FS, id core.Identity, b event.BucketID, each func(s event.StreamEnd, first event.Version),
 ) (events uint64, damage []Damage, err error) {
 	x, log, err := openIndexed(fs, id, b)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer func() { err = errors.Join(err, x.Close()) }()
-	t := tail{behind: x.Sealed().Entry, last: make(map[event.StreamKey]event.StreamEnd), keys: segment.NewKeyCache(4096)}
-	if err := log.Walk(&t); err != nil {
+	t := tail{behind: x.Sealed().Entry, last: make(map[event.StreamKey]*tailStream), keys: log.keys,
+		deletions: NewDeletions(id)}
+	if err := errors.Join(t.readIndexed(x, log), log.Walk(&t)); err != nil {
 		return 0, nil, err
+	}
+	events = x.Events() + t.events
+	give := func(s *tailStream) error {
+		first, err := s.first(x, t.deletions)
+		if events -= min(events, uint64(first)); err == nil && first <= s.Last {
+			each(s.StreamEnd, first)
+		}
+		return err
 	}
 	for !x.SortStreams(1) {
 	}
@@ -39,20 +55,21 @@ func Streams(
 			return 0, nil, err
 		}
 		for _, s := range list {
-			if newer, ok := t.last[s.Stream]; ok {
-				s = newer
-				delete(t.last, s.Stream)
+			if err := give(cmp.Or(t.last[s.Stream], &tailStream{StreamEnd: s})); err != nil {
+				return 0, nil, err
 			}
-			each(s)
+			delete(t.last, s.Stream)
 		}
 		if len(list) < page {
 			break
 		}
 	}
 	for _, s := range t.last { //det:ok the order is left open
-		each(s)
+		if err := give(s); err != nil {
+			return 0, nil, err
+		}
 	}
-	return x.Events() + t.events, t.damage, nil
+	return events, t.damage, nil
 }
 
 // openTries is how often index files are listed while a server replaces them.
@@ -107,48 +124,6 @@ func (l *Log) skipTo(number uint64) error {
 	}
 	for len(l.files) > 0 && l.files[0] < number {
 		l.files = l.files[1:]
-	}
-	return nil
-}
-
-// tail is what comes in the log behind an entry.
-type tail struct {
-	behind uint64
-	events uint64
-	last   map[event.StreamKey]event.StreamEnd
-	damage []Damage
-	keys   *segment.KeyCache
-}
-
-// Segment implements [Visitor].
-func (t *tail) Segment(*Segment) error { return nil }
-
-// Damage implements [Visitor].
-func (t *tail) Damage(d *Damage) error {
-	t.damage = append(t.damage, *d)
-	return nil
-}
-
-// Frame implements [Visitor].
-func (t *tail) Frame(_ int64, f *segment.Frame) error {
-	if f.Entry.Kind != segment.Transaction || f.Entry.Index <= t.behind {
-		return nil
-	}
-	body, err := segment.DecodeBodyWith(f.Entry.Index, f.Entry.Data, t.keys)
-	if err != nil {
-		return err
-	}
-	var ev event.Event
-	for body.Next(&ev) {
-		t.events++
-		key := event.StreamKey{Key: ev.Key, ID: ev.Stream}
-		s, known := t.last[key]
-		if !known {
-			key.ID = strings.Clone(key.ID)
-			s = event.StreamEnd{Stream: key, Partition: ev.Partition}
-		}
-		s.Last = ev.Version
-		t.last[s.Stream] = s
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"sierradb/core"
@@ -10,6 +11,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // Report is what a bucket holds, and what is damaged in it.
@@ -18,35 +20,46 @@ type Report struct {
 	Holding  Holding
 	Segments int
 	Entries  uint64 // valid ones
-	Events   uint64 // in them
+	Events   uint64 // of clients in them, with those that are deleted
+	Shells   uint64 // those of Events whose content has left the file
 	Bytes    int64  // of their frames
 	Last     uint64 // index of the last entry
 	Damage   []Damage
 	Lost     []Lost
+	// Frail are the packed segments whose events are all there, but one of whose two tables is damaged.
+	Frail []string
+}
+
+// FrailDamage says what is wrong with one of [Report.Frail].
+func FrailDamage(name string) event.DamageError {
+	return event.DamageError{File: name, Reason: "one of the two tables of the packed file is damaged"}
 }
 
 // Verify reads all that a store has of a bucket from the disk, and checks every frame. progress, if not nil, is
 // called with the number of bytes that were read since the last call.
 func Verify(fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes int64)) (Report, error) {
-	r := new(reporter)
-	err := Steadily(fs, id, b, func(h Holding) error {
-		*r = reporter{Report: Report{Bucket: b, Holding: h}, progress: progress}
-		if h == CopyLost {
-			r.Report.Damage = []Damage{LostCopy(b)}
-		}
-		if !h.HasLog() {
-			return nil
-		}
-		l, err := Open(fs, id, b)
-		if err != nil {
-			return err
-		}
-		l.Evict = true
-		err = l.Walk(r)
-		r.Last, r.Lost = l.last, l.Lost
+	r, _, err := VerifyDeleted(fs, id, b, event.Place{}, progress)
+	return r, err
+}
+
+func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
+	if r.deletions = NewDeletions(id); r.Holding == CopyLost {
+		r.Report.Damage = []Damage{LostCopy(r.Bucket)}
+	}
+	if !r.Holding.HasLog() {
+		return nil
+	}
+	l, err := Open(fs, id, r.Bucket)
+	if err != nil {
 		return err
+	}
+	l.Evict, r.keys = true, l.keys
+	err = l.Walk(r)
+	r.Last, r.Lost = l.last, l.Lost
+	r.Frail = slices.DeleteFunc(r.Frail, func(name string) bool {
+		return slices.ContainsFunc(r.Report.Damage, func(d Damage) bool { return d.File == name })
 	})
-	return r.Report, err
+	return err
 }
 
 // VerifyIndex reads the index files of a bucket, and returns what is wrong with them. What they have, the log has, too.
@@ -75,28 +88,58 @@ type reporter struct {
 	Report
 	progress func(bytes int64)
 	unstated int64 // bytes since the last call of progress
+
+	keys      *segment.KeyCache
+	segment   uint64      // that is being read
+	upTo      event.Place // of the last record that counts
+	deletions *Deletions
+	reached   bool // the log has the frame of upTo
 }
 
 // Segment implements [Visitor].
-func (r *reporter) Segment(*Segment) error {
-	r.Segments++
-	return nil
+func (r *reporter) Segment(s *Segment) error {
+	if r.Segments, r.segment = r.Segments+1, s.Number; s.Packed == nil {
+		return nil
+	}
+	whole, err := s.Packed.IsWhole()
+	if !whole {
+		r.Frail = append(r.Frail, s.Name)
+	}
+	return err
 }
 
 // Frame implements [Visitor].
-func (r *reporter) Frame(_ int64, f *segment.Frame) error {
+func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	r.Entries++
 	r.Bytes += f.Size
-	if f.Entry.Kind == segment.Transaction {
-		if h, err := segment.DecodeHead(f.Entry.Index, f.Entry.Data); err == nil {
-			r.Events += uint64(h.Count)
-		}
+	if p, ok := f.Entry.Partition(); ok && !event.IsOwn(p, r.deletions.partitions) {
+		r.count(&f.Entry)
 	}
 	if r.unstated += f.Size; r.unstated >= segment.Lookahead && r.progress != nil {
 		r.progress(r.unstated)
 		r.unstated = 0
 	}
-	return nil
+	switch (event.Place{Segment: r.segment, Offset: off, Item: r.upTo.Item}).Compare(r.upTo) {
+	case 1:
+		return nil
+	case 0:
+		r.reached = r.upTo.CRC == f.CRC || r.upTo.CRC == 0
+	}
+	return r.deletions.Take(&f.Entry)
+}
+
+// count counts the events of a transaction, which the walk has checked.
+func (r *reporter) count(e *segment.Entry) {
+	h, _ := segment.DecodeHead(e.Index, e.Data)
+	if r.Events += uint64(h.Count); !e.HasShells() {
+		return
+	}
+	body, _ := segment.DecodeBodyWith(e.Index, e.Data, r.keys)
+	for ev := new(event.Event); body.Next(ev); {
+		if ev.Fate != event.Kept {
+			r.Shells++
+		}
+	}
 }
 
 // Damage implements [Visitor].
@@ -105,10 +148,13 @@ func (r *reporter) Damage(d *Damage) error {
 	return nil
 }
 
-// Size returns the size in bytes of all segment files of a store.
-func Size(fs vfs.FS, id core.Identity) (size int64, err error) {
+// Size returns how many bytes there are to read in all segment files of a store.
+func Size(fs vfs.FS, id core.Identity) (int64, error) { return StoredSize(packed.FS(fs), id) }
+
+// StoredSize returns how many bytes they take on the disk, which is less if some are packed.
+func StoredSize(fs vfs.FS, id core.Identity) (size int64, err error) {
 	for b := range id.Buckets {
-		n, err := BucketSize(fs, event.BucketID(b))
+		n, err := fileSizes(fs, event.BucketID(b))
 		if err != nil {
 			return 0, err
 		}
@@ -117,8 +163,10 @@ func Size(fs vfs.FS, id core.Identity) (size int64, err error) {
 	return size, nil
 }
 
-// BucketSize returns the same of one bucket.
-func BucketSize(fs vfs.FS, b event.BucketID) (size int64, err error) {
+// BucketSize is [Size] for one bucket.
+func BucketSize(fs vfs.FS, b event.BucketID) (int64, error) { return fileSizes(packed.FS(fs), b) }
+
+func fileSizes(fs vfs.FS, b event.BucketID) (size int64, err error) {
 	files, err := Segments(fs, b)
 	if err != nil {
 		return 0, err

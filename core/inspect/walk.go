@@ -258,7 +258,7 @@ func (l *Log) count(e segment.Entry) error {
 		return err
 	}
 	if int(b.Partition) >= len(l.next) {
-		return fmt.Errorf("partition %d is not below the count of %d", b.Partition, len(l.next))
+		return fmt.Errorf("partition %d is not below the count of %d", b.Partition, l.identity.Partitions)
 	}
 	if l.holes && b.First > l.next[b.Partition] {
 		l.lose(b.Partition, b.First)
@@ -267,6 +267,6 @@ func (l *Log) count(e segment.Entry) error {
 		return fmt.Errorf("partition %d continues with sequence %d, not %d", b.Partition, l.next[b.Partition], b.First)
 	}
 	l.next[b.Partition] += event.Sequence(b.Count)
-	l.Commit = max(l.Commit, b.Commit)
+	l.Commit, l.Stored = max(l.Commit, b.Commit), max(l.Stored, b.Stored)
 	return nil
 }

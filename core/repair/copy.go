@@ -161,12 +161,12 @@ func (m *mender) contradicts(d *inspect.Damage) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	head := make([]byte, segment.FrameHead)
+	head := make([]byte, segment.FrameHead+1)
 	_, err = f.ReadAt(head, d.From)
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	// A head that is damaged tells nothing.
-	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC
+	// A head that is damaged tells nothing, nor does that of a frame with shells.
+	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC && !segment.FrameHasShells(head)
 	return isHead && crc != 0 && bits.OnesCount32(crc^first.LastCRC) > 1, errors.Join(err, f.Close())
 }

@@ -59,6 +59,19 @@ func (p *Plan) readIdentity() error {
 	return nil
 }
 
+// raiseFormat makes store.state say format 3 if the logs need it. It may have come from an older backup, or the frames
+// from a copy that is further.
+func (p *Plan) raiseFormat() {
+	if !p.Stamped || p.identity.Stamped {
+		return
+	}
+	if p.identity.Stamped = true; p.view.files[identityFile] == nil {
+		p.Actions = append(p.Actions, Action{How: "from the log",
+			DamageError: event.DamageError{File: identityFile, Reason: "its format is older than that of the log"}})
+	}
+	p.view.replace(identityFile, piece{data: core.EncodeIdentity(p.identity), size: core.IdentitySize}, true)
+}
+
 // isPlaced reports whether the store has a file of format 2 whose checksum the identity explains.
 func (p *Plan) isPlaced(id core.Identity) (bool, error) {
 	if m, err := core.ReadMap(p.fs, id); err != nil || m.Known() {

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"slices"
 
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // mender visits the log of a bucket and mends what is damaged, in the view of the plan.
@@ -21,6 +23,7 @@ type mender struct {
 	tried   map[place]bool // places that an earlier walk found and mended
 	left    []inspect.Damage
 	state   *inspect.Damage // raft.state is damaged
+	frail   []string        // packed segments of whose tables one is damaged
 }
 
 // place is where the log stops, and the last entry that is missing there.
@@ -31,10 +34,30 @@ type place struct {
 }
 
 // Segment implements [inspect.Visitor].
-func (m *mender) Segment(*inspect.Segment) error { return nil }
+func (m *mender) Segment(s *inspect.Segment) error {
+	if s.Packed == nil {
+		return nil
+	}
+	whole, err := s.Packed.IsWhole()
+	if !whole {
+		m.frail = append(m.frail, s.Name)
+	}
+	return err
+}
+
+// unpackFrail replaces the packed segments that have only one table left, unless that would give up damaged blocks.
+func (m *mender) unpackFrail() {
+	for _, name := range m.frail {
+		if !slices.ContainsFunc(m.left, func(d inspect.Damage) bool { return d.File == name }) {
+			m.Actions = append(m.Actions, Action{DamageError: inspect.FrailDamage(name), How: "from the other"})
+			m.view.mended(name)
+		}
+	}
+}
 
 // Frame implements [inspect.Visitor].
 func (m *mender) Frame(_ int64, f *segment.Frame) error {
+	m.Stamped = m.Stamped || f.Entry.IsNew()
 	m.passed(f.Size)
 	return nil
 }
@@ -57,6 +80,13 @@ func (m *mender) Damage(d *inspect.Damage) error {
 		m.view.replace(d.File, piece{data: d.Header, size: int64(len(d.Header))}, false)
 		how = "from the log before it"
 	}
+	if how == "" { // before the copy, which may have events that are deleted here
+		if ok, err := m.flipBackPacked(d); err != nil {
+			return err
+		} else if ok {
+			how = howFlipped
+		}
+	}
 	if how == "" && m.o.From != nil {
 		if ok, err := m.fromCopy(d, &a); err != nil {
 			return err
@@ -71,7 +101,7 @@ func (m *mender) Damage(d *inspect.Damage) error {
 		if ok, err := m.flipBack(d); err != nil {
 			return err
 		} else if ok {
-			how = "a single bit had flipped"
+			how = howFlipped
 		}
 	}
 	if how == "" && d.Foreign && d.First > 1 {
@@ -170,6 +200,27 @@ func (m *mender) misplaced(d *inspect.Damage) (parts []inspect.Part, moved piece
 		return nil, moved, nil // maybe newer ones
 	}
 	return parts, piece{off: last.To, size: int64(len(frames)), data: frames}, nil
+}
+
+const howFlipped = "a single bit had flipped"
+
+// flipBackPacked puts single flipped bits right in the blocks of packed segments.
+func (m *mender) flipBackPacked(d *inspect.Damage) (bool, error) {
+	if d.Missing() == 0 || !m.identity.Stamped {
+		return false, nil
+	}
+	mending := packed.Mending(m.fs)
+	parts, err := inspect.ReadParts(mending, m.identity, m.bucket, d)
+	if err != nil || !d.IsWhole(parts) {
+		return false, err
+	}
+	for _, p := range parts {
+		if p.To > p.From {
+			right := piece{off: p.From, size: p.To - p.From, from: mending}
+			m.view.replace(inspect.SegmentPath(m.bucket, p.Segment), right, false)
+		}
+	}
+	return true, nil
 }
 
 // flipBack puts single flipped bits right in one or more frames.

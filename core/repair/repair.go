@@ -19,6 +19,7 @@ import (
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // Action is one thing that is mended.
@@ -53,6 +54,7 @@ type Plan struct {
 	Kept       string            // the folder with the replaced files, set by Apply
 	LastTerm   uint64            // of the last log that was read, with what is mended
 	OwnTerm    uint64            // of what was whole before
+	Stamped    bool              // the logs have frames of format 3, with what is mended
 
 	fs       vfs.FS
 	view     *view
@@ -95,10 +97,12 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 			return nil, err
 		}
 	}
+	p.raiseFormat()
 	return p, nil
 }
 
-// NewBucket does the same for one bucket of a store that is open and whole otherwise. Nobody may use the bucket.
+// NewBucket does the same for one bucket of a store that is open and whole otherwise. Nobody may use the bucket. If
+// the plan is Stamped, the caller has to raise the format of the store before it is applied.
 func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
 	p := newPlan(fs, o)
 	var err error
@@ -115,7 +119,12 @@ func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
 }
 
 func newPlan(fs vfs.FS, o Options) *Plan {
-	return &Plan{fs: fs, o: o, view: &view{FS: fs, files: make(map[string]*mended)}, isCut: make(map[event.BucketID]bool)}
+	if o.From != nil {
+		o.From = packed.FS(o.From)
+	}
+	// A mended segment is a plain file. That has no label, so it is swept again: the copy may not have been.
+	v := &view{FS: packed.FS(fs), files: make(map[string]*mended)}
+	return &Plan{fs: fs, o: o, view: v, isCut: make(map[event.BucketID]bool)}
 }
 
 // bucket repairs the log of a bucket, as far as it can, and then raft.state.
@@ -154,6 +163,7 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 				continue
 			}
 		}
+		m.unpackFrail()
 		p.Left = append(p.Left, m.left...)
 		p.Acceptable = p.Acceptable || len(m.left) > 0 && !p.o.AcceptLoss && !p.hasPeers(log)
 		if err := p.compareHistory(b, log, source.Commit); err != nil {
@@ -238,9 +248,6 @@ func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Damag
 	p.view.replace(d.File, piece{data: data, size: int64(len(data))}, true)
 }
 
-// keptIn is the folder below the data directory for replaced files.
-const keptIn = "replaced"
-
 // Apply replaces the damaged files. It keeps the old ones below Kept, under their names. If it is
 // interrupted, each file is either the old or the new one, and it can be done again. With a peer, a failed try
 // keeps nothing: there may be many of them, and no space.
@@ -253,6 +260,9 @@ func (p *Plan) Apply() error {
 		return nil
 	}
 	slices.Sort(names)
+	if i := slices.Index(names, identityFile); i > 0 && p.Stamped { // before the frames that need its format
+		names = slices.Insert(slices.Delete(names, i, i+1), 0, identityFile)
+	}
 	err := p.apply(names)
 	if err != nil && p.o.Peer {
 		for _, name := range names {
@@ -265,12 +275,12 @@ func (p *Plan) Apply() error {
 }
 
 func (p *Plan) apply(names []string) error {
-	used, err := p.fs.List(keptIn)
+	used, err := p.fs.List(inspect.ReplacedDir)
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
 		return err
 	}
 	for n := 1; p.Kept == "" || slices.Contains(used, path.Base(p.Kept)+"/"); n++ {
-		p.Kept = fmt.Sprintf("%s/%d", keptIn, n)
+		p.Kept = fmt.Sprintf("%s/%d", inspect.ReplacedDir, n)
 	}
 	kept := false
 	defer func() {

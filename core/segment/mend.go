@@ -86,5 +86,11 @@ func FrameCRC(frame []byte) uint32 {
 	return le.Uint32(frame[frameCRC:])
 }
 
+// FrameHasShells says whether the beginning of a frame claims that, so that the crc in its head is not the one by which
+// the log knows it.
+func FrameHasShells(frame []byte) bool {
+	return len(frame) > FrameHead && (&Entry{Kind: EntryKind(frame[frameKind]), Data: frame[FrameHead:]}).HasShells()
+}
+
 // FramePrev returns the crc of the frame before it that a frame holds.
 func FramePrev(frame []byte) uint32 { return binary.LittleEndian.Uint32(frame[framePrev:]) }

@@ -75,9 +75,14 @@ func Sweep(f *Frame, at event.Place, j Judge, keys *KeyCache) (swept Entry, chan
 	return swept, changed, nil
 }
 
+// HasShells says whether some events of an entry are shells.
+func (e *Entry) HasShells() bool {
+	return e.Kind == Transaction && len(e.Data) > 0 && e.Data[0]&bodySwept != 0
+}
+
 // formerCRC returns the crc by which the log knows the frame of an entry, if that has shells.
 func formerCRC(e *Entry) (crc uint32, ok bool) {
-	if e.Kind != Transaction || len(e.Data) == 0 || e.Data[0]&bodySwept == 0 {
+	if !e.HasShells() {
 		return 0, false
 	}
 	b, err := decodeHead(e.Index, e.Data)

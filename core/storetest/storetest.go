@@ -12,6 +12,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
@@ -28,7 +29,9 @@ type Store struct {
 	founding   *core.Founding // nil: a node alone
 	versions   map[event.StreamKey]event.Version
 	sequences  []event.Sequence
-	commits    []uint64 // by bucket
+	commits    []uint64  // by bucket
+	histories  []history // by bucket
+	now        int64     // transactions so far
 }
 
 // SegmentSize is small, so that short logs have several segments.
@@ -43,7 +46,7 @@ func New(seed uint64, buckets, partitions int) (*Store, error) {
 func NewOfCluster(seed uint64, buckets, partitions, nodes int) (*Store, error) {
 	s := &Store{FS: vfs.NewMem(vfs.MemOptions{}), rand: actor.NewRand(seed), partitions: partitions,
 		versions: make(map[event.StreamKey]event.Version), sequences: make([]event.Sequence, partitions),
-		commits: make([]uint64, buckets)}
+		commits: make([]uint64, buckets), histories: make([]history, buckets)}
 	if nodes > 1 {
 		s.founding = core.NewFounding(s.rand, nodes)
 	}
@@ -133,10 +136,6 @@ func (s *Store) Append(n, size int) error {
 			ID: event.NewTransactionID(s.rand), Key: key, Partition: route.PartitionOf(key, s.partitions),
 		}
 		id := route.BucketOf(txn.Partition, len(s.commits))
-		b, err := s.store.Bucket(id)
-		if err != nil {
-			return err
-		}
 		var placed []event.Assigned
 		for range s.rand.Range(1, 3) {
 			payload := make([]byte, s.rand.Intn(size+1))
@@ -151,23 +150,34 @@ func (s *Store) Append(n, size int) error {
 		if len(placed) == 1 {
 			txn.ID = placed[0].ID
 		}
-		index := b.LastIndex() + 1
-		e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: index,
-			Data: segment.AppendBody(nil, &txn, s.sequences[txn.Partition], placed, index, s.commits[id])}
+		first := s.sequences[txn.Partition]
 		s.sequences[txn.Partition] += event.Sequence(len(placed))
-		if err := errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1, Commit: b.HardState().Commit}, false),
-			b.Append([]segment.Entry{e})); err != nil {
-			return err
-		}
-		if err := s.sync(id); err != nil {
-			return err
-		}
-		s.commits[id] = index
-		if err := b.Apply(e); err != nil {
+		if err := s.commit(id, s.stamp(id, false), &txn, first, placed); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *Store) commit(
+	id event.BucketID, stamp segment.Stamp, txn *event.Transaction, first event.Sequence, placed []event.Assigned,
+) error {
+	b, err := s.store.Bucket(id)
+	if err != nil {
+		return err
+	}
+	index := b.LastIndex() + 1
+	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: index,
+		Data: stamp.AppendBody(nil, txn, first, placed, index, s.commits[id])}
+	if err := errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1, Commit: b.HardState().Commit}, false),
+		b.Append([]segment.Entry{e})); err != nil {
+		return err
+	}
+	if err := s.sync(id); err != nil {
+		return err
+	}
+	s.commits[id] = index
+	return b.Apply(e)
 }
 
 // Change appends a change of members to the first bucket, and returns its index.
@@ -210,6 +220,18 @@ func (s *Store) SaveCommits() error {
 		}
 	}
 	return nil
+}
+
+// WriteIndex writes index files of all that is committed.
+func (s *Store) WriteIndex() error {
+	err := s.SaveCommits()
+	for i := 0; i < len(s.commits) && err == nil; i++ {
+		var b *bucket.Bucket
+		if b, err = s.store.Bucket(event.BucketID(i)); err == nil {
+			err = b.Finish()
+		}
+	}
+	return err
 }
 
 // Commits returns the number of committed entries of each bucket.

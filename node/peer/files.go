@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // A node may read the files of another one, to mend its own: see section 6 of docs/peer-protocol.md.
@@ -112,7 +113,8 @@ func (s *shelf) answer(b []byte, what byte, name string, count int, off int64) (
 		s.putBack()
 	}
 	if s.file == nil {
-		f, err := s.fs.Open(name, vfs.Read)
+		// A sweep may replace a segment between two questions. As a plain file, it has its frames at the same offsets.
+		f, err := packed.Open(s.fs, name, vfs.Read)
 		if err != nil {
 			return b, err
 		}

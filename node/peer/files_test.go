@@ -13,6 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // startFiles returns two nodes, and the files of the second as the first one sees them.
@@ -62,6 +63,18 @@ func TestFiles_Read(t *testing.T) {
 	}
 	if _, err := fs.Open("store.state", vfs.Write); err == nil {
 		t.Error("a file of another node was opened for writing")
+	}
+}
+
+func TestFiles_PackedSegmentIsPlain(t *testing.T) {
+	const name, plain = "buckets/00000/1.seg", "frames"
+	_, b, fs := startFiles(t, nil, nil)
+	err := vfs.ReplaceFile(b.o.Files, name, func(f vfs.File) error {
+		w := packed.NewWriter(f, int64(len(plain)), packed.Label{1})
+		return errors.Join(w.Write([]byte(plain)), w.Finish())
+	})
+	if got, readErr := vfs.ReadFile(fs, name, 100); err != nil || readErr != nil || string(got) != plain {
+		t.Errorf("%q, %v, %v", got, err, readErr)
 	}
 }
 

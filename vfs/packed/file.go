@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -27,6 +28,7 @@ type File struct {
 	stored  int64
 	summary summary
 	table   *table // nil if both are lost
+	mends   bool   // see Mending
 
 	// The blocks belong to the file and not to the process, so that the reads of a simulated disk do not depend on
 	// what other simulations do.
@@ -75,10 +77,11 @@ func (p *File) readSome(b []byte, off int64) (n int, err error) {
 		}
 	}
 	last := min((off+int64(len(b))-1)/blockSize, first+readBlocks-1)
-	from := p.table.offset(first)
+	from, size := p.table.span(first, last)
 	in := inflaters.Get().(*inflater)
 	defer inflaters.Put(in)
-	stored, err := p.readStored(in.buffer(p.table.offset(last)+p.table.length(last)-from), from)
+	in.stored = resized(in.stored, size)
+	stored, err := p.readStored(in.stored, from)
 	for number := first; number <= last && err == nil; number++ {
 		length := min(p.table.length(number), int64(len(stored)))
 		var got int
@@ -97,6 +100,9 @@ func (p *File) readBlock(in *inflater, b []byte, number, skip int64, stored []by
 		data = make([]byte, size)
 	}
 	for reading := 1; !p.isIntact(number, stored) || !in.inflate(data, stored); reading++ {
+		if reading == readings && p.mends && p.flipBack(number, stored) && in.inflate(data, stored) {
+			break
+		}
 		if reading == readings {
 			return lose(b), nil
 		}
@@ -136,12 +142,7 @@ var inflaters = sync.Pool{New: func() any {
 	return in
 }}
 
-func (in *inflater) buffer(size int64) []byte {
-	if int64(cap(in.stored)) < size {
-		in.stored = make([]byte, size)
-	}
-	return in.stored[:size]
-}
+func resized(b []byte, size int64) []byte { return slices.Grow(b[:0], int(size))[:size] }
 
 // inflate reports whether the compressed bytes have filled data.
 func (in *inflater) inflate(data, compressed []byte) bool {

@@ -23,7 +23,9 @@ const (
 	lostByte    = 0xff
 )
 
-var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+const polynomial = crc32.Castagnoli
+
+var castagnoli = crc32.MakeTable(polynomial)
 
 // A summary stands at both ends of a packed file, each time next to a copy of the table.
 type summary struct {
@@ -97,6 +99,12 @@ func newTable(s summary, lengths []byte) *table {
 
 func (t *table) length(number int64) int64 {
 	return int64(binary.LittleEndian.Uint16(t.lengths[entrySize*number:]))
+}
+
+// span returns where some blocks begin, and how many bytes they take.
+func (t *table) span(first, last int64) (from, size int64) {
+	from = t.offset(first)
+	return from, t.offset(last) + t.length(last) - from
 }
 
 func (t *table) offset(number int64) int64 {

@@ -15,7 +15,7 @@ const readings = 2
 func Open(fs vfs.FS, name string, flag vfs.Flag) (vfs.File, error) {
 	const fresh = vfs.Create | vfs.Excl
 	f, err := fs.Open(name, flag)
-	if err != nil || flag&fresh == fresh {
+	if err != nil || flag&fresh == fresh || Is(f) {
 		return f, err
 	}
 	p := &File{file: f, name: name}
@@ -104,32 +104,6 @@ func LabelOf(f vfs.File) Label {
 		return p.summary.label
 	}
 	return Label{}
-}
-
-// Unpack replaces a packed file by the plain one, atomically and durably. A plain file stays as it is.
-func Unpack(fs vfs.FS, name string) error {
-	f, err := Open(fs, name, vfs.Read)
-	if err != nil {
-		return err
-	}
-	if p, ok := f.(*File); ok {
-		err = vfs.ReplaceFile(fs, name, p.copyTo)
-	}
-	return errors.Join(err, f.Close())
-}
-
-func (p *File) copyTo(to vfs.File) error {
-	piece := make([]byte, min(p.summary.size, writeSize))
-	for off := int64(0); off < p.summary.size; off += writeSize {
-		piece = piece[:min(p.summary.size-off, writeSize)]
-		if _, err := p.ReadAt(piece, off); err != nil {
-			return err
-		}
-		if _, err := to.WriteAt(piece, off); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // FS returns fs with [Open] in the place of its own.

@@ -294,3 +294,32 @@ func TestWriter_WantsTheSizeThatItWasTold(t *testing.T) {
 		}
 	}
 }
+
+func TestMending_PutsOneBitRight(t *testing.T) {
+	plain := content(9, 2*blockSize+100)
+	stored := pack(t, plain, blockSize)
+	rapid.Check(t, func(t *rapid.T) {
+		fs := diskWith(t, stored)
+		at := rapid.Int64Range(0, int64(len(stored)-1)).Draw(t, "at")
+		must(t, fs.FlipBit(name, at, rapid.Uint8Range(0, 7).Draw(t, "bit")))
+		if got, err := vfs.ReadFile(Mending(fs), name, 1<<30); err != nil || !bytes.Equal(got, plain) {
+			t.Fatalf("other content, or %v", err)
+		}
+	})
+}
+
+func TestFile_CopyToMendsTablesAndRefusesBlocks(t *testing.T) {
+	stored := pack(t, content(10, 2*readBlocks*blockSize+100), blockSize)
+	for at, inTable := range map[int]bool{0: true, summarySize: true, len(stored) - 1: true, len(stored) / 2: false} {
+		from, to := diskWith(t, stored), diskWith(t, nil)
+		must(t, from.FlipBit(name, int64(at), 0))
+		f := open(t, from).(*File)
+		tablesWhole, err := f.IsWhole()
+		copied, copyErr := f.CopyTo(open(t, to))
+		got, readErr := to.ReadFile(name)
+		must(t, errors.Join(err, copyErr, readErr))
+		if tablesWhole == inTable || copied != inTable || bytes.Equal(got, stored) != inTable {
+			t.Errorf("a flip at %d: tables whole: %v, copied: %v", at, tablesWhole, copied)
+		}
+	}
+}

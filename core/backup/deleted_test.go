@@ -1,0 +1,161 @@
+package backup_test
+
+import (
+	"bytes"
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/backup"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/inspect"
+	"sierradb/core/segment"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
+)
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func wantGone(t *testing.T, fs *vfs.Mem, deleted []storetest.Written) {
+	t.Helper()
+	for _, e := range deleted {
+		if names, err := storetest.Holders(fs, e.Payload); err != nil || names != nil {
+			t.Fatalf("version %d of %s is in %v; %v", e.Version, e.Stream, names, err)
+		}
+	}
+}
+
+// logged is what a store has, and whether store.state allows that.
+type logged struct {
+	*inspect.Deletions
+	id     core.Identity
+	stored int64
+	events map[forget.Numbered]event.Event
+}
+
+func (l *logged) Segment(*inspect.Segment) error { return nil }
+func (l *logged) Damage(d *inspect.Damage) error { return &d.DamageError }
+
+func (l *logged) Frame(_ int64, f *segment.Frame) error {
+	if f.Entry.IsNew() && !l.id.Stamped {
+		return errors.New("a frame of format 3 in a store of an older one")
+	}
+	body, _ := segment.DecodeBody(f.Entry.Index, bytes.Clone(f.Entry.Data))
+	if body.Count > 0 && body.Stored < l.stored {
+		return errors.New("a stamp goes back")
+	}
+	l.stored = max(l.stored, body.Stored)
+	for ev := (event.Event{}); body.Next(&ev) && !event.IsOwn(ev.Partition, l.id.Partitions); {
+		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = ev
+	}
+	return l.Take(&f.Entry)
+}
+
+func readLogs(t *testing.T, fs vfs.FS) (logs []*logged) {
+	t.Helper()
+	id, _, err := core.ReadIdentity(fs)
+	noError(t, err)
+	for b := range id.Buckets {
+		log, err := inspect.Open(fs, id, event.BucketID(b))
+		noError(t, err)
+		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[forget.Numbered]event.Event)}
+		noError(t, log.Walk(l))
+		logs = append(logs, l)
+	}
+	return logs
+}
+
+// The store gets format 3, and is swept, at each moment of a backup.
+func TestCopy_DeletedContentLeaves(t *testing.T) {
+	for moment := 0; moment < 12; moment += 2 {
+		s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
+		run(t, s.FS, out, backup.Options{}, nil)
+		noError(t, vfs.WriteFile(out, inspect.SegmentPath(0, 1)+vfs.TempSuffix, []byte("left over")))
+		var deleted []storetest.Written
+		step := 0
+		run(t, s.FS, out, backup.Options{}, func() (err error) {
+			if readLogs(t, out); step == moment {
+				_, deleted, err = s.DeleteSome()
+				err = errors.Join(err, s.Append(60, 300), s.Sweep())
+			}
+			step++
+			return err
+		})
+		run(t, s.FS, out, backup.Options{}, nil)
+		wantGone(t, out, append(deleted, storetest.Written{Event: event.Event{Payload: []byte("left over")}}))
+		ours, err := s.FS.ReadFile(inspect.SegmentPath(0, 1))
+		theirs, otherErr := out.ReadFile(inspect.SegmentPath(0, 1))
+		if err != nil || otherErr != nil || len(deleted) == 0 || !bytes.Equal(ours, theirs) {
+			t.Fatalf("the packed segment differs, or %v, %v; %d are deleted", err, otherErr, len(deleted))
+		}
+		if c := run(t, s.FS, out, backup.Options{}, nil); c.Buckets[0].Copied != 1 {
+			t.Errorf("the next backup: %+v", c.Buckets[0])
+		}
+	}
+}
+
+func TestCopy_DamagedPackedSegment(t *testing.T) {
+	s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
+	for range 2 {
+		run(t, s.FS, out, backup.Options{}, nil)
+		_, _, err := s.DeleteSome()
+		noError(t, errors.Join(err, s.Sweep()))
+	}
+	noError(t, s.FS.FlipBit(inspect.SegmentPath(0, 2), 200, 0))
+	c := run(t, s.FS, out, backup.Options{}, nil)
+	if d := c.Buckets[0].Damage; len(d) != 1 || !d[0].Right {
+		t.Errorf("damage: %+v", d)
+	}
+	readLogs(t, out)
+}
+
+func TestRestore_RebucketKeepsDeletions(t *testing.T) {
+	s := newStore(t)
+	rule, half := event.Rule{Prefix: "stream-2", MaxAge: 5}, event.Rule{Prefix: "stream-3", MaxLength: 1}
+	_, _, err := s.DeleteSome()
+	noError(t, errors.Join(err, s.Append(30, 300), s.Sweep()))
+	for b, r := range []event.Rule{rule, rule, half} {
+		_, err = s.Delete(event.BucketID(b%2), forget.Record{Kind: forget.Keep, Rule: r})
+		noError(t, errors.Join(err, s.Append(30, 300)))
+	}
+	_, deleted, err := s.DeleteSome()
+	noError(t, err)
+	want, err := s.Events()
+	noError(t, err)
+
+	for _, buckets := range []int{1, 3} {
+		p, err := backup.NewPlan([]backup.Source{{Name: "old", FS: s.FS}}, backup.PlanOptions{Buckets: buckets})
+		noError(t, err)
+		to := vfs.NewMem(vfs.MemOptions{})
+		_, _, err = p.Restore(to, actor.NewRand(1), nil)
+		noError(t, err)
+		wantGone(t, to, deleted)
+		if !slices.Equal(p.LeftRules, []string{half.Prefix}) || p.LeftStreams != nil || p.Choices[1].Stored == 0 {
+			t.Errorf("plan: %+v", p)
+		}
+		logs, got := readLogs(t, to), make(map[forget.Numbered]event.Event)
+		for _, l := range logs {
+			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule}) {
+				t.Errorf("rules: %v", l.Rules())
+			}
+		}
+		for _, e := range want {
+			ev := got[forget.Numbered{Partition: e.Partition, Sequence: e.Sequence}]
+			first := logs[int(e.Partition)%buckets].State.First(e.Partition, event.StreamKey{Key: e.Key, ID: e.Stream})
+			if ev.ID != e.ID || ev.Version != e.Version || ev.Fate != e.Fate ||
+				(e.Fate == event.Trimmed) != (e.Version < first) || e.Fate == event.Kept && !bytes.Equal(ev.Payload, e.Payload) {
+				t.Fatalf("got %+v, want %+v; the stream begins at %d", ev, e, first)
+			}
+		}
+		entries(t, to) // a server opens it
+	}
+}

@@ -1,0 +1,166 @@
+package backup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"iter"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/inspect"
+	"sierradb/core/segment"
+)
+
+// An oldLog is one of those from which a store with another number of buckets is made.
+type oldLog struct {
+	*Choice
+	identity core.Identity
+	bucket   event.BucketID
+
+	// What the first reading has found. The others end where that did, even if a server goes on.
+	deletions *inspect.Deletions
+	last      uint64
+	unstamped bool // it has transactions without a stamp
+}
+
+// An oldFrame is a transaction of an old log. It is valid until the next one of that log is read.
+type oldFrame struct {
+	log  *oldLog
+	at   event.Place
+	body segment.Body
+}
+
+// survey reads the log for the first time.
+func (o *oldLog) survey() error {
+	o.deletions = inspect.NewDeletions(o.identity)
+	return o.walk(func(_ event.Place, e *segment.Entry) error {
+		if o.last = e.Index; e.Kind != segment.Transaction {
+			return nil
+		}
+		h, err := segment.DecodeHead(e.Index, e.Data)
+		o.Stored, o.unstamped = max(o.Stored, h.Stored), o.unstamped || h.Stored == 0
+		return errors.Join(err, o.deletions.Take(e))
+	})
+}
+
+var errEnough = errors.New("no more entries are wanted")
+
+// frames returns the transactions of the log.
+func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
+	return func(yield func(*oldFrame, error) bool) {
+		f, stopped := oldFrame{log: o}, false
+		err := o.walk(func(at event.Place, e *segment.Entry) (err error) {
+			if e.Index > o.last {
+				return errEnough
+			}
+			if e.Kind != segment.Transaction {
+				return nil
+			}
+			if f.body, err = segment.DecodeBodyWith(e.Index, e.Data, keys); err != nil {
+				return err
+			}
+			if f.at = at; !yield(&f, nil) {
+				stopped = true
+				return errEnough
+			}
+			return nil
+		})
+		if err != nil && !stopped && !errors.Is(err, errEnough) {
+			yield(nil, err)
+		}
+	}
+}
+
+// merge calls each with the transactions of some logs in the order of their stamps, by which a bucket finds a time and
+// what has expired. Those without come first, of one log after the other.
+func merge(logs []*oldLog, each func(*oldFrame) error) error {
+	type head struct {
+		next  func() (*oldFrame, error, bool)
+		frame *oldFrame // nil: the log is not open yet
+		stamp int64
+	}
+	keys := segment.NewKeyCache(4096)
+	heads := make([]head, len(logs))
+	for i, o := range logs {
+		next, stop := iter.Pull2(o.frames(keys))
+		defer stop()
+		heads[i].next = next
+	}
+	for len(heads) > 0 {
+		first := 0
+		for i := 1; i < len(heads) && heads[first].stamp > 0; i++ {
+			if heads[i].stamp < heads[first].stamp {
+				first = i
+			}
+		}
+		h := &heads[first]
+		if h.frame != nil {
+			if err := each(h.frame); err != nil {
+				return err
+			}
+		}
+		f, err, ok := h.next()
+		switch {
+		case err != nil:
+			return err
+		case ok:
+			h.frame, h.stamp = f, f.body.Stored
+		default:
+			heads = append(heads[:first], heads[first+1:]...)
+		}
+	}
+	return nil
+}
+
+// walk calls each with all entries of the log, which may lack none.
+func (o *oldLog) walk(each func(event.Place, *segment.Entry) error) error {
+	log, err := inspect.Open(o.FS, o.identity, o.bucket)
+	if err == nil {
+		err = log.Walk(&gapless{log: o, each: each})
+	}
+	return cmp.Or(checkLook(o.FS, o.id, o.bucket, o.look), err)
+}
+
+// gapless visits an old log. A new one could not say that events are missing in it.
+type gapless struct {
+	log     *oldLog
+	each    func(event.Place, *segment.Entry) error
+	segment uint64
+	last    uint64 // index of the last entry that was read
+}
+
+// Segment implements [inspect.Visitor].
+func (g *gapless) Segment(s *inspect.Segment) error {
+	g.segment = s.Number
+	return nil
+}
+
+// Damage implements [inspect.Visitor].
+func (g *gapless) Damage(damage *inspect.Damage) error {
+	if damage.Segment == 0 || damage.Header != nil {
+		return nil // all entries are there
+	}
+	return &LossError{Choice: g.log.Choice, Damage: &damage.DamageError}
+}
+
+// Frame implements [inspect.Visitor].
+func (g *gapless) Frame(off int64, f *segment.Frame) error {
+	if g.last++; f.Entry.Index != g.last {
+		return &LossError{Choice: g.log.Choice}
+	}
+	return g.each(event.Place{Segment: g.segment, Offset: off}, &f.Entry)
+}
+
+// LossError says that the number of buckets can't be changed, because a log lacks entries.
+type LossError struct {
+	Choice *Choice
+	Damage *event.DamageError // nil: an operator has given the entries up
+}
+
+func (e *LossError) Error() string {
+	if e.Damage == nil {
+		return fmt.Sprintf("%s has given up lost events, and a new log can't have gaps", e.Choice.Name)
+	}
+	return fmt.Sprintf("%s: %v", e.Choice.Name, e.Damage)
+}

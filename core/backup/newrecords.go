@@ -1,0 +1,124 @@
+package backup
+
+import (
+	"hash/crc32"
+	"slices"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+)
+
+// The own partitions of the old buckets speak of places in their logs, so no new log can take them over. It gets shells
+// for all that is deleted, and records of its own for what shells don't say: where streams begin, and the rules.
+
+// carriedRules returns the rules that all old logs have, and the prefixes of the others. Such a rule was set or ended
+// by a command that failed halfway, and must not delete what it may be meant to leave.
+func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
+	for _, o := range logs {
+		for _, r := range o.deletions.Rules() {
+			if slices.ContainsFunc(logs, func(other *oldLog) bool { return !slices.Contains(other.deletions.Rules(), r) }) {
+				left = append(left, r.Prefix)
+			} else if o == logs[0] {
+				rules = append(rules, r)
+			}
+		}
+	}
+	slices.Sort(left)
+	return rules, slices.Compact(left)
+}
+
+// firstStamp returns the one with which the stamps of a new log begin, 0 if the old ones have none. Events without a
+// stamp count as stored then, so it is not before the time at which they did in their old log.
+func firstStamp(all, ofNewLog []*oldLog) (stamp int64) {
+	var earliest, latest int64
+	for _, o := range all {
+		if latest = max(latest, o.Stored); o.deletions.First > 0 && (earliest == 0 || o.deletions.First < earliest) {
+			earliest = o.deletions.First
+		}
+	}
+	stamp = earliest
+	for _, o := range ofNewLog {
+		if o.unstamped && o.deletions.First == 0 {
+			return latest
+		} else if o.unstamped {
+			stamp = max(stamp, o.deletions.First)
+		}
+	}
+	return stamp
+}
+
+// stamp returns that of the next transaction, which had another one in its old log.
+func (l *newLog) stamp(stored int64) segment.Stamp {
+	if stored == 0 && l.stored == 0 {
+		return segment.Stamp{}
+	}
+	if l.stored == 0 {
+		l.stored = max(l.firstStamp, 1) // a copy that is filling may have shells, and no stamp yet
+		l.addRecord(&forget.Record{Kind: forget.Upgrade})
+	}
+	l.stored = max(l.stored, stored)
+	return segment.Stamp{Stored: l.stored, Noise: uint32(l.rand.Uint64())}
+}
+
+func (l *newLog) addRecord(r *forget.Record) {
+	stamp := l.stamp(1)
+	txn, n := r.Transaction(l.own), l.records
+	l.records++
+	l.add(stamp, &txn, event.Sequence(n), []event.Assigned{
+		{ID: event.NewID(l.rand, stamp.Stored, txn.Key), Version: event.Version(n), Timestamp: stamp.Stored},
+	})
+}
+
+// fates are those of the events of one transaction. They are a [segment.Judge] for it.
+type fates struct {
+	first event.Sequence
+	of    []event.Fate
+}
+
+func (f *fates) Any() bool { return len(f.of) > 0 && slices.Max(f.of) != event.Kept }
+
+func (f *fates) Fate(ev *event.Event, _ event.Place) event.Fate { return f.of[ev.Sequence-f.first] }
+
+// sweepLast makes shells of the deleted events of the transaction that was added last.
+func (l *newLog) sweepLast(f *fates) error {
+	e := &l.waiting[len(l.waiting)-1]
+	l.isNew = true
+	// The frame never had the events' content, so any checksum will do as its former one, but 0, which is none.
+	frame := segment.Frame{Entry: *e, CRC: max(1, crc32.ChecksumIEEE(e.Data))}
+	swept, _, err := segment.Sweep(&frame, event.Place{}, f, nil)
+	copy(e.Data, swept.Data)
+	return err
+}
+
+// noteTrimmed notes that the stream of an event begins behind it.
+func (l *newLog) noteTrimmed(ev *event.Event) {
+	key := event.StreamKey{Key: ev.Key, ID: ev.Stream}
+	i, known := l.firstOf[key]
+	if !known {
+		i, key.ID = len(l.firsts), strings.Clone(key.ID)
+		l.firstOf[key], l.firsts = i, append(l.firsts, forget.First{Partition: ev.Partition, Stream: key})
+	}
+	l.firsts[i].Version = ev.Version + 1
+}
+
+// addRecords ends a log with where its streams begin, and with the rules.
+func (l *newLog) addRecords(rules []event.Rule) error {
+	if l.isNew {
+		l.stamp(1) // so that the transactions to come are stamped
+	}
+	const recordMax = 64 << 10
+	each := int(min(recordMax, l.segmentSize/2)) / (forget.FirstMax + event.StreamMax)
+	for firsts := range slices.Chunk(l.firsts, each) {
+		if l.addRecord(&forget.Record{Kind: forget.Trim, Firsts: firsts}); l.isDue() {
+			if err := l.write(); err != nil {
+				return err
+			}
+		}
+	}
+	for _, r := range rules {
+		l.addRecord(&forget.Record{Kind: forget.Keep, Rule: r})
+	}
+	return nil
+}

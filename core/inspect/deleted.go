@@ -1,0 +1,169 @@
+package inspect
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"sierradb/core"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// Deletions adds up the records of a bucket while its log is read.
+type Deletions struct {
+	*forget.State
+	// First is the stamp of the first event in the bucket's own partition, 0 if there is none.
+	First int64
+
+	partitions int
+}
+
+// NewDeletions returns those of a log without records.
+func NewDeletions(id core.Identity) *Deletions {
+	return &Deletions{State: forget.NewState(id.Partitions), partitions: id.Partitions}
+}
+
+// Take adds the records of an entry, if it has any.
+func (d *Deletions) Take(e *segment.Entry) error {
+	if p, ok := e.Partition(); !ok || !event.IsOwn(p, d.partitions) {
+		return nil
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	if err != nil {
+		return err
+	}
+	if d.First == 0 {
+		d.First = body.Stored
+	}
+	for ev := new(event.Event); body.Next(ev); {
+		if forget.IsRecord(ev) {
+			r := forget.Decode(ev)
+			d.Apply(&r)
+		}
+	}
+	return nil
+}
+
+// A Remnant is a file that has content which was deleted, or may have.
+type Remnant struct {
+	File   string
+	Events uint64 // of which that is known
+	Reason string
+}
+
+// VerifyDeleted is [Verify], and also returns the files of the bucket that have what was deleted up to a place of its
+// log. It goes by their events, and believes no label.
+func VerifyDeleted(
+	fs vfs.FS, id core.Identity, b event.BucketID, upTo event.Place, progress func(bytes int64),
+) (Report, []Remnant, error) {
+	r := new(reporter)
+	var remnants []Remnant
+	err := Steadily(fs, id, b, func(h Holding) error {
+		*r = reporter{Report: Report{Bucket: b, Holding: h}, progress: progress, upTo: upTo}
+		if err := r.verify(fs, id); err != nil || upTo.Segment == 0 {
+			return err
+		}
+		f := &finder{reporter: r, found: make(map[string]uint64)}
+		if r.reached {
+			l, err := Open(fs, id, b)
+			for more := true; more && err == nil && l.NextFile() <= upTo.Segment; {
+				more, err = l.Step(f)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		var err error
+		remnants, err = f.remnants(fs)
+		return err
+	})
+	return r.Report, remnants, err
+}
+
+// finder counts the events of each segment that are deleted and no shells.
+type finder struct {
+	passer
+	reporter *reporter // has read the log before
+	segment  *Segment
+	found    map[string]uint64 // by file
+}
+
+// Segment implements [Visitor].
+func (f *finder) Segment(s *Segment) error {
+	f.segment = s
+	return nil
+}
+
+// Frame implements [Visitor].
+func (f *finder) Frame(off int64, frame *segment.Frame) error {
+	deletions := f.reporter.deletions
+	if p, ok := frame.Entry.Partition(); !ok || event.IsOwn(p, deletions.partitions) {
+		return nil
+	}
+	body, err := segment.DecodeBodyWith(frame.Entry.Index, frame.Entry.Data, f.reporter.keys)
+	at := event.Place{Segment: f.segment.Number, Offset: off}
+	for ev := new(event.Event); err == nil && body.Next(ev); {
+		if ev.Fate == event.Kept && deletions.Fate(ev, at) != event.Kept {
+			f.found[f.segment.Name]++
+		}
+	}
+	return err
+}
+
+// remnants judges each file in the directory of the bucket that is a segment, or a copy of one.
+func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
+	r := f.reporter
+	damaged := make(map[string]bool)
+	for _, d := range r.Report.Damage {
+		damaged[d.File] = damaged[d.File] || d.Segment <= r.upTo.Segment
+	}
+	names, err := fs.List(core.BucketDir(r.Bucket))
+	for _, name := range names {
+		file := Remnant{File: path.Join(core.BucketDir(r.Bucket), name)}
+		switch file.Events = f.found[file.File]; {
+		case !strings.Contains(name, segmentExt) || strings.HasSuffix(name, misfiledExt):
+		case !strings.HasSuffix(name, segmentExt):
+			file.Reason = "it is a copy that is being written, or was left over"
+		case !r.reached:
+			file.Reason = "the log does not have the position, so it may have what was deleted up to there"
+		case file.Events > 0:
+			file.Reason = fmt.Sprintf("it has the content of deleted events: %d", file.Events)
+		case damaged[file.File]:
+			file.Reason = "its damaged bytes may have deleted content"
+		}
+		if file.Reason != "" {
+			list = append(list, file)
+		}
+	}
+	return list, unlessMissing(err)
+}
+
+const (
+	segmentExt  = ".seg"
+	misfiledExt = ".misfiled"
+	// ReplacedDir is the folder below the data directory in which repairs keep the files that they have replaced.
+	ReplacedDir = "replaced"
+)
+
+// SetAside returns the segments that repairs and recoveries have taken out of logs. No sweep reaches them, and their
+// damage may hide anything.
+func SetAside(fs vfs.FS) (list []Remnant, err error) {
+	var visit func(dir, ext string) error
+	visit = func(dir, ext string) error {
+		names, err := fs.List(dir)
+		for _, name := range names {
+			if strings.HasSuffix(name, "/") {
+				err = errors.Join(err, visit(path.Join(dir, name), ext))
+			} else if strings.Contains(name, ext) {
+				list = append(list, Remnant{File: path.Join(dir, name), Reason: "it was set aside, and is never swept"})
+			}
+		}
+		return unlessMissing(err)
+	}
+	err = errors.Join(visit("buckets", misfiledExt), visit(ReplacedDir, segmentExt))
+	return list, err
+}

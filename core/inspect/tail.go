@@ -1,0 +1,137 @@
+package inspect
+
+import (
+	"errors"
+	"math"
+	"sort"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/index"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// tail is what comes in the log behind an entry, and the deletions of all of it.
+type tail struct {
+	behind    uint64
+	segment   uint64 // that is being read
+	events    uint64
+	last      map[event.StreamKey]*tailStream
+	deletions *Deletions
+	damage    []Damage
+	keys      *segment.KeyCache
+}
+
+// A tailStream is a stream, and where those of its last events are that the index lacks.
+type tailStream struct {
+	event.StreamEnd
+	marks []forget.Mark
+}
+
+// readIndexed takes the deletions that the index knows.
+func (t *tail) readIndexed(x *index.Index, l *Log) error {
+	own, err := event.OwnPartition(l.identity.Partitions)
+	if err != nil || x.NextSequence(own) == 0 {
+		return nil
+	}
+	records, err := x.Stream(nil, own, forget.Stream, 0, math.MaxInt64, math.MaxInt, false)
+	for len(records) > 0 && err == nil {
+		n := sort.Search(len(records), func(i int) bool { return records[i].Segment > records[0].Segment })
+		err, records = t.readRecords(l, records[:n]), records[n:]
+	}
+	return err
+}
+
+// readRecords takes some deletions of one segment.
+func (t *tail) readRecords(l *Log, records []index.Location) (err error) {
+	number := uint64(records[0].Segment) + 1
+	lost := func(off int64, flaw error) {
+		t.damage = append(t.damage, Damage{Segment: number, First: 1,
+			DamageError: event.DamageError{File: SegmentPath(l.Bucket, number), Offset: off, Reason: flaw.Error()}})
+	}
+	f, s, err := l.open(number)
+	if errors.Is(err, vfs.ErrNotExist) {
+		lost(0, errMissing)
+		return nil
+	} else if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	for _, at := range records {
+		frame, flaw, err := s.scan.Frame(at.Offset)
+		if err != nil {
+			return err
+		}
+		if flaw == nil {
+			flaw = t.deletions.Take(&frame.Entry)
+		}
+		if flaw != nil {
+			lost(at.Offset, flaw)
+		}
+	}
+	return nil
+}
+
+// first returns the first version of the stream that is not trimmed.
+func (s *tailStream) first(x *index.Index, d *Deletions) (_ event.Version, err error) {
+	first, end, expired := uint64(d.State.First(s.Partition, s.Stream)), uint64(s.Last)+1, d.Expired(s.Stream.ID)
+	if first >= end || expired == 0 {
+		return event.Version(min(first, end)), nil
+	}
+	indexed := end - min(end, uint64(len(s.marks))) // versions of lost events may have been given again
+	n := sort.Search(int(end-first), func(i int) bool {
+		version := first + uint64(i)
+		if version >= indexed {
+			return s.marks[version-indexed] > expired
+		}
+		at, lookErr := x.Stream(nil, s.Partition, s.Stream, version, version, 1, false)
+		if len(at) == 0 { // damage has taken it
+			err = errors.Join(err, lookErr)
+			return true
+		}
+		return forget.MarkOf(event.Place{Segment: uint64(at[0].Segment) + 1, Offset: at[0].Offset}) > expired
+	})
+	return event.Version(first + uint64(n)), err
+}
+
+// Segment implements [Visitor].
+func (t *tail) Segment(s *Segment) error {
+	t.segment = s.Number
+	return nil
+}
+
+// Damage implements [Visitor].
+func (t *tail) Damage(d *Damage) error {
+	t.damage = append(t.damage, *d)
+	return nil
+}
+
+// Frame implements [Visitor].
+func (t *tail) Frame(off int64, f *segment.Frame) error {
+	p, ok := f.Entry.Partition()
+	if !ok || f.Entry.Index <= t.behind {
+		return nil
+	}
+	if event.IsOwn(p, t.deletions.partitions) {
+		return t.deletions.Take(&f.Entry)
+	}
+	body, err := segment.DecodeBodyWith(f.Entry.Index, f.Entry.Data, t.keys)
+	if err != nil {
+		return err
+	}
+	var ev event.Event
+	for body.Next(&ev) {
+		t.events++
+		key := event.StreamKey{Key: ev.Key, ID: ev.Stream}
+		s := t.last[key]
+		if s == nil {
+			key.ID = strings.Clone(key.ID)
+			s = &tailStream{StreamEnd: event.StreamEnd{Stream: key, Partition: ev.Partition}}
+			t.last[key] = s
+		}
+		s.Last, s.marks = ev.Version, append(s.marks, forget.MarkOf(event.Place{Segment: t.segment, Offset: off}))
+	}
+	return nil
+}

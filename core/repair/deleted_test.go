@@ -1,0 +1,66 @@
+package repair_test
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/core/inspect"
+	"sierradb/core/repair"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+func TestRepair_PackedSegment(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := storetest.New(1, 1, 4)
+	must(err)
+	must(s.Append(100, 300))
+	older := s.FS.Clone()
+	at, deleted, err := s.DeleteSome()
+	must(errors.Join(err, s.Append(30, 300), s.Sweep(), s.SaveCommits(), s.Close()))
+	name := inspect.SegmentPath(0, deleted[0].At.Segment)
+	plain, err := vfs.ReadFile(packed.FS(s.FS), name, 1<<20)
+	must(err)
+	flip := func(fs *vfs.Mem) error { return fs.FlipBit(name, 500, 3) }
+	spoil := func(fs *vfs.Mem) error { return fs.Corrupt(name, 500, []byte("spoiled")) }
+	lose := func(fs *vfs.Mem) error { return errors.Join(spoil(fs), fs.Remove("store.state")) }
+
+	for what, c := range map[string]struct {
+		damage    func(*vfs.Mem) error
+		from      vfs.FS
+		comesBack bool
+	}{
+		"a bit of a block":   {flip, nil, false},
+		"a bit, and a copy":  {flip, older, false},
+		"a bit of a table":   {func(fs *vfs.Mem) error { return fs.FlipBit(name, 40, 0) }, nil, false},
+		"from a packed copy": {spoil, s.FS, false},
+		"from an older copy": {spoil, older, true},
+		"store.state, too":   {lose, older, true},
+	} {
+		fs := s.FS.Clone()
+		must(c.damage(fs))
+		p, err := repair.New(fs, repair.Options{From: c.from})
+		must(err)
+		must(p.Apply())
+		id, _, err := core.ReadIdentity(fs)
+		must(err)
+		r, remnants, err := inspect.VerifyDeleted(fs, id, 0, at, nil)
+		must(err)
+		got, err := fs.ReadFile(name)
+		must(err)
+		named := slices.ContainsFunc(remnants, func(r inspect.Remnant) bool { return r.File == name })
+		if p.Left != nil || r.Damage != nil || !id.Stamped || bytes.Equal(got, plain) == c.comesBack ||
+			bytes.Contains(got, deleted[0].Payload) != c.comesBack || named != c.comesBack {
+			t.Errorf("%s: left %v, damage %v, format 3: %v, remnants %v", what, p.Left, r.Damage, id.Stamped, remnants)
+		}
+	}
+}

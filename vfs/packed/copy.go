@@ -1,0 +1,77 @@
+package packed
+
+import (
+	"errors"
+
+	"sierradb/vfs"
+)
+
+// Unpack replaces a packed file by the plain one, atomically and durably. A plain file stays as it is.
+func Unpack(fs vfs.FS, name string) error {
+	f, err := Open(fs, name, vfs.Read)
+	if err != nil {
+		return err
+	}
+	if p, ok := f.(*File); ok {
+		err = vfs.ReplaceFile(fs, name, p.unpackTo)
+	}
+	return errors.Join(err, f.Close())
+}
+
+func (p *File) unpackTo(to vfs.File) error {
+	piece := make([]byte, min(p.summary.size, writeSize))
+	for off := int64(0); off < p.summary.size; off += writeSize {
+		piece = piece[:min(p.summary.size-off, writeSize)]
+		if _, err := p.ReadAt(piece, off); err != nil {
+			return err
+		}
+		if _, err := to.WriteAt(piece, off); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CopyTo writes the packed file into an empty one, with both tables whole. If a block is damaged it returns false, and
+// what it has written is of no use.
+func (p *File) CopyTo(to vfs.File) (whole bool, err error) {
+	if p.table == nil {
+		return false, nil
+	}
+	w := NewWriter(to, p.summary.size, p.summary.label)
+	w.taken, w.lengths = p.summary.size, p.table.lengths
+	var piece []byte
+	for first := int64(0); first < p.summary.blocks() && w.err == nil; first += readBlocks {
+		last := min(first+readBlocks, p.summary.blocks()) - 1
+		from, size := p.table.span(first, last)
+		if piece, err = p.readStored(resized(piece, size), from); err != nil || int64(len(piece)) < size {
+			return false, err
+		}
+		for number, rest := first, piece; number <= last; number++ {
+			if !p.isIntact(number, rest[:p.table.length(number)]) {
+				return false, nil
+			}
+			rest = rest[p.table.length(number):]
+		}
+		if w.out.Write(piece); w.out.Len() >= writeSize {
+			w.flush()
+		}
+	}
+	return true, w.Finish()
+}
+
+// IsWhole reports whether both summaries and both tables are right, and the file has the length that they give.
+func (p *File) IsWhole() (bool, error) {
+	for _, atHead := range []bool{true, false} {
+		end := &File{file: p.file, stored: p.stored}
+		for reading := 0; reading < readings && end.table == nil && p.stored >= summarySize; reading++ {
+			if _, err := end.loadEnd(atHead); err != nil {
+				return false, err
+			}
+		}
+		if end.table == nil || end.summary != p.summary || p.summary.storedSize(end.table.end) != p.stored {
+			return false, nil
+		}
+	}
+	return true, nil
+}

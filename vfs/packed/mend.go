@@ -1,0 +1,44 @@
+package packed
+
+import (
+	"encoding/binary"
+	"math/bits"
+
+	"sierradb/vfs"
+)
+
+// Mending is [FS], but a block in which a single bit has flipped reads as it was written. In other damage, one bit
+// explains the checksum by chance in one of 30,000 cases or more, so the content needs checksums of its own.
+func Mending(fs vfs.FS) vfs.FS { return mending{fs} }
+
+type mending struct{ vfs.FS }
+
+// Open implements [vfs.FS].
+func (m mending) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := Open(m.FS, name, flag)
+	if p, ok := f.(*File); ok {
+		p.mends = true
+	}
+	return f, err
+}
+
+// flipBack inverts the bit of a stored block that explains its checksum, and reports whether there is one.
+func (p *File) flipBack(number int64, stored []byte) bool {
+	end := len(stored) - crcSize
+	if end <= 0 {
+		return false
+	}
+	difference := p.summary.blockCRC(number, stored[:end]) ^ binary.LittleEndian.Uint32(stored[end:])
+	if bits.OnesCount32(difference) == 1 {
+		return true // it is in the checksum
+	}
+	// What a bit does to a CRC is a 1 that has passed through the register once for itself and each bit behind it.
+	change := uint32(1)
+	for bit := 8*end - 1; bit >= 0; bit-- {
+		if change = change>>1 ^ change&1*polynomial; change == difference {
+			stored[bit/8] ^= 1 << (bit % 8)
+			return true
+		}
+	}
+	return false
+}
