@@ -66,6 +66,9 @@ func (r *request) heavy() bool {
 	return r.query != nil && (r.query.Sink != nil || r.query.Kind == event.ListClients)
 }
 
+// forgets reports whether the request deletes, or is about that.
+func (r *request) forgets() bool { return r.query != nil && r.query.Kind == event.Forget }
+
 // concernsEvents reports whether the request reads or writes events, and is not about the node.
 func (r *request) concernsEvents() bool {
 	if r.query == nil {
@@ -94,11 +97,13 @@ func (c *Call) Append(a *event.Append) {
 // clears the fields of the answer. The caller must not touch q before Done. A command starts at
 // most one request.
 func (c *Call) Query(q *event.Query) {
-	q.Token, q.Err, q.Found, q.Last, q.More = c.seq, nil, false, 0, false
+	q.Token, q.Err, q.Found, q.First, q.Last, q.More = c.seq, nil, false, 0, 0, false
 	bucket := allBuckets
 	switch q.Kind {
 	case event.GetEvent, event.ListStreams, event.PullEvents, event.SurveyBuckets, event.SurveyCluster,
 		event.ListClients, event.KillClients, event.ChangeCluster:
+	case event.Forget:
+		q.Partition = route.PartitionOf(q.Stream.Key, c.s.partitions)
 	case event.Subscribe:
 		bucket = c.s.bucketOf(q.Subscription)
 	case event.ScanStream, event.LastVersion:

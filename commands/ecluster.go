@@ -10,14 +10,14 @@ var ECluster = Module{
 	Spec: Spec{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
-			"FACTOR <copies> | RECOVER [<node> ...]",
+			"FACTOR <copies> | RECOVER [<node> ...] | UPGRADE",
 		Summary: "Say how the nodes of the cluster are and where each bucket is, or change that.",
 		Group:   "server",
 		Flags:   Connection,
 		Right:   NeedsLogin,
 		SubRights: map[string]Right{
 			"DRAIN": NeedsAdmin, "UNDRAIN": NeedsAdmin, "REMOVE": NeedsAdmin, "FACTOR": NeedsAdmin,
-			"RECOVER": NeedsAdmin,
+			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin,
 		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
@@ -35,6 +35,8 @@ var ECluster = Module{
 			"RECOVER removes nodes that are gone for good, whatever they had. A bucket that has lost its majority by that " +
 				"goes on from its best copy, and acknowledged events may be lost. All other nodes must be up. " +
 				"Without nodes, it is for buckets whose majority was replaced at the same time.",
+			"UPGRADE raises the store to format 3 and deletes nothing: see [forgetting.md](forgetting.md#format-3). " +
+				"Older programs can't open it any more.",
 			"STATE returns a map with `node`, the index of the node that answers, `nodes`, `buckets`; `factor`, the " +
 				"copies that are wished; `settled`, 1 if nothing moves or is about to; and `waiting`, texts that say what " +
 				"should move and why it does not. All times are in milliseconds.",
@@ -69,7 +71,7 @@ var ECluster = Module{
 		},
 		Returns:  "Lines of text, also for RECOVER. STATE: a map. All others: OK.",
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
-		Errors:   []Code{Syntax, InvalidArg, Unavailable, Timeout, Err},
+		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
 	},
 	New: func() Command { return new(ecluster) },
 }
@@ -79,7 +81,7 @@ type ecluster struct {
 	state bool
 }
 
-var eclusterSubs = Keywords{"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "RECOVER"}
+var eclusterSubs = Keywords{"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "RECOVER", "UPGRADE"}
 
 func (c *ecluster) Parse(a *Args) error {
 	*c = ecluster{query: event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}}
@@ -87,6 +89,9 @@ func (c *ecluster) Parse(a *Args) error {
 		sub := a.subcommand(eclusterSubs)
 		if kind, changes := clusterChanges[sub]; changes {
 			c.query.Kind, c.query.Change = event.ChangeCluster, parseChange(a, kind)
+		}
+		if sub == "UPGRADE" {
+			c.query.Kind, c.query.Deletion = event.Forget, &event.Deletion{Kind: event.RaiseFormat}
 		}
 		c.state = sub == "STATE"
 	}
@@ -100,6 +105,8 @@ func (c *ecluster) Done(call *Call) {
 	case call.Failed(q.Err):
 	case c.state:
 		replyCluster(call, q.Cluster)
+	case q.Deletion != nil:
+		call.OK()
 	case q.Change == nil:
 		replyLines(call, clusterLines(q.Cluster))
 	case q.Change.Kind == placement.Abandon:

@@ -50,7 +50,7 @@ func TestECluster_ChangesNeedAdmin(t *testing.T) {
 		h.do("AUTH", "boss", "pw")
 		h.do("ECLUSTER", sub, "1")
 	}
-	if len(h.store.changes) != len(eclusterSubs)-1 {
+	if len(h.store.changes) != len(clusterChanges) {
 		t.Errorf("the store got %+v, want each change once", h.store.changes)
 	}
 }

@@ -6,10 +6,12 @@ package commands
 // reads its own earlier writes, and never its later ones.
 //
 // Appends to the same bucket don't wait for each other: the bucket handles them in the order in
-// which they were sent, with a common sync. Nor do reads.
+// which they were sent, with a common sync. Nor do reads. A deletion waits for all earlier requests, and
+// all later ones wait for it.
 type openRequests struct {
 	appends, reads       []int // by bucket
 	allAppends, allReads int   // the sum of appends; the reads of allBuckets
+	all, deletions       int
 }
 
 func newOpenRequests(buckets int) openRequests {
@@ -18,7 +20,9 @@ func newOpenRequests(buckets int) openRequests {
 
 // count adds n requests like r.
 func (t *openRequests) count(r *request, n int) {
-	switch {
+	switch t.all += n; {
+	case r.forgets():
+		t.deletions += n
 	case r.append != nil:
 		t.appends[r.bucket] += n
 		t.allAppends += n
@@ -31,6 +35,9 @@ func (t *openRequests) count(r *request, n int) {
 
 // blocks reports whether r has to wait for the counted requests, which are all earlier.
 func (t *openRequests) blocks(r *request) bool {
+	if t.deletions > 0 || r.forgets() {
+		return t.all > 0
+	}
 	if r.append != nil {
 		return t.reads[r.bucket]+t.allReads > 0
 	}
@@ -44,5 +51,5 @@ func (t *openRequests) blocks(r *request) bool {
 func (t *openRequests) clear() {
 	clear(t.appends)
 	clear(t.reads)
-	t.allAppends, t.allReads = 0, 0
+	t.allAppends, t.allReads, t.all, t.deletions = 0, 0, 0, 0
 }

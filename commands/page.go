@@ -20,9 +20,9 @@ type Page struct {
 	behind     []byte
 }
 
-// headRoom is the size of the longest header: "%2\r\n+has_more\r\n#t\r\n+events\r\n*" and a
-// length.
-const headRoom = 64
+// headRoom is the size of the longest header: "%2\r\n+has_more\r\n#t\r\n+events\r\n*", a
+// length, and first_version.
+const headRoom = 96
 
 // nextSequenceMax is what next_sequence adds to that.
 const nextSequenceMax = len("+next_sequence\r\n:9223372036854775807\r\n")
@@ -98,12 +98,18 @@ func (b *Page) End(q *event.Query) {
 	if q.Pull != nil || q.Filter != nil {
 		pairs++
 	}
+	if q.First > 0 {
+		pairs++
+	}
 	if q.Pull != nil && q.Limit > 0 {
 		c.s.notePull(q.Pull)
 	}
 	head := resp3.AppendMap(room[:0], c.proto, pairs)
 	head = resp3.AppendSimple(head, "has_more")
 	head = resp3.AppendBool(head, c.proto, q.More || b.cutByBytes)
+	if q.First > 0 {
+		head = resp3.AppendUint(resp3.AppendSimple(head, "first_version"), q.First)
+	}
 	if q.Pull != nil {
 		head = resp3.AppendSimple(head, "position")
 		head = resp3.AppendBulkString(head, q.Pull.Next.String())

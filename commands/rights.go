@@ -65,10 +65,12 @@ func requestRefusal(u *access.User, r *request) *Error {
 		}
 		return nil
 	}
-	if !r.concernsEvents() {
+	if !r.concernsEvents() || r.forgets() && u.Admin {
 		return nil
 	}
 	switch q := r.query; q.Kind {
+	case event.Forget:
+		return Errorf(NoPerm, "user %s may not delete, which needs %s", u.Name, NeedsAdmin)
 	case event.ScanStream, event.LastVersion:
 		return readRefusal(u, access.Pattern{Text: q.Stream.ID})
 	case event.ListStreams:

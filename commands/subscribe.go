@@ -212,9 +212,6 @@ func (c *subscribeCommand) reply(call *Call) {
 		call.s.subs.opened(u)
 		call.s.subs.sources -= len(u.request.Sources)
 	} else {
-		if u.single {
-			u.first = u.request.Next[0]
-		}
 		call.UUID(u.id)
 		call.subscription = u
 	}

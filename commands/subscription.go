@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"slices"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -21,7 +22,7 @@ type subscription struct {
 	positionMax int    // most bytes of a position; 0: pushes have none
 	position    []byte // scratch
 
-	first uint64 // cursor of the first event
+	runs  []run  // with a single source: of the events that may still be acknowledged, oldest first
 	sent  uint64 // events delivered
 	acked uint64 // of these, events that were acknowledged
 
@@ -42,15 +43,42 @@ func (u *subscription) cursor() uint64 {
 // ack acknowledges all events up to the one with cursor c. A cursor beyond the last delivered
 // event acknowledges that one; a cursor that was acknowledged before has no effect.
 func (u *subscription) ack(c uint64) {
-	if c < u.first {
+	from, end := run{}, u.sent
+	if u.single {
+		i := slices.IndexFunc(u.runs, func(r run) bool { return r.cursor > c })
+		if i < 0 {
+			i = len(u.runs)
+		} else {
+			end = u.runs[i].sent
+		}
+		if i == 0 {
+			return
+		}
+		from, u.runs = u.runs[i-1], u.runs[i-1:]
+	}
+	if c-from.cursor < end-from.sent {
+		end = from.sent + c - from.cursor + 1
+	}
+	u.acked = max(u.acked, end)
+}
+
+// run is the first one of events whose cursors follow each other. They jump where events are trimmed.
+type run struct{ cursor, sent uint64 }
+
+// noteCursor notes that of the event which is being sent.
+func (u *subscription) noteCursor() {
+	n := len(u.runs)
+	if !u.single || n > 0 && u.cursor()-u.runs[n-1].cursor == u.sent-u.runs[n-1].sent {
 		return
 	}
-	n := u.sent
-	if c-u.first < u.sent {
-		n = c - u.first + 1
+	if n >= runsMax && u.window == 0 { // nothing waits for acknowledgements, which may never come
+		u.runs = u.runs[1:]
 	}
-	u.acked = max(u.acked, n)
+	u.runs = append(u.runs, run{u.cursor(), u.sent})
 }
+
+// runsMax is how many runs are kept without a window. With one, that bounds them.
+const runsMax = 64
 
 // Room implements [event.SubscriptionSink].
 func (u *subscription) Room() int {
@@ -100,6 +128,7 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 		b = resp3.AppendBulk(b, u.position)
 	}
 	s.pushWritten(b)
+	u.noteCursor()
 	u.sent++
 	return true
 }

@@ -50,6 +50,11 @@ func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err err
 		ev, encodings, crc := &r.event, (*event.EncodingCache)(nil), uint32(0)
 		if f.Recent != nil {
 			ev, encodings, crc = &f.Recent.Event, &f.Recent.Encodings, f.Recent.CRC
+			if fate := f.Position.Segment.Fate(ev, f.Position.Offset); fate > ev.Fate {
+				r.event = *ev
+				ev, encodings = &r.event, nil
+				ev.Meet(fate)
+			}
 		} else if err := r.cursor.Event(f.Position, ev); err != nil {
 			return false, err
 		} else {

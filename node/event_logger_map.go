@@ -12,6 +12,8 @@ func (j *eventLogger) placement(fact any) {
 		j.remapped(f)
 	case *event.MapUnsaved:
 		j.log.Error("the new map of the cluster can't be stored; it is tried again", "error", f.Err)
+	case *event.SweepFailed:
+		j.log.Error("deleted events can't be taken out of a file; it is tried again", "bucket", f.Bucket, "error", f.Err)
 	case *event.CopyFailed:
 		j.log.Error("a copy of the bucket can't be made; it is tried again", "bucket", f.Bucket, "error", f.Err)
 	case *event.CopyDropped:

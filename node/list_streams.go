@@ -17,12 +17,13 @@ func (r *router) listStreams(env *actor.Env, q *activeQuery) {
 }
 
 // listed takes the answer of a bucket. Once all have answered, it merges them, and reports that the query is done.
-func (r *router) listed(q *activeQuery) bool {
+func (r *router) listed(env *actor.Env, q *activeQuery) bool {
 	if q.unanswered--; q.unanswered > 0 {
 		return false
 	}
 	answers := q.searches[:r.node.o.Buckets]
 	var all []event.StreamEnd
+	asked := answers[0].Limit
 	for _, l := range answers {
 		if l.Err != nil {
 			q.Err = l.Err // a list without its streams would say that there are none
@@ -37,12 +38,25 @@ func (r *router) listed(q *activeQuery) bool {
 	slices.SortFunc(all, func(a, b event.StreamEnd) int {
 		return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]))
 	})
-	for _, s := range all[:min(len(all), q.Limit, q.piece)] {
-		if !q.Sink.Event(&event.Event{Stream: s.Stream.ID, Key: s.Stream.Key, Partition: s.Partition, Version: s.Last}) {
-			break
+	all = all[:min(len(all), asked)] // behind these, a bucket may have streams that it has not named
+	for _, s := range all {
+		if s.Last == event.NoVersion {
+			continue
+		}
+		ev := event.Event{Stream: s.Stream.ID, Key: s.Stream.Key, Partition: s.Partition, Version: s.Last}
+		if q.delivered == min(q.Limit, q.piece) || !q.Sink.Event(&ev) {
+			q.More = true
+			return true
 		}
 		q.delivered++
 	}
-	q.More = q.delivered < len(all)
-	return true
+	if more := len(all) == asked; !more || q.delivered > 0 {
+		q.More = more
+		return true
+	}
+	// None of them has an event left, and an empty page could not say where to go on.
+	s := q.Selection
+	s.Stream, s.Limit = all[asked-1].Stream, q.piece+1
+	r.askBuckets(env, q, s)
+	return false
 }

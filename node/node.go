@@ -129,7 +129,7 @@ func (n *Node) addActors(homes []*home.Home) {
 	}))
 	for i, h := range homes {
 		id := event.BucketID(i)
-		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id})
+		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id, Buckets: o.Buckets})
 		if host.Add(replica.ID(id), h); open {
 			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions})
 		}
@@ -183,6 +183,7 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
+		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get()}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"time"
@@ -42,6 +43,10 @@ type Options struct {
 	QueueBytes int64         // bucket.queue_bytes: appends waiting for a bucket's disk, 64 MiB; more are refused with BUSY
 	Timeout    time.Duration // append.timeout_ms: 10 s; then the outcome is reported as unknown
 
+	// SweepAfter is sweep.days: for so long deleted content may stay in the files; 7 days.
+	SweepAfter time.Duration
+	KeepEvery  time.Duration // how often the rules of EKEEP are applied at least; an hour
+
 	// Memory is what the process may hold, in bytes; 0: there is no limit. What is left after
 	// MemoryReserved, the indexes and three times the queues of appends is lent to clients, but at
 	// least MemoryLentMin. See [MemoryBudget]. Open then sets the limit of the Go runtime, too.
@@ -72,6 +77,8 @@ const (
 	DefaultQueueBytes  = 64 << 20
 	DefaultTimeout     = 10 * time.Second
 	DefaultRepairAfter = 10 * time.Minute
+	DefaultSweepAfter  = 7 * 24 * time.Hour
+	DefaultKeepEvery   = time.Hour
 	DefaultLentMin     = 64 << 20
 
 	SegmentSizeMin = 4 << 10
@@ -97,6 +104,7 @@ func (o Options) withDefaults() Options {
 	if o.RepairAfter == 0 {
 		o.RepairAfter = DefaultRepairAfter
 	}
+	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultSweepAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
 	}
@@ -127,6 +135,8 @@ func (o Options) Check() error {
 	case o.RepairAfter < RepairAfterMin:
 		return fmt.Errorf("%w: replication.repair_after_ms must be at least %d",
 			event.ErrInvalid, RepairAfterMin.Milliseconds())
+	case o.SweepAfter < 0 || o.KeepEvery < 0:
+		return fmt.Errorf("%w: sweep.days and KeepEvery must not be negative", event.ErrInvalid)
 	case o.Timeout < time.Millisecond:
 		return fmt.Errorf("%w: append.timeout_ms must be at least 1", event.ErrInvalid)
 	}

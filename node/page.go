@@ -185,7 +185,7 @@ func (r *router) endPage(env *actor.Env, sub *subscription) *event.Query {
 	r.pages = slices.DeleteFunc(r.pages, func(o *subscription) bool { return o == sub })
 	p := sub.page
 	q := p.Query
-	moved := p.taken > 0 || p.passed > 0
+	moved := p.hasMoved()
 	q.Next = sub.Next[0]
 	q.More = p.full && (q.Pull != nil || q.Next <= q.To) || p.err != nil && moved
 	if r.reached = (reached{}); p.err != nil && !moved {

@@ -5,8 +5,8 @@ import (
 	"sierradb/core/event"
 )
 
-// What becomes of the events that a reader's filter does not want. They are read like all others, and its numbers and
-// its position move on behind them.
+// What becomes of the events that are trimmed, or that a reader's filter does not want. They are read like all others,
+// and its numbers and its position move on behind them.
 
 const (
 	// passedMax is how many bytes of events a page passes over. It ends then, so that its client keeps what is gained,
@@ -21,8 +21,9 @@ const (
 // offer hands an event to the sink of a subscription, or passes over it. It returns false if the subscription has to
 // stop before the event.
 func (r *router) offer(env *actor.Env, sub *subscription, source int, ev *event.Event, c *event.EncodingCache) bool {
+	sub.passes = sub.passes || ev.Fate == event.Trimmed
 	switch {
-	case sub.filter.Wants(ev):
+	case ev.Fate != event.Trimmed && sub.filter.Wants(ev):
 		taken := sub.Sink.Event(source, ev, c)
 		sub.untold = sub.untold && !taken
 		return taken
@@ -38,12 +39,19 @@ func (r *router) offer(env *actor.Env, sub *subscription, source int, ev *event.
 // pass counts an event that is not for the page. It returns false if the page ends before it. One that has all its
 // events does not search for another just to tell whether there is one.
 func (p *page) pass(env *actor.Env, ev *event.Event) bool {
-	if p.taken == max(p.Limit, 0) || p.passed >= passedMax || p.passed > 0 && env.Hooks.Buggify("page/pass-few") {
+	if p.taken == max(p.Limit, 0) ||
+		p.hasMoved() && (p.passed >= passedMax || p.passed > 0 && env.Hooks.Buggify("page/pass-few")) {
 		p.full = true
 		return false
 	}
 	p.passed += passedEach + len(ev.Metadata) + len(ev.Payload)
 	return true
+}
+
+// hasMoved says whether the client could go on further than before, if the page ended now. One without a position or a
+// filter knows only the numbers of its events.
+func (p *page) hasMoved() bool {
+	return p.taken > 0 || p.passed > 0 && (p.Pull != nil || p.Filter != nil)
 }
 
 // tellLater has a subscriber told of its position soon, unless an event tells it before.

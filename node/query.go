@@ -26,7 +26,9 @@ type activeQuery struct {
 	started   bool   // of a scan: the first answer has come
 	end       uint64 // of a scan: its last version or sequence when it started
 	piece     int    // at most so many events are located at a time
+	from      uint64 // of a scan: the number that it begins with or, backwards, ends with
 	delivered int    // events that the sink has taken
+	passed    uint64 // events that are trimmed
 	moved     bool   // the copy that the last positions are in has been deleted since: they are asked for again
 	endLost   error  // of a scan: why there may be events after end that can't be found
 
@@ -38,7 +40,7 @@ type activeQuery struct {
 // startQuery begins any query but a subscription.
 func (r *router) startQuery(env *actor.Env, query *event.Query) {
 	q := r.newQuery(query)
-	q.piece = pieceMax
+	q.piece, q.from = pieceMax, q.From
 	if env.Hooks.Buggify("router/small-pieces") {
 		q.piece = 2
 	}
@@ -83,7 +85,7 @@ func (q *activeQuery) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *ev
 	case event.GetEvent:
 		done = r.locatedEvent(env, q, l)
 	case event.ListStreams:
-		done = r.listed(q)
+		done = r.listed(env, q)
 	case event.LastVersion, event.LastSequence:
 		q.Err, q.Found, q.Last, done = l.Err, l.Found, l.Last, true
 	default:
@@ -110,32 +112,57 @@ func (r *router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			q.endLost = l.EndLost
 		}
 	}
-	if q.endLost != nil && q.From <= q.To && (q.Reverse || !q.Found || q.From > q.end) {
-		q.Err = q.endLost // what was asked for first may be lost
+	if q.First = l.First; q.Reverse {
+		q.from = max(q.from, l.First)
+	} else if next := q.next(); l.First > next {
+		q.from += l.First - next
+	}
+	if q.endLost != nil && q.From <= q.To && (q.Reverse || !q.Found || q.left() == 0) {
+		q.fail(q.endLost) // what was asked for first may be lost
 		return true
 	}
-	if !q.Found || q.From > q.end {
+	if !q.Found || q.left() == 0 {
 		return true
 	}
 	full := r.read(env, q, l.Positions)
 	if q.Err != nil {
 		return true
 	}
-	left := q.end - q.From + 1 - uint64(q.delivered)
-	if full || q.delivered >= q.Limit || left == 0 {
-		q.More = left > 0 || q.endLost != nil
+	if q.left() == 0 && q.endLost != nil {
+		q.fail(q.endLost)
+		return true
+	}
+	if full || q.delivered >= q.Limit || q.left() == 0 {
+		q.More = q.left() > 0
 		return true
 	}
 	env.Hooks.Sometimes("router: scan in pieces")
 	if q.Reverse {
-		l.To = q.end - uint64(q.delivered)
+		l.To = q.next()
 	} else {
-		l.From = q.From + uint64(q.delivered)
-		l.To = q.end
+		l.From, l.To = q.next(), q.end
 	}
-	l.Limit = min(q.Limit-q.delivered, q.piece)
+	if l.Limit = min(q.Limit-q.delivered, q.piece); q.passed > 0 {
+		l.Limit = q.piece // nobody knows how many of them are trimmed, too
+	}
 	r.sendLookup(env, l, r.Bucket(l.Partition))
 	return false
+}
+
+// next returns the number of the event that a scan comes to next.
+func (q *activeQuery) next() uint64 {
+	if q.Reverse {
+		return q.end - uint64(q.delivered) - q.passed
+	}
+	return q.from + uint64(q.delivered) + q.passed
+}
+
+// left returns how many events it has not come to.
+func (q *activeQuery) left() uint64 {
+	if done := uint64(q.delivered) + q.passed; q.from <= q.end && done <= q.end-q.from {
+		return q.end - q.from + 1 - done
+	}
+	return 0
 }
 
 // fail ends a scan with an error. If it has delivered events, the page ends with them: the
@@ -148,8 +175,8 @@ func (q *activeQuery) fail(err error) {
 	}
 }
 
-// read hands the events at some positions to the query's sink. It reports whether the
-// page ends before the last of them.
+// read hands the events at some positions to the query's sink. It passes over those that are
+// trimmed, and reports whether the page ends.
 func (r *router) read(env *actor.Env, q *activeQuery, positions []segment.Position) (full bool) {
 	r.cursor.Plan(positions)
 	defer r.cursor.Plan(nil) // a large frame is not kept while the next piece is located
@@ -174,10 +201,16 @@ func (r *router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 			q.fail(err)
 			return true
 		}
+		if ev.Fate == event.Trimmed {
+			q.passed++
+			continue
+		}
 		if !q.Sink.Event(&ev) {
 			return true
 		}
-		q.delivered++
+		if q.delivered++; q.delivered == q.Limit {
+			return true
+		}
 	}
 	return false
 }
@@ -185,14 +218,13 @@ func (r *router) read(env *actor.Env, q *activeQuery, positions []segment.Positi
 // nameNext adds to the error of a scan with which number it could go on. positions begin with the event that can't be
 // read.
 func (q *activeQuery) nameNext(err error, positions []segment.Position) error {
-	n, stream := q.From+uint64(q.delivered), q.Kind == event.ScanStream
+	n, stream := q.next(), q.Kind == event.ScanStream
 	switch {
 	case q.Kind == event.GetEvent:
 		return err
 	case !q.Reverse:
 		return sayWhereToGoOn(err, stream, n, positions)
 	}
-	n = q.end - uint64(q.delivered)
 	same := uint64(inOneFrame(positions))
 	if n < same {
 		return fmt.Errorf("%s %d can't be read, and nothing is below it: %w", numbered(stream), n, err)
@@ -231,10 +263,7 @@ func numbered(stream bool) string {
 // may still be another one than was asked for: disks have answered a read with another
 // sector, and written sectors to the wrong place.
 func (q *activeQuery) isNext(ev *event.Event) bool {
-	n := q.From + uint64(q.delivered)
-	if q.Reverse {
-		n = q.end - uint64(q.delivered)
-	}
+	n := q.next()
 	switch q.Kind {
 	case event.GetEvent:
 		return ev.ID == q.ID && ev.Partition == q.foundIn
@@ -258,7 +287,7 @@ func (r *router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 	if l == &q.lookup {
 		if l.Err == nil && l.Found {
 			q.Found, q.foundIn = true, l.Partition
-			if r.read(env, q, l.Positions); !q.moved {
+			if r.read(env, q, l.Positions); !q.moved && q.passed == 0 {
 				return true
 			}
 		}
@@ -270,7 +299,7 @@ func (r *router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			return true
 		}
 	}
-	q.Found, q.moved = false, false
+	q.Found, q.moved, q.passed = false, false, 0
 	r.searchBuckets(env, q)
 	return false
 }
@@ -327,14 +356,14 @@ func (r *router) finishSearch(env *actor.Env, q *activeQuery) {
 			q.Err = err
 			return
 		}
-		if found == nil || ev.Partition < q.foundIn {
+		if ev.Fate != event.Trimmed && (found == nil || ev.Partition < q.foundIn) {
 			found, q.foundIn = l.Positions, ev.Partition
 		}
 	}
 	switch {
 	case found != nil:
-		q.Found = true
 		r.read(env, q, found)
+		q.Found = q.passed == 0
 	case len(silent) > 0:
 		q.Err = fmt.Errorf("%w: not found elsewhere, and bucket %s can't be asked: %w",
 			event.ErrUnavailable, strings.Join(silent, ", "), why)

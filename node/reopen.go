@@ -47,6 +47,9 @@ func (c *bucketCursor) reopened(r *router, env *actor.Env, l *replica.Lookup) *e
 		return nil
 	}
 	c.fetch = &feed.Fetch{Owner: c, Subscriber: c.subscriber, Err: l.Err}
+	for i, next := range l.Next {
+		c.sub.Next[c.source(int32(i))] = next // further on, if a stream was trimmed
+	}
 	if r.pump(env, c.sub); c.sub.page != nil {
 		return r.turnPage(env, c.sub)
 	}
@@ -86,4 +89,16 @@ func (c *bucketCursor) limitHeld(r *router, env *actor.Env) {
 		c.release(r, env)
 		c.fetch, c.caughtUp = &feed.Fetch{Err: remote.Moved(c.bucket)}, false
 	}
+}
+
+// heldMax is how long frames of another node may wait for a client. They don't show what is deleted meanwhile.
+const heldMax = actor.Second
+
+// refetchStale fetches the events of a cursor again if they have waited longer, and reports whether it waits for that.
+func (r *router) refetchStale(env *actor.Env, c *bucketCursor) bool {
+	if c.sub.page == nil && c.remaining() > 0 && c.fetch.Bytes > 0 && env.Now-c.fetch.Came > heldMax {
+		c.stale = true
+		r.reopen(env, c)
+	}
+	return c.stale
 }

@@ -21,6 +21,7 @@ type router struct {
 	node         *Node
 	cursor       segment.Cursor // reads events from segments
 	spareQueries []*activeQuery
+	awaited      []awaited // for queries of kind event.Forget
 
 	fromLog []segment.Position // scratch of deliver, with event
 	event   event.Event
@@ -56,6 +57,10 @@ func (r *router) Info() commands.Info { return r.node.info }
 // Append sends a transaction to the replica of its bucket. What the client left open
 // is filled in here, once: the replica may evaluate the transaction more than once.
 func (r *router) Append(env *actor.Env, a *event.Append) {
+	r.appendTo(env, a, r.Bucket(a.Transaction.Partition))
+}
+
+func (r *router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	t := &a.Transaction
 	wall := min(max(env.Wall, 0), event.TimestampMax)
 	for i := range t.Events {
@@ -72,7 +77,7 @@ func (r *router) Append(env *actor.Env, a *event.Append) {
 	} else {
 		t.ID = event.NewTransactionID(env.Rand)
 	}
-	env.Tell(replica.ID(r.Bucket(t.Partition)), actor.Event{Kind: event.AppendRequest, Token: a.Token, Body: a})
+	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Token: a.Token, Body: a})
 }
 
 // Query starts a query.
@@ -87,6 +92,8 @@ func (r *router) Query(env *actor.Env, q *event.Query) {
 		env.Tell(event.Reporter, actor.Event{Kind: clientsRequest, Body: q})
 	case event.ChangeCluster:
 		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Body: q})
+	case event.Forget:
+		r.startForgetting(env, q)
 	case event.PullEvents:
 		r.startPage(env, q)
 	default:
@@ -114,13 +121,13 @@ func (r *router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 	if ev.Kind == event.AppendReply {
 		a := ev.Body.(*event.Append)
 		a.Err = r.orElsewhere(a.Err)
-		return a, nil
+		return r.goOnForgetting(env, a, nil)
 	}
 	q := r.deliver(env, ev)
 	if q != nil {
 		q.Err = r.orElsewhere(q.Err)
 	}
-	return nil, q
+	return r.goOnForgetting(env, nil, q)
 }
 
 // deliver returns the query that is done, if there is one.

@@ -24,6 +24,7 @@ type subscription struct {
 	cursors  []bucketCursor
 	turn     int // index of the cursor that delivers first
 	ended    bool
+	passes   bool // it has come upon trimmed events
 	untold   bool // its position has moved since the sink got an event or was told
 	passing  bool // it is in router.passing
 }
@@ -46,6 +47,7 @@ type bucketCursor struct {
 	caughtUp  bool        // of a page: the bucket had no more events when it was asked last
 	reopening bool        // the bucket is subscribed to anew, see reopen.go
 	failed    bool        // that has failed, with the error of fetch
+	stale     bool        // its events are fetched again, and it keeps its turn
 	held      int32       // what it counts in router.fetched
 	limit     int         // of the last fetch
 }
@@ -164,6 +166,9 @@ func (c *bucketCursor) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *e
 		if l.Behind != nil {
 			sub.Behind.Places[c.bucket] = *l.Behind
 		}
+		if sub.page != nil {
+			sub.page.First = l.First
+		}
 		c.caughtUp = sub.page != nil && c.fetch.HasAll()
 		c.limitHeld(r, env)
 	}
@@ -208,7 +213,7 @@ func (c *bucketCursor) fetched(r *router, env *actor.Env, f *feed.Fetch) *event.
 	if c.sub.ended || f.Subscriber != c.subscriber {
 		return nil
 	}
-	c.requested = false
+	c.requested, c.stale, f.Came = false, false, env.Now
 	c.ahead, c.caughtUp = f, c.sub.page != nil && f.HasAll()
 	r.pump(env, c.sub)
 	c.dropRecent()
@@ -236,6 +241,9 @@ func (r *router) pump(env *actor.Env, sub *subscription) {
 			}
 			if !r.fetchMore(env, c) {
 				return // it is still this bucket's turn when the sink takes events again
+			}
+			if r.refetchStale(env, c) {
+				return
 			}
 			if c.remaining() == 0 {
 				break
@@ -308,7 +316,7 @@ func (r *router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 		return true
 	}
 	room := c.sub.Sink.Room()
-	if room > 0 && c.sub.filter != nil {
+	if room > 0 && (c.sub.filter != nil || c.sub.passes) {
 		room = remaining + fetchMax // nobody knows how many of them the sink gets
 	}
 	if room -= remaining; room <= 0 {
@@ -319,7 +327,7 @@ func (r *router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	}
 	c.limit = min(max(2*c.limit, fetchMin), fetchMax)
 	f := c.nextFetch()
-	f.Limit, f.AtOnce = min(room, c.limit), c.sub.page != nil
+	f.Limit, f.AtOnce = min(room, c.limit), c.sub.page != nil || c.stale
 	if env.Hooks.Buggify("subscription/small-fetch") {
 		f.Limit = 1
 	}

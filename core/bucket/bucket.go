@@ -19,13 +19,14 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
-
-	"github.com/google/uuid"
 )
 
 // Options are the settings of a bucket. Partitions, SegmentSize and Salt are fixed when the
@@ -98,7 +99,8 @@ type Bucket struct {
 	changes    []segment.Entry // changes of members among the applied entries
 	grown      bool            // the log changes the members of the Raft group
 
-	index *index.Index
+	index     *index.Index
+	deletions deletions
 	// covered is the last entry that index files had when the bucket was opened, if the log is read again all the same.
 	covered  uint64
 	unsealed int64 // bytes of the entries whose events the table in memory has
@@ -178,6 +180,7 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 		keys:          segment.NewKeyCache(keyCacheSize(o)),
 	}
 	b.index = index.New(b.indexOptions())
+	b.deletions = deletions{state: forget.NewState(o.Partitions), current: new(forget.Current)}
 	if err := b.recover(from); err != nil {
 		b.Close()
 		if errors.Is(err, event.ErrDamaged) {
@@ -196,6 +199,9 @@ func (b *Bucket) Close() error {
 		if !vfs.IsShortage(err) {
 			errs = append(errs, err)
 		}
+	}
+	if w := b.deletions.work; w != nil {
+		w.Abandon()
 	}
 	for _, s := range slices.Concat(b.segs, b.prepared, b.doomed) {
 		if s.file != nil {
@@ -312,6 +318,7 @@ func (b *Bucket) Apply(e segment.Entry) error {
 	if b.unappliedFrom++; b.unappliedFrom == len(b.unapplied) {
 		b.unapplied, b.unappliedFrom, b.recovered = b.unapplied[:0], 0, nil
 	}
+	b.applyRecord(&e)
 	return b.endIndexed()
 }
 
@@ -414,12 +421,15 @@ func (b *Bucket) position(p index.Location) segment.Position {
 	return segment.Position{Segment: b.segs[p.Segment].reader, Offset: p.Offset, Item: p.Item}
 }
 
-// Transaction reads the entry that the event at pos belongs to, and decodes it. The caller owns
-// the body and its memory.
+// Transaction reads the entry that the event at pos belongs to, and decodes it, without what is
+// deleted. The caller owns the body and its memory.
 func (b *Bucket) Transaction(pos segment.Position) (segment.Stored, error) {
 	e, frame, err := pos.Segment.ReadFrame(pos.Offset, nil)
 	if err != nil {
 		return segment.Stored{}, err
+	}
+	if state := b.deletions.state; state.Any() {
+		e, _, _ = segment.Sweep(&segment.Frame{Entry: e}, pos.Place(0), state, b.keys) // the next line finds its error, too
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // logFile is a segment of the log and its open file.
@@ -14,17 +16,18 @@ type logFile struct {
 	reader    *segment.Reader
 	number    uint64
 	seed      uint32
-	base      uint64   // index of its first entry
-	known     uint64   // the first entry whose offset is known; locate finds the ones before
-	offsets   []uint32 // of the frame of entry known+i, divided by 8
-	start     int64    // offset of the first frame, after header and table
-	end       int64    // offset of the next frame
-	length    int64    // of the file; the bytes from end to length are zero, unless stale is set
-	allocated int64    // disk space is known to be reserved up to here; a power cut may leave a longer file
-	zeroed    int64    // up to here frames or zeros were written since the file was opened
-	stale     bool     // bytes of replaced frames, or of a failed write, follow after end
-	dirty     bool     // changed since the last call of Unsynced
-	full      bool     // takes no more frames: its header is damaged, and start is a guess
+	base      uint64      // index of its first entry
+	known     uint64      // the first entry whose offset is known; locate finds the ones before
+	offsets   []uint32    // of the frame of entry known+i, divided by 8
+	start     int64       // offset of the first frame, after header and table
+	end       int64       // offset of the next frame
+	length    int64       // of the file; the bytes from end to length are zero, unless stale is set
+	allocated int64       // disk space is known to be reserved up to here; a power cut may leave a longer file
+	zeroed    int64       // up to here frames or zeros were written since the file was opened
+	stale     bool        // bytes of replaced frames, or of a failed write, follow after end
+	dirty     bool        // changed since the last call of Unsynced
+	full      bool        // takes no more frames: its header is damaged, and start is a guess
+	swept     forget.Mark // the last record that the file shows, durably
 }
 
 // misfiledSuffix ends the name of a file that is kept although it is not part of the log.
@@ -52,12 +55,20 @@ func segmentNumber(name string) (uint64, bool) {
 // openSegment opens the file of a segment.
 func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
 	name := b.name(segmentName(number))
-	f, err := b.fs.Open(name, flag)
+	f, err := packed.Open(b.fs, name, flag)
 	if err != nil {
 		return nil, err
 	}
 	seed := segment.Seed(b.opts.Salt, b.opts.Bucket, number)
-	return &logFile{file: f, reader: segment.NewReader(f, name, number, seed), number: number, seed: seed}, nil
+	s := &logFile{file: f, reader: segment.NewReader(f, name, number, seed), number: number, seed: seed}
+	s.reader.Judge = b.deletions.current
+	return s, nil
+}
+
+// use has everybody go on with another file, which has every frame in the same place.
+func (s *logFile) use(file vfs.File) {
+	s.file = file
+	s.reader.Replace(file)
 }
 
 // begin sets the index of the first entry of an empty segment.

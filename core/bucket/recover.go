@@ -52,7 +52,7 @@ func (b *Bucket) recover(from indexSource) error {
 	r := &recovery{b: b, from: from}
 	for _, step := range []func() error{
 		r.listSegments, r.loadState, r.openIndex, r.skipIndexed, r.readLog, r.checkState, r.recheck, r.noteAmnesia,
-		r.keepProof, r.truncate, r.syncAll,
+		r.keepProof, r.unpackCut, r.truncate, r.syncAll,
 	} {
 		err := step()
 		if (b.frozen != nil || errors.Is(err, event.ErrDamaged)) && !b.opts.ReadOnly {
@@ -73,7 +73,10 @@ func (b *Bucket) recover(from indexSource) error {
 	if b.closeHoles(); len(b.holes) == 0 {
 		b.index.AllowFiles()
 	}
-	return b.findStamps()
+	if err := b.findStamps(); err != nil {
+		return err
+	}
+	return r.loadDeletions()
 }
 
 // readLog reads the whole log, and steps over what is damaged.

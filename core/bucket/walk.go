@@ -8,7 +8,6 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
-	"sierradb/vfs"
 )
 
 // walk reads frames of the log in order, from the medium, and finds out whether they are whole. Any goroutine can use
@@ -26,7 +25,6 @@ type walk struct {
 // walked is the part of a segment that is applied.
 type walked struct {
 	number     int // counted from 0
-	file       vfs.File
 	reader     *segment.Reader
 	start, end int64
 }
@@ -35,7 +33,7 @@ type walked struct {
 func (b *Bucket) walk(segs []*logFile) walk {
 	w := walk{limit: int64(segment.FrameHead + b.DataMax())}
 	for _, s := range segs {
-		w.files = append(w.files, walked{int(s.number) - 1, s.file, s.reader, s.start, s.end})
+		w.files = append(w.files, walked{int(s.number) - 1, s.reader, s.start, s.end})
 	}
 	return w
 }
@@ -74,7 +72,7 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 // open reads the header of the first segment. Nothing of that stays in the page cache.
 func (w *walk) open() error {
 	s := &w.files[0]
-	if err := s.file.Evict(); err != nil {
+	if err := s.reader.Evict(); err != nil {
 		return err
 	}
 	scan, err := segment.NewScanner(s.reader, w.limit)

@@ -151,9 +151,10 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 		return 0, 0, fmt.Errorf("%w: what another node has sent is not the damaged entry %d", event.ErrInvalid, w.entry)
 	}
 	if !b.opts.Stamped && slices.ContainsFunc(entries[:n], segment.Entry.IsNew) {
-		if err := b.stamp(); err != nil {
-			return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
-		}
+		err = b.stamp()
+	}
+	if err = cmp.Or(err, b.unpack(w.file)); err != nil {
+		return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
 	}
 	if _, err = w.file.file.WriteAt(frames, w.off); err == nil {
 		if err = w.file.file.Sync(); vfs.IsShortage(err) {

@@ -44,7 +44,7 @@ type StreamKey struct {
 type StreamEnd struct {
 	Stream    StreamKey
 	Partition PartitionID
-	Last      Version // of its last event
+	Last      Version // of its last event; a replica answers NoVersion if all are deleted
 }
 
 // Event is a stored event. Its strings and slices belong to whoever returned it, and that

@@ -173,3 +173,9 @@ type MemoryNeeded struct {
 type Unreadable struct {
 	Err error
 }
+
+// SweepFailed reports that deleted events could not be taken out of a file. It is tried again.
+type SweepFailed struct {
+	Bucket BucketID
+	Err    error
+}

@@ -47,6 +47,8 @@ const (
 	ListClients                        // the connections of this node, and how far consumers are behind
 	KillClients                        // close the connections that Query.Kill selects
 	ChangeCluster                      // make Query.Change
+	Forget                             // do Query.Deletion
+	ListRules                          // the rules of a bucket; only a router asks for them
 )
 
 // Selection says which events are wanted.
@@ -80,11 +82,13 @@ type Query struct {
 	Filter       *Filter           // for Subscribe, PullEvents and ascending scans of a partition
 	Kill         *ClientFilter     // for KillClients
 	Change       *placement.Change // for ChangeCluster
+	Deletion     *Deletion         // for Forget
 
 	Err     error
 	Found   bool          // GetEvent, LastVersion, LastSequence: it exists
 	Last    uint64        // LastVersion, LastSequence
 	More    bool          // PullEvents, scans and ListStreams: there is at least one more, which Filter may not want
+	First   uint64        // reads of one stream: its first version that is kept
 	Next    uint64        // a scan with Filter: the sequence to go on from
 	Buckets []BucketState // surveys: a state for each bucket
 	Memory  MemoryState   // surveys

@@ -32,6 +32,9 @@ type BucketState struct {
 	Leadership
 	// Reported is the most events that the node had heard of from nodes that are silent now.
 	Reported uint64
+	// Swept is the forget.Mark up to which all deletions are out of the node's files. Unswept says what is left.
+	Swept   uint64
+	Unswept string
 
 	// Absent says that the node has no copy, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.

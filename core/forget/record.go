@@ -7,6 +7,7 @@ package forget
 
 import (
 	"encoding/binary"
+	"math"
 
 	"sierradb/core/event"
 	"sierradb/core/route"
@@ -67,6 +68,11 @@ func MarkOf(p event.Place) Mark { return Mark(p.Segment<<32 | uint64(p.Offset/8)
 
 // Segment returns the number of the mark's segment.
 func (m Mark) Segment() uint64 { return uint64(m >> 32) }
+
+// Place returns the place behind the mark's frame, which has a crc.
+func (m Mark) Place(crc uint32) event.Place {
+	return event.Place{Segment: m.Segment(), Offset: int64(uint32(m)) * 8, Item: math.MaxUint16, CRC: crc}
+}
 
 // Transaction returns what is appended for a record, to the own partition of a bucket.
 func (r *Record) Transaction(own event.PartitionID) event.Transaction {

@@ -17,7 +17,7 @@ type State struct {
 	partitions int // of clients
 	firsts     *btree.BTreeG[First]
 	erased     *btree.BTreeG[Numbered]
-	expiries   []Expiry     // by prefix; replaced, never changed, like rules
+	expiries   []Expiry     // replaced, never changed, like rules
 	rules      []event.Rule // by prefix
 }
 
@@ -76,7 +76,10 @@ func (s *State) Apply(r *Record) {
 }
 
 // Any says whether anything is deleted.
-func (s *State) Any() bool { return s.firsts.Len()+s.erased.Len()+len(s.expiries) > 0 }
+func (s *State) Any() bool { return s.Len() > 0 }
+
+// Len returns of how many streams, events and prefixes it knows.
+func (s *State) Len() int { return s.firsts.Len() + s.erased.Len() + len(s.expiries) }
 
 // Fate says what became of an event whose frame is at a place.
 func (s *State) Fate(ev *event.Event, at event.Place) event.Fate {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sierradb/core"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/core/segment"
@@ -146,7 +147,7 @@ const (
 	segmentExt  = ".seg"
 	misfiledExt = ".misfiled"
 	// ReplacedDir is the folder below the data directory in which repairs keep the files that they have replaced.
-	ReplacedDir = "replaced"
+	ReplacedDir = bucket.ReplacedDir
 )
 
 // SetAside returns the segments that repairs and recoveries have taken out of logs. No sweep reaches them, and their

@@ -65,11 +65,12 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 	if !c.body.Next(ev) {
 		return c.reader.damage(pos.Offset, flawBodyEnd)
 	}
+	ev.Meet(pos.Segment.Fate(ev, pos.Offset))
 	return nil
 }
 
-// Frame returns the frame that holds the event at pos, checked but not decoded, for another node. It stays valid until
-// the next call.
+// Frame returns the frame that holds the event at pos, checked and without what is deleted, for another node. It stays
+// valid until the next call.
 func (c *Cursor) Frame(pos Position) ([]byte, error) {
 	c.decoded = false
 	b, err := c.fetch(pos)
@@ -82,6 +83,14 @@ func (c *Cursor) Frame(pos Position) ([]byte, error) {
 	f, err := DecodeFrame(pos.Segment.seed, b)
 	if err != nil {
 		return nil, pos.Segment.damage(pos.Offset, err)
+	}
+	if judge := pos.Segment.Judge; judge != nil && judge.Any() {
+		swept, changed, err := Sweep(&f, pos.Place(0), judge, c.keyCache())
+		if err != nil {
+			return nil, pos.Segment.damage(pos.Offset, err)
+		} else if changed {
+			b, _ = AppendFrame(nil, pos.Segment.seed, f.PrevCRC, swept)
+		}
 	}
 	return b[:f.Size], nil
 }
@@ -121,11 +130,15 @@ func (c *Cursor) seek(item int) {
 	}
 }
 
-// load reads and decodes the transaction at pos.
-func (c *Cursor) load(pos Position) error {
+func (c *Cursor) keyCache() *KeyCache {
 	if c.keys == nil {
 		c.keys = NewGrowingKeyCache(64, 2048)
 	}
+	return c.keys
+}
+
+// load reads and decodes the transaction at pos.
+func (c *Cursor) load(pos Position) error {
 	b, err := c.fetch(pos)
 	if err != nil {
 		return err
@@ -135,7 +148,7 @@ func (c *Cursor) load(pos Position) error {
 		err = flaw("the frame holds no transaction")
 	}
 	if err == nil {
-		c.body, err = DecodeBodyWith(f.Entry.Index, f.Entry.Data, c.keys)
+		c.body, err = DecodeBodyWith(f.Entry.Index, f.Entry.Data, c.keyCache())
 	}
 	if err != nil {
 		return pos.Segment.damage(pos.Offset, err)
@@ -147,9 +160,12 @@ func (c *Cursor) load(pos Position) error {
 // CRC returns the checksum of the frame that held the last event.
 func (c *Cursor) CRC() uint32 { return c.frameCRC }
 
+// Stored returns the stamp of that frame, 0 if it has none.
+func (c *Cursor) Stored() int64 { return c.body.Stored }
+
 // fetch returns the bytes of the frame at pos, perhaps followed by more.
 func (c *Cursor) fetch(pos Position) ([]byte, error) {
-	if pos.Segment.file == nil {
+	if pos.Segment.file.Load() == nil {
 		c.reader, c.buf = pos.Segment, c.buf[:0]
 		return pos.Segment.excerpt(pos.Offset), nil
 	}

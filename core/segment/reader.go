@@ -6,15 +6,19 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync/atomic"
 
 	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
-// Reader reads frames of one segment file and checks them. It has no mutable state: any number
+// Reader reads frames of one segment file and checks them. Any number
 // of goroutines may use it at once to read applied entries.
 type Reader struct {
-	file   vfs.File
+	// Judge, if it is set before the Reader is shared, lets each [Cursor] show events as a sweep would leave them.
+	Judge Judge
+
+	file   atomic.Pointer[vfs.File] // nil if there is none
 	name   string
 	number uint64
 	seed   uint32
@@ -45,7 +49,43 @@ func (r *Reader) excerpt(off int64) []byte {
 
 // NewReader returns a reader of file, which the caller must close.
 func NewReader(file vfs.File, name string, number uint64, seed uint32) *Reader {
-	return &Reader{file: file, name: name, number: number, seed: seed}
+	r := &Reader{name: name, number: number, seed: seed}
+	if file != nil {
+		r.Replace(file)
+	}
+	return r
+}
+
+// Replace makes r read another file, which has every frame in the same place. The old one may be closed at once.
+func (r *Reader) Replace(file vfs.File) { r.file.Store(&file) }
+
+// use calls op with the file, and again if that was replaced meanwhile.
+func (r *Reader) use(op func(vfs.File) error) error {
+	for {
+		file := r.file.Load()
+		if err := op(*file); err == nil || r.file.Load() == file {
+			return err
+		}
+	}
+}
+
+// Evict drops the file's pages from the cache.
+func (r *Reader) Evict() error { return r.use(vfs.File.Evict) }
+
+func (r *Reader) size() (size int64, err error) {
+	err = r.use(func(f vfs.File) (err error) {
+		size, err = f.Size()
+		return err
+	})
+	return size, err
+}
+
+// Fate returns what deletions have made of an event whose frame is at off, whether the file shows that or not.
+func (r *Reader) Fate(ev *event.Event, off int64) event.Fate {
+	if r.Judge == nil {
+		return ev.Fate
+	}
+	return max(ev.Fate, r.Judge.Fate(ev, event.Place{Segment: r.number, Offset: off}))
 }
 
 // Name returns the file's name.
@@ -122,7 +162,7 @@ func (r *Reader) CRC(off int64) (uint32, error) {
 // the size of the file first, so that a flipped bit can't make it allocate a gigabyte.
 func (r *Reader) readMore(buf []byte, off, size int64) ([]byte, int, error) {
 	if int64(cap(buf)) < size {
-		end, err := r.file.Size()
+		end, err := r.size()
 		if err != nil {
 			return buf, 0, fmt.Errorf("size of %s: %w", r.name, err)
 		}
@@ -137,8 +177,11 @@ func (r *Reader) readMore(buf []byte, off, size int64) ([]byte, int, error) {
 }
 
 // read fills p from off on, as far as the file goes.
-func (r *Reader) read(p []byte, off int64) (int, error) {
-	n, err := r.file.ReadAt(p, off)
+func (r *Reader) read(p []byte, off int64) (n int, err error) {
+	err = r.use(func(f vfs.File) (err error) {
+		n, err = f.ReadAt(p, off)
+		return err
+	})
 	if err != nil && !errors.Is(err, io.EOF) {
 		return n, fmt.Errorf("read %s at %d: %w", r.name, off, err)
 	}

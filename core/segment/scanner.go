@@ -21,7 +21,7 @@ type Scanner struct {
 
 // NewScanner returns a scanner of r's file. Frames larger than limit bytes count as damaged.
 func NewScanner(r *Reader, limit int64) (*Scanner, error) {
-	size, err := r.file.Size()
+	size, err := r.size()
 	if err != nil {
 		return nil, fmt.Errorf("size of %s: %w", r.name, err)
 	}

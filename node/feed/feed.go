@@ -24,6 +24,8 @@ type Log interface {
 	// place has read another log.
 	End() event.Place
 	CheckPlace(p event.Place) error
+	// Stored is the latest stamp in the log, 0 if there is none: then nothing is deleted.
+	Stored() int64
 	// Before is the place behind the events that are older than a time in milliseconds.
 	Before(millis int64) (event.Place, error)
 	// Behind is the place behind the lost entries that an error is about: where a reader at a place can go on. It is
@@ -42,6 +44,8 @@ type Log interface {
 	// may have more events, which are lost.
 	NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error)
 
+	// FirstVersion is the first version of the stream that is kept, or next if none below that is.
+	FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) event.Version
 	// StreamPositions appends to dst where events from to to of a stream are,
 	// at most limit, ascending or (reverse) descending from to. They end before
 	// the first lost event, and the error says what happened to it.

@@ -55,6 +55,7 @@ type Subscription struct {
 	AtEnd   bool           // with Behind: at the end, which is filled in
 	Since   int64          // with Behind, if not 0: before the events from this time on, which is filled in
 	Fetch   *Fetch         // if not nil: is filled with the events that are there already
+	First   uint64         // the answer: the first version that the last source keeps, if that is a stream
 }
 
 // Subscribe makes a subscriber, which belongs to a session.
@@ -73,7 +74,8 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 				return nil, lost
 			}
 		}
-		if want.Behind != nil {
+		want.First = f.FirstNumber(src)
+		if want.Next[i] = max(want.Next[i], want.First); want.Behind != nil {
 			latest = f.nothingLost(src, *want.Behind)
 		}
 		sub.sources[i] = subscribedSource{partition: src.Partition, stream: src.Stream, next: want.Next[i], latest: latest}
@@ -116,6 +118,15 @@ func (f *Feed) NextNumber(src event.Source) (next uint64, lost error) {
 		lost = hole
 	}
 	return uint64(f.log.NextSequence(src.Partition)), lost
+}
+
+// FirstNumber is the number below which all events of a source are known to be trimmed.
+func (f *Feed) FirstNumber(src event.Source) uint64 {
+	if src.Stream == nil || f.log.Stored() == 0 {
+		return 0
+	}
+	next, _ := f.NextNumber(src) // with an error, the stream is at least so long
+	return uint64(f.log.FirstVersion(src.Partition, *src.Stream, event.Version(next)))
 }
 
 // mayHaveLost says whether events of a partition are lost in damage, or may be.

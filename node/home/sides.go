@@ -3,6 +3,7 @@ package home
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"sierradb/core/actor"
@@ -173,6 +174,11 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 		}
 	case h.broken == nil:
 		state.Served, state.Absent = true, true
+		if c := &h.copy; c.litter || c.dropping || c.renewed {
+			state.Unswept = "files of an earlier copy may be left"
+		} else {
+			state.Swept = math.MaxUint64
+		}
 	default:
 		if state.Err = h.broken; h.mending || errors.Is(h.broken, event.ErrDamaged) {
 			state.Damaged = (h.o.Partitions - int(h.o.Bucket) + h.o.Buckets - 1) / h.o.Buckets

@@ -202,6 +202,7 @@ func (g *Guest) lookedUp(env *actor.Env, l *replica.Lookup) {
 	}
 	m := &e.reply
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
+	m.First, m.Rules = l.First, l.Rules
 	if l.Behind != nil {
 		m.Behind = *l.Behind
 	}

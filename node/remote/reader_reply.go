@@ -116,6 +116,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	r.unserved.Served()
 	l := q.lookup
 	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
+	l.First, l.Rules = m.First, m.Rules
 	clear(l.Positions)
 	l.Positions = l.Positions[:0]
 	switch {

@@ -63,6 +63,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			r.uncommitted.ids[idRef{t.Partition, t.Events[i].ID}] = index
 		}
 	}
+	r.noteRule(t, index)
 	b.waiters = append(b.waiters, waiter{request: q, index: index})
 }
 

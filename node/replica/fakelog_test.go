@@ -6,6 +6,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -206,4 +207,20 @@ func (l *fakeLog) Transaction(pos segment.Position) (segment.Stored, error) {
 	e := l.entries[pos.Offset-1]
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	return segment.Stored{Body: body, Term: e.Term}, err
+}
+
+// Nothing is ever deleted here: the simulator and core/bucket try that with real logs.
+func (l *fakeLog) Rules() []event.Rule { return nil }
+func (l *fakeLog) Expiry(string, int64) (forget.Expiry, bool, error) {
+	return forget.Expiry{}, false, nil
+}
+func (l *fakeLog) NeedsSeal(int64, int64) bool                      { return false }
+func (l *fakeLog) NextWork(int64, int64, uint64) forget.Work        { return nil }
+func (l *fakeLog) WorkDone(forget.Work, error) (forget.Work, error) { return nil, nil }
+func (l *fakeLog) Swept() (forget.Mark, string)                     { return 0, "" }
+func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) event.Version {
+	return 0
+}
+func (l *fakeLog) OwnStreams([]event.StreamEnd, string, event.StreamKey, int) ([]event.StreamEnd, error) {
+	return nil, nil
 }

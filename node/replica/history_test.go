@@ -45,10 +45,10 @@ const (
 	handOver                // node a lets another lead, since it will stop
 	loseDisk                // node a starts with an empty disk and another Raft id
 	// The disk of node a damages its last entries, up to n+1, and the node starts again; with b = a it knows.
-	forget
+	forgetEnd
 	// The disk of node a is full for appends (n%3 = 1), or for all that is written (2), or has space again (0).
 	fillDisk
-	// As forget, and both slots of raft.state have lost the last term. It is never drawn: the node is safe only if it
+	// As forgetEnd, and both slots of raft.state have lost the last term. It is never drawn: the node is safe only if it
 	// hears its leader before it is asked for a vote (decision 0065).
 	forgetTerm
 	actionCount
@@ -57,7 +57,7 @@ const (
 var actionNames = [actionCount]string{
 	"deliver", "overtake", "repeat", "drop", "dropAll", "synced", "tick", "appends", "reads", "cutLink", "isolate",
 	"heal", "kill", "powerOff", "settleAll", "settle", "elect", "reconnect", "transfer", "retry", "syncFails",
-	"campaign", "peerLost", "handOver", "loseDisk", "forget", "fillDisk", "forgetTerm",
+	"campaign", "peerLost", "handOver", "loseDisk", "forgetEnd", "fillDisk", "forgetTerm",
 }
 
 // actionWeights say how often a step is drawn. Those that let the cluster make progress are frequent.
@@ -142,7 +142,7 @@ func (c *cluster) do(s step) {
 		c.turn(s.a, actor.Event{Kind: HandOver})
 	case loseDisk:
 		c.loseDisk(s.a)
-	case forget:
+	case forgetEnd:
 		c.forget(s.a, s.n+1, s.b == s.a)
 	case forgetTerm:
 		st := &c.nodes[s.a].durable.state

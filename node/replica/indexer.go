@@ -5,18 +5,21 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 )
 
 // Indexer writes the index files of a bucket beside its replica, which would hold up appends if it did so itself. It
 // does the jobs that the replica sends, in small steps, and by turns: a table can be written while files are merged.
-// When the node has been up for a while, it also reads what recovery has skipped. And it deletes a copy that has moved
-// away, since it knows when nothing more is written there.
+// When the node has been up for a while, it also reads what recovery has skipped. It sweeps segments. And it
+// deletes a copy that has moved away, since it knows when nothing more is written there.
 type Indexer struct {
 	Bucket  event.BucketID
+	Buckets int // of the whole store
 	jobs    []*index.Job
 	awake   bool // a resume event is on its way
 	scrub   scrub
+	work    forget.Work // see sweeper.go
 	stopped bool
 }
 
@@ -32,6 +35,9 @@ const (
 	// Discard tells the indexer that the copy of its bucket is given up. Body is the func() error that deletes it.
 	Discard
 	Discarded // the answer; Err is that of the function
+
+	workRequest // Body forget.Work, to the indexer
+	workReply   // the same, to the replica; Err is why it is not done
 )
 
 const (
@@ -53,15 +59,20 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		if !x.stopped {
 			x.jobs = append(x.jobs, ev.Body.(*index.Job))
 		}
+	case workRequest:
+		if !x.stopped {
+			x.work = ev.Body.(forget.Work)
+			x.workOn(env)
+		}
 	case resume:
 		x.awake = false
 	case actor.Stop: // the next start does what is left
-		x.jobs, x.stopped = nil, true
+		x.jobs, x.work, x.stopped = nil, nil, true
 	case Discard:
 		for _, j := range x.jobs {
 			j.Abandon()
 		}
-		x.jobs, x.scrub = nil, nil
+		x.jobs, x.scrub, x.work = nil, nil, nil // the bucket abandons that when it is closed
 		env.Tell(ev.From, actor.Event{Kind: Discarded, Err: ev.Body.(func() error)()})
 	case scrubRequest:
 		x.scrub = ev.Body.(scrub)
@@ -71,7 +82,11 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		}
 		env.After(delay, 0)
 	case actor.Tick:
-		x.scrubOn(env)
+		if ev.Token == sweepToken {
+			x.workOn(env)
+		} else {
+			x.scrubOn(env)
+		}
 	}
 }
 

@@ -1,13 +1,14 @@
 package replica
 
 import (
+	"github.com/google/uuid"
+
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/vfs"
-
-	"github.com/google/uuid"
 )
 
 // Log is what a replica needs of its bucket's storage; core/bucket provides
@@ -44,8 +45,6 @@ type Log interface {
 	Reserve(n int, data int64) error
 	// LowOnSpace says whether Reserve found less space than it likes to reserve ahead.
 	LowOnSpace() bool
-	// Stored is the latest stamp in the log, 0 if there is none.
-	Stored() int64
 	// DataMax is the largest Data an entry may have: it must fit one segment.
 	DataMax() int
 	// Append writes entries. The first continues the log, or replaces what is
@@ -82,6 +81,19 @@ type Log interface {
 	FindWound(found error) (entry uint64, err error)
 	Mend(entries []segment.Entry) (n int, end int64, err error)
 
+	// Rules says how much is kept, by ascending prefix. Nobody may change them.
+	Rules() []event.Rule
+	// Expiry is what a prefix loses if all goes that was stored before a time; false if that is nothing new.
+	Expiry(prefix string, millis int64) (forget.Expiry, bool, error)
+	// NeedsSeal says whether the last segment has to be swept. patience is how long deleted content may stay.
+	NeedsSeal(wall, patience int64) bool
+	// NextWork returns what deletions need next, nil if nothing. Entries up to synced are durable. Another actor can do
+	// it; then it is given back with WorkDone, which may return more.
+	NextWork(wall, patience int64, synced uint64) forget.Work
+	WorkDone(w forget.Work, failed error) (next forget.Work, err error)
+	// Swept says up to where all deletions are out of the files, and what is left.
+	Swept() (through forget.Mark, why string)
+
 	// Applied is the index of the last applied entry.
 	Applied() uint64
 	// Apply makes the next entry visible: it indexes its events. The entry
@@ -100,6 +112,8 @@ type Log interface {
 	// Streams appends to dst the next streams behind one whose ids begin with prefix, in order: at most
 	// limit. SortStreams must have returned true, with nothing applied since.
 	Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
+	// OwnStreams does the same for the bucket's own partition.
+	OwnStreams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
 	// Find returns where the event with an id is, in a partition or, with any
 	// set, in all of the bucket. With an error it is not found and may be there all the same.
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)

@@ -23,7 +23,7 @@ type Lookup struct {
 	Owner any // the asker's own, untouched
 	event.Selection
 	AllPartitions     bool // GetEvent: search all partitions of the bucket
-	feed.Subscription      // Subscribe
+	feed.Subscription      // Subscribe; its First also answers LastVersion and ScanStream
 
 	Err        error
 	Found      bool               // the event, or at least one event of the stream or partition
@@ -32,6 +32,7 @@ type Lookup struct {
 	Positions  []segment.Position // in the order asked for; reused when the block is
 	Streams    []event.StreamEnd  // ListStreams; reused like Positions
 
+	Rules []event.Rule // ListRules; read-only
 	// EndLost is why events may follow the last one of a stream or partition that can't be
 	// found, nil if Last is the last. Err says so where the answer itself depends on it.
 	EndLost error
@@ -250,13 +251,21 @@ func (r *Replica) answerLookup(env *actor.Env, q request) {
 func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	l.Err, l.Found, l.Last, l.EndLost, l.By = nil, false, 0, nil, r
 	clear(l.Positions)
-	l.Positions = l.Positions[:0]
+	l.Positions, l.First = l.Positions[:0], 0
 	switch l.Kind {
 	case event.Subscribe:
 		r.subscribe(env, from, l)
 		return
 	case event.ListStreams:
 		l.Streams, l.Err = r.log.Streams(l.Streams[:0], l.Prefix, l.Stream, l.Limit)
+		for i, s := range l.Streams {
+			if r.log.FirstVersion(s.Partition, s.Stream, s.Last+1) > s.Last {
+				l.Streams[i].Last = event.NoVersion // left out here, it would take any time to fill the list
+			}
+		}
+		return
+	case event.ListRules:
+		l.Rules = r.log.Rules()
 		return
 	case event.GetEvent:
 		pos, ok, err := r.log.Find(l.ID, l.Partition, l.AllPartitions)
@@ -272,6 +281,9 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	switch l.Kind {
 	case event.LastVersion, event.ScanStream:
 		l.end(r.feed.NextNumber(event.Source{Partition: l.Partition, Stream: &l.Stream}))
+		if l.Found {
+			l.First = uint64(r.log.FirstVersion(l.Partition, l.Stream, event.Version(l.Last+1)))
+		}
 		if l.Home && !l.Found && l.EndLost == nil {
 			if l.Err = r.elsewhere(l.Stream.ID); l.Err != nil {
 				return
@@ -287,16 +299,16 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		l.Err = l.EndLost
 		return
 	}
-	to := min(l.To, l.Last)
-	if l.Limit <= 0 || !l.Found || l.From > to {
+	begin, to := max(l.From, l.First), min(l.To, l.Last)
+	if l.Limit <= 0 || !l.Found || begin > to {
 		return
 	}
 	var lost error
 	switch l.Kind {
 	case event.ScanStream:
-		l.Positions, lost = r.log.StreamPositions(l.Positions, l.Partition, l.Stream, l.From, to, l.Limit, l.Reverse)
+		l.Positions, lost = r.log.StreamPositions(l.Positions, l.Partition, l.Stream, begin, to, l.Limit, l.Reverse)
 	case event.ScanPartition:
-		l.Positions, lost = r.log.PartitionPositions(l.Positions, l.Partition, l.From, to, l.Limit, l.Reverse)
+		l.Positions, lost = r.log.PartitionPositions(l.Positions, l.Partition, begin, to, l.Limit, l.Reverse)
 	}
 	if len(l.Positions) == 0 {
 		l.Err = lost

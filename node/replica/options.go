@@ -18,6 +18,9 @@ type Options struct {
 	Names      *index.Names  // the streams of all buckets that live under a key of their own
 	Timeout    actor.Instant // after which an append or a lookup that still waits is answered with an error
 
+	SweepAfter actor.Instant // how long deleted content may stay in the files
+	KeepEvery  actor.Instant // how often rules are applied
+
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone
 	ID      uint64         // Raft id of the replica; 0: that of the member on its node
 	// RestoredAt is the last term of a lost cluster that the store was restored from, else 0. Changes of members up to
@@ -33,6 +36,9 @@ type Options struct {
 	Sole    bool
 	SetSole func(bool) error
 }
+
+// patience is SweepAfter in milliseconds.
+func (o *Options) patience() int64 { return int64(o.SweepAfter / actor.Millisecond) }
 
 // Others yields the other nodes of the cluster in ascending order, homes of the bucket or not.
 func (o *Options) Others() iter.Seq[uint32] {

@@ -40,11 +40,11 @@ import (
 	"fmt"
 
 	"go.etcd.io/raft/v3"
-
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
@@ -109,8 +109,9 @@ type Replica struct {
 	termStart   uint64      // index of this term's first entry; the leader takes appends once the entry is applied
 	changeIndex uint64      // of the last change of members that this leader proposed
 	uncommitted uncommitted // what the entries behind log.Applied will change
-	stored      int64       // the last stamp that this leader has given
-	waiters     waiters     // requests that are answered when an entry is applied
+	keeper      keeper
+	stored      int64   // the last stamp that this leader has given
+	waiters     waiters // requests that are answered when an entry is applied
 
 	// log.Applied() <= disk.commit <= lastIndex. What Raft has and the disk has not waits in disk.appends.
 	lastIndex uint64 // of the last entry that Raft has
@@ -153,6 +154,7 @@ type Replica struct {
 	marks         [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
 	indexPause    int       // up to this tick, no work on the index is begun
 	mergePause    int       // up to this tick, no index files are merged
+	sweepAt       int       // from this tick on, the log is asked what deletions need
 	resumePending bool      // a resume event is on its way
 
 	unservedAppends, unservedReads Unserved
@@ -317,6 +319,10 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		r.closeSession(ev.From)
 	case indexReply:
 		r.stepIndexed(env, ev.Body.(*index.Job), ev.Err)
+	case workReply:
+		r.stepWorked(env, ev.Body.(forget.Work), ev.Err)
+	case event.AppendReply:
+		r.stepKept(env, ev.Body.(*event.Append))
 	case DamageFound:
 		r.damageFound(env, ev.Err)
 	case resume:
@@ -386,6 +392,8 @@ func (r *Replica) stepTick(env *actor.Env) {
 	r.tickShortage(env)
 	r.tickIndex(env)
 	r.tickHealing(env)
+	r.tickSweep(env)
+	r.tickKeeper(env)
 }
 
 // canAppend says whether this replica may evaluate appends: it leads, and everything

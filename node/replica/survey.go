@@ -32,6 +32,8 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	if r.o.Map != nil {
 		s.Placed = r.o.Map.Number
 	}
+	swept, left := r.log.Swept()
+	s.Swept, s.Unswept = uint64(swept), left
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
 		s.Reason = lost

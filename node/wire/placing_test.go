@@ -128,6 +128,7 @@ var placing = []struct {
 	{"fetch", askCodec, Ask{ID: 10, Kind: AskFetch, Subscriber: 9, AtOnce: true, FetchLimit: 64}, "0a 02 09 10 40", nil},
 	{"forget", askCodec, Ask{ID: 11, Kind: AskForget, Subscriber: 9}, "0b 03 09 00 00", nil},
 	{"reply", replyCodec, Reply{
+		First: 41, Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}},
 		ID: 9, Found: true, Last: 300, Behind: event.Place{Segment: 1, Offset: 72, Item: 3, CRC: 4},
 		FetchBehind: event.Place{Segment: 2, Offset: 80, Item: 5, CRC: 6}, Next: []uint64{7},
 		Streams: []event.StreamEnd{{Stream: key, Partition: 2, Last: 3}},
@@ -135,14 +136,14 @@ var placing = []struct {
 			{Segment: 2, Offset: 80, Item: 4, Source: 1, Frame: []byte("frame")}, {Segment: 2, Offset: 80, Item: 5},
 		},
 	}, "09 01 ac02  00 00 00  01 48 03 04  02 50 05 06  01 07  01 " + keyHex + " 02 03" +
-		"  02 50 04 01 056672616d65  02 50 05 00 00  00", nil},
+		"  02 50 04 01 056672616d65  02 50 05 00 00  00  29 01 0170 e807 05", []int{54}},
 	{"errors", replyCodec, Reply{
 		ID: 9, Broken: true, Err: &Error{Text: "a", Cause: event.ErrWrongPosition},
 		EndLost:  &Error{Text: "b", Cause: vfs.ErrIO},
 		FetchErr: &event.LostError{What: "c", Next: "7", Why: &Error{Text: "d", Cause: event.ErrDamaged}},
-	}, "09 02 00  0f 0161  10 0162  ff 0163 0137 0b 0164  00000000 00000000  00 00 00", nil},
+	}, "09 02 00  0f 0161  10 0162  ff 0163 0137 0b 0164  00000000 00000000  00 00 00  0000", []int{28}},
 	{"lost without a cause", replyCodec, Reply{ID: 9, Err: &event.LostError{What: "c", Next: "7"}},
-		"09 00 00  ff 0163 0137 00  00 00  00000000 00000000  00 00 00", nil},
+		"09 00 00  ff 0163 0137 00  00 00  00000000 00000000  00 00 00  0000", []int{22}},
 }
 
 func TestPlacing_Golden(t *testing.T) {

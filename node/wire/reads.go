@@ -158,10 +158,12 @@ func DecodeAsk(b []byte) (Ask, error) {
 
 // Reply answers an ask. It is encoded as id, a byte of flags (Found, Broken), last, the three errors, the two places,
 // next, and the streams, each as key, id, partition and last version. The events follow, up to a zero.
+// Since version 4: first, and the rules, each as prefix, age and length.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
-	Last                   uint64
+	First, Last            uint64
+	Rules                  []event.Rule
 	Err, EndLost, FetchErr error
 	Behind, FetchBehind    event.Place
 	Next                   []uint64
@@ -188,7 +190,11 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	for _, s := range m.Streams {
 		dst = appendNumbers(appendKey(dst, s.Stream), uint64(s.Partition), uint64(s.Last))
 	}
-	return append(append(dst, events...), 0)
+	dst = appendNumbers(append(append(dst, events...), 0), m.First, uint64(len(m.Rules)))
+	for _, rule := range m.Rules {
+		dst = appendNumbers(appendBytes(dst, rule.Prefix), uint64(rule.MaxAge), rule.MaxLength)
+	}
+	return dst
 }
 
 // AppendLocated appends an event of a reply to dst.
@@ -214,6 +220,13 @@ func DecodeReply(b []byte, m *Reply) error {
 		}
 		if m.Events = append(m.Events, e); len(m.Events) > LocatedMax {
 			r.fail()
+		}
+	}
+	if len(r.b) > 0 {
+		m.First = r.uint()
+		for range r.count(3) {
+			m.Rules = append(m.Rules,
+				event.Rule{Prefix: string(r.bytes()), MaxAge: int64(r.atMost(event.TimestampMax)), MaxLength: r.uint()})
 		}
 	}
 	return r.end()

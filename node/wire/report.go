@@ -47,6 +47,8 @@ const ReportBucketsMax = 64
 //	hears     since version 3: their count, and the nodes
 //	copies    since version 3: for each bucket 0 if it is absent; else 1, bytes, last term, last index, placed, the
 //	          count of members, and for each: node, role
+//	reported  since version 3: for each bucket
+//	swept     since version 4: for each bucket how far, and what is left, with its length before it
 //
 // and a bucket as
 //
@@ -99,6 +101,9 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	}
 	for i := range m.Buckets {
 		dst = appendNumbers(dst, m.Buckets[i].Reported)
+	}
+	for i := range m.Buckets {
+		dst = appendLine(appendNumbers(dst, m.Buckets[i].Swept), m.Buckets[i].Unswept)
 	}
 	return dst, basic
 }
@@ -186,6 +191,11 @@ func DecodeReport(b []byte) (Report, error) {
 		}
 		for i := range m.Buckets {
 			m.Buckets[i].Reported = r.uint()
+		}
+	}
+	if len(r.b) > 0 {
+		for i := range m.Buckets {
+			m.Buckets[i].Swept, m.Buckets[i].Unswept = r.uint(), r.line()
 		}
 	}
 	return m, r.end()

@@ -126,7 +126,7 @@ var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, 
 			Leadership: event.Leadership{Leader: 2, Term: 5, For: actor.Second, Reason: "first start",
 				Followers: []event.Follower{{Node: 0, Behind: -1, For: actor.Millisecond}, {Node: 1, Behind: 1 << 33}}}},
 		{Bucket: 8, Err: &Error{Text: "no room", Cause: event.ErrDiskFull}, Damaged: 2, Absent: true,
-			Leadership: event.Leadership{Leader: -1}},
+			Swept: 7, Unswept: "left", Leadership: event.Leadership{Leader: -1}},
 	}}
 
 func reportOf(m *Report) []byte {
@@ -137,7 +137,7 @@ func reportOf(m *Report) []byte {
 // TestReport_Golden has a part for each version.
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
-		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000"
+		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -148,6 +148,7 @@ const (
 		"3a3930393090bf05070200070c03000305e8070b6669727374207374617274020000010181808080" +
 		"200006076e6f20726f6f6d000000020000000000"
 	reportVersion2 = "8080b3c19c33d83601000000"
+	reportVersion4 = "0000" + "07046c656674"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -158,7 +159,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	}
 	second := basic + len(reportVersion2)/2
 	for n := range len(b) {
-		if _, err := DecodeReport(b[:n]); err == nil && n != basic && n != second {
+		if _, err := DecodeReport(b[:n]); err == nil && n != basic && n != second && n != len(b)-len(reportVersion4)/2 {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))
 		}
 	}
@@ -166,7 +167,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
 	first := &old.Buckets[0]
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
-	old.Buckets[1].Absent = false
+	old.Buckets[1].Absent, old.Buckets[1].Swept, old.Buckets[1].Unswept = false, 0, ""
 	if got, err := DecodeReport(b[:second]); err != nil || !reflect.DeepEqual(got, old) {
 		t.Errorf("what a node of version 2 sends is read as %+v, %v", got, err)
 	}

@@ -1,0 +1,88 @@
+package commands
+
+import (
+	"slices"
+
+	"sierradb/core/event"
+)
+
+// EDeleted is the EDELETED module: it says which nodes have deletions out of their files.
+var EDeleted = Module{
+	Spec: Spec{
+		Name:    "EDELETED",
+		Usage:   "<position> [NOW]",
+		Summary: "Say whether what was deleted has left the files of all nodes.",
+		Group:   "server",
+		Flags:   Write,
+		Right:   NeedsAdmin,
+		Args: []Arg{
+			{Name: "position", Type: "string",
+				About: "that of ETRIM or EERASE; any other one stands for all deletions before it"},
+			{Name: "now", Token: "NOW", Type: "pure-token", Optional: true,
+				About: "the nodes begin at once, and not within sweep.days"},
+		},
+		Notes: []string{
+			"It does not wait: ask again until done is true. A node that is down is named until it is back, " +
+				"or removed from the cluster. It says nothing of backups: see [forgetting.md](forgetting.md).",
+		},
+		Returns: "A map with done, true if all nodes are, and nodes. Each is a map with node, its index; done; " +
+			"and reason, which says what is left, or null.",
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
+	},
+	New: func() Command { return new(edeleted) },
+}
+
+type edeleted struct {
+	deleting
+	position []byte
+}
+
+var edeletedOptions = Keywords{"NOW"}
+
+func (c *edeleted) Parse(a *Args) error {
+	c.init(event.ProveSwept)
+	c.position = a.Bytes("position")
+	for a.Option(edeletedOptions) {
+		c.deletion.Hurry = true
+	}
+	return a.End()
+}
+
+func (c *edeleted) Run(call *Call) {
+	info := call.Info()
+	p, err := event.ParsePosition(c.position, info.Buckets, call.Partitions())
+	switch {
+	case p.Cluster != 0 && p.Cluster != info.Cluster:
+		call.Fail(Errorf(WrongPos, "the position is one of another store, or of this one before it was restored: "+
+			"delete again, which returns a new one"))
+	case err != nil:
+		call.Fail(Errorf(InvalidArg, "position must be one that this store has returned, got %s", quote(c.position)))
+	default:
+		c.deletion.Position = p
+		call.Query(&c.req)
+	}
+	c.position = nil
+}
+
+func (c *edeleted) Done(call *Call) {
+	if nodes := c.deletion.Nodes; !call.Failed(c.req.Err) {
+		call.Map(2)
+		call.Simple("done")
+		call.Bool(!slices.ContainsFunc(nodes, func(n event.SweptNode) bool { return n.Left != "" }))
+		call.Simple("nodes")
+		call.Array(len(nodes))
+		for _, n := range nodes {
+			call.Map(3)
+			call.Simple("node")
+			call.Int(int64(n.Node))
+			call.Simple("done")
+			call.Bool(n.Left == "")
+			if call.Simple("reason"); n.Left == "" {
+				call.Null()
+			} else {
+				call.BulkString(n.Left)
+			}
+		}
+	}
+	c.deleting = deleting{}
+}

@@ -1,0 +1,49 @@
+package commands
+
+import "sierradb/core/event"
+
+// EErase is the EERASE module: it takes the content from one event.
+var EErase = Module{
+	Spec: Spec{
+		Name:    "EERASE",
+		Usage:   "<event_id>",
+		Summary: "Erase the content of an event, for good.",
+		Group:   "event",
+		Flags:   Write,
+		Right:   NeedsAdmin,
+		Args:    []Arg{{Name: "event_id", Type: "string", About: "UUID of the event"}},
+		Notes: []string{
+			"The event keeps its ids, its stream and its numbers. From the reply on, reads return it with the name " +
+				"$erased, the timestamp 0, and empty metadata and payload. It is the event that EGET would return.",
+			noteDeleted,
+		},
+		Returns:  "A map with stream_id, stream_version and position.",
+		Examples: []string{"EERASE 550e8400-e29b-41d4-a716-446655440000"},
+		Errors:   inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
+	},
+	New: func() Command { return new(eerase) },
+}
+
+type eerase struct{ deleting }
+
+func (c *eerase) Parse(a *Args) error {
+	c.init(event.EraseEvent)
+	c.req.ID = a.UUID("event id")
+	return a.End()
+}
+
+func (c *eerase) Done(call *Call) {
+	switch {
+	case call.Failed(c.req.Err):
+	case !c.req.Found:
+		call.Fail(Errorf(NotFound, "there is no event %s, or it is trimmed", c.req.ID))
+	default:
+		call.Map(3)
+		call.Simple("stream_id")
+		call.BulkString(c.deletion.Stream)
+		call.Simple("stream_version")
+		call.Uint(uint64(c.deletion.Version))
+		c.replyPosition(call)
+	}
+	c.deleting = deleting{}
+}

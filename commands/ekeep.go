@@ -1,0 +1,103 @@
+package commands
+
+import "sierradb/core/event"
+
+// EKeep is the EKEEP module: it sets, ends and lists the rules by which old events are deleted.
+var EKeep = Module{
+	Spec: Spec{
+		Name:    "EKEEP",
+		Usage:   "[PREFIX <prefix> [MAXAGE <milliseconds>] [MAXLEN <count>]]",
+		Summary: "Set, end or list the rules for how long events are kept.",
+		Group:   "stream",
+		Flags:   Write,
+		Right:   NeedsAdmin,
+		Args: []Arg{
+			{Name: "prefix", Token: "PREFIX", Type: "string", Optional: true,
+				About: "the rule is for streams whose ids begin with this; a * is no wildcard, and \"\" means all"},
+			{Name: "milliseconds", Token: "MAXAGE", Type: "integer", Optional: true,
+				About: "events go when they were stored so long ago: at least 1000. A day is 86400000"},
+			{Name: "count", Token: "MAXLEN", Type: "integer", Optional: true,
+				About: "each stream keeps so many of its newest events, at least 1"},
+		},
+		Notes: []string{
+			"A rule takes the place of the one with the same prefix; without MAXAGE and MAXLEN it ends that. " +
+				"Where several rules apply, each one deletes. Without arguments the rules are listed.",
+			"A rule is applied at once, and then each hour, or each tenth of MAXAGE if that is shorter. " +
+				"Until then events stay readable. It trims as ETRIM does.",
+			"Age does not go by TIMESTAMP, which clients choose. Events from before format 3 count as stored when that " +
+				"began: see [forgetting.md](forgetting.md).",
+			"After TIMEOUT some buckets may have the rule and others not: repeat the command.",
+		},
+		Returns: "OK. The list has a map for each rule, with prefix, max_age and max_length, null if they are not set, " +
+			"and complete, which says whether all buckets have it.",
+		Examples: []string{"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000", "EKEEP", "EKEEP PREFIX sensor-"},
+		Errors:   inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
+	},
+	New: func() Command { return new(ekeep) },
+}
+
+type ekeep struct{ deleting }
+
+var ekeepOptions = Keywords{"PREFIX", "MAXAGE", "MAXLEN"}
+
+// ageMin keeps some of those who think in days or seconds from losing everything.
+const ageMin = 1000
+
+func (c *ekeep) Parse(a *Args) error {
+	c.init(event.ShowRules)
+	rule := &c.deletion.Rule
+	for a.Option(ekeepOptions) {
+		switch a.Keyword {
+		case "PREFIX":
+			c.deletion.Kind, rule.Prefix = event.SetRule, a.parseFilter(nil).Prefix
+		case "MAXAGE":
+			if rule.MaxAge = int64(a.number("milliseconds", event.TimestampMax)); rule.MaxAge < ageMin {
+				a.Fail(Errorf(InvalidArg, "MAXAGE must be at least %d, got %d: it is in milliseconds, and a day has 86400000",
+					ageMin, rule.MaxAge))
+			}
+		case "MAXLEN":
+			if rule.MaxLength = a.number("count", event.NoVersion); rule.MaxLength == 0 {
+				a.Fail(Errorf(InvalidArg, "MAXLEN of a rule must be at least 1: ETRIM deletes a stream"))
+			}
+		}
+	}
+	if rule.Limits() && c.deletion.Kind != event.SetRule && a.err == nil && !a.More() {
+		a.Keyword = ""
+		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams`)
+	}
+	return a.End()
+}
+
+func (c *ekeep) Done(call *Call) {
+	switch d := &c.deletion; {
+	case call.Failed(c.req.Err):
+	case d.Kind == event.ShowRules:
+		call.Array(len(d.Rules))
+		for _, rule := range d.Rules {
+			replyRule(call, rule)
+		}
+	case !c.req.Found:
+		call.Fail(Errorf(NotFound, "there is no rule for the prefix %q to end: a new one needs MAXAGE or MAXLEN",
+			d.Rule.Prefix))
+	default:
+		call.OK()
+	}
+	c.deleting = deleting{}
+}
+
+func replyRule(call *Call, rule event.ShownRule) {
+	limit := func(name string, n uint64) {
+		if call.Simple(name); n == 0 {
+			call.Null()
+		} else {
+			call.Uint(n)
+		}
+	}
+	call.Map(4)
+	call.Simple("prefix")
+	call.BulkString(rule.Prefix)
+	limit("max_age", uint64(rule.MaxAge))
+	limit("max_length", rule.MaxLength)
+	call.Simple("complete")
+	call.Bool(rule.Complete)
+}

@@ -1,0 +1,101 @@
+package commands
+
+import "sierradb/core/event"
+
+// ETrim is the ETRIM module: it deletes the oldest events of a stream, or all of them.
+var ETrim = Module{
+	Spec: Spec{
+		Name:    "ETRIM",
+		Usage:   "<stream_id> MAXLEN <count> | MINVERSION <version> [PARTITION_KEY <partition_key>]",
+		Summary: "Delete the oldest events of a stream, or all of them.",
+		Group:   "stream",
+		Flags:   Write,
+		Right:   NeedsAdmin,
+		Args: []Arg{
+			argStream,
+			{Name: "count", Token: "MAXLEN", Type: "integer", Optional: true,
+				About: "so many of the newest events stay; 0 deletes the stream"},
+			{Name: "version", Token: "MINVERSION", Type: "integer", Optional: true,
+				About: "the events from this version on stay"},
+			argReadKey,
+		},
+		Notes: []string{
+			"No read that begins after the reply returns the events. Versions never come again: ESVER and EXPECTED_VERSION " +
+				"go on as before, also if no event is left. Events that are appended meanwhile stay.",
+			noteDeleted,
+		},
+		Returns: "A map with first_version, that of the oldest event left or else of the next one; trimmed, " +
+			"how many events went; and position.",
+		Examples: []string{"ETRIM my-stream MAXLEN 100", "ETRIM my-stream MINVERSION 1"},
+		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongKey, NotFound}, recordErrors),
+	},
+	New: func() Command { return new(etrim) },
+}
+
+const noteDeleted = "The bytes leave the files later: EDELETED with the position says when. " +
+	"After TIMEOUT the command may be repeated. The first deletion needs all nodes, and raises the store to format 3: " +
+	"see [forgetting.md](forgetting.md)."
+
+// recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
+var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)
+
+// deleting is the common part of the commands that make a query of kind Forget.
+type deleting struct {
+	req      event.Query
+	deletion event.Deletion
+}
+
+func (c *deleting) init(kind event.DeletionKind) {
+	c.deletion = event.Deletion{Kind: kind}
+	c.req = event.Query{Selection: event.Selection{Kind: event.Forget}, Deletion: &c.deletion}
+}
+
+func (c *deleting) Run(call *Call) { call.Query(&c.req) }
+
+// replyPosition adds the position behind the deletion to the reply.
+func (c *deleting) replyPosition(call *Call) {
+	call.appended(&event.Append{Transaction: event.Transaction{Partition: c.deletion.Partition}, Place: c.deletion.Place})
+}
+
+type etrim struct{ deleting }
+
+var etrimOptions = Keywords{"MAXLEN", "MINVERSION", "PARTITION_KEY"}
+
+func (c *etrim) Parse(a *Args) error {
+	c.init(0)
+	d := &c.deletion
+	a.StreamKey(&c.req.Selection)
+	for a.Option(etrimOptions) {
+		switch {
+		case a.Keyword == "PARTITION_KEY":
+			a.OtherKey(&c.req.Selection)
+		case d.Kind != 0:
+			a.badUsage("give MAXLEN or MINVERSION, not both")
+		case a.Keyword == "MAXLEN":
+			d.Kind, d.Number = event.TrimToLength, a.Uint("count")
+		default:
+			d.Kind, d.Number = event.TrimToVersion, a.Uint("version")
+		}
+	}
+	if d.Kind == 0 && a.err == nil && !a.More() {
+		a.Keyword = ""
+		a.badUsage("missing MAXLEN <count> or MINVERSION <version>")
+	}
+	return a.End()
+}
+
+func (c *etrim) Done(call *Call) {
+	switch {
+	case call.Failed(c.req.Err):
+	case !c.req.Found:
+		call.Fail(Errorf(NotFound, "stream %q never had an event", c.req.Stream.ID))
+	default:
+		call.Map(3)
+		call.Simple("first_version")
+		call.Uint(uint64(c.deletion.Version))
+		call.Simple("trimmed")
+		call.Uint(c.deletion.Trimmed)
+		c.replyPosition(call)
+	}
+	c.deleting = deleting{}
+}

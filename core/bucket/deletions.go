@@ -1,0 +1,277 @@
+package bucket
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sort"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+)
+
+// deletions is what the records in the bucket's own partition say, and which segments don't show that yet.
+type deletions struct {
+	state   *forget.State
+	current *forget.Current // a snapshot of state, for all who read frames
+	loaded  bool            // records count from now on: recovery is over
+	records uint64          // how many of them state has
+	last    event.Place     // of the last one
+	entry   uint64          // its index, 0 if it was applied before the bucket was opened
+	hurry   forget.Mark     // of the last record that says so
+	clients forget.Mark     // no event of a client stands behind it
+	debts   []debt          // by segment, counted from 0
+	unsaved int             // streams and records that the file DeletionsName lacks
+	left    string          // a file with frames that is no part of the log: see findLeftovers
+	turn    int             // the segment that was looked at last
+	work    forget.Work     // that is under way
+}
+
+// debt says which deletions concern a segment.
+type debt struct {
+	first   forget.Mark // no record before it has deleted anything that is still in the file; 0: none has at all
+	last    forget.Mark // the last record that has deleted any of its events, swept or not
+	since   int64       // stamp of first; 0 if it is overdue
+	dead    uint64      // events that were trimmed since it was swept
+	expired bool        // an expiry has passed all of it since then
+}
+
+// deletion is a record at its place in the log.
+type deletion struct {
+	forget.Record
+	at     event.Place
+	stored int64
+}
+
+// applyRecord takes an entry that was just applied, which may be a record.
+func (b *Bucket) applyRecord(e *segment.Entry) {
+	d := &b.deletions
+	p, ok := e.Partition()
+	switch {
+	case !ok || !d.loaded:
+	case !event.IsOwn(p, b.opts.Partitions):
+		d.clients = forget.MarkOf(b.End())
+	default:
+		if r, ev, stored, ok := b.recordOf(e); ok {
+			d.records, d.entry = uint64(ev.Version)+1, e.Index
+			b.delete(&deletion{r, b.End(), stored})
+			d.current.Set(d.state.Snapshot())
+		}
+	}
+}
+
+// delete notes which segments have what a record deletes, and adds it to the state.
+func (b *Bucket) delete(r *deletion) {
+	d := &b.deletions
+	switch r.Kind {
+	case forget.Trim:
+		for _, f := range r.Firsts {
+			b.oweTrim(r, f)
+		}
+	case forget.Erase:
+		b.oweErasure(r)
+	case forget.Expire:
+		from, through := d.state.Expired(r.Expiry.Prefix), min(r.Expiry.Through, forget.MarkOf(r.at))
+		for n := max(1, from.Segment()); n <= through.Segment() && from < through; n++ {
+			if o := b.owe(r, n); o != nil && n < through.Segment() {
+				o.expired = true
+			}
+		}
+	case forget.Hurry:
+		d.hurry = forget.MarkOf(r.at)
+	}
+	d.state.Apply(&r.Record)
+	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)
+}
+
+// debtOf returns that of a segment.
+func (b *Bucket) debtOf(number uint64) *debt {
+	d := &b.deletions
+	for uint64(len(d.debts)) < number {
+		d.debts = append(d.debts, debt{})
+	}
+	return &d.debts[number-1]
+}
+
+// owe notes that a record deletes something in a segment. It returns nil if that is swept already.
+func (b *Bucket) owe(r *deletion, number uint64) *debt {
+	o, at := b.debtOf(number), forget.MarkOf(r.at)
+	if o.last = at; at <= b.segs[number-1].swept {
+		return nil
+	}
+	if o.first == 0 {
+		o.first, o.since = at, r.stored
+	}
+	return o
+}
+
+// oweAll is for a record of which the index can't say where it deletes.
+func (b *Bucket) oweAll(r *deletion) {
+	b.opts.Hooks.Sometimes("deletion: place unknown")
+	for n := range r.at.Segment {
+		b.owe(r, n+1)
+	}
+}
+
+func (b *Bucket) oweErasure(r *deletion) {
+	if b.deletions.state.IsErased(r.Event) {
+		return
+	}
+	var room [1]segment.Position
+	n := uint64(r.Event.Sequence)
+	if found, _ := b.PartitionPositions(room[:0], r.Event.Partition, n, n, 1, false); len(found) > 0 {
+		b.owe(r, found[0].Segment.Number())
+	} else {
+		b.oweAll(r)
+	}
+}
+
+// oweTrim finds the segments of the events that a stream loses, with one search for each. What the bucket keeps for
+// itself has nothing that must go: it only counts as dead.
+func (b *Bucket) oweTrim(r *deletion, f forget.First) {
+	own := event.IsOwn(f.Partition, b.opts.Partitions)
+	v, err := b.firstBelow(f.Partition, f.Stream, f.Version)
+	for v < f.Version && err == nil {
+		var at forget.Mark
+		if at, err = b.markOf(f.Partition, f.Stream, v); err != nil {
+			break
+		}
+		from, n := v, at.Segment()
+		if v, err = b.firstBehind(f.Partition, f.Stream, v+1, f.Version, forget.MarkOf(event.Place{Segment: n + 1})); !own {
+			b.owe(r, n)
+		}
+		if forget.MarkOf(r.at) > b.segs[n-1].swept {
+			b.debtOf(n).dead += uint64(v - from)
+		}
+	}
+	if err != nil && !own {
+		b.oweAll(r)
+	}
+}
+
+// markOf returns where an event of a stream is.
+func (b *Bucket) markOf(p event.PartitionID, key event.StreamKey, v event.Version) (forget.Mark, error) {
+	var room [1]segment.Position
+	found, err := b.StreamPositions(room[:0], p, key, uint64(v), uint64(v), 1, false)
+	if len(found) == 0 {
+		return 0, cmp.Or(err, fmt.Errorf("%w: stream %q has no version %d", event.ErrInvalid, key.ID, v))
+	}
+	return forget.MarkOf(found[0].Place(0)), nil
+}
+
+// firstBehind returns the first version from lo on that stands behind a mark, or hi if none below that does. After an
+// error it is lo.
+func (b *Bucket) firstBehind(
+	p event.PartitionID, key event.StreamKey, lo, hi event.Version, mark forget.Mark,
+) (_ event.Version, failed error) {
+	isBehind := func(i int) bool {
+		at, err := b.markOf(p, key, lo+event.Version(i))
+		failed = cmp.Or(failed, err)
+		return err != nil || at > mark
+	}
+	n := int(hi - lo)
+	if n > 0 && isBehind(n-1) { // most often none is
+		n = sort.Search(n-1, isBehind)
+	}
+	if failed != nil {
+		return lo, failed
+	}
+	return lo + event.Version(n), nil
+}
+
+// firstBelow returns the first version of a stream that is kept, or limit if none below that is.
+func (b *Bucket) firstBelow(p event.PartitionID, key event.StreamKey, limit event.Version) (event.Version, error) {
+	state := b.deletions.state
+	first := min(state.First(p, key), limit)
+	if through := state.Expired(key.ID); through > 0 && !event.IsOwn(p, b.opts.Partitions) {
+		return b.firstBehind(p, key, first, limit, through)
+	}
+	return first, nil
+}
+
+// FirstVersion returns the first version of a stream that is kept, or next, which is that of its next event. It is
+// lower if the index can't tell: readers pass over deleted events anyway.
+func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) event.Version {
+	if !b.deletions.state.Any() {
+		return 0
+	}
+	first, _ := b.firstBelow(p, key, next)
+	return first
+}
+
+// Rules returns the rules by ascending prefix. Nobody may change them.
+func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
+
+// Expiry returns what a prefix loses if all goes that was stored before a time, and false if that is nothing new.
+func (b *Bucket) Expiry(prefix string, millis int64) (forget.Expiry, bool, error) {
+	from := b.deletions.state.Expired(prefix)
+	if from >= b.deletions.clients {
+		return forget.Expiry{}, false, nil
+	}
+	at, err := b.StoredBefore(millis)
+	return forget.Expiry{Prefix: prefix, Through: forget.MarkOf(at)}, forget.MarkOf(at) > from, err
+}
+
+// OwnStreams is Streams for the bucket's own partition.
+func (b *Bucket) OwnStreams(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+) ([]event.StreamEnd, error) {
+	return b.index.OwnStreams(dst, prefix, after, limit)
+}
+
+// loadDeletions ends recovery: it reads the file DeletionsName, and the records behind it.
+func (r *recovery) loadDeletions() error {
+	b := r.b
+	d := &b.deletions
+	d.loaded, d.clients, d.left = true, forget.MarkOf(b.End()), notLooked
+	own, used := b.own()
+	if !used {
+		return nil
+	}
+	if err := b.readDeletions(); err != nil {
+		return err
+	}
+	_ = b.findLeftovers() // NextWork tries again
+	err := b.replayRecords(own)
+	switch {
+	case errors.Is(err, event.ErrDamaged) && r.from < indexInMemory:
+		return errIndexUnfit // only a recovery that reads all of the log can step over damage
+	case errors.Is(err, event.ErrDamaged):
+		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
+	}
+	d.current.Set(d.state.Snapshot())
+	return err
+}
+
+// replayRecords adds the records that the state lacks, but for those that are lost in a hole.
+func (b *Bucket) replayRecords(own event.PartitionID) error {
+	d := &b.deletions
+	next, err := b.NextVersion(own, forget.Stream)
+	if err != nil && b.IsWhole() {
+		return err
+	}
+	var cursor segment.Cursor
+	var positions []segment.Position
+	for d.records < uint64(next) {
+		positions, err = b.StreamPositions(positions[:0], own, forget.Stream, d.records, uint64(next)-1, 1024, false)
+		if len(positions) == 0 && b.IsWhole() {
+			return err
+		} else if len(positions) == 0 {
+			d.records++
+		}
+		cursor.Plan(positions)
+		for _, pos := range positions {
+			var ev event.Event
+			if err := cursor.Event(pos, &ev); err != nil {
+				return err
+			}
+			if !forget.IsRecord(&ev) || ev.Partition != own || uint64(ev.Version) != d.records {
+				return damage(pos.Segment.Name(), pos.Offset, "another event stands here than the index says")
+			}
+			b.delete(&deletion{forget.Decode(&ev), pos.Place(cursor.CRC()), cursor.Stored()})
+			d.records++
+		}
+	}
+	return nil
+}

@@ -1,0 +1,155 @@
+package bucket
+
+import (
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"math"
+	"slices"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// DeletionsName is the file that says what the records up to one of them add up to, so that a start need not read them
+// all. Like an index file it may be lost, or be of another log.
+const DeletionsName = "deletions"
+
+// Behind its magic come numbers of 8 bytes, little endian:
+//
+//	records | mark and crc of the last one | hurry | count of segments
+//	for each segment: swept | first | last | since | dead | expired
+//
+// Then the state as package forget encodes it, and a crc of 4 bytes over all of that, seeded like raft.state.
+const (
+	deletionsMagic = "SIERRADL"
+	deletionsHead  = 5
+	debtNumbers    = 6
+)
+
+// unsavedMin is how many records and streams a start may have to read, unless the state is much larger.
+const unsavedMin = 4096
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// saving is the work of writing the file.
+type saving struct {
+	fs      vfs.FS
+	name    string
+	seed    uint32
+	numbers []uint64
+	state   *forget.State
+}
+
+// nextSaving returns that work if enough is unsaved, else nil.
+func (b *Bucket) nextSaving() forget.Work {
+	d := &b.deletions
+	if d.unsaved == 0 || d.unsaved < max(unsavedMin, d.state.Len()/32) && !b.opts.Hooks.Buggify("bucket/save-deletions") {
+		return nil
+	}
+	d.unsaved = 0
+	numbers := []uint64{
+		d.records, uint64(forget.MarkOf(d.last)), uint64(d.last.CRC), uint64(d.hurry), uint64(len(d.debts)),
+	}
+	for i, o := range d.debts {
+		expired := uint64(0)
+		if o.expired {
+			expired = 1
+		}
+		numbers = append(numbers, uint64(b.segs[i].swept), uint64(o.first), uint64(o.last), uint64(o.since), o.dead, expired)
+	}
+	return &saving{b.fs, b.name(DeletionsName), b.deletionsSeed(), numbers, d.state.Snapshot()}
+}
+
+func (b *Bucket) deletionsSeed() uint32 { return segment.Seed(b.opts.Salt, b.opts.Bucket, 0) }
+
+// Step implements [forget.Work].
+func (w *saving) Step(int64) (bool, error) {
+	data := []byte(deletionsMagic)
+	for _, n := range w.numbers {
+		data = binary.LittleEndian.AppendUint64(data, n)
+	}
+	data = w.state.Append(data)
+	data = binary.LittleEndian.AppendUint32(data, crc32.Update(w.seed, castagnoli, data))
+	return true, vfs.WriteFile(w.fs, w.name, data)
+}
+
+// Abandon implements [forget.Work].
+func (*saving) Abandon() {}
+
+// readDeletions finds out how far the segments are swept, and takes what the file says if that goes with the log.
+func (b *Bucket) readDeletions() error {
+	for _, s := range b.segs {
+		if at := placeOf(packed.LabelOf(s.file)); b.hasRecord(at) {
+			s.swept = forget.MarkOf(at)
+		}
+	}
+	data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
+	if vfs.IsShortage(err) {
+		return err
+	}
+	if err == nil && b.adoptDeletions(data) {
+		b.opts.Hooks.Sometimes("recovery: deletions from their file")
+	} else if !errors.Is(err, vfs.ErrNotExist) {
+		b.opts.Hooks.Sometimes("recovery: file of deletions unusable")
+	}
+	return nil
+}
+
+// hasRecord says whether a place that a file names is one of this log, and applied.
+func (b *Bucket) hasRecord(at event.Place) bool {
+	return at.Segment > 0 && forget.MarkOf(at) <= forget.MarkOf(b.End()) && b.CheckPlace(at) == nil
+}
+
+func (b *Bucket) adoptDeletions(data []byte) bool {
+	le, end := binary.LittleEndian, len(data)-4
+	if end < len(deletionsMagic)+8*deletionsHead || string(data[:len(deletionsMagic)]) != deletionsMagic ||
+		le.Uint32(data[end:]) != crc32.Update(b.deletionsSeed(), castagnoli, data[:end]) {
+		return false
+	}
+	data = data[len(deletionsMagic):end]
+	number := func() (n uint64) {
+		n, data = le.Uint64(data), data[8:]
+		return n
+	}
+	records, last := number(), forget.Mark(number()).Place(uint32(number()))
+	hurry, count := forget.Mark(number()), number()
+	if count > uint64(min(len(b.segs), len(data)/8/debtNumbers)) || !b.hasRecord(last) {
+		return false
+	}
+	debts := make([]debt, count)
+	for i := range debts {
+		swept := forget.Mark(number())
+		debts[i] = debt{forget.Mark(number()), forget.Mark(number()), int64(number()), number(), number() > 0}
+		if now := b.segs[i].swept; now != swept {
+			debts[i].restart(now)
+		}
+	}
+	state := forget.DecodeState(slices.Clip(data), b.opts.Partitions)
+	if d := &b.deletions; state != nil {
+		d.state, d.records, d.last, d.hurry, d.debts = state, records, last, hurry, debts
+	}
+	return state != nil
+}
+
+// restart says what a segment owes whose file is another one now, and swept up to a record.
+func (o *debt) restart(swept forget.Mark) {
+	if *o = (debt{last: o.last}); o.last > swept {
+		o.first = swept + 1
+	}
+}
+
+// The label of a packed segment names the last record that it shows: its mark (u64), and the crc of its frame (u32).
+
+func labelOf(at event.Place) (l packed.Label) {
+	binary.LittleEndian.PutUint64(l[:], uint64(forget.MarkOf(at)))
+	binary.LittleEndian.PutUint32(l[8:], at.CRC)
+	return l
+}
+
+func placeOf(l packed.Label) event.Place {
+	return forget.Mark(binary.LittleEndian.Uint64(l[:])).Place(binary.LittleEndian.Uint32(l[8:]))
+}

@@ -1,0 +1,152 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// sweptSuffix ends the name of a segment's copy until it takes its place. A start removes it.
+const sweptSuffix = ".swept" + vfs.TempSuffix
+
+// rewrite is the work of copying a segment with shells in place of the events that are deleted.
+type rewrite struct {
+	fs      vfs.FS
+	temp    string
+	segment *logFile // only for the bucket
+	seed    uint32
+	source  walked
+	state   *forget.State
+	through event.Place // of the last record in state
+	keys    *segment.KeyCache
+
+	log    walk     // over the segment, and then over the copy
+	copy   vfs.File // as it is written, and then as it is read
+	writer *packed.Writer
+	crc    uint32 // of the last frame that was copied
+	frame  []byte
+}
+
+func (b *Bucket) newRewrite(s *logFile) *rewrite {
+	log := b.walk([]*logFile{s})
+	return &rewrite{
+		fs: b.fs, temp: s.reader.Name() + sweptSuffix, segment: s, seed: s.seed, source: log.files[0], log: log,
+		state: b.deletions.state.Snapshot(), through: b.deletions.last, keys: segment.NewKeyCache(keyCacheSize(b.opts)),
+	}
+}
+
+// Step implements [forget.Work].
+func (w *rewrite) Step(n int64) (done bool, err error) {
+	if w.copy == nil {
+		err = w.begin()
+	}
+	if err == nil && w.writer != nil {
+		err = w.write(n)
+	} else if err == nil {
+		done, err = w.check(checkFactor * n)
+	}
+	if err != nil {
+		return false, fmt.Errorf("sweep %s: %w", w.source.reader.Name(), err)
+	}
+	return done, nil
+}
+
+// checkFactor is about how much faster the copy is read than written.
+const checkFactor = 4
+
+// begin makes the file, and copies header and table.
+func (w *rewrite) begin() (err error) {
+	if err := w.log.open(); err != nil {
+		return err
+	}
+	head, err := w.log.scan.Bytes(0, int(w.source.start))
+	if err != nil {
+		return err
+	}
+	if w.copy, err = w.fs.Open(w.temp, vfs.Write|vfs.Create); err != nil {
+		w.copy = nil
+		return err
+	}
+	w.writer = packed.NewWriter(w.copy, w.source.end, labelOf(w.through))
+	return errors.Join(w.copy.Truncate(0), w.writer.Write(head))
+}
+
+// write copies frames.
+func (w *rewrite) write(n int64) error {
+	for n > 0 {
+		f, at, err := w.log.next()
+		if err == io.EOF {
+			return w.finish()
+		} else if err != nil {
+			return err
+		}
+		e, _, err := segment.Sweep(&f, event.Place{Segment: w.source.reader.Number(), Offset: at.Offset}, w.state, w.keys)
+		if err != nil {
+			return err
+		}
+		if w.frame, w.crc = segment.AppendFrame(w.frame[:0], w.seed, f.PrevCRC, e); w.crc != f.CRC {
+			return fmt.Errorf("entry %d would get another checksum", e.Index)
+		}
+		if err := w.writer.Write(w.frame); err != nil {
+			return err
+		}
+		n -= f.Size
+	}
+	return nil
+}
+
+// finish makes the copy durable, and opens it for reading.
+func (w *rewrite) finish() error {
+	if err := w.writer.Finish(); err != nil {
+		return err
+	}
+	if err := w.copy.Sync(); err != nil {
+		return err
+	}
+	file, err := packed.Open(w.fs, w.temp, vfs.Write)
+	if err != nil {
+		return err
+	}
+	err = w.copy.Close()
+	w.copy, w.writer, w.frame = file, nil, nil
+	back := w.source
+	back.reader = segment.NewReader(file, w.temp, back.reader.Number(), w.seed)
+	w.log = walk{limit: w.log.limit, files: []walked{back}}
+	return err
+}
+
+// check reads the copy back from the medium, since it is about to be the only one.
+func (w *rewrite) check(n int64) (done bool, err error) {
+	for n > 0 {
+		f, _, err := w.log.next()
+		if err == io.EOF && w.log.prev == w.crc && placeOf(packed.LabelOf(w.copy)).CRC == w.through.CRC {
+			return true, nil
+		} else if err != nil {
+			// Not wrapped: no segment is damaged.
+			return false, fmt.Errorf("its copy does not read as it was written: %v", err)
+		}
+		n -= f.Size
+	}
+	return false, nil
+}
+
+// Abandon implements [forget.Work].
+func (w *rewrite) Abandon() {
+	if w.copy != nil {
+		_ = w.copy.Close() // nobody wants it any more
+		w.copy = nil
+	}
+}
+
+// giveUp removes the copy. If that fails, the segment's debt keeps anybody from thinking that nothing is left, and the
+// next try writes over it.
+func (w *rewrite) giveUp() {
+	w.Abandon()
+	_ = w.fs.Remove(w.temp)
+}

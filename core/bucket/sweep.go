@@ -1,0 +1,225 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"sierradb/core/forget"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// When segments are swept, and what is known of that. A sweep has four parts, by turns on the goroutine of the bucket
+// and on another one, which does all that takes long:
+//
+//	NextWork     chooses the segment
+//	  rewrite    copies it with shells, packs it, syncs it, and reads it back
+//	WorkDone     gives the copy the segment's name, and has all readers go on with it
+//	  retire     syncs the directory, and closes the old file
+//	WorkDone     settles the debt
+
+// isDue says whether what a segment owes has to go now. patience is how long deleted content may stay.
+func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
+	// The sweep takes some of that time, too.
+	return o.first > 0 && (o.first <= b.deletions.hurry || wall-o.since >= patience-patience/8)
+}
+
+// NeedsSeal says whether the last segment has to be swept, which can't be while it is that. Times are in milliseconds.
+func (b *Bucket) NeedsSeal(wall, patience int64) bool {
+	debts := b.deletions.debts
+	return len(debts) > 0 && len(debts) == len(b.segs) && b.IsWhole() && b.isDue(&debts[len(debts)-1], wall, patience)
+}
+
+// NextWork returns what deletions need next, nil if there is nothing or something is under way. All entries up to
+// synced are durable. The work is to be given back with WorkDone, done or not.
+func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
+	d := &b.deletions
+	if d.records == 0 || d.work != nil || b.failed != nil || b.opts.ReadOnly {
+		return nil
+	}
+	if d.left != "" {
+		_ = b.findLeftovers() // after an error they count as before
+	}
+	if d.entry > synced || !b.IsWhole() { // no file may name a record that a crash can take
+		return nil
+	}
+	if d.work = b.nextSaving(); d.work != nil {
+		return d.work
+	}
+	// Each segment has its turn, also if one fails again and again or always has new debts.
+	for range d.debts {
+		d.turn = (d.turn + 1) % len(d.debts)
+		// Once the next segment has a durable entry, no barrier covers this one, and nothing cuts it.
+		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > min(synced, b.applied) {
+			continue
+		}
+		o, s := &d.debts[d.turn], b.segs[d.turn]
+		if !s.dirty && (b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].base-s.base) {
+			d.work = b.newRewrite(s)
+			return d.work
+		}
+	}
+	return nil
+}
+
+// WorkDone takes work back, with the error that has ended it. It returns what follows, which is under way then.
+func (b *Bucket) WorkDone(w forget.Work, failed error) (next forget.Work, err error) {
+	d := &b.deletions
+	if w != d.work {
+		return nil, nil // it is that of an earlier copy of the bucket
+	}
+	switch w := w.(type) {
+	case *rewrite:
+		if failed == nil {
+			next, failed = b.replace(w)
+		}
+		if failed != nil {
+			w.giveUp()
+		}
+	case *retire:
+		if failed == nil && w.segment.file == w.file {
+			b.settle(w.segment, w.through)
+		}
+	}
+	d.work = next
+	return next, failed
+}
+
+// replace puts the copy of a segment in its place.
+func (b *Bucket) replace(w *rewrite) (forget.Work, error) {
+	if err := b.writable("sweep"); err != nil {
+		return nil, err
+	}
+	s := w.segment
+	if err := b.fs.Rename(w.temp, s.reader.Name()); err != nil {
+		return nil, err
+	}
+	next := &retire{fs: b.fs, dir: b.dir, old: s.file, segment: s, file: w.copy, through: forget.MarkOf(w.through)}
+	s.use(w.copy)
+	return next, nil
+}
+
+// settle notes that a segment shows the records up to a mark, durably.
+func (b *Bucket) settle(s *logFile, through forget.Mark) {
+	b.opts.Hooks.Sometimes("sweep: done")
+	o := b.debtOf(s.number)
+	s.swept = through
+	if o.restart(through); o.first > 0 {
+		o.since = b.stored // it was deleted while the segment was copied
+	}
+}
+
+// retire is the work that ends a sweep.
+type retire struct {
+	fs        vfs.FS
+	dir       string
+	old, file vfs.File
+	segment   *logFile // only for the bucket
+	through   forget.Mark
+}
+
+// Step implements [forget.Work].
+func (w *retire) Step(int64) (bool, error) {
+	defer w.Abandon()
+	return true, w.fs.SyncDir(w.dir)
+}
+
+// Abandon implements [forget.Work].
+func (w *retire) Abandon() {
+	if w.old != nil {
+		_ = w.old.Close() // nobody wants it any more
+		w.old = nil
+	}
+}
+
+// unpack makes a segment a plain file, which can be written. That has no label, so it is swept again.
+func (b *Bucket) unpack(s *logFile) error {
+	if !packed.Is(s.file) {
+		return nil
+	}
+	b.opts.Hooks.Sometimes("sweep: segment unpacked")
+	s.swept = 0
+	b.debtOf(s.number).restart(0)
+	if err := packed.Unpack(b.fs, s.reader.Name()); err != nil {
+		return err
+	}
+	plain, err := b.fs.Open(s.reader.Name(), vfs.Write)
+	if err != nil {
+		return err
+	}
+	old := s.file
+	s.use(plain)
+	return old.Close()
+}
+
+// unpackCut unpacks what recovery is about to cut or to go on with: the segments behind it are lost.
+func (r *recovery) unpackCut() error {
+	for i, s := range r.b.segs {
+		if !r.b.opts.ReadOnly && (i == len(r.b.segs)-1 || s.length != s.end) {
+			if err := r.b.unpack(s); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Swept returns up to which place of the log all deletions are out of the bucket's files. If that is not its end, why
+// says what is left.
+func (b *Bucket) Swept() (through forget.Mark, why string) {
+	d := &b.deletions
+	through = forget.MarkOf(b.End())
+	switch {
+	case !b.IsWhole() && b.opts.Stamped:
+		return 0, "its log has lost entries, and is not swept: repair it, or restore a backup"
+	case d.left == notLooked && d.state.Any():
+		return 0, "it is looking for files that repairs have kept"
+	case d.left != "" && d.state.Any():
+		return 0, d.left + " may have what was deleted: remove it"
+	}
+	left := 0
+	for _, o := range d.debts {
+		if o.first > 0 {
+			through, left = min(through, o.first-1), left+1
+		}
+	}
+	if left > 0 {
+		why = fmt.Sprintf("segments to sweep: %d", left)
+	}
+	return through, why
+}
+
+// ReplacedDir is the folder of the store in which repairs keep the files that they replace: each one in a folder of
+// its own, under their names.
+const ReplacedDir = "replaced"
+
+// notLooked stands for the leftovers of a bucket until it has looked for them, which takes a record.
+const notLooked = "?"
+
+// findLeftovers looks for files with frames of the bucket that are no part of its log. They come while it is closed,
+// and only an operator removes them.
+func (b *Bucket) findLeftovers() error {
+	found, dirs := "", []string{b.dir}
+	repairs, err := b.fs.List(ReplacedDir)
+	for _, name := range repairs {
+		if strings.HasSuffix(name, "/") {
+			dirs = append(dirs, path.Join(ReplacedDir, name, b.dir))
+		}
+	}
+	for i := 0; i < len(dirs) && (err == nil || errors.Is(err, vfs.ErrNotExist)); i++ {
+		var names []string
+		names, err = b.fs.List(dirs[i])
+		for _, name := range names {
+			if strings.HasSuffix(name, misfiledSuffix) || i > 0 && strings.Contains(name, ".seg") {
+				found = path.Join(dirs[i], name)
+			}
+		}
+	}
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	b.deletions.left = found
+	return nil
+}

@@ -1,0 +1,48 @@
+package event
+
+// DeletionKind says what a [Deletion] asks for.
+type DeletionKind uint8
+
+// The kinds.
+const (
+	TrimToLength  DeletionKind = iota + 1 // the query's Stream keeps its newest Number events
+	TrimToVersion                         // it keeps those from version Number on
+	EraseEvent                            // the event with the query's ID loses its content
+	SetRule                               // Rule takes the place of that with its prefix
+	ShowRules                             // which rules are there?
+	ProveSwept                            // which nodes have the deletions up to Position out of their files?
+	RaiseFormat                           // all buckets go on in format 3
+)
+
+// RulesMax is how many rules a store may have: each read event is compared with their prefixes.
+const RulesMax = 1000
+
+// Deletion is a request to forget, or about that, and its result. A Query of kind Forget carries it, whose Found says
+// whether the stream or event exists.
+type Deletion struct {
+	Kind     DeletionKind
+	Number   uint64
+	Rule     Rule
+	Position Position
+	Hurry    bool // ProveSwept: nodes that have not are to begin now
+
+	Stream    string  // of the event that is erased
+	Version   Version // of that event, or the first one that the stream keeps
+	Trimmed   uint64  // events that the stream loses
+	Partition PartitionID
+	Place     Place // behind the deletion, in the log of that partition
+	Rules     []ShownRule
+	Nodes     []SweptNode
+}
+
+// ShownRule is a rule, and whether all buckets have it.
+type ShownRule struct {
+	Rule
+	Complete bool
+}
+
+// SweptNode says whether some deletions are out of the files of a node.
+type SweptNode struct {
+	Node int
+	Left string // what may still be there; "" if nothing is
+}

@@ -1,0 +1,218 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/node/replica"
+)
+
+// forgetting is a query of kind event.Forget under way. It first finds out what has to go, by an ordinary read, and
+// then appends a record that says so in absolute numbers: see package forget.
+type forgetting struct {
+	*event.Query
+	read       event.Query     // of an event, or of the cluster
+	found      forget.Numbered // the event
+	rules      [][]event.Rule  // by bucket
+	unanswered int             // lookups or appends
+	appended   int
+}
+
+// startForgetting begins such a query.
+func (r *router) startForgetting(env *actor.Env, q *event.Query) {
+	f := &forgetting{Query: q}
+	switch q.Deletion.Kind {
+	case event.TrimToLength, event.TrimToVersion:
+		l := &replica.Lookup{Owner: f, Selection: q.Selection}
+		l.Kind = event.LastVersion
+		r.sendLookup(env, l, r.Bucket(l.Partition))
+	case event.EraseEvent:
+		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
+		r.startRead(env, f)
+	case event.ProveSwept:
+		f.read = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+		r.startRead(env, f)
+	case event.SetRule, event.ShowRules:
+		f.unanswered = r.node.o.Buckets
+		for b := range f.unanswered {
+			r.sendLookup(env, &replica.Lookup{Owner: f, Selection: event.Selection{Kind: event.ListRules}}, event.BucketID(b))
+		}
+	case event.RaiseFormat:
+		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Upgrade})
+	}
+}
+
+func (r *router) startRead(env *actor.Env, f *forgetting) {
+	r.awaited = append(r.awaited, awaited{forgetting: f, read: &f.read})
+	r.Query(env, &f.read)
+}
+
+// awaited is a read or an append that the router has made itself.
+type awaited struct {
+	*forgetting
+	read   *event.Query
+	append *event.Append
+}
+
+// goOnForgetting takes a request that is done. If that is one of the router's own, it returns the query that is done by
+// it, if any.
+func (r *router) goOnForgetting(env *actor.Env, a *event.Append, q *event.Query) (*event.Append, *event.Query) {
+	i := slices.IndexFunc(r.awaited, func(w awaited) bool { return w.append == a && w.read == q })
+	if i < 0 {
+		return a, q
+	}
+	f := r.awaited[i].forgetting
+	r.awaited = slices.Delete(r.awaited, i, i+1)
+	switch d := f.Deletion; {
+	case a != nil:
+		f.recorded(a)
+	case q.Err != nil:
+		f.Err = q.Err
+	case d.Kind == event.ProveSwept:
+		r.prove(env, f, q.Cluster)
+	case q.Found:
+		f.Found, d.Partition = true, f.found.Partition
+		r.appendRecord(env, f, &forget.Record{Kind: forget.Erase, Event: f.found}, r.Bucket(d.Partition))
+	}
+	return nil, f.ifDone()
+}
+
+// ifDone returns the query unless it waits for something.
+func (f *forgetting) ifDone() *event.Query {
+	if f.unanswered > 0 {
+		return nil
+	}
+	if f.Err != nil && f.appended > 0 {
+		// Not wrapped: what one bucket has said must not make it "not done".
+		f.Err = fmt.Errorf("%w: only some buckets have it, so repeat the command: %v", event.ErrTimeout, f.Err)
+	}
+	return f.Query
+}
+
+// Event takes the event that is to be erased.
+func (f *forgetting) Event(ev *event.Event) bool {
+	f.found = forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
+	f.Deletion.Stream, f.Deletion.Version = strings.Clone(ev.Stream), ev.Version
+	return true
+}
+
+// lookedUp takes the ends of a stream, or the rules of a bucket.
+func (f *forgetting) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query {
+	f.Err = cmp.Or(f.Err, l.Err)
+	if l.Kind == event.ListRules {
+		f.rules = append(f.rules, l.Rules)
+		if f.unanswered--; f.unanswered == 0 && f.Err == nil {
+			r.listedRules(env, f)
+		}
+	} else if f.Found = l.Found; f.Found && f.Err == nil {
+		d, next := f.Deletion, l.Last+1
+		first := min(d.Number, next)
+		if d.Kind == event.TrimToLength {
+			first = next - first
+		}
+		first = max(first, l.First)
+		d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition
+		// Also if nothing goes: who repeats the command needs a position that stands behind the first try.
+		r.appendRecord(env, f, &forget.Record{
+			Kind: forget.Trim, Firsts: []forget.First{{Partition: l.Partition, Stream: l.Stream, Version: d.Version}},
+		}, r.Bucket(l.Partition))
+	}
+	return f.ifDone()
+}
+
+// listedRules goes on with the rules of all buckets.
+func (r *router) listedRules(env *actor.Env, f *forgetting) {
+	d, all := f.Deletion, slices.Concat(f.rules...)
+	slices.SortFunc(all, func(a, b event.Rule) int {
+		return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.MaxAge, b.MaxAge), cmp.Compare(a.MaxLength, b.MaxLength))
+	})
+	for i, last := 0, 0; i < len(all); i = last {
+		for last < len(all) && all[last] == all[i] {
+			last++
+		}
+		d.Rules = append(d.Rules, event.ShownRule{Rule: all[i], Complete: last-i == len(f.rules)})
+	}
+	known := slices.ContainsFunc(all, func(o event.Rule) bool { return o.Prefix == d.Rule.Prefix })
+	switch f.Found = known || d.Rule.Limits(); {
+	case d.Kind == event.ShowRules || !f.Found:
+	case !known && len(d.Rules) >= event.RulesMax:
+		f.Err = fmt.Errorf("%w: a store has at most %d rules: end one, or give streams a common prefix",
+			event.ErrInvalid, event.RulesMax)
+	default:
+		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Keep, Rule: d.Rule})
+	}
+}
+
+func (r *router) appendEverywhere(env *actor.Env, f *forgetting, record *forget.Record) {
+	for b := range r.node.o.Buckets {
+		r.appendRecord(env, f, record, event.BucketID(b))
+	}
+}
+
+// appendRecord appends a record to a bucket.
+func (r *router) appendRecord(env *actor.Env, f *forgetting, record *forget.Record, b event.BucketID) {
+	a := &event.Append{Transaction: record.Transaction(event.PartitionID(r.node.o.Partitions))}
+	f.unanswered++
+	r.awaited = append(r.awaited, awaited{forgetting: f, append: a})
+	r.appendTo(env, a, b)
+}
+
+// recorded takes the answer to that.
+func (f *forgetting) recorded(a *event.Append) {
+	if f.unanswered--; a.Err != nil {
+		f.Err = cmp.Or(f.Err, a.Err)
+		return
+	}
+	f.appended++
+	f.Deletion.Place = a.Place
+}
+
+// prove finds out from the reports of the nodes which of them have the deletions up to a position out of their files.
+func (r *router) prove(env *actor.Env, f *forgetting, c *event.Cluster) {
+	d := f.Deletion
+	waits := make([]bool, len(d.Position.Places)) // by bucket
+	for node := range c.Nodes {
+		if c.Nodes[node].Gone {
+			continue
+		}
+		swept := event.SweptNode{Node: node}
+		for b, at := range d.Position.Places {
+			if left := leftOn(c, node, b, forget.MarkOf(at)); left != "" {
+				waits[b], swept.Left = true, cmp.Or(swept.Left, left)
+			}
+		}
+		d.Nodes = append(d.Nodes, swept)
+	}
+	for b := range waits {
+		if waits[b] && d.Hurry {
+			r.appendRecord(env, f, &forget.Record{Kind: forget.Hurry}, event.BucketID(b))
+		}
+	}
+}
+
+// leftOn says why a node may still have something that was deleted in a bucket up to a mark, "" if it has not.
+func leftOn(c *event.Cluster, node, bucket int, mark forget.Mark) string {
+	n := &c.Nodes[node]
+	var state event.BucketState
+	if n.Buckets != nil {
+		state = n.Buckets[bucket]
+	}
+	// A node without a copy may have begun one since it has said so.
+	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
+	if mark == 0 || forget.Mark(state.Swept) >= mark && current {
+		return ""
+	}
+	if n.Condition != event.Up {
+		return fmt.Sprintf("it is %s: start it, or remove it from the cluster and destroy its disk", n.Condition)
+	}
+	why := cmp.Or(state.Unswept, "it has not reported that position yet")
+	if state.Err != nil && state.Swept == 0 {
+		why = state.Err.Error()
+	}
+	return fmt.Sprintf("bucket %d: %s", bucket, why)
+}

@@ -1,0 +1,183 @@
+package replica
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+)
+
+// keeper is the part of a leader that appends records of its own accord: what rules delete, and seals. They are appends
+// like those of a client, one at a time.
+type keeper struct {
+	term      uint64
+	rules     []event.Rule // of the log, as tasks has them
+	tasks     []task       // the one for the bucket's own streams, and one for each rule
+	sent      *event.Append
+	sentFor   task   // the first task as it is once sent is done
+	ruleEntry uint64 // the last one that this leader has proposed and that sets a rule
+	sealAt    actor.Instant
+}
+
+// task is how far a rule is applied.
+type task struct {
+	event.Rule
+	own     bool
+	at      actor.Instant   // when it goes on
+	expired bool            // its age is applied in this round
+	after   event.StreamKey // its length is, up to this stream
+}
+
+const (
+	// A step looks at listedMax streams, and trims trimmedMax: no more than appends can wait for.
+	listedMax, trimmedMax = 1024, 128
+	// sealEvery bounds how many small segments come of those who are in a hurry again and again.
+	sealEvery = 10 * actor.Second
+)
+
+// tickKeeper appends the next record, if one is due.
+func (r *Replica) tickKeeper(env *actor.Env) {
+	k := r.keeper.enter(r.term)
+	if !r.canAppend() || r.log.Stored() == 0 || k.sent != nil || k.ruleEntry > r.log.Applied() {
+		return
+	}
+	k.follow(r.log.Rules())
+	if env.Now >= k.sealAt && r.log.NeedsSeal(env.Wall, r.o.patience()) {
+		env.Hooks.Sometimes("keeper: seal")
+		k.sealAt, k.sentFor = env.Now+sealEvery, k.tasks[0]
+		r.appendRecord(env, &forget.Record{Kind: forget.Seal})
+		return
+	}
+	i := slices.IndexFunc(k.tasks, func(t task) bool { return t.at <= env.Now })
+	if i < 0 {
+		return
+	}
+	k.tasks = slices.Concat(k.tasks[i:], k.tasks[:i])
+	k.sentFor = k.tasks[0]
+	if record := r.enforce(env, &k.sentFor); record != nil {
+		env.Hooks.Sometimes("keeper: rule applied")
+		r.appendRecord(env, record)
+	} else {
+		k.goOn()
+	}
+}
+
+// enter forgets what is of an earlier term.
+func (k *keeper) enter(term uint64) *keeper {
+	if k.term != term {
+		*k = keeper{term: term}
+	}
+	return k
+}
+
+// follow makes the tasks those of the rules. A rule that is new is due at once.
+func (k *keeper) follow(rules []event.Rule) {
+	if k.tasks != nil && slices.Equal(rules, k.rules) {
+		return
+	}
+	if k.tasks == nil {
+		k.tasks = []task{{Rule: event.Rule{Prefix: event.LatestPrefix, MaxLength: 1}, own: true}}
+	}
+	k.tasks = slices.DeleteFunc(k.tasks, func(t task) bool { return !t.own && !slices.Contains(rules, t.Rule) })
+	for _, rule := range rules {
+		if !slices.Contains(k.rules, rule) {
+			k.tasks = append(k.tasks, task{Rule: rule})
+		}
+	}
+	k.rules = rules
+}
+
+// goOn ends a step of the first task, and lets the others have their turn.
+func (k *keeper) goOn() { k.tasks = append(k.tasks[1:], k.sentFor) }
+
+// enforce does the next step of a task, and returns what that deletes, nil for nothing. What can't be read is left for
+// the next round.
+func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
+	if t.MaxAge > 0 && !t.expired {
+		t.expired = true
+		expiry, deletes, err := r.log.Expiry(t.Prefix, env.Wall-t.MaxAge)
+		if err != nil {
+			r.unreadable(env, err)
+		} else if deletes {
+			return &forget.Record{Kind: forget.Expire, Expiry: expiry}
+		}
+	}
+	var firsts []forget.First
+	more := t.MaxLength > 0
+	if more && r.log.SortStreams(sortAtOnce) {
+		firsts, more = r.tooLong(env, t)
+	}
+	if !more {
+		every := r.o.KeepEvery
+		if t.MaxAge > 0 {
+			every = min(every, max(actor.Instant(min(t.MaxAge/10, 1<<32))*actor.Millisecond, actor.Second))
+		}
+		*t = task{Rule: t.Rule, own: t.own, at: env.Now + every}
+	}
+	if len(firsts) == 0 {
+		return nil
+	}
+	return &forget.Record{Kind: forget.Trim, Firsts: firsts}
+}
+
+// tooLong returns where the next streams of a task have to begin, and whether more streams follow.
+func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more bool) {
+	list := r.log.Streams
+	if t.own {
+		list = r.log.OwnStreams
+	}
+	streams, err := list(nil, t.Prefix, t.after, listedMax)
+	if err != nil {
+		r.unreadable(env, err)
+	}
+	room := r.log.DataMax() / 2
+	for _, s := range streams {
+		next := s.Last + 1
+		first := next - event.Version(min(t.MaxLength, uint64(next)))
+		if r.log.FirstVersion(s.Partition, s.Stream, first) < first {
+			if room -= forget.FirstMax + len(s.Stream.ID); room < 0 || len(firsts) == trimmedMax {
+				return firsts, true
+			}
+			firsts = append(firsts, forget.First{Partition: s.Partition, Stream: s.Stream, Version: first})
+		}
+		t.after = s.Stream
+	}
+	return firsts, len(streams) == listedMax
+}
+
+// appendRecord appends a record, unless another one comes first: that may end the rule that it follows from.
+func (r *Replica) appendRecord(env *actor.Env, record *forget.Record) {
+	own := event.PartitionID(r.o.Partitions)
+	a := &event.Append{Transaction: record.Transaction(own)}
+	t := &a.Transaction
+	t.ID = event.NewID(env.Rand, r.log.Stored(), t.Key)
+	next, _ := r.log.NextVersion(own, forget.Stream) // with an error, the append is refused
+	ev := &t.Events[0]
+	ev.ID, ev.Timestamp, ev.Expected = t.ID, r.log.Stored(), event.Expected{Kind: event.Empty}
+	if next = max(next, r.uncommitted.streams[streamRef{own, forget.Stream}].next); next > 0 {
+		ev.Expected = event.At(next - 1)
+	}
+	r.keeper.sent = a
+	r.enqueue(env, request{from: env.Self, append: a, deadline: env.Now + r.o.Timeout})
+}
+
+// stepKept takes the answer to that. After a refusal, the step is done again in a while.
+func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
+	k := &r.keeper
+	if a != k.sent {
+		return
+	}
+	if k.sent = nil; a.Err != nil {
+		k.sentFor = k.tasks[0]
+		k.sentFor.at = max(k.sentFor.at, env.Now+actor.Second)
+	}
+	k.goOn()
+}
+
+// noteRule notes that the entry at index is proposed for a transaction, which may set a rule.
+func (r *Replica) noteRule(t *event.Transaction, index uint64) {
+	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Name == string(forget.Keep) {
+		r.keeper.enter(r.term).ruleEntry = index
+	}
+}

@@ -1,0 +1,69 @@
+package replica
+
+import (
+	"errors"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/vfs"
+)
+
+// Each replica sweeps its own segments. The work is done by its indexer, with pauses.
+
+const (
+	// sweepBytes are copied in one step, which takes some milliseconds. With a pause of sweepPause for each bucket that
+	// the store has, a node sweeps at most 50 MB a second.
+	sweepBytes = 256 << 10
+	sweepPause = 5 * actor.Millisecond
+	sweepToken = 1 // of the indexer's timer for that
+	// sweepTicks is how often a replica looks for work, sweepRetryTicks how long it waits after a failure.
+	sweepTicks, sweepRetryTicks = 5, 30
+)
+
+// tickSweep looks for work now and then.
+func (r *Replica) tickSweep(env *actor.Env) {
+	if r.ticks >= r.sweepAt {
+		r.sweepAt = r.ticks + sweepTicks
+		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience(), r.disk.synced))
+	}
+}
+
+func (r *Replica) sendWork(env *actor.Env, w forget.Work) {
+	if w != nil {
+		env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: workRequest, Body: w})
+	}
+}
+
+// stepWorked takes work back.
+func (r *Replica) stepWorked(env *actor.Env, w forget.Work, failed error) {
+	next, err := r.log.WorkDone(w, failed)
+	r.sendWork(env, next)
+	if r.sweepAt = r.ticks; err == nil {
+		return
+	}
+	env.Hooks.Sometimes("sweep: failed")
+	r.sweepAt += sweepRetryTicks
+	if errors.Is(err, event.ErrDamaged) {
+		r.unreadable(env, err)
+	} else if !vfs.IsShortage(err) && r.halted == "" { // of a shortage, appends tell
+		env.Hooks.Observe(&event.SweepFailed{Bucket: r.o.Bucket, Err: err})
+	}
+}
+
+// workOn does a step of the work.
+func (x *Indexer) workOn(env *actor.Env) {
+	if x.work == nil {
+		return
+	}
+	n := int64(sweepBytes)
+	if env.Hooks.Buggify("indexer/small-steps") {
+		n = 1 + int64(env.Rand.Intn(1024))
+	}
+	if done, err := x.work.Step(n); done || err != nil {
+		env.Tell(ID(x.Bucket), actor.Event{Kind: workReply, Body: x.work, Err: err})
+		x.work = nil
+		return
+	}
+	env.After(sweepPause*actor.Instant(max(1, x.Buckets)), sweepToken)
+}
