@@ -34,6 +34,7 @@ type subscription struct {
 type bucketCursor struct {
 	sub        *subscription
 	bucket     event.BucketID
+	stale      bool    // its events are fetched again, and it keeps its turn
 	sources    []int32 // those of the subscription that are in the bucket; nil: all of them
 	subscriber *feed.Subscriber
 
@@ -47,7 +48,6 @@ type bucketCursor struct {
 	caughtUp  bool        // of a page: the bucket had no more events when it was asked last
 	reopening bool        // the bucket is subscribed to anew, see reopen.go
 	failed    bool        // that has failed, with the error of fetch
-	stale     bool        // its events are fetched again, and it keeps its turn
 	held      int32       // what it counts in router.fetched
 	limit     int         // of the last fetch
 }

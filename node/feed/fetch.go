@@ -13,17 +13,17 @@ import (
 type Fetch struct {
 	Owner      any // the session's own, untouched
 	Subscriber *Subscriber
-	Limit      int  // at most so many events
-	AtOnce     bool // comes back at once, also without events
+	Limit      int           // at most so many events
+	Came       actor.Instant // when the session got the answer
+	AtOnce     bool          // comes back at once, also without events
 
+	Broken bool  // the Events end early, before one that is lost or for their size: the next Fetch says more
+	Bytes  int32 // that the Events hold in memory, if another node has sent them
 	// Events are those that come next, of each source in order. The memory is reused
 	// when the block is.
 	Events []FetchedEvent
-	Err    error         // there are no Events: the next one of a source is lost, or may be
-	Behind event.Place   // with Err: where to go on without it; the zero Place if nobody knows
-	Broken bool          // the Events end early, before one that is lost or for their size: the next Fetch says more
-	Bytes  int32         // that the Events hold in memory, if another node has sent them
-	Came   actor.Instant // to the session
+	Err    error       // there are no Events: the next one of a source is lost, or may be
+	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
 }
 
 // HasAll says whether there were no more events when the Fetch was answered.
