@@ -14,9 +14,10 @@
 //	go run ./cmd/bench --rows growth --sizes 1000000,10000000
 //	go run ./cmd/bench load --dir DIR --events 10000000
 //	go run ./cmd/bench scale --rows room,remote,idle,move
+//	go run ./cmd/bench expiry --events 10000000
 //
 // The growth rows compare stores of different sizes. load only makes such a store, for other uses.
-// scale measures clusters.
+// scale measures clusters, and expiry what it costs when most events of a store are deleted.
 //
 // Each connection is a closed loop: it writes as many commands at once as the pipeline is deep
 // and reads their replies before it writes the next ones. Every reply is checked. Latencies are
@@ -103,6 +104,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	}
 	if len(args) > 0 && args[0] == scaleCommand {
 		return runScale(ctx, args[1:], stdout, stderr)
+	}
+	if len(args) > 0 && args[0] == expiryCommand {
+		return runExpiry(ctx, args[1:], stdout, stderr)
 	}
 	o := new(options)
 	flags := o.flags()

@@ -59,7 +59,7 @@ func (e *Error) Unwrap() error { return e.Cause }
 
 // AppendPlaced appends an answer to dst. A node of version 1 gets the first basic bytes of the result; 0: all.
 func AppendPlaced(dst []byte, a *Answer) (_ []byte, basic int) {
-	if dst = AppendAnswer(dst, a); a.Err != nil || a.Place.Segment == 0 {
+	if dst = AppendAnswer(dst, a); a.Err != nil {
 		return dst, 0
 	}
 	return appendPlace(dst, a.Place), len(dst)

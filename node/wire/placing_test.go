@@ -106,8 +106,8 @@ var placing = []struct {
 			Assigned: []event.Assigned{{ID: uuid.UUID{8}, Version: 1, Timestamp: 300}}},
 		{Stream: relayed, Number: 7, Err: &Error{Text: "no", Cause: event.ErrBusy}},
 		{Stream: relayed, Number: 8, Assigned: []event.Assigned{}},
-	}, "09 07 ac02  1b 01 000000 06 00 02 01 " + id16("08") + " 01 ac02" +
-		"  09 00 000000 07 05 026e6f  08 00 000000 08 00 00 00", []int{4, 32, 42}},
+	}, "09 07 ac02  1f 01 000000 06 00 02 01 " + id16("08") + " 01 ac02 00000000" +
+		"  09 00 000000 07 05 026e6f  0c 00 000000 08 00 00 00 00000000", []int{4, 36, 46}},
 	{"packet", packetCodec, Packet{Conversation: 9, Guest: 8, Number: 300, Acked: 6, Missing: true, Body: []byte("body")},
 		"09 08 ac02 06 01 04626f6479", nil},
 	{"over", packetCodec, Packet{Conversation: 9, Over: true}, "09 00 00 00 02 00", nil},
