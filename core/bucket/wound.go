@@ -39,7 +39,9 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	}
 	log := b.walk(b.segs[i : i+1])
 	if err = log.open(); errors.Is(err, event.ErrDamaged) {
-		err = b.openHeadless(&log, b.segs[i])
+		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.opts.Stamped {
+			err = b.mendHeader(b.segs[i], &log)
+		}
 	}
 	if err != nil {
 		return 0, err
@@ -95,6 +97,50 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 		log.prev = f.CRC
 	}
 	log.scan, err = segment.NewScanner(s.reader, log.limit)
+	return err
+}
+
+// mendHeader writes the header of a segment anew, since a sweep can't wait for the next start. log is at its first
+// frame.
+func (b *Bucket) mendHeader(s *logFile, log *walk) (err error) {
+	h := segment.Header{Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.prev}
+	for p := range b.nextSequences {
+		p := event.PartitionID(p)
+		before := sort.Search(int(b.NextSequence(p)), func(n int) bool {
+			found, failed := b.PartitionPositions(nil, p, uint64(n), uint64(n), 1, false)
+			err = cmp.Or(err, failed)
+			return len(found) == 0 || found[0].Segment.Number() >= s.number
+		})
+		if before > 0 {
+			h.NextSequences = append(h.NextSequences, segment.NextSequence{Partition: p, Sequence: event.Sequence(before)})
+		}
+	}
+	head := segment.AppendHeader(nil, h)
+	if err != nil || int64(len(head)) != s.start {
+		return err
+	}
+	if err := b.unpack(s); err != nil {
+		return err
+	}
+	if err := b.overwrite(s, head, 0); err != nil {
+		return err
+	}
+	log.scan, err = segment.NewScanner(s.reader, log.limit)
+	return err
+}
+
+// overwrite writes over damaged bytes of a segment, and syncs it. After a shortage they stay damaged, after any other
+// error the bucket is read-only.
+func (b *Bucket) overwrite(s *logFile, data []byte, off int64) error {
+	_, err := s.file.WriteAt(data, off)
+	if err == nil {
+		if err = s.file.Sync(); vfs.IsShortage(err) {
+			err = cmp.Or(s.file.Evict(), err) // the cache may have what is not on the disk
+		}
+	}
+	if err != nil && !vfs.IsShortage(err) {
+		return b.poison(fmt.Errorf("mend %s at %d: %w", s.reader.Name(), off, err))
+	}
 	return err
 }
 
@@ -156,15 +202,8 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 	if err = cmp.Or(err, b.unpack(w.file)); err != nil {
 		return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
 	}
-	if _, err = w.file.file.WriteAt(frames, w.off); err == nil {
-		if err = w.file.file.Sync(); vfs.IsShortage(err) {
-			err = cmp.Or(w.file.file.Evict(), err) // the cache may have what is not on the disk
-		}
-	}
-	if vfs.IsShortage(err) {
-		return 0, 0, err // what is damaged stays so
-	} else if err != nil {
-		return 0, 0, b.poison(fmt.Errorf("mend %s at %d: %w", w.file.reader.Name(), w.off, err))
+	if err := b.overwrite(w.file, frames, w.off); err != nil {
+		return 0, 0, err
 	}
 	b.wound = wound{}
 	return n, end, nil

@@ -1,0 +1,298 @@
+package bucket_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/route"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// forgetful is a bucket with the streams "a" and "b", whose events take turns in partition 1.
+type forgetful struct {
+	*bucket.Bucket
+	t   *testing.T
+	fs  *vfs.Mem
+	log []segment.Entry // as it was appended
+}
+
+const (
+	eachStream = 40
+	week       = 7 * 24 * 3600 * 1000
+	firstFile  = dir + "/0000000001.seg"
+)
+
+func keyOf(id string) event.StreamKey { return event.StreamKey{Key: route.HomeOf(id), ID: id} }
+
+func contentOf(id string, v int) []byte { return fmt.Appendf(nil, "secret %s %d.%100s", id, v, "") }
+
+func newForgetful(t *testing.T) *forgetful {
+	f := &forgetful{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
+	f.Bucket = open(t, f.fs)
+	t.Cleanup(func() { must(t, f.Close()) })
+	for i := range 2 * eachStream {
+		id := "ab"[i%2:][:1]
+		f.commit(event.Transaction{Key: keyOf(id).Key, Partition: 1,
+			Events: []event.NewEvent{{Stream: id, Name: "n", Payload: contentOf(id, i/2)}}}, segment.Stamp{})
+	}
+	return f
+}
+
+func (f *forgetful) commit(txn event.Transaction, stamp segment.Stamp) {
+	i := f.LastIndex() + 1
+	v, err := f.NextVersion(txn.Partition, event.StreamKey{Key: txn.Key, ID: txn.Events[0].Stream})
+	must(f.t, err)
+	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: i, Data: stamp.AppendBody(nil, &txn,
+		f.NextSequence(txn.Partition), []event.Assigned{{ID: uuid.UUID{byte(i), byte(i >> 8)}, Version: v}}, i, i-1)}
+	must(f.t, f.SaveState(segment.State{Term: 1, Commit: i - 1}, false))
+	must(f.t, f.Append([]segment.Entry{e}))
+	syncAll(f.t, f.fs, f.Bucket)
+	must(f.t, errors.Join(f.Apply(e), f.SaveState(segment.State{Term: 1, Commit: i}, true)))
+	f.log = append(f.log, e)
+}
+
+// record commits records, at the time 1000.
+func (f *forgetful) record(records ...forget.Record) {
+	for _, r := range records {
+		f.commit(r.Transaction(partitions), segment.Stamp{Stored: 1000})
+	}
+}
+
+func trim(id string, v event.Version) forget.Record {
+	return forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Partition: 1, Stream: keyOf(id), Version: v}}}
+}
+
+var hurry, seal = forget.Record{Kind: forget.Hurry}, forget.Record{Kind: forget.Seal}
+
+// work does all that is due at a time, and returns how many segments were swept.
+func (f *forgetful) work(wall int64) (swept int, err error) {
+	for w := f.NextWork(wall, week, f.LastIndex()); w != nil && err == nil; w = f.NextWork(wall, week, f.LastIndex()) {
+		for first := true; w != nil; first = false {
+			for done := false; !done && err == nil; {
+				done, err = w.Step(500)
+			}
+			if w, err = f.WorkDone(w, err); !first {
+				swept++
+			}
+		}
+	}
+	return swept, err
+}
+
+func (f *forgetful) wantSwept(wall int64, want int) {
+	f.t.Helper()
+	if n, err := f.work(wall); n != want || err != nil {
+		f.t.Fatalf("%d segments were swept, want %d: %v", n, want, err)
+	}
+}
+
+func (f *forgetful) reopen() {
+	must(f.t, f.Close())
+	f.Bucket = open(f.t, f.fs)
+}
+
+// inFiles says whether any file has the content of an event.
+func (f *forgetful) inFiles(id string, v int) bool {
+	names, err := f.fs.List(dir)
+	must(f.t, err)
+	return slices.ContainsFunc(names, func(name string) bool {
+		data, err := vfs.ReadFile(packed.FS(f.fs), dir+"/"+name, math.MaxInt64)
+		must(f.t, err)
+		return bytes.Contains(data, contentOf(id, v))
+	})
+}
+
+// wantGone checks that just the first events of "a" are trimmed, and whether they are in the files.
+func (f *forgetful) wantGone(n int, swept bool) {
+	f.t.Helper()
+	positions, err := f.PartitionPositions(nil, 1, 0, event.NoVersion, 2*eachStream, false)
+	must(f.t, err)
+	var cursor segment.Cursor
+	for _, p := range positions {
+		var ev event.Event
+		must(f.t, cursor.Event(p, &ev))
+		gone := ev.Stream == "a" && int(ev.Version) < n
+		if gone != (ev.Fate == event.Trimmed) || !gone && !bytes.Equal(ev.Payload, contentOf(ev.Stream, int(ev.Version))) {
+			f.t.Fatalf("version %d of %s is read as %+v", ev.Version, ev.Stream, ev)
+		}
+	}
+	through, why := f.Swept()
+	if (through == forget.MarkOf(f.End())) != swept || (why == "") != swept || f.inFiles("a", 0) == swept ||
+		!f.inFiles("b", 0) || len(positions) != 2*eachStream {
+		f.t.Fatalf("swept through %x of %x, %q; in the files: %v", through, forget.MarkOf(f.End()), why, f.inFiles("a", 0))
+	}
+}
+
+func TestSweep_WhenItIsDue(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", 3))
+	f.wantSwept(week/2, 0)
+	f.wantGone(3, false)
+	f.reopen()
+	f.wantGone(3, false)
+	f.wantSwept(week, 1)
+	f.wantGone(3, true)
+	f.reopen()
+	f.wantGone(3, true)
+
+	f.record(trim("a", eachStream), hurry)
+	if _, err := f.work(1000); err != nil || !f.NeedsSeal(1000, week) || !f.inFiles("a", eachStream-1) {
+		t.Fatalf("the last segment needs no seal: %v", err)
+	}
+	f.record(seal)
+	f.wantSwept(1000, 1)
+	f.wantGone(eachStream, true)
+}
+
+func TestSweep_ForSpace(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", 14), trim("b", 3))
+	f.wantSwept(1000, 1) // more than half of the first segment is dead, less of the second
+
+	f = newForgetful(t)
+	through := forget.MarkOf(f.PositionOf(f.LastIndex()).Place(0))
+	f.record(forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Prefix: "a", Through: through}})
+	f.wantSwept(1000, int(through.Segment())-1)
+	if first := f.FirstVersion(1, keyOf("a"), eachStream); first != eachStream || f.FirstVersion(1, keyOf("b"), 5) != 0 {
+		t.Errorf("the stream begins with %d", first)
+	}
+}
+
+// A replica that has not swept sends what a packed segment has lost.
+func TestSweep_AgainAfterMending(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", 3), hurry)
+	f.wantSwept(1000, 1)
+	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
+	for range len(f.log) {
+		entry, err := f.FindWound(&event.DamageError{File: firstFile})
+		if must(t, err); entry == 0 {
+			break
+		}
+		_, _, err = f.Mend(f.log[entry-1:])
+		must(t, err)
+	}
+	f.wantGone(3, false)
+	f.wantSwept(1000, 1)
+	f.wantGone(3, true)
+}
+
+// garbler spoils what is written to the copy of a segment.
+type garbler struct{ vfs.FS }
+
+type garbled struct{ vfs.File }
+
+func (g garbler) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := g.FS.Open(name, flag)
+	if err == nil && strings.Contains(name, ".swept") {
+		f = garbled{f}
+	}
+	return f, err
+}
+
+func (g garbled) WriteAt(p []byte, off int64) (int, error) {
+	if p = bytes.Clone(p); len(p) > 300 {
+		p[300]++
+	}
+	return g.File.WriteAt(p, off)
+}
+
+func TestSweep_KeepsTheOriginalOfABadCopy(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", 3), hurry)
+	must(t, f.Close())
+	f.Bucket = open(t, garbler{f.fs})
+	if n, err := f.work(1000); n > 0 || err == nil || errors.Is(err, event.ErrDamaged) {
+		t.Fatalf("%d segments were swept: %v", n, err)
+	}
+	f.wantGone(3, false)
+}
+
+func TestSweep_NamesWhatRepairsHaveKept(t *testing.T) {
+	f := newForgetful(t)
+	kept := bucket.ReplacedDir + "/1/" + firstFile
+	must(t, errors.Join(f.fs.MkdirAll(bucket.ReplacedDir+"/1/"+dir), vfs.WriteFile(f.fs, kept, nil)))
+	f.record(trim("a", 3), hurry)
+	f.wantSwept(1000, 1)
+	if through, why := f.Swept(); through != 0 || !strings.Contains(why, kept) {
+		t.Errorf("swept through %x, %q", through, why)
+	}
+	must(t, f.fs.Remove(kept))
+	f.wantSwept(1000, 0)
+	f.wantGone(3, true)
+}
+
+// The file spares a start the records, and it counts only with the log and the segments that it was made for.
+func TestDeletions_File(t *testing.T) {
+	const name = dir + "/" + bucket.DeletionsName
+	f := newForgetful(t)
+	plain, err := f.fs.ReadFile(firstFile)
+	must(t, err)
+	f.record(trim("a", 3), hurry)
+	f.wantSwept(1000, 1)
+	many := trim("a", 3)
+	many.Firsts = slices.Repeat(many.Firsts, 150)
+	f.record(slices.Repeat([]forget.Record{many}, 30)...)
+	f.wantSwept(1000, 0)
+	saved, err := f.fs.ReadFile(name)
+	must(t, err)
+	f.reopen()
+	f.wantGone(3, true)
+
+	must(t, vfs.WriteFile(f.fs, firstFile, plain))
+	f.reopen()
+	f.wantGone(3, false)
+	must(t, f.fs.Corrupt(name, int64(len(saved)-8), []byte{0x7f}))
+	f.reopen()
+	f.wantGone(3, false)
+
+	other := newForgetful(t)
+	other.record(trim("a", 1), hurry)
+	many.Firsts = slices.Repeat(trim("a", 1).Firsts, 150)
+	other.record(slices.Repeat([]forget.Record{many}, 30)...)
+	must(t, vfs.WriteFile(other.fs, name, saved))
+	other.reopen()
+	other.wantGone(1, false)
+}
+
+// With the segments behind it lost and given up, a packed one is the end of the log.
+func TestSweep_LogGoesOnInAPackedSegment(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", 3), hurry)
+	f.wantSwept(1000, 1)
+	must(t, f.Close())
+	names, err := f.fs.List(dir)
+	must(t, err)
+	for _, name := range names[1:] {
+		must(t, f.fs.Remove(dir+"/"+name))
+	}
+	must(t, vfs.WriteFile(f.fs, dir+"/raft.state", stateOfNewLog(t)))
+	f.Bucket = open(t, f.fs)
+	last := f.LastIndex()
+	must(t, f.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: last + 1}}))
+	if f.reopen(); f.LastIndex() != last+1 || f.inFiles("a", 0) {
+		t.Errorf("the log ends at %d, want %d", f.LastIndex(), last+1)
+	}
+}
+
+// stateOfNewLog returns a raft.state of term 1 that knows of no commit.
+func stateOfNewLog(t *testing.T) []byte {
+	fs := vfs.NewMem(vfs.MemOptions{})
+	b := open(t, fs)
+	must(t, errors.Join(b.SaveState(segment.State{Term: 1}, true), b.Close()))
+	data, err := fs.ReadFile(dir + "/raft.state")
+	must(t, err)
+	return data
+}
