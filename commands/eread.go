@@ -32,6 +32,7 @@ var ERead = Module{
 				"store's history: see EPREAD.",
 			noteBlock,
 			notePages,
+			noteTrimmed,
 			noteTime,
 		},
 		Returns:  "A map with has_more and events. " + returnsEvent,

@@ -22,6 +22,7 @@ var EScan = Module{
 			"Both ends are inclusive. The result is empty if the stream doesn't exist or the start is above the end.",
 			noteBackwards,
 			notePages,
+			noteTrimmed,
 		},
 		Returns: "A map with has_more and events. " + returnsEvent,
 		Examples: []string{
@@ -52,6 +53,9 @@ const notePages = "has_more says whether the range contains more events after th
 	"while it is true, read on from there. COUNT has no upper limit, " +
 	"but a reply stops before it would exceed reply.max_bytes. It contains at least one event, " +
 	"unless there is none or COUNT is 0."
+
+const noteTrimmed = "If the stream was trimmed, the map also has first_version, the oldest one that is kept. " +
+	"has_more may be true although only trimmed events follow."
 
 type escan struct {
 	req      event.Query

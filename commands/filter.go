@@ -36,8 +36,9 @@ var notesFilter = []string{
 }
 
 const noteTime = "FROM TIME stands for the position before the first event that was stored at that time, " +
-	"in milliseconds since 1970, or later; if there is none yet, for LATEST. It goes by the events' timestamps. " +
-	"If clients set some that do not ascend in the order of storing, it is one of the places where they pass that time."
+	"in milliseconds since 1970, or later; if there is none yet, for LATEST. Events from before format 3 go by " +
+	"their timestamps. If clients set some that do not ascend in the order of storing, it is one of the places " +
+	"where they pass that time."
 
 // parseFilter reads the value of PREFIX or EVENTS into a filter, which it makes if f is nil. The filter may outlive the
 // command.

@@ -30,7 +30,7 @@ type imported struct {
 	Streams  int    `json:"streams"`
 	Behind   int    `json:"streams_with_other_events"`
 	Late     int    `json:"behind_newer_events"`
-	Example  string `json:"-"` // of those
+	Example  string `json:"-"` // of the streams with other events
 }
 
 // importedStream is what is known of a stream of the file.
