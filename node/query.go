@@ -112,7 +112,10 @@ func (r *router) locatedPiece(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			q.endLost = l.EndLost
 		}
 	}
-	if q.First = l.First; q.Reverse {
+	if q.Kind == event.ScanStream {
+		q.First = l.First
+	}
+	if q.Reverse {
 		q.from = max(q.from, l.First)
 	} else if next := q.next(); l.First > next {
 		q.from += l.First - next

@@ -166,7 +166,7 @@ func (c *bucketCursor) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *e
 		if l.Behind != nil {
 			sub.Behind.Places[c.bucket] = *l.Behind
 		}
-		if sub.page != nil {
+		if sub.page != nil && sub.Sources[0].Stream != nil {
 			sub.page.First = l.First
 		}
 		c.caughtUp = sub.page != nil && c.fetch.HasAll()

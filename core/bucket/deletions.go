@@ -14,18 +14,19 @@ import (
 // deletions is what the records in the bucket's own partition say, and which segments don't show that yet.
 type deletions struct {
 	state   *forget.State
-	current *forget.Current // a snapshot of state, for all who read frames
-	loaded  bool            // records count from now on: recovery is over
-	records uint64          // how many of them state has
-	last    event.Place     // of the last one
-	entry   uint64          // its index, 0 if it was applied before the bucket was opened
-	hurry   forget.Mark     // of the last record that says so
-	clients forget.Mark     // no event of a client stands behind it
-	debts   []debt          // by segment, counted from 0
-	unsaved int             // streams and records that the file DeletionsName lacks
-	left    string          // a file with frames that is no part of the log: see findLeftovers
-	turn    int             // the segment that was looked at last
-	work    forget.Work     // that is under way
+	current *forget.Current                      // a snapshot of state, for all who read frames
+	loaded  bool                                 // records count from now on: recovery is over
+	records uint64                               // how many of them state has
+	last    event.Place                          // of the last one
+	entry   uint64                               // its index, 0 if it was applied before the bucket was opened
+	hurry   forget.Mark                          // of the last record that says so
+	clients forget.Mark                          // no event of a client stands behind it
+	firsts  map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
+	debts   []debt                               // by segment, counted from 0
+	unsaved int                                  // streams and records that the file DeletionsName lacks
+	left    string                               // a file with frames that is no part of the log: see findLeftovers
+	turn    int                                  // the segment that was looked at last
+	work    forget.Work                          // that is under way
 }
 
 // debt says which deletions concern a segment.
@@ -72,6 +73,7 @@ func (b *Bucket) delete(r *deletion) {
 	case forget.Erase:
 		b.oweErasure(r)
 	case forget.Expire:
+		d.firsts = nil
 		from, through := d.state.Expired(r.Expiry.Prefix), min(r.Expiry.Through, forget.MarkOf(r.at))
 		for n := max(1, from.Segment()); n <= through.Segment() && from < through; n++ {
 			if o := b.owe(r, n); o != nil && n < through.Segment() {
@@ -197,6 +199,30 @@ func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next eve
 		return 0
 	}
 	first, _ := b.firstBelow(p, key, next)
+	return first
+}
+
+// FirstSequence returns a sequence of a partition below which all events are trimmed. It is above 0 only if all
+// streams expire, and then spares readers most of the log.
+func (b *Bucket) FirstSequence(p event.PartitionID) event.Sequence {
+	d := &b.deletions
+	through := d.state.Expired("")
+	if first, known := d.firsts[p]; known || through == 0 || event.IsOwn(p, b.opts.Partitions) {
+		return first
+	}
+	var room [1]segment.Position
+	whole := true
+	first := event.Sequence(sort.Search(int(b.NextSequence(p)), func(n int) bool {
+		found, _ := b.PartitionPositions(room[:0], p, uint64(n), uint64(n), 1, false)
+		whole = whole && len(found) > 0
+		return len(found) == 0 || forget.MarkOf(found[0].Place(0)) > through
+	}))
+	if whole {
+		if d.firsts == nil {
+			d.firsts = make(map[event.PartitionID]event.Sequence)
+		}
+		d.firsts[p] = first
+	}
 	return first
 }
 

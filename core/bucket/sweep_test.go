@@ -168,6 +168,15 @@ func TestSweep_ForSpace(t *testing.T) {
 	if first := f.FirstVersion(1, keyOf("a"), eachStream); first != eachStream || f.FirstVersion(1, keyOf("b"), 5) != 0 {
 		t.Errorf("the stream begins with %d", first)
 	}
+	for _, want := range []event.Sequence{0, 5, 9} {
+		if want > 0 {
+			through = forget.MarkOf(f.PositionOf(uint64(want)).Place(0))
+			f.record(forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Through: through}})
+		}
+		if first := f.FirstSequence(1); first != want {
+			t.Errorf("the partition begins with %d, want %d", first, want)
+		}
+	}
 }
 
 // A replica that has not swept sends what a packed segment has lost.

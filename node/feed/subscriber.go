@@ -55,7 +55,7 @@ type Subscription struct {
 	AtEnd   bool           // with Behind: at the end, which is filled in
 	Since   int64          // with Behind, if not 0: before the events from this time on, which is filled in
 	Fetch   *Fetch         // if not nil: is filled with the events that are there already
-	First   uint64         // the answer: the first version that the last source keeps, if that is a stream
+	First   uint64         // the answer: the FirstNumber of the last source
 }
 
 // Subscribe makes a subscriber, which belongs to a session.
@@ -122,8 +122,11 @@ func (f *Feed) NextNumber(src event.Source) (next uint64, lost error) {
 
 // FirstNumber is the number below which all events of a source are known to be trimmed.
 func (f *Feed) FirstNumber(src event.Source) uint64 {
-	if src.Stream == nil || f.log.Stored() == 0 {
+	if f.log.Stored() == 0 {
 		return 0
+	}
+	if src.Stream == nil {
+		return uint64(f.log.FirstSequence(src.Partition))
 	}
 	next, _ := f.NextNumber(src) // with an error, the stream is at least so long
 	return uint64(f.log.FirstVersion(src.Partition, *src.Stream, event.Version(next)))

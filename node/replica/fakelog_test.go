@@ -224,3 +224,4 @@ func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version
 func (l *fakeLog) OwnStreams([]event.StreamEnd, string, event.StreamKey, int) ([]event.StreamEnd, error) {
 	return nil, nil
 }
+func (l *fakeLog) FirstSequence(event.PartitionID) event.Sequence { return 0 }

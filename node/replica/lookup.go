@@ -23,7 +23,7 @@ type Lookup struct {
 	Owner any // the asker's own, untouched
 	event.Selection
 	AllPartitions     bool // GetEvent: search all partitions of the bucket
-	feed.Subscription      // Subscribe; its First also answers LastVersion and ScanStream
+	feed.Subscription      // Subscribe; its First also answers scans and LastVersion
 
 	Err        error
 	Found      bool               // the event, or at least one event of the stream or partition
@@ -291,6 +291,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		}
 	case event.LastSequence, event.ScanPartition:
 		l.end(r.feed.NextNumber(event.Source{Partition: l.Partition}))
+		l.First = uint64(r.log.FirstSequence(l.Partition))
 	default:
 		l.Err = fmt.Errorf("%w: unknown kind of query %d", event.ErrInvalid, l.Kind)
 		return
