@@ -17,6 +17,8 @@ type partitionLog struct {
 	hole error
 }
 
+func (l *partitionLog) Stored() int64 { return 0 }
+
 func (l *partitionLog) IsWhole() bool                                 { return l.hole == nil }
 func (l *partitionLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }
 func (l *partitionLog) Hole(event.PartitionID) (error, bool)          { return l.hole, l.hole != nil }
