@@ -11,6 +11,7 @@ func Builtin() *Set {
 		EScan, ERead, ESVer, ESub, EStreams,
 		EPScan, EPRead, EPSeq, EPSub,
 		EAck, EUnsub,
+		ETrim, EErase, EKeep, EDeleted,
 		Hello, Ping, Echo, Auth, Select, Client, ReadOnlyMode, ReadWriteMode, Reset, Quit,
 		Multi, Exec, Discard, Watch, Unwatch,
 		InfoText, ECluster, Cluster, CommandList, Time,

@@ -106,7 +106,7 @@ func TestSpecs(t *testing.T) {
 		group, groups[s.Group] = s.Group, true
 		line, ok := render(s.Args)
 		if ok && line != s.Usage && s.Name != "HELLO" && s.Name != "EPSUB" && s.Name != "EPREAD" && s.Name != "EREAD" &&
-			s.Name != "ECLUSTER" {
+			s.Name != "ECLUSTER" && s.Name != "ETRIM" && s.Name != "EKEEP" {
 			t.Errorf("%s: usage is %q, its Args say %q", s.Name, s.Usage, line)
 		}
 		for _, a := range s.Args {
@@ -145,6 +145,10 @@ func checkExamples(t *testing.T, set *Set, s *Spec) {
 		switch s.Name {
 		case "DISCARD":
 			h.do("MULTI")
+		case "ETRIM":
+			h.do("EAPPEND", w[1], "Made")
+		case "EERASE":
+			h.do("EAPPEND", "my-stream", "Made", "EVENT_ID", w[1])
 		case "EACK", "EUNSUB":
 			// The id of an example is nobody's: take that of a subscription.
 			w[1], _, _ = strings.Cut(h.do("ESUB", "my-stream")[1:], "\r\n")

@@ -12,7 +12,7 @@ var EDeleted = Module{
 		Name:    "EDELETED",
 		Usage:   "<position> [NOW]",
 		Summary: "Say whether what was deleted has left the files of all nodes.",
-		Group:   "server",
+		Group:   "deletion",
 		Flags:   Write,
 		Right:   NeedsAdmin,
 		Args: []Arg{
@@ -27,7 +27,8 @@ var EDeleted = Module{
 		},
 		Returns: "A map with done, true if all nodes are, and nodes. Each is a map with node, its index; done; " +
 			"and reason, which says what is left, or null.",
-		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
+		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
+		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
 	},
 	New: func() Command { return new(edeleted) },
 }

@@ -8,7 +8,7 @@ var EErase = Module{
 		Name:    "EERASE",
 		Usage:   "<event_id>",
 		Summary: "Erase the content of an event, for good.",
-		Group:   "event",
+		Group:   "deletion",
 		Flags:   Write,
 		Right:   NeedsAdmin,
 		Args:    []Arg{{Name: "event_id", Type: "string", About: "UUID of the event"}},

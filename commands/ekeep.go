@@ -8,7 +8,7 @@ var EKeep = Module{
 		Name:    "EKEEP",
 		Usage:   "[PREFIX <prefix> [MAXAGE <milliseconds>] [MAXLEN <count>]]",
 		Summary: "Set, end or list the rules for how long events are kept.",
-		Group:   "stream",
+		Group:   "deletion",
 		Flags:   Write,
 		Right:   NeedsAdmin,
 		Args: []Arg{

@@ -8,7 +8,7 @@ var ETrim = Module{
 		Name:    "ETRIM",
 		Usage:   "<stream_id> MAXLEN <count> | MINVERSION <version> [PARTITION_KEY <partition_key>]",
 		Summary: "Delete the oldest events of a stream, or all of them.",
-		Group:   "stream",
+		Group:   "deletion",
 		Flags:   Write,
 		Right:   NeedsAdmin,
 		Args: []Arg{

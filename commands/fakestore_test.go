@@ -29,7 +29,8 @@ type fakeStore struct {
 	fail      error // the next request is answered with it
 	failAfter int   // once the sink of a failing query took so many events
 	sections  []InfoSection
-	cluster   *event.Cluster     // nil: this node alone
+	cluster   *event.Cluster // nil: this node alone
+	rules     []event.ShownRule
 	changes   []placement.Change // that were wished
 	recovered []event.Recovery   // the answer to each
 
@@ -219,6 +220,8 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 		}
 	case event.ChangeCluster:
 		f.changes, q.Recovered = append(f.changes, *q.Change), f.recovered
+	case event.Forget:
+		f.forget(q)
 	case event.GetEvent:
 		for _, part := range f.parts {
 			for _, ev := range part {
@@ -246,6 +249,36 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 		}
 	case event.LastSequence:
 		q.Found, q.Last = len(f.parts[q.Partition]) > 0, uint64(len(f.parts[q.Partition])-1)
+	}
+}
+
+// forget answers as a store with two nodes does, of which one sweeps only in a hurry. It deletes nothing.
+func (f *fakeStore) forget(q *event.Query) {
+	d, length := q.Deletion, uint64(len(f.streams[q.Stream]))
+	d.Partition, d.Place = q.Partition, event.Place{Segment: 1, Offset: 144, CRC: 9}
+	switch d.Kind {
+	case event.TrimToLength, event.TrimToVersion:
+		if d.Trimmed = min(d.Number, length); d.Kind == event.TrimToLength {
+			d.Trimmed = length - d.Trimmed
+		}
+		q.Found, d.Version = length > 0, event.Version(d.Trimmed)
+	case event.EraseEvent:
+		for _, ev := range slices.Concat(f.parts...) {
+			if ev.ID == q.ID {
+				q.Found, d.Stream, d.Version, d.Partition = true, ev.Stream, ev.Version, ev.Partition
+			}
+		}
+	case event.SetRule:
+		others := slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool { return r.Prefix == d.Rule.Prefix })
+		if q.Found, f.rules = d.Rule.Limits() || len(others) < len(f.rules), others; d.Rule.Limits() {
+			f.rules = append(f.rules, event.ShownRule{Rule: d.Rule, Complete: true})
+		}
+	case event.ShowRules:
+		d.Rules = f.rules
+	case event.ProveSwept:
+		if d.Nodes = []event.SweptNode{{Node: 0}, {Node: 1}}; !d.Hurry {
+			d.Nodes[1].Left = "bucket 2: segments to sweep: 1"
+		}
 	}
 }
 

@@ -62,7 +62,7 @@ type Spec struct {
 	Name     string // upper case, at most nameMax bytes
 	Usage    string // the arguments: "<stream_id> [COUNT <count>]"
 	Summary  string // one sentence
-	Group    string // "event", "stream", "partition", "connection", "server" or one of your own
+	Group    string // "event", "stream", "partition", "deletion", "connection", "server" or one of your own
 	Since    string // the version that introduced it; 0.1.0 if nothing is said
 	Flags    Flags
 	Right    Right // what a user needs for it; admin=yes if nothing is said

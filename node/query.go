@@ -299,7 +299,7 @@ func (r *router) locatedEvent(env *actor.Env, q *activeQuery, l *replica.Lookup)
 			return false
 		}
 		if r.finishSearch(env, q); !q.moved {
-			return true
+			return q.unanswered == 0
 		}
 	}
 	q.Found, q.moved, q.passed = false, false, 0
@@ -327,7 +327,7 @@ func (r *router) askBuckets(env *actor.Env, q *activeQuery, s event.Selection) {
 
 // finishSearch ends a search of all buckets. If several partitions have the id, the
 // lowest one wins. If none has it, the event is known not to exist only when every
-// bucket has answered.
+// bucket has answered. A bucket that has named a trimmed event is asked again.
 func (r *router) finishSearch(env *actor.Env, q *activeQuery) {
 	var found []segment.Position
 	var silent []string
@@ -357,6 +357,12 @@ func (r *router) finishSearch(env *actor.Env, q *activeQuery) {
 		if err != nil {
 			r.unreadable(env, event.BucketID(b), err)
 			q.Err = err
+			return
+		}
+		if ev.Fate == event.Trimmed && int(ev.Partition)+1 < r.node.o.Partitions { // a later partition may have the id, too
+			*l = replica.Lookup{Owner: q, Selection: l.Selection, AllPartitions: true, Positions: l.Positions}
+			l.Partition, q.unanswered = ev.Partition+1, 1
+			r.sendLookup(env, l, event.BucketID(b))
 			return
 		}
 		if ev.Fate != event.Trimmed && (found == nil || ev.Partition < q.foundIn) {

@@ -82,7 +82,7 @@ func (m *machine) checkAccepted(s *core.Store, p *repair.Plan, isHit func(bucket
 		for at := range log.entries[:min(uint64(len(log.entries)), b.Applied())] {
 			index := uint64(at) + 1
 			switch e, err := b.Entry(index); {
-			case err == nil && !bytes.Equal(e.Data, log.entries[at].data):
+			case err == nil && !m.w.model.isEntry(&log.entries[at], index, e.Data):
 				return violated("D6 accepted loss", "entry %d of bucket %d is another one: %s",
 					index, i, m.w.model.describe(index, e.Data))
 			case err != nil && !isHit(i, index) && !m.disk.IsBeyondRepair(i):

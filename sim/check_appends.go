@@ -16,6 +16,7 @@ import (
 
 // checkLanded checks what the replies to EAPPEND and EMAPPEND have in common.
 func (w *World) checkLanded(req *Request) *Violation {
+	w.takeAsRetry(req)
 	ap, cn := req.Append, req.Conn
 	w.counters.Add("appends acknowledged", 1)
 	w.counters.Add("events acknowledged", uint64(len(ap.Events)))
@@ -96,16 +97,17 @@ func (w *World) queueWasFull(req *Request) bool {
 	if w.knobs.QueueBytes >= 1<<20 {
 		return false
 	}
-	if slices.ContainsFunc(w.machines, func(m *machine) bool { return m.stalledUntil > req.CallAt }) {
+	bucket := w.model.bucketOf(req.Append.Partition)
+	if slices.ContainsFunc(w.machines, func(m *machine) bool { return m.stalledUntil > req.CallAt }) ||
+		len(w.model.buckets[bucket].own) > 0 { // its leader appends records whenever it likes
 		return true
 	}
-	bucket := w.model.bucketOf(req.Append.Partition)
 	for i := len(w.history) - 1; i >= 0; i-- {
 		a := w.history[i]
 		if a.Conn.life != req.Conn.life && len(w.machines) == 1 {
 			break
 		}
-		if a == req || a.Append == nil || !a.concerns(w.model, bucket) {
+		if a == req || a.Append == nil && a.Deletion == nil || !a.concerns(w.model, bucket) {
 			continue
 		}
 		// Another node may count an append until it has heard that it is committed.
@@ -125,7 +127,7 @@ func (req *Request) overBefore(later *Request) bool {
 	case Unknown:
 		// It waits until it is visible, even when its client has given it up. One that
 		// repeats a visible append leaves when it is evaluated.
-		return ap.Landed != nil && ap.Tick < later.Call && req.ReturnAt+settleMax < later.CallAt
+		return ap != nil && ap.Landed != nil && ap.Tick < later.Call && req.ReturnAt+settleMax < later.CallAt
 	}
 	return req.Return < later.Call
 }

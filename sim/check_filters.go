@@ -85,9 +85,11 @@ func (w *World) checkPassed(f *frame) *Violation {
 		return v
 	}
 	text := f.value.Elems[3].Text()
-	if sub.filter == nil || sub.at == nil || text == sub.position || uint64(f.value.Elems[2].Int) != sub.sent {
-		return violated("D5 passed", "%s gets %s after %d events and position %q: expected that only with a filter, "+
-			"a position that has moved, and the next cursor", sub.request, shorten(f.value.String()), sub.sent, sub.position)
+	if !sub.passesOver(w.model) || sub.at == nil || text == sub.position ||
+		!sub.mayBeNextCursor(uint64(f.value.Elems[2].Int), w.model) {
+		return violated("D5 passed", "%s gets %s after %d events and position %q: expected that only if it passes "+
+			"over events, with a position that has moved, and the next cursor",
+			sub.request, shorten(f.value.String()), sub.sent, sub.position)
 	}
 	for _, s := range sub.sources {
 		if v := w.checkNotBehind(sub.request, text, s.due(w.model, sub.conn.machine.index)); v != nil {
@@ -101,12 +103,12 @@ func (w *World) checkPassed(f *frame) *Violation {
 
 // owesPosition says whether a subscription has yet to be told that its position is behind events that it does not want.
 func (w *World) owesPosition(sub *subscription) bool {
-	if sub.filter == nil || sub.at == nil || sub.room() == 0 {
+	if sub.at == nil || sub.room() == 0 || !sub.passesOver(w.model) {
 		return false
 	}
 	return slices.ContainsFunc(sub.sources, func(s *source) bool {
 		rest := s.rest(w.model, sub.conn.machine.index)
-		if len(rest) == 0 {
+		if len(rest) == 0 || !s.wholePartition { // one of a stream begins behind what is trimmed, and passes nothing
 			return false
 		}
 		reached, known := w.reaches(cmp.Or(sub.position, sub.from), rest[len(rest)-1])
@@ -114,11 +116,14 @@ func (w *World) owesPosition(sub *subscription) bool {
 	})
 }
 
+// passesOver says whether a subscription may leave out events of its sources.
+func (sub *subscription) passesOver(m *Model) bool {
+	return sub.filter != nil ||
+		slices.ContainsFunc(sub.sources, func(s *source) bool { return countTrimmed(s.records(m)) > 0 })
+}
+
 // toPass is how many events a subscription may have to pass over before it sends another one.
 func (sub *subscription) toPass(m *Model) (n int) {
-	if sub.filter == nil {
-		return 0
-	}
 	for _, s := range sub.sources {
 		records := s.records(m)
 		if s.decided() {
@@ -130,9 +135,10 @@ func (sub *subscription) toPass(m *Model) (n int) {
 }
 
 // toPass is how many events a read may pass over.
-func (p *pulled) toPass(m *Model) (n int) {
-	if p == nil || p.filter == nil {
-		return 0
+func (req *Request) toPass(m *Model) (n int) {
+	p := req.Pulled
+	if p == nil {
+		return countTrimmed(m.recordsOf(&req.Selection))
 	}
 	for b := range m.buckets {
 		records := m.readBy(b, p)
@@ -147,7 +153,7 @@ func (w *World) checkNumbered(req *Request) *Violation {
 		return v
 	}
 	w.checked("D3 reads")
-	p, from := req.Pulled, req.Selection.From
+	from := req.Selection.From
 	records := w.model.partitions[req.Selection.Partition].records
 	lengths := lengthsIn(records, req.tickRange(w.model))
 	value, _ := req.Reply.Get("has_more")
@@ -159,7 +165,7 @@ func (w *World) checkNumbered(req *Request) *Violation {
 	}
 	var want []*Record
 	if next > from {
-		want = p.filter.of(records[from:next])
+		want = records[from:next]
 	}
 	if v := req.matches(want, events, false); v != nil {
 		return v
@@ -177,10 +183,11 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 			continue
 		}
 		older := !slices.ContainsFunc(landed, func(r *Record) bool { return cmp.Or(r.Stored, r.Timestamp) >= since })
-		if reached = reached || !older || r.Tick > max(req.Call, req.Conn.ackedTick[bucket]); !reached {
+		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*Record).isDeleted) // a shell knows no more than its day
+		if reached = reached || !older || unsure || r.Tick > max(req.Call, req.Conn.ackedTick[bucket]); !reached {
 			from.lo = behind(r)
 		}
-		if older {
+		if older || unsure {
 			from.hi = behind(r)
 		}
 	}

@@ -55,7 +55,7 @@ func (wr *idleTimer) at(now actor.Instant) actor.Instant {
 // checkLatency checks how long the node let a request wait.
 func (w *World) checkLatency(req *Request) *Violation {
 	wr := &req.Conn.idle
-	wr.eventsShown += len(fieldList(&req.Reply, "events")) + req.Pulled.toPass(w.model)
+	wr.eventsShown += len(fieldList(&req.Reply, "events")) + req.toPass(w.model)
 	if !req.InSecondBurst && w.plan.Mode != "calm" || req.blockedAhead < 0 || !w.settledSince(req.CallAt) {
 		return nil
 	}

@@ -67,6 +67,9 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		most, who = requestsInFlightMax(w.knobs)*w.knobs.Buckets, "of a session in itself"
 	case to.Role == actor.Replica && from == to:
 		most, who = 1, "of a replica in itself" // a reminder to continue
+		if len(w.model.buckets[to.N].own) > 0 {
+			most++ // the answer to a record that it has appended
+		}
 	case to.Role == actor.Replica:
 		most, who = 4, "of the world in a replica" // start, one tick, one barrier, stop
 	default:

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"sierradb/commands/resp3"
@@ -67,11 +68,31 @@ func (w *World) plainHistory() *linear.History {
 	}
 	for _, req := range w.history {
 		if !req.Bad && req.Outcome == Done && req.Selection.Kind != 0 && req.Selection.Kind != event.ListStreams &&
-			req.Pulled == nil {
+			req.Pulled == nil && !w.model.meetsDeleted(&req.Selection) {
 			h.Reads = append(h.Reads, plainRequest(req))
 		}
 	}
+	for _, p := range w.model.partitions {
+		for _, r := range p.records {
+			if r.isDeleted() {
+				h.Deleted = append(h.Deleted, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
+					Sequence: uint64(r.Sequence), Version: uint64(r.Version)})
+			}
+		}
+	}
 	return h
+}
+
+// meetsDeleted says whether a read asks for an event that was deleted at any time. The length of a partition does not
+// explain its answer.
+func (m *Model) meetsDeleted(s *event.Selection) bool {
+	switch s.Kind {
+	case event.GetEvent:
+		return slices.ContainsFunc(m.byID[s.ID], (*Record).isDeleted)
+	case event.ScanStream, event.ScanPartition:
+		return slices.ContainsFunc(inRange(m.recordsOf(s), s), (*Record).isDeleted)
+	}
+	return false
 }
 
 // plainRequest takes from a request what its client knows. The form of its reply was
@@ -82,7 +103,7 @@ func plainRequest(req *Request) *linear.Request {
 	switch {
 	case reply.IsError():
 		out.Error = reply.Text()
-	case req.Append != nil && !req.Append.Multi:
+	case req.Append != nil && req.Workload.Name == "EAPPEND":
 		e := plainEvent(reply)
 		e.Name = req.Append.Events[0].Name
 		out.Events, out.Count = []linear.Event{e}, 1

@@ -53,7 +53,7 @@ func (w *World) checkWoken(req *Request, landed *Record) *Violation {
 	}
 	w.checked("D5 liveness")
 	late, most := req.LeftAt-max(req.Conn.machine.visibleSince(landed), req.activeBefore, req.CallAt),
-		w.deliveryMax(req.Conn, len(fieldList(&req.Reply, "events")))
+		w.deliveryMax(req.Conn, len(fieldList(&req.Reply, "events"))+req.toPass(w.model))
 	w.peak("delay of a long poll, % of its bound", uint64(max(0, late)), uint64(most))
 	if late > most {
 		return violated("D5 liveness", "%s is answered %s after what it waits for was visible, expected at most %s",

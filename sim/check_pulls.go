@@ -20,7 +20,7 @@ func (w *World) checkPull(req *Request) *Violation {
 	if p.numbered {
 		return w.checkNumbered(req)
 	}
-	if v := wantMap(req, &req.Reply, 3); v != nil {
+	if v := wantPage(req, 3); v != nil {
 		return v
 	}
 	w.checked("D3 positions")
@@ -32,14 +32,15 @@ func (w *World) checkPull(req *Request) *Violation {
 	}
 	w.counters.Add("events read", uint64(len(events)))
 	at := p.at(make([]placeRange, w.knobs.Buckets))
-	records := make([][]*Record, w.knobs.Buckets)
+	read, records := make([][]*Record, w.knobs.Buckets), make([][]*Record, w.knobs.Buckets)
 	for b := range records {
-		records[b] = w.model.inBucket(b, p)
+		read[b] = w.model.readBy(b, p)
+		records[b] = p.filter.of(read[b])
 		at.places[b] = w.pullFrom(req, p, b, req.Return)
 	}
 	for i := range events {
 		b := w.model.bucketOf(event.PartitionID(field64(&events[i], "partition_id")))
-		r, v := req.comesNext(records[b], &events[i], at.places[b])
+		r, v := req.comesNext(read[b], &events[i], at.places[b])
 		if v != nil {
 			return v
 		}
@@ -52,7 +53,7 @@ func (w *World) checkPull(req *Request) *Violation {
 		w.positions.note(text, at)
 	}
 	text := fieldText(&req.Reply, "position")
-	if len(events) == 0 && more && req.Selection.Limit > 0 && (p.filter == nil || text == p.text) {
+	if len(events) == 0 && more && req.Selection.Limit > 0 && (req.toPass(w.model) == 0 || text == p.text) {
 		return violated("D3 positions", "%s says that there is more, and does not get on", req)
 	}
 	left := false // there may be events behind the page
@@ -60,7 +61,7 @@ func (w *World) checkPull(req *Request) *Violation {
 		if v := w.checkNotBehind(req, text, at.places[b].hi.rest(records[b])); v != nil {
 			return v
 		}
-		for _, r := range w.model.readBy(b, p) {
+		for _, r := range read[b] {
 			if !at.places[b].lo.isBefore(r) || r.Tick > req.Return {
 				continue
 			}
@@ -153,19 +154,13 @@ func (m *machine) endsBefore(bucket int, entry uint64) bool {
 
 func behind(r *Record) logPlace { return logPlace{r.Index, r.Sequence + 1} }
 
-// comesNext demands that an event is the one behind a place.
+// comesNext demands that an event is the next one behind a place, but for those that the request may pass over.
 func (req *Request) comesNext(records []*Record, ev *resp3.Value, from placeRange) (*Record, *Violation) {
-	i := slices.IndexFunc(records, func(r *Record) bool {
-		return r.ID.String() == fieldText(ev, "event_id") && from.lo.isBefore(r)
-	})
-	if i < 0 || i > 0 && from.hi.isBefore(records[i-1]) {
+	i := slices.IndexFunc(records, func(r *Record) bool { return from.lo.isBefore(r) && r.is(ev) })
+	if i < 0 || slices.ContainsFunc(from.hi.rest(records[:i]), req.filter().wants) {
 		return nil, violated("D3 positions", "%s shows %s, which does not come next in its bucket", req, shorten(ev.String()))
 	}
-	if v := wantEvent(req, ev, records[i]); v != nil {
-		v.Property = "D3 positions"
-		return nil, v
-	}
-	return records[i], nil
+	return records[i], wantEvent(req, ev, records[i]).as("D3 positions")
 }
 
 // checkPullWait checks how long a request waited that found nothing.

@@ -100,7 +100,7 @@ func (w *World) checkLast(req *Request) *Violation {
 
 // checkScan checks ESCAN and EPSCAN.
 func (w *World) checkScan(req *Request) *Violation {
-	if v := wantMap(req, &req.Reply, 2); v != nil {
+	if v := wantPage(req, 2); v != nil {
 		return v
 	}
 	more, ok := req.Reply.Get("has_more")
@@ -148,20 +148,25 @@ func inRange(records []*Record, s *event.Selection) []*Record {
 // matches compares a page with the records in its range. A page may have fewer events
 // than COUNT if it would get too large, but then has_more must be set.
 func (req *Request) matches(want []*Record, got []resp3.Value, more bool) *Violation {
-	switch {
-	case len(got) > req.Selection.Limit || len(got) > len(want):
-		return violated("D3 reads", "%s returns %d events, COUNT is %d and there were %d: the last is %s",
-			req, len(got), req.Selection.Limit, len(want), shorten(got[len(got)-1].String()))
-	case more != (len(got) < len(want)):
-		return violated("D3 reads", "%s returns %d events and has_more %v, there were %d", req, len(got), more, len(want))
-	case len(got) < min(req.Selection.Limit, len(want)) && len(got) == 0:
-		return violated("D3 reads", "%s returns no event, there were %d", req, len(want))
-	}
+	rest, f := want, req.filter()
 	for i := range got {
-		if v := wantEvent(req, &got[i], want[i]); v != nil {
-			v.Property = "D3 reads"
+		for len(rest) > 0 && !f.wants(rest[0]) && !rest[0].is(&got[i]) {
+			rest = rest[1:]
+		}
+		if i == req.Selection.Limit || len(rest) == 0 {
+			return violated("D3 reads", "%s returns %d events, COUNT is %d and there were %d: the last is %s",
+				req, len(got), req.Selection.Limit, len(want), shorten(got[len(got)-1].String()))
+		}
+		if v := wantEvent(req, &got[i], rest[0]).as("D3 reads"); v != nil {
 			return v
 		}
+		rest = rest[1:]
+	}
+	switch {
+	case more && len(rest) == 0 || !more && slices.ContainsFunc(rest, f.wants):
+		return violated("D3 reads", "%s returns %d events and has_more %v, there were %d", req, len(got), more, len(want))
+	case more && len(got) == 0 && req.Selection.Limit > 0:
+		return violated("D3 reads", "%s returns no event, there were %d", req, len(want))
 	}
 	return nil
 }
@@ -172,28 +177,32 @@ func (w *World) checkGet(req *Request) *Violation {
 	iv := req.tickRange(m)
 	records := m.byID[uuid.UUID(req.Selection.ID)]
 	if wantNull(req, &req.Reply) {
-		w.checked("D1 reads")
-		for _, r := range records {
-			if r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[m.bucketOf(r.Partition)] {
-				return violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s",
-					req, r.Partition, r.Sequence, r.Append)
-			}
-		}
-		return nil
+		return w.checkAbsent(req, records)
 	}
 	w.checked("D6 reads")
 	last := violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible",
 		req, shorten(req.Reply.String()))
 	for _, r := range records {
-		if r.Tick >= iv.to {
+		if r.Tick >= iv.to || len(records) > 1 && !r.is(&req.Reply) {
 			continue
 		}
-		if last = wantEvent(req, &req.Reply, r); last == nil {
+		if last = wantEvent(req, &req.Reply, r).as("D3 reads"); last == nil {
 			return w.checkFirst(req, records, r)
 		}
-		last.Property = "D3 reads"
 	}
 	return last
+}
+
+// checkAbsent checks the answer that no event has an id. records are those that have it.
+func (w *World) checkAbsent(req *Request, records []*Record) *Violation {
+	w.checked("D1 reads")
+	for _, r := range records {
+		if !r.trimmed.happened() && (r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[w.model.bucketOf(r.Partition)]) {
+			return violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s",
+				req, r.Partition, r.Sequence, r.Append)
+		}
+	}
+	return nil
 }
 
 // checkFirst checks which of several events with one id EGET returns (rule S14): that of the
@@ -209,7 +218,8 @@ func (w *World) checkFirst(req *Request, records []*Record, shown *Record) *Viol
 	w.checked("S14 first")
 	for _, r := range records {
 		there := r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[m.bucketOf(r.Partition)]
-		if there && shown.Partition != named && (r.Partition == named || r.Partition < shown.Partition) {
+		if there && !r.trimmed.happened() && shown.Partition != named &&
+			(r.Partition == named || r.Partition < shown.Partition) {
 			return violated("S14 first", "%s shows the event of partition %d, but one with that id was in partition "+
 				"%d before (the id names partition %d): %s",
 				req, shown.Partition, r.Partition, named, r.Append)

@@ -91,10 +91,17 @@ func wantEvent(req *Request, got *resp3.Value, r *Record) *Violation {
 	if v := wantMap(req, got, fields); v != nil {
 		return v
 	}
+	r, v := req.asShown(fieldText(got, "event_name"), r)
+	if v != nil {
+		return v
+	}
 	for _, f := range eventFields(r) {
 		if v := wantField(req, got, f.key, f.val); v != nil {
 			return v
 		}
+	}
+	if !req.filter().takes(r.Stream, r.Name) {
+		return violated("replies", "%s gets %s as %s, which its filter does not want", req, r, r.Name)
 	}
 	return nil
 }
@@ -126,8 +133,7 @@ func isInt(r *resp3.Value) (uint64, bool) {
 	return uint64(r.Int), r.Kind == resp3.KindInt && r.Int >= 0
 }
 
-// field64, fieldText and fieldList return a field of a reply whose form was checked
-// before.
+// field64, fieldText, fieldBool and fieldList return a field of a reply whose form was checked before.
 func field64(r *resp3.Value, key string) uint64 {
 	v, _ := r.Get(key)
 	return uint64(v.Int)
@@ -136,6 +142,12 @@ func field64(r *resp3.Value, key string) uint64 {
 func fieldText(r *resp3.Value, key string) string {
 	v, _ := r.Get(key)
 	return v.Text()
+}
+
+func fieldBool(r *resp3.Value, key string) bool {
+	v, _ := r.Get(key)
+	yes, _ := v.Bool()
+	return yes
 }
 
 func fieldList(r *resp3.Value, key string) []resp3.Value {

@@ -43,7 +43,7 @@ func (v *visitor) checkReply(c *visit) *Violation {
 		}
 	case "BUSY":
 		return nil // the limit on subscriptions comes before their streams
-	case "", "UNAVAILABLE", "TIMEOUT":
+	case "", "UNAVAILABLE", "TIMEOUT", "NOTFOUND":
 	default:
 		return violated("I15 errors", "%s is answered %s", c, c.reply.String())
 	}

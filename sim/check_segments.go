@@ -6,10 +6,11 @@ import (
 	"slices"
 
 	"sierradb/core/segment"
+	"sierradb/sim/damage"
 )
 
 // All nodes of a cluster have the same bytes up to what is committed (rule D3): a segment can be
-// copied from one to another.
+// copied from one to another. Only deleted events may be whole on one node, and shells on another.
 
 // checkSegments compares the segments of all nodes.
 func (w *World) checkSegments() *Violation {
@@ -57,7 +58,7 @@ func firstDifference(a, b []byte) int {
 }
 
 // committedBytes returns the segments of a bucket by name, each up to the end of its last frame of
-// an entry up to commit.
+// an entry up to commit. Frames have the events back that they may lack.
 func (m *machine) committedBytes(bucket int, commit uint64) map[string][]byte {
 	out := make(map[string][]byte)
 	for name, data := range m.disk.Files(bucket) { //det:ok fills a map
@@ -65,6 +66,7 @@ func (m *machine) committedBytes(bucket int, commit uint64) map[string][]byte {
 		if !ok {
 			continue
 		}
+		data, _ = damage.Unpacked(data)
 		h, off, err := segment.DecodeHeader(seed, number, data)
 		if err != nil || h.Base > commit {
 			continue
@@ -73,6 +75,12 @@ func (m *machine) committedBytes(bucket int, commit uint64) map[string][]byte {
 			f, err := segment.DecodeFrame(seed, data[off:])
 			if err != nil || f.Entry.Index != next {
 				break
+			}
+			if e := &m.w.model.buckets[bucket].entries[next-1]; !bytes.Equal(e.data, f.Entry.Data) &&
+				m.w.model.isEntry(e, next, f.Entry.Data) {
+				f.Entry.Data = e.data
+				whole, _ := segment.AppendFrame(nil, seed, f.PrevCRC, f.Entry)
+				copy(data[off:], whole)
 			}
 			off += f.Size
 		}

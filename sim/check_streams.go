@@ -116,9 +116,14 @@ func (w *World) checkStreams(req *Request) *Violation {
 				return violated("D3 streams", "%s shows version %d of %v, but between call and return there were %v events",
 					req, last, name, lengths)
 			}
+			if r := records[last]; req.horizonOf(r.Partition).sees(r.trimmed) {
+				return violated("D11 deleted", "%s shows %v, whose events up to version %d are trimmed", req, name, last)
+			}
 			next++
 		case next == len(got) && more:
 			following = following || most > 0
+		case most > 0 && records[max(1, lengths[0])-1].trimmed.happened():
+			following = true // it has taken the place of one that would tell whether there are more
 		case lengths[0] > 0 && !hurt:
 			return violated("D3 streams", "%s lacks stream %v, which had %d events; it has %d others before",
 				req, name, lengths[0], next)

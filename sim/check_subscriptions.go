@@ -122,8 +122,7 @@ func (w *World) checkMessage(f *frame) *Violation {
 	}
 	req := *sub.request
 	req.Proto = sub.conn.protoNow
-	if v := wantEvent(&req, ev, records[pos]); v != nil {
-		v.Property = "D5 events"
+	if v := wantEvent(&req, ev, records[pos]).as("D5 events"); v != nil {
 		return v
 	}
 	if want := sub.cursorOf(pos); cursor != want {
@@ -148,9 +147,7 @@ func (w *World) checkMessage(f *frame) *Violation {
 		}
 		sub.passed(w, records[pos], text)
 	}
-	if sub.sent == 0 {
-		sub.firstCursor = cursor
-	}
+	sub.cursors = append(sub.cursors, cursor)
 	sub.sent++
 	s.next = pos + 1
 	f.source, f.position = s, pos
@@ -176,19 +173,16 @@ func (w *World) checkOrder(sub *subscription, r *Record) *Violation {
 // and its reply.
 func (w *World) checkNext(sub *subscription, s *source, pos uint64) *Violation {
 	w.checked("D5 events")
-	if s.decided() {
-		if want := s.wantedFrom(s.next, w.model); pos != want {
-			return violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before",
-				sub.request, pos, s.name, want, sub.sent)
-		}
+	switch {
+	case s.mayResumeAt(pos, w.model):
+		s.starts = nil
 		return nil
+	case s.decided():
+		return violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before",
+			sub.request, pos, s.name, s.wantedFrom(s.next, w.model), sub.sent)
 	}
-	if !slices.ContainsFunc(s.starts, func(n int) bool { return s.wantedFrom(uint64(n), w.model) == pos }) {
-		return violated("D5 events", "%s gets event %d of %s first, but its beginning was one of %v",
-			sub.request, pos, s.name, s.starts)
-	}
-	s.starts = nil
-	return nil
+	return violated("D5 events", "%s gets event %d of %s first, but its beginning was one of %v",
+		sub.request, pos, s.name, s.starts)
 }
 
 // checkClosed checks the push with which the node ends a subscription: it has a reason,
@@ -221,9 +215,9 @@ func (w *World) checkClosed(f *frame) *Violation {
 		if !s.decided() {
 			s.next, s.starts = *at, nil
 		}
-	}
-	if want := sub.cursorOf(sub.sources[0].next); cursor != want {
-		return violated("D5 closed", "%s is closed with cursor %d, expected %d", sub.request, cursor, want)
+		if want := sub.cursorOf(*at); cursor != want {
+			return violated("D5 closed", "%s is closed with cursor %d, expected %d", sub.request, cursor, want)
+		}
 	}
 	return w.checkReason(sub, reason)
 }
@@ -232,7 +226,7 @@ func (w *World) checkClosed(f *frame) *Violation {
 func (w *World) checkClosedAt(f *frame) *Violation {
 	sub, reason, position := f.sub, &f.value.Elems[3], &f.value.Elems[4]
 	if text := position.Text(); position.Kind != resp3.KindBulk ||
-		sub.sent > 0 && sub.filter == nil && text != sub.position {
+		sub.sent > 0 && !sub.passesOver(w.model) && text != sub.position {
 		return violated("D5 closed", "%s is closed with %s, expected the position %s of the last event",
 			sub.request, shorten(f.value.String()), sub.position)
 	}
@@ -283,7 +277,7 @@ func (sub *subscription) matched(words []resp3.Value) []*uint64 {
 	return out
 }
 
-// mayResumeAt says whether a push may name this position to continue from.
+// mayResumeAt says whether the source may go on at a position: only what may be passed over lies before it.
 func (s *source) mayResumeAt(pos uint64, m *Model) bool {
 	mayReach := func(from int) bool { return uint64(from) <= pos && pos <= s.wantedFrom(uint64(from), m) }
 	if s.decided() {
@@ -377,8 +371,8 @@ func (w *World) checkPoll(req *Request) *Violation {
 	w.checked("D5 long polls")
 	records := w.model.recordsOf(&req.Selection)
 	var landed *Record
-	if req.Selection.From < uint64(len(records)) {
-		landed = records[req.Selection.From]
+	if due := req.filter().of(records[min(req.Selection.From, uint64(len(records))):]); len(due) > 0 {
+		landed = due[0]
 	}
 	empty := len(fieldList(&req.Reply, "events")) == 0
 	if landed != nil && len(w.model.visibleOn(req.Conn.machine.index, w.model.bucketOf(landed.Partition),

@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"slices"
+	"strings"
+
 	"sierradb/core/actor"
 	"sierradb/node/wire"
 )
@@ -9,13 +12,42 @@ import (
 // taken back. An old one neither sends nor gets what came later than version 1 of the protocol, and must not need it.
 
 // speaks returns which version a life of the node speaks. It follows from the seed alone, but old programs have no
-// users.
+// users. Where clients delete, no upgrade is taken back, and all are made when the faults end.
 func (m *machine) speaks(life int) uint8 {
 	if mixed := actor.Mix(m.w.plan.Seed + 0x5ea); !m.w.hasOldVersions() || len(m.files) > 0 ||
+		m.w.knobs.Deletes() && (m.w.healed || m.process.Speaks == wire.Version) ||
 		actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
 		return wire.Version
 	}
 	return 1
+}
+
+// isOld says whether the last life of the node had an old program.
+func (m *machine) isOld() bool { return m.process.Speaks == 1 }
+
+// gateMayBeClosed says whether a bucket may have refused its first own event, since some node had not said that it
+// reads that.
+func (w *World) gateMayBeClosed(req *Request) bool {
+	if !strings.Contains(req.Reply.Text(), "format 3") {
+		return false
+	}
+	return !w.settledSince(req.CallAt-heardWithin) || slices.ContainsFunc(w.machines, func(m *machine) bool {
+		return !m.isSpare && (m.isOld() || m.troubledSince(req.CallAt-heardWithin))
+	})
+}
+
+// checkGate checks that no leader has begun the own partition of a bucket while another node has an old program. The
+// old programs of the simulator differ in their messages only, so the leader may have one.
+func (w *World) checkGate(bucket int) *Violation {
+	b := w.model.buckets[bucket]
+	for _, m := range w.machines {
+		if m.isOld() && len(b.own) > 0 && !slices.ContainsFunc(b.leaders, func(l leader) bool {
+			return l.node == m.index && l.term == b.entries[b.own[0].Index-1].term
+		}) {
+			return violated("versions", "bucket %d has an own event, and node %d could not read that", bucket, m.index)
+		}
+	}
+	return nil
 }
 
 // hasOldVersions says whether some lives of the nodes may have an old program.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"strconv"
 
 	"sierradb/commands/resp3"
@@ -23,6 +24,7 @@ type pagedRead struct {
 	appends     []int             // the appends that the events come from, in order
 	triesLeft   int               // for requests that fail
 	disconnects bool              // it loses its connection now and then
+	gaps        bool              // some events are deleted, so that numbers may jump
 	done        bool
 }
 
@@ -86,6 +88,7 @@ func (p *pagedRead) answered(w *World, req *Request) *Violation {
 	more, _ := req.Reply.Get("has_more")
 	w.counters.Add("pages walked", 1)
 	w.checked("S16 pages")
+	p.gaps = slices.ContainsFunc(w.model.recordsOf(&p.selection), (*Record).isDeleted)
 	for i := range events.Elems {
 		if v := p.checkEvent(req, &events.Elems[i]); v != nil {
 			return v
@@ -98,7 +101,9 @@ func (p *pagedRead) answered(w *World, req *Request) *Violation {
 		return nil
 	}
 	p.done = true
-	w.counters.Add("walks to the end", 1)
+	if w.counters.Add("walks to the end", 1); p.gaps {
+		return nil
+	}
 	return p.checkAll(w, req)
 }
 
@@ -110,8 +115,8 @@ func (p *pagedRead) checkEvent(req *Request, ev *resp3.Value) *Violation {
 	}
 	got, _ := ev.Get(field)
 	n, ok := isInt(&got)
-	if ok && p.selection.Reverse && len(p.seen) == 0 {
-		p.at = n // wherever the last event is: the page itself was compared with the log
+	if ok && (p.selection.Reverse && len(p.seen) == 0 || p.gaps && p.selection.Reverse == (n < p.at)) {
+		p.at = n // wherever the last event is, or the next one: the page itself was compared with the log
 	}
 	if !ok || n != p.at {
 		return violated("S16 pages", "%s goes on with %s %s, expected %d", req, field, &got, p.at)

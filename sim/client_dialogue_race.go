@@ -74,6 +74,8 @@ func (r *race) answered(w *World, req *Request) *Violation {
 		}
 		r.versionMin = r.version
 		return nil
+	case req.succeeded() && len(req.Append.Attempts) > 1 && req.Append.Landed[0].isDeleted():
+		// It may be taken for a retry of another append with the id.
 	case req.succeeded():
 		return r.won(w, req)
 	case req.code() == "WRONGVER":

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"github.com/google/uuid"
 
 	"sierradb/sim/plan"
@@ -48,15 +50,15 @@ func (p *transactionRead) next(g *Gen) *Request {
 }
 
 func (p *transactionRead) answered(w *World, req *Request) *Violation {
-	if !req.succeeded() || w.model.partitions[p.append.Partition].lostEvents {
+	if !req.succeeded() || w.model.partitions[p.append.Partition].lostEvents ||
+		slices.ContainsFunc(p.append.Landed, (*Record).isDeleted) {
 		return nil
 	}
 	w.counters.Add("pieces of transactions", 1)
 	w.checked("D2 whole")
 	if !req.Reply.IsNull() {
 		// Another transaction may have taken the id, with content of its own.
-		if name, ok := req.Reply.Get("event_name"); ok {
-			n, _, _ := plan.ParseEventName(name.Text())
+		if n, _, ok := plan.ParseEventName(fieldText(&req.Reply, "event_name")); ok {
 			p.found = p.found || w.model.appends[n].whichLanded() == p.append
 		}
 		return nil

@@ -34,6 +34,7 @@ type Request struct {
 	Append       *Append         // of an append
 	WithPosition bool            // of an append: its reply has one
 	Selection    event.Selection // of a read
+	Deletion     *Deletion
 
 	Call, Return     uint64 // ticks
 	CallAt, ReturnAt actor.Instant
@@ -75,6 +76,8 @@ func (req *Request) concerns(m *Model, bucket int) bool {
 		return false
 	case req.Append != nil:
 		return m.bucketOf(req.Append.Partition) == bucket
+	case req.Deletion != nil:
+		return req.concernsDeletion(m, bucket)
 	case req.Sub != nil:
 		return req.Sub.concerns(m, bucket)
 	case req.Selection.Kind == event.GetEvent || req.Selection.Kind == event.ListStreams ||

@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"slices"
+
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
 )
@@ -25,7 +27,7 @@ type subscription struct {
 
 	sent          uint64    // messages that left the session
 	last          []*Record // by bucket: the event that was sent last
-	firstCursor   uint64    // cursor of the first of them
+	cursors       []uint64  // of all of them
 	ackedMin      uint64    // messages that are surely acknowledged
 	ackedMax      uint64    // messages that may be acknowledged
 	newAcks       []uint64  // cursors of the EACKs that ran in the present output
@@ -141,20 +143,11 @@ func (sub *subscription) source(partition uint64, name event.StreamKey) *source 
 
 // countUpTo is how many of the messages that were sent have this cursor or a lower one.
 func (sub *subscription) countUpTo(cursor uint64) uint64 {
-	first := uint64(0)
-	if sub.cursorIsPosition {
-		if sub.sent == 0 {
-			return 0
-		}
-		first = sub.firstCursor
+	n, found := slices.BinarySearch(sub.cursors, cursor)
+	if found {
+		n++
 	}
-	switch {
-	case cursor < first:
-		return 0
-	case cursor-first < sub.sent:
-		return cursor - first + 1
-	}
-	return sub.sent
+	return uint64(n)
 }
 
 // concerns says whether a source lies in a bucket.
@@ -174,6 +167,14 @@ func (sub *subscription) cursorOf(position uint64) uint64 {
 		return position
 	}
 	return sub.sent
+}
+
+// mayBeNextCursor says whether a push without an event may have a cursor.
+func (sub *subscription) mayBeNextCursor(cursor uint64, m *Model) bool {
+	if sub.cursorIsPosition {
+		return sub.sources[0].mayResumeAt(cursor, m)
+	}
+	return cursor == sub.sent
 }
 
 // subscriptionOf returns the subscription with an id, nil when this connection had

@@ -53,6 +53,10 @@ func readVisit(t rights.Targets, words ...string) *visit {
 	return &visit{words: words, needs: rights.Rights{Read: t}}
 }
 
+func adminVisit(words ...string) *visit {
+	return &visit{words: words, needs: rights.Rights{Admin: true}}
+}
+
 func logIn(l rights.Login) *visit {
 	return &visit{words: []string{"HELLO", "3", "AUTH", l.Name, l.Password}, becomes: l}
 }
@@ -156,8 +160,9 @@ func (w *World) drawVisit() *visit {
 		return readVisit(1<<i, "EREAD", a, "FROM", "LATEST", "BLOCK", "300")
 	case 6:
 		return choose(r, command("PING"), command("ECLUSTER"), command("CLIENT", "SETNAME", "x"),
-			&visit{words: []string{"client", "list"}, needs: rights.Rights{Admin: true}},
-			&visit{words: []string{"CLIENT", "KILL", "USER", "nobody"}, needs: rights.Rights{Admin: true}})
+			adminVisit("client", "list"),
+			adminVisit("CLIENT", "KILL", "USER", "nobody"), adminVisit("EKEEP"),
+			choose(r, adminVisit("ETRIM", a+"-none", "MAXLEN", "0"), adminVisit("EERASE", homeOf(a).String())))
 	case 7:
 		return readVisit(rights.Anything, choose(r, []string{"EPSEQ", "0"}, []string{"EPSCAN", "0", "-", "+", "COUNT", "1"},
 			[]string{"EGET", homeOf(a).String()}, []string{"EPREAD", "*", "FROM", "LATEST"},

@@ -105,6 +105,7 @@ func (m *machine) newDisk() {
 	clear(m.hadHole)
 	for i, b := range m.w.model.buckets {
 		b.nodes[m.index] = &nodeLog{next: 1, loss: m.disk.Loss(i)}
+		m.refill(i)
 	}
 }
 

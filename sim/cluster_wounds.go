@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/segment"
+	"sierradb/sim/damage"
 )
 
 // mendedWithin is how long a node of a cluster may take to mend what a read found damaged.
@@ -77,6 +78,9 @@ func (w *World) woundNode(c *Client) bool {
 			return true
 		}
 	}
+	if w.knobs.Deletes() {
+		return w.woundSwept(c, m, bucket)
+	}
 	log := m.disk.Log(bucket)
 	first, length, wounds := w.rand.Intn(len(log)), w.rand.Range(1, 3), 0
 	if w.rand.Chance(1, 4) {
@@ -99,6 +103,11 @@ func (w *World) woundNode(c *Client) bool {
 		return true
 	}
 	w.counters.Add("wounds", uint64(wounds))
+	return w.awaitHealed(c, m, bucket, func() bool { return m.disk.IsRestored(bucket) })
+}
+
+// awaitHealed reads everything, and waits until a node has mended what that finds.
+func (w *World) awaitHealed(c *Client, m *machine, bucket int, mended func() bool) bool {
 	c.queue = c.gen.readBack()
 	for _, req := range c.queue {
 		req.NoExcuse = false
@@ -106,12 +115,52 @@ func (w *World) woundNode(c *Client) bool {
 	if !w.runClient(c, "D8 liveness", "reading everything back does not end") {
 		return false
 	}
-	mended := func() bool { return m.disk.IsRestored(bucket) }
-	w.runUntil(w.sched.Now()+mendedWithin, mended)
+	for end := w.sched.Now() + mendedWithin; w.sched.Now() < end && !w.over() && !mended(); {
+		w.pass(tick)
+	}
 	w.checked("D6 damage is mended")
 	if w.violation == nil && !mended() {
 		w.violate(violated("D6 damage is mended", "node %d has found damage in bucket %d, and has not mended it within %s",
 			m.index, bucket, seconds(mendedWithin)))
 	}
 	return w.violation == nil
+}
+
+// woundSwept damages a segment that a node has swept, while the others find no room to do so. What it gets from them
+// has the deleted event, and has to be swept again.
+func (w *World) woundSwept(c *Client, m *machine, bucket int) bool {
+	for _, o := range w.members {
+		o.cannotSweep = o != m
+	}
+	secret := c.gen.appendSecret(bucket)
+	if !w.insist(c, secret) || !w.insist(c, c.gen.understood("EERASE", secret.Append.Landed[0].ID.String())) {
+		return false
+	}
+	erased := w.proofs[len(w.proofs)-1]
+	if !w.awaitDone(c, erased, true, m) {
+		return false
+	}
+	m.kill("to lose a block of a packed segment")
+	f := m.disk.Log(bucket)[secret.Append.Index-1]
+	data, err := m.disk.ReadFile(f.File)
+	if err != nil || !f.Packed {
+		w.violate(violated("D11 swept", "node %d is done, and %s is not packed: %v", m.index, f.File, err))
+		return false
+	}
+	at, size := damage.BlockOf(data, f.Offset)
+	at += int64(w.rand.Intn(int(size)))
+	m.disk.Damage(f.File, at, []byte{data[at] ^ 1<<w.rand.Intn(8)}, "a bit of a packed segment flips")
+	w.counters.Add("wounds of swept segments", 1)
+	if m.boot(); !w.awaitStart() {
+		return false
+	}
+	c.at = m.index
+	if !w.awaitHealed(c, m, bucket, func() bool { m.disk.Review(); return !m.disk.IsCorrupt(bucket) }) ||
+		!w.awaitDone(c, erased, false, m) {
+		return false
+	}
+	for _, o := range w.members {
+		o.cannotSweep = false
+	}
+	return w.awaitDone(c, erased, false, nil)
 }

@@ -87,6 +87,10 @@ type machine struct {
 	// Syncs take so many times longer.
 	slowFactor actor.Instant
 
+	swept       []uint64      // by bucket: it was found done with the deletions up to this entry
+	cannotSweep bool          // there is no room for the copy of a segment
+	refilledAt  actor.Instant // when it last began to get entries from others that it may have swept before
+
 	factor      int  // in its settings, if the cluster is not spread
 	neglected   bool // nobody repairs its disk when it starts with damage
 	lingers     bool // its node does not stop when it is removed, as in a program that embeds it
@@ -119,7 +123,8 @@ func newMachine(w *World, index int) *machine {
 		isDamaged: make([]bool, w.knobs.Buckets), failures: make([]ioFailures, w.knobs.Buckets+1),
 		lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
 		hasForgotten: make([]bool, w.knobs.Buckets), voteLost: make([]bool, w.knobs.Buckets),
-		damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets)}
+		damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets),
+		swept: make([]uint64, w.knobs.Buckets)}
 	m.disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.knobs.Sector, SyncNames: names}))
 	for i, b := range w.model.buckets {
 		b.nodes[index].loss = m.disk.Loss(i)
@@ -203,8 +208,8 @@ func (m *machine) options() node.Options {
 	k := m.w.knobs
 	o := node.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
 		QueueBytes: k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
-		MemoryLentMin: k.MemoryBudget,
-		Node:          m.index, Nodes: m.w.nodes(), Founding: m.founding(),
+		MemoryLentMin: k.MemoryBudget, SweepAfter: time.Duration(k.SweepAfter), KeepEvery: time.Duration(k.KeepEvery),
+		Node: m.index, Nodes: m.w.nodes(), Founding: m.founding(),
 		Session: commands.Options{Inflight: k.Inflight, InflightBytes: k.InflightBytes, OutputMax: k.OutputMax,
 			FreeBytes: k.FreeBytes,
 			ReplyMax:  k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount,

@@ -1,9 +1,9 @@
 package sim
 
 import (
-	"bytes"
 	"errors"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -41,6 +41,7 @@ func (k *backups) forget(bucket int) {
 type backupRun struct {
 	copy  *backup.Copy
 	least []uint64 // entries that were visible when it began
+	swept []uint64 // the node was done with the deletions up to these entries when it began
 	lacks []bool   // by bucket: the node of a cluster had not yet got back what the older backup has
 }
 
@@ -75,7 +76,7 @@ func (m *machine) beginBackup(r *actor.Rand) *backupRun {
 		}
 		return nil
 	}
-	k.running = &backupRun{copy: c}
+	k.running = &backupRun{copy: c, swept: slices.Clone(m.swept)}
 	for i := range m.w.model.buckets {
 		least, lacks := m.log(i).shown(), false
 		if len(m.w.machines) > 1 { // what it has lost before or after a sync, it gets back from the others
@@ -125,6 +126,7 @@ func (m *machine) copySegment(run *backupRun) (more bool) {
 		}
 	}
 	m.w.violate(m.checkBackup())
+	m.w.violate(m.checkBackupSwept(run.swept))
 	return false
 }
 
@@ -169,7 +171,7 @@ func (m *machine) checkBackup() *Violation {
 		entries := m.w.model.buckets[i].entries
 		isRight := func(log restoredLog, at int) bool {
 			return at < min(len(log.entries), len(entries)) && log.entries[at].Term == entries[at].term &&
-				bytes.Equal(log.entries[at].Data, entries[at].data)
+				m.w.model.isEntry(&entries[at], uint64(at)+1, log.entries[at].Data)
 		}
 		if older != nil {
 			for at := range min(older[i].commit, uint64(len(older[i].entries))) {
@@ -220,7 +222,8 @@ func (w *World) restoreAll() bool {
 	}
 	for i, log := range logs {
 		for at, e := range w.model.buckets[i].entries {
-			if at >= len(log.entries) || log.entries[at].Term != e.term || !bytes.Equal(log.entries[at].Data, e.data) {
+			if at >= len(log.entries) || log.entries[at].Term != e.term ||
+				!w.model.isEntry(&e, uint64(at)+1, log.entries[at].Data) {
 				w.violate(violated("D6 backup", "restored from the backups of all nodes, bucket %d lacks entry %d: %v",
 					i, at+1, log.err))
 			}

@@ -53,6 +53,19 @@ func (c *wallClock) mayHaveShown(millis int64, from, to actor.Instant) bool {
 	return false
 }
 
+// highest returns the highest time that the clock has shown until now.
+func (c *wallClock) highest(now actor.Instant) (millis int64) {
+	for i, p := range c.periods {
+		until := now
+		if i+1 < len(c.periods) {
+			until = c.periods[i+1].from
+		}
+		_, most := p.bounds(p.from, until)
+		millis = max(millis, most)
+	}
+	return millis
+}
+
 func clampWall(millis int64) int64 { return min(max(millis, 0), event.TimestampMax) }
 
 // bounds returns the lowest and the highest time that the clock showed between two

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"sierradb/core/forget"
 	"sierradb/sim/damage"
 	"sierradb/vfs"
 )
@@ -21,6 +22,12 @@ func (m *machine) diskOf(files *vfs.Mem) *damage.Disk {
 
 // log is what the machine's node shows of a bucket.
 func (m *machine) log(bucket int) *nodeLog { return m.w.model.buckets[bucket].nodes[m.index] }
+
+// entryAt returns the last entry of a bucket whose frame stands at a mark or before it.
+func (m *machine) entryAt(bucket int, at forget.Mark) uint64 {
+	entry, _ := m.lastBefore(bucket, at.Place(0))
+	return entry
+}
 
 // repair puts an end to damage: with the operator's tool, and then with the right bytes, unless the node has written
 // there since.

@@ -10,10 +10,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/sim/damage"
-	"sierradb/sim/sched"
 )
 
 // Model is what the checkers compare with: for each bucket the log as the nodes made it
@@ -32,6 +32,7 @@ type Model struct {
 	namesakes      map[string]bool         // ids of streams that a client gave a key of their own
 	byID           map[uuid.UUID][]*Record // in the order of the log
 	appends        []*Append               // by number
+	deletions      []*Request              // that delete something, or set a rule
 	checked        func(property string)   // counts a check of a property
 	sizes          sizes
 
@@ -41,6 +42,10 @@ type Model struct {
 	// clockShowed says whether the wall clock showed this time, in milliseconds, since
 	// some instant.
 	clockShowed func(millis int64, since actor.Instant) bool
+	// latestWall is the highest time that any wall clock has shown, in milliseconds.
+	latestWall func() int64
+	// entryAt returns the last entry up to a place in the files of the node that shows the next entry.
+	entryAt func(bucket int, at forget.Mark) uint64
 }
 
 // bucketLog is the log of one bucket.
@@ -49,15 +54,17 @@ type bucketLog struct {
 	nodes   []*nodeLog // what each node shows of it
 	leaders []leader   // by term: one that is slow may say later that it led
 	own     []*Record  // of its own partition, by sequence
+	rules   []rule     // as they were set and ended
 }
 
 type logEntry struct {
-	term   uint64
-	led    uint64 // highest term with a leader when it became visible: in that or an earlier one it was committed
-	digest uint64
-	data   []byte
-	tick   uint64 // when it was first visible
-	append *Append
+	term    uint64
+	led     uint64 // highest term with a leader when it became visible: in that or an earlier one it was committed
+	kind    uint8
+	data    []byte
+	tick    uint64 // when it was first visible
+	append  *Append
+	records []*Record // of a transaction
 }
 
 type partitionLog struct {
@@ -80,6 +87,8 @@ type Record struct {
 	At     actor.Instant // time at which it was first visible
 	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
 	Append *Append       // nil in a bucket's own partition
+
+	erased, trimmed deletion
 }
 
 // Append is a transaction that a client wants in the log: one or more requests with the
@@ -184,14 +193,13 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 	n.next++
 	n.ticks = append(n.ticks, m.tick)
 	m.checked("D3 gapless")
-	digest := sched.DigestBytes(uint64(f.Kind), f.Data)
 	if known := int(f.Index) - 1; known < len(b.entries) {
 		m.checked("D3 immutable")
 		if f.Index > n.shown() {
 			m.checked("D3 same everywhere")
 		}
 		e := &b.entries[known]
-		if e.term == f.Term && e.digest == digest && bytes.Equal(e.data, f.Data) {
+		if e.term == f.Term && e.kind == f.Kind && m.isEntry(e, f.Index, f.Data) {
 			n.show(f.Index, m)
 			return nil
 		}
@@ -208,7 +216,7 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 		m.loseFrom(int(f.Bucket), known)
 	}
 	n.loss.Settle()
-	v := m.add(b, f, digest)
+	v := m.add(b, f)
 	n.show(f.Index, m)
 	return v
 }
@@ -248,7 +256,7 @@ func (m *Model) stepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 		}
 		e := &stored[i].Entry
 		a := &event.Applied{Bucket: f.Bucket, Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data}
-		if v := m.add(b, a, sched.DigestBytes(uint64(a.Kind), a.Data)); v != nil {
+		if v := m.add(b, a); v != nil {
 			return v
 		}
 	}
@@ -261,9 +269,9 @@ func (m *Model) stepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 }
 
 // add adds a new entry.
-func (m *Model) add(b *bucketLog, f *event.Applied, digest uint64) *Violation {
+func (m *Model) add(b *bucketLog, f *event.Applied) *Violation {
 	b.entries = append(b.entries, logEntry{
-		term: f.Term, led: b.lastLed(), digest: digest, data: bytes.Clone(f.Data), tick: m.tick,
+		term: f.Term, led: b.lastLed(), kind: f.Kind, data: bytes.Clone(f.Data), tick: m.tick,
 	})
 	if segment.EntryKind(f.Kind) != segment.Transaction {
 		return nil
@@ -291,6 +299,10 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	}
 	if len(records) == 0 {
 		return violated("D2 whole", "bucket %d entry %d is a transaction without events", bucket, f.Index)
+	}
+	b.entries[f.Index-1].records = records
+	if v := m.checkStamp(bucket, records[0]); v != nil {
+		return v
 	}
 	if m.isOwn(body.Partition) {
 		return m.landOwn(bucket, records)
@@ -392,6 +404,7 @@ func (m *Model) loseFrom(bucket, at int) {
 		m.partitions[e.append.Partition].lostEvents = true
 	}
 	b.entries, b.own = b.entries[:at], recordsUpTo(b.own, uint64(at))
+	m.undoDeletions(bucket)
 	for _, n := range b.nodes {
 		n.seen = n.seen[:min(at, len(n.seen))]
 	}

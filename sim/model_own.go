@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // Each bucket has a partition of its own, for what the nodes have to remember. No client sends these events and none
@@ -29,6 +30,9 @@ func (m *Model) landOwn(bucket int, records []*Record) *Violation {
 			return violated("routing", "the own stream %q of bucket %d has the key %s", r.Stream, bucket, r.Key)
 		}
 		b.own = append(b.own, r)
+		if v := m.landRecord(bucket, r); v != nil {
+			return v
+		}
 	}
 	return nil
 }
@@ -36,4 +40,67 @@ func (m *Model) landOwn(bucket int, records []*Record) *Violation {
 // ownStream returns the events of one of the bucket's own streams, by version.
 func (b *bucketLog) ownStream(id string) []*Record {
 	return slices.DeleteFunc(slices.Clone(b.own), func(r *Record) bool { return r.Stream != id })
+}
+
+// checkStamp checks the first event of a new transaction: from a bucket's first own event on each has the time at which
+// it was stored, and that never goes back.
+func (m *Model) checkStamp(bucket int, r *Record) *Violation {
+	b := m.buckets[bucket]
+	if len(b.own) == 0 && !m.isOwn(r.Partition) {
+		if r.Stored != 0 {
+			return violated("D11 stamps", "entry %d of bucket %d has a stamp before any own event", r.Index, bucket)
+		}
+		return nil
+	}
+	m.checked("D11 stamps")
+	last := int64(0)
+	for i := int(r.Index) - 2; i >= 0 && last == 0; i-- {
+		if records := b.entries[i].records; records != nil {
+			last = records[0].Stored
+		}
+	}
+	if r.Stored == 0 || r.Stored < last || r.Stored > max(last, 1) && !m.clockShowed(r.Stored, 0) {
+		return violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d: expected that, "+
+			"or a later time that a clock has shown", r.Index, bucket, r.Stored, last)
+	}
+	return nil
+}
+
+// isEntry says whether some bytes are those of an entry, but for the content of events that are deleted.
+func (m *Model) isEntry(e *logEntry, index uint64, data []byte) bool {
+	if string(e.data) == string(data) {
+		return true
+	}
+	body, err := segment.DecodeBody(index, data)
+	if err != nil || len(e.records) == 0 || len(data) != len(e.data) || body.Stored != e.records[0].Stored {
+		return false
+	}
+	m.checked("D11 kept")
+	var ev event.Event
+	shells := 0
+	for _, r := range e.records {
+		if !body.Next(&ev) || !r.mayBe(&ev) {
+			return false
+		}
+		if ev.Fate != event.Kept {
+			shells++
+		}
+	}
+	return shells > 0 && !body.Next(&ev)
+}
+
+// mayBe says whether an event of a frame is the record, or the shell that its deletion leaves.
+func (r *Record) mayBe(ev *event.Event) bool {
+	switch {
+	case ev.ID != r.ID || ev.Key != r.Key || ev.Transaction != r.Transaction || ev.Partition != r.Partition ||
+		ev.Stream != r.Stream || ev.Version != r.Version || ev.Sequence != r.Sequence:
+		return false
+	case ev.Fate == event.Erased:
+		return r.erased.happened()
+	case ev.Fate == event.Trimmed:
+		return r.trimmed.happened()
+	}
+	return r.hasContentOf(&event.NewEvent{
+		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Timestamp: ev.Timestamp, GivenTime: true,
+	})
 }

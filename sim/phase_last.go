@@ -66,7 +66,8 @@ func (w *World) verify() {
 		w.clients = append(w.clients, c)
 		if round == 0 {
 			c.queue = c.gen.appendToEachBucket("alive-")
-			if !w.runClient(c, "D8 liveness", "a bucket does not take an append") || !w.runSecondBurst() {
+			if !w.runClient(c, "D8 liveness", "a bucket does not take an append") || !w.runSecondBurst() ||
+				!w.forgetForGood(c) {
 				return
 			}
 		}
@@ -90,7 +91,9 @@ func (w *World) verify() {
 		return // what is left of the cluster may have no second copy
 	}
 	if w.plan.Mode != "calm" && !w.knobs.NoLastFlip {
-		w.flipBitAtRest(w.members[0])
+		if !w.knobs.Deletes() {
+			w.flipBitAtRest(w.members[0])
+		}
 		if len(w.machines) == 1 && w.plan.Seed%2 == 0 {
 			w.flipBitOfIndex(w.members[0])
 		}
@@ -247,7 +250,8 @@ func (w *World) runClient(c *Client, property, what string) bool {
 
 // askAgain lets a client repeat a read before all others that it has to make.
 func (c *Client) askAgain(req *Request) {
-	again := &Request{Workload: req.Workload, Args: req.Args, Selection: req.Selection, NoExcuse: true}
+	again := &Request{Workload: req.Workload, Args: req.Args, Selection: req.Selection, Deletion: req.Deletion,
+		NoExcuse: true}
 	c.queue = slices.Insert(c.queue, 0, again)
 }
 

@@ -32,6 +32,9 @@ func (r *Result) Scripted() *plan.Plan {
 			line.Sub = req.SubNumber
 			line.Args = req.Sub.argsWithoutPosition(req.Args)
 		}
+		if req.Workload == edeletedWork && !req.Bad {
+			line.Args = slices.Concat(req.Args[:1], argv(lastProof), req.Args[2:])
+		}
 		if req.Blocks && req.BlockFor == 0 { // it ends by itself if a smaller script lacks the loss of the connection
 			line.Args = slices.Clone(req.Args)
 			for i := 3; i < len(line.Args); i++ {
@@ -105,6 +108,9 @@ func (w *World) requestOf(r *plan.Request) *Request {
 	}
 	if err := req.Workload.Read(req, w.knobs); err != nil {
 		panic("sim: CheckPlan let a request pass: " + err.Error())
+	}
+	if req.Workload == edeletedWork {
+		return w.askLastProof(len(req.Args) > 2)
 	}
 	if req.Append != nil {
 		req.Append = w.model.registerScripted(req.Append)

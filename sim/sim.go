@@ -76,6 +76,14 @@ func violated(property, format string, args ...any) *Violation {
 	return &Violation{Property: property, Text: fmt.Sprintf(format, args...)}
 }
 
+// as makes a wrong reply a violation of the property that the reply is about. Others, and nil, stay as they are.
+func (v *Violation) as(property string) *Violation {
+	if v != nil && v.Property == "replies" {
+		v.Property = property
+	}
+	return v
+}
+
 func seconds(t actor.Instant) string { return fmt.Sprintf("%.6fs", float64(t)/float64(actor.Second)) }
 
 // Result is what a run came to.

@@ -12,6 +12,7 @@ type Workload struct {
 	Name     string // the command's
 	Weight   int    // how often it is drawn, against the others
 	Optional bool   // some seeds leave it out
+	Deletes  bool   // only runs with deletions have it
 
 	// Gen makes a well-formed request; nil when the state of the run allows none.
 	Gen func(g *Gen) *Request
@@ -47,7 +48,7 @@ func NewSpreadPlan(seed uint64, nodes, copies int) *plan.Plan {
 
 func shares() (all []plan.Share) {
 	for _, wl := range workloads {
-		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional})
+		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional, Deletes: wl.Deletes})
 	}
 	return all
 }
@@ -66,6 +67,7 @@ func init() {
 		quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
 		multiWork, execWork, discardWork, watchWork, unwatchWork,
 		esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
+		etrimWork, eeraseWork, ekeepWork, edeletedWork,
 	}
 }
 
@@ -103,6 +105,9 @@ func (w *World) checkReply(req *Request) *Violation {
 	if code != "" {
 		if req.Workload.Fails != nil && req.Workload.Fails(req) {
 			return nil
+		}
+		if req.Deletion != nil {
+			return w.checkDeletionError(req)
 		}
 		return w.checkError(req)
 	}

@@ -47,18 +47,17 @@ var eappendWork = &Workload{
 	},
 	Check: func(w *World, req *Request) *Violation {
 		r := &req.Reply
-		ap := req.Append
 		if v := w.checkLanded(req); v != nil {
 			return v
 		}
-		rec := ap.Landed[0]
+		rec := req.Append.Landed[0]
 		want := []struct {
 			key string
 			val resp3.Value
 		}{
 			{"event_id", simple(rec.ID.String())}, {"partition_key", simple(rec.Key.String())},
 			{"partition_id", number(uint64(rec.Partition))}, {"partition_sequence", number(uint64(rec.Sequence))},
-			{"stream_version", number(uint64(rec.Version))}, {"timestamp", number(uint64(rec.Timestamp))},
+			{"stream_version", number(uint64(rec.Version))}, {"timestamp", req.timestampTold(r, rec)},
 		}
 		if v := wantMap(req, r, req.fieldsWithPosition(len(want))); v != nil {
 			return v
@@ -234,7 +233,7 @@ var emappendWork = &Workload{
 				val resp3.Value
 			}{
 				{"event_id", simple(rec.ID.String())}, {"stream_id", bulk(rec.Stream)},
-				{"stream_version", number(uint64(rec.Version))}, {"timestamp", number(uint64(rec.Timestamp))},
+				{"stream_version", number(uint64(rec.Version))}, {"timestamp", req.timestampTold(el, rec)},
 			} {
 				if v := wantField(req, el, f.key, f.val); v != nil {
 					return v

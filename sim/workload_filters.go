@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,13 +17,19 @@ type filter struct {
 	opts   [][2]string // that it was written as
 }
 
+// takes says whether an event of a stream with a name passes the filter.
+func (f *filter) takes(stream, name string) bool {
+	return f == nil || strings.HasPrefix(stream, f.prefix) && (f.names == nil || slices.Contains(f.names, name))
+}
+
+// wants says whether a reader has to get a record, whichever of the deletions so far it has seen.
 func (f *filter) wants(r *Record) bool {
-	return f == nil || strings.HasPrefix(r.Stream, f.prefix) && (f.names == nil || slices.Contains(f.names, r.Name))
+	return !r.trimmed.happened() && f.takes(r.Stream, r.Name) && (!r.erased.happened() || f.takes(r.Stream, erasedName))
 }
 
 // of returns the records that are wanted.
 func (f *filter) of(records []*Record) []*Record {
-	if f == nil {
+	if f == nil && countTrimmed(records) == 0 {
 		return records
 	}
 	return slices.DeleteFunc(slices.Clone(records), func(r *Record) bool { return !f.wants(r) })
@@ -76,6 +83,9 @@ func (g *Gen) filter() (f *filter) {
 		for range choose(g.Rand, 1, 5, 40) {
 			names = append(names, plan.EventName(g.Intn(len(g.w.model.appends)+30), choose(g.Rand, 0, 0, 0, 1, 2)))
 		}
+		if g.knobs.Deletes() && g.Chance(1, 2) {
+			names = append(names, erasedName)
+		}
 		f, _ = f.with([]byte("EVENTS"), []byte(strings.Join(names, ",")))
 	}
 	return f
@@ -91,7 +101,8 @@ var badFilters = [][]string{
 func (g *Gen) since() int64 {
 	at := int64(wallStart)
 	if records := choose(g.Rand, g.w.model.partitions...).records; len(records) > 0 {
-		at = choose(g.Rand, records...).Timestamp
+		r := choose(g.Rand, records...)
+		at = cmp.Or(r.Stored, r.Timestamp)
 	}
 	return min(max(1, at+choose[int64](g.Rand, 0, 0, 1, -1, 1000)), event.TimestampMax)
 }

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/commands/resp3"
+	"sierradb/sim/plan"
 )
 
 var infoWork = &Workload{
@@ -32,15 +33,28 @@ var infoWork = &Workload{
 var eclusterWork = &Workload{
 	Name: "ECLUSTER", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
+		if g.knobs.Deletes() && g.Chance(1, 4) {
+			return g.understood("ECLUSTER", g.mixCase("UPGRADE"))
+		}
 		return &Request{
 			Workload: workloadOf("ECLUSTER"),
 			Args:     choose(g.Rand, argv("ECLUSTER"), argv("ECLUSTER", "STATE"), argv("ecluster", "state")),
 		}
 	},
 	Bad: func(g *Gen) [][]byte {
-		return choose(g.Rand, argv("ECLUSTER", "NODES"), argv("ECLUSTER", "STATE", "more"), argvNull("ECLUSTER", ""))
+		return choose(g.Rand, argv("ECLUSTER", "NODES"), argv("ECLUSTER", "STATE", "more"), argvNull("ECLUSTER", ""),
+			argv("ECLUSTER", "UPGRADE", "3"))
+	},
+	Read: func(req *Request, _ *plan.Knobs) error {
+		if len(req.Args) > 1 && isOption(req.Args[1], "UPGRADE") {
+			req.Deletion = &Deletion{writes: true}
+		}
+		return nil
 	},
 	Check: func(w *World, req *Request) *Violation {
+		if req.Deletion != nil {
+			return w.checkUpgrade(req)
+		}
 		if len(req.Args) == 1 {
 			return w.checkClusterLines(req)
 		}

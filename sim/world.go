@@ -54,6 +54,7 @@ type World struct {
 	disconnects   []plan.Fault // connections that clients dropped on purpose, for a script
 	skip          map[plan.RequestID]bool
 	positions     handedOut
+	proofs        []proof
 }
 
 var _ sched.Environment = (*World)(nil)
@@ -81,6 +82,12 @@ func newWorld(p *plan.Plan, o Options) *World {
 		return slices.ContainsFunc(w.machines, func(m *machine) bool {
 			return m.clock.mayHaveShown(millis, since, w.sched.Now())
 		})
+	}
+	w.model.latestWall = func() (millis int64) {
+		for _, m := range w.machines {
+			millis = max(millis, m.clock.highest(w.sched.Now()))
+		}
+		return millis
 	}
 	w.connectMachines()
 	w.skip = make(map[plan.RequestID]bool)
@@ -325,15 +332,18 @@ func (w *World) Observe(p *sched.Process, fact any) {
 				p.ID, p.Life, f.Bucket, f.Index, f.Term, w.model.describe(f.Index, f.Data))
 		}, 6, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
 		w.counters.Add("entries applied", 1)
+		w.model.entryAt = m.entryAt
 		v := w.model.Apply(p.Node(), f)
 		w.recorder.applied(p, f, v)
 		w.violate(v)
+		w.violate(w.checkGate(int(f.Bucket)))
 	case *event.Served:
 		if m.counted != nil {
 			m.counted[[2]string{f.Command, f.Code}]++
 		}
 	case *event.Mended:
 		m.logf("bucket %d: %s", f.Bucket, f.What)
+		m.refill(int(f.Bucket))
 	case *event.Reopened:
 		if !m.booting {
 			w.violate(w.checkDropped(m, int(f.Bucket)))
@@ -359,6 +369,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		m.logf("it begins a copy of bucket %d", f.Bucket)
 		w.counters.Add("copies made", 1)
 		m.forgetCopy(int(f.Bucket))
+		m.refill(int(f.Bucket))
 		w.stepOfMove(m)
 	case *event.CopyDropped:
 		m.logf("it has deleted its copy of bucket %d: %v", f.Bucket, f.Err)

@@ -278,6 +278,7 @@ func (m *Mem) Kill() {
 func (m *Mem) endProcess() {
 	m.process++
 	clear(m.locks)
+	m.unnamed = nil
 }
 
 func (ino *inode) closeAll() {

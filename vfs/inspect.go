@@ -98,6 +98,18 @@ func (m *Mem) ReadFile(name string) ([]byte, error) {
 	return p, nil
 }
 
+// Unnamed returns the contents of the files that were removed or replaced, and that the process still has open.
+func (m *Mem) Unnamed() (files [][]byte) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, ino := range m.unnamed {
+		p := make([]byte, ino.cache.size)
+		ino.cache.read(p, 0)
+		files = append(files, p)
+	}
+	return files
+}
+
 // Durable returns the content of a file as it would be after a power cut that loses everything
 // unsynced, its name included.
 func (m *Mem) Durable(name string) ([]byte, error) {

@@ -48,6 +48,7 @@ type Mem struct {
 	nameOps   []nameOp          // unsynced changes of names, in the order in which they were made
 	dirty     map[uint64]*inode // by id: files whose two views may differ
 	locks     map[*inode]string // held locks with their owner texts
+	unnamed   []*inode          // files that have lost their names and are still open
 	used      int64             // number of pages that the files use
 	process   uint64            // number of the current process
 	powerCuts uint64            // number of power cuts so far

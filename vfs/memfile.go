@@ -3,6 +3,7 @@ package vfs
 import (
 	"fmt"
 	"io"
+	"slices"
 )
 
 // memFile is an open file of Mem. It belongs to the process that opened it. Using it after
@@ -192,7 +193,13 @@ func (f *memFile) close(op string) error {
 
 // release frees the space of a file that has neither a name nor an open handle.
 func (m *Mem) release(ino *inode) {
-	if !ino.linked && ino.open == 0 {
-		m.used -= ino.cache.blocks
+	if ino.linked {
+		return
 	}
+	m.unnamed = slices.DeleteFunc(m.unnamed, func(o *inode) bool { return o == ino })
+	if ino.open > 0 {
+		m.unnamed = append(m.unnamed, ino)
+		return
+	}
+	m.used -= ino.cache.blocks
 }

@@ -212,6 +212,7 @@ func (f *file) find(
 	if !f.mayHave(id) {
 		return at, 0, false, nil
 	}
+	least := p
 	if any {
 		p = maxPartition
 	}
@@ -221,12 +222,15 @@ func (f *file) find(
 		if err != nil || !found || !bytes.HasPrefix(f.key, id) || !any && !bytes.Equal(f.key, *key) {
 			return at, partition, ok, err
 		}
+		if p = event.PartitionID(binary.BigEndian.Uint16(f.key[len(id):])); p < least {
+			return at, partition, ok, nil
+		}
 		list, err := decodeLocations(f.one[:0], f.value, 1)
 		if err != nil {
 			return at, partition, false, f.damage(f.have, err.Error())
 		}
-		at, partition, ok = list[0], event.PartitionID(binary.BigEndian.Uint16(f.key[len(id):])), true
-		if !any || partition == 0 {
+		at, partition, ok = list[0], p, true
+		if partition == least {
 			return at, partition, ok, nil
 		}
 		p = partition - 1 // a lower one may have it, too

@@ -165,8 +165,8 @@ func (x *Index) NextVersion(p event.PartitionID, key event.StreamKey) (event.Ver
 }
 
 // Find returns where the event with an id is. It looks in partition p or, if any is set, in
-// all partitions of clients; if several have the id, the lowest partition wins. An error says that the event is not
-// found and may be there all the same.
+// all partitions of clients from p on; if several have the id, the lowest partition wins. An error says that the event
+// is not found and may be there all the same.
 func (x *Index) Find(id uuid.UUID, p event.PartitionID, any bool) (Location, bool, error) {
 	var best Location
 	var lowest event.PartitionID
@@ -176,7 +176,7 @@ func (x *Index) Find(id uuid.UUID, p event.PartitionID, any bool) (Location, boo
 		if ok && (!found || q < lowest) && !(any && event.IsOwn(q, x.o.Partitions)) {
 			best, lowest, found = at, q, true
 		}
-		return found && (!any || lowest == 0)
+		return found && (!any || lowest == p)
 	}
 	if better(x.active.find(id, p, any)) {
 		return best, true, nil

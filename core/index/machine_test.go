@@ -354,7 +354,7 @@ func (m *machine) find(t *rapid.T) {
 	var want indexed
 	found := false
 	for _, e := range m.log {
-		if e.id == id && (any || e.partition == p) && (!found || e.partition < want.partition) {
+		if e.id == id && (any && e.partition > p || e.partition == p) && (!found || e.partition < want.partition) {
 			want, found = e, true
 		}
 	}

@@ -163,7 +163,7 @@ func (t *memtable) find(
 		switch q := t.partitions[o]; {
 		case !any && q == p:
 			return t.location(o), q, true
-		case any && (!ok || q < partition):
+		case any && q >= p && (!ok || q < partition):
 			ordinal, partition, ok = o, q, true
 		}
 	}

@@ -22,7 +22,7 @@ import (
 type Lookup struct {
 	Owner any // the asker's own, untouched
 	event.Selection
-	AllPartitions     bool // GetEvent: search all partitions of the bucket
+	AllPartitions     bool // GetEvent: search all partitions of the bucket from Partition on
 	feed.Subscription      // Subscribe; its First also answers scans and LastVersion
 
 	Err        error

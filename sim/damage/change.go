@@ -21,7 +21,7 @@ func (d *Disk) NoteChange(op vfs.Op, booting bool) {
 	})
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
-		if c.bucket != BucketOf(op.Name) || c.repaired {
+		if c.bucket != BucketOf(op.Name) || c.repaired || c.packed {
 			continue
 		}
 		c.superseded = c.superseded || goesOn

@@ -27,6 +27,7 @@ type corruption struct {
 	repaired          bool
 	repairedAt        actor.Instant
 	hitFirst, hitLast uint64 // the entries whose frames it hits, 0: none
+	packed            bool   // it is in a packed segment: see packed.go
 	endsWithFrame     bool   // the wrong bytes end with a whole frame, so that the log may seem to go on behind them
 }
 
@@ -52,6 +53,7 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 		d.noteHit(&c, d.Log(c.bucket))
 		seed, _ := d.seed(name)
 		c.endsWithFrame = endsWithFrame(seed, c.written)
+		_, c.packed = Unpacked(data)
 	}
 	if err := d.Corrupt(name, off, is); err != nil {
 		panic("damage: " + err.Error())
@@ -112,6 +114,12 @@ func (d *Disk) Review() {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
 		if c.repaired {
+			continue
+		}
+		if c.packed {
+			if d.isMended(c, d.ReadFile) && d.isMended(c, d.Durable) {
+				d.noteRepaired(c)
+			}
 			continue
 		}
 		lost := !c.superseded && c.isMissing(d.ReadFile) && c.isMissing(d.Durable) // a power cut took the name

@@ -46,6 +46,8 @@ func (d *Disk) explains(c *corruption, e *event.DamageError, files map[string][]
 	switch {
 	case !there:
 		return e.Offset == 0 && path.Dir(e.File) == path.Dir(c.name)
+	case c.packed && e.File == c.name:
+		return true
 	case e.Offset < 0 || e.Offset > int64(len(data)):
 		return false
 	case strings.HasSuffix(e.File, "raft.state") || strings.HasSuffix(c.name, "raft.state"):

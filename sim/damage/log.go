@@ -14,6 +14,7 @@ type Frame struct {
 	File   string
 	Offset int64
 	Size   int64
+	Packed bool // Offset and Size are those of the plain file, and say nothing of the bytes on the disk
 }
 
 // Log reads the log of a bucket as it would be without corruptions. Entries are missing in
@@ -37,13 +38,14 @@ func (d *Disk) Log(bucket int) (log []Frame) {
 	last := uint64(0)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		seed, _ := d.seed(name)
-		for off := int64(segment.HeaderSize); off < int64(len(files[name])); {
-			f, err := segment.DecodeFrame(seed, files[name][off:])
+		data, isPacked := Unpacked(files[name])
+		for off := int64(segment.HeaderSize); off < int64(len(data)); {
+			f, err := segment.DecodeFrame(seed, data[off:])
 			if err != nil || f.Entry.Index <= last {
 				off += segment.FrameAlign
 				continue
 			}
-			log = append(log, Frame{f.Entry, name, off, f.Size})
+			log = append(log, Frame{f.Entry, name, off, f.Size, isPacked})
 			last, off = f.Entry.Index, off+f.Size
 		}
 	}
@@ -54,7 +56,7 @@ func (d *Disk) Log(bucket int) (log []Frame) {
 func (d *Disk) noteHit(c *corruption, log []Frame) {
 	for i := range log {
 		f := &log[i]
-		if f.File == c.name && c.overlaps(f.Offset, f.Offset+f.Size) {
+		if f.File == c.name && (f.Packed || c.overlaps(f.Offset, f.Offset+f.Size)) {
 			if c.hitFirst == 0 {
 				c.hitFirst = f.Entry.Index
 			}

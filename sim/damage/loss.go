@@ -82,7 +82,7 @@ func (d *Disk) logEnd(files map[string][]byte) (end logEnd) {
 			continue
 		}
 		seed, _ := d.seed(name)
-		data := files[name]
+		data, _ := Unpacked(files[name])
 		h, off, err := segment.DecodeHeader(seed, number, data)
 		if err != nil || h.Base != end.entry+1 || h.PrevCRC != end.crc {
 			return end
@@ -126,6 +126,7 @@ func (d *Disk) commitNamed(bucket int, files map[string][]byte, end logEnd) uint
 		default:
 			between = framesIn(d.o.SegmentSize+end.start-end.off) + framesIn(d.o.SegmentSize)*(number-end.number-1)
 		}
+		data, _ = Unpacked(data)
 		commit = max(commit, commitInFrames(seed, data, from, end.entry+1, between))
 	}
 	return commit

@@ -86,6 +86,9 @@ func surroundings(data []byte, off int64, n int) []byte {
 func (d *Disk) NoteRepair() {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
+		if c.packed {
+			continue
+		}
 		state := strings.HasSuffix(c.name, "raft.state")
 		if !c.repaired && c.present(d.ReadFile) && d.isInsideFrame(c) {
 			c.overwritten, c.superseded = true, true // what it has cost is missing elsewhere now
@@ -148,7 +151,7 @@ func (d *Disk) NoteMended(bucket int) {
 func (d *Disk) noteCut(bucket int) {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
-		if _, ok := segmentNumber(c.name); !ok || c.bucket != bucket || c.repaired {
+		if _, ok := segmentNumber(c.name); !ok || c.bucket != bucket || c.repaired || c.packed {
 			continue
 		}
 		data, err := d.ReadFile(c.name)

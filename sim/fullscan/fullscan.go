@@ -15,6 +15,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // place is where an event stands: the segment's number, the offset of its frame,
@@ -74,7 +75,7 @@ func Read(disk vfs.FS, dir string, bucket event.BucketID, salt uint64, partition
 
 // readFile reads one segment.
 func (s *Scan) readFile(disk vfs.FS, name string, number uint64, seed uint32, upto uint64) error {
-	f, err := disk.Open(name, vfs.Read)
+	f, err := packed.Open(disk, name, vfs.Read)
 	if err != nil {
 		return err
 	}

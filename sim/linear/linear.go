@@ -1,7 +1,7 @@
 // Package linear gives a second opinion on a run: porcupine decides for each
 // partition whether some order of all requests explains all answers. It knows the
 // requests, their answers and their times, and which variant of an append landed;
-// of the node's log it knows nothing else.
+// of the node's log it knows nothing else, but where the events stood that are deleted.
 //
 // Appends return their position, and at the end of a run everything is read back, so
 // what clients saw tells the order of a partition (the idea of Elle: recover the order
@@ -35,6 +35,8 @@ type History struct {
 	// that share the names the one that is in the log, else any.
 	Landed []*Append
 	Reads  []*Request // that were answered without an error
+	// Deleted has the events that no read at the end can show, with the names and places that they had.
+	Deleted []Event
 }
 
 // Append is a transaction that a client wanted to append, with all attempts at it.
@@ -115,6 +117,11 @@ func Split(h *History) ([]*Partition, error) {
 	for p := range h.Partitions {
 		parts = append(parts, &Partition{seen: newSeen(event.PartitionID(p), h.Landed, h.Lost[p])})
 	}
+	for _, e := range h.Deleted {
+		if err := parts[e.Partition].add(&Request{Stringer: theLog{}}, e); err != nil {
+			return parts, err
+		}
+	}
 	for _, a := range h.Appends {
 		p := parts[a.Partition]
 		p.appends = append(p.appends, a)
@@ -134,6 +141,11 @@ func Split(h *History) ([]*Partition, error) {
 	}
 	return parts, nil
 }
+
+// theLog stands in messages for who has shown a deleted event.
+type theLog struct{}
+
+func (theLog) String() string { return "the log" }
 
 // addRead hands a read to the partitions that it tells something of.
 func addRead(parts []*Partition, r *Request) error {

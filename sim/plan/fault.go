@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -149,6 +150,12 @@ func (f *Fault) String() string {
 		s += " live"
 	}
 	return s
+}
+
+// damagesFiles says whether the fault leaves wrong bytes in a file. What that may cost follows from their offset, which
+// tells nothing in a packed segment.
+func (f Fault) damagesFiles() bool {
+	return slices.Contains([]FaultKind{BitFlip, ZeroSector, LostWrite, MisdirectedWrite, Forget}, f.Kind)
 }
 
 // faultTraits are what a plan needs to know about a kind of fault.

@@ -41,6 +41,7 @@ const WorkPhase = 30 * actor.Second
 type Share struct {
 	Weight   int  // relative to the other commands
 	Optional bool // some seeds leave it out
+	Deletes  bool // only runs with deletions have it
 }
 
 // New draws the plan of a seed: a third of the seeds with all faults, half with a
@@ -76,6 +77,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 		p.Mode = "swarm"
 	}
 	p.Knobs = drawKnobs(r.Fork(1), p.Mode == "calm", shares)
+	p.Knobs.drawDeletions(actor.NewRand(actor.Mix(seed)+0xde1), shares)
 	cluster := actor.NewRand(actor.Mix(seed) + 0xc1)
 	if nodes > 1 {
 		drawCluster(cluster, &p.Knobs, nodes, p.Mode == "calm")
@@ -109,6 +111,9 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 		if nodes > 1 {
 			p.drawClusterFaults(faultGen{cluster, &p.Knobs}, damaged)
 		}
+	}
+	if p.Knobs.Deletes() {
+		p.Faults = slices.DeleteFunc(p.Faults, Fault.damagesFiles)
 	}
 	if copies > 0 {
 		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, damaged)

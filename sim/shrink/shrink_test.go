@@ -24,6 +24,8 @@ func TestShrink(t *testing.T) {
 	}
 	for seed := uint64(1); ; seed++ {
 		p := sim.NewPlan(seed)
+		p.Without("pause") // a late one may need hundreds of requests to be reached
+		p.Faults = append(p.Faults, plan.Fault{Kind: plan.Pause, At: 10 * actor.Millisecond, For: actor.Millisecond})
 		if len(p.Faults) < 5 || run(p).Violation == nil {
 			continue
 		}

@@ -1,0 +1,178 @@
+package sim
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/sim/damage"
+	"sierradb/vfs"
+)
+
+// Nothing that is deleted up to a position is in any file of a node that says that it is done (rule D11): not now, not
+// after a power cut, not in a file that has lost its name and is still open, and not in its next backup.
+
+// checkDone checks the reply to EDELETED.
+func (w *World) checkDone(req *Request) *Violation {
+	if v := wantMap(req, &req.Reply, 2); v != nil {
+		return v
+	}
+	all, nodes := true, fieldList(&req.Reply, "nodes")
+	for i := range nodes {
+		n := &nodes[i]
+		done, index := fieldBool(n, "done"), field64(n, "node")
+		if v := wantMap(req, n, 3); v != nil {
+			return v
+		}
+		if all = all && done; done != (fieldText(n, "reason") == "") || done && index >= uint64(len(w.machines)) {
+			return violated("replies", "%s is answered %s, expected a reason exactly for the nodes that are not done", req, n)
+		}
+		if done {
+			if v := w.machines[index].checkSwept(req); v != nil {
+				return v
+			}
+		}
+	}
+	if fieldBool(&req.Reply, "done") != all || !w.isSpread() && len(nodes) != len(w.machines) {
+		return violated("replies", "%s is answered %s in a cluster of %d nodes", req, &req.Reply, len(w.machines))
+	}
+	return nil
+}
+
+// checkSwept checks the disk of a node that is said to be done. One that has got frames from others since it said so
+// has to sweep again.
+func (m *machine) checkSwept(req *Request) *Violation {
+	upTo, saidSince := req.Deletion.upTo, req.CallAt
+	if m != req.Conn.machine {
+		saidSince -= heardWithin + m.w.net.Longest()
+		if trouble, gone := m.w.troubled(saidSince); trouble || gone > 0 {
+			saidSince = 0
+		}
+	}
+	if m.refilledAt > 0 && m.refilledAt >= saidSince {
+		return nil
+	}
+	m.w.checked("D11 swept")
+	secrets := m.w.model.secrets(upTo)
+	cut := m.disk.Clone()
+	cut.PowerCut(actor.NewRand(0), vfs.CutLosesAll)
+	left := m.findDeleted(m.disk.Mem, upTo, secrets)
+	if left == "" {
+		if left = m.findDeleted(cut, upTo, secrets); left != "" {
+			left += " after a power cut"
+		}
+	}
+	for _, data := range m.disk.Unnamed() {
+		if r := secrets.findIn(data); r != nil && left == "" {
+			left = fmt.Sprintf("%s is in a file that is open and has no name", r)
+		}
+	}
+	if left != "" {
+		return violated("D11 swept", "%s is answered that node %d is done, but %s", req, m.index, left)
+	}
+	for b, entry := range upTo {
+		m.swept[b] = max(m.swept[b], entry)
+	}
+	return nil
+}
+
+// refill notes that the node gets entries of a bucket from others that it may have swept before.
+func (m *machine) refill(bucket int) {
+	m.refilledAt, m.swept[bucket] = m.w.sched.Now(), 0
+	if run := m.backups.running; run != nil {
+		run.swept[bucket] = 0
+	}
+}
+
+// checkBackupSwept checks a backup that began when the node was done with the deletions up to some entries.
+func (m *machine) checkBackupSwept(upTo []uint64) *Violation {
+	secrets := m.w.model.secrets(upTo)
+	if len(secrets) == 0 {
+		return nil
+	}
+	m.w.checked("D11 backup")
+	if left := m.findDeleted(m.backups.disk, upTo, secrets); left != "" {
+		return violated("D11 backup", "node %d was done before a backup began, and there %s", m.index, left)
+	}
+	return nil
+}
+
+// findDeleted says which deleted event a disk has, "" if none. It looks at the frames, and at all bytes.
+func (m *machine) findDeleted(files *vfs.Mem, upTo []uint64, secrets secrets) string {
+	disk := m.diskOf(files)
+	disk.Salt = m.disk.Salt
+	for bucket, b := range m.w.model.buckets {
+		if upTo[bucket] == 0 {
+			continue
+		}
+		for _, f := range disk.Log(bucket) {
+			if r := b.deletedIn(&f.Entry, upTo[bucket]); r != nil {
+				return fmt.Sprintf("%s is at %d of %s", r, f.Offset, f.File)
+			}
+		}
+	}
+	for _, name := range files.Names() {
+		data, err := files.ReadFile(name)
+		if err != nil {
+			panic("sim: a listed file can't be read: " + err.Error())
+		}
+		if r := secrets.findIn(data); r != nil {
+			return fmt.Sprintf("bytes of %s are in %s", r, name)
+		}
+	}
+	return ""
+}
+
+// deletedIn returns an event that is whole in an entry, though one up to an index has deleted it; nil if there is none.
+func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
+	if e.Index > uint64(len(b.entries)) || e.Term != b.entries[e.Index-1].term {
+		return nil
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	var ev event.Event
+	for _, r := range b.entries[e.Index-1].records {
+		if err == nil && body.Next(&ev) && ev.Fate == event.Kept && r.isDeletedBy(upTo) {
+			return r
+		}
+	}
+	return nil
+}
+
+// secrets are deleted events by the first 8 bytes of their payloads and metadata, where these are random.
+type secrets map[uint64]*Record
+
+// secrets returns those that the entries up to some indexes have deleted, by bucket.
+func (m *Model) secrets(upTo []uint64) secrets {
+	s := make(secrets)
+	for bucket, b := range m.buckets {
+		for r := range b.events {
+			for _, content := range [][]byte{r.Payload, r.Metadata} {
+				if r.Append != nil && r.isDeletedBy(upTo[bucket]) && len(content) >= 8 && !bytes.Contains(content[:8], []byte{0}) {
+					s[binary.LittleEndian.Uint64(content)] = r
+				}
+			}
+		}
+	}
+	return s
+}
+
+// findIn returns one that stands in a file, as it is or unpacked; nil if there is none.
+func (s secrets) findIn(file []byte) *Record {
+	views := [][]byte{file}
+	if plain, isPacked := damage.Unpacked(file); isPacked {
+		views = append(views, plain)
+	}
+	for _, data := range views {
+		for i := 0; i+8 <= len(data) && len(s) > 0; i++ {
+			if data[i+7] == 0 {
+				i += 7 // no secret has a zero
+			} else if r := s[binary.LittleEndian.Uint64(data[i:])]; r != nil {
+				return r
+			}
+		}
+	}
+	return nil
+}

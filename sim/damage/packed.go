@@ -1,0 +1,76 @@
+package damage
+
+import (
+	"bytes"
+	"encoding/binary"
+
+	"sierradb/core/segment"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// Unpacked returns what a reader gets of a file with some bytes, and whether that is packed.
+func Unpacked(data []byte) (plain []byte, isPacked bool) {
+	f, err := packed.Open(oneFile{data: data}, "file", vfs.Read)
+	if err != nil || !packed.Is(f) {
+		return data, false
+	}
+	size, _ := f.Size()
+	plain = make([]byte, size)
+	if _, err := f.ReadAt(plain, 0); err != nil && size > 0 {
+		panic("damage: a packed file in memory can't be read: " + err.Error())
+	}
+	return plain, true
+}
+
+// oneFile is a file system in which each name is that of the same bytes. They can only be read.
+type oneFile struct {
+	vfs.FS
+	data []byte
+}
+
+func (o oneFile) Open(string, vfs.Flag) (vfs.File, error) {
+	return bytesFile{r: bytes.NewReader(o.data)}, nil
+}
+
+type bytesFile struct {
+	vfs.File
+	r *bytes.Reader
+}
+
+func (f bytesFile) ReadAt(p []byte, off int64) (int, error) { return f.r.ReadAt(p, off) }
+func (f bytesFile) Size() (int64, error)                    { return f.r.Size(), nil }
+func (f bytesFile) Close() error                            { return nil }
+
+// A corruption of a packed segment may cost any entry of that file. Its offset means nothing once the file is made
+// anew, as it has to be for any repair, so it lasts until these entries are whole again.
+
+// isMended says whether a view of the disk has all frames that a corruption of a packed segment has hit.
+func (d *Disk) isMended(c *corruption, view func(name string) ([]byte, error)) bool {
+	data, err := view(c.name)
+	if err != nil || c.present(view) {
+		return false
+	}
+	data, _ = Unpacked(data)
+	seed, _ := d.seed(c.name)
+	number, _ := segmentNumber(c.name)
+	_, off, err := segment.DecodeHeader(seed, number, data)
+	for next := c.hitFirst; err == nil && next <= c.hitLast; next++ {
+		var f segment.Frame
+		f, err = segment.DecodeFrame(seed, data[off:])
+		off += f.Size
+	}
+	return err == nil
+}
+
+// BlockOf returns where in a packed file the bytes stand that become those at an offset of the plain one, by
+// docs/format.md.
+func BlockOf(file []byte, plain int64) (off, size int64) {
+	const summary, block = 40, 16 << 10
+	blocks := (int64(binary.LittleEndian.Uint64(file[8:])) + block - 1) / block
+	off = summary + 2*blocks
+	for i := range plain/block + 1 {
+		off, size = off+size, int64(binary.LittleEndian.Uint16(file[summary+2*i:]))
+	}
+	return off, size
+}

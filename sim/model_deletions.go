@@ -1,0 +1,204 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+)
+
+// The model notes in each event which entry has deleted it, and lets a record land only if a client or a rule asks
+// for it (rule D11). Of package forget it uses the decoding of single records, and nothing that adds them up.
+
+// deletion is the first record that has erased an event, or trimmed it. The zero deletion is none.
+type deletion struct {
+	entry uint64
+	tick  uint64 // when it was first visible
+	// undone says that the record was given up with the majority of its bucket. What was swept is gone all the same.
+	undone bool
+}
+
+func (d deletion) happened() bool { return d.entry > 0 }
+
+// holds says whether the deletion is in the log.
+func (d deletion) holds() bool { return d.happened() && !d.undone }
+
+// note takes a record that deletes the event, unless an earlier one has.
+func (d *deletion) note(by *Record) {
+	if !d.holds() {
+		*d = deletion{entry: by.Index, tick: by.Tick}
+	}
+}
+
+func (r *Record) isDeleted() bool { return r.erased.happened() || r.trimmed.happened() }
+
+// isDeletedBy says whether one of the entries up to an index has deleted the event.
+func (r *Record) isDeletedBy(entry uint64) bool {
+	return horizon{entry: entry}.sees(r.erased) || horizon{entry: entry}.sees(r.trimmed)
+}
+
+func (r *Record) String() string {
+	return fmt.Sprintf("%s@%d=%s of entry %d", streamText(r.Stream), r.Version, r.Name, r.Index)
+}
+
+// rule is a record that sets a rule, or ends it.
+type rule struct {
+	event.Rule
+	by *Record
+}
+
+// ruleAt returns the rule for a prefix that a bucket had at a tick. It has no limits if there was none.
+func (b *bucketLog) ruleAt(prefix string, tick uint64) event.Rule {
+	for _, r := range slices.Backward(b.rules) {
+		if r.Prefix == prefix && r.by.Tick <= tick {
+			return r.Rule
+		}
+	}
+	return event.Rule{Prefix: prefix}
+}
+
+// hadRule says whether a bucket had a rule at some time since a tick.
+func (b *bucketLog) hadRule(want event.Rule, since uint64) bool {
+	return b.ruleAt(want.Prefix, since) == want ||
+		slices.ContainsFunc(b.rules, func(r rule) bool { return r.Rule == want && r.by.Tick > since })
+}
+
+// rulesNow returns the rules that a bucket has.
+func (b *bucketLog) rulesNow() (rules []event.Rule) {
+	for i, r := range b.rules {
+		if r.Limits() && !slices.ContainsFunc(b.rules[i+1:], func(o rule) bool { return o.Prefix == r.Prefix }) {
+			rules = append(rules, r.Rule)
+		}
+	}
+	return rules
+}
+
+// events yields all events of a bucket, in the order of its log.
+func (b *bucketLog) events(yield func(*Record) bool) {
+	for i := range b.entries {
+		for _, r := range b.entries[i].records {
+			if !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// landRecord applies a new event of a bucket's own partition, if it is a record.
+func (m *Model) landRecord(bucket int, by *Record) *Violation {
+	if !forget.IsRecord(&by.Event) {
+		return nil
+	}
+	m.checked("D11 asked")
+	switch rec := forget.Decode(&by.Event); rec.Kind {
+	case forget.Trim:
+		for _, f := range rec.Firsts {
+			if v := m.trim(bucket, by, f); v != nil {
+				return v
+			}
+		}
+	case forget.Erase:
+		return m.erase(bucket, by, rec.Event)
+	case forget.Expire:
+		return m.expire(bucket, by, rec.Expiry)
+	case forget.Keep:
+		m.buckets[bucket].rules = append(m.buckets[bucket].rules, rule{rec.Rule, by})
+		if !m.isAsked(func(d *Deletion) bool { return d.rule != nil && *d.rule == rec.Rule }) {
+			return violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
+				by.Index, bucket, rec.Rule)
+		}
+	case "":
+		return violated("D11 asked", "entry %d of bucket %d is a record that can't be decoded", by.Index, bucket)
+	}
+	return nil
+}
+
+// isAsked says whether a request that fits was sent, and not answered that nothing was done.
+func (m *Model) isAsked(fits func(*Deletion) bool) bool {
+	return slices.ContainsFunc(m.deletions, func(req *Request) bool {
+		return req.Outcome != NotDone && fits(req.Deletion)
+	})
+}
+
+// trim lets a stream begin at a version.
+func (m *Model) trim(bucket int, by *Record, f forget.First) *Violation {
+	var records []*Record
+	if m.isOwn(f.Partition) {
+		records = m.buckets[bucket].ownStream(f.Stream.ID)
+	} else if s := m.streams[f.Stream]; s != nil && s.partition == f.Partition && m.bucketOf(s.partition) == bucket {
+		records = s.records
+	}
+	first, length := uint64(f.Version), uint64(len(records))
+	if first > length || first > 0 && !records[first-1].trimmed.holds() && !m.mayTrim(bucket, f, length) {
+		return violated("D11 asked", "entry %d of bucket %d lets stream %q begin at version %d of %d, and no request and "+
+			"none of the rules %+v asks for that", by.Index, bucket, f.Stream.ID, first, length, m.buckets[bucket].rulesNow())
+	}
+	for _, r := range records[:first] {
+		r.trimmed.note(by)
+	}
+	return nil
+}
+
+// mayTrim says whether anybody wants a stream with so many events trimmed that far.
+func (m *Model) mayTrim(bucket int, f forget.First, length uint64) bool {
+	first := uint64(f.Version)
+	if m.isOwn(f.Partition) {
+		return strings.HasPrefix(f.Stream.ID, "latest/") && first < length
+	}
+	return m.isAsked(func(d *Deletion) bool { return d.stream == f.Stream && first <= d.firstOf(length) }) ||
+		slices.ContainsFunc(m.buckets[bucket].rulesNow(), func(r event.Rule) bool {
+			return r.MaxLength > 0 && strings.HasPrefix(f.Stream.ID, r.Prefix) && length-first >= r.MaxLength
+		})
+}
+
+// erase takes the content of an event.
+func (m *Model) erase(bucket int, by *Record, n forget.Numbered) *Violation {
+	if int(n.Partition) < m.partitionCount && m.bucketOf(n.Partition) == bucket {
+		if records := m.partitions[n.Partition].records; int(n.Sequence) < len(records) {
+			r := records[n.Sequence]
+			if m.isAsked(func(d *Deletion) bool { return d.id != nil && *d.id == r.ID }) {
+				r.erased.note(by)
+				return nil
+			}
+		}
+	}
+	return violated("D11 asked", "entry %d of bucket %d erases sequence %d of partition %d, which nobody wants",
+		by.Index, bucket, n.Sequence, n.Partition)
+}
+
+// expire trims the streams with a prefix up to a place in the log.
+func (m *Model) expire(bucket int, by *Record, e forget.Expiry) *Violation {
+	b := m.buckets[bucket]
+	last := m.entryAt(bucket, e.Through)
+	for r := range b.events {
+		if r.Index > last || r.Append == nil || r.trimmed.holds() || !strings.HasPrefix(r.Stream, e.Prefix) {
+			continue
+		}
+		age := m.latestWall() - b.storedAt(r)
+		if !slices.ContainsFunc(b.rulesNow(), func(rule event.Rule) bool {
+			return rule.MaxAge > 0 && strings.HasPrefix(r.Stream, rule.Prefix) && age >= rule.MaxAge
+		}) {
+			return violated("D11 asked", "entry %d of bucket %d lets %s expire, which is %d ms old at most; the rules are %+v",
+				by.Index, bucket, r, age, b.rulesNow())
+		}
+		r.trimmed.note(by)
+	}
+	return nil
+}
+
+// storedAt is when the age of an event begins, in a bucket that has own events.
+func (b *bucketLog) storedAt(r *Record) int64 { return cmp.Or(r.Stored, b.own[0].Stored) }
+
+// undoDeletions is called when the end of a log is given up.
+func (m *Model) undoDeletions(bucket int) {
+	b := m.buckets[bucket]
+	last := uint64(len(b.entries))
+	b.rules = slices.DeleteFunc(b.rules, func(r rule) bool { return r.by.Index > last })
+	for r := range b.events {
+		r.erased.undone = r.erased.undone || r.erased.entry > last
+		r.trimmed.undone = r.trimmed.undone || r.trimmed.entry > last
+	}
+}

@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// In a run with deletions, the faults are followed by what an operator has been promised (rule D11): the rules delete
+// what they should, and a deletion leaves the files of all nodes and the next backup.
+
+// sweepMax is how long all nodes may take to sweep what they have, and to tell each other.
+const sweepMax = 30 * actor.Second
+
+// forgetForGood demands that. It returns false when the run is over.
+func (w *World) forgetForGood(c *Client) bool {
+	if !w.knobs.Deletes() {
+		return true
+	}
+	if !w.awaitRules() || !w.endRules(c) {
+		return false
+	}
+	m, known := w.anyMachine(), len(w.proofs)
+	for bucket := range w.model.buckets {
+		secret := c.gen.appendSecret(bucket)
+		if !w.insist(c, secret) {
+			return false
+		}
+		m.backUpNow()
+		r := secret.Append.Landed[0]
+		if !w.insist(c, choose(w.rand, c.gen.understood("EERASE", r.ID.String()),
+			c.gen.understood("ETRIM", r.Stream, "MAXLEN", "0"))) {
+			return false
+		}
+	}
+	// SweepAfter goes by the wall clocks.
+	now := w.knobs.SweepAfter > sweepMax/4 || w.rand.Chance(1, 2) ||
+		slices.ContainsFunc(w.machines, func(m *machine) bool { return len(m.clock.periods) > 1 })
+	for _, p := range w.proofs[known:] {
+		if !w.awaitDone(c, p, now, nil) {
+			return false
+		}
+	}
+	m.backUpNow()
+	return !w.over()
+}
+
+// appendSecret appends an event that can be told in any file.
+func (g *Gen) appendSecret(bucket int) *Request {
+	ap := g.appendTo(g.streamIn(bucket, "secret-"+strconv.Itoa(len(g.w.model.appends))+"-"), event.Expected{}).Append
+	ev := &ap.Events[0]
+	ev.ID, ev.GivenID, ev.Payload = g.freshID(ap.Key), true, []byte(strconv.FormatUint(g.Uint64()|1<<63, 36))
+	return g.attempt(ap)
+}
+
+// insist sends a request until it succeeds. The shortest time-outs pass even without a fault. It returns false when
+// the run is over.
+func (w *World) insist(c *Client, req *Request) bool {
+	asked := *req
+	for range 10 {
+		sent := asked
+		c.queue = []*Request{&sent}
+		if !w.runClient(c, "D8 liveness", string(req.Args[0])+" is not answered") {
+			return false
+		}
+		if *req = sent; req.Outcome == Done || req.code() == "NOTFOUND" {
+			return true // NOTFOUND: an earlier try has ended the rule
+		}
+		w.pass(500 * actor.Millisecond)
+	}
+	w.violate(violated("D8 liveness", "%s is answered %s again and again, though all faults are over", req, &req.Reply))
+	return false
+}
+
+// awaitDone waits until a node is done with a deletion, or with nil all of them. now tells them to hurry.
+func (w *World) awaitDone(c *Client, p proof, now bool, m *machine) bool {
+	began, most := w.sched.Now(), sweepMax
+	w.checked("D11 liveness")
+	for pause := actor.Millisecond; ; pause = min(2*pause, actor.Second) {
+		req := p.ask(now && w.sched.Now() == began)
+		if !w.insist(c, req) {
+			return false
+		}
+		if fieldBool(&req.Reply, "done") || m != nil && slices.ContainsFunc(fieldList(&req.Reply, "nodes"),
+			func(n resp3.Value) bool { return field64(&n, "node") == uint64(m.index) && fieldBool(&n, "done") }) {
+			w.peak("time until a deletion is done, % of its bound", uint64(w.sched.Now()-began), uint64(most))
+			return true
+		}
+		if w.sched.Now() > began+most {
+			w.violate(violated("D11 liveness", "%s is answered %s after %s without faults", req, &req.Reply, seconds(most)))
+			return false
+		}
+		w.pass(pause)
+	}
+}
+
+// awaitRules waits until each rule has deleted what is too old or too much now.
+func (w *World) awaitRules() bool {
+	began, most := w.sched.Now(), w.knobs.KeepEvery+sweepMax
+	due := w.overdue()
+	for len(due) > 0 && !w.over() {
+		w.checked("D11 liveness")
+		if w.sched.Now() > began+most {
+			w.violate(violated("D11 liveness", "%s is not trimmed after %s without faults; the rules are %+v",
+				due[0], seconds(most), w.model.buckets[w.model.bucketOf(due[0].Partition)].rulesNow()))
+		}
+		w.pass(500 * actor.Millisecond)
+		still := w.overdue() // a clock may go backwards
+		due = slices.DeleteFunc(due, func(r *Record) bool { return !slices.Contains(still, r) })
+	}
+	return !w.over()
+}
+
+// overdue returns the events that a rule would delete now, by the clock of any node.
+func (w *World) overdue() (due []*Record) {
+	wall := w.members[0].process.Wall()
+	for _, m := range w.members {
+		wall = min(wall, m.process.Wall())
+	}
+	for _, b := range w.model.buckets {
+		rules := b.rulesNow()
+		for r := range b.events {
+			if r.Append == nil || r.trimmed.happened() {
+				continue
+			}
+			later := uint64(len(w.model.stream(r.Key, r.Stream).records)) - 1 - uint64(r.Version)
+			if slices.ContainsFunc(rules, func(rule event.Rule) bool {
+				return strings.HasPrefix(r.Stream, rule.Prefix) &&
+					(rule.MaxLength > 0 && later >= rule.MaxLength || rule.MaxAge > 0 && wall-b.storedAt(r) > rule.MaxAge)
+			}) {
+				due = append(due, r)
+			}
+		}
+	}
+	return due
+}
+
+// endRules ends all rules, so that what the later phases append stays.
+func (w *World) endRules(c *Client) bool {
+	for _, b := range w.model.buckets {
+		for _, r := range b.rulesNow() {
+			if !w.insist(c, c.gen.understood("EKEEP", "PREFIX", r.Prefix)) {
+				return false
+			}
+		}
+	}
+	return true
+}

@@ -1,0 +1,219 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+	"sierradb/sim/plan"
+)
+
+// Deletion is what ETRIM, EERASE, EKEEP, EDELETED or ECLUSTER UPGRADE asks for.
+type Deletion struct {
+	stream event.StreamKey // of ETRIM
+	maxLen bool            // number is how many events stay, and not the first of them
+	number uint64
+	id     *uuid.UUID  // of EERASE
+	rule   *event.Rule // of an EKEEP that sets one
+	upTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
+
+	writes bool // it may append to the log
+}
+
+// firstOf returns the version at which ETRIM lets a stream with so many events begin.
+func (d *Deletion) firstOf(length uint64) uint64 {
+	if d.maxLen {
+		return length - min(length, d.number)
+	}
+	return min(length, d.number)
+}
+
+// proof is a position that a deletion was answered with.
+type proof struct {
+	position string
+	upTo     []uint64 // by bucket: an entry that it has reached
+}
+
+// noteDeletion tells the model what a request that goes out may delete.
+func noteDeletion(cn *conn, req *Request) {
+	if !req.Bad && req.Deletion != nil {
+		cn.w.model.deletions = append(cn.w.model.deletions, req)
+	}
+}
+
+// understood makes a request of words that its workload can read.
+func (g *Gen) understood(name string, words ...string) *Request {
+	req := &Request{Workload: workloadOf(name), Args: append(argv(g.mixCase(name)), argv(words...)...)}
+	if err := req.Workload.Read(req, g.knobs); err != nil {
+		panic("sim: " + req.String() + ": " + err.Error())
+	}
+	return req
+}
+
+var etrimWork = &Workload{
+	Name: "ETRIM", Weight: 3, Optional: true, Deletes: true,
+	Gen: func(g *Gen) *Request {
+		name, keyed := g.streamToRead()
+		n := uint64(g.streamLength(name))
+		number := choose(g.Rand, 0, 1, g.Uint64n(n+1), g.Uint64n(n+1), g.Uint64n(n+1), n, n+2, event.NoVersion)
+		words := []string{name.ID, g.mixCase(choose(g.Rand, "MAXLEN", "MINVERSION")), strconv.FormatUint(number, 10)}
+		if g.givesKey(name, keyed) {
+			words = slices.Insert(words, choose(g.Rand, 1, 3), "PARTITION_KEY", g.keyText(name.Key, name.ID))
+		}
+		return g.understood("ETRIM", words...)
+	},
+	Bad: func(g *Gen) [][]byte {
+		s := g.stream()
+		return append(argv("ETRIM"), choose(g.Rand, nil, argv(s), argv(s, "0"), argv("", "MAXLEN", "0"), argv(s, "MAXLEN"),
+			argv(s, "MAXLEN", "-1"), argv(s, "MAXLEN", ""), argv(s, "MINVERSION", "+"), argv(s, "MAXLEN", "~", "0"),
+			argv(s, "MAXLEN", "18446744073709551616"), argv(s, "MAXLEN", "0", "MINVERSION", "1"),
+			argv(s, "MAXLEN", "0", "MAXLEN", "0"), argv(s, "MAXLEN", "0", "PARTITION_KEY", "7"), argvNull(s, "MAXLEN"),
+			argv(s, "PARTITION_KEY", g.explicitKey().String()))...)
+	},
+	Read: func(req *Request, k *plan.Knobs) error {
+		if err := readStream(req, k, 0, 0); err != nil {
+			return err
+		}
+		for i := 2; i+1 < len(req.Args); i += 2 {
+			if maxLen := isOption(req.Args[i], "MAXLEN"); maxLen || isOption(req.Args[i], "MINVERSION") {
+				n, err := strconv.ParseUint(string(req.Args[i+1]), 10, 64)
+				req.Deletion = &Deletion{stream: req.Selection.Stream, maxLen: maxLen, number: n, writes: true}
+				return err
+			}
+		}
+		return fmt.Errorf("ETRIM needs MAXLEN or MINVERSION")
+	},
+	Sent:  noteDeletion,
+	Check: (*World).checkTrim,
+}
+
+var eeraseWork = &Workload{
+	Name: "EERASE", Weight: 3, Optional: true, Deletes: true,
+	Gen: func(g *Gen) *Request {
+		id := g.knownID()
+		if records := choose(g.Rand, g.w.model.partitions...).records; len(records) > 0 && g.Chance(1, 2) {
+			id = records[len(records)-1-g.Intn(min(len(records), 4))].ID // subscribers may not have got it yet
+		}
+		return g.understood("EERASE", g.uuidText(id))
+	},
+	Bad: func(g *Gen) [][]byte {
+		return choose(g.Rand, argv("EERASE"), argv("EERASE", ""), argv("EERASE", g.stream()), argvNull("EERASE"),
+			argv("EERASE", g.knownID().String(), g.knownID().String()))
+	},
+	Read: func(req *Request, _ *plan.Knobs) error {
+		if err := needWords(req, 2); err != nil {
+			return err
+		}
+		id := idIn(string(req.Args[1]))
+		req.Deletion = &Deletion{id: &id, writes: true}
+		return nil
+	},
+	Sent:  noteDeletion,
+	Check: (*World).checkErase,
+}
+
+var ekeepWork = &Workload{
+	Name: "EKEEP", Weight: 1, Optional: true, Deletes: true,
+	Gen: func(g *Gen) *Request {
+		if g.Chance(1, 3) {
+			return g.understood("EKEEP")
+		}
+		id := []rune(g.stream())
+		opts := [][2]string{{"PREFIX", string(id[:min(len(id), choose(g.Rand, 0, 1, 2, len(id), len(id), len(id)))])}}
+		if g.Chance(1, 3) {
+			opts = append(opts, [2]string{"MAXAGE", choose(g.Rand, "1000", "1001", "2500", "12000", "86400000")})
+		}
+		if g.Chance(1, 3) {
+			opts = append(opts, [2]string{"MAXLEN", choose(g.Rand, "1", "2", "5", "20")})
+		}
+		var words []string
+		for _, word := range g.shuffled(opts) {
+			words = append(words, string(word))
+		}
+		return g.understood("EKEEP", words...)
+	},
+	Bad: func(g *Gen) [][]byte {
+		return append(argv("EKEEP"), choose(g.Rand, argv("s"), argv("PREFIX"), argv("MAXLEN", "1"), argv("MAXAGE", "1000"),
+			argv("PREFIX", "s", "MAXLEN"), argv("PREFIX", "s", "MAXLEN", "-1"), argv("PREFIX", "s", "MAXLEN", "0"),
+			argv("PREFIX", "s", "MAXAGE", "999"), argv("PREFIX", "s", "MAXAGE", "soon"), argv("PREFIX", "s", "PREFIX", "a"),
+			argv("PREFIX", streamID(5)+"longer", "MAXLEN", "1"), argv("PREFIX", "s", "MINVERSION", "1"))...)
+	},
+	Read: func(req *Request, _ *plan.Knobs) (err error) {
+		if req.Deletion = new(Deletion); len(req.Args) == 1 {
+			return nil
+		}
+		r := new(event.Rule)
+		req.Deletion.rule, req.Deletion.writes = r, true
+		for i := 1; i+1 < len(req.Args) && err == nil; i += 2 {
+			switch value := string(req.Args[i+1]); {
+			case isOption(req.Args[i], "PREFIX"):
+				r.Prefix = value
+			case isOption(req.Args[i], "MAXAGE"):
+				r.MaxAge, err = strconv.ParseInt(value, 10, 64)
+			default:
+				r.MaxLength, err = strconv.ParseUint(value, 10, 64)
+			}
+		}
+		return err
+	},
+	Sent:  noteDeletion,
+	Check: (*World).checkKeep,
+}
+
+// lastProof stands in a script for the position of the last deletion, which differs from run to run.
+const lastProof = "last"
+
+var edeletedWork = &Workload{
+	Name: "EDELETED", Weight: 2, Optional: true, Deletes: true,
+	Gen: func(g *Gen) *Request {
+		n := len(g.w.proofs)
+		if n == 0 {
+			return nil
+		}
+		return g.w.proofs[n-1-g.Intn(min(n, choose(g.Rand, 1, 3, n)))].ask(g.Chance(1, 2))
+	},
+	Bad: func(g *Gen) [][]byte {
+		position := "ARD5vRYAAAHKATBF"
+		if n := len(g.w.proofs); n > 0 {
+			position = g.w.proofs[n-1].position
+		}
+		return append(argv("EDELETED"), choose(g.Rand, nil, argv(""), argv("NOW"), argv(g.knownID().String()),
+			argv(position[:len(position)-2]), argv(position, "SOON"), argv(position, "NOW", "NOW"), argvNull())...)
+	},
+	Read: func(req *Request, _ *plan.Knobs) error {
+		if len(req.Args) < 2 || string(req.Args[1]) != lastProof {
+			return fmt.Errorf("the position of EDELETED is written %q", lastProof)
+		}
+		return nil
+	},
+	Check: (*World).checkDone,
+}
+
+// ask makes an EDELETED.
+func (p *proof) ask(now bool) *Request {
+	req := &Request{
+		Workload: workloadOf("EDELETED"), Args: argv("EDELETED", p.position), Deletion: &Deletion{upTo: p.upTo, writes: now},
+	}
+	if now {
+		req.Args = append(req.Args, []byte("NOW"))
+	}
+	return req
+}
+
+// askLastProof makes a scripted EDELETED. Before the first deletion there is nothing to ask.
+func (w *World) askLastProof(now bool) *Request {
+	if len(w.proofs) == 0 {
+		return &Request{Workload: workloadOf("PING"), Args: argv("PING")}
+	}
+	return w.proofs[len(w.proofs)-1].ask(now)
+}
+
+// concernsDeletion says whether a request with a Deletion touches a bucket.
+func (req *Request) concernsDeletion(m *Model, bucket int) bool {
+	name := req.Deletion.stream
+	return name.ID == "" || m.bucketOf(route.PartitionOf(name.Key, m.partitionCount)) == bucket
+}
