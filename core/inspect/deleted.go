@@ -120,7 +120,10 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 	r := f.reporter
 	damaged := make(map[string]bool)
 	for _, d := range r.Report.Damage {
-		damaged[d.File] = damaged[d.File] || d.Segment <= r.upTo.Segment
+		damaged[d.File] = true
+	}
+	for _, name := range r.gaps {
+		damaged[name] = true
 	}
 	names, err := fs.List(core.BucketDir(r.Bucket))
 	for _, name := range names {

@@ -74,7 +74,8 @@ func TestVerifyDeleted(t *testing.T) {
 		must(t, vfs.WriteFile(s.FS, name, nil))
 	}
 	must(t, s.FS.FlipBit(first, 100, 0))
-	must(t, s.FS.FlipBit(inspect.SegmentPath(0, 2), 0, 0))
+	must(t, s.FS.FlipBit(inspect.SegmentPath(0, 3), 0, 0))
+	want = slices.Insert(want, 2, inspect.SegmentPath(0, 2)) // the missing entries may have begun it
 	if r, files := named(s.FS, at); !slices.Equal(files, want) || len(r.Frail) != 1 {
 		t.Errorf("got %v, want %v; frail: %v", files, want, r.Frail)
 	}

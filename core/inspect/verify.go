@@ -89,11 +89,13 @@ type reporter struct {
 	progress func(bytes int64)
 	unstated int64 // bytes since the last call of progress
 
-	keys      *segment.KeyCache
-	segment   uint64      // that is being read
-	upTo      event.Place // of the last record that counts
-	deletions *Deletions
-	reached   bool // the log has the frame of upTo
+	keys        *segment.KeyCache
+	segment     uint64      // that is being read
+	upTo        event.Place // of the last record that counts
+	deletions   *Deletions
+	lastSegment uint64   // that of the frame before
+	gaps        []string // the segments around entries that are missing, also if their loss was accepted
+	reached     bool     // the log has the frame of upTo
 }
 
 // Segment implements [Visitor].
@@ -110,7 +112,10 @@ func (r *reporter) Segment(s *Segment) error {
 
 // Frame implements [Visitor].
 func (r *reporter) Frame(off int64, f *segment.Frame) error {
-	r.Entries++
+	for n := r.lastSegment; f.Entry.Index != r.Last+1 && n <= r.segment; n++ {
+		r.gaps = append(r.gaps, SegmentPath(r.Bucket, n))
+	}
+	r.Entries, r.Last, r.lastSegment = r.Entries+1, f.Entry.Index, r.segment
 	r.Bytes += f.Size
 	if p, ok := f.Entry.Partition(); ok && !event.IsOwn(p, r.deletions.partitions) {
 		r.count(&f.Entry)

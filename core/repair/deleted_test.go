@@ -63,4 +63,15 @@ func TestRepair_PackedSegment(t *testing.T) {
 			t.Errorf("%s: left %v, damage %v, format 3: %v, remnants %v", what, p.Left, r.Damage, id.Stamped, remnants)
 		}
 	}
+
+	// Nobody reports the damage of a loss that was accepted, but its bytes may still have anything.
+	must(spoil(s.FS))
+	p, err := repair.New(s.FS, repair.Options{AcceptLoss: true})
+	must(err)
+	must(p.Apply())
+	id, _, err := core.ReadIdentity(s.FS)
+	must(err)
+	if r, remnants, err := inspect.VerifyDeleted(s.FS, id, 0, at, nil); err != nil || r.Damage != nil || remnants == nil {
+		t.Errorf("after the loss is accepted: %v, damage %v, remnants %v", err, r.Damage, remnants)
+	}
 }
