@@ -39,6 +39,7 @@ type Config struct {
 	}
 	Partition struct{ Count int }
 	Segment   struct{ SizeBytes int64 }
+	Sweep     struct{ Days float64 }
 
 	Append struct {
 		StrictVersioning bool
@@ -326,6 +327,7 @@ func (c *Config) nodeOptions() node.Options {
 	return node.Options{
 		Factor:      factor,
 		RepairAfter: c.Replication.RepairAfter,
+		SweepAfter:  max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
 		Joinable:    c.isJoinable(),
 		Seeded:      len(joinAddresses(c.Cluster.Join)) > 0,
 		Buckets:     c.Bucket.Count,

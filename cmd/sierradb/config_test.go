@@ -85,6 +85,19 @@ func TestFlagsOfKeys(t *testing.T) {
 	}
 }
 
+func TestSweepDays(t *testing.T) {
+	for value, want := range map[any]time.Duration{
+		rawText("0"): time.Nanosecond, rawText("0.25"): 6 * time.Hour, 0.5: 12 * time.Hour, int64(2): 48 * time.Hour,
+		rawText("-1"): 0, rawText("NaN"): 0, rawText("7d"): 0, 1e9: 0, true: 0,
+	} {
+		var c Config
+		err := keyNamed("sweep.days").set(&c, value)
+		if got := c.nodeOptions().SweepAfter; (err != nil) != (want == 0) || err == nil && got != want {
+			t.Errorf("%v: %v, want %v; %v", value, got, want, err)
+		}
+	}
+}
+
 // TestDefaults wants the defaults to be those of the packages that are set.
 func TestDefaults(t *testing.T) {
 	at(t)
@@ -92,6 +105,7 @@ func TestDefaults(t *testing.T) {
 	want := node.Options{
 		Buckets: node.DefaultBuckets, Partitions: node.DefaultPartitions, Nodes: 1,
 		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout, RepairAfter: node.DefaultRepairAfter,
+		SweepAfter: node.DefaultSweepAfter,
 		Session: commands.Options{
 			Inflight: 1024, InflightBytes: 8 << 20, OutputMax: 1 << 20, ReplyMax: 8 << 20,
 			OutputTimeout: 60 * actor.Second, Subscriptions: 16384, Count: 100,

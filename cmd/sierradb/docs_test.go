@@ -41,6 +41,8 @@ func (k *key) docsType() string {
 		return "size, " + k.bounds()
 	case millis:
 		return "milliseconds, " + k.bounds()
+	case days:
+		return "days, " + k.bounds()
 	case boolean:
 		return "true, false"
 	}

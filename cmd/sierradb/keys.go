@@ -14,7 +14,7 @@ type key struct {
 	name     string // "bucket.count"; the part before the dot is the section
 	kind     kind
 	def      string   // the default, written as in the environment
-	min, max int64    // bounds of number, size and millis, inclusive
+	min, max int64    // bounds of number, size, millis and days, inclusive
 	words    []string // the values of a word
 	flag     string   // "node-count"; empty if there is only --set
 	short    string   // "n"
@@ -25,7 +25,7 @@ type key struct {
 	unused   bool     // accepted and checked, but without effect in this version
 
 	// field returns a pointer to the value: *string for text, path, addresses and word, *int for
-	// number, *int64 for size, *time.Duration for millis, *bool for boolean.
+	// number, *int64 for size, *time.Duration for millis, *float64 for days, *bool for boolean.
 	field func(*Config) any
 }
 
@@ -146,6 +146,10 @@ var keys = []key{
 			"in use and a warning says so. Space is reserved ahead, 64 KiB to 16 MiB per bucket, " +
 			"or less if the disk is nearly full.",
 		field: func(c *Config) any { return &c.Segment.SizeBytes }},
+	{name: "sweep.days", kind: days, def: "7", min: 0, max: 3650,
+		about: "Deleted events begin to leave the files within so many days; 0 is at once, 0.25 six hours. " +
+			"A sweep writes each segment anew that has any, so a longer time takes more deletions in one pass.",
+		field: func(c *Config) any { return &c.Sweep.Days }},
 
 	{name: "append.strict_versioning", kind: boolean, def: "false",
 		about: "Refuse appends whose EXPECTED_VERSION is absent, any or exists.",
@@ -280,6 +284,8 @@ func (k *key) expects() string {
 		return `a size of ` + k.bounds() + `, in bytes or such as "16MiB"`
 	case millis:
 		return "an integer of " + k.bounds() + " (milliseconds)"
+	case days:
+		return "a number of days of " + k.bounds() + ", such as 7 or 0.5"
 	case boolean:
 		return "true or false"
 	case word:
@@ -294,7 +300,7 @@ func (k *key) bounds() string {
 	switch k.kind {
 	case size:
 		show = sizeText
-	case number, millis:
+	case number, millis, days:
 	default:
 		return ""
 	}

@@ -26,6 +26,7 @@ const (
 	number                  // a whole number
 	size                    // bytes, with or without a unit
 	millis                  // a duration, written in milliseconds
+	days                    // a duration, written in days, which may have a fraction
 	boolean                 // true or false
 	word                    // one of the key's words
 )
@@ -68,6 +69,12 @@ func (k *key) store(field, value any) error {
 			return err
 		}
 		*field.(*bool) = v
+	case days:
+		v, err := asFloat(value)
+		if err != nil || !(v >= float64(k.min) && v <= float64(k.max)) { // NaN is in no range
+			return errWrongType
+		}
+		*field.(*float64) = v
 	case number, size, millis:
 		v, err := asInt(k.kind, value)
 		if err != nil {
@@ -117,6 +124,18 @@ func asInt(kind kind, value any) (int64, error) {
 		if n, err := strconv.ParseInt(string(v), 10, 64); err == nil {
 			return n, nil
 		}
+	}
+	return 0, errWrongType
+}
+
+func asFloat(value any) (float64, error) {
+	switch v := value.(type) {
+	case int64:
+		return float64(v), nil
+	case float64:
+		return v, nil
+	case rawText:
+		return strconv.ParseFloat(string(v), 64)
 	}
 	return 0, errWrongType
 }
@@ -296,6 +315,8 @@ func (k *key) valueText(c *Config) string {
 		return strconv.Itoa(*v)
 	case *int64:
 		return strconv.FormatInt(*v, 10)
+	case *float64:
+		return strconv.FormatFloat(*v, 'f', -1, 64)
 	case *time.Duration:
 		return strconv.FormatInt(v.Milliseconds(), 10)
 	case *string:
