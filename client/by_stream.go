@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"maps"
 	"strings"
 
 	"github.com/google/uuid"
@@ -50,8 +53,21 @@ func (c *Client) subscribeUntilEnd(
 	if err != nil {
 		return err
 	}
+	f.what.onPassed = func(position string) error { // the event that a stream ends with may be trimmed meanwhile
+		left, err := c.lastVersions(ctx, ask, what, f.link.conn.node.Partitions, position)
+		if err = cmp.Or(err, what.passed(position)); err != nil {
+			return err
+		}
+		if maps.DeleteFunc(last, func(s source, _ uint64) bool { _, has := left[s]; return !has }); len(last) == 0 {
+			return io.EOF
+		}
+		return nil
+	}
 	for len(last) > 0 {
 		e, err := f.event(ctx)
+		if len(last) == 0 {
+			break
+		}
 		if err != nil {
 			return err
 		}
@@ -85,7 +101,7 @@ func (c *Client) lastVersions(
 		if err == nil {
 			p, err = pageFrom(v)
 		}
-		if err == nil && len(p.Events) > 0 {
+		if err == nil && (len(p.Events) > 0 || p.More) {
 			last[s.source()], _, err = c.KeyedStreamVersion(ctx, s.ID, s.PartitionKey)
 		}
 		if err != nil {

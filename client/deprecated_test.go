@@ -269,7 +269,7 @@ func TestSubscription_Gap(t *testing.T) {
 		}
 		return got, nil
 	}
-	if got, err := follow(begin, hole); !errors.Is(err, client.ErrGap) || len(got) != 1 {
+	if got, err := follow(begin, hasVersion1, hole); !errors.Is(err, client.ErrGap) || len(got) != 1 {
 		t.Errorf("a hole that stays: %v, %v", got, err)
 	}
 	mended := func(c *fakeConn) {
@@ -278,7 +278,7 @@ func TestSubscription_Gap(t *testing.T) {
 		c.message(1, of(1))
 		c.awaitClose()
 	}
-	if got, err := follow(begin, mended); err != nil || !slices.Equal(got, []uint64{0, 1}) {
+	if got, err := follow(begin, hasVersion1, mended); err != nil || !slices.Equal(got, []uint64{0, 1}) {
 		t.Errorf("a hole that was of the connection: %v, %v", got, err)
 	}
 }

@@ -101,7 +101,7 @@ var (
 	ErrReply = errors.New("client: unexpected reply")
 	// ErrUnknown matches every [*UnknownError].
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrGap is returned by Follow when the node skipped an event, and did so again
+	// ErrGap is returned by Follow when the node skipped an event that was not trimmed, and did so again
 	// after reconnecting.
 	ErrGap = errors.New("client: the node left out events")
 )

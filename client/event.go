@@ -30,7 +30,9 @@ type Event struct {
 // Page is the result of one request for events.
 type Page struct {
 	Events []Event
-	More   bool // the range contains more events after these
+	More   bool // the range contains more events after these, unless all of them are trimmed
+	// FirstVersion is the first one of the stream that was not trimmed. It is 0 for a partition.
+	FirstVersion uint64
 }
 
 // eventFrom parses the map of an event.
@@ -118,7 +120,8 @@ func pageFrom(v Value) (Page, error) {
 	if flag && len(events) == 0 {
 		return Page{}, unexpected("events before there are more", v)
 	}
-	return Page{events, flag}, nil
+	first, _ := v.Get("first_version")
+	return Page{events, flag, uint64(first.Int)}, nil
 }
 
 func uuidFrom(v *Value) (uuid.UUID, bool) {

@@ -241,6 +241,14 @@ func (c *fakeConn) page(position string) {
 	c.write(fmt.Sprintf("%%3\r\n+has_more\r\n#f\r\n+events\r\n*0\r\n+position\r\n$%d\r\n%s\r\n", len(position), position))
 }
 
+// hasVersion1 is the connection on which a feed asks whether the event that was left out is trimmed.
+func hasVersion1(c *fakeConn) {
+	if cmd, _ := c.next(); len(cmd) < 4 || strings.Join(cmd[:4], " ") != "ESCAN s 1 1" {
+		c.t.Errorf("got %q, want a scan of version 1", cmd)
+	}
+	c.write("%2\r\n+has_more\r\n#f\r\n+events\r\n*1\r\n" + of(1))
+}
+
 // closed pushes the end of the subscription.
 func (c *fakeConn) closed(reason string) {
 	c.write(fmt.Sprintf(">5\r\n+closed\r\n+%s\r\n:0\r\n$%d\r\n%s\r\n*0\r\n", subscription, len(reason), reason))

@@ -16,6 +16,7 @@ type feed struct {
 	next   map[source]uint64 // number of the next event, of each stream or partition that had one
 	link   *link             // nil: not connected
 	sawGap bool              // the last interruption was due to events that were left out
+	jumps  bool              // events were found to be trimmed, so numbers tell nothing of gaps
 	began  time.Time         // the attempts to connect since the last event
 	pauses backoff
 
@@ -66,7 +67,7 @@ func (f *feed) event(ctx context.Context) (Event, error) {
 			var d *delivery
 			if d, err = f.nextDelivery(ctx); d != nil {
 				var isNew bool
-				if isNew, err = f.accept(d); isNew {
+				if isNew, err = f.accept(ctx, d); isNew {
 					d.event.More = f.link.more()
 					return d.event, nil
 				}
@@ -94,9 +95,9 @@ func (f *feed) takePassed() error {
 	return f.what.passed(f.at)
 }
 
-// accept moves the position behind an event. isNew is false for an event that the loop has had before. If events are
-// missing before it, accept returns an error.
-func (f *feed) accept(d *delivery) (isNew bool, err error) {
+// accept moves the position behind an event. isNew is false for an event that the loop has had before, or will get
+// again. If events are missing before it that were not trimmed, accept returns an error.
+func (f *feed) accept(ctx context.Context, d *delivery) (isNew bool, err error) {
 	e := &d.event
 	src, n := source{partition: e.Partition}, e.Sequence
 	if len(f.what.streams) > 0 {
@@ -106,13 +107,20 @@ func (f *feed) accept(d *delivery) (isNew bool, err error) {
 	f.link.finished++
 	next, known := f.next[src]
 	switch {
-	case known && n > next && !f.what.hasFilter():
+	case known && n > next && !f.what.hasFilter() && !f.jumps:
 		err := fmt.Errorf("%w: %d came where %d comes next (stream %q, partition %d)", ErrGap, n, next, e.Stream, e.Partition)
 		if f.sawGap {
 			return false, err
 		}
+		// One question is enough: a store that deletes may have a gap behind every event.
+		addr := f.link.conn.addr
+		f.disconnect(err)
+		if deleted, err := f.c.isDeleted(ctx, src, next, e); err != nil || deleted {
+			f.jumps = err == nil
+			return false, err
+		}
 		f.sawGap = true // reconnect once; if the gap is still there, give up
-		return false, &connError{f.link.conn.addr, err}
+		return false, &connError{addr, err}
 	case known && n < next:
 		return false, nil
 	}

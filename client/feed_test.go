@@ -224,10 +224,10 @@ func TestFollow_Gap(t *testing.T) {
 		return got, nil
 	}
 	begin := plays(behind(9), 0, 2)
-	if got, err := follow(begin, plays(behind(0), 2)); !errors.Is(err, client.ErrGap) || len(got) != 1 {
+	if got, err := follow(begin, hasVersion1, plays(behind(0), 2)); !errors.Is(err, client.ErrGap) || len(got) != 1 {
 		t.Errorf("a hole that stays: %v, %v", got, err)
 	}
-	if got, err := follow(begin, plays(behind(0), 1)); err != nil || !slices.Equal(got, []uint64{0, 1}) {
+	if got, err := follow(begin, hasVersion1, plays(behind(0), 1)); err != nil || !slices.Equal(got, []uint64{0, 1}) {
 		t.Errorf("a hole that was of the connection: %v, %v", got, err)
 	}
 }

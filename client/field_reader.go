@@ -62,3 +62,19 @@ func (r *fieldReader) time(name string) time.Time {
 	}
 	return time.UnixMilli(v.Int).UTC()
 }
+
+func (r *fieldReader) countOrNull(name string) uint64 {
+	if v := r.get(name); v.IsNull() {
+		return 0
+	}
+	return r.count(name)
+}
+
+func (r *fieldReader) flag(name string) bool {
+	v := r.get(name)
+	flag, ok := v.Bool()
+	if !ok {
+		r.fail("true or false as " + name)
+	}
+	return flag
+}

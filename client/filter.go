@@ -33,8 +33,8 @@ func (s Selection) narrowed() Selection {
 }
 
 // OnPassed has [Client.Follow] call store when the position has moved without an event, since Prefix or Events have
-// passed over some. That happens between two turns of the loop, which an error of store ends. Who stores these
-// positions too need not pass over the same events after a restart.
+// passed over some, or they were trimmed. That happens between two turns of the loop, which an error of store ends. Who
+// stores these positions too need not pass over the same events after a restart.
 func (s Selection) OnPassed(store func(position string) error) Selection {
 	s.onPassed = store
 	return s

@@ -8,6 +8,7 @@ import (
 // Follow returns an iterator over the events behind a position, and then over each new one as it is committed, unless
 // [Selection.UntilEnd] gives it an end. The events of a
 // bucket come in the order in which they were stored, so those of a stream or partition do, without gap or repeat.
+// Only where events were trimmed, their numbers are left out.
 //
 // Store the Position of each event together with what you make of the event, and begin there the next time: then each
 // event counts once, wherever the program ends. A position goes with what was selected, or less of it. A store that was

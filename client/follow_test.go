@@ -134,7 +134,8 @@ func TestFollow_UntilEnd(t *testing.T) {
 			continue
 		}
 		for i, e := range events {
-			if e.More != (i < c.n-1) && c.n != 2510 { // of several streams, others may come between
+			// Behind a page, only trimmed events may follow. Of several streams, others may come between.
+			if e.More != (i < c.n-1 && i%1000 < 999) && c.n != 2510 {
 				t.Errorf("%+v: event %d has More %v", c.what, i, e.More)
 			}
 		}

@@ -47,9 +47,15 @@ func (r *messageReader) read(b []byte) (m message, n int) {
 // other.
 func (r *messageReader) readPage(reply []byte, p *Page) bool {
 	r.b, r.failed = reply, false
-	r.skip("%2\r\n+has_more\r\n#")
+	isTrimmed, first := string(r.fixed(2)) == "%3", uint64(0)
+	r.skip("\r\n+has_more\r\n#")
 	more := string(r.fixed(1))
-	n := r.number("\r\n+events\r\n*")
+	if r.skip("\r\n"); isTrimmed {
+		first = r.number("+first_version\r\n:")
+	} else if !bytes.HasPrefix(reply, []byte("%2")) {
+		return false
+	}
+	n := r.number("+events\r\n*")
 	if r.failed || more != "t" && more != "f" || more == "t" && n == 0 || n > uint64(len(reply)/eventMin) {
 		return false
 	}
@@ -62,7 +68,7 @@ func (r *messageReader) readPage(reply []byte, p *Page) bool {
 	if len(r.b) > 0 {
 		return false
 	}
-	*p = Page{events, more == "t"}
+	*p = Page{events, more == "t", first}
 	return true
 }
 

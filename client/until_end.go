@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 )
 
@@ -57,17 +58,19 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 			return
 		}
 		more = p.More
+		if len(wanted) > 1 {
+			p.Events = slices.DeleteFunc(p.Events, func(e Event) bool {
+				return !wanted[source{stream: e.Stream, key: e.PartitionKey}]
+			})
+		}
 		for i := range p.Events {
 			e := &p.Events[i]
-			at, e.More = e.Position, i+1 < len(p.Events) || more && !what.hasFilter() // else no further event may come
-			if len(wanted) > 1 && !wanted[source{stream: e.Stream, key: e.PartitionKey}] {
-				continue
-			}
+			at, e.More = e.Position, i+1 < len(p.Events) // has_more does not say that a further event comes
 			if !yield(*e, nil) {
 				return
 			}
 		}
-		if end, _ := positionIn(v); what.hasFilter() && end != at {
+		if end, _ := positionIn(v); end != "" && end != at {
 			if at, err = end, what.passed(end); err != nil {
 				fail(err)
 				return

@@ -26,6 +26,7 @@ Usage:
 	notes: `
 The events of a bucket, and so of each stream, come in the order in which they were stored;
 buckets take turns by the times of their events. An export ends when it has caught up.
+Events that were trimmed or erased are left out.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		c.filter.flags(fs)
@@ -65,12 +66,12 @@ func runExport(c *toolCall) (int, error) {
 	return exitOK, withLoginAdvice(writeEvents(c.stdout, byTime(sources), c.meter, total))
 }
 
-// notBefore leaves out older events. FROM TIME would be faster, but may skip newer ones where old events were imported
-// behind them.
+// notBefore leaves out older events, and erased ones, which have no time. FROM TIME would be faster, but may skip newer
+// ones where old events were imported behind them.
 func notBefore(t time.Time, events iter.Seq2[client.Event, error]) iter.Seq2[client.Event, error] {
 	return func(yield func(client.Event, error) bool) {
 		for e, err := range events {
-			if (err != nil || !e.Time.Before(t)) && !yield(e, err) {
+			if (err != nil || !e.Time.Before(t) && !e.IsErased()) && !yield(e, err) {
 				return
 			}
 		}

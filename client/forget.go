@@ -1,0 +1,167 @@
+package client
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/event"
+)
+
+// Deletions need a user with admin=yes. They are retried like reads, since one that is carried out twice ends as if
+// only the second had been.
+
+// ErasedName is the name of an event that was erased. It keeps its ids, its stream and its numbers, and has neither
+// time nor metadata nor payload.
+const ErasedName = event.ErasedName
+
+// IsErased says whether the event has lost its content.
+func (e *Event) IsErased() bool { return e.Name == ErasedName && e.Time.UnixMilli() == 0 }
+
+// Trimmed is what a trim has left of a stream.
+type Trimmed struct {
+	FirstVersion uint64 // that is kept; that of the next event if none is
+	Count        uint64 // of the events that were deleted; after a retry, without those of the first attempt
+	Position     string // of the deletion, for [Client.Deleted]
+}
+
+// Trim deletes the events of a stream but for the last keep. Versions go on, also if none is left. A stream that never
+// had an event gives [ErrNotFound].
+func (c *Client) Trim(ctx context.Context, stream StreamID, keep uint64) (Trimmed, error) {
+	return c.trim(ctx, stream, "MAXLEN", keep)
+}
+
+// TrimBefore is [Client.Trim] for the events below a version.
+func (c *Client) TrimBefore(ctx context.Context, stream StreamID, version uint64) (Trimmed, error) {
+	return c.trim(ctx, stream, "MINVERSION", version)
+}
+
+func (c *Client) trim(ctx context.Context, s StreamID, by string, n uint64) (Trimmed, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("ETRIM", s.ID, by).number(n).key(s.PartitionKey))
+	if err != nil {
+		return Trimmed{}, err
+	}
+	r := fieldReader{v: v}
+	t := Trimmed{r.count("first_version"), r.count("trimmed"), r.text("position")}
+	return t, r.err
+}
+
+// Erased says which event has lost its content.
+type Erased struct {
+	Stream   string
+	Version  uint64
+	Position string // of the deletion, for [Client.Deleted]
+}
+
+// Erase deletes the content of an event; readers get one with [ErasedName] in its place. If there is no such event, or
+// it was trimmed, the error is [ErrNotFound].
+func (c *Client) Erase(ctx context.Context, id uuid.UUID) (Erased, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EERASE", id.String()))
+	if err != nil {
+		return Erased{}, err
+	}
+	r := fieldReader{v: v}
+	e := Erased{r.text("stream_id"), r.count("stream_version"), r.text("position")}
+	return e, r.err
+}
+
+// A Rule says how much is kept of each stream whose id begins with Prefix.
+type Rule struct {
+	Prefix    string
+	MaxAge    time.Duration // since an event was stored; 0: any
+	MaxLength uint64        // of the newest events; 0: all
+}
+
+// Keep sets the rule of a prefix, which the nodes apply from then on. One without limits ends that of its prefix, and
+// gives [ErrNotFound] if there is none, which may be the work of an attempt whose reply was lost.
+func (c *Client) Keep(ctx context.Context, r Rule) error {
+	cmd := newCommand("EKEEP", "PREFIX", r.Prefix)
+	if r.MaxAge != 0 {
+		if r.MaxAge < time.Millisecond {
+			return &Error{Code: "INVALIDARG", Text: "MaxAge must be 0, or a millisecond at least: got " + r.MaxAge.String()}
+		}
+		cmd.word("MAXAGE").number(uint64(r.MaxAge.Milliseconds()))
+	}
+	if r.MaxLength > 0 {
+		cmd.word("MAXLEN").number(r.MaxLength)
+	}
+	_, _, err := c.run(ctx, retryRead, cmd)
+	return err
+}
+
+// A ListedRule is a rule that is set.
+type ListedRule struct {
+	Rule
+	Complete bool // all buckets have it; if not, a call of Keep has failed, and has to be repeated
+}
+
+// Rules returns the rules that are set.
+func (c *Client) Rules(ctx context.Context) (rules []ListedRule, err error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EKEEP"))
+	if err != nil {
+		return nil, err
+	}
+	if v.Kind != resp3.KindArray {
+		return nil, unexpected("a list of rules", v)
+	}
+	for _, elem := range v.Elems {
+		r := fieldReader{v: elem}
+		const longest = uint64(1<<63-1) / uint64(time.Millisecond)
+		age := time.Duration(min(r.countOrNull("max_age"), longest)) * time.Millisecond
+		rules = append(rules, ListedRule{Rule{r.text("prefix"), age, r.countOrNull("max_length")}, r.flag("complete")})
+		if r.err != nil {
+			return nil, r.err
+		}
+	}
+	return rules, nil
+}
+
+// Deletion says whether what was deleted up to a position has left the files of all nodes.
+type Deletion struct {
+	Done  bool
+	Nodes []NodeDeletion
+}
+
+// NodeDeletion says the same of one node.
+type NodeDeletion struct {
+	Node   int
+	Done   bool
+	Reason string // why it is not done
+}
+
+// Deleted says how far the nodes are with the deletions up to a position. With now, they begin at once with what is
+// left, and not within their sweep.days.
+func (c *Client) Deleted(ctx context.Context, position string, now bool) (Deletion, error) {
+	cmd := newCommand("EDELETED", position)
+	if now {
+		cmd.word("NOW")
+	}
+	v, _, err := c.run(ctx, retryRead, cmd)
+	if err != nil {
+		return Deletion{}, err
+	}
+	r := fieldReader{v: v}
+	d := Deletion{Done: r.flag("done")}
+	for _, elem := range r.get("nodes").Elems {
+		n := fieldReader{v: elem}
+		reason, _ := elem.Get("reason")
+		if d.Nodes = append(d.Nodes, NodeDeletion{int(n.count("node")), n.flag("done"), reason.Text()}); n.err != nil {
+			return Deletion{}, n.err
+		}
+	}
+	return d, r.err
+}
+
+// isDeleted says whether the events from first on that a subscription has left out before e are gone.
+func (c *Client) isDeleted(ctx context.Context, src source, first uint64, e *Event) (bool, error) {
+	var p Page
+	var err error
+	if src.stream != "" {
+		p, err = c.StreamPage(ctx, e.Stream, ScanOptions{PartitionKey: src.key, From: first, Before: e.Version, Limit: 1})
+	} else {
+		p, err = c.PartitionPage(ctx, e.Partition, ScanOptions{From: first, Before: e.Sequence, Limit: 1})
+	}
+	return len(p.Events) == 0, err
+}
