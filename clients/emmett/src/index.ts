@@ -56,8 +56,7 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
       if (e.version >= end) break;
       events.push(toReadEvent<P>(e));
     }
-    // Who reads from behind the last event, as after a snapshot, still has to append at the right version.
-    const currentStreamVersion = events.length > 0 ? BigInt(first + events.length) : BigInt(first && Math.min(first, await this.length(streamName)));
+    const currentStreamVersion = events.at(-1)?.metadata.streamPosition ?? BigInt(await this.versionWithoutEvents(streamName, first, end));
     assertExpectedVersionMatchesCurrent(currentStreamVersion, read?.expectedStreamVersion, 0n);
     return { currentStreamVersion, streamExists: currentStreamVersion > 0n, events: upcastRecordedMessages<E, P, SierraDBReadEventMetadata>(events, read?.schema?.versioning) };
   }
@@ -97,6 +96,12 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
 
   async streamExists(streamName: string): Promise<boolean> {
     return (await this.length(streamName)) > 0;
+  }
+
+  /** Who reads from behind the last event, as after a snapshot, or finds all events trimmed, still has to append at the right version. */
+  private async versionWithoutEvents(streamName: string, first: number, end: number): Promise<number> {
+    const trimmed = Math.min(end, await this.db.firstVersion(streamName));
+    return first <= trimmed ? trimmed : Math.min(first, await this.length(streamName));
   }
 
   private async length(streamName: string): Promise<number> {

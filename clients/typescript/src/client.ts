@@ -2,6 +2,7 @@ import { Connection, Nodes } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
 import { behind, narrowing, type Filter, type Following } from './follow.js';
+import * as forget from './forget.js';
 import type { Login, Word } from './link.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
@@ -83,7 +84,7 @@ export class SierraDB<E extends Events = Events> {
     for (let more = true; more && start < stop; ) {
       const reply: Page = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
       for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
-      start = reply.next_sequence ?? start + reply.events.length;
+      start = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start) + 1;
       more = reply.has_more;
     }
   }
@@ -146,6 +147,36 @@ export class SierraDB<E extends Events = Events> {
     }
   }
 
+  /** The first version of a stream that was not trimmed: that of its next event if all were. */
+  async firstVersion(stream: string): Promise<number> {
+    return (await this.#shared.ask<Page>(['ESCAN', stream, '-', '+', 'COUNT', 1])).first_version ?? 0;
+  }
+
+  /** Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on. */
+  trim(stream: string, what: forget.Trim): Promise<forget.Trimmed> {
+    return forget.trim(this.#shared, stream, what);
+  }
+
+  /** Deletes the content of an event. Readers get one with the name `ERASED` in its place. */
+  erase(id: string): Promise<forget.Erased> {
+    return forget.erase(this.#shared, id);
+  }
+
+  /** Has the server trim the streams whose ids begin with a prefix, from now on. Without limits, that ends. */
+  keep(prefix: string, limits: forget.Limits = {}): Promise<void> {
+    return forget.keep(this.#shared, prefix, limits);
+  }
+
+  /** What `keep` has set. */
+  rules(): Promise<forget.Rule[]> {
+    return forget.rules(this.#shared);
+  }
+
+  /** Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once. */
+  deleted(position: string, { now = false } = {}): Promise<forget.Deletion> {
+    return forget.deleted(this.#shared, position, now);
+  }
+
   /** Ends all loops and requests. Later ones fail. */
   close(): void {
     for (const connection of [this.#shared, ...this.#following]) connection.close(closed());
@@ -155,5 +186,5 @@ export class SierraDB<E extends Events = Events> {
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });
 
 type Committed = { events: { stream_version: number }[]; partition_id: number; first_partition_sequence: number; position?: Buffer | null };
-type Page = { events: Stored[]; has_more: boolean; next_sequence?: number };
+type Page = { events: Stored[]; has_more: boolean; next_sequence?: number; first_version?: number };
 type StreamPage = { streams: { stream_id: Buffer; stream_version: number; partition_key: string; partition_id: number }[]; has_more: boolean };

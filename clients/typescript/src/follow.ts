@@ -25,7 +25,7 @@ export function narrowing({ prefix, events }: Filter): Word[] {
 export const LATEST = 'latest';
 
 type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
-type Page = { events: Stored[]; has_more: boolean; position: Buffer };
+type Page = { events: Stored[]; has_more: boolean; position: Buffer; first_version?: number };
 
 const page = 1000; // events that are asked for at once
 
@@ -49,10 +49,10 @@ export async function* behind<E extends Events>(ask: Ask, position = '', what: F
     more = reply.has_more;
     for (const [i, e] of reply.events.entries()) {
       at = e.position!.toString();
-      yield event(e, at, (more && only.length === 0) || i + 1 < reply.events.length); // with a filter, no further event may come
+      yield event(e, at, i + 1 < reply.events.length); // has_more does not say that a further event comes
     }
     const end = reply.position.toString();
-    if (only.length > 0 && end !== at) await what.onPassed?.(end);
+    if (end !== at) await what.onPassed?.(end);
     at = end;
   }
 }
@@ -65,16 +65,16 @@ const positionAt = async (ask: Ask, read: Word[], ...from: string[]): Promise<st
  */
 async function* behindVersion<E extends Events>(ask: Ask, stream: string, next: number): AsyncGenerator<Event<E>, string> {
   for (;;) {
-    const { events, has_more } = await ask<Page>('EREAD', stream, 'FROM', next, 'COUNT', page);
+    const { events, has_more, first_version = 0 } = await ask<Page>('EREAD', stream, 'FROM', next, 'COUNT', page);
     const position = await positionAt(ask, ['EREAD', stream], LATEST);
     const end = ((await ask<number | null>('ESVER', stream)) ?? -1) + 1;
     if (next > end) throw new SierraError(`WRONGPOS version ${next} of stream ${stream} was not there yet, it ends before ${end}: it may have been restored`);
-    const caughtUp = !has_more && next + events.length === end;
+    next = Math.max(next, first_version, (events.at(-1)?.stream_version ?? -1) + 1);
+    const caughtUp = !has_more && next === end;
     for (const [i, e] of events.entries()) {
-      const last = i + 1 === events.length && caughtUp;
-      yield event(e, last ? position : `${e.stream_version + 1}`, !last);
+      const more = i + 1 < events.length;
+      yield event(e, caughtUp && !more ? position : `${e.stream_version + 1}`, more);
     }
-    next += events.length;
     if (caughtUp) return position;
   }
 }

@@ -3,5 +3,6 @@ export { SierraDB, type Appended, type Stream } from './client.js';
 export { CertificateRefused, SierraError, Unknown, WrongVersion } from './errors.js';
 export type { Event, Events, Expected, New, Options } from './event.js';
 export { LATEST, type Filter } from './follow.js';
+export { ERASED, type Deletion, type Erased, type Limits, type Rule, type Trim, type Trimmed } from './forget.js';
 export type { Login } from './link.js';
 export { reached, since } from './position.js';

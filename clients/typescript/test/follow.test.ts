@@ -13,7 +13,7 @@ test('until the end', async (t) => {
   for (let n = 0; n < 2500; n += 100) await Promise.all(Array.from({ length: 100 }, () => db.append(`s${n % 300}`, 'Counted')));
   const all = await list(db.follow('', { untilEnd: true }));
   assert.equal(new Set(all.map((e) => e.id)).size, 2500);
-  assert.deepEqual(all.map((e) => e.more).indexOf(false), 2499);
+  assert.deepEqual(all.flatMap((e, i) => (e.more ? [] : [i])), [999, 1999, 2499]); // behind a page, only trimmed events may follow
   assert.deepEqual(await list(db.follow(all[2499]!.position, { untilEnd: true })), []);
   assert.deepEqual(await versions(db.follow(undefined, { stream: 's0', untilEnd: true })), [...Array(900).keys()]);
   const mine = all.filter((e) => e.stream === 's0');

@@ -24,12 +24,12 @@ from sierradb import Event, New, WrongVersion
 
 from . import factory
 from .recorders import SierraDBTrackingRecorder
-from .records import SierraDBDatastore, translated
+from .records import SierraDBDatastore, kept, translated
 
 
 def _matching(events: Iterator[Event], query: DCBQuery | None) -> Iterator[DCBSequencedEvent]:
     items = query.items if query else []
-    for e in events:
+    for e in kept(events):
         if not items or any((not i.types or e.name in i.types) and set(i.tags) <= set(e.metadata) for i in items):
             yield DCBSequencedEvent(DCBEvent(e.name, e.payload, e.metadata), e.version + 1)
 

@@ -2,6 +2,7 @@
 
 from collections import deque
 from collections.abc import Iterable, Sequence
+from functools import partial
 from itertools import islice, takewhile
 from typing import Any
 from uuid import UUID
@@ -19,7 +20,7 @@ from eventsourcing.persistence import (
 
 from sierradb import Event
 
-from .records import Record, SierraDBDatastore, SierraDBRecorder, translated
+from .records import Record, SierraDBDatastore, SierraDBRecorder, kept, translated
 
 
 class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
@@ -49,9 +50,9 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
         found: Iterable[Event]
         with translated():
             if gt is None and not desc:
-                found = takewhile(lambda e: lte is None or e.metadata <= lte, db.read(stream))
+                found = takewhile(lambda e: lte is None or e.metadata <= lte, kept(db.read(stream)))
             else:  # what comes behind a snapshot is near the end
-                back = db.read(stream, None if lte is None else max(lte, 0), backwards=True)
+                back = kept(db.read(stream, None if lte is None else max(lte, 0), backwards=True))
                 newer = takewhile(lambda e: gt is None or e.metadata > gt, back)
                 found = (e for e in newer if lte is None or e.metadata <= lte)
                 found = found if desc else reversed(list(found))
@@ -80,11 +81,16 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
         inclusive_of_start: bool = True,
     ) -> Sequence[Notification]:
         db, first = self.datastore.db, max((start or 0) - inclusive_of_start, 0)
+        read = partial(db.read_partition, self.datastore.partition, prefix=self.prefix, events=topics or None)
+        found: list[Event] = []
         with translated():
-            found = db.read_partition(
-                self.datastore.partition, first, stop, limit=limit, prefix=self.prefix, events=topics or None
-            )
-            return [self.notification(e) for e in found]
+            while (wanted := limit - len(found)) > 0:  # fewer than the limit would say that there are no more
+                events = list(read(first, stop, limit=wanted))
+                found += kept(events)
+                if len(events) < wanted:
+                    break
+                first = events[-1].sequence + 1
+        return [self.notification(e) for e in found]
 
     def max_notification_id(self) -> int | None:
         db, partition = self.datastore.db, self.datastore.partition
@@ -93,7 +99,7 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
             stop, count = 0 if last is None else last + 1, 4
             while stop > 0:
                 start = max(stop - count, 0)
-                for e in deque(db.read_partition(partition, start, stop, prefix=self.prefix), maxlen=1):
+                for e in deque(kept(db.read_partition(partition, start, stop, prefix=self.prefix)), maxlen=1):
                     return e.sequence + 1
                 stop, count = start, 8 * count
         return None
@@ -116,7 +122,7 @@ class SierraDBSubscription(Subscription[SierraDBApplicationRecorder]):
         if self._has_been_stopped:
             raise StopIteration
         with translated():
-            e = next(self._events, None)
+            e = next(kept(self._events), None)
         if e is None:
             raise StopIteration
         return self._recorder.notification(e)

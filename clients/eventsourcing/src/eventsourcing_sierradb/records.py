@@ -1,13 +1,13 @@
 """What all recorders share: where an application lives, and streams whose records have numbers that only grow."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 import redis
 from eventsourcing.persistence import DataError, IntegrityError, OperationalError
 
-from sierradb import Expected, New, SierraDB, SierraError, Unknown, WrongVersion
+from sierradb import ERASED, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
 
 
 class SierraDBDatastore:
@@ -40,6 +40,11 @@ def translated() -> Iterator[None]:
         raise OperationalError(str(e)) from e
 
 
+def kept(events: Iterable[Event]) -> Iterator[Event]:
+    """Leaves out erased events: they have lost their topic and their number, so the library can do nothing with one."""
+    return (e for e in events if e.name != ERASED)
+
+
 class Record(NamedTuple):
     """Its number is stored as its metadata: versions of aggregates may begin at 1, and those of snapshots leave numbers
     out. So no number is below the version that SierraDB gives its event."""
@@ -55,18 +60,28 @@ class SierraDBRecorder:
         self.datastore = datastore
 
     def last_number(self, stream: str) -> int | None:
-        """That of the last record of a stream."""
-        return self._end(stream)[0]
-
-    def _end(self, stream: str) -> tuple[int | None, Expected]:
+        """That of the last record of a stream that was not deleted."""
         with translated():
-            last = next(self.datastore.db.read(stream, backwards=True), None)
-        return (None, None) if last is None else (last.metadata, last.version)
+            return next((e.metadata for e in kept(self.datastore.db.read(stream, backwards=True))), None)
+
+    def _end(self, stream: str, again: bool) -> tuple[int | None, Expected]:
+        """The number and the version of the last record. If that is deleted, the number is the lowest that it can have
+        had. Most streams without records are new, so only a try that is made `again` asks whether all are trimmed."""
+        version = None
+        with translated():
+            for e in self.datastore.db.read(stream, backwards=True):
+                version = e.version if version is None else version
+                if e.name != ERASED:
+                    return e.metadata + version - e.version, version
+            if version is None and again and (first := self.datastore.db.first_version(stream)):
+                version = first - 1
+        return version, version
 
     def insert(self, records: Sequence[Record]) -> list[int]:
         """Appends all records or none, and returns their sequences, counted from 1."""
+        again = False
         while records:
-            events = self._checked(records)
+            events, again = self._checked(records, again), True
             with translated():
                 try:
                     first = self.datastore.db.commit(events).sequence + 1
@@ -75,14 +90,14 @@ class SierraDBRecorder:
             return list(range(first, first + len(records)))
         return []
 
-    def _checked(self, records: Sequence[Record]) -> list[New]:
+    def _checked(self, records: Sequence[Record], again: bool) -> list[New]:
         """The events for records, which expect their streams to stay as they are now."""
         events = []
         numbers: dict[str, int | None] = {}
         for stream, number, name, data in records:
             expected: Expected = "any"
             if stream not in numbers:
-                numbers[stream], expected = self._end(stream)
+                numbers[stream], expected = self._end(stream, again)
             last = numbers[stream]
             if number < 0 or (last is not None and number <= last):
                 raise IntegrityError(f"{stream} is at {last}, and {number} does not come after that")

@@ -2,29 +2,36 @@
 
 import threading
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from datetime import timedelta
 from typing import Any, Self
 
 import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _core, _follow
+from . import _addresses, _core, _follow, _forget
 from ._core import LATEST, CertificateRefused
 from ._events import Appended, Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
+from ._forget import ERASED, Deletion, Erased, Rule, Trimmed
 from ._positions import reached, since
 
 __all__ = [
+    "ERASED",
     "LATEST",
     "Appended",
     "CertificateRefused",
     "Closed",
+    "Deletion",
+    "Erased",
     "Event",
     "Expected",
     "New",
+    "Rule",
     "SierraDB",
     "SierraError",
     "Stream",
     "Time",
+    "Trimmed",
     "Unknown",
     "WrongVersion",
     "reached",
@@ -141,6 +148,35 @@ class SierraDB:
         only = _follow.narrowing(prefix, events)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
         return self._follow(steps, until_end, on_passed)
+
+    def first_version(self, stream: str) -> int:
+        """The first version of a stream that was not trimmed: that of its next event if all were."""
+        first: int = next(self._drive(_forget.first_version(self._commands, stream)))
+        return first
+
+    def trim(self, stream: str, *, keep: int | None = None, before: int | None = None) -> Trimmed:
+        """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on."""
+        trimmed: Trimmed = next(self._drive(_forget.trim(self._commands, stream, keep, before)))
+        return trimmed
+
+    def erase(self, id: str) -> Erased:
+        """Deletes the content of an event. Readers get one with the name `ERASED` in its place."""
+        erased: Erased = next(self._drive(_forget.erase(self._commands, id)))
+        return erased
+
+    def keep(self, prefix: str, *, max_age: float | timedelta | None = None, max_length: int | None = None) -> None:
+        """Has the server trim the streams whose ids begin with a prefix, from now on. Without limits, that ends."""
+        next(self._drive(_forget.keep(self._commands, prefix, max_age, max_length)))
+
+    def rules(self) -> list[Rule]:
+        """What `keep` has set."""
+        rules: list[Rule] = next(self._drive(_forget.rules(self._commands)))
+        return rules
+
+    def deleted(self, position: str, *, now: bool = False) -> Deletion:
+        """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once."""
+        deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now)))
+        return deletion
 
     def close(self) -> None:
         """Ends the loops of `follow`. What else waits in other threads, or is called later, raises `Closed`."""

@@ -68,15 +68,14 @@ def follow(
         options = ["COUNT", PAGE, *only] if until_end else ["COUNT", PAGE, *only, "BLOCK", WAIT]
         while True:
             page = yield from ask([*what, "FROM", place, *options], waits=not until_end)
-            # With a filter, has_more does not say that another event comes.
-            last, more = len(page[b"events"]) - 1, page[b"has_more"] and not only
+            last = len(page[b"events"]) - 1  # has_more does not say that another event comes
             for i, e in enumerate(page[b"events"]):
                 if commands.closed:
                     raise Closed
                 place = str(e[b"partition_sequence"] + 1) if numbered else e[b"position"].decode()
-                yield Give(event(e, place, i < last or more))
+                yield Give(event(e, place, i < last))
             given, place = place, str(page.get(b"next_sequence", place)) if numbered else page[b"position"].decode()
-            if only and place != given:
+            if place != given:
                 yield Give(Passed(place))
             if until_end and not page[b"has_more"]:
                 return
@@ -97,12 +96,14 @@ def _since(ask: Callable[[list[Any]], Asked], stream: str, at: int) -> Asked:
     if at > end:
         raise SierraError(f"WRONGPOS stream {stream!r} ends before version {at}: the store is another, or an older one")
     if at == 0 < end:  # all of them, with a position each
-        first = (yield from ask(["ESCAN", stream, 0, 0]))[b"events"][0]
-        home = f"{first[b'partition_id']}-{first[b'partition_id']}"
-        return (yield from ask(["EPREAD", home, "FROM", 0, "COUNT", 0]))[b"position"]
+        for first in (yield from ask(["ESCAN", stream, 0, last, "COUNT", 1]))[b"events"]:
+            home = f"{first[b'partition_id']}-{first[b'partition_id']}"
+            return (yield from ask(["EPREAD", home, "FROM", 0, "COUNT", 0]))[b"position"]
     while at < end:
-        page = yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE])
-        for e in page[b"events"]:
+        events = (yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE]))[b"events"]
+        if not events:  # the rest is trimmed
+            break
+        for e in events:
             at = e[b"stream_version"] + 1
-            yield Give(event(e, str(at) if at < end else place.decode(), at < end))
+            yield Give(event(e, str(at) if at < end else place.decode(), e is not events[-1]))
     return place

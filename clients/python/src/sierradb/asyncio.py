@@ -4,14 +4,16 @@ import asyncio
 import contextlib
 import inspect
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from datetime import timedelta
 from typing import Any, Self
 
 import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _core, _follow
+from . import _addresses, _core, _follow, _forget
 from ._events import Appended, Event, Expected, New, Stream, Time
+from ._forget import Deletion, Erased, Rule, Trimmed
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -114,6 +116,31 @@ class SierraDB:
         only = _follow.narrowing(prefix, events)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
         return self._follow(steps, until_end, on_passed)
+
+    async def first_version(self, stream: str) -> int:
+        first: int = await anext(self._drive(_forget.first_version(self._commands, stream)))
+        return first
+
+    async def trim(self, stream: str, *, keep: int | None = None, before: int | None = None) -> Trimmed:
+        trimmed: Trimmed = await anext(self._drive(_forget.trim(self._commands, stream, keep, before)))
+        return trimmed
+
+    async def erase(self, id: str) -> Erased:
+        erased: Erased = await anext(self._drive(_forget.erase(self._commands, id)))
+        return erased
+
+    async def keep(
+        self, prefix: str, *, max_age: float | timedelta | None = None, max_length: int | None = None
+    ) -> None:
+        await anext(self._drive(_forget.keep(self._commands, prefix, max_age, max_length)))
+
+    async def rules(self) -> list[Rule]:
+        rules: list[Rule] = await anext(self._drive(_forget.rules(self._commands)))
+        return rules
+
+    async def deleted(self, position: str, *, now: bool = False) -> Deletion:
+        deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now)))
+        return deletion
 
     async def close(self) -> None:
         self._enter_loop()
