@@ -47,6 +47,10 @@ func (a address) get(ctx context.Context, v *visit) (client.Event, error) {
 	if err != nil {
 		return client.Event{}, err
 	}
+	if a.version < p.FirstVersion {
+		return client.Event{}, &failure{http.StatusNotFound,
+			fmt.Sprintf("Version %d was deleted, like all before %d.", a.version, p.FirstVersion)}
+	}
 	if len(p.Events) == 0 {
 		return client.Event{}, &failure{http.StatusNotFound, fmt.Sprintf("The stream has no version %d.", a.version)}
 	}
@@ -113,10 +117,14 @@ func (p *eventPage) load(ctx context.Context, v *visit) error {
 	if err != nil {
 		return err
 	}
+	first, err := v.firstVersion(ctx, s)
+	if err != nil {
+		return err
+	}
 	if e.Version+1 < s.Length {
 		p.Newer = p.Stream.EventLink(e.Version + 1)
 	}
-	if e.Version > 0 {
+	if e.Version > first {
 		p.Older = p.Stream.EventLink(e.Version - 1)
 	}
 	p.NoCause = p.followCauses(ctx, v)

@@ -23,10 +23,12 @@ type row struct {
 	Name, Preview     string
 	Time              time.Time
 	Size              int
+	IsErased          bool
 }
 
 func rowOf(e *client.Event) row {
-	return row{stream{e.Stream, e.PartitionKey}, e.Version, e.Sequence, e.Name, preview(e.Payload), e.Time, len(e.Payload)}
+	return row{stream{e.Stream, e.PartitionKey}, e.Version, e.Sequence, e.Name, preview(e.Payload), e.Time, len(e.Payload),
+		e.IsErased()}
 }
 
 func (r row) Link() string { return r.Stream.EventLink(r.Version) }
@@ -69,11 +71,16 @@ type streamPage struct {
 	from, to       uint64
 	hasFrom, hasTo bool
 
-	Length       uint64
+	Length       uint64 // with the events that were trimmed
+	First        uint64 // version that was not
 	Rows         []row
 	Newer, Older string
 	window       client.ScanOptions // that Rows were read with
+	readAt       time.Time
 }
+
+// rowsFresh is how long a live page shows the rows that it has read: one of them may be erased meanwhile.
+var rowsFresh = 5 * time.Second
 
 func parseStream(q *query) page {
 	p := &streamPage{Stream: q.stream()}
@@ -83,20 +90,24 @@ func parseStream(q *query) page {
 }
 
 func (p *streamPage) Title() string { return p.Stream.ID }
+func (p *streamPage) Kept() uint64  { return p.Length - p.First }
 
 func (p *streamPage) load(ctx context.Context, v *visit) error {
 	s, err := v.find(ctx, p.Stream)
 	if err != nil || s.Length == 0 {
 		return err
 	}
-	o := client.ScanOptions{Before: s.Length, Limit: rowsMax, Backwards: !p.hasFrom}
+	if p.First, err = v.firstVersion(ctx, s); err != nil {
+		return err
+	}
+	o := client.ScanOptions{From: p.First, Before: s.Length, Limit: rowsMax, Backwards: !p.hasFrom}
 	if p.hasFrom {
-		o.From = min(p.from, s.Length-1)
+		o.From = min(max(p.from, p.First), s.Length-1)
 		o.Before = min(o.From+rowsMax, s.Length)
 	} else if p.hasTo {
-		o.Before = min(p.to+1, s.Length)
+		o.Before = min(max(p.to, p.First)+1, s.Length)
 	}
-	if o != p.window {
+	if o != p.window || time.Since(p.readAt) >= rowsFresh {
 		var rows []row
 		_, err := v.scan(ctx, s, o, func(e *client.Event, _ uint64) bool {
 			rows = append(rows, rowOf(e))
@@ -108,7 +119,7 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 		if !o.Backwards {
 			slices.Reverse(rows)
 		}
-		p.Rows, p.window = rows, o
+		p.Rows, p.window, p.readAt = rows, o, time.Now()
 	}
 	if p.Stream, p.Length, p.Newer, p.Older = s.Stream, s.Length, "", ""; len(p.Rows) == 0 {
 		return nil
@@ -116,7 +127,7 @@ func (p *streamPage) load(ctx context.Context, v *visit) error {
 	if next := p.Rows[0].Version + 1; next < s.Length {
 		p.Newer = link(p.Stream.Link(), "from", next)
 	}
-	if first := p.Rows[len(p.Rows)-1].Version; first > 0 {
+	if first := p.Rows[len(p.Rows)-1].Version; first > p.First {
 		p.Older = link(p.Stream.Link(), "to", first-1)
 	}
 	return nil
@@ -133,6 +144,7 @@ type latestPage struct {
 	Cut     *source // the first one that is not watched
 	Reading bool    // the round goes on in the next turn
 
+	readAt          time.Time // when all of Rows were as they are
 	round           int
 	next            source
 	lengths, before map[source]uint64 // in this round and the last one, by sources without their Length
@@ -171,9 +183,35 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 			return nil
 		}
 	}
+	if err := p.forgetDeleted(ctx, v); err != nil {
+		return err
+	}
 	p.round++
 	p.Limits, p.Reading, p.next = v.limits(), false, source{}
 	p.before, p.lengths = p.lengths, make(map[source]uint64)
+	return nil
+}
+
+// forgetDeleted reads the rows again now and then, and leaves out what was deleted since.
+func (p *latestPage) forgetDeleted(ctx context.Context, v *visit) error {
+	if p.round == 0 {
+		p.readAt = time.Now()
+	}
+	if time.Since(p.readAt) < rowsFresh {
+		return nil
+	}
+	var rows []latestRow
+	for _, r := range p.Rows {
+		o := client.ScanOptions{From: r.Version, Before: r.Version + 1}
+		_, err := v.scan(ctx, source{Stream: r.Stream}, o, func(e *client.Event, _ uint64) bool {
+			rows = append(rows, latestRow{rowOf(e), r.round})
+			return false
+		})
+		if err != nil {
+			return err
+		}
+	}
+	p.Rows, p.readAt = rows, time.Now()
 	return nil
 }
 

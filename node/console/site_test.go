@@ -20,7 +20,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	loadMax, turnTime = time.Hour, time.Hour
+	loadMax, turnTime, rowsFresh = time.Hour, time.Hour, 0
 	m.Run()
 }
 

@@ -116,6 +116,13 @@ func (v *visit) find(ctx context.Context, s stream) (source, error) {
 	return source{Stream: s, Length: last + 1}, nil
 }
 
+// firstVersion returns that of a stream's first event that was not trimmed, or its length if all were.
+func (v *visit) firstVersion(ctx context.Context, s source) (uint64, error) {
+	// No event is there, however large the first one is.
+	p, err := v.db.StreamPage(ctx, s.Stream.ID, client.ScanOptions{PartitionKey: s.Stream.PartitionKey, From: 1<<63 - 1})
+	return min(p.FirstVersion, s.Length), err
+}
+
 // streams returns, in order, the first n streams behind after that begin with prefix and that the user may read.
 func (v *visit) streams(ctx context.Context, prefix string, after stream, n int) ([]source, error) {
 	patterns, err := v.rights()
