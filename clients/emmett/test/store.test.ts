@@ -81,3 +81,12 @@ test('the README, and require', () => {
   assert.equal(execFileSync(process.execPath, ['--input-type=module', '-e', code]).toString(), "[ 'tea' ]\nItemAdded 1n\n");
   assert.equal(execFileSync(process.execPath, ['--input-type=commonjs', '-p', "typeof require('emmett-sierradb').getSierraDBEventStore"]).toString(), 'function\n');
 });
+
+test('a trimmed stream keeps its version', async () => {
+  await store.appendToStream('trimmed', added(1, 2, 4));
+  for (const [keep, state] of [[1, 4], [0, 0]] as const) {
+    await db.trim('trimmed', { keep });
+    assert.deepEqual(await store.aggregateStream('trimmed', sum), { currentStreamVersion: 3n, state, streamExists: true });
+  }
+  assert.equal((await store.appendToStream('trimmed', added(8), { expectedStreamVersion: 3n })).nextExpectedStreamVersion, 4n);
+});

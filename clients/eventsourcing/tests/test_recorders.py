@@ -6,7 +6,7 @@ import re
 from uuid import uuid4
 
 import pytest
-from eventsourcing.persistence import InfrastructureFactoryError, StoredEvent
+from eventsourcing.persistence import InfrastructureFactoryError, IntegrityError, StoredEvent
 
 import eventsourcing_sierradb as sierra
 
@@ -32,6 +32,22 @@ def test_notifications_among_other_streams():
     assert recorder.select_notifications(ids[0], 10, ids[1] - 1, inclusive_of_start=False) == []
     assert recorder.max_notification_id() == ids[1]
     assert [e.originator_version for e in snapshots.select_events("cart", lte=199, desc=True, limit=1)] == [149]
+
+
+def test_deleted_events_are_left_out():
+    datastore = sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], f"{uuid4()}", text_ids=True)
+    recorder, db = sierra.SierraDBApplicationRecorder(datastore), datastore.db
+    ids = recorder.insert_events([StoredEvent("cart", version, "Shop:Cart.E", b"") for version in (1, 2, 3, 4)])
+    for e in list(db.read(f"{recorder.prefix}cart"))[1::2]:
+        db.erase(e.id)
+    assert [e.originator_version for e in recorder.select_events("cart", gt=0)] == [1, 3]
+    assert [n.id for n in recorder.select_notifications(None, 2)] == ids[::2]
+    assert recorder.max_notification_id() == ids[2]
+    with pytest.raises(IntegrityError):
+        recorder.insert_events([StoredEvent("cart", 4, "Shop:Cart.E", b"")])
+    db.trim(f"{recorder.prefix}cart", keep=0)
+    recorder.insert_events([StoredEvent("cart", 5, "Shop:Cart.E", b"")])
+    assert [e.originator_version for e in recorder.select_events("cart")] == [5]
 
 
 def test_settings_are_named():

@@ -26,6 +26,7 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("builds an old release and takes a minute: set SIERRADB_UPGRADE=1, as CI does")
 	}
 	old := buildOld(t)
+	t.Run("forget", func(t *testing.T) { forgetAfterUpgrade(t, old) })
 
 	alone := launchIn(t, old, freeAddr(t), filepath.Join(t.TempDir(), "data"))
 	alone.await(t)

@@ -1,0 +1,41 @@
+// Deletions, and readers behind them.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { ERASED, reached, SierraDB } from 'sierradb';
+import { list, Server } from './server.js';
+
+test('deletions', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  const last = await db.commit([0, 1, 2, 3, 4].flatMap((data) => ['a{1}', 'b{1}'].map((stream) => ({ stream, name: 'E', data }))));
+  assert.equal((await db.trim('a{1}', { before: 2 })).count, 2);
+  assert.deepEqual([(await db.trim('b{1}', { keep: 0 })).firstVersion, await db.firstVersion('b{1}')], [5, 5]);
+  const erased = await db.erase((await list(db.read('a{1}', 3)))[0]!.id);
+  assert.deepEqual([erased.stream, erased.version], ['a{1}', 3]);
+
+  let passed = '';
+  for (const events of [
+    db.read('a{1}'),
+    db.readPartition('{1}'),
+    db.follow('', { untilEnd: true, onPassed: (position) => (passed = position) }),
+    db.follow('', { stream: 'a{1}', untilEnd: true }),
+    db.follow('1', { stream: 'a{1}', untilEnd: true }),
+  ]) {
+    const got = await list(events);
+    assert.deepEqual(got.map((e): unknown[] => [e.version, e.name, e.data]), [[2, 'E', 2], [3, ERASED, undefined], [4, 'E', 4]]);
+    assert.equal(got.at(-1)!.more, false);
+  }
+  assert.ok(reached(passed, last.position));
+  assert.deepEqual((await list(db.readPartition('{1}', 0, 7))).map((e) => e.sequence), [4, 6]);
+  for (const start of ['', '3']) assert.deepEqual(await list(db.follow(start, { stream: 'b{1}', untilEnd: true })), []);
+
+  assert.deepEqual((await db.deleted(erased.position)).waiting.map((n) => n.node), [0]);
+  for (const end = Date.now() + 30_000; !(await db.deleted(erased.position, { now: true })).done; ) assert.ok(Date.now() < end);
+
+  await db.keep('sensor-', { maxLength: 3 });
+  assert.deepEqual(await db.rules(), [{ prefix: 'sensor-', maxAge: undefined, maxLength: 3, complete: true }]);
+  await assert.rejects(db.keep('sensor-', { maxLen: 3 } as never), /keep takes/);
+  await assert.rejects(db.trim('a{1}', 3 as never), /trim takes/);
+  await db.keep('sensor-');
+  assert.deepEqual(await db.rules(), []);
+});
