@@ -46,7 +46,7 @@ type copied struct {
 
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string `json:"rules_left_out,omitempty"`
-	LeftGroups []string `json:"groups_left_out,omitempty"`
+	LeftGroups bool     `json:"groups_left_out,omitempty"`
 }
 
 type copiedDamage struct {

@@ -192,7 +192,7 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 		notes = append(notes, fmt.Sprintf("%s instead of %d: positions that consumers have stored are refused",
 			plural(p.Buckets, "bucket"), p.Identity.Buckets))
 	}
-	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftStreams
+	result.LeftRules, result.LeftGroups = p.LeftRules, p.LeftGroups
 	notes = append(notes, undoneDeletions(p)...)
 	for i := range buckets {
 		b := &buckets[i]
@@ -229,7 +229,7 @@ func undoneDeletions(p *backup.Plan) (notes []string) {
 		notes = append(notes, fmt.Sprintf("the rule for the prefix %q is left out, since not all buckets had it: set it "+
 			"again with EKEEP", prefix))
 	}
-	if len(p.LeftStreams) > 0 {
+	if p.LeftGroups {
 		notes = append(notes, "groups are left out, with their progress and their parked events, since they name places "+
 			"in the old logs: create them again")
 	}

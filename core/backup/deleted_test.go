@@ -39,7 +39,12 @@ type logged struct {
 	*inspect.Deletions
 	id     core.Identity
 	stored int64
-	events map[forget.Numbered]event.Event
+	events map[forget.Numbered]stamped
+}
+
+type stamped struct {
+	event.Event
+	stored int64
 }
 
 func (l *logged) Segment(*inspect.Segment) error { return nil }
@@ -55,7 +60,7 @@ func (l *logged) Frame(_ int64, f *segment.Frame) error {
 	}
 	l.stored = max(l.stored, body.Stored)
 	for ev := (event.Event{}); body.Next(&ev) && !event.IsOwn(ev.Partition, l.id.Partitions); {
-		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = ev
+		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = stamped{ev, body.Stored}
 	}
 	return l.Take(&f.Entry)
 }
@@ -67,7 +72,7 @@ func readLogs(t *testing.T, fs vfs.FS) (logs []*logged) {
 	for b := range id.Buckets {
 		log, err := inspect.Open(fs, id, event.BucketID(b))
 		noError(t, err)
-		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[forget.Numbered]event.Event)}
+		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[forget.Numbered]stamped)}
 		noError(t, log.Walk(l))
 		logs = append(logs, l)
 	}
@@ -132,6 +137,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 	want, err := s.Events()
 	noError(t, err)
 
+	old := readLogs(t, s.FS)
 	for _, buckets := range []int{1, 3} {
 		p, err := backup.NewPlan([]backup.Source{{Name: "old", FS: s.FS}}, backup.PlanOptions{Buckets: buckets})
 		noError(t, err)
@@ -139,18 +145,24 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		_, _, err = p.Restore(to, actor.NewRand(1), nil)
 		noError(t, err)
 		wantGone(t, to, deleted)
-		if !slices.Equal(p.LeftRules, []string{half.Prefix}) || p.LeftStreams != nil || p.Choices[1].Stored == 0 {
+		if !slices.Equal(p.LeftRules, []string{half.Prefix}) || p.LeftGroups || p.Choices[1].Stored == 0 {
 			t.Errorf("plan: %+v", p)
 		}
-		logs, got := readLogs(t, to), make(map[forget.Numbered]event.Event)
+		logs, got := readLogs(t, to), make(map[forget.Numbered]stamped)
 		for _, l := range logs {
 			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule}) {
 				t.Errorf("rules: %v", l.Rules())
 			}
 		}
 		for _, e := range want {
-			ev := got[forget.Numbered{Partition: e.Partition, Sequence: e.Sequence}]
-			first := logs[int(e.Partition)%buckets].State.First(e.Partition, event.StreamKey{Key: e.Key, ID: e.Stream})
+			n, log := forget.Numbered{Partition: e.Partition, Sequence: e.Sequence}, logs[int(e.Partition)%buckets]
+			ev, stored := got[n], old[e.Bucket].events[n].stored
+			// An event keeps its stamp if it can, and never counts as older than it did.
+			if stored == 0 && (ev.stored != 0 || log.First < old[e.Bucket].First) ||
+				stored > 0 && ev.stored != max(stored, log.First) {
+				t.Fatalf("the stamp %d has become %d; the first one is %d", stored, ev.stored, log.First)
+			}
+			first := log.State.First(e.Partition, event.StreamKey{Key: e.Key, ID: e.Stream})
 			if ev.ID != e.ID || ev.Version != e.Version || ev.Fate != e.Fate ||
 				(e.Fate == event.Trimmed) != (e.Version < first) || e.Fate == event.Kept && !bytes.Equal(ev.Payload, e.Payload) {
 				t.Fatalf("got %+v, want %+v; the stream begins at %d", ev, e, first)

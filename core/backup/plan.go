@@ -48,9 +48,9 @@ type Plan struct {
 	Choices  []Choice      // by bucket of the sources
 	Bytes    int64         // of the logs that are chosen
 
-	// What a restore to another number of buckets has left out: the prefixes of rules that not all old buckets had,
-	// and the streams of their own partitions but for the deletions, both in ascending order.
-	LeftRules, LeftStreams []string
+	// What a restore to another number of buckets has left out.
+	LeftRules  []string // the prefixes of rules that not all old buckets had, in ascending order
+	LeftGroups bool     // there are groups, or were
 }
 
 // The reasons why sources can't be put together.

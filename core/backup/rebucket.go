@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -145,7 +144,9 @@ type dealer struct {
 func (d *dealer) deal(f *oldFrame) error {
 	body := &f.body
 	if event.IsOwn(body.Partition, d.plan.Identity.Partitions) {
-		d.leaveOut(body)
+		for ev := new(event.Event); body.Next(ev); {
+			d.plan.LeftGroups = d.plan.LeftGroups || !forget.IsRecord(ev)
+		}
 		return nil
 	}
 	l := d.logs[route.BucketOf(body.Partition, len(d.logs))]
@@ -180,13 +181,4 @@ func (d *dealer) deal(f *oldFrame) error {
 		d.progress(int64(len(l.data) + len(l.waiting)*segment.FrameHead))
 	}
 	return l.write()
-}
-
-// leaveOut notes the streams of a transaction of an own partition.
-func (d *dealer) leaveOut(body *segment.Body) {
-	for ev := new(event.Event); body.Next(ev); {
-		if i, known := slices.BinarySearch(d.plan.LeftStreams, ev.Stream); !known && !forget.IsRecord(ev) {
-			d.plan.LeftStreams = slices.Insert(d.plan.LeftStreams, i, strings.Clone(ev.Stream))
-		}
-	}
 }
