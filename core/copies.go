@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -208,6 +209,9 @@ func (s *Store) DropCopy(b event.BucketID) error {
 	s.buckets[b], s.errs[b], s.copies[b] = nil, ErrNoCopy, Copy{}
 	return s.deleteCopy(b)
 }
+
+// Leftovers says which file may have deleted events of a bucket although it is no part of a copy, "" if there is none.
+func (s *Store) Leftovers(b event.BucketID) string { return bucket.Leftovers(s.fs, bucketDir(b)) }
 
 // deleteCopy deletes the directory of a bucket, if there is one. However that is interrupted, what is left is either
 // the whole copy or none.

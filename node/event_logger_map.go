@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"sierradb/core/event"
 	"sierradb/core/placement"
 )
@@ -14,6 +16,9 @@ func (j *eventLogger) placement(fact any) {
 		j.log.Error("the new map of the cluster can't be stored; it is tried again", "error", f.Err)
 	case *event.SweepFailed:
 		j.log.Error("deleted events can't be taken out of a file; it is tried again", "bucket", f.Bucket, "error", f.Err)
+	case *event.StampsAhead:
+		j.log.Warn("this clock is behind, or an earlier one was ahead: new events don't age until then",
+			"bucket", f.Bucket, "until", time.UnixMilli(f.Stored).UTC())
 	case *event.CopyFailed:
 		j.log.Error("a copy of the bucket can't be made; it is tried again", "bucket", f.Bucket, "error", f.Err)
 	case *event.CopyDropped:

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ type forgetting struct {
 	read       event.Query     // of an event, or of the cluster
 	found      forget.Numbered // the event
 	rules      [][]event.Rule  // by bucket
+	proofs     []proof         // by bucket
 	unanswered int             // lookups or appends
 	appended   int
 }
@@ -35,12 +37,11 @@ func (r *router) startForgetting(env *actor.Env, q *event.Query) {
 		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
 		r.startRead(env, f)
 	case event.ProveSwept:
-		f.read = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
-		r.startRead(env, f)
+		r.askPlaces(env, f)
 	case event.SetRule, event.ShowRules:
 		f.unanswered = r.node.o.Buckets
 		for b := range f.unanswered {
-			r.sendLookup(env, &replica.Lookup{Owner: f, Selection: event.Selection{Kind: event.ListRules}}, event.BucketID(b))
+			r.sendLookup(env, &replica.Lookup{Owner: f, Selection: event.Selection{Kind: event.AskDeletions}}, event.BucketID(b))
 		}
 	case event.RaiseFormat:
 		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Upgrade})
@@ -103,8 +104,8 @@ func (f *forgetting) Event(ev *event.Event) bool {
 
 // lookedUp takes the ends of a stream, or the rules of a bucket.
 func (f *forgetting) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query {
-	f.Err = cmp.Or(f.Err, l.Err)
-	if l.Kind == event.ListRules {
+	f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
+	if l.Kind == event.AskDeletions {
 		f.rules = append(f.rules, l.Rules)
 		if f.unanswered--; f.unanswered == 0 && f.Err == nil {
 			r.listedRules(env, f)
@@ -165,54 +166,18 @@ func (r *router) appendRecord(env *actor.Env, f *forgetting, record *forget.Reco
 // recorded takes the answer to that.
 func (f *forgetting) recorded(a *event.Append) {
 	if f.unanswered--; a.Err != nil {
-		f.Err = cmp.Or(f.Err, a.Err)
+		f.Err = cmp.Or(f.Err, ofOlderNode(a.Err))
 		return
 	}
 	f.appended++
 	f.Deletion.Place = a.Place
 }
 
-// prove finds out from the reports of the nodes which of them have the deletions up to a position out of their files.
-func (r *router) prove(env *actor.Env, f *forgetting, c *event.Cluster) {
-	d := f.Deletion
-	waits := make([]bool, len(d.Position.Places)) // by bucket
-	for node := range c.Nodes {
-		if c.Nodes[node].Gone {
-			continue
-		}
-		swept := event.SweptNode{Node: node}
-		for b, at := range d.Position.Places {
-			if left := leftOn(c, node, b, forget.MarkOf(at)); left != "" {
-				waits[b], swept.Left = true, cmp.Or(swept.Left, left)
-			}
-		}
-		d.Nodes = append(d.Nodes, swept)
+// ofOlderNode words the error for a request that is valid, which only an older program can take for invalid.
+func ofOlderNode(err error) error {
+	if errors.Is(err, event.ErrInvalid) {
+		return fmt.Errorf("%w: deletions need format 3, and another node runs an older program: upgrade it",
+			event.ErrUnavailable)
 	}
-	for b := range waits {
-		if waits[b] && d.Hurry {
-			r.appendRecord(env, f, &forget.Record{Kind: forget.Hurry}, event.BucketID(b))
-		}
-	}
-}
-
-// leftOn says why a node may still have something that was deleted in a bucket up to a mark, "" if it has not.
-func leftOn(c *event.Cluster, node, bucket int, mark forget.Mark) string {
-	n := &c.Nodes[node]
-	var state event.BucketState
-	if n.Buckets != nil {
-		state = n.Buckets[bucket]
-	}
-	// A node without a copy may have begun one since it has said so.
-	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
-	if mark == 0 || forget.Mark(state.Swept) >= mark && current {
-		return ""
-	}
-	if n.Condition != event.Up {
-		return fmt.Sprintf("it is %s: start it, or remove it from the cluster and destroy its disk", n.Condition)
-	}
-	why := cmp.Or(state.Unswept, "it has not reported that position yet")
-	if state.Err != nil && state.Swept == 0 {
-		why = state.Err.Error()
-	}
-	return fmt.Sprintf("bucket %d: %s", bucket, why)
+	return err
 }

@@ -180,7 +180,7 @@ func (b *Bucket) write(entries []segment.Entry) error {
 			}
 			s = next
 			buf = segment.AppendHeader(buf[:0], b.header(s))
-			s.start = int64(len(buf))
+			s.start, s.before = int64(len(buf)), eventsBefore(b.header(s))
 		}
 		off := s.end + int64(len(buf))
 		var crc uint32

@@ -24,7 +24,8 @@ type deletions struct {
 	firsts  map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
 	debts   []debt                               // by segment, counted from 0
 	unsaved int                                  // streams and records that the file DeletionsName lacks
-	left    string                               // a file with frames that is no part of the log: see findLeftovers
+	left    string                               // what Leftovers has said last
+	failed  error                                // why the last work has failed, until some succeeds
 	turn    int                                  // the segment that was looked at last
 	work    forget.Work                          // that is under way
 }
@@ -41,9 +42,13 @@ type debt struct {
 // deletion is a record at its place in the log.
 type deletion struct {
 	forget.Record
-	at     event.Place
-	stored int64
+	at       event.Place
+	stored   int64
+	searches int // for the end of a stream's events in a segment, so far
 }
+
+// searchesMax is how many of them a record may take, while appends wait.
+const searchesMax = 64
 
 // applyRecord takes an entry that was just applied, which may be a record.
 func (b *Bucket) applyRecord(e *segment.Entry) {
@@ -56,7 +61,7 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 	default:
 		if r, ev, stored, ok := b.recordOf(e); ok {
 			d.records, d.entry = uint64(ev.Version)+1, e.Index
-			b.delete(&deletion{r, b.End(), stored})
+			b.delete(&deletion{Record: r, at: b.End(), stored: stored})
 			d.current.Set(d.state.Snapshot())
 		}
 	}
@@ -84,7 +89,7 @@ func (b *Bucket) delete(r *deletion) {
 		d.hurry = forget.MarkOf(r.at)
 	}
 	d.state.Apply(&r.Record)
-	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)
+	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)+10*r.searches
 }
 
 // debtOf returns that of a segment.
@@ -129,23 +134,38 @@ func (b *Bucket) oweErasure(r *deletion) {
 	}
 }
 
-// oweTrim finds the segments of the events that a stream loses, with one search for each. What the bucket keeps for
-// itself has nothing that must go: it only counts as dead.
+// oweTrim finds the segments of the events that a stream loses. Once the record has taken its searches, all segments
+// between the first and the last count alike. What the bucket keeps for itself has nothing that must go: it only counts
+// as dead.
 func (b *Bucket) oweTrim(r *deletion, f forget.First) {
 	own := event.IsOwn(f.Partition, b.opts.Partitions)
+	lose := func(number, events uint64) {
+		if !own {
+			b.owe(r, number)
+		}
+		if forget.MarkOf(r.at) > b.segs[number-1].swept {
+			b.debtOf(number).dead += events
+		}
+	}
+	var first, last forget.Mark
 	v, err := b.firstBelow(f.Partition, f.Stream, f.Version)
+	if v < f.Version && err == nil {
+		last, err = b.markOf(f.Partition, f.Stream, f.Version-1)
+	}
 	for v < f.Version && err == nil {
-		var at forget.Mark
-		if at, err = b.markOf(f.Partition, f.Stream, v); err != nil {
+		if first, err = b.markOf(f.Partition, f.Stream, v); err != nil {
 			break
 		}
-		from, n := v, at.Segment()
-		if v, err = b.firstBehind(f.Partition, f.Stream, v+1, f.Version, forget.MarkOf(event.Place{Segment: n + 1})); !own {
-			b.owe(r, n)
+		from, n := v, first.Segment()
+		if n == last.Segment() || r.searches == searchesMax {
+			for i := n; i <= last.Segment(); i++ {
+				lose(i, uint64(f.Version-from)/(last.Segment()-n+1))
+			}
+			return
 		}
-		if forget.MarkOf(r.at) > b.segs[n-1].swept {
-			b.debtOf(n).dead += uint64(v - from)
-		}
+		r.searches++
+		v, err = b.firstBehind(f.Partition, f.Stream, v+1, f.Version, forget.MarkOf(event.Place{Segment: n + 1}))
+		lose(n, uint64(v-from))
 	}
 	if err != nil && !own {
 		b.oweAll(r)
@@ -229,6 +249,9 @@ func (b *Bucket) FirstSequence(p event.PartitionID) event.Sequence {
 // Rules returns the rules by ascending prefix. Nobody may change them.
 func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 
+// Hurried returns where the last record stands that asks for a sweep at once.
+func (b *Bucket) Hurried() forget.Mark { return b.deletions.hurry }
+
 // Expiry returns what a prefix loses if all goes that was stored before a time, and false if that is nothing new.
 func (b *Bucket) Expiry(prefix string, millis int64) (forget.Expiry, bool, error) {
 	from := b.deletions.state.Expired(prefix)
@@ -239,11 +262,11 @@ func (b *Bucket) Expiry(prefix string, millis int64) (forget.Expiry, bool, error
 	return forget.Expiry{Prefix: prefix, Through: forget.MarkOf(at)}, forget.MarkOf(at) > from, err
 }
 
-// OwnStreams is Streams for the bucket's own partition.
-func (b *Bucket) OwnStreams(
+// AllStreams is Streams with those of the bucket's own partition.
+func (b *Bucket) AllStreams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
 ) ([]event.StreamEnd, error) {
-	return b.index.OwnStreams(dst, prefix, after, limit)
+	return b.index.AllStreams(dst, prefix, after, limit)
 }
 
 // loadDeletions ends recovery: it reads the file DeletionsName, and the records behind it.
@@ -258,7 +281,7 @@ func (r *recovery) loadDeletions() error {
 	if err := b.readDeletions(); err != nil {
 		return err
 	}
-	_ = b.findLeftovers() // NextWork tries again
+	d.left = Leftovers(b.fs, b.dir)
 	err := b.replayRecords(own)
 	switch {
 	case errors.Is(err, event.ErrDamaged) && r.from < indexInMemory:
@@ -295,7 +318,7 @@ func (b *Bucket) replayRecords(own event.PartitionID) error {
 			if !forget.IsRecord(&ev) || ev.Partition != own || uint64(ev.Version) != d.records {
 				return damage(pos.Segment.Name(), pos.Offset, "another event stands here than the index says")
 			}
-			b.delete(&deletion{forget.Decode(&ev), pos.Place(cursor.CRC()), cursor.Stored()})
+			b.delete(&deletion{Record: forget.Decode(&ev), at: pos.Place(cursor.CRC()), stored: cursor.Stored()})
 			d.records++
 		}
 	}

@@ -17,6 +17,7 @@ type logFile struct {
 	number    uint64
 	seed      uint32
 	base      uint64      // index of its first entry
+	before    uint64      // events in the segments before it; not exact in a log with holes
 	known     uint64      // the first entry whose offset is known; locate finds the ones before
 	offsets   []uint32    // of the frame of entry known+i, divided by 8
 	start     int64       // offset of the first frame, after header and table
@@ -115,4 +116,12 @@ func (b *Bucket) removeDoomed() error {
 		b.doomed = b.doomed[1:]
 	}
 	return nil
+}
+
+// eventsBefore returns how many events the segments before the one with a header have.
+func eventsBefore(h segment.Header) (n uint64) {
+	for _, next := range h.NextSequences {
+		n += uint64(next.Sequence)
+	}
+	return n
 }

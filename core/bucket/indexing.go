@@ -144,7 +144,7 @@ func (b *Bucket) checkEnds() error {
 }
 
 // beginsAs says whether the header of a segment is whole and says what the index knows of it. So files that were
-// exchanged, cut to nothing or brought from elsewhere are found at once.
+// exchanged, cut to nothing or brought from elsewhere are found at once. It notes how many events come before it.
 func (s *logFile) beginsAs(known index.Segment) (bool, error) {
 	b := make([]byte, known.Start)
 	if n, err := s.file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
@@ -153,6 +153,7 @@ func (s *logFile) beginsAs(known index.Segment) (bool, error) {
 		return false, nil
 	}
 	h, size, flaw := segment.DecodeHeader(s.seed, s.number, b)
+	s.before = eventsBefore(h)
 	return flaw == nil && size == known.Start && h.Base == known.Base, nil
 }
 

@@ -265,6 +265,7 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	} else {
 		b.tableContinues(h.NextSequences, true)
 	}
+	s.before = eventsBefore(b.header(s))
 	b.segs, r.scanner = append(b.segs, s), scan
 	return true, r.readFrames(s, scan)
 }

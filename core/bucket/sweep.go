@@ -1,10 +1,7 @@
 package bucket
 
 import (
-	"errors"
 	"fmt"
-	"path"
-	"strings"
 
 	"sierradb/core/forget"
 	"sierradb/vfs"
@@ -22,14 +19,17 @@ import (
 
 // isDue says whether what a segment owes has to go now. patience is how long deleted content may stay.
 func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
-	// The sweep takes some of that time, too.
-	return o.first > 0 && (o.first <= b.deletions.hurry || wall-o.since >= patience-patience/8)
+	// The sweep takes some of that time, too. If the stamp is ahead by more, nobody knows how long it has been.
+	age, slack := wall-o.since, patience/8
+	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
 
-// NeedsSeal says whether the last segment has to be swept, which can't be while it is that. Times are in milliseconds.
+// NeedsSeal says whether the last segment has to be swept, which can't be while it is that. After a hurry it may
+// have to on another replica, whose index could not say where a deletion is. Times are in milliseconds.
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {
-	debts := b.deletions.debts
-	return len(debts) > 0 && len(debts) == len(b.segs) && b.IsWhole() && b.isDue(&debts[len(debts)-1], wall, patience)
+	d, n := &b.deletions, len(b.segs)
+	return n > 0 && b.IsWhole() &&
+		(d.hurry.Segment() == uint64(n) || len(d.debts) == n && b.isDue(&d.debts[n-1], wall, patience))
 }
 
 // NextWork returns what deletions need next, nil if there is nothing or something is under way. All entries up to
@@ -40,7 +40,7 @@ func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
 		return nil
 	}
 	if d.left != "" {
-		_ = b.findLeftovers() // after an error they count as before
+		d.left = Leftovers(b.fs, b.dir)
 	}
 	if d.entry > synced || !b.IsWhole() { // no file may name a record that a crash can take
 		return nil
@@ -56,7 +56,7 @@ func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
 			continue
 		}
 		o, s := &d.debts[d.turn], b.segs[d.turn]
-		if !s.dirty && (b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].base-s.base) {
+		if !s.dirty && (b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before) {
 			d.work = b.newRewrite(s)
 			return d.work
 		}
@@ -83,7 +83,7 @@ func (b *Bucket) WorkDone(w forget.Work, failed error) (next forget.Work, err er
 			b.settle(w.segment, w.through)
 		}
 	}
-	d.work = next
+	d.work, d.failed = next, failed
 	return next, failed
 }
 
@@ -174,10 +174,8 @@ func (b *Bucket) Swept() (through forget.Mark, why string) {
 	switch {
 	case !b.IsWhole() && b.opts.Stamped:
 		return 0, "its log has lost entries, and is not swept: repair it, or restore a backup"
-	case d.left == notLooked && d.state.Any():
-		return 0, "it is looking for files that repairs have kept"
 	case d.left != "" && d.state.Any():
-		return 0, d.left + " may have what was deleted: remove it"
+		return 0, d.left
 	}
 	left := 0
 	for _, o := range d.debts {
@@ -185,41 +183,10 @@ func (b *Bucket) Swept() (through forget.Mark, why string) {
 			through, left = min(through, o.first-1), left+1
 		}
 	}
-	if left > 0 {
+	if left > 0 && d.failed != nil {
+		why = "a sweep has failed: " + d.failed.Error()
+	} else if left > 0 {
 		why = fmt.Sprintf("segments to sweep: %d", left)
 	}
 	return through, why
-}
-
-// ReplacedDir is the folder of the store in which repairs keep the files that they replace: each one in a folder of
-// its own, under their names.
-const ReplacedDir = "replaced"
-
-// notLooked stands for the leftovers of a bucket until it has looked for them, which takes a record.
-const notLooked = "?"
-
-// findLeftovers looks for files with frames of the bucket that are no part of its log. They come while it is closed,
-// and only an operator removes them.
-func (b *Bucket) findLeftovers() error {
-	found, dirs := "", []string{b.dir}
-	repairs, err := b.fs.List(ReplacedDir)
-	for _, name := range repairs {
-		if strings.HasSuffix(name, "/") {
-			dirs = append(dirs, path.Join(ReplacedDir, name, b.dir))
-		}
-	}
-	for i := 0; i < len(dirs) && (err == nil || errors.Is(err, vfs.ErrNotExist)); i++ {
-		var names []string
-		names, err = b.fs.List(dirs[i])
-		for _, name := range names {
-			if strings.HasSuffix(name, misfiledSuffix) || i > 0 && strings.Contains(name, ".seg") {
-				found = path.Join(dirs[i], name)
-			}
-		}
-	}
-	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
-		return err
-	}
-	b.deletions.left = found
-	return nil
 }

@@ -54,8 +54,12 @@ func (f *forgetful) commit(txn event.Transaction, stamp segment.Stamp) {
 	i := f.LastIndex() + 1
 	v, err := f.NextVersion(txn.Partition, event.StreamKey{Key: txn.Key, ID: txn.Events[0].Stream})
 	must(f.t, err)
-	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: i, Data: stamp.AppendBody(nil, &txn,
-		f.NextSequence(txn.Partition), []event.Assigned{{ID: uuid.UUID{byte(i), byte(i >> 8)}, Version: v}}, i, i-1)}
+	var assigned []event.Assigned
+	for n := range txn.Events {
+		assigned = append(assigned, event.Assigned{ID: uuid.UUID{byte(i), byte(n)}, Version: v + event.Version(n)})
+	}
+	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: i,
+		Data: stamp.AppendBody(nil, &txn, f.NextSequence(txn.Partition), assigned, i, i-1)}
 	must(f.t, f.SaveState(segment.State{Term: 1, Commit: i - 1}, false))
 	must(f.t, f.Append([]segment.Entry{e}))
 	syncAll(f.t, f.fs, f.Bucket)
@@ -179,6 +183,34 @@ func TestSweep_ForSpace(t *testing.T) {
 	}
 }
 
+// A record that has taken its searches still finds every segment.
+func TestSweep_ManyStreamsAtOnce(t *testing.T) {
+	f := newForgetful(t)
+	record := trim("a", eachStream)
+	record.Firsts = slices.Concat(slices.Repeat(trim("a", eachStream/2).Firsts, 70), record.Firsts)
+	f.record(record, hurry, seal)
+	if _, err := f.work(1000); err != nil || f.inFiles("a", eachStream*3/4) || f.inFiles("a", eachStream-1) {
+		t.Errorf("content is left: %v", err)
+	}
+	f.wantGone(eachStream, true)
+}
+
+func TestSweep_FewEventsOfLongTransactions(t *testing.T) {
+	f := newForgetful(t)
+	long := event.Transaction{Key: keyOf("c").Key, Partition: 2,
+		Events: slices.Repeat([]event.NewEvent{{Stream: "c", Name: "n"}}, 100)}
+	for range 10 {
+		f.commit(long, segment.Stamp{})
+	}
+	f.record(forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Partition: 2, Stream: keyOf("c"), Version: 103}}})
+	before, err := f.work(1000)
+	must(t, err)
+	f.record(forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Partition: 2, Stream: keyOf("c"), Version: 106}}})
+	if f.wantSwept(1000, 0); before != 1 {
+		t.Errorf("%d segments were swept for one transaction", before)
+	}
+}
+
 // A replica that has not swept sends what a packed segment has lost.
 func TestSweep_AgainAfterMending(t *testing.T) {
 	f := newForgetful(t)
@@ -223,8 +255,9 @@ func TestSweep_KeepsTheOriginalOfABadCopy(t *testing.T) {
 	f.record(trim("a", 3), hurry)
 	must(t, f.Close())
 	f.Bucket = open(t, garbler{f.fs})
-	if n, err := f.work(1000); n > 0 || err == nil || errors.Is(err, event.ErrDamaged) {
-		t.Fatalf("%d segments were swept: %v", n, err)
+	n, err := f.work(1000)
+	if _, why := f.Swept(); n > 0 || err == nil || errors.Is(err, event.ErrDamaged) || !strings.Contains(why, "failed") {
+		t.Fatalf("%d segments were swept, %q: %v", n, why, err)
 	}
 	f.wantGone(3, false)
 }

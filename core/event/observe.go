@@ -179,3 +179,9 @@ type SweepFailed struct {
 	Bucket BucketID
 	Err    error
 }
+
+// StampsAhead reports that a bucket's log has times which the clock of its leader is far from.
+type StampsAhead struct {
+	Bucket BucketID
+	Stored int64 // the latest one, in milliseconds since 1970
+}

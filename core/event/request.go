@@ -48,7 +48,7 @@ const (
 	KillClients                        // close the connections that Query.Kill selects
 	ChangeCluster                      // make Query.Change
 	Forget                             // do Query.Deletion
-	ListRules                          // the rules of a bucket; only a router asks for them
+	AskDeletions                       // the rules of a bucket, and whether it has any record; only a router asks that
 )
 
 // Selection says which events are wanted.

@@ -156,39 +156,26 @@ func (x *Index) SortStreams(n int) bool {
 // at most limit. SortStreams must have returned true, with no event added since.
 func (x *Index) Streams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
-) ([]event.StreamEnd, error) {
-	return x.streamsOf(dst, false, prefix, after, limit)
-}
-
-// OwnStreams does the same for the own partition of the bucket.
-func (x *Index) OwnStreams(
-	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
-) ([]event.StreamEnd, error) {
-	return x.streamsOf(dst, true, prefix, after, limit)
-}
-
-func (x *Index) streamsOf(
-	dst []event.StreamEnd, own bool, prefix string, after event.StreamKey, limit int,
 ) (_ []event.StreamEnd, err error) {
-	other := func(s event.StreamEnd) bool { return event.IsOwn(s.Partition, x.o.Partitions) != own }
+	own := func(s event.StreamEnd) bool { return event.IsOwn(s.Partition, x.o.Partitions) }
 	// Later rounds ask for two at least, since the first may be the stream that the round before ended with.
 	for had, want := len(dst), limit; ; want = max(2, limit) {
 		before := len(dst)
-		if dst, err = x.allStreams(dst, prefix, after, want); err != nil {
+		if dst, err = x.AllStreams(dst, prefix, after, want); err != nil {
 			return dst[:had], err
 		}
 		more := want > 0 && len(dst)-before == want
 		if more {
 			after = dst[len(dst)-1].Stream
 		}
-		if dst = dst[:before+len(slices.DeleteFunc(dst[before:], other))]; !more || len(dst)-had >= limit {
+		if dst = dst[:before+len(slices.DeleteFunc(dst[before:], own))]; !more || len(dst)-had >= limit {
 			return dst[:had+min(len(dst)-had, limit)], nil
 		}
 	}
 }
 
-// allStreams lists the streams of all partitions.
-func (x *Index) allStreams(
+// AllStreams does the same with those of the bucket's own partition.
+func (x *Index) AllStreams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
 ) (_ []event.StreamEnd, err error) {
 	from := streamKey{maxPartition, after}

@@ -13,13 +13,15 @@ import (
 
 // copyState is what a home has under way with its copy.
 type copyState struct {
-	removed  bool // the leader has said so
-	dropping bool // the indexer deletes it
-	renewed  bool // the indexer gives it a new id instead, or has done so
-	litter   bool // files of an earlier copy may be left
-	pause    int  // ticks before files are touched again
-	stopping bool // the node is about to close its store
-	ready    bool // the last question to the leader said that the copy is needed no more
+	removed  bool   // the leader has said so
+	dropping bool   // the indexer deletes it
+	renewed  bool   // the indexer gives it a new id instead, or has done so
+	litter   bool   // files of an earlier copy may be left
+	clean    bool   // there is no copy, and no repair has kept a file of one
+	left     string // else what Store.Leftovers has said last
+	pause    int    // ticks before files are touched again
+	stopping bool   // the node is about to close its store
+	ready    bool   // the last question to the leader said that the copy is needed no more
 }
 
 const (
@@ -75,11 +77,15 @@ func (h *Home) tickCopy(env *actor.Env) {
 		h.makeCopy(env)
 	case c.litter:
 		h.drop(env)
+	case !c.clean && h.ticks%askTicks == 0:
+		c.left = h.store.Leftovers(h.o.Bucket)
+		c.clean = c.left == ""
 	}
 }
 
 // makeCopy begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
 func (h *Home) makeCopy(env *actor.Env) {
+	h.copy.clean = false
 	err := h.store.MakeCopy(h.o.Bucket, core.NewRaftID(env.Rand))
 	if err == nil {
 		h.replica, err = NewReplica(h.store, h.o)

@@ -1,6 +1,7 @@
 package home
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -174,8 +175,8 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 		}
 	case h.broken == nil:
 		state.Served, state.Absent = true, true
-		if c := &h.copy; c.litter || c.dropping || c.renewed {
-			state.Unswept = "files of an earlier copy may be left"
+		if c := &h.copy; !c.clean || c.litter || c.dropping || c.renewed {
+			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
 		} else {
 			state.Swept = math.MaxUint64
 		}

@@ -221,7 +221,8 @@ func (l *fakeLog) Swept() (forget.Mark, string)                     { return 0, 
 func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) event.Version {
 	return 0
 }
-func (l *fakeLog) OwnStreams([]event.StreamEnd, string, event.StreamKey, int) ([]event.StreamEnd, error) {
+func (l *fakeLog) AllStreams([]event.StreamEnd, string, event.StreamKey, int) ([]event.StreamEnd, error) {
 	return nil, nil
 }
 func (l *fakeLog) FirstSequence(event.PartitionID) event.Sequence { return 0 }
+func (l *fakeLog) Hurried() forget.Mark                           { return 0 }

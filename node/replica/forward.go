@@ -46,6 +46,7 @@ func (r *Replica) forward(env *actor.Env) {
 		r.queue = r.queue[:0]
 		return
 	}
+	r.keepOwnFromOlder(env)
 	from := f.addAll(r.queue)
 	r.queue = r.queue[:0]
 	env.Hooks.Sometimes("replica: appends forwarded")

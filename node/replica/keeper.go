@@ -18,6 +18,7 @@ type keeper struct {
 	sentFor   task   // the first task as it is once sent is done
 	ruleEntry uint64 // the last one that this leader has proposed and that sets a rule
 	sealAt    actor.Instant
+	warned    bool // of stamps that are ahead
 }
 
 // task is how far a rule is applied.
@@ -34,6 +35,8 @@ const (
 	listedMax, trimmedMax = 1024, 128
 	// sealEvery bounds how many small segments come of those who are in a hurry again and again.
 	sealEvery = 10 * actor.Second
+	// aheadMax is how many milliseconds the stamps may be ahead of the clock before that is worth a word.
+	aheadMax = 3600 * 1000
 )
 
 // tickKeeper appends the next record, if one is due.
@@ -41,6 +44,10 @@ func (r *Replica) tickKeeper(env *actor.Env) {
 	k := r.keeper.enter(r.term)
 	if !r.canAppend() || r.log.Stored() == 0 || k.sent != nil || k.ruleEntry > r.log.Applied() {
 		return
+	}
+	if ahead := r.log.Stored() - env.Wall; ahead > aheadMax && !k.warned {
+		k.warned = true
+		env.Hooks.Observe(&event.StampsAhead{Bucket: r.o.Bucket, Stored: r.log.Stored()})
 	}
 	k.follow(r.log.Rules())
 	if env.Now >= k.sealAt && r.log.NeedsSeal(env.Wall, r.o.patience()) {
@@ -123,11 +130,7 @@ func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
 
 // tooLong returns where the next streams of a task have to begin, and whether more streams follow.
 func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more bool) {
-	list := r.log.Streams
-	if t.own {
-		list = r.log.OwnStreams
-	}
-	streams, err := list(nil, t.Prefix, t.after, listedMax)
+	streams, err := r.log.AllStreams(nil, t.Prefix, t.after, listedMax)
 	if err != nil {
 		r.unreadable(env, err)
 	}
@@ -135,7 +138,7 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more 
 	for _, s := range streams {
 		next := s.Last + 1
 		first := next - event.Version(min(t.MaxLength, uint64(next)))
-		if r.log.FirstVersion(s.Partition, s.Stream, first) < first {
+		if event.IsOwn(s.Partition, r.o.Partitions) == t.own && r.log.FirstVersion(s.Partition, s.Stream, first) < first {
 			if room -= forget.FirstMax + len(s.Stream.ID); room < 0 || len(firsts) == trimmedMax {
 				return firsts, true
 			}

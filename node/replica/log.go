@@ -85,6 +85,8 @@ type Log interface {
 	Rules() []event.Rule
 	// Expiry is what a prefix loses if all goes that was stored before a time; false if that is nothing new.
 	Expiry(prefix string, millis int64) (forget.Expiry, bool, error)
+	// Hurried is where the last record stands that asks for a sweep at once.
+	Hurried() forget.Mark
 	// NeedsSeal says whether the last segment has to be swept. patience is how long deleted content may stay.
 	NeedsSeal(wall, patience int64) bool
 	// NextWork returns what deletions need next, nil if nothing. Entries up to synced are durable. Another actor can do
@@ -112,8 +114,8 @@ type Log interface {
 	// Streams appends to dst the next streams behind one whose ids begin with prefix, in order: at most
 	// limit. SortStreams must have returned true, with nothing applied since.
 	Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
-	// OwnStreams does the same for the bucket's own partition.
-	OwnStreams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
+	// AllStreams does the same with those of the bucket's own partition.
+	AllStreams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
 	// Find returns where the event with an id is, in a partition or, with any
 	// set, in all of the bucket. With an error it is not found and may be there all the same.
 	Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error)

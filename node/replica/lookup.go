@@ -32,7 +32,7 @@ type Lookup struct {
 	Positions  []segment.Position // in the order asked for; reused when the block is
 	Streams    []event.StreamEnd  // ListStreams; reused like Positions
 
-	Rules []event.Rule // ListRules; read-only
+	Rules []event.Rule // AskDeletions, whose Last is the mark of the last hurry; read-only
 	// EndLost is why events may follow the last one of a stream or partition that can't be
 	// found, nil if Last is the last. Err says so where the answer itself depends on it.
 	EndLost error
@@ -264,8 +264,11 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 			}
 		}
 		return
-	case event.ListRules:
-		l.Rules = r.log.Rules()
+	case event.AskDeletions:
+		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0, uint64(r.log.Hurried())
+		if l.Behind != nil {
+			l.Err = r.log.CheckPlace(*l.Behind)
+		}
 		return
 	case event.GetEvent:
 		pos, ok, err := r.log.Find(l.ID, l.Partition, l.AllPartitions)
@@ -291,7 +294,9 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		}
 	case event.LastSequence, event.ScanPartition:
 		l.end(r.feed.NextNumber(event.Source{Partition: l.Partition}))
-		l.First = uint64(r.log.FirstSequence(l.Partition))
+		if l.Kind == event.ScanPartition {
+			l.First = uint64(r.log.FirstSequence(l.Partition))
+		}
 	default:
 		l.Err = fmt.Errorf("%w: unknown kind of query %d", event.ErrInvalid, l.Kind)
 		return

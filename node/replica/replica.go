@@ -155,6 +155,7 @@ type Replica struct {
 	indexPause    int       // up to this tick, no work on the index is begun
 	mergePause    int       // up to this tick, no index files are merged
 	sweepAt       int       // from this tick on, the log is asked what deletions need
+	sweepRetry    int       // ticks that it has waited after the last failure of that
 	resumePending bool      // a resume event is on its way
 
 	unservedAppends, unservedReads Unserved

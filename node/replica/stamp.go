@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -25,13 +26,36 @@ func (r *Replica) gate(env *actor.Env, p event.PartitionID) error {
 		return nil
 	}
 	for node := range r.o.Others() {
-		if int(node) >= len(env.Peers) || env.Peers[node] < wire.Forgetting {
-			env.Hooks.Sometimes("replica: format 3 has to wait")
-			return fmt.Errorf("bucket %d: %w: deletions and groups need format 3, and node %d has not said that it reads "+
-				"that: start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
+		if err := r.tooOld(env, node); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// keepOwnFromOlder refuses the queued appends to the own partition, if the leader knows of none.
+func (r *Replica) keepOwnFromOlder(env *actor.Env) {
+	leader, _ := r.group.nodeOf(r.leader)
+	r.queue = slices.DeleteFunc(r.queue, func(q request) bool {
+		if !event.IsOwn(q.append.Transaction.Partition, r.o.Partitions) || r.isStamped() {
+			return false
+		}
+		err := r.tooOld(env, leader)
+		if err != nil {
+			r.replyAppend(env, q, err)
+		}
+		return err != nil
+	})
+}
+
+// tooOld returns an error unless a node has said that it reads format 3.
+func (r *Replica) tooOld(env *actor.Env, node uint32) error {
+	if int(node) < len(env.Peers) && env.Peers[node] >= wire.Forgetting {
+		return nil
+	}
+	env.Hooks.Sometimes("replica: format 3 has to wait")
+	return fmt.Errorf("bucket %d: %w: deletions and groups need format 3, and node %d has not said that it reads that: "+
+		"start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
 }
 
 // stamp returns that of the next transaction, whose sequences are assigned. Its time never goes back, whatever the

@@ -6,7 +6,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/forget"
-	"sierradb/vfs"
 )
 
 // Each replica sweeps its own segments. The work is done by its indexer, with pauses.
@@ -17,8 +16,9 @@ const (
 	sweepBytes = 256 << 10
 	sweepPause = 5 * actor.Millisecond
 	sweepToken = 1 // of the indexer's timer for that
-	// sweepTicks is how often a replica looks for work, sweepRetryTicks how long it waits after a failure.
-	sweepTicks, sweepRetryTicks = 5, 30
+	// sweepTicks is how often a replica looks for work, sweepRetryTicks how long it waits after a failure. Each
+	// further one doubles that up to sweepRetryMax, since a try may copy most of a segment.
+	sweepTicks, sweepRetryTicks, sweepRetryMax = 5, 10, 320
 )
 
 // tickSweep looks for work now and then.
@@ -39,14 +39,15 @@ func (r *Replica) sendWork(env *actor.Env, w forget.Work) {
 func (r *Replica) stepWorked(env *actor.Env, w forget.Work, failed error) {
 	next, err := r.log.WorkDone(w, failed)
 	r.sendWork(env, next)
-	if r.sweepAt = r.ticks; err == nil {
+	if err == nil {
+		r.sweepAt, r.sweepRetry = r.ticks, 0
 		return
 	}
 	env.Hooks.Sometimes("sweep: failed")
-	r.sweepAt += sweepRetryTicks
-	if errors.Is(err, event.ErrDamaged) {
+	r.sweepRetry = min(max(sweepRetryTicks, 2*r.sweepRetry), sweepRetryMax)
+	if r.sweepAt = r.ticks + r.sweepRetry; errors.Is(err, event.ErrDamaged) {
 		r.unreadable(env, err)
-	} else if !vfs.IsShortage(err) && r.halted == "" { // of a shortage, appends tell
+	} else if r.halted == "" {
 		env.Hooks.Observe(&event.SweepFailed{Bucket: r.o.Bucket, Err: err})
 	}
 }

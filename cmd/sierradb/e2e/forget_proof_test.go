@@ -1,0 +1,91 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"sierradb/core"
+	"sierradb/vfs"
+)
+
+// A snapshot of the volume that is put back has not heard of a deletion, however far its log goes on.
+func TestForget_PositionOfAnotherHistory(t *testing.T) {
+	t.Parallel()
+	s := start(t, "", oneBucket...)
+	id := tellSecret(t, dial(t, s.addr))
+	s.stop(t)
+	snapshot := s.dir + ".snapshot"
+	if err := os.CopyFS(snapshot, os.DirFS(s.dir)); err != nil {
+		t.Fatal(err)
+	}
+	position := erase(t, dial(t, s.restart(t).addr), id)
+	c := dial(t, start(t, snapshot).addr)
+	tellSecret(t, c)
+	if got, err := c.Do("EDELETED", position, "NOW"); !strings.Contains(fmt.Sprint(got, err), "WRONGPOS") {
+		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+// Asking for the proof raises no format, and what a repair has kept counts when the copy has moved away.
+func TestForget_ProofOfACluster(t *testing.T) {
+	t.Parallel()
+	nodes := newCluster(t)
+	for i := range nodes.nodes {
+		nodes.launch(t, i, filepath.Join(t.TempDir(), "data"), oneBucket...)
+	}
+	nodes.awaitWell(t)
+	c, drained := dial(t, nodes.nodes[0].addr), nodes.nodes[2]
+	id := tellSecret(t, c)
+	end, _ := c.must(t, "EPREAD", "*", "FROM", "LATEST", "COUNT", "0").Get("position")
+	done, reply := isDeleted(t, c, end.Text(), "NOW")
+	files, err := vfs.OpenOS(nodes.nodes[0].dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if identity, _, err := core.ReadIdentity(files); err != nil || identity.Stamped || !done {
+		t.Fatalf("with nothing deleted: %s; format 3: %v, %v", reply, identity.Stamped, err)
+	}
+
+	kept := filepath.Join(drained.dir, "replaced", "1", "buckets")
+	if err := os.CopyFS(kept, os.DirFS(filepath.Join(drained.dir, "buckets"))); err != nil {
+		t.Fatal(err)
+	}
+	c.must(t, "ECLUSTER", "FACTOR", "1")
+	c.must(t, "ECLUSTER", "DRAIN", "2")
+	eventually(t, "the copy has moved away", func() bool {
+		_, err := os.Stat(filepath.Join(drained.dir, firstSegment))
+		return err != nil
+	})
+	position := erase(t, c, id)
+	eventually(t, "the file is named", func() bool {
+		_, reply := isDeleted(t, c, position, "NOW")
+		return strings.Contains(reply, "replaced/1/")
+	})
+	if err := os.RemoveAll(filepath.Dir(kept)); err != nil {
+		t.Fatal(err)
+	}
+	awaitDeleted(t, c, position)
+}
+
+// TestForget_Manual types the commands of the page into redis-cli.
+func TestForget_Manual(t *testing.T) {
+	t.Parallel()
+	cli, s := redisCLI(t), start(t, "")
+	text, err := os.ReadFile(filepath.Join(filepath.Dir(readme), "docs", "forgetting.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	last := ""
+	for _, block := range regexp.MustCompile("(?s)```redis\n(.*?)\n```").FindAllStringSubmatch(string(text), -1) {
+		if last = typeInto(t, cli, s, block[1]); strings.Contains(last, "(error)") {
+			t.Errorf("%s\n%s", block[1], last)
+		}
+	}
+	if !strings.Contains(last, "2592000000") {
+		t.Errorf("the list of rules is\n%s", last)
+	}
+}

@@ -1,0 +1,110 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/node/replica"
+)
+
+// How a query finds out which nodes have the deletions up to a position out of their files. The buckets say whether the
+// position is one of their logs, and the reports of the nodes how far each has swept.
+
+// proof is what a bucket has said about its place in the position.
+type proof struct {
+	*forgetting
+	mark    forget.Mark // up to which its deletions count; 0: it has none
+	hurried bool        // it was asked to hurry after that
+	err     error       // why it has said nothing
+}
+
+// askPlaces asks each bucket of the position. After a restore from a snapshot, or the loss of a majority, a log may
+// have gone on without the deletion.
+func (r *router) askPlaces(env *actor.Env, f *forgetting) {
+	places := f.Deletion.Position.Places
+	f.proofs = make([]proof, len(places))
+	for b, at := range places {
+		if f.proofs[b] = (proof{forgetting: f, mark: forget.MarkOf(at)}); at.Segment > 0 {
+			l := &replica.Lookup{Owner: &f.proofs[b], Selection: event.Selection{Kind: event.AskDeletions}}
+			l.Behind = &at
+			f.unanswered++
+			r.sendLookup(env, l, event.BucketID(b))
+		}
+	}
+	r.askNodes(env, f)
+}
+
+// askNodes asks for their reports, once all buckets have answered.
+func (r *router) askNodes(env *actor.Env, f *forgetting) {
+	if f.unanswered == 0 {
+		f.read = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+		r.startRead(env, f)
+	}
+}
+
+// lookedUp takes the answer of a bucket.
+func (p *proof) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query {
+	switch p.hurried = forget.Mark(l.Last) >= p.mark; {
+	case errors.Is(l.Err, event.ErrWrongPosition):
+		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+
+			"delete again, which returns a new one", event.ErrWrongPosition)
+	case l.Err != nil:
+		p.err = ofOlderNode(l.Err)
+	case !l.Found:
+		p.mark = 0
+	}
+	p.unanswered--
+	r.askNodes(env, p.forgetting)
+	return nil
+}
+
+// prove takes the reports.
+func (r *router) prove(env *actor.Env, f *forgetting, c *event.Cluster) {
+	d := f.Deletion
+	waits := make([]bool, len(f.proofs)) // by bucket
+	for node := range c.Nodes {
+		if c.Nodes[node].Gone {
+			continue
+		}
+		swept := event.SweptNode{Node: node}
+		for b := range f.proofs {
+			if left := f.proofs[b].leftOn(c, node, b); left != "" {
+				waits[b], swept.Left = true, cmp.Or(swept.Left, left)
+			}
+		}
+		d.Nodes = append(d.Nodes, swept)
+	}
+	for b, p := range f.proofs {
+		if waits[b] && d.Hurry && !p.hurried && f.Err == nil {
+			if f.Err = p.err; p.err == nil {
+				r.appendRecord(env, f, &forget.Record{Kind: forget.Hurry}, event.BucketID(b))
+			}
+		}
+	}
+}
+
+// leftOn says why a node may still have something that was deleted in the bucket, "" if it has not.
+func (p *proof) leftOn(c *event.Cluster, node, bucket int) string {
+	n := &c.Nodes[node]
+	var state event.BucketState
+	if n.Buckets != nil {
+		state = n.Buckets[bucket]
+	}
+	// A node without a copy may have begun one since it has said so.
+	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
+	switch swept := forget.Mark(state.Swept) >= p.mark && current; {
+	case p.mark == 0 || swept && p.err == nil:
+		return ""
+	case swept:
+		return fmt.Sprintf("the position can't be compared with the log: %v", p.err)
+	case n.Condition != event.Up:
+		return fmt.Sprintf("it is %s: start it, or remove it from the cluster and destroy its disk", n.Condition)
+	case state.Err != nil && state.Swept == 0:
+		return state.Err.Error()
+	}
+	return fmt.Sprintf("bucket %d: %s", bucket, cmp.Or(state.Unswept, "it has not reported that position yet"))
+}
