@@ -2,7 +2,9 @@ package bucket
 
 import (
 	"fmt"
+	"slices"
 
+	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -28,7 +30,7 @@ func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 // have to on another replica, whose index could not say where a deletion is. Times are in milliseconds.
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	d, n := &b.deletions, len(b.segs)
-	return n > 0 && b.IsWhole() &&
+	return n > 0 && len(b.Holes()) == 0 &&
 		(d.hurry.Segment() == uint64(n) || len(d.debts) == n && b.isDue(&d.debts[n-1], wall, patience))
 }
 
@@ -42,7 +44,8 @@ func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
 	if d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
 	}
-	if d.entry > synced || !b.IsWhole() { // no file may name a record that a crash can take
+	// No file may name a record that a crash can take, and a repair must find the files as they were.
+	if d.entry > synced || len(b.Holes()) > 0 {
 		return nil
 	}
 	if d.work = b.nextSaving(); d.work != nil {
@@ -56,12 +59,20 @@ func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
 			continue
 		}
 		o, s := &d.debts[d.turn], b.segs[d.turn]
-		if !s.dirty && (b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before) {
+		if !s.dirty && !b.touchesHole(d.turn) &&
+			(b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before) {
 			d.work = b.newRewrite(s)
 			return d.work
 		}
 	}
 	return nil
+}
+
+// touchesHole says whether damaged bytes may stand in a full segment, before, between or behind its entries.
+func (b *Bucket) touchesHole(i int) bool {
+	return slices.ContainsFunc(b.holes, func(h event.Hole) bool {
+		return h.First <= b.segs[i+1].base && h.Last+1 >= b.segs[i].base
+	})
 }
 
 // WorkDone takes work back, with the error that has ended it. It returns what follows, which is under way then.
@@ -172,8 +183,8 @@ func (b *Bucket) Swept() (through forget.Mark, why string) {
 	d := &b.deletions
 	through = forget.MarkOf(b.End())
 	switch {
-	case !b.IsWhole() && b.opts.Stamped:
-		return 0, "its log has lost entries, and is not swept: repair it, or restore a backup"
+	case !b.IsWhole() && (b.opts.Stamped || d.state.Any()):
+		return 0, fmt.Sprintf("entries are lost in %s, which is not swept: repair it", b.holes[0].File)
 	case d.left != "" && d.state.Any():
 		return 0, d.left
 	}

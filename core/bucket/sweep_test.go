@@ -230,6 +230,27 @@ func TestSweep_AgainAfterMending(t *testing.T) {
 	f.wantGone(3, true)
 }
 
+// A loss that was accepted must not keep the space of all other segments for ever.
+func TestSweep_AroundAHole(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", eachStream), hurry, seal)
+	const lost = 2*eachStream - 4
+	at := f.PositionOf(lost)
+	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
+	f.reopen()
+	f.wantSwept(1000, 0)
+	accepted := segment.EncodeAccepted(segment.Seed(salt, options.Bucket, 0), segment.Accepted{{First: lost, Last: lost}})
+	must(t, vfs.WriteFile(f.fs, dir+"/"+bucket.AcceptedName, accepted))
+	f.reopen()
+	f.wantSwept(1000, int(at.Segment.Number())-1)
+	f.reopen()
+	through, why := f.Swept()
+	if f.inFiles("a", 0) || !f.inFiles("b", 0) || through > 0 || !strings.Contains(why, at.Segment.Name()) ||
+		f.Applied() != uint64(len(f.log)) {
+		t.Errorf("swept through %x, %q; %d entries", through, why, f.Applied())
+	}
+}
+
 // garbler spoils what is written to the copy of a segment.
 type garbler struct{ vfs.FS }
 
