@@ -106,6 +106,7 @@ func (c *ecluster) Done(call *Call) {
 	case c.state:
 		replyCluster(call, q.Cluster)
 	case q.Deletion != nil:
+		tell(call, "ECLUSTER UPGRADE", "", "format 3")
 		call.OK()
 	case q.Change == nil:
 		replyLines(call, clusterLines(q.Cluster))

@@ -57,7 +57,8 @@ func (c *edeleted) Run(call *Call) {
 		call.Fail(Errorf(WrongPos, "the position is one of another store, or of this one before it was restored: "+
 			"delete again, which returns a new one"))
 	case err != nil:
-		call.Fail(Errorf(InvalidArg, "position must be one that this store has returned, got %s", quote(c.position)))
+		call.Fail(Errorf(InvalidArg, "position must be that of a deletion, or of EPREAD * FROM LATEST COUNT 0, got %s",
+			quote(c.position)))
 	default:
 		c.deletion.Position = p
 		call.Query(&c.req)

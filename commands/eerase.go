@@ -1,6 +1,10 @@
 package commands
 
-import "sierradb/core/event"
+import (
+	"fmt"
+
+	"sierradb/core/event"
+)
 
 // EErase is the EERASE module: it takes the content from one event.
 var EErase = Module{
@@ -38,6 +42,7 @@ func (c *eerase) Done(call *Call) {
 	case !c.req.Found:
 		call.Fail(Errorf(NotFound, "there is no event %s, or it is trimmed", c.req.ID))
 	default:
+		tell(call, "EERASE", c.deletion.Stream, fmt.Sprintf("version %d", c.deletion.Version))
 		call.Map(3)
 		call.Simple("stream_id")
 		call.BulkString(c.deletion.Stream)

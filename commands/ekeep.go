@@ -1,6 +1,11 @@
 package commands
 
-import "sierradb/core/event"
+import (
+	"fmt"
+	"strings"
+
+	"sierradb/core/event"
+)
 
 // EKeep is the EKEEP module: it sets, ends and lists the rules by which old events are deleted.
 var EKeep = Module{
@@ -22,8 +27,8 @@ var EKeep = Module{
 		Notes: []string{
 			"A rule takes the place of the one with the same prefix; without MAXAGE and MAXLEN it ends that. " +
 				"Where several rules apply, each one deletes. Without arguments the rules are listed.",
-			"A rule is applied at once, and then each hour, or each tenth of MAXAGE if that is shorter. " +
-				"Until then events stay readable. It trims as ETRIM does.",
+			"A rule is applied right after the reply, and then each hour, or each tenth of MAXAGE if that is shorter. " +
+				"Until then events stay readable, but EDELETED waits for the first time. It trims as ETRIM does.",
 			"Age does not go by TIMESTAMP, which clients choose. Events from before format 3 count as stored when that " +
 				"began: see [forgetting.md](forgetting.md).",
 			"After TIMEOUT some buckets may have the rule and others not: repeat the command.",
@@ -51,9 +56,10 @@ func (c *ekeep) Parse(a *Args) error {
 		case "PREFIX":
 			c.deletion.Kind, rule.Prefix = event.SetRule, a.parseFilter(nil).Prefix
 		case "MAXAGE":
-			if rule.MaxAge = int64(a.number("milliseconds", event.TimestampMax)); rule.MaxAge < ageMin {
-				a.Fail(Errorf(InvalidArg, "MAXAGE must be at least %d, got %d: it is in milliseconds, and a day has 86400000",
-					ageMin, rule.MaxAge))
+			w, ok := a.nextArg("milliseconds")
+			age, _ := parseUint(w)
+			if rule.MaxAge = int64(age); ok && (age < ageMin || age > event.TimestampMax) {
+				a.invalid("MAXAGE", "milliseconds, at least 1000: a day has 86400000", w)
 			}
 		case "MAXLEN":
 			if rule.MaxLength = a.number("count", event.NoVersion); rule.MaxLength == 0 {
@@ -64,6 +70,9 @@ func (c *ekeep) Parse(a *Args) error {
 	if rule.Limits() && c.deletion.Kind != event.SetRule && a.err == nil && !a.More() {
 		a.Keyword = ""
 		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams`)
+	}
+	if rule.Limits() && strings.HasSuffix(rule.Prefix, "*") { // else somebody believes that events expire
+		a.Fail(Errorf(InvalidArg, "a * is no wildcard in PREFIX: leave it out"))
 	}
 	return a.End()
 }
@@ -80,6 +89,7 @@ func (c *ekeep) Done(call *Call) {
 		call.Fail(Errorf(NotFound, "there is no rule for the prefix %q to end: a new one needs MAXAGE or MAXLEN",
 			d.Rule.Prefix))
 	default:
+		tell(call, "EKEEP", d.Rule.Prefix, fmt.Sprintf("MAXAGE %d MAXLEN %d", d.Rule.MaxAge, d.Rule.MaxLength))
 		call.OK()
 	}
 	c.deleting = deleting{}

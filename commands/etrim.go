@@ -1,6 +1,10 @@
 package commands
 
-import "sierradb/core/event"
+import (
+	"fmt"
+
+	"sierradb/core/event"
+)
 
 // ETrim is the ETRIM module: it deletes the oldest events of a stream, or all of them.
 var ETrim = Module{
@@ -16,7 +20,7 @@ var ETrim = Module{
 			{Name: "count", Token: "MAXLEN", Type: "integer", Optional: true,
 				About: "so many of the newest events stay; 0 deletes the stream"},
 			{Name: "version", Token: "MINVERSION", Type: "integer", Optional: true,
-				About: "the events from this version on stay"},
+				About: "the events from this version on stay; at most that of the next event"},
 			argReadKey,
 		},
 		Notes: []string{
@@ -51,6 +55,15 @@ func (c *deleting) init(kind event.DeletionKind) {
 }
 
 func (c *deleting) Run(call *Call) { call.Query(&c.req) }
+
+// tell lets the node's log say who has deleted what.
+func tell(call *Call, command, stream, what string) {
+	fact := event.Forgotten{Command: command, Stream: stream, What: what}
+	if u := call.s.login.User; u != nil { // it may have been removed meanwhile
+		fact.User = u.Name
+	}
+	call.Env().Hooks.Observe(&fact)
+}
 
 // replyPosition adds the position behind the deletion to the reply.
 func (c *deleting) replyPosition(call *Call) {
@@ -88,8 +101,11 @@ func (c *etrim) Done(call *Call) {
 	switch {
 	case call.Failed(c.req.Err):
 	case !c.req.Found:
-		call.Fail(Errorf(NotFound, "stream %q never had an event", c.req.Stream.ID))
+		call.Fail(Errorf(NotFound, "stream %q never had an event under this partition key: "+
+			"ESTREAMS PREFIX shows whether it has some under another", c.req.Stream.ID))
 	default:
+		tell(call, "ETRIM", c.req.Stream.ID,
+			fmt.Sprintf("%d events, below version %d", c.deletion.Trimmed, c.deletion.Version))
 		call.Map(3)
 		call.Simple("first_version")
 		call.Uint(uint64(c.deletion.Version))

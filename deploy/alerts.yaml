@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: "A consumer of {{ $labels.user }} is behind, and does not catch up"
 
+      - alert: SierraDeletedEventsStay
+        expr: sierradb_buckets_unswept > 0
+        for: 6h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Deleted events stay in the files of {{ $labels.instance }}: EDELETED says why"
+
       - alert: SierraCertificateExpires
         expr: sierradb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

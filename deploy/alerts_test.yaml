@@ -236,6 +236,19 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "The certificate of a has less than 14 days left"}
 
+  - name: one sweep takes an hour, and one never ends
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets_unswept{job="sierradb",instance="a"}', values: 1x400}
+      - {series: 'sierradb_buckets_unswept{job="sierradb",instance="b"}', values: 1x60 0x339}
+    alert_rule_test:
+      - {alertname: SierraDeletedEventsStay, eval_time: 1h, exp_alerts: []}
+      - alertname: SierraDeletedEventsStay
+        eval_time: 370m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "Deleted events stay in the files of a: EDELETED says why"}
+
   - name: a file has a mistake
     interval: 1m
     input_series:

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"path"
 	"runtime/debug"
+	"strings"
 	"sync"
 	"time"
 
@@ -68,6 +69,8 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.ClientKilled:
 		j.log.Info("connection killed", "id", f.Client.ID, "user", f.Client.User, "remote", f.Client.Address,
 			"by_user", f.By.User, "by_remote", f.By.Address)
+	case *event.Forgotten:
+		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User)
 	case *event.ClientsDenied:
 		if f.Err != nil {
 			j.log.Error("no clients are served", "error", f.Err)

@@ -112,9 +112,13 @@ func (f *forgetting) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *eve
 		}
 	} else if f.Found = l.Found; f.Found && f.Err == nil {
 		d, next := f.Deletion, l.Last+1
-		first := min(d.Number, next)
+		first := d.Number
 		if d.Kind == event.TrimToLength {
-			first = next - first
+			first = next - min(d.Number, next)
+		} else if first > next { // a slip must not delete everything
+			f.Err = fmt.Errorf("%w: MINVERSION must be at most %d, the next version of the stream, got %d",
+				event.ErrInvalid, next, first)
+			return f.Query
 		}
 		first = max(first, l.First)
 		d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition

@@ -183,7 +183,7 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
-		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery),
+		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get()}
 }

@@ -46,6 +46,7 @@ type Options struct {
 	// SweepAfter is sweep.days: for so long deleted content may stay in the files; 7 days.
 	SweepAfter time.Duration
 	KeepEvery  time.Duration // how often the rules of EKEEP are applied at least; an hour
+	KeepPaused bool          // keep.paused: this node applies none
 
 	// Memory is what the process may hold, in bytes; 0: there is no limit. What is left after
 	// MemoryReserved, the indexes and three times the queues of appends is lent to clients, but at

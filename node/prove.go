@@ -48,7 +48,7 @@ func (r *router) askNodes(env *actor.Env, f *forgetting) {
 
 // lookedUp takes the answer of a bucket.
 func (p *proof) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query {
-	switch p.hurried = forget.Mark(l.Last) >= p.mark; {
+	switch p.hurried = forget.Mark(l.Last) >= p.mark; { // a hurry holds for the rest of its round
 	case errors.Is(l.Err, event.ErrWrongPosition):
 		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+
 			"delete again, which returns a new one", event.ErrWrongPosition)
@@ -56,6 +56,8 @@ func (p *proof) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Qu
 		p.err = ofOlderNode(l.Err)
 	case !l.Found:
 		p.mark = 0
+	default:
+		p.mark = forget.Mark(l.First)
 	}
 	p.unanswered--
 	r.askNodes(env, p.forgetting)
@@ -97,6 +99,8 @@ func (p *proof) leftOn(c *event.Cluster, node, bucket int) string {
 	// A node without a copy may have begun one since it has said so.
 	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
 	switch swept := forget.Mark(state.Swept) >= p.mark && current; {
+	case p.mark == forget.Never:
+		return fmt.Sprintf("bucket %d: a new rule is still being applied", bucket)
 	case p.mark == 0 || swept && p.err == nil:
 		return ""
 	case swept:

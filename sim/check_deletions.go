@@ -20,7 +20,8 @@ func (w *World) checkTrim(req *Request) *Violation {
 	before, after := req.firstVersions(d.stream)
 	first, trimmed := field64(&req.Reply, "first_version"), field64(&req.Reply, "trimmed")
 	least, most := d.firstOf(uint64(lengths[0])), d.firstOf(uint64(lengths[len(lengths)-1]))
-	if len(records) == 0 || first < max(before, least) || first > after || trimmed > max(most, before)-before {
+	if len(records) == 0 || !d.maxLen && most < d.number || first < max(before, least) || first > after ||
+		trimmed > max(most, before)-before {
 		return violated("D11 acknowledged", "%s is answered %s, but there were %v events, and the stream began at "+
 			"version %d before and at %d afterwards", req, &req.Reply, lengths, before, after)
 	}
@@ -104,6 +105,10 @@ func (w *World) checkNotFound(req *Request) *Violation {
 func (w *World) checkDeletionError(req *Request) *Violation {
 	if req.code() == "NOTFOUND" {
 		return w.checkNotFound(req)
+	}
+	if d := req.Deletion; req.errorBegins("INVALIDARG MINVERSION must be at most") && !d.maxLen &&
+		d.number > uint64(lengthsIn(w.model.recordsOf(&req.Selection), req.tickRange(w.model))[0]) {
+		return nil
 	}
 	v := w.checkError(req)
 	if v == nil || !req.Deletion.writes || req.code() == "WRONGKEY" {

@@ -40,6 +40,7 @@ type Config struct {
 	Partition struct{ Count int }
 	Segment   struct{ SizeBytes int64 }
 	Sweep     struct{ Days float64 }
+	Keep      struct{ Paused bool }
 
 	Append struct {
 		StrictVersioning bool
@@ -328,6 +329,7 @@ func (c *Config) nodeOptions() node.Options {
 		Factor:      factor,
 		RepairAfter: c.Replication.RepairAfter,
 		SweepAfter:  max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
+		KeepPaused:  c.Keep.Paused,
 		Joinable:    c.isJoinable(),
 		Seeded:      len(joinAddresses(c.Cluster.Join)) > 0,
 		Buckets:     c.Bucket.Count,

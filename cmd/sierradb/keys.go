@@ -150,6 +150,10 @@ var keys = []key{
 		about: "Deleted events begin to leave the files within so many days; 0 is at once, 0.25 six hours. " +
 			"A sweep writes each segment anew that has any, so a longer time takes more deletions in one pass.",
 		field: func(c *Config) any { return &c.Sweep.Days }},
+	{name: "keep.paused", kind: boolean, def: "false",
+		about: "Apply no rule of EKEEP in the buckets that this node leads. It is for a restored store, whose rules " +
+			"would delete at once what has grown old since the backup.",
+		field: func(c *Config) any { return &c.Keep.Paused }},
 
 	{name: "append.strict_versioning", kind: boolean, def: "false",
 		about: "Refuse appends whose EXPECTED_VERSION is absent, any or exists.",

@@ -225,6 +225,10 @@ func undoneDeletions(p *backup.Plan) (notes []string) {
 	default:
 		notes = append(notes, fmt.Sprintf("deletions that were made after %s may be undone: repeat them", timeText(since)))
 	}
+	if since > 0 {
+		notes = append(notes, "the rules of EKEEP are those of the backup, and delete from the first start on: "+
+			"with --set keep.paused=true you can look at them first")
+	}
 	for _, prefix := range p.LeftRules {
 		notes = append(notes, fmt.Sprintf("the rule for the prefix %q is left out, since not all buckets had it: set it "+
 			"again with EKEEP", prefix))

@@ -22,6 +22,7 @@ type deletions struct {
 	hurry   forget.Mark                          // of the last record that says so
 	clients forget.Mark                          // no event of a client stands behind it
 	firsts  map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
+	rounds  []round                              // in the order of the log
 	debts   []debt                               // by segment, counted from 0
 	unsaved int                                  // streams and records that the file DeletionsName lacks
 	left    string                               // what Leftovers has said last
@@ -85,6 +86,8 @@ func (b *Bucket) delete(r *deletion) {
 				o.expired = true
 			}
 		}
+	case forget.Keep, forget.Applied:
+		d.noteRound(r)
 	case forget.Hurry:
 		d.hurry = forget.MarkOf(r.at)
 	}
@@ -210,63 +213,6 @@ func (b *Bucket) firstBelow(p event.PartitionID, key event.StreamKey, limit even
 		return b.firstBehind(p, key, first, limit, through)
 	}
 	return first, nil
-}
-
-// FirstVersion returns the first version of a stream that is kept, or next, which is that of its next event. It is
-// lower if the index can't tell: readers pass over deleted events anyway.
-func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) event.Version {
-	if !b.deletions.state.Any() {
-		return 0
-	}
-	first, _ := b.firstBelow(p, key, next)
-	return first
-}
-
-// FirstSequence returns a sequence of a partition below which all events are trimmed. It is above 0 only if all
-// streams expire, and then spares readers most of the log.
-func (b *Bucket) FirstSequence(p event.PartitionID) event.Sequence {
-	d := &b.deletions
-	through := d.state.Expired("")
-	if first, known := d.firsts[p]; known || through == 0 || event.IsOwn(p, b.opts.Partitions) {
-		return first
-	}
-	var room [1]segment.Position
-	whole := true
-	first := event.Sequence(sort.Search(int(b.NextSequence(p)), func(n int) bool {
-		found, _ := b.PartitionPositions(room[:0], p, uint64(n), uint64(n), 1, false)
-		whole = whole && len(found) > 0
-		return len(found) == 0 || forget.MarkOf(found[0].Place(0)) > through
-	}))
-	if whole {
-		if d.firsts == nil {
-			d.firsts = make(map[event.PartitionID]event.Sequence)
-		}
-		d.firsts[p] = first
-	}
-	return first
-}
-
-// Rules returns the rules by ascending prefix. Nobody may change them.
-func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
-
-// Hurried returns where the last record stands that asks for a sweep at once.
-func (b *Bucket) Hurried() forget.Mark { return b.deletions.hurry }
-
-// Expiry returns what a prefix loses if all goes that was stored before a time, and false if that is nothing new.
-func (b *Bucket) Expiry(prefix string, millis int64) (forget.Expiry, bool, error) {
-	from := b.deletions.state.Expired(prefix)
-	if from >= b.deletions.clients {
-		return forget.Expiry{}, false, nil
-	}
-	at, err := b.StoredBefore(millis)
-	return forget.Expiry{Prefix: prefix, Through: forget.MarkOf(at)}, forget.MarkOf(at) > from, err
-}
-
-// AllStreams is Streams with those of the bucket's own partition.
-func (b *Bucket) AllStreams(
-	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
-) ([]event.StreamEnd, error) {
-	return b.index.AllStreams(dst, prefix, after, limit)
 }
 
 // loadDeletions ends recovery: it reads the file DeletionsName, and the records behind it.

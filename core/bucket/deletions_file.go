@@ -20,13 +20,14 @@ const DeletionsName = "deletions"
 
 // Behind its magic come numbers of 8 bytes, little endian:
 //
-//	records | mark and crc of the last one | hurry | count of segments
+//	records | mark and crc of the last one | hurry | count of rounds | count of segments
+//	for each round: from | to
 //	for each segment: swept | first | last | since | dead | expired
 //
 // Then the state as package forget encodes it, and a crc of 4 bytes over all of that, seeded like raft.state.
 const (
 	deletionsMagic = "SIERRADL"
-	deletionsHead  = 5
+	deletionsHead  = 6
 	debtNumbers    = 6
 )
 
@@ -52,7 +53,11 @@ func (b *Bucket) nextSaving() forget.Work {
 	}
 	d.unsaved = 0
 	numbers := []uint64{
-		d.records, uint64(forget.MarkOf(d.last)), uint64(d.last.CRC), uint64(d.hurry), uint64(len(d.debts)),
+		d.records, uint64(forget.MarkOf(d.last)), uint64(d.last.CRC), uint64(d.hurry),
+		uint64(len(d.rounds)), uint64(len(d.debts)),
+	}
+	for _, r := range d.rounds {
+		numbers = append(numbers, uint64(r.from), uint64(r.to))
 	}
 	for i, o := range d.debts {
 		expired := uint64(0)
@@ -116,11 +121,15 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 		return n
 	}
 	records, last := number(), forget.Mark(number()).Place(uint32(number()))
-	hurry, count := forget.Mark(number()), number()
-	if count > uint64(min(len(b.segs), len(data)/8/debtNumbers)) || !b.hasRecord(last) {
+	hurry, nRounds, nDebts := forget.Mark(number()), number(), number()
+	if room := uint64(len(data) / 8); nRounds > room || nDebts > uint64(len(b.segs)) ||
+		2*nRounds+debtNumbers*nDebts > room || !b.hasRecord(last) {
 		return false
 	}
-	debts := make([]debt, count)
+	rounds, debts := make([]round, nRounds), make([]debt, nDebts)
+	for i := range rounds {
+		rounds[i] = round{forget.Mark(number()), forget.Mark(number())}
+	}
 	for i := range debts {
 		swept := forget.Mark(number())
 		debts[i] = debt{forget.Mark(number()), forget.Mark(number()), int64(number()), number(), number() > 0}
@@ -130,7 +139,7 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 	}
 	state := forget.DecodeState(slices.Clip(data), b.opts.Partitions)
 	if d := &b.deletions; state != nil {
-		d.state, d.records, d.last, d.hurry, d.debts = state, records, last, hurry, debts
+		d.state, d.records, d.last, d.hurry, d.rounds, d.debts = state, records, last, hurry, rounds, debts
 	}
 	return state != nil
 }

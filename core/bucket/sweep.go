@@ -26,6 +26,13 @@ func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
 
+// Overdue says whether something deleted is in the files for longer than it may be, or stays until somebody helps.
+func (b *Bucket) Overdue(wall, patience int64) bool {
+	d := &b.deletions
+	late := func(o debt) bool { return o.first > 0 && (d.failed != nil || o.since > 0 && wall-o.since > patience) }
+	return d.state.Any() && (!b.IsWhole() || d.left != "" && d.left != notLooked || slices.ContainsFunc(d.debts, late))
+}
+
 // NeedsSeal says whether the last segment has to be swept, which can't be while it is that. After a hurry it may
 // have to on another replica, whose index could not say where a deletion is. Times are in milliseconds.
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {

@@ -185,3 +185,10 @@ type StampsAhead struct {
 	Bucket BucketID
 	Stored int64 // the latest one, in milliseconds since 1970
 }
+
+// Forgotten reports that a user has deleted something, or has set a rule.
+type Forgotten struct {
+	User, Command string
+	Stream        string // or the prefix of a rule
+	What          string
+}

@@ -35,6 +35,8 @@ type BucketState struct {
 	// Swept is the forget.Mark up to which all deletions are out of the node's files. Unswept says what is left.
 	Swept   uint64
 	Unswept string
+	// SweepOverdue says that this takes longer than it may, or needs an operator. A node says that only of itself.
+	SweepOverdue bool
 
 	// Absent says that the node has no copy, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.

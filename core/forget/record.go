@@ -27,6 +27,7 @@ const (
 	Erase   Kind = "erase"   // Event loses its content
 	Expire  Kind = "expire"  // Expiry says what is trimmed
 	Keep    Kind = "keep"    // Rule takes the place of the one with its prefix
+	Applied Kind = "applied" // each rule before it has been applied once
 	Hurry   Kind = "hurry"   // what is deleted so far is to leave the files at once
 	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be swept
 	Upgrade Kind = "upgrade" // nothing but that the bucket's transactions are stamped from here on
@@ -62,6 +63,9 @@ type Expiry struct {
 
 // Mark is the place of a frame as one number, in the order of the log. The zero Mark is before all frames.
 type Mark uint64
+
+// Never is behind all frames.
+const Never Mark = math.MaxUint64
 
 // MarkOf returns the mark of the frame at a place.
 func MarkOf(p event.Place) Mark { return Mark(p.Segment<<32 | uint64(p.Offset/8)) }

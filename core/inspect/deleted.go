@@ -21,6 +21,7 @@ type Deletions struct {
 	First int64
 
 	partitions int
+	inRound    bool // a rule has been set, and not applied once yet
 }
 
 // NewDeletions returns those of a log without records.
@@ -44,6 +45,7 @@ func (d *Deletions) Take(e *segment.Entry) error {
 		if forget.IsRecord(ev) {
 			r := forget.Decode(ev)
 			d.Apply(&r)
+			d.inRound = r.Rule.Limits() || d.inRound && r.Kind != forget.Applied
 		}
 	}
 	return nil
@@ -134,6 +136,8 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 			file.Reason = "it is a copy that is being written, or was left over"
 		case !r.reached:
 			file.Reason = "the log does not have the position, so it may have what was deleted up to there"
+		case r.deletions.inRound:
+			file.Reason = "a rule was still being applied, so it may have what that deletes"
 		case file.Events > 0:
 			file.Reason = fmt.Sprintf("it has the content of deleted events: %d", file.Events)
 		case damaged[file.File]:

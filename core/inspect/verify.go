@@ -126,7 +126,9 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	}
 	switch (event.Place{Segment: r.segment, Offset: off, Item: r.upTo.Item}).Compare(r.upTo) {
 	case 1:
-		return nil
+		if !r.deletions.inRound { // else what a new rule deletes at first counts, too
+			return nil
+		}
 	case 0:
 		r.reached = r.upTo.CRC == f.CRC || r.upTo.CRC == 0
 	}

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/placement"
 	"sierradb/node/feed"
 	"sierradb/node/remote"
@@ -177,8 +177,9 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 		state.Served, state.Absent = true, true
 		if c := &h.copy; !c.clean || c.litter || c.dropping || c.renewed {
 			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
+			state.SweepOverdue = c.left != ""
 		} else {
-			state.Swept = math.MaxUint64
+			state.Swept = uint64(forget.Never)
 		}
 	default:
 		if state.Err = h.broken; h.mending || errors.Is(h.broken, event.ErrDamaged) {

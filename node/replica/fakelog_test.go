@@ -226,3 +226,5 @@ func (l *fakeLog) AllStreams([]event.StreamEnd, string, event.StreamKey, int) ([
 }
 func (l *fakeLog) FirstSequence(event.PartitionID) event.Sequence { return 0 }
 func (l *fakeLog) Hurried() forget.Mark                           { return 0 }
+func (l *fakeLog) EndOfRound(at forget.Mark) forget.Mark          { return at }
+func (l *fakeLog) Overdue(int64, int64) bool                      { return false }

@@ -15,17 +15,20 @@ type keeper struct {
 	rules     []event.Rule // of the log, as tasks has them
 	tasks     []task       // the one for the bucket's own streams, and one for each rule
 	sent      *event.Append
-	sentFor   task   // the first task as it is once sent is done
-	ruleEntry uint64 // the last one that this leader has proposed and that sets a rule
-	sealAt    actor.Instant
-	warned    bool // of stamps that are ahead
+	sentFor   task          // the first task as it is once sent is done
+	ruleEntry uint64        // the last one that this leader has proposed and that sets a rule
+	sealAt    actor.Instant // before it, no seal is appended
+	appliedAt actor.Instant // the same for the record that ends a round
+	warned    bool          // of stamps that are ahead
 }
 
 // task is how far a rule is applied.
 type task struct {
 	event.Rule
 	own     bool
+	once    bool            // it has been applied
 	at      actor.Instant   // when it goes on
+	failed  bool            // something could not be read in this round
 	expired bool            // its age is applied in this round
 	after   event.StreamKey // its length is, up to this stream
 }
@@ -35,6 +38,8 @@ const (
 	listedMax, trimmedMax = 1024, 128
 	// sealEvery bounds how many small segments come of those who are in a hurry again and again.
 	sealEvery = 10 * actor.Second
+	// A step that was refused is done again after retryEvery, a round that could not read all after failedEvery.
+	retryEvery, failedEvery = actor.Second, 5 * actor.Second
 	// aheadMax is how many milliseconds the stamps may be ahead of the clock before that is worth a word.
 	aheadMax = 3600 * 1000
 )
@@ -56,7 +61,14 @@ func (r *Replica) tickKeeper(env *actor.Env) {
 		r.appendRecord(env, &forget.Record{Kind: forget.Seal})
 		return
 	}
-	i := slices.IndexFunc(k.tasks, func(t task) bool { return t.at <= env.Now })
+	isNew := func(t task) bool { return !t.once && !t.own }
+	if !slices.ContainsFunc(k.tasks, isNew) && env.Now >= k.appliedAt &&
+		r.log.EndOfRound(forget.MarkOf(r.log.End())) == forget.Never {
+		k.appliedAt, k.sentFor = env.Now+retryEvery, k.tasks[0]
+		r.appendRecord(env, &forget.Record{Kind: forget.Applied})
+		return
+	}
+	i := slices.IndexFunc(k.tasks, func(t task) bool { return t.at <= env.Now && (t.own || !r.o.KeepPaused) })
 	if i < 0 {
 		return
 	}
@@ -76,6 +88,13 @@ func (k *keeper) enter(term uint64) *keeper {
 		*k = keeper{term: term}
 	}
 	return k
+}
+
+// restart makes the task of a prefix due: a rule that is set again is applied at once, too.
+func (t *task) restart(prefix string) {
+	if !t.own && t.Prefix == prefix {
+		*t = task{Rule: t.Rule}
+	}
 }
 
 // follow makes the tasks those of the rules. A rule that is new is due at once.
@@ -104,7 +123,7 @@ func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
 	if t.MaxAge > 0 && !t.expired {
 		t.expired = true
 		expiry, deletes, err := r.log.Expiry(t.Prefix, env.Wall-t.MaxAge)
-		if err != nil {
+		if t.failed = err != nil; t.failed {
 			r.unreadable(env, err)
 		} else if deletes {
 			return &forget.Record{Kind: forget.Expire, Expiry: expiry}
@@ -120,7 +139,10 @@ func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
 		if t.MaxAge > 0 {
 			every = min(every, max(actor.Instant(min(t.MaxAge/10, 1<<32))*actor.Millisecond, actor.Second))
 		}
-		*t = task{Rule: t.Rule, own: t.own, at: env.Now + every}
+		if t.failed {
+			every = min(every, failedEvery)
+		}
+		*t = task{Rule: t.Rule, own: t.own, once: t.once || !t.failed, at: env.Now + every}
 	}
 	if len(firsts) == 0 {
 		return nil
@@ -132,6 +154,7 @@ func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
 func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more bool) {
 	streams, err := r.log.AllStreams(nil, t.Prefix, t.after, listedMax)
 	if err != nil {
+		t.failed = true
 		r.unreadable(env, err)
 	}
 	room := r.log.DataMax() / 2
@@ -173,7 +196,7 @@ func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
 	}
 	if k.sent = nil; a.Err != nil {
 		k.sentFor = k.tasks[0]
-		k.sentFor.at = max(k.sentFor.at, env.Now+actor.Second)
+		k.sentFor.at = max(k.sentFor.at, env.Now+retryEvery)
 	}
 	k.goOn()
 }
@@ -181,6 +204,12 @@ func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
 // noteRule notes that the entry at index is proposed for a transaction, which may set a rule.
 func (r *Replica) noteRule(t *event.Transaction, index uint64) {
 	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Name == string(forget.Keep) {
-		r.keeper.enter(r.term).ruleEntry = index
+		k := r.keeper.enter(r.term)
+		k.ruleEntry = index
+		prefix := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload}).Rule.Prefix
+		for i := range k.tasks {
+			k.tasks[i].restart(prefix)
+		}
+		k.sentFor.restart(prefix)
 	}
 }

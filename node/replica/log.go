@@ -87,6 +87,11 @@ type Log interface {
 	Expiry(prefix string, millis int64) (forget.Expiry, bool, error)
 	// Hurried is where the last record stands that asks for a sweep at once.
 	Hurried() forget.Mark
+	// EndOfRound is where the rules that were set up to a mark have been applied once: not before the mark, and
+	// forget.Never if they have not yet.
+	EndOfRound(at forget.Mark) forget.Mark
+	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
+	Overdue(wall, patience int64) bool
 	// NeedsSeal says whether the last segment has to be swept. patience is how long deleted content may stay.
 	NeedsSeal(wall, patience int64) bool
 	// NextWork returns what deletions need next, nil if nothing. Entries up to synced are durable. Another actor can do

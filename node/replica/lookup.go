@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
@@ -32,7 +33,9 @@ type Lookup struct {
 	Positions  []segment.Position // in the order asked for; reused when the block is
 	Streams    []event.StreamEnd  // ListStreams; reused like Positions
 
-	Rules []event.Rule // AskDeletions, whose Last is the mark of the last hurry; read-only
+	// Rules answer AskDeletions, and never change. Its Found says that the log has records, Last where the last hurry is,
+	// and First up to where deletions count for Behind.
+	Rules []event.Rule
 	// EndLost is why events may follow the last one of a stream or partition that can't be
 	// found, nil if Last is the last. Err says so where the answer itself depends on it.
 	EndLost error
@@ -267,7 +270,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	case event.AskDeletions:
 		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0, uint64(r.log.Hurried())
 		if l.Behind != nil {
-			l.Err = r.log.CheckPlace(*l.Behind)
+			l.First, l.Err = uint64(r.log.EndOfRound(forget.MarkOf(*l.Behind))), r.log.CheckPlace(*l.Behind)
 		}
 		return
 	case event.GetEvent:

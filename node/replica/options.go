@@ -20,6 +20,7 @@ type Options struct {
 
 	SweepAfter actor.Instant // how long deleted content may stay in the files
 	KeepEvery  actor.Instant // how often rules are applied
+	KeepPaused bool          // or not at all
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone
 	ID      uint64         // Raft id of the replica; 0: that of the member on its node

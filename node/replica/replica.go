@@ -156,6 +156,7 @@ type Replica struct {
 	mergePause    int       // up to this tick, no index files are merged
 	sweepAt       int       // from this tick on, the log is asked what deletions need
 	sweepRetry    int       // ticks that it has waited after the last failure of that
+	overdue       bool      // what the log has said of that last
 	resumePending bool      // a resume event is on its way
 
 	unservedAppends, unservedReads Unserved

@@ -33,7 +33,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		s.Placed = r.o.Map.Number
 	}
 	swept, left := r.log.Swept()
-	s.Swept, s.Unswept = uint64(swept), left
+	s.Swept, s.Unswept, s.SweepOverdue = uint64(swept), left, r.overdue
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
 		s.Reason = lost

@@ -24,7 +24,7 @@ const (
 // tickSweep looks for work now and then.
 func (r *Replica) tickSweep(env *actor.Env) {
 	if r.ticks >= r.sweepAt {
-		r.sweepAt = r.ticks + sweepTicks
+		r.sweepAt, r.overdue = r.ticks+sweepTicks, r.log.Overdue(env.Wall, r.o.patience())
 		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience(), r.disk.synced))
 	}
 }

@@ -71,6 +71,24 @@ func TestForget_ProofOfACluster(t *testing.T) {
 	awaitDeleted(t, c, position)
 }
 
+// The proof for a position right behind a new rule waits for what that deletes.
+func TestForget_ProofOfARule(t *testing.T) {
+	t.Parallel()
+	s := start(t, "", append([]string{"--set", "keep.paused=true"}, oneBucket...)...)
+	c := dial(t, s.addr)
+	tellSecret(t, c)
+	c.must(t, "EKEEP", "PREFIX", "user-", "MAXLEN", "1")
+	end, _ := c.must(t, "EPREAD", "*", "FROM", "LATEST", "COUNT", "0").Get("position")
+	if done, reply := isDeleted(t, c, end.Text(), "NOW"); done || !strings.Contains(reply, "still being applied") {
+		t.Errorf("before the rule is applied: %s", reply)
+	}
+	wantTool(t, 3, "still being applied", "verify", "--dir", s.dir, "--deleted", end.Text())
+	s.awaitLog(t, `command=EKEEP stream=user- what="MAXAGE 0 MAXLEN 1" user=default`)
+	s.stop(t)
+	awaitDeleted(t, dial(t, start(t, s.dir, oneBucket...).addr), end.Text())
+	wantSecretIn(t, s.dir, end.Text())
+}
+
 // TestForget_Manual types the commands of the page into redis-cli.
 func TestForget_Manual(t *testing.T) {
 	t.Parallel()

@@ -1,0 +1,96 @@
+package bucket
+
+import (
+	"slices"
+	"sort"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+)
+
+// What readers, and the leader that applies rules, ask about deletions.
+
+// FirstVersion returns the first version of a stream that is kept, or next, which is that of its next event. It is
+// lower if the index can't tell: readers pass over deleted events anyway.
+func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) event.Version {
+	if !b.deletions.state.Any() {
+		return 0
+	}
+	first, _ := b.firstBelow(p, key, next)
+	return first
+}
+
+// FirstSequence returns a sequence of a partition below which all events are trimmed. It is above 0 only if all
+// streams expire, and then spares readers most of the log.
+func (b *Bucket) FirstSequence(p event.PartitionID) event.Sequence {
+	d := &b.deletions
+	through := d.state.Expired("")
+	if first, known := d.firsts[p]; known || through == 0 || event.IsOwn(p, b.opts.Partitions) {
+		return first
+	}
+	var room [1]segment.Position
+	whole := true
+	first := event.Sequence(sort.Search(int(b.NextSequence(p)), func(n int) bool {
+		found, _ := b.PartitionPositions(room[:0], p, uint64(n), uint64(n), 1, false)
+		whole = whole && len(found) > 0
+		return len(found) == 0 || forget.MarkOf(found[0].Place(0)) > through
+	}))
+	if whole {
+		if d.firsts == nil {
+			d.firsts = make(map[event.PartitionID]event.Sequence)
+		}
+		d.firsts[p] = first
+	}
+	return first
+}
+
+// Rules returns the rules by ascending prefix. Nobody may change them.
+func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
+
+// Hurried returns where the last record stands that asks for a sweep at once.
+func (b *Bucket) Hurried() forget.Mark { return b.deletions.hurry }
+
+// Expiry returns what a prefix loses if all goes that was stored before a time, and false if that is nothing new.
+func (b *Bucket) Expiry(prefix string, millis int64) (forget.Expiry, bool, error) {
+	from := b.deletions.state.Expired(prefix)
+	if from >= b.deletions.clients {
+		return forget.Expiry{}, false, nil
+	}
+	at, err := b.StoredBefore(millis)
+	return forget.Expiry{Prefix: prefix, Through: forget.MarkOf(at)}, forget.MarkOf(at) > from, err
+}
+
+// AllStreams is Streams with those of the bucket's own partition.
+func (b *Bucket) AllStreams(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+) ([]event.StreamEnd, error) {
+	return b.index.AllStreams(dst, prefix, after, limit)
+}
+
+// round is the part of the log in which new rules are applied for the first time. Who has set one takes what it deletes
+// there for a part of that, and so does the proof for a position in it.
+// Until it is over, its end is forget.Never.
+type round struct{ from, to forget.Mark }
+
+// noteRound takes a record that sets a rule, or says that all have been applied.
+func (d *deletions) noteRound(r *deletion) {
+	at, n := forget.MarkOf(r.at), len(d.rounds)
+	switch open := n > 0 && d.rounds[n-1].to == forget.Never; {
+	case !open && r.Rule.Limits():
+		d.rounds = append(d.rounds, round{at, forget.Never})
+	case open && r.Kind == forget.Applied:
+		if d.rounds[n-1].to = at; d.hurry >= d.rounds[n-1].from {
+			d.hurry = at
+		}
+	}
+}
+
+// EndOfRound returns the end of the round that a mark is in, or else the mark.
+func (b *Bucket) EndOfRound(at forget.Mark) forget.Mark {
+	rounds := b.deletions.rounds
+	if i := slices.IndexFunc(rounds, func(r round) bool { return r.from <= at && at <= r.to }); i >= 0 {
+		return rounds[i].to
+	}
+	return at
+}
