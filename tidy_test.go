@@ -16,11 +16,11 @@ const module = "sierradb"
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "commands/resp3"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
-	2: {"core/segment", "core/index", "core/forget", "sim/sched", "sim/plan", "sim/rights", "client"},
+	2: {"core/segment", "core/index", "core/forget", "node/group", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"client/examples/...", "node/console"},
 	4: {"core", "commands", "node/replica"},
-	5: {"sim/coverage", "node/remote", "node/planner", "core/inspect", "core/storetest", "cmd/bench/bulk",
+	5: {"sim/coverage", "node/remote", "node/planner", "node/dealer", "core/inspect", "core/storetest", "cmd/bench/bulk",
 		"cmd/process"},
 	6:  {"core/backup", "core/repair", "node/home", "node/formation"},
 	7:  {"node"},

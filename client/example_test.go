@@ -258,3 +258,27 @@ func exampleClient() (*client.Client, context.Context, func()) {
 		stop()
 	}
 }
+
+func ExampleClient_Work() {
+	db, ctx, stop := exampleClient()
+	defer stop()
+	if _, err := db.Append(ctx, client.NewEvent{Stream: "order-7", Name: "OrderPlaced"}); err != nil {
+		log.Fatal(err)
+	}
+	ctx, enough := context.WithCancel(ctx)
+	sendInvoice := func(_ context.Context, job client.Job) error {
+		fmt.Println("invoice for", job.Stream)
+		enough()
+		return nil
+	}
+
+	err := db.CreateGroup(ctx, client.Group{Name: "billing", Prefix: "order-", Events: []string{"OrderPlaced"}})
+	if err != nil {
+		log.Fatal(err)
+	}
+	err = db.Work(ctx, client.Worker{Group: "billing", Handle: sendInvoice})
+	fmt.Println(err)
+	// Output:
+	// invoice for order-7
+	// context canceled
+}

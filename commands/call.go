@@ -69,6 +69,15 @@ func (r *request) heavy() bool {
 // forgets reports whether the request deletes, or is about that.
 func (r *request) forgets() bool { return r.query != nil && r.query.Kind == event.Forget }
 
+// goesAlone says whether the request waits for all earlier ones of its connection, and all later ones for it.
+func (r *request) goesAlone() bool {
+	if r.query == nil || r.query.Kind != event.UseGroup {
+		return r.forgets()
+	}
+	op := r.query.Group.Op
+	return op == event.CreateGroup || op == event.DropGroup || op == event.ReplayParked
+}
+
 // concernsEvents reports whether the request reads or writes events, and is not about the node.
 func (r *request) concernsEvents() bool {
 	if r.query == nil {
@@ -101,7 +110,7 @@ func (c *Call) Query(q *event.Query) {
 	bucket := allBuckets
 	switch q.Kind {
 	case event.GetEvent, event.ListStreams, event.PullEvents, event.SurveyBuckets, event.SurveyCluster,
-		event.ListClients, event.KillClients, event.ChangeCluster:
+		event.ListClients, event.KillClients, event.ChangeCluster, event.UseGroup:
 	case event.Forget:
 		q.Partition = route.PartitionOf(q.Stream.Key, c.s.partitions)
 	case event.Subscribe:

@@ -83,7 +83,7 @@ var Codes = []CodeInfo{
 	{ReadErr, NotDone, "Stored data is damaged or can't be read, or what was asked for may be in a damaged place. " +
 		"The text names the file.", []error{event.ErrDamaged, vfs.ErrIO}},
 	{DBOpFailed, Unknown, "The store failed in a way that has no specific code.", nil},
-	{NotFound, NotDone, "What the command names does not exist.", nil},
+	{NotFound, NotDone, "What the command names does not exist.", []error{event.ErrNoGroup}},
 	{NoProto, NotDone, "HELLO asks for a protocol version that the node doesn't support.", nil},
 	{WrongPass, NotDone, "There is no such user, or the password is wrong.", nil},
 	{NoAuth, NotDone, "The connection has to log in first. Any command may get this, and the next two.", nil},

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -218,6 +219,8 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 		if q.Cluster == nil {
 			q.Cluster = clusterOfOne(q.Buckets)
 		}
+	case event.UseGroup:
+		answerGroup(q)
 	case event.ChangeCluster:
 		f.changes, q.Recovered = append(f.changes, *q.Change), f.recovered
 	case event.Forget:
@@ -312,5 +315,22 @@ func scanFake(q *event.Query, list []*event.Event) {
 			return
 		}
 		taken++
+	}
+}
+
+// answerGroup plays a store in which each group has the prefix order-, and one event.
+func answerGroup(q *event.Query) {
+	r := q.Group
+	g := &event.Group{Name: cmp.Or(r.Group.Name, "billing"), Filter: event.Filter{Prefix: "order-"}, Timeout: actor.Second}
+	if q.Err = r.Refusal(g.Filter.Prefix); q.Err != nil {
+		return
+	}
+	r.Groups, r.Count, r.Dealt, q.Next = []*event.Group{g}, uint64(len(r.Receipts)), event.Dealt{Tries: 2}, 1
+	r.State = event.GroupState{Lag: 4, Pending: 3, Delayed: 1, Consumers: []event.Consumer{{Name: "w", Pending: 3}}}
+	if r.Op == event.ReadGroup {
+		r.Dealt.Lease = 1
+	}
+	if q.Sink != nil {
+		q.Sink.Event(&event.Event{Stream: "order-7", Name: "Placed"})
 	}
 }

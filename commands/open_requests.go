@@ -6,12 +6,12 @@ package commands
 // reads its own earlier writes, and never its later ones.
 //
 // Appends to the same bucket don't wait for each other: the bucket handles them in the order in
-// which they were sent, with a common sync. Nor do reads. A deletion waits for all earlier requests, and
-// all later ones wait for it.
+// which they were sent, with a common sync. Nor do reads. A deletion, or a change of a group, waits for all
+// earlier requests, and all later ones wait for it.
 type openRequests struct {
 	appends, reads       []int // by bucket
 	allAppends, allReads int   // the sum of appends; the reads of allBuckets
-	all, deletions       int
+	all, alone           int
 }
 
 func newOpenRequests(buckets int) openRequests {
@@ -21,8 +21,8 @@ func newOpenRequests(buckets int) openRequests {
 // count adds n requests like r.
 func (t *openRequests) count(r *request, n int) {
 	switch t.all += n; {
-	case r.forgets():
-		t.deletions += n
+	case r.goesAlone():
+		t.alone += n
 	case r.append != nil:
 		t.appends[r.bucket] += n
 		t.allAppends += n
@@ -35,7 +35,7 @@ func (t *openRequests) count(r *request, n int) {
 
 // blocks reports whether r has to wait for the counted requests, which are all earlier.
 func (t *openRequests) blocks(r *request) bool {
-	if t.deletions > 0 || r.forgets() {
+	if t.alone > 0 || r.goesAlone() {
 		return t.all > 0
 	}
 	if r.append != nil {
@@ -51,5 +51,5 @@ func (t *openRequests) blocks(r *request) bool {
 func (t *openRequests) clear() {
 	clear(t.appends)
 	clear(t.reads)
-	t.allAppends, t.allReads, t.all, t.deletions = 0, 0, 0, 0
+	t.allAppends, t.allReads, t.all, t.alone = 0, 0, 0, 0
 }

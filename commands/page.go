@@ -18,6 +18,7 @@ type Page struct {
 	pull       *event.Pull
 	position   int // most bytes of a position, or of what stands in its place
 	behind     []byte
+	dealt      *event.Dealt // of a group: what goes with the next event
 }
 
 // headRoom is the size of the longest header: "%2\r\n+has_more\r\n#t\r\n+events\r\n*", a
@@ -29,7 +30,7 @@ const nextSequenceMax = len("+next_sequence\r\n:9223372036854775807\r\n")
 
 // Begin starts an empty reply to c.
 func (b *Page) Begin(c *Call) {
-	*b = Page{c: c, streams: b.streams, pull: b.pull, position: b.position, behind: b.behind}
+	*b = Page{c: c, streams: b.streams, pull: b.pull, position: b.position, behind: b.behind, dealt: b.dealt}
 	var room [headRoom]byte
 	c.buf = append(append(c.buf[:0], room[:]...), make([]byte, b.position)...)
 	c.start = len(c.buf)
@@ -70,6 +71,8 @@ func (b *Page) Event(ev *event.Event) bool {
 	switch {
 	case b.streams:
 		c.stream(ev)
+	case b.dealt != nil:
+		c.buf = appendDealt(c.buf, c.proto, ev, b.dealt)
 	case b.pull != nil:
 		b.behind = b.pull.Next.Append(b.behind[:0])
 		c.buf = appendEvent(c.buf, c.proto, ev, b.behind)

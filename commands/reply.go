@@ -95,7 +95,7 @@ func (c *Call) Event(ev *event.Event) { c.buf = appendEvent(c.buf, c.proto, ev, 
 
 // appendEvent appends an event, with the position behind it unless that is nil.
 func appendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte {
-	pairs := 11
+	pairs := eventPairs
 	if behind != nil {
 		pairs++
 	}
@@ -103,6 +103,12 @@ func appendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte
 	if behind != nil {
 		b = resp3.AppendBulk(append(b, "+position\r\n"...), behind)
 	}
+	return appendEventPairs(b, ev)
+}
+
+const eventPairs = 11
+
+func appendEventPairs(b []byte, ev *event.Event) []byte {
 	b = appendUUID(append(b, "+event_id\r\n+"...), ev.ID)
 	id := len(b) - uuidLen
 	b = appendUUID(append(b, "\r\n+partition_key\r\n+"...), ev.Key)

@@ -82,6 +82,8 @@ func requestRefusal(u *access.User, r *request) *Error {
 			return nil // a position and no event, which a reader of some streams needs to begin
 		}
 		return sourcesRefusal(u, q.Pull.Sources, q.Filter)
+	case event.UseGroup:
+		return nil // see groupCommand.run
 	case event.ScanPartition:
 		return partitionRefusal(u, q.Filter)
 	}

@@ -53,6 +53,10 @@ func TestRights_Examples(t *testing.T) {
 				if user == "" {
 					code, want = "-NOAUTH", !strings.Contains("AUTH QUIT RESET", m.Spec.Name)
 				}
+				if user == "other" && m.Spec.Group == "group" { // only the store knows the prefix of a group
+					h.settle()
+					h.store.started = nil
+				}
 				got := strings.HasPrefix(string(h.out), code)
 				if got != (want && user != "all") || got && len(h.store.started) > 0 {
 					t.Errorf("%s as %q: %q, and the store got %q", line, user, h.out, h.store.started)

@@ -33,6 +33,9 @@ func (f *format) stamp() error {
 // Stamp raises the store to format 3, for whoever brings frames of that format into its files.
 func (s *Store) Stamp() error { return s.format.stamp() }
 
+// Stamped says whether the store is of format 3: else none of its buckets has events of its own.
+func (s *Store) Stamped() bool { return s.format.isStamped() }
+
 func (f *format) isStamped() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

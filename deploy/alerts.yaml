@@ -128,6 +128,23 @@ groups:
         annotations:
           summary: "Deleted events stay in the files of {{ $labels.instance }}: EDELETED says why"
 
+      - alert: SierraGroupBehind
+        expr: >-
+          max by (job, group) (sierradb_group_lag_seconds) > 600
+          and max by (job, group) (sierradb_group_lag_events)
+          >= max by (job, group) (sierradb_group_lag_events offset 10m)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Group {{ $labels.group }} is behind, and does not catch up"
+
+      - alert: SierraGroupParks
+        expr: max by (job, group) (sierradb_group_parked_events) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Group {{ $labels.group }} has parked events"
+
       - alert: SierraCertificateExpires
         expr: sierradb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

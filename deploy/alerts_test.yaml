@@ -223,6 +223,29 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, user: "mail"}
             exp_annotations: {summary: "A consumer of mail is behind, and does not catch up"}
 
+  - name: one group is stuck and has parked an event, and one catches up
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_group_lag_events{job="sierradb",instance="a",group="mail"}', values: 3x20}
+      - {series: 'sierradb_group_lag_seconds{job="sierradb",instance="a",group="mail"}', values: 700+60x20}
+      - {series: 'sierradb_group_parked_events{job="sierradb",instance="a",group="mail"}', values: 1x20}
+      - {series: 'sierradb_group_lag_events{job="sierradb",instance="a",group="search"}', values: 900000-1000x20}
+      - {series: 'sierradb_group_lag_seconds{job="sierradb",instance="a",group="search"}', values: 90000x20}
+      - {series: 'sierradb_group_parked_events{job="sierradb",instance="a",group="search"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: SierraGroupBehind, eval_time: 14m, exp_alerts: []}
+      - alertname: SierraGroupBehind
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
+            exp_annotations: {summary: "Group mail is behind, and does not catch up"}
+      - {alertname: SierraGroupParks, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraGroupParks
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "mail"}
+            exp_annotations: {summary: "Group mail has parked events"}
+
   - name: one certificate is renewed, and one is not
     interval: 1m
     input_series:

@@ -91,7 +91,29 @@ func (db *DB) Clients(ctx context.Context) ([]event.Client, error) {
 	return q.Clients, nil
 }
 
-// surveysMax is how many of those two queries may be unanswered.
+// Groups says how far each group is, but for those of which that can't be found out before ctx ends. A node without a
+// copy of bucket 0 may know of none.
+func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
+	ask := func(op event.GroupOp, name string) *event.GroupRequest {
+		req := &event.GroupRequest{Op: op, Group: event.Group{Name: name}}
+		if db.survey(ctx, &event.Query{Selection: event.Selection{Kind: event.UseGroup}, Group: req}) != nil {
+			return nil
+		}
+		return req
+	}
+	if !db.node.store.Stamped() {
+		return nil
+	}
+	list := ask(event.ListGroups, "")
+	for i := 0; list != nil && i < len(list.Groups) && ctx.Err() == nil; i++ {
+		if req := ask(event.DescribeGroup, list.Groups[i].Name); req != nil {
+			reports = append(reports, event.GroupReport{Name: req.Group.Name, GroupState: req.State})
+		}
+	}
+	return reports
+}
+
+// surveysMax is how many of those queries may be unanswered.
 const surveysMax = 8
 
 // survey asks one of them. It keeps its turn after ctx has ended, until it is answered: otherwise probes would fill the
@@ -115,6 +137,15 @@ func (db *DB) survey(ctx context.Context, q *event.Query) error {
 	}
 }
 
+// saveGroups has the progress of groups stored, so that nothing comes again that consumers have acknowledged. It waits
+// for that no longer than for a handover.
+func (db *DB) saveGroups(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, handOverMax)
+	defer cancel()
+	q := &event.Query{Selection: event.Selection{Kind: event.UseGroup}, Group: &event.GroupRequest{Op: event.SaveGroups}}
+	_ = db.ask(ctx, q) // else those events come again
+}
+
 // Removed returns a channel that is closed when the cluster has removed this node. It serves its clients through the
 // others until it is closed, and can't be opened again.
 func (db *DB) Removed() <-chan struct{} { return db.removed }
@@ -128,6 +159,7 @@ func (db *DB) HandOver(ctx context.Context) {
 	if db.runner.network == nil || db.node.nodes() == 1 && db.node.maps.Get() == nil {
 		return
 	}
+	db.saveGroups(ctx)
 	ctx, cancel := context.WithTimeout(ctx, handOverMax)
 	defer cancel()
 	for b := range db.report.Buckets {

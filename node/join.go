@@ -14,6 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/node/dealer"
 	"sierradb/node/formation"
 	"sierradb/node/remote"
 	"sierradb/node/replica"
@@ -108,7 +109,8 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		}
 	}
 	for b := range o.Buckets {
-		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)), remote.GuestID(event.BucketID(b)))
+		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)), remote.GuestID(event.BucketID(b)),
+			dealer.ID(event.BucketID(b)))
 	}
 	var err error
 	if db.runner.network, err = o.Connect(self, peerInbox{db.runner}); err != nil {

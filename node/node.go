@@ -20,6 +20,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/node/dealer"
 	"sierradb/node/feed"
 	"sierradb/node/home"
 	"sierradb/node/planner"
@@ -65,6 +66,7 @@ type Node struct {
 	policy   access.Current
 	alone    int // buckets that had no other voter at the start
 	nextConn uint32
+	routers  map[actor.ID]*router // of the sessions
 	mender   mender
 	holes    []event.Hole               // that were there at the start
 	damaged  []error                    // by bucket: why its copy could not be opened at the start
@@ -93,6 +95,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	startup.Phase("recover the store", recovered(store))
 	n := &Node{host: host, o: o, store: store, set: o.Commands, maps: cmp.Or(startup.Maps, new(placement.Current)),
 		found: startup.Found, mender: mender{fs: fs, store: store, filesOf: startup.filesOf(o.Node), hooks: startup.Hooks}}
+	n.routers = make(map[actor.ID]*router)
 	n.maps.Set(store.Map())
 	homes, err := n.makeHomes()
 	if err != nil {
@@ -130,6 +133,10 @@ func (n *Node) addActors(homes []*home.Home) {
 	for i, h := range homes {
 		id := event.BucketID(i)
 		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id, Buckets: o.Buckets})
+		host.Add(dealer.ID(id), dealer.New(dealer.Options{
+			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
+			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
+		}))
 		if host.Add(replica.ID(id), h); open {
 			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions})
 		}
@@ -229,7 +236,8 @@ func (n *Node) session(address string) (actor.ID, *commands.Session) {
 	n.host.Post(event.Reporter, actor.Event{From: id, Kind: sessionBegan, Body: &event.Client{ID: id.N, Address: address}})
 	o := n.o.Session
 	o.Policy, o.Address = &n.policy, address
-	return id, commands.NewSession(n.set, n.router(), o)
+	n.routers[id] = n.router()
+	return id, commands.NewSession(n.set, n.routers[id], o)
 }
 
 // Disconnect removes a session. Its appends in flight go on, its subscriptions end.
@@ -237,8 +245,13 @@ func (n *Node) Disconnect(id actor.ID) {
 	n.host.Remove(id)
 	n.host.Post(event.MemoryBudget, actor.Event{From: id, Kind: event.SessionEnded})
 	n.host.Post(event.Reporter, actor.Event{From: id, Kind: event.SessionEnded})
+	r := n.routers[id]
+	delete(n.routers, id)
 	for b := range n.o.Buckets {
 		n.host.Post(replica.ID(event.BucketID(b)), actor.Event{From: id, Kind: feed.SessionClosed})
+		if r != nil && r.groups != nil && r.groups.holds {
+			n.host.Post(dealer.ID(event.BucketID(b)), actor.Event{From: id, Kind: feed.SessionClosed})
+		}
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
+	"sierradb/node/dealer"
 	"sierradb/node/feed"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
@@ -34,6 +35,8 @@ type router struct {
 	timerAt       actor.Instant   // when the timer for both fires, 0: it is not set
 	endingPage    bool            // the event that ends one of them is on its way
 	waitsCanceled bool            // no query waits for events any more
+
+	groups *groupUse // nil until the session uses one
 }
 
 var _ commands.Store = (*router)(nil)
@@ -94,6 +97,8 @@ func (r *router) Query(env *actor.Env, q *event.Query) {
 		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Body: q})
 	case event.Forget:
 		r.startForgetting(env, q)
+	case event.UseGroup:
+		r.startGroup(env, q)
 	case event.PullEvents:
 		r.startPage(env, q)
 	default:
@@ -124,6 +129,10 @@ func (r *router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 		return r.goOnForgetting(env, a, nil)
 	}
 	q := r.deliver(env, ev)
+	if q != nil && q.Group != nil && q.Kind == event.PullEvents {
+		r.beginningFound(env, q)
+		return nil, nil
+	}
 	if q != nil {
 		q.Err = r.orElsewhere(q.Err)
 	}
@@ -150,6 +159,8 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
 		return f.Owner.(*bucketCursor).fetched(r, env, f)
+	case dealer.AskReply, dealer.CatalogReply, groupDone:
+		return r.deliverToGroup(env, ev)
 	case waitOver:
 		return r.endWait(env, ev.Body.(*subscription))
 	case actor.Tick:

@@ -54,4 +54,5 @@ func (r *router) timerFired(env *actor.Env) {
 func (r *router) CancelWaits(env *actor.Env, forGood bool) {
 	r.waitsCanceled = r.waitsCanceled || forGood
 	r.endWaitingPages(env, func(*page) bool { return true })
+	r.cancelGroupReads(env)
 }

@@ -3,10 +3,12 @@ package sim
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/repair"
+	"sierradb/sim/damage"
 )
 
 // acceptLoss lets the operator give up what a damaged disk has lost, on a copy of it. Since a flipped bit can be
@@ -18,7 +20,7 @@ func (m *machine) acceptLoss() *Violation {
 	}
 	disk := m.disk.Clone()
 	bucket, hit := m.rand.Intn(m.w.knobs.Buckets), uint64(0)
-	if log := m.disk.Log(bucket); len(log) > 0 {
+	if log := slices.DeleteFunc(m.disk.Log(bucket), func(f damage.Frame) bool { return f.Packed }); len(log) > 0 {
 		f := log[m.rand.Intn(len(log))]
 		data, err := disk.ReadFile(f.File)
 		if err != nil {

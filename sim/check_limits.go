@@ -58,6 +58,9 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		return // of another node: what does not fit is dropped
 	case from.Role == actor.Guest || from.Role == actor.Planner:
 		return // what sessions of other nodes ask, and one event for each map or wish
+	case from.Role == actor.Dealer || w.team != nil && (w.machineOf(p).conns[from] == nil && from.Role == actor.Session ||
+		w.machineOf(p).conns[to] == nil && to.Role == actor.Session):
+		return // a lookup for each event that a group hands out
 	case to.Role == actor.Replica && from.Role == actor.Session:
 		most, who = 4*requestsInFlightMax(w.knobs)+1+2*asked[from], "of a session in a replica" // and one that it has ended
 		w.violate(w.checkQueue(to, replicaAt(p, to)))

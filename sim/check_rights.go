@@ -47,6 +47,9 @@ func (v *visitor) checkReply(c *visit) *Violation {
 	default:
 		return violated("I15 errors", "%s is answered %s", c, c.reply.String())
 	}
+	if code != "NOPERM" && code != "" && slices.Contains(workerCommands, c.words[0]) {
+		return nil // the prefix of the group may not have been known
+	}
 	if !m.explains(verdict, c.since, login, c.needs) || verdict != "" && c.append != nil && c.append.Landed != nil {
 		return violated("D10 rights", "%s of %v is answered %s by node %d, whose users were\n%v",
 			c, login, shorten(c.reply.String()), m.index, m.files[c.since:])

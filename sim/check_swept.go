@@ -127,6 +127,7 @@ func (m *machine) findDeleted(files *vfs.Mem, upTo []uint64, secrets secrets) st
 }
 
 // deletedIn returns an event that is whole in an entry, though one up to an index has deleted it; nil if there is none.
+// The bucket's own events have no content of clients, and may stay.
 func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
 	if e.Index > uint64(len(b.entries)) || e.Term != b.entries[e.Index-1].term {
 		return nil
@@ -134,7 +135,7 @@ func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	var ev event.Event
 	for _, r := range b.entries[e.Index-1].records {
-		if err == nil && body.Next(&ev) && ev.Fate == event.Kept && r.isDeletedBy(upTo) {
+		if err == nil && body.Next(&ev) && ev.Fate == event.Kept && r.isDeletedBy(upTo) && r.Append != nil {
 			return r
 		}
 	}

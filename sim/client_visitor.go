@@ -139,6 +139,9 @@ func (v *visitor) leave() {
 // drawVisit draws a command, together with the rights that the manual says it needs.
 func (w *World) drawVisit() *visit {
 	r := w.rand
+	if w.team != nil && r.Chance(1, 4) {
+		return w.groupVisit()
+	}
 	i, j := r.Intn(len(rights.Streams)), r.Intn(len(rights.Streams))
 	a, b, login := rights.Streams[i], rights.Streams[j], rights.DrawLogin(r)
 	switch r.Intn(10) {

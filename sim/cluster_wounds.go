@@ -78,7 +78,7 @@ func (w *World) woundNode(c *Client) bool {
 			return true
 		}
 	}
-	if w.knobs.Deletes() {
+	if w.knobs.Deletes() || w.team != nil { // no read would find a wound in an event of the bucket's own
 		return w.woundSwept(c, m, bucket)
 	}
 	log := m.disk.Log(bucket)

@@ -25,7 +25,7 @@ func TestFailures(t *testing.T) {
 		}
 		wantBroken(t, b.checkDamageReport(bucket, errors.New("x")), start)
 		b.isHalted, b.haltedTick = make([]bool, 2), make([]uint64, 2)
-		b.bucketHalted(bucket)
+		b.bucketHalted(bucket, "")
 		wantBroken(t, m.w.violation, halt)
 	}
 	f(nil, 0, "D8 halts", "D6")

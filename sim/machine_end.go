@@ -1,6 +1,8 @@
 package sim
 
 import (
+	"strings"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/replica"
@@ -71,10 +73,11 @@ func (m *machine) crashed(f *plan.Fault) {
 
 // bucketHalted is called when a bucket has halted. An operator restarts the process
 // after a while.
-func (m *machine) bucketHalted(bucket int) {
+func (m *machine) bucketHalted(bucket int, reason string) {
 	m.isHalted[bucket], m.haltedTick[bucket] = true, m.w.model.tick
 	m.w.checked("D8 halts")
-	if !m.failuresOf(bucket).changes && !(len(m.w.machines) > 1 && m.hasHoles(bucket)) {
+	notRaised := m.failuresOf(-1).changes && strings.Contains(reason, "store.state") // to format 3
+	if !m.failuresOf(bucket).changes && !notRaised && !(len(m.w.machines) > 1 && m.hasHoles(bucket)) {
 		// With a hole, no segment may begin.
 		m.w.violate(violated("D8 halts", "bucket %d halts though no change and no sync of its files failed", bucket))
 	}

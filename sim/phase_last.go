@@ -86,6 +86,9 @@ func (w *World) verify() {
 			w.awaitLeaders() // all nodes have caught up
 			w.violate(w.checkSegments())
 		}
+		if round == 0 && !w.runGroups() {
+			return
+		}
 	}
 	if w.recovered {
 		return // what is left of the cluster may have no second copy

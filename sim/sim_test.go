@@ -204,7 +204,8 @@ func TestPlan_IsData(t *testing.T) {
 
 // TestWorkloads: a command that nobody simulates is not tested.
 func TestWorkloads(t *testing.T) {
-	var modules, works []string
+	var modules []string
+	works := slices.Clone(workerCommands)
 	for _, m := range commands.Builtin().All() {
 		modules = append(modules, m.Spec.Name)
 	}

@@ -55,6 +55,7 @@ type World struct {
 	skip          map[plan.RequestID]bool
 	positions     handedOut
 	proofs        []proof
+	team          *team // nil: the run has no groups
 }
 
 var _ sched.Environment = (*World)(nil)
@@ -90,6 +91,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 		return millis
 	}
 	w.connectMachines()
+	w.team = newTeam(w)
 	w.skip = make(map[plan.RequestID]bool)
 	for _, s := range p.Skip {
 		w.skip[s] = true
@@ -130,6 +132,7 @@ func (w *World) run() {
 		w.awaitLeaders()
 	}
 	w.begun = true
+	w.team.begin()
 	for _, c := range w.clients {
 		c.scheduleScript()
 	}
@@ -137,6 +140,7 @@ func (w *World) run() {
 		c.wake(0)
 	}
 	w.runUntil(w.began+plan.WorkPhase, func() bool { return w.clientsDone() && w.sched.Now() >= w.rivalsUntil })
+	w.team.end()
 	if w.violation == nil && w.plan.Mode == "calm" {
 		w.finishSubscriptions(false)
 	}
@@ -221,6 +225,9 @@ func (w *World) result() *Result {
 func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 	if c := w.machineOf(p).conns[id]; c != nil {
 		c.sessionOutput(out)
+	}
+	if l := w.team.lineOf(w.machineOf(p), id); l != nil {
+		l.sessionOutput(out)
 	}
 	for _, v := range w.machineOf(p).visitors {
 		if v.id == id {
@@ -325,6 +332,7 @@ func (w *World) Panicked(_ *sched.Process, id actor.ID, what string, stack []byt
 // Observe implements [sched.Environment].
 func (w *World) Observe(p *sched.Process, fact any) {
 	m := w.machineOf(p)
+	defer w.team.observe(m, fact)
 	switch f := fact.(type) {
 	case *event.Applied:
 		w.sched.Note(func() string {
@@ -381,6 +389,6 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		m.logf("bucket %d halts: %s", int(f.Bucket), f.Reason)
 		w.recorder.halted(p, int(f.Bucket), f.Reason)
 		w.counters.Add("buckets halted", 1)
-		m.bucketHalted(int(f.Bucket))
+		m.bucketHalted(int(f.Bucket), f.Reason)
 	}
 }

@@ -19,7 +19,7 @@ import (
 	"sierradb/node/tcp"
 )
 
-// busyNode has what some metrics need in order to appear: users, a follower and a consumer.
+// busyNode has what some metrics need in order to appear: users, a follower, a consumer and a group.
 type busyNode struct{ *node.DB }
 
 func (n busyNode) State(context.Context) (*event.Cluster, event.MemoryState, error) {
@@ -30,6 +30,10 @@ func (n busyNode) State(context.Context) (*event.Cluster, event.MemoryState, err
 
 func (busyNode) Clients(context.Context) ([]event.Client, error) {
 	return []event.Client{{User: "app", Subscriptions: make([]event.Progress, 1)}}, nil
+}
+
+func (busyNode) Groups(context.Context) []event.GroupReport {
+	return []event.GroupReport{{Name: "mail"}}
 }
 
 // allMetrics returns a scrape that has every metric of the server.

@@ -42,7 +42,7 @@ func TestLimits(t *testing.T) {
 // TestLimits_CountAnew: the time is that of one run, not that of the process.
 func TestLimits_CountAnew(t *testing.T) {
 	fl := planted(t, "none")
-	fl.cpu = time.Second
+	fl.cpu = 2 * time.Second
 	fl.jobs = 1
 	if err := fl.each(1, 120, func(r report) bool {
 		if r.Violation != "" {

@@ -40,10 +40,11 @@ const (
 	Indexer                  // writes the index files of a bucket; N is the bucket
 	Guest                    // reads a bucket for the sessions of other nodes; N is the bucket
 	Planner                  // keeps the map of the cluster, and changes it
+	Dealer                   // shares the events of a bucket among the consumers of groups; N is the bucket
 )
 
 var roleNames = [...]string{
-	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner",
+	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner", "dealer",
 }
 
 func (r Role) String() string {

@@ -49,6 +49,8 @@ const (
 	ChangeCluster                      // make Query.Change
 	Forget                             // do Query.Deletion
 	AskDeletions                       // the rules of a bucket, and whether it has any record; only a router asks that
+	UseGroup                           // do what Query.Group says
+	RecallEvents                       // as ScanPartition, but it leaves out no trimmed events; only groups ask for it
 )
 
 // Selection says which events are wanted.
@@ -83,6 +85,7 @@ type Query struct {
 	Kill         *ClientFilter     // for KillClients
 	Change       *placement.Change // for ChangeCluster
 	Deletion     *Deletion         // for Forget
+	Group        *GroupRequest     // for UseGroup
 
 	Err     error
 	Found   bool          // GetEvent, LastVersion, LastSequence: it exists

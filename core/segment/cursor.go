@@ -163,6 +163,9 @@ func (c *Cursor) CRC() uint32 { return c.frameCRC }
 // Stored returns the stamp of that frame, 0 if it has none.
 func (c *Cursor) Stored() int64 { return c.body.Stored }
 
+// Size returns the bytes of the transaction of the last event.
+func (c *Cursor) Size() int { return len(c.body.data) }
+
 // fetch returns the bytes of the frame at pos, perhaps followed by more.
 func (c *Cursor) fetch(pos Position) ([]byte, error) {
 	if pos.Segment.file.Load() == nil {

@@ -295,7 +295,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 				return
 			}
 		}
-	case event.LastSequence, event.ScanPartition:
+	case event.LastSequence, event.ScanPartition, event.RecallEvents:
 		l.end(r.feed.NextNumber(event.Source{Partition: l.Partition}))
 		if l.Kind == event.ScanPartition {
 			l.First = uint64(r.log.FirstSequence(l.Partition))
@@ -316,7 +316,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	switch l.Kind {
 	case event.ScanStream:
 		l.Positions, lost = r.log.StreamPositions(l.Positions, l.Partition, l.Stream, begin, to, l.Limit, l.Reverse)
-	case event.ScanPartition:
+	case event.ScanPartition, event.RecallEvents:
 		l.Positions, lost = r.log.PartitionPositions(l.Positions, l.Partition, begin, to, l.Limit, l.Reverse)
 	}
 	if len(l.Positions) == 0 {

@@ -12,7 +12,8 @@ import (
 
 // stateCollector asks the node how it is. A node reports itself; of the others only their roles, whether it hears them
 // and, as a leader, how far they are behind. So sums over all nodes are right, but for what is said of the whole
-// cluster. No label names a bucket, of which there may be thousands, or anything that a client chooses.
+// cluster. No label names a bucket, of which there may be thousands, or anything that a client chooses
+// but the names of groups, which are few.
 type stateCollector struct {
 	node   func() Node
 	events eventCount
@@ -41,6 +42,9 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
 		float64(sc.events.total(cluster)))
 	s.consumers(clients)
+	if n, ok := sc.node().(groupNode); ok && cluster.Nodes[cluster.Node].Buckets[0].Leader == cluster.Node {
+		s.groups(ctx, n)
+	}
 	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
 	s.gauge("memory_lent_bytes", "Memory that is lent to clients.", float64(memory.Lent))
@@ -117,6 +121,25 @@ func (s scrape) consumers(clients []event.Client) {
 		s.gaugeBy("user", user, "consumers", "Connections that subscribe, or read on from positions.", float64(n))
 		s.gaugeBy("user", user, "consumer_lag_events", "Events that the slowest consumer of a user is behind.",
 			float64(behind[user]))
+	}
+}
+
+// groupNode is a Node that has groups.
+type groupNode interface {
+	Groups(ctx context.Context) []event.GroupReport
+}
+
+// groups reports those of the whole store, so only the node does it that leads bucket 0. It has half of the time of a
+// scrape: a bucket without a leader must not make this node count as down.
+func (s scrape) groups(ctx context.Context, n groupNode) {
+	ctx, cancel := context.WithTimeout(ctx, askMax/2)
+	defer cancel()
+	for _, g := range n.Groups(ctx) {
+		s.gaugeBy("group", g.Name, "group_lag_events", "Events that a group has neither done nor parked.", float64(g.Lag))
+		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest of those events.",
+			float64(g.LagMillis(time.Now().UnixMilli()))/1000)
+		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the consumers of a group have.", float64(g.Pending))
+		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))
 	}
 }
 

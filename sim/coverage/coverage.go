@@ -13,7 +13,12 @@ import (
 func Answer(command, code string) string { return "answer " + command + " " + code }
 
 // rareErrors are seen in fewer than one seed of a hundred.
-var rareErrors = []string{"answer EAPPEND DBOPFAILED", "answer EMAPPEND DBOPFAILED"}
+var rareErrors = []string{
+	"answer EAPPEND DBOPFAILED", "answer EMAPPEND DBOPFAILED",
+	"answer EGROUP DBOPFAILED", "answer EGROUP DISKFULL", "answer EGROUP BUSY", "answer EGROUP READONLY",
+	"answer EGROUP TIMEOUT", "answer EGROUP TOOLARGE", "answer EGREAD DBOPFAILED", "answer EGACK UNAVAILABLE",
+	"answer EGFAIL UNAVAILABLE", "answer EGFAIL TIMEOUT",
+}
 
 // rareChecks are properties that are checked in fewer than one seed of a hundred. Tests of their own
 // make sure of them.

@@ -66,6 +66,7 @@ var simplifications = []Simplification{
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return faultKinds[f.Kind].killsProcess })
 	}},
 	{"drill", "no bit flips in the last phase", func(p *Plan) { p.Knobs.NoLastFlip = true }},
+	{"groups", "no consumer groups", func(p *Plan) { p.Knobs.Workers = 0 }},
 	{"pipelines", "one request in flight on a connection", func(p *Plan) { p.Knobs.Depth = 1 }},
 	{"retries", "appends with an unknown outcome are not tried again", func(p *Plan) { p.Knobs.Retries = 0 }},
 	{"malformed", "no malformed requests", func(p *Plan) { p.Knobs.MalformedOneIn = 0 }},

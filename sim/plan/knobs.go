@@ -73,6 +73,8 @@ type Knobs struct {
 	BulkMax             int           // of the node: bytes of an argument; 0: the default
 	ArgsMax             int           // of the node: arguments of a command; 0: the default
 
+	Workers int // consumers of groups; 0: there are none
+
 	// Of the last phase; for [Simplifications].
 	LastCuts   string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing
 	NoLastFlip bool

@@ -78,6 +78,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	}
 	p.Knobs = drawKnobs(r.Fork(1), p.Mode == "calm", shares)
 	p.Knobs.drawDeletions(actor.NewRand(actor.Mix(seed)+0xde1), shares)
+	p.Knobs.Workers = choose(actor.NewRand(actor.Mix(seed)+0x961), 0, 0, 0, 0, 0, 0, 2, 4)
 	cluster := actor.NewRand(actor.Mix(seed) + 0xc1)
 	if nodes > 1 {
 		drawCluster(cluster, &p.Knobs, nodes, p.Mode == "calm")

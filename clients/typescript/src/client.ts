@@ -3,6 +3,7 @@ import { SierraError } from './errors.js';
 import { event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
 import { behind, narrowing, type Filter, type Following } from './follow.js';
 import * as forget from './forget.js';
+import { parkedOf, settings, stateOf, work, type Group, type GroupState, type Job, type Working } from './groups.js';
 import type { Login, Word } from './link.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
@@ -175,6 +176,49 @@ export class SierraDB<E extends Events = Events> {
   /** Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once. */
   deleted(position: string, { now = false } = {}): Promise<forget.Deletion> {
     return forget.deleted(this.#shared, position, now);
+  }
+
+  /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
+  async createGroup(group: string, what: Group = {}): Promise<void> {
+    await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
+  }
+
+  /**
+   * Calls `handle` with events of a group, one after the other, until `signal` or `close`: those of a stream in order, and each at
+   * least once. If it throws, the event comes again.
+   */
+  async work(group: string, handle: (job: Job<E>) => unknown, how: Working<E> = {}): Promise<void> {
+    const connection = new Connection(this.#nodes, Infinity); // the server takes the events back as soon as it closes
+    if (this.#shared.closed) throw closed();
+    this.#following.add(connection);
+    try {
+      await work<E>((...words) => connection.ask(words), group, handle, how);
+    } catch (e) {
+      if (!connection.closed) throw e;
+    } finally {
+      this.#following.delete(connection);
+      connection.close(closed());
+    }
+  }
+
+  /** How far a group is. */
+  groupState(group: string): Promise<GroupState> {
+    return stateOf((...words) => this.#shared.ask(words), group);
+  }
+
+  /** The events that a group has given up. */
+  parked(group: string): AsyncGenerator<Job<E>> {
+    return parkedOf<E>((...words) => this.#shared.ask(words), group);
+  }
+
+  /** Has the parked events of a group handed out again, and returns how many they are. */
+  replay(group: string): Promise<number> {
+    return this.#shared.ask(['EGROUP', 'REPLAY', group]);
+  }
+
+  /** Ends a group, and forgets how far it was. */
+  async dropGroup(group: string): Promise<void> {
+    await this.#shared.ask(['EGROUP', 'DROP', group]);
   }
 
   /** Ends all loops and requests. Later ones fail. */

@@ -1,7 +1,8 @@
 """Events in SierraDB: append, read, follow."""
 
 import threading
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import closing
 from datetime import timedelta
 from typing import Any, Self
 
@@ -9,10 +10,11 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _core, _follow, _forget
+from . import _addresses, _core, _follow, _forget, _groups
 from ._core import LATEST, CertificateRefused
 from ._events import Appended, Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
 from ._forget import ERASED, Deletion, Erased, Rule, Trimmed
+from ._groups import GroupState, Job, Park
 from ._positions import reached, since
 
 __all__ = [
@@ -25,7 +27,10 @@ __all__ = [
     "Erased",
     "Event",
     "Expected",
+    "GroupState",
+    "Job",
     "New",
+    "Park",
     "Rule",
     "SierraDB",
     "SierraError",
@@ -178,8 +183,53 @@ class SierraDB:
         deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now)))
         return deletion
 
+    def create_group(
+        self,
+        group: str,
+        *,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        start: str | None = None,
+        timeout: float = 30,
+        tries: int = 5,
+    ) -> None:
+        """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
+        worker has `timeout` seconds for the events that it takes at once. After `tries` an event is parked."""
+        next(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
+
+    def work(
+        self, group: str, handle: Callable[[Job], object], *, name: str | None = None, count: int = 10, delay: float = 1
+    ) -> None:
+        """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
+        it raises an exception, the event comes again after `delay` seconds, which double with each try up to 64 times
+        as many. The worker takes `count` events at once, and `name` is what EGROUP STATE shows."""
+        with closing(self._follow(_groups.work(self._commands, group, name, count, delay), False, None)) as turns:
+            for turn in turns:
+                try:
+                    handle(turn.job)
+                except Exception as e:
+                    turn.error = e
+
+    def group_state(self, group: str) -> GroupState:
+        """How far a group is."""
+        state: GroupState = next(self._drive(_groups.state(self._commands, group)))
+        return state
+
+    def parked(self, group: str) -> Iterator[Job]:
+        """The events that a group has given up."""
+        return self._drive(_groups.parked(self._commands, group))
+
+    def replay(self, group: str) -> int:
+        """Has the parked events of a group handed out again, and returns how many they are."""
+        count: int = next(self._drive(_groups.order(self._commands, "REPLAY", group)))
+        return count
+
+    def drop_group(self, group: str) -> None:
+        """Ends a group, and forgets how far it was."""
+        next(self._drive(_groups.order(self._commands, "DROP", group)))
+
     def close(self) -> None:
-        """Ends the loops of `follow`. What else waits in other threads, or is called later, raises `Closed`."""
+        """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`."""
         self._commands.closed = True
         self._closed.set()
         for node in self._nodes + self._hasty + list(self._following):
@@ -202,7 +252,7 @@ class SierraDB:
 
     def _follow(
         self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
-    ) -> Iterator[Event]:
+    ) -> Generator[Any, None, None]:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
         own = self._open(self._usual if until_end else self._waiting)
         self._following.update(own)

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import inspect
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
 from datetime import timedelta
 from typing import Any, Self
 
@@ -11,9 +11,10 @@ import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _core, _follow, _forget
+from . import _addresses, _core, _follow, _forget, _groups
 from ._events import Appended, Event, Expected, New, Stream, Time
 from ._forget import Deletion, Erased, Rule, Trimmed
+from ._groups import GroupState, Job
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -142,6 +143,44 @@ class SierraDB:
         deletion: Deletion = await anext(self._drive(_forget.deleted(self._commands, position, now)))
         return deletion
 
+    async def create_group(
+        self,
+        group: str,
+        *,
+        prefix: str = "",
+        events: Iterable[str] | None = None,
+        start: str | None = None,
+        timeout: float = 30,  # noqa: ASYNC109 (it is that of the group, not of this call)
+        tries: int = 5,
+    ) -> None:
+        await anext(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
+
+    async def work(
+        self, group: str, handle: Callable[[Job], object], *, name: str | None = None, count: int = 10, delay: float = 1
+    ) -> None:
+        steps = _groups.work(self._commands, group, name, count, delay)
+        async with contextlib.aclosing(self._follow(steps, False, None)) as turns:
+            async for turn in turns:
+                try:
+                    if inspect.isawaitable(handling := handle(turn.job)):
+                        await handling
+                except Exception as e:
+                    turn.error = e
+
+    async def group_state(self, group: str) -> GroupState:
+        state: GroupState = await anext(self._drive(_groups.state(self._commands, group)))
+        return state
+
+    def parked(self, group: str) -> AsyncIterator[Job]:
+        return self._drive(_groups.parked(self._commands, group))
+
+    async def replay(self, group: str) -> int:
+        count: int = await anext(self._drive(_groups.order(self._commands, "REPLAY", group)))
+        return count
+
+    async def drop_group(self, group: str) -> None:
+        await anext(self._drive(_groups.order(self._commands, "DROP", group)))
+
     async def close(self) -> None:
         self._enter_loop()
         self._commands.closed = True
@@ -174,7 +213,7 @@ class SierraDB:
 
     async def _follow(
         self, steps: _core.Steps, until_end: bool, on_passed: Callable[[str], object] | None
-    ) -> AsyncIterator[Event]:
+    ) -> AsyncGenerator[Any, None]:
         """The server counts lag by connection, so each loop has its own for as long as it lasts."""
         self._enter_loop()
         own = self._open(self._usual if until_end else self._waiting)

@@ -1,0 +1,106 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// A Group is a selection of events that workers share: see [Client.Work]. Fields that are zero have their default.
+type Group struct {
+	Name    string
+	Prefix  string        // of the ids of its streams
+	Events  []string      // their names; nil: all
+	From    string        // where it begins: Start, Latest, Since or a position
+	Timeout time.Duration // for the events that a worker takes at once, 30 s
+	Tries   int           // after so many an event is parked, 5
+}
+
+// CreateGroup makes a group, unless it exists with the same settings: each worker may call it when it starts.
+func (c *Client) CreateGroup(ctx context.Context, g Group) error {
+	what := All().Prefix(g.Prefix)
+	if g.Events != nil {
+		what = what.Events(g.Events...)
+	}
+	if what.err != nil {
+		return what.err
+	}
+	cmd := what.filter(newCommand("EGROUP", "CREATE", g.Name))
+	if millis, ok := strings.CutPrefix(g.From, sinceBegins); ok {
+		cmd.word("FROM").word("TIME").word(millis)
+	} else if g.From != Start {
+		cmd.word("FROM").word(g.From)
+	}
+	if g.Timeout != 0 {
+		cmd.word("TIMEOUT").word(millisOf(g.Timeout))
+	}
+	if g.Tries != 0 {
+		cmd.word("TRIES").word(strconv.Itoa(g.Tries))
+	}
+	_, _, err := c.run(ctx, retryRead, cmd)
+	return err
+}
+
+func millisOf(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+// DropGroup ends a group, and forgets how far it was. It gives [ErrNotFound] if there is none.
+func (c *Client) DropGroup(ctx context.Context, name string) error {
+	_, tried, err := c.run(ctx, retryRead, newCommand("EGROUP", "DROP", name))
+	if tried.uncertain && errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}
+
+// GroupState says how far a group is.
+type GroupState struct {
+	Lag     uint64        // events that are neither done nor parked; with a filter and a long backlog, at most so many
+	Behind  time.Duration // how long ago the oldest of them was stored
+	Pending uint64        // those of them that workers have
+	Delayed uint64        // those that wait for their next try
+	Parked  uint64
+}
+
+// GroupState says how far a group is.
+func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "STATE", name))
+	if err != nil {
+		return GroupState{}, err
+	}
+	r := fieldReader{v: v}
+	s := GroupState{
+		Lag: r.count("lag"), Behind: time.Duration(r.count("lag_ms")) * time.Millisecond, Pending: r.count("pending"),
+		Delayed: r.count("delayed"), Parked: r.count("parked"),
+	}
+	return s, r.err
+}
+
+// Parked returns an iterator over the events that a group has given up.
+func (c *Client) Parked(ctx context.Context, name string) iter.Seq2[Job, error] {
+	return func(yield func(Job, error) bool) {
+		for next, more := uint64(0), true; more; {
+			v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "PARKED", name, "FROM").number(next))
+			r := fieldReader{v: v, err: err}
+			jobs := r.jobs()
+			more, _ = r.get("has_more").Bool()
+			if next = r.count("next"); r.err != nil {
+				yield(Job{}, r.err)
+				return
+			}
+			for _, j := range jobs {
+				if !yield(j, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Replay has the parked events of a group handed out again, and returns how many they are.
+func (c *Client) Replay(ctx context.Context, name string) (int, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "REPLAY", name))
+	return int(v.Int), err
+}

@@ -1,0 +1,89 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"sync"
+	"testing"
+	"time"
+
+	"sierradb/client"
+)
+
+// TestWork has three workers share streams of which one event fails, and goes on after a restart of the node.
+func TestWork(t *testing.T) {
+	n := serve(t)
+	db, err := client.New(client.Options{Addr: n.addr})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(err)
+	defer db.Close()
+	for i := range 15 {
+		_, err := db.AppendAll(t.Context(), client.NewEvent{Stream: fmt.Sprint("order-", i%5), Name: "Placed"},
+			client.NewEvent{Stream: fmt.Sprint("order-", i%5), Name: "Other"})
+		must(err)
+	}
+	billing := client.Group{Name: "billing", Prefix: "order-", Events: []string{"Placed"}, Tries: 2}
+	must(db.CreateGroup(t.Context(), billing))
+
+	// work returns the versions that were handled of each stream, once there are so many.
+	work := func(count int, fails string) map[string][]uint64 {
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		var mu sync.Mutex
+		var workers sync.WaitGroup
+		seen := make(map[string][]uint64)
+		handle := func(_ context.Context, j client.Job) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if seen[j.Stream], count = append(seen[j.Stream], j.Version), count-1; count == 0 {
+				cancel()
+			}
+			if j.Stream == fails && j.Version == 2 {
+				return errors.New("no such customer")
+			}
+			return nil
+		}
+		for range 3 {
+			workers.Go(func() {
+				err := db.Work(ctx, client.Worker{Group: "billing", Handle: handle, Count: 4, Delay: time.Millisecond})
+				if !errors.Is(err, context.Canceled) {
+					t.Errorf("a worker ends with %v", err)
+				}
+			})
+		}
+		workers.Wait()
+		return seen
+	}
+	all := []uint64{0, 2, 4}
+	want := map[string][]uint64{"order-0": all, "order-1": {0, 2, 2, 4}, "order-2": all, "order-3": all, "order-4": all}
+	if seen := work(16, "order-1"); !reflect.DeepEqual(seen, want) {
+		t.Errorf("handled: %v", seen)
+	}
+	n.stop()
+	n.start()
+	if state, err := db.GroupState(t.Context(), "billing"); err != nil || state != (client.GroupState{Parked: 1}) {
+		t.Errorf("after an orderly restart: %+v, %v", state, err)
+	}
+	var parked []string
+	for j, err := range db.Parked(t.Context(), "billing") {
+		must(err)
+		parked = append(parked, fmt.Sprint(j.Stream, " ", j.Version, " ", j.Tries))
+	}
+	if count, err := db.Replay(t.Context(), "billing"); err != nil || count != 1 || fmt.Sprint(parked) != "[order-1 2 2]" {
+		t.Errorf("parked: %v; replayed: %d, %v", parked, count, err)
+	}
+	if seen := work(1, ""); !reflect.DeepEqual(seen, map[string][]uint64{"order-1": {2}}) {
+		t.Errorf("handled after the replay: %v", seen)
+	}
+	must(db.DropGroup(t.Context(), "billing"))
+	if err := db.Work(t.Context(), client.Worker{Group: "billing"}); !errors.Is(err, client.ErrNotFound) {
+		t.Errorf("a worker of a group that is dropped ends with %v", err)
+	}
+}

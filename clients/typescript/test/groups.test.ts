@@ -1,0 +1,31 @@
+// Workers of a group.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Park, SierraDB } from 'sierradb';
+import { list, Server } from './server.js';
+
+test('groups', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  for (const name of ['Placed', 'Placed', 'Placed', 'Sent', 'Placed']) await db.append('order-1', name, { n: 1 });
+  await db.append('cart-1', 'Placed');
+  await db.createGroup('billing', { prefix: 'order-', events: ['Placed'], tries: 2 });
+
+  const seen: string[] = [];
+  const enough = new AbortController();
+  let errors = 0;
+  const how = { delay: 1, signal: enough.signal, onError: () => errors++ };
+  await db.work('billing', (job) => {
+    seen.push(`${job.version}/${job.tries}`);
+    if (job.version === 1) throw new Error('no such customer');
+    if (job.version === 2) throw new Park();
+    if (job.version === 4) enough.abort();
+  }, how);
+  assert.deepEqual([seen, errors], [['0/1', '1/1', '1/2', '2/1', '4/1'], 3]);
+  assert.deepEqual((await list(db.parked('billing'))).map((job) => [job.version, job.tries, job.payload.toString()]), [[1, 2, '{"n":1}'], [2, 1, '{"n":1}']]);
+  assert.deepEqual(await db.groupState('billing'), { lag: 0, behind: 0, pending: 0, delayed: 0, parked: 2 });
+  assert.equal(await db.replay('billing'), 2);
+
+  await db.dropGroup('billing');
+  await assert.rejects(db.work('billing', () => {}), { code: 'NOTFOUND' });
+});

@@ -1,0 +1,47 @@
+package e2e
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"testing"
+)
+
+// TestGroups_Cluster takes events at each node in turn, and acknowledges them at the next. Each bucket has one copy, so
+// most requests go to a node that has none. A node that stops in order forgets no acknowledgement.
+func TestGroups_Cluster(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	for i := range c.nodes {
+		c.launch(t, i, filepath.Join(t.TempDir(), "data"), "--set", "replication.factor=1")
+	}
+	c.awaitWell(t)
+	conns := []*conn{dial(t, c.nodes[0].addr), dial(t, c.nodes[1].addr), dial(t, c.nodes[2].addr)}
+	const streams, each = 12, 3
+	for i := range streams * each {
+		conns[0].must(t, "EAPPEND", fmt.Sprint("order-", i%streams), "Placed", "PAYLOAD", strconv.Itoa(i/streams))
+	}
+	conns[1].must(t, "EGROUP", "CREATE", "billing")
+	seen := make(map[string]int)
+	for turn, done := 0, int64(0); done < streams*each; turn++ {
+		events, _ := conns[turn%3].must(t, "EGREAD", "billing", "w", "COUNT", "5", "BLOCK", "0").Get("events")
+		ack := []string{"EGACK", "billing"}
+		for _, ev := range events.Elems {
+			stream, _ := ev.Get("stream_id")
+			payload, _ := ev.Get("payload")
+			receipt, _ := ev.Get("receipt")
+			if payload.Text() != strconv.Itoa(seen[stream.Text()]) {
+				t.Fatalf("after %d events of its stream comes %s", seen[stream.Text()], ev.String())
+			}
+			seen[stream.Text()]++
+			ack = append(ack, receipt.Text())
+		}
+		done += conns[(turn+1)%3].must(t, ack...).Int
+	}
+	c.nodes[0].stop(t)
+	c.relaunch(t, 0)
+	c.awaitWell(t)
+	if lag, _ := dial(t, c.nodes[0].addr).must(t, "EGROUP", "STATE", "billing").Get("lag"); lag.Int != 0 {
+		t.Errorf("%d events come again", lag.Int)
+	}
+}

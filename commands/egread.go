@@ -1,0 +1,69 @@
+package commands
+
+import (
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// EGRead is the EGREAD module: it hands a consumer the next events of its group.
+var EGRead = Module{
+	Spec: Spec{
+		Name:    "EGREAD",
+		Usage:   "<group> <consumer> [COUNT <count>] [BLOCK <milliseconds>]",
+		Summary: "Take the next events of a group that no other consumer has, optionally waiting for some.",
+		Group:   "group",
+		Flags:   Read,
+		Right:   NeedsRead,
+		Args: []Arg{
+			argGroup,
+			{Name: "consumer", Type: "string", About: "any name, which EGROUP STATE shows: 1 to 128 bytes of UTF-8"},
+			{Name: "count", Token: "COUNT", Type: "integer", Optional: true,
+				About: "the most events to return; 10 by default, and never more than 1000"},
+			argBlock,
+		},
+		Notes: []string{
+			"The events of a stream are with one consumer at a time, in order: later ones follow when those that it has " +
+				"are acknowledged. They come again after the group's TIMEOUT, or as soon as the connection closes " +
+				"that has read them.",
+			"There may be fewer events than COUNT although more are waiting. " +
+				"A bucket that can't serve is an error only if no other one has events.",
+		},
+		Returns: "A map with events. " + returnsEvent + " Each event also has its `receipt`, for EGACK or EGFAIL, " +
+			"and `tries`: how often it was handed out, with this time.",
+		Examples: []string{"EGREAD billing worker-1", "EGREAD billing worker-1 COUNT 100 BLOCK 5000"},
+		Errors:   groupErrors,
+	},
+	New: func() Command { return new(egread) },
+}
+
+var argGroup = Arg{Name: "group", Type: "string", About: aboutGroup}
+
+type egread struct{ groupCommand }
+
+var egreadOptions = Keywords{"COUNT", "BLOCK"}
+
+func (c *egread) Parse(a *Args) error {
+	c.init(event.ReadGroup)
+	c.req.Group.Name = a.groupName("group")
+	c.req.Consumer = strings.Clone(a.groupName("consumer")) // it outlives the command
+	for a.Option(egreadOptions) {
+		if a.Keyword == "COUNT" {
+			c.query.Limit = a.dealCount()
+		} else {
+			c.query.Wait, c.query.Timeout = true, actor.Instant(a.Int("milliseconds", blockMax))*actor.Millisecond
+		}
+	}
+	return a.End()
+}
+
+func (c *egread) Run(call *Call) {
+	c.beginPage(call, 10)
+	c.run(call)
+}
+
+func (c *egread) Done(call *Call) {
+	c.endPage(call)
+	c.init(0)
+}

@@ -1,0 +1,190 @@
+package commands
+
+import (
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// EGroup is the EGROUP module: it makes, describes and drops consumer groups.
+var EGroup = Module{
+	Spec: Spec{
+		Name: "EGROUP",
+		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | " +
+			"PARKED <group> [FROM <number>] [COUNT <count>] | REPLAY <group> | DROP <group>",
+		Summary: "Make a group of consumers that share events, look at it, or drop it.",
+		Group:   "group",
+		Flags:   Read | Write,
+		Right:   NeedsRead,
+		Args: []Arg{
+			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
+			{Name: "group", Type: "string", Optional: true, About: aboutGroup},
+			argPrefix,
+			argEvents,
+			{Name: "from", Token: "FROM", Type: "string", Optional: true,
+				About: "CREATE: where the group begins, as for EPREAD *; 0 by default. PARKED: the `next` of the last page"},
+			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
+				About: "how long a consumer has for the events of one EGREAD; 30000 by default"},
+			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
+				About: "how often an event is handed out before it is parked, 1 to 1000; 5 by default"},
+			argCount,
+		},
+		Notes: []string{
+			"CREATE changes nothing if the group exists with the same PREFIX, EVENTS, TIMEOUT and TRIES, whatever FROM " +
+				"says, so each worker may send it when it starts. With other settings it gets INVALIDARG. " +
+				"A store has at most 100 groups. [groups.md](groups.md) explains them.",
+			"All commands for a group need the right to read its PREFIX. LIST leaves out the others.",
+			"LIST returns a map for each group, with `group`, `prefix`, `events` (null for all), `timeout_ms` and `tries`. " +
+				"STATE returns such a map with `lag`, the events that are neither done nor parked, of which those that " +
+				"the group has not looked at yet count as if it wanted them; `lag_ms`, how long ago the oldest one was " +
+				"stored; `pending`, those that consumers have; `delayed`, those that wait for the end of a DELAY; " +
+				"`parked`; and `consumers`, maps with the `consumer` and `pending` of those who have events.",
+			"PARKED returns a map with `has_more`, `next` and `events`, each with its `tries`. " +
+				"REPLAY has all parked events handed out again, with all their tries, and returns how many they are.",
+		},
+		Returns: "CREATE and DROP: OK. The others: see above.",
+		Examples: []string{
+			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5", "EGROUP LIST",
+			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing", "EGROUP DROP billing",
+		},
+		Errors: inTableOrder([]Code{WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
+	},
+	New: func() Command { return new(egroup) },
+}
+
+const aboutGroup = "name of the group: 1 to 128 bytes of UTF-8"
+
+var groupErrors = inTableOrder([]Code{Syntax, InvalidArg, NotFound}, readErrors)
+
+type egroup struct {
+	groupCommand
+	from pullCommand
+}
+
+var (
+	egroupSubs = Keywords{"CREATE", "LIST", "STATE", "PARKED", "REPLAY", "DROP"}
+	egroupOps  = map[string]event.GroupOp{
+		"CREATE": event.CreateGroup, "LIST": event.ListGroups, "STATE": event.DescribeGroup, "PARKED": event.ListParked,
+		"REPLAY": event.ReplayParked, "DROP": event.DropGroup,
+	}
+	createOptions = Keywords{"PREFIX", "EVENTS", "FROM", "TIMEOUT", "TRIES"}
+	parkedOptions = Keywords{"FROM", "COUNT"}
+)
+
+func (c *egroup) Parse(a *Args) error {
+	c.from = pullCommand{}
+	op := egroupOps[a.Choice("subcommand", egroupSubs)]
+	if c.init(op); op != event.ListGroups {
+		c.req.Group.Name = a.groupName("group")
+	}
+	if op == event.CreateGroup {
+		c.parseSettings(a)
+	}
+	for op == event.ListParked && a.Option(parkedOptions) {
+		if a.Keyword == "FROM" {
+			c.query.From = a.number("number", event.NoVersion)
+		} else {
+			c.query.Limit = a.dealCount()
+		}
+	}
+	return a.End()
+}
+
+func (c *egroup) parseSettings(a *Args) {
+	g := &c.req.Group
+	g.Name, g.Timeout, g.Tries = strings.Clone(g.Name), 30*actor.Second, 5
+	for a.Option(createOptions) {
+		switch a.Keyword {
+		case "FROM":
+			const want = "0, LATEST, TIME or a position"
+			if c.from.parseFrom(a, "position", want); c.from.req.From > 0 {
+				a.invalid("FROM", want, a.words[a.next-1])
+			}
+		case "TIMEOUT":
+			g.Timeout = actor.Instant(a.positive("milliseconds", blockMax)) * actor.Millisecond
+		case "TRIES":
+			g.Tries = a.positive("tries", event.TriesMax)
+		default:
+			a.parseFilter(&g.Filter)
+		}
+	}
+}
+
+func (c *egroup) Run(call *Call) {
+	switch c.req.Op {
+	case event.CreateGroup:
+		pull := &event.Pull{Sources: make([]event.Source, call.Partitions()), Latest: c.from.latest, Since: c.from.since}
+		for p := range pull.Sources {
+			pull.Sources[p].Partition = event.PartitionID(p)
+		}
+		if c.query.Pull = pull; c.from.position != nil && !call.position(&pull.At, c.from.position) {
+			return
+		}
+	case event.ListParked:
+		c.beginPage(call, min(call.Options().Count, event.DealMax))
+	}
+	c.run(call)
+}
+
+func (c *egroup) Done(call *Call) {
+	switch {
+	case c.req.Op == event.ListParked:
+		c.endPage(call)
+	case call.Failed(c.query.Err):
+	case c.req.Op == event.ListGroups:
+		call.Array(len(c.req.Groups))
+		for _, g := range c.req.Groups {
+			call.group(g, 0)
+		}
+	case c.req.Op == event.DescribeGroup:
+		call.groupState(c.req.Groups[0], &c.req.State)
+	case c.req.Op == event.ReplayParked:
+		call.Uint(c.req.Count)
+	default:
+		call.OK()
+	}
+	c.init(0)
+}
+
+// group begins a map with the settings of a group, which more pairs follow.
+func (c *Call) group(g *event.Group, more int) {
+	c.Map(5 + more)
+	c.Simple("group")
+	c.BulkString(g.Name)
+	c.Simple("prefix")
+	c.BulkString(g.Filter.Prefix)
+	if c.Simple("events"); g.Filter.Names == nil {
+		c.Null()
+	} else {
+		c.Array(len(g.Filter.Names))
+	}
+	for _, name := range g.Filter.Names {
+		c.BulkString(name)
+	}
+	c.count("timeout_ms", uint64(g.Timeout/actor.Millisecond))
+	c.count("tries", uint64(g.Tries))
+}
+
+func (c *Call) groupState(g *event.Group, s *event.GroupState) {
+	c.group(g, 6)
+	c.count("lag", s.Lag)
+	c.count("lag_ms", uint64(s.LagMillis(c.Env().Wall)))
+	c.count("pending", s.Pending)
+	c.count("delayed", s.Delayed)
+	c.count("parked", s.Parked)
+	c.Simple("consumers")
+	c.Array(len(s.Consumers))
+	for _, consumer := range s.Consumers {
+		c.Map(2)
+		c.Simple("consumer")
+		c.BulkString(consumer.Name)
+		c.count("pending", consumer.Pending)
+	}
+}
+
+func (c *Call) count(key string, n uint64) {
+	c.Simple(key)
+	c.Uint(n)
+}

@@ -1,0 +1,95 @@
+package commands
+
+import (
+	"cmp"
+	"fmt"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/access"
+	"sierradb/core/event"
+)
+
+// groupCommand is the common part of the commands for groups. It is the sink of those that return events.
+type groupCommand struct {
+	query event.Query
+	req   event.GroupRequest
+	page  Page
+}
+
+func (c *groupCommand) init(op event.GroupOp) {
+	*c = groupCommand{req: event.GroupRequest{Op: op}}
+	c.query.Kind, c.query.Group = event.UseGroup, &c.req
+}
+
+func (a *Args) groupName(what string) string {
+	return a.checked(what, func(name string) error { return event.CheckGroupName(what, name) })
+}
+
+// positive reads a number from 1 to limit.
+func (a *Args) positive(name string, limit int) int {
+	w, ok := a.nextArg(name)
+	n, isNumber := parseUint(w)
+	if ok && (!isNumber || n < 1 || n > uint64(limit)) {
+		a.invalid(name, fmt.Sprintf("a number from 1 to %d", limit), w)
+	}
+	return int(n)
+}
+
+func (a *Args) dealCount() int { return min(a.positive("count", blockMax), event.DealMax) }
+
+// run starts the request. Only the store knows the prefix of the group, so it asks for the right to read that.
+func (c *groupCommand) run(call *Call) {
+	user := call.s.login.User
+	c.req.Refusal = func(prefix string) error {
+		if why := readRefusal(user, access.Pattern{Text: prefix, Prefix: true}); why != nil {
+			return why
+		}
+		return nil
+	}
+	call.Query(&c.query)
+}
+
+// beginPage begins a reply with events: as many as COUNT has said, or else count.
+func (c *groupCommand) beginPage(call *Call, count int) {
+	c.query.Limit, c.query.Sink, c.req.Bytes = cmp.Or(c.query.Limit, count), c, call.Options().ReplyMax
+	c.page = Page{dealt: &c.req.Dealt, position: dealtMax}
+	c.page.Begin(call)
+}
+
+// dealtMax is what a receipt and tries add to an event, in bytes, and more than next adds to the header.
+const dealtMax = len("+receipt\r\n$32\r\n\r\n+tries\r\n:2147483647\r\n") + event.ReceiptLen
+
+// Event adds an event to the reply.
+func (c *groupCommand) Event(ev *event.Event) bool {
+	taken := c.page.Event(ev)
+	c.req.Again = !taken && c.page.c.missing > 0
+	return taken
+}
+
+// appendDealt appends an event with its tries, and with its receipt unless it is parked.
+func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byte {
+	if d.Lease == 0 {
+		b = resp3.AppendMap(b, p, eventPairs+1)
+	} else {
+		var room [event.ReceiptLen]byte
+		b = resp3.AppendBulk(append(resp3.AppendMap(b, p, eventPairs+2), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
+	}
+	return appendEventPairs(resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries)), ev)
+}
+
+// endPage completes that reply.
+func (c *groupCommand) endPage(call *Call) {
+	if call.Failed(c.query.Err) {
+		return
+	}
+	var room [headRoom + dealtMax]byte
+	head := resp3.AppendMap(room[:0], call.proto, 1)
+	if c.req.Op == event.ListParked {
+		head = resp3.AppendSimple(resp3.AppendMap(room[:0], call.proto, 3), "has_more")
+		head = resp3.AppendBool(head, call.proto, c.query.More)
+		head = resp3.AppendUint(resp3.AppendSimple(head, "next"), c.query.Next)
+	}
+	head = resp3.AppendArray(resp3.AppendSimple(head, "events"), c.page.events)
+	call.start = len(room) - len(head)
+	copy(call.buf[call.start:], head)
+}

@@ -1,0 +1,180 @@
+package event
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+)
+
+// Limits of groups.
+const (
+	GroupsMax    = 100   // in a store
+	GroupNameMax = 128   // bytes of the name of a group or of a consumer
+	DealMax      = 1000  // events in one reply
+	ReceiptsMax  = 10000 // in one request
+	TriesMax     = 1000
+)
+
+// ErrNoGroup is returned for a group that does not exist. Not done.
+var ErrNoGroup = errors.New("there is no group")
+
+// Group says which events some consumers share, and how. It never changes.
+type Group struct {
+	Name    string
+	ID      uint32 // random and not 0: it tells the group from earlier ones of its name
+	Filter  Filter
+	Timeout actor.Instant // for how long a consumer has an event
+	Tries   int           // after so many an event is parked
+	Created int64         // milliseconds since 1970
+	Start   []Place       // by bucket: the group begins behind it
+}
+
+// SameSettings says whether two groups want the same events, and treat them alike.
+func (g *Group) SameSettings(o *Group) bool {
+	return g.Filter.Prefix == o.Filter.Prefix && slices.Equal(g.Filter.Names, o.Filter.Names) &&
+		g.Timeout == o.Timeout && g.Tries == o.Tries
+}
+
+// CheckGroupName returns an error unless name can be that of a group or of a consumer, which errors call what.
+func CheckGroupName(what, name string) error { return checkText(what, name, GroupNameMax) }
+
+// Ref names an event for ever, on every node.
+type Ref struct {
+	Partition PartitionID
+	Sequence  Sequence
+}
+
+// Receipt is what a consumer gets with an event, and names when it is through with it.
+type Receipt struct {
+	Ref
+	Group uint32 // its ID
+	CRC   uint32 // of the event's frame: after a restore, another event may have its sequence
+	Lease uint32 // the same for events that were handed out together; 0 is none
+}
+
+// ReceiptLen is the length of a receipt as text.
+const ReceiptLen = 32
+
+// receiptBegins makes each receipt begin with an R, and never with a dash, which programs take for an option.
+const receiptBegins = 0x4400
+
+// Append appends the receipt as clients keep it: its numbers in base64 for URLs.
+func (r *Receipt) Append(dst []byte) []byte {
+	var room [ReceiptLen / 4 * 3]byte
+	be := binary.BigEndian
+	b := be.AppendUint32(be.AppendUint16(room[:0], receiptBegins), r.Group)
+	b = be.AppendUint64(be.AppendUint16(b, uint16(r.Partition)), uint64(r.Sequence))
+	return base64.RawURLEncoding.AppendEncode(dst, be.AppendUint32(be.AppendUint32(b, r.CRC), r.Lease))
+}
+
+// ParseReceipt is the reverse of [Receipt.Append].
+func ParseReceipt(text []byte) (r Receipt, ok bool) {
+	var b [ReceiptLen / 4 * 3]byte
+	if len(text) != ReceiptLen {
+		return r, false
+	}
+	n, err := base64.RawURLEncoding.Decode(b[:], text)
+	be := binary.BigEndian
+	r.Ref = Ref{PartitionID(be.Uint16(b[6:])), Sequence(be.Uint64(b[8:]))}
+	r.Group, r.CRC, r.Lease = be.Uint32(b[2:]), be.Uint32(b[16:]), be.Uint32(b[20:])
+	return r, err == nil && n == len(b) && be.Uint16(b[:]) == receiptBegins
+}
+
+// Dealt is an event that a group hands out, or has parked. Of a parked one the receipt has only its Ref.
+type Dealt struct {
+	Receipt
+	Tries int // how often it was handed out, with this time
+}
+
+// GroupState says how far a group is, in one bucket or in all.
+type GroupState struct {
+	// Lag counts the events that are neither done nor parked. Those that the group has not looked at yet count as if it
+	// wanted them.
+	Lag       uint64
+	Oldest    int64  // when the first was stored of those that it has looked at; 0: there are none
+	Pending   uint64 // events that are with consumers
+	Delayed   uint64 // events that wait for the end of a delay
+	Parked    uint64
+	Consumers []Consumer // who have events, by name
+}
+
+// Consumer is somebody who has events of a group.
+type Consumer struct {
+	Name    string
+	Pending uint64
+}
+
+// Add adds the state of another bucket.
+func (s *GroupState) Add(o *GroupState) {
+	s.Lag, s.Pending, s.Delayed, s.Parked = s.Lag+o.Lag, s.Pending+o.Pending, s.Delayed+o.Delayed, s.Parked+o.Parked
+	if s.Oldest == 0 || o.Oldest != 0 && o.Oldest < s.Oldest {
+		s.Oldest = o.Oldest
+	}
+	for _, c := range o.Consumers {
+		s.AddConsumer(c)
+	}
+}
+
+// AddConsumer counts events that are with a consumer.
+func (s *GroupState) AddConsumer(c Consumer) {
+	i, found := slices.BinarySearchFunc(s.Consumers, c, func(a, b Consumer) int { return strings.Compare(a.Name, b.Name) })
+	if !found {
+		s.Consumers = slices.Insert(s.Consumers, i, Consumer{Name: c.Name})
+	}
+	s.Consumers[i].Pending += c.Pending
+}
+
+// GroupReport is a group by its name, and how far it is.
+type GroupReport struct {
+	Name string
+	GroupState
+}
+
+// LagMillis is the age of the oldest event that is not done, at a time in milliseconds since 1970.
+func (s *GroupState) LagMillis(wall int64) int64 {
+	if s.Oldest == 0 {
+		return 0
+	}
+	return max(wall-s.Oldest, 0)
+}
+
+// GroupOp is what is asked of a group.
+type GroupOp uint8
+
+// The operations.
+const (
+	CreateGroup GroupOp = iota + 1 // with the settings of Group, from the position of Query.Pull on
+	DropGroup
+	ListGroups
+	DescribeGroup // its state
+	ReadGroup     // the next events for Consumer go to Query.Sink, by Query.Limit, Wait and Timeout
+	AckEvents     // those of Receipts are done
+	FailEvents    // they come again after Delay, or are parked
+	ListParked    // they go to Query.Sink, but for the first Query.From; Query.Next is where to go on
+	ReplayParked  // they are handed out again
+	SaveGroups    // the node is about to stop: it stores the progress of all groups that it serves
+)
+
+// GroupRequest is what a Query of kind UseGroup asks, and its result.
+type GroupRequest struct {
+	Op       GroupOp
+	Group    Group // its name; for CreateGroup its settings, too
+	Consumer string
+	Receipts []Receipt
+	Delay    actor.Instant
+	Park     bool
+	Bytes    int // of the reply to ReadGroup, about
+	// Refusal returns why the client may not use a group with a prefix, or nil. Without it, all may be used.
+	Refusal func(prefix string) error
+	Owner   any // for the store
+
+	Again  bool       // set by the sink: it drops its events, and the same query comes once more for them
+	Dealt  Dealt      // while the sink gets an event
+	Count  uint64     // AckEvents, FailEvents, ReplayParked: how many events were concerned
+	Groups []*Group   // ListGroups: by name; DescribeGroup: the one
+	State  GroupState // DescribeGroup
+}

@@ -1,0 +1,269 @@
+// Package dealer is the actor that serves consumer groups: one beside the home of each bucket, which it uses as a
+// session does, by appends, lookups and fetches.
+//
+// Sessions ask the dealer of their own node. If that node leads the bucket, the dealer keeps a table for each group
+// that is in use, with its state (node/group). Else it passes the asks on to the dealer there (talk.go). What a table
+// stores is appended with an expected version, so two dealers that both believe to lead can't both go on.
+//
+// A dealer that nobody asks does nothing, and has no timer.
+package dealer
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/feed"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// The kinds of events between a dealer and the sessions of its node.
+const (
+	AskRequest     actor.Kind = iota + 112 // Body *Errand, to the dealer
+	AskReply                               // the same block, answered
+	CatalogRequest                         // Body *Catalog, to any dealer
+	CatalogReply                           // the same block, answered
+	SaveRequest                            // Body *Errand without an ask: the node is about to stop
+)
+
+// ID is the actor id of a bucket's dealer.
+func ID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Dealer, N: uint32(b)} }
+
+// Options are the settings of a dealer.
+type Options struct {
+	Bucket              event.BucketID
+	Buckets, Partitions int // of the whole store
+	Node                int
+	DataMax             int           // bytes of a transaction
+	Timeout             actor.Instant // after which an ask that still waits is answered with an error
+}
+
+// Errand is an ask on its way. The block goes to the dealer and comes back.
+type Errand struct {
+	Owner  any // the session's own, untouched; nil: it wants no answer
+	Bucket int // the same
+	wire.GroupAsk
+	Answer wire.GroupAnswer
+
+	session  actor.ID // that has asked, or else
+	visit    *visit   // with number
+	number   uint64
+	came     actor.Instant
+	sentAt   actor.Instant // to another node; 0: never
+	answered bool
+}
+
+// Dealer is the actor.
+type Dealer struct {
+	o     Options
+	nonce uint64 // tells the sessions of this life of the node from all others
+
+	lead     event.Leadership
+	known    bool // lead is at most a tick old
+	surveyed bool // the home is asked for it
+	timed    bool // the timer is set
+
+	waiting []*Errand // for a leader, in order
+	call    *call     // to the dealer of the leader; nil: there is none
+	visits  []*visit  // of other dealers
+	tables  []*table
+	stops   []*Errand // that wait until all is saved
+	hurried bool      // the node is about to stop: progress is saved at once
+
+	cursor  segment.Cursor
+	appends map[*event.Append]afterDone // that are under way
+}
+
+const (
+	tickEvery = 100 * actor.Millisecond
+	tickToken = 1
+	// leaderlessMax is how long asks wait for a leader that nobody knows, as appends do.
+	leaderlessMax = 3 * replica.RoundTripMax
+	// WatchMax is the longest time that a watch lasts, so that nothing stays of one whose node is gone.
+	WatchMax = 2 * actor.Second
+)
+
+// New returns the dealer of a bucket.
+func New(o Options) *Dealer { return &Dealer{o: o, appends: make(map[*event.Append]afterDone)} }
+
+// Step takes one event.
+func (d *Dealer) Step(env *actor.Env, ev *actor.Event) {
+	d.cursor.BeforeLarge = env.BeforeLarge
+	switch ev.Kind {
+	case actor.Start:
+		d.nonce = env.Rand.Uint64()
+	case actor.Tick:
+		if ev.Token == tickToken {
+			d.tick(env)
+		}
+	case actor.Received:
+		body, _ := ev.Body.([]byte)
+		if t, err := wire.DecodeTalk(body); err == nil {
+			d.receive(env, uint32(ev.Token), &t)
+		}
+	case AskRequest:
+		d.take(env, ev.From, ev.Body.(*Errand))
+	case feed.SessionClosed:
+		d.take(env, ev.From, &Errand{GroupAsk: wire.GroupAsk{Op: wire.OpLeave}})
+	case SaveRequest:
+		e := ev.Body.(*Errand)
+		e.session, e.came, d.stops, d.hurried = ev.From, env.Now, append(d.stops, e), true
+	case CatalogRequest:
+		d.editCatalog(env, ev.From, ev.Body.(*Catalog), env.Now+d.o.Timeout)
+	default:
+		d.takeAnswer(env, ev)
+	}
+}
+
+// take takes an ask of a session.
+func (d *Dealer) take(env *actor.Env, from actor.ID, e *Errand) {
+	e.session, e.came, e.Holder = from, env.Now, d.nonce+uint64(from.N)
+	d.waiting = append(d.waiting, e)
+}
+
+// answer sends an errand back to who has asked.
+func (d *Dealer) answer(env *actor.Env, e *Errand, err error) {
+	if e.answered = true; err != nil {
+		e.Answer = wire.GroupAnswer{Err: err}
+	}
+	if e.visit != nil {
+		e.visit.say(e)
+	} else if e.Owner != nil {
+		env.Tell(e.session, actor.Event{Kind: AskReply, Body: e})
+	}
+}
+
+// giveUp answers an errand if it has waited too long, and says whether it has.
+func (d *Dealer) giveUp(env *actor.Env, e *Errand) bool {
+	late := env.Now-e.came >= d.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= d.o.Timeout
+	if late {
+		d.refuse(env, e, fmt.Errorf("bucket %d: %w: its leader did not answer in time", d.o.Bucket, event.ErrUnavailable))
+	}
+	return late
+}
+
+// refuse answers an errand that no leader has answered.
+func (d *Dealer) refuse(env *actor.Env, e *Errand, why error) {
+	if e.sentAt != 0 && (e.Op == wire.OpAck || e.Op == wire.OpFail || e.Op == wire.OpReplay) {
+		why = fmt.Errorf("bucket %d: %w: its leader did not confirm it", d.o.Bucket, event.ErrTimeout)
+	}
+	d.answer(env, e, why)
+}
+
+func (d *Dealer) isBusy() bool {
+	return len(d.waiting)+len(d.visits)+len(d.tables) > 0 || d.call != nil
+}
+
+func (d *Dealer) leads() bool { return d.known && d.lead.Leader == d.o.Node }
+
+// Flush ends a batch of events.
+func (d *Dealer) Flush(env *actor.Env) {
+	if d.known {
+		d.route(env)
+	}
+	for _, t := range d.tables {
+		t.work(env)
+	}
+	d.tables = slices.DeleteFunc(d.tables, func(t *table) bool { return t.closed })
+	d.speak(env)
+	if len(d.stops) > 0 && !slices.ContainsFunc(d.tables, func(t *table) bool { return t.isUnsaved() }) {
+		for _, e := range d.stops {
+			d.answer(env, e, nil)
+		}
+		d.stops = nil
+	}
+	if d.timed || !d.isBusy() {
+		return
+	}
+	d.timed = true
+	if env.After(tickEvery, tickToken); !d.known {
+		d.survey(env)
+	}
+}
+
+// route passes on what waits, if it is known where to.
+func (d *Dealer) route(env *actor.Env) {
+	waiting := d.waiting
+	d.waiting = nil
+	for _, e := range waiting {
+		switch {
+		case d.leads():
+			d.serve(env, e)
+		case e.visit != nil: // its dealer will find out who leads
+		case d.lead.Leader >= 0:
+			d.forward(env, e)
+		case d.lead.For >= leaderlessMax:
+			d.refuse(env, e, replica.LeaderlessError(d.o.Bucket))
+		default:
+			d.waiting = append(d.waiting, e)
+		}
+	}
+	if !d.leads() {
+		d.visits = nil
+	}
+}
+
+// serve takes an errand to its table.
+func (d *Dealer) serve(env *actor.Env, e *Errand) {
+	if e.Op == wire.OpLeave {
+		for _, t := range d.tables {
+			t.queue = append(t.queue, &Errand{GroupAsk: e.GroupAsk, came: e.came})
+		}
+		d.answer(env, e, nil)
+		return
+	}
+	i := slices.IndexFunc(d.tables, func(t *table) bool { return t.id == e.Group && !t.closed })
+	if e.Op == wire.OpDropped || i < 0 && e.Op == wire.OpUnwatch {
+		if i >= 0 {
+			d.tables[i].fail(env, wire.GroupAnswer{Gone: true})
+		}
+		d.answer(env, e, nil)
+		return
+	}
+	if i < 0 {
+		i, d.tables = len(d.tables), append(d.tables, d.openTable(env, e.Group))
+	}
+	t := d.tables[i]
+	t.queue, t.used = append(t.queue, e), env.Now
+}
+
+func (d *Dealer) tick(env *actor.Env) {
+	d.timed = false
+	d.waiting = slices.DeleteFunc(d.waiting, func(e *Errand) bool { return d.giveUp(env, e) })
+	d.tickTalks(env)
+	for _, t := range d.tables {
+		t.tick(env)
+	}
+	if d.known = d.known && d.isBusy(); d.known {
+		d.survey(env)
+	} else {
+		d.cursor = segment.Cursor{}
+	}
+}
+
+// survey asks the home who leads.
+func (d *Dealer) survey(env *actor.Env) {
+	if d.surveyed {
+		return
+	}
+	d.surveyed = true
+	d.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
+		was := d.lead
+		d.surveyed, d.lead, d.known = false, s.State.Leadership, d.timed || d.isBusy()
+		if was.Leader != d.lead.Leader || was.Term != d.lead.Term {
+			d.beginAnew(env)
+		}
+	})
+}
+
+// beginAnew gives up what was known under an earlier leader. The asks that have no answer go to the next one.
+func (d *Dealer) beginAnew(env *actor.Env) {
+	d.hangUp()
+	for _, t := range d.tables {
+		env.Hooks.Sometimes("dealer: group given up with the lead")
+		t.reopen(env)
+	}
+}

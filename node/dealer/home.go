@@ -1,0 +1,154 @@
+package dealer
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/route"
+	"sierradb/node/feed"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/vfs"
+)
+
+// What a dealer asks of the homes on its node. Each request names the function that goes on with its answer.
+
+type (
+	afterLookup func(*actor.Env, *replica.Lookup)
+	afterSurvey func(*actor.Env, *replica.Survey)
+	afterFetch  func(*actor.Env, *feed.Fetch)
+	afterDone   func(*actor.Env, error)
+)
+
+func (d *Dealer) takeAnswer(env *actor.Env, ev *actor.Event) {
+	switch body := ev.Body.(type) {
+	case *replica.Lookup:
+		body.Owner.(afterLookup)(env, body)
+	case *replica.Survey:
+		body.Owner.(afterSurvey)(env, body)
+	case *feed.Fetch:
+		body.Owner.(afterFetch)(env, body)
+	case *event.Append:
+		then := d.appends[body]
+		delete(d.appends, body)
+		then(env, body.Err)
+	}
+}
+
+func (d *Dealer) askHome(env *actor.Env, sources []event.Source, then afterSurvey) {
+	s := &replica.Survey{Owner: then, Sources: sources}
+	env.Tell(replica.ID(d.o.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
+}
+
+func lookUp(env *actor.Env, b event.BucketID, l *replica.Lookup, then afterLookup) {
+	l.Owner = then
+	env.Tell(replica.ID(b), actor.Event{Kind: replica.LookupRequest, Body: l})
+}
+
+// ownStream selects a stream of a bucket's own partition.
+func (d *Dealer) ownStream(id string) event.Selection {
+	return event.Selection{
+		Kind: event.ScanStream, Partition: event.PartitionID(d.o.Partitions), To: event.NoVersion,
+		Stream: event.StreamKey{Key: route.HomeOf(id), ID: id},
+	}
+}
+
+// appendOwn appends an event to such a stream, which must have next events. It may be repeated with the same id.
+func (d *Dealer) appendOwn(
+	env *actor.Env, b event.BucketID, stream, name string, next uint64, id uuid.UUID, payloads [][]byte, then afterDone,
+) {
+	s := d.ownStream(stream)
+	t := event.Transaction{ID: id, Key: s.Stream.Key, Partition: s.Partition}
+	for i, payload := range payloads {
+		ev := event.NewEvent{ID: id, GivenID: true, Stream: stream, Name: name, Payload: payload}
+		if ev.Timestamp = min(max(env.Wall, 0), event.TimestampMax); len(payloads) > 1 {
+			ev.ID = event.NewID(env.Rand, ev.Timestamp, t.Key)
+		}
+		if ev.Expected.Kind = event.Empty; next+uint64(i) > 0 {
+			ev.Expected = event.At(event.Version(next + uint64(i) - 1))
+		}
+		t.Events = append(t.Events, ev)
+	}
+	a := &event.Append{Transaction: t}
+	d.appends[a] = then
+	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Body: a})
+}
+
+// scan reads some events of a stream: visit gets them until it returns false, and then done the answer of the home,
+// with Err set if an event can't be read. Events are valid during the call.
+func (d *Dealer) scan(
+	env *actor.Env, b event.BucketID, s event.Selection, visit func(group.Event) bool, done afterLookup,
+) {
+	lookUp(env, b, &replica.Lookup{Selection: s}, func(env *actor.Env, l *replica.Lookup) {
+		if l.Err != nil || len(l.Positions) == 0 {
+			l.Err = cmp.Or(l.Err, l.EndLost)
+			done(env, l)
+			return
+		}
+		n, err := d.readFound(l, visit)
+		if moved := errors.Is(err, vfs.ErrClosed); moved && n == 0 {
+			d.scan(env, b, s, visit, done)
+			return
+		} else if err != nil && !moved {
+			l.Err = unreadable(env, b, err)
+		}
+		done(env, l)
+	})
+}
+
+// readFound shows visit the events that a lookup of a stream has found, and returns how many.
+func (d *Dealer) readFound(l *replica.Lookup, visit func(group.Event) bool) (int, error) {
+	d.cursor.Plan(l.Positions)
+	defer d.cursor.Plan(nil)
+	var stored event.Event
+	source := event.Source{Partition: l.Partition, Stream: &l.Stream}
+	for i, pos := range l.Positions {
+		version := max(l.From, l.First) + uint64(i)
+		if l.Reverse {
+			version = l.Last - uint64(i)
+		}
+		ev, err := read(&d.cursor, pos, &stored, func() bool { return source.Has(&stored, version) })
+		if err != nil {
+			return i, err
+		}
+		if !visit(ev) {
+			return i + 1, nil
+		}
+	}
+	return len(l.Positions), nil
+}
+
+// readLast reads the last event of an own stream. then gets its payload, and how many events the stream has.
+func (d *Dealer) readLast(
+	env *actor.Env, b event.BucketID, stream string, then func(env *actor.Env, payload []byte, next uint64, err error),
+) {
+	s := d.ownStream(stream)
+	s.Reverse, s.Limit = true, 1
+	var last event.Event
+	d.scan(env, b, s, func(ev group.Event) bool {
+		last = ev.Clone()
+		return false
+	}, func(env *actor.Env, l *replica.Lookup) {
+		switch err := cmp.Or(l.Err, l.EndLost); {
+		case err != nil || !l.Found:
+			then(env, nil, 0, err)
+		case last.Fate != event.Kept: // it has got a successor meanwhile
+			d.readLast(env, b, stream, then)
+		default:
+			then(env, last.Payload, l.Last+1, nil)
+		}
+	})
+}
+
+// unreadable reports that an event of a bucket can't be read, and returns the error.
+func unreadable(env *actor.Env, b event.BucketID, err error) error {
+	env.Hooks.Observe(&event.Unreadable{Err: err})
+	if errors.Is(err, event.ErrDamaged) {
+		env.Tell(replica.ID(b), actor.Event{Kind: replica.DamageFound, Err: err})
+	}
+	return err
+}

@@ -1,0 +1,273 @@
+package dealer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/route"
+	"sierradb/core/segment"
+	"sierradb/node/feed"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/vfs"
+)
+
+// reading is how a table gets events: the next ones of the log, as a subscriber to all partitions of the bucket; those
+// that a stream has left in the log; and parked ones. It does not skip what can't be read, but tries again.
+type reading struct {
+	sources    []event.Source
+	next       []uint64 // by source: the sequence behind the group's head; nil: not known yet
+	subscriber *feed.Subscriber
+	asking     bool                // the home has a lookup or a fetch for the subscriber
+	fetched    []feed.FetchedEvent // that are not offered yet
+	caughtUp   bool                // there were no others
+	byTime     bool                // the log lacks the place where the group begins
+
+	refilling, reviving bool
+	readErr             error         // why reading has stopped
+	pausedTo            actor.Instant // until when
+	plan                []segment.Position
+}
+
+const (
+	aheadMax   = 1024 // no more is read while so many events are ready
+	fetchMax   = 512
+	retryAfter = 300 * actor.Millisecond
+)
+
+func (t *table) wantsMore() bool {
+	ready, _ := t.g.Ready()
+	return ready < aheadMax && t.g.Room() > 0
+}
+
+// hasReadAhead says whether waiting would bring the group no events that it can use.
+func (t *table) hasReadAhead() bool {
+	return t.readErr != nil || t.next != nil && !t.refilling && !t.reviving &&
+		(t.caughtUp && len(t.fetched) == 0 || !t.wantsMore())
+}
+
+// pause notes how a piece of reading has ended.
+func (t *table) pause(env *actor.Env, err error) {
+	if err != nil {
+		t.readErr, t.pausedTo = err, env.Now+retryAfter
+	}
+}
+
+// read asks for what the group wants.
+func (t *table) read(env *actor.Env) {
+	if env.Now < t.pausedTo {
+		return
+	}
+	t.readErr = nil
+	t.refill(env)
+	t.revive(env)
+	t.offer(env)
+	switch {
+	case t.asking || len(t.fetched) > 0 || t.readErr != nil:
+	case t.subscriber == nil:
+		t.subscribe(env)
+	case !t.wantsMore():
+		t.caughtUp = false
+	default:
+		t.fetch(env)
+	}
+}
+
+func (t *table) subscribe(env *actor.Env) {
+	if t.sources == nil {
+		for p := range t.o.Partitions {
+			if id := event.PartitionID(p); route.BucketOf(id, t.o.Buckets) == t.o.Bucket {
+				t.sources = append(t.sources, event.Source{Partition: id})
+			}
+		}
+	}
+	head := t.g.Head()
+	l := &replica.Lookup{Selection: event.Selection{Kind: event.Subscribe}}
+	l.Sources, l.Next, l.Behind = t.sources, make([]uint64, len(t.sources)), &head
+	atStart := head == t.def.Start[t.o.Bucket]
+	if t.byTime && atStart {
+		l.Since = max(t.def.Created, 1)
+	}
+	t.asking = true
+	lookUp(env, t.o.Bucket, l, func(env *actor.Env, l *replica.Lookup) {
+		switch t.asking, t.subscriber = false, l.Subscriber; {
+		case t.closed:
+			t.unsubscribe(env)
+		case errors.Is(l.Err, event.ErrWrongPosition) && atStart && !t.byTime:
+			t.byTime = true // bucket 0 was restored to a later state than this one
+		case l.Err != nil:
+			t.subscriber = nil
+			t.pause(env, l.Err)
+		default:
+			t.next = slices.Clone(l.Next)
+		}
+	})
+}
+
+func (t *table) unsubscribe(env *actor.Env) {
+	if t.subscriber != nil {
+		env.Tell(replica.ID(t.o.Bucket), actor.Event{Kind: feed.Unsubscribe, Body: t.subscriber})
+	}
+	t.subscriber, t.fetched, t.caughtUp = nil, nil, false
+}
+
+func (t *table) fetch(env *actor.Env) {
+	f := &feed.Fetch{Subscriber: t.subscriber, Limit: fetchMax, AtOnce: !t.caughtUp}
+	if env.Hooks.Buggify("dealer/small-fetch") {
+		f.Limit = 1
+	}
+	f.Owner = afterFetch(func(env *actor.Env, f *feed.Fetch) {
+		if t.asking = false; t.closed {
+			return
+		}
+		for i := range f.Events {
+			f.Events[i].Recent = nil // it would be kept in memory while the group is full
+		}
+		if t.fetched, t.caughtUp = f.Events, f.HasAll(); f.Err != nil {
+			t.unsubscribe(env)
+			if !errors.Is(f.Err, event.ErrUnavailable) { // else the next subscription says whether that lasts
+				t.pause(env, f.Err)
+			}
+		}
+	})
+	t.asking = true
+	env.Tell(replica.ID(t.o.Bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
+}
+
+// offer reads the events that were fetched, as far as the group has room.
+func (t *table) offer(env *actor.Env) {
+	if len(t.fetched) == 0 || t.g.Room() == 0 {
+		return
+	}
+	for i := range t.fetched {
+		t.plan = append(t.plan, t.fetched[i].Position)
+	}
+	t.cursor.Plan(t.plan)
+	var stored event.Event
+	for len(t.fetched) > 0 && t.g.Room() > 0 {
+		f := &t.fetched[0]
+		ev, err := read(&t.cursor, f.Position, &stored, func() bool {
+			return t.sources[f.Source].Has(&stored, t.next[f.Source])
+		})
+		if err != nil {
+			if t.unsubscribe(env); !errors.Is(err, vfs.ErrClosed) { // else the events are elsewhere now
+				t.pause(env, unreadable(env, t.o.Bucket, err))
+			}
+			break
+		}
+		t.g.Offer(ev)
+		t.next[f.Source]++
+		*f, t.fetched = feed.FetchedEvent{}, t.fetched[1:]
+	}
+	t.cursor.Plan(nil)
+	clear(t.plan)
+	t.plan = t.plan[:0]
+}
+
+// refill reads events that a stream has left in the log.
+func (t *table) refill(env *actor.Env) {
+	want, ok := t.g.Hungry()
+	if t.refilling || !ok {
+		return
+	}
+	env.Hooks.Sometimes("dealer: stream read again after a delay")
+	t.refilling = true
+	s := event.Selection{
+		Kind: event.ScanStream, Partition: want.Partition, Stream: want.Stream, From: uint64(want.From),
+		To: event.NoVersion, Limit: want.Limit,
+	}
+	next, refused := uint64(0), false
+	t.scan(env, t.o.Bucket, s, func(ev group.Event) bool {
+		next, refused = uint64(ev.Version)+1, !t.g.Refill(ev)
+		return !refused
+	}, func(env *actor.Env, l *replica.Lookup) {
+		t.refilling = false
+		if t.pause(env, l.Err); l.Err == nil && !refused && (len(l.Positions) == 0 || next > l.Last) {
+			t.g.Refilled(want.Stream, event.Version(l.Last+1))
+		}
+	})
+}
+
+// readParked reads at most n records of parked events, and one at least.
+func (t *table) readParked(env *actor.Env, from uint64, n int, then func(*actor.Env, []event.Dealt, error)) {
+	s := t.ownStream(group.ParkedStream(t.def))
+	s.From, s.Limit = from, n
+	var list []event.Dealt
+	t.scan(env, t.o.Bucket, s, func(ev group.Event) bool {
+		parked, err := group.DecodeParked(ev.Payload)
+		if err == nil {
+			list = append(list, parked)
+		}
+		return err == nil
+	}, func(env *actor.Env, l *replica.Lookup) {
+		if l.Err == nil && len(list) == 0 {
+			l.Err = group.ErrMalformed
+		}
+		then(env, list, l.Err)
+	})
+}
+
+// revive reads parked events that are wished back.
+func (t *table) revive(env *actor.Env) {
+	from, n := t.g.Replaying()
+	if t.reviving || n == 0 {
+		return
+	}
+	t.reviving = true
+	done := func(env *actor.Env, err error) {
+		t.reviving = false
+		t.pause(env, err)
+	}
+	t.readParked(env, from, n, func(env *actor.Env, list []event.Dealt, err error) {
+		if err != nil || t.closed {
+			done(env, err)
+			return
+		}
+		t.recall(env, RefsOf(nil, list), func(_ *actor.Env, ev group.Event) { t.g.Revive(ev) }, done)
+	})
+}
+
+// RefsOf appends the names of some events to refs.
+func RefsOf(refs []event.Ref, list []event.Dealt) []event.Ref {
+	for i := range list {
+		refs = append(refs, list[i].Ref)
+	}
+	return refs
+}
+
+// listParked answers an OpParked, perhaps with fewer events than it asks for.
+func (t *table) listParked(env *actor.Env, e *Errand) {
+	from, to, others := t.g.Parked()
+	e.Answer.Count = to - from + uint64(len(others))
+	if e.Skip >= to-from || e.Count == 0 {
+		others = others[min(e.Skip-min(e.Skip, to-from), uint64(len(others))):]
+		e.Answer.Dealt = others[:min(e.Count, len(others))]
+		t.answer(env, e, nil)
+		return
+	}
+	t.readParked(env, from+e.Skip, int(min(uint64(e.Count), to-from-e.Skip)),
+		func(env *actor.Env, list []event.Dealt, err error) {
+			e.Answer.Dealt = list
+			t.answer(env, e, err)
+		})
+}
+
+// describe answers an OpState.
+func (t *table) describe(env *actor.Env, e *Errand) {
+	if t.next == nil {
+		t.answer(env, e, cmp.Or(t.readErr, fmt.Errorf("bucket %d: %w: the group is not read yet: try again", t.o.Bucket,
+			event.ErrUnavailable)))
+		return
+	}
+	t.askHome(env, t.sources, func(env *actor.Env, s *replica.Survey) {
+		e.Answer.State = t.g.State()
+		for i, end := range s.Next {
+			e.Answer.State.Lag += end - min(end, t.next[i])
+		}
+		t.answer(env, e, nil)
+	})
+}

@@ -1,0 +1,106 @@
+package dealer
+
+import (
+	"errors"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/group"
+)
+
+// saving is how a table stores its progress, and the records of parked events.
+type saving struct {
+	version  uint64          // of the next progress
+	progress *group.Progress // that is not known to be stored; it is repeated until that is known
+	eventID  uuid.UUID       // of its event
+	writing  bool            // the home has an append
+	failed   bool            // the last one was not confirmed
+	savedAt  actor.Instant   // when that began
+
+	replays  []*Errand // that wait for the next progress
+	savedFor []*Errand // and for the one under way
+}
+
+const (
+	saveEvery = actor.Second
+	// passEvery is how often a progress is saved that has only passed over events.
+	passEvery = 10 * saveEvery
+	// parkEvery is how often one is saved that parked events wait for.
+	parkEvery = saveEvery / 10
+	// recordBytes is more than the record of a parked event takes in a transaction.
+	recordBytes = 320
+)
+
+// isUnsaved says whether what consumers have done is not stored, and may be soon.
+func (t *table) isUnsaved() bool {
+	if t.g == nil || t.failed {
+		return false
+	}
+	changed, _, _ := t.g.Unsaved()
+	return changed || t.writing
+}
+
+// save begins the next append, if one is due.
+func (t *table) save(env *actor.Env) {
+	since := env.Now - t.savedAt
+	if t.writing || t.failed && since < retryAfter {
+		return
+	}
+	changed, moved, parked := t.g.Unsaved()
+	if first, list := t.g.Unrecorded(); t.progress == nil && len(list) > 0 {
+		t.record(env, first, list)
+		return
+	}
+	if t.progress == nil {
+		due := changed && (since >= saveEvery || t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
+			moved && since >= passEvery || parked && since >= parkEvery || len(t.replays) > 0
+		if !due {
+			return
+		}
+		t.progress, t.eventID = t.g.Progress(env.Now, env.Wall), event.NewTransactionID(env.Rand)
+		t.savedFor, t.replays = t.replays, nil
+	}
+	t.writing, t.savedAt = true, env.Now
+	t.appendOwn(env, t.o.Bucket, group.ProgressStream(t.def), "progress", t.version, t.eventID,
+		[][]byte{t.progress.Encode()}, t.saved)
+}
+
+func (t *table) saved(env *actor.Env, err error) {
+	t.writing, t.failed = false, err != nil
+	switch {
+	case t.closed:
+	case errors.Is(err, event.ErrWrongVersion):
+		env.Hooks.Sometimes("dealer: another one has saved the group")
+		t.reopen(env)
+	case err == nil:
+		t.g.Stored(t.progress)
+		for _, e := range t.savedFor {
+			t.answer(env, e, nil)
+		}
+		t.version, t.progress, t.savedFor = t.version+1, nil, nil
+	}
+}
+
+// record appends records of parked events. An earlier attempt, or an earlier leader, may have appended the same.
+func (t *table) record(env *actor.Env, first uint64, list []event.Dealt) {
+	var payloads [][]byte
+	for _, parked := range list[:min(len(list), max(t.o.DataMax/recordBytes-1, 1))] {
+		payloads = append(payloads, group.AppendParked(nil, parked))
+	}
+	if t.writing = true; t.failed {
+		t.savedAt = env.Now
+	}
+	stream, id := group.ParkedStream(t.def), event.NewTransactionID(env.Rand)
+	t.appendOwn(env, t.o.Bucket, stream, "parked", first, id, payloads, func(env *actor.Env, err error) {
+		next := first + uint64(len(payloads))
+		if wrong := (*event.VersionError)(nil); errors.As(err, &wrong) {
+			env.Hooks.Sometimes("dealer: parked events were recorded before")
+			next, err = uint64(wrong.Next), nil
+		}
+		if t.writing, t.failed = false, err != nil; err == nil && !t.closed && !t.g.Recorded(next) {
+			t.reopen(env)
+		}
+	})
+}

@@ -1,0 +1,186 @@
+// Package group shares the events of one bucket among the consumers of a group. A [Group] is what the bucket's leader
+// knows of that: which events are open, who has them, and which have failed too often. It reads and writes nothing:
+// node/dealer offers it the events of the log, and stores its [Progress].
+//
+// The open events of a stream stand in a queue, of which one consumer at a time has the first ones, under a lease. So
+// the acknowledgement of an event is one of those before it in the lease, too.
+package group
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// Options are the settings of a Group.
+type Options struct {
+	*event.Group
+	Window int    // how many open events are kept; twice as many entries may be in a Progress
+	Lease  uint32 // leases are counted from here; it is random, so that those of another leader don't match
+}
+
+// Group is the state of a group in a bucket.
+type Group struct {
+	o Options
+
+	head    event.Place // all events up to it were offered
+	touched event.Place // no later event was handed out or finished
+
+	open    map[event.Ref]*item
+	streams map[event.StreamKey]*stream
+	all     []*stream // the same, in an order that chance has no part in
+	ready   queue     // streams whose first event may be handed out, the oldest first
+	held    queue     // those that are with consumers, by the end of the lease
+	delayed queue     // those whose first event has to wait, by the end of that
+	hungry  []*stream // those that may want the events that they have left in the log
+	waiting int       // events of the streams in ready
+	left    int       // streams that have left events in the log
+
+	parking parking
+	changed bool // since the last Progress, in more than head
+	moved   bool // head has, since then
+}
+
+// Event is an event as it was read from the log.
+type Event struct {
+	*event.Event
+	Place  event.Place
+	Size   int   // of its transaction, in bytes
+	Stored int64 // the stamp of that, 0 if it has none
+}
+
+// item is an open event.
+type item struct {
+	event.Ref
+	stream    *stream
+	version   event.Version
+	place     event.Place
+	time      int64
+	size      int
+	tries     int
+	notBefore actor.Instant
+	replayed  bool // it was parked: it is older than those around it
+	suspect   bool // its last consumer fell silent or went away
+	gap       bool // a later event of its stream is finished, so it can't be left in the log with all that follow
+	done      bool // by a late acknowledgement, while another consumer has it
+}
+
+// New returns a group that has nothing open, and wants the events behind a place.
+func New(o Options, head event.Place) *Group {
+	return &Group{
+		o: o, head: head, touched: head, changed: true,
+		open: make(map[event.Ref]*item), streams: make(map[event.StreamKey]*stream),
+	}
+}
+
+// Head is the place of the last event that was offered.
+func (g *Group) Head() event.Place { return g.head }
+
+// Ready returns how many events could be handed out now, and to how many consumers.
+func (g *Group) Ready() (events, streams int) { return g.waiting, g.ready.Len() }
+
+// Room is how many more events the group takes. Delayed streams give way: else one of them could stop all others.
+func (g *Group) Room() int {
+	if g.room() <= 0 {
+		for _, e := range g.delayed {
+			g.shed(e.stream)
+		}
+	}
+	return max(g.room(), 0)
+}
+
+func (g *Group) room() int { return g.o.Window - len(g.open) - g.left - len(g.parking.list) }
+
+func (g *Group) wants(ev *event.Event) bool { return ev.Fate != event.Trimmed && g.o.Filter.Wants(ev) }
+
+// Offer takes the next event of the log, wanted or not. There must be Room.
+func (g *Group) Offer(ev Event) {
+	if g.head, g.moved = ev.Place, true; !g.wants(ev.Event) {
+		return
+	}
+	s := g.streamOf(ev.Event)
+	if s.rest == nil && s.in == &g.delayed {
+		g.leave(s, ev.Sequence, ev.Version)
+	}
+	if s.rest != nil {
+		s.rest.end = ev.Version + 1
+		return
+	}
+	g.add(s, len(s.items), ev)
+	g.put(s)
+}
+
+func (g *Group) streamOf(ev *event.Event) *stream {
+	s := g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]
+	if s == nil {
+		s = &stream{key: event.StreamKey{Key: ev.Key, ID: strings.Clone(ev.Stream)}, partition: ev.Partition, nth: len(g.all)}
+		g.streams[s.key], g.all = s, append(g.all, s)
+	}
+	return s
+}
+
+// add puts an event into the queue of its stream.
+func (g *Group) add(s *stream, at int, ev Event) *item {
+	it := &item{
+		Ref: event.Ref{Partition: ev.Partition, Sequence: ev.Sequence}, stream: s, version: ev.Version, place: ev.Place,
+		time: cmp.Or(ev.Stored, ev.Timestamp), size: ev.Size,
+	}
+	g.open[it.Ref], s.items = it, slices.Insert(s.items, at, it)
+	return it
+}
+
+// finish notes that an event is done or parked. The caller takes it out of its queue.
+func (g *Group) finish(it *item) {
+	delete(g.open, it.Ref)
+	g.passed(it)
+}
+
+// passed notes that an event will not be handed out again.
+func (g *Group) passed(it *item) {
+	g.touch(it)
+	for _, before := range it.stream.items {
+		if before == it {
+			break
+		}
+		before.gap = true
+	}
+}
+
+func (g *Group) touch(it *item) {
+	if g.changed = true; it.place.Compare(g.touched) > 0 {
+		g.touched = it.place
+	}
+}
+
+// State says how far the group is with the events that it was offered.
+func (g *Group) State() event.GroupState {
+	p := &g.parking
+	st := event.GroupState{Lag: p.replayTo - p.replayed, Parked: p.end() - p.replayTo}
+	for _, s := range g.all {
+		if s.rest != nil {
+			st.Lag += uint64(max(s.rest.end, s.rest.from) - s.rest.from)
+		}
+		if s.in == &g.delayed {
+			st.Delayed++
+		}
+		pending := uint64(0)
+		for i, it := range s.items {
+			if it.done {
+				continue
+			}
+			if st.Lag++; i < s.out {
+				pending++
+			}
+			if it.time != 0 && (st.Oldest == 0 || it.time < st.Oldest) {
+				st.Oldest = it.time
+			}
+		}
+		if st.Pending += pending; pending > 0 {
+			st.AddConsumer(event.Consumer{Name: s.consumer, Pending: pending})
+		}
+	}
+	return st
+}

@@ -1,0 +1,336 @@
+package group_test
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/group"
+)
+
+// world is a log, the leader that serves a group in it, and the group's consumers.
+type world struct {
+	o     group.Options
+	log   []event.Event
+	g     *group.Group
+	now   actor.Instant
+	saved []byte        // the last progress; nil: there is none
+	parks []event.Dealt // the records
+
+	processed map[event.Sequence]bool
+	deals     map[event.Sequence]int
+	parkable  map[event.Sequence]bool
+	receipts  []*receipt // that consumers have not used
+}
+
+type receipt struct {
+	event.Dealt
+	holder  uint64
+	until   actor.Instant // the end of its lease; 0: it has ended early
+	earlier []*receipt    // of its stream in the same deal
+}
+
+func (w *world) stream(r *receipt) string { return w.log[r.Sequence].Stream }
+
+func (w *world) event(s event.Sequence) group.Event {
+	return group.Event{Event: &w.log[s], Place: event.Place{Segment: 1, Offset: 8 * int64(s+1), CRC: uint32(s)}, Size: 1}
+}
+
+// feed does what a dealer does between two asks.
+func (w *world) feed() {
+	w.g.Expire(w.now)
+	for want, ok := w.g.Hungry(); ok; want, ok = w.g.Hungry() {
+		next, taken := want.From, true
+		for s, ev := range w.log {
+			if ev.Stream == want.Stream.ID && ev.Version >= want.From && taken {
+				taken = ev.Version < want.From+event.Version(want.Limit) && w.g.Refill(w.event(event.Sequence(s)))
+				next = ev.Version + 1
+			}
+		}
+		if taken {
+			w.g.Refilled(want.Stream, next)
+		}
+	}
+	from, n := w.g.Replaying()
+	for _, d := range w.parks[from:][:n] {
+		w.g.Revive(w.event(d.Sequence))
+	}
+	for s := w.g.Head().Offset / 8; int(s) < len(w.log) && w.g.Room() > 0; s++ {
+		w.g.Offer(w.event(event.Sequence(s)))
+	}
+}
+
+func (w *world) deal(t *rapid.T, holder uint64, count int) (got []*receipt) {
+	dealt, alone := w.g.Deal(group.Wish{Holder: holder, Count: count, Bytes: 100, First: true}, w.now)
+	if len(dealt) > count || alone && len(dealt) != 1 {
+		t.Fatalf("%d events for a count of %d, alone: %v", len(dealt), count, alone)
+	}
+	for _, d := range dealt {
+		r := &receipt{Dealt: d, holder: holder, until: w.now + w.o.Timeout}
+		r.earlier = slices.DeleteFunc(slices.Clone(got), func(o *receipt) bool { return w.stream(o) != w.stream(r) })
+		if slices.ContainsFunc(w.receipts, func(o *receipt) bool { return w.stream(o) == w.stream(r) && o.until > w.now }) {
+			t.Fatalf("event %d is handed out while a consumer has its stream", d.Sequence)
+		}
+		for _, ev := range w.log[:d.Sequence] {
+			if s := ev.Sequence; ev.Stream == w.stream(r) && w.o.Filter.Wants(&ev) && !w.processed[s] && !w.parkable[s] &&
+				!slices.ContainsFunc(got, func(o *receipt) bool { return o.Sequence == s }) {
+				t.Fatalf("event %d is handed out before %d of its stream", d.Sequence, s)
+			}
+		}
+		w.deals[d.Sequence]++
+		w.parkable[d.Sequence] = w.parkable[d.Sequence] || w.deals[d.Sequence] >= w.o.Tries
+		got = append(got, r)
+	}
+	w.receipts = append(w.receipts, got...)
+	return got
+}
+
+func (w *world) take(t *rapid.T) *receipt {
+	if len(w.receipts) == 0 {
+		t.Skip("nobody has an event")
+	}
+	i := rapid.IntRange(0, len(w.receipts)-1).Draw(t, "receipt")
+	r := w.receipts[i]
+	w.receipts = slices.Delete(w.receipts, i, i+1)
+	return r
+}
+
+func (w *world) ack(r *receipt) {
+	for _, o := range append(r.earlier, r) {
+		if o == r || o.until > w.now && r.until > w.now {
+			w.processed[o.Sequence], o.until = true, 0
+		}
+	}
+	w.g.Ack(r.Receipt)
+}
+
+// giveBack ends the lease of the events that follow one in its deal.
+func (w *world) giveBack(r *receipt) {
+	for _, o := range w.receipts {
+		if r.until > w.now && slices.Contains(o.earlier, r) {
+			o.until = 0
+		}
+	}
+	r.until = 0
+}
+
+func (w *world) save(t *rapid.T, record bool) {
+	p := w.g.Progress(w.now, 0)
+	if n := len(p.Open) + len(p.Parking); n > 2*w.o.Window {
+		t.Fatalf("a progress of %d entries with a window of %d", n, w.o.Window)
+	}
+	w.saved = p.Encode()
+	if w.g.Stored(p); record {
+		first, list := w.g.Unrecorded()
+		if w.parks = append(w.parks[:first], list...); !w.g.Recorded(uint64(len(w.parks))) {
+			t.Fatal("the group does not know what it has parked")
+		}
+	}
+}
+
+func (w *world) changeLeader(t *rapid.T) {
+	for _, r := range w.receipts {
+		r.until = 0
+	}
+	w.o.Lease += 1 << 16
+	if w.g = group.New(w.o, event.Place{}); w.saved == nil {
+		return
+	}
+	p, err := group.DecodeProgress(w.saved)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.g = group.Resume(w.o, p)
+	for i := range p.Open {
+		w.g.Restore(&p.Open[i], w.event(p.Open[i].Sequence), w.now, 0)
+	}
+}
+
+func (w *world) actions() map[string]func(*rapid.T) {
+	versions := make(map[string]event.Version)
+	return map[string]func(*rapid.T){
+		"": func(*rapid.T) { w.feed() },
+		"append": func(t *rapid.T) {
+			for _, n := range rapid.SliceOfN(rapid.IntRange(0, 11), 1, 8).Draw(t, "events") {
+				ev := event.Event{Sequence: event.Sequence(len(w.log)), Stream: fmt.Sprint(n % 3), Name: "wanted"}
+				if ev.Version = versions[ev.Stream]; n > 9 {
+					ev.Name = "other"
+				}
+				versions[ev.Stream]++
+				w.log = append(w.log, ev)
+			}
+		},
+		"deal": func(t *rapid.T) {
+			w.deal(t, rapid.Uint64Range(0, 2).Draw(t, "holder"), rapid.IntRange(1, 6).Draw(t, "count"))
+		},
+		"ack": func(t *rapid.T) { w.ack(w.take(t)) },
+		"fail": func(t *rapid.T) {
+			r, again := w.take(t), rapid.SampledFrom([]actor.Instant{0, w.now + 3, w.now + 50, -1}).Draw(t, "again")
+			w.parkable[r.Sequence] = w.parkable[r.Sequence] || again < 0
+			w.giveBack(r)
+			w.g.Fail(r.Receipt, max(again, 0), again < 0)
+		},
+		"return": func(t *rapid.T) {
+			r := w.take(t)
+			w.giveBack(r)
+			w.g.Return(r.Receipt)
+		},
+		"leave": func(t *rapid.T) {
+			holder := rapid.Uint64Range(0, 2).Draw(t, "holder")
+			for _, r := range w.receipts {
+				if r.holder == holder {
+					r.until = 0
+				}
+			}
+			w.g.Leave(holder)
+		},
+		"wait":   func(t *rapid.T) { w.now += actor.Instant(rapid.IntRange(1, 12).Draw(t, "time")) },
+		"save":   func(t *rapid.T) { w.save(t, rapid.Bool().Draw(t, "record")) },
+		"replay": func(*rapid.T) { w.g.Replay() },
+		"leader": w.changeLeader,
+	}
+}
+
+// TestGroup lets consumers work, fail, leave and be late, and leaders change. Streams must stay in order and with one
+// consumer, and in the end each wanted event is processed, or parked once.
+func TestGroup(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		def := &event.Group{ID: 7, Timeout: 10, Tries: rapid.IntRange(1, 4).Draw(t, "tries")}
+		def.Filter.Names = []string{"wanted"}
+		w := &world{
+			o: group.Options{Group: def, Window: rapid.IntRange(2, 12).Draw(t, "window")}, now: 1,
+			processed: map[event.Sequence]bool{}, deals: map[event.Sequence]int{}, parkable: map[event.Sequence]bool{},
+		}
+		w.changeLeader(t)
+		actions := w.actions()
+		for range 3 { // histories with the default number of steps seldom fill a window
+			t.Repeat(actions)
+		}
+		for range 2*len(w.log) + 2 {
+			w.now += actor.Second
+			w.save(t, true)
+			w.feed()
+			for _, r := range w.deal(t, 0, 100) {
+				w.ack(r)
+			}
+		}
+		from, _, _ := w.g.Parked()
+		parked := make(map[event.Sequence]bool)
+		for _, d := range w.parks[from:] {
+			if parked[d.Sequence] || !w.parkable[d.Sequence] {
+				t.Fatalf("event %d is parked twice, or before its tries", d.Sequence)
+			}
+			parked[d.Sequence] = true
+		}
+		for _, ev := range w.log {
+			if ev.Name == "wanted" && !w.processed[ev.Sequence] && !parked[ev.Sequence] {
+				t.Fatalf("event %d is lost", ev.Sequence)
+			}
+		}
+		if s := w.g.State(); s.Lag != 0 || s.Pending != 0 || int(s.Parked) != len(parked) || w.g.Room() != w.o.Window {
+			t.Fatalf("in the end: %+v, room for %d events", s, w.g.Room())
+		}
+	})
+}
+
+// offered returns a world whose log has an event for each letter, which is its stream.
+func offered(window, tries int, streams string) *world {
+	w := &world{o: group.Options{Group: &event.Group{ID: 7, Timeout: 10, Tries: tries}, Window: window}}
+	for i, s := range streams {
+		w.log = append(w.log, event.Event{
+			Sequence: event.Sequence(i), Stream: string(s), Version: event.Version(strings.Count(streams[:i], string(s))),
+		})
+	}
+	w.g = group.New(w.o, event.Place{})
+	return w
+}
+
+// next deals events, and wants them to have some sequences.
+func (w *world) next(t *testing.T, count int, want ...event.Sequence) []event.Dealt {
+	t.Helper()
+	w.feed()
+	dealt, _ := w.g.Deal(group.Wish{Count: count, Bytes: 100, First: true}, w.now)
+	if !slices.EqualFunc(dealt, want, func(d event.Dealt, s event.Sequence) bool { return d.Sequence == s }) {
+		t.Fatalf("dealt %+v, expected sequences %v", dealt, want)
+	}
+	return dealt
+}
+
+func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
+	w := offered(3, 5, "aaaaaaab")
+	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false)
+	w.g.Ack(w.next(t, 9, 7)[0].Receipt)
+	w.now = 999
+	w.next(t, 9)
+	if s := w.g.State(); s.Lag != 7 || s.Delayed != 1 {
+		t.Errorf("during the delay: %+v", s)
+	}
+	w.now = 1000
+	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
+	w.next(t, 9, 1, 2)
+}
+
+// TestGroup_LastTryAlone: an event that kills its consumers has no others parked.
+func TestGroup_LastTryAlone(t *testing.T) {
+	w := offered(10, 2, "abc")
+	w.next(t, 9, 0, 1, 2)
+	w.g.Leave(0)
+	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
+	w.next(t, 9, 1)
+	w.g.Leave(0)
+	w.g.Ack(w.next(t, 9, 2)[0].Receipt)
+	if _, _, parked := w.g.Parked(); len(parked) != 1 || parked[0].Sequence != 1 || parked[0].Tries != 2 {
+		t.Errorf("parked: %+v", parked)
+	}
+}
+
+func TestGroup_LateReceipt(t *testing.T) {
+	w := offered(10, 5, "aa")
+	late := w.next(t, 9, 0, 1)[1].Receipt
+	w.now = 10
+	w.feed()
+	other := late
+	other.CRC++
+	if a, b, c := w.g.Ack(other), w.g.Ack(late), w.g.Ack(late); a != 0 || b != 1 || c != 0 {
+		t.Errorf("the receipt of another event counts %d, a late one %d, and %d again", a, b, c)
+	}
+	w.next(t, 9, 0)
+}
+
+// TestProgress_Size: what is only read ahead costs nothing.
+func TestProgress_Size(t *testing.T) {
+	w := offered(4096, 5, strings.Repeat("abcd", 1000))
+	w.next(t, 1, 0)
+	if b := w.g.Progress(0, 0).Encode(); len(b) > 16 {
+		t.Errorf("%d bytes for one event that is out", len(b))
+	}
+}
+
+func TestDecode(t *testing.T) {
+	groups := []*event.Group{{
+		Name: "billing", ID: 1 << 31, Filter: event.Filter{Prefix: "order-", Names: []string{"A", "B"}},
+		Timeout: actor.Second, Tries: 5, Created: 17, Start: []event.Place{{}, {Segment: 2, Offset: 64, Item: 3, CRC: 9}},
+	}}
+	p := &group.Progress{
+		Head: groups[0].Start[1], Saved: 17, Recorded: 2, Replayed: 1, ReplayTo: 3, Parking: []event.Dealt{{Tries: 5}},
+		Open: []group.Open{{Tries: 2, Delay: actor.Second, Replayed: true, Suspect: true, Gap: true}, {Rest: true, From: 9}},
+	}
+	catalog, progress := group.EncodeCatalog(groups), p.Encode()
+	for n := range len(catalog) + 1 {
+		got, err := group.DecodeCatalog(catalog[:n])
+		if (err == nil && reflect.DeepEqual(got, groups)) != (n == len(catalog)) {
+			t.Errorf("%d of %d bytes of a catalog: %+v, %v", n, len(catalog), got, err)
+		}
+	}
+	for n := range len(progress) + 1 {
+		if got, err := group.DecodeProgress(progress[:n]); (err == nil && reflect.DeepEqual(got, p)) != (n == len(progress)) {
+			t.Errorf("%d of %d bytes of a progress: %+v, %v", n, len(progress), got, err)
+		}
+	}
+}

@@ -1,0 +1,92 @@
+package group
+
+import "sierradb/core/event"
+
+// A delayed stream leaves its later events in the log, so that it takes no room from the others. They are read again,
+// by version, when it has come to them.
+
+// rest stands for the open events of a stream that are not in its queue: all wanted ones from a version on, up to the
+// head of the group.
+type rest struct {
+	from, end event.Version  // none from end on has been offered since the group was made or resumed
+	anchor    event.Sequence // of any event of the stream, by which a Progress names it
+}
+
+// refillMax is how many events of a rest are asked for at a time.
+const refillMax = 256
+
+func (g *Group) leave(s *stream, anchor event.Sequence, from event.Version) {
+	if s.rest == nil {
+		s.rest = &rest{end: from + 1}
+		g.left++
+	}
+	s.rest.from, s.rest.anchor = from, anchor
+}
+
+// shed leaves all events of a delayed stream in the log that can be found there again, but its first.
+func (g *Group) shed(s *stream) {
+	for n := len(s.items) - 1; n > 0; n-- {
+		it := s.items[n]
+		if it.replayed || it.gap {
+			return
+		}
+		g.leave(s, it.Sequence, it.version)
+		delete(g.open, it.Ref)
+		s.items[n], s.items = nil, s.items[:n]
+	}
+}
+
+func (g *Group) isHungry(s *stream) bool { return s.rest != nil && len(s.items) == 0 }
+
+// Refill asks for events of a stream.
+type Refill struct {
+	Partition event.PartitionID
+	Stream    event.StreamKey
+	From      event.Version
+	Limit     int
+}
+
+// Hungry returns which events of a stream the group wants next, if any. It asks for the same until it is Refilled.
+func (g *Group) Hungry() (Refill, bool) {
+	for len(g.hungry) > 0 {
+		s := g.hungry[0]
+		if g.isHungry(s) {
+			return Refill{s.partition, s.key, s.rest.from, min(max(g.Room(), 1), refillMax)}, true
+		}
+		s.hungry, g.hungry[0], g.hungry = false, nil, g.hungry[1:]
+	}
+	return Refill{}, false
+}
+
+// Refill takes the next event of a stream that was Hungry, wanted or not. It returns false if it wants no more.
+func (g *Group) Refill(ev Event) bool {
+	s := g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]
+	switch {
+	case s == nil || s.rest == nil || len(s.items) > 0 && g.room() <= 0:
+		return false
+	case ev.Place.Compare(g.head) > 0: // it will be offered
+		g.endRest(s)
+		return false
+	}
+	s.rest.from = ev.Version + 1
+	if g.wants(ev.Event) {
+		g.add(s, len(s.items), ev)
+		g.put(s)
+	}
+	return true
+}
+
+// Refilled says that the group has got all events of a stream below a version, and that it had no others a moment ago.
+func (g *Group) Refilled(key event.StreamKey, next event.Version) {
+	if s := g.streams[key]; s != nil && s.rest != nil {
+		if s.rest.from = max(s.rest.from, next); s.rest.from >= s.rest.end {
+			g.endRest(s)
+		}
+	}
+}
+
+func (g *Group) endRest(s *stream) {
+	s.rest, g.changed = nil, true
+	g.left--
+	g.put(s)
+}

@@ -1,0 +1,227 @@
+package node
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/dealer"
+	"sierradb/node/group"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// How the events of a group reach a reply. The buckets are asked one after the other, until the page is full. They say
+// which events it has; the session then reads these as any others. If there are none and the consumer waits, all
+// buckets are watched, and the first that has some is asked again.
+
+// groupRead is the part of a groupCall that EGREAD and EGROUP PARKED need.
+type groupRead struct {
+	bucket, left int           // the one that is asked, and how many others are still to be
+	began        actor.Instant // this round of the buckets
+	skip         uint64        // parked events that are still to be left out
+	more         bool          // there are parked events behind those that were dealt
+	dealt        []event.Dealt // those of a bucket together
+	at, taken    int           // how many of these were read, and have gone to the sink
+	recall       dealer.Recall
+	failed       error // of a bucket
+
+	round    uint64        // of the watches that count; 0: there are none
+	deadline actor.Instant // 0: none
+	canceled bool
+}
+
+// roundMax is after how long a consumer who has events waits for no further bucket.
+const roundMax = 50 * actor.Millisecond
+
+func (r *router) beginRead(env *actor.Env, c *groupCall) {
+	if c.req.Op == event.ListParked {
+		c.skip, c.Next = c.From, c.From
+		r.beginRound(env, c, 0, r.node.o.Buckets)
+		return
+	}
+	r.groups.turn++
+	r.groups.holds = true
+	r.beginRound(env, c, r.groups.turn%r.node.o.Buckets, r.node.o.Buckets)
+}
+
+func (r *router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
+	c.bucket, c.left, c.began, c.dealt, c.at = first, buckets-1, env.Now, c.dealt[:0], 0
+	r.askBucket(env, c)
+}
+
+func (r *router) askBucket(env *actor.Env, c *groupCall) {
+	ask := wire.GroupAsk{Op: wire.OpParked, Count: c.Limit - len(c.dealt), Skip: c.skip}
+	if c.req.Op == event.ReadGroup {
+		ask.Op, ask.Consumer, ask.First = wire.OpDeal, c.req.Consumer, len(c.dealt) == 0
+		ask.Bytes = min(c.req.Bytes, dealBytesMax)
+	}
+	r.askDealer(env, c, c.bucket, ask, true)
+}
+
+// dealBytesMax is how many bytes of transactions a session reads of one bucket for one reply.
+const dealBytesMax = 8 << 20
+
+// dealerAnswered takes an answer to a read.
+func (r *router) dealerAnswered(env *actor.Env, c *groupCall, e *dealer.Errand) {
+	a := &e.Answer
+	if e.Op == wire.OpWatch {
+		if e.Call != c.round {
+			return
+		}
+		if a.Count == 0 && a.Err == nil && !a.Gone && c.mayWait(r, env) {
+			r.watch(env, c, e.Bucket)
+			return
+		}
+		r.unwatch(env, c, e.Bucket)
+		if c.left, c.round = 0, 0; a.Count > 0 && !c.canceled {
+			r.beginRound(env, c, e.Bucket, 1)
+			return
+		}
+	}
+	switch {
+	case a.Gone && !c.fresh: // there may be another one of its name
+		r.askCatalog(env, &dealer.Catalog{Owner: c})
+		return
+	case a.Gone:
+		r.finishGroupCall(env, c, noGroup(c.def.Name))
+		return
+	case a.Err != nil && c.req.Op == event.ListParked:
+		r.finishGroupCall(env, c, a.Err)
+		return
+	case a.Err != nil:
+		c.failed = a.Err
+	}
+	c.dealt = append(c.dealt, a.Dealt...)
+	if c.req.Op == event.ListParked {
+		if c.more = a.Count > c.skip+uint64(len(a.Dealt)); c.more {
+			c.left = 0
+		}
+		c.skip -= min(c.skip, a.Count)
+	} else if len(c.dealt) >= c.Limit || a.Alone || len(c.dealt) > 0 && env.Now-c.began >= roundMax {
+		c.left = 0
+	}
+	if c.left > 0 {
+		c.bucket, c.left = (c.bucket+1)%r.node.o.Buckets, c.left-1
+		r.askBucket(env, c)
+		return
+	}
+	r.recallNext(env, c)
+}
+
+func (c *groupCall) mayWait(r *router, env *actor.Env) bool {
+	return c.Wait && !c.canceled && !r.waitsCanceled && (c.deadline == 0 || env.Now < c.deadline)
+}
+
+// recallNext asks where the next events are that were dealt. Behind the last, it ends the read or lets it wait.
+func (r *router) recallNext(env *actor.Env, c *groupCall) {
+	rest := c.dealt[c.at:]
+	switch {
+	case len(rest) > 0:
+		b := r.Bucket(rest[0].Partition)
+		if n := slices.IndexFunc(rest, func(d event.Dealt) bool { return r.Bucket(d.Partition) != b }); n > 0 {
+			rest = rest[:n]
+		}
+		c.recall.Bucket, c.recall.Refs = b, dealer.RefsOf(nil, rest)
+		c.recall.Ask(env, c)
+	case c.taken > 0 || c.failed != nil:
+		r.endRead(env, c)
+	case len(c.dealt) > 0 && c.req.Op == event.ReadGroup: // all were trimmed
+		r.beginRead(env, c)
+	case c.mayWait(r, env):
+		r.groups.rounds++
+		c.round = r.groups.rounds
+		for b := range r.node.o.Buckets {
+			r.watch(env, c, b)
+		}
+	default:
+		r.endRead(env, c)
+	}
+}
+
+// lookedUp takes an answer to that, and reads the events once all are there.
+func (c *groupCall) lookedUp(r *router, env *actor.Env, _ *replica.Lookup) *event.Query {
+	if !c.recall.Answered() {
+		return nil
+	}
+	full := false
+	var trimmed []event.Receipt
+	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
+		if c.req.Dealt = c.dealt[c.at]; ev.Fate == event.Trimmed {
+			trimmed = append(trimmed, c.req.Dealt.Receipt)
+		} else if full = !c.Sink.Event(ev.Event); full {
+			return false
+		} else {
+			c.taken++
+		}
+		c.at++
+		return true
+	})
+	if len(trimmed) > 0 && c.req.Op == event.ReadGroup {
+		r.askDealer(env, c, int(c.recall.Bucket), wire.GroupAsk{Op: wire.OpPass, Receipts: trimmed}, false)
+	}
+	if err != nil {
+		c.failed = err
+	}
+	if full || err != nil {
+		r.endRead(env, c)
+	} else {
+		r.recallNext(env, c)
+	}
+	r.beginGroupCall(env)
+	return nil
+}
+
+// endRead gives back what the reply does not have. An error counts only if there is no event.
+func (r *router) endRead(env *actor.Env, c *groupCall) {
+	if c.req.Again {
+		r.finishGroupCall(env, c, nil)
+		return
+	}
+	if c.req.Op == event.ListParked {
+		c.Next, c.More = c.From+uint64(c.at), c.more || c.at < len(c.dealt)
+	}
+	for rest := c.dealt[c.at:]; len(rest) > 0 && c.req.Op == event.ReadGroup; {
+		env.Hooks.Sometimes("router: dealt events given back")
+		b, ask := r.Bucket(rest[0].Partition), wire.GroupAsk{Op: wire.OpReturn}
+		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
+			ask.Receipts = append(ask.Receipts, rest[0].Receipt)
+		}
+		r.askDealer(env, c, int(b), ask, false)
+	}
+	if c.taken > 0 {
+		c.failed = nil
+	}
+	r.finishGroupCall(env, c, c.failed)
+}
+
+func (r *router) watch(env *actor.Env, c *groupCall, b int) {
+	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Time: dealer.WatchMax}
+	if c.deadline != 0 {
+		ask.Time = min(ask.Time, c.deadline-env.Now)
+	}
+	r.askDealer(env, c, b, ask, true)
+}
+
+// unwatch ends the watches of a read, but for that of a bucket which has ended.
+func (r *router) unwatch(env *actor.Env, c *groupCall, but int) {
+	for b := range r.node.o.Buckets {
+		if b != but {
+			r.askDealer(env, c, b, wire.GroupAsk{Op: wire.OpUnwatch, Call: c.round}, false)
+		}
+	}
+}
+
+// cancelGroupReads ends the waits for events of groups, or lets them not begin.
+func (r *router) cancelGroupReads(env *actor.Env) {
+	if r.groups == nil {
+		return
+	}
+	for _, c := range slices.Clone(r.groups.reads) {
+		if c.canceled = true; c.round != 0 {
+			r.unwatch(env, c, -1)
+			c.round = 0
+			r.endRead(env, c)
+		}
+	}
+}

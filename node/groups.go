@@ -1,0 +1,278 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/dealer"
+	"sierradb/node/wire"
+)
+
+// For a request about a group, a session finds that in the catalog, and asks the dealers of the buckets.
+
+// groupDone is the event by which a router tells itself that such a request is complete. Body is its *event.Query.
+const groupDone actor.Kind = 120
+
+// groupUse is what a router keeps for these requests.
+type groupUse struct {
+	// queue has those that later ones must not overtake: until they have asked their dealers, or, if they are no
+	// consumer's, until they are done.
+	queue  []*groupCall
+	known  []*event.Group // by name: those that the session has used, without their EVENTS and their beginnings
+	reads  []*groupCall   // that may wait for events
+	turn   int            // counts reads, so that buckets take turns
+	rounds uint64         // counts the rounds of watches
+	holds  bool           // the session may have been dealt events
+}
+
+// groupCall is a request under way.
+type groupCall struct {
+	*event.Query
+	req        *event.GroupRequest
+	def        *event.Group
+	begun      bool
+	fresh      bool // def was read for this request
+	unanswered int
+	several    bool // more than one dealer was asked, as far as answers have shown
+	groupRead
+}
+
+func (r *router) startGroup(env *actor.Env, q *event.Query) {
+	if r.groups == nil {
+		r.groups = &groupUse{turn: int(env.Self.N)}
+	}
+	if c, ok := q.Group.Owner.(*groupCall); ok && q.Group.Again { // its reply had lacked memory
+		c.req.Again, c.taken, c.at = false, 0, 0
+		r.recallNext(env, c)
+		return
+	}
+	c := &groupCall{Query: q, req: q.Group}
+	if q.Group.Owner = c; q.Wait {
+		if r.groups.reads = append(r.groups.reads, c); q.Timeout > 0 {
+			c.deadline = env.Now + q.Timeout
+		}
+	}
+	r.groups.queue = append(r.groups.queue, c)
+	r.beginGroupCall(env)
+}
+
+// beginGroupCall begins the first request of the queue, if it has not begun.
+func (r *router) beginGroupCall(env *actor.Env) {
+	u := r.groups
+	for len(u.queue) > 0 && !u.queue[0].begun {
+		c := u.queue[0]
+		c.begun = true
+		switch c.def, _ = dealer.Find(u.known, c.req.Group.Name); {
+		case c.req.Op == event.SaveGroups:
+			r.askAll(env, c, dealer.SaveRequest, 0)
+		case c.req.Op == event.CreateGroup:
+			r.findBeginning(env, c)
+		case c.def != nil && c.isConsumers() && !slices.ContainsFunc(c.req.Receipts, c.isForeign):
+			r.useGroup(env, c)
+		default:
+			r.askCatalog(env, &dealer.Catalog{Owner: c})
+		}
+	}
+}
+
+func (c *groupCall) isConsumers() bool {
+	return c.req.Op == event.ReadGroup || c.req.Op == event.AckEvents || c.req.Op == event.FailEvents
+}
+
+func (c *groupCall) isForeign(r event.Receipt) bool { return r.Group != c.def.ID }
+
+func (c *groupCall) refusal(g *event.Group) error {
+	if c.req.Refusal == nil {
+		return nil
+	}
+	return c.req.Refusal(g.Filter.Prefix)
+}
+
+// dequeue lets later requests begin.
+func (u *groupUse) dequeue(c *groupCall) {
+	if len(u.queue) > 0 && u.queue[0] == c {
+		u.queue[0], u.queue = nil, u.queue[1:]
+	}
+}
+
+// finishGroupCall completes a request. One event completes one query, so that takes an event of its own.
+func (r *router) finishGroupCall(env *actor.Env, c *groupCall, err error) {
+	u := r.groups
+	if u.dequeue(c); c.Wait {
+		u.reads = slices.DeleteFunc(u.reads, func(o *groupCall) bool { return o == c })
+	}
+	c.Err = err
+	env.Tell(env.Self, actor.Event{Kind: groupDone, Body: c.Query})
+}
+
+// deliverToGroup takes an answer of a dealer. It returns the query that is done, if there is one.
+func (r *router) deliverToGroup(env *actor.Env, ev *actor.Event) *event.Query {
+	switch body := ev.Body.(type) {
+	case *event.Query:
+		return body
+	case *dealer.Catalog:
+		r.catalogRead(env, body.Owner.(*groupCall), body)
+	case *dealer.Errand:
+		if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || body.Op == wire.OpWatch || body.Op == wire.OpParked {
+			r.dealerAnswered(env, c, body)
+		} else {
+			r.sumUp(env, c, body)
+		}
+	}
+	r.beginGroupCall(env)
+	return nil
+}
+
+// findBeginning asks for an empty page, whose position is where a new group begins.
+func (r *router) findBeginning(env *actor.Env, c *groupCall) {
+	if err := c.refusal(&c.req.Group); err != nil {
+		r.finishGroupCall(env, c, err)
+		return
+	}
+	q := &event.Query{Pull: c.Pull, Filter: &c.req.Group.Filter, Group: c.req}
+	q.Kind = event.PullEvents
+	r.startPage(env, q)
+}
+
+// beginningFound takes that page.
+func (r *router) beginningFound(env *actor.Env, q *event.Query) {
+	c := q.Group.Owner.(*groupCall)
+	if q.Err != nil {
+		r.finishGroupCall(env, c, q.Err)
+		r.beginGroupCall(env)
+		return
+	}
+	c.req.Group.Start = q.Pull.Next.Places
+	made := c.req.Group
+	r.askCatalog(env, &dealer.Catalog{Owner: c, Create: &made})
+}
+
+func (r *router) askCatalog(env *actor.Env, ask *dealer.Catalog) {
+	env.Tell(dealer.ID(0), actor.Event{Kind: dealer.CatalogRequest, Body: ask})
+}
+
+func (r *router) catalogRead(env *actor.Env, c *groupCall, answer *dealer.Catalog) {
+	name, u := c.req.Group.Name, r.groups
+	switch {
+	case answer.Err != nil:
+		r.finishGroupCall(env, c, answer.Err)
+		return
+	case c.req.Op == event.ListGroups:
+		c.req.Groups = slices.DeleteFunc(answer.Groups, func(g *event.Group) bool { return c.refusal(g) != nil })
+		r.finishGroupCall(env, c, nil)
+		return
+	}
+	u.known = slices.DeleteFunc(u.known, func(g *event.Group) bool {
+		now, _ := dealer.Find(answer.Groups, g.Name)
+		return g.Name == name || now == nil
+	})
+	if answer.Drop != 0 {
+		r.askAll(env, c, dealer.AskRequest, wire.OpDropped)
+		return
+	}
+	if c.def, _ = dealer.Find(answer.Groups, name); c.def == nil {
+		r.finishGroupCall(env, c, noGroup(name))
+		return
+	}
+	_, at := dealer.Find(u.known, name)
+	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: event.Filter{Prefix: c.def.Filter.Prefix}}
+	u.known, c.fresh = slices.Insert(u.known, at, small), true
+	r.useGroup(env, c)
+}
+
+func noGroup(name string) error {
+	return fmt.Errorf("%w %q: EGROUP CREATE makes one", event.ErrNoGroup, name)
+}
+
+// useGroup goes on with a request whose group is known.
+func (r *router) useGroup(env *actor.Env, c *groupCall) {
+	if err := c.refusal(c.def); err != nil {
+		r.finishGroupCall(env, c, err)
+		return
+	}
+	if c.isConsumers() {
+		r.groups.dequeue(c)
+	}
+	switch c.req.Op {
+	case event.DropGroup:
+		r.askCatalog(env, &dealer.Catalog{Owner: c, Drop: c.def.ID})
+	case event.CreateGroup, event.DescribeGroup:
+		// A new group gets its first progress now: later, a node may be away that has to read the format for that.
+		c.req.Groups = []*event.Group{c.def}
+		r.askAll(env, c, dealer.AskRequest, wire.OpState)
+	case event.ReplayParked:
+		r.askAll(env, c, dealer.AskRequest, wire.OpReplay)
+	case event.AckEvents, event.FailEvents:
+		r.sendReceipts(env, c)
+	default:
+		r.beginRead(env, c)
+	}
+}
+
+// askDealer sends an ask about the group of a request. With wanted, the answer comes back to it.
+func (r *router) askDealer(env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool) {
+	e := &dealer.Errand{GroupAsk: ask, Bucket: b}
+	if e.Group = c.def.ID; wanted {
+		e.Owner = c
+	}
+	env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: dealer.AskRequest, Body: e})
+}
+
+func (r *router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, op wire.GroupOp) {
+	c.unanswered = r.node.o.Buckets
+	for b := range r.node.o.Buckets {
+		if kind == dealer.AskRequest {
+			r.askDealer(env, c, b, wire.GroupAsk{Op: op}, true)
+		} else {
+			env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: kind, Body: &dealer.Errand{Owner: c}})
+		}
+	}
+}
+
+// sendReceipts gives each dealer those of its bucket.
+func (r *router) sendReceipts(env *actor.Env, c *groupCall) {
+	receipts := slices.Clone(c.req.Receipts)
+	if slices.ContainsFunc(receipts, c.isForeign) {
+		r.finishGroupCall(env, c, fmt.Errorf("%w %q that has handed out these receipts: one is of another group, or of an "+
+			"earlier one of that name", event.ErrNoGroup, c.def.Name))
+		return
+	}
+	bucket := func(x event.Receipt) int { return int(r.Bucket(x.Partition)) }
+	slices.SortStableFunc(receipts, func(x, y event.Receipt) int { return bucket(x) - bucket(y) })
+	ask := wire.GroupAsk{Op: wire.OpAck}
+	if c.req.Op == event.FailEvents {
+		ask = wire.GroupAsk{Op: wire.OpFail, Time: c.req.Delay, Park: c.req.Park}
+	}
+	for len(receipts) > 0 {
+		b, n := bucket(receipts[0]), 1
+		for n < len(receipts) && bucket(receipts[n]) == b {
+			n++
+		}
+		ask.Receipts, receipts = receipts[:n:n], receipts[n:]
+		c.unanswered++
+		r.askDealer(env, c, b, ask, true)
+	}
+}
+
+// sumUp takes the answer of one of several dealers.
+func (r *router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
+	switch a := &e.Answer; {
+	case c.req.Op == event.CreateGroup || c.req.Op == event.DropGroup: // it is done: dealers find out by themselves
+	case a.Gone:
+		c.Err = noGroup(c.def.Name)
+	case a.Err != nil:
+		// Other buckets may have done their part.
+		if c.Err = a.Err; c.req.Op != event.DescribeGroup && (c.several || c.unanswered > 1) {
+			c.Err = fmt.Errorf("%w: repeat it: %v", event.ErrTimeout, a.Err)
+		}
+	default:
+		c.req.Count += a.Count
+		c.req.State.Add(&a.State)
+	}
+	if c.unanswered--; c.unanswered == 0 {
+		r.finishGroupCall(env, c, c.Err)
+	}
+	c.several = true
+}

@@ -1,0 +1,122 @@
+package node
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"sierradb/commands/resp3"
+)
+
+// dealtIn returns the receipts of a reply, and its events as "stream@version name".
+func dealtIn(page resp3.Value) (receipts []string, events string) {
+	list, _ := page.Get("events")
+	var names []string
+	for _, ev := range list.Elems {
+		version, _ := ev.Get("stream_version")
+		receipts = append(receipts, textOf(ev, "receipt"))
+		names = append(names, textOf(ev, "stream_id")+"@"+strconv.FormatInt(version.Int, 10)+" "+textOf(ev, "event_name"))
+	}
+	return receipts, strings.Join(names, ", ")
+}
+
+// take reads from group g, and wants some events.
+func (c *talker) take(want string, options ...string) []string {
+	c.t.Helper()
+	receipts, got := dealtIn(c.do(append([]string{"EGREAD", "g", "w"}, options...)...))
+	if got != want {
+		c.t.Fatalf("EGREAD returns %q, expected %q", got, want)
+	}
+	return receipts
+}
+
+func (c *talker) wantState(name string, want int64) {
+	c.t.Helper()
+	if got, _ := c.do("EGROUP", "STATE", "g").Get(name); got.Int != want {
+		c.t.Errorf("%s is %d, expected %d", name, got.Int, want)
+	}
+}
+
+// TestGroup_Deletions deletes events that the group has read ahead.
+func TestGroup_Deletions(t *testing.T) {
+	c := openFiltered(t, 1)
+	var id string
+	for _, stream := range []string{"a", "a", "b", "a"} {
+		id = textOf(c.do("EAPPEND", stream, "Made", "PAYLOAD", "secret"), "event_id")
+	}
+	c.do("EGROUP", "CREATE", "g")
+	c.wantState("lag", 4)
+	c.do("ETRIM", "a", "MINVERSION", "1")
+	c.do("ETRIM", "b", "MAXLEN", "0")
+	c.do("EERASE", id)
+	receipts := c.take("a@1 Made, a@2 $erased")
+	if n := c.do("EGACK", "g", receipts[1]).Int; n != 2 {
+		t.Errorf("the last receipt counts for %d events", n)
+	}
+	c.wantState("lag", 0)
+}
+
+// TestGroup_Pipeline: commands that are sent at once see what the earlier ones have done.
+func TestGroup_Pipeline(t *testing.T) {
+	c := openFiltered(t, 2)
+	lines := []string{
+		"EAPPEND a Made", "EGROUP CREATE g", "EGREAD g w", "EGROUP DROP g", "EGREAD g w", "EGROUP CREATE g FROM LATEST",
+		"EGROUP CREATE g TRIES 9", "EAPPEND a Sent", "EGREAD g w BLOCK 0",
+	}
+	for _, line := range lines {
+		c.send(strings.Fields(line)...)
+	}
+	var got, receipts []string
+	for range lines {
+		reply := c.next()
+		some, events := dealtIn(reply)
+		code, _, _ := strings.Cut(reply.Text(), " ")
+		got, receipts = append(got, code+events), append(receipts, some...)
+	}
+	want := []string{"", "OK", "a@0 Made", "OK", "NOTFOUND", "OK", "INVALIDARG", "", "a@1 Sent"}
+	if !slices.Equal(got, want) {
+		t.Fatalf("replies: %q", got)
+	}
+	if c.send("EGACK", "g", receipts[0]); !strings.HasPrefix(c.next().Text(), "NOTFOUND") {
+		t.Error("a receipt of the earlier group is taken")
+	}
+	other := connect(t, c.db)
+	other.do("EGROUP", "DROP", "g")
+	other.do("EGROUP", "CREATE", "g")
+	c.take("a@0 Made, a@1 Sent")
+}
+
+// TestGroup_ClosedConnection: its events go to a consumer who waits, long before the time-out.
+func TestGroup_ClosedConnection(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("EAPPEND", "a", "Made")
+	c.do("EGROUP", "CREATE", "g", "TIMEOUT", "3600000")
+	c.take("a@0 Made")
+	other := connect(t, c.db)
+	other.take("")
+	other.send("EGREAD", "g", "w", "BLOCK", "0")
+	c.db.Disconnect(c.id)
+	if _, got := dealtIn(other.next()); got != "a@0 Made" {
+		t.Errorf("the other consumer gets %q", got)
+	}
+}
+
+// TestGroup_LargeEvents: replies have to borrow memory, and end at reply.max_bytes. No event loses a try by that.
+func TestGroup_LargeEvents(t *testing.T) {
+	c := openFiltered(t, 2)
+	const events = 12
+	for i := range events {
+		c.do("EAPPEND", strconv.Itoa(i), "Made", "PAYLOAD", strings.Repeat("x", 1<<20))
+	}
+	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
+	for got := 0; got < events; {
+		receipts, _ := dealtIn(c.do("EGREAD", "g", "w", "COUNT", "100", "BLOCK", "0"))
+		if len(receipts) > 7 {
+			t.Fatalf("a reply has %d events of 1 MiB", len(receipts))
+		}
+		got += int(c.do(append([]string{"EGACK", "g"}, receipts...)...).Int)
+	}
+	c.wantState("lag", 0)
+	c.wantState("parked", 0)
+}

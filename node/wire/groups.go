@@ -1,0 +1,156 @@
+package wire
+
+import (
+	"math"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// GroupOp is what is asked of the dealer on the node that leads a bucket.
+type GroupOp uint8
+
+// The operations. The numbers are part of the protocol.
+const (
+	OpDeal    GroupOp = iota + 1 // hand out events
+	OpWatch                      // answer when there are some, at the latest after Time
+	OpUnwatch                    // end the watch of Holder with Call
+	OpAck                        // of Receipts
+	OpFail                       // of Receipts: they come again after Time, or are parked
+	OpReturn                     // of Receipts: their events have not reached the consumer
+	OpLeave                      // the connection Holder is closed; it names no group
+	OpState                      // how far the group is
+	OpParked                     // Count parked events, without the first Skip
+	OpReplay                     // hand them out again
+	OpDropped                    // the group is gone
+	OpPass                       // of Receipts: their events are trimmed
+)
+
+// GroupAsk is a request about a group.
+type GroupAsk struct {
+	Op           GroupOp
+	Group        uint32 // its ID
+	Holder, Call uint64 // a connection, and one of its requests
+	Consumer     string
+	Count, Bytes int
+	First, Park  bool // First: the reply of the consumer has no events yet
+	Time         actor.Instant
+	Skip         uint64
+	Receipts     []event.Receipt
+}
+
+// GroupAnswer is the answer to a GroupAsk.
+type GroupAnswer struct {
+	Err   error
+	Gone  bool   // there is no such group
+	Alone bool   // OpDeal: the consumer must get no other event with this one
+	Count uint64 // OpWatch: events that are ready; OpParked: all that are parked; else: events that were concerned
+	Dealt []event.Dealt
+	State event.GroupState
+}
+
+// Talk is a message between two dealers: asks, or answers to such. The asks of a conversation are numbered from 1, and
+// each is carried out once, in order.
+type Talk struct {
+	Conversation uint64
+	IsAnswer     bool
+	Floor        uint64 // of asks: all with lower numbers have their answers
+	Numbers      []uint64
+	Asks         []GroupAsk    // by index in Numbers, or else
+	Answers      []GroupAnswer // the same
+}
+
+// Encode returns the message.
+func (t *Talk) Encode() []byte {
+	b := appendNumbers([]byte{flags(t.IsAnswer)}, t.Conversation, t.Floor, uint64(len(t.Numbers)))
+	var item []byte
+	for i, n := range t.Numbers {
+		if item = appendNumbers(item[:0], n); t.IsAnswer {
+			item = appendGroupAnswer(item, &t.Answers[i])
+		} else {
+			item = appendGroupAsk(item, &t.Asks[i])
+		}
+		b = appendBytes(b, item)
+	}
+	return b
+}
+
+// DecodeTalk decodes a Talk. It shares no memory with b.
+func DecodeTalk(b []byte) (t Talk, err error) {
+	r := reader{b: b}
+	r.flags(&t.IsAnswer)
+	t.Conversation, t.Floor = r.uint(), r.uint()
+	for range r.count(10) {
+		item := reader{b: r.bytes()}
+		if t.Numbers = append(t.Numbers, item.uint()); t.IsAnswer {
+			t.Answers = append(t.Answers, item.groupAnswer())
+		} else {
+			t.Asks = append(t.Asks, item.groupAsk())
+		}
+		if item.bad {
+			return t, ErrMalformed
+		}
+	}
+	return t, r.end()
+}
+
+func appendGroupAsk(b []byte, a *GroupAsk) []byte {
+	b = appendBytes(append(b, byte(a.Op), flags(a.First, a.Park)), a.Consumer)
+	b = appendNumbers(b, uint64(a.Group), a.Holder, a.Call, uint64(a.Count), uint64(a.Bytes), uint64(a.Time), a.Skip)
+	b = appendNumbers(b, uint64(len(a.Receipts)))
+	for i := range a.Receipts {
+		b = appendReceipt(b, &a.Receipts[i])
+	}
+	return b
+}
+
+func (r *reader) groupAsk() GroupAsk {
+	a := GroupAsk{Op: GroupOp(r.byte())}
+	r.flags(&a.First, &a.Park)
+	a.Consumer, a.Group, a.Holder, a.Call = string(r.bytes()), r.uint32(), r.uint(), r.uint()
+	a.Count, a.Bytes = int(r.atMost(event.DealMax)), int(r.atMost(math.MaxInt32))
+	a.Time, a.Skip = actor.Instant(r.atMost(math.MaxInt32*uint64(actor.Millisecond))), r.uint()
+	for range r.count(5) {
+		a.Receipts = append(a.Receipts, r.receipt())
+	}
+	return a
+}
+
+func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
+	b = appendNumbers(appendError(append(b, flags(a.Gone, a.Alone)), a.Err), a.Count, uint64(len(a.Dealt)))
+	for i := range a.Dealt {
+		b = appendNumbers(appendReceipt(b, &a.Dealt[i].Receipt), uint64(a.Dealt[i].Tries))
+	}
+	s := &a.State
+	b = appendNumbers(b, s.Lag, uint64(s.Oldest), s.Pending, s.Delayed, s.Parked, uint64(len(s.Consumers)))
+	for _, c := range s.Consumers {
+		b = appendNumbers(appendBytes(b, c.Name), c.Pending)
+	}
+	return b
+}
+
+func (r *reader) groupAnswer() (a GroupAnswer) {
+	r.flags(&a.Gone, &a.Alone)
+	a.Err, a.Count = r.error(), r.uint()
+	for range r.count(6) {
+		a.Dealt = append(a.Dealt, event.Dealt{Receipt: r.receipt(), Tries: int(r.atMost(math.MaxInt32))})
+	}
+	s := &a.State
+	s.Lag, s.Oldest = r.uint(), int64(r.atMost(math.MaxInt64))
+	s.Pending, s.Delayed, s.Parked = r.uint(), r.uint(), r.uint()
+	for range r.count(2) {
+		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.bytes()), Pending: r.uint()})
+	}
+	return a
+}
+
+func appendReceipt(b []byte, c *event.Receipt) []byte {
+	return appendNumbers(b, uint64(c.Partition), uint64(c.Sequence), uint64(c.Group), uint64(c.CRC), uint64(c.Lease))
+}
+
+func (r *reader) receipt() event.Receipt {
+	ref := event.Ref{Partition: r.partition(), Sequence: event.Sequence(r.uint())}
+	return event.Receipt{Ref: ref, Group: r.uint32(), CRC: r.uint32(), Lease: r.uint32()}
+}
+
+func (r *reader) uint32() uint32 { return uint32(r.atMost(math.MaxUint32)) }

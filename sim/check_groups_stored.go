@@ -1,0 +1,138 @@
+package sim
+
+import (
+	"slices"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	stored "sierradb/node/group"
+)
+
+// What groups store in the buckets' own partitions must be true when it lands: any leader may go on from it.
+
+// applied checks the own events of an entry that are new to the model.
+func (t *team) applied(m *machine, f *event.Applied) *Violation {
+	bucket := int(f.Bucket)
+	if segment.EntryKind(f.Kind) == segment.Transaction && !m.booting && !m.renews {
+		if b := m.served(bucket); b != nil && b.Applied()+1 == f.Index && b.LastIndex() >= f.Index {
+			t.places[[2]int{bucket, int(f.Index)}] = b.PositionOf(f.Index).Place(0)
+		}
+	}
+	for own := t.w.model.buckets[bucket].own; t.seen[bucket] < len(own); {
+		r := own[t.seen[bucket]]
+		t.seen[bucket]++
+		if v := t.checkStored(bucket, r); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+func (t *team) checkStored(bucket int, r *Record) *Violation {
+	if r.Stream == stored.CatalogStream {
+		groups, err := stored.DecodeCatalog(r.Payload)
+		for _, g := range groups {
+			if t.groups[g.ID] == nil {
+				t.addGroup(g)
+			}
+		}
+		return undecodable(r, err)
+	}
+	for _, g := range t.made {
+		switch r.Stream {
+		case stored.ProgressStream(g.Group):
+			p, err := stored.DecodeProgress(r.Payload)
+			if g.progress[bucket] = append(g.progress[bucket], p); err != nil {
+				return undecodable(r, err)
+			}
+			return t.checkProgress(g, bucket, p)
+		case stored.ParkedStream(g.Group):
+			d, err := stored.DecodeParked(r.Payload)
+			g.parked[bucket] = append(g.parked[bucket], d)
+			if all := g.numbered(bucket); err == nil && (int(r.Version) >= len(all) || all[r.Version] != d) {
+				return violated("D12 parked once", "group %s records %v as number %d of the parked events of bucket %d, "+
+					"which its progress does not say", g.Name, d.Ref, r.Version, bucket)
+			}
+			return undecodable(r, err)
+		}
+	}
+	return nil
+}
+
+func undecodable(r *Record, err error) *Violation {
+	if err == nil {
+		return nil
+	}
+	return violated("D12 progress", "version %d of %q: %v", r.Version, r.Stream, err)
+}
+
+func (t *team) addGroup(g *event.Group) {
+	t.groups[g.ID] = &groupModel{
+		Group: g, fates: make(map[*Record]*groupFate), delayed: make(map[event.StreamKey]bool),
+		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
+		progress: make(map[int][]*stored.Progress), parked: make(map[int][]event.Dealt),
+	}
+	t.made = append(t.made, t.groups[g.ID])
+}
+
+// numbered returns all events that a group has parked in a bucket according to its last progress, replayed or not.
+func (g *groupModel) numbered(bucket int) []event.Dealt {
+	saved := g.progress[bucket]
+	if len(saved) == 0 {
+		return nil
+	}
+	p := saved[len(saved)-1]
+	return slices.Concat(g.parked[bucket][:min(int(p.Recorded), len(g.parked[bucket]))], p.Parking)
+}
+
+// checkProgress demands that a progress has passed no event that is not done, and has parked each event for a reason,
+// and once.
+func (t *team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *Violation {
+	w, recorded, all := t.w, g.parked[bucket], g.numbered(bucket)
+	w.checked("D12 parked once")
+	if int(p.Recorded) > len(recorded) || len(all) < len(recorded) || !slices.Equal(all[:len(recorded)], recorded) {
+		return violated("D12 parked once", "the progress of group %s in bucket %d has parked %v, %d of them recorded; "+
+			"recorded are %v", g.Name, bucket, all, p.Recorded, recorded)
+	}
+	kept, rests := make(map[event.Ref]bool), make(map[event.StreamKey]event.Version)
+	for _, o := range p.Open {
+		if o.Rest {
+			rests[w.model.recordOf(o.Ref).key()] = o.From
+		} else {
+			kept[o.Ref] = true
+		}
+	}
+	for _, d := range all[p.Replayed:] {
+		r := w.model.recordOf(d.Ref)
+		if from, has := rests[r.key()]; kept[d.Ref] || has && r.Version >= from || !g.fate(r).mayBeParked() {
+			return violated("D12 parked once", "group %s has parked %s, which is parked or open already, or has had "+
+				"only %d of its tries", g.Name, r.Name, g.fate(r).deals)
+		}
+		kept[d.Ref] = true
+	}
+	w.checked("D12 progress")
+	for _, r := range t.upTo(bucket, p.Head) {
+		from, has := rests[r.key()]
+		if g.wants(r) && !kept[r.ref()] && !(has && r.Version >= from) && !g.fate(r).mayBeDone() && !r.trimmed.happened() {
+			return violated("D12 progress", "the progress of group %s has passed %s, version %d of stream %q, which "+
+				"nobody has processed", g.Name, r.Name, r.Version, r.Stream)
+		}
+	}
+	return nil
+}
+
+// upTo returns the events of a bucket that are known to stand at a place or before it.
+func (t *team) upTo(bucket int, head event.Place) (records []*Record) {
+	known := false
+	for i, e := range slices.Backward(t.w.model.buckets[bucket].entries) {
+		at, placed := t.places[[2]int{bucket, i + 1}]
+		if known = known || placed && at.Compare(head) <= 0; !known || e.append == nil {
+			continue
+		}
+		if at.Segment == head.Segment && at.Offset == head.Offset {
+			e.records = e.records[:min(int(head.Item)+1, len(e.records))]
+		}
+		records = append(records, e.records...)
+	}
+	return records
+}

@@ -1,0 +1,283 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/commands"
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node"
+	"sierradb/sim/coverage"
+)
+
+// workerCommands are the commands that workers send, in place of a Workload.
+var workerCommands = []string{"EGROUP", "EGREAD", "EGACK", "EGFAIL"}
+
+// line is the connection of a worker, or of whoever looks after the workers. It loses and delays nothing.
+type line struct {
+	m       *machine
+	node    *node.Node
+	id      actor.ID
+	closed  bool
+	waiting []*order
+}
+
+// order is a command on a line.
+type order struct {
+	words  []string
+	expect string            // the code with which it must be refused, if any
+	then   func(resp3.Value) // is not called if the line is lost; may be nil
+	done   bool
+	reply  resp3.Value
+}
+
+func (o *order) String() string { return shorten(strings.Join(o.words, " ")) }
+
+func (o *order) code() string { return (&visit{reply: o.reply}).code() }
+
+func (o *order) succeeded() bool { return o.done && !o.reply.IsError() }
+
+// dial connects to any node that is up, or returns nil.
+func (t *team) dial() *line {
+	m := t.w.members[t.rand.Intn(len(t.w.members))]
+	if !m.up() || m.off {
+		return nil
+	}
+	l := &line{m: m, node: m.node, id: m.node.Connect()}
+	if t.lines = append(slices.DeleteFunc(t.lines, (*line).lost), l); t.rand.Chance(1, 2) {
+		l.send(nil, "HELLO", "3")
+	}
+	return l
+}
+
+func (l *line) lost() bool { return l == nil || l.closed || l.m.node != l.node }
+
+func (l *line) send(then func(resp3.Value), words ...string) *order {
+	o := &order{words: words, then: then}
+	if !l.lost() {
+		l.m.logf("%s -> %s", l.id, o)
+		l.waiting = append(l.waiting, o)
+		l.m.process.Post(l.id, actor.Event{Kind: actor.Input, Body: encodeRequest(argv(words...))})
+	}
+	return o
+}
+
+func (l *line) close() {
+	if l.lost() {
+		return
+	}
+	l.closed = true
+	l.m.w.sched.After(0, func() {
+		if l.m.node == l.node {
+			l.node.Disconnect(l.id)
+		}
+	})
+}
+
+// lineOf returns the line of a session, or nil.
+func (t *team) lineOf(m *machine, id actor.ID) *line {
+	if t == nil {
+		return nil
+	}
+	i := slices.IndexFunc(t.lines, func(l *line) bool { return l.m == m && l.id == id && l.node == m.node })
+	if i < 0 {
+		return nil
+	}
+	return t.lines[i]
+}
+
+// sessionOutput takes what the session has written, which is whole replies.
+func (l *line) sessionOutput(out *actor.Effects) {
+	w := l.m.w
+	if n := len(out.Output); n > 0 {
+		l.m.process.Post(l.id, actor.Event{Kind: actor.Sent, Token: uint64(n)})
+	}
+	for rest := slices.Clone(out.Output); len(rest) > 0 && !l.closed; {
+		value, n, err := resp3.Parse(rest)
+		if err != nil || n == 0 || len(l.waiting) == 0 {
+			w.violate(violated("replies", "%s writes %.100q, expected the reply to a command", l.id, rest))
+			return
+		}
+		o := l.waiting[0]
+		rest, l.waiting, o.done, o.reply = rest[n:], l.waiting[1:], true, value
+		l.m.logf("%s <- %s %s", l.id, o.words[0], o.code())
+		if w.violate(w.checkCode(o)); o.then != nil {
+			o.then(value)
+		}
+	}
+	if out.Hangup || out.Abort {
+		l.close()
+	}
+}
+
+// checkCode checks the code of a reply.
+func (w *World) checkCode(o *order) *Violation {
+	code := o.code()
+	spec, _ := builtin.Lookup([]byte(o.words[0]))
+	if code != "" {
+		w.counters.Add(coverage.Answer(o.words[0], code), 1)
+	}
+	mistake := code == "SYNTAX" || code == "INVALIDARG" || code == "NOTFOUND" || code == "WRONGPOS" || code == "TOOLARGE"
+	switch {
+	case code == o.expect || w.model.lostAny():
+	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
+		if !strings.Contains(o.reply.Text(), "limits.memory") {
+			return violated("replies", "%s is answered %s, a code that it does not declare", o, o.reply.String())
+		}
+	case code == "" || mistake && !w.team.ending || w.plan.Mode == "calm" && !w.isSpread() && !w.healed:
+		return violated("I15 errors", "%s is answered %s, expected %q", o, shorten(o.reply.String()), o.expect)
+	}
+	return nil
+}
+
+// worker is a consumer of a group. It fails events, forgets them, is late, and loses its connection.
+type worker struct {
+	*team
+	name  string
+	group *wish
+	line  *line
+	round int // counts the times that it was sent to work; it stops when that is not the team's
+}
+
+// connect has the worker connect whenever it has no line.
+func (k *worker) connect() {
+	if k.round != k.team.round {
+		k.line.close()
+		return
+	}
+	if k.w.sched.After(100*actor.Millisecond, k.connect); !k.line.lost() {
+		return
+	}
+	l := k.dial()
+	k.line = l
+	l.send(func(reply resp3.Value) { k.goOn(l, reply.IsError()) }, k.group.create()...)
+}
+
+// goOn reads again, or after an error goes to another node.
+func (k *worker) goOn(l *line, failed bool) {
+	if failed {
+		l.close()
+		return
+	}
+	if k.rand.Chance(1, 20) {
+		k.blunder(l)
+	}
+	words := []string{"EGREAD", k.group.name, k.name, "COUNT", choose(k.rand, "1", "3", "10", "100")}
+	if k.rand.Chance(3, 4) {
+		words = append(words, "BLOCK", choose(k.rand, "30", "500", "3000", "0"))
+	}
+	asked := k.w.model.tick
+	l.send(func(reply resp3.Value) {
+		got, v := k.received(l, words, asked, &reply)
+		pause := actor.Instant(k.rand.Uint64n(uint64(10 * actor.Millisecond)))
+		if k.w.violate(v); len(got) == 0 {
+			pause *= 20
+		} else if k.careless(15) {
+			pause = min(k.group.timeout, actor.Second) * 3 / 2
+		}
+		k.w.sched.After(pause, func() {
+			if k.round == k.team.round && !l.lost() {
+				k.process(l, got)
+				k.goOn(l, reply.IsError() && k.rand.Chance(1, 3))
+			}
+		})
+	}, words...)
+}
+
+func (k *worker) careless(oneIn int) bool { return !k.reliable && k.rand.Chance(1, oneIn) }
+
+// process works on the events of a reply, and says how that went.
+func (k *worker) process(l *line, got []*handed) {
+	if len(got) > 0 && k.careless(25) {
+		l.close()
+		return
+	}
+	lastOnly := k.rand.Chance(1, 2)
+	failed := make(map[*lease]*order)
+	var done []*handed
+	for _, h := range got {
+		switch before := failed[h.lease]; {
+		case before != nil && k.careless(3): // against the manual; what has failed must come again all the same
+			h.lease.overtakes(before, h)
+			k.ack(l, h)
+		case before != nil:
+		case h.Stream == stuckStream && k.stuck:
+			failed[h.lease], h.fate.g.stuck = k.fail(l, h, "DELAY", "3600000"), append(h.fate.g.stuck, h)
+		case h.isPoison() && !k.cured || k.careless(20):
+			failed[h.lease] = k.fail(l, h, choose(k.rand, nil, nil, []string{"DELAY", "20"}, []string{"DELAY", "300"},
+				[]string{"PARK"})...)
+		case k.careless(60):
+			l.close()
+			return
+		default:
+			if h.fate.processed = true; lastOnly {
+				done = slices.DeleteFunc(done, func(o *handed) bool { return o.lease == h.lease })
+			}
+			done = append(done, h)
+		}
+	}
+	if len(done) == 0 || k.group.timeout <= actor.Second && k.careless(20) {
+		return
+	}
+	if k.careless(10) { // by way of another connection, and another node
+		other := k.dial()
+		k.w.sched.After(actor.Second, other.close)
+		k.ack(other, done...)
+	}
+	k.ack(l, done...)
+}
+
+func (k *worker) ack(l *line, done ...*handed) {
+	words := []string{"EGACK", k.group.name}
+	for _, h := range done {
+		words, h.fate.processed = append(words, h.receipt), true
+		h.lease.release(0, h.nth+1)
+	}
+	l.send(func(reply resp3.Value) {
+		for _, h := range done {
+			if !reply.IsError() {
+				h.confirmed()
+			}
+		}
+	}, words...)
+}
+
+func (k *worker) fail(l *line, h *handed, how ...string) *order {
+	h.lease.release(h.nth, len(h.lease.events))
+	if len(how) == 1 {
+		h.fate.parkWished = true
+	} else if len(how) == 2 {
+		h.fate.g.delayed[h.key()] = true
+	}
+	return l.send(nil, append([]string{"EGFAIL", k.group.name, h.receipt}, how...)...)
+}
+
+// blunder sends a command that must be refused, or one that changes nothing for the checkers.
+func (k *worker) blunder(l *line) {
+	name, stray := k.group.name, string((&event.Receipt{Group: 1}).Append(nil))
+	foreign := event.Position{Cluster: 1, Places: make([]event.Place, k.w.knobs.Buckets)}
+	huge := strings.Repeat("e", 250)
+	for i := range 20 {
+		huge += "," + strconv.Itoa(i) + huge[:250]
+	}
+	wrong := [][]string{
+		{"SYNTAX", "EGROUP", "STATE"}, {"SYNTAX", "EGREAD", name}, {"SYNTAX", "EGACK", name},
+		{"SYNTAX", "EGFAIL", name, stray, "PARK", "DELAY", "1"},
+		{"INVALIDARG", "EGROUP", "CREATE", name, "TRIES", "999"}, {"INVALIDARG", "EGREAD", name, "x", "COUNT", "0"},
+		{"INVALIDARG", "EGACK", name, "7"}, {"INVALIDARG", "EGFAIL", name, stray[1:]},
+		{"NOTFOUND", "EGROUP", "DROP", "none"}, {"NOTFOUND", "EGREAD", "none", "x"}, {"NOTFOUND", "EGACK", name, stray},
+		{"NOTFOUND", "EGFAIL", "none", stray}, {"WRONGPOS", "EGROUP", "CREATE", "none", "FROM", foreign.String()},
+		{"", "EGROUP", "LIST"}, {"", "EGROUP", "STATE", name}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
+	}
+	if k.w.knobs.SegmentSize <= 4<<10 && k.w.knobs.BulkMax == 0 && k.w.knobs.MemoryBudget == 0 {
+		wrong = append(wrong, []string{"TOOLARGE", "EGROUP", "CREATE", "none", "EVENTS", huge})
+	}
+	if !k.reliable {
+		wrong = append(wrong, []string{"", "EGROUP", "REPLAY", name}, []string{"", "EGROUP", "REPLAY", name})
+	}
+	words := choose(k.rand, wrong...)
+	l.send(nil, words[1:]...).expect = words[0]
+}
