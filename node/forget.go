@@ -170,7 +170,9 @@ func (r *router) appendRecord(env *actor.Env, f *forgetting, record *forget.Reco
 // recorded takes the answer to that.
 func (f *forgetting) recorded(a *event.Append) {
 	if f.unanswered--; a.Err != nil {
-		f.Err = cmp.Or(f.Err, ofOlderNode(a.Err))
+		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may land, whatever other buckets have refused
+			f.Err = ofOlderNode(a.Err)
+		}
 		return
 	}
 	f.appended++

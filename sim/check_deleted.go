@@ -15,23 +15,41 @@ import (
 const erasedName = "$erased"
 
 // horizon says which deletions a reader must see: those that were visible at a tick, and those up to an entry.
-type horizon struct{ tick, entry uint64 }
+type horizon struct {
+	tick, entry uint64
+	isLost      func(entry uint64) bool // damage may hide the record from it; nil: it hides none
+}
 
 func (h horizon) sees(d deletion) bool {
-	return d.happened() && !d.undone && (d.tick <= h.tick || d.entry <= h.entry)
+	return d.holds() && (d.tick <= h.tick || d.entry <= h.entry) && (h.isLost == nil || !h.isLost(d.entry))
 }
 
 // horizonOf returns what a request must see in the bucket of a partition.
 func (req *Request) horizonOf(p event.PartitionID) horizon {
 	cn := req.Conn
 	bucket := cn.w.model.bucketOf(p)
+	h := horizon{tick: req.Call, isLost: func(entry uint64) bool { return cn.w.mayLack(req, bucket, entry) }}
 	switch log := cn.machine.log(bucket); {
+	case req.Append != nil:
 	case req.Sub == nil:
-		return horizon{tick: max(req.Call, cn.ackedTick[bucket])}
+		h.tick = max(req.Call, cn.ackedTick[bucket])
 	case !log.wasAway:
-		return horizon{tick: req.Call, entry: log.next - 1} // a push leaves in the step that makes it
+		h.entry = log.next - 1 // a push leaves in the step that makes it
+	default:
+		h.entry = cn.w.appliedLongAgo(bucket)
 	}
-	return horizon{tick: req.Call, entry: cn.w.appliedLongAgo(bucket)}
+	return h
+}
+
+// mayLack says whether a copy that has served a request may have been without an entry.
+func (w *World) mayLack(req *Request, bucket int, entry uint64) bool {
+	servers := w.servers(req)
+	if req.Append != nil {
+		servers = w.machines // any may have led
+	}
+	return slices.ContainsFunc(servers, func(m *machine) bool {
+		return m.isLost(bucket, entry) || m.hadHole[bucket] && m.disk.RepairedSince(bucket, req.CallAt)
+	})
 }
 
 // framesKeptMax is how long a session may keep frames that another node has sent.
@@ -171,7 +189,7 @@ func (w *World) takeAsRetry(req *Request) {
 // timestampTold returns the timestamp that the reply to an append must have for an event: a retry gets none of one
 // that is deleted. told is the event in the reply.
 func (req *Request) timestampTold(told *resp3.Value, r *Record) resp3.Value {
-	h := horizon{tick: req.Call}
+	h := req.horizonOf(r.Partition)
 	if h.sees(r.erased) || h.sees(r.trimmed) || r.isDeleted() && field64(told, "timestamp") == 0 {
 		return number(0)
 	}

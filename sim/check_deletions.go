@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
@@ -93,8 +94,8 @@ func (w *World) checkNotFound(req *Request) *Violation {
 		return w.checkAbsent(req, w.model.byID[*d.id])
 	case d.stream.ID != "" && lengthsIn(w.model.recordsOf(&req.Selection), req.tickRange(w.model))[0] == 0:
 		return w.checkEmpty(req)
-	case d.rule != nil && !d.rule.Limits() &&
-		!slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool { return !b.hadRule(*d.rule, req.Call) }):
+	case d.rule != nil && !d.rule.Limits() && (w.holesFor(req) ||
+		!slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool { return !b.hadRule(*d.rule, req.Call) })):
 		return nil
 	}
 	return violated("D11 acknowledged", "%s is answered %s, though there was what it names", req, &req.Reply)
@@ -114,7 +115,7 @@ func (w *World) checkDeletionError(req *Request) *Violation {
 	if v == nil || !req.Deletion.writes || req.code() == "WRONGKEY" {
 		return v
 	}
-	if w.gateMayBeClosed(req) {
+	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.holesFor(req) {
 		return nil
 	}
 	codes := []string{req.code()}
@@ -134,6 +135,11 @@ func (w *World) checkDeletionError(req *Request) *Violation {
 		}
 	}
 	return v
+}
+
+// holesFor says whether some node lacks entries of a bucket that a request touches. Records may be among them.
+func (w *World) holesFor(req *Request) bool {
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.hasHolesFor(req) })
 }
 
 // checkKeep checks the reply to EKEEP.
@@ -156,6 +162,9 @@ func (w *World) checkKeep(req *Request) *Violation {
 func (w *World) checkRules(req *Request) *Violation {
 	if req.Reply.Kind != resp3.KindArray || req.Reply.IsNull() {
 		return violated("replies", "%s is answered %s, expected an array", req, shorten(req.Reply.String()))
+	}
+	if w.holesFor(req) {
+		return nil
 	}
 	var listed []event.Rule
 	for i := range req.Reply.Elems {

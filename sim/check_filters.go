@@ -176,12 +176,13 @@ func (w *World) checkNumbered(req *Request) *Violation {
 // timeRange says where a reader from a time on begins in a bucket, who is answered by a tick: not before all
 // transactions that come before the first one of that time, and not behind the last older one.
 func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (from placeRange) {
-	reached := !w.placesHold() // an older event may be lost, and then the reader begins before it
-	for _, r := range w.model.readBy(bucket, &pulled{}) {
-		landed := r.Append.Landed
-		if r != landed[len(landed)-1] || r.Tick > until {
+	reached := !w.placesHold()                          // an older event may be lost, and then the reader begins before it
+	for _, e := range w.model.buckets[bucket].entries { // those of its own partition count, too
+		landed := e.records
+		if landed == nil || e.tick > until {
 			continue
 		}
+		r := landed[len(landed)-1]
 		older := !slices.ContainsFunc(landed, func(r *Record) bool { return cmp.Or(r.Stored, r.Timestamp) >= since })
 		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*Record).isDeleted) // a shell knows no more than its day
 		if reached = reached || !older || unsure || r.Tick > max(req.Call, req.Conn.ackedTick[bucket]); !reached {

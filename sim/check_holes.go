@@ -76,6 +76,16 @@ func (m *machine) served(i int) *bucket.Bucket {
 // hasHoles says whether a bucket is served without some of its entries.
 func (m *machine) hasHoles(i int) bool { return len(m.lost[i]) > 0 }
 
+// hasHolesFor says whether that is so for a bucket which a request touches.
+func (m *machine) hasHolesFor(req *Request) bool {
+	for i := range m.w.model.buckets {
+		if m.hasHoles(i) && req.concerns(m.w.model, i) {
+			return true
+		}
+	}
+	return false
+}
+
 // hadHoles says whether it was served so at some time since then.
 func (m *machine) hadHoles(i int, since actor.Instant) bool {
 	return m.hasHoles(i) || m.disk.RepairedSince(i, since)
@@ -170,6 +180,8 @@ func (m *machine) damageExplains(req *Request) bool {
 	switch {
 	case req.Append != nil:
 		return m.logIsCorrupt(req) // a retry reads its original
+	case req.Deletion != nil:
+		return m.logIsCorrupt(req) || m.hasHolesFor(req)
 	case req.Sub != nil && req.Sub.since != 0 && req.Sub.state == subRefused && m.logIsCorrupt(req):
 		return true // the search for the time reads entries all over the log
 	case req.Sub != nil:
@@ -197,13 +209,16 @@ func (m *machine) damageExplains(req *Request) bool {
 			if m.isHidden(model.bucketOf(r.Partition), r.Index) {
 				return true
 			}
-			whole = whole || r.Tick <= req.Call
+			whole = whole || r.Tick <= req.Call && !r.trimmed.happened()
 		}
 		return !whole && slices.ContainsFunc(model.buckets, func(b *bucketLog) bool {
 			return m.hasHoles(slices.Index(model.buckets, b))
 		})
 	}
 	records := model.recordsOf(&req.Selection)
+	if countTrimmed(records) > 0 && m.logIsCorrupt(req) {
+		return true // it may have passed over any number of events before
+	}
 	first := req.Selection.From
 	if req.Selection.Reverse && len(records) > 0 {
 		// It began with what was the last event then.

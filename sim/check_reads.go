@@ -118,7 +118,8 @@ func (w *World) checkScan(req *Request) *Violation {
 	var last *Violation
 	for _, n := range lengthsIn(records, req.tickRange(w.model)) {
 		want, yes := inRange(records[:n], &req.Selection), yes
-		if yes && len(want) == len(events.Elems) && len(want) > 0 && req.Conn.machine.holeIn(req.Selection.Partition) {
+		if n := len(events.Elems); yes && n > 0 && n >= len(req.filter().of(want)) &&
+			req.Conn.machine.holeIn(req.Selection.Partition) {
 			yes = false // more events may be lost: the next page says so
 		}
 		last = req.matches(want, events.Elems, yes)

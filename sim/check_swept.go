@@ -52,7 +52,7 @@ func (m *machine) checkSwept(req *Request) *Violation {
 			saidSince = 0
 		}
 	}
-	if m.refilledAt > 0 && m.refilledAt >= saidSince {
+	if m.refilledAt > 0 && m.refilledAt >= saidSince || m.hasStrayWrite {
 		return nil
 	}
 	m.w.checked("D11 swept")

@@ -49,7 +49,7 @@ func (w *World) isolateLeader(c *Client) bool {
 	if !w.askCutOff(first, bucket) {
 		return false
 	}
-	if !refused && !w.knobs.Deletes() {
+	if !refused {
 		w.loseEnd(w.machines[3-first.index-leader.index], leader, bucket, known)
 	}
 	return w.rejoin(inside)

@@ -140,7 +140,10 @@ func (w *World) woundSwept(c *Client, m *machine, bucket int) bool {
 	if !w.awaitDone(c, erased, true, m) {
 		return false
 	}
-	m.kill("to lose a block of a packed segment")
+	live := w.rand.Chance(1, 2)
+	if !live {
+		m.kill("to lose a block of a packed segment")
+	}
 	f := m.disk.Log(bucket)[secret.Append.Index-1]
 	data, err := m.disk.ReadFile(f.File)
 	if err != nil || !f.Packed {
@@ -149,9 +152,11 @@ func (w *World) woundSwept(c *Client, m *machine, bucket int) bool {
 	}
 	at, size := damage.BlockOf(data, f.Offset)
 	at += int64(w.rand.Intn(int(size)))
-	m.disk.Damage(f.File, at, []byte{data[at] ^ 1<<w.rand.Intn(8)}, "a bit of a packed segment flips")
+	m.disk.Damage(f.File, at, []byte{^data[at]}, "a byte of a packed segment is wrong") // one bit would need no help
 	w.counters.Add("wounds of swept segments", 1)
-	if m.boot(); !w.awaitStart() {
+	if live {
+		m.evict(bucket, secret.Append.Landed[0])
+	} else if m.boot(); !w.awaitStart() {
 		return false
 	}
 	c.at = m.index
@@ -163,4 +168,14 @@ func (w *World) woundSwept(c *Client, m *machine, bucket int) bool {
 		o.cannotSweep = false
 	}
 	return w.awaitDone(c, erased, false, nil)
+}
+
+// evict makes the node forget the blocks that it has unpacked of the segment with an event.
+func (m *machine) evict(bucket int, r *Record) {
+	m.inspected = true
+	defer func() { m.inspected = false }()
+	at, found, err := m.served(bucket).Find(r.ID, r.Partition, false)
+	if !found || at.Segment.Evict() != nil {
+		m.w.violate(violated("I12 index", "node %d does not find %s: %v", m.index, r, err))
+	}
 }

@@ -25,7 +25,7 @@ func (m *machine) Before(op vfs.Op) vfs.Verdict {
 	if b >= 0 && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpTruncate) && strings.HasSuffix(op.Name, ".seg") {
 		m.log(b).unwritten = false
 	}
-	if m.cannotSweep && op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".swept.tmp") {
+	if !m.noteSweep(op) {
 		return vfs.Verdict{Err: vfs.ErrNoSpace}
 	}
 	if m.w.healed {

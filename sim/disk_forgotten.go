@@ -124,11 +124,11 @@ func (w *World) ledByOther(m *machine, from int) (bucket, leader int) {
 	return -1, 0
 }
 
-// damageEnd destroys the frames of a bucket's log from an entry on.
+// damageEnd destroys the frames of a bucket's log from an entry on, as far as they are in plain files.
 func (m *machine) damageEnd(bucket int, from uint64) {
 	leavesZeros := m.rand.Chance(1, 2) // as if it had never been written
 	for _, f := range m.disk.Log(bucket) {
-		if f.Entry.Index >= from {
+		if f.Entry.Index >= from && !f.Packed {
 			m.spoil(f.File, f.Offset, f.Size, leavesZeros, "the end of a log is damaged")
 		}
 	}

@@ -18,6 +18,10 @@ func (m *machine) sync(id actor.ID, br *actor.Barrier) sched.Sync {
 	writes := m.takeWrites(id)
 	after := w.knobs.SyncMin + actor.Instant(m.rand.Uint64n(uint64(w.knobs.SyncMax-w.knobs.SyncMin)+1))
 	done := p.Complete
+	if m.rollsSlowly && len(br.Files) > 1 {
+		after += actor.Second
+		m.stalledUntil = max(m.stalledUntil, w.sched.Now()+after)
+	}
 	if w.healed {
 		return sched.Sync{After: after, Done: done}
 	}

@@ -34,6 +34,7 @@ type machine struct {
 	peerID             string             // is set by the first HELLO, and stays the same as long as the disk does
 
 	usersFiles
+	sweeps
 
 	fileOps     int           // file operations of this life
 	syncsOfLife int           // restarts at 0 with fileOps
@@ -87,10 +88,6 @@ type machine struct {
 	// Syncs take so many times longer.
 	slowFactor actor.Instant
 
-	swept       []uint64      // by bucket: it was found done with the deletions up to this entry
-	cannotSweep bool          // there is no room for the copy of a segment
-	refilledAt  actor.Instant // when it last began to get entries from others that it may have swept before
-
 	factor      int  // in its settings, if the cluster is not spread
 	neglected   bool // nobody repairs its disk when it starts with damage
 	lingers     bool // its node does not stop when it is removed, as in a program that embeds it
@@ -124,7 +121,9 @@ func newMachine(w *World, index int) *machine {
 		lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
 		hasForgotten: make([]bool, w.knobs.Buckets), voteLost: make([]bool, w.knobs.Buckets),
 		damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets),
-		swept: make([]uint64, w.knobs.Buckets)}
+		sweeps: sweeps{
+			bySweepOp: make(map[int]*plan.Fault), renamedIn: make(map[string]bool), swept: make([]uint64, w.knobs.Buckets),
+		}}
 	m.disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.knobs.Sector, SyncNames: names}))
 	for i, b := range w.model.buckets {
 		b.nodes[index].loss = m.disk.Loss(i)
@@ -152,7 +151,7 @@ func (m *machine) boot() {
 	clear(m.isDamaged)
 	clear(m.lost)
 	clear(m.holed)
-	m.amnesias, m.heardAt = 0, 0
+	m.amnesias, m.heardAt, m.syncing = 0, 0, nil
 	m.dropReplaced()
 	m.disk.Review()
 	m.noteWhole()

@@ -119,6 +119,9 @@ func (m *machine) copySegment(run *backupRun) (more bool) {
 		if b.Holding != inspect.CopyWhole {
 			k.least[i] = 0
 		}
+		if b.Err != nil || len(b.Damage) > 0 || b.Outdated {
+			run.swept[i] = 0 // it says that it has kept what was there
+		}
 		m.w.counters.Add("segments that a backup had", uint64(b.Kept))
 		if (b.Err != nil || len(b.Damage) > 0) && !k.costly[i] && !run.lacks[i] {
 			m.w.violate(violated("D6 backup", "a backup finds damage in bucket %d, but nobody damaged it: %v %v",
@@ -284,7 +287,8 @@ func (m *machine) repairByTool() {
 // dropReplaced deletes what a repair has replaced: the operator needs the space.
 func (m *machine) dropReplaced() {
 	for _, name := range m.disk.Names() {
-		if strings.HasPrefix(name, "replaced/") && !strings.HasSuffix(name, "/") {
+		if strings.HasPrefix(name, "replaced/") && !strings.HasSuffix(name, "/") ||
+			m.w.healed && m.w.knobs.Deletes() && strings.HasSuffix(name, ".misfiled") { // or it would never be done
 			if err := errors.Join(m.disk.Remove(name), m.disk.SyncDir(path.Dir(name))); err != nil {
 				panic("sim: " + err.Error())
 			}

@@ -8,6 +8,10 @@ import (
 
 // schedule prepares a fault of the plan.
 func (m *machine) schedule(f *plan.Fault) {
+	if f.InSweep {
+		m.bySweepOp[free(m.bySweepOp, f.Op)] = f
+		return
+	}
 	switch f.Kind {
 	case plan.KillAtOp, plan.PowerAtOp, plan.WriteError, plan.ReadError, plan.MisdirectedRead, plan.BitFlipRead:
 		m.byOp[opKey{f.Life, f.Op}] = append(m.byOp[opKey{f.Life, f.Op}], f)

@@ -21,10 +21,14 @@ func (w *World) forgetForGood(c *Client) bool {
 	if !w.knobs.Deletes() {
 		return true
 	}
+	if w.anyDamage() {
+		return w.endRules(c) // a log with holes is not swept
+	}
 	if !w.awaitRules() || !w.endRules(c) {
 		return false
 	}
 	m, known := w.anyMachine(), len(w.proofs)
+	m.rollsSlowly = w.plan.Mode != "calm" && w.rand.Chance(1, 3)
 	for bucket := range w.model.buckets {
 		secret := c.gen.appendSecret(bucket)
 		if !w.insist(c, secret) {
@@ -45,13 +49,46 @@ func (w *World) forgetForGood(c *Client) bool {
 			return false
 		}
 	}
+	if m.rollsSlowly = false; w.rand.Chance(1, 3) && !w.forgetByRule(c) {
+		return false
+	}
 	m.backUpNow()
 	return !w.over()
 }
 
+// forgetByRule sets a rule, and asks at once for the proof of all deletions so far. Those of the rule count.
+func (w *World) forgetByRule(c *Client) bool {
+	secret := c.gen.appendSecret(w.rand.Intn(w.knobs.Buckets))
+	stream := secret.Append.Events[0].Stream
+	end := c.gen.understood("EPREAD", "*", "FROM", "LATEST", "COUNT", "0")
+	if !w.insist(c, secret) || !w.insist(c, c.gen.appendSecretTo(stream)) ||
+		!w.insist(c, c.gen.understood("EKEEP", "PREFIX", stream, "MAXLEN", "1")) || !w.insist(c, end) {
+		return false
+	}
+	p := proof{fieldText(&end.Reply, "position"), make([]uint64, w.knobs.Buckets)}
+	if !w.awaitDone(c, p, true, nil) {
+		return false
+	}
+	r := secret.Append.Landed[0]
+	if !r.trimmed.happened() {
+		w.violate(violated("D11 swept", "all are done with a position behind a new rule, which has not trimmed %s", r))
+	}
+	p.upTo[w.model.bucketOf(r.Partition)] = r.trimmed.entry
+	asked := p.ask(false)
+	asked.Conn, asked.CallAt = end.Conn, w.sched.Now()
+	for _, m := range w.members {
+		w.violate(m.checkSwept(asked))
+	}
+	return !w.over() && w.endRules(c)
+}
+
 // appendSecret appends an event that can be told in any file.
 func (g *Gen) appendSecret(bucket int) *Request {
-	ap := g.appendTo(g.streamIn(bucket, "secret-"+strconv.Itoa(len(g.w.model.appends))+"-"), event.Expected{}).Append
+	return g.appendSecretTo(g.streamIn(bucket, "secret-"+strconv.Itoa(len(g.w.model.appends))+"-"))
+}
+
+func (g *Gen) appendSecretTo(stream string) *Request {
+	ap := g.appendTo(stream, event.Expected{}).Append
 	ev := &ap.Events[0]
 	ev.ID, ev.GivenID, ev.Payload = g.freshID(ap.Key), true, []byte(strconv.FormatUint(g.Uint64()|1<<63, 36))
 	return g.attempt(ap)

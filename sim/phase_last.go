@@ -94,9 +94,7 @@ func (w *World) verify() {
 		return // what is left of the cluster may have no second copy
 	}
 	if w.plan.Mode != "calm" && !w.knobs.NoLastFlip {
-		if !w.knobs.Deletes() {
-			w.flipBitAtRest(w.members[0])
-		}
+		w.flipBitAtRest(w.members[0])
 		if len(w.machines) == 1 && w.plan.Seed%2 == 0 {
 			w.flipBitOfIndex(w.members[0])
 		}

@@ -20,7 +20,7 @@
 //   - cluster: what befalls several machines, and the links between them
 //   - client: requests, connections, subscriptions and dialogues
 //   - workload: the requests of each command, and what their replies must be
-//   - model: the log as it must be, and which streams it has
+//   - model: the log as it must be, which streams it has, and what is deleted
 //   - check: one property or more each
 //   - phase: what comes after the faults
 //   - script: requests as text; recorder: the timeline

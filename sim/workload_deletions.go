@@ -58,6 +58,10 @@ var etrimWork = &Workload{
 	Name: "ETRIM", Weight: 3, Optional: true, Deletes: true,
 	Gen: func(g *Gen) *Request {
 		name, keyed := g.streamToRead()
+		if twin := g.twin(); twin != nil && g.Chance(1, 2) {
+			return g.understood("ETRIM", twin.Stream, "MINVERSION", strconv.Itoa(int(twin.Version)+1),
+				"PARTITION_KEY", twin.Key.String())
+		}
 		n := uint64(g.streamLength(name))
 		number := choose(g.Rand, 0, 1, g.Uint64n(n+1), g.Uint64n(n+1), g.Uint64n(n+1), n, n+2, event.NoVersion)
 		words := []string{name.ID, g.mixCase(choose(g.Rand, "MAXLEN", "MINVERSION")), strconv.FormatUint(number, 10)}
@@ -89,6 +93,19 @@ var etrimWork = &Workload{
 	},
 	Sent:  noteDeletion,
 	Check: (*World).checkTrim,
+}
+
+// twin returns an event that hides one with the same id in a later partition of its bucket, nil if there is none.
+func (g *Gen) twin() *Record {
+	m := g.w.model
+	for r := range choose(g.Rand, m.buckets...).events {
+		if !r.trimmed.happened() && slices.ContainsFunc(m.byID[r.ID], func(o *Record) bool {
+			return o.Partition > r.Partition && m.bucketOf(o.Partition) == m.bucketOf(r.Partition)
+		}) {
+			return r
+		}
+	}
+	return nil
 }
 
 var eeraseWork = &Workload{

@@ -31,7 +31,7 @@ type World struct {
 	net              *netsim.Net
 	began            actor.Instant  // the times of the plan count from here
 	linksBrokenUntil actor.Instant  // end of the last fault of a link
-	rivalsUntil      actor.Instant  // until then the plan has rivalries of clients, or moves
+	rivalsUntil      actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
 	founding         *core.Founding // nil: the node is alone
 	alone            bool           // the first node is, though there will be others
 	model            *Model
@@ -56,6 +56,8 @@ type World struct {
 	positions     handedOut
 	proofs        []proof
 	team          *team // nil: the run has no groups
+
+	erasedInSweeps int // events, because their segment was being swept
 }
 
 var _ sched.Environment = (*World)(nil)
@@ -117,6 +119,9 @@ func (w *World) run() {
 		} else if f.Kind == plan.Join || f.Kind == plan.Drain || f.Kind == plan.Factor || f.Kind == plan.Lose {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+max(f.For, w.knobs.RepairAfter)+5*actor.Second)
 		}
+	}
+	if w.knobs.Deletes() {
+		w.rivalsUntil = max(w.rivalsUntil, w.began+plan.SweepPhase)
 	}
 	for i := range w.plan.Script {
 		r := &w.plan.Script[i]
@@ -291,7 +296,9 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 
 // Barrier implements [sched.Environment].
 func (w *World) Barrier(p *sched.Process, id actor.ID, b *actor.Barrier) sched.Sync {
-	return w.recorder.barrier(p, id, b, w.machineOf(p).sync(id, b))
+	s := w.machineOf(p).sync(id, b)
+	s.Done = w.machineOf(p).noteBarrier(b, s.Done)
+	return w.recorder.barrier(p, id, b, s)
 }
 
 // BarrierDone implements [sched.Environment].

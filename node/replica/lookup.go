@@ -268,7 +268,8 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		}
 		return
 	case event.AskDeletions:
-		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0, uint64(r.log.Hurried())
+		_, left := r.log.Swept() // damage may hide all of its records
+		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0 || left != "", uint64(r.log.Hurried())
 		if l.Behind != nil {
 			l.First, l.Err = uint64(r.log.EndOfRound(forget.MarkOf(*l.Behind))), r.log.CheckPlace(*l.Behind)
 		}

@@ -20,6 +20,12 @@ var rareErrors = []string{
 	"answer EGFAIL UNAVAILABLE", "answer EGFAIL TIMEOUT",
 }
 
+// isRareOfDeletion says whether an error needs a fault to meet one of the few commands about deletions.
+func isRareOfDeletion(command string, code commands.Code) bool {
+	return slices.Contains([]string{"ETRIM", "EERASE", "EKEEP", "EDELETED", "ECLUSTER"}, command) &&
+		!slices.Contains([]commands.Code{commands.Syntax, commands.InvalidArg, commands.NotFound}, code)
+}
+
 // rareChecks are properties that are checked in fewer than one seed of a hundred. Tests of their own
 // make sure of them.
 var rareChecks = []string{"D8 majority"}
@@ -37,7 +43,8 @@ func Requirements() (list []Requirement) {
 	for _, m := range commands.Builtin().All() {
 		for _, code := range m.Spec.Errors {
 			name := Answer(m.Spec.Name, string(code))
-			list = append(list, Requirement{Counter: name, Rare: slices.Contains(rareErrors, name)})
+			rare := slices.Contains(rareErrors, name) || isRareOfDeletion(m.Spec.Name, code)
+			list = append(list, Requirement{Counter: name, Rare: rare})
 		}
 	}
 	for _, p := range properties {

@@ -29,6 +29,7 @@ var properties = []Property{
 	{"D11 acknowledged", "A deletion or a rule that was acknowledged is in the log, and its reply says what it did."},
 	{"D11 asked", "Nothing is deleted that no client has named, that is younger than MAXAGE, or that is within MAXLEN."},
 	{"D11 backup", "A backup has nothing of what its node was done with before it began, also where an older one was."},
+	{"D11 barriers", "No sweep replaces a file that a sync in flight covers."},
 	{"D11 deleted", "No read gets what was deleted before it began, and no subscriber what its copy knows to be deleted."},
 	{"D11 kept", "Only events that were deleted lose their content, in replies, on any replica and in backups."},
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},

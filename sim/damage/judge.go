@@ -29,9 +29,12 @@ func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, er
 	return func(saved func(file string) ([]byte, error)) (string, int) {
 		after := d.segments(false)
 		for _, file := range slices.Sorted(maps.Keys(after)) {
+			seed, _ := d.seed(file)
+			takeSameFrames(seed, after[file], right[file])
 			off := strayByte(after[file], before[file], right[file])
 			if off >= 0 && saved != nil {
-				if data, err := saved(file); err == nil && strayByte(after[file], data, right[file]) < 0 {
+				data, err := saved(file)
+				if data, _ = Unpacked(data); err == nil && strayByte(after[file], data, right[file]) < 0 {
 					continue
 				}
 			}
@@ -60,7 +63,7 @@ func strayByte(data, a, b []byte) int {
 	return -1
 }
 
-// segments returns all segment files, with the right bytes in place of corrupted ones if right
+// segments returns all segment files, unpacked, with the right bytes in place of corrupted ones if right
 // is set.
 func (d *Disk) segments(right bool) map[string][]byte {
 	files := make(map[string][]byte)
@@ -80,11 +83,12 @@ func (d *Disk) segments(right bool) map[string][]byte {
 			panic("damage: " + err.Error())
 		}
 		for i := range d.corruptions {
-			if c := &d.corruptions[i]; right && c.name == name && !c.repaired && c.off < int64(len(data)) {
+			if c := &d.corruptions[i]; right && c.name == name && !c.repaired && c.off < int64(len(data)) &&
+				(!c.packed || c.isInPlace(data)) {
 				copy(data[c.off:], c.original)
 			}
 		}
-		files[name] = data
+		files[name], _ = Unpacked(data)
 	}
 	return files
 }

@@ -31,7 +31,8 @@ func (d *Disk) Log(bucket int) (log []Frame) {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
 		data, end := files[c.name], c.off+int64(len(c.written))
-		if !c.repaired && end <= int64(len(data)) && bytes.Equal(data[c.off:end], c.written) {
+		if !c.repaired && end <= int64(len(data)) && bytes.Equal(data[c.off:end], c.written) &&
+			(!c.packed || c.isInPlace(data)) {
 			copy(data[c.off:], c.original)
 		}
 	}

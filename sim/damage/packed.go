@@ -48,7 +48,7 @@ func (f bytesFile) Close() error                            { return nil }
 // isMended says whether a view of the disk has all frames that a corruption of a packed segment has hit.
 func (d *Disk) isMended(c *corruption, view func(name string) ([]byte, error)) bool {
 	data, err := view(c.name)
-	if err != nil || c.present(view) {
+	if err != nil || c.isInPlace(data) {
 		return false
 	}
 	data, _ = Unpacked(data)
@@ -61,6 +61,19 @@ func (d *Disk) isMended(c *corruption, view func(name string) ([]byte, error)) b
 		off += f.Size
 	}
 	return err == nil
+}
+
+// takeSameFrames gives data the bytes of the frames in other that are the same but for shells.
+func takeSameFrames(seed uint32, data, other []byte) {
+	for off := 0; off < min(len(data), len(other)); off += segment.FrameAlign {
+		f, err := segment.DecodeFrame(seed, data[off:])
+		if err != nil {
+			continue
+		}
+		if o, err := segment.DecodeFrame(seed, other[off:]); err == nil && o.CRC == f.CRC && o.Size == f.Size {
+			copy(data[off:], other[off:][:o.Size])
+		}
+	}
 }
 
 // BlockOf returns where in a packed file the bytes stand that become those at an offset of the plain one, by

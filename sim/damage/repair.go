@@ -21,7 +21,7 @@ func (d *Disk) Repair(why string) {
 		data, err := d.ReadFile(c.name)
 		end := c.off + int64(len(c.written))
 		if err != nil || end > int64(len(data)) || !bytes.Equal(data[c.off:end], c.written) ||
-			c.overwritten && !bytes.Equal(surroundings(data, c.off, len(c.written)), c.surroundings) {
+			(c.overwritten || c.packed) && !c.isInPlace(data) {
 			continue // overwritten since: a repair would be a new corruption
 		}
 		if err := d.restoreBytes(c); err != nil {
@@ -73,6 +73,11 @@ func (d *Disk) restoreBytes(c *corruption) error {
 	}
 	_, err = f.WriteAt(c.original, c.off)
 	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// isInPlace says whether a file is around a corruption as that has left it.
+func (c *corruption) isInPlace(data []byte) bool {
+	return bytes.Equal(surroundings(data, c.off, len(c.written)), c.surroundings)
 }
 
 // surroundings returns the bytes around a range: enough to tell whether the frame or

@@ -43,9 +43,6 @@ func (p *Plan) Check() error {
 		if k.Copies == 0 && faultKinds[p.Faults[i].Kind].needsMap {
 			return fmt.Errorf("fault %d (%s) needs the knob Copies", i, p.Faults[i].Kind)
 		}
-		if k.Deletes() && p.Faults[i].damagesFiles() {
-			return fmt.Errorf("fault %d (%s) can't be judged with the knob SweepAfter", i, p.Faults[i].Kind)
-		}
 	}
 	for _, s := range p.Skip {
 		if s.Client < 0 || s.N < 0 {

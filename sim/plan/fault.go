@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -117,6 +116,8 @@ type Fault struct {
 	Drop  bool
 	Live  bool
 	Arg   int64
+
+	InSweep bool // Op counts the file operations of sweeps only, of all lives
 }
 
 func (f *Fault) String() string {
@@ -130,6 +131,8 @@ func (f *Fault) String() string {
 		}
 	}
 	switch {
+	case f.InSweep:
+		s += strings.TrimRight(fmt.Sprintf(" number %d of sweeps %s", f.Op, f.Where), " ")
 	case f.Op > 0 && f.Life == 0:
 		s += fmt.Sprintf(" number %d", f.Op)
 	case f.Op > 0:
@@ -150,12 +153,6 @@ func (f *Fault) String() string {
 		s += " live"
 	}
 	return s
-}
-
-// damagesFiles says whether the fault leaves wrong bytes in a file. What that may cost follows from their offset, which
-// tells nothing in a packed segment.
-func (f Fault) damagesFiles() bool {
-	return slices.Contains([]FaultKind{BitFlip, ZeroSector, LostWrite, MisdirectedWrite, Forget}, f.Kind)
 }
 
 // faultTraits are what a plan needs to know about a kind of fault.

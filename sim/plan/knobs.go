@@ -83,24 +83,6 @@ type Knobs struct {
 // NodeCount is how many nodes the cluster has.
 func (k *Knobs) NodeCount() int { return max(1, k.Nodes) }
 
-// Deletes says whether clients delete events and set rules.
-func (k *Knobs) Deletes() bool { return k.SweepAfter > 0 }
-
-// drawDeletions lets the clients of a third of the runs delete. In the others those commands are only sent malformed.
-func (k *Knobs) drawDeletions(r *actor.Rand, shares []Share) {
-	if r.Chance(1, 3) {
-		k.SweepAfter = choose(r, 200*actor.Millisecond, 3*actor.Second, 3600*actor.Second)
-		k.KeepEvery = choose(r, actor.Second, 4*actor.Second)
-		k.PayloadMax = max(k.PayloadMax, 40) // enough to be recognized in a file
-		return
-	}
-	for i, share := range shares {
-		if share.Deletes {
-			k.Weights[i] = 0
-		}
-	}
-}
-
 // drawCluster draws the settings that only a cluster has. Its runs have fewer requests, since
 // each costs several times as much.
 func drawCluster(r *actor.Rand, k *Knobs, nodes int, calm bool) {

@@ -114,7 +114,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 		}
 	}
 	if p.Knobs.Deletes() {
-		p.Faults = slices.DeleteFunc(p.Faults, Fault.damagesFiles)
+		p.drawSweepFaults(faultGen{actor.NewRand(actor.Mix(seed) + 0x5ee), &p.Knobs})
 	}
 	if copies > 0 {
 		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, damaged)

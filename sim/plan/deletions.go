@@ -1,0 +1,52 @@
+package plan
+
+import "sierradb/core/actor"
+
+// Plans in which clients delete.
+
+// SweepPhase is how long faults strike at least in such a run: sweeps begin when most clients have finished.
+const SweepPhase = 4 * actor.Second
+
+// Deletes says whether clients delete events and set rules.
+func (k *Knobs) Deletes() bool { return k.SweepAfter > 0 }
+
+// drawDeletions lets the clients of a third of the runs delete. In the others those commands are only sent malformed.
+func (k *Knobs) drawDeletions(r *actor.Rand, shares []Share) {
+	if r.Chance(1, 3) {
+		k.SweepAfter = choose(r, 200*actor.Millisecond, 3*actor.Second, 3600*actor.Second)
+		k.KeepEvery = choose(r, actor.Second, 4*actor.Second)
+		k.PayloadMax = max(k.PayloadMax, 40) // enough to be recognized in a file
+		return
+	}
+	for i, share := range shares {
+		if share.Deletes {
+			k.Weights[i] = 0
+		}
+	}
+}
+
+// sweepClass has the faults that only such a run has.
+var sweepClass = FaultClass{"in-sweep", "a crash or an error at the n-th file operation of all sweeps of a node",
+	func(d faultGen) []Fault {
+		return d.upTo(6*min(3, d.k.NodeCount()), func() Fault {
+			f := Fault{Node: d.Intn(d.k.NodeCount()), InSweep: true, Op: d.Range(1, choose(d.Rand, 25, 100))}
+			if f.Kind = choose(d.Rand, PowerAtOp, PowerAtOp, KillAtOp, WriteError, ReadError); f.Kind == PowerAtOp {
+				f.Cut = d.cut()
+			}
+			if faultKinds[f.Kind].killsProcess {
+				f.Where = choose(d.Rand, "before", "mid", "after")
+			}
+			return f
+		})
+	}}
+
+// drawSweepFaults adds these.
+func (p *Plan) drawSweepFaults(d faultGen) {
+	if p.Mode == "calm" || p.Mode == "swarm" && d.Chance(1, 4) {
+		return
+	}
+	for _, f := range sweepClass.draw(d) {
+		f.Class = sweepClass.Name
+		p.Faults = append(p.Faults, f)
+	}
+}
