@@ -14,10 +14,11 @@ var EGroup = Module{
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | " +
 			"PARKED <group> [FROM <number>] [COUNT <count>] | REPLAY <group> | DROP <group>",
-		Summary: "Make a group of consumers that share events, look at it, or drop it.",
-		Group:   "group",
-		Flags:   Read | Write,
-		Right:   NeedsRead,
+		Summary:   "Make a group of consumers that share events, look at it, or drop it.",
+		Group:     "group",
+		Flags:     Read | Write,
+		Right:     NeedsRead,
+		SubRights: map[string]Right{"DROP": NeedsAdmin},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", About: "one of those in the usage line"},
 			{Name: "group", Type: "string", Optional: true, About: aboutGroup},

@@ -17,12 +17,13 @@ import (
 
 // groupRead is the part of a groupCall that EGREAD and EGROUP PARKED need.
 type groupRead struct {
-	bucket, left int           // the one that is asked, and how many others are still to be
-	began        actor.Instant // this round of the buckets
-	skip         uint64        // parked events that are still to be left out
-	more         bool          // there are parked events behind those that were dealt
-	dealt        []event.Dealt // those of a bucket together
-	at, taken    int           // how many of these were read, and have gone to the sink
+	bucket, left int            // the one that is asked, and how many others are still to be
+	asked        *dealer.Errand // what the read waits for from that one, if anything
+	began        actor.Instant  // this round of the buckets
+	skip         uint64         // parked events that are still to be left out
+	more         bool           // there are parked events behind those that were dealt
+	dealt        []event.Dealt  // those of a bucket together
+	at, taken    int            // how many of these were read, and have gone to the sink
 	recall       dealer.Recall
 	failed       error // of a bucket
 
@@ -31,7 +32,7 @@ type groupRead struct {
 	canceled bool
 }
 
-// roundMax is after how long a consumer who has events waits for no further bucket.
+// roundMax is after how long a consumer who has events waits for no further bucket: their leases are running.
 const roundMax = 50 * actor.Millisecond
 
 func (r *router) beginRead(env *actor.Env, c *groupCall) {
@@ -56,7 +57,28 @@ func (r *router) askBucket(env *actor.Env, c *groupCall) {
 		ask.Op, ask.Consumer, ask.First = wire.OpDeal, c.req.Consumer, len(c.dealt) == 0
 		ask.Bytes = min(c.req.Bytes, dealBytesMax)
 	}
-	r.askDealer(env, c, c.bucket, ask, true)
+	if c.asked = r.askDealer(env, c, c.bucket, ask, true); c.roundEnd() != 0 {
+		r.setTimer(env)
+	}
+}
+
+// roundEnd returns when a read stops waiting for the bucket that it has asked, 0 for never.
+func (c *groupCall) roundEnd() actor.Instant {
+	if c.asked == nil || c.asked.Op != wire.OpDeal || len(c.dealt) == 0 {
+		return 0
+	}
+	return c.began + roundMax
+}
+
+// endSlowRounds lets the reads go on whose rounds are over.
+func (r *router) endSlowRounds(env *actor.Env) {
+	for _, c := range slices.Clone(r.groups.running()) {
+		if end := c.roundEnd(); end != 0 && end <= env.Now {
+			env.Hooks.Sometimes("router: a slow bucket is left out of a group's read")
+			c.asked, c.left = nil, 0
+			r.recallNext(env, c)
+		}
+	}
 }
 
 // dealBytesMax is how many bytes of transactions a session reads of one bucket for one reply.
@@ -78,7 +100,11 @@ func (r *router) dealerAnswered(env *actor.Env, c *groupCall, e *dealer.Errand) 
 			r.beginRound(env, c, e.Bucket, 1)
 			return
 		}
+	} else if e != c.asked {
+		r.giveBack(env, e.Group, a.Dealt)
+		return
 	}
+	c.asked = nil
 	switch {
 	case a.Gone && !c.fresh: // there may be another one of its name
 		r.askCatalog(env, &dealer.Catalog{Owner: c})
@@ -180,19 +206,26 @@ func (r *router) endRead(env *actor.Env, c *groupCall) {
 	}
 	if c.req.Op == event.ListParked {
 		c.Next, c.More = c.From+uint64(c.at), c.more || c.at < len(c.dealt)
-	}
-	for rest := c.dealt[c.at:]; len(rest) > 0 && c.req.Op == event.ReadGroup; {
-		env.Hooks.Sometimes("router: dealt events given back")
-		b, ask := r.Bucket(rest[0].Partition), wire.GroupAsk{Op: wire.OpReturn}
-		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
-			ask.Receipts = append(ask.Receipts, rest[0].Receipt)
-		}
-		r.askDealer(env, c, int(b), ask, false)
+	} else {
+		r.giveBack(env, c.def.ID, c.dealt[c.at:])
 	}
 	if c.taken > 0 {
 		c.failed = nil
 	}
 	r.finishGroupCall(env, c, c.failed)
+}
+
+// giveBack returns events that no consumer has got.
+func (r *router) giveBack(env *actor.Env, id uint32, rest []event.Dealt) {
+	for len(rest) > 0 {
+		env.Hooks.Sometimes("router: dealt events given back")
+		b := r.Bucket(rest[0].Partition)
+		e := &dealer.Errand{GroupAsk: wire.GroupAsk{Op: wire.OpReturn, Group: id}, Bucket: int(b)}
+		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
+			e.Receipts = append(e.Receipts, rest[0].Receipt)
+		}
+		env.Tell(dealer.ID(b), actor.Event{Kind: dealer.AskRequest, Body: e})
+	}
 }
 
 func (r *router) watch(env *actor.Env, c *groupCall, b int) {
@@ -214,10 +247,7 @@ func (r *router) unwatch(env *actor.Env, c *groupCall, but int) {
 
 // cancelGroupReads ends the waits for events of groups, or lets them not begin.
 func (r *router) cancelGroupReads(env *actor.Env) {
-	if r.groups == nil {
-		return
-	}
-	for _, c := range slices.Clone(r.groups.reads) {
+	for _, c := range slices.Clone(r.groups.running()) {
 		if c.canceled = true; c.round != 0 {
 			r.unwatch(env, c, -1)
 			c.round = 0

@@ -21,10 +21,18 @@ type groupUse struct {
 	// consumer's, until they are done.
 	queue  []*groupCall
 	known  []*event.Group // by name: those that the session has used, without their EVENTS and their beginnings
-	reads  []*groupCall   // that may wait for events
+	reads  []*groupCall   // those of consumers that are under way
 	turn   int            // counts reads, so that buckets take turns
 	rounds uint64         // counts the rounds of watches
 	holds  bool           // the session may have been dealt events
+}
+
+// running returns the reads of consumers. Most sessions have no groupUse.
+func (u *groupUse) running() []*groupCall {
+	if u == nil {
+		return nil
+	}
+	return u.reads
 }
 
 // groupCall is a request under way.
@@ -49,8 +57,8 @@ func (r *router) startGroup(env *actor.Env, q *event.Query) {
 		return
 	}
 	c := &groupCall{Query: q, req: q.Group}
-	if q.Group.Owner = c; q.Wait {
-		if r.groups.reads = append(r.groups.reads, c); q.Timeout > 0 {
+	if q.Group.Owner = c; c.req.Op == event.ReadGroup {
+		if r.groups.reads = append(r.groups.reads, c); q.Wait && q.Timeout > 0 {
 			c.deadline = env.Now + q.Timeout
 		}
 	}
@@ -100,9 +108,8 @@ func (u *groupUse) dequeue(c *groupCall) {
 // finishGroupCall completes a request. One event completes one query, so that takes an event of its own.
 func (r *router) finishGroupCall(env *actor.Env, c *groupCall, err error) {
 	u := r.groups
-	if u.dequeue(c); c.Wait {
-		u.reads = slices.DeleteFunc(u.reads, func(o *groupCall) bool { return o == c })
-	}
+	u.dequeue(c)
+	u.reads = slices.DeleteFunc(u.reads, func(o *groupCall) bool { return o == c })
 	c.Err = err
 	env.Tell(env.Self, actor.Event{Kind: groupDone, Body: c.Query})
 }
@@ -212,12 +219,13 @@ func (r *router) useGroup(env *actor.Env, c *groupCall) {
 }
 
 // askDealer sends an ask about the group of a request. With wanted, the answer comes back to it.
-func (r *router) askDealer(env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool) {
+func (r *router) askDealer(env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool) *dealer.Errand {
 	e := &dealer.Errand{GroupAsk: ask, Bucket: b}
 	if e.Group = c.def.ID; wanted {
 		e.Owner = c
 	}
 	env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: dealer.AskRequest, Body: e})
+	return e
 }
 
 func (r *router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, op wire.GroupOp) {

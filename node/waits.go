@@ -26,6 +26,9 @@ func (r *router) setTimer(env *actor.Env) {
 			earlier(sub.page.deadline)
 		}
 	}
+	for _, c := range r.groups.running() {
+		earlier(c.roundEnd())
+	}
 	if at == 0 {
 		return
 	}
@@ -47,6 +50,7 @@ func (r *router) timerFired(env *actor.Env) {
 		r.tellPassed(env)
 	}
 	r.endWaitingPages(env, func(p *page) bool { return p.deadline != 0 && p.deadline <= env.Now })
+	r.endSlowRounds(env)
 	r.setTimer(env)
 }
 

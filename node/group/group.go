@@ -134,7 +134,9 @@ func (g *Group) add(s *stream, at int, ev Event) *item {
 
 // finish notes that an event is done or parked. The caller takes it out of its queue.
 func (g *Group) finish(it *item) {
-	delete(g.open, it.Ref)
+	if delete(g.open, it.Ref); it.replayed {
+		g.parking.open--
+	}
 	g.passed(it)
 }
 

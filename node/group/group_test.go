@@ -276,6 +276,24 @@ func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 	w.next(t, 9, 1, 2)
 }
 
+func TestGroup_DelayOfReplayedStopsNoOtherStream(t *testing.T) {
+	w := offered(4, 1, "aaaaab")
+	later := w.log[5]
+	w.log = w.log[:5]
+	for s := range event.Sequence(5) {
+		w.g.Fail(w.next(t, 1, s)[0].Receipt, 0, true)
+		w.g.Stored(w.g.Progress(0, 0))
+		_, list := w.g.Unrecorded()
+		w.parks = append(w.parks, list...)
+		w.g.Recorded(uint64(len(w.parks)))
+	}
+	w.o.Tries = 2
+	w.g.Replay()
+	w.g.Fail(w.next(t, 1, 0)[0].Receipt, 1000, false)
+	w.log = append(w.log, later)
+	w.next(t, 9, 5)
+}
+
 // TestGroup_LastTryAlone: an event that kills its consumers has no others parked.
 func TestGroup_LastTryAlone(t *testing.T) {
 	w := offered(10, 2, "abc")

@@ -15,6 +15,7 @@ type parking struct {
 	stored   uint64        // all below this number are recorded, or in a Progress that is committed
 	replayed uint64        // all below it have come back
 	replayTo uint64        // and all below this one shall
+	open     int           // of those that have come back
 }
 
 func (p *parking) end() uint64 { return p.recorded + uint64(len(p.list)) }
@@ -58,11 +59,12 @@ func (g *Group) Replay() uint64 {
 	return n
 }
 
-// Replaying returns the numbers of the parked events that the group wants back now.
+// Replaying returns the numbers of the parked events that the group wants back now. They can't be left in the
+// log, so they take no more than half of the window: else a delay of one could stop all streams.
 func (g *Group) Replaying() (from uint64, n int) {
 	p := &g.parking
 	if to := min(p.replayTo, p.recorded); to > p.replayed {
-		n = int(min(to-p.replayed, uint64(g.Room()), refillMax))
+		n = int(min(to-p.replayed, uint64(min(g.Room(), max(g.o.Window/2-p.open, 0))), refillMax))
 	}
 	return p.replayed, n
 }
@@ -79,5 +81,6 @@ func (g *Group) Revive(ev Event) {
 		at--
 	}
 	g.add(s, at, ev).replayed = true
+	g.parking.open++
 	g.put(s)
 }

@@ -91,6 +91,9 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 	} else if ev.Fate != event.Trimmed {
 		it := g.add(s, len(s.items), ev)
 		it.gap = o.Gap
+		if o.Replayed {
+			g.parking.open++
+		}
 		if it.tries, it.replayed, it.suspect = o.Tries, o.Replayed, o.Suspect; o.Delay > ago {
 			it.notBefore = now + o.Delay - ago
 		}
