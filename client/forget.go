@@ -132,7 +132,7 @@ type NodeDeletion struct {
 }
 
 // Deleted says how far the nodes are with the deletions up to a position. With now, they begin at once with what is
-// left, and not within their sweep.days.
+// left, and not within their sweep.days. The position of a deletion is about its bucket only: ask for each.
 func (c *Client) Deleted(ctx context.Context, position string, now bool) (Deletion, error) {
 	cmd := newCommand("EDELETED", position)
 	if now {

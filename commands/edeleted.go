@@ -17,7 +17,7 @@ var EDeleted = Module{
 		Right:   NeedsAdmin,
 		Args: []Arg{
 			{Name: "position", Type: "string",
-				About: "that of ETRIM or EERASE; any other one stands for all deletions before it"},
+				About: "that of EPREAD * FROM LATEST COUNT 0, for all deletions so far, or of a deletion, for its bucket"},
 			{Name: "now", Token: "NOW", Type: "pure-token", Optional: true,
 				About: "the nodes begin at once, and not within sweep.days"},
 		},
@@ -26,7 +26,8 @@ var EDeleted = Module{
 				"or removed from the cluster. It says nothing of backups: see [forgetting.md](forgetting.md).",
 		},
 		Returns: "A map with done, true if all nodes are, and nodes. Each is a map with node, its index; done; " +
-			"and reason, which says what is left, or null.",
+			"and reason, which says what is left, or null. If the position is not about all buckets, only_buckets " +
+			"lists those that were looked at.",
 		Examples: []string{"EDELETED AgAAAAAGASQAAAAJ NOW"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, recordErrors),
 	},
@@ -68,9 +69,17 @@ func (c *edeleted) Run(call *Call) {
 
 func (c *edeleted) Done(call *Call) {
 	if nodes := c.deletion.Nodes; !call.Failed(c.req.Err) {
-		call.Map(2)
+		only := c.deletion.Position.OnlyBuckets(call.Info().Buckets)
+		call.Map(2 + min(len(only), 1))
 		call.Simple("done")
 		call.Bool(!slices.ContainsFunc(nodes, func(n event.SweptNode) bool { return n.Left != "" }))
+		if only != nil {
+			call.Simple("only_buckets")
+			call.Array(len(only))
+		}
+		for _, b := range only {
+			call.Int(int64(b))
+		}
 		call.Simple("nodes")
 		call.Array(len(nodes))
 		for _, n := range nodes {

@@ -108,7 +108,9 @@ func (c *egroup) parseSettings(a *Args) {
 		case "TRIES":
 			g.Tries = a.positive("tries", event.TriesMax)
 		default:
-			a.parseFilter(&g.Filter)
+			if a.parseFilter(&g.Filter); strings.HasSuffix(g.Filter.Prefix, "*") { // else it would idle, and look healthy
+				a.Fail(errWildcard)
+			}
 		}
 	}
 }

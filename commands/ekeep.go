@@ -72,7 +72,7 @@ func (c *ekeep) Parse(a *Args) error {
 		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams`)
 	}
 	if rule.Limits() && strings.HasSuffix(rule.Prefix, "*") { // else somebody believes that events expire
-		a.Fail(Errorf(InvalidArg, "a * is no wildcard in PREFIX: leave it out"))
+		a.Fail(errWildcard)
 	}
 	return a.End()
 }

@@ -63,3 +63,5 @@ func (a *Args) parseFilter(f *event.Filter) *event.Filter {
 	}
 	return f
 }
+
+var errWildcard = Errorf(InvalidArg, "a * is no wildcard in PREFIX: leave it out")

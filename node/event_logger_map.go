@@ -19,6 +19,9 @@ func (j *eventLogger) placement(fact any) {
 	case *event.StampsAhead:
 		j.log.Warn("this clock is behind, or an earlier one was ahead: new events don't age until then",
 			"bucket", f.Bucket, "until", time.UnixMilli(f.Stored).UTC())
+	case *event.Parked:
+		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
+			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries)
 	case *event.CopyFailed:
 		j.log.Error("a copy of the bucket can't be made; it is tried again", "bucket", f.Bucket, "error", f.Err)
 	case *event.CopyDropped:

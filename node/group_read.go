@@ -74,7 +74,7 @@ func (c *groupCall) roundEnd() actor.Instant {
 func (r *router) endSlowRounds(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
 		if end := c.roundEnd(); end != 0 && end <= env.Now {
-			env.Hooks.Sometimes("router: a slow bucket is left out of a group's read")
+			env.Hooks.Sometimes("router: slow dealer left out")
 			c.asked, c.left = nil, 0
 			r.recallNext(env, c)
 		}

@@ -56,6 +56,8 @@ type verified struct {
 	Damage  []jsonDamage     `json:"damage"`
 	Lost    []jsonLost       `json:"lost"`
 	Deleted []jsonRemnant    `json:"deleted,omitzero"` // with --deleted
+
+	OnlyBuckets []event.BucketID `json:"only_buckets,omitzero"` // if its position is not about all
 }
 
 type jsonRemnant struct {
@@ -139,7 +141,7 @@ func verify(c *toolCall) (int, error) {
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		result.Deleted = []jsonRemnant{}
+		result.Deleted, result.OnlyBuckets = []jsonRemnant{}, upTo.OnlyBuckets(id.Buckets)
 		for _, r := range append(remnants, aside...) {
 			result.Deleted = append(result.Deleted, jsonRemnant(r))
 		}
@@ -170,6 +172,10 @@ func verify(c *toolCall) (int, error) {
 	}
 	c.printf("%s, %s, %s: %s", has.count(), counted, bytesText(bytes), found)
 	c.printRemnants(result.Deleted, len(damage) > 0)
+	if result.OnlyBuckets != nil {
+		c.printf("the position is only about buckets %v: for all deletions, give that of EPREAD * FROM LATEST COUNT 0",
+			result.OnlyBuckets)
+	}
 	return code, nil
 }
 

@@ -66,6 +66,13 @@ type CopyDropped struct {
 	Err    error // why files are left
 }
 
+// Parked reports that a group has given up events, of which Last is the latest.
+type Parked struct {
+	Group  string
+	Events int
+	Last   Dealt
+}
+
 // CopyFailed reports that a copy of a bucket can't be made. It is tried again.
 type CopyFailed struct {
 	Bucket BucketID

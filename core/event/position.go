@@ -47,6 +47,18 @@ type Position struct {
 	Places     []Place       // by bucket
 }
 
+// OnlyBuckets returns the buckets that a position is about, in order; nil if it is about all of so many.
+func (p *Position) OnlyBuckets(count int) (only []BucketID) {
+	for _, partition := range p.Partitions {
+		only = append(only, route.BucketOf(partition, count))
+	}
+	slices.Sort(only)
+	if only = slices.Compact(only); len(only) == count {
+		return nil
+	}
+	return only
+}
+
 // Pull is a request for the next events of some partitions, or of a stream, behind a position, and where to go on after
 // them.
 type Pull struct {

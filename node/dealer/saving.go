@@ -92,9 +92,13 @@ func (t *table) record(env *actor.Env, first uint64, list []event.Dealt) {
 	if t.writing = true; t.failed {
 		t.savedAt = env.Now
 	}
+	parked := event.Parked{Group: t.def.Name, Events: len(payloads), Last: list[len(payloads)-1]}
 	stream, id := group.ParkedStream(t.def), event.NewTransactionID(env.Rand)
 	t.appendOwn(env, t.o.Bucket, stream, "parked", first, id, payloads, func(env *actor.Env, err error) {
 		next := first + uint64(len(payloads))
+		if err == nil {
+			env.Hooks.Observe(&parked)
+		}
 		if wrong := (*event.VersionError)(nil); errors.As(err, &wrong) {
 			env.Hooks.Sometimes("dealer: parked events were recorded before")
 			next, err = uint64(wrong.Next), nil

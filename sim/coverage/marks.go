@@ -29,7 +29,7 @@ var marks = []Mark{
 	{Name: "dealer: stream read again after a delay",
 		Meaning: "events that a delayed stream had left in the log were read"},
 	{Name: "router: dealt events given back", Meaning: "a reply had no room for all events that a group had handed out"},
-	{Name: "router: a slow bucket is left out of a group's read", Meaning: "a consumer got its events without waiting for a further bucket"},
+	{Name: "router: slow dealer left out", Meaning: "a consumer got its events without waiting for a further bucket"},
 	{Name: "commands/login-revoked", Meaning: "a session ended because its password or a right was gone"},
 	{Name: "commands/out-of-credit", Meaning: "a session left input unread because too much was unanswered"},
 	{Name: "commands/output-timeout", Meaning: "a client that read nothing was cut off"},

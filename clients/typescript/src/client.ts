@@ -173,7 +173,10 @@ export class SierraDB<E extends Events = Events> {
     return forget.rules(this.#shared);
   }
 
-  /** Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once. */
+  /**
+   * Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
+   * The position of a deletion is about its bucket only: ask for each.
+   */
   deleted(position: string, { now = false } = {}): Promise<forget.Deletion> {
     return forget.deleted(this.#shared, position, now);
   }

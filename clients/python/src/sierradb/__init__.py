@@ -179,7 +179,8 @@ class SierraDB:
         return rules
 
     def deleted(self, position: str, *, now: bool = False) -> Deletion:
-        """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once."""
+        """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
+        The position of a deletion is about its bucket only: ask for each."""
         deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now)))
         return deletion
 
