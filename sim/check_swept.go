@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
+	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -17,8 +19,14 @@ import (
 
 // checkDone checks the reply to EDELETED.
 func (w *World) checkDone(req *Request) *Violation {
-	if v := wantMap(req, &req.Reply, 2); v != nil {
+	only := fieldList(&req.Reply, "only_buckets")
+	if v := wantMap(req, &req.Reply, 2+min(len(only), 1)); v != nil {
 		return v
+	}
+	for b, entry := range req.Deletion.upTo {
+		if entry > 0 && len(only) > 0 && !slices.ContainsFunc(only, func(v resp3.Value) bool { return v.Int == int64(b) }) {
+			return violated("replies", "%s is answered %s, which leaves out bucket %d", req, &req.Reply, b)
+		}
 	}
 	all, nodes := true, fieldList(&req.Reply, "nodes")
 	for i := range nodes {
