@@ -37,7 +37,7 @@ func (w *World) forgetForGood(c *Client) bool {
 		m.backUpNow()
 		r := secret.Append.Landed[0]
 		if !w.insist(c, choose(w.rand, c.gen.understood("EERASE", r.ID.String()),
-			c.gen.understood("ETRIM", r.Stream, "MAXLEN", "0"))) {
+			c.gen.understood("ETRIM", r.Stream, "MAXLEN", "0"))) || !w.insist(c, c.gen.attempt(secret.Append)) {
 			return false
 		}
 	}
