@@ -30,7 +30,11 @@ func (req *Request) horizonOf(p event.PartitionID) horizon {
 	bucket := cn.w.model.bucketOf(p)
 	h := horizon{tick: req.Call, isLost: func(entry uint64) bool { return cn.w.mayLack(req, bucket, entry) }}
 	switch log := cn.machine.log(bucket); {
-	case req.Append != nil:
+	case req.Append != nil: // a leader answers a retry by what it has applied, and its followers may be ahead of that
+		h.tick, h.entry = 0, log.visibleAt(req.Call)
+		for _, m := range cn.w.machines {
+			h.entry = min(h.entry, m.log(bucket).visibleAt(req.Call))
+		}
 	case req.Sub == nil:
 		h.tick = max(req.Call, cn.ackedTick[bucket])
 	case !log.wasAway:
