@@ -13,8 +13,9 @@ import (
 // In a run with deletions, the faults are followed by what an operator has been promised (rule D11): the rules delete
 // what they should, and a deletion leaves the files of all nodes and the next backup.
 
-// sweepMax is how long all nodes may take to sweep what they have, and to tell each other.
-const sweepMax = 30 * actor.Second
+// sweepMax is how long all nodes may take to sweep what they have, and to tell each other. One whose sweeps
+// have failed again and again waits up to 32 seconds before it begins.
+const sweepMax = (32 + 30) * actor.Second
 
 // forgetForGood demands that. It returns false when the run is over.
 func (w *World) forgetForGood(c *Client) bool {
