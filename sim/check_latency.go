@@ -178,6 +178,9 @@ func (w *World) checkWait(req *Request) *Violation {
 			most *= 2
 		}
 	}
+	if req.Deletion != nil {
+		most += w.knobs.AppendTimeout + tick // it reads first, and then appends
+	}
 	if req.Pulled != nil && w.isSpread() {
 		most += conversationMax
 	} else if req.Blocks && w.isSpread() {

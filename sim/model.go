@@ -26,6 +26,7 @@ import (
 type Model struct {
 	partitionCount int
 	tick           uint64
+	lostOwn        bool // damage has taken events of a bucket's own partition
 	buckets        []*bucketLog
 	partitions     []*partitionLog
 	streams        map[event.StreamKey]*streamLog
@@ -403,7 +404,9 @@ func (m *Model) loseFrom(bucket, at int) {
 		e.append.Landed, e.append.LostToDamage = nil, true
 		m.partitions[e.append.Partition].lostEvents = true
 	}
-	b.entries, b.own = b.entries[:at], recordsUpTo(b.own, uint64(at))
+	own := recordsUpTo(b.own, uint64(at))
+	m.lostOwn = m.lostOwn || len(own) < len(b.own)
+	b.entries, b.own = b.entries[:at], own
 	m.undoDeletions(bucket)
 	for _, n := range b.nodes {
 		n.seen = n.seen[:min(at, len(n.seen))]

@@ -72,7 +72,7 @@ func (g *Gen) exactPosition() (string, *pullPosition) {
 
 // lostAny says whether damage has taken events from the model, so that places in the log have moved.
 func (m *Model) lostAny() bool {
-	return slices.ContainsFunc(m.partitions, func(p *partitionLog) bool { return p.lostEvents })
+	return m.lostOwn || slices.ContainsFunc(m.partitions, func(p *partitionLog) bool { return p.lostEvents })
 }
 
 // placeRange says up to which event of a bucket a position goes: one from lo to hi, since LATEST was somewhere in
