@@ -1,0 +1,105 @@
+package segment
+
+import (
+	"encoding/binary"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// How bodies are written. body.go has their layout, and reads them.
+
+// AppendBody appends the body of txn to dst. assigned holds the final id, version and
+// timestamp of each event; index is the entry's index, and commit the leader's commit index,
+// which is lower. The fields must have been validated with the request.
+func AppendBody(
+	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
+) []byte {
+	return Stamp{}.AppendBody(dst, txn, first, assigned, index, commit)
+}
+
+// AppendBody does the same with a stamp.
+func (s Stamp) AppendBody(
+	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
+) []byte {
+	count := len(txn.Events)
+	if count == 0 || count > event.EventsMax || count != len(assigned) || commit >= index {
+		panic("segment: a transaction has 1 to 65535 events, all placed, and an index above the commit index")
+	}
+	var flags byte
+	if count == 1 {
+		flags |= bodySingle
+		if txn.ID == uuid.Nil || txn.ID == assigned[0].ID {
+			flags |= bodyEventID
+		}
+	}
+	derived := len(route.TagOf(txn.Events[0].Stream)) == len(txn.Events[0].Stream)
+	if !txn.Home {
+		derived = isDerivedKey(txn.Events[0].Stream, txn.Key)
+	}
+	if derived {
+		flags |= bodyDerived
+	}
+	if s.Stored > 0 {
+		flags |= bodyStamped
+	}
+	dst = append(dst, flags)
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(txn.Partition))
+	dst = binary.AppendUvarint(dst, uint64(first))
+	dst = binary.AppendUvarint(dst, index-commit)
+	if s.Stored > 0 {
+		dst = append(dst, 0, 0, 0, 0, 0, 0)
+		put48(dst[len(dst)-6:], uint64(s.Stored))
+		dst = binary.LittleEndian.AppendUint32(dst, s.Noise)
+	}
+	if flags&bodySingle == 0 {
+		dst = binary.AppendUvarint(dst, uint64(count))
+	}
+	if flags&bodyDerived == 0 {
+		dst = append(dst, txn.Key[:]...)
+	}
+	if flags&bodyEventID == 0 {
+		dst = append(dst, txn.ID[:]...)
+	}
+	for i := range txn.Events {
+		dst = appendEvent(dst, &txn.Events[i], assigned[i], flags&bodySingle != 0)
+	}
+	return dst
+}
+
+func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, single bool) []byte {
+	if n := len(ev.Stream); n == 0 || n > event.StreamMax || len(ev.Name) == 0 || len(ev.Name) > event.NameMax {
+		panic("segment: stream id and event name are checked before they are written")
+	}
+	if !single {
+		n := 24 + uvarintSize(uint64(at.Version)) + uvarintSize(uint64(len(ev.Metadata))) +
+			len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
+		dst = binary.AppendUvarint(dst, uint64(n))
+	}
+	dst = append(dst, at.ID[:]...)
+	var ts [6]byte
+	put48(ts[:], uint64(at.Timestamp))
+	dst = append(dst, ts[:]...)
+	dst = binary.AppendUvarint(dst, uint64(at.Version))
+	dst = append(dst, byte(len(ev.Stream)), byte(len(ev.Name)))
+	dst = binary.AppendUvarint(dst, uint64(len(ev.Metadata)))
+	dst = append(dst, ev.Stream...)
+	dst = append(dst, ev.Name...)
+	dst = append(dst, ev.Metadata...)
+	return append(dst, ev.Payload...)
+}
+
+// BodyMax returns an upper bound of the size in bytes of a transaction's body. No number takes all the
+// bytes that it counts, which leaves room for a stamp.
+func BodyMax(txn *event.Transaction) int {
+	const head = 1 + 2 + 3*binary.MaxVarintLen64 + 16 + 16
+	const each = 16 + 6 + 2 + 3*binary.MaxVarintLen64
+	n := head + each*len(txn.Events)
+	for i := range txn.Events {
+		ev := &txn.Events[i]
+		n += len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
+	}
+	return n
+}
