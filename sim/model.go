@@ -43,6 +43,7 @@ type Model struct {
 	// clockShowed says whether the wall clock showed this time, in milliseconds, since
 	// some instant.
 	clockShowed func(millis int64, since actor.Instant) bool
+	wasDamaged  func() bool // the disk of some node; nil in tests without disks
 	// latestWall is the highest time that any wall clock has shown, in milliseconds.
 	latestWall func() int64
 	// entryAt returns the last entry up to a place in the files of the node that shows the next entry.

@@ -59,6 +59,9 @@ func (m *Model) checkStamp(bucket int, r *Record) *Violation {
 			last = records[0].Stored
 		}
 	}
+	if r.Stored < last && r.Stored > 0 && m.wasDamaged != nil && m.wasDamaged() {
+		return nil // the latest stamp may have been unreadable
+	}
 	if r.Stored == 0 || r.Stored < last || r.Stored > max(last, 1) && !m.clockShowed(r.Stored, 0) {
 		return violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d: expected that, "+
 			"or a later time that a clock has shown", r.Index, bucket, r.Stored, last)

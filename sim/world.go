@@ -81,6 +81,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 	w.disableProperties(slices.Concat(o.Off, p.Off))
 	w.model = newModel(k.NodeCount(), k.Buckets, k.Partitions)
 	w.model.checked, w.model.now = w.checked, w.sched.Now
+	w.model.wasDamaged = func() bool { return slices.ContainsFunc(w.machines, (*machine).wasDamaged) }
 	w.model.clockShowed = func(millis int64, since actor.Instant) bool {
 		return slices.ContainsFunc(w.machines, func(m *machine) bool {
 			return m.clock.mayHaveShown(millis, since, w.sched.Now())

@@ -30,15 +30,17 @@ func (b *Bucket) findStamps() error {
 	if _, used := b.own(); !used {
 		return nil
 	}
-	for i := b.applied; i > 0 && b.stored == 0; i-- {
+	for i, step := b.applied, uint64(1); i > 0 && b.stored == 0; i -= min(i, step) {
 		e, err := b.Entry(i)
 		if err == nil && e.Kind != segment.Transaction {
 			continue
 		}
 		if h, flaw := segment.DecodeHead(i, e.Data); err == nil && flaw == nil {
 			b.stored = h.Stored
+			break
 		}
-		break // damage is reported to whoever needs the entry
+		// Damage is reported to whoever needs the entry. An earlier stamp is better than none, and a hole may be long.
+		step = max((b.applied-i)/2, 1)
 	}
 	if b.opts.Stamped || b.opts.ReadOnly {
 		return nil
