@@ -175,7 +175,7 @@ func (t *team) finish() {
 	}
 	for _, g := range t.made {
 		t.await(g, "beside a stream that is delayed", func(r *Record) bool {
-			return r.Stream == stuckStream || g.fate(r).mayBeParked()
+			return r.Stream == stuckStream || g.fate(r).mayBeParked() || g.mayBeClogged(w.model.bucketOf(r.Partition), w.model)
 		}, nil)
 	}
 	t.stuck = false
@@ -198,6 +198,17 @@ func (t *team) finish() {
 			w.violate(violated("replies", "group %s is dropped, and EGREAD is answered %s", g.Name, reply.String()))
 		}
 	}
+}
+
+// mayBeClogged says whether the smallest window may be full of the delayed stream: events before one that is finished
+// can't be left in the log.
+func (g *groupModel) mayBeClogged(bucket int, m *Model) bool {
+	if len(g.stuck) == 0 || m.bucketOf(g.stuck[0].Partition) != bucket {
+		return false
+	}
+	return slices.ContainsFunc(m.partitions[g.stuck[0].Partition].records, func(r *Record) bool {
+		return r.Stream == stuckStream && r.Version >= 3 && (g.fate(r).mayBeDone() || g.fate(r).parkWished)
+	})
 }
 
 // ask repeats a command until it succeeds, or is refused for good.
