@@ -135,10 +135,17 @@ func (d *Disk) restoreRest(c *corruption) error {
 	if err != nil || end > int64(len(data)) {
 		return d.Corrupt(c.name, c.off, c.original)
 	}
-	is := bytes.Clone(data[c.off:end])
+	whole := bytes.Clone(data)
+	is := whole[c.off:end]
 	for i := range is {
 		if is[i] == c.written[i] {
 			is[i] = c.original[i]
+		}
+	}
+	seed, isLog := d.seed(c.name)
+	for off := int64(segment.HeaderSize); isLog && off < end; off += segment.FrameAlign {
+		if f, err := segment.DecodeFrame(seed, data[off:]); err == nil && f.Entry.HasShells() {
+			copy(whole[off:], data[off:off+f.Size]) // its zeros are right, though a lost write had left zeros, too
 		}
 	}
 	return d.Corrupt(c.name, c.off, is)
