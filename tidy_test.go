@@ -14,7 +14,7 @@ const module = "sierradb"
 // layers defines the import rules: a package may import only packages of lower layers. An entry
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
-	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "commands/resp3"},
+	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/index", "core/forget", "node/group", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
@@ -32,6 +32,7 @@ var layers = [][]string{
 // layerExceptions are imports that are allowed although the layers forbid them.
 var layerExceptions = []struct{ from, to, why string }{
 	{"core/actor", "vfs", "a barrier names files"},
+	{"core/placement", "core/varint", "a map is encoded in uvarints"},
 	{"sim/shrink", "sim", "shrinking a plan is running it many times"},
 }
 

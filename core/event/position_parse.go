@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/route"
+	"sierradb/core/varint"
 )
 
 // ParsePosition reads a position of a store with so many buckets and partitions. It returns an error that wraps
@@ -64,74 +65,59 @@ func decodePosition(text []byte, buckets, partitions int) (p Position, appended 
 	if err != nil || len(b) < 7 || b[0] != positionVersion && b[0] != appendedVersion {
 		return p, false, fmt.Errorf("%w: it is no position", ErrInvalid)
 	}
-	r := positionReader{b: b[1:]}
+	r := positionReader{varint.Reader{Rest: b[1:]}}
 	p.Cluster = r.word()
 	if appended = b[0] == appendedVersion; appended {
-		p.Partitions, buckets = []PartitionID{PartitionID(r.number(uint64(partitions - 1)))}, 1
+		p.Partitions, buckets = []PartitionID{PartitionID(r.AtMost(uint64(partitions - 1)))}, 1
 	} else {
 		r.selection(&p, partitions)
-		p.Turn = BucketID(r.number(uint64(buckets - 1)))
+		p.Turn = BucketID(r.AtMost(uint64(buckets - 1)))
 	}
-	for len(r.b) > 0 && len(p.Places) < buckets {
+	for len(r.Rest) > 0 && len(p.Places) < buckets {
 		p.Places = append(p.Places, r.place())
 	}
-	if r.bad || len(r.b) > 0 || len(p.Places) == 0 {
+	if r.Bad || len(r.Rest) > 0 || len(p.Places) == 0 {
 		return p, false, errCutOff
 	}
 	return p, appended, nil
 }
 
-// positionReader takes the bytes of a position apart. After a flaw, none are left.
-type positionReader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *positionReader) fail() { r.b, r.bad = nil, true }
-
-func (r *positionReader) number(most uint64) uint64 {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 || n > most {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
-}
+// positionReader takes the bytes of a position apart.
+type positionReader struct{ varint.Reader }
 
 func (r *positionReader) word() (n uint32) {
-	if len(r.b) < 4 {
-		r.fail()
+	if len(r.Rest) < 4 {
+		r.Fail()
 		return 0
 	}
-	n, r.b = binary.BigEndian.Uint32(r.b), r.b[4:]
+	n, r.Rest = binary.BigEndian.Uint32(r.Rest), r.Rest[4:]
 	return n
 }
 
 // selection reads what a position is about.
 func (r *positionReader) selection(p *Position, partitions int) {
-	named := r.number(2*uint64(partitions) + 1)
+	named := r.AtMost(2*uint64(partitions) + 1)
 	if named%2 > 0 {
 		if p.Streams = r.word(); p.Streams == 0 {
-			r.fail()
+			r.Fail()
 		}
 	}
 	last := uint64(0)
-	for i := uint64(0); i < named/2 && !r.bad; i++ {
-		d := r.number(uint64(partitions))
+	for i := uint64(0); i < named/2 && !r.Bad; i++ {
+		d := r.AtMost(uint64(partitions))
 		if last += d; last >= uint64(partitions) || i > 0 && d == 0 {
-			r.fail()
+			r.Fail()
 		}
 		p.Partitions = append(p.Partitions, PartitionID(last))
 	}
 }
 
 func (r *positionReader) place() Place {
-	at := Place{Segment: r.number(1 << 40)}
+	at := Place{Segment: r.AtMost(1 << 40)}
 	if at.Segment > 0 {
-		offset := r.number(1 << 40)
+		offset := r.AtMost(1 << 40)
 		if at.Offset = int64(offset/2) * 8; offset%2 > 0 {
-			at.Item = uint16(r.number(1<<16 - 1))
+			at.Item = uint16(r.AtMost(1<<16 - 1))
 		}
 		at.CRC = r.word()
 	}

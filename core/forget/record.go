@@ -11,6 +11,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/core/varint"
 )
 
 // Stream has the records of a bucket, in its own partition.
@@ -98,9 +99,9 @@ func (r *Record) appendTo(b []byte) []byte {
 			b = appendFirst(b, &r.Firsts[i])
 		}
 	case Erase:
-		b = appendNumbers(b, uint64(r.Event.Partition), uint64(r.Event.Sequence))
+		b = varint.Append(b, uint64(r.Event.Partition), uint64(r.Event.Sequence))
 	case Expire:
-		b = appendNumbers(appendText(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
+		b = varint.Append(varint.AppendBytes(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
 	case Keep:
 		b = appendRule(b, r.Rule)
 	}
@@ -116,81 +117,50 @@ func IsRecord(ev *event.Event) bool { return ev.Stream == Stream.ID && ev.Key ==
 // Decode returns the record that an event of [Stream] is, which shares no memory with it. One that is cut short has no
 // kind.
 func Decode(ev *event.Event) Record {
-	rec, r := Record{Kind: Kind([]byte(ev.Name))}, reader{b: ev.Payload}
+	rec, r := Record{Kind: Kind([]byte(ev.Name))}, reader{varint.Reader{Rest: ev.Payload}}
 	switch rec.Kind {
 	case Trim:
-		for len(r.b) > 0 {
+		for len(r.Rest) > 0 {
 			rec.Firsts = append(rec.Firsts, r.first())
 		}
 	case Erase:
 		rec.Event = r.numbered()
 	case Expire:
-		rec.Expiry = Expiry{r.text(), Mark(r.number())}
+		rec.Expiry = Expiry{r.text(), Mark(r.Uint())}
 	case Keep:
 		rec.Rule = r.rule()
 	}
-	if r.bad {
+	if r.Bad {
 		return Record{}
 	}
 	return rec
 }
 
-func appendNumbers(b []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
-}
-
-func appendText(b []byte, s string) []byte { return append(appendNumbers(b, uint64(len(s))), s...) }
-
 func appendFirst(b []byte, f *First) []byte {
-	b = append(appendNumbers(b, uint64(f.Partition)), f.Stream.Key[:]...)
-	return appendNumbers(appendText(b, f.Stream.ID), uint64(f.Version))
+	b = append(varint.Append(b, uint64(f.Partition)), f.Stream.Key[:]...)
+	return varint.Append(varint.AppendBytes(b, f.Stream.ID), uint64(f.Version))
 }
 
 func appendRule(b []byte, r event.Rule) []byte {
-	return appendNumbers(appendText(b, r.Prefix), uint64(r.MaxAge), r.MaxLength)
+	return varint.Append(varint.AppendBytes(b, r.Prefix), uint64(r.MaxAge), r.MaxLength)
 }
 
-// reader takes bytes apart. After a flaw, none are left.
-type reader struct {
-	b   []byte
-	bad bool
-}
+// reader reads the parts that records and states have in common.
+type reader struct{ varint.Reader }
 
-func (r *reader) number() uint64 {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 {
-		r.b, r.bad = nil, true
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
-}
-
-func (r *reader) bytes(n uint64) (b []byte) {
-	if n > uint64(len(r.b)) {
-		r.b, r.bad = nil, true
-		return nil
-	}
-	b, r.b = r.b[:n], r.b[n:]
-	return b
-}
-
-func (r *reader) text() string { return string(r.bytes(r.number())) }
+func (r *reader) text() string { return string(r.Bytes()) }
 
 func (r *reader) first() (f First) {
-	f.Partition = event.PartitionID(r.number())
-	copy(f.Stream.Key[:], r.bytes(16))
-	f.Stream.ID, f.Version = r.text(), event.Version(r.number())
+	f.Partition = event.PartitionID(r.Uint())
+	copy(f.Stream.Key[:], r.Take(16))
+	f.Stream.ID, f.Version = r.text(), event.Version(r.Uint())
 	return f
 }
 
 func (r *reader) numbered() Numbered {
-	return Numbered{event.PartitionID(r.number()), event.Sequence(r.number())}
+	return Numbered{event.PartitionID(r.Uint()), event.Sequence(r.Uint())}
 }
 
 func (r *reader) rule() event.Rule {
-	return event.Rule{Prefix: r.text(), MaxAge: int64(r.number()), MaxLength: r.number()}
+	return event.Rule{Prefix: r.text(), MaxAge: int64(r.Uint()), MaxLength: r.Uint()}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/btree"
 
 	"sierradb/core/event"
+	"sierradb/core/varint"
 )
 
 // State is what the records of a bucket add up to. It takes about 100 bytes for each stream that was trimmed by itself,
@@ -118,21 +119,21 @@ func (s *State) Rules() []event.Rule { return s.rules }
 // Append appends the state to b: its firsts, erased events, expiries and rules as in records, each list with its count
 // before it.
 func (s *State) Append(b []byte) []byte {
-	b = appendNumbers(b, uint64(s.firsts.Len()))
+	b = varint.Append(b, uint64(s.firsts.Len()))
 	s.firsts.Ascend(func(f First) bool {
 		b = appendFirst(b, &f)
 		return true
 	})
-	b = appendNumbers(b, uint64(s.erased.Len()))
+	b = varint.Append(b, uint64(s.erased.Len()))
 	s.erased.Ascend(func(n Numbered) bool {
-		b = appendNumbers(b, uint64(n.Partition), uint64(n.Sequence))
+		b = varint.Append(b, uint64(n.Partition), uint64(n.Sequence))
 		return true
 	})
-	b = appendNumbers(b, uint64(len(s.expiries)))
+	b = varint.Append(b, uint64(len(s.expiries)))
 	for _, e := range s.expiries {
-		b = appendNumbers(appendText(b, e.Prefix), uint64(e.Through))
+		b = varint.Append(varint.AppendBytes(b, e.Prefix), uint64(e.Through))
 	}
-	b = appendNumbers(b, uint64(len(s.rules)))
+	b = varint.Append(b, uint64(len(s.rules)))
 	for _, r := range s.rules {
 		b = appendRule(b, r)
 	}
@@ -141,18 +142,18 @@ func (s *State) Append(b []byte) []byte {
 
 // DecodeState reads what Append has written. It returns nil if that is cut short.
 func DecodeState(b []byte, partitions int) *State {
-	s, r := NewState(partitions), reader{b: b}
+	s, r := NewState(partitions), reader{varint.Reader{Rest: b}}
 	for _, one := range []func(){
 		func() { s.firsts.ReplaceOrInsert(r.first()) },
 		func() { s.erased.ReplaceOrInsert(r.numbered()) },
-		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.number())}) },
+		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
 		func() { s.rules = append(s.rules, r.rule()) },
 	} {
-		for n := r.number(); n > 0 && !r.bad; n-- {
+		for n := r.Uint(); n > 0 && !r.Bad; n-- {
 			one()
 		}
 	}
-	if r.bad {
+	if r.Bad {
 		return nil
 	}
 	return s

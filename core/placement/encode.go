@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
+
+	"sierradb/core/varint"
 )
 
 // A map has one encoding, in the log, in its file and between nodes. All numbers are uvarints:
@@ -47,25 +49,12 @@ func (m *Map) Append(dst []byte) []byte {
 }
 
 // decoder takes an encoding apart. After the first fault it returns the least that is allowed.
-type decoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *decoder) uint() uint64 {
-	n, size := binary.Uvarint(d.b)
-	if size <= 0 {
-		d.b, d.bad = nil, true
-		return 0
-	}
-	d.b = d.b[size:]
-	return n
-}
+type decoder struct{ varint.Reader }
 
 func (d *decoder) within(least, most int) int {
-	n := d.uint()
+	n := d.Uint()
 	if most < least || n < uint64(least) || n > uint64(most) {
-		d.b, d.bad = nil, true
+		d.Fail()
 		return least
 	}
 	return int(n)
@@ -73,30 +62,32 @@ func (d *decoder) within(least, most int) int {
 
 // Decode decodes a map. Each of its buckets has a home, and no two on one node.
 func Decode(b []byte) (*Map, error) {
-	d := &decoder{b: b}
-	m := &Map{Number: d.uint(), Factor: d.within(1, homesMax)}
-	m.Nodes = make([]Node, d.within(1, min(NodesMax, len(d.b))))
+	d := &decoder{varint.Reader{Rest: b}}
+	m := &Map{Number: d.Uint(), Factor: d.within(1, homesMax)}
+	m.Nodes = make([]Node, d.within(1, min(NodesMax, len(d.Rest))))
 	for i := range m.Nodes {
 		n := &m.Nodes[i]
 		if n.State = State(d.within(0, int(Removed))); n.State == Joining {
-			d.b = d.b[copy(n.ID[:], d.b):] // if it is cut off, so is what follows
+			copy(n.ID[:], d.Take(uint64(len(n.ID))))
 		}
 	}
 	last := len(m.Nodes) - 1
-	m.Buckets = make([]Bucket, d.within(1, min(1<<16, len(d.b))))
+	m.Buckets = make([]Bucket, d.within(1, min(1<<16, len(d.Rest))))
 	for i := range m.Buckets {
 		k := &m.Buckets[i]
 		for range d.within(1, homesMax) {
 			home := d.within(0, last)
-			d.bad = d.bad || slices.Contains(k.Homes, home)
+			if slices.Contains(k.Homes, home) {
+				d.Fail()
+			}
 			k.Homes = append(k.Homes, home)
 		}
-		k.Since = d.uint()
+		k.Since = d.Uint()
 		if k.Move.Why = Reason(d.within(0, int(Shortage))); k.Move.Why != NoMove {
 			k.Move.From, k.Move.To = d.within(0, last), d.within(0, last)
 		}
 	}
-	if d.bad || m.Number == 0 || m.Factor%2 == 0 {
+	if d.Bad || m.Number == 0 || m.Factor%2 == 0 {
 		return nil, ErrMalformed
 	}
 	return m, nil

@@ -1,13 +1,13 @@
 package group
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/varint"
 )
 
 // What groups keep in the buckets' own partitions: docs/format.md has the bytes.
@@ -45,7 +45,8 @@ const (
 
 // Encode returns the progress as it is stored.
 func (p *Progress) Encode() []byte {
-	b := numbers(place(nil, p.Head), uint64(max(p.Saved, 0)), p.Recorded, p.Replayed, p.ReplayTo, uint64(len(p.Open)))
+	b := varint.Append(place(nil, p.Head), uint64(max(p.Saved, 0)), p.Recorded, p.Replayed, p.ReplayTo)
+	b = varint.Append(b, uint64(len(p.Open)))
 	for i := range p.Open {
 		o := &p.Open[i]
 		millis := uint64((o.Delay + actor.Millisecond - 1) / actor.Millisecond)
@@ -55,13 +56,13 @@ func (p *Progress) Encode() []byte {
 				flags |= 1 << bit
 			}
 		}
-		if b = numbers(b, uint64(o.Partition), uint64(o.Sequence), flags); o.Rest {
-			b = numbers(b, uint64(o.From))
+		if b = varint.Append(b, uint64(o.Partition), uint64(o.Sequence), flags); o.Rest {
+			b = varint.Append(b, uint64(o.From))
 		} else if millis > 0 {
-			b = numbers(b, millis)
+			b = varint.Append(b, millis)
 		}
 	}
-	b = numbers(b, uint64(len(p.Parking)))
+	b = varint.Append(b, uint64(len(p.Parking)))
 	for _, d := range p.Parking {
 		b = AppendParked(b, d)
 	}
@@ -70,51 +71,51 @@ func (p *Progress) Encode() []byte {
 
 // DecodeProgress is the reverse of [Progress.Encode].
 func DecodeProgress(b []byte) (*Progress, error) {
-	d := decoder{b: b}
-	p := &Progress{Head: d.place(), Saved: int64(d.number(math.MaxInt64))}
-	p.Recorded, p.Replayed, p.ReplayTo = d.number(event.NoVersion), d.number(event.NoVersion), d.number(event.NoVersion)
-	for range d.count() {
-		o, flags := Open{Ref: d.ref()}, d.number(math.MaxInt32)
+	d := decoder{varint.Reader{Rest: b}}
+	p := &Progress{Head: d.place(), Saved: int64(d.AtMost(math.MaxInt64))}
+	p.Recorded, p.Replayed, p.ReplayTo = d.AtMost(event.NoVersion), d.AtMost(event.NoVersion), d.AtMost(event.NoVersion)
+	for range d.Count(1) {
+		o, flags := Open{Ref: d.ref()}, d.AtMost(math.MaxInt32)
 		o.Tries, o.Replayed, o.Suspect = int(flags>>flagBits), flags&isReplayed != 0, flags&isSuspect != 0
 		if o.Gap, o.Rest = flags&hasGap != 0, flags&isRest != 0; o.Rest {
-			o.From = event.Version(d.number(event.NoVersion))
+			o.From = event.Version(d.AtMost(event.NoVersion))
 		} else if flags&isDelayed != 0 {
 			o.Delay = d.millis()
 		}
 		p.Open = append(p.Open, o)
 	}
-	for range d.count() {
+	for range d.Count(1) {
 		p.Parking = append(p.Parking, d.parked())
 	}
 	if p.Replayed > min(p.Recorded, p.ReplayTo) || p.ReplayTo > p.Recorded+uint64(len(p.Parking)) {
-		d.err = ErrMalformed
+		d.Fail()
 	}
-	return p, d.err
+	return p, d.err()
 }
 
 // AppendParked appends the record of a parked event.
 func AppendParked(b []byte, d event.Dealt) []byte {
-	return numbers(b, uint64(d.Partition), uint64(d.Sequence), uint64(d.Tries))
+	return varint.Append(b, uint64(d.Partition), uint64(d.Sequence), uint64(d.Tries))
 }
 
 // DecodeParked is the reverse of [AppendParked].
 func DecodeParked(b []byte) (event.Dealt, error) {
-	d := decoder{b: b}
+	d := decoder{varint.Reader{Rest: b}}
 	parked := d.parked()
-	return parked, d.err
+	return parked, d.err()
 }
 
 // EncodeCatalog returns groups as they are stored.
 func EncodeCatalog(groups []*event.Group) []byte {
-	b := numbers(nil, uint64(len(groups)))
+	b := varint.Append(nil, uint64(len(groups)))
 	for _, g := range groups {
-		b = text(text(b, g.Name), g.Filter.Prefix)
-		b = numbers(b, uint64(g.ID), uint64(g.Timeout/actor.Millisecond), uint64(g.Tries), uint64(max(g.Created, 0)))
-		b = numbers(b, uint64(len(g.Filter.Names)))
+		b = varint.AppendBytes(varint.AppendBytes(b, g.Name), g.Filter.Prefix)
+		b = varint.Append(b, uint64(g.ID), uint64(g.Timeout/actor.Millisecond), uint64(g.Tries), uint64(max(g.Created, 0)))
+		b = varint.Append(b, uint64(len(g.Filter.Names)))
 		for _, name := range g.Filter.Names {
-			b = text(b, name)
+			b = varint.AppendBytes(b, name)
 		}
-		b = numbers(b, uint64(len(g.Start)))
+		b = varint.Append(b, uint64(len(g.Start)))
 		for _, p := range g.Start {
 			b = place(b, p)
 		}
@@ -124,82 +125,57 @@ func EncodeCatalog(groups []*event.Group) []byte {
 
 // DecodeCatalog is the reverse of [EncodeCatalog]. The groups share no memory with b.
 func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
-	d := decoder{b: b}
-	for range d.count() {
+	d := decoder{varint.Reader{Rest: b}}
+	for range d.Count(1) {
 		g := &event.Group{Name: d.text(), Filter: event.Filter{Prefix: d.text()}}
-		g.ID, g.Timeout = uint32(d.number(math.MaxUint32)), d.millis()
-		g.Tries, g.Created = int(d.number(event.TriesMax)), int64(d.number(math.MaxInt64))
-		for range d.count() {
+		g.ID, g.Timeout = uint32(d.AtMost(math.MaxUint32)), d.millis()
+		g.Tries, g.Created = int(d.AtMost(event.TriesMax)), int64(d.AtMost(math.MaxInt64))
+		for range d.Count(1) {
 			g.Filter.Names = append(g.Filter.Names, d.text())
 		}
-		for range d.count() {
+		for range d.Count(1) {
 			g.Start = append(g.Start, d.place())
 		}
-		if d.err != nil {
+		if d.Bad {
 			break
 		}
 		groups = append(groups, g)
 	}
-	return groups, d.err
+	return groups, d.err()
 }
-
-func numbers(b []byte, list ...uint64) []byte {
-	for _, n := range list {
-		b = binary.AppendUvarint(b, n)
-	}
-	return b
-}
-
-func text(b []byte, s string) []byte { return append(numbers(b, uint64(len(s))), s...) }
 
 func place(b []byte, p event.Place) []byte {
-	return numbers(b, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
+	return varint.Append(b, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
 }
 
 // decoder returns zeros after the first fault. What is left over at the end came with a later version.
-type decoder struct {
-	b   []byte
-	err error
-}
+type decoder struct{ varint.Reader }
 
-func (d *decoder) number(most uint64) uint64 {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 || v > most {
-		d.b, d.err = nil, ErrMalformed
-		return 0
+func (d *decoder) err() error {
+	if d.Bad {
+		return ErrMalformed
 	}
-	d.b = d.b[n:]
-	return v
+	return nil
 }
 
-// count reads the length of a list or a text, which can't exceed the bytes behind it.
-func (d *decoder) count() uint64 {
-	_, n := binary.Uvarint(d.b)
-	return d.number(uint64(len(d.b) - max(n, 0)))
-}
-
-func (d *decoder) text() (s string) {
-	n := d.count()
-	s, d.b = string(d.b[:n]), d.b[n:]
-	return s
-}
+func (d *decoder) text() string { return string(d.Bytes()) }
 
 func (d *decoder) millis() actor.Instant {
-	return actor.Instant(d.number(math.MaxUint32)) * actor.Millisecond
+	return actor.Instant(d.AtMost(math.MaxUint32)) * actor.Millisecond
 }
 
 func (d *decoder) place() (p event.Place) {
-	p.Segment, p.Offset = d.number(math.MaxUint64), int64(d.number(math.MaxInt64))
-	p.Item, p.CRC = uint16(d.number(math.MaxUint16)), uint32(d.number(math.MaxUint32))
+	p.Segment, p.Offset = d.Uint(), int64(d.AtMost(math.MaxInt64))
+	p.Item, p.CRC = uint16(d.AtMost(math.MaxUint16)), uint32(d.AtMost(math.MaxUint32))
 	return p
 }
 
 func (d *decoder) ref() event.Ref {
 	return event.Ref{
-		Partition: event.PartitionID(d.number(math.MaxUint16)), Sequence: event.Sequence(d.number(event.NoVersion)),
+		Partition: event.PartitionID(d.AtMost(math.MaxUint16)), Sequence: event.Sequence(d.AtMost(event.NoVersion)),
 	}
 }
 
 func (d *decoder) parked() event.Dealt {
-	return event.Dealt{Receipt: event.Receipt{Ref: d.ref()}, Tries: int(d.number(math.MaxInt32))}
+	return event.Dealt{Receipt: event.Receipt{Ref: d.ref()}, Tries: int(d.AtMost(math.MaxInt32))}
 }

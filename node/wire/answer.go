@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"sierradb/core/event"
+	"sierradb/core/varint"
 	"sierradb/vfs"
 )
 
@@ -81,13 +82,13 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		return dst
 	}
 	code := codeOf(a.Err)
-	dst = appendBytes(append(dst, code), a.Err.Error())
+	dst = varint.AppendBytes(append(dst, code), a.Err.Error())
 	var version *event.VersionError
 	var conflict *event.IDConflictError
 	switch {
 	case code == codeWrongVersion && errors.As(a.Err, &version):
 		dst = append(dst, version.Stream.Key[:]...)
-		dst = appendBytes(dst, version.Stream.ID)
+		dst = varint.AppendBytes(dst, version.Stream.ID)
 		dst = binary.AppendUvarint(dst, uint64(version.Next))
 		dst = append(dst, byte(version.Expected.Kind))
 		dst = binary.AppendUvarint(dst, uint64(version.Expected.Version))
@@ -99,27 +100,27 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 
 // DecodeAnswer decodes an answer.
 func DecodeAnswer(b []byte) (Answer, error) {
-	r := reader{b: b}
-	a := Answer{Stream: r.stream(), Number: r.uint()}
+	r := readerOf(b)
+	a := Answer{Stream: r.stream(), Number: r.Uint()}
 	code := r.byte()
 	if code == 0 {
-		a.First = event.Sequence(r.uint())
-		a.Assigned = make([]event.Assigned, r.count(assignedMin))
+		a.First = event.Sequence(r.Uint())
+		a.Assigned = make([]event.Assigned, r.Count(assignedMin))
 		for i := range a.Assigned {
-			a.Assigned[i] = event.Assigned{ID: r.id(), Version: event.Version(r.uint()), Timestamp: int64(r.uint())}
+			a.Assigned[i] = event.Assigned{ID: r.id(), Version: event.Version(r.Uint()), Timestamp: int64(r.Uint())}
 		}
-		if len(r.b) > 0 {
+		if len(r.Rest) > 0 {
 			a.Place = r.place()
 		}
 		return a, r.end()
 	}
-	text := string(r.bytes())
+	text := string(r.Bytes())
 	switch {
-	case code == codeWrongVersion && len(r.b) > 0:
-		e := &event.VersionError{Stream: event.StreamKey{Key: r.id(), ID: string(r.bytes())}, Next: event.Version(r.uint())}
-		e.Expected = event.Expected{Kind: event.ExpectedKind(r.byte()), Version: event.Version(r.uint())}
+	case code == codeWrongVersion && len(r.Rest) > 0:
+		e := &event.VersionError{Stream: event.StreamKey{Key: r.id(), ID: string(r.Bytes())}, Next: event.Version(r.Uint())}
+		e.Expected = event.Expected{Kind: event.ExpectedKind(r.byte()), Version: event.Version(r.Uint())}
 		a.Err = e
-	case code == codeIDConflict && len(r.b) > 0:
+	case code == codeIDConflict && len(r.Rest) > 0:
 		a.Err = &event.IDConflictError{ID: r.id()}
 	default:
 		a.Err = errorOf(code, text)

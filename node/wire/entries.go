@@ -35,18 +35,18 @@ func AppendEntries(dst []byte, entries []segment.Entry) []byte {
 
 // DecodeEntries decodes what AppendEntries has appended.
 func DecodeEntries(b []byte) ([]segment.Entry, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	var entries []segment.Entry
-	for next := r.fixed64(); len(r.b) > 0 && r.b[0] != 0; next++ {
+	for next := r.fixed64(); len(r.Rest) > 0 && r.Rest[0] != 0; next++ {
 		if len(entries) > EntriesBytesMax/segment.FrameMin {
-			r.fail()
+			r.Fail()
 			break
 		}
 		e := segment.Entry{Kind: segment.EntryKind(r.byte()), Term: r.fixed64(), Index: next}
-		e.Data = r.take(uint64(r.fixed32()))
+		e.Data = r.Take(uint64(r.fixed32()))
 		entries = append(entries, e)
 	}
-	if r.bad || len(entries) == 0 {
+	if r.Bad || len(entries) == 0 {
 		return nil, ErrMalformed
 	}
 	return entries, nil

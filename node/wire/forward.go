@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/varint"
 )
 
 // Forward is what a follower sends to the leader: appends of its clients, in order.
@@ -100,18 +101,18 @@ func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	}
 	dst = append(dst, ev.ID[:]...)
 	dst = binary.AppendUvarint(dst, uint64(ev.Timestamp))
-	dst = appendBytes(dst, ev.Stream)
-	dst = appendBytes(dst, ev.Name)
-	dst = appendBytes(dst, ev.Metadata)
-	return appendBytes(dst, ev.Payload)
+	dst = varint.AppendBytes(dst, ev.Stream)
+	dst = varint.AppendBytes(dst, ev.Name)
+	dst = varint.AppendBytes(dst, ev.Metadata)
+	return varint.AppendBytes(dst, ev.Payload)
 }
 
 // DecodeForward decodes a Forward. Its events are as valid as those of a client's command.
 func DecodeForward(b []byte) (Forward, error) {
-	r := reader{b: b}
-	f := Forward{Stream: r.stream(), Oldest: r.uint()}
-	for len(r.b) > 0 && r.b[0] != 0 { // what follows a zero came with a later version
-		n := Numbered{Number: r.uint(), Left: r.left(), Append: new(event.Append)}
+	r := readerOf(b)
+	f := Forward{Stream: r.stream(), Oldest: r.Uint()}
+	for len(r.Rest) > 0 && r.Rest[0] != 0 { // what follows a zero came with a later version
+		n := Numbered{Number: r.Uint(), Left: r.left(), Append: new(event.Append)}
 		r.transaction(&n.Append.Transaction)
 		f.Appends = append(f.Appends, n)
 	}
@@ -119,24 +120,24 @@ func DecodeForward(b []byte) (Forward, error) {
 }
 
 func (r *reader) stream() Stream {
-	return Stream{Replica: r.uint(), Life: r.uint(), Term: r.uint()}
+	return Stream{Replica: r.Uint(), Life: r.Uint(), Term: r.Uint()}
 }
 
 // leftMax is the longest time that an append may ask for.
 const leftMax = 24 * 3600 * actor.Second
 
 func (r *reader) left() actor.Instant {
-	return actor.Instant(min(r.uint(), uint64(leftMax/actor.Millisecond))) * actor.Millisecond
+	return actor.Instant(min(r.Uint(), uint64(leftMax/actor.Millisecond))) * actor.Millisecond
 }
 
 func (r *reader) transaction(t *event.Transaction) {
 	t.Home = r.byte() != 0
-	partition := r.uint()
+	partition := r.Uint()
 	t.Partition = event.PartitionID(partition)
 	t.Key, t.ID = r.id(), r.id()
-	count := r.count(eventMin)
+	count := r.Count(eventMin)
 	if count == 0 || count > event.EventsMax || uint64(t.Partition) != partition {
-		r.fail()
+		r.Fail()
 		return
 	}
 	t.Events = make([]event.NewEvent, count)
@@ -150,15 +151,15 @@ func (r *reader) event(ev *event.NewEvent) {
 	ev.GivenID, ev.GivenTime = flags&eventGivenID != 0, flags&eventGivenTime != 0
 	ev.Expected.Kind = event.ExpectedKind(flags >> eventKindShift)
 	if ev.Expected.Kind == event.Exact {
-		ev.Expected.Version = event.Version(r.uint())
+		ev.Expected.Version = event.Version(r.Uint())
 	}
 	ev.ID = r.id()
-	timestamp := r.uint()
+	timestamp := r.Uint()
 	ev.Timestamp = int64(timestamp)
 	ev.Stream, ev.Name = r.text(), r.text()
-	ev.Metadata, ev.Payload = r.bytes(), r.bytes()
+	ev.Metadata, ev.Payload = r.Bytes(), r.Bytes()
 	if ev.Expected.Kind > event.Exact || timestamp > event.TimestampMax ||
 		event.CheckStream(ev.Stream) != nil || event.CheckName(ev.Name) != nil {
-		r.fail()
+		r.Fail()
 	}
 }

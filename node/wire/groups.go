@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/varint"
 )
 
 // GroupOp is what is asked of the dealer on the node that leads a bucket.
@@ -62,32 +63,32 @@ type Talk struct {
 
 // Encode returns the message.
 func (t *Talk) Encode() []byte {
-	b := appendNumbers([]byte{flags(t.IsAnswer)}, t.Conversation, t.Floor, uint64(len(t.Numbers)))
+	b := varint.Append([]byte{flags(t.IsAnswer)}, t.Conversation, t.Floor, uint64(len(t.Numbers)))
 	var item []byte
 	for i, n := range t.Numbers {
-		if item = appendNumbers(item[:0], n); t.IsAnswer {
+		if item = varint.Append(item[:0], n); t.IsAnswer {
 			item = appendGroupAnswer(item, &t.Answers[i])
 		} else {
 			item = appendGroupAsk(item, &t.Asks[i])
 		}
-		b = appendBytes(b, item)
+		b = varint.AppendBytes(b, item)
 	}
 	return b
 }
 
 // DecodeTalk decodes a Talk. It shares no memory with b.
 func DecodeTalk(b []byte) (t Talk, err error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	r.flags(&t.IsAnswer)
-	t.Conversation, t.Floor = r.uint(), r.uint()
-	for range r.count(10) {
-		item := reader{b: r.bytes()}
-		if t.Numbers = append(t.Numbers, item.uint()); t.IsAnswer {
+	t.Conversation, t.Floor = r.Uint(), r.Uint()
+	for range r.Count(10) {
+		item := readerOf(r.Bytes())
+		if t.Numbers = append(t.Numbers, item.Uint()); t.IsAnswer {
 			t.Answers = append(t.Answers, item.groupAnswer())
 		} else {
 			t.Asks = append(t.Asks, item.groupAsk())
 		}
-		if item.bad {
+		if item.Bad {
 			return t, ErrMalformed
 		}
 	}
@@ -95,9 +96,9 @@ func DecodeTalk(b []byte) (t Talk, err error) {
 }
 
 func appendGroupAsk(b []byte, a *GroupAsk) []byte {
-	b = appendBytes(append(b, byte(a.Op), flags(a.First, a.Park)), a.Consumer)
-	b = appendNumbers(b, uint64(a.Group), a.Holder, a.Call, uint64(a.Count), uint64(a.Bytes), uint64(a.Time), a.Skip)
-	b = appendNumbers(b, uint64(len(a.Receipts)))
+	b = varint.AppendBytes(append(b, byte(a.Op), flags(a.First, a.Park)), a.Consumer)
+	b = varint.Append(b, uint64(a.Group), a.Holder, a.Call, uint64(a.Count), uint64(a.Bytes), uint64(a.Time), a.Skip)
+	b = varint.Append(b, uint64(len(a.Receipts)))
 	for i := range a.Receipts {
 		b = appendReceipt(b, &a.Receipts[i])
 	}
@@ -107,50 +108,50 @@ func appendGroupAsk(b []byte, a *GroupAsk) []byte {
 func (r *reader) groupAsk() GroupAsk {
 	a := GroupAsk{Op: GroupOp(r.byte())}
 	r.flags(&a.First, &a.Park)
-	a.Consumer, a.Group, a.Holder, a.Call = string(r.bytes()), r.uint32(), r.uint(), r.uint()
-	a.Count, a.Bytes = int(r.atMost(event.DealMax)), int(r.atMost(math.MaxInt32))
-	a.Time, a.Skip = actor.Instant(r.atMost(math.MaxInt32*uint64(actor.Millisecond))), r.uint()
-	for range r.count(5) {
+	a.Consumer, a.Group, a.Holder, a.Call = string(r.Bytes()), r.uint32(), r.Uint(), r.Uint()
+	a.Count, a.Bytes = int(r.AtMost(event.DealMax)), int(r.AtMost(math.MaxInt32))
+	a.Time, a.Skip = actor.Instant(r.AtMost(math.MaxInt32*uint64(actor.Millisecond))), r.Uint()
+	for range r.Count(5) {
 		a.Receipts = append(a.Receipts, r.receipt())
 	}
 	return a
 }
 
 func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
-	b = appendNumbers(appendError(append(b, flags(a.Gone, a.Alone)), a.Err), a.Count, uint64(len(a.Dealt)))
+	b = varint.Append(appendError(append(b, flags(a.Gone, a.Alone)), a.Err), a.Count, uint64(len(a.Dealt)))
 	for i := range a.Dealt {
-		b = appendNumbers(appendReceipt(b, &a.Dealt[i].Receipt), uint64(a.Dealt[i].Tries))
+		b = varint.Append(appendReceipt(b, &a.Dealt[i].Receipt), uint64(a.Dealt[i].Tries))
 	}
 	s := &a.State
-	b = appendNumbers(b, s.Lag, uint64(s.Oldest), s.Pending, s.Delayed, s.Parked, uint64(len(s.Consumers)))
+	b = varint.Append(b, s.Lag, uint64(s.Oldest), s.Pending, s.Delayed, s.Parked, uint64(len(s.Consumers)))
 	for _, c := range s.Consumers {
-		b = appendNumbers(appendBytes(b, c.Name), c.Pending)
+		b = varint.Append(varint.AppendBytes(b, c.Name), c.Pending)
 	}
 	return b
 }
 
 func (r *reader) groupAnswer() (a GroupAnswer) {
 	r.flags(&a.Gone, &a.Alone)
-	a.Err, a.Count = r.error(), r.uint()
-	for range r.count(6) {
-		a.Dealt = append(a.Dealt, event.Dealt{Receipt: r.receipt(), Tries: int(r.atMost(math.MaxInt32))})
+	a.Err, a.Count = r.error(), r.Uint()
+	for range r.Count(6) {
+		a.Dealt = append(a.Dealt, event.Dealt{Receipt: r.receipt(), Tries: int(r.AtMost(math.MaxInt32))})
 	}
 	s := &a.State
-	s.Lag, s.Oldest = r.uint(), int64(r.atMost(math.MaxInt64))
-	s.Pending, s.Delayed, s.Parked = r.uint(), r.uint(), r.uint()
-	for range r.count(2) {
-		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.bytes()), Pending: r.uint()})
+	s.Lag, s.Oldest = r.Uint(), int64(r.AtMost(math.MaxInt64))
+	s.Pending, s.Delayed, s.Parked = r.Uint(), r.Uint(), r.Uint()
+	for range r.Count(2) {
+		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.Bytes()), Pending: r.Uint()})
 	}
 	return a
 }
 
 func appendReceipt(b []byte, c *event.Receipt) []byte {
-	return appendNumbers(b, uint64(c.Partition), uint64(c.Sequence), uint64(c.Group), uint64(c.CRC), uint64(c.Lease))
+	return varint.Append(b, uint64(c.Partition), uint64(c.Sequence), uint64(c.Group), uint64(c.CRC), uint64(c.Lease))
 }
 
 func (r *reader) receipt() event.Receipt {
-	ref := event.Ref{Partition: r.partition(), Sequence: event.Sequence(r.uint())}
+	ref := event.Ref{Partition: r.partition(), Sequence: event.Sequence(r.Uint())}
 	return event.Receipt{Ref: ref, Group: r.uint32(), CRC: r.uint32(), Lease: r.uint32()}
 }
 
-func (r *reader) uint32() uint32 { return uint32(r.atMost(math.MaxUint32)) }
+func (r *reader) uint32() uint32 { return uint32(r.AtMost(math.MaxUint32)) }

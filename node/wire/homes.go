@@ -2,6 +2,7 @@ package wire
 
 import (
 	"sierradb/core/placement"
+	"sierradb/core/varint"
 )
 
 // What nodes tell each other about a bucket that not all of them have. Numbers stand in the order of the fields.
@@ -25,36 +26,36 @@ type Force struct {
 }
 
 // Encode returns the message with its kind.
-func (m Leader) Encode() []byte { return appendNumbers([]byte{KindLeader}, m.Term, uint64(m.Node+1)) }
+func (m Leader) Encode() []byte { return varint.Append([]byte{KindLeader}, m.Term, uint64(m.Node+1)) }
 
 // Encode returns the message with its kind.
 func (m Leave) Encode() []byte {
-	return appendFlag(appendNumbers([]byte{KindLeave}, m.Replica), m.Ready)
+	return appendFlag(varint.Append([]byte{KindLeave}, m.Replica), m.Ready)
 }
 
 // Encode returns the message with its kind.
 func (m Force) Encode() []byte {
-	return appendNodes(appendNumbers([]byte{KindForce}, m.LastTerm, m.LastIndex), m.Absent)
+	return appendNodes(varint.Append([]byte{KindForce}, m.LastTerm, m.LastIndex), m.Absent)
 }
 
 // DecodeLeader decodes a Leader.
 func DecodeLeader(b []byte) (Leader, error) {
-	r := reader{b: b}
-	m := Leader{Term: r.uint(), Node: int(r.atMost(placement.NodesMax)) - 1}
+	r := readerOf(b)
+	m := Leader{Term: r.Uint(), Node: int(r.AtMost(placement.NodesMax)) - 1}
 	return m, r.end()
 }
 
 // DecodeLeave decodes a Leave.
 func DecodeLeave(b []byte) (Leave, error) {
-	r := reader{b: b}
-	m := Leave{Replica: r.uint(), Ready: r.byte() != 0}
+	r := readerOf(b)
+	m := Leave{Replica: r.Uint(), Ready: r.byte() != 0}
 	return m, r.end()
 }
 
 // DecodeForce decodes a Force.
 func DecodeForce(b []byte) (Force, error) {
-	r := reader{b: b}
-	m := Force{LastTerm: r.uint(), LastIndex: r.uint(), Absent: r.nodes()}
+	r := readerOf(b)
+	m := Force{LastTerm: r.Uint(), LastIndex: r.Uint(), Absent: r.nodes()}
 	return m, r.end()
 }
 
@@ -72,7 +73,7 @@ func (s Stream) Relay() (node uint32, ok bool) {
 
 // DecodeStream decodes the stream with which a Forward or a list of answers begins.
 func DecodeStream(b []byte) (Stream, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	s := r.stream()
 	return s, r.end()
 }
@@ -88,12 +89,12 @@ func AppendListed(dst []byte, a Answer) []byte {
 	var room [128]byte
 	a.Stream = Stream{} // the list has it
 	one, _ := AppendPlaced(appendFlag(room[:0], a.Repeated), &a)
-	return appendBytes(dst, one)
+	return varint.AppendBytes(dst, one)
 }
 
 // DecodeAnswers decodes a list of answers.
 func DecodeAnswers(b []byte) (answers []Answer, err error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	s := r.stream()
 	for one := r.item(); one != nil; one = r.item() {
 		a, err := DecodeAnswer(one[1:])

@@ -91,42 +91,42 @@ func DecodeStopped(b []byte) Stopped { return Stopped{NoMajority: len(b) > 0 && 
 
 // DecodeJoin decodes a Join.
 func DecodeJoin(b []byte) (Join, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := Join{Replica: r.fixed64(), Last: r.fixed64(), Nonce: r.fixed64()}
 	return m, r.end()
 }
 
 // DecodeAskVotes decodes an AskVotes.
 func DecodeAskVotes(b []byte) (AskVotes, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := AskVotes{Nonce: r.fixed64()}
 	return m, r.end()
 }
 
 // DecodeAskEnd decodes an AskEnd.
 func DecodeAskEnd(b []byte) (AskEnd, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := AskEnd{Nonce: r.fixed64(), Replica: r.fixed64(), Term: r.fixed64()}
 	return m, r.end()
 }
 
 // DecodeEnd decodes an End.
 func DecodeEnd(b []byte) (End, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := End{Nonce: r.fixed64(), Replica: r.fixed64(), Led: r.fixed64(), Term: r.fixed64(), Index: r.fixed64()}
 	return m, r.end()
 }
 
 // DecodeRemoved decodes a Removed.
 func DecodeRemoved(b []byte) (Removed, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := Removed{Replica: r.fixed64(), Term: r.fixed64()}
 	return m, r.end()
 }
 
 // DecodeAskEntries decodes an AskEntries.
 func DecodeAskEntries(b []byte) (AskEntries, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := AskEntries{First: r.fixed64(), Bytes: r.fixed32()}
 	return m, r.end()
 }

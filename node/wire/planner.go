@@ -2,6 +2,7 @@ package wire
 
 import (
 	"sierradb/core/placement"
+	"sierradb/core/varint"
 )
 
 // The first byte of a message between planners is its kind.
@@ -29,31 +30,31 @@ type Verdict struct {
 
 // Encode returns the message with its kind.
 func (m *Wish) Encode() []byte {
-	b := appendNodes(appendNumbers([]byte{PlanWish}, m.Nonce, m.Base, uint64(m.Kind)), m.Nodes)
-	return appendNumbers(append(b, m.ID[:]...), uint64(m.Factor))
+	b := appendNodes(varint.Append([]byte{PlanWish}, m.Nonce, m.Base, uint64(m.Kind)), m.Nodes)
+	return varint.Append(append(b, m.ID[:]...), uint64(m.Factor))
 }
 
 // Encode returns the message with its kind.
 func (m *Verdict) Encode() []byte {
-	return appendBytes(appendFlag(appendNumbers([]byte{PlanVerdict}, m.Nonce, m.Number), m.Later), m.Refusal)
+	return varint.AppendBytes(appendFlag(varint.Append([]byte{PlanVerdict}, m.Nonce, m.Number), m.Later), m.Refusal)
 }
 
 // DecodeWish decodes a Wish.
 func DecodeWish(b []byte) (Wish, error) {
-	r := reader{b: b}
-	m := Wish{Nonce: r.uint(), Base: r.uint(), Change: placement.Change{
-		Kind: placement.ChangeKind(r.atMost(uint64(placement.Abandon))), Nodes: r.nodes(), ID: r.id(),
-		Factor: int(r.atMost(255)),
+	r := readerOf(b)
+	m := Wish{Nonce: r.Uint(), Base: r.Uint(), Change: placement.Change{
+		Kind: placement.ChangeKind(r.AtMost(uint64(placement.Abandon))), Nodes: r.nodes(), ID: r.id(),
+		Factor: int(r.AtMost(255)),
 	}}
 	if m.Kind == 0 {
-		r.fail()
+		r.Fail()
 	}
 	return m, r.end()
 }
 
 // DecodeVerdict decodes a Verdict.
 func DecodeVerdict(b []byte) (Verdict, error) {
-	r := reader{b: b}
-	m := Verdict{Nonce: r.uint(), Number: r.uint(), Later: r.byte() != 0, Refusal: r.text()}
+	r := readerOf(b)
+	m := Verdict{Nonce: r.Uint(), Number: r.Uint(), Later: r.byte() != 0, Refusal: r.text()}
 	return m, r.end()
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/varint"
 )
 
 // How a node reads a bucket through the guest of another one: see package remote.
@@ -24,25 +25,25 @@ type Packet struct {
 
 // AppendPacket appends a packet to dst.
 func AppendPacket(dst []byte, p *Packet) []byte {
-	dst = appendNumbers(dst, p.Conversation, p.Guest, p.Number, p.Acked)
-	return appendBytes(append(dst, flags(p.Missing, p.Over)), p.Body)
+	dst = varint.Append(dst, p.Conversation, p.Guest, p.Number, p.Acked)
+	return varint.AppendBytes(append(dst, flags(p.Missing, p.Over)), p.Body)
 }
 
 // DecodePacket decodes a packet.
 func DecodePacket(b []byte) (Packet, error) {
-	r := reader{b: b}
-	p := Packet{Conversation: r.uint(), Guest: r.uint(), Number: r.uint(), Acked: r.uint()}
+	r := readerOf(b)
+	p := Packet{Conversation: r.Uint(), Guest: r.Uint(), Number: r.Uint(), Acked: r.Uint()}
 	r.flags(&p.Missing, &p.Over)
-	p.Body = r.bytes()
+	p.Body = r.Bytes()
 	return p, r.end()
 }
 
 // AppendItem appends an encoded ask or reply to the body of a packet.
-func AppendItem(body, item []byte) []byte { return appendBytes(body, item) }
+func AppendItem(body, item []byte) []byte { return varint.AppendBytes(body, item) }
 
 // Items takes the body of a packet apart.
 func Items(body []byte) (items [][]byte, err error) {
-	r := reader{b: body}
+	r := readerOf(body)
 	for one := r.item(); one != nil; one = r.item() {
 		items = append(items, one)
 	}
@@ -99,16 +100,16 @@ const LocatedMax = 1 << 12
 // AppendAsk appends an ask to dst.
 func AppendAsk(dst []byte, a *Ask) []byte {
 	s := &a.Selection
-	dst = appendNumbers(dst, a.ID, uint64(a.Kind), a.Subscriber)
+	dst = varint.Append(dst, a.ID, uint64(a.Kind), a.Subscriber)
 	dst = append(dst, flags(a.AllPartitions, a.Known, a.AtEnd, a.Fetches, a.AtOnce, s.Home, s.Reverse, a.Behind != nil))
-	if dst = appendNumbers(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskForget {
+	if dst = varint.Append(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskForget {
 		return dst
 	}
-	dst = appendNumbers(dst, uint64(s.Kind), uint64(s.Partition), s.From, s.To, uint64(max(0, s.Limit)))
-	dst = appendBytes(appendKey(append(dst, s.ID[:]...), s.Stream), s.Prefix)
-	dst = appendNumbers(dst, uint64(len(a.Sources)))
+	dst = varint.Append(dst, uint64(s.Kind), uint64(s.Partition), s.From, s.To, uint64(max(0, s.Limit)))
+	dst = varint.AppendBytes(appendKey(append(dst, s.ID[:]...), s.Stream), s.Prefix)
+	dst = varint.Append(dst, uint64(len(a.Sources)))
 	for _, src := range a.Sources {
-		if dst = append(appendNumbers(dst, uint64(src.Partition)), flags(src.Home, src.Stream != nil)); src.Stream != nil {
+		if dst = append(varint.Append(dst, uint64(src.Partition)), flags(src.Home, src.Stream != nil)); src.Stream != nil {
 			dst = appendKey(dst, *src.Stream)
 		}
 	}
@@ -116,42 +117,42 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 		dst = appendPlace(dst, *a.Behind)
 	}
 	if a.Since != 0 {
-		dst = appendNumbers(dst, uint64(a.Since))
+		dst = varint.Append(dst, uint64(a.Since))
 	}
 	return dst
 }
 
 // DecodeAsk decodes an ask. Nothing in it refers to b, since a subscriber outlives the message.
 func DecodeAsk(b []byte) (Ask, error) {
-	r := reader{b: b}
-	a := Ask{ID: r.uint(), Kind: AskKind(r.atMost(math.MaxUint8)), Subscriber: r.uint()}
+	r := readerOf(b)
+	a := Ask{ID: r.Uint(), Kind: AskKind(r.AtMost(math.MaxUint8)), Subscriber: r.Uint()}
 	s, behind := &a.Selection, false
 	r.flags(&a.AllPartitions, &a.Known, &a.AtEnd, &a.Fetches, &a.AtOnce, &s.Home, &s.Reverse, &behind)
-	if a.FetchLimit = int(r.atMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskForget {
+	if a.FetchLimit = int(r.AtMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskForget {
 		return a, r.end()
 	}
-	s.Kind, s.Partition = event.QueryKind(r.atMost(math.MaxUint8)), r.partition()
-	s.From, s.To, s.Limit = r.uint(), r.uint(), int(r.atMost(LocatedMax))
-	s.ID, s.Stream, s.Prefix = r.id(), r.key(), string(r.bytes())
-	for range r.count(2) {
+	s.Kind, s.Partition = event.QueryKind(r.AtMost(math.MaxUint8)), r.partition()
+	s.From, s.To, s.Limit = r.Uint(), r.Uint(), int(r.AtMost(LocatedMax))
+	s.ID, s.Stream, s.Prefix = r.id(), r.key(), string(r.Bytes())
+	for range r.Count(2) {
 		src, stream := event.Source{Partition: r.partition()}, false
 		if r.flags(&src.Home, &stream); stream {
 			key := r.key()
 			src.Stream = &key
 		}
 		if a.Sources = append(a.Sources, src); src.Home && !stream {
-			r.fail()
+			r.Fail()
 		}
 	}
 	if a.Next = r.list(); behind {
 		place := r.place()
 		a.Behind = &place
 	}
-	if len(r.b) > 0 {
-		a.Since = int64(r.atMost(event.TimestampMax))
+	if len(r.Rest) > 0 {
+		a.Since = int64(r.AtMost(event.TimestampMax))
 	}
 	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
-		r.fail()
+		r.Fail()
 	}
 	return a, r.end()
 }
@@ -183,50 +184,50 @@ type Located struct {
 
 // AppendReply appends a reply to dst, with events that AppendLocated has encoded in place of m.Events.
 func AppendReply(dst []byte, m *Reply, events []byte) []byte {
-	dst = appendNumbers(append(appendNumbers(dst, m.ID), flags(m.Found, m.Broken)), m.Last)
+	dst = varint.Append(append(varint.Append(dst, m.ID), flags(m.Found, m.Broken)), m.Last)
 	dst = appendError(appendError(appendError(dst, m.Err), m.EndLost), m.FetchErr)
 	dst = appendList(appendPlace(appendPlace(dst, m.Behind), m.FetchBehind), m.Next)
-	dst = appendNumbers(dst, uint64(len(m.Streams)))
+	dst = varint.Append(dst, uint64(len(m.Streams)))
 	for _, s := range m.Streams {
-		dst = appendNumbers(appendKey(dst, s.Stream), uint64(s.Partition), uint64(s.Last))
+		dst = varint.Append(appendKey(dst, s.Stream), uint64(s.Partition), uint64(s.Last))
 	}
-	dst = appendNumbers(append(append(dst, events...), 0), m.First, uint64(len(m.Rules)))
+	dst = varint.Append(append(append(dst, events...), 0), m.First, uint64(len(m.Rules)))
 	for _, rule := range m.Rules {
-		dst = appendNumbers(appendBytes(dst, rule.Prefix), uint64(rule.MaxAge), rule.MaxLength)
+		dst = varint.Append(varint.AppendBytes(dst, rule.Prefix), uint64(rule.MaxAge), rule.MaxLength)
 	}
 	return dst
 }
 
 // AppendLocated appends an event of a reply to dst.
 func AppendLocated(dst []byte, e Located) []byte {
-	return appendBytes(appendNumbers(dst, e.Segment, uint64(e.Offset), uint64(e.Item), uint64(e.Source)), e.Frame)
+	return varint.AppendBytes(varint.Append(dst, e.Segment, uint64(e.Offset), uint64(e.Item), uint64(e.Source)), e.Frame)
 }
 
 // DecodeReply decodes a reply into m, whose Events it reuses. Only their frames refer to b.
 func DecodeReply(b []byte, m *Reply) error {
-	r := reader{b: b}
-	*m = Reply{ID: r.uint(), Events: m.Events[:0]}
+	r := readerOf(b)
+	*m = Reply{ID: r.Uint(), Events: m.Events[:0]}
 	r.flags(&m.Found, &m.Broken)
-	m.Last, m.Err, m.EndLost, m.FetchErr = r.uint(), r.error(), r.error(), r.error()
+	m.Last, m.Err, m.EndLost, m.FetchErr = r.Uint(), r.error(), r.error(), r.error()
 	m.Behind, m.FetchBehind, m.Next = r.place(), r.place(), r.list()
-	for range r.count(16 + 3) {
-		s := event.StreamEnd{Stream: r.key(), Partition: r.partition(), Last: event.Version(r.uint())}
+	for range r.Count(16 + 3) {
+		s := event.StreamEnd{Stream: r.key(), Partition: r.partition(), Last: event.Version(r.Uint())}
 		m.Streams = append(m.Streams, s)
 	}
-	for segment := r.uint(); segment > 0; segment = r.uint() {
+	for segment := r.Uint(); segment > 0; segment = r.Uint() {
 		e := Located{
-			Segment: segment, Offset: int64(r.atMost(1 << 40)), Item: uint16(r.atMost(math.MaxUint16)),
-			Source: int32(r.atMost(math.MaxInt32)), Frame: r.bytes(),
+			Segment: segment, Offset: int64(r.AtMost(1 << 40)), Item: uint16(r.AtMost(math.MaxUint16)),
+			Source: int32(r.AtMost(math.MaxInt32)), Frame: r.Bytes(),
 		}
 		if m.Events = append(m.Events, e); len(m.Events) > LocatedMax {
-			r.fail()
+			r.Fail()
 		}
 	}
-	if len(r.b) > 0 {
-		m.First = r.uint()
-		for range r.count(3) {
+	if len(r.Rest) > 0 {
+		m.First = r.Uint()
+		for range r.Count(3) {
 			m.Rules = append(m.Rules,
-				event.Rule{Prefix: string(r.bytes()), MaxAge: int64(r.atMost(event.TimestampMax)), MaxLength: r.uint()})
+				event.Rule{Prefix: string(r.Bytes()), MaxAge: int64(r.AtMost(event.TimestampMax)), MaxLength: r.Uint()})
 		}
 	}
 	return r.end()
@@ -238,24 +239,24 @@ const codeLost = math.MaxUint8
 
 func appendError(dst []byte, err error) []byte {
 	if lost := (*event.LostError)(nil); errors.As(err, &lost) {
-		dst, err = appendBytes(appendBytes(append(dst, codeLost), lost.What), lost.Next), lost.Why
+		dst, err = varint.AppendBytes(varint.AppendBytes(append(dst, codeLost), lost.What), lost.Next), lost.Why
 	}
 	if err == nil {
 		return append(dst, 0)
 	}
-	return appendBytes(append(dst, codeOf(err)), err.Error())
+	return varint.AppendBytes(append(dst, codeOf(err)), err.Error())
 }
 
 func (r *reader) error() error {
 	var lost *event.LostError
 	code := r.byte()
 	if code == codeLost {
-		lost = &event.LostError{What: string(r.bytes()), Next: string(r.bytes())}
+		lost = &event.LostError{What: string(r.Bytes()), Next: string(r.Bytes())}
 		code = r.byte()
 	}
 	var err error
 	if code != 0 {
-		err = errorOf(code, string(r.bytes()))
+		err = errorOf(code, string(r.Bytes()))
 	}
 	if lost != nil {
 		lost.Why = err
@@ -265,33 +266,33 @@ func (r *reader) error() error {
 }
 
 func appendKey(dst []byte, k event.StreamKey) []byte {
-	return appendBytes(append(dst, k.Key[:]...), k.ID)
+	return varint.AppendBytes(append(dst, k.Key[:]...), k.ID)
 }
 
 func (r *reader) key() event.StreamKey {
 	return event.StreamKey{Key: r.id(), ID: strings.Clone(r.text())}
 }
 
-func (r *reader) partition() event.PartitionID { return event.PartitionID(r.atMost(math.MaxUint16)) }
+func (r *reader) partition() event.PartitionID { return event.PartitionID(r.AtMost(math.MaxUint16)) }
 
 func appendPlace(dst []byte, p event.Place) []byte {
-	return appendNumbers(dst, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
+	return varint.Append(dst, p.Segment, uint64(p.Offset), uint64(p.Item), uint64(p.CRC))
 }
 
 func (r *reader) place() event.Place {
 	return event.Place{
-		Segment: r.uint(), Offset: int64(r.atMost(1 << 62)), Item: uint16(r.atMost(math.MaxUint16)),
-		CRC: uint32(r.atMost(math.MaxUint32)),
+		Segment: r.Uint(), Offset: int64(r.AtMost(1 << 62)), Item: uint16(r.AtMost(math.MaxUint16)),
+		CRC: uint32(r.AtMost(math.MaxUint32)),
 	}
 }
 
 func appendList(dst []byte, numbers []uint64) []byte {
-	return appendNumbers(appendNumbers(dst, uint64(len(numbers))), numbers...)
+	return varint.Append(varint.Append(dst, uint64(len(numbers))), numbers...)
 }
 
 func (r *reader) list() (numbers []uint64) {
-	for range r.count(1) {
-		numbers = append(numbers, r.uint())
+	for range r.Count(1) {
+		numbers = append(numbers, r.Uint())
 	}
 	return numbers
 }

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/varint"
 )
 
 // Report is what a node says of itself. It is about a run of its buckets, so that it stays small.
@@ -95,15 +96,15 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	for i := range m.Buckets {
 		dst = appendTime(appendTime(dst, m.Buckets[i].AppendsWait), m.Buckets[i].ReadsWait)
 	}
-	dst = appendNodes(appendNumbers(appendLine(dst, m.Users), m.Placed, uint64(m.Free)), m.Hears)
+	dst = appendNodes(varint.Append(appendLine(dst, m.Users), m.Placed, uint64(m.Free)), m.Hears)
 	for i := range m.Buckets {
 		dst = appendCopy(dst, &m.Buckets[i])
 	}
 	for i := range m.Buckets {
-		dst = appendNumbers(dst, m.Buckets[i].Reported)
+		dst = varint.Append(dst, m.Buckets[i].Reported)
 	}
 	for i := range m.Buckets {
-		dst = appendLine(appendNumbers(dst, m.Buckets[i].Swept), m.Buckets[i].Unswept)
+		dst = appendLine(varint.Append(dst, m.Buckets[i].Swept), m.Buckets[i].Unswept)
 	}
 	return dst, basic
 }
@@ -112,9 +113,9 @@ func appendCopy(dst []byte, b *event.BucketState) []byte {
 	if dst = appendFlag(dst, !b.Absent); b.Absent {
 		return dst
 	}
-	dst = appendNumbers(dst, uint64(b.Bytes), b.LastTerm, b.LastIndex, b.Placed, uint64(len(b.Members)))
+	dst = varint.Append(dst, uint64(b.Bytes), b.LastTerm, b.LastIndex, b.Placed, uint64(len(b.Members)))
 	for _, m := range b.Members {
-		dst = appendNumbers(dst, uint64(m.Node), uint64(m.Role))
+		dst = varint.Append(dst, uint64(m.Node), uint64(m.Role))
 	}
 	return dst
 }
@@ -123,10 +124,10 @@ func (r *reader) copy(b *event.BucketState) {
 	if b.Absent = r.byte() == 0; b.Absent {
 		return
 	}
-	b.Bytes, b.LastTerm, b.LastIndex, b.Placed = int64(r.atMost(1<<62)), r.uint(), r.uint(), r.uint()
-	for range r.count(2) {
+	b.Bytes, b.LastTerm, b.LastIndex, b.Placed = int64(r.AtMost(1<<62)), r.Uint(), r.Uint(), r.Uint()
+	for range r.Count(2) {
 		b.Members = append(b.Members,
-			placement.Member{Node: r.node(), Role: placement.Role(r.atMost(uint64(placement.Voter)))})
+			placement.Member{Node: r.node(), Role: placement.Role(r.AtMost(uint64(placement.Voter)))})
 	}
 }
 
@@ -162,14 +163,14 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 
 // DecodeReport decodes a report. Its texts are printable and on one line.
 func DecodeReport(b []byte) (Report, error) {
-	r := reader{b: b}
+	r := readerOf(b)
 	m := Report{
-		Life: r.uint(), Number: r.uint(), Stopping: r.byte() != 0, ID: r.id(), Version: r.line(),
+		Life: r.Uint(), Number: r.Uint(), Stopping: r.byte() != 0, ID: r.id(), Version: r.line(),
 		Address: r.line(), Up: r.time(),
 	}
-	first, count := r.uint(), r.count(bucketMin)
+	first, count := r.Uint(), r.Count(bucketMin)
 	if count > ReportBucketsMax || first > 1<<16-ReportBucketsMax {
-		r.fail()
+		r.Fail()
 		return m, r.end()
 	}
 	m.Buckets = make([]event.BucketState, count)
@@ -177,25 +178,25 @@ func DecodeReport(b []byte) (Report, error) {
 		r.state(&m.Buckets[i])
 		m.Buckets[i].Bucket = event.BucketID(first) + event.BucketID(i)
 	}
-	if len(r.b) > 0 {
-		m.Wall = int64(r.atMost(event.TimestampMax))
+	if len(r.Rest) > 0 {
+		m.Wall = int64(r.AtMost(event.TimestampMax))
 		for i := range m.Buckets {
 			m.Buckets[i].AppendsWait, m.Buckets[i].ReadsWait = r.time(), r.time()
 		}
 		m.Users = r.line()
 	}
-	if len(r.b) > 0 {
-		m.Placed, m.Free, m.Hears = r.uint(), int64(r.atMost(math.MaxInt64)), r.nodes()
+	if len(r.Rest) > 0 {
+		m.Placed, m.Free, m.Hears = r.Uint(), int64(r.AtMost(math.MaxInt64)), r.nodes()
 		for i := range m.Buckets {
 			r.copy(&m.Buckets[i])
 		}
 		for i := range m.Buckets {
-			m.Buckets[i].Reported = r.uint()
+			m.Buckets[i].Reported = r.Uint()
 		}
 	}
-	if len(r.b) > 0 {
+	if len(r.Rest) > 0 {
 		for i := range m.Buckets {
-			m.Buckets[i].Swept, m.Buckets[i].Unswept = r.uint(), r.line()
+			m.Buckets[i].Swept, m.Buckets[i].Unswept = r.Uint(), r.line()
 		}
 	}
 	return m, r.end()
@@ -207,31 +208,21 @@ func (r *reader) state(b *event.BucketState) {
 	}
 	flags := r.byte()
 	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&mendingFlag != 0
-	b.Events, b.QueueBytes, b.Damaged = r.uint(), int64(r.atMost(1<<62)), int(r.atMost(1<<16))
-	b.Leader, b.Term = int(r.atMost(nodeMax))-1, r.uint()
+	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))
+	b.Leader, b.Term = int(r.AtMost(nodeMax))-1, r.Uint()
 	b.For, b.Reason = r.time(), r.line()
-	if n := r.count(followerMin); n > 0 {
+	if n := r.Count(followerMin); n > 0 {
 		b.Followers = make([]event.Follower, n)
 	}
 	for i := range b.Followers {
-		b.Followers[i] = event.Follower{Node: int(r.atMost(nodeMax)), Behind: int64(r.atMost(1<<62)) - 1, For: r.time()}
+		b.Followers[i] = event.Follower{Node: int(r.AtMost(nodeMax)), Behind: int64(r.AtMost(1<<62)) - 1, For: r.time()}
 	}
-}
-
-// atMost reads a number that may not be larger than limit.
-func (r *reader) atMost(limit uint64) uint64 {
-	n := r.uint()
-	if n > limit {
-		r.fail()
-		return 0
-	}
-	return n
 }
 
 // timeMax is the longest time in a report, some hundred years.
 const timeMax = uint64(1<<63-1) / 2 / uint64(actor.Millisecond)
 
-func (r *reader) time() actor.Instant { return actor.Instant(r.atMost(timeMax)) * actor.Millisecond }
+func (r *reader) time() actor.Instant { return actor.Instant(r.AtMost(timeMax)) * actor.Millisecond }
 
 func appendTime(dst []byte, t actor.Instant) []byte {
 	return binary.AppendUvarint(dst, uint64(max(t, 0)/actor.Millisecond))
@@ -247,7 +238,7 @@ func appendFlag(dst []byte, v bool) []byte {
 // appendLine appends a text as line reads it.
 func appendLine(dst []byte, s string) []byte {
 	s = strings.Map(printable, s)
-	return appendBytes(dst, s[:min(len(s), lineMax)])
+	return varint.AppendBytes(dst, s[:min(len(s), lineMax)])
 }
 
 // printable replaces what is not printable ASCII.
@@ -262,7 +253,7 @@ func printable(c rune) rune {
 func (r *reader) line() string {
 	s := r.text()
 	if len(s) > lineMax || strings.Map(printable, s) != s {
-		r.fail()
+		r.Fail()
 		return ""
 	}
 	return s

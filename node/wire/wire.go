@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/placement"
+	"sierradb/core/varint"
 )
 
 // Version is the version of the protocol that this node speaks: the highest one of which it knows everything that nodes
@@ -41,39 +42,24 @@ const Forgetting = 4
 var ErrMalformed = errors.New("malformed message")
 
 // reader takes a message apart. After the first fault everything that it returns is zero.
-type reader struct {
-	b   []byte
-	bad bool
-}
+type reader struct{ varint.Reader }
 
-func (r *reader) fail() {
-	r.b, r.bad = nil, true
-}
-
-func (r *reader) uint() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.fail()
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
+func readerOf(b []byte) reader { return reader{varint.Reader{Rest: b}} }
 
 func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.fail()
+	if len(r.Rest) == 0 {
+		r.Fail()
 		return 0
 	}
-	v := r.b[0]
-	r.b = r.b[1:]
+	v := r.Rest[0]
+	r.Rest = r.Rest[1:]
 	return v
 }
 
 // fixed64 reads a number of 8 bytes.
 func (r *reader) fixed64() uint64 {
-	b := r.take(8)
-	if r.bad {
+	b := r.Take(8)
+	if r.Bad {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(b)
@@ -81,97 +67,57 @@ func (r *reader) fixed64() uint64 {
 
 // fixed32 reads a number of 4 bytes.
 func (r *reader) fixed32() uint32 {
-	b := r.take(4)
-	if r.bad {
+	b := r.Take(4)
+	if r.Bad {
 		return 0
 	}
 	return binary.LittleEndian.Uint32(b)
 }
 
 func (r *reader) id() (id uuid.UUID) {
-	if len(r.b) < len(id) {
-		r.fail()
+	if len(r.Rest) < len(id) {
+		r.Fail()
 		return id
 	}
-	r.b = r.b[copy(id[:], r.b):]
+	r.Rest = r.Rest[copy(id[:], r.Rest):]
 	return id
 }
 
-// bytes reads a length and as many bytes. It returns nil for none.
-func (r *reader) bytes() []byte { return r.take(r.uint()) }
-
 // item reads the next one of a list that ends with the message, or with a zero. It returns nil behind the last.
 func (r *reader) item() []byte {
-	if len(r.b) == 0 {
+	if len(r.Rest) == 0 {
 		return nil
 	}
-	return r.bytes()
-}
-
-// take reads n bytes. It returns nil for none.
-func (r *reader) take(n uint64) []byte {
-	if n > uint64(len(r.b)) {
-		r.fail()
-		return nil
-	}
-	if n == 0 {
-		return nil
-	}
-	v := r.b[:n:n]
-	r.b = r.b[n:]
-	return v
+	return r.Bytes()
 }
 
 // text reads a string that aliases the message.
 func (r *reader) text() string {
-	b := r.bytes()
+	b := r.Bytes()
 	return unsafe.String(unsafe.SliceData(b), len(b))
-}
-
-// count reads the length of a list whose items take at least size bytes each, so that a lie
-// can't make the caller allocate more than a multiple of the message.
-func (r *reader) count(size int) int {
-	n := r.uint()
-	if n > uint64(len(r.b)/size) {
-		r.fail()
-		return 0
-	}
-	return int(n)
 }
 
 // end returns ErrMalformed if anything was wrong. What is left over came with a later version.
 func (r *reader) end() error {
-	if r.bad {
+	if r.Bad {
 		return ErrMalformed
 	}
 	return nil
 }
 
-func appendBytes[T string | []byte](dst []byte, v T) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(v)))
-	return append(dst, v...)
-}
-
-func appendNumbers(dst []byte, numbers ...uint64) []byte {
-	for _, n := range numbers {
-		dst = binary.AppendUvarint(dst, n)
-	}
-	return dst
-}
-
 // appendNodes appends a count, and as many indexes of nodes.
 func appendNodes(dst []byte, nodes []int) []byte {
-	dst = appendNumbers(dst, uint64(len(nodes)))
+	dst = varint.Append(dst, uint64(len(nodes)))
 	for _, node := range nodes {
-		dst = appendNumbers(dst, uint64(node))
+		dst = varint.Append(dst, uint64(node))
 	}
 	return dst
 }
 
-func (r *reader) node() int { return int(r.atMost(placement.NodesMax - 1)) }
+func (r *reader) node() int { return int(r.AtMost(placement.NodesMax - 1)) }
 
 func (r *reader) nodes() (nodes []int) {
-	for range r.atMost(placement.NodesMax) {
+	for range r.AtMost(placement.NodesMax) {
 		nodes = append(nodes, r.node())
 	}
 	return nodes
