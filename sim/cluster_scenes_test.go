@@ -24,6 +24,7 @@ var (
 	fourByThree  = setting{nodes: 4, founders: 3, copies: 3}
 	fourByOne    = setting{nodes: 4, founders: 1, copies: 1}
 	threeByThree = setting{nodes: 3, founders: 1, copies: 3}
+	impatient    = setting{nodes: 3, timeout: 400 * actor.Millisecond} // appends end before a leader is missed
 )
 
 var scenes = []struct {
@@ -123,12 +124,7 @@ var scenes = []struct {
 		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
 		before := s.holders(1)
 		s.operator.leaves[s.follower(1).index] = true
-		var fresh *machine
-		s.until("a copy is begun", func() bool {
-			i := slices.IndexFunc(s.members, func(m *machine) bool { return m.served(1) != nil && !slices.Contains(before, m) })
-			fresh = s.members[max(i, 0)]
-			return i >= 0
-		})
+		fresh := s.newHome(1, before)
 		reader := s.members[slices.IndexFunc(s.members, func(m *machine) bool {
 			return m != fresh && !slices.Contains(before, m)
 		})]
@@ -317,6 +313,32 @@ var scenes = []struct {
 		old.kill("with an append under way")
 		s.expect(s.answer(req) == "", "%s is answered %s", req, req.Reply)
 		old.boot()
+	}},
+	{"a node gets its vote while its relay has an append", fiveByThree, "sides-overtake", func(s *stage) {
+		before := s.holders(1)
+		s.operator.leaves[s.follower(1).index] = true
+		fresh := s.newHome(1, before)
+		s.linksBrokenUntil = s.sched.Now() + forLong
+		for _, m := range before {
+			s.net.CutBulk(fresh.index, m.index, s.linksBrokenUntil)
+		}
+		c := s.addClient(fresh.index)
+		c.queueOnly = false // so that it sends before the first answer
+		first := s.appendOver(c, 1)
+		s.until("it has changed sides", func() bool { return fresh.log(1).wasAway && !fresh.log(1).away })
+		s.expect(first.Outcome == Pending, "%s is answered too early", first)
+		second := s.appendOver(c, 1)
+		s.until("the second append is sent", func() bool { return second.CallAt > 0 })
+		s.mend()
+		s.expect(s.answer(second) == "" && s.answer(first) == "", "an append fails")
+	}},
+	{"a follower gives up an append that its leader never got", impatient, "oldest-ignored", func(s *stage) {
+		follower := s.machines[(s.leaderOf(1).index+1)%3]
+		s.expect(s.answer(s.append(follower, 1)) == "", "an append fails")
+		s.cutOff(follower)
+		s.expect(s.answer(s.append(follower, 1)) != "", "an append gets through")
+		s.mend()
+		s.expect(s.answer(s.append(follower, 1)) == "", "the next append fails, too")
 	}},
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strconv"
@@ -16,7 +17,10 @@ import (
 // What the scenes of cluster_scenes_test.go are played with.
 
 // setting is the cluster with which a scene begins.
-type setting struct{ nodes, founders, copies int }
+type setting struct {
+	nodes, founders, copies int
+	timeout                 actor.Instant // of appends; 0: 10 s
+}
 
 // stage is a world in which only the scene acts.
 type stage struct {
@@ -28,7 +32,7 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	p := NewSpreadPlan(seed, s.nodes, s.copies)
 	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 	k := &p.Knobs
-	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, 10*actor.Second
+	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, cmp.Or(s.timeout, 10*actor.Second)
 	k.Requests, k.Retries, k.NeverReads, k.LinkDropOneIn, k.LinkLateOneIn, k.LinkInOrder = 0, 0, false, 0, 0, true
 	k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
 	if k.Depth = 16; s.copies > 0 {
@@ -62,9 +66,10 @@ func (s *stage) expect(is bool, format string, args ...any) {
 }
 
 // start sends a request to a node, over a connection of its own.
-func (s *stage) start(m *machine, req *Request) *Request {
-	c := s.addClient(m.index)
-	c.queue = []*Request{req}
+func (s *stage) start(m *machine, req *Request) *Request { return s.send(s.addClient(m.index), req) }
+
+func (s *stage) send(c *Client, req *Request) *Request {
+	c.queue = append(c.queue, req)
 	c.wake(0)
 	return req
 }
@@ -81,7 +86,11 @@ func (s *stage) command(m *machine, verb string, n int) *Request {
 }
 
 func (s *stage) append(m *machine, bucket int) *Request {
-	return s.start(m, s.c.gen.appendTo(s.c.gen.sharedStream(bucket).ID, event.Expected{}))
+	return s.appendOver(s.addClient(m.index), bucket)
+}
+
+func (s *stage) appendOver(c *Client, bucket int) *Request {
+	return s.send(c, s.c.gen.appendTo(s.c.gen.sharedStream(bucket).ID, event.Expected{}))
 }
 
 // until waits until something is so.
@@ -93,6 +102,18 @@ func (s *stage) until(what string, is func() bool) {
 // stranger returns a member that has no copy of a bucket.
 func (s *stage) stranger(bucket int) *machine {
 	return s.members[slices.IndexFunc(s.members, func(m *machine) bool { return !m.holds(bucket) })]
+}
+
+// newHome waits until a member that is none of before has begun a copy of a bucket.
+func (s *stage) newHome(bucket int, before []*machine) *machine {
+	i := -1
+	s.until("a copy is begun", func() bool {
+		i = slices.IndexFunc(s.members, func(m *machine) bool {
+			return m.served(bucket) != nil && !slices.Contains(before, m)
+		})
+		return i >= 0
+	})
+	return s.members[max(i, 0)]
 }
 
 // follower returns a member that has a copy of a bucket, and leads neither that nor bucket 0.
