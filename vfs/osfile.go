@@ -13,18 +13,24 @@ type osFile struct {
 	name     string
 	writable bool
 	unlock   func() // after TryLock
+	view     view
 }
 
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	n, err := f.f.ReadAt(p, off)
+	if f.readCached(p, off) {
+		return len(p), nil
+	}
+	n, err := f.view.readAt(f.f, p, off)
 	if err != nil && err != io.EOF {
 		err = fail("read", f.name, err)
 	}
 	return n, err
 }
+
+func (f *osFile) readCached(p []byte, off int64) bool { return f.view.copyAt(f.f, p, off) }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {
@@ -41,7 +47,7 @@ func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *osFile) Truncate(size int64) error {
-	if err := f.f.Truncate(size); err != nil {
+	if err := f.view.without(func() error { return f.f.Truncate(size) }); err != nil {
 		return fail("truncate", f.name, err)
 	}
 	return nil
@@ -130,7 +136,7 @@ func (f *osFile) TryLock() (bool, error) {
 }
 
 func (f *osFile) Evict() error {
-	if err := evict(f.f); err != nil {
+	if err := f.view.without(func() error { return evict(f.f) }); err != nil {
 		return fail("evict", f.name, err)
 	}
 	return nil
@@ -140,7 +146,7 @@ func (f *osFile) Close() error {
 	if f.unlock != nil {
 		f.unlock()
 	}
-	if err := f.f.Close(); err != nil {
+	if err := f.view.without(f.f.Close); err != nil {
 		return fail("close", f.name, err)
 	}
 	return nil

@@ -57,9 +57,7 @@ func (f *poolFile) identify(file File) error {
 // use returns the open file, which stays open until the caller calls release.
 func (f *poolFile) use(op string) (File, error) {
 	if f.state.Add(1) >= isOpen {
-		if !f.used.Load() { // most often it is set, and nothing has to be written
-			f.used.Store(true)
-		}
+		f.markUsed()
 		return f.file, nil
 	}
 	f.state.Add(-1)
@@ -70,6 +68,12 @@ func (f *poolFile) use(op string) (File, error) {
 		return nil, fail(op, f.name, err)
 	}
 	return file, nil
+}
+
+func (f *poolFile) markUsed() {
+	if !f.used.Load() { // most often it is set, and nothing has to be written
+		f.used.Store(true)
+	}
 }
 
 func (f *poolFile) release() { f.state.Add(-1) }
@@ -110,6 +114,16 @@ func (f *poolFile) ReadAt(p []byte, off int64) (int, error) {
 	n, err := file.ReadAt(p, off)
 	f.release()
 	return n, err
+}
+
+// readCached does not open the file, which has no pages mapped while it is closed.
+func (f *poolFile) readCached(p []byte, off int64) bool {
+	defer f.release()
+	if f.state.Add(1) < isOpen {
+		return false
+	}
+	f.markUsed()
+	return ReadCached(f.file, p, off)
 }
 
 func (f *poolFile) WriteAt(p []byte, off int64) (n int, err error) {

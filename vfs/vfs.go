@@ -92,6 +92,17 @@ type File interface {
 	Close() error
 }
 
+// CachedMax is the most bytes that [ReadCached] reads. For more, the system call costs little beside the copy.
+const CachedMax = 16 << 10
+
+// ReadCached fills p from offset off if that takes no system call, and reports whether it has. So a reader of scattered
+// bytes finds out that it need not fetch what lies between them. Only files of Linux can do it, with pages that
+// [File.ReadAt] has read before.
+func ReadCached(f File, p []byte, off int64) bool {
+	c, ok := f.(interface{ readCached([]byte, int64) bool })
+	return ok && c.readCached(p, off)
+}
+
 // The errors that callers distinguish. Implementations wrap them with the operation and the
 // name.
 var (

@@ -10,6 +10,9 @@ import (
 // one read. Reading a few KiB more costs no more than another system call.
 const gapMax = 8 << 10
 
+// cachedGap is the same where reading takes no system call, and how much is read there of a frame of unknown size.
+const cachedGap = 768
+
 // Cursor reads the events of one scan by their positions. It fetches positions that are close
 // together with one read, and keeps the last frame decoded, so that the events of a
 // transaction cost one checksum. The zero Cursor is ready to use. Reuse a Cursor for many
@@ -177,17 +180,7 @@ func (c *Cursor) fetch(pos Position) ([]byte, error) {
 			return b, nil
 		}
 	}
-	lo, hi := c.readRange(pos)
-	if want := int(hi - lo); cap(c.buf) < want {
-		// Round up, so that slightly larger reads don't allocate each time.
-		c.buf = make([]byte, want, (want+firstRead-1)&^(firstRead-1)*2)
-	} else {
-		c.buf = c.buf[:want]
-	}
-	c.reader, c.bufStart = pos.Segment, lo
-	n, err := c.reader.read(c.buf, lo)
-	c.buf = c.buf[:n]
-	if err != nil {
+	if err := c.fill(pos); err != nil {
 		c.reader = nil
 		return nil, err
 	}
@@ -202,14 +195,25 @@ func (c *Cursor) fetch(pos Position) ([]byte, error) {
 	if size > Lookahead && c.BeforeLarge != nil {
 		c.BeforeLarge(size)
 	}
-	c.bufStart = pos.Offset
-	c.buf, n, err = c.reader.readMore(c.buf, pos.Offset, size)
-	c.buf = c.buf[:n]
+	buf, n, err := c.reader.readMore(c.buf, pos.Offset, size)
+	c.buf, c.bufStart = buf[:n], pos.Offset
 	if err != nil {
 		c.reader = nil
 		return nil, err
 	}
 	return c.buf, nil
+}
+
+// fill reads the beginning of the frame at pos into buf, with planned frames that are close to it.
+func (c *Cursor) fill(pos Position) error {
+	c.reader = pos.Segment
+	if c.cover(pos, cachedGap, cachedGap); c.reader.readCached(c.buf, c.bufStart) {
+		return nil
+	}
+	c.cover(pos, gapMax, firstRead)
+	n, err := c.reader.read(c.buf, c.bufStart)
+	c.buf = c.buf[:n]
+	return err
 }
 
 // buffered returns the part of buf that starts at pos, or nil if buf does not hold that
@@ -221,20 +225,25 @@ func (c *Cursor) buffered(pos Position) []byte {
 	return c.buf[pos.Offset-c.bufStart:]
 }
 
-// readRange returns the range of the file to read for pos. It includes the planned positions
-// that follow without large gaps, in either direction.
-func (c *Cursor) readRange(pos Position) (lo, hi int64) {
-	lo, hi = pos.Offset, pos.Offset
+// cover makes buf stand for the range of the file to read for pos. That includes the planned positions that follow at
+// most gap bytes apart, in either direction, and tail bytes behind the last of them.
+func (c *Cursor) cover(pos Position, gap, tail int64) {
+	lo, hi := pos.Offset, pos.Offset
 	for i := c.next; i < len(c.plan); i++ {
 		p := c.plan[i]
-		if i == c.next && p != pos || p.Segment != pos.Segment || p.Offset < lo-gapMax || p.Offset > hi+gapMax {
+		if i == c.next && p != pos || p.Segment != pos.Segment || p.Offset < lo-gap || p.Offset > hi+gap {
 			break
 		}
 		l, h := min(lo, p.Offset), max(hi, p.Offset)
-		if h-l > Lookahead-firstRead {
+		if h-l > Lookahead-tail {
 			break
 		}
 		lo, hi = l, h
 	}
-	return lo, hi + firstRead
+	want := int(hi + tail - lo)
+	if cap(c.buf) < want {
+		// Round up, so that slightly larger reads don't allocate each time.
+		c.buf = make([]byte, want, (want+firstRead-1)&^(firstRead-1)*2)
+	}
+	c.buf, c.bufStart = c.buf[:want], lo
 }

@@ -188,6 +188,9 @@ func (r *Reader) read(p []byte, off int64) (n int, err error) {
 	return n, nil
 }
 
+// readCached fills p from off on if that takes no system call, and reports whether it has.
+func (r *Reader) readCached(p []byte, off int64) bool { return vfs.ReadCached(*r.file.Load(), p, off) }
+
 func (r *Reader) damage(off int64, err error) error {
 	return &event.DamageError{File: r.name, Offset: off, Reason: err.Error()}
 }
