@@ -14,7 +14,7 @@ const module = "sierradb"
 // layers defines the import rules: a package may import only packages of lower layers. An entry
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
-	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3"},
+	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/index", "core/forget", "node/group", "sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
@@ -72,7 +72,7 @@ var dependencies = []dependency{
 	{path: "github.com/KimMachineGun/automemlimit", folders: []string{"cmd/sierradb"}},
 	{path: "github.com/prometheus/client_golang", folders: []string{"node/web"}},
 	{path: "golang.org/x/sync", folders: []string{"node"}},
-	{path: "golang.org/x/sys", folders: []string{"vfs"}},
+	{path: "golang.org/x/sys", folders: []string{"vfs", "node/loop"}},
 	{path: "pgregory.net/rapid", folders: []string{"sim/...", "core/machinetest", "vfs/vfstest"}, tests: true},
 	{path: "github.com/anishathalye/porcupine", folders: []string{"sim/..."}, tests: true},
 	{path: "github.com/redis/go-redis/v9", folders: []string{"cmd/sierradb/e2e"}},

@@ -13,28 +13,32 @@ import (
 
 // pageTurns bounds how many sessions read pages of events at the same time. Go runs goroutines in the order in
 // which they became ready, so a small request would wait at each of its steps until hundreds of pages are read.
+// With more pages than cores at a time, it would wait for the system instead.
 type pageTurns chan struct{}
 
 // pageMin is from how many events on reading them is work that takes turns.
 const pageMin = 16
 
-func newPageTurns() pageTurns { return make(pageTurns, max(1, runtime.GOMAXPROCS(0)-1)) }
+func newPageTurns() pageTurns {
+	return make(pageTurns, max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)-1)))
+}
 
-// needed says whether events make a session read a page.
-func (pageTurns) needed(events []actor.Event) bool {
-	for i := range events {
-		switch ev := &events[i]; ev.Kind {
+// eventsToRead returns how many stored events some answers make a session read: all of them, and the largest.
+func eventsToRead(answers []actor.Event) (all, most int) {
+	for i := range answers {
+		n := 0
+		switch ev := &answers[i]; ev.Kind {
 		case replica.LookupReply:
-			if l := ev.Body.(*replica.Lookup); len(l.Positions) >= pageMin || l.Fetch != nil && len(l.Fetch.Events) >= pageMin {
-				return true
+			l := ev.Body.(*replica.Lookup)
+			if n = len(l.Positions); l.Fetch != nil {
+				n = max(n, len(l.Fetch.Events))
 			}
 		case feed.FetchReply:
-			if len(ev.Body.(*feed.Fetch).Events) >= pageMin {
-				return true
-			}
+			n = len(ev.Body.(*feed.Fetch).Events)
 		}
+		all, most = all+n, max(most, n)
 	}
-	return false
+	return all, most
 }
 
 // largeFramesMax is how many bytes of large frames all sessions read at the same time. A session knows only from the
@@ -45,6 +49,12 @@ const largeFramesMax = 24 << 20
 type frameTurn struct {
 	all  *semaphore.Weighted
 	held int64
+}
+
+// beforeLarge is the worker's [actor.Env.BeforeLarge].
+func (w *worker) beforeLarge(size int64) {
+	w.turn.Leave()
+	w.frame.take(size)
 }
 
 // take waits for room for the next frame, which replaces the one before it.

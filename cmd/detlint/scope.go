@@ -30,6 +30,9 @@ type exemption struct {
 // what it does can't be seen from outside.
 var exempt = []exemption{
 	{"node/runner.go", "runs the actors on goroutines; in the simulator sim/sched runs them"},
+	{"node/worker.go", "is the mailbox and the goroutine of one actor of the runner"},
+	{"node/worker_loop.go", "runs the runner's actors on event loops"},
+	{"node/barrier.go", "syncs for the runner's actors; in the simulator sim/sched decides when a barrier ends"},
 	{"node/page_turns.go", "shares the processors among the runner's sessions; in the simulator one actor runs at a time"},
 	{"node/buffers.go", "lends the runner's sessions memory; in the simulator the heap does"},
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},

@@ -68,7 +68,7 @@ type Config struct {
 	Scan  struct{ Count int }
 
 	Log     struct{ Level, Format string }
-	Threads struct{ Read, Write int }
+	Threads struct{ Loops, Read, Write int }
 
 	Replaces bool // the data of this node is lost: see "sierradb replace-node"
 

@@ -34,7 +34,7 @@ type port struct {
 func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metrics) server {
 	p := &port{credentials: k, closing: make(chan struct{})}
 	local := tcp.NewLocal()
-	p.pages = tcp.Listen(local, tcp.Options{Logger: o.Logger})
+	p.pages = tcp.Listen(local, tcp.Options{Logger: o.Logger, Loops: tcp.NoLoops})
 	o.HTTP = tcp.NewLocal()
 	p.web = web.Serve(o.HTTP, metrics, console.New(local.Dial, func() *access.Users { return p.db.Policy().Users }),
 		o.Logger)

@@ -146,6 +146,7 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	s.srv = m.accept(ln, tcp.Options{
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
 		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true,
+		Loops: cmp.Or(c.Threads.Loops, tcp.DefaultLoops(cores)),
 	}, k, metrics)
 	if code, ok := s.join(); !ok {
 		return code

@@ -13,6 +13,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/node"
+	"sierradb/node/loop"
 )
 
 const (
@@ -22,6 +23,8 @@ const (
 	slabMin, slabMax = 4 << 10, 32 << 10
 	// readMin is how much room a slab must have for another read.
 	readMin = 1 << 10
+	// longFor is how many short reads it takes until a pipeline no longer counts as long. Each ends with one.
+	longFor = 4
 	// lingerMax is how long input is still read, and dropped, after the session hung up.
 	lingerMax = time.Second
 )
@@ -29,8 +32,8 @@ const (
 // conn is one client connection.
 type conn struct {
 	s   *Server
-	raw net.Conn
-	nc  net.Conn // raw, or TLS on it; it does not change once there is a session
+	raw net.Conn // as it was accepted, or a loop's socket in its place
+	nc  net.Conn // raw, or TLS on it; neither changes once there is a session
 
 	// Server.mu guards these.
 	stage stage
@@ -42,6 +45,7 @@ type conn struct {
 	mu      sync.Mutex
 	room    sync.Cond // signalled when waiting shrinks or the connection ends
 	waiting int       // bytes of input that the session has not taken
+	long    int       // for so many more reads, the client counts as one with a long pipeline
 	closed  bool
 
 	recalled  atomic.Bool               // others wait for the memory that Write may hold
@@ -56,9 +60,12 @@ func (c *conn) Address() string { return c.raw.RemoteAddr().String() }
 
 // read moves input to the session until the connection ends. first is the beginning of a slab.
 func (c *conn) read(first []byte) {
+	if socket := c.Socket(); socket != nil {
+		socket.Feed(c)
+	}
 	slab, size := first[:cap(first)], slabMin
 	for n, err := len(first), error(nil); ; n, err = c.nc.Read(slab) {
-		if n > 0 && c.admit(n) {
+		if n > 0 && c.admit(n, n == len(slab) || n >= loop.ReadMax) {
 			if n == len(slab) {
 				size = min(2*size, slabMax)
 			}
@@ -87,13 +94,15 @@ func (c *conn) read(first []byte) {
 // After a hang-up it returns false, and input is dropped: it must still be read,
 // since closing a socket with unread input resets the connection, and the client could
 // lose the last reply.
-func (c *conn) admit(n int) bool {
+func (c *conn) admit(n int, long bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.waiting > 0 && !c.closed {
 		c.room.Wait()
 	}
-	c.waiting += n
+	if c.waiting, c.long = c.waiting+n, max(c.long-1, 0); long {
+		c.long = longFor
+	}
 	return !c.closed
 }
 
@@ -200,7 +209,7 @@ func (c *conn) Hangup() {
 	if t, ok := c.nc.(*tls.Conn); ok {
 		t.CloseWrite()
 	}
-	if t, ok := c.raw.(*net.TCPConn); ok {
+	if t, ok := c.raw.(interface{ CloseWrite() error }); ok {
 		t.CloseWrite()
 		c.nc.SetReadDeadline(time.Now().Add(lingerMax))
 		return

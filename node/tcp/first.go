@@ -34,7 +34,7 @@ func (c *conn) serve() {
 		return
 	}
 	defer c.s.end(c)
-	defer c.raw.Close()
+	defer func() { c.raw.Close() }() // a loop may adopt it
 	if len(first) == 0 || isHTTP {
 		return
 	}

@@ -137,6 +137,7 @@ func (s *Server) connect(c *conn) error {
 	if err := s.screen(c, db); err != nil {
 		return err
 	}
+	s.adopt(c)
 	id, err := db.Connect(c) // not under s.mu, which a running session takes
 	if err != nil {
 		return commands.Coded(err)

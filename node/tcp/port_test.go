@@ -51,7 +51,7 @@ func (c disguisedConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.Parse
 var admin = "default " + access.HashOf("pw").String() + " read=* write=* admin=yes\n"
 
 // servePort starts a server with a file of users, unless that is empty, and with HTTP.
-func servePort(t *testing.T, o Options, users, clientsFrom string) (*Server, string) {
+func (w way) servePort(t *testing.T, o Options, users, clientsFrom string) (*Server, string) {
 	t.Helper()
 	parsed, _ := access.Parse(users)
 	db, err := node.OpenMemory(node.Options{Users: parsed, SegmentSize: 1 << 20})
@@ -64,6 +64,7 @@ func servePort(t *testing.T, o Options, users, clientsFrom string) (*Server, str
 	}
 	o.HTTP = NewLocal()
 	go http.Serve(o.HTTP, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	o.Loops = int(w)
 	s := Serve(db, disguised{ln, clientsFrom}, o)
 	t.Cleanup(func() {
 		s.Shutdown(context.Background())
@@ -98,7 +99,7 @@ func (c *client) wantEnd(text string) {
 
 func TestPort_Protocols(t *testing.T) {
 	server, trust := testTLS()
-	_, addr := servePort(t, Options{TLS: server}, "", "")
+	_, addr := byDefault.servePort(t, Options{TLS: server}, "", "")
 	f := func(want string, pieces ...string) {
 		t.Helper()
 		for _, c := range []*client{dial(t, addr), dial(t, addr).secured(trust)} {
@@ -121,7 +122,7 @@ func TestPort_Screen(t *testing.T) {
 	f := func(o Options, users, from, plain, encrypted string) {
 		t.Helper()
 		o.TLS = server
-		_, addr := servePort(t, o, users, from)
+		_, addr := byDefault.servePort(t, o, users, from)
 		dial(t, addr).want("PING", plain)
 		dial(t, addr).secured(trust).want("PING", encrypted)
 	}
@@ -154,9 +155,9 @@ func TestGatewayIn(t *testing.T) {
 	}
 }
 
-func TestPlaces_GuestsLockNobodyOut(t *testing.T) {
+func (w way) guestsLockNobodyOut(t *testing.T) {
 	for _, begin := range []string{"", "PING", "GET / HTTP/1.1\r\n"} {
-		_, addr := servePort(t, Options{MaxConnections: 2, LoginTimeout: time.Hour}, admin, "")
+		_, addr := w.servePort(t, Options{MaxConnections: 2, LoginTimeout: time.Hour}, admin, "")
 		member := dial(t, addr).want("AUTH pw", "OK")
 		var guests []*client
 		for range 2 * spareMax {
@@ -177,8 +178,8 @@ func TestPlaces_GuestsLockNobodyOut(t *testing.T) {
 	}
 }
 
-func TestPlaces_LoginTimeout(t *testing.T) {
-	_, addr := servePort(t, Options{LoginTimeout: time.Millisecond}, admin, "")
+func (w way) loginTimeout(t *testing.T) {
+	_, addr := w.servePort(t, Options{LoginTimeout: time.Millisecond}, admin, "")
 	dial(t, addr).wantEnd("")
 
 	expireAll := func(s *Server) {
@@ -186,13 +187,13 @@ func TestPlaces_LoginTimeout(t *testing.T) {
 			s.expire(c)
 		}
 	}
-	s, addr := servePort(t, Options{LoginTimeout: time.Hour}, admin, "")
+	s, addr := w.servePort(t, Options{LoginTimeout: time.Hour}, admin, "")
 	member, guest := dial(t, addr).want("AUTH pw", "OK"), dial(t, addr).want("PING", "NOAUTH")
 	expireAll(s)
 	guest.wantEnd("-" + errLate.Error())
 	member.want("PING", "PONG")
 
-	s, addr = servePort(t, Options{}, "", "")
+	s, addr = w.servePort(t, Options{}, "", "")
 	pooled := dial(t, addr)
 	dial(t, addr).want("PING", "PONG") // so the one before it was accepted
 	expireAll(s)
@@ -211,7 +212,7 @@ const largeReply = 15 << 20
 // TestTLS_SlowReader demands a whole reply although its writes time out, and are tried again.
 func TestTLS_SlowReader(t *testing.T) {
 	server, trust := testTLS()
-	s, addr := servePort(t, Options{TLS: server}, "", "")
+	s, addr := byDefault.servePort(t, Options{TLS: server}, "", "")
 	c := dial(t, addr).secured(trust)
 	c.send(command("ECHO", strings.Repeat("x", largeReply)))
 	for got, buf := 0, make([]byte, 1<<20); got < largeReply; {
@@ -223,9 +224,9 @@ func TestTLS_SlowReader(t *testing.T) {
 	}
 }
 
-// TestClientList_StuckConsumer: the session of a client that reads nothing waits in a write, and takes no event.
-func TestClientList_StuckConsumer(t *testing.T) {
-	_, addr := servePort(t, Options{}, "", "")
+// stuckConsumerIsListed: the session of a client that reads nothing waits in a write, and takes no event.
+func (w way) stuckConsumerIsListed(t *testing.T) {
+	_, addr := w.servePort(t, Options{}, "", "")
 	stuck := dial(t, addr).want("HELLO 3 SETNAME stuck", "sierradb").want("ESUB a", "-").want("", "subscribe")
 	stuck.send(command("ECHO", strings.Repeat("x", largeReply)))
 	if _, err := stuck.nc.Read(make([]byte, 1)); err != nil {

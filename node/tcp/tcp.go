@@ -3,7 +3,7 @@
 //
 // Each connection has one goroutine that reads. Replies are written by whoever runs the
 // session at that moment. If a session does not keep up with its input, the socket is no
-// longer read, and TCP slows the client down.
+// longer read, and TCP slows the client down. An event loop may read in that goroutine's place: see loops.go.
 package tcp
 
 import (
@@ -15,11 +15,13 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"sierradb/node"
+	"sierradb/node/loop"
 )
 
 // Options are the settings of a server. Zero fields mean their defaults.
@@ -28,6 +30,9 @@ type Options struct {
 	WriteTimeout   time.Duration // session.output_timeout_ms: 60 s without progress end a connection
 	LoginTimeout   time.Duration // from the start of a connection to its login, where one is needed: 10 s
 	Logger         *slog.Logger  // nil drops the log
+	// Loops is threads.loops: how many event loops serve the clients without TLS, or [NoLoops]. The default is
+	// [DefaultLoops] of GOMAXPROCS.
+	Loops int
 
 	TLS         *tls.Config // with it, other machines have to use TLS
 	TLSOptional bool        // tls.optional: they need not
@@ -47,6 +52,7 @@ type Server struct {
 	o       Options
 	machine machine
 	log     rareLog
+	loops   []*loop.Loop
 	done    sync.WaitGroup // the accept loop and the readers
 
 	mu       sync.Mutex // guards the fields below, and those that say so in each conn
@@ -54,6 +60,7 @@ type Server struct {
 	count    [stages]int // of conns
 	guests   list.List   // the conns that are not loggedIn, the oldest first
 	draining bool
+	adopted  uint // connections that were given to loops
 }
 
 // Serve accepts connections on ln until Shutdown. The database stays the
@@ -62,9 +69,11 @@ func Serve(db *node.DB, ln net.Listener, o Options) *Server {
 	o.MaxConnections = cmp.Or(o.MaxConnections, 10_000)
 	o.WriteTimeout = cmp.Or(o.WriteTimeout, time.Minute)
 	o.LoginTimeout = cmp.Or(o.LoginTimeout, 10*time.Second)
+	o.Loops = cmp.Or(o.Loops, DefaultLoops(runtime.GOMAXPROCS(0)))
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{ln: ln, o: o, conns: make(map[*conn]struct{})}
 	s.db.Store(db)
+	s.startLoops()
 	s.done.Add(1)
 	go s.accept(func() (io.Closer, error) { return os.Open(os.DevNull) })
 	return s
@@ -94,6 +103,9 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	finished := make(chan struct{})
 	go func() {
 		s.done.Wait()
+		for _, l := range s.loops {
+			l.Close()
+		}
 		close(finished)
 	}()
 	select {

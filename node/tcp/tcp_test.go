@@ -17,15 +17,16 @@ import (
 )
 
 // serve starts a database and a server on loopback, and ends both with the test.
-func serve(t *testing.T, o Options) (*Server, string) {
+func (w way) serve(t *testing.T, o Options) (*Server, string) {
 	t.Helper()
-	return serveSessions(t, o, commands.Options{})
+	return w.serveNode(t, o, node.Options{})
 }
 
-// serveSessions does so with settings of sessions.
-func serveSessions(t *testing.T, o Options, sessions commands.Options) (*Server, string) {
+// serveNode does so with settings of the database.
+func (w way) serveNode(t *testing.T, o Options, settings node.Options) (*Server, string) {
 	t.Helper()
-	db, err := node.Open(t.TempDir(), node.Options{SegmentSize: 1 << 20, Session: sessions})
+	settings.SegmentSize = 1 << 20
+	db, err := node.Open(t.TempDir(), settings)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,6 +34,7 @@ func serveSessions(t *testing.T, o Options, sessions commands.Options) (*Server,
 	if err != nil {
 		t.Fatal(err)
 	}
+	o.Loops = int(w)
 	s := Serve(db, ln, o)
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -44,6 +46,9 @@ func serveSessions(t *testing.T, o Options, sessions commands.Options) (*Server,
 	})
 	return s, ln.Addr().String()
 }
+
+// patience is how long a client waits.
+const patience = 20 * time.Second
 
 // client speaks RESP on one connection.
 type client struct {
@@ -58,7 +63,7 @@ func dial(t *testing.T, addr string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nc.SetDeadline(time.Now().Add(20 * time.Second))
+	nc.SetDeadline(time.Now().Add(patience))
 	t.Cleanup(func() { nc.Close() })
 	return &client{t: t, nc: nc}
 }
@@ -99,8 +104,8 @@ func (c *client) reply() (resp3.Value, error) {
 	}
 }
 
-func TestServe_ManyConnections(t *testing.T) {
-	_, addr := serve(t, Options{})
+func (w way) manyConnections(t *testing.T) {
+	_, addr := w.serve(t, Options{})
 	const conns, rounds, depth = 8, 10, 16
 	var wg sync.WaitGroup
 	for i := range conns {
@@ -145,10 +150,10 @@ func TestServe_ManyConnections(t *testing.T) {
 	wg.Wait()
 }
 
-// TestShutdown_FinishesWhatIsInFlight sends a pipeline and drains the server:
+// shutdownFinishesWhatIsInFlight sends a pipeline and drains the server:
 // every append that gets a reply must have one, whole, before the end.
-func TestShutdown_FinishesWhatIsInFlight(t *testing.T) {
-	s, addr := serve(t, Options{})
+func (w way) shutdownFinishesWhatIsInFlight(t *testing.T) {
+	s, addr := w.serve(t, Options{})
 	c := dial(t, addr)
 	c.send(command("PING"))
 	if v, err := c.reply(); err != nil || string(v.Str) != "PONG" {
@@ -184,12 +189,15 @@ func TestShutdown_FinishesWhatIsInFlight(t *testing.T) {
 	}
 }
 
-// TestServe_HalfClose: a client that closes its side has said all, and gets the
+// halfClose: a client that closes its side has said all, and gets the
 // replies to all of it.
-func TestServe_HalfClose(t *testing.T) {
-	_, addr := serve(t, Options{})
+func (w way) halfClose(t *testing.T) {
+	_, addr := w.serve(t, Options{})
 	for i := range 20 {
 		c := dial(t, addr)
+		if i%2 == 1 { // a loop reads only what comes after the first input
+			c.want("PING", "PONG")
+		}
 		const depth = 20
 		c.send(strings.Repeat(command("EAPPEND", fmt.Sprint("half-", i), "Happened"), depth))
 		if err := c.nc.(*net.TCPConn).CloseWrite(); err != nil {
@@ -207,8 +215,8 @@ func TestServe_HalfClose(t *testing.T) {
 	}
 }
 
-func TestServe_RefusesTooManyConnections(t *testing.T) {
-	_, addr := serve(t, Options{MaxConnections: 1})
+func (w way) refusesTooManyConnections(t *testing.T) {
+	_, addr := w.serve(t, Options{MaxConnections: 1})
 	first := dial(t, addr)
 	first.send(command("PING"))
 	if _, err := first.reply(); err != nil {
@@ -225,10 +233,10 @@ func TestServe_RefusesTooManyConnections(t *testing.T) {
 	}
 }
 
-// TestServe_ClientThatNeverReads fills a connection with requests and reads no
+// clientThatNeverReads fills a connection with requests and reads no
 // reply: its output is bounded, its connection ends, others go on.
-func TestServe_ClientThatNeverReads(t *testing.T) {
-	_, addr := serve(t, Options{WriteTimeout: 200 * time.Millisecond})
+func (w way) clientThatNeverReads(t *testing.T) {
+	_, addr := w.serve(t, Options{WriteTimeout: 200 * time.Millisecond})
 	c := dial(t, addr)
 	request := command("ECHO", strings.Repeat("x", 60_000))
 	for i := 0; i < 2000; i++ {
@@ -246,12 +254,13 @@ func TestServe_ClientThatNeverReads(t *testing.T) {
 	}
 }
 
-// TestServe_SlowReaderIsServed: a client that takes a little all the time is not
+// slowReaderIsServed: a client that takes a little all the time is not
 // one that takes nothing, though a reply takes many times the limit to leave, and
 // the system tells of room only when there is much of it.
-func TestServe_SlowReaderIsServed(t *testing.T) {
+func (w way) slowReaderIsServed(t *testing.T) {
 	const timeout = 400 * time.Millisecond
-	_, addr := serveSessions(t, Options{WriteTimeout: timeout}, commands.Options{OutputTimeout: actor.Instant(timeout)})
+	_, addr := w.serveNode(t, Options{WriteTimeout: timeout},
+		node.Options{Session: commands.Options{OutputTimeout: actor.Instant(timeout)}})
 	c := dial(t, addr)
 	if err := c.nc.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
 		t.Fatal(err)
@@ -272,8 +281,8 @@ func TestServe_SlowReaderIsServed(t *testing.T) {
 	}
 }
 
-func TestServe_LastReplyReachesTheClient(t *testing.T) {
-	_, addr := serve(t, Options{})
+func (w way) lastReplyReachesTheClient(t *testing.T) {
+	_, addr := w.serve(t, Options{})
 	c := dial(t, addr)
 	c.send("*1\r\n$99999999999999999999\r\n" + strings.Repeat("garbage", 20_000))
 	v, err := c.reply()
@@ -285,13 +294,13 @@ func TestServe_LastReplyReachesTheClient(t *testing.T) {
 	}
 }
 
-// TestConn_ClosedWhileItWaits: a client gives up a read that blocks, and closes. Nothing is left of it.
-func TestConn_ClosedWhileItWaits(t *testing.T) {
-	_, addr := serve(t, Options{MaxConnections: 1})
+// closedWhileItWaits: a client gives up a read that blocks, and closes. Nothing is left of it.
+func (w way) closedWhileItWaits(t *testing.T) {
+	_, addr := w.serve(t, Options{MaxConnections: 1})
 	c := dial(t, addr)
 	c.send(command("EREAD", "s", "FROM", "0", "BLOCK", "0"))
 	c.nc.Close()
-	for end := time.Now().Add(20 * time.Second); ; { // until there is room for another one
+	for end := time.Now().Add(patience); ; { // until there is room for another one
 		c := dial(t, addr)
 		c.send(command("PING"))
 		if v, err := c.reply(); err == nil && !v.IsError() {

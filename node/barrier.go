@@ -1,0 +1,84 @@
+package node
+
+import (
+	"sync/atomic"
+	"time"
+
+	"sierradb/core/actor"
+	"sierradb/node/loop"
+)
+
+// syncSlow is from when on syncs take too long for the sessions of a loop to wait for them.
+const syncSlow = time.Millisecond
+
+// logSyncs is what is known of the barriers of replicas.
+type logSyncs struct {
+	open atomic.Int32 // asked for, and not done
+	pace atomic.Int64 // how long they took lately, in ns
+}
+
+// ended notes how long a barrier took. If two do so at once, one of them is not counted.
+func (s *logSyncs) ended(took time.Duration) {
+	s.open.Add(-1)
+	pace := s.pace.Load()
+	s.pace.Store(pace + (int64(took)-pace)/8)
+}
+
+// barrier is a barrier that an actor has asked for.
+type barrier struct {
+	actor.Barrier
+	of *worker
+}
+
+// startBarrier syncs files and directories in order, and reports once.
+func (w *worker) startBarrier(of actor.Barrier) {
+	b := &barrier{of, w}
+	w.runner.running.Add(1)
+	if w.env.Self.Role == actor.Replica {
+		w.runner.syncs.open.Add(1)
+		if l := w.turn.Loop(); l != nil {
+			l.Post(b, loop.Last)
+			return
+		}
+	}
+	go b.Run(loop.Turn{})
+}
+
+// Run implements [loop.Task]. A loop waits for a single quick sync itself, since handing it to another thread and
+// hearing of its end would cost more. Several go to the disk side by side.
+func (b *barrier) Run(turn loop.Turn) {
+	w, r := b.of, b.of.runner
+	if turn.Loop() != nil && (r.syncs.open.Load() > 1 || r.syncs.pace.Load() >= int64(syncSlow)) {
+		go b.Run(loop.Turn{})
+		return
+	}
+	defer r.running.Done()
+	began := time.Now()
+	err := r.sync(b.Barrier)
+	took := time.Since(began)
+	if r.meter != nil {
+		r.meter.Synced(took)
+	}
+	if w.env.Self.Role == actor.Replica {
+		r.syncs.ended(took)
+	}
+	if done := (actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err}); turn.Loop() == nil {
+		w.post(done)
+	} else if _, wake := w.enqueue(done); wake {
+		w.drain(turn)
+	}
+}
+
+func (r *Runner) sync(b actor.Barrier) error {
+	for _, f := range b.Files {
+		if err := f.Sync(); err != nil {
+			return err
+		}
+	}
+	for _, dir := range b.Dirs {
+		if err := r.fs.SyncDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,236 @@
+// Package loop serves many sockets, and the work that comes of their input, on one goroutine. Waking another thread
+// costs more than most requests, and a loop needs none: it reads what has come, runs the tasks, and writes.
+//
+// No task can hold up the others for long. One that is about to wait calls [Turn.Leave], and another goroutine goes on
+// with the loop. The same happens unasked to one that takes too long, such as on a disk that hangs.
+//
+// The package knows nothing of actors. It needs epoll; elsewhere [New] returns [errors.ErrUnsupported].
+package loop
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A Task is work for a loop.
+type Task interface{ Run(Turn) }
+
+// ReadMax is the most bytes that a loop reads from a socket before the others have their turn.
+const ReadMax = 8 << 10
+
+// A Taker takes the input of a [Socket] on its loop. Neither method may block.
+type Taker interface {
+	// Wants reports whether Take may be called. If not, the input goes to the Read that waits.
+	Wants() bool
+	// Take keeps p.
+	Take(p []byte)
+}
+
+// Phase says when a task runs.
+type Phase uint8
+
+// The phases.
+const (
+	Soon     Phase = iota // before and after each of the others
+	Gathered              // once input has ceased to come, so that it finds all requests that are there
+	Last                  // when all else is done, because it takes a while
+	phases
+)
+
+// round is what follows each look at the sockets.
+var round = [...]Phase{Soon, Gathered, Soon, Last, Soon}
+
+const (
+	// gatherMax is how often the sockets are looked at anew while Gathered tasks wait.
+	gatherMax = 4
+	// patience is how long a task keeps the loop for certain. After twice that time it has lost it.
+	patience = 5 * time.Millisecond
+	// sparesMax is how many goroutines that have left the loop wait to get it again, with their stacks grown.
+	sparesMax = 32
+)
+
+// Loop is an event loop. It is safe for concurrent use.
+type Loop struct {
+	poller *poller
+
+	mu     sync.Mutex // guards the fields below
+	queues [phases]queue
+	asleep bool // it waits for sockets, and nobody has woken it yet
+	closed bool
+
+	// turns is odd while a task runs. Whoever makes it even decides which goroutine goes on with the loop.
+	turns  atomic.Uint64
+	spare  chan struct{} // a spare goroutine takes the loop from it
+	spares atomic.Int32
+	ended  chan struct{}
+	watch  watch
+
+	// These belong to the goroutine that has the loop.
+	step    int  // in round
+	left    int  // tasks of that step
+	gathers int  // looks at the sockets in this round
+	input   bool // the last of them found some
+}
+
+// New starts a loop.
+func New() (*Loop, error) {
+	p, err := newPoller()
+	if err != nil {
+		return nil, err
+	}
+	l := &Loop{poller: p, spare: make(chan struct{}), ended: make(chan struct{})}
+	go l.work()
+	return l, nil
+}
+
+// Post has a task run once. Those of a phase begin in the order in which they were posted. It never blocks.
+func (l *Loop) Post(t Task, when Phase) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		go t.Run(Turn{})
+		return
+	}
+	l.queues[when].push(t)
+	l.wake()
+}
+
+// wake ends the wait for sockets. The caller holds l.mu.
+func (l *Loop) wake() {
+	if l.asleep {
+		l.asleep = false
+		l.poller.wake()
+	}
+}
+
+// Idle reports whether no task waits.
+func (l *Loop) Idle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.idle()
+}
+
+func (l *Loop) idle() bool {
+	return l.queues[Soon].len()+l.queues[Gathered].len()+l.queues[Last].len() == 0
+}
+
+// Close ends a loop whose sockets are closed. Tasks that are left, or come later, still run.
+func (l *Loop) Close() {
+	l.mu.Lock()
+	l.closed = true
+	l.wake()
+	l.mu.Unlock()
+	<-l.ended
+}
+
+// work is a goroutine of the loop: it has the loop, loses it, and waits to be needed again.
+func (l *Loop) work() {
+	for l.lead() {
+		if l.spares.Add(1) > sparesMax {
+			l.spares.Add(-1)
+			return
+		}
+		select {
+		case <-l.spare:
+			l.spares.Add(-1)
+		case <-l.ended:
+			return
+		}
+	}
+}
+
+// lead runs tasks. It returns true when another goroutine has taken over, false when the loop has ended.
+func (l *Loop) lead() bool {
+	for {
+		for l.left == 0 {
+			if !l.advance() {
+				l.poller.close()
+				close(l.ended)
+				return false
+			}
+		}
+		l.left--
+		l.mu.Lock()
+		task := l.queues[round[l.step]].pop()
+		l.mu.Unlock()
+		n := l.turns.Add(1)
+		l.watch.start(l)
+		task.Run(Turn{l, n})
+		if !l.turns.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+}
+
+// advance goes to the next step, and looks at the sockets if that is the first. It returns false at the loop's end.
+func (l *Loop) advance() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.step == 0 && l.input && l.gathers < gatherMax && l.queues[Gathered].len() > 0 {
+		l.gathers++
+	} else {
+		l.step, l.gathers = (l.step+1)%len(round), 0
+	}
+	if l.step == 0 {
+		idle := l.idle()
+		if idle && l.closed {
+			return false
+		}
+		l.asleep = idle
+		l.mu.Unlock()
+		l.input = l.poller.wait(idle)
+		l.mu.Lock()
+		l.asleep = false
+		l.mu.Unlock()
+		l.poller.serve()
+		l.mu.Lock()
+	}
+	l.left = l.queues[round[l.step]].len()
+	return true
+}
+
+// A Turn is the time for which a task has its loop. The zero Turn stands for a goroutine that has none.
+type Turn struct {
+	l *Loop
+	n uint64
+}
+
+// Loop returns the loop that waits for the task, or nil if none does.
+func (t Turn) Loop() *Loop {
+	if t.l == nil || t.l.turns.Load() != t.n {
+		return nil
+	}
+	return t.l
+}
+
+// Leave lets another goroutine go on with the loop, so that the task may take its time.
+func (t Turn) Leave() {
+	if t.l == nil || !t.l.turns.CompareAndSwap(t.n, t.n+1) {
+		return
+	}
+	select {
+	case t.l.spare <- struct{}{}:
+	default:
+		go t.l.work()
+	}
+}
+
+// queue holds tasks in their order.
+type queue struct {
+	tasks []Task
+	head  int
+}
+
+func (q *queue) len() int    { return len(q.tasks) - q.head }
+func (q *queue) push(t Task) { q.tasks = append(q.tasks, t) }
+
+func (q *queue) pop() Task {
+	t := q.tasks[q.head]
+	if q.head++; q.head >= q.len() {
+		n := copy(q.tasks, q.tasks[q.head:])
+		clear(q.tasks[n:])
+		q.tasks, q.head = q.tasks[:n], 0
+	}
+	return t
+}

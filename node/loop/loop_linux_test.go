@@ -1,0 +1,188 @@
+package loop
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+)
+
+type taskFunc func(Turn)
+
+func (f taskFunc) Run(turn Turn) { f(turn) }
+
+func start(t *testing.T) *Loop {
+	t.Helper()
+	l, err := New()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(l.Close)
+	return l
+}
+
+// TestLoop_Order steps through a round by hand, since a running loop is given away when the machine is slow.
+func TestLoop_Order(t *testing.T) {
+	p, err := newPoller()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.close()
+	l := &Loop{poller: p, step: len(round) - 1}
+	var order []string
+	post := func(name string, when Phase, then func()) {
+		l.Post(taskFunc(func(Turn) { order = append(order, name); then() }), when)
+	}
+	post("request 1", Soon, func() {
+		post("replica", Gathered, func() {
+			post("sync", Last, func() { post("ack", Soon, func() {}) })
+			post("read", Soon, func() {})
+		})
+	})
+	post("request 2", Soon, func() {})
+	for range round {
+		for l.advance(); l.left > 0; l.left-- {
+			l.queues[round[l.step]].pop().Run(Turn{})
+		}
+	}
+	if want := []string{"request 1", "request 2", "replica", "read", "sync", "ack"}; !slices.Equal(order, want) {
+		t.Errorf("one round ran %q, want %q", order, want)
+	}
+}
+
+func TestLoop_GoesOnWithoutATask(t *testing.T) {
+	for name, leaves := range map[string]bool{"that leaves": true, "that hangs": false} {
+		t.Run(name, func(t *testing.T) {
+			l := start(t)
+			var waiting, done sync.WaitGroup
+			const tasks = sparesMax + 3
+			waiting.Add(tasks)
+			done.Add(tasks)
+			for range tasks {
+				l.Post(taskFunc(func(turn Turn) {
+					defer done.Done()
+					if leaves {
+						if turn.Leave(); turn.Loop() != nil {
+							t.Error("a task that has left has the loop")
+						}
+					}
+					waiting.Done()
+					waiting.Wait()
+				}), Soon)
+			}
+			done.Wait()
+		})
+	}
+}
+
+// A replica is woken once for its mail, so a task that is dropped would stop it for good.
+func TestLoop_CloseDropsNoTask(t *testing.T) {
+	l := start(t)
+	var tasks sync.WaitGroup
+	const n = 3000
+	tasks.Add(n)
+	go func() {
+		for i := range n {
+			l.Post(taskFunc(func(Turn) { tasks.Done() }), Phase(i)%phases)
+		}
+	}()
+	l.Close()
+	tasks.Wait()
+}
+
+// pair returns a socket of a loop, and the connection at its other end.
+func pair(t *testing.T) (*Socket, net.Conn) {
+	t.Helper()
+	l := start(t)
+	ln, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	other, err := net.Dial("tcp", ln.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	accepted, err := ln.AcceptTCP()
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := l.Adopt(accepted)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close(); other.Close() })
+	return s, other
+}
+
+func TestSocket_WaitsEnd(t *testing.T) {
+	for name, c := range map[string]struct {
+		end  func(s *Socket, other net.Conn)
+		want error // nil: any
+	}{
+		"deadline": {func(s *Socket, _ net.Conn) { s.SetDeadline(time.Now().Add(time.Millisecond)) }, os.ErrDeadlineExceeded},
+		"close":    {func(s *Socket, _ net.Conn) { s.Close() }, net.ErrClosed},
+		"reset":    {func(_ *Socket, other net.Conn) { other.Close() }, nil},
+	} {
+		s, other := pair(t)
+		ended := make(chan error)
+		go func() { _, err := s.Read(make([]byte, 1)); ended <- err }()
+		go func() { _, err := s.Write(make([]byte, 64<<20)); ended <- err }()
+		if _, err := io.ReadFull(other, make([]byte, 1)); err != nil {
+			t.Fatal(err)
+		}
+		c.end(s, other)
+		for range 2 {
+			if err := <-ended; err == nil || c.want != nil && !errors.Is(err, c.want) {
+				t.Errorf("%s: a wait ends with %v, want %v", name, err, c.want)
+			}
+		}
+	}
+}
+
+// choosy wants every other piece of input.
+type choosy struct {
+	asked int
+	got   chan []byte
+}
+
+func (c *choosy) Wants() bool   { c.asked++; return c.asked%2 == 1 }
+func (c *choosy) Take(p []byte) { c.got <- p }
+
+func TestSocket_InputGoesToTakerOrReader(t *testing.T) {
+	s, other := pair(t)
+	taker, read := &choosy{got: make(chan []byte, 1)}, make(chan []byte)
+	s.Feed(taker)
+	go func() {
+		defer close(read)
+		for p := make([]byte, 1); ; p = make([]byte, 1) {
+			if _, err := s.Read(p); err != nil {
+				return
+			}
+			read <- p
+		}
+	}()
+	var all []byte
+	for taken, left := 0, 0; taken < 10 || left < 10; {
+		all = append(all, byte(len(all)))
+		other.Write(all[len(all)-1:])
+		var p []byte
+		select {
+		case p = <-taker.got:
+			taken++
+		case p = <-read:
+			left++
+		}
+		if !slices.Equal(p, all[len(all)-1:]) {
+			t.Fatalf("byte %d arrives as %v", len(all)-1, p)
+		}
+	}
+	other.Close()
+	if p, open := <-read; open {
+		t.Errorf("Read returns %v after the end", p)
+	}
+}

@@ -1,0 +1,34 @@
+//go:build !linux
+
+package loop
+
+import (
+	"errors"
+	"net"
+)
+
+// Without epoll there is no loop, so nothing here is ever called but newPoller.
+
+type poller struct{}
+
+func newPoller() (*poller, error) { return nil, errors.ErrUnsupported }
+func (*poller) wait(bool) bool    { return false }
+func (*poller) serve()            {}
+func (*poller) wake()             {}
+func (*poller) close()            {}
+func blocksRead() int64           { return 0 }
+
+// Socket is a connection that a loop watches.
+type Socket struct{ net.Conn }
+
+// Adopt takes a connection over.
+func (*Loop) Adopt(*net.TCPConn) (*Socket, error) { return nil, errors.ErrUnsupported }
+
+// Loop returns the loop that watches s.
+func (*Socket) Loop() *Loop { return nil }
+
+// Feed lets the loop give input to a taker.
+func (*Socket) Feed(Taker) {}
+
+// WriteNow writes what the system takes at once.
+func (*Socket) WriteNow([]byte) int { return 0 }

@@ -1,0 +1,41 @@
+package loop
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// watch looks at a loop while that has work: whether a task is stuck, and whether files come from a disk.
+type watch struct {
+	running atomic.Bool
+	cold    atomic.Bool
+}
+
+func (w *watch) start(l *Loop) {
+	if !w.running.Load() && !w.running.Swap(true) {
+		go w.run(l)
+	}
+}
+
+func (w *watch) run(l *Loop) {
+	for turns, blocks := l.turns.Load(), blocksRead(); ; {
+		time.Sleep(patience)
+		turnsBefore, blocksBefore := turns, blocks
+		turns, blocks = l.turns.Load(), blocksRead()
+		w.cold.Store(blocks != blocksBefore)
+		switch {
+		case turns != turnsBefore:
+		case turns%2 == 1:
+			Turn{l, turns}.Leave()
+		default:
+			// A task that has begun just now may have found the watch running.
+			if w.running.Store(false); l.turns.Load() == turns || w.running.Swap(true) {
+				return
+			}
+		}
+	}
+}
+
+// Cold reports whether the process has had to ask a disk for a file a moment ago. Then even small reads should not be
+// made on the loop: there they would wait for the disk one after the other.
+func (l *Loop) Cold() bool { return l.watch.cold.Load() }

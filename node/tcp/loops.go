@@ -1,0 +1,74 @@
+package tcp
+
+import (
+	"net"
+	"runtime"
+
+	"sierradb/node"
+	"sierradb/node/loop"
+)
+
+// Connections on event loops. All rules for clients are those of conn.go: a loop only takes the input that needs no
+// waiting off the connection's goroutine, which sleeps meanwhile.
+
+// NoLoops as Options.Loops gives each session goroutines of its own.
+const NoLoops = -1
+
+// DefaultLoops returns Options.Loops for a process with so many cores. With more than two, nobody has measured that
+// loops are no slower.
+func DefaultLoops(cores int) int {
+	if runtime.GOOS == "linux" && cores <= 2 {
+		return 1
+	}
+	return NoLoops
+}
+
+// startLoops starts as many loops as the options and the system allow.
+func (s *Server) startLoops() {
+	for range s.o.Loops {
+		l, err := loop.New()
+		if err != nil {
+			s.o.Logger.Warn("threads.loops is lowered", "asked", s.o.Loops, "used", len(s.loops), "error", err)
+			return
+		}
+		s.loops = append(s.loops, l)
+	}
+}
+
+// adopt gives a connection without TLS to the next loop, before it has a session. One that no loop can take, for lack
+// of a second descriptor, is served without.
+func (s *Server) adopt(c *conn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	plain, ok := c.nc.(*net.TCPConn)
+	if !ok || len(s.loops) == 0 {
+		return
+	}
+	s.adopted++
+	if socket, err := s.loops[s.adopted%uint(len(s.loops))].Adopt(plain); err == nil {
+		c.raw, c.nc = socket, socket
+	}
+}
+
+var _ node.LoopConn = (*conn)(nil)
+
+// Socket implements [node.LoopConn].
+func (c *conn) Socket() *loop.Socket {
+	socket, _ := c.raw.(*loop.Socket)
+	return socket
+}
+
+// Wants implements [loop.Taker]. A long pipeline is left to the connection's goroutine: it would keep other clients
+// waiting, and its commands share the cost of waking that.
+func (c *conn) Wants() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.waiting == 0 && c.long == 0 && !c.closed
+}
+
+// Take implements [loop.Taker].
+func (c *conn) Take(p []byte) {
+	if c.admit(len(p), len(p) == loop.ReadMax) {
+		c.db.InputOnLoop(c.id, p)
+	}
+}

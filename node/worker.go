@@ -1,0 +1,229 @@
+package node
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/loop"
+)
+
+const (
+	// batchMax is how many events an actor takes before its effects are carried out. It
+	// bounds how long a flooded actor keeps others waiting.
+	batchMax = 512
+	// mailboxMax is never reached: every event in a mailbox was paid for by a command in
+	// flight, a timer or a barrier (rule S21).
+	mailboxMax = 1 << 24
+	// outputKept is how many bytes of reply memory an idle session keeps.
+	outputKept = 8 << 10
+)
+
+// worker runs one actor.
+type worker struct {
+	runner *Runner
+	actor  actor.Actor
+	env    actor.Env
+	conn   Conn          // of a session
+	socket *loop.Socket  // of a session on a loop
+	aside  atomic.Bool   // that session runs on its goroutine for now
+	wake   chan struct{} // holds one token when there is mail, or when the actor is gone
+
+	mu      sync.Mutex // guards the fields below
+	idle    sync.Cond  // signalled when the mailbox is empty and the actor does nothing
+	mailbox []actor.Event
+	spare   []actor.Event // memory for the next mailbox
+	busy    bool          // a batch is running
+	gone    bool
+
+	// Whoever runs the actor owns these.
+	sent      int         // bytes written to conn that the session does not know of yet
+	sentEvent actor.Event // tells it
+	frame     frameTurn
+	turn      loop.Turn
+}
+
+// post puts an event into the mailbox and has the actor run.
+func (w *worker) post(ev actor.Event) {
+	if _, wake := w.enqueue(ev); wake {
+		w.signal()
+	}
+}
+
+// signal wakes the actor's loop or goroutine.
+func (w *worker) signal() {
+	if w.socket != nil && !w.aside.Load() {
+		w.socket.Loop().Post(w, loop.Soon)
+	} else {
+		w.wakeGoroutine()
+	}
+}
+
+// startGoroutine gives the actor a goroutine, unless it has one. A session on a loop gets it when it first has long
+// work, under w.mu.
+func (w *worker) startGoroutine() {
+	if w.wake == nil && !w.gone {
+		w.wake = make(chan struct{}, 1)
+		w.runner.running.Go(w.run)
+	}
+}
+
+// wakeGoroutine wakes the actor's goroutine, unless there is none or it is awake already.
+func (w *worker) wakeGoroutine() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// enqueue puts an event into the mailbox. It returns how many there are now, and whether somebody has to run the
+// actor: if it is busy, or had mail before, that is taken care of.
+func (w *worker) enqueue(ev actor.Event) (place int, wake bool) {
+	if ev.Kind == event.LoanRecall && w.conn != nil {
+		w.conn.Recall() // the session may be blocked in Write, and learn of it too late
+	}
+	if ev.Kind == event.Kill && w.conn != nil {
+		w.conn.Abort() // for the same reason
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.gone {
+		return 0, false
+	}
+	w.mailbox = append(w.mailbox, ev)
+	if len(w.mailbox) > mailboxMax {
+		panic(fmt.Sprintf("node: the mailbox of %s holds more than credits allow", w.env.Self))
+	}
+	return len(w.mailbox), len(w.mailbox) == 1 && !w.busy
+}
+
+// run is the goroutine of an actor.
+func (w *worker) run() {
+	for range w.wake {
+		if !w.drain(loop.Turn{}) {
+			return
+		}
+	}
+}
+
+// drain runs the actor until its mailbox is empty. One goroutine does so at a time: the
+// actor's own, a loop's, or the one that has read input for it. It reports false when the actor is gone.
+func (w *worker) drain(turn loop.Turn) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for n := 0; !w.busy && !w.gone && (len(w.mailbox) > 0 || w.sent > 0); n++ {
+		if w.yields(turn, n) {
+			break
+		}
+		events := w.mailbox
+		w.mailbox, w.spare = w.spare[:0], nil
+		w.busy, w.turn = true, turn
+		w.mu.Unlock()
+		for from := 0; from == 0 || from < len(events); from += batchMax {
+			w.runBatch(events[from:min(from+batchMax, len(events))])
+		}
+		clear(events)
+		w.mu.Lock()
+		w.busy, w.spare = false, events
+	}
+	w.idle.Broadcast()
+	return !w.gone
+}
+
+// runBatch steps the actor through some events, flushes it and carries out what it wants.
+func (w *worker) runBatch(events []actor.Event) {
+	w.step(events)
+	w.frame.end()
+	w.carryOut(&w.env.Out)
+}
+
+// step lets the actor take some events.
+func (w *worker) step(events []actor.Event) {
+	if w.conn != nil && w.turn.Loop() == nil {
+		if _, most := eventsToRead(events); most >= pageMin {
+			w.runner.pages <- struct{}{}
+			defer func() { <-w.runner.pages }()
+		}
+	}
+	now := time.Now()
+	w.env.Now, w.env.Wall = actor.Instant(now.Sub(w.runner.started)), now.UnixMilli()
+	if w.runner.peers != nil {
+		w.env.Peers = w.runner.peers.Versions()
+	}
+	if n := w.sent; n > 0 {
+		// This goes first: a timer that fired while the write was blocked must not find
+		// output that has long been taken.
+		w.sent, w.sentEvent = 0, actor.Event{Kind: actor.Sent, Token: uint64(n)}
+		w.actor.Step(&w.env, &w.sentEvent)
+	}
+	for i := range events {
+		w.actor.Step(&w.env, &events[i])
+	}
+	w.actor.Flush(&w.env)
+}
+
+// carryOut does what a batch asked for.
+func (w *worker) carryOut(out *actor.Effects) {
+	for _, b := range out.Barriers {
+		w.startBarrier(b)
+	}
+	if len(out.Tells) > 0 {
+		w.runner.mu.RLock()
+		for i := range out.Tells {
+			t := &out.Tells[i]
+			t.Ev.From = w.env.Self
+			if to := w.runner.workers[t.To]; to != nil {
+				w.tell(to, t.Ev, len(out.Tells))
+			}
+		}
+		w.runner.mu.RUnlock()
+	}
+	if len(out.Sends) > 0 && w.runner.network != nil {
+		w.runner.network.Send(w.env.Self, out.Sends)
+	}
+	for _, t := range out.Timers {
+		r, self, token := w.runner, w.env.Self, t.Token // not w: a timer must not keep a worker that is gone
+		time.AfterFunc(time.Duration(t.After), func() { r.Post(self, actor.Event{Kind: actor.Tick, Token: token}) })
+	}
+	if w.conn != nil {
+		w.carryOutOnConn(out)
+	}
+	if out.Halt != "" {
+		w.runner.fatal(out.Halt)
+	}
+	out.Reset()
+	if cap(out.Output) > outputKept {
+		w.runner.buffers.put(out.Output)
+		out.Output = nil
+	}
+}
+
+// carryOutOnConn does what a session wants of its connection.
+func (w *worker) carryOutOnConn(out *actor.Effects) {
+	if out.Abort {
+		w.conn.Abort()
+		return
+	}
+	if out.LoggedIn {
+		if c, ok := w.conn.(GuardedConn); ok {
+			c.LoggedIn()
+		}
+	}
+	if out.Consumed > 0 {
+		w.conn.Consumed(out.Consumed)
+	}
+	if n := len(out.Output); n > 0 {
+		if err := w.write(out.Output); err != nil {
+			w.post(actor.Event{Kind: actor.Closed, Err: err})
+			out.Hangup = true
+		} else {
+			w.sent += n
+		}
+	}
+	if out.Hangup {
+		w.conn.Hangup()
+	}
+}

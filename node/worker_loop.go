@@ -1,0 +1,111 @@
+package node
+
+import (
+	"sierradb/core/actor"
+	"sierradb/node/loop"
+)
+
+// How actors run on event loops. Any goroutine may run an actor that is idle, so a loop is only another one that does:
+// it runs its sessions, the actors that they ask, and their syncs. See docs/decisions/0141-event-loops.md.
+
+// LoopConn is a Conn that an event loop may watch. Its session then runs there, but for long work.
+type LoopConn interface {
+	Conn
+	// Socket returns nil if no loop watches the connection.
+	Socket() *loop.Socket
+}
+
+// InputOnLoop is [DB.Input] for the loop of the connection, which runs the session afterwards. It does not block.
+func (db *DB) InputOnLoop(id actor.ID, p []byte) {
+	if w := db.runner.find(id); w != nil {
+		w.aside.Store(false)
+		w.post(actor.Event{Kind: actor.Input, Body: p})
+	}
+}
+
+// loopBatches is how many batches an actor takes before others on its loop have their turn. A session needs a second
+// one to hear that its replies are sent.
+const loopBatches = 2
+
+// Run implements [loop.Task].
+func (w *worker) Run(turn loop.Turn) { w.drain(turn) }
+
+// A replica for which pipelinedMax requests wait begins on its own goroutine, while the loop parses more.
+// That gains nothing with sessions that tell fewer than pipelineMin things at once: their time goes to system calls.
+const pipelineMin, pipelinedMax = 4, 192
+
+// tell hands an event to another actor, as one of so many that w tells.
+func (w *worker) tell(to *worker, ev actor.Event, told int) {
+	switch place, wake := to.enqueue(ev); {
+	case wake:
+		to.wakeFrom(w.turn)
+	case place == pipelinedMax && told >= pipelineMin && w.turn.Loop() != nil:
+		to.signal()
+	}
+}
+
+// wakeFrom has w run, which has got mail from an actor that runs in turn. A loop does short work itself, after all
+// sessions with input have had their say.
+func (w *worker) wakeFrom(turn loop.Turn) {
+	if l := turn.Loop(); l != nil && isBrief(w.env.Self.Role) && !l.Cold() {
+		l.Post(w, loop.Gathered)
+		return
+	}
+	w.signal()
+}
+
+// isBrief says whether actors of a role answer sessions, and most often do so from memory.
+func isBrief(role actor.Role) bool {
+	return role == actor.Replica || role == actor.Dealer || role == actor.Budget
+}
+
+// The work of a session is its mail and the stored events that it reads for that, each about a microsecond. Up to
+// workBrief is done on the loop, and up to workMax while that has nothing else to do. More would keep other clients
+// waiting for longer than a sync.
+const workBrief, workMax = 64, 160
+
+// leaveLoop lets a session run on its goroutine until its loop has input for it again.
+func (w *worker) leaveLoop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.startGoroutine()
+	w.aside.Store(true)
+}
+
+// fitsOn reports whether a loop may take the session's mail itself. The caller holds w.mu.
+func (w *worker) fitsOn(l *loop.Loop) bool {
+	if len(w.mailbox) > workMax {
+		return false
+	}
+	read, _ := eventsToRead(w.mailbox)
+	work := read + len(w.mailbox)
+	return (read == 0 || !l.Cold()) && (work <= workBrief || work <= workMax && l.Idle())
+}
+
+// yields reports whether an actor that has taken some batches in turn leaves its mail for later, or to its own
+// goroutine. The caller holds w.mu.
+func (w *worker) yields(turn loop.Turn, batches int) bool {
+	switch l := turn.Loop(); {
+	case l == nil:
+		return false
+	case batches >= loopBatches:
+		w.wakeFrom(turn)
+	case w.socket != nil && !w.fitsOn(l):
+		w.startGoroutine()
+		w.wakeGoroutine()
+	default:
+		return false
+	}
+	return true
+}
+
+// write sends the output of a session, and leaves the loop if it has to wait for the client.
+func (w *worker) write(p []byte) error {
+	if w.socket != nil {
+		if p = p[w.socket.WriteNow(p):]; len(p) == 0 {
+			return nil
+		}
+		w.turn.Leave()
+	}
+	return w.conn.Write(p)
+}
