@@ -19,10 +19,13 @@ const (
 	redisServer
 	oneBucket
 	fourBuckets
+	manyBuckets
 	contenders
 )
 
-var contenderNames = [contenders]string{"bare loop", "Redis", "bucket.count = 1", "bucket.count = 4"}
+var contenderNames = [contenders]string{
+	"bare loop", "Redis", "bucket.count = 1", "bucket.count = 4", "bucket.count = 64",
+}
 
 // A bench measures groups and holds what they share.
 type bench struct {
@@ -81,14 +84,20 @@ func (b *bench) fill(ctx context.Context, f *fleet, g group) (err error) {
 			return err
 		}
 	}
-	for _, c := range []struct{ who, buckets int }{{oneBucket, 1}, {fourBuckets, 4}} {
+	for _, c := range []struct{ who, buckets int }{{oneBucket, 1}, {fourBuckets, 4}, {manyBuckets, 64}} {
+		if !g.has(c.who) {
+			continue
+		}
 		settings := append([]string{bucketCount(c.buckets)}, b.settings...)
+		if c.who == manyBuckets {
+			settings = append(settings, fmt.Sprint("partition.count=", c.buckets)) // the default is too few for them
+		}
 		dir := filepath.Join(f.dir, fmt.Sprintf("sierradb-%d", c.buckets))
 		if f.servers[c.who], err = startSierra(ctx, b.binary, dir, settings); err != nil {
 			return err
 		}
 	}
-	if g.bare {
+	if g.has(bare) {
 		files, err := vfs.OpenOS(filepath.Join(f.dir, "bare"))
 		if err != nil {
 			return fmt.Errorf("bare loop: %w", err)

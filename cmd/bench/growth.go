@@ -155,8 +155,9 @@ func (g *growth) replies(ctx context.Context) error {
 		}
 		g.latencies = append(g.latencies, row)
 	}
-	err := g.total(ctx, "memory: MB now / at most since the start", 1, func(s *subject) ([]float64, error) {
-		now, _ := s.server.Memory("VmRSS") // 0 where it is unknown
+	const memory = "memory: MB now / at most since the start, with mapped files"
+	err := g.total(ctx, memory, 1, func(s *subject) ([]float64, error) {
+		now, _ := s.server.Memory(ownMemory) // 0 where it is unknown
 		most, _ := s.server.Memory("VmHWM")
 		return []float64{float64(now) / 1e6, float64(most) / 1e6}, nil
 	})

@@ -10,11 +10,14 @@ import (
 type group struct {
 	name         string // as in --rows
 	freshServers bool   // each row gets new servers, because appends make them grow
-	bare         bool   // include the bare loop
+	syncs        bool   // its rows wait for the disk
 	items        bool   // count the events in replies, not the replies
 	headers      []string
 	rows         []row
 }
+
+// has reports whether a contender has a column. The bare loop and many buckets show what syncs cost.
+func (g group) has(who int) bool { return g.syncs || who != bare && who != manyBuckets }
 
 // A row is one kind of load.
 type row struct {
@@ -31,7 +34,7 @@ func plans(widths, depths []int) []group {
 }
 
 func appendGroup(widths, depths []int) group {
-	g := group{name: "append", freshServers: true, bare: true, headers: []string{"connections", "pipeline"}}
+	g := group{name: "append", freshServers: true, syncs: true, headers: []string{"connections", "pipeline"}}
 	for _, depth := range depths {
 		for _, conns := range widths {
 			g.rows = append(g.rows, row{

@@ -119,7 +119,7 @@ func (s *scaling) idle(ctx context.Context) (string, error) {
 	wait(ctx, time.Duration(s.rounds)*s.window())
 	var shares, memory []float64
 	for i, used := range c.cpuSince(before) {
-		size, err := c.nodes[i].Memory("VmRSS")
+		size, err := c.nodes[i].Memory(ownMemory)
 		if err != nil {
 			return "", err
 		}

@@ -126,5 +126,5 @@ func buildSierra(ctx context.Context, dir string, profiled bool) (string, error)
 	return path, process.Build(ctx, path, process.Server, options...)
 }
 
-// bucketCount returns the setting in which the two SierraDB servers differ.
+// bucketCount returns the setting in which the SierraDB servers differ.
 func bucketCount(n int) string { return "bucket.count=" + strconv.Itoa(n) }

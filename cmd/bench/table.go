@@ -26,7 +26,7 @@ func (g group) columns() (rates, costs []column) {
 	rates = slices.Clone(labels)
 	costs = labels
 	for who, name := range contenderNames {
-		if who == bare && !g.bare {
+		if !g.has(who) {
 			continue
 		}
 		rates = append(rates, column{name, func(r *result) string { return r.rates(who) }})

@@ -62,10 +62,10 @@ func TestTable_Append(t *testing.T) {
 
 	rates, costs := g.columns()
 	compare(t, table(rates, results), `
-| connections | pipeline | bare loop | Redis | bucket.count = 1 | bucket.count = 4 |
-| --- | --- | --- | --- | --- | --- |
-| 16 | 1 | 2,200 [2,000..2,400] | 1,100 [1,000..1,200] | 2,200 [2,000..2,400] | 550 [500..600] |
-| 16 | 16 | not measured | 1,000 | 1,999 | 10 (errors) |
+| connections | pipeline | bare loop | Redis | bucket.count = 1 | bucket.count = 4 | bucket.count = 64 |
+| --- | --- | --- | --- | --- | --- | --- |
+| 16 | 1 | 2,200 [2,000..2,400] | 1,100 [1,000..1,200] | 2,200 [2,000..2,400] | 550 [500..600] | not measured |
+| 16 | 16 | not measured | 1,000 | 1,999 | 10 (errors) | not measured |
 `)
 	compare(t, table(costs[6:9], results), `
 | bucket.count = 1: p50 / p99 ms | server µs | cores |
