@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -202,9 +203,14 @@ func (m *Model) reads(p *pulled, bucket int) bool {
 	return false
 }
 
-// mustFail says whether a position has to be refused. Nobody can tell histories apart by a log that is damaged there.
+// mustFail says whether a position has to be refused. Nobody can tell histories apart by a log that is damaged there,
+// or is misread there again and again.
 func (p *pulled) mustFail(req *Request) bool {
-	return p != nil && (p.foreign || p.forked && (req.code() != "" || !req.Conn.machine.wasDamaged()))
+	if p == nil || !p.forked {
+		return p != nil && p.foreign
+	}
+	m := req.Conn.machine
+	return req.code() != "" || !m.wasDamaged() && !m.failuresExplainRead(req)
 }
 
 func listOf(partitions []event.PartitionID) string {
@@ -264,19 +270,25 @@ func (req *Request) readPull(partitions int) bool {
 // handedOut are the positions that the store has returned.
 type handedOut struct {
 	texts []string
-	known map[string]*pullPosition
+	known map[string]*pullPosition // as the last one who got it knows it
+	exact map[string]*pullPosition // as the last one who knew all of its places
 }
 
 // note remembers a position. The same text can come twice, and then means the same.
 func (h *handedOut) note(text string, at *pullPosition) {
 	if h.known == nil {
-		h.known = make(map[string]*pullPosition)
+		h.known, h.exact = make(map[string]*pullPosition), make(map[string]*pullPosition)
 	}
 	if h.known[text] == nil {
 		h.texts = append(h.texts, text)
 	}
-	h.known[text] = at
+	if h.known[text] = at; at.isExact() {
+		h.exact[text] = at
+	}
 }
+
+// best returns the most that is known of a position. A reader from LATEST may get one whose places others know better.
+func (h *handedOut) best(text string) *pullPosition { return cmp.Or(h.exact[text], h.known[text]) }
 
 // haveMoved says whether the words of a request have a position that means something else now, because damage has taken
 // events from the model.

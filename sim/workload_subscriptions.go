@@ -75,7 +75,7 @@ func (g *Gen) subscribe(args [][]byte) *Request {
 		panic("sim: a subscription is malformed: " + (&Request{Args: args}).String())
 	}
 	if sub.from != "" {
-		sub.beginAt(g.w.positions.known[sub.from], g.w.model)
+		sub.beginAt(g.w.positions.best(sub.from), g.w.model)
 	}
 	return &Request{Workload: workloadOf(name), Args: args, Sub: sub}
 }
