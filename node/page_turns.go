@@ -19,8 +19,11 @@ type pageTurns chan struct{}
 // pageMin is from how many events on reading them is work that takes turns.
 const pageMin = 16
 
+// cores is how many the machine or its cgroup gives the process, before a server raises GOMAXPROCS.
+var cores = runtime.GOMAXPROCS(0)
+
 func newPageTurns() pageTurns {
-	return make(pageTurns, max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0)-1)))
+	return make(pageTurns, max(1, min(cores, runtime.GOMAXPROCS(0)-1)))
 }
 
 // eventsToRead returns how many stored events some answers make a session read: all of them, and the largest.

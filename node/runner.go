@@ -49,7 +49,8 @@ type Runner struct {
 	network Network             // set before the first actor that sends is added; nil: there are no other nodes
 	peers   peers               // the same, if it knows what the other nodes speak
 
-	mu      sync.RWMutex // guards the fields below
+	// mu guards the fields below. Loops take it while they read input, so nobody may wait for anything under it.
+	mu      sync.RWMutex
 	rand    *actor.Rand
 	workers map[actor.ID]*worker
 	running sync.WaitGroup // workers and barriers

@@ -44,6 +44,7 @@ type worker struct {
 	sentEvent actor.Event // tells it
 	frame     frameTurn
 	turn      loop.Turn
+	readExtra int // units of work beyond one that the last events took, each
 }
 
 // post puts an event into the mailbox and has the actor run.
@@ -142,13 +143,18 @@ func (w *worker) runBatch(events []actor.Event) {
 
 // step lets the actor take some events.
 func (w *worker) step(events []actor.Event) {
-	if w.conn != nil && w.turn.Loop() == nil {
-		if _, most := eventsToRead(events); most >= pageMin {
-			w.runner.pages <- struct{}{}
-			defer func() { <-w.runner.pages }()
-		}
+	read, most := 0, 0
+	if w.conn != nil {
+		read, most = eventsToRead(events)
+	}
+	if most >= pageMin && w.turn.Loop() == nil {
+		w.runner.pages <- struct{}{}
+		defer func() { <-w.runner.pages }()
 	}
 	now := time.Now()
+	if read > 0 && w.socket != nil {
+		defer w.noteRead(read, now)
+	}
 	w.env.Now, w.env.Wall = actor.Instant(now.Sub(w.runner.started)), now.UnixMilli()
 	if w.runner.peers != nil {
 		w.env.Peers = w.runner.peers.Versions()

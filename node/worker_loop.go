@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"sierradb/core/actor"
 	"sierradb/node/loop"
 )
@@ -15,7 +17,7 @@ type LoopConn interface {
 	Socket() *loop.Socket
 }
 
-// InputOnLoop is [DB.Input] for the loop of the connection, which runs the session afterwards. It does not block.
+// InputOnLoop is [DB.Input] for the loop of the connection, which runs the session afterwards. It waits for no actor.
 func (db *DB) InputOnLoop(id actor.ID, p []byte) {
 	if w := db.runner.find(id); w != nil {
 		w.aside.Store(false)
@@ -59,10 +61,19 @@ func isBrief(role actor.Role) bool {
 	return role == actor.Replica || role == actor.Dealer || role == actor.Budget
 }
 
-// The work of a session is its mail and the stored events that it reads for that, each about a microsecond. Up to
+// The work of a session is its mail and the stored events that it reads for that, in units of about workUnit. Up to
 // workBrief is done on the loop, and up to workMax while that has nothing else to do. More would keep other clients
 // waiting for longer than a sync.
-const workBrief, workMax = 64, 160
+const (
+	workUnit           = 2 * time.Microsecond
+	workBrief, workMax = 64, 160
+)
+
+// noteRead notes how long a batch took in which a session has read some events. Large ones, and those of packed
+// segments, take many units each, and its next ones are likely to be the same.
+func (w *worker) noteRead(events int, began time.Time) {
+	w.readExtra = max(int(time.Since(began)/workUnit)/events-1, 0)
+}
 
 // leaveLoop lets a session run on its goroutine until its loop has input for it again.
 func (w *worker) leaveLoop() {
@@ -78,7 +89,7 @@ func (w *worker) fitsOn(l *loop.Loop) bool {
 		return false
 	}
 	read, _ := eventsToRead(w.mailbox)
-	work := read + len(w.mailbox)
+	work := read*(1+w.readExtra) + len(w.mailbox)
 	return (read == 0 || !l.Cold()) && (work <= workBrief || work <= workMax && l.Idle())
 }
 

@@ -106,6 +106,20 @@ func (p *Pool) closeIdle() bool {
 	return false
 }
 
+// namesakes returns the other files with the name of f that are open below.
+func (p *Pool) namesakes(f *poolFile) (others []*poolFile) {
+	p.names.RLock()
+	defer p.names.RUnlock()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, other := range p.files[:p.open] {
+		if other != f && other.name == f.name {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
 // move exchanges the places of f and of the file at a place.
 func (p *Pool) move(f *poolFile, place int) {
 	other := p.files[place]

@@ -43,6 +43,13 @@ func identityOf(f File) identity {
 	return identity{}
 }
 
+// unmap ends the view of a file of the operating system.
+func unmap(f File) {
+	if f, ok := f.(*osFile); ok {
+		f.view.without(func() error { return nil })
+	}
+}
+
 // identify closes file and returns an error if it is not the one that was opened at first.
 func (f *poolFile) identify(file File) error {
 	id := identityOf(file)
@@ -215,7 +222,14 @@ func (f *poolFile) Size() (int64, error) {
 	return file.Size()
 }
 
+// Evict goes through all handles of the file, since the system keeps pages that any of them has mapped.
 func (f *poolFile) Evict() error {
+	for _, other := range f.pool.namesakes(f) {
+		if other.state.Add(1) >= isOpen {
+			unmap(other.file)
+		}
+		other.release()
+	}
 	file, err := f.use("evict")
 	if err != nil {
 		return err

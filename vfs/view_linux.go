@@ -37,6 +37,7 @@ type view struct {
 	mu     sync.RWMutex
 	read   []atomic.Uint64 // a bit for each page that a system call has read
 	end    atomic.Int64    // where the furthest of those reads ended
+	stale  atomic.Bool     // a noted page was gone, and the view could not be reset yet
 	mapped []byte          // as many pages as read has bits; nil until one is read for the second time
 	faults int64           // majorFaults when it was mapped
 	off    bool            // the file can't be mapped
@@ -97,15 +98,17 @@ func (v *view) copyAt(f *os.File, p []byte, off int64) (ok bool) {
 	if len(p) > CachedMax || !v.mu.TryRLock() {
 		return false
 	}
-	noted, mapped, stale := v.noted(off, off+int64(len(p))), v.mapped != nil, false
-	if noted && mapped {
+	noted, mapped := v.noted(off, off+int64(len(p))), v.mapped != nil
+	if noted && mapped && !v.stale.Load() {
 		began := time.Since(epoch)
 		ok = copyOrFault(p, v.mapped[off:])
-		stale = !ok || time.Since(epoch)-began >= copySlow && majorFaults() != v.faults
+		if !ok || time.Since(epoch)-began >= copySlow && majorFaults() != v.faults {
+			v.stale.Store(true)
+		}
 	}
 	v.mu.RUnlock()
-	if (stale || noted && !mapped) && v.mu.TryLock() {
-		if stale {
+	if (v.stale.Load() || noted && !mapped) && v.mu.TryLock() {
+		if v.stale.Load() {
 			v.reset()
 		} else {
 			v.mapFile(f)
@@ -115,7 +118,8 @@ func (v *view) copyAt(f *os.File, p []byte, off int64) (ok bool) {
 	return ok
 }
 
-// copyOrFault reports false if another handle has cut the file, or the disk can't read it. A system call says which.
+// copyOrFault reports false if another handle has cut a page off the file, or the disk can't read it. A system call
+// says which. What is cut off within the last page reads as zeros, like reserved space.
 func copyOrFault(to, from []byte) (ok bool) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() { ok = recover() == nil }()
@@ -155,6 +159,7 @@ func (v *view) reset() {
 	}
 	v.mapped, v.read = nil, nil
 	v.end.Store(0)
+	v.stale.Store(false)
 }
 
 // without runs an operation that takes pages away from the file or from the cache, where a mapping would keep them.

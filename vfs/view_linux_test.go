@@ -83,6 +83,26 @@ func TestView_Ends(t *testing.T) {
 	}
 }
 
+// The scrub of an index file has a handle of its own, and must read the disk.
+func TestView_EndsWithEvictOfAnotherHandle(t *testing.T) {
+	_, path, _ := viewed(t)
+	fs, err := vfs.OpenOS(filepath.Dir(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var handles [2]vfs.File
+	for i, pool := 0, vfs.NewPool(fs, 8); i < len(handles); i++ {
+		if handles[i], err = pool.Open("f", vfs.Read); err != nil {
+			t.Fatal(err)
+		}
+		defer handles[i].Close()
+	}
+	warm(t, handles[0], 200_000)
+	if err := handles[1].Evict(); err != nil || isMapped(t, path) {
+		t.Errorf("error %v, still mapped: %t", err, isMapped(t, path))
+	}
+}
+
 func TestView_CutByAnotherProgram(t *testing.T) {
 	f, path, _ := viewed(t)
 	warm(t, f, 200_000)

@@ -234,8 +234,9 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Log.Format }},
 
 	{name: "threads.loops", kind: number, def: "0", min: -1, max: 1024,
-		about: "Event loops for the clients without TLS, on Linux. With -1 there is none, and goroutines serve each " +
-			"connection; 0 is one loop on up to two cores, and else none.",
+		about: "Event loops for the clients without TLS, on Linux; at most one for each core is used. " +
+			"With -1 there is none, and goroutines serve each connection; " +
+			"0 is one loop on up to two cores, and else none.",
 		field: func(c *Config) any { return &c.Threads.Loops }},
 	{name: "threads.read", kind: number, def: "0", min: 0, max: 1024, unused: true,
 		about: "Threads for reads. Each connection reads for itself.",

@@ -146,7 +146,7 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	s.srv = m.accept(ln, tcp.Options{
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
 		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true,
-		Loops: cmp.Or(c.Threads.Loops, tcp.DefaultLoops(cores)),
+		Loops: min(cmp.Or(c.Threads.Loops, tcp.DefaultLoops(cores)), cores),
 	}, k, metrics)
 	if code, ok := s.join(); !ok {
 		return code

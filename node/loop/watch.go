@@ -8,8 +8,11 @@ import (
 // watch looks at a loop while that has work: whether a task is stuck, and whether files come from a disk.
 type watch struct {
 	running atomic.Bool
-	cold    atomic.Bool
+	cold    atomic.Int32 // for so many more looks
 }
+
+// coldLooks is how many looks a loop stays cold. The system counts a read when it begins, and a disk may take its time.
+const coldLooks = 20
 
 func (w *watch) start(l *Loop) {
 	if !w.running.Load() && !w.running.Swap(true) {
@@ -22,7 +25,9 @@ func (w *watch) run(l *Loop) {
 		time.Sleep(patience)
 		turnsBefore, blocksBefore := turns, blocks
 		turns, blocks = l.turns.Load(), blocksRead()
-		w.cold.Store(blocks != blocksBefore)
+		if w.cold.Store(max(w.cold.Load()-1, 0)); blocks != blocksBefore {
+			w.cold.Store(coldLooks)
+		}
 		switch {
 		case turns != turnsBefore:
 		case turns%2 == 1:
@@ -38,4 +43,4 @@ func (w *watch) run(l *Loop) {
 
 // Cold reports whether the process has had to ask a disk for a file a moment ago. Then even small reads should not be
 // made on the loop: there they would wait for the disk one after the other.
-func (l *Loop) Cold() bool { return l.watch.cold.Load() }
+func (l *Loop) Cold() bool { return l.watch.cold.Load() > 0 }

@@ -66,7 +66,7 @@ func (c *conn) Wants() bool {
 	return c.waiting == 0 && c.long == 0 && !c.closed
 }
 
-// Take implements [loop.Taker].
+// Take implements [loop.Taker]. It need not wait in admit: Wants has found room, and the only other reader sleeps.
 func (c *conn) Take(p []byte) {
 	if c.admit(len(p), len(p) == loop.ReadMax) {
 		c.db.InputOnLoop(c.id, p)
