@@ -22,7 +22,8 @@ func (m *machine) Before(op vfs.Op) vfs.Verdict {
 	m.w.counters.Add("file operations", 1)
 	m.noteOperation(op)
 	b := damage.BucketOf(op.Name)
-	if b >= 0 && (op.Kind == vfs.OpWrite || op.Kind == vfs.OpTruncate) && strings.HasSuffix(op.Name, ".seg") {
+	cuts := op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove // the sync may have covered only a new segment
+	if b >= 0 && (op.Kind == vfs.OpWrite || cuts) && strings.HasSuffix(op.Name, ".seg") {
 		m.log(b).unwritten = false
 	}
 	if !m.noteSweep(op) {
