@@ -16,7 +16,8 @@ const module = "sierradb"
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
-	2: {"core/segment", "core/index", "core/forget", "node/group", "sim/sched", "sim/plan", "sim/rights", "client"},
+	2: {"core/segment", "core/journal", "core/index", "core/forget", "node/group",
+		"sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"client/examples/...", "node/console"},
 	4: {"core", "commands", "node/replica"},

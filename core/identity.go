@@ -64,15 +64,19 @@ func (id Identity) Same(other Identity) bool {
 // ReadIdentity reads store.state. It takes no lock and changes nothing. warnings says that one
 // of the two copies in the file is damaged; if both are, err is a *event.DamageError.
 func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
-	f := &identityFile{fs: fs, hooks: actor.NoHooks{}}
+	f := newIdentityFile(fs, nil)
 	err = errors.Join(f.load(Options{ReadOnly: true}, vfs.Read), f.close())
 	if err != nil {
 		return id, nil, err
 	}
-	return Identity{Cluster: f.id.cluster, Node: f.id.node, Buckets: f.id.buckets, Partitions: f.id.partitions,
-			SegmentSize: f.id.segmentSize, Salt: f.id.salt, Complete: f.id.bucketsMade, Placed: f.id.placed,
-			Stamped: f.id.stamped, group: f.id.group, seq: f.id.seq},
-		f.warnings, nil
+	return f.id.public(), f.warnings, nil
+}
+
+// public leaves out the journal: whoever copies a store takes what that has, and not its file.
+func (id *identity) public() Identity {
+	return Identity{Cluster: id.cluster, Node: id.node, Buckets: id.buckets, Partitions: id.partitions,
+		SegmentSize: id.segmentSize, Salt: id.salt, Complete: id.bucketsMade, Placed: id.placed,
+		Stamped: id.stamped, group: id.group, seq: id.seq}
 }
 
 // IdentitySize is the size of store.state in bytes.

@@ -18,7 +18,7 @@ import (
 // 96 bytes, little endian:
 //
 //	 0  magic       8   "SIERRADB"
-//	 8  format      u32 formatWhole, formatPlaced or formatStamped
+//	 8  format      u32 formatWhole, formatPlaced, formatStamped or formatJournal
 //	12  complete    u32 1 once all buckets were created, 0 before
 //	16  seq         u64 number of the write, from 1; the valid slot with the higher one counts
 //	24  cluster     16  uuid
@@ -29,11 +29,13 @@ import (
 //	72  salt        u64
 //	80  founding    u32 bytes of the founding record, which follows at 96; 0: a node alone
 //	84  crc         u32 crc32c of the founding record
-//	88  placed      u32 with formatStamped: 1 if a map says which buckets the store should have; else 0
+//	88  placed      u32 with formatStamped: 1 if a map says which buckets the store should have; else 0.
+//	                    With formatJournal: that, 2 if it is stamped, and 4 times the id of the journal
 //	92  crc         u32 crc32c over the 92 bytes before it
 type identity struct {
-	placed      bool // a map says which buckets the store should have
-	stamped     bool // the format is formatStamped
+	placed      bool   // a map says which buckets the store should have
+	stamped     bool   // its logs may have what formatStamped allows
+	journal     uint32 // the id of the journal that may have what the segments lack; 0: there is none
 	bucketsMade bool
 	seq         uint64
 	cluster     uuid.UUID
@@ -55,6 +57,9 @@ const (
 	formatWhole   = 1 // the store has all buckets
 	formatPlaced  = 2 // a map says which ones it should have
 	formatStamped = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
+	formatJournal = 4 // any of them, with a journal
+
+	journalMax = 1<<30 - 1 // the highest id
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -65,18 +70,18 @@ func (id identity) encode() []byte {
 	le := binary.LittleEndian
 	copy(b, stateMagic)
 	switch {
+	case id.journal != 0:
+		le.PutUint32(b[8:], formatJournal)
+		le.PutUint32(b[88:], id.journal<<2|bit(id.stamped)<<1|bit(id.placed))
 	case id.stamped:
-		if le.PutUint32(b[8:], formatStamped); id.placed {
-			le.PutUint32(b[88:], 1)
-		}
+		le.PutUint32(b[8:], formatStamped)
+		le.PutUint32(b[88:], bit(id.placed))
 	case id.placed:
 		le.PutUint32(b[8:], formatPlaced)
 	default:
 		le.PutUint32(b[8:], formatWhole)
 	}
-	if id.bucketsMade {
-		le.PutUint32(b[12:], 1)
-	}
+	le.PutUint32(b[12:], bit(id.bucketsMade))
 	le.PutUint64(b[16:], id.seq)
 	copy(b[24:], id.cluster[:])
 	copy(b[40:], id.node[:])
@@ -90,6 +95,13 @@ func (id identity) encode() []byte {
 	}
 	setChecksum(b)
 	return append(b, record...)
+}
+
+func bit(set bool) uint32 {
+	if set {
+		return 1
+	}
+	return 0
 }
 
 // setChecksum fills in the crc of a slot.
@@ -107,12 +119,13 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 		return id, false, nil
 	}
 	format := le.Uint32(b[8:])
-	if format < formatWhole || format > formatStamped {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatStamped)
+	if format < formatWhole || format > formatJournal {
+		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatJournal)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
+	has := le.Uint32(b[88:])
 	return identity{
-		placed: format == formatPlaced || le.Uint32(b[88:]) == 1, stamped: format == formatStamped,
+		placed: format == formatPlaced || has&1 != 0, stamped: format == formatStamped || has&2 != 0, journal: has >> 2,
 		bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
 		cluster: uuid.UUID(b[24:40]), node: uuid.UUID(b[40:56]),
 		buckets: int(le.Uint32(b[56:])), partitions: int(le.Uint32(b[60:])),
@@ -129,6 +142,13 @@ type identityFile struct {
 	slot        int  // the slot that holds id
 	slotDamaged bool // a slot is torn or damaged
 	warnings    []string
+}
+
+func newIdentityFile(fs vfs.FS, hooks actor.Hooks) *identityFile {
+	if hooks == nil {
+		hooks = actor.NoHooks{}
+	}
+	return &identityFile{fs: fs, hooks: hooks}
 }
 
 // ErrNoDatabase is returned by Open with Options.Existing.

@@ -3,6 +3,7 @@
 //
 //	DIR/LOCK           held by the process that uses the directory
 //	DIR/store.state    the node's identity and the settings that can't change
+//	DIR/journal        what the buckets have synced together, until an orderly end
 //	DIR/placement      which node should have which bucket, once not all have all
 //	DIR/buckets/BBBBB  one directory for each bucket that the node has a copy of
 //
@@ -16,15 +17,16 @@ import (
 	"io"
 	"slices"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/vfs"
-
-	"github.com/google/uuid"
 )
 
 // Options are the settings of a store. Buckets, Partitions and SegmentSize are fixed when the
@@ -36,6 +38,8 @@ type Options struct {
 	Rand        *actor.Rand
 	Owner       string      // written into the lock file for others to read: "pid 123"
 	Hooks       actor.Hooks // nil: none
+	// JournalSize is the size in bytes of a journal through which several buckets share their syncs; 0: there is none.
+	JournalSize int64
 	// Existing refuses to make a new store.
 	Existing bool
 	// Node is the index of this node in its cluster, from 0. It is fixed when the store is created.
@@ -90,6 +94,7 @@ type Store struct {
 	lock         io.Closer
 	identityFile *identityFile // open, and locked
 	format       format
+	journal      *journal.Journal // if there is one, it is fs
 	names        index.Names
 	buckets      []*bucket.Bucket
 	errs         []error // by bucket: why it could not be opened, or ErrNoCopy
@@ -116,7 +121,7 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{fs: fs, o: o, lock: lock, identityFile: &identityFile{fs: fs, hooks: o.Hooks}}
+	s := &Store{fs: fs, o: o, lock: lock, identityFile: newIdentityFile(fs, o.Hooks)}
 	if err := s.open(fs, o); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -128,6 +133,9 @@ func (o *Options) validate() error {
 	case o.SegmentSize != 0 && (o.SegmentSize < segment.SizeMin || o.SegmentSize > segment.SizeMax):
 		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
 			event.ErrInvalid, segment.SizeMin, int64(segment.SizeMax), o.SegmentSize)
+	case o.JournalSize != 0 && (o.JournalSize < journal.SizeMin || o.JournalSize > journal.SizeMax):
+		return fmt.Errorf("%w: journal.size_bytes must be 0, or %d to %d, got %d",
+			event.ErrInvalid, journal.SizeMin, journal.SizeMax, o.JournalSize)
 	case o.ReadOnly && o.Buckets == 0 && o.Partitions == 0:
 		return nil
 	case o.Buckets < 1 || o.Buckets > CountMax:
@@ -153,6 +161,9 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	s.identity, s.format.file, s.format.stamped = f.id, f, f.id.stamped
 	s.Warnings = append(s.Warnings, f.warnings...)
 	if err := s.checkFixed(o); err != nil {
+		return err
+	}
+	if err := s.openJournal(); err != nil {
 		return err
 	}
 	if s.raised = s.identity.placed; s.raised {
@@ -202,7 +213,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, Names: &s.names, RestoredAt: s.identity.group.since,
-		Stamped: s.format.isStamped(), Stamp: s.format.stamp,
+		Stamped: s.format.isStamped(), Stamp: s.format.stamp, Journalled: s.journal != nil,
 	})
 }
 
@@ -212,6 +223,10 @@ func (s *Store) Reopen(id event.BucketID, change func() error) error {
 	var err error
 	if b := s.buckets[id]; b != nil {
 		err = b.Close()
+	}
+	if drainErr := s.journal.Drain(); drainErr != nil { // change and recovery need all in its place
+		s.buckets[id], s.errs[id] = nil, drainErr
+		return drainErr
 	}
 	if err == nil {
 		err = change()
@@ -370,6 +385,9 @@ func (s *Store) Close() error {
 		}
 	}
 	s.buckets, s.errs = nil, nil
+	if err := s.endJournal(); !vfs.IsShortage(err) {
+		errs = append(errs, err)
+	}
 	if err := s.identityFile.close(); !vfs.IsShortage(err) { // what it holds has been synced
 		errs = append(errs, err)
 	}

@@ -11,7 +11,7 @@ import (
 // syncSlow is from when on syncs take too long for the sessions of a loop to wait for them.
 const syncSlow = time.Millisecond
 
-// logSyncs is what is known of the barriers of replicas.
+// logSyncs is what is known of the barriers of replicas and of their journal.
 type logSyncs struct {
 	open atomic.Int32 // asked for, and not done
 	pace atomic.Int64 // how long they took lately, in ns
@@ -24,6 +24,10 @@ func (s *logSyncs) ended(took time.Duration) {
 	s.pace.Store(pace + (int64(took)-pace)/8)
 }
 
+func (w *worker) syncsLog() bool {
+	return w.env.Self.Role == actor.Replica || w.env.Self.Role == actor.Journal
+}
+
 // barrier is a barrier that an actor has asked for.
 type barrier struct {
 	actor.Barrier
@@ -34,7 +38,7 @@ type barrier struct {
 func (w *worker) startBarrier(of actor.Barrier) {
 	b := &barrier{of, w}
 	w.runner.running.Add(1)
-	if w.env.Self.Role == actor.Replica {
+	if w.syncsLog() {
 		w.runner.syncs.open.Add(1)
 		if l := w.turn.Loop(); l != nil {
 			l.Post(b, loop.Last)
@@ -59,7 +63,7 @@ func (b *barrier) Run(turn loop.Turn) {
 	if r.meter != nil {
 		r.meter.Synced(took)
 	}
-	if w.env.Self.Role == actor.Replica {
+	if w.syncsLog() {
 		r.syncs.ended(took)
 	}
 	if done := (actor.Event{Kind: actor.BarrierDone, Token: b.Token, Err: err}); turn.Loop() == nil {

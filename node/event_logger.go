@@ -13,6 +13,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/vfs"
 )
 
@@ -66,6 +67,8 @@ func (j *eventLogger) Observe(fact any) {
 		}
 	case *event.LoginRefused:
 		j.loginRefused(f, time.Now())
+	case *journal.Failed:
+		j.log.Warn("the journal has failed: each bucket syncs for itself until the next start", "error", f.Err)
 	case *event.ClientKilled:
 		j.log.Info("connection killed", "id", f.Client.ID, "user", f.Client.User, "remote", f.Client.Address,
 			"by_user", f.By.User, "by_remote", f.By.Address)

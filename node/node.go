@@ -19,6 +19,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/node/dealer"
 	"sierradb/node/feed"
@@ -130,6 +131,10 @@ func (n *Node) addActors(homes []*home.Home) {
 		Node: o.Node, Buckets: o.Buckets, Founders: len(n.store.Members()), Factor: o.Factor, Closed: !open,
 		MapMax: replica.MapMax(bucket.DataMax(n.store.SegmentSize())), Disk: n.store, Current: n.maps,
 	}))
+	if j := n.store.Journal(); j != nil {
+		host.Add(journal.DrainerID, journal.Drainer{Journal: j})
+		host.Add(journal.WriterID, &journal.Writer{Journal: j})
+	}
 	for i, h := range homes {
 		id := event.BucketID(i)
 		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id, Buckets: o.Buckets})
@@ -152,7 +157,8 @@ func (n *Node) addActors(homes []*home.Home) {
 func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
-		Rand: startup.Rand, Owner: startup.LockOwner, Hooks: startup.Hooks,
+		JournalSize: o.JournalSize,
+		Rand:        startup.Rand, Owner: startup.LockOwner, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding,
 	}
 }
@@ -190,6 +196,7 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
+		Journal:    n.store.Journal(),
 		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get()}

@@ -10,6 +10,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/access"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 )
 
 // Options are the settings of a node. The zero value of each field means its
@@ -18,6 +19,7 @@ type Options struct {
 	Buckets     int   // bucket.count: 4; fixed when the directory is made
 	Partitions  int   // partition.count: 32; fixed when the directory is made
 	SegmentSize int64 // segment.size_bytes: the directory's own, 256 MiB for a new one; another value gives a warning
+	JournalSize int64 // journal.size_bytes: of a journal through which the buckets share syncs; 0: there is none
 	Existing    bool  // existing: refuse to make a new database
 
 	Nodes    int            // node.count: nodes that the cluster begins with; 0: as many as founded it
@@ -128,6 +130,9 @@ func (o Options) Check() error {
 	case o.SegmentSize != 0 && o.SegmentSize < SegmentSizeMin || o.SegmentSize > SegmentSizeMax:
 		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
 			event.ErrInvalid, SegmentSizeMin, int64(SegmentSizeMax), o.SegmentSize)
+	case o.JournalSize != 0 && (o.JournalSize < journal.SizeMin || o.JournalSize > journal.SizeMax):
+		return fmt.Errorf("%w: journal.size_bytes must be 0, or %d to %d, got %d",
+			event.ErrInvalid, journal.SizeMin, journal.SizeMax, o.JournalSize)
 	case o.QueueBytes < 1 || o.QueueBytes > QueueBytesMax:
 		return fmt.Errorf("%w: bucket.queue_bytes must be 1 to %d, got %d",
 			event.ErrInvalid, int64(QueueBytesMax), o.QueueBytes)

@@ -40,25 +40,29 @@ const pipelineMin, pipelinedMax = 4, 192
 func (w *worker) tell(to *worker, ev actor.Event, told int) {
 	switch place, wake := to.enqueue(ev); {
 	case wake:
-		to.wakeFrom(w.turn)
+		w.rouse(to)
 	case place == pipelinedMax && told >= pipelineMin && w.turn.Loop() != nil:
 		to.signal()
 	}
 }
 
-// wakeFrom has w run, which has got mail from an actor that runs in turn. A loop does short work itself, after all
-// sessions with input have had their say.
-func (w *worker) wakeFrom(turn loop.Turn) {
-	if l := turn.Loop(); l != nil && isBrief(w.env.Self.Role) && !l.Cold() {
-		l.Post(w, loop.Gathered)
-		return
+// rouse has an actor run for which w has mail. A loop does short work itself, after all sessions with input have had
+// their say. The journal is asked when they have, and its answers must leave before the next input is looked at: else
+// the clients would fall into two groups, each with syncs of its own.
+func (w *worker) rouse(to *worker) {
+	switch l := w.turn.Loop(); {
+	case l == nil || !isBrief(to.env.Self.Role) || l.Cold():
+		to.signal()
+	case w.env.Self.Role == actor.Journal || to.env.Self.Role == actor.Journal:
+		l.Post(to, loop.Soon)
+	default:
+		l.Post(to, loop.Gathered)
 	}
-	w.signal()
 }
 
 // isBrief says whether actors of a role answer sessions, and most often do so from memory.
 func isBrief(role actor.Role) bool {
-	return role == actor.Replica || role == actor.Dealer || role == actor.Budget
+	return role == actor.Replica || role == actor.Dealer || role == actor.Budget || role == actor.Journal
 }
 
 // The work of a session is its mail and the stored events that it reads for that, in units of about workUnit. Up to
@@ -100,7 +104,7 @@ func (w *worker) yields(turn loop.Turn, batches int) bool {
 	case l == nil:
 		return false
 	case batches >= loopBatches:
-		w.wakeFrom(turn)
+		w.rouse(w)
 	case w.socket != nil && !w.fitsOn(l):
 		w.startGoroutine()
 		w.wakeGoroutine()

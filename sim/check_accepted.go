@@ -19,6 +19,9 @@ func (m *machine) acceptLoss() *Violation {
 		return nil
 	}
 	disk := m.disk.Clone()
+	if err := core.RedoJournal(disk, true); err != nil {
+		return violated("D6 accepted loss", "the journal can't be redone: %v", err)
+	}
 	bucket, hit := m.rand.Intn(m.w.knobs.Buckets), uint64(0)
 	if log := slices.DeleteFunc(m.disk.Log(bucket), func(f damage.Frame) bool { return f.Packed }); len(log) > 0 {
 		f := log[m.rand.Intn(len(log))]

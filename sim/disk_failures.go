@@ -35,6 +35,7 @@ func (m *machine) noteFailure(op vfs.Op) {
 		return
 	}
 	f.changes = true
+	m.shareFailure()
 }
 
 // noteSyncFailure notes that a sync for an actor fails.

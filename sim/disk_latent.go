@@ -24,6 +24,10 @@ import (
 func (m *machine) corruptAtRest(f *plan.Fault) {
 	r := actor.NewRand(uint64(f.Arg))
 	name, end := m.chooseFile(r)
+	if m.w.knobs.JournalSize > 0 && r.Chance(1, 3) {
+		m.spoilJournal(r)
+		return
+	}
 	if end == 0 {
 		return
 	}

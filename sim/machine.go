@@ -185,6 +185,9 @@ func (m *machine) boot() {
 		m.startRefused(err)
 		return
 	}
+	if j := n.Store().Journal(); j != nil {
+		j.Eager = m.eager()
+	}
 	m.node, m.disk.Salt, m.startedAt = n, n.Store().Salt(), w.sched.Now()
 	if w.noteForgotten(m); !w.givenUp {
 		m.bootDone()
@@ -206,7 +209,8 @@ func (m *machine) founding() *core.Founding {
 func (m *machine) options() node.Options {
 	k := m.w.knobs
 	o := node.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
-		QueueBytes: k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
+		JournalSize: k.JournalSize,
+		QueueBytes:  k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
 		MemoryLentMin: k.MemoryBudget, SweepAfter: time.Duration(k.SweepAfter), KeepEvery: time.Duration(k.KeepEvery),
 		Node: m.index, Nodes: m.w.nodes(), Founding: m.founding(),
 		Session: commands.Options{Inflight: k.Inflight, InflightBytes: k.InflightBytes, OutputMax: k.OutputMax,

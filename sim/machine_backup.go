@@ -69,7 +69,11 @@ func (m *machine) beginBackup(r *actor.Rand) *backupRun {
 		k.disk, k.least, k.had = vfs.NewMem(vfs.MemOptions{}), make([]uint64, m.w.knobs.Buckets), nil
 	}
 	k.step = choose(r, 0, actor.Millisecond, 100*actor.Millisecond)
-	c, err := backup.New(m.disk, k.disk, backup.Options{})
+	var c *backup.Copy
+	from, err := core.WithJournal(m.disk)
+	if err == nil {
+		c, err = backup.New(from, k.disk, backup.Options{})
+	}
 	if err != nil {
 		if !m.disk.IsCorrupt(-1) {
 			m.w.violate(violated("D6 backup", "no backup can be taken: %v", err))
@@ -254,6 +258,9 @@ func (m *machine) repairByTool() {
 			}
 			from = disk
 		}
+	}
+	if m.redoJournal() != nil {
+		return
 	}
 	findStray, noteEnds := m.disk.WatchRepair(), m.disk.WatchEnds()
 	p, err := repair.New(m.disk, repair.Options{From: from})

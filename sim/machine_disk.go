@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"sierradb/core"
 	"sierradb/core/forget"
 	"sierradb/sim/damage"
 	"sierradb/vfs"
@@ -11,6 +12,7 @@ func (m *machine) diskOf(files *vfs.Mem) *damage.Disk {
 	w := m.w
 	return damage.New(files, damage.Options{Buckets: w.knobs.Buckets, SegmentSize: w.knobs.SegmentSize,
 		Now: w.sched.Now, Logf: m.logf,
+		Redo:        func(disk *vfs.Mem) { _ = core.RedoJournal(disk, false) }, // else no start looks at the segments
 		Repaired:    func() { w.counters.Add("damage repaired", 1) },
 		IndexRemade: m.checkRemade,
 		LogLost: func(bucket int) {

@@ -20,7 +20,7 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	if f.readCached(p, off) {
+	if f.ReadCached(p, off) {
 		return len(p), nil
 	}
 	n, err := f.view.readAt(f.f, p, off)
@@ -30,7 +30,7 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-func (f *osFile) readCached(p []byte, off int64) bool { return f.view.copyAt(f.f, p, off) }
+func (f *osFile) ReadCached(p []byte, off int64) bool { return f.view.copyAt(f.f, p, off) }
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	if len(p) == 0 {

@@ -123,8 +123,8 @@ func (f *poolFile) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// readCached does not open the file, which has no pages mapped while it is closed.
-func (f *poolFile) readCached(p []byte, off int64) bool {
+// ReadCached does not open the file, which has no pages mapped while it is closed.
+func (f *poolFile) ReadCached(p []byte, off int64) bool {
 	defer f.release()
 	if f.state.Add(1) < isOpen {
 		return false

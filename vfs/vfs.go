@@ -99,8 +99,8 @@ const CachedMax = 16 << 10
 // bytes finds out that it need not fetch what lies between them. Only files of Linux can do it, with pages that
 // [File.ReadAt] has read before.
 func ReadCached(f File, p []byte, off int64) bool {
-	c, ok := f.(interface{ readCached([]byte, int64) bool })
-	return ok && c.readCached(p, off)
+	c, ok := f.(interface{ ReadCached([]byte, int64) bool })
+	return ok && c.ReadCached(p, off)
 }
 
 // The errors that callers distinguish. Implementations wrap them with the operation and the

@@ -43,6 +43,8 @@ var exempt = []exemption{
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
 	{"core/forget/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},
+	{"core/journal/journal.go", "buckets put their writes into one journal under a lock; the simulator runs them in turn"},
+	{"core/journal/files.go", "asks that journal, under its lock, what it has"},
 	{"core/format.go", "buckets raise the format of their store under a lock; each would write the same"},
 	{"core/index/names.go", "buckets tell each other which streams have a key of their own; it only words refusals, " +
 		"and grows in the order of the log"},

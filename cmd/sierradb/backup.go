@@ -89,6 +89,9 @@ func backUp(c *toolCall) (int, error) {
 		return 0, err
 	}
 	defer lock.Close()
+	if err := core.RedoJournal(target, false); err != nil {
+		return 0, storeError(to, err)
+	}
 	for more := true; more; {
 		if more, err = b.Step(); err != nil {
 			return 0, err

@@ -68,6 +68,7 @@ type Config struct {
 	Scan  struct{ Count int }
 
 	Log     struct{ Level, Format string }
+	Journal struct{ SizeBytes int64 }
 	Threads struct{ Loops, Read, Write int }
 
 	Replaces bool // the data of this node is lost: see "sierradb replace-node"
@@ -339,6 +340,7 @@ func (c *Config) nodeOptions() node.Options {
 		Node:        c.Node.Index,
 		Replaces:    c.Replaces,
 		SegmentSize: segmentSize,
+		JournalSize: c.Journal.SizeBytes,
 		QueueBytes:  c.Bucket.QueueBytes,
 		Timeout:     c.Append.Timeout,
 		Session: commands.Options{

@@ -146,6 +146,11 @@ var keys = []key{
 			"in use and a warning says so. Space is reserved ahead, 64 KiB to 16 MiB per bucket, " +
 			"or less if the disk is nearly full.",
 		field: func(c *Config) any { return &c.Segment.SizeBytes }},
+	{name: "journal.size_bytes", kind: size, def: "0", min: 0, max: 64 << 20,
+		about: "Size of a journal through which the buckets share their syncs, at least 16KiB; 0 is none. " +
+			"With 8MiB, many clients append to several buckets about as fast as to one. " +
+			"After a crash, older versions open the directory only once this one has started and stopped on it.",
+		field: func(c *Config) any { return &c.Journal.SizeBytes }},
 	{name: "sweep.days", kind: days, def: "7", min: 0, max: 3650,
 		about: "Deleted events begin to leave the files within so many days; 0 is at once, 0.25 six hours. " +
 			"A sweep writes each segment anew that has any, so a longer time takes more deletions in one pass.",

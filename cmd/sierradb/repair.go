@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"sierradb/core"
 	"sierradb/core/inspect"
 	"sierradb/core/repair"
 	"sierradb/vfs"
@@ -56,6 +57,14 @@ type repairAction struct {
 	Note    string `json:"note,omitempty"`
 }
 
+// withJournalIfAny leaves it to the repair to say what is wrong with store.state.
+func withJournalIfAny(fs vfs.FS) (vfs.FS, error) {
+	if _, _, err := core.ReadIdentity(fs); err != nil {
+		return fs, nil
+	}
+	return core.WithJournal(fs)
+}
+
 func runRepair(c *toolCall) (int, error) {
 	fs, err := openDir(c.dir)
 	if err != nil {
@@ -66,6 +75,9 @@ func runRepair(c *toolCall) (int, error) {
 		if from, err = openDir(c.from); err != nil {
 			return 0, err
 		}
+		if from, err = withJournalIfAny(from); err != nil {
+			return 0, storeError(c.from, err)
+		}
 	} else if text := unfinished(c.dir); text != "" {
 		return 0, errors.New(text)
 	}
@@ -74,6 +86,14 @@ func runRepair(c *toolCall) (int, error) {
 		return 0, err
 	}
 	defer lock.Close()
+	if c.yes {
+		err = core.RedoJournal(fs, c.acceptLoss)
+	} else {
+		fs, err = withJournalIfAny(fs)
+	}
+	if err != nil {
+		return 0, storeError(c.dir, err)
+	}
 	p, err := repair.New(fs, repair.Options{From: from, AcceptLoss: c.acceptLoss, Progress: c.meter.add})
 	if err != nil {
 		return 0, storeError(c.dir, err)

@@ -227,7 +227,7 @@ func openDir(dir string) (vfs.FS, error) {
 	return vfs.OpenOS(dir)
 }
 
-// openStore returns the files and the identity of a store.
+// openStore returns the identity of a store and its files, for reading.
 func openStore(dir string) (vfs.FS, core.Identity, error) {
 	fs, err := openDir(dir)
 	if err != nil {
@@ -237,6 +237,9 @@ func openStore(dir string) (vfs.FS, core.Identity, error) {
 		return nil, core.Identity{}, errors.New(text)
 	}
 	id, _, err := core.ReadIdentity(fs)
+	if err == nil {
+		fs, err = core.WithJournal(fs)
+	}
 	return fs, id, storeError(dir, err)
 }
 

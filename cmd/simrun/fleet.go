@@ -21,6 +21,7 @@ type fleet struct {
 	without string // classes of faults
 	nodes   int
 	copies  int
+	journal bool
 	cpu     time.Duration // of one run
 	wall    time.Duration // of one run
 	stderr  io.Writer
@@ -31,8 +32,9 @@ type fleet struct {
 func (f *flags) fleet(stderr io.Writer) *fleet {
 	return &fleet{
 		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, copies: f.copies,
-		cpu:  f.cpuLimit,
-		wall: wallMax, stderr: stderr,
+		journal: f.journal,
+		cpu:     f.cpuLimit,
+		wall:    wallMax, stderr: stderr,
 	}
 }
 

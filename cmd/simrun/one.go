@@ -65,7 +65,7 @@ func (f *flags) loadPlan() (*plan.Plan, string, error) {
 		flag = mutants.BuildFlag + " "
 	}
 	again := fmt.Sprintf("go run %s./cmd/simrun --seed %d%s", flag, f.seed, f.nodesFlag())
-	p := sim.NewSpreadPlan(f.seed, f.nodes, f.copies)
+	p := f.planOf(f.seed)
 	if f.plan != "" {
 		again = fmt.Sprintf("go run %s./cmd/simrun --plan %s", flag, f.plan)
 		text, err := os.ReadFile(f.plan)

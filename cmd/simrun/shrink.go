@@ -82,10 +82,19 @@ func leaveOut(p *plan.Plan, classes string) error {
 	return nil
 }
 
+// planOf returns the plan of a seed for the nodes that the flags name.
+func (f *flags) planOf(seed uint64) *plan.Plan {
+	p := sim.NewSpreadPlan(seed, f.nodes, f.copies)
+	if f.journal {
+		p.AddJournal()
+	}
+	return p
+}
+
 // draw makes the plan of a seed, without the classes that are left out; they
 // were checked with the command line.
 func (f *flags) draw(seed uint64) *plan.Plan {
-	p := sim.NewSpreadPlan(seed, f.nodes, f.copies)
+	p := f.planOf(seed)
 	if err := leaveOut(p, f.without); err != nil {
 		panic(err)
 	}

@@ -77,7 +77,8 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 			// It would hang or die here, too.
 			fmt.Fprintf(stdout, "seed %d: %s\n%sreplay: %s\n", r.Seed, r.Violation, r.Stack, f.replay(r))
 		case i < reportedInFull:
-			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, copies: f.copies},
+			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, copies: f.copies,
+				journal: f.journal},
 				stdout, stderr)
 		default:
 			fmt.Fprintf(stdout, "seed %d: %.400s\nreplay: %s\n", r.Seed, r.Violation, f.replay(r))
@@ -100,15 +101,18 @@ func (t *tally) perCPU(f *fleet) float64 {
 	return runs / f.used.Seconds()
 }
 
-// nodesFlag repeats --nodes for a command that shows a run again.
-func (f *flags) nodesFlag() string {
-	if f.nodes == 0 {
-		return ""
+// nodesFlag repeats what the flags say of the nodes, for a command that shows a run again.
+func (f *flags) nodesFlag() (words string) {
+	if f.nodes > 0 {
+		words = fmt.Sprintf(" --nodes %d", f.nodes)
 	}
 	if f.copies > 0 {
-		return fmt.Sprintf(" --nodes %d --copies %d", f.nodes, f.copies)
+		words += fmt.Sprintf(" --copies %d", f.copies)
 	}
-	return fmt.Sprintf(" --nodes %d", f.nodes)
+	if f.journal {
+		words += " --journal"
+	}
+	return words
 }
 
 // replay is the command that shows a finding again.

@@ -41,10 +41,13 @@ const (
 	Guest                    // reads a bucket for the sessions of other nodes; N is the bucket
 	Planner                  // keeps the map of the cluster, and changes it
 	Dealer                   // shares the events of a bucket among the consumers of groups; N is the bucket
+	Journal                  // syncs for all buckets at once
+	Drainer                  // empties the journal
 )
 
 var roleNames = [...]string{
 	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner", "dealer",
+	"journal", "drainer",
 }
 
 func (r Role) String() string {
@@ -63,7 +66,7 @@ type ID struct {
 func (id ID) String() string { return fmt.Sprintf("%s-%d", id.Role, id.N) }
 
 // Kind is the type of an event. Kinds below 16 belong to this package; core/event starts at
-// 16, node/replica at 32 and 48, node at 64, its other parts at 80, and all other packages at 128.
+// 16, node/replica at 32 and 48, node at 64, its other parts at 80, core/journal at 124, and all other packages at 128.
 type Kind uint16
 
 // The kinds that the runner and the simulator's scheduler send themselves.

@@ -56,7 +56,8 @@ type Options struct {
 	Existing bool
 	// ReadOnly changes nothing on disk: bytes that recovery would cut are only ignored, and
 	// nothing can be appended.
-	ReadOnly bool
+	ReadOnly   bool
+	Journalled bool // its barriers may go through a journal
 }
 
 // Bucket is an open bucket. It implements the replica's log.

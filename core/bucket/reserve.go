@@ -142,7 +142,7 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 	// Take the largest step for which the disk has room.
 	b.lowOnSpace = false
 	for step := min(b.opts.SegmentSize, first); ; step /= 8 {
-		if step < reserveStepMin {
+		if step < b.stepMin() {
 			step = 1
 		}
 		want := min((size+step-1)/step*step, sizeMax)
@@ -157,6 +157,14 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 		}
 		b.opts.Hooks.Sometimes("reserve: in smaller steps")
 	}
+}
+
+// stepMin is the smallest step that is worth it. A journal takes only writes into space that was reserved before.
+func (b *Bucket) stepMin() int64 {
+	if b.opts.Journalled {
+		return min(reserveStepMin, b.opts.SegmentSize)
+	}
+	return reserveStepMin
 }
 
 // reserveForReplacement makes sure that entries which replace others have space in the segment

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -174,4 +175,28 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 		return b.poison(fmt.Errorf("bucket %d: %w", b.opts.Bucket, err))
 	}
 	return nil
+}
+
+// NoteAmnesia notes in the raft.state of a bucket that is not open that its replica may have forgotten entries. One
+// without a valid slot needs no note: it is new, or will be frozen.
+func NoteAmnesia(fs vfs.FS, dir string, seed uint32) error {
+	f := stateFile{name: path.Join(dir, stateName), seed: seed}
+	var err error
+	if f.file, err = fs.Open(f.name, vfs.Write); errors.Is(err, vfs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	found := false
+	if err = errors.Join(f.file.Sync(), f.file.Evict()); err == nil { // the newest slot may be in the page cache only
+		found, _, err = f.load()
+	}
+	if err == nil {
+		err = f.recheck()
+	}
+	if st := f.state; err == nil && found && (st.Amnesia != st.Term || f.slotsDiffer) {
+		st.Amnesia = st.Term
+		err = f.saveInBoth(st)
+	}
+	return errors.Join(err, f.close())
 }

@@ -38,8 +38,8 @@ const (
 	phases
 )
 
-// round is what follows each look at the sockets.
-var round = [...]Phase{Soon, Gathered, Soon, Last, Soon}
+// round is what follows each look at the sockets. What comes of a Last task may take two steps to reach a socket.
+var round = [...]Phase{Soon, Gathered, Soon, Last, Soon, Soon}
 
 const (
 	// gatherMax is how often the sockets are looked at anew while Gathered tasks wait.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"sierradb/core"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -108,6 +109,11 @@ func (s *shelf) answer(b []byte, what byte, name string, count int, off int64) (
 			b = append(append(b, n...), '\n')
 		}
 		return b, err
+	}
+	if name == "store.state" && what == askPart && off >= 0 {
+		file, err := core.ReadIdentityFile(s.fs)
+		file = file[min(off, int64(len(file))):]
+		return append(b, file[:min(count, len(file))]...), err
 	}
 	if s.name != name || what == askSize { // it may be another file of that name by now
 		s.putBack()

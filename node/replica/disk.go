@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -68,7 +69,15 @@ func (r *Replica) writeLog(env *actor.Env) {
 	d.files, d.dirs = r.log.Unsynced(d.files[:0], d.dirs[:0])
 	d.token++
 	d.barrierInFlight, d.covered, d.syncTicks = true, d.written, 0
-	env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Files: d.files, Dirs: d.dirs, Token: d.token})
+	if ticket := r.o.Journal.Share(d.barrier()); ticket > 0 {
+		env.Tell(journal.WriterID, actor.Event{Kind: journal.Await, Token: d.token, Body: ticket})
+		return
+	}
+	env.Out.Barriers = append(env.Out.Barriers, d.barrier())
+}
+
+func (d *disk) barrier() actor.Barrier {
+	return actor.Barrier{Files: d.files, Dirs: d.dirs, Token: d.token}
 }
 
 // writeEntries writes the messages that wait, and says whether any of it needs a
@@ -121,6 +130,11 @@ func (r *Replica) stepBarrier(env *actor.Env, ev *actor.Event) {
 	if !d.barrierInFlight || ev.Token != d.token {
 		return
 	}
+	if ev.Kind == journal.Refused {
+		env.Out.Barriers = append(env.Out.Barriers, d.barrier())
+		return
+	}
+	r.o.Journal.Ended(d.files)
 	if vfs.IsShortage(ev.Err) {
 		r.unwrite(env, ev.Err)
 		return

@@ -6,17 +6,19 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/core/placement"
 )
 
 // Options are the settings of a replica, and of a relay. All fields up to Timeout are needed.
 type Options struct {
 	Bucket     event.BucketID
-	Buckets    int           // of the whole store
-	Partitions int           // of the whole store
-	QueueBytes int64         // of appends that are not answered yet; more are refused with ErrBusy
-	Names      *index.Names  // the streams of all buckets that live under a key of their own
-	Timeout    actor.Instant // after which an append or a lookup that still waits is answered with an error
+	Buckets    int              // of the whole store
+	Partitions int              // of the whole store
+	QueueBytes int64            // of appends that are not answered yet; more are refused with ErrBusy
+	Names      *index.Names     // the streams of all buckets that live under a key of their own
+	Journal    *journal.Journal // through which the buckets share syncs; may be nil
+	Timeout    actor.Instant    // after which an append or a lookup that still waits is answered with an error
 
 	SweepAfter actor.Instant // how long deleted content may stay in the files
 	KeepEvery  actor.Instant // how often rules are applied

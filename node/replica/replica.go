@@ -46,6 +46,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
@@ -291,7 +292,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		} else {
 			r.stepTick(env)
 		}
-	case actor.BarrierDone:
+	case actor.BarrierDone, journal.Refused:
 		r.stepBarrier(env, ev)
 	case actor.Received:
 		body, _ := ev.Body.([]byte)

@@ -83,9 +83,10 @@ type Script struct {
 	// RecoveriesMax bounds that for a script with too many pending names; 0: no bound.
 	RecoveriesMax int
 
-	voters int // of the bucket's group; 0: one
-	store  bool
-	run    func(*life)
+	voters  int // of the bucket's group; 0: one
+	store   bool
+	journal bool // the store has one in the lives of the script; those that recover make no new one
+	run     func(*life)
 }
 
 // Run visits the crash states of a script. It stops at the first violation.
@@ -96,7 +97,7 @@ func Run(s Script, d Depth) Result {
 	}
 	x := &explorer{depth: d, result: Result{Script: s.Name}, system: oneBucket(s.voters)}
 	if s.store {
-		x.system, x.lives = wholeStore(s.voters), s.voters > 1
+		x.system, x.lives = wholeStore(s.voters, s.journal), s.voters > 1
 	}
 	x.catchViolation(func() {
 		l := newLife(x)

@@ -118,5 +118,6 @@ func (x *explorer) appendAfter(disk *vfs.Mem, f *recovered, last uint64) {
 // syncPending makes durable what is pending in a bucket.
 func syncPending(fs vfs.FS, r *openBucket) error {
 	files, dirs := r.b.Unsynced(nil, nil)
+	r.syncOwn(files)
 	return syncAll(fs, files, dirs)
 }

@@ -88,7 +88,7 @@ func TestRecover(t *testing.T) {
 		return err
 	}
 	is("the bucket", "", oneBucket(1), fresh())
-	is("the store", "", wholeStore(1), fresh())
+	is("the store", "", wholeStore(1, false), fresh())
 	is("a recovery that changes something each time", "recovery is idempotent",
 		func(fs vfs.FS, seed uint64) (*openBucket, error) {
 			if err := leave(fs, "x", seed, true); err != nil {

@@ -94,7 +94,7 @@ func (l *life) check(doing string, err error) {
 
 // open starts the process. What it finds is guaranteed from then on.
 func (l *life) open() {
-	r, err := l.explorer.system(l.fs, 1)
+	r, err := l.explorer.system(l.fs, scriptSeed)
 	l.check("open", err)
 	f, err := r.readAll()
 	l.check("open", err)

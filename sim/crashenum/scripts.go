@@ -1,9 +1,13 @@
 package crashenum
 
-import "sierradb/core"
+import (
+	"slices"
+
+	"sierradb/core"
+)
 
 // Scripts returns all scripts.
-func Scripts() []Script { return append(oneVoter(), severalVoters()...) }
+func Scripts() []Script { return slices.Concat(oneVoter(), severalVoters(), withJournal()) }
 
 // oneVoter are scripts of a replica that is alone in its group.
 func oneVoter() []Script {

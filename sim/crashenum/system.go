@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -22,6 +23,9 @@ const (
 // system opens what a script is about. A new store draws its identity from seed, which
 // differs from start to start, so that a lost identity shows.
 type system func(fs vfs.FS, seed uint64) (*openBucket, error)
+
+// scriptSeed is the seed of the starts that a script makes.
+const scriptSeed = 1
 
 // openBucket is an open bucket, and the store that it is in, if there is one.
 type openBucket struct {
@@ -58,9 +62,12 @@ func settings(seed uint64) core.Options {
 }
 
 // wholeStore is the store of a node alone, or of one of a cluster with a node for each voter.
-func wholeStore(voters int) system {
+func wholeStore(voters int, journalled bool) system {
 	return func(fs vfs.FS, seed uint64) (*openBucket, error) {
 		o := settings(seed)
+		if journalled && seed == scriptSeed {
+			o.JournalSize = journal.SizeMin
+		}
 		if voters > 1 {
 			o.Founding = core.NewFounding(actor.NewRand(9), voters)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -46,6 +47,9 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	}
 	if held := d.Files(BucketOf(name))[name]; held != nil && !bytes.Equal(held[off:end], data[off:end]) {
 		return false // after a failed sync the cache has bytes that the medium lacks: a repair would write them
+	}
+	if name == journal.Name && !maySpoilJournal(data, off, end) {
+		return false
 	}
 	c := corruption{name: name, bucket: BucketOf(name), off: off, written: bytes.Clone(is)}
 	c.original = bytes.Clone(data[off:end])

@@ -37,6 +37,7 @@ type Options struct {
 	SegmentSize int64
 	Now         func() actor.Instant
 	Logf        func(format string, args ...any)
+	Redo        func(*vfs.Mem) // puts what a journal has into the segments
 
 	Repaired    func()           // right bytes are back
 	LogLost     func(bucket int) // a start removed a log which damage may cost completely
@@ -84,7 +85,7 @@ func BucketOf(name string) int {
 // cached pages that no medium holds.
 func (d *Disk) Files(bucket int) map[string][]byte {
 	files := make(map[string][]byte)
-	disk := d.Clone()
+	disk := d.settled()
 	for _, name := range disk.Names() {
 		if strings.HasSuffix(name, "/") || bucket < 0 || BucketOf(name) != bucket {
 			continue

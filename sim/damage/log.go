@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 )
 
@@ -20,10 +21,13 @@ type Frame struct {
 // Log reads the log of a bucket as it would be without corruptions. Entries are missing in
 // it if the node has written over a corruption.
 func (d *Disk) Log(bucket int) (log []Frame) {
-	files := make(map[string][]byte)
+	files, disk := make(map[string][]byte), d.Mem
+	if _, err := d.Durable(journal.Name); err == nil {
+		disk = d.settled()
+	}
 	for _, name := range d.Names() {
 		if _, ok := segmentNumber(name); ok && BucketOf(name) == bucket {
-			if data, err := d.ReadFile(name); err == nil {
+			if data, err := disk.ReadFile(name); err == nil {
 				files[name] = bytes.Clone(data)
 			}
 		}

@@ -11,6 +11,7 @@ type Knobs struct {
 	// Of the node.
 	Buckets, Partitions int
 	SegmentSize         int64
+	JournalSize         int64 // 0: there is no journal
 	QueueBytes          int64
 	AppendTimeout       actor.Instant // of appends
 	Inflight            int           // of a session
@@ -193,4 +194,9 @@ func drawKnobs(r *actor.Rand, calm bool, shares []Share) Knobs {
 		k.QueueBytes, k.AppendTimeout, k.OutputTimeout = 64<<20, 10*actor.Second, 60*actor.Second
 	}
 	return k
+}
+
+// AddJournal gives the nodes of a plan a journal, which fills up often in most seeds.
+func (p *Plan) AddJournal() {
+	p.Knobs.JournalSize = [...]int64{16 << 10, 16 << 10, 24 << 10, 128 << 10}[actor.Mix(p.Seed)%4]
 }

@@ -23,6 +23,11 @@ const (
 // TestKillNine kills the server while it is written to, over and over, and
 // compares what it shows afterwards with what it acknowledged.
 func TestKillNine(t *testing.T) {
+	t.Run("segments", func(t *testing.T) { killNine(t, smallSegments) })
+	t.Run("journal", func(t *testing.T) { killNine(t, smallSegments+"[journal]\nsize_bytes = 65536\n") })
+}
+
+func killNine(t *testing.T, config string) {
 	rounds := 5
 	if text := os.Getenv("SIERRADB_KILL_ROUNDS"); text != "" {
 		n, err := strconv.Atoi(text)
@@ -33,7 +38,7 @@ func TestKillNine(t *testing.T) {
 	}
 	k := &killing{ledger: newLedger(), next: make(map[streamName]int64)}
 	// go test -artifacts keeps the directory of a run that failed.
-	s := start(t, filepath.Join(t.ArtifactDir(), "data"), "--config", writeConfig(t, smallSegments))
+	s := start(t, filepath.Join(t.ArtifactDir(), "data"), "--config", writeConfig(t, config))
 	for round := range rounds {
 		before := k.ledger.acked()
 		k.write(t, s)

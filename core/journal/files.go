@@ -1,0 +1,162 @@
+package journal
+
+import (
+	"math"
+	"strings"
+
+	"sierradb/vfs"
+)
+
+// What the journal sees of the buckets' files.
+
+// Open implements [vfs.FS].
+func (j *Journal) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := j.FS.Open(name, flag)
+	if err != nil || flag&vfs.Write == 0 || !strings.HasSuffix(name, ".seg") || len(name) > math.MaxUint8 {
+		return f, err
+	}
+	length, err := f.Size()
+	if err != nil {
+		f.Close()
+		return nil, err
+	}
+	return &segmentFile{File: f, j: j, name: name, length: length, ownSync: true}, nil
+}
+
+// Rename implements [vfs.FS].
+func (j *Journal) Rename(from, to string) error {
+	if err := j.release(from, to); err != nil {
+		return err
+	}
+	return j.FS.Rename(from, to)
+}
+
+// Remove implements [vfs.FS].
+func (j *Journal) Remove(name string) error {
+	if err := j.release(name); err != nil {
+		return err
+	}
+	return j.FS.Remove(name)
+}
+
+// release drains the journal if it has any bytes of these files, even void ones: they may be of erased events.
+func (j *Journal) release(names ...string) error {
+	j.mu.Lock()
+	has := false
+	for _, name := range names {
+		_, known := j.ends[name]
+		has = has || known
+	}
+	j.mu.Unlock()
+	if !has {
+		return nil
+	}
+	j.hooks.Sometimes("journal: a file of it is replaced or removed")
+	return j.Drain()
+}
+
+// segmentFile is a segment that is open for writing. One goroutine at a time changes it.
+type segmentFile struct {
+	vfs.File
+	j      *Journal
+	name   string
+	length int64
+
+	// What has happened since its last barrier.
+	writes  []byte // encoded
+	end     int64  // of the furthest of them
+	ownSync bool   // something that the journal can't stand in for, such as a new length
+
+	open bool // a barrier waits for it; Journal.mu guards this
+}
+
+// Unwrap returns the file below, for a simulated disk that syncs it.
+func (f *segmentFile) Unwrap() vfs.File { return f.File }
+
+// Name returns the file's name.
+func (f *segmentFile) Name() string { return f.name }
+
+// ReadCached is for [vfs.ReadCached].
+func (f *segmentFile) ReadCached(p []byte, off int64) bool { return vfs.ReadCached(f.File, p, off) }
+
+// setOpen counts the file among those that a barrier waits for, or not. The caller holds Journal.mu.
+func (f *segmentFile) setOpen(open bool) {
+	switch {
+	case open && !f.open:
+		f.j.open++
+	case !open && f.open:
+		f.j.open--
+	}
+	f.open = open
+}
+
+// forget begins the time after a barrier.
+func (f *segmentFile) forget() { f.writes, f.end, f.ownSync = f.writes[:0], 0, false }
+
+// willChange drains the journal if it has bytes of the file from an offset on.
+func (f *segmentFile) willChange(from int64) error {
+	f.j.mu.Lock()
+	has := from < f.j.ends[f.name]
+	f.j.mu.Unlock()
+	if !has {
+		return nil
+	}
+	f.j.hooks.Sometimes("journal: bytes of it are replaced")
+	return f.j.drain(false)
+}
+
+// WriteAt implements [vfs.File]. Nothing but zeros is written only ahead of a log, where there are zeros already: that
+// need not be durable.
+func (f *segmentFile) WriteAt(p []byte, off int64) (int, error) {
+	if err := f.willChange(off); err != nil {
+		return 0, err
+	}
+	w := write{f.name, off, p}
+	n, err := f.File.WriteAt(p, off)
+	switch {
+	case err != nil || w.end() > f.length:
+		f.ownSync, f.length = true, max(f.length, off+int64(n))
+	case f.ownSync || isZero(p):
+	case len(f.writes)+writeHead+len(w.name)+len(p) > f.j.shareMax():
+		f.ownSync = true
+	default:
+		f.writes, f.end = appendWrite(f.writes, w), max(f.end, w.end())
+	}
+	return n, err
+}
+
+func isZero(p []byte) bool {
+	for _, b := range p {
+		if b != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// Truncate implements [vfs.File].
+func (f *segmentFile) Truncate(size int64) error {
+	if err := f.willChange(size); err != nil {
+		return err
+	}
+	err := f.File.Truncate(size)
+	if f.ownSync, f.length = true, min(f.length, size); err == nil {
+		f.length = size
+	}
+	return err
+}
+
+// Preallocate implements [vfs.File].
+func (f *segmentFile) Preallocate(size int64) error {
+	err := f.File.Preallocate(size)
+	if f.ownSync = true; err == nil {
+		f.length = max(f.length, size)
+	}
+	return err
+}
+
+// Close implements [vfs.File].
+func (f *segmentFile) Close() error {
+	f.j.Ended([]vfs.File{f})
+	return f.File.Close()
+}

@@ -1,0 +1,195 @@
+package journal
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"sierradb/core/event"
+	"sierradb/vfs"
+)
+
+// The file has two slots and then batches; docs/format.md has each byte.
+
+// Name is the journal's file in the root of a store.
+const Name = "journal"
+
+// Bounds of the file's size in bytes.
+const SizeMin, SizeMax = 16 << 10, 64 << 20
+
+const (
+	magic     = "SIERRAJN"
+	slotSize  = 4 << 10
+	slotUsed  = 20
+	start     = 2 * slotSize // of the first batch
+	batchHead = 16           // which is all of a batch that marks the end
+	align     = 8
+	writeHead = 13
+)
+
+var (
+	le         = binary.LittleEndian
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+// A write is bytes that belong at a place of a file.
+type write struct {
+	name string
+	off  int64
+	data []byte
+}
+
+func (w write) end() int64 { return w.off + int64(len(w.data)) }
+
+func appendWrite(b []byte, w write) []byte {
+	b = le.AppendUint32(le.AppendUint64(b, uint64(w.off)), uint32(len(w.data)))
+	return append(append(append(b, byte(len(w.name))), w.name...), w.data...)
+}
+
+// decodeWrites takes apart what appendWrite has put together. It ends at bytes that are no write.
+func decodeWrites(b []byte) (writes []write) {
+	for len(b) >= writeHead {
+		off, size, name := int64(le.Uint64(b)), int64(le.Uint32(b[8:])), int64(b[12])
+		if b = b[writeHead:]; off < 0 || name+size > int64(len(b)) {
+			break
+		}
+		writes = append(writes, write{string(b[:name]), off, b[name : name+size]})
+		b = b[name+size:]
+	}
+	return writes
+}
+
+// sum ties bytes to their store and to their place in the file.
+func sum(seed uint32, at int64, b []byte) uint32 {
+	return crc32.Update(crc32.Update(seed, castagnoli, le.AppendUint64(nil, uint64(at))), castagnoli, b)
+}
+
+func encodeSlot(seed uint32, at int64, generation uint64) []byte {
+	b := le.AppendUint64([]byte(magic), generation)
+	return le.AppendUint32(b, sum(seed, at, b))
+}
+
+// batchSize returns how many bytes a batch takes whose writes have so many.
+func batchSize(writes int) int64 { return int64(batchHead+writes+align-1) &^ (align - 1) }
+
+// appendBatch appends the batch that will stand at an offset. Without writes it marks the end.
+func appendBatch(b []byte, seed uint32, at int64, generation uint64, writes []byte) []byte {
+	from := len(b)
+	b = le.AppendUint64(le.AppendUint32(append(b, 0, 0, 0, 0), uint32(len(writes))), generation)
+	b = append(b, writes...)
+	le.PutUint32(b[from:], sum(seed, at, b[from+4:]))
+	return append(b, make([]byte, from+int(batchSize(len(writes)))-len(b))...)
+}
+
+// batchAt decodes the batch at an offset of the file.
+func batchAt(file []byte, seed uint32, at int64) (generation uint64, writes []byte, ok bool) {
+	b := file[min(at, int64(len(file))):]
+	if len(b) < batchHead || int64(le.Uint32(b[4:])) > int64(len(b)-batchHead) {
+		return 0, nil, false
+	}
+	b = b[:batchHead+le.Uint32(b[4:])]
+	return le.Uint64(b[8:]), b[batchHead:], le.Uint32(b) == sum(seed, at, b[4:])
+}
+
+// generationOf returns the highest generation that the beginning of a file names, 0 if nothing is valid there.
+func generationOf(file []byte, seed uint32) (generation uint64) {
+	for at := int64(0); at < start && at+slotUsed <= int64(len(file)); at += slotSize {
+		if g := le.Uint64(file[at+8:]); bytes.HasPrefix(file[at:], encodeSlot(seed, at, g)) {
+			generation = max(generation, g)
+		}
+	}
+	if g, _, ok := batchAt(file, seed, start); ok {
+		generation = max(generation, g)
+	}
+	return generation
+}
+
+// Content is what a journal holds that its files may lack.
+type Content struct {
+	// Torn says that the end is not marked. A crash has torn the last batch, or it was synced and is damaged.
+	Torn bool
+	// Damage is the first place where a batch is lost that was synced for certain, nil if there is none.
+	Damage *event.DamageError
+
+	seed       uint32
+	generation uint64
+	slots      uint64 // the generation that they name
+	writes     []write
+}
+
+// Empty reports whether there is nothing to redo, and nothing is known to be lost.
+func (c *Content) Empty() bool { return len(c.writes) == 0 && c.Damage == nil }
+
+func decode(file []byte, seed uint32) *Content {
+	c := &Content{seed: seed, generation: generationOf(file, seed)}
+	c.slots = generationOf(file[:min(len(file), start)], seed)
+	if c.generation == 0 {
+		c.Damage = &event.DamageError{File: Name, Reason: "it is missing, of another store, or no slot is valid"}
+		return c
+	}
+	// A batch is written only when the one before it is synced, so any that follows proves that one is lost. Whatever
+	// seems to mark the end there is older.
+	for at, next := int64(start), int64(start); ; at += align {
+		if at+batchHead > int64(len(file)) {
+			g, _, ok := batchAt(file, seed, next)
+			c.Torn = !ok || g != c.generation
+			return c
+		}
+		if le.Uint64(file[at+8:]) != c.generation {
+			continue
+		}
+		_, writes, ok := batchAt(file, seed, at)
+		if !ok || len(writes) == 0 {
+			continue
+		}
+		if at != next && c.Damage == nil {
+			c.Damage = &event.DamageError{File: Name, Offset: next, Reason: "a batch is damaged, and later ones follow"}
+		}
+		c.writes = append(c.writes, decodeWrites(writes)...)
+		next = at + batchSize(len(writes))
+		at = next - align
+	}
+}
+
+// readings is how often a journal is read until it is whole. A disk can return other bytes than it has, and a running
+// server writes batches behind the place that is being read.
+const readings = 3
+
+// Read reads the journal of a store.
+func Read(fs vfs.FS, seed uint32) (*Content, error) {
+	f, err := fs.Open(Name, vfs.Read)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return decode(nil, seed), nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	var best *Content
+	for i := 0; i < readings && err == nil && (best == nil || best.Torn || best.Damage != nil); i++ {
+		file, n := make([]byte, min(size, SizeMax)), 0
+		if err = f.Evict(); err == nil {
+			n, err = f.ReadAt(file, 0)
+		}
+		if errors.Is(err, io.EOF) {
+			err = nil
+		}
+		if c := decode(file[:n], seed); best == nil || c.isBetterThan(best) {
+			best = c
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", Name, err)
+	}
+	return best, nil
+}
+
+func (c *Content) isBetterThan(other *Content) bool {
+	if (c.Damage == nil) != (other.Damage == nil) {
+		return c.Damage == nil
+	}
+	return c.generation > other.generation || c.generation == other.generation && len(c.writes) >= len(other.writes)
+}

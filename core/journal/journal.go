@@ -1,0 +1,260 @@
+// Package journal lets the buckets of a store share their syncs. Small writes to several segments are also written to
+// one file, and only that is synced. After a crash they are written to their places again, before anything else reads
+// the segments.
+//
+// A [Journal] is the file system of the buckets, which know nothing of it. It sees what they write. Before they change
+// bytes that it has, or remove or replace such a file, it is *drained*: all that it has is synced in its place, and it
+// begins a new generation. So nothing older is ever redone over something newer.
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+
+	"sierradb/core/actor"
+	"sierradb/vfs"
+)
+
+// Journal is the journal of a running store. It is safe for concurrent use.
+type Journal struct {
+	vfs.FS
+	// Eager makes it take barriers that meet no other, too. The simulator sets it, before the first one.
+	Eager bool
+
+	seed  uint32
+	size  int64
+	hooks actor.Hooks
+
+	io         sync.Mutex // taken before mu; held while the file is written, and guards the fields below
+	file       vfs.File
+	generation uint64
+	at         int64 // where the next batch goes
+	reached    int64 // behind this the file has only zeros
+	buf        []byte
+
+	mu      sync.Mutex       // guards the fields below, and those that say so in each segmentFile
+	writes  []byte           // of this generation, encoded
+	batched int              // so many bytes of them are in the file
+	room    int64            // bytes of the file that no write is promised
+	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
+	last    Ticket
+	paused  bool  // it is about to be drained
+	failed  error // since this it takes nothing more
+	open    int   // files that a barrier waits for
+	crowded int   // for so many more barriers, several buckets count as busy
+}
+
+// A Ticket numbers a barrier that the journal has taken, from 1.
+type Ticket uint64
+
+// Create makes an empty journal of so many bytes, durably. seed must be one that no earlier journal had.
+func Create(fs vfs.FS, seed uint32, size int64, hooks actor.Hooks) (*Journal, error) {
+	j := &Journal{FS: fs, seed: seed, size: size &^ (align - 1), hooks: hooks, ends: make(map[string]int64)}
+	var err error
+	if j.file, err = fs.Open(Name, vfs.Write|vfs.Create|vfs.Excl); err != nil {
+		return nil, err
+	}
+	j.reached = j.size // syncing bytes that overwrite others is cheaper
+	if err = j.begin(j.file, true); err == nil {
+		err = fs.SyncDir(".")
+	}
+	if err != nil {
+		return nil, errors.Join(err, j.file.Close())
+	}
+	j.room = j.size - start - batchHead
+	return j, nil
+}
+
+// begin begins the next generation in f, which voids all batches. Each slot is synced by itself, so that a crash leaves
+// one. With wipe, the batches are overwritten, too.
+func (j *Journal) begin(f vfs.File, wipe bool) error {
+	next := j.generation + 1
+	put := func(p []byte, at int64) error {
+		_, err := f.WriteAt(p, at)
+		return err
+	}
+	if err := put(encodeSlot(j.seed, 0, next), 0); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	rest := append(encodeSlot(j.seed, slotSize, next), make([]byte, slotSize-slotUsed)...)
+	if rest = appendBatch(rest, j.seed, start, next, nil); wipe {
+		rest = append(rest, make([]byte, max(j.reached-start-batchHead, 0))...)
+	}
+	if err := put(rest, slotSize); err != nil {
+		return err
+	}
+	if err := f.Sync(); err != nil {
+		return err
+	}
+	if j.generation, j.at = next, start; wipe {
+		j.reached = start
+	}
+	return nil
+}
+
+const (
+	// crowdedFor is how many barriers the journal takes after one that has met another. Without it, the first bucket of
+	// each round would sync for itself.
+	crowdedFor = 8
+	// shareMax is the most bytes of a barrier that the journal takes. Larger ones cost more by being written twice.
+	shareMax = 128 << 10
+)
+
+// Share is called for each barrier of a log. If it returns a ticket, the journal has taken the barrier's writes, and
+// its [Writer] says when they are durable. With 0 the caller has to sync the files. Either way it calls Ended then.
+func (j *Journal) Share(b actor.Barrier) Ticket {
+	if j == nil {
+		return 0
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.crowded = max(j.crowded-1, 0); j.open > 0 {
+		j.crowded = crowdedFor
+	}
+	var f *segmentFile
+	for _, file := range b.Files {
+		if f, _ = file.(*segmentFile); f != nil {
+			f.setOpen(true)
+			defer f.forget()
+		}
+	}
+	if f == nil || len(b.Files) > 1 || len(b.Dirs) > 0 || f.ownSync || j.paused || j.failed != nil {
+		return 0
+	}
+	need := batchSize(len(f.writes)) // it may be alone in its batch
+	if len(f.writes) == 0 || need > j.room || j.crowded == 0 && !j.Eager {
+		return 0
+	}
+	j.writes, j.room = append(j.writes, f.writes...), j.room-need
+	j.ends[f.name] = max(j.ends[f.name], f.end)
+	j.hooks.Sometimes("journal: a barrier is taken")
+	j.last++
+	return j.last
+}
+
+// Ended is called when a barrier has ended, in whatever way.
+func (j *Journal) Ended(files []vfs.File) {
+	if j == nil {
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for _, file := range files {
+		if f, ok := file.(*segmentFile); ok {
+			f.setOpen(false)
+		}
+	}
+}
+
+// errBusy is why a batch is not written while the journal is drained.
+var errBusy = errors.New("the journal is being drained")
+
+// writeBatch writes all that was shared up to a ticket. That is durable once the file is synced, or at once if it
+// returns none. No earlier sync may be in flight.
+func (j *Journal) writeBatch() (vfs.File, Ticket, error) {
+	if !j.io.TryLock() {
+		return nil, 0, errBusy
+	}
+	defer j.io.Unlock()
+	j.mu.Lock()
+	writes, last, err := j.writes[j.batched:], j.last, j.failed
+	j.batched = len(j.writes)
+	j.mu.Unlock()
+	if err != nil || len(writes) == 0 {
+		return nil, last, err
+	}
+	next := j.at + batchSize(len(writes))
+	j.buf = appendBatch(appendBatch(j.buf[:0], j.seed, j.at, j.generation, writes), j.seed, next, j.generation, nil)
+	j.reached = max(j.reached, next+batchHead)
+	if _, err := j.file.WriteAt(j.buf, j.at); err != nil {
+		return nil, 0, j.fail(err)
+	}
+	j.at = next
+	return j.file, last, nil
+}
+
+// fail ends the sharing until the next start: nobody knows what is in the file (rule D9).
+func (j *Journal) fail(err error) error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.failed == nil {
+		j.failed = err
+		j.hooks.Observe(&Failed{err})
+	}
+	return err
+}
+
+// Failed is observed when the journal takes no more writes. From then on each bucket syncs for itself.
+type Failed struct{ Err error }
+
+// pauseIfFull reports whether the journal has to be drained, once. It takes nothing until then.
+func (j *Journal) pauseIfFull() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	full := !j.paused && j.failed == nil && j.room < batchSize(j.shareMax())
+	j.paused = j.paused || full
+	return full
+}
+
+func (j *Journal) shareMax() int { return int(min(shareMax, (j.size-start)/8)) }
+
+// Drain syncs in their places all writes that the journal has, and leaves nothing of them in its file. After an error
+// it still has them.
+func (j *Journal) Drain() error {
+	if j == nil {
+		return nil
+	}
+	return j.drain(true)
+}
+
+func (j *Journal) drain(wipe bool) error {
+	j.io.Lock()
+	defer j.io.Unlock()
+	j.mu.Lock()
+	writes, clean := j.writes, len(j.ends) == 0
+	j.paused = !clean
+	j.mu.Unlock()
+	if clean {
+		return nil
+	}
+	j.hooks.Sometimes("journal: drained")
+	err := redo(j.FS, decodeWrites(writes))
+	if err == nil {
+		err = j.void(wipe)
+	}
+	if err != nil {
+		return j.fail(err)
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.writes, j.batched, j.room, j.paused = j.writes[:0], 0, j.size-start-batchHead, false
+	for name := range j.ends { //det:ok each is treated alike
+		if j.ends[name] = 0; wipe {
+			delete(j.ends, name)
+		}
+	}
+	return nil
+}
+
+// void has a handle of its own: a sync that is in flight must not take away the news that this write has failed.
+func (j *Journal) void(wipe bool) error {
+	f, err := j.FS.Open(Name, vfs.Write)
+	if err == nil {
+		err = errors.Join(j.begin(f, wipe), f.Close())
+	}
+	if err != nil {
+		return fmt.Errorf("empty the %s: %w", Name, err)
+	}
+	return nil
+}
+
+// Close drains the journal. Unless that fails, the caller may remove its file.
+func (j *Journal) Close() error {
+	err := j.drain(false)
+	_ = j.file.Close() // no write of it is needed any more, or all stay where they are
+	return err
+}

@@ -1,0 +1,220 @@
+package journal
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/sim/mutants"
+	"sierradb/vfs"
+)
+
+const testSeed = 7
+
+// rig is a journal over two segments that are reserved and synced, with its writer.
+type rig struct {
+	*testing.T
+	disk   *vfs.Mem
+	j      *Journal
+	writer Writer
+	env    actor.Env
+	files  [2]vfs.File
+	ends   [2]int64
+}
+
+var names = [2]string{"a.seg", "b.seg"}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+func check(err error) { must(0, err) }
+
+func newRig(t *testing.T) *rig {
+	r := &rig{T: t, disk: vfs.NewMem(vfs.MemOptions{}), env: actor.Env{Hooks: actor.NoHooks{}}}
+	r.j = must(Create(r.disk, testSeed, SizeMin, actor.NoHooks{}))
+	r.writer.Journal = r.j
+	for i, name := range names {
+		r.files[i] = must(r.j.Open(name, vfs.Write|vfs.Create))
+		check(r.files[i].Preallocate(64 << 10))
+		if r.share(i) != 0 {
+			t.Fatal("the journal stands in for the sync of a new length")
+		}
+		check(r.files[i].Sync())
+		r.j.Ended(r.files[i : i+1])
+	}
+	check(r.disk.SyncDir("."))
+	return r
+}
+
+func (r *rig) write(i int, text string) {
+	r.ends[i] += int64(must(r.files[i].WriteAt([]byte(text), r.ends[i])))
+}
+
+func (r *rig) share(i int) Ticket { return r.j.Share(actor.Barrier{Files: r.files[i : i+1]}) }
+
+// step gives the writer an event, and returns what it wants.
+func (r *rig) step(ev actor.Event) actor.Effects {
+	r.env.Out = actor.Effects{}
+	r.writer.Step(&r.env, &ev)
+	r.writer.Flush(&r.env)
+	return r.env.Out
+}
+
+// commit appends to a file, and makes that durable through the journal.
+func (r *rig) commit(i int, text string) (after actor.Effects) {
+	r.j.Eager = true
+	r.write(i, text)
+	check(r.step(actor.Event{Kind: Await, Body: r.share(i)}).Barriers[0].Files[0].Sync())
+	r.j.Ended(r.files[i : i+1])
+	return r.step(actor.Event{Kind: actor.BarrierDone})
+}
+
+func text(fs vfs.FS, i int) string {
+	return string(bytes.TrimRight(must(vfs.ReadFile(fs, names[i], 1<<20)), "\x00"))
+}
+
+func (r *rig) afterPowerCut() *vfs.Mem {
+	disk := r.disk.Clone()
+	disk.PowerCut(nil, vfs.CutLosesAll)
+	return disk
+}
+
+func TestShare_OnlyWhenBucketsMeet(t *testing.T) {
+	r := newRig(t)
+	r.write(0, "alone")
+	r.write(1, "second")
+	if first, second := r.share(0), r.share(1); first != 0 || second == 0 {
+		t.Errorf("tickets %d and %d, want one for the barrier that meets another", first, second)
+	}
+	r.j.Ended(r.files[:])
+	var taken []bool
+	for range crowdedFor {
+		r.write(0, "more")
+		taken = append(taken, r.share(0) > 0)
+		r.j.Ended(r.files[:])
+	}
+	if !taken[0] || taken[crowdedFor-1] {
+		t.Errorf("of the barriers that follow alone, it takes %v: want the first, and not the last", taken)
+	}
+}
+
+func TestWriter_OneSyncForAllThatWait(t *testing.T) {
+	r := newRig(t)
+	r.j.Eager = true
+	r.write(0, "first")
+	first := r.step(actor.Event{Kind: Await, Token: 1, Body: r.share(0)})
+	for i := range 2 {
+		r.write(i, "later")
+		if out := r.step(actor.Event{Kind: Await, Token: uint64(2 + i), Body: r.share(i)}); len(out.Barriers) > 0 {
+			t.Fatal("a batch is written while the one before it is not synced")
+		}
+	}
+	check(first.Barriers[0].Files[0].Sync())
+	second := r.step(actor.Event{Kind: actor.BarrierDone})
+	if len(second.Tells) != 1 || second.Tells[0].Ev.Token != 1 || len(second.Barriers) != 1 {
+		t.Fatalf("after the first sync: %+v", second)
+	}
+	failed := r.step(actor.Event{Kind: actor.BarrierDone, Err: vfs.ErrIO})
+	if len(failed.Tells) != 2 || failed.Tells[0].Ev.Kind != Refused || failed.Tells[1].Ev.Kind != Refused {
+		t.Errorf("after a failed sync: %+v, want both refused", failed)
+	}
+	if r.write(0, "never"); r.share(0) != 0 {
+		t.Error("a journal whose sync has failed takes a barrier")
+	}
+}
+
+func TestWriter_HasAFullJournalDrained(t *testing.T) {
+	r := newRig(t)
+	for out := (actor.Effects{}); !slices.ContainsFunc(out.Tells, func(t actor.Tell) bool { return t.To == DrainerID }); {
+		out = r.commit(0, "some bytes of a frame")
+	}
+	want := text(r.disk, 0)
+	Drainer{r.j}.Step(nil, &actor.Event{Kind: full})
+	if disk := r.afterPowerCut(); text(disk, 0) != want || !must(Read(disk, testSeed)).Empty() {
+		t.Error("the segment lacks what the journal had, or that still has it")
+	}
+	r.commit(1, "goes on")
+	if disk := r.afterPowerCut(); text(must(Read(disk, testSeed)).Over(disk), 1) != "goes on" {
+		t.Error("the next generation is lost")
+	}
+}
+
+// TestRead_EachFlippedBit demands that damage costs nothing unnoticed.
+func TestRead_EachFlippedBit(t *testing.T) {
+	r := newRig(t)
+	r.commit(0, "one")
+	r.commit(1, "two")
+	last := r.j.at
+	r.commit(0, "three")
+	disk := r.afterPowerCut()
+	for at := range r.j.at + 2*batchHead {
+		if at%slotSize > slotUsed && at < start {
+			continue
+		}
+		check(disk.FlipBit(Name, at, 1))
+		c := must(Read(disk, testSeed))
+		fs := c.Over(disk)
+		whole := text(fs, 0) == "onethree" && text(fs, 1) == "two"
+		if at < last && !whole && c.Damage == nil || at >= last && (c.Damage != nil || !whole && !c.Torn) {
+			t.Errorf("byte %d, with the last batch at %d: whole %t, torn %t, damage %v", at, last, whole, c.Torn, c.Damage)
+		}
+		check(disk.FlipBit(Name, at, 1))
+	}
+	if c := must(Read(disk, testSeed+1)); c.Damage == nil {
+		t.Error("the journal of another store or life is taken for this one")
+	}
+}
+
+// A tool reads beside a server that replaces entries.
+func TestOver_EndsWithTheGeneration(t *testing.T) {
+	r := newRig(t)
+	r.commit(0, "older")
+	fs := must(Read(r.disk, testSeed)).Over(r.disk)
+	must(r.files[0].WriteAt([]byte("newer"), 0))
+	if got := text(fs, 0); got != "newer" {
+		t.Errorf("the tool reads %q", got)
+	}
+}
+
+// keepsSecret says whether a journal has bytes of a file that was replaced in a later generation.
+func keepsSecret(t *testing.T) bool {
+	r := newRig(t)
+	r.commit(1, "short")
+	r.commit(0, "a secret")
+	check(r.j.drain(false))
+	check(vfs.WriteFile(r.j, names[0], []byte("swept")))
+	return slices.ContainsFunc([]*vfs.Mem{r.disk, r.afterPowerCut()}, func(disk *vfs.Mem) bool {
+		return bytes.Contains(must(disk.ReadFile(Name)), []byte("secret"))
+	})
+}
+
+func TestRename_LeavesNoBytesInTheJournal(t *testing.T) {
+	if keepsSecret(t) {
+		t.Error("the journal has bytes of a file that was replaced")
+	}
+}
+
+func TestRename_FindsBug(t *testing.T) {
+	if mutants.Plant(t, "void-is-not-wiped"); !keepsSecret(t) {
+		t.Error("nothing shows it")
+	}
+}
+
+// A sync that failed may have dropped pages which a later one then takes for written.
+func TestDrain_WritesAgainWhatAFailedSyncDropped(t *testing.T) {
+	r := newRig(t)
+	r.commit(0, "acknowledged")
+	if err := r.disk.BeginSync(r.files[:1], nil).Fail(true); !errors.Is(err, vfs.ErrIO) {
+		t.Fatal(err)
+	}
+	check(r.j.Close())
+	if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
+		t.Errorf("the segment has %q", got)
+	}
+}

@@ -1,0 +1,121 @@
+package journal
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"sierradb/vfs"
+)
+
+// byFile returns the writes of each file in their order, with those joined that follow each other.
+func byFile(writes []write) map[string][]write {
+	files := make(map[string][]write)
+	for _, w := range writes {
+		have := files[w.name]
+		if n := len(have) - 1; n >= 0 && have[n].end() == w.off {
+			have[n].data = append(have[n].data, w.data...)
+		} else {
+			files[w.name] = append(have, write{w.name, w.off, slices.Clone(w.data)})
+		}
+	}
+	return files
+}
+
+// Redo writes the content to its files and syncs them. It may be interrupted and repeated.
+func (c *Content) Redo(fs vfs.FS) error { return redo(fs, c.writes) }
+
+// redo writes also what the page cache seems to have. After a failed sync, whoever asked for it, that may never reach
+// the disk otherwise (rule D9).
+func redo(fs vfs.FS, writes []write) error {
+	files := byFile(writes)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if err := redoFile(fs, name, files[name]); err != nil {
+			return fmt.Errorf("redo the %s in %s: %w", Name, name, err)
+		}
+	}
+	return nil
+}
+
+// redoFile leaves out what has no place. Each write had one that was synced, so somebody has removed or cut the file:
+// recovery will find that.
+func redoFile(fs vfs.FS, name string, writes []write) error {
+	f, err := fs.Open(name, vfs.Write)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	size, err := f.Size()
+	for _, w := range writes {
+		if err == nil && w.end() <= size {
+			_, err = f.WriteAt(w.data, w.off)
+		}
+	}
+	if err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// Over returns fs as it would be after Redo, for those who must change nothing. A server may run meanwhile.
+func (c *Content) Over(fs vfs.FS) vfs.FS {
+	if len(c.writes) == 0 {
+		return fs
+	}
+	return &overlay{fs, c, byFile(c.writes)}
+}
+
+type overlay struct {
+	vfs.FS
+	content *Content
+	files   map[string][]write
+}
+
+// Open implements [vfs.FS].
+func (o *overlay) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := o.FS.Open(name, flag)
+	if err != nil || o.files[name] == nil {
+		return f, err
+	}
+	return &overlaid{f, o, o.files[name]}, nil
+}
+
+// isCurrent says whether the journal is still of the content's generation. If not, the files have all of that, and may
+// have changed since.
+func (o *overlay) isCurrent() (bool, error) {
+	head, err := vfs.ReadFile(o.FS, Name, start)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return false, nil
+	}
+	return generationOf(head, o.content.seed) == o.content.slots, err
+}
+
+type overlaid struct {
+	vfs.File
+	of     *overlay
+	writes []write
+}
+
+// ReadAt implements [vfs.File].
+func (f *overlaid) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	end := off + int64(n)
+	hits := func(w write) bool { return w.off < end && off < w.end() }
+	if err != nil && !errors.Is(err, io.EOF) || !slices.ContainsFunc(f.writes, hits) {
+		return n, err
+	}
+	if current, journalErr := f.of.isCurrent(); journalErr != nil {
+		return 0, journalErr
+	} else if !current {
+		return n, err
+	}
+	for _, w := range f.writes {
+		if from := max(w.off, off); hits(w) {
+			copy(p[from-off:n], w.data[from-w.off:])
+		}
+	}
+	return n, err
+}

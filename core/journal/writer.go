@@ -1,0 +1,102 @@
+package journal
+
+import (
+	"sierradb/core/actor"
+	"sierradb/vfs"
+)
+
+// The actors of a node's journal.
+var (
+	WriterID  = actor.ID{Role: actor.Journal}
+	DrainerID = actor.ID{Role: actor.Drainer}
+)
+
+// The events of a [Writer].
+const (
+	// Await asks for an answer once what was shared is durable. Body is its Ticket. The answer has the same Token, and
+	// is an actor.BarrierDone or a Refused.
+	Await actor.Kind = 124 + iota
+	// Refused says that the journal can't make it durable: the asker has to sync its files after all.
+	Refused
+	full // tells the Drainer
+)
+
+// Writer is the actor that writes and syncs the journal. All barriers that are shared while it syncs make its next
+// batch.
+type Writer struct {
+	Journal *Journal
+
+	waiting []awaited
+	durable Ticket
+	covered Ticket // by the sync in flight; 0 if there is none
+}
+
+type awaited struct {
+	from   actor.ID
+	token  uint64
+	ticket Ticket
+}
+
+// Step implements [actor.Actor].
+func (w *Writer) Step(env *actor.Env, ev *actor.Event) {
+	switch ev.Kind {
+	case Await:
+		w.waiting = append(w.waiting, awaited{ev.From, ev.Token, ev.Body.(Ticket)})
+	case actor.BarrierDone:
+		if ev.Err != nil {
+			w.Journal.fail(ev.Err)
+		} else {
+			w.durable = w.covered
+		}
+		if w.covered = 0; w.Journal.pauseIfFull() {
+			env.Tell(DrainerID, actor.Event{Kind: full})
+		}
+	}
+}
+
+// Flush implements [actor.Actor].
+func (w *Writer) Flush(env *actor.Env) {
+	if w.answer(env, w.durable, actor.BarrierDone); len(w.waiting) == 0 || w.covered > 0 {
+		return
+	}
+	switch file, last, err := w.Journal.writeBatch(); {
+	case err != nil:
+		env.Hooks.Sometimes("journal: a barrier is refused")
+		w.answer(env, ^Ticket(0), Refused)
+	case file == nil: // it was drained meanwhile
+		w.durable = last
+		w.answer(env, last, actor.BarrierDone)
+	default:
+		if w.covered = last; last > w.durable+1 {
+			env.Hooks.Sometimes("journal: buckets share a sync")
+		}
+		env.Out.Barriers = append(env.Out.Barriers, actor.Barrier{Files: []vfs.File{file}})
+	}
+}
+
+// answer answers those who wait for tickets up to one.
+func (w *Writer) answer(env *actor.Env, upTo Ticket, kind actor.Kind) {
+	left := w.waiting[:0]
+	for _, a := range w.waiting {
+		if a.ticket <= upTo {
+			env.Tell(a.from, actor.Event{Kind: kind, Token: a.token})
+		} else {
+			left = append(left, a)
+		}
+	}
+	w.waiting = left
+}
+
+// Drainer is the actor that drains a journal which is full. That takes long, and meanwhile each bucket syncs for
+// itself.
+type Drainer struct{ Journal *Journal }
+
+// Step implements [actor.Actor].
+func (d Drainer) Step(_ *actor.Env, ev *actor.Event) {
+	if ev.Kind == full {
+		_ = d.Journal.drain(false) // a failure is observed, and ends the sharing
+	}
+}
+
+// Flush implements [actor.Actor].
+func (Drainer) Flush(*actor.Env) {}

@@ -1,0 +1,146 @@
+package core
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/journal"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+func journalled(nodes int) Options {
+	o := settings(1)
+	if o.JournalSize = journal.SizeMin; nodes > 1 {
+		o.Founding = NewFounding(actor.NewRand(9), nodes)
+	}
+	return o
+}
+
+// cutOff returns the disk of a store after a power cut. Bucket 0 has synced entry 1, and the journal has 2 and 3, each
+// in a batch of its own.
+func cutOff(t *testing.T, o Options) *vfs.Mem {
+	t.Helper()
+	fs := vfs.NewMem(vfs.MemOptions{})
+	s := open(t, fs, o)
+	b, err := s.Bucket(0)
+	errs := []error{err, b.SaveState(segment.State{Term: 1, Vote: 1}, true)}
+	s.Journal().Eager = true
+	w := journal.Writer{Journal: s.Journal()}
+	for i := range uint64(3) {
+		errs = append(errs, b.Reserve(1, 0), b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: i + 1}}))
+		files, dirs := b.Unsynced(nil, nil)
+		if ticket := s.Journal().Share(actor.Barrier{Files: files, Dirs: dirs}); ticket > 0 {
+			env := actor.Env{Hooks: actor.NoHooks{}}
+			w.Step(&env, &actor.Event{Kind: actor.BarrierDone})
+			w.Step(&env, &actor.Event{Kind: journal.Await, Body: ticket})
+			w.Flush(&env)
+			files = env.Out.Barriers[0].Files
+		}
+		errs = append(errs, fs.BeginSync(files, dirs).Complete())
+	}
+	if err := errors.Join(errs...); err != nil {
+		t.Fatal(err)
+	}
+	fs.PowerCut(nil, vfs.CutLosesAll)
+	return fs
+}
+
+// spoil flips a bit in the first or second batch of the journal.
+func spoil(t *testing.T, fs *vfs.Mem, batch int) {
+	t.Helper()
+	data, err := fs.ReadFile(journal.Name)
+	at := [...]func(s, sep []byte) int{bytes.Index, bytes.LastIndex}[batch](data, []byte(".seg"))
+	if err := errors.Join(err, fs.FlipBit(journal.Name, int64(at), 0)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func lastIndex(t *testing.T, s *Store) uint64 {
+	t.Helper()
+	b, err := s.Bucket(0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b.LastIndex()
+}
+
+// formatOf returns the format that both slots of store.state name.
+func formatOf(t *testing.T, fs *vfs.Mem) byte {
+	t.Helper()
+	data, err := fs.Durable(stateName)
+	if err != nil || data[8] != data[slotSize+8] {
+		t.Fatalf("the slots differ, or can't be read: %v", err)
+	}
+	return data[8]
+}
+
+func TestJournal_FormatLastsUntilAnOrderlyEnd(t *testing.T) {
+	fs := cutOff(t, journalled(1))
+	if got := formatOf(t, fs); got != formatJournal {
+		t.Errorf("format %d after a crash: an older program would start without what the journal has", got)
+	}
+	for _, o := range []Options{journalled(1), settings(1)} {
+		disk := fs.Clone()
+		s := open(t, disk, o)
+		if got := lastIndex(t, s); got != 3 {
+			t.Errorf("the log ends at %d, want 3", got)
+		}
+		if err := s.Close(); err != nil || formatOf(t, disk) != formatWhole || slices.Contains(disk.Names(), journal.Name) {
+			t.Errorf("after an orderly end: %v, format %d, files %q", err, formatOf(t, disk), disk.Names())
+		}
+	}
+}
+
+func TestJournal_ReadersChangeNothing(t *testing.T) {
+	fs := cutOff(t, journalled(1))
+	name := BucketDir(0) + "/0000000001.seg"
+	before, _ := fs.ReadFile(name)
+	if got := lastIndex(t, open(t, fs, Options{ReadOnly: true})); got != 3 {
+		t.Errorf("a reader's log ends at %d, want 3", got)
+	}
+	if after, err := fs.ReadFile(name); err != nil || !bytes.Equal(before, after) || formatOf(t, fs) != formatJournal {
+		t.Errorf("a reader has changed the store: %v", err)
+	}
+}
+
+// Damage to the last batch looks like a crash, and a leader may have counted on it.
+func TestJournal_TornEndIsAmnesia(t *testing.T) {
+	for _, torn := range []bool{false, true} {
+		fs := cutOff(t, journalled(3))
+		if torn {
+			spoil(t, fs, 1)
+		}
+		b, err := open(t, fs, journalled(3)).Bucket(0)
+		if err != nil || (b.HardState().Amnesia == 1) != torn || (b.LastIndex() == 2) != torn {
+			t.Errorf("torn %t: %v, state %+v, the log ends at %d", torn, err, b.HardState(), b.LastIndex())
+		}
+	}
+}
+
+func TestJournal_LostBatchRefusesTheStart(t *testing.T) {
+	for _, nodes := range []int{1, 3} {
+		for name, lose := range map[string]func(*vfs.Mem){
+			"damaged": func(fs *vfs.Mem) { spoil(t, fs, 0) },
+			"missing": func(fs *vfs.Mem) { fs.Remove(journal.Name) },
+		} {
+			fs := cutOff(t, journalled(nodes))
+			lose(fs)
+			_, opened := Open(fs, journalled(nodes))
+			_, read := WithJournal(fs)
+			for _, err := range []error{opened, read, RedoJournal(fs, false)} {
+				if !errors.Is(err, event.ErrDamaged) || !errors.Is(err, ErrJournalDamaged) {
+					t.Errorf("%s, %d nodes: %v", name, nodes, err)
+				}
+			}
+			// Other nodes have what is lost, so nobody may give it up there.
+			if err := RedoJournal(fs, true); (err == nil) != (nodes == 1) || (err == nil) != (formatOf(t, fs) == formatWhole) {
+				t.Errorf("%s, %d nodes, with the loss accepted: %v, format %d", name, nodes, err, formatOf(t, fs))
+			}
+		}
+	}
+}
