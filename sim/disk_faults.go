@@ -15,7 +15,7 @@ import (
 // Before implements [vfs.Injector]: it is asked about every file operation of
 // the node.
 func (m *machine) Before(op vfs.Op) vfs.Verdict {
-	if m.inspected {
+	if m.inspected || m.looksForJournal(op) {
 		return vfs.Verdict{}
 	}
 	m.fileOps++
@@ -133,7 +133,7 @@ func (m *machine) injectIntoOp(f *plan.Fault, op vfs.Op) (vfs.Verdict, bool) {
 
 // After implements [vfs.Injector].
 func (m *machine) After(op vfs.Op) {
-	if m.inspected {
+	if m.inspected || m.looksForJournal(op) {
 		return
 	}
 	f := m.opFault

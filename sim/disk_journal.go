@@ -14,6 +14,12 @@ import (
 // eager says whether the journal takes all barriers that it can. Else few would meet others.
 func (m *machine) eager() bool { return m.w.plan.Seed%5 > 0 }
 
+// looksForJournal says whether an operation removes what might be left of a journal on a machine that never had one.
+// Faults count operations, so it would move them all, in stored plans too.
+func (m *machine) looksForJournal(op vfs.Op) bool {
+	return m.w.knobs.JournalSize == 0 && op.Name == journal.Name
+}
+
 // shareFailure notes a failed change for all buckets. Any of them may have to drain the journal, which writes the files
 // of the others.
 func (m *machine) shareFailure() {
