@@ -174,8 +174,11 @@ func TestPagesKeepLittleOfLargeEvents(t *testing.T) {
 	for range 8 {
 		s.live("/stream?stream=large")("16.0 MiB")
 	}
-	if grown := heap() - before; grown > 64<<20 {
-		t.Errorf("8 live pages hold %d bytes", grown)
+	// What was read for the pages may still be on its way to the collector.
+	for end := time.Now().Add(20 * time.Second); heap()-before > 64<<20; {
+		if time.Now().After(end) {
+			t.Fatalf("8 live pages hold %d bytes", heap()-before)
+		}
 	}
 }
 
