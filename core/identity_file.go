@@ -135,13 +135,14 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 
 // identityFile reads, creates and updates store.state.
 type identityFile struct {
-	fs          vfs.FS
-	hooks       actor.Hooks
-	file        vfs.File
-	id          identity
-	slot        int  // the slot that holds id
-	slotDamaged bool // a slot is torn or damaged
-	warnings    []string
+	fs             vfs.FS
+	hooks          actor.Hooks
+	file           vfs.File
+	id             identity
+	slot           int  // the slot that holds id
+	slotDamaged    bool // a slot is torn or damaged
+	slotHasJournal bool // one names a journal, if only the older
+	warnings       []string
 }
 
 func newIdentityFile(fs vfs.FS, hooks actor.Hooks) *identityFile {
@@ -220,7 +221,7 @@ func (f *identityFile) read() error {
 		if ok && id.seq > f.id.seq {
 			f.id, f.slot = id, i
 		}
-		f.slotDamaged = f.slotDamaged || !ok
+		f.slotDamaged, f.slotHasJournal = f.slotDamaged || !ok, f.slotHasJournal || ok && id.journal != 0
 	}
 	return nil
 }

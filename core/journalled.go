@@ -1,11 +1,11 @@
 package core
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
 
+	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/journal"
@@ -16,21 +16,27 @@ import (
 // A store has a journal only while it is open, and after a crash. store.state names it for just that long, which makes
 // it one of format 4.
 
-// journalSeed ties a journal to its node, and to the life of that in which it was made.
+// journalSeed ties a journal to its node.
 func (id *identity) journalSeed() uint32 {
-	return crc32.Update(segment.Seed(id.salt, 0, 0), castagnoli, binary.LittleEndian.AppendUint32(id.node[:], id.journal))
+	return crc32.Update(segment.Seed(id.salt, 0, 0), castagnoli, id.node[:])
 }
 
-// openJournal deals with the journal of the last life, and begins that of this one.
-func (s *Store) openJournal() (err error) {
+// openJournal is step 0 of recovery: it deals with the journal of the last life, and begins that of this one.
+func (s *Store) openJournal() error {
 	f := s.identityFile
+	left, err := readJournal(s.fs, f.id)
 	switch {
-	case s.o.ReadOnly:
-		s.fs, err = f.id.withJournal(s.fs)
+	case err != nil:
 		return err
-	case f.id.journal != 0:
-		err = f.redoJournal(false)
-	default:
+	case left.Damage != nil:
+		return fmt.Errorf("%w; %w", left.Damage, ErrJournalDamaged)
+	case s.o.ReadOnly:
+		s.fs = left.Files
+		return nil
+	case left.content != nil && left.content.Torn:
+		s.Warnings = append(s.Warnings, "the journal's last write is not whole, as after a loss of power, and is left out")
+	}
+	if err = left.redo(s.o.Hooks); err == nil {
 		err = f.dropJournal()
 	}
 	if err == nil && s.o.JournalSize > 0 {
@@ -47,15 +53,14 @@ func (s *Store) Journal() *journal.Journal { return s.journal }
 // may name it.
 func (s *Store) beginJournal() error {
 	f := s.identityFile
-	named := f.id
-	named.journal = 1 + uint32(s.o.Rand.Uint64n(journalMax))
-	j, err := journal.Create(s.fs, named.journalSeed(), s.o.JournalSize, s.o.Hooks)
+	id := 1 + uint32(s.o.Rand.Uint64n(journalMax))
+	j, err := journal.Create(s.fs, f.id.journalSeed(), id, s.o.JournalSize, s.o.Hooks)
 	if err != nil {
 		s.Warnings = append(s.Warnings, fmt.Sprintf("each bucket syncs for itself, since there is no journal: %v", err))
 		_ = s.fs.Remove(journal.Name) // else the next start does
 		return nil
 	}
-	s.journal, s.fs, f.id.journal = j, j, named.journal
+	s.journal, s.fs, f.id.journal = j, j, id
 	return f.save()
 }
 
@@ -75,11 +80,12 @@ func (s *Store) endJournal() error {
 // dropJournal removes a journal whose content is in its places, or what a crash has left of one that was being made or
 // removed.
 func (f *identityFile) dropJournal() error {
-	if f.id.journal != 0 {
+	if f.id.journal != 0 || f.slotHasJournal {
 		f.id.journal = 0
 		if err := f.save(); err != nil {
 			return err
 		}
+		f.slotHasJournal = false
 	}
 	if err := f.fs.Remove(journal.Name); errors.Is(err, vfs.ErrNotExist) {
 		return nil
@@ -90,81 +96,127 @@ func (f *identityFile) dropJournal() error {
 }
 
 // ErrJournalDamaged says what to do about a journal that has lost a batch.
-var ErrJournalDamaged = errors.New("acknowledged events of any bucket may be lost: replace this node if it is one of " +
-	"several, or go on without them by sierradb repair --accept-loss --yes")
+var ErrJournalDamaged = errors.New("the latest events of any bucket may be lost; " +
+	"sierradb repair --accept-loss --yes goes on with what can be read")
 
-// redoJournal is step 0 of recovery: it puts what a crash has left in the journal into the segments. With acceptLoss it
-// does so even if a batch is lost, unless other nodes may have that.
-func (f *identityFile) redoJournal(acceptLoss bool) error {
-	c, err := journal.Read(f.fs, f.id.journalSeed())
-	if err != nil {
-		return err
+// A LeftJournal is what the journal of a store has that the segments may lack, if there is any.
+type LeftJournal struct {
+	// Files are those of the store as its next start will find them, for reading.
+	Files vfs.FS
+	// Damage says where the journal has lost something, nil if it has not.
+	Damage *event.DamageError
+
+	fs      vfs.FS
+	id      identity
+	content *journal.Content // nil if there is no journal
+}
+
+func readJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
+	if id.journal == 0 {
+		return &LeftJournal{Files: fs, fs: fs}, nil
 	}
-	if c.Damage != nil && (!acceptLoss || f.id.public().HasPeers()) {
-		return fmt.Errorf("%w; %w", c.Damage, ErrJournalDamaged)
+	return readJournalNamed(fs, id, id.journal)
+}
+
+func readJournalNamed(fs vfs.FS, id identity, name uint32) (*LeftJournal, error) {
+	c, err := journal.Read(fs, id.journalSeed(), name)
+	if err != nil {
+		return nil, err
+	}
+	return &LeftJournal{Files: c.Over(fs), Damage: c.Damage, fs: fs, id: id, content: c}, nil
+}
+
+func loadIdentity(fs vfs.FS) (identity, error) {
+	f := newIdentityFile(fs, nil)
+	err := errors.Join(f.load(Options{ReadOnly: true}, vfs.Read), f.close())
+	return f.id, err
+}
+
+func isLost(err error) bool {
+	return errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrDamaged)
+}
+
+// ReadJournal reads the journal for a tool, also beside a server. If store.state is lost, it goes by that of a backup;
+// without one it finds no journal, and leaves it to the tool to say what is wrong.
+func ReadJournal(fs, backup vfs.FS) (left *LeftJournal, err error) {
+	for range 2 { // a server that stops just now removes its journal
+		var id identity
+		if id, err = loadIdentity(fs); isLost(err) {
+			return readOrphanedJournal(fs, backup)
+		} else if err != nil {
+			return nil, err
+		}
+		if left, err = readJournal(fs, id); err != nil || left.Damage == nil {
+			break
+		}
+	}
+	return left, err
+}
+
+func readOrphanedJournal(fs, backup vfs.FS) (*LeftJournal, error) {
+	if _, err := vfs.ReadFile(fs, journal.Name, 0); !errors.Is(err, vfs.ErrNotExist) && backup != nil {
+		if id, err := loadIdentity(backup); err == nil {
+			return readJournalNamed(fs, id, 0)
+		}
+	}
+	return readJournal(fs, identity{})
+}
+
+// redo puts the content into the segments. A node of several notes what it may have forgotten.
+func (j *LeftJournal) redo(hooks actor.Hooks) error {
+	c := j.content
+	if c == nil {
+		return nil
 	}
 	if !c.Empty() {
-		f.hooks.Sometimes("journal: redone")
+		hooks.Sometimes("journal: redone")
 	}
-	if err := c.Redo(f.fs); err != nil {
+	if err := c.Redo(j.fs); err != nil {
 		return err
 	}
-	for b := 0; (c.Torn || c.Damage != nil) && f.id.public().HasPeers() && b < f.id.buckets; b++ {
-		f.hooks.Sometimes("journal: torn")
+	for b := 0; (c.Torn || c.Damage != nil) && j.id.public().HasPeers() && b < j.id.buckets; b++ {
+		hooks.Sometimes("journal: torn")
 		id := event.BucketID(b)
-		if err := bucket.NoteAmnesia(f.fs, bucketDir(id), segment.Seed(f.id.salt, id, 0)); err != nil {
+		if err := bucket.NoteAmnesia(j.fs, bucketDir(id), segment.Seed(j.id.salt, id, 0), c.Damage != nil); err != nil {
 			return err
 		}
 	}
-	return f.dropJournal()
+	return nil
 }
 
-// RedoJournal does that for a tool that is going to change a store, and holds its [Lock].
-func RedoJournal(fs vfs.FS, acceptLoss bool) error {
-	f := newIdentityFile(fs, nil)
-	err := f.load(Options{ReadOnly: true}, vfs.Write)
+// Redo puts the content into the segments and removes the journal, for a tool that has held the store's [Lock] since
+// before it read that. It refuses a damaged one, unless the loss is accepted.
+func (j *LeftJournal) Redo(acceptLoss bool) error {
 	switch {
-	case errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrDamaged):
-		// The tool will find that itself, but not that a journal can't be read without it.
-		if _, missing := vfs.ReadFile(fs, journal.Name, 0); missing != nil || acceptLoss {
-			err = nil
-		} else {
-			err = fmt.Errorf("%w, so the %s can't be read; %w", err, journal.Name, ErrJournalDamaged)
-		}
-	case err == nil && f.id.journal != 0:
-		if err = f.sync(); err == nil { // see load
-			err = f.redoJournal(acceptLoss)
-		}
+	case j.content == nil:
+		return nil
+	case j.Damage != nil && !acceptLoss:
+		return fmt.Errorf("%w; %w", j.Damage, ErrJournalDamaged)
+	}
+	if err := j.redo(actor.NoHooks{}); err != nil {
+		return err
+	}
+	f := newIdentityFile(j.fs, nil)
+	err := f.load(Options{ReadOnly: true}, vfs.Write)
+	if isLost(err) { // the tool brings back one that names no journal
+		return errors.Join(f.close(), j.fs.Remove(journal.Name), j.fs.SyncDir("."))
+	}
+	if err == nil {
+		err = f.sync() // see load
+	}
+	if err == nil {
+		err = f.dropJournal()
 	}
 	return errors.Join(err, f.close())
 }
 
-// WithJournal returns the files of a store as its next start will find them, for a tool that only reads.
-func WithJournal(fs vfs.FS) (files vfs.FS, err error) {
-	for range 2 { // a server that stops just now removes its journal
-		f := newIdentityFile(fs, nil)
-		if err := errors.Join(f.load(Options{ReadOnly: true}, vfs.Read), f.close()); err != nil {
-			return nil, err
-		}
-		if files, err = f.id.withJournal(fs); err == nil {
-			break
-		}
-	}
-	return files, err
-}
-
-func (id *identity) withJournal(fs vfs.FS) (vfs.FS, error) {
-	if id.journal == 0 {
-		return fs, nil
-	}
-	c, err := journal.Read(fs, id.journalSeed())
+// RedoJournal reads a journal and redoes it.
+func RedoJournal(fs vfs.FS, acceptLoss bool) error {
+	left, err := ReadJournal(fs, nil)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	if c.Damage != nil {
-		return nil, fmt.Errorf("%w; %w", c.Damage, ErrJournalDamaged)
-	}
-	return c.Over(fs), nil
+	return left.Redo(acceptLoss)
 }
 
 // ReadIdentityFile returns the bytes of store.state for another node, which may be too old for format 4. The journal

@@ -131,16 +131,48 @@ func TestJournal_LostBatchRefusesTheStart(t *testing.T) {
 			fs := cutOff(t, journalled(nodes))
 			lose(fs)
 			_, opened := Open(fs, journalled(nodes))
-			_, read := WithJournal(fs)
-			for _, err := range []error{opened, read, RedoJournal(fs, false)} {
+			if left, err := ReadJournal(fs, nil); err != nil || left.Damage == nil {
+				t.Errorf("%s, %d nodes: a tool finds %+v, %v", name, nodes, left, err)
+			}
+			for _, err := range []error{opened, RedoJournal(fs, false)} {
 				if !errors.Is(err, event.ErrDamaged) || !errors.Is(err, ErrJournalDamaged) {
 					t.Errorf("%s, %d nodes: %v", name, nodes, err)
 				}
 			}
-			// Other nodes have what is lost, so nobody may give it up there.
-			if err := RedoJournal(fs, true); (err == nil) != (nodes == 1) || (err == nil) != (formatOf(t, fs) == formatWhole) {
-				t.Errorf("%s, %d nodes, with the loss accepted: %v, format %d", name, nodes, err, formatOf(t, fs))
+			if err := RedoJournal(fs, true); err != nil || formatOf(t, fs) != formatWhole {
+				t.Fatalf("%s, %d nodes, with the loss accepted: %v, format %d", name, nodes, err, formatOf(t, fs))
+			}
+			if b, err := open(t, fs, journalled(nodes)).Bucket(0); err != nil || b.HardState().Lost != (nodes > 1) {
+				t.Errorf("%s, %d nodes: %v, state %+v; one of several must know of its loss", name, nodes, err, b.HardState())
 			}
 		}
+	}
+}
+
+// A crash between the writes of the two slots leaves one that an older program refuses.
+func TestJournal_OlderSlotIsRewritten(t *testing.T) {
+	fs := cutOff(t, journalled(1))
+	before, err := fs.ReadFile(stateName)
+	older := bytes.Clone(before[:slotSize])
+	if err := errors.Join(err, RedoJournal(fs, false), fs.Corrupt(stateName, 0, older)); err != nil {
+		t.Fatal(err)
+	}
+	if open(t, fs, settings(1)); formatOf(t, fs) != formatWhole {
+		t.Errorf("format %d", formatOf(t, fs))
+	}
+}
+
+func TestJournal_IsRedoneWithTheIdentityOfABackup(t *testing.T) {
+	fs, backup := cutOff(t, journalled(1)), vfs.NewMem(vfs.MemOptions{})
+	id, _, err := ReadIdentity(fs)
+	if err := errors.Join(err, WriteIdentity(backup, id), fs.Remove(stateName)); err != nil {
+		t.Fatal(err)
+	}
+	left, err := ReadJournal(fs, backup)
+	if err == nil {
+		err = errors.Join(left.Redo(false), WriteIdentity(fs, id))
+	}
+	if err != nil || lastIndex(t, open(t, fs, settings(1))) != 3 {
+		t.Errorf("entries of the journal are lost: %v", err)
 	}
 }

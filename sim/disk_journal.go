@@ -51,11 +51,14 @@ func (m *machine) spoilJournal(r *actor.Rand) {
 }
 
 // redoJournal does what the tool for repairs does first.
-func (m *machine) redoJournal() error {
+func (m *machine) redoJournal(backup vfs.FS) error {
 	if m.w.knobs.JournalSize == 0 {
 		return nil
 	}
-	err := core.RedoJournal(vfs.Inject(m.disk, changeNoter{m}), false)
+	left, err := core.ReadJournal(vfs.Inject(m.disk, changeNoter{m}), backup)
+	if err == nil {
+		err = left.Redo(false)
+	}
 	if m.disk.Review(); err != nil && !m.disk.IsCorrupt(-1) {
 		m.w.violate(violated("D6 repair", "the journal can't be redone: %v", err))
 	}

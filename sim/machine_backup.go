@@ -70,9 +70,11 @@ func (m *machine) beginBackup(r *actor.Rand) *backupRun {
 	}
 	k.step = choose(r, 0, actor.Millisecond, 100*actor.Millisecond)
 	var c *backup.Copy
-	from, err := core.WithJournal(m.disk)
-	if err == nil {
-		c, err = backup.New(from, k.disk, backup.Options{})
+	left, err := core.ReadJournal(m.disk, nil)
+	if err == nil && left.Damage != nil {
+		err = left.Damage // the tool goes on, and says so
+	} else if err == nil {
+		c, err = backup.New(left.Files, k.disk, backup.Options{})
 	}
 	if err != nil {
 		if !m.disk.IsCorrupt(-1) {
@@ -259,7 +261,7 @@ func (m *machine) repairByTool() {
 			from = disk
 		}
 	}
-	if m.redoJournal() != nil {
+	if m.redoJournal(from) != nil {
 		return
 	}
 	findStray, noteEnds := m.disk.WatchRepair(), m.disk.WatchEnds()

@@ -66,7 +66,7 @@ type copiedBucket struct {
 
 func backUp(c *toolCall) (int, error) {
 	to := c.args[0]
-	source, id, err := openStore(c.dir)
+	source, id, err := c.openStore(c.dir)
 	if err != nil {
 		return 0, err
 	}

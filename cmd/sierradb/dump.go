@@ -47,7 +47,7 @@ func dump(c *toolCall) (int, error) {
 	}
 	dir, name := filepath.Split(file)
 	if name == "store.state" {
-		_, id, err := openStore(dir)
+		_, id, err := c.openStore(dir)
 		if err != nil {
 			return 0, err
 		}
@@ -57,7 +57,7 @@ func dump(c *toolCall) (int, error) {
 		return c.dumpMap(dir)
 	}
 	// The directory above is needed for raft.state, and for segments with a damaged header.
-	store, id, storeErr := openStore(filepath.Join(dir, "..", ".."))
+	store, id, storeErr := c.openStore(filepath.Join(dir, "..", ".."))
 	number, err := strconv.ParseUint(filepath.Base(dir), 10, 16)
 	if storeErr == nil && err != nil {
 		storeErr = fmt.Errorf("%s is not the directory of a bucket", dir)
@@ -90,7 +90,12 @@ func dump(c *toolCall) (int, error) {
 			"store.state", name)
 	}
 	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10), partitions: id.Partitions}
-	err = inspect.ReadSegment(files, name, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
+	path := name
+	if storeErr == nil && filepath.Base(dir) == filepath.Base(core.BucketDir(b)) &&
+		filepath.Base(filepath.Dir(dir)) == filepath.Dir(core.BucketDir(b)) { // the journal may have more of it
+		files, path = store, core.BucketDir(b)+"/"+name
+	}
+	err = inspect.ReadSegment(files, path, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
 		d.header, d.frame, d.damage)
 	if err = errors.Join(err, d.w.Flush()); err != nil {
 		return 0, err

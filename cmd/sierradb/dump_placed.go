@@ -28,7 +28,7 @@ type dumpedHomes struct {
 
 // dumpMap prints the map that the node in a directory has stored.
 func (c *toolCall) dumpMap(dir string) (int, error) {
-	fs, id, err := openStore(dir)
+	fs, id, err := c.openStore(dir)
 	if err != nil {
 		return 0, fmt.Errorf("%s can only be read in its place: %w", core.MapName, err)
 	}

@@ -148,7 +148,7 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Segment.SizeBytes }},
 	{name: "journal.size_bytes", kind: size, def: "0", min: 0, max: 64 << 20,
 		about: "Size of a journal through which the buckets share their syncs, at least 16KiB; 0 is none. " +
-			"With 8MiB, many clients append to several buckets about as fast as to one. " +
+			"With 8MiB, several buckets take more appends of many clients: see performance.md. " +
 			"After a crash, older versions open the directory only once this one has started and stopped on it.",
 		field: func(c *Config) any { return &c.Journal.SizeBytes }},
 	{name: "sweep.days", kind: days, def: "7", min: 0, max: 3650,

@@ -57,12 +57,22 @@ type repairAction struct {
 	Note    string `json:"note,omitempty"`
 }
 
-// withJournalIfAny leaves it to the repair to say what is wrong with store.state.
-func withJournalIfAny(fs vfs.FS) (vfs.FS, error) {
-	if _, _, err := core.ReadIdentity(fs); err != nil {
-		return fs, nil
+// settleJournal returns the files of the store that a repair begins with. With --yes, the journal is redone for that.
+func (c *toolCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, error) {
+	left, err := core.ReadJournal(fs, from)
+	if err != nil {
+		return nil, nil, err
 	}
-	return core.WithJournal(fs)
+	var actions []repair.Action
+	if left.Damage != nil && c.acceptLoss {
+		actions = append(actions, repair.Action{DamageError: *left.Damage, How: "by giving up what it has lost"})
+	} else if !c.yes {
+		c.noteJournal(c.dir, left)
+	}
+	if c.yes {
+		return fs, actions, left.Redo(c.acceptLoss)
+	}
+	return left.Files, actions, nil
 }
 
 func runRepair(c *toolCall) (int, error) {
@@ -75,9 +85,11 @@ func runRepair(c *toolCall) (int, error) {
 		if from, err = openDir(c.from); err != nil {
 			return 0, err
 		}
-		if from, err = withJournalIfAny(from); err != nil {
+		left, err := core.ReadJournal(from, nil)
+		if err != nil {
 			return 0, storeError(c.from, err)
 		}
+		from = left.Files
 	} else if text := unfinished(c.dir); text != "" {
 		return 0, errors.New(text)
 	}
@@ -86,11 +98,7 @@ func runRepair(c *toolCall) (int, error) {
 		return 0, err
 	}
 	defer lock.Close()
-	if c.yes {
-		err = core.RedoJournal(fs, c.acceptLoss)
-	} else {
-		fs, err = withJournalIfAny(fs)
-	}
+	fs, ofJournal, err := c.settleJournal(fs, from)
 	if err != nil {
 		return 0, storeError(c.dir, err)
 	}
@@ -103,6 +111,7 @@ func runRepair(c *toolCall) (int, error) {
 			return 0, storeError(c.dir, err)
 		}
 	}
+	p.Actions = append(ofJournal, p.Actions...)
 	code := exitOK
 	if len(p.Left) > 0 || len(p.Actions) > 0 && !c.yes {
 		code = exitDamage

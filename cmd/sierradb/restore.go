@@ -67,7 +67,7 @@ func restore(c *toolCall) (code int, err error) {
 	from, to := c.args[:len(c.args)-1], c.args[len(c.args)-1]
 	var sources []backup.Source
 	for _, dir := range from {
-		fs, _, err := openStore(dir)
+		fs, _, err := c.openStore(dir)
 		if err != nil {
 			return 0, err
 		}
@@ -75,6 +75,9 @@ func restore(c *toolCall) (code int, err error) {
 		if err := checkOutside(to, dir); err != nil {
 			return 0, err
 		}
+	}
+	if c.journalDamage != nil && !c.acceptLoss {
+		return 0, errors.New("a journal is damaged: --accept-loss restores what can be read")
 	}
 	if err := checkNewDir(to); err != nil {
 		return 0, err

@@ -55,7 +55,7 @@ type measuredStream struct {
 const longestShown = 10
 
 func stats(c *toolCall) (int, error) {
-	fs, id, err := openStore(c.dir)
+	fs, id, err := c.openStore(c.dir)
 	if err != nil {
 		return 0, err
 	}

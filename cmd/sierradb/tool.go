@@ -40,25 +40,26 @@ const standardStream = "-"
 
 // toolCall is one run of a tool.
 type toolCall struct {
-	name       string        // of the tool
-	dir        string        // --dir
-	from       string        // --from
-	yes        bool          // --yes
-	acceptLoss bool          // --accept-loss
-	buckets    int           // --set bucket.count
-	address    string        // --address
-	wait       time.Duration // --wait
-	users      string        // --users
-	alive      bool          // --alive
-	since      string        // --since
-	deleted    string        // --deleted
-	filter     filterFlags
-	login      login
-	json       bool // --json
-	args       []string
-	stdout     *output
-	stderr     io.Writer
-	meter      *meter
+	name          string        // of the tool
+	dir           string        // --dir
+	from          string        // --from
+	yes           bool          // --yes
+	acceptLoss    bool          // --accept-loss
+	buckets       int           // --set bucket.count
+	address       string        // --address
+	wait          time.Duration // --wait
+	users         string        // --users
+	alive         bool          // --alive
+	since         string        // --since
+	deleted       string        // --deleted
+	filter        filterFlags
+	login         login
+	json          bool // --json
+	args          []string
+	stdout        *output
+	stderr        io.Writer
+	journalDamage *event.DamageError // of a store that was read
+	meter         *meter
 }
 
 // output remembers that a part of a result could not be written, so that a script does not take the rest for all.
@@ -158,7 +159,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(err))
 		return exitError
 	}
-	return code
+	return cmp.Or(code, damageUnless(c.journalDamage == nil))
 }
 
 // accessAdvice says what to type if the tool may not use one of its directories or files.
@@ -228,7 +229,7 @@ func openDir(dir string) (vfs.FS, error) {
 }
 
 // openStore returns the identity of a store and its files, for reading.
-func openStore(dir string) (vfs.FS, core.Identity, error) {
+func (c *toolCall) openStore(dir string) (vfs.FS, core.Identity, error) {
 	fs, err := openDir(dir)
 	if err != nil {
 		return nil, core.Identity{}, err
@@ -237,10 +238,23 @@ func openStore(dir string) (vfs.FS, core.Identity, error) {
 		return nil, core.Identity{}, errors.New(text)
 	}
 	id, _, err := core.ReadIdentity(fs)
+	var left *core.LeftJournal
 	if err == nil {
-		fs, err = core.WithJournal(fs)
+		left, err = core.ReadJournal(fs, nil)
 	}
-	return fs, id, storeError(dir, err)
+	if err != nil {
+		return nil, id, storeError(dir, err)
+	}
+	c.noteJournal(dir, left)
+	return left.Files, id, nil
+}
+
+// noteJournal warns of a damaged journal. The tool goes on with what that still has, and ends with exitDamage.
+func (c *toolCall) noteJournal(dir string, left *core.LeftJournal) {
+	if left.Damage != nil {
+		c.journalDamage = left.Damage
+		fmt.Fprintf(c.stderr, "sierradb %s: %s: %v; %v\n", c.name, dir, left.Damage, core.ErrJournalDamaged)
+	}
 }
 
 // storeError adds the directory to an error of its store.

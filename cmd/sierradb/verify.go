@@ -77,7 +77,7 @@ type verifiedBucket struct {
 }
 
 func verify(c *toolCall) (int, error) {
-	fs, id, err := openStore(c.dir)
+	fs, id, err := c.openStore(c.dir)
 	if err != nil {
 		return 0, err
 	}
@@ -98,6 +98,9 @@ func verify(c *toolCall) (int, error) {
 		damage = append(damage, inspect.Damage{
 			DamageError: event.DamageError{File: "store.state", Reason: "one of two copies is damaged"},
 		})
+	}
+	if c.journalDamage != nil {
+		damage = append(damage, inspect.Damage{DamageError: *c.journalDamage})
 	}
 	ofPlaced, err := inspect.VerifyPlaced(fs, id)
 	if err != nil {

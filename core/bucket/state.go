@@ -177,9 +177,9 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 	return nil
 }
 
-// NoteAmnesia notes in the raft.state of a bucket that is not open that its replica may have forgotten entries. One
-// without a valid slot needs no note: it is new, or will be frozen.
-func NoteAmnesia(fs vfs.FS, dir string, seed uint32) error {
+// NoteAmnesia notes in the raft.state of a bucket that is not open that its replica may have forgotten entries, or
+// surely has. One without a valid slot needs no note: it is new, or will be frozen.
+func NoteAmnesia(fs vfs.FS, dir string, seed uint32, surely bool) error {
 	f := stateFile{name: path.Join(dir, stateName), seed: seed}
 	var err error
 	if f.file, err = fs.Open(f.name, vfs.Write); errors.Is(err, vfs.ErrNotExist) {
@@ -194,8 +194,8 @@ func NoteAmnesia(fs vfs.FS, dir string, seed uint32) error {
 	if err == nil {
 		err = f.recheck()
 	}
-	if st := f.state; err == nil && found && (st.Amnesia != st.Term || f.slotsDiffer) {
-		st.Amnesia = st.Term
+	if st := f.state; err == nil && found && (st.Amnesia != st.Term || surely || f.slotsDiffer) {
+		st.Amnesia, st.Lost = st.Term, st.Term > 0 && (st.Lost || surely)
 		err = f.saveInBoth(st)
 	}
 	return errors.Join(err, f.close())

@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -23,7 +24,7 @@ const SizeMin, SizeMax = 16 << 10, 64 << 20
 const (
 	magic     = "SIERRAJN"
 	slotSize  = 4 << 10
-	slotUsed  = 20
+	slotUsed  = 28
 	start     = 2 * slotSize // of the first batch
 	batchHead = 16           // which is all of a batch that marks the end
 	align     = 8
@@ -67,9 +68,30 @@ func sum(seed uint32, at int64, b []byte) uint32 {
 	return crc32.Update(crc32.Update(seed, castagnoli, le.AppendUint64(nil, uint64(at))), castagnoli, b)
 }
 
-func encodeSlot(seed uint32, at int64, generation uint64) []byte {
-	b := le.AppendUint64([]byte(magic), generation)
-	return le.AppendUint32(b, sum(seed, at, b))
+// seedOf returns the seed of a journal's batches, from that of its store.
+func seedOf(store, id uint32) uint32 { return sum(store, int64(id), nil) }
+
+// slot is what the beginning of the file says, twice.
+type slot struct {
+	generation uint64
+	id, size   uint32
+}
+
+func (s slot) encode(store uint32, at int64) []byte {
+	b := le.AppendUint32(le.AppendUint32(le.AppendUint64([]byte(magic), s.generation), s.id), s.size)
+	return le.AppendUint32(b, sum(store, at, b))
+}
+
+// newestSlot returns the zero slot if neither is valid.
+func newestSlot(file []byte, store uint32) (newest slot) {
+	for at := int64(0); at < start && at+slotUsed <= int64(len(file)); at += slotSize {
+		b := file[at:]
+		s := slot{le.Uint64(b[8:]), le.Uint32(b[16:]), le.Uint32(b[20:])}
+		if bytes.HasPrefix(b, s.encode(store, at)) && s.generation > newest.generation {
+			newest = s
+		}
+	}
+	return newest
 }
 
 // batchSize returns how many bytes a batch takes whose writes have so many.
@@ -94,19 +116,6 @@ func batchAt(file []byte, seed uint32, at int64) (generation uint64, writes []by
 	return le.Uint64(b[8:]), b[batchHead:], le.Uint32(b) == sum(seed, at, b[4:])
 }
 
-// generationOf returns the highest generation that the beginning of a file names, 0 if nothing is valid there.
-func generationOf(file []byte, seed uint32) (generation uint64) {
-	for at := int64(0); at < start && at+slotUsed <= int64(len(file)); at += slotSize {
-		if g := le.Uint64(file[at+8:]); bytes.HasPrefix(file[at:], encodeSlot(seed, at, g)) {
-			generation = max(generation, g)
-		}
-	}
-	if g, _, ok := batchAt(file, seed, start); ok {
-		generation = max(generation, g)
-	}
-	return generation
-}
-
 // Content is what a journal holds that its files may lack.
 type Content struct {
 	// Torn says that the end is not marked. A crash has torn the last batch, or it was synced and is damaged.
@@ -114,21 +123,31 @@ type Content struct {
 	// Damage is the first place where a batch is lost that was synced for certain, nil if there is none.
 	Damage *event.DamageError
 
-	seed       uint32
+	store      uint32
+	slot       slot
 	generation uint64
-	slots      uint64 // the generation that they name
 	writes     []write
 }
 
 // Empty reports whether there is nothing to redo, and nothing is known to be lost.
 func (c *Content) Empty() bool { return len(c.writes) == 0 && c.Damage == nil }
 
-func decode(file []byte, seed uint32) *Content {
-	c := &Content{seed: seed, generation: generationOf(file, seed)}
-	c.slots = generationOf(file[:min(len(file), start)], seed)
-	if c.generation == 0 {
+func decode(file []byte, store, id uint32) *Content {
+	c := &Content{store: store, slot: newestSlot(file, store)}
+	if id = cmp.Or(id, c.slot.id); id != c.slot.id {
+		c.slot = slot{}
+	}
+	seed := seedOf(store, id)
+	first, _, ok := batchAt(file, seed, start)
+	if c.generation = c.slot.generation; ok { // the disk may have lost the writes of both slots
+		c.generation = max(c.generation, first)
+	}
+	switch {
+	case c.generation == 0:
 		c.Damage = &event.DamageError{File: Name, Reason: "it is missing, of another store, or no slot is valid"}
 		return c
+	case len(file) < int(c.slot.size):
+		c.Damage = &event.DamageError{File: Name, Offset: int64(len(file)), Reason: "it is cut off"}
 	}
 	// A batch is written only when the one before it is synced, so any that follows proves that one is lost. Whatever
 	// seems to mark the end there is older.
@@ -158,11 +177,11 @@ func decode(file []byte, seed uint32) *Content {
 // server writes batches behind the place that is being read.
 const readings = 3
 
-// Read reads the journal of a store.
-func Read(fs vfs.FS, seed uint32) (*Content, error) {
+// Read reads the journal with an id, or with 0 whichever there is. store is the seed of its store.
+func Read(fs vfs.FS, store, id uint32) (*Content, error) {
 	f, err := fs.Open(Name, vfs.Read)
 	if errors.Is(err, vfs.ErrNotExist) {
-		return decode(nil, seed), nil
+		return decode(nil, store, id), nil
 	} else if err != nil {
 		return nil, err
 	}
@@ -177,7 +196,7 @@ func Read(fs vfs.FS, seed uint32) (*Content, error) {
 		if errors.Is(err, io.EOF) {
 			err = nil
 		}
-		if c := decode(file[:n], seed); best == nil || c.isBetterThan(best) {
+		if c := decode(file[:n], store, id); best == nil || c.isBetterThan(best) {
 			best = c
 		}
 	}

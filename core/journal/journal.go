@@ -22,9 +22,9 @@ type Journal struct {
 	// Eager makes it take barriers that meet no other, too. The simulator sets it, before the first one.
 	Eager bool
 
-	seed  uint32
-	size  int64
-	hooks actor.Hooks
+	store, id, seed uint32
+	size            int64
+	hooks           actor.Hooks
 
 	io         sync.Mutex // taken before mu; held while the file is written, and guards the fields below
 	file       vfs.File
@@ -48,9 +48,13 @@ type Journal struct {
 // A Ticket numbers a barrier that the journal has taken, from 1.
 type Ticket uint64
 
-// Create makes an empty journal of so many bytes, durably. seed must be one that no earlier journal had.
-func Create(fs vfs.FS, seed uint32, size int64, hooks actor.Hooks) (*Journal, error) {
-	j := &Journal{FS: fs, seed: seed, size: size &^ (align - 1), hooks: hooks, ends: make(map[string]int64)}
+// Create makes an empty journal of so many bytes, durably. store is the seed of its store, and id
+// one that no earlier journal of that had.
+func Create(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks) (*Journal, error) {
+	j := &Journal{
+		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks,
+		ends: make(map[string]int64),
+	}
 	var err error
 	if j.file, err = fs.Open(Name, vfs.Write|vfs.Create|vfs.Excl); err != nil {
 		return nil, err
@@ -70,17 +74,18 @@ func Create(fs vfs.FS, seed uint32, size int64, hooks actor.Hooks) (*Journal, er
 // one. With wipe, the batches are overwritten, too.
 func (j *Journal) begin(f vfs.File, wipe bool) error {
 	next := j.generation + 1
+	head := slot{next, j.id, uint32(j.size)}
 	put := func(p []byte, at int64) error {
 		_, err := f.WriteAt(p, at)
 		return err
 	}
-	if err := put(encodeSlot(j.seed, 0, next), 0); err != nil {
+	if err := put(head.encode(j.store, 0), 0); err != nil {
 		return err
 	}
 	if err := f.Sync(); err != nil {
 		return err
 	}
-	rest := append(encodeSlot(j.seed, slotSize, next), make([]byte, slotSize-slotUsed)...)
+	rest := append(head.encode(j.store, slotSize), make([]byte, slotSize-slotUsed)...)
 	if rest = appendBatch(rest, j.seed, start, next, nil); wipe {
 		rest = append(rest, make([]byte, max(j.reached-start-batchHead, 0))...)
 	}

@@ -11,7 +11,7 @@ import (
 	"sierradb/vfs"
 )
 
-const testSeed = 7
+const testSeed, testID = 7, 9
 
 // rig is a journal over two segments that are reserved and synced, with its writer.
 type rig struct {
@@ -37,7 +37,7 @@ func check(err error) { must(0, err) }
 
 func newRig(t *testing.T) *rig {
 	r := &rig{T: t, disk: vfs.NewMem(vfs.MemOptions{}), env: actor.Env{Hooks: actor.NoHooks{}}}
-	r.j = must(Create(r.disk, testSeed, SizeMin, actor.NoHooks{}))
+	r.j = must(Create(r.disk, testSeed, testID, SizeMin, actor.NoHooks{}))
 	r.writer.Journal = r.j
 	for i, name := range names {
 		r.files[i] = must(r.j.Open(name, vfs.Write|vfs.Create))
@@ -136,11 +136,11 @@ func TestWriter_HasAFullJournalDrained(t *testing.T) {
 	}
 	want := text(r.disk, 0)
 	Drainer{r.j}.Step(nil, &actor.Event{Kind: full})
-	if disk := r.afterPowerCut(); text(disk, 0) != want || !must(Read(disk, testSeed)).Empty() {
+	if disk := r.afterPowerCut(); text(disk, 0) != want || !must(Read(disk, testSeed, testID)).Empty() {
 		t.Error("the segment lacks what the journal had, or that still has it")
 	}
 	r.commit(1, "goes on")
-	if disk := r.afterPowerCut(); text(must(Read(disk, testSeed)).Over(disk), 1) != "goes on" {
+	if disk := r.afterPowerCut(); text(must(Read(disk, testSeed, testID)).Over(disk), 1) != "goes on" {
 		t.Error("the next generation is lost")
 	}
 }
@@ -158,7 +158,7 @@ func TestRead_EachFlippedBit(t *testing.T) {
 			continue
 		}
 		check(disk.FlipBit(Name, at, 1))
-		c := must(Read(disk, testSeed))
+		c := must(Read(disk, testSeed, testID))
 		fs := c.Over(disk)
 		whole := text(fs, 0) == "onethree" && text(fs, 1) == "two"
 		if at < last && !whole && c.Damage == nil || at >= last && (c.Damage != nil || !whole && !c.Torn) {
@@ -166,8 +166,11 @@ func TestRead_EachFlippedBit(t *testing.T) {
 		}
 		check(disk.FlipBit(Name, at, 1))
 	}
-	if c := must(Read(disk, testSeed+1)); c.Damage == nil {
+	if must(Read(disk, testSeed+1, testID)).Damage == nil || must(Read(disk, testSeed, testID+1)).Damage == nil {
 		t.Error("the journal of another store or life is taken for this one")
+	}
+	if check(must(disk.Open(Name, vfs.Write)).Truncate(last)); must(Read(disk, testSeed, testID)).Damage == nil {
+		t.Error("a journal that is cut off is taken for one that a crash has torn")
 	}
 }
 
@@ -175,7 +178,7 @@ func TestRead_EachFlippedBit(t *testing.T) {
 func TestOver_EndsWithTheGeneration(t *testing.T) {
 	r := newRig(t)
 	r.commit(0, "older")
-	fs := must(Read(r.disk, testSeed)).Over(r.disk)
+	fs := must(Read(r.disk, testSeed, testID)).Over(r.disk)
 	must(r.files[0].WriteAt([]byte("newer"), 0))
 	if got := text(fs, 0); got != "newer" {
 		t.Errorf("the tool reads %q", got)

@@ -90,7 +90,7 @@ func (o *overlay) isCurrent() (bool, error) {
 	if errors.Is(err, vfs.ErrNotExist) {
 		return false, nil
 	}
-	return generationOf(head, o.content.seed) == o.content.slots, err
+	return newestSlot(head, o.content.store) == o.content.slot || o.content.slot == slot{}, err
 }
 
 type overlaid struct {
