@@ -44,7 +44,7 @@ var round = [...]Phase{Soon, Gathered, Soon, Last, Soon, Soon}
 const (
 	// gatherMax is how often the sockets are looked at anew while Gathered tasks wait.
 	gatherMax = 4
-	// patience is how long a task keeps the loop for certain. After twice that time it has lost it.
+	// patience is how long a task keeps the loop for certain. After twice that time it has lost a busy one.
 	patience = 5 * time.Millisecond
 	// sparesMax is how many goroutines that have left the loop wait to get it again, with their stacks grown.
 	sparesMax = 32

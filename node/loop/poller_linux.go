@@ -2,8 +2,12 @@ package loop
 
 import (
 	"encoding/binary"
+	"errors"
+	"fmt"
 	"os"
 	"sync"
+	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -12,6 +16,10 @@ import (
 type poller struct {
 	epoll int
 	bell  int // an eventfd, which ends the wait
+	// porch is a second epoll, which Go's runtime watches. It has the first one only while the loop is parked: else the
+	// runtime would wake a thread for each packet.
+	porch  *os.File
+	parked syscall.RawConn // of porch
 
 	mu      sync.Mutex
 	sockets map[int32]*Socket // by descriptor
@@ -20,25 +28,38 @@ type poller struct {
 	events  [256]unix.EpollEvent
 	ready   []unix.EpollEvent
 	scratch [ReadMax]byte
+	quiet   bool // the last wait was long
 }
 
-func newPoller() (*poller, error) {
-	epoll, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
-	if err != nil {
-		return nil, os.NewSyscallError("epoll_create1", err)
-	}
-	bell, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
-	if err != nil {
-		unix.Close(epoll)
-		return nil, os.NewSyscallError("eventfd", err)
-	}
-	p := &poller{epoll: epoll, bell: bell, sockets: make(map[int32]*Socket)}
-	// Each write is an edge, so the bell need never be read.
-	if err := p.watch(bell, 0, unix.EPOLLIN|unix.EPOLLET); err != nil {
+func newPoller() (p *poller, err error) {
+	p = &poller{epoll: -1, bell: -1, sockets: make(map[int32]*Socket)}
+	if err = p.open(); err != nil {
 		p.close()
-		return nil, err
+		return nil, fmt.Errorf("make an epoll: %w", err)
 	}
 	return p, nil
+}
+
+func (p *poller) open() (err error) {
+	if p.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
+		return err
+	}
+	if p.bell, err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); err != nil {
+		return err
+	}
+	porch, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return err
+	}
+	err = errors.Join(unix.SetNonblock(porch, true), unix.EpollCtl(porch, unix.EPOLL_CTL_ADD, p.epoll, &unix.EpollEvent{}))
+	if p.porch = os.NewFile(uintptr(porch), "epoll"); err == nil {
+		err = p.porch.SetDeadline(time.Time{}) // which fails unless the runtime watches it
+	}
+	if err == nil {
+		p.parked, err = p.porch.SyscallConn()
+	}
+	// Each write is an edge, so the bell need never be read.
+	return errors.Join(err, p.watch(p.bell, 0, unix.EPOLLIN|unix.EPOLLET))
 }
 
 // watch changes what a descriptor is watched for. For nothing, it is taken out: errors would still be reported.
@@ -52,21 +73,55 @@ func (p *poller) watch(fd int, before, events uint32) error {
 	case events == 0:
 		op = unix.EPOLL_CTL_DEL
 	}
-	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(p.epoll, op, fd, &unix.EpollEvent{Events: events, Fd: int32(fd)}))
+	ev := unix.EpollEvent{Events: events, Fd: int32(fd)}
+	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(p.epoll, op, fd, &ev))
 }
+
+// briefWait is how long a loop waits in a system call, which wakes it soonest. Meanwhile the runtime looks at its
+// thread again and again: at a hundred requests a second, that took 5 % of a core.
+const briefWait = time.Millisecond
 
 // wait finds out which sockets are ready, and reports whether any is. If it may block, it waits for one, or for wake.
 func (p *poller) wait(block bool) bool {
-	timeout := 0
-	if block {
-		timeout = -1
+	var timeout time.Duration
+	if block && !p.quiet {
+		timeout = briefWait
 	}
-	n, err := unix.EpollWait(p.epoll, p.events[:], timeout)
-	if err != nil && err != unix.EINTR {
-		panic("loop: epoll_wait: " + err.Error()) // only wrong arguments make it fail
+	if p.look(timeout); block && len(p.ready) == 0 {
+		began := time.Now()
+		p.park()
+		p.quiet = time.Since(began) >= briefWait
+		p.look(0)
 	}
+	return len(p.ready) > 1 || len(p.ready) == 1 && int(p.ready[0].Fd) != p.bell
+}
+
+func (p *poller) look(timeout time.Duration) {
+	n, err := unix.EpollWait(p.epoll, p.events[:], int(timeout.Milliseconds()))
+	mustWork(err)
 	p.ready = p.events[:max(n, 0)]
-	return n > 1 || n == 1 && int(p.ready[0].Fd) != p.bell
+}
+
+// park waits as a goroutine does, without a thread, until the epoll has something.
+func (p *poller) park() {
+	armed := false
+	mustWork(p.parked.Read(func(porch uintptr) bool {
+		if !armed {
+			armed = true
+			once := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT}
+			mustWork(unix.EpollCtl(int(porch), unix.EPOLL_CTL_MOD, p.epoll, &once))
+		}
+		n, err := unix.EpollWait(int(porch), p.events[:1], 0)
+		mustWork(err)
+		return n > 0
+	}))
+}
+
+// mustWork takes the result of a call that only wrong arguments make fail.
+func mustWork(err error) {
+	if err != nil && err != unix.EINTR {
+		panic("loop: epoll: " + err.Error())
+	}
 }
 
 // serve tells the sockets what wait has found. One may hear what was meant for an earlier one with its descriptor, and
@@ -89,6 +144,7 @@ func (p *poller) wake() {
 }
 
 func (p *poller) close() {
+	p.porch.Close() // it may be nil
 	unix.Close(p.bell)
 	unix.Close(p.epoll)
 }

@@ -14,6 +14,10 @@ type watch struct {
 // coldLooks is how many looks a loop stays cold. The system counts a read when it begins, and a disk may take its time.
 const coldLooks = 20
 
+// While a loop has had fewer than busyTurns since the last look, and is in none, the next look comes after calmPause:
+// each wakes a thread, which costs more than a request.
+const calmPause, busyTurns = 50 * time.Millisecond, 400
+
 func (w *watch) start(l *Loop) {
 	if !w.running.Load() && !w.running.Swap(true) {
 		go w.run(l)
@@ -21,12 +25,15 @@ func (w *watch) start(l *Loop) {
 }
 
 func (w *watch) run(l *Loop) {
-	for turns, blocks := l.turns.Load(), blocksRead(); ; {
-		time.Sleep(patience)
+	for turns, blocks, pause := l.turns.Load(), blocksRead(), calmPause; ; {
+		time.Sleep(pause)
 		turnsBefore, blocksBefore := turns, blocks
 		turns, blocks = l.turns.Load(), blocksRead()
 		if w.cold.Store(max(w.cold.Load()-1, 0)); blocks != blocksBefore {
 			w.cold.Store(coldLooks)
+		}
+		if pause = calmPause; turns%2 == 1 || turns-turnsBefore > busyTurns {
+			pause = patience
 		}
 		switch {
 		case turns != turnsBefore:
