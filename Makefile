@@ -49,7 +49,7 @@ mutants: simrun-mutants ## show that the simulator finds the planted bug MUTANT 
 fuzz: ## fuzz each target of PKG for FUZZTIME
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) JOBS=$(JOBS) .ci/fuzz $(PKG)
 
-bench: ## measure the server and rewrite docs/performance.md (about 15 minutes)
+bench: ## measure the server and rewrite docs/performance.md (about 20 minutes)
 	$(GO) run ./cmd/bench --out docs/performance.md
 
 microbench: ## run the benchmarks of PKG

@@ -78,7 +78,7 @@ func (p *poller) watch(fd int, before, events uint32) error {
 }
 
 // briefWait is how long a loop waits in a system call, which wakes it soonest. Meanwhile the runtime looks at its
-// thread again and again: at a hundred requests a second, that took 5 % of a core.
+// thread again and again, which would take 5 % of a core at a hundred requests a second.
 const briefWait = time.Millisecond
 
 // wait finds out which sockets are ready, and reports whether any is. If it may block, it waits for one, or for wake.
