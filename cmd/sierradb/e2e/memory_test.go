@@ -178,13 +178,20 @@ func TestMemory_IdleAfterPipeline(t *testing.T) {
 		}
 	}
 	// The server frees what idle connections keep after a second or two, and the runtime returns
-	// memory to the system a little later.
+	// memory to the system after its next collection. Without any garbage that would take two minutes.
 	const most = 300 << 20
+	other, garbage := dial(t, s.addr), resp3.AppendCommand(nil, "ECHO", strings.Repeat("z", 2<<20))
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
 	deadline := time.Now().Add(patience)
-	for got := int64(most + 1); got > most && time.Now().Before(deadline); <-tick.C {
-		got, _ = s.Memory("VmRSS")
+	for ; time.Now().Before(deadline); <-tick.C {
+		if got, _ := s.Memory("VmRSS"); got <= most {
+			return
+		}
+		other.Write(garbage)
+		if _, err := other.Next(); err != nil {
+			t.Fatal(err)
+		}
 	}
 	checkMemory(t, s, "VmRSS", most)
 }
