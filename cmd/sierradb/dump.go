@@ -91,8 +91,8 @@ func dump(c *toolCall) (int, error) {
 	}
 	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10), partitions: id.Partitions}
 	path := name
-	if storeErr == nil && filepath.Base(dir) == filepath.Base(core.BucketDir(b)) &&
-		filepath.Base(filepath.Dir(dir)) == filepath.Dir(core.BucketDir(b)) { // the journal may have more of it
+	inPlace := filepath.Clean(dir) == filepath.Join(dir, "..", "..", core.BucketDir(b))
+	if storeErr == nil && inPlace { // the journal may have more of it
 		files, path = store, core.BucketDir(b)+"/"+name
 	}
 	err = inspect.ReadSegment(files, path, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
