@@ -28,13 +28,13 @@ func TestKillNine(t *testing.T) {
 }
 
 func killNine(t *testing.T, config string) {
-	rounds := 5
+	rounds := 3
 	if text := os.Getenv("SIERRADB_KILL_ROUNDS"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {
 			t.Fatalf("SIERRADB_KILL_ROUNDS = %q, want a number of rounds", text)
 		}
-		rounds = n
+		rounds = (n + 1) / 2 // for each of the two
 	}
 	k := &killing{ledger: newLedger(), next: make(map[streamName]int64)}
 	// go test -artifacts keeps the directory of a run that failed.
