@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -26,6 +27,12 @@ func (m *machine) shareFailure() {
 	for i := 0; m.w.knobs.JournalSize > 0 && i < len(m.failures); i++ {
 		m.failures[i].changes = true
 	}
+}
+
+// failuresExplainRedo says whether a read of some bucket has failed in this life, on a machine with a journal. One that
+// is torn has the raft.state of each bucket read, and without that note of amnesia no bucket may start.
+func (m *machine) failuresExplainRedo() bool {
+	return m.w.knobs.JournalSize > 0 && slices.ContainsFunc(m.failures, func(f ioFailures) bool { return f.reads })
 }
 
 // spoilJournal flips a bit of the journal. A machine that is down loses power first, so that the journal is needed.

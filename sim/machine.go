@@ -236,7 +236,7 @@ func (m *machine) startRefused(err error) {
 	m.logf("the node refuses to start: %v", err)
 	w.counters.Add("starts refused", 1)
 	excused := m.failuresExplainStart(-1) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace) || m.disk.IsCorrupt(-1)
-	if !excused {
+	if !excused && !m.failuresExplainRedo() {
 		w.violate(violated("D8 recovery", "the node refuses to start though nothing is wrong with its disk: %v", err))
 		return
 	}
