@@ -153,14 +153,14 @@ func (w *retire) Abandon() {
 }
 
 // unpack makes a segment a plain file, which can be written. That has no label, so it is swept again.
-func (b *Bucket) unpack(s *logFile) error {
+func (b *Bucket) unpack(s *logFile, patches ...packed.Patch) error {
 	if !packed.Is(s.file) {
 		return nil
 	}
 	b.opts.Hooks.Sometimes("sweep: segment unpacked")
 	s.swept = 0
 	b.debtOf(s.number).restart(0)
-	if err := packed.Unpack(b.fs, s.reader.Name()); err != nil {
+	if err := packed.Unpack(b.fs, s.reader.Name(), patches...); err != nil {
 		return err
 	}
 	plain, err := b.fs.Open(s.reader.Name(), vfs.Write)

@@ -230,6 +230,23 @@ func TestSweep_AgainAfterMending(t *testing.T) {
 	f.wantGone(3, true)
 }
 
+// A disk may misread a block for a while. A whole packed segment must not give way to a damaged plain one.
+func TestSweep_MisreadBlockIsNotKept(t *testing.T) {
+	f := newForgetful(t)
+	f.record(trim("a", 3), hurry)
+	f.wantSwept(1000, 1)
+	whole, err := f.fs.ReadFile(firstFile)
+	must(t, errors.Join(err, f.fs.Corrupt(firstFile, 300, []byte("rotten"))))
+	entry, err := f.FindWound(&event.DamageError{File: firstFile})
+	if must(t, err); entry != 1 {
+		t.Fatalf("the wound is at entry %d", entry)
+	}
+	must(t, f.fs.Corrupt(firstFile, 300, whole[300:306]))
+	if now, err := f.fs.ReadFile(firstFile); err != nil || !bytes.Equal(now, whole) {
+		t.Errorf("the segment was replaced before another node has sent anything: %v", err)
+	}
+}
+
 // A loss that was accepted must not keep the space of all other segments for ever.
 func TestSweep_AroundAHole(t *testing.T) {
 	f := newForgetful(t)

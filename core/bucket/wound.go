@@ -10,6 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // wound is a damaged frame of an applied entry, behind one that is whole.
@@ -20,6 +21,7 @@ type wound struct {
 	off   int64
 	prev  uint32 // crc of the frame before it
 	scan  *segment.Scanner
+	head  []packed.Patch // the header of a packed segment, if that is damaged, too
 }
 
 // lookBehind is how many bytes behind damage are read, too: more of it may be there, and a Scanner has them anyway.
@@ -38,9 +40,10 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 		return 0, nil
 	}
 	log := b.walk(b.segs[i : i+1])
+	var head []packed.Patch
 	if err = log.open(); errors.Is(err, event.ErrDamaged) {
 		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.opts.Stamped {
-			err = b.mendHeader(b.segs[i], &log)
+			head, err = b.mendHeader(b.segs[i], &log)
 		}
 	}
 	if err != nil {
@@ -64,14 +67,17 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	for log.off < min(d.Offset+lookBehind, b.segs[i].end) && log.entry <= b.applied {
 		f, err := log.read()
 		if errors.Is(err, event.ErrDamaged) {
-			b.wound = wound{b.segs[i], log.entry, b.applied, log.off, log.prev, log.scan}
+			b.wound = wound{b.segs[i], log.entry, b.applied, log.off, log.prev, log.scan, head}
 			return log.entry, nil
 		} else if err != nil {
 			return 0, err
 		}
 		log.off, log.entry, log.prev = log.off+f.Size, log.entry+1, f.CRC
 	}
-	return 0, nil
+	if head != nil {
+		err = b.unpack(b.segs[i], head...)
+	}
+	return 0, err
 }
 
 // openHeadless is walk.open for a segment whose header is damaged: what that says stands before it, too. The next start
@@ -101,8 +107,8 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 }
 
 // mendHeader writes the header of a segment anew, since a sweep can't wait for the next start. log is at its first
-// frame.
-func (b *Bucket) mendHeader(s *logFile, log *walk) (err error) {
+// frame. That of a packed segment is returned instead: its block has frames, too, which another node has to send first.
+func (b *Bucket) mendHeader(s *logFile, log *walk) (later []packed.Patch, err error) {
 	h := segment.Header{Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.prev}
 	for p := range b.nextSequences {
 		p := event.PartitionID(p)
@@ -117,16 +123,16 @@ func (b *Bucket) mendHeader(s *logFile, log *walk) (err error) {
 	}
 	head := segment.AppendHeader(nil, h)
 	if err != nil || int64(len(head)) != s.start {
-		return err
+		return nil, err
 	}
-	if err := b.unpack(s); err != nil {
-		return err
+	if packed.Is(s.file) {
+		return []packed.Patch{{Data: head}}, nil
 	}
 	if err := b.overwrite(s, head, 0); err != nil {
-		return err
+		return nil, err
 	}
 	log.scan, err = segment.NewScanner(s.reader, log.limit)
-	return err
+	return nil, err
 }
 
 // overwrite writes over damaged bytes of a segment, and syncs it. After a shortage they stay damaged, after any other
@@ -199,10 +205,13 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 	if !b.opts.Stamped && slices.ContainsFunc(entries[:n], segment.Entry.IsNew) {
 		err = b.stamp()
 	}
-	if err = cmp.Or(err, b.unpack(w.file)); err != nil {
+	if err == nil {
+		err = b.unpack(w.file, append(w.head, packed.Patch{Offset: w.off, Data: frames})...)
+	}
+	if err != nil {
 		return 0, 0, fmt.Errorf("%w: %v", event.ErrInvalid, err)
 	}
-	if err := b.overwrite(w.file, frames, w.off); err != nil {
+	if err := b.overwrite(w.file, frames, w.off); err != nil { // an earlier try may have unpacked it without them
 		return 0, 0, err
 	}
 	b.wound = wound{}

@@ -267,8 +267,9 @@ func TestFile_RefusesChangesUntilItIsUnpacked(t *testing.T) {
 		}
 	}
 	must(t, errors.Join(f.Sync(), f.Close()))
+	copy(plain[3:], "mended")
 	for range 2 {
-		must(t, Unpack(fs, name))
+		must(t, Unpack(fs, name, Patch{3, []byte("mended")}))
 		if got, err := fs.Durable(name); err != nil || !bytes.Equal(got, plain) || len(fs.Names()) != 1 {
 			t.Fatalf("other content, or %v; files %v", err, fs.Names())
 		}
