@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"encoding/binary"
 	"strconv"
 
 	"github.com/google/uuid"
@@ -68,24 +69,34 @@ func (c *Call) UUID(id uuid.UUID) {
 	c.buf = append(b, '\r', '\n')
 }
 
-// appendUUID appends the text of a UUID. An event has three of them, so this is worth
-// optimizing: it takes two thirds of the time of five calls to encoding/hex.
+// appendUUID appends the text of a UUID. An event has three of them, so this makes eight digits at a time.
 func appendUUID(b []byte, id uuid.UUID) []byte {
-	const digits = "0123456789abcdef"
 	n := len(b)
 	b = append(b, "........-....-....-....-............"...)
-	text := b[n : n+uuidLen]
-	for i, at := range uuidDigits {
-		text[at], text[at+1] = digits[id[i]>>4], digits[id[i]&15]
-	}
+	text, le := (*[uuidLen]byte)(b[n:]), binary.LittleEndian
+	second, third := hexDigits(le.Uint32(id[4:])), hexDigits(le.Uint32(id[8:]))
+	le.PutUint64(text[0:], hexDigits(le.Uint32(id[0:])))
+	le.PutUint32(text[9:], uint32(second))
+	le.PutUint32(text[14:], uint32(second>>32))
+	le.PutUint32(text[19:], uint32(third))
+	le.PutUint32(text[24:], uint32(third>>32))
+	le.PutUint64(text[28:], hexDigits(le.Uint32(id[12:])))
 	return b
+}
+
+// hexDigits returns the eight digits of four bytes. In both numbers the first byte is the lowest.
+func hexDigits(four uint32) uint64 {
+	const each = 0x0101010101010101
+	x := uint64(four)
+	x = (x | x<<16) & 0x0000ffff0000ffff
+	x = (x | x<<8) & 0x00ff00ff00ff00ff
+	x = (x>>4 | x<<8) & (0x0f * each)
+	letters := (x + 6*each) >> 4 & each
+	return x + '0'*each + letters*('a'-'9'-1)
 }
 
 // uuidLen is the length of a UUID as text.
 const uuidLen = 36
-
-// uuidDigits are the offsets of a UUID's bytes in its text.
-var uuidDigits = [16]uint8{0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34}
 
 // Event adds a stored event as a map. Most of the time for a scan is spent here, so keys are
 // written together with the type bytes of their values. Keys are simple strings, which

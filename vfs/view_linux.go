@@ -100,9 +100,13 @@ func (v *view) copyAt(f *os.File, p []byte, off int64) (ok bool) {
 	}
 	noted, mapped := v.noted(off, off+int64(len(p))), v.mapped != nil
 	if noted && mapped && !v.stale.Load() {
-		began := time.Since(epoch)
+		timed := isTimed(off)
+		var began time.Duration
+		if timed {
+			began = time.Since(epoch)
+		}
 		ok = copyOrFault(p, v.mapped[off:])
-		if !ok || time.Since(epoch)-began >= copySlow && majorFaults() != v.faults {
+		if !ok || timed && time.Since(epoch)-began >= copySlow && majorFaults() != v.faults {
 			v.stale.Store(true)
 		}
 	}
@@ -117,6 +121,9 @@ func (v *view) copyAt(f *os.File, p []byte, off int64) (ok bool) {
 	}
 	return ok
 }
+
+// isTimed picks one copy of eight, since the clock costs a third of one. Pages seldom go alone.
+func isTimed(off int64) bool { return uint64(off)*0x9e3779b97f4a7c15>>61 == 0 }
 
 // copyOrFault reports false if another handle has cut a page off the file, or the disk can't read it. A system call
 // says which. What is cut off within the last page reads as zeros, like reserved space.

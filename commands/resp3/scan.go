@@ -2,8 +2,10 @@ package resp3
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 )
 
 // Limits of a reply. They are generous, since clients trust their server, but protect a client
@@ -71,6 +73,11 @@ func (s *scanner) scan(b []byte) (done bool, err error) {
 
 // line consumes the header line at pos and returns it without its CRLF.
 func (s *scanner) line(b []byte) (line []byte, ok bool, err error) {
+	if n := shortLine(b[s.pos:]); n > 0 && s.pos+n+len("\r\n") <= MaxReply {
+		line = b[s.pos : s.pos+n]
+		s.pos += n + len("\r\n")
+		return line, true, nil
+	}
 	i := bytes.IndexByte(b[max(s.nl, s.pos):], '\n')
 	if i < 0 {
 		s.nl = len(b)
@@ -93,6 +100,22 @@ func (s *scanner) line(b []byte) (line []byte, ok bool, err error) {
 		return nil, false, fmt.Errorf("%w: %d bytes or more, the limit is %d", ErrReplyLimit, s.pos, MaxReply)
 	}
 	return line, true, nil
+}
+
+// shortLine returns the length of the line that b begins with, if that is short and has no control character up to CR;
+// else 0. Nearly all lines of a reply are, and two calls of IndexByte cost more than they have bytes.
+func shortLine(b []byte) int {
+	const each, longest = 0x0101010101010101, 40
+	for at := 0; at < longest && at+8 < len(b); at += 8 {
+		word := binary.LittleEndian.Uint64(b[at:])
+		if low := (word - ('\r'+1)*each) &^ word & (0x80 * each); low != 0 {
+			if at += bits.TrailingZeros64(low) / 8; b[at] != '\r' || b[at+1] != '\n' {
+				return 0
+			}
+			return at
+		}
+	}
+	return 0
 }
 
 // header parses the line that a value begins with. s.pos is already after it.
@@ -197,6 +220,9 @@ func length(kind byte, text []byte, nullable bool) (int64, error) {
 
 // parseInt parses a signed 64-bit decimal number.
 func parseInt(text []byte) (int64, bool) {
+	if n, ok := parseShort(text); ok {
+		return n, true
+	}
 	if !isInteger(text) {
 		return 0, false
 	}
@@ -220,4 +246,18 @@ func parseInt(text []byte) (int64, bool) {
 		return int64(-v), true
 	}
 	return int64(v), true
+}
+
+// parseShort parses a number without a sign that is too short to overflow.
+func parseShort(text []byte) (n int64, ok bool) {
+	if len(text) == 0 || len(text) > 18 {
+		return 0, false
+	}
+	for _, c := range text {
+		if c -= '0'; c > 9 {
+			return 0, false
+		}
+		n = n*10 + int64(c)
+	}
+	return n, true
 }

@@ -117,6 +117,22 @@ func TestParse_Errors(t *testing.T) {
 	f(strings.Repeat("|0\r\n", MaxElements+1), ErrReplyLimit, "more than 4194304 frames")
 }
 
+// Short lines are read a word at a time, if more follows.
+func TestParse_AnyByteAnywhereInALine(t *testing.T) {
+	for length := 1; length < 50; length++ {
+		for at := range length {
+			for _, c := range []byte{0, '\t', '\n', '\r', '\r' + 1, 0x80, 0x8d, 0xff} {
+				line := []byte("+" + strings.Repeat("a", length) + "\r\n+another one\r\n")
+				line[1+at] = c
+				_, n, err := Parse(line)
+				if valid := c != '\n' && c != '\r'; valid && n != length+3 || valid != (err == nil) {
+					t.Fatalf("Parse(%q) = %d, %v", line, n, err)
+				}
+			}
+		}
+	}
+}
+
 func TestParse_Depth(t *testing.T) {
 	in := strings.Repeat("*1\r\n", MaxDepth) + ":7\r\n"
 	v, n, err := Parse([]byte(in))

@@ -169,21 +169,25 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 		return Body{}, flawBodyNumber
 	}
 	b.First, b.Commit = event.Sequence(first), index-distance
-	for _, id := range []struct {
-		to   *uuid.UUID
-		flag byte
-	}{{&b.Key, bodyDerived}, {&b.Transaction, bodyEventID}} {
-		if flags&id.flag != 0 {
-			continue
-		}
-		if len(data)-off < 16 {
-			return Body{}, flawBodyEnd
-		}
-		*id.to = uuid.UUID(data[off : off+16])
-		off += 16
+	if flags&bodyDerived == 0 {
+		b.Key, off = uuidAt(data, off)
+	}
+	if flags&bodyEventID == 0 {
+		b.Transaction, off = uuidAt(data, off)
+	}
+	if off < 0 {
+		return Body{}, flawBodyEnd
 	}
 	b.eventsStart, b.nextOffset = off, off
 	return b, nil
+}
+
+// uuidAt is like uvarint.
+func uuidAt(b []byte, off int) (uuid.UUID, int) {
+	if off < 0 || len(b)-off < 16 {
+		return uuid.Nil, -1
+	}
+	return uuid.UUID(b[off:]), off + 16
 }
 
 // Head is the part of a body that says where its events belong.

@@ -10,8 +10,12 @@ import (
 // one read. Reading a few KiB more costs no more than another system call.
 const gapMax = 8 << 10
 
-// cachedGap is the same where reading takes no system call, and how much is read there of a frame of unknown size.
+// cachedGap is the same where reading takes no system call, and the most that is read there of a frame of unknown size.
 const cachedGap = 768
+
+// cachedSlack is how much longer than the last frame the next one is taken to be. Each line of the processor's cache
+// that is copied in vain has to come from memory.
+const cachedSlack = 48
 
 // Cursor reads the events of one scan by their positions. It fetches positions that are close
 // together with one read, and keeps the last frame decoded, so that the events of a
@@ -30,6 +34,7 @@ type Cursor struct {
 	keys        *KeyCache
 	decoded     bool // body is the transaction at frameOffset of reader
 	frameOffset int64
+	frameSize   int64
 	frameCRC    uint32
 	body        Body
 	itemOffsets []uint32 // where the events of body start; filled in when events are read backwards
@@ -156,7 +161,7 @@ func (c *Cursor) load(pos Position) error {
 	if err != nil {
 		return pos.Segment.damage(pos.Offset, err)
 	}
-	c.frameOffset, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, f.CRC, c.itemOffsets[:0], true
+	c.frameOffset, c.frameSize, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, f.Size, f.CRC, c.itemOffsets[:0], true
 	return nil
 }
 
@@ -192,6 +197,10 @@ func (c *Cursor) fetch(pos Position) ([]byte, error) {
 	if size <= int64(len(b)) {
 		return b, nil
 	}
+	if size <= int64(cap(c.buf)) && c.reader.readCached(c.buf[:size], pos.Offset) {
+		c.buf, c.bufStart = c.buf[:size], pos.Offset
+		return c.buf, nil
+	}
 	if size > Lookahead && c.BeforeLarge != nil {
 		c.BeforeLarge(size)
 	}
@@ -207,7 +216,7 @@ func (c *Cursor) fetch(pos Position) ([]byte, error) {
 // fill reads the beginning of the frame at pos into buf, with planned frames that are close to it.
 func (c *Cursor) fill(pos Position) error {
 	c.reader = pos.Segment
-	if c.cover(pos, cachedGap, cachedGap); c.reader.readCached(c.buf, c.bufStart) {
+	if c.cover(pos, cachedGap, min(c.frameSize+cachedSlack, cachedGap)); c.reader.readCached(c.buf, c.bufStart) {
 		return nil
 	}
 	c.cover(pos, gapMax, firstRead)

@@ -54,6 +54,42 @@ func writeFile(t testing.TB, fs vfs.FS, name string, counts, sizes []int) (*Read
 	return r, pos, payloads
 }
 
+// cachedFile has all its pages in memory, and counts the reads that ask the system.
+type cachedFile struct {
+	vfs.File
+	asked int
+}
+
+func (f *cachedFile) ReadAt(p []byte, off int64) (int, error) {
+	f.asked++
+	return f.File.ReadAt(p, off)
+}
+
+func (f *cachedFile) ReadCached(p []byte, off int64) bool {
+	n, _ := f.File.ReadAt(p, off)
+	return n == len(p)
+}
+
+func TestCursor_CachedFramesOfAnySize(t *testing.T) {
+	fs, sizes := vfs.NewMem(vfs.MemOptions{}), []int{10, 900, 0, 3000, 300, 320, 400, 5, 2000}
+	_, pos, payloads := writeFile(t, fs, "x", slices.Repeat([]int{1}, len(sizes)), sizes)
+	file, err := fs.Open("x", vfs.Read)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := &cachedFile{File: file}
+	r := NewReader(f, "x", 1, Seed(1, 1, 1))
+	var c Cursor
+	for i, p := range pos {
+		var ev event.Event
+		p.Segment = r
+		c.Plan([]Position{p})
+		if err := c.Event(p, &ev); err != nil || !slices.Equal(ev.Payload, payloads[i]) || f.asked > 0 {
+			t.Fatalf("event %d has %d bytes after %d system calls: %v", i, len(ev.Payload), f.asked, err)
+		}
+	}
+}
+
 func TestCursor(t *testing.T) {
 	counts := []int{1, 3, 1, 40, 1, 1, 2, 1, 1, 1}
 	sizes := []int{10, 100, 5000, 30, 0, 300_000, 9000, 1, 70_000, 2}
