@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"math"
 	"strings"
 
@@ -125,14 +126,8 @@ func (f *segmentFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-func isZero(p []byte) bool {
-	for _, b := range p {
-		if b != 0 {
-			return false
-		}
-	}
-	return true
-}
+// isZero compares each byte with the next, which is done many at a time.
+func isZero(p []byte) bool { return len(p) == 0 || p[0] == 0 && bytes.Equal(p[1:], p[:len(p)-1]) }
 
 // Truncate implements [vfs.File].
 func (f *segmentFile) Truncate(size int64) error {

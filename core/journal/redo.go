@@ -10,18 +10,27 @@ import (
 	"sierradb/vfs"
 )
 
-// byFile returns the writes of each file in their order, with those joined that follow each other.
+// byFile returns the writes of each file in their order.
 func byFile(writes []write) map[string][]write {
 	files := make(map[string][]write)
 	for _, w := range writes {
-		have := files[w.name]
-		if n := len(have) - 1; n >= 0 && have[n].end() == w.off {
-			have[n].data = append(have[n].data, w.data...)
-		} else {
-			files[w.name] = append(have, write{w.name, w.off, slices.Clone(w.data)})
-		}
+		files[w.name] = append(files[w.name], w)
 	}
 	return files
+}
+
+// join copies the first writes into buf, as long as they follow each other, and returns that as one and the others.
+func join(buf []byte, writes []write) (joined write, rest []write) {
+	n := 1
+	for n < len(writes) && writes[n].off == writes[n-1].end() {
+		n++
+	}
+	joined = writes[0]
+	joined.data = slices.Grow(buf[:0], int(writes[n-1].end()-joined.off))
+	for _, w := range writes[:n] {
+		joined.data = append(joined.data, w.data...)
+	}
+	return joined, writes[n:]
 }
 
 // Redo writes the content to its files and syncs them. It may be interrupted and repeated.
@@ -49,8 +58,8 @@ func redoFile(fs vfs.FS, name string, writes []write) error {
 		return err
 	}
 	size, err := f.Size()
-	for _, w := range writes {
-		if err == nil && w.end() <= size {
+	for w := (write{}); err == nil && len(writes) > 0; {
+		if w, writes = join(w.data, writes); w.end() <= size {
 			_, err = f.WriteAt(w.data, w.off)
 		}
 	}
