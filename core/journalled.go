@@ -21,7 +21,7 @@ func (id *identity) journalSeed() uint32 {
 	return crc32.Update(segment.Seed(id.salt, 0, 0), castagnoli, id.node[:])
 }
 
-// openJournal is step 0 of recovery: it deals with the journal of the last life, and begins that of this one.
+// openJournal is step 0 of recovery: it deals with the journal of the last life, and prepares that of this one.
 func (s *Store) openJournal() error {
 	f := s.identityFile
 	left, err := readJournal(s.fs, f.id)
@@ -39,29 +39,22 @@ func (s *Store) openJournal() error {
 	if err = left.redo(s.o.Hooks); err == nil {
 		err = f.dropJournal()
 	}
-	if err == nil && s.o.JournalSize > 0 {
-		err = s.beginJournal()
+	if s.identity = f.id; err == nil && s.o.JournalSize > 0 {
+		s.prepareJournal()
 	}
-	s.identity = f.id
 	return err
 }
 
 // Journal returns the journal that the buckets share, nil if there is none.
 func (s *Store) Journal() *journal.Journal { return s.journal }
 
-// beginJournal makes the journal, and lets the buckets write through it. The store can do without, unless store.state
-// may name it.
-func (s *Store) beginJournal() error {
-	f := s.identityFile
-	id := 1 + uint32(s.o.Rand.Uint64n(journalMax))
-	j, err := journal.Create(s.fs, f.id.journalSeed(), id, s.o.JournalSize, s.o.Hooks)
-	if err != nil {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("each bucket syncs for itself, since there is no journal: %v", err))
-		_ = s.fs.Remove(journal.Name) // else the next start does
-		return nil
-	}
-	s.journal, s.fs, f.id.journal = j, j, id
-	return f.save()
+// prepareJournal lets the buckets write through a journal, which begins once they need it.
+func (s *Store) prepareJournal() {
+	name := 1 + uint32(s.o.Rand.Uint64n(journalMax))
+	s.journal = journal.New(s.fs, s.identity.journalSeed(), name, s.o.JournalSize, s.o.Hooks, func() error {
+		return s.format.raise(func(id *identity) { id.journal = name })
+	})
+	s.fs = s.journal
 }
 
 // endJournal leaves the store in the lowest format that its files need. After an error the next start does that.

@@ -28,7 +28,7 @@ func cutOff(t *testing.T, o Options) *vfs.Mem {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	s := open(t, fs, o)
 	b, err := s.Bucket(0)
-	errs := []error{err, b.SaveState(segment.State{Term: 1, Vote: 1}, true)}
+	errs := []error{err, s.Journal().Begin(), b.SaveState(segment.State{Term: 1, Vote: 1}, true)}
 	s.Journal().Eager = true
 	w := journal.Writer{Journal: s.Journal()}
 	for i := range uint64(3) {

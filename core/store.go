@@ -133,9 +133,8 @@ func (o *Options) validate() error {
 	case o.SegmentSize != 0 && (o.SegmentSize < segment.SizeMin || o.SegmentSize > segment.SizeMax):
 		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
 			event.ErrInvalid, segment.SizeMin, int64(segment.SizeMax), o.SegmentSize)
-	case o.JournalSize != 0 && (o.JournalSize < journal.SizeMin || o.JournalSize > journal.SizeMax):
-		return fmt.Errorf("%w: journal.size_bytes must be 0, or %d to %d, got %d",
-			event.ErrInvalid, journal.SizeMin, journal.SizeMax, o.JournalSize)
+	case journal.CheckSize(o.JournalSize) != nil:
+		return journal.CheckSize(o.JournalSize)
 	case o.ReadOnly && o.Buckets == 0 && o.Partitions == 0:
 		return nil
 	case o.Buckets < 1 || o.Buckets > CountMax:

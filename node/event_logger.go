@@ -67,6 +67,8 @@ func (j *eventLogger) Observe(fact any) {
 		}
 	case *event.LoginRefused:
 		j.loginRefused(f, time.Now())
+	case *journal.Begun:
+		j.log.Info("buckets share a journal: until an orderly stop, the data directory is of format 4")
 	case *journal.Failed:
 		j.log.Warn("the journal has failed: each bucket syncs for itself until the next start", "error", f.Err)
 	case *event.ClientKilled:

@@ -157,7 +157,7 @@ func (n *Node) addActors(homes []*home.Home) {
 func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
-		JournalSize: o.JournalSize,
+		JournalSize: max(o.JournalSize, 0),
 		Rand:        startup.Rand, Owner: startup.LockOwner, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding,
 	}

@@ -19,7 +19,7 @@ type Options struct {
 	Buckets     int   // bucket.count: 4; fixed when the directory is made
 	Partitions  int   // partition.count: 32; fixed when the directory is made
 	SegmentSize int64 // segment.size_bytes: the directory's own, 256 MiB for a new one; another value gives a warning
-	JournalSize int64 // journal.size_bytes: of a journal through which the buckets share syncs; 0: there is none
+	JournalSize int64 // journal.size_bytes: 8 MiB, through which the buckets share syncs; negative: there is none
 	Existing    bool  // existing: refuse to make a new database
 
 	Nodes    int            // node.count: nodes that the cluster begins with; 0: as many as founded it
@@ -76,6 +76,7 @@ const (
 	DefaultBuckets     = 4
 	DefaultPartitions  = 32
 	DefaultSegmentSize = core.DefaultSegmentSize
+	DefaultJournalSize = 8 << 20
 	DefaultOpenFiles   = 512
 	DefaultQueueBytes  = 64 << 20
 	DefaultTimeout     = 10 * time.Second
@@ -107,6 +108,7 @@ func (o Options) withDefaults() Options {
 	if o.RepairAfter == 0 {
 		o.RepairAfter = DefaultRepairAfter
 	}
+	o.JournalSize = cmp.Or(o.JournalSize, DefaultJournalSize)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultSweepAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
@@ -130,9 +132,8 @@ func (o Options) Check() error {
 	case o.SegmentSize != 0 && o.SegmentSize < SegmentSizeMin || o.SegmentSize > SegmentSizeMax:
 		return fmt.Errorf("%w: segment.size_bytes must be %d to %d, got %d",
 			event.ErrInvalid, SegmentSizeMin, int64(SegmentSizeMax), o.SegmentSize)
-	case o.JournalSize != 0 && (o.JournalSize < journal.SizeMin || o.JournalSize > journal.SizeMax):
-		return fmt.Errorf("%w: journal.size_bytes must be 0, or %d to %d, got %d",
-			event.ErrInvalid, journal.SizeMin, journal.SizeMax, o.JournalSize)
+	case o.JournalSize > 0 && journal.CheckSize(o.JournalSize) != nil:
+		return journal.CheckSize(o.JournalSize)
 	case o.QueueBytes < 1 || o.QueueBytes > QueueBytesMax:
 		return fmt.Errorf("%w: bucket.queue_bytes must be 1 to %d, got %d",
 			event.ErrInvalid, int64(QueueBytesMax), o.QueueBytes)

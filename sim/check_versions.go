@@ -50,6 +50,16 @@ func (w *World) checkGate(bucket int) *Violation {
 	return nil
 }
 
+// checkJournalGate checks that a node begins no journal before each other one has had a new program.
+func (w *World) checkJournalGate(node int) *Violation {
+	for _, m := range w.machines {
+		if w.hasOldVersions() && !w.alone && m.index != node && !m.wasNew {
+			return violated("versions", "node %d has begun a journal, and node %d was never upgraded", node, m.index)
+		}
+	}
+	return nil
+}
+
 // hasOldVersions says whether some lives of the nodes may have an old program.
 func (w *World) hasOldVersions() bool {
 	return len(w.machines) > 1 && !w.isSpread() && actor.Mix(w.plan.Seed+0x5ea)%3 == 0

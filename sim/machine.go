@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -46,6 +47,7 @@ type machine struct {
 	repairs     int           // starts in a row that found damage
 	behind      bool          // it lacks entries that nobody can send
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
+	wasNew      bool          // some life had a new program
 	renews      bool          // an indexer recovers a copy anew, in this step
 	booting     bool          // is true only inside a call that recovers or mends, never between two events
 	remote      []*remoteDisk // of the other machines, to mend damage from
@@ -158,6 +160,7 @@ func (m *machine) boot() {
 	// Opening a file again is no operation of the node.
 	fs := vfs.Inject(vfs.NewPool(m.disk, m.openFiles()), w.recorder.injector(m))
 	m.process.Speaks = m.speaks(m.process.Life + 1)
+	m.wasNew = m.wasNew || !m.isOld()
 	m.process.Start()
 	w.model.beginLife(m.index)
 	w.counters.Add("boots", 1)
@@ -209,7 +212,7 @@ func (m *machine) founding() *core.Founding {
 func (m *machine) options() node.Options {
 	k := m.w.knobs
 	o := node.Options{Buckets: k.Buckets, Partitions: k.Partitions, SegmentSize: k.SegmentSize,
-		JournalSize: k.JournalSize,
+		JournalSize: cmp.Or(k.JournalSize, -1),
 		QueueBytes:  k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
 		MemoryLentMin: k.MemoryBudget, SweepAfter: time.Duration(k.SweepAfter), KeepEvery: time.Duration(k.KeepEvery),
 		Node: m.index, Nodes: m.w.nodes(), Founding: m.founding(),

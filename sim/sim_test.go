@@ -30,7 +30,7 @@ func TestSim(t *testing.T) {
 		p := NewPlan(seed)
 		r := Run(p, options(t))
 		if r.Violation != nil {
-			t.Fatalf("seed %d: %v\n%s\nreplay: go run ./cmd/simrun --seed %d", seed, r.Violation, r.Stack, seed)
+			t.Fatalf("%v\n%s\nreplay: go run ./cmd/simrun --seed %d --nodes 1 --journal=false", r.Violation, r.Stack, seed)
 		}
 		if v, _ := r.CheckLinear(); v != nil {
 			t.Fatalf("seed %d: %v", seed, v)

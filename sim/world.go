@@ -8,6 +8,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 	"sierradb/netsim"
 	"sierradb/node"
 	"sierradb/node/home"
@@ -357,6 +358,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		if m.counted != nil {
 			m.counted[[2]string{f.Command, f.Code}]++
 		}
+	case *journal.Begun:
+		w.violate(w.checkJournalGate(m.index))
 	case *event.Mended:
 		m.logf("bucket %d: %s", f.Bucket, f.What)
 		m.refill(int(f.Bucket))

@@ -340,7 +340,7 @@ func (c *Config) nodeOptions() node.Options {
 		Node:        c.Node.Index,
 		Replaces:    c.Replaces,
 		SegmentSize: segmentSize,
-		JournalSize: c.Journal.SizeBytes,
+		JournalSize: cmp.Or(c.Journal.SizeBytes, -1),
 		QueueBytes:  c.Bucket.QueueBytes,
 		Timeout:     c.Append.Timeout,
 		Session: commands.Options{

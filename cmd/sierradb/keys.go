@@ -146,9 +146,9 @@ var keys = []key{
 			"in use and a warning says so. Space is reserved ahead, 64 KiB to 16 MiB per bucket, " +
 			"or less if the disk is nearly full.",
 		field: func(c *Config) any { return &c.Segment.SizeBytes }},
-	{name: "journal.size_bytes", kind: size, def: "0", min: 0, max: 64 << 20,
+	{name: "journal.size_bytes", kind: size, def: "8MiB", min: 0, max: 64 << 20,
 		about: "Size of a journal through which the buckets share their syncs, at least 16KiB; 0 is none. " +
-			"With 8MiB, several buckets take more appends of many clients: see performance.md. " +
+			"It is made when several buckets are busy at once, and removed at an orderly stop. " +
 			"After a crash, older versions open the directory only once this one has started and stopped on it.",
 		field: func(c *Config) any { return &c.Journal.SizeBytes }},
 	{name: "sweep.days", kind: days, def: "7", min: 0, max: 3650,

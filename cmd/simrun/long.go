@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"sierradb/sim"
 	"sierradb/vfs"
 )
 
@@ -152,10 +151,10 @@ func (l *long) load() error {
 // keep writes a finding into files: its plan, and what it broke.
 func (l *long) keep(r report) error {
 	name := filepath.Join(l.dir, foundDir, fmt.Sprintf("seed-%d", r.Seed))
-	replay := (&flags{}).replay(r)
+	asked := &flags{nodes: l.fleet.nodes, copies: l.fleet.copies, journal: l.fleet.journal}
 	verdict := fmt.Sprintf("seed     %d\ncommit   %s\nbroke    %s\nreplay   %s\n"+
 		"or       go run ./cmd/simrun --plan %s\n\n%s\n%s",
-		r.Seed, l.commit, r.Property, replay, filepath.Base(name)+".plan", r.Violation, r.Stack)
-	return errors.Join(writeSynced(name+".plan", sim.NewClusterPlan(r.Seed, 0).Text()),
+		r.Seed, l.commit, r.Property, asked.replay(r), filepath.Base(name)+".plan", r.Violation, r.Stack)
+	return errors.Join(writeSynced(name+".plan", asked.planOf(r.Seed).Text()),
 		writeSynced(name+".txt", []byte(verdict)))
 }

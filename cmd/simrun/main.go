@@ -141,7 +141,7 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 	s.StringVar(&f.without, "without", "",
 		"leave out this class of faults, or several separated by commas; \"list\" shows them")
 	s.IntVar(&f.nodes, "nodes", 0, "with --seed, --seeds: run a cluster of so many nodes; 0: as each seed says")
-	s.BoolVar(&f.journal, "journal", false, "with --seed, --seeds: the buckets of a node share a journal")
+	s.BoolVar(&f.journal, "journal", true, "with --seed, --seeds: the buckets of a node may share a journal")
 	s.IntVar(&f.copies, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")
 	s.BoolVar(&f.twice, "twice", false,
 		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")

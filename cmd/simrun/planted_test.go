@@ -77,7 +77,7 @@ var (
 func planted(t *testing.T, what string) *fleet {
 	t.Helper()
 	t.Setenv(plant, what)
-	return &fleet{jobs: 1, cpu: cpuMax, wall: time.Minute, stderr: io.Discard}
+	return &fleet{jobs: 1, journal: true, cpu: cpuMax, wall: time.Minute, stderr: io.Discard}
 }
 
 // reports runs seeds and returns their reports by seed.

@@ -114,8 +114,8 @@ func (f *fleet) startWorker(env []string) (*worker, error) {
 	if f.mutant != "" {
 		args = append(args, "--mutant", f.mutant)
 	}
-	if f.journal {
-		args = append(args, "--journal")
+	if !f.journal {
+		args = append(args, "--journal=false")
 	}
 	if f.without != "" {
 		args = append(args, "--without", f.without)

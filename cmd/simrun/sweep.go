@@ -109,8 +109,8 @@ func (f *flags) nodesFlag() (words string) {
 	if f.copies > 0 {
 		words += fmt.Sprintf(" --copies %d", f.copies)
 	}
-	if f.journal {
-		words += " --journal"
+	if !f.journal {
+		words += " --journal=false"
 	}
 	return words
 }

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
@@ -25,9 +26,10 @@ type Journal struct {
 	store, id, seed uint32
 	size            int64
 	hooks           actor.Hooks
+	name            func() error
 
 	io         sync.Mutex // taken before mu; held while the file is written, and guards the fields below
-	file       vfs.File
+	file       vfs.File   // nil until it has begun
 	generation uint64
 	at         int64 // where the next batch goes
 	reached    int64 // behind this the file has only zeros
@@ -39,6 +41,7 @@ type Journal struct {
 	room    int64            // bytes of the file that no write is promised
 	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
 	last    Ticket
+	asked   bool  // to begin
 	paused  bool  // it is about to be drained
 	failed  error // since this it takes nothing more
 	open    int   // files that a barrier waits for
@@ -48,31 +51,75 @@ type Journal struct {
 // A Ticket numbers a barrier that the journal has taken, from 1.
 type Ticket uint64
 
-// Create makes an empty journal of so many bytes, durably. store is the seed of its store, and id
-// one that no earlier journal of that had.
-func Create(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks) (*Journal, error) {
-	j := &Journal{
-		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks,
-		ends: make(map[string]int64),
+// CheckSize says whether a journal can have so many bytes. With 0 there is none.
+func CheckSize(size int64) error {
+	if size != 0 && (size < SizeMin || size > SizeMax) {
+		return fmt.Errorf("%w: journal.size_bytes must be 0, or %d to %d, got %d", event.ErrInvalid, SizeMin, SizeMax, size)
 	}
-	var err error
-	if j.file, err = fs.Open(Name, vfs.Write|vfs.Create|vfs.Excl); err != nil {
-		return nil, err
-	}
-	j.reached = j.size // syncing bytes that overwrite others is cheaper
-	if err = j.begin(j.file, true); err == nil {
-		err = fs.SyncDir(".")
-	}
-	if err != nil {
-		return nil, errors.Join(err, j.file.Close())
-	}
-	j.room = j.size - start - batchHead
-	return j, nil
+	return nil
 }
 
-// begin begins the next generation in f, which voids all batches. Each slot is synced by itself, so that a crash leaves
+// New returns a journal of so many bytes, which has no file and takes nothing before [Journal.Begin]. store is the seed
+// of its store, and id one that no earlier journal of that had. name makes durable that the store has it.
+func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, name func() error) *Journal {
+	return &Journal{
+		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks, name: name,
+		ends: make(map[string]int64),
+	}
+}
+
+// Wanted reports, once, that barriers meet and the journal should begin.
+func (j *Journal) Wanted() bool {
+	if j == nil {
+		return false
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	wanted := !j.asked && (j.crowded > 0 || j.Eager)
+	j.asked = j.asked || wanted
+	return wanted
+}
+
+// Begun is observed when a journal has begun: older programs refuse its store until that is closed.
+type Begun struct{}
+
+// Begin makes the file, and has the store name it. It may be called once. After an error the buckets do without.
+func (j *Journal) Begin() error {
+	j.io.Lock()
+	defer j.io.Unlock()
+	if err := j.create(); err != nil {
+		_ = j.FS.Remove(Name) // else the store does, when it is closed or opened
+		return j.fail(err)
+	}
+	if err := j.name(); err != nil {
+		return j.fail(err)
+	}
+	j.hooks.Observe(&Begun{})
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.asked, j.room = true, j.size-start-batchHead
+	return nil
+}
+
+func (j *Journal) create() error {
+	f, err := j.FS.Open(Name, vfs.Write|vfs.Create|vfs.Excl)
+	if err != nil {
+		return err
+	}
+	j.reached = j.size // syncing bytes that overwrite others is cheaper
+	if err = j.nextGeneration(f, true); err == nil {
+		err = j.FS.SyncDir(".")
+	}
+	if err != nil {
+		return errors.Join(err, f.Close())
+	}
+	j.file = f
+	return nil
+}
+
+// nextGeneration begins that in f, which voids all batches. Each slot is synced by itself, so that a crash leaves
 // one. With wipe, the batches are overwritten, too.
-func (j *Journal) begin(f vfs.File, wipe bool) error {
+func (j *Journal) nextGeneration(f vfs.File, wipe bool) error {
 	next := j.generation + 1
 	head := slot{next, j.id, uint32(j.size)}
 	put := func(p []byte, at int64) error {
@@ -249,7 +296,7 @@ func (j *Journal) drain(wipe bool) error {
 func (j *Journal) void(wipe bool) error {
 	f, err := j.FS.Open(Name, vfs.Write)
 	if err == nil {
-		err = errors.Join(j.begin(f, wipe), f.Close())
+		err = errors.Join(j.nextGeneration(f, wipe), f.Close())
 	}
 	if err != nil {
 		return fmt.Errorf("empty the %s: %w", Name, err)
@@ -260,6 +307,8 @@ func (j *Journal) void(wipe bool) error {
 // Close drains the journal. Unless that fails, the caller may remove its file.
 func (j *Journal) Close() error {
 	err := j.drain(false)
-	_ = j.file.Close() // no write of it is needed any more, or all stay where they are
+	if j.file != nil {
+		_ = j.file.Close() // no write of it is needed any more, or all stay where they are
+	}
 	return err
 }

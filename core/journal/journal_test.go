@@ -36,8 +36,15 @@ func must[T any](value T, err error) T {
 func check(err error) { must(0, err) }
 
 func newRig(t *testing.T) *rig {
+	r := newRigBefore(t, nil)
+	check(r.j.Begin())
+	return r
+}
+
+// newRigBefore returns a rig whose journal has not begun. named is what comes of naming it.
+func newRigBefore(t *testing.T, named error) *rig {
 	r := &rig{T: t, disk: vfs.NewMem(vfs.MemOptions{}), env: actor.Env{Hooks: actor.NoHooks{}}}
-	r.j = must(Create(r.disk, testSeed, testID, SizeMin, actor.NoHooks{}))
+	r.j = New(r.disk, testSeed, testID, SizeMin, actor.NoHooks{}, func() error { return named })
 	r.writer.Journal = r.j
 	for i, name := range names {
 		r.files[i] = must(r.j.Open(name, vfs.Write|vfs.Create))
@@ -101,6 +108,25 @@ func TestShare_OnlyWhenBucketsMeet(t *testing.T) {
 	}
 	if !taken[0] || taken[crowdedFor-1] {
 		t.Errorf("of the barriers that follow alone, it takes %v: want the first, and not the last", taken)
+	}
+}
+
+func TestWanted_OnceBucketsMeet(t *testing.T) {
+	for _, named := range []error{nil, vfs.ErrIO} {
+		r := newRigBefore(t, named)
+		r.write(0, "alone")
+		if r.share(0); r.j.Wanted() {
+			t.Error("one barrier wants a journal")
+		}
+		r.write(1, "second")
+		if r.share(1) != 0 || slices.Contains(r.disk.Names(), Name) || !r.j.Wanted() || r.j.Wanted() {
+			t.Errorf("want no ticket, no file and one wish; files %q", r.disk.Names())
+		}
+		err := r.j.Begin()
+		r.write(1, "third")
+		if ticket := r.share(1); !errors.Is(err, named) || (ticket > 0) != (named == nil) {
+			t.Errorf("naming it gives %v: it begins with %v, and gives ticket %d", named, err, ticket)
+		}
 	}
 }
 

@@ -11,14 +11,16 @@ var (
 	DrainerID = actor.ID{Role: actor.Drainer}
 )
 
-// The events of a [Writer].
+// The events of a [Writer], and of a [Drainer].
 const (
 	// Await asks for an answer once what was shared is durable. Body is its Ticket. The answer has the same Token, and
 	// is an actor.BarrierDone or a Refused.
 	Await actor.Kind = 124 + iota
 	// Refused says that the journal can't make it durable: the asker has to sync its files after all.
 	Refused
-	full // tells the Drainer
+	full
+	// Begin asks the Drainer to begin the journal.
+	Begin
 )
 
 // Writer is the actor that writes and syncs the journal. All barriers that are shared while it syncs make its next
@@ -87,14 +89,17 @@ func (w *Writer) answer(env *actor.Env, upTo Ticket, kind actor.Kind) {
 	w.waiting = left
 }
 
-// Drainer is the actor that drains a journal which is full. That takes long, and meanwhile each bucket syncs for
-// itself.
+// Drainer is the actor that begins a journal, and drains one that is full. Both take long, and meanwhile each bucket
+// syncs for itself. A failure is observed, and ends the sharing.
 type Drainer struct{ Journal *Journal }
 
 // Step implements [actor.Actor].
 func (d Drainer) Step(_ *actor.Env, ev *actor.Event) {
-	if ev.Kind == full {
-		_ = d.Journal.drain(false) // a failure is observed, and ends the sharing
+	switch ev.Kind {
+	case Begin:
+		_ = d.Journal.Begin()
+	case full:
+		_ = d.Journal.drain(false)
 	}
 }
 

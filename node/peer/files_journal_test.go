@@ -15,6 +15,9 @@ func TestShelf_HidesTheJournal(t *testing.T) {
 	store, err := core.Open(fs, core.Options{
 		Buckets: 2, Partitions: 2, JournalSize: journal.SizeMin, Rand: actor.NewRand(1),
 	})
+	if err == nil {
+		err = store.Journal().Begin()
+	}
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/journal"
 	"sierradb/core/segment"
+	"sierradb/node/wire"
 	"sierradb/vfs"
 )
 
@@ -74,6 +75,19 @@ func (r *Replica) writeLog(env *actor.Env) {
 		return
 	}
 	env.Out.Barriers = append(env.Out.Barriers, d.barrier())
+	if r.othersReadJournal(env) && r.o.Journal.Wanted() {
+		env.Tell(journal.DrainerID, actor.Event{Kind: journal.Begin})
+	}
+}
+
+// othersReadJournal says whether each other node has said that it reads format 4.
+func (r *Replica) othersReadJournal(env *actor.Env) bool {
+	for node := range r.o.Others() {
+		if int(node) >= len(env.Peers) || env.Peers[node] < wire.Journalling {
+			return false
+		}
+	}
+	return true
 }
 
 func (d *disk) barrier() actor.Barrier {

@@ -25,18 +25,23 @@ import (
 //	   messages may come on connections that the node has dialed itself
 //	3  a node need not have each bucket: see Placing
 //	4  logs may be of format 3: see Forgetting
+//	5  a store may be of format 4: see Journalling
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
 // would begin. Before a new kind of message is sent, or one whose old fields mean something else, ask
 // actor.Versions.Read.
-const Version = 4
+const Version = 5
 
 // Placing is the version that brought maps, and all that a node needs to serve a bucket without a copy of it.
 const Placing = 3
 
 // Forgetting is the version that brought format 3: own partitions, with deletions and groups.
 const Forgetting = 4
+
+// Journalling is the version that brought format 4, and no message. While some node is older, the upgrade may be taken
+// back, also after a crash.
+const Journalling = 5
 
 // ErrMalformed is returned for a message that can't be decoded.
 var ErrMalformed = errors.New("malformed message")

@@ -13,8 +13,6 @@ type Mark struct {
 // the list with the code.
 func Marks() []Mark { return marks }
 
-const withJournal = "only runs with --journal have one"
-
 var marks = []Mark{
 	{Name: "append: a sync found no space",
 		Meaning: "a disk had no room for what was written already, and said so only when it was synced"},
@@ -56,17 +54,17 @@ var marks = []Mark{
 	{Name: "commands/window-full", Meaning: "a subscription waited for an acknowledgement"},
 	{Name: "subscription: events from memory", Meaning: "a subscription got events that were committed just now"},
 	{Name: "subscription: events from the log", Meaning: "a subscription got events that were read from a segment"},
-	{Name: "journal: a barrier is taken", Meaning: "a bucket left its sync to the journal", NeverReached: withJournal},
-	{Name: "journal: a barrier is refused", NeverReached: withJournal,
+	{Name: "journal: a barrier is taken", Meaning: "a bucket left its sync to the journal"},
+	{Name: "journal: a barrier is refused",
 		Meaning: "a bucket synced for itself after all, since the journal had failed"},
-	{Name: "journal: buckets share a sync", Meaning: "one batch had several barriers", NeverReached: withJournal},
-	{Name: "journal: drained", Meaning: "all that a journal had was synced in its place", NeverReached: withJournal},
-	{Name: "journal: bytes of it are replaced", NeverReached: withJournal,
+	{Name: "journal: buckets share a sync", Meaning: "one batch had several barriers"},
+	{Name: "journal: drained", Meaning: "all that a journal had was synced in its place"},
+	{Name: "journal: bytes of it are replaced",
 		Meaning: "a journal was drained because a log was cut or written where it had bytes"},
-	{Name: "journal: a file of it is replaced or removed", NeverReached: withJournal,
+	{Name: "journal: a file of it is replaced or removed",
 		Meaning: "a journal was drained and wiped because a segment was swept or deleted"},
-	{Name: "journal: redone", Meaning: "a start found writes in the journal", NeverReached: withJournal},
-	{Name: "journal: torn", NeverReached: withJournal,
+	{Name: "journal: redone", Meaning: "a start found writes in the journal"},
+	{Name: "journal: torn",
 		Meaning: "a node of several could not read the end of its journal, and noted amnesia"},
 	{Name: "formation: founding stored", Meaning: "a node stored what its new cluster agreed on",
 		NeverReached: "the simulator founds its clusters itself"},

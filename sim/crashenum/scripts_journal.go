@@ -11,8 +11,9 @@ import (
 // withJournal are scripts of a store whose barriers go through a journal.
 func withJournal() []Script {
 	scripts := []Script{
-		{Name: "journal-start", Meaning: "a store with a journal is opened, and closed", run: func(l *life) {
-			l.startJournalled()
+		{Name: "journal-start", Meaning: "a journal is begun, and its store closed and opened", run: func(l *life) {
+			l.startReserved()
+			l.beginJournal()
 			l.shareBatch(singles(1, 200))
 			l.check("close", l.store.Close())
 			l.open()
@@ -70,12 +71,21 @@ func withJournal() []Script {
 
 // startJournalled sets up a store whose first segment is reserved and synced.
 func (l *life) startJournalled() {
+	l.startReserved()
+	l.setUp(l.beginJournal)
+}
+
+func (l *life) startReserved() {
 	l.startWith(nil)
 	l.setUp(func() {
-		l.store.Journal().Eager = true
 		l.reserve(1, 200)
 		l.commitBatch(singles(1, 100))
 	})
+}
+
+func (l *life) beginJournal() {
+	l.store.Journal().Eager = true
+	l.check("begin the journal", l.store.Journal().Begin())
 }
 
 // shareBatch is commitBatch through the journal.

@@ -23,7 +23,7 @@ const (
 // TestKillNine kills the server while it is written to, over and over, and
 // compares what it shows afterwards with what it acknowledged.
 func TestKillNine(t *testing.T) {
-	t.Run("segments", func(t *testing.T) { killNine(t, smallSegments) })
+	t.Run("segments", func(t *testing.T) { killNine(t, smallSegments+"[journal]\nsize_bytes = 0\n") })
 	t.Run("journal", func(t *testing.T) { killNine(t, smallSegments+"[journal]\nsize_bytes = 65536\n") })
 }
 

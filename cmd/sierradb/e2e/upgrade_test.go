@@ -72,8 +72,15 @@ func TestUpgrade(t *testing.T) {
 	wantTool(t, 0, "an upgrade is under way", "status", "--address", c.nodes[0].addr)
 	c.nodes[0].wantRefusal(t, "FACTOR 5", "runs an older program, with which each node has all buckets: upgrade it first")
 	change("node 0 is taken back", 0, old)
+	change("node 0 gets the new program again", 0, nil)
+	c.nodes[0].Kill() // it has no journal, which the old program would refuse
+	c.launchBy(t, old, 0, c.nodes[0].addr, c.nodes[0].dir)
+	c.awaitWell(t)
 	for i := range c.nodes {
 		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
+	}
+	for _, n := range c.nodes {
+		n.awaitLog(t, "buckets share a journal")
 	}
 	change("node 2 is taken back though all were new", 2, old)
 	c.nodes[2].Kill()
