@@ -237,14 +237,21 @@ func TestSweep_MisreadBlockIsNotKept(t *testing.T) {
 	f.wantSwept(1000, 1)
 	whole, err := f.fs.ReadFile(firstFile)
 	must(t, errors.Join(err, f.fs.Corrupt(firstFile, 300, []byte("rotten"))))
-	entry, err := f.FindWound(&event.DamageError{File: firstFile})
-	if must(t, err); entry != 1 {
-		t.Fatalf("the wound is at entry %d", entry)
+	entry, err := f.FindWound(&event.DamageError{File: firstFile, Offset: f.PositionOf(5).Offset})
+	if must(t, err); entry != 1 || !f.IsWoundPacked() {
+		t.Fatalf("the wound is at entry %d; packed: %t", entry, f.IsWoundPacked())
 	}
 	must(t, f.fs.Corrupt(firstFile, 300, whole[300:306]))
 	if now, err := f.fs.ReadFile(firstFile); err != nil || !bytes.Equal(now, whole) {
 		t.Errorf("the segment was replaced before another node has sent anything: %v", err)
 	}
+	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
+	_, _, err = f.Mend(f.log)
+	if must(t, err); f.IsWoundPacked() {
+		t.Error("a wound is left")
+	}
+	f.reopen()
+	f.wantGone(3, false)
 }
 
 // A loss that was accepted must not keep the space of all other segments for ever.

@@ -49,7 +49,7 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	for off, back := d.Offset, int64(0); off > log.off; back = 2*back + lookBehind {
+	for off, back := d.Offset, int64(0); off > log.off && head == nil; back = 2*back + lookBehind {
 		entry, at, err := b.lastBefore(i, off)
 		if err != nil {
 			return 0, err
@@ -79,6 +79,10 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	}
 	return 0, err
 }
+
+// IsWoundPacked says whether the entry that FindWound has returned is in a packed segment. Then those behind it are
+// damaged, too, and Mend should get them all at once: what it does not get is lost here, also if it was only misread.
+func (b *Bucket) IsWoundPacked() bool { return b.wound.entry > 0 && packed.Is(b.wound.file.file) }
 
 // openHeadless is walk.open for a segment whose header is damaged: what that says stands before it, too. The next start
 // makes it anew.

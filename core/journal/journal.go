@@ -54,7 +54,7 @@ type Ticket uint64
 // CheckSize says whether a journal can have so many bytes. With 0 there is none.
 func CheckSize(size int64) error {
 	if size != 0 && (size < SizeMin || size > SizeMax) {
-		return fmt.Errorf("%w: journal.size_bytes must be 0, or %d to %d, got %d", event.ErrInvalid, SizeMin, SizeMax, size)
+		return fmt.Errorf("%w: journal.size_bytes must be %d to %d, got %d", event.ErrInvalid, SizeMin, SizeMax, size)
 	}
 	return nil
 }

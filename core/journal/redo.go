@@ -74,7 +74,15 @@ func (c *Content) Over(fs vfs.FS) vfs.FS {
 	if len(c.writes) == 0 {
 		return fs
 	}
-	return &overlay{fs, c, byFile(c.writes)}
+	files := byFile(c.writes)
+	for name, writes := range files { //det:ok each is treated alike
+		var runs []write // each read looks at all of them
+		for w := (write{}); len(writes) > 0; runs = append(runs, w) {
+			w, writes = join(nil, writes)
+		}
+		files[name] = runs
+	}
+	return &overlay{fs, c, files}
 }
 
 type overlay struct {

@@ -14,6 +14,7 @@ import (
 
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
+	packed  bool // so is the segment with the wound
 	state   segment.State
 	entries []segment.Entry
 	applied uint64
@@ -62,6 +63,7 @@ func (l *fakeLog) Finish() error                    { return nil }
 func (l *fakeLog) Distrust(error)                   {}
 func (l *fakeLog) IndexDamaged() bool               { return l.badIndex }
 func (l *fakeLog) FindWound(error) (uint64, error)  { return l.wound, nil }
+func (l *fakeLog) IsWoundPacked() bool              { return l.packed }
 func (l *fakeLog) Mend(entries []segment.Entry) (int, int64, error) {
 	l.mends++
 	n := min(len(entries), max(l.wounds, 1))

@@ -73,15 +73,17 @@ func (r *Replica) heal(env *actor.Env) {
 	}
 }
 
-// askForEntries asks a node for the damaged entry. If the one before it was damaged, too, many may be: then it is asked
-// for those behind it as well.
+// askForEntries asks a node for the damaged entry. In a packed segment, or if the one before it was damaged, too, many
+// may be: then it is asked for those behind it as well.
 func (r *Replica) askForEntries(env *actor.Env) {
 	h := &r.healing
 	if h.asked == r.o.Node || r.group.voterOn(h.asked) == 0 {
 		h.asked = r.nextToAsk()
 	}
 	size := uint32(1)
-	if h.mended > 0 && h.entry == h.last+1 {
+	if r.log.IsWoundPacked() {
+		size = wire.EntriesBytesMax
+	} else if h.mended > 0 && h.entry == h.last+1 {
 		size = wire.EntriesBytesMax
 		if env.Hooks.Buggify("replica/heal-in-pieces") {
 			size = fewBytes

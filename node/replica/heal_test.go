@@ -56,6 +56,16 @@ func TestHeal_Run(t *testing.T) {
 	}
 }
 
+// A packed segment is replaced with the first answer, so that has to have all of the lost block.
+func TestHeal_PackedAtOnce(t *testing.T) {
+	c, n := wounded(t)
+	n.log.packed = true
+	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
+	if c.settle(-1); n.log.wounds > 0 || n.log.mends != 1 {
+		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.wounds, n.log.mends)
+	}
+}
+
 // TestHeal_NodeAway: the node that is asked first is not there. Once another one has answered, that is asked for all
 // else.
 func TestHeal_NodeAway(t *testing.T) {

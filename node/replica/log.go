@@ -77,8 +77,9 @@ type Log interface {
 	IndexDamaged() bool
 	// FindWound returns the first damaged entry up to a place of the log that was found damaged, or a little behind it;
 	// 0 if there is none or nothing can be done. Mend writes entries again from there on, as many as are damaged in a
-	// row: n, up to the offset end in their file. They come from another replica.
+	// row: n, up to the offset end in their file. They come from another replica. A packed file loses many at once.
 	FindWound(found error) (entry uint64, err error)
+	IsWoundPacked() bool
 	Mend(entries []segment.Entry) (n int, end int64, err error)
 
 	// Rules says how much is kept, by ascending prefix. Nobody may change them.
