@@ -44,6 +44,7 @@ func (db *DB) Drain(id actor.ID) { db.runner.Post(id, actor.Event{Kind: actor.St
 
 // Disconnect ends a session whose connection is gone.
 func (db *DB) Disconnect(id actor.ID) {
+	db.runner.Remove(id) // it waits for the session's batch, and new connections must not
 	db.mu.Lock()
 	defer db.mu.Unlock()
 	db.node.Disconnect(id)

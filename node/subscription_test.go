@@ -238,6 +238,45 @@ func BenchmarkAppend_IdleSubscriptions(b *testing.B) {
 	}
 }
 
+// stuck is a client whose first write waits until it is let go.
+type stuck struct {
+	talker
+	writing, letGo chan struct{}
+}
+
+func (c *stuck) Write([]byte) error {
+	close(c.writing)
+	<-c.letGo
+	return nil
+}
+
+// A session may have much to read before it notices that its client is gone.
+func TestDisconnect_KeepsNobodyWaiting(t *testing.T) {
+	db, err := Open(t.TempDir(), Options{Buckets: 1, Partitions: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	c := &stuck{writing: make(chan struct{}), letGo: make(chan struct{})}
+	if c.id, err = db.Connect(c); err != nil {
+		t.Fatal(err)
+	}
+	var running sync.WaitGroup
+	running.Go(func() { db.Input(c.id, resp3.AppendCommand(nil, "PING")) })
+	<-c.writing
+	running.Go(func() { db.Disconnect(c.id) })
+	for db.runner.find(c.id) != nil {
+		runtime.Gosched()
+	}
+	if !db.mu.TryLock() {
+		t.Error("no client can connect while a session ends")
+	} else {
+		db.mu.Unlock()
+	}
+	close(c.letGo)
+	running.Wait()
+}
+
 // BenchmarkPush appends to a stream that some follow, and waits for the pushes.
 func BenchmarkPush(b *testing.B) {
 	for _, n := range []int{1, 100} {
