@@ -71,8 +71,8 @@ payload.
 
 **Pipelines** send several commands at once and then read the replies in order. Their appends are separate
 transactions, and they must not begin with [MULTI](#multi), which some libraries add by default. Keep a pipeline below
-10,000 commands if the client writes all of it before it reads: the server takes no more commands while too many
-replies wait unread, and both would wait until a time-out.
+10,000 commands and its replies below 1 MB if the client writes all of it before it reads: the server takes no more
+commands while too many replies wait unread, and both would wait until a time-out.
 
 **Give each event an EVENT_ID.** [Many client libraries](clients.md#redis-libraries) send a command again when its
 reply is lost. An event without an id is then stored each time.
