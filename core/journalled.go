@@ -35,6 +35,9 @@ func (s *Store) openJournal() error {
 		return nil
 	case left.content != nil && left.content.Torn:
 		s.Warnings = append(s.Warnings, "the journal's last write is not whole, as after a loss of power, and is left out")
+		fallthrough
+	case left.content != nil:
+		s.Warnings = append(s.Warnings, "the last run did not stop in order: its journal is redone")
 	}
 	if err = left.redo(s.o.Hooks); err == nil {
 		err = f.dropJournal()
@@ -90,7 +93,7 @@ func (f *identityFile) dropJournal() error {
 
 // ErrJournalDamaged says what to do about a journal that has lost a batch.
 var ErrJournalDamaged = errors.New("the latest events of any bucket may be lost; " +
-	"sierradb repair --accept-loss --yes goes on with what can be read")
+	"sierradb repair --accept-loss --yes goes on with what can be read, and with --from BACKUP with what that has")
 
 // A LeftJournal is what the journal of a store has that the segments may lack, if there is any.
 type LeftJournal struct {
@@ -106,9 +109,29 @@ type LeftJournal struct {
 
 func readJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
 	if id.journal == 0 {
-		return &LeftJournal{Files: fs, fs: fs}, nil
+		return readUnnamedJournal(fs, id)
 	}
 	return readJournalNamed(fs, id, id.journal)
+}
+
+// readUnnamedJournal looks at a journal that store.state does not name. A crash leaves such a one only with all in its
+// place. Else somebody has put an older store.state there, and the journal may have the only copy of events.
+func readUnnamedJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
+	left, err := readJournalNamed(fs, id, 0)
+	if err != nil {
+		return nil, err
+	}
+	c := left.content
+	if c.Damage, c.Torn = nil, false; c.Empty() {
+		return &LeftJournal{Files: fs, fs: fs}, nil
+	}
+	inPlace, err := c.IsInPlace(fs)
+	if !inPlace {
+		c.Damage = &event.DamageError{File: journal.Name,
+			Reason: "it has what the segments lack, but store.state does not name it: is that an older copy?"}
+	}
+	left.Damage = c.Damage
+	return left, err
 }
 
 func readJournalNamed(fs vfs.FS, id identity, name uint32) (*LeftJournal, error) {

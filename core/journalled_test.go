@@ -176,3 +176,25 @@ func TestJournal_IsRedoneWithTheIdentityOfABackup(t *testing.T) {
 		t.Errorf("entries of the journal are lost: %v", err)
 	}
 }
+
+// Whoever has lost store.state may copy that of a backup, which names no journal.
+func TestJournal_OlderIdentityDoesNotDropIt(t *testing.T) {
+	for _, inPlace := range []bool{false, true} {
+		fs := cutOff(t, journalled(1))
+		id, _, err := ReadIdentity(fs)
+		if left, readErr := ReadJournal(fs, nil); inPlace && readErr == nil {
+			err = errors.Join(err, left.content.Redo(fs))
+		}
+		if err := errors.Join(err, WriteIdentity(fs, id)); err != nil {
+			t.Fatal(err)
+		}
+		if !inPlace {
+			if _, err := Open(fs, journalled(1)); !errors.Is(err, ErrJournalDamaged) || RedoJournal(fs, true) != nil {
+				t.Fatalf("the start: %v", err)
+			}
+		}
+		if got := lastIndex(t, open(t, fs, journalled(1))); got != 3 || slices.Contains(fs.Names(), journal.Name) {
+			t.Errorf("in place %t: the log ends at %d, want 3; files %q", inPlace, got, fs.Names())
+		}
+	}
+}

@@ -159,6 +159,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use its file of users or its certificate"
 
+      - alert: SierraJournalFailed
+        expr: sierradb_journal_failed > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The buckets of {{ $labels.instance }} do without their journal"
+
       - alert: SierraUsersDiffer
         expr: max by (job) (sierradb_users_differ) > 0
         for: 5m

@@ -272,6 +272,19 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "Deleted events stay in the files of a: EDELETED says why"}
 
+  - name: a journal has failed
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_journal_failed{job="sierradb",instance="a"}', values: 0 1x9}
+      - {series: 'sierradb_journal_failed{job="sierradb",instance="b"}', values: 0x9}
+    alert_rule_test:
+      - {alertname: SierraJournalFailed, eval_time: 3m, exp_alerts: []}
+      - alertname: SierraJournalFailed
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "The buckets of a do without their journal"}
+
   - name: a file has a mistake
     interval: 1m
     input_series:

@@ -20,6 +20,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/route"
 	"sierradb/node/replica"
@@ -36,8 +37,9 @@ type DB struct {
 	runner  *Runner
 	node    *Node
 	report  Report
-	calls   sync.WaitGroup // of Append and the reads
-	surveys chan struct{}  // has a token for each that is unanswered: see survey
+	journal *journal.Journal // the store forgets it when it is closed
+	calls   sync.WaitGroup   // of Append and the reads
+	surveys chan struct{}    // has a token for each that is unanswered: see survey
 
 	others  map[int]RemoteFiles // by node: see filesOf
 	opened  chan struct{}       // closed when the database is open
@@ -203,6 +205,7 @@ func newSeed() (*actor.Rand, error) {
 
 func (db *DB) describe() {
 	s := db.node.Store()
+	db.journal = s.Journal()
 	db.report.ID, db.report.Buckets, db.report.Partitions, db.report.SegmentSize = s.ID(), s.Buckets(),
 		s.Partitions(), s.SegmentSize()
 	db.report.Warnings = db.node.warnings

@@ -147,6 +147,9 @@ func (db *DB) saveGroups(ctx context.Context) {
 	_ = db.ask(ctx, q) // else those events come again
 }
 
+// JournalState says whether the buckets have begun a journal, and whether that has failed.
+func (db *DB) JournalState() (begun, failed bool) { return db.journal.State() }
+
 // Removed returns a channel that is closed when the cluster has removed this node. It serves its clients through the
 // others until it is closed, and can't be opened again.
 func (db *DB) Removed() <-chan struct{} { return db.removed }

@@ -10,6 +10,7 @@ import (
 	"sierradb/commands"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/core/journal"
 	"sierradb/node"
 )
 
@@ -184,6 +185,9 @@ func (c *Config) validate() []problem {
 		refuse("node.replace", "node.replace is for nodes of a cluster, but node.count is 1")
 	} else if c.Node.Replace >= c.Node.Count {
 		refuse("node.replace", "node.replace must be below node.count (%d), got %d", c.Node.Count, c.Node.Replace)
+	}
+	if n := c.Journal.SizeBytes; journal.CheckSize(n) != nil {
+		refuse("journal.size_bytes", "journal.size_bytes must be 0, or 16KiB at least, got %d", n)
 	}
 	if c.RunAs != 0 && c.originOf("run_as").source == byFile {
 		refuse("run_as", "run_as takes effect before this file is read: set SIERRADB_RUN_AS instead")

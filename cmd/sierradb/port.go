@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -21,7 +22,7 @@ import (
 
 // port is all that answers on the address for clients.
 type port struct {
-	db      *node.DB // is set before any page is asked for
+	db      atomic.Pointer[node.DB] // is set before any page is asked for
 	clients *tcp.Server
 	web     *web.Server
 	pages   *tcp.Server // has the sessions through which the pages read
@@ -36,8 +37,9 @@ func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metri
 	local := tcp.NewLocal()
 	p.pages = tcp.Listen(local, tcp.Options{Logger: o.Logger, Loops: tcp.NoLoops})
 	o.HTTP = tcp.NewLocal()
-	p.web = web.Serve(o.HTTP, metrics, console.New(local.Dial, func() *access.Users { return p.db.Policy().Users }),
-		o.Logger)
+	p.addJournal(metrics)
+	users := func() *access.Users { return p.db.Load().Policy().Users }
+	p.web = web.Serve(o.HTTP, metrics, console.New(local.Dial, users), o.Logger)
 	p.clients = tcp.Listen(ln, o)
 	return p
 }
@@ -45,7 +47,7 @@ func openPort(ln net.Listener, o tcp.Options, k *credentials, metrics *web.Metri
 // Open serves a database.
 func (p *port) Open(opened database) {
 	db := opened.(*node.DB)
-	p.db = db
+	p.db.Store(db)
 	// Opening may have taken long, and a password that went meanwhile must not work. There is no session yet that a half
 	// written file could end, so the second reading need not wait.
 	p.credentials.reload(time.Now(), db.SetUsers)
@@ -85,10 +87,7 @@ func (p *port) Shutdown(ctx context.Context) error {
 func newMetrics(c *Config, k *credentials) *web.Metrics {
 	m := web.NewMetrics(node.Version)
 	m.Gauge("credentials_failing", "1 if the file of users or the certificate can't be used as it is.", func() float64 {
-		if k.failing.Load() {
-			return 1
-		}
-		return 0
+		return oneIf(k.failing.Load())
 	})
 	if c.TLS.Cert != "" {
 		m.Gauge("certificate_expiry_timestamp_seconds", "When the certificate for clients expires.", func() float64 {
@@ -103,6 +102,30 @@ func newMetrics(c *Config, k *credentials) *web.Metrics {
 		return float64(free)
 	})
 	return m
+}
+
+func (p *port) addJournal(m *web.Metrics) {
+	state := func() (begun, failed bool) {
+		if db := p.db.Load(); db != nil {
+			begun, failed = db.JournalState()
+		}
+		return begun, failed
+	}
+	m.Gauge("journal_begun", "1 once the buckets share a journal.", func() float64 {
+		begun, _ := state()
+		return oneIf(begun)
+	})
+	m.Gauge("journal_failed", "1 if the journal has failed, and each bucket syncs for itself.", func() float64 {
+		_, failed := state()
+		return oneIf(failed)
+	})
+}
+
+func oneIf(is bool) float64 {
+	if is {
+		return 1
+	}
+	return 0
 }
 
 // listen listens on an address. With an IPv4 address it listens on IPv4 only; by default,

@@ -42,6 +42,7 @@ type Journal struct {
 	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
 	last    Ticket
 	asked   bool  // to begin
+	begun   bool  // it has
 	paused  bool  // it is about to be drained
 	failed  error // since this it takes nothing more
 	open    int   // files that a barrier waits for
@@ -97,7 +98,7 @@ func (j *Journal) Begin() error {
 	j.hooks.Observe(&Begun{})
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.asked, j.room = true, j.size-start-batchHead
+	j.asked, j.begun, j.room = true, true, j.size-start-batchHead
 	return nil
 }
 
@@ -243,6 +244,16 @@ func (j *Journal) fail(err error) error {
 // Failed is observed when the journal takes no more writes. From then on each bucket syncs for itself.
 type Failed struct{ Err error }
 
+// State says whether the journal has begun, and whether it has failed.
+func (j *Journal) State() (begun, failed bool) {
+	if j == nil {
+		return false, false
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.begun, j.failed != nil
+}
+
 // pauseIfFull reports whether the journal has to be drained, once. It takes nothing until then.
 func (j *Journal) pauseIfFull() bool {
 	j.mu.Lock()
@@ -292,10 +303,14 @@ func (j *Journal) drain(wipe bool) error {
 	return nil
 }
 
+var errRemoved = errors.New("somebody has removed the file " + Name)
+
 // void has a handle of its own: a sync that is in flight must not take away the news that this write has failed.
 func (j *Journal) void(wipe bool) error {
 	f, err := j.FS.Open(Name, vfs.Write)
-	if err == nil {
+	if errors.Is(err, vfs.ErrNotExist) {
+		return errRemoved
+	} else if err == nil {
 		err = errors.Join(j.nextGeneration(f, wipe), f.Close())
 	}
 	if err != nil {
@@ -307,6 +322,9 @@ func (j *Journal) void(wipe bool) error {
 // Close drains the journal. Unless that fails, the caller may remove its file.
 func (j *Journal) Close() error {
 	err := j.drain(false)
+	if errors.Is(err, errRemoved) {
+		err = nil // all that it had is synced in its place
+	}
 	if j.file != nil {
 		_ = j.file.Close() // no write of it is needed any more, or all stay where they are
 	}

@@ -130,6 +130,15 @@ func TestWanted_OnceBucketsMeet(t *testing.T) {
 	}
 }
 
+func TestClose_NeedsNoFile(t *testing.T) {
+	r := newRig(t)
+	r.commit(0, "kept")
+	check(r.disk.Remove(Name))
+	if err := r.j.Close(); err != nil || text(r.afterPowerCut(), 0) != "kept" {
+		t.Errorf("%v; the segment has %q", err, text(r.afterPowerCut(), 0))
+	}
+}
+
 func TestWriter_OneSyncForAllThatWait(t *testing.T) {
 	r := newRig(t)
 	r.j.Eager = true

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -67,6 +68,37 @@ func redoFile(fs vfs.FS, name string, writes []write) error {
 		err = f.Sync()
 	}
 	return errors.Join(err, f.Close())
+}
+
+// IsInPlace says whether Redo would change no byte.
+func (c *Content) IsInPlace(fs vfs.FS) (bool, error) {
+	files := byFile(c.writes)
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if same, err := hasWrites(fs, name, files[name]); !same {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+func hasWrites(fs vfs.FS, name string, writes []write) (bool, error) {
+	f, err := fs.Open(name, vfs.Read)
+	if errors.Is(err, vfs.ErrNotExist) {
+		return true, nil
+	} else if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	for w := (write{}); len(writes) > 0; {
+		w, writes = join(w.data, writes)
+		there := make([]byte, len(w.data))
+		if _, err := f.ReadAt(there, w.off); errors.Is(err, io.EOF) {
+			continue
+		} else if err != nil || !bytes.Equal(there, w.data) {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // Over returns fs as it would be after Redo, for those who must change nothing. A server may run meanwhile.
