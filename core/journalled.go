@@ -128,7 +128,7 @@ func readUnnamedJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
 	inPlace, err := c.IsInPlace(fs)
 	if !inPlace {
 		c.Damage = &event.DamageError{File: journal.Name,
-			Reason: "it has what the segments lack, but store.state does not name it: is that an older copy?"}
+			Reason: "it has what the segments lack, but store.state, which may be an older copy, does not name it"}
 	}
 	left.Damage = c.Damage
 	return left, err
