@@ -199,7 +199,7 @@ func (cn *conn) sessionOutput(out *actor.Effects) {
 	cn.w.recorder.sessionOutput(cn)
 	cn.cutFrames(out.Output, out.Consumed)
 	cn.w.violate(cn.w.checkEnd(cn, out.Hangup, out.Abort))
-	cn.silentFor = 0
+	cn.silentFor, cn.lookedAt = 0, 0
 	if out.Abort {
 		cn.w.counters.Add("connections aborted", 1)
 		cn.close()

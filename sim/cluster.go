@@ -261,6 +261,9 @@ func (w *World) troubled(t actor.Instant) (trouble bool, gone int) {
 	if w.knobs.LinkCopyOneIn > 0 {
 		t -= w.net.Longest() // copies of what a leader sent before it died keep the others waiting
 	}
+	if w.knobs.LinkDropOneIn > 0 && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.isGone(t) }) {
+		t -= recoverMax / 2 // each vote is needed then, and one that is lost costs a whole election
+	}
 	trouble = w.linksBrokenUntil > t || w.knobs.LinkDropOneIn > 0 && w.knobs.AppendTimeout <= 2*actor.Second && !w.healed
 	for _, m := range w.machines {
 		if m.isSpare || m.isGone(t) && w.placed.State(m.index) == placement.Removed {

@@ -304,11 +304,12 @@ func (t *team) checkParked(g *groupModel, count int) {
 		more, _ = flag.Bool()
 		next = field64(&page, "next")
 	}
+	asked = w.model.tick // an append that was held up may land later
 	if state := t.ask("EGROUP", "STATE", g.Name); w.over() || field64(&state, "lag") > 0 ||
 		int(field64(&state, "parked")) != count {
 		return // another leader has gone back to the last progress
 	}
-	open := t.open(g, func(r *Record) bool { return slices.Contains(listed, r) })
+	open := t.open(g, func(r *Record) bool { return r.Tick > asked || slices.Contains(listed, r) })
 	if w.counters.Add("events parked", uint64(count)); len(open) > 0 || int(next) != count {
 		w.violate(violated("D12 nothing lost", "group %s has no lag, and lists %d of %d parked events; neither processed "+
 			"nor among them are %v", g.Name, next, count, namesOf(open)))
