@@ -15,6 +15,7 @@ import (
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
 	packed  bool // so is the segment with the wound
+	stored  int64
 	state   segment.State
 	entries []segment.Entry
 	applied uint64
@@ -120,7 +121,7 @@ func (l *fakeLog) Reserve(entries int, _ int64) error {
 	}
 	return l.reserveErr
 }
-func (l *fakeLog) Stored() int64 { return 0 }
+func (l *fakeLog) Stored() int64 { return l.stored }
 func (l *fakeLog) DataMax() int  { return 1 << 20 }
 func (l *fakeLog) Append(entries []segment.Entry) error {
 	if l.appendErr != nil {

@@ -14,10 +14,12 @@ import (
 
 // The first event in the bucket's own partition begins format 3 in its log.
 
-// isStamped says whether the own partition has an event, counting those that this leader has proposed.
+// isStamped says whether the own partition has an event, counting those that this leader has proposed. If damage hides
+// them, a stamp of another event tells.
 func (r *Replica) isStamped() bool {
 	own := event.PartitionID(r.o.Partitions)
-	return event.IsOwn(own, r.o.Partitions) && (r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0)
+	return event.IsOwn(own, r.o.Partitions) &&
+		(r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0 || !r.log.IsWhole() && r.log.Stored() > 0)
 }
 
 // gate refuses that first event while some node could not read it.
