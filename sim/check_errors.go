@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"slices"
+	"strings"
 
 	"sierradb/core/actor"
 )
@@ -135,7 +136,8 @@ func (m *machine) faultExplains(req *Request, code string) bool {
 		return touched(m.isDamaged) || write && touched(m.isHalted) || m.stopping || m.failuresExplainRead(req) ||
 			slow && req.ReturnAt-req.CallAt >= w.knobs.AppendTimeout
 	case "READERR":
-		return touched(m.isDamaged) || m.failuresExplainRead(req) || m.damageExplains(req)
+		return touched(m.isDamaged) || m.failuresExplainRead(req) || m.damageExplains(req) ||
+			strings.Contains(req.Reply.Text(), "the position is not found") && m.logIsCorrupt(req)
 	case "DBOPFAILED":
 		return m.failuresExplainRead(req) || touched(m.isDamaged)
 	}

@@ -28,6 +28,7 @@ type logFile struct {
 	stale     bool        // bytes of replaced frames, or of a failed write, follow after end
 	dirty     bool        // changed since the last call of Unsynced
 	full      bool        // takes no more frames: its header is damaged, and start is a guess
+	moved     bool        // the disk has put some of its frames into wrong places, and they are used there
 	swept     forget.Mark // the last record that the file shows, durably
 }
 

@@ -168,6 +168,22 @@ func TestDamage_MisplacedIntoZeros(t *testing.T) {
 	wholeEntries(t, fs, []bool{true, false, true, true, true, false, true})
 }
 
+// A reader who went on at the offset where a frame belongs would get it again.
+func TestDamage_PositionOfAMisplacedFrame(t *testing.T) {
+	fs, at := separateWrites(t, []int{0, 0, 2000, 0, 0}, func(segment.Entry) {})
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	moved := bytes.Clone(data[at[1]:at[2]])
+	must(t, errors.Join(fs.Corrupt(seg1, at[2]+800, moved), fs.Corrupt(seg1, at[1], make([]byte, len(moved)))))
+	b := open(t, fs)
+	for i, want := range map[int]error{0: nil, 1: event.ErrDamaged, 4: nil} {
+		place := event.Place{Segment: 1, Offset: at[i], CRC: segment.FrameCRC(data[at[i]:])}
+		if err := b.CheckPlace(place); !errors.Is(err, want) {
+			t.Errorf("the position of entry %d: %v, want %v", i+1, err, want)
+		}
+	}
+}
+
 // TestDamage_EndMisplaced lets the disk lose a write, and put the last ones into an earlier event, while
 // raft.state says no more than the entry before them. The end looks torn, and was cut without a word. But the frames in
 // the damaged event are whole, and name what was committed.

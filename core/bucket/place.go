@@ -78,6 +78,9 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	} else if err != nil && !errors.Is(err, event.ErrDamaged) {
 		return false, err
 	}
+	if s.moved { // who went on by the offset would miss events, or get them again
+		return false, damage(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
+	}
 	if p.Offset >= s.end { // the log went on there before it was lost, or in another history
 		return slices.ContainsFunc(b.holes, func(h event.Hole) bool { return h.Behind.Segment == p.Segment }), nil
 	}

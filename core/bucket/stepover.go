@@ -49,7 +49,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 			return false, err
 		}
 		r.commitIndex = max(r.commitIndex, proven, again)
-		if off > s.end && f.Entry.Index == b.lastIndex+1 && b.several() {
+		if s.moved = s.moved || off > s.end && f.Entry.Index == b.lastIndex+1; s.moved && b.several() {
 			// Nothing is lost, but the frame belongs before its place: nothing from there on would stand where it does on other
 			// nodes.
 			b.opts.Hooks.Sometimes("recovery: entry out of place")
