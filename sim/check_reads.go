@@ -117,12 +117,11 @@ func (w *World) checkScan(req *Request) *Violation {
 	records := w.model.recordsOf(&req.Selection)
 	var last *Violation
 	for _, n := range lengthsIn(records, req.tickRange(w.model)) {
-		want, yes := inRange(records[:n], &req.Selection), yes
-		if n := len(events.Elems); yes && n > 0 && n >= len(req.filter().of(want)) &&
-			req.Conn.machine.holeIn(req.Selection.Partition) {
-			yes = false // more events may be lost: the next page says so
-		}
+		want := inRange(records[:n], &req.Selection)
 		last = req.matches(want, events.Elems, yes)
+		if last != nil && yes && len(events.Elems) > 0 && req.Conn.machine.holeIn(req.Selection.Partition) {
+			last = req.matches(want, events.Elems, false) // more events may be lost: the next page says so
+		}
 		if last == nil && n == 0 && req.Selection.From <= req.Selection.To && req.Selection.Limit > 0 {
 			return w.checkEmpty(req)
 		} else if last == nil {

@@ -25,7 +25,8 @@ func (d *Disk) NoteChange(op vfs.Op, booting bool) {
 			continue
 		}
 		c.superseded = c.superseded || goesOn
-		if loss := d.lossOf(c); loss != nil && booting && op.Kind != vfs.OpWrite {
+		if loss := d.lossOf(c); loss != nil && booting && op.Kind != vfs.OpWrite &&
+			!strings.Contains(op.Name, index.Ext) {
 			loss.recoveryCuts = true
 		}
 		c.laterFilesRemoved = c.laterFilesRemoved || op.Kind == vfs.OpRemove && c.name < op.Name

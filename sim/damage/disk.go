@@ -85,7 +85,7 @@ func BucketOf(name string) int {
 // cached pages that no medium holds.
 func (d *Disk) Files(bucket int) map[string][]byte {
 	files := make(map[string][]byte)
-	disk := d.settled()
+	disk := d.settled(false)
 	for _, name := range disk.Names() {
 		if strings.HasSuffix(name, "/") || bucket < 0 || BucketOf(name) != bucket {
 			continue

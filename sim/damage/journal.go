@@ -10,14 +10,16 @@ import (
 // After a power cut, segments may lack what the journal has. Damage is judged by the files as they are once that is
 // redone.
 
-// settled returns a copy of the disk in which the journal is redone, as far as it can be read.
-func (d *Disk) settled() *vfs.Mem {
+// settled returns a copy of the disk in which the journal is redone. With mended, the corruptions of logs are undone
+// first: one that the redo covers in part could not be found afterwards.
+func (d *Disk) settled(mended bool) *vfs.Mem {
 	disk := d.Clone()
 	if _, err := disk.Durable(journal.Name); err != nil {
 		return disk
 	}
 	for i := range d.corruptions {
-		if c := &d.corruptions[i]; c.bucket < 0 && !c.repaired && c.present(disk.ReadFile) {
+		c := &d.corruptions[i]
+		if (c.bucket < 0 || mended && !c.packed) && !c.repaired && c.present(disk.ReadFile) {
 			_ = disk.Corrupt(c.name, c.off, c.original) // it is there, so this can't fail
 		}
 	}

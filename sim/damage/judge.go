@@ -25,7 +25,7 @@ func (d *Disk) Changed(bucket int) bool {
 // for a byte that the tool has written to a segment and that was neither there nor right; file is "" if there is none.
 // A backup may have committed entries that this disk had lost: saved returns its files, and is nil if that can't be.
 func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, error)) (file string, off int)) {
-	before, right := d.segments(false), d.segments(true)
+	before, right, unknown := d.segments(false), d.segments(true), d.unpackedWithLoss()
 	return func(saved func(file string) ([]byte, error)) (string, int) {
 		after := d.segments(false)
 		for _, file := range slices.Sorted(maps.Keys(after)) {
@@ -38,12 +38,26 @@ func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, er
 					continue
 				}
 			}
-			if off >= 0 && !d.isUnclear(BucketOf(file)) {
+			if off >= 0 && !d.isUnclear(BucketOf(file)) && !slices.Contains(unknown, file) {
 				return file, off
 			}
 		}
 		return "", 0
 	}
+}
+
+// unpackedWithLoss returns the segments that were damaged while they were packed, and that a repair has mended in part.
+// What their lost blocks had can't be told from the corruption any more.
+func (d *Disk) unpackedWithLoss() (names []string) {
+	for i := range d.corruptions {
+		if c := &d.corruptions[i]; c.packed && !c.repaired {
+			data, err := d.ReadFile(c.name)
+			if _, isPacked := Unpacked(data); err == nil && !isPacked {
+				names = append(names, c.name)
+			}
+		}
+	}
+	return names
 }
 
 // strayByte returns the offset of a byte that stands neither in one nor in the other file, or

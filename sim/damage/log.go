@@ -23,7 +23,7 @@ type Frame struct {
 func (d *Disk) Log(bucket int) (log []Frame) {
 	files, disk := make(map[string][]byte), d.Mem
 	if _, err := d.Durable(journal.Name); err == nil {
-		disk = d.settled()
+		disk = d.settled(true)
 	}
 	for _, name := range d.Names() {
 		if _, ok := segmentNumber(name); ok && BucketOf(name) == bucket {
