@@ -154,7 +154,7 @@ const (
 	// each round would sync for itself.
 	crowdedFor = 8
 	// shareMax is the most bytes of a barrier that the journal takes. Larger ones cost more by being written twice.
-	shareMax = 128 << 10
+	shareMax = 32 << 10
 )
 
 // Share is called for each barrier of a log. If it returns a ticket, the journal has taken the barrier's writes, and
