@@ -26,12 +26,13 @@ import (
 //	3  a node need not have each bucket: see Placing
 //	4  logs may be of format 3: see Forgetting
 //	5  a store may be of format 4: see Journalling
+//	6  a store may be of format 5: see Rewinding
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
 // would begin. Before a new kind of message is sent, or one whose old fields mean something else, ask
 // actor.Versions.Read.
-const Version = 5
+const Version = 6
 
 // Placing is the version that brought maps, and all that a node needs to serve a bucket without a copy of it.
 const Placing = 3
@@ -42,6 +43,9 @@ const Forgetting = 4
 // Journalling is the version that brought format 4, and no message. While some node is older, the upgrade may be taken
 // back, also after a crash.
 const Journalling = 5
+
+// Rewinding is the version that brought format 5, in which a record may set the commit times of a log back.
+const Rewinding = 6
 
 // ErrMalformed is returned for a message that can't be decoded.
 var ErrMalformed = errors.New("malformed message")
