@@ -105,7 +105,8 @@ func eventsFrom(v Value) ([]Event, error) {
 	return events, nil
 }
 
-// pageFrom parses the reply to a request for events.
+// pageFrom parses the reply to a request for events. A page with a position may be empty although there are more: the
+// node has passed over events that are trimmed or that a filter does not want.
 func pageFrom(v Value) (Page, error) {
 	more, ok := v.Get("has_more")
 	list, also := v.Get("events")
@@ -116,9 +117,6 @@ func pageFrom(v Value) (Page, error) {
 	events, err := eventsFrom(list)
 	if err != nil {
 		return Page{}, err
-	}
-	if flag && len(events) == 0 {
-		return Page{}, unexpected("events before there are more", v)
 	}
 	first, _ := v.Get("first_version")
 	return Page{events, flag, uint64(first.Int)}, nil

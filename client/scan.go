@@ -92,6 +92,9 @@ func (c *Client) page(
 		if *p, err = pageFrom(v); err != nil {
 			return Page{}, err
 		}
+		if p.More && len(p.Events) == 0 { // a scan has no position, so only an event can say where it goes on
+			return Page{}, unexpected("events before there are more", v)
+		}
 	}
 	if o.Backwards && o.From > 0 {
 		inside := slices.IndexFunc(p.Events, func(e Event) bool { return position(&e) <= o.From })

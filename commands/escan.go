@@ -51,7 +51,9 @@ const noteBackwards = "A range that begins with + or ends with - is read backwar
 
 const notePages = "has_more says whether the range contains more events after the last one returned: " +
 	"while it is true, read on from there. COUNT has no upper limit, " +
-	"but a reply stops before it would exceed reply.max_bytes. It contains at least one event, " +
+	"but a reply stops before it would exceed reply.max_bytes. A page with a position or next_sequence may be empty " +
+	"although has_more is true, because the node has passed over many events that are trimmed or filtered out: " +
+	"read on from that position or sequence. Any other page contains at least one event, " +
 	"unless there is none or COUNT is 0."
 
 const noteTrimmed = "If the stream was trimmed, the map also has first_version, the oldest one that is kept. " +

@@ -91,6 +91,10 @@ class Run:
     def append_all(self, events: list[dict[str, Any]]) -> Any:
         return self.db.append_all([new(e) for e in events])
 
+    def fill(self, stream: str, thousands: int) -> None:
+        for _ in range(thousands):
+            self.db.append_all([New(stream, "Filled")] * 1000)
+
     def read(self, stream: Any, backwards: bool = False, **options: Any) -> list[Event]:
         start = int(options.pop("from")) if "from" in options else None
         return list(self.db.read(raw(stream).decode(), start, backwards=backwards, **options))
@@ -104,10 +108,25 @@ class Run:
     def streams(self, prefix: str = "") -> Any:
         return [{"id": s.id, "version": s.version} for s in self.db.streams(prefix)]
 
-    def follow(self, after: str = "", keep: str = "", stream: Any = None, partition: int | None = None) -> list[Event]:
+    def read_partition(self, partition: int, prefix: str = "", names: list[str] | None = None) -> list[Event]:
+        return list(self.db.read_partition(partition, prefix=prefix, events=names))
+
+    def trim(self, stream: str, **options: int) -> Any:
+        return self.db.trim(stream, before=options["from"]).count
+
+    def follow(
+        self,
+        after: str = "",
+        keep: str = "",
+        stream: Any = None,
+        partition: int | None = None,
+        prefix: str = "",
+        names: list[str] | None = None,
+    ) -> list[Event]:
         stream = None if stream is None else raw(stream).decode()
+        at = self.kept[after] if after else None
         events = list(
-            self.db.follow(self.kept[after] if after else None, stream=stream, partition=partition, until_end=True)
+            self.db.follow(at, stream=stream, partition=partition, until_end=True, prefix=prefix, events=names)
         )
         if keep:
             self.kept[keep] = events[-1].position

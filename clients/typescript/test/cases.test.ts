@@ -20,6 +20,8 @@ type Step = {
   backwards?: boolean;
   id?: string;
   prefix?: string;
+  names?: string[];
+  thousands?: number;
   partition?: number;
   after?: string;
   keep?: string;
@@ -54,6 +56,7 @@ function same(e: Event, want: Partial<Fields>): void {
 
 async function run(db: SierraDB, kept: Map<string, string>, { do: what, ...step }: Step): Promise<unknown> {
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
+  const filter = { prefix: step.prefix, events: step.names };
   switch (what) {
     case 'append': {
       const { stream, name, data, ...options } = added(step.event!);
@@ -61,6 +64,9 @@ async function run(db: SierraDB, kept: Map<string, string>, { do: what, ...step 
     }
     case 'append_all':
       return db.appendAll(step.events!.map(added));
+    case 'fill':
+      for (let i = 0; i < step.thousands!; i++) await db.appendAll(Array.from({ length: 1000 }, () => ({ stream: stream!, name: 'Filled' })));
+      return undefined;
     case 'read': // a version beyond 2^53 is text, which the server reads
       return list(db.read(stream!, step.from as number | undefined, { backwards: step.backwards }));
     case 'get':
@@ -69,8 +75,12 @@ async function run(db: SierraDB, kept: Map<string, string>, { do: what, ...step 
       return (await db.version(stream!)) ?? null;
     case 'streams':
       return (await list(db.streams(step.prefix))).map(({ id, version }) => ({ id, version }));
+    case 'read_partition':
+      return list(db.readPartition(step.partition!, 0, Infinity, filter));
+    case 'trim':
+      return (await db.trim(stream!, { before: step.from as number })).count;
     case 'follow': {
-      const events = await list(db.follow(step.after && kept.get(step.after), { stream, partition: step.partition, untilEnd: true }));
+      const events = await list(db.follow(step.after && kept.get(step.after), { stream, partition: step.partition, untilEnd: true, ...filter }));
       if (step.keep) kept.set(step.keep, events.at(-1)!.position);
       return events;
     }
@@ -80,7 +90,7 @@ async function run(db: SierraDB, kept: Map<string, string>, { do: what, ...step 
   throw new Error(`${what} is no step that this test knows`);
 }
 
-const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'prefix', 'partition', 'after', 'keep'];
+const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'prefix', 'names', 'thousands', 'partition', 'after', 'keep'];
 const cases = JSON.parse(readFileSync('../cases/cases.json', 'utf8')) as { name: string; steps: Step[] }[];
 assert.ok(cases.length >= 10);
 
@@ -101,7 +111,7 @@ for (const { name, steps } of cases) {
       }
       const got = await run(db, kept, step);
       const events = Array.isArray(step.gives) ? step.gives : [step.gives];
-      if (['read', 'follow'].includes(step.do) || (step.do === 'get' && step.gives)) {
+      if (['read', 'read_partition', 'follow'].includes(step.do) || (step.do === 'get' && step.gives)) {
         const all = (Array.isArray(got) ? got : [got]) as Event[];
         assert.equal(all.length, events.length, JSON.stringify(step));
         for (const [i, e] of all.entries()) same(e, events[i] as Partial<Fields>);

@@ -9,6 +9,7 @@ import (
 	"iter"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -64,6 +65,8 @@ type caseStep struct {
 	Events        []caseEvent
 	Stream        *caseText
 	Prefix        string
+	Names         []string
+	Thousands     int
 	Partition     *client.PartitionID
 	From          *caseNumber
 	Backwards     bool
@@ -127,6 +130,14 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 			versions = append(versions, a.Version)
 		}
 		return versions, err
+	case "fill":
+		for range s.Thousands {
+			events := slices.Repeat([]client.NewEvent{{Stream: string(*s.Stream), Name: "Filled"}}, 1000)
+			if _, err := db.AppendAll(ctx, events...); err != nil {
+				return nil, err
+			}
+		}
+		return nil, nil
 	case "read":
 		o := client.ScanOptions{Backwards: s.Backwards}
 		if s.From != nil && s.Backwards {
@@ -150,12 +161,26 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	case "streams":
 		streams, err := list(db.Streams(ctx, s.Prefix))
 		return streams, err
+	case "trim":
+		trimmed, err := db.TrimBefore(ctx, client.StreamID{ID: string(*s.Stream)}, uint64(*s.From))
+		return trimmed.Count, err
+	case "read_partition":
+		if s.Prefix == "" && s.Names == nil {
+			return list(db.ScanPartition(ctx, *s.Partition, client.ScanOptions{}))
+		}
+		fallthrough
 	case "follow":
 		what := client.All()
 		if s.Stream != nil {
 			what = client.Streams(string(*s.Stream))
 		} else if s.Partition != nil {
 			what = client.Partitions(*s.Partition)
+		}
+		if s.Prefix != "" {
+			what = what.Prefix(s.Prefix)
+		}
+		if s.Names != nil {
+			what = what.Events(s.Names...)
 		}
 		after, ok := s.positionsKept[s.After]
 		if !ok {
