@@ -1,12 +1,16 @@
 package core
 
-import "sync"
+import (
+	"sync"
+
+	"sierradb/core/segment"
+)
 
 // format is what store.state says of the store's format. Buckets and the planner raise it, each on its own goroutine.
 type format struct {
-	mu      sync.Mutex
-	file    *identityFile
-	stamped bool // the file says so, durably
+	mu   sync.Mutex
+	file *identityFile
+	logs segment.StoreFormat // the file says so, durably
 }
 
 // raise changes store.state, durably.
@@ -17,27 +21,29 @@ func (f *format) raise(change func(*identity)) error {
 	return f.file.save()
 }
 
-// stamp raises the store to format 3, which older programs refuse: they would take its frames for damage.
-func (f *format) stamp() error {
+// raiseLogs raises the store to a format that older programs refuse: they would take its frames for damage.
+func (f *format) raiseLogs(to segment.StoreFormat) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.stamped {
+	if f.logs >= to {
 		return nil
 	}
-	f.file.id.stamped = true
+	f.file.id.logs = max(f.file.id.logs, to)
 	err := f.file.save()
-	f.stamped = err == nil
+	if err == nil {
+		f.logs = f.file.id.logs
+	}
 	return err
 }
 
-// Stamp raises the store to format 3, for whoever brings frames of that format into its files.
-func (s *Store) Stamp() error { return s.format.stamp() }
+// RaiseFormat raises the store to a format, for whoever brings frames of that format into its files.
+func (s *Store) RaiseFormat(to segment.StoreFormat) error { return s.format.raiseLogs(to) }
 
-// Stamped says whether the store is of format 3: else none of its buckets has events of its own.
-func (s *Store) Stamped() bool { return s.format.isStamped() }
+// Stamped says whether the store is of format 3 or 5: else none of its buckets has events of its own.
+func (s *Store) Stamped() bool { return s.format.ofLogs() >= segment.FormatStamped }
 
-func (f *format) isStamped() bool {
+func (f *format) ofLogs() segment.StoreFormat {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.stamped
+	return f.logs
 }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -72,6 +73,24 @@ func TestFormat_StoreState(t *testing.T) {
 	f("testdata/store-state-cluster.hex", false, group{node: 2, formed: true, ids: founders}, record("formed")...)
 	f("testdata/store-state-placed.hex", true, group{node: 11, ids: founders, own: 0x0e},
 		record("joined", field{8, "Raft id of this node"})...)
+}
+
+// TestFormat_Number: older programs go by the number alone, so it is the highest that the store needs.
+func TestFormat_Number(t *testing.T) {
+	f := func(logs segment.StoreFormat, journal uint32, placed bool, want byte) {
+		t.Helper()
+		id := identity{logs: logs, journal: journal, placed: placed, seq: 1}
+		b := id.encode()
+		got, ok, err := decodeIdentity(append(b, make([]byte, slotSize-len(b))...))
+		if b[8] != want || err != nil || !ok || got != id {
+			t.Errorf("%+v has format %d, want %d; decoded %+v, %v, %v", id, b[8], want, got, ok, err)
+		}
+	}
+	f(0, 7, true, 4)
+	f(segment.FormatStamped, 0, true, 3)
+	f(segment.FormatStamped, 7, false, 4)
+	f(segment.FormatRewound, 0, false, 5)
+	f(segment.FormatRewound, journalMax, true, 5)
 }
 
 func TestFormat_Member(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -22,12 +23,15 @@ type Identity struct {
 	Complete      bool   // all buckets were created, so that a missing one is damage
 	// Placed says that the store has only some buckets, or may, as of format 2. See [ReadCopy].
 	Placed bool
-	// Stamped says that the store is of format 3: its logs may have stamps, shells, own partitions and packed segments.
-	Stamped bool
+	// Format is what the frames in its logs may need.
+	Format segment.StoreFormat
 
 	group group  // see Index, Members and Formed
 	seq   uint64 // number of the write that it was read from; see [Store.Life]
 }
+
+// Stamped says whether the logs may have stamps, shells, own partitions and packed segments.
+func (id Identity) Stamped() bool { return id.Format >= segment.FormatStamped }
 
 // Index returns the index of the node in its cluster, from 0.
 func (id Identity) Index() int { return int(id.group.node) }
@@ -76,7 +80,7 @@ func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 func (id *identity) public() Identity {
 	return Identity{Cluster: id.cluster, Node: id.node, Buckets: id.buckets, Partitions: id.partitions,
 		SegmentSize: id.segmentSize, Salt: id.salt, Complete: id.bucketsMade, Placed: id.placed,
-		Stamped: id.stamped, group: id.group, seq: id.seq}
+		Format: id.logs, group: id.group, seq: id.seq}
 }
 
 // IdentitySize is the size of store.state in bytes.
@@ -89,7 +93,7 @@ const seqSkip = 1 << 20
 // EncodeIdentity returns the content of a store.state that takes the place of a damaged or lost one.
 func EncodeIdentity(id Identity) []byte {
 	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets,
-		partitions: id.Partitions, placed: id.Placed, stamped: id.Stamped,
+		partitions: id.Partitions, placed: id.Placed, logs: id.Format,
 		segmentSize: id.SegmentSize, salt: id.Salt, bucketsMade: id.Complete, group: id.group}.encode()
 	b := make([]byte, IdentitySize)
 	copy(b, slot)

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -18,7 +19,7 @@ import (
 // 96 bytes, little endian:
 //
 //	 0  magic       8   "SIERRADB"
-//	 8  format      u32 formatWhole, formatPlaced, formatStamped or formatJournal
+//	 8  format      u32 formatWhole, formatPlaced, formatStamped, formatJournal or formatRewound
 //	12  complete    u32 1 once all buckets were created, 0 before
 //	16  seq         u64 number of the write, from 1; the valid slot with the higher one counts
 //	24  cluster     16  uuid
@@ -30,12 +31,12 @@ import (
 //	80  founding    u32 bytes of the founding record, which follows at 96; 0: a node alone
 //	84  crc         u32 crc32c of the founding record
 //	88  placed      u32 with formatStamped: 1 if a map says which buckets the store should have; else 0.
-//	                    With formatJournal: that, 2 if it is stamped, and 4 times the id of the journal
+//	                    From formatJournal on: that, 2 if it is stamped, and 4 times the id of the journal
 //	92  crc         u32 crc32c over the 92 bytes before it
 type identity struct {
-	placed      bool   // a map says which buckets the store should have
-	stamped     bool   // its logs may have what formatStamped allows
-	journal     uint32 // the id of the journal that may have what the segments lack; 0: there is none
+	placed      bool                // a map says which buckets the store should have
+	logs        segment.StoreFormat // what the frames in its logs may need
+	journal     uint32              // the id of the journal that may have what the segments lack; 0: there is none
 	bucketsMade bool
 	seq         uint64
 	cluster     uuid.UUID
@@ -58,6 +59,7 @@ const (
 	formatPlaced  = 2 // a map says which ones it should have
 	formatStamped = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
 	formatJournal = 4 // any of them, with a journal
+	formatRewound = 5 // formatStamped with or without a journal, and the stamps in its logs may go back
 
 	journalMax = 1<<30 - 1 // the highest id
 )
@@ -70,10 +72,10 @@ func (id identity) encode() []byte {
 	le := binary.LittleEndian
 	copy(b, stateMagic)
 	switch {
-	case id.journal != 0:
-		le.PutUint32(b[8:], formatJournal)
-		le.PutUint32(b[88:], id.journal<<2|bit(id.stamped)<<1|bit(id.placed))
-	case id.stamped:
+	case id.journal != 0 || id.logs > formatJournal:
+		le.PutUint32(b[8:], max(formatJournal, uint32(id.logs)))
+		le.PutUint32(b[88:], id.journal<<2|bit(id.logs > 0)<<1|bit(id.placed))
+	case id.logs > 0:
 		le.PutUint32(b[8:], formatStamped)
 		le.PutUint32(b[88:], bit(id.placed))
 	case id.placed:
@@ -119,13 +121,19 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 		return id, false, nil
 	}
 	format := le.Uint32(b[8:])
-	if format < formatWhole || format > formatJournal {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatJournal)
+	if format < formatWhole || format > formatRewound {
+		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatRewound)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
 	has := le.Uint32(b[88:])
+	var logs segment.StoreFormat
+	if format == formatRewound {
+		logs = segment.FormatRewound
+	} else if format == formatStamped || has&2 != 0 {
+		logs = segment.FormatStamped
+	}
 	return identity{
-		placed: format == formatPlaced || has&1 != 0, stamped: format == formatStamped || has&2 != 0, journal: has >> 2,
+		placed: format == formatPlaced || has&1 != 0, logs: logs, journal: has >> 2,
 		bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
 		cluster: uuid.UUID(b[24:40]), node: uuid.UUID(b[40:56]),
 		buckets: int(le.Uint32(b[56:])), partitions: int(le.Uint32(b[60:])),

@@ -157,7 +157,7 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	if err := lockState(f.file); err != nil {
 		return err
 	}
-	s.identity, s.format.file, s.format.stamped = f.id, f, f.id.stamped
+	s.identity, s.format.file, s.format.logs = f.id, f, f.id.logs
 	s.Warnings = append(s.Warnings, f.warnings...)
 	if err := s.checkFixed(o); err != nil {
 		return err
@@ -212,7 +212,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, Names: &s.names, RestoredAt: s.identity.group.since,
-		Stamped: s.format.isStamped(), Stamp: s.format.stamp, Journalled: s.journal != nil,
+		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
 	})
 }
 

@@ -189,10 +189,8 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 
 // apply changes the files of a bucket that is closed.
 func (m *mender) apply(id event.BucketID, p *repair.Plan) error {
-	if p.Stamped {
-		if err := m.store.Stamp(); err != nil {
-			return err
-		}
+	if err := m.store.RaiseFormat(p.Format); err != nil {
+		return err
 	}
 	return errors.Join(m.raiseTerm(id, p), m.forget(id, p), p.Apply())
 }

@@ -114,24 +114,25 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 	}
 	if c.json {
 		return c.printJSON(struct {
-			Cluster     uuid.UUID `json:"cluster_id"`
-			Node        uuid.UUID `json:"node_id"`
-			Buckets     int       `json:"buckets"`
-			Partitions  int       `json:"partitions"`
-			SegmentSize int64     `json:"segment_size"`
-			Complete    bool      `json:"complete"`
-			Index       int       `json:"node_index"`
-			Members     []uint64  `json:"raft_ids"`
-			Formed      bool      `json:"formed"`
-			Placed      bool      `json:"placed"`
-			Stamped     bool      `json:"stamped,omitempty"`
+			Cluster     uuid.UUID           `json:"cluster_id"`
+			Node        uuid.UUID           `json:"node_id"`
+			Buckets     int                 `json:"buckets"`
+			Partitions  int                 `json:"partitions"`
+			SegmentSize int64               `json:"segment_size"`
+			Complete    bool                `json:"complete"`
+			Index       int                 `json:"node_index"`
+			Members     []uint64            `json:"raft_ids"`
+			Formed      bool                `json:"formed"`
+			Placed      bool                `json:"placed"`
+			Stamped     bool                `json:"stamped,omitempty"`
+			Format      segment.StoreFormat `json:"log_format,omitempty"`
 		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed(),
-			id.Placed, id.Stamped})
+			id.Placed, id.Stamped(), id.Format})
 	}
 	c.printf("cluster %s\nnode %s\nbuckets %d\npartitions %d\nsegment size %d\ncomplete %t",
 		id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete)
-	if id.Stamped {
-		c.printf("format 3")
+	if id.Stamped() {
+		c.printf("format %d", id.Format)
 	}
 	if id.HasPeers() {
 		c.printf("node index %d\nRaft ids %d\nformed %t\nplaced %t", id.Index(), members, id.Formed(), id.Placed)

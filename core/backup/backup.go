@@ -67,19 +67,19 @@ type Copy struct {
 	Bytes    int64         // that were written
 	from, to vfs.FS
 	o        Options
-	plan     *Plan            // of a restore: it says what from is for each bucket
-	look     inspect.Look     // at the last of Buckets, when it was begun
-	grown    bool             // the log names members of a cluster, since they have changed
-	term     uint64           // the highest of all buckets
-	stale    bool             // store.state of the target is missing or old
-	restored bool             // a restore lies between the store and the older backup: their clusters differ
-	log      *inspect.Log     // of the last of Buckets; nil: it is complete
-	older    uint64           // its commit index in the older backup
-	last     uint64           // its last segment that the copy has
-	written  uint64           // its first segment that was copied now
-	again    bool             // it is read for the second time
-	stamped  bool             // store.state of the target is known to allow frames of format 3
-	accepted segment.Accepted // lost entries that were given up
+	plan     *Plan               // of a restore: it says what from is for each bucket
+	look     inspect.Look        // at the last of Buckets, when it was begun
+	grown    bool                // the log names members of a cluster, since they have changed
+	term     uint64              // the highest of all buckets
+	stale    bool                // store.state of the target is missing or old
+	restored bool                // a restore lies between the store and the older backup: their clusters differ
+	log      *inspect.Log        // of the last of Buckets; nil: it is complete
+	older    uint64              // its commit index in the older backup
+	last     uint64              // its last segment that the copy has
+	written  uint64              // its first segment that was copied now
+	again    bool                // it is read for the second time
+	allowed  segment.StoreFormat // what store.state of the target is known to allow of frames
+	accepted segment.Accepted    // lost entries that were given up
 }
 
 // ErrOtherStore is returned if the target holds a copy of another store.
@@ -129,9 +129,9 @@ func New(from, to vfs.FS, o Options) (*Copy, error) {
 		return nil, ErrOtherStore
 	}
 	c.restored = old.Cluster != c.Identity.Cluster
-	c.Identity.Stamped = c.Identity.Stamped || old.Stamped // buckets that are left out may need it
+	c.Identity.Format = max(c.Identity.Format, old.Format) // buckets that are left out may need it
 	c.stale = old.Complete != c.Identity.Complete || c.restored || c.Identity.Placed && old != c.Identity ||
-		old.Stamped != c.Identity.Stamped
+		old.Format != c.Identity.Format
 	return c, c.checkNode(old)
 }
 

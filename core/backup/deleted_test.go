@@ -51,7 +51,7 @@ func (l *logged) Segment(*inspect.Segment) error { return nil }
 func (l *logged) Damage(d *inspect.Damage) error { return &d.DamageError }
 
 func (l *logged) Frame(_ int64, f *segment.Frame) error {
-	if f.Entry.IsNew() && !l.id.Stamped {
+	if segment.FormatOf(f.Entry) > l.id.Format {
 		return errors.New("a frame of format 3 in a store of an older one")
 	}
 	body, _ := segment.DecodeBody(f.Entry.Index, bytes.Clone(f.Entry.Data))

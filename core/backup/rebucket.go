@@ -64,7 +64,9 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 				if err == nil {
 					err = l.finish(rules)
 				}
-				id.Stamped = id.Stamped || l.stored > 0
+				if l.stored > 0 {
+					id.Format = max(id.Format, segment.FormatStamped)
+				}
 				made[b], bytes = Bucket{ID: b, Entries: l.bucket.LastIndex()}, bytes+l.bucket.Bytes()
 				err = errors.Join(err, l.bucket.Close())
 			}

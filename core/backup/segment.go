@@ -23,8 +23,8 @@ type segmentWriter struct {
 	end     int64 // of what was copied
 	written int64 // of that, what is in the file
 	buf     []byte
-	packed  bool // file is a whole copy of the packed segment, which will do unless that has damage
-	isNew   bool // it needs format 3
+	packed  bool                // file is a whole copy of the packed segment, which will do unless that has damage
+	format  segment.StoreFormat // what its frames need
 }
 
 // Segment implements [inspect.Visitor].
@@ -66,7 +66,7 @@ func (w *segmentWriter) unpack() error {
 // Frame implements [inspect.Visitor].
 func (w *segmentWriter) Frame(off int64, f *segment.Frame) error {
 	w.copy.grown = w.copy.grown || f.Entry.Kind == segment.ConfChange && f.Entry.Term > w.copy.Identity.RestoredAt()
-	if w.isNew = w.isNew || f.Entry.IsNew(); w.packed {
+	if w.format = max(w.format, segment.FormatOf(f.Entry)); w.packed {
 		w.end = off + f.Size
 		return nil
 	}
@@ -221,22 +221,25 @@ func (w *segmentWriter) finish(err error) error {
 	return to.SyncDir(core.BucketDir(w.bucket.ID))
 }
 
-// raiseFormat makes store.state of the older backup say format 3 before that has a segment which needs it: older
+// raiseFormat makes store.state of the older backup name a format before that has a segment which needs it: older
 // programs would take that for damage. The original may have got that format since the backup began.
 func (w *segmentWriter) raiseFormat() error {
-	c := w.copy
-	if c.stamped || !w.isNew && w.segment.Packed == nil {
+	c, needed := w.copy, w.format
+	if w.segment.Packed != nil {
+		needed = max(needed, segment.FormatStamped)
+	}
+	if needed <= c.allowed {
 		return nil
 	}
 	old, _, err := core.ReadIdentity(c.to)
-	if err == nil && !old.Stamped {
-		old.Stamped = true
+	if err == nil && old.Format < needed {
+		old.Format = needed
 		err = core.WriteIdentity(c.to, old)
 	}
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) { // without a store.state nobody opens it
 		return err
 	}
-	c.Identity.Stamped, c.stamped = true, true
+	c.Identity.Format, c.allowed = max(c.Identity.Format, needed), needed
 	return nil
 }
 

@@ -46,10 +46,8 @@ func (b *Bucket) append(entries []segment.Entry) error {
 	if err != nil {
 		return err
 	}
-	if !b.opts.Stamped && slices.ContainsFunc(entries, segment.Entry.IsNew) {
-		if err := b.stamp(); err != nil {
-			return err
-		}
+	if err := b.raiseFormat(segment.FormatOf(entries...)); err != nil {
+		return err
 	}
 	first, replaces := entries[0].Index, entries[0].Index <= b.lastIndex
 	if replaces {

@@ -46,10 +46,10 @@ type Options struct {
 	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
 	Hooks       actor.Hooks  // nil: none
 
-	// Stamped says that the store is of format 3. Stamp makes it so, durably, before the first frame of that format is
-	// written; nil: there is no store.
-	Stamped bool
-	Stamp   func() error
+	// Format is what the store allows of frames. RaiseFormat raises it, durably, before the first frame is written that
+	// needs more; nil: there is no store.
+	Format      segment.StoreFormat
+	RaiseFormat func(segment.StoreFormat) error
 
 	// Existing says that the bucket was completely created before. A missing raft.state is
 	// then damage, not a new bucket.

@@ -52,7 +52,7 @@ func (b *Bucket) addHole(h event.Hole) {
 		b.suspects = make([]int32, len(b.nextSequences))
 	}
 	for p, n := range b.suspects {
-		if p == b.opts.Partitions && !b.opts.Stamped {
+		if p == b.opts.Partitions && !b.isStamped() {
 			continue // it never had an event, and older programs must not find it in a table
 		}
 		if n == 0 || !h.Accepted && b.holes[n-1].Accepted { // else events are missing since an earlier one

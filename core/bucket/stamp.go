@@ -9,13 +9,18 @@ import (
 // Stored returns the latest stamp in the log, 0 if there is none.
 func (b *Bucket) Stored() int64 { return b.stored }
 
-// stamp raises the store to format 3.
-func (b *Bucket) stamp() (err error) {
-	if b.opts.Stamp != nil {
-		err = b.opts.Stamp()
+// isStamped says whether the store is of format 3 or later.
+func (b *Bucket) isStamped() bool { return b.opts.Format >= segment.FormatStamped }
+
+// raiseFormat raises the store to a format, unless it has that.
+func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
+	if to > b.opts.Format && b.opts.RaiseFormat != nil {
+		if err := b.opts.RaiseFormat(to); err != nil {
+			return err
+		}
 	}
-	b.opts.Stamped = err == nil
-	return err
+	b.opts.Format = max(b.opts.Format, to)
+	return nil
 }
 
 // own returns the bucket's own partition, and whether that has any event, applied or not.
@@ -42,10 +47,10 @@ func (b *Bucket) findStamps() error {
 		// Damage is reported to whoever needs the entry. An earlier stamp is better than none, and a hole may be long.
 		step = max((b.applied-i)/2, 1)
 	}
-	if b.opts.Stamped || b.opts.ReadOnly {
+	if b.opts.ReadOnly {
 		return nil
 	}
-	return b.stamp()
+	return b.raiseFormat(segment.FormatStamped)
 }
 
 // recordOf returns the record that an entry is, if it is one.

@@ -190,7 +190,7 @@ func (b *Bucket) Swept() (through forget.Mark, why string) {
 	d := &b.deletions
 	through = forget.MarkOf(b.End())
 	switch {
-	case !b.IsWhole() && (b.opts.Stamped || d.state.Any()):
+	case !b.IsWhole() && (b.isStamped() || d.state.Any()):
 		return 0, fmt.Sprintf("entries are lost in %s, which is not swept: repair it", b.holes[0].File)
 	case d.left != "" && d.state.Any():
 		return 0, d.left

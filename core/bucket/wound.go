@@ -42,7 +42,7 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	log := b.walk(b.segs[i : i+1])
 	var head []packed.Patch
 	if err = log.open(); errors.Is(err, event.ErrDamaged) {
-		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.opts.Stamped {
+		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.isStamped() {
 			head, err = b.mendHeader(b.segs[i], &log)
 		}
 	}
@@ -206,10 +206,7 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 	if n == 0 {
 		return 0, 0, fmt.Errorf("%w: what another node has sent is not the damaged entry %d", event.ErrInvalid, w.entry)
 	}
-	if !b.opts.Stamped && slices.ContainsFunc(entries[:n], segment.Entry.IsNew) {
-		err = b.stamp()
-	}
-	if err == nil {
+	if err = b.raiseFormat(segment.FormatOf(entries[:n]...)); err == nil {
 		err = b.unpack(w.file, append(w.head, packed.Patch{Offset: w.off, Data: frames})...)
 	}
 	if err != nil {

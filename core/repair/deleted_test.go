@@ -58,9 +58,9 @@ func TestRepair_PackedSegment(t *testing.T) {
 		got, err := fs.ReadFile(name)
 		must(err)
 		named := slices.ContainsFunc(remnants, func(r inspect.Remnant) bool { return r.File == name })
-		if p.Left != nil || r.Damage != nil || !id.Stamped || bytes.Equal(got, plain) == c.comesBack ||
+		if p.Left != nil || r.Damage != nil || !id.Stamped() || bytes.Equal(got, plain) == c.comesBack ||
 			bytes.Contains(got, deleted[0].Payload) != c.comesBack || named != c.comesBack {
-			t.Errorf("%s: left %v, damage %v, format 3: %v, remnants %v", what, p.Left, r.Damage, id.Stamped, remnants)
+			t.Errorf("%s: left %v, damage %v, format 3: %v, remnants %v", what, p.Left, r.Damage, id.Stamped(), remnants)
 		}
 	}
 

@@ -59,13 +59,13 @@ func (p *Plan) readIdentity() error {
 	return nil
 }
 
-// raiseFormat makes store.state say format 3 if the logs need it. It may have come from an older backup, or the frames
-// from a copy that is further.
+// raiseFormat makes store.state name the format that the logs need. It may have come from an older backup, or the
+// frames from a copy that is further.
 func (p *Plan) raiseFormat() {
-	if !p.Stamped || p.identity.Stamped {
+	if p.Format <= p.identity.Format {
 		return
 	}
-	if p.identity.Stamped = true; p.view.files[identityFile] == nil {
+	if p.identity.Format = p.Format; p.view.files[identityFile] == nil {
 		p.Actions = append(p.Actions, Action{How: "from the log",
 			DamageError: event.DamageError{File: identityFile, Reason: "its format is older than that of the log"}})
 	}

@@ -57,7 +57,7 @@ func (m *mender) unpackFrail() {
 
 // Frame implements [inspect.Visitor].
 func (m *mender) Frame(_ int64, f *segment.Frame) error {
-	m.Stamped = m.Stamped || f.Entry.IsNew()
+	m.Format = max(m.Format, segment.FormatOf(f.Entry))
 	m.passed(f.Size)
 	return nil
 }
@@ -206,7 +206,7 @@ const howFlipped = "a single bit had flipped"
 
 // flipBackPacked puts single flipped bits right in the blocks of packed segments.
 func (m *mender) flipBackPacked(d *inspect.Damage) (bool, error) {
-	if d.Missing() == 0 || !m.identity.Stamped {
+	if d.Missing() == 0 || !m.identity.Stamped() {
 		return false, nil
 	}
 	mending := packed.Mending(m.fs)

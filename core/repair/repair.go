@@ -46,15 +46,15 @@ type Options struct {
 // Plan says how to repair a store. Nothing is changed before [Plan.Apply].
 type Plan struct {
 	Actions    []Action
-	Left       []inspect.Damage  // what can't be repaired
-	Holdings   []inspect.Holding // by bucket, set by New
-	EndMended  bool              // entries with nothing behind them were taken from another node: more may have followed
-	Acceptable bool              // AcceptLoss would repair some of Left
-	HasPeers   bool              // AcceptLoss changes nothing, since other nodes may have what is lost
-	Kept       string            // the folder with the replaced files, set by Apply
-	LastTerm   uint64            // of the last log that was read, with what is mended
-	OwnTerm    uint64            // of what was whole before
-	Stamped    bool              // the logs have frames of format 3, with what is mended
+	Left       []inspect.Damage    // what can't be repaired
+	Holdings   []inspect.Holding   // by bucket, set by New
+	EndMended  bool                // entries with nothing behind them were taken from another node: more may have followed
+	Acceptable bool                // AcceptLoss would repair some of Left
+	HasPeers   bool                // AcceptLoss changes nothing, since other nodes may have what is lost
+	Kept       string              // the folder with the replaced files, set by Apply
+	LastTerm   uint64              // of the last log that was read, with what is mended
+	OwnTerm    uint64              // of what was whole before
+	Format     segment.StoreFormat // what the frames of the logs need, with what is mended
 
 	fs       vfs.FS
 	view     *view
@@ -102,7 +102,7 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 }
 
 // NewBucket does the same for one bucket of a store that is open and whole otherwise. Nobody may use the bucket. If
-// the plan is Stamped, the caller has to raise the format of the store before it is applied.
+// the plan has a Format, the caller has to raise the store to that before it is applied.
 func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
 	p := newPlan(fs, o)
 	var err error
@@ -260,7 +260,7 @@ func (p *Plan) Apply() error {
 		return nil
 	}
 	slices.Sort(names)
-	if i := slices.Index(names, identityFile); i > 0 && p.Stamped { // before the frames that need its format
+	if i := slices.Index(names, identityFile); i > 0 && p.Format > 0 { // before the frames that need its format
 		names = slices.Insert(slices.Delete(names, i, i+1), 0, identityFile)
 	}
 	err := p.apply(names)

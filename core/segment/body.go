@@ -13,7 +13,7 @@ import (
 // The body of a transaction is the data of its entry. uvarint is the unsigned LEB128 of
 // encoding/binary, in its shortest form.
 //
-//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept
+//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyRewinds
 //	partition    u16
 //	first        uvarint  sequence of the first event
 //	distance     uvarint  index of the entry minus the leader's commit index when it was proposed
@@ -39,8 +39,10 @@ const (
 	bodySingle              // there is one event
 	bodyStamped             // there is a stamp
 	bodySwept               // some events are shells: see shell.go
+	_                       // reserved
+	bodyRewinds             // the stamp is lower than those of earlier entries
 
-	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept
+	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyRewinds
 )
 
 // Stamp is what a transaction of format 3 has beyond one of format 1.
@@ -49,6 +51,8 @@ type Stamp struct {
 	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
 	// which of some likely contents that had.
 	Noise uint32
+	// Rewinds says that Stored is lower than in earlier entries, which needs format 5.
+	Rewinds bool
 }
 
 const noiseSize = 4
@@ -326,7 +330,29 @@ func (e *Entry) Partition() (p event.PartitionID, ok bool) {
 	return event.PartitionID(binary.LittleEndian.Uint16(e.Data[1:])), true
 }
 
-// IsNew says whether an entry needs format 3.
-func (e Entry) IsNew() bool {
-	return e.Kind == Transaction && len(e.Data) > 0 && e.Data[0]&(bodyStamped|bodySwept) != 0
+// StoreFormat is the format of a store that the frames in its logs need. Zero stands for frames that each
+// version reads.
+type StoreFormat uint8
+
+// The formats that have brought new frames.
+const (
+	FormatStamped StoreFormat = 3 // stamps, shells, own partitions and packed segments
+	FormatRewound StoreFormat = 5 // stamps that go back
+)
+
+// FormatOf returns the format that some entries need.
+func FormatOf(entries ...Entry) StoreFormat {
+	var flags byte
+	for i := range entries {
+		if e := &entries[i]; e.Kind == Transaction && len(e.Data) > 0 {
+			flags |= e.Data[0]
+		}
+	}
+	switch {
+	case flags&bodyRewinds != 0:
+		return FormatRewound
+	case flags&(bodyStamped|bodySwept) != 0:
+		return FormatStamped
+	}
+	return 0
 }

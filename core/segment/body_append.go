@@ -45,6 +45,9 @@ func (s Stamp) AppendBody(
 	if s.Stored > 0 {
 		flags |= bodyStamped
 	}
+	if s.Rewinds {
+		flags |= bodyRewinds
+	}
 	dst = append(dst, flags)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(txn.Partition))
 	dst = binary.AppendUvarint(dst, uint64(first))

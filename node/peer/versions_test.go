@@ -2,11 +2,15 @@ package peer
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
+	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/wire"
+	"sierradb/vfs"
 )
 
 // TestVersions upgrades a node and takes it back. Whoever speaks version 1 gets what that has of a message, and no
@@ -59,6 +63,26 @@ func TestVersions_TooOld(t *testing.T) {
 		a.awaitLog(t, "node 1 runs an older program")
 		b.awaitLog(t, "node 1 runs an older program")
 	}
+}
+
+// TestVersions_Format: a node is refused whose program can't read the frames that this store may send it.
+func TestVersions_Format(t *testing.T) {
+	f := func(format segment.StoreFormat, speaks uint8, want string) {
+		t.Helper()
+		fs := vfs.NewMem(vfs.MemOptions{})
+		if err := core.WriteIdentity(fs, core.Identity{Format: format}); err != nil {
+			t.Fatal(err)
+		}
+		got := string((&Transport{o: Options{Files: fs, Maps: new(placement.Current)}}).tooOld(Node{speaks: speaks}))
+		if (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("format %d, version %d: refusal %q, want %q", format, speaks, got, want)
+		}
+	}
+	f(0, wire.Placing, "")
+	f(segment.FormatStamped, wire.Placing, "format 3")
+	f(segment.FormatStamped, wire.Journalling, "")
+	f(segment.FormatRewound, wire.Journalling, "format 5")
+	f(segment.FormatRewound, wire.Rewinding, "")
 }
 
 func TestVersions_Read(t *testing.T) {

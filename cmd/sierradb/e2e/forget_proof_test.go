@@ -46,8 +46,8 @@ func TestForget_ProofOfACluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if identity, _, err := core.ReadIdentity(files); err != nil || identity.Stamped || !done {
-		t.Fatalf("with nothing deleted: %s; format 3: %v, %v", reply, identity.Stamped, err)
+	if identity, _, err := core.ReadIdentity(files); err != nil || identity.Stamped() || !done {
+		t.Fatalf("with nothing deleted: %s; format 3: %v, %v", reply, identity.Stamped(), err)
 	}
 
 	kept := filepath.Join(drained.dir, "replaced", "1", "buckets")
