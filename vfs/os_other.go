@@ -18,6 +18,7 @@ import (
 //     the end
 //   - that Evict drops anything from the page cache: recovery after a failed sync may read
 //     data that never reached the medium
+//   - that Direct reads past the page cache
 //   - that Sync notices a file that was deleted, or a Pool one that was replaced
 //   - the result of Free: the free space is unknown, and reported as unlimited
 
@@ -30,6 +31,9 @@ func evict(f *os.File) error {
 	_, err := f.Stat()
 	return err
 }
+
+// Direct returns fs: only Linux can be told to read a cached file from the disk.
+func Direct(fs FS) FS { return fs }
 
 func (o *osFS) syncDir(path string) error {
 	st, err := os.Stat(path)

@@ -86,7 +86,8 @@ type File interface {
 	// of the process. The file must be open for writing: NFS locks no other.
 	TryLock() (bool, error)
 	// Evict drops the file's clean pages from the page cache, so that the next read comes from
-	// the medium. Recovery calls it before it trusts what it reads.
+	// the medium. Recovery calls it before it trusts what it reads. Pages that another process
+	// has mapped stay: see [Direct].
 	Evict() error
 	// Close closes the file. It does not sync.
 	Close() error

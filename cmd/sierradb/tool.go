@@ -59,6 +59,7 @@ type toolCall struct {
 	stdout        *output
 	stderr        io.Writer
 	journalDamage *event.DamageError // of a store that was read
+	direct        bool               // stores are read past the page cache
 	meter         *meter
 }
 
@@ -233,6 +234,9 @@ func (c *toolCall) openStore(dir string) (vfs.FS, core.Identity, error) {
 	fs, err := openDir(dir)
 	if err != nil {
 		return nil, core.Identity{}, err
+	}
+	if c.direct {
+		fs = vfs.Direct(fs)
 	}
 	if text := unfinished(dir); text != "" {
 		return nil, core.Identity{}, errors.New(text)

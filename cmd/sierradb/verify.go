@@ -77,6 +77,7 @@ type verifiedBucket struct {
 }
 
 func verify(c *toolCall) (int, error) {
+	c.direct = true
 	fs, id, err := c.openStore(c.dir)
 	if err != nil {
 		return 0, err

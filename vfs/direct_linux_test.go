@@ -1,0 +1,83 @@
+package vfs_test
+
+import (
+	"bytes"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+
+	"golang.org/x/sys/unix"
+	"pgregory.net/rapid"
+
+	"sierradb/vfs"
+)
+
+func openDirect(t *testing.T, path string) vfs.File {
+	t.Helper()
+	fs, err := vfs.OpenOS(filepath.Dir(path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := vfs.Direct(fs).Open(filepath.Base(path), vfs.Read)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
+	return f
+}
+
+// TestDirect_ReadsLikeTheSystem reads ranges that are not aligned from a file that was written and not synced.
+func TestDirect_ReadsLikeTheSystem(t *testing.T) {
+	path, content := filepath.Join(t.TempDir(), "f"), make([]byte, 2<<20+1234)
+	rand.NewChaCha8([32]byte{}).Read(content)
+	if err := os.WriteFile(path, content, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := openDirect(t, path)
+	rapid.Check(t, func(t *rapid.T) {
+		off := rapid.IntRange(0, len(content)+5000).Draw(t, "offset")
+		got := make([]byte, rapid.IntRange(1, len(content)+5000).Draw(t, "length"))
+		want := content[min(off, len(content)):min(off+len(got), len(content))]
+		n, err := f.ReadAt(got, int64(off))
+		if !bytes.Equal(got[:n], want) || n == len(got) && err != nil || n < len(got) && err != io.EOF {
+			t.Fatalf("%d bytes and %v, expected the %d bytes of the file", n, err, len(want))
+		}
+	})
+}
+
+func TestDirect_ReadsMappedPagesFromTheDisk(t *testing.T) {
+	mapped, path, content := viewed(t)
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	fromDisk := func(f vfs.File) int64 {
+		var before, after unix.Rusage
+		unix.Getrusage(unix.RUSAGE_THREAD, &before)
+		if _, err := f.ReadAt(make([]byte, len(content)), 0); err != nil {
+			t.Fatal(err)
+		}
+		unix.Getrusage(unix.RUSAGE_THREAD, &after)
+		return int64(after.Inblock-before.Inblock) * 512
+	}
+	if err := mapped.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	if err := mapped.Evict(); err != nil {
+		t.Fatal(err)
+	}
+	if fromDisk(mapped) < viewedSize {
+		t.Skip("the file system of the temporary folder counts no reads from a disk")
+	}
+	for off := int64(0); off < viewedSize; off += 4096 {
+		warm(t, mapped, off)
+	}
+	f := openDirect(t, path)
+	if err := f.Evict(); err != nil {
+		t.Fatal(err)
+	}
+	if n := fromDisk(f); n < viewedSize {
+		t.Errorf("%d of %d bytes came from the disk", n, viewedSize)
+	}
+}
