@@ -33,7 +33,8 @@ var ECluster = Module{
 				"are nodes. These are answered when the cluster has stored the wish, before anything has moved. " +
 				"After UNAVAILABLE or TIMEOUT they may be repeated.",
 			"RECOVER removes nodes that are gone for good, whatever they had. A bucket that has lost its majority by that " +
-				"goes on from its best copy, and acknowledged events may be lost. All other nodes must be up. " +
+				"goes on from its best copy: acknowledged events may be lost, and acknowledged deletions undone. The reply " +
+				"names those buckets. All other nodes must be up. " +
 				"Without nodes, it is for buckets whose majority was replaced at the same time.",
 			"UPGRADE raises the store to format 3 and deletes nothing: see [forgetting.md](forgetting.md#format-3). " +
 				"Older programs can't open it any more.",

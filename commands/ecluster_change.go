@@ -59,5 +59,6 @@ func recoveryLines(nodes []int, recovered []event.Recovery) (lines []string) {
 		return append(lines, "lost: nothing, since each bucket has kept its majority")
 	}
 	return append(lines, "lost: whatever was acknowledged behind these events. Their versions and sequences are given "+
-		"again, and readers whose position is behind them get WRONGPOS")
+		"again, and readers whose position is behind them get WRONGPOS. Deletions among what is lost are undone: repeat "+
+		"the latest ETRIM, EERASE and EKEEP")
 }

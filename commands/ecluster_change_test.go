@@ -64,7 +64,8 @@ func TestECluster_RecoverNamesTheLoss(t *testing.T) {
 +removed: nodes 1, 2; a machine can join again with an empty directory
 +bucket 1: goes on from the copy of node 4, with 90 events; another node had reported 97, so the loss is at least 7
 +bucket 3: goes on from the copy of node 0, with 1 event; no node is known to have had more
-+lost: whatever was acknowledged behind these events.`
++lost: whatever was acknowledged behind these events. Their versions and sequences are given again, and readers ` +
+		"whose position is behind them get WRONGPOS. Deletions among what is lost are undone"
 	if got := strings.ReplaceAll(h.do("ECLUSTER", "RECOVER", "1", "2"), "\r", ""); !strings.HasPrefix(got, want) {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -33,7 +33,7 @@ func (j *eventLogger) placement(fact any) {
 		}
 	case *event.Forced:
 		j.log.Warn("the bucket goes on from this node's copy alone: what only the lost nodes had is given up",
-			"bucket", f.Bucket, "last_entry", f.Last)
+			"bucket", f.Bucket, "last_entry", f.Last, "note", "later events are lost, and later deletions are undone")
 	}
 }
 

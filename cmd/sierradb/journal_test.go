@@ -40,7 +40,8 @@ func TestTools_DamagedJournal(t *testing.T) {
 		{"repair --dir db", exitDamage, "repair --accept-loss --yes"},
 		{"repair --dir db --yes", exitError, "repair --accept-loss --yes"},
 		{"repair --dir db --accept-loss", exitDamage, "giving up"},
-		{"repair --dir db --accept-loss --yes", exitOK, "giving up"},
+		{"repair --dir db --accept-loss --json", exitDamage, `"given_up":{"journal":true,"buckets":[],"deletions_may`},
+		{"repair --dir db --accept-loss --yes", exitOK, "given up: what only the journal had"},
 		{"verify --dir db", exitOK, "no damage"},
 	} {
 		got := runWith(nil, strings.Fields(step.line)...)

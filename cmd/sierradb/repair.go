@@ -28,7 +28,8 @@ checksums is not used. Replaced files are kept in DIR/replaced.
 
 Partitions that have lost events, or may have, stay read-only. With --accept-loss they
 go on without what nothing brings back. Versions of lost events may be given again, and
-their sequences, too, if the end of a log is lost.
+their sequences, too, if the end of a log is lost. Trims and erasures among the lost
+entries are undone. The output names what is given up.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		dirFlag(c, fs)
@@ -46,6 +47,7 @@ type repaired struct {
 	Copies  []string       `json:"copies"` // by bucket
 	Actions []repairAction `json:"actions"`
 	Left    []jsonDamage   `json:"left"`
+	GivenUp *givenUp       `json:"given_up,omitempty"`
 }
 
 type repairAction struct {
@@ -112,23 +114,24 @@ func runRepair(c *toolCall) (int, error) {
 		}
 	}
 	p.Actions = append(ofJournal, p.Actions...)
+	lost := newGivenUp(p.Losses, len(ofJournal) > 0)
 	code := exitOK
 	if len(p.Left) > 0 || len(p.Actions) > 0 && !c.yes {
 		code = exitDamage
 	}
 	if c.json {
 		r := repaired{Applied: c.yes, Kept: p.Kept, Actions: []repairAction{}, Left: damageAsJSON(p.Left),
-			Copies: holdings(p.Holdings).asJSON()}
+			Copies: holdings(p.Holdings).asJSON(), GivenUp: lost}
 		for _, a := range p.Actions {
 			r.Actions = append(r.Actions, repairAction{a.File, a.Offset, a.Reason, a.Entries, a.How, a.Note})
 		}
 		return code, c.printJSON(r)
 	}
-	printRepair(c, p)
+	printRepair(c, p, lost)
 	return code, nil
 }
 
-func printRepair(c *toolCall, p *repair.Plan) {
+func printRepair(c *toolCall, p *repair.Plan, lost *givenUp) {
 	verb := "can be repaired"
 	if c.yes {
 		verb = "repaired"
@@ -146,11 +149,14 @@ func printRepair(c *toolCall, p *repair.Plan) {
 	for i := range p.Left {
 		c.printf("%s: can't be repaired", describeDamage(&p.Left[i]))
 	}
+	if lost != nil {
+		lost.print(c)
+	}
 	c.printHoldings(p.Holdings)
-	switch lost := holdings(p.Holdings).buckets(inspect.CopyLost); {
+	switch gone := holdings(p.Holdings).buckets(inspect.CopyLost); {
 	case len(p.Actions)+len(p.Left) == 0:
 		c.printf("no damage")
-	case len(lost) > 0 && len(lost) == len(p.Left):
+	case len(gone) > 0 && len(gone) == len(p.Left):
 		c.printf("start the node; if no other one has a copy, restore the backups of all nodes")
 	case p.Acceptable:
 		c.printf("another backup may have what is missing (--from OUT); --accept-loss goes on without")

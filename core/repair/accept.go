@@ -3,12 +3,42 @@ package repair
 import (
 	"fmt"
 	"path"
+	"slices"
 
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/core/route"
 	"sierradb/core/segment"
 )
+
+// Loss is what a plan gives up of the log of one bucket.
+type Loss struct {
+	Bucket  event.BucketID
+	Entries []segment.Run  // that are lost within the log
+	Events  []inspect.Lost // of those entries, as far as later events of their partitions tell
+	// Ends is set if the end of the log is lost, or may be. It has the first sequence that each partition lacks then.
+	Ends []segment.NextSequence
+}
+
+// lossOf returns the loss of a bucket, which it adds if there is none. Buckets are repaired one after the other.
+func (p *Plan) lossOf(b event.BucketID) *Loss {
+	if n := len(p.Losses); n == 0 || p.Losses[n-1].Bucket != b {
+		p.Losses = append(p.Losses, Loss{Bucket: b})
+	}
+	return &p.Losses[len(p.Losses)-1]
+}
+
+// loseEnd notes that whatever followed the entries that log has read is given up.
+func (p *Plan) loseEnd(b event.BucketID, log *inspect.Log) {
+	loss := p.lossOf(b)
+	loss.Ends = nil
+	for i := range p.identity.Partitions {
+		if id := event.PartitionID(i); route.BucketOf(id, p.identity.Buckets) == b {
+			loss.Ends = append(loss.Ends, segment.NextSequence{Partition: id, Sequence: log.NextSequence(id)})
+		}
+	}
+}
 
 // acceptLoss lets the log of a bucket go on without the entries that nothing brings back. What follows them stays.
 // If nothing does, the log is cut there, so that their numbers are given again. It returns whether that changed
@@ -36,6 +66,7 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Dam
 				return false, err
 			}
 			p.isCut[b], changed = true, true
+			p.loseEnd(b, log)
 		case d.Missing() == 0 || accepted.Has(d.First, d.Last):
 			continue
 		default:
@@ -45,6 +76,13 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Dam
 		p.Actions = append(p.Actions, a)
 	}
 	if len(accepted) > known {
+		loss := p.lossOf(b)
+		loss.Entries = append(loss.Entries, accepted[known:]...)
+		for _, l := range log.Lost {
+			if !event.IsOwn(l.Partition, p.identity.Partitions) && !slices.Contains(loss.Events, l) {
+				loss.Events = append(loss.Events, l)
+			}
+		}
 		data := segment.EncodeAccepted(seed, accepted)
 		p.view.replace(path.Join(log.Dir, bucket.AcceptedName), piece{data: data, size: int64(len(data))}, true)
 	}

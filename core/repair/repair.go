@@ -47,6 +47,7 @@ type Options struct {
 type Plan struct {
 	Actions    []Action
 	Left       []inspect.Damage    // what can't be repaired
+	Losses     []Loss              // what AcceptLoss gives up
 	Holdings   []inspect.Holding   // by bucket, set by New
 	EndMended  bool                // entries with nothing behind them were taken from another node: more may have followed
 	Acceptable bool                // AcceptLoss would repair some of Left
@@ -191,6 +192,9 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			m.state.Reason += fmt.Sprintf("; nothing shows whether entries after %d are lost, too", last)
 			p.Left, p.Acceptable = append(p.Left, *m.state), true
 			return nil
+		}
+		if !reserved {
+			p.loseEnd(b, log)
 		}
 		p.replaceState(b, log, m.state, reserved)
 		return nil

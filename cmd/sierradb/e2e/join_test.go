@@ -288,7 +288,8 @@ func TestJoin_MostNodesAreLost(t *testing.T) {
 	g.first.wantRefusal(t, "RECOVER 1", "node 2 is not up", "name it, too")
 
 	g.first.wantReply(t, "RECOVER 1 2", "removed: nodes 1, 2", "bucket 3: goes on from the copy of node 0",
-		"lost: whatever was acknowledged behind")
+		"lost: whatever was acknowledged behind", "Deletions among what is lost are undone")
+	g.first.awaitLog(t, "later deletions are undone")
 	late.await(t)
 	g.use(g.first, late)
 	launch(t, c.nodes[1].dir, c.nodes[1].args...).wantEnd(t, 0, "this node was removed from its cluster")
