@@ -4,27 +4,55 @@ import (
 	"cmp"
 	"errors"
 	"io"
+	"math"
+	"os"
+	"slices"
 	"sync"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// Direct returns the files of [OpenOS] such that those which are opened with [Read] are read from the disk, past the
-// page cache. [File.Evict] is not enough for that beside another process: Linux keeps the pages that any process has
-// mapped. Reads still see all earlier writes, since Linux first writes the dirty pages of their range.
+// Direct returns the files of [OpenOS] such that those which are opened with [Read] are read from the disk.
+// [File.Evict] is not enough for that beside another process, since Linux keeps the pages that any process has mapped.
+// So a file that still has cached pages after an eviction is read with direct I/O; the others keep the system's
+// read-ahead, which makes them twice as fast. Direct reads see all earlier writes: Linux first writes the dirty pages.
 //
-// Where the file system has no direct I/O, and on other systems than Linux, files are read as without Direct.
+// Where the file system has no direct I/O, the pages that stay are read from the cache. On other systems than Linux,
+// Direct changes nothing.
 func Direct(fs FS) FS { return directFS{fs} }
 
 type directFS struct{ FS }
 
 func (d directFS) Open(name string, flag Flag) (File, error) {
 	f, err := d.FS.Open(name, flag)
-	if file, ok := f.(*osFile); ok && !file.writable && file.setDirect(true) == nil {
-		return directFile{file, file}, nil
+	file, ok := f.(*osFile)
+	if !ok || file.writable || file.Evict() == nil && file.isUncached() || file.setDirect(true) != nil {
+		return f, err
 	}
-	return f, err
+	return directFile{file, file}, nil
+}
+
+// isUncached reports whether it is certain that the page cache has no page of the file.
+func (f *osFile) isUncached() bool {
+	size, err := f.Size()
+	if err != nil || size == 0 || size > math.MaxInt {
+		return false
+	}
+	cached := make([]byte, size/int64(os.Getpagesize())+1)
+	err = control(f.f, func(fd int) error {
+		pages, err := unix.Mmap(fd, 0, int(size), unix.PROT_READ, unix.MAP_SHARED)
+		if err != nil {
+			return err
+		}
+		defer unix.Munmap(pages)
+		if _, _, errno := unix.Syscall(unix.SYS_MINCORE,
+			uintptr(unsafe.Pointer(&pages[0])), uintptr(size), uintptr(unsafe.Pointer(&cached[0]))); errno != 0 {
+			return errno
+		}
+		return nil
+	})
+	return err == nil && !slices.ContainsFunc(cached, func(page byte) bool { return page&1 != 0 })
 }
 
 func (f *osFile) setDirect(on bool) error {

@@ -29,13 +29,23 @@ func openDirect(t *testing.T, path string) vfs.File {
 	return f
 }
 
-// TestDirect_ReadsLikeTheSystem reads ranges that are not aligned from a file that was written and not synced.
+// TestDirect_ReadsLikeTheSystem reads ranges that are not aligned, of a file that is mapped and was not synced.
 func TestDirect_ReadsLikeTheSystem(t *testing.T) {
 	path, content := filepath.Join(t.TempDir(), "f"), make([]byte, 2<<20+1234)
 	rand.NewChaCha8([32]byte{}).Read(content)
 	if err := os.WriteFile(path, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	other, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	mapped, err := unix.Mmap(int(other.Fd()), 0, len(content), unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil || !bytes.Equal(mapped, content) {
+		t.Fatalf("map the file: %v", err)
+	}
+	defer unix.Munmap(mapped)
 	f := openDirect(t, path)
 	rapid.Check(t, func(t *rapid.T) {
 		off := rapid.IntRange(0, len(content)+5000).Draw(t, "offset")
