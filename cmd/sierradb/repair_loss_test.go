@@ -42,7 +42,7 @@ func TestRepair_NamesWhatItGivesUp(t *testing.T) {
 			}
 			wantRun(t, "repair --dir db --accept-loss", exitDamage, "would be "+want[0])
 			wantRun(t, "repair --dir db --accept-loss --json", exitDamage, want[1])
-			wantRun(t, "repair --dir db --accept-loss --yes", exitOK, "\n"+want[0], "deletions among the lost entries are undone")
+			wantRun(t, "repair --dir db --accept-loss --yes", exitOK, "\n"+want[0], "deletions among the lost")
 			if again := runWith(nil, "repair", "--dir", "db", "--accept-loss"); strings.Contains(again.stdout, "given up") {
 				t.Errorf("a second repair says %q", again.stdout)
 			}

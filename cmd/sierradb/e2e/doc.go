@@ -6,7 +6,7 @@
 // Go they skip without, and say so:
 //
 //   - redis-cli, for the examples of the product document
-//   - SIERRADB_UPGRADE=1, for the upgrade of a cluster from an old release, which is built from the history of the
+//   - SIERRADB_UPGRADE=1, for the upgrade of a cluster from old releases, which are built from the history of the
 //     repository
 //   - SIERRADB_E2E_CLIENTS=1, for the client libraries of other languages;
 //     .ci/clients installs those and says which variables to set

@@ -19,13 +19,13 @@ import (
 // directories that every later one must open.
 const oldRelease = "4894c51"
 
+// lastRelease is the latest commit whose program is in use. It writes formats 1 to 4.
+const lastRelease = "1d05653"
+
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
 func TestUpgrade(t *testing.T) {
-	if os.Getenv("SIERRADB_UPGRADE") == "" {
-		t.Skip("builds an old release and takes a minute: set SIERRADB_UPGRADE=1, as CI does")
-	}
-	old := buildOld(t)
+	old := buildRelease(t, oldRelease)
 	t.Run("forget", func(t *testing.T) { forgetAfterUpgrade(t, old) })
 
 	alone := launchIn(t, old, freeAddr(t), filepath.Join(t.TempDir(), "data"))
@@ -59,14 +59,7 @@ func TestUpgrade(t *testing.T) {
 	}
 	c.awaitWell(t)
 	l := startAppends(t, c)
-	change := func(what string, node int, program []string) {
-		t.Helper()
-		l.longest()
-		c.nodes[node].stop(t)
-		c.launchBy(t, program, node, c.nodes[node].addr, c.nodes[node].dir)
-		c.awaitWell(t)
-		t.Logf("%s: the longest request took %v", what, l.longest())
-	}
+	change := l.changer(t, c)
 	change("node 0 is restarted", 0, old)
 	change("node 0 gets the new program", 0, nil)
 	wantTool(t, 0, "an upgrade is under way", "status", "--address", c.nodes[0].addr)
@@ -101,15 +94,79 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// buildOld builds the old release from the history of this repository. It returns a command that runs it with the
+// TestUpgrade_LastRelease upgrades a cluster that uses all formats of the last release node by node, takes a node back
+// while the others are old, and appends all the time. Each program opens the journal that the other one has left.
+func TestUpgrade_LastRelease(t *testing.T) {
+	last := buildRelease(t, lastRelease)
+	c := newCluster(t)
+	for i := range c.nodes {
+		c.launchBy(t, last, i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
+	}
+	c.awaitWell(t)
+	db := dial(t, c.nodes[0].addr)
+	db.must(t, "ECLUSTER", "FACTOR", "5") // writes the map
+	for range 3 {
+		db.must(t, "EAPPEND", "trimmed", "Happened")
+	}
+	db.must(t, "ETRIM", "trimmed", "MAXLEN", "1")
+	db.must(t, "EGROUP", "CREATE", "billing", "PREFIX", "trimmed")
+	l := startAppends(t, c)
+	kill := func(node int, next []string) {
+		t.Helper()
+		eventually(t, "the node has a journal", func() bool {
+			_, err := os.Stat(filepath.Join(c.nodes[node].dir, "journal"))
+			return err == nil
+		})
+		c.nodes[node].Kill()
+		c.launchBy(t, next, node, c.nodes[node].addr, c.nodes[node].dir)
+		c.awaitWell(t)
+	}
+	kill(0, nil)
+	kill(0, last)
+	change := l.changer(t, c)
+	change("node 0 gets the new program", 0, nil)
+	change("node 0 is taken back", 0, last)
+	for i := range c.nodes {
+		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
+	}
+	l.stop()
+	for _, n := range c.nodes {
+		l.check(t, n)
+		if events, err := dial(t, n.addr).scanStream("trimmed", ""); err != nil || len(events) != 1 {
+			t.Errorf("the trimmed stream has %d events at %s, want 1: %v", len(events), n.addr, err)
+		}
+	}
+	dealt, _ := dial(t, c.nodes[1].addr).must(t, "EGREAD", "billing", "worker", "BLOCK", "0").Get("events")
+	if len(dealt.Elems) != 1 {
+		t.Errorf("the group hands out %v, want the event that is not trimmed", dealt)
+	}
+}
+
+// changer returns a function that stops a node, starts it with a program (nil: the new one), and logs the longest
+// request meanwhile.
+func (l *appends) changer(t *testing.T, c *cluster) func(what string, node int, program []string) {
+	return func(what string, node int, program []string) {
+		t.Helper()
+		l.longest()
+		c.nodes[node].stop(t)
+		c.launchBy(t, program, node, c.nodes[node].addr, c.nodes[node].dir)
+		c.awaitWell(t)
+		t.Logf("%s: the longest request took %v", what, l.longest())
+	}
+}
+
+// buildRelease builds a release from the history of this repository. It returns a command that runs it with the
 // arguments of the command line that follows, whose program it leaves out.
-func buildOld(t *testing.T) []string {
+func buildRelease(t *testing.T, commit string) []string {
 	t.Helper()
+	if os.Getenv("SIERRADB_UPGRADE") == "" {
+		t.Skip("builds an old release and takes a minute: set SIERRADB_UPGRADE=1, as CI does")
+	}
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "sierradb-old")
-	build := exec.Command("sh", "-ec", `git -C ../../.. archive "$0" | tar -x -C "$1"; cd "$1"; go build -o "$2" ./cmd/sierradb`, oldRelease, dir, binary)
+	build := exec.Command("sh", "-ec", `git -C ../../.. archive "$0" | tar -x -C "$1"; cd "$1"; go build -o "$2" ./cmd/sierradb`, commit, dir, binary)
 	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("build %s, which needs the history of the repository: %v\n%s", oldRelease, err, out)
+		t.Fatalf("build %s, which needs the history of the repository: %v\n%s", commit, err, out)
 	}
 	return []string{"sh", "-c", `shift; exec "$0" "$@"`, binary}
 }

@@ -1,0 +1,213 @@
+package e2e
+
+import (
+	"archive/zip"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"iter"
+	"os"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"testing"
+
+	"sierradb/client"
+)
+
+// storeContents is all that clients can read of a store of testdata/stores.
+type storeContents struct {
+	Events  [][]client.Event // by partition
+	Streams []client.ListedStream
+	First   map[string]uint64 // the first version that is kept, by stream
+	Rules   []client.ListedRule
+	Group   *groupContents
+	// Position is one that the release gave to a consumer of all events, and Behind the number of events after it.
+	Position string
+	Behind   int
+}
+
+type groupContents struct {
+	Lag    uint64
+	Parked []client.Event
+}
+
+const (
+	storedPartitions = 4
+	storedGroup      = "billing"
+)
+
+// TestStores opens the stores that a release has written, and wants all that the release itself read of them.
+func TestStores(t *testing.T) {
+	for _, name := range []string{"format2", "format3", "format4"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir, want := unpackStore(t, name)
+			wantWhole(t, dir, want)
+		})
+	}
+	t.Run("format4 after a power cut", func(t *testing.T) {
+		dir, want := unpackStore(t, "format4")
+		eraseUnsynced(t, dir, want)
+		wantWhole(t, dir, want)
+	})
+}
+
+func unpackStore(t *testing.T, name string) (dir string, want storeContents) {
+	t.Helper()
+	archive, err := zip.OpenReader("testdata/stores/" + name + ".zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	dir = t.TempDir()
+	text, err := fs.ReadFile(archive, "contents.json")
+	if err := errors.Join(err, json.Unmarshal(text, &want), os.CopyFS(dir, archive)); err != nil {
+		t.Fatal(err)
+	}
+	dir = filepath.Join(dir, "data")
+	// The port of the node that was removed may belong to anybody by now.
+	if peers, err := os.ReadFile(filepath.Join(dir, "peers.json")); err == nil {
+		peers = regexp.MustCompile(`127\.0\.0\.1:\d+`).ReplaceAll(peers, []byte(freeAddr(t)))
+		if err := os.WriteFile(filepath.Join(dir, "peers.json"), peers, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return dir, want
+}
+
+// eraseUnsynced zeroes the payloads in the segments that the journal has, too: those writes were never synced there.
+func eraseUnsynced(t *testing.T, dir string, want storeContents) {
+	t.Helper()
+	journal := readFile(t, filepath.Join(dir, "journal"))
+	segments, _ := filepath.Glob(filepath.Join(dir, "buckets", "*", "*.seg"))
+	erased := 0
+	for _, name := range segments {
+		b := readFile(t, name)
+		for _, events := range want.Events {
+			for _, e := range events {
+				if at := bytes.Index(b, e.Payload); len(e.Payload) > 0 && at >= 0 && bytes.Contains(journal, e.Payload) {
+					clear(b[at:][:len(e.Payload)])
+					erased++
+				}
+			}
+		}
+		if err := os.WriteFile(name, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if erased == 0 {
+		t.Fatal("the journal has no event")
+	}
+}
+
+func readFile(t *testing.T, name string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// wantWhole verifies a store, reads it with a server, appends to each stream, and verifies it again.
+func wantWhole(t *testing.T, dir string, want storeContents) {
+	t.Helper()
+	wantTool(t, 0, "no damage", "verify", "--dir", dir)
+	s := start(t, dir, storeSettings(t)...)
+	db := connect(t, s)
+	if got := readStore(t, db, want.Position, want.Group != nil); !reflect.DeepEqual(got, want) {
+		t.Errorf("the store has\n%s\nwant\n%s", asJSON(t, got), asJSON(t, want))
+	}
+	for _, stream := range want.Streams {
+		_, err := db.Append(t.Context(), client.NewEvent{
+			Stream: stream.ID, PartitionKey: stream.PartitionKey, Name: "Later", Expected: client.Exactly(stream.Version),
+		})
+		if err != nil {
+			t.Errorf("append to %s: %v", stream.ID, err)
+		}
+	}
+	s.stop(t)
+	wantTool(t, 0, "no damage", "verify", "--dir", dir)
+}
+
+// storeSettings are those of the servers that write and read the stores.
+func storeSettings(t *testing.T) []string {
+	return []string{"--cluster-address", freeAddr(t), "--set", "segment.size_bytes=8KiB", "--set", "bucket.count=2",
+		"--set", fmt.Sprint("partition.count=", storedPartitions), "--set", "journal.size_bytes=256KiB"}
+}
+
+func connect(t *testing.T, s *server) *client.Client {
+	t.Helper()
+	db, err := client.New(client.Options{Addr: s.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { db.Close() })
+	return db
+}
+
+// readStore reads each event by its partition, its stream and its id, and all else that a store has.
+func readStore(t *testing.T, db *client.Client, position string, hasGroup bool) (c storeContents) {
+	t.Helper()
+	ctx := t.Context()
+	got := storeContents{Streams: collect(t, db.Streams(ctx, "")), First: map[string]uint64{}, Position: position}
+	byStream := map[string][]client.Event{}
+	for p := range client.PartitionID(storedPartitions) {
+		events := collect(t, db.ScanPartition(ctx, p, client.ScanOptions{}))
+		for _, e := range events {
+			if same, _, err := db.Get(ctx, e.ID); err != nil || !reflect.DeepEqual(same, e) {
+				t.Errorf("%+v is read by its id as %+v, %v", e, same, err)
+			}
+			byStream[e.Stream] = append(byStream[e.Stream], e)
+		}
+		got.Events = append(got.Events, events)
+	}
+	for _, s := range got.Streams {
+		page, err := db.StreamPage(ctx, s.ID, client.ScanOptions{PartitionKey: s.PartitionKey})
+		if err != nil || !reflect.DeepEqual(page.Events, byStream[s.ID]) {
+			t.Errorf("stream %s has %+v, its partition %+v; %v", s.ID, page.Events, byStream[s.ID], err)
+		}
+		got.First[s.ID] = page.FirstVersion
+	}
+	got.Behind = len(collect(t, db.Follow(ctx, client.All().UntilEnd(), position)))
+	var err error
+	if got.Rules, err = db.Rules(ctx); err != nil {
+		t.Fatal(err)
+	}
+	if hasGroup {
+		state, err := db.GroupState(ctx, storedGroup)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got.Group = &groupContents{Lag: state.Lag}
+		for _, job := range collect(t, db.Parked(ctx, storedGroup)) {
+			got.Group.Parked = append(got.Group.Parked, job.Event)
+		}
+	}
+	// The stored contents went through JSON, too.
+	if err := json.Unmarshal(asJSON(t, got), &c); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func collect[T any](t *testing.T, all iter.Seq2[T, error]) []T {
+	t.Helper()
+	items, err := list(all)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return items
+}
+
+func asJSON(t *testing.T, v any) []byte {
+	t.Helper()
+	text, err := json.Marshal(v)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return text
+}

@@ -1,0 +1,196 @@
+package e2e
+
+import (
+	"archive/zip"
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+var writeStores = flag.Bool("write-stores", false, "write the stores of testdata/stores that are missing")
+
+// TestStores_Write has the program of a release write the stores that TestStores reads: see testdata/stores/README.md.
+func TestStores_Write(t *testing.T) {
+	if !*writeStores {
+		t.Skip("runs only with -write-stores")
+	}
+	write := func(format int, make func(*storeWriter)) {
+		name := fmt.Sprintf("testdata/stores/format%d.zip", format)
+		if _, err := os.Stat(name); err == nil {
+			return // what a release has written never changes
+		}
+		w := &storeWriter{T: t}
+		make(w)
+		if got := readFile(t, filepath.Join(w.s.dir, "store.state"))[8]; int(got) != format {
+			t.Fatalf("the store for %s has format %d", name, got)
+		}
+		w.pack(name)
+	}
+	write(2, func(w *storeWriter) {
+		w.begin("--set", "journal.size_bytes=0")
+		w.moveToAnotherNode("--set", "journal.size_bytes=0")
+		w.appendEvents()
+		w.s.stop(t)
+	})
+	write(3, func(w *storeWriter) {
+		w.begin()
+		w.saveDeletions()
+		w.deleteAndDeal()
+		w.s.stop(t)
+	})
+	write(4, func(w *storeWriter) {
+		w.begin()
+		w.moveToAnotherNode()
+		w.deleteAndDeal()
+		w.s.stop(t) // stores the progress of the group
+		w.use(w.s.restart(t))
+		for round := 0; !w.journalHasEvents(); round++ {
+			var appends [][]any
+			for i := range 8 {
+				appends = append(appends, []any{"EAPPEND", fmt.Sprint("late-", i), "Happened", "PAYLOAD",
+					fmt.Sprintf("[journalled %d.%d]", round, i)})
+			}
+			for _, r := range w.db.Pipeline(t.Context(), appends...) {
+				w.ok(r.Value, r.Err)
+			}
+		}
+		w.s.Kill()
+	})
+}
+
+type storeWriter struct {
+	*testing.T
+	s        *server
+	db       *client.Client
+	position string
+	hasGroup bool
+	appended int
+}
+
+func (w *storeWriter) ok(_ any, err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatal(err)
+	}
+}
+
+func (w *storeWriter) use(s *server) { w.s, w.db = s, connect(w.T, s) }
+
+// begin makes a store of format 1, and notes the position behind its events.
+func (w *storeWriter) begin(args ...string) {
+	w.use(start(w.T, "", append(storeSettings(w.T), args...)...))
+	w.appendEvents()
+	events := collect(w.T, w.db.Follow(w.Context(), client.All().UntilEnd(), client.Start))
+	w.position = events[len(events)-1].Position
+}
+
+// appendEvents fills some segments with single events and transactions, also under a partition key of their own.
+func (w *storeWriter) appendEvents() {
+	event := func(stream string) client.NewEvent {
+		w.appended++
+		return client.NewEvent{
+			Stream: stream, Name: fmt.Sprint("Step", w.appended%3), Metadata: []byte{0, 255, byte(w.appended)},
+			Payload: fmt.Appendf(nil, "[event %d%s]", w.appended, strings.Repeat(" and more", w.appended%60)),
+		}
+	}
+	for i := range 48 {
+		w.ok(w.db.Append(w.Context(), event(fmt.Sprint("user-", i%6))))
+		if i%4 == 0 {
+			w.ok(w.db.AppendAll(w.Context(), event(fmt.Sprintf("order-{%d}", i%3)), event(fmt.Sprintf("invoice-{%d}", i%3))))
+			keyed := event("keyed")
+			keyed.PartitionKey = uuid.UUID{1, 2, 3}
+			w.ok(w.db.Append(w.Context(), keyed))
+		}
+	}
+}
+
+// moveToAnotherNode lets a second node join and removes the first, so that a store with a map and with changes of
+// members in its logs is left, which needs no other node.
+func (w *storeWriter) moveToAnotherNode(args ...string) {
+	first := w.s
+	door := first.args[slices.Index(first.args, "--cluster-address")+1]
+	args = append(storeSettings(w.T), args...)
+	second := start(w.T, "", append(args, "--join", door)...)
+	second.wantReply(w.T, "FACTOR 1", "OK")
+	wantTool(w.T, 0, "nodes up: 2 of 2", "status", second.addr, "--wait", "60s")
+	second.wantReply(w.T, "DRAIN 0", "OK")
+	second.awaitLine(w.T, "node 0 is drained")
+	second.wantReply(w.T, "REMOVE 0", "OK")
+	first.wantEnd(w.T, 0, "this node was removed from its cluster")
+	second.stop(w.T)
+	w.use(start(w.T, second.dir, args...))
+}
+
+// saveDeletions trims a stream event by event until its bucket writes the file that sums up its deletions.
+func (w *storeWriter) saveDeletions() {
+	const count = 2100
+	w.ok(w.db.AppendAll(w.Context(), client.NewEvent{Stream: "ticks", Name: "T"}))
+	for n := range uint64(count) {
+		if n%50 == 0 {
+			w.ok(w.db.AppendAll(w.Context(), slices.Repeat([]client.NewEvent{{Stream: "ticks", Name: "T"}}, 50)...))
+		}
+		w.ok(w.db.TrimBefore(w.Context(), client.StreamID{ID: "ticks"}, n+1))
+	}
+	eventually(w.T, "the deletions are saved", func() bool {
+		files, _ := filepath.Glob(filepath.Join(w.s.dir, "buckets", "*", "deletions"))
+		return len(files) > 0
+	})
+}
+
+// deleteAndDeal leaves deletions that are swept and others that are not, rules, and a group that has acknowledged some
+// events and parked one.
+func (w *storeWriter) deleteAndDeal() {
+	ctx, c := w.Context(), dial(w.T, w.s.addr)
+	eraseFirst := func(stream string) {
+		w.ok(w.db.Erase(ctx, collect(w.T, w.db.ScanStream(ctx, stream, client.ScanOptions{}))[0].ID))
+	}
+	c.must(w.T, "ETRIM", "user-0", "MAXLEN", "2")
+	c.must(w.T, "ETRIM", "user-1", "MAXLEN", "0")
+	eraseFirst("order-{0}")
+	w.appendEvents()
+	end, _ := c.must(w.T, "EPREAD", "*", "FROM", "LATEST", "COUNT", "0").Get("position")
+	awaitDeleted(w.T, c, end.Text(), "NOW")
+	c.must(w.T, "ETRIM", "user-2", "MINVERSION", "11")
+	eraseFirst("user-3")
+	c.must(w.T, "EKEEP", "PREFIX", "invoice-", "MAXLEN", "1000")
+	c.must(w.T, "EKEEP", "PREFIX", "order-", "MAXAGE", "3153600000000") // a hundred years
+
+	c.must(w.T, "EGROUP", "CREATE", storedGroup)
+	for i := range 5 {
+		events, _ := c.must(w.T, "EGREAD", storedGroup, "worker", "COUNT", "1", "BLOCK", "0").Get("events")
+		receipt, _ := events.Elems[0].Get("receipt")
+		if i < 4 {
+			c.must(w.T, "EGACK", storedGroup, receipt.Text())
+		} else {
+			c.must(w.T, "EGFAIL", storedGroup, receipt.Text(), "PARK")
+		}
+	}
+	w.hasGroup = true
+}
+
+func (w *storeWriter) journalHasEvents() bool {
+	journal, _ := os.ReadFile(filepath.Join(w.s.dir, "journal"))
+	return bytes.Count(journal, []byte("[journalled ")) >= 8
+}
+
+// pack writes the directory to an archive, with what the release reads of a copy of it.
+func (w *storeWriter) pack(name string) {
+	root, copied := filepath.Dir(w.s.dir), filepath.Join(w.TempDir(), "data")
+	w.ok(nil, errors.Join(os.Remove(filepath.Join(w.s.dir, "LOCK")), os.CopyFS(copied, os.DirFS(w.s.dir))))
+	contents := readStore(w.T, connect(w.T, start(w.T, copied, storeSettings(w.T)...)), w.position, w.hasGroup)
+	w.ok(nil, os.WriteFile(filepath.Join(root, "contents.json"), asJSON(w.T, contents), 0o600))
+	var b bytes.Buffer
+	archive := zip.NewWriter(&b)
+	w.ok(nil, errors.Join(archive.AddFS(os.DirFS(root)), archive.Close()))
+	w.ok(nil, os.WriteFile(name, b.Bytes(), 0o644))
+}
