@@ -88,7 +88,7 @@ func (f *identityFile) dropJournal() error {
 	} else if err != nil {
 		return err
 	}
-	return f.fs.SyncDir(".") // it may have events that are erased later
+	return f.fs.SyncDir(".") // else a power cut could bring it back after a tool has changed the segments
 }
 
 // ErrJournalDamaged says what to do about a journal that has lost a batch.

@@ -22,14 +22,13 @@ func journalled(nodes int) Options {
 }
 
 // cutOff returns the disk of a store after a power cut. Bucket 0 has synced entry 1, and the journal has 2 and 3, each
-// in a batch of its own.
+// in a batch of its own. The journal takes them since it is never told that a barrier has ended.
 func cutOff(t *testing.T, o Options) *vfs.Mem {
 	t.Helper()
 	fs := vfs.NewMem(vfs.MemOptions{})
 	s := open(t, fs, o)
 	b, err := s.Bucket(0)
 	errs := []error{err, s.Journal().Begin(), b.SaveState(segment.State{Term: 1, Vote: 1}, true)}
-	s.Journal().Eager = true
 	w := journal.Writer{Journal: s.Journal()}
 	for i := range uint64(3) {
 		errs = append(errs, b.Reserve(1, 0), b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: i + 1}}))

@@ -3,9 +3,11 @@ package sim
 import (
 	"fmt"
 	"path"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 	"sierradb/sim/damage"
 	"sierradb/vfs"
 )
@@ -30,12 +32,19 @@ func (m *machine) noteFailure(op vfs.Op) {
 		name = path.Join(name, "entry")
 	}
 	f := m.failuresOf(damage.BucketOf(name))
+	if m.redoing {
+		f = m.failuresOf(-1) // no bucket may start before the journal is redone in all of them
+	}
 	if op.Kind == vfs.OpRead {
 		f.reads, f.readAt, f.ever = true, m.w.sched.Now(), true
 		return
 	}
 	f.changes = true
-	m.shareFailure()
+	// A bucket that has to drain the journal writes its file, and the segments of the others.
+	id := m.w.sched.Running()
+	if (id.Role == actor.Replica || id.Role == actor.Indexer) && (name == journal.Name || strings.HasSuffix(name, ".seg")) {
+		m.failuresOf(int(id.N)).changes = true
+	}
 }
 
 // noteSyncFailure notes that a sync for an actor fails.

@@ -1,8 +1,11 @@
 package sim
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -12,27 +15,38 @@ import (
 
 // What is different on a machine whose buckets share a journal.
 
-// eager says whether the journal takes all barriers that it can. Else few would meet others.
-func (m *machine) eager() bool { return m.w.plan.Seed%5 > 0 }
-
 // looksForJournal says whether an operation removes what might be left of a journal on a machine that never had one.
 // Faults count operations, so it would move them all, in stored plans too.
 func (m *machine) looksForJournal(op vfs.Op) bool {
 	return m.w.knobs.JournalSize == 0 && op.Name == journal.Name
 }
 
-// shareFailure notes a failed change for all buckets. Any of them may have to drain the journal, which writes the files
-// of the others.
-func (m *machine) shareFailure() {
-	for i := 0; m.w.knobs.JournalSize > 0 && i < len(m.failures); i++ {
-		m.failures[i].changes = true
+// watchJournal looks at an operation that has ended. What a bucket cuts from a segment must not be in the journal any
+// more, which would write it there again.
+func (m *machine) watchJournal(op vfs.Op) {
+	m.redoing = m.redoing && (op.Kind != vfs.OpRemove || op.Name != journal.Name)
+	if op.Kind != vfs.OpTruncate || !strings.HasSuffix(op.Name, ".seg") || m.node == nil {
+		return
 	}
-}
-
-// failuresExplainRedo says whether a read of some bucket has failed in this life, on a machine with a journal. One that
-// is torn has the raft.state of each bucket read, and without that note of amnesia no bucket may start.
-func (m *machine) failuresExplainRedo() bool {
-	return m.w.knobs.JournalSize > 0 && slices.ContainsFunc(m.failures, func(f ioFailures) bool { return f.reads })
+	if begun, _ := m.node.Store().Journal().State(); !begun {
+		return
+	}
+	disk := m.disk.Clone()
+	disk.SetCapacity(0)
+	f, err := disk.Open(op.Name, vfs.Write)
+	if err != nil {
+		return
+	}
+	size, err := f.Size()
+	left, unreadable := core.ReadJournal(disk, nil)
+	if errors.Join(err, unreadable, f.Truncate(m.w.knobs.SegmentSize)) != nil {
+		return
+	}
+	m.w.checked("D3 cut for good")
+	if data, _ := vfs.ReadFile(left.Files, op.Name, m.w.knobs.SegmentSize); int64(len(bytes.TrimRight(data, "\x00"))) > size {
+		m.w.violate(violated("D3 cut for good", "node %d cuts %s to %d bytes, and its journal has later ones", m.index,
+			op.Name, size))
+	}
 }
 
 // spoilJournal flips a bit of the journal. A machine that is down loses power first, so that the journal is needed.
@@ -65,6 +79,9 @@ func (m *machine) redoJournal(backup vfs.FS) error {
 	left, err := core.ReadJournal(vfs.Inject(m.disk, changeNoter{m}), backup)
 	if err == nil {
 		err = left.Redo(false)
+	}
+	if _, gone := m.disk.Durable(journal.Name); err == nil && gone == nil && !slices.Contains(m.disk.Names(), journal.Name) {
+		m.w.violate(violated("D6 repair", "a power cut would bring the journal back, after the repair has changed segments"))
 	}
 	if m.disk.Review(); err != nil && !m.disk.IsCorrupt(-1) {
 		m.w.violate(violated("D6 repair", "the journal can't be redone: %v", err))

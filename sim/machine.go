@@ -50,6 +50,7 @@ type machine struct {
 	wasNew      bool          // some life had a new program
 	renews      bool          // an indexer recovers a copy anew, in this step
 	booting     bool          // is true only inside a call that recovers or mends, never between two events
+	redoing     bool          // the start has not removed the journal of the last life yet
 	remote      []*remoteDisk // of the other machines, to mend damage from
 	stopping    bool          // is true from the beginning of an orderly stop to the next boot; no client connects
 
@@ -164,7 +165,7 @@ func (m *machine) boot() {
 	m.process.Start()
 	w.model.beginLife(m.index)
 	w.counters.Add("boots", 1)
-	m.booting, m.renews = true, false
+	m.booting, m.renews, m.redoing = true, false, w.knobs.JournalSize > 0
 	var n *node.Node
 	var err error
 	ended := m.process.Guard(func() {
@@ -187,9 +188,6 @@ func (m *machine) boot() {
 	if err != nil {
 		m.startRefused(err)
 		return
-	}
-	if j := n.Store().Journal(); j != nil {
-		j.Eager = m.eager()
 	}
 	m.node, m.disk.Salt, m.startedAt = n, n.Store().Salt(), w.sched.Now()
 	if w.noteForgotten(m); !w.givenUp {
@@ -239,7 +237,7 @@ func (m *machine) startRefused(err error) {
 	m.logf("the node refuses to start: %v", err)
 	w.counters.Add("starts refused", 1)
 	excused := m.failuresExplainStart(-1) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace) || m.disk.IsCorrupt(-1)
-	if !excused && !m.failuresExplainRedo() {
+	if !excused {
 		w.violate(violated("D8 recovery", "the node refuses to start though nothing is wrong with its disk: %v", err))
 		return
 	}

@@ -65,7 +65,6 @@ func TestDump_ShowsWhatOnlyTheJournalHas(t *testing.T) {
 	defer db.Close()
 	b, err := db.Bucket(0)
 	j, name := db.Journal(), core.BucketDir(0)+"/0000000001.seg"
-	j.Eager = true
 	errs := []error{err, j.Begin(), b.SaveState(segment.State{Term: 1, Vote: 1}, true)}
 	write := func(index uint64) journal.Ticket {
 		errs = append(errs, b.Reserve(1, 0), b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: index}}))

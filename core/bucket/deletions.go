@@ -18,7 +18,6 @@ type deletions struct {
 	loaded  bool                                 // records count from now on: recovery is over
 	records uint64                               // how many of them state has
 	last    event.Place                          // of the last one
-	entry   uint64                               // its index, 0 if it was applied before the bucket was opened
 	hurry   forget.Mark                          // of the last record that says so
 	clients forget.Mark                          // no event of a client stands behind it
 	firsts  map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
@@ -61,7 +60,7 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 		d.clients = forget.MarkOf(b.End())
 	default:
 		if r, ev, stored, ok := b.recordOf(e); ok {
-			d.records, d.entry = uint64(ev.Version)+1, e.Index
+			d.records = uint64(ev.Version) + 1
 			b.delete(&deletion{Record: r, at: b.End(), stored: stored})
 			d.current.Set(d.state.Snapshot())
 		}

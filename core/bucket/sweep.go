@@ -41,9 +41,10 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 		(d.hurry.Segment() == uint64(n) || len(d.debts) == n && b.isDue(&d.debts[n-1], wall, patience))
 }
 
-// NextWork returns what deletions need next, nil if there is nothing or something is under way. All entries up to
-// synced are durable. The work is to be given back with WorkDone, done or not.
-func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
+// NextWork returns what deletions need next, nil if there is nothing or something is under way. The work is to be given
+// back with WorkDone, done or not. All applied entries must be durable, since no file may name a record that a crash can
+// take. Raft hands out for applying only what the replica has synced.
+func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 	d := &b.deletions
 	if d.records == 0 || d.work != nil || b.failed != nil || b.opts.ReadOnly {
 		return nil
@@ -51,8 +52,8 @@ func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
 	if d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
 	}
-	// No file may name a record that a crash can take, and a repair must find the files as they were.
-	if d.entry > synced || len(b.Holes()) > 0 {
+	// A repair must find the files as they were.
+	if len(b.Holes()) > 0 {
 		return nil
 	}
 	if d.work = b.nextSaving(); d.work != nil {
@@ -62,7 +63,7 @@ func (b *Bucket) NextWork(wall, patience int64, synced uint64) forget.Work {
 	for range d.debts {
 		d.turn = (d.turn + 1) % len(d.debts)
 		// Once the next segment has a durable entry, no barrier covers this one, and nothing cuts it.
-		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > min(synced, b.applied) {
+		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > b.applied {
 			continue
 		}
 		o, s := &d.debts[d.turn], b.segs[d.turn]

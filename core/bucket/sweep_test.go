@@ -82,7 +82,7 @@ var hurry, seal = forget.Record{Kind: forget.Hurry}, forget.Record{Kind: forget.
 
 // work does all that is due at a time, and returns how many segments were swept.
 func (f *forgetful) work(wall int64) (swept int, err error) {
-	for w := f.NextWork(wall, week, f.LastIndex()); w != nil && err == nil; w = f.NextWork(wall, week, f.LastIndex()) {
+	for w := f.NextWork(wall, week); w != nil && err == nil; w = f.NextWork(wall, week) {
 		for first := true; w != nil; first = false {
 			for done := false; !done && err == nil; {
 				done, err = w.Step(500)

@@ -10,6 +10,8 @@ package journal
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 
 	"sierradb/core/actor"
@@ -20,8 +22,6 @@ import (
 // Journal is the journal of a running store. It is safe for concurrent use.
 type Journal struct {
 	vfs.FS
-	// Eager makes it take barriers that meet no other, too. The simulator sets it, before the first one.
-	Eager bool
 
 	store, id, seed uint32
 	size            int64
@@ -34,6 +34,8 @@ type Journal struct {
 	at         int64 // where the next batch goes
 	reached    int64 // behind this the file has only zeros
 	buf        []byte
+	draining   bool      // a drain has begun, and not ended
+	undrained  [][]write // what that has yet to sync, by file
 
 	mu      sync.Mutex       // guards the fields below, and those that say so in each segmentFile
 	writes  []byte           // of this generation, encoded
@@ -76,7 +78,7 @@ func (j *Journal) Wanted() bool {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	wanted := !j.asked && (j.crowded > 0 || j.Eager)
+	wanted := !j.asked && j.crowded > 0
 	j.asked = j.asked || wanted
 	return wanted
 }
@@ -165,7 +167,7 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.crowded = max(j.crowded-1, 0); j.open > 0 {
+	if j.crowded = max(j.crowded-1, 0); j.open > 0 || j.hooks.Buggify("journal/crowded") {
 		j.crowded = crowdedFor
 	}
 	var f *segmentFile
@@ -179,7 +181,7 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 		return 0
 	}
 	need := batchSize(len(f.writes)) // it may be alone in its batch
-	if len(f.writes) == 0 || need > j.room || j.crowded == 0 && !j.Eager {
+	if len(f.writes) == 0 || need > j.room || j.crowded == 0 {
 		return 0
 	}
 	j.writes, j.room = append(j.writes, f.writes...), j.room-need
@@ -213,6 +215,10 @@ func (j *Journal) writeBatch() (vfs.File, Ticket, error) {
 		return nil, 0, errBusy
 	}
 	defer j.io.Unlock()
+	if j.draining {
+		j.hooks.Sometimes("journal: a batch meets a drain")
+		return nil, 0, errBusy
+	}
 	j.mu.Lock()
 	writes, last, err := j.writes[j.batched:], j.last, j.failed
 	j.batched = len(j.writes)
@@ -274,23 +280,76 @@ func (j *Journal) Drain() error {
 	return j.drain(true)
 }
 
+// drain drains the journal, or finishes the drain that the [Drainer] has begun.
 func (j *Journal) drain(wipe bool) error {
 	j.io.Lock()
 	defer j.io.Unlock()
+	if j.draining {
+		j.hooks.Sometimes("journal: a bucket finishes a drain")
+	}
+	for {
+		if done, err := j.drainStep(wipe); done {
+			return err
+		}
+	}
+}
+
+// drainFull does one step of draining a full journal, unless a bucket has drained it meanwhile.
+func (j *Journal) drainFull() (done bool) {
+	j.io.Lock()
+	defer j.io.Unlock()
+	j.mu.Lock()
+	full := j.paused && j.failed == nil
+	j.mu.Unlock()
+	if full {
+		done, _ = j.drainStep(false) // a failure is observed
+	}
+	return done || !full
+}
+
+// drainStep syncs the writes of one file in their place or, when none is left, begins the next generation. The caller
+// holds j.io.
+func (j *Journal) drainStep(wipe bool) (done bool, err error) {
+	if !j.draining && !j.beginDrain() {
+		return true, nil
+	}
+	if done = len(j.undrained) == 0; done {
+		err = j.endDrain(wipe)
+	} else {
+		err = redo(j.FS, j.undrained[0])
+		j.undrained = j.undrained[1:]
+	}
+	if err != nil {
+		done, err = true, j.fail(err)
+	}
+	if done {
+		j.draining, j.undrained = false, nil
+	}
+	return done, err
+}
+
+// beginDrain pauses the journal and notes what has to be synced. It returns false if the journal has nothing.
+func (j *Journal) beginDrain() bool {
 	j.mu.Lock()
 	writes, clean := j.writes, len(j.ends) == 0
 	j.paused = !clean
 	j.mu.Unlock()
 	if clean {
-		return nil
+		return false
 	}
 	j.hooks.Sometimes("journal: drained")
-	err := redo(j.FS, decodeWrites(writes))
-	if err == nil {
-		err = j.void(wipe)
+	files := byFile(decodeWrites(writes))
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		j.undrained = append(j.undrained, files[name])
 	}
-	if err != nil {
-		return j.fail(err)
+	j.draining = true
+	return true
+}
+
+// endDrain voids all batches, and lets the journal take barriers again.
+func (j *Journal) endDrain(wipe bool) error {
+	if err := j.void(wipe); err != nil {
+		return err
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()

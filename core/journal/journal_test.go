@@ -75,7 +75,7 @@ func (r *rig) step(ev actor.Event) actor.Effects {
 
 // commit appends to a file, and makes that durable through the journal.
 func (r *rig) commit(i int, text string) (after actor.Effects) {
-	r.j.Eager = true
+	r.j.crowded = crowdedFor
 	r.write(i, text)
 	check(r.step(actor.Event{Kind: Await, Body: r.share(i)}).Barriers[0].Files[0].Sync())
 	r.j.Ended(r.files[i : i+1])
@@ -141,7 +141,7 @@ func TestClose_NeedsNoFile(t *testing.T) {
 
 func TestWriter_OneSyncForAllThatWait(t *testing.T) {
 	r := newRig(t)
-	r.j.Eager = true
+	r.j.crowded = crowdedFor
 	r.write(0, "first")
 	first := r.step(actor.Event{Kind: Await, Token: 1, Body: r.share(0)})
 	for i := range 2 {
@@ -164,13 +164,60 @@ func TestWriter_OneSyncForAllThatWait(t *testing.T) {
 	}
 }
 
-func TestWriter_HasAFullJournalDrained(t *testing.T) {
-	r := newRig(t)
+// fill commits to the first file until the writer asks for a drain.
+func (r *rig) fill() {
 	for out := (actor.Effects{}); !slices.ContainsFunc(out.Tells, func(t actor.Tell) bool { return t.To == DrainerID }); {
 		out = r.commit(0, "some bytes of a frame")
 	}
+}
+
+// drainStep gives the drainer a turn, and returns whether it wants another.
+func (r *rig) drainStep() bool {
+	var env actor.Env
+	Drainer{r.j}.Step(&env, &actor.Event{Kind: full})
+	return len(env.Out.Tells) > 0
+}
+
+// beginDrain returns a rig whose drainer has synced the first of two files, and whether it takes a barrier then.
+func beginDrain(t *testing.T) (r *rig, takes bool) {
+	r = newRig(t)
+	r.commit(1, "kept, cut")
+	if r.fill(); !r.drainStep() {
+		t.Fatal("two files are drained in one turn")
+	}
+	r.write(0, "late")
+	return r, r.share(0) != 0
+}
+
+func TestDrain_FindsBug(t *testing.T) {
+	mutants.Plant(t, "shared-while-drained")
+	if _, takes := beginDrain(t); !takes {
+		t.Error("nothing shows it")
+	}
+}
+
+func TestDrain_BesideBatchesAndCuts(t *testing.T) {
+	r, takes := beginDrain(t)
+	if takes {
+		t.Error("a journal that is being drained takes a barrier, which the end of the drain would void")
+	}
+	if _, _, err := r.j.writeBatch(); err != errBusy {
+		t.Errorf("a batch beside a drain: %v, want it refused", err)
+	}
+	check(r.files[1].Truncate(4))
+	check(r.files[1].Sync())
+	check(r.files[1].Preallocate(64 << 10))
+	if r.drainStep() || text(r.disk, 1) != "kept" || !must(Read(r.afterPowerCut(), testSeed, testID)).Empty() {
+		t.Errorf("after a cut the drainer goes on, or the journal has something; the segment has %q", text(r.disk, 1))
+	}
+}
+
+func TestWriter_HasAFullJournalDrained(t *testing.T) {
+	r := newRig(t)
+	r.fill()
 	want := text(r.disk, 0)
-	Drainer{r.j}.Step(nil, &actor.Event{Kind: full})
+	for r.drainStep() {
+	}
 	if disk := r.afterPowerCut(); text(disk, 0) != want || !must(Read(disk, testSeed, testID)).Empty() {
 		t.Error("the segment lacks what the journal had, or that still has it")
 	}

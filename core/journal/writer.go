@@ -90,16 +90,19 @@ func (w *Writer) answer(env *actor.Env, upTo Ticket, kind actor.Kind) {
 }
 
 // Drainer is the actor that begins a journal, and drains one that is full. Both take long, and meanwhile each bucket
-// syncs for itself. A failure is observed, and ends the sharing.
+// syncs for itself. It drains one file in each turn, so that the simulator can run the other actors in between. A
+// failure is observed, and ends the sharing.
 type Drainer struct{ Journal *Journal }
 
 // Step implements [actor.Actor].
-func (d Drainer) Step(_ *actor.Env, ev *actor.Event) {
+func (d Drainer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case Begin:
 		_ = d.Journal.Begin()
 	case full:
-		_ = d.Journal.drain(false)
+		if !d.Journal.drainFull() {
+			env.Tell(DrainerID, actor.Event{Kind: full})
+		}
 	}
 }
 

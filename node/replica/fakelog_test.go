@@ -218,7 +218,7 @@ func (l *fakeLog) Expiry(string, int64) (forget.Expiry, bool, error) {
 	return forget.Expiry{}, false, nil
 }
 func (l *fakeLog) NeedsSeal(int64, int64) bool                      { return false }
-func (l *fakeLog) NextWork(int64, int64, uint64) forget.Work        { return nil }
+func (l *fakeLog) NextWork(int64, int64) forget.Work                { return nil }
 func (l *fakeLog) WorkDone(forget.Work, error) (forget.Work, error) { return nil, nil }
 func (l *fakeLog) Swept() (forget.Mark, string)                     { return 0, "" }
 func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) event.Version {

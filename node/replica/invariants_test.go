@@ -35,6 +35,7 @@ func (r *Replica) broken() string {
 		"only a leader has what is a leader's": r.isLeader ||
 			r.termStart+r.changeIndex == 0 && waiting+len(u.streams)+len(u.ids)+len(u.sequences) == 0,
 		"applied entries are committed":                       r.log.Applied() <= d.commit,
+		"applied entries are synced, which sweeps rely on":    r.log.Applied() <= d.synced,
 		"committed entries are Raft's":                        d.commit <= r.lastIndex,
 		"what waits for the disk is counted":                  entries == d.waitingEntries && bytes == d.waitingBytes,
 		"messages are being synced if a barrier is in flight": d.barrierInFlight == (len(d.syncing) > 0),

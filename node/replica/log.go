@@ -95,9 +95,9 @@ type Log interface {
 	Overdue(wall, patience int64) bool
 	// NeedsSeal says whether the last segment has to be swept. patience is how long deleted content may stay.
 	NeedsSeal(wall, patience int64) bool
-	// NextWork returns what deletions need next, nil if nothing. Entries up to synced are durable. Another actor can do
-	// it; then it is given back with WorkDone, which may return more.
-	NextWork(wall, patience int64, synced uint64) forget.Work
+	// NextWork returns what deletions need next, nil if nothing. Another actor can do it; then it is given back with
+	// WorkDone, which may return more.
+	NextWork(wall, patience int64) forget.Work
 	WorkDone(w forget.Work, failed error) (next forget.Work, err error)
 	// Swept says up to where all deletions are out of the files, and what is left.
 	Swept() (through forget.Mark, why string)

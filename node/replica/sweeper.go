@@ -25,7 +25,7 @@ const (
 func (r *Replica) tickSweep(env *actor.Env) {
 	if r.ticks >= r.sweepAt {
 		r.sweepAt, r.overdue = r.ticks+sweepTicks, r.log.Overdue(env.Wall, r.o.patience())
-		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience(), r.disk.synced))
+		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience()))
 	}
 }
 

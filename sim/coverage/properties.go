@@ -42,6 +42,7 @@ var properties = []Property{
 	{"D12 parked once", "An event is parked only after its tries or by wish, and once until it is replayed."},
 	{"D12 progress", "The stored progress of a group has passed no event that is neither processed nor parked."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
+	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},
 	{"D3 immutable", "An entry that was visible comes back with the same bytes in every later life of the node."},
 	{"D3 namesakes", "A stream that is named without a key is taken for empty only if no stream with its id lives " +

@@ -83,10 +83,7 @@ func (l *life) startReserved() {
 	})
 }
 
-func (l *life) beginJournal() {
-	l.store.Journal().Eager = true
-	l.check("begin the journal", l.store.Journal().Begin())
-}
+func (l *life) beginJournal() { l.check("begin the journal", l.store.Journal().Begin()) }
 
 // shareBatch is commitBatch through the journal.
 func (l *life) shareBatch(b batch) {
@@ -106,15 +103,14 @@ func (l *life) share() {
 		l.check("share", errors.New("the journal does not take the barrier"))
 	}
 	l.check("share", syncAll(l.fs, env.Out.Barriers[0].Files, nil))
-	j.Ended(files)
 	l.guaranteed.synced = l.log
 	l.guaranteeChanged()
 }
 
-// syncOwn tells the journal, if there is one, of a barrier that the bucket carries out itself.
+// syncOwn tells the journal, if there is one, of a barrier that the bucket carries out itself. The journal never
+// hears that a barrier has ended, so it takes the later ones as it does when several buckets are busy.
 func (r *openBucket) syncOwn(files []vfs.File) {
 	if r.store != nil {
 		r.store.Journal().Share(actor.Barrier{Files: files, Dirs: []string{bucketDir}})
-		r.store.Journal().Ended(files)
 	}
 }

@@ -89,8 +89,9 @@ func (s *Sched) traceEvent(a *hostedActor, ev *actor.Event) {
 func (p *Process) Guard(f func()) bool { return p.s.guard(p, actor.ID{}, f) }
 
 func (s *Sched) guard(m *Process, id actor.ID, f func()) (ok bool) {
+	s.running = id
 	defer func() {
-		if ok {
+		if s.running = (actor.ID{}); ok {
 			return
 		}
 		p := recover()

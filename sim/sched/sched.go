@@ -118,6 +118,7 @@ type Sched struct {
 	processes []*Process
 	trace     Trace
 	steps     uint64
+	running   actor.ID
 }
 
 // New returns a scheduler at time zero.
@@ -136,6 +137,9 @@ func (s *Sched) Now() actor.Instant { return s.now }
 // Steps is how many entries of the queue have run. It orders what happens at the same
 // time.
 func (s *Sched) Steps() uint64 { return s.steps }
+
+// Running is the actor whose code runs now. It is the zero ID in recovery, and outside of all processes.
+func (s *Sched) Running() actor.ID { return s.running }
 
 // Trace is the run's trace.
 func (s *Sched) Trace() *Trace { return &s.trace }
