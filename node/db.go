@@ -359,7 +359,7 @@ func (db *DB) disconnect() error {
 // Close finishes the calls in flight, stops the actors and releases the
 // directory. Sessions must have been disconnected.
 func (db *DB) Close() error {
-	db.saveGroups(context.Background())
+	db.prepareStop(context.Background(), false)
 	db.mu.Lock()
 	if db.closed {
 		db.mu.Unlock()

@@ -2,13 +2,11 @@ package node
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/replica"
 )
 
 // What a server needs of its database: sessions, users, the state of the node and an orderly end.
@@ -138,13 +136,16 @@ func (db *DB) survey(ctx context.Context, q *event.Query) error {
 	}
 }
 
-// saveGroups has the progress of groups stored, so that nothing comes again that consumers have acknowledged. It waits
-// for that no longer than for a handover.
-func (db *DB) saveGroups(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, handOverMax)
+// prepareStop waits for [Node.PrepareStop], at most until ctx ends or the database is closed.
+func (db *DB) prepareStop(ctx context.Context, handOver bool) {
+	// The actor keeps its own time, unless it is held up by a replica whose disk hangs.
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(3*handOverMax))
 	defer cancel()
-	q := &event.Query{Selection: event.Selection{Kind: event.UseGroup}, Group: &event.GroupRequest{Op: event.SaveGroups}}
-	_ = db.ask(ctx, q) // else those events come again
+	db.node.PrepareStop(handOver, cancel)
+	select {
+	case <-ctx.Done():
+	case <-db.closing:
+	}
 }
 
 // JournalState says whether the buckets have begun a journal, and whether that has failed.
@@ -154,36 +155,10 @@ func (db *DB) JournalState() (begun, failed bool) { return db.journal.State() }
 // others until it is closed, and can't be opened again.
 func (db *DB) Removed() <-chan struct{} { return db.removed }
 
-// handOverMax is how long a node waits for others to lead. That takes milliseconds, unless they stop as well.
-const handOverMax = time.Second
-
 // HandOver lets other nodes lead the buckets that this one leads, and waits a moment for that, at most until
 // ctx ends. Call it before the node stops, so that the others need not find out.
 func (db *DB) HandOver(ctx context.Context) {
-	if db.runner.network == nil || db.node.nodes() == 1 && db.node.maps.Get() == nil {
-		return
-	}
-	db.saveGroups(ctx)
-	ctx, cancel := context.WithTimeout(ctx, handOverMax)
-	defer cancel()
-	for b := range db.report.Buckets {
-		db.runner.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
-	}
-	db.runner.Post(event.Reporter, actor.Event{Kind: replica.HandOver})
-	pause := time.NewTicker(10 * time.Millisecond)
-	defer pause.Stop()
-	for leads := true; leads; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-pause.C:
-		}
-		q := &event.Query{Selection: event.Selection{Kind: event.SurveyBuckets}}
-		if db.ask(ctx, q) != nil {
-			return
-		}
-		leads = slices.ContainsFunc(q.Buckets, func(b event.BucketState) bool {
-			return b.Leader == db.node.o.Node && len(b.Members) > 1
-		})
+	if db.runner.network != nil {
+		db.prepareStop(ctx, true)
 	}
 }

@@ -151,6 +151,7 @@ func (n *Node) addActors(homes []*home.Home) {
 	}
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
+	host.Add(departureID, &departure{router: n.router()})
 }
 
 // storeOptions are the options with which the store of a node is opened.

@@ -329,7 +329,7 @@ func (r *router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	f := c.nextFetch()
 	f.Limit, f.AtOnce = min(room, c.limit), c.sub.page != nil || c.stale
 	if env.Hooks.Buggify("subscription/small-fetch") {
-		f.Limit = 1
+		f.Limit = min(f.Limit, 1+env.Rand.Intn(3))
 	}
 	c.requested = true
 	env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"slices"
 
 	"sierradb/core/event"
 	"sierradb/vfs"
@@ -63,4 +64,15 @@ func (m *machine) checkVote(bucket int) *Violation {
 			"found %v, term %d, log's term %d", bucket, found, st.Term, term)
 	}
 	return nil
+}
+
+// checkUnreadable checks that a node finds events damaged only after some disk was damaged, or has misread.
+func (w *World) checkUnreadable(m *machine, err error) *Violation {
+	w.checked("D6 no false damage")
+	if !errors.Is(err, event.ErrDamaged) || slices.ContainsFunc(w.machines, func(o *machine) bool {
+		return o.wasDamaged() || slices.ContainsFunc(o.failures, func(f ioFailures) bool { return f.ever })
+	}) {
+		return nil
+	}
+	return violated("D6 no false damage", "node %d finds damage, and no disk has any: %v", m.index, err)
 }

@@ -111,7 +111,14 @@ func (w *World) owesPosition(sub *subscription) bool {
 		if len(rest) == 0 || !s.wholePartition { // one of a stream begins behind what is trimmed, and passes nothing
 			return false
 		}
-		reached, known := w.reaches(cmp.Or(sub.position, sub.from), rest[len(rest)-1])
+		last := rest[len(rest)-1]
+		if last.trimmed.happened() && last.trimmed.tick <= sub.request.Return &&
+			slices.ContainsFunc(w.model.buckets[w.model.bucketOf(s.partition)].rules, func(r rule) bool {
+				return r.Prefix == "" && r.MaxAge > 0
+			}) {
+			return false // it begins behind what has expired in all streams
+		}
+		reached, known := w.reaches(cmp.Or(sub.position, sub.from), last)
 		return known && !reached
 	})
 }

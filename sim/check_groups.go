@@ -31,18 +31,32 @@ type groupModel struct {
 
 type groupFate struct {
 	g          *groupModel
-	deals      int
 	processed  bool // by some worker, who may have said so
 	parkWished bool
+	exhausted  []*handed   // its deals with the last of its tries, or a later one
+	failures   []*order    // all EGFAILs of it
 	overtaken  []*order    // its failures behind which a later event was acknowledged at once
 	doneAt     *groupTable // has confirmed its acknowledgement
+	storedDone int         // number of the first progress that has it as done, from 1
 }
 
 // groupTable is a time in which one dealer serves a group.
 type groupTable struct {
 	bucket int
+	saved  int                        // number of the progress that it began with, 0 for none
 	leases map[event.StreamKey]*lease // the last one of each stream
-	tries  map[event.Ref]int          // that it has found stored, of events that it has not handed out yet
+	last   map[event.Ref]*handed      // the last deal of each event
+	stored map[event.Ref]storedTries  // of the events that were open in that progress
+	delays map[event.Ref]delay
+}
+
+// storedTries is the tries that an event has at least and at most when a dealer has loaded its group.
+type storedTries struct{ least, most int }
+
+// delay is a time before which an event must not be handed out, unless it is failed once more.
+type delay struct {
+	since, until actor.Instant
+	by           *order // nil: it is from a stored progress
 }
 
 // lease is the events of a stream that were handed out together.
@@ -63,6 +77,8 @@ type handed struct {
 	tries   int
 	receipt string
 	held    bool // the worker has it, and has not said anything that ends that
+	acked   bool // the worker has sent its receipt with EGACK, or a later one of the lease
+	failed  bool // or with EGFAIL
 }
 
 func (r *Record) key() event.StreamKey { return event.StreamKey{Key: r.Key, ID: r.Stream} }
@@ -79,6 +95,14 @@ func (l *lease) release(from, to int) {
 	}
 }
 
+// mayHaveCost says whether the deal may have used up a try: the worker has failed the event, or the lease may have
+// ended while it was the first one. The events behind a failed one get their try back.
+func (h *handed) mayHaveCost() bool {
+	return h.failed || !slices.ContainsFunc(h.lease.events[:h.nth], func(o *handed) bool {
+		return !o.acked && !o.trimmed.happened()
+	})
+}
+
 // overtakes notes that h is acknowledged behind the failure of an earlier event of the lease.
 func (l *lease) overtakes(failure *order, h *handed) {
 	for _, before := range l.events[:h.nth] {
@@ -90,6 +114,13 @@ func (l *lease) overtakes(failure *order, h *handed) {
 func (h *handed) confirmed() {
 	if t := h.lease.table; t == h.fate.g.newest[t.bucket] && !h.fate.g.delayed[h.key()] {
 		h.fate.doneAt = t
+	}
+}
+
+// delayConfirmed notes that an EGFAIL with a delay was answered that it has taken the event back.
+func (h *handed) delayConfirmed(d delay) {
+	if t := h.lease.table; t == h.fate.g.newest[t.bucket] {
+		t.delays[h.ref()] = d
 	}
 }
 
@@ -108,7 +139,9 @@ func (f *groupFate) mayBeDone() bool {
 	return f.processed || slices.ContainsFunc(f.overtaken, func(o *order) bool { return !o.succeeded() })
 }
 
-func (f *groupFate) mayBeParked() bool { return f.parkWished || f.deals >= f.g.Tries }
+func (f *groupFate) mayBeParked() bool {
+	return f.parkWished || slices.ContainsFunc(f.exhausted, (*handed).mayHaveCost)
+}
 
 func (m *Model) recordOf(ref event.Ref) *Record {
 	if int(ref.Partition) >= len(m.partitions) || int(ref.Sequence) >= len(m.partitions[ref.Partition].records) {
@@ -126,21 +159,72 @@ func (t *team) observe(m *machine, fact any) {
 	case *event.Applied:
 		t.w.violate(t.applied(m, f))
 	case *dealer.Opened:
-		g, b := t.groups[f.Group], int(f.Bucket)
-		table := &groupTable{bucket: b, leases: make(map[event.StreamKey]*lease), tries: make(map[event.Ref]int)}
-		g.tables[[2]int{m.index, b}], g.newest[b] = table, table
-		if f.Saved == 0 {
-			break
-		}
-		first := make(map[event.StreamKey]bool) // the others may be left in the log, and lose their tries
-		for _, o := range g.progress[b][f.Saved-1].Open {
-			if key := t.w.model.recordOf(o.Ref).key(); !first[key] {
-				first[key], table.tries[o.Ref] = true, o.Tries
-			}
-		}
+		t.opened(t.groups[f.Group], m, f)
 	case *dealer.Dealing:
 		t.w.violate(t.checkDeal(t.groups[f.Group], m, f))
 	}
+}
+
+// opened notes what a dealer has found stored. The rest of a delay goes by the wall clocks.
+func (t *team) opened(g *groupModel, m *machine, f *dealer.Opened) {
+	b, now := int(f.Bucket), t.w.sched.Now()
+	table := &groupTable{
+		bucket: b, saved: int(f.Saved), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
+		stored: make(map[event.Ref]storedTries), delays: make(map[event.Ref]delay),
+	}
+	if g.tables[[2]int{m.index, b}], g.newest[b] = table, table; f.Saved == 0 {
+		return
+	}
+	p, seen := g.progress[b][f.Saved-1], make(map[event.StreamKey]bool)
+	ago := actor.Instant(min(max(m.clock.highest(now)-p.Saved, 0), 1<<32)) * actor.Millisecond
+	for _, o := range p.Open {
+		if o.Rest {
+			continue
+		}
+		tries := storedTries{most: o.Tries}
+		if key := t.w.model.recordOf(o.Ref).key(); !seen[key] { // the others may be left in the log, and lose their tries
+			seen[key], tries.least = true, o.Tries
+		}
+		table.stored[o.Ref], table.delays[o.Ref] = tries, delay{since: now, until: now + o.Delay - ago}
+	}
+}
+
+// triesOf returns the tries that the next deal of an event has at least and at most.
+func (t *groupTable) triesOf(r *Record, fate *groupFate) (least, most int) {
+	least, most = t.stored[r.ref()].least+1, t.stored[r.ref()].most+1
+	if h := t.last[r.ref()]; h != nil {
+		if least, most = 1, h.tries; h.mayHaveCost() {
+			most++
+		}
+		if h.nth == 0 && h.receipt != "" { // it has failed, so it is parked if that was its last try
+			if least = most; h.tries >= fate.g.Tries {
+				most = 1
+			}
+		}
+	}
+	if fate.mayBeParked() { // a replay gives it all tries anew
+		least = 1
+	}
+	return least, most
+}
+
+// checkCounted checks a deal by what the dealer has confirmed, and by what it has found stored.
+func (t *groupTable) checkCounted(r *Record, fate *groupFate, tries int, now actor.Instant) *Violation {
+	d, name := t.delays[r.ref()], fate.g.Name
+	ended := slices.ContainsFunc(fate.failures, func(o *order) bool {
+		return o != d.by && (!o.succeeded() || o.doneAt >= d.since)
+	})
+	switch least, most := t.triesOf(r, fate); {
+	case fate.doneAt == t && !fate.mayBeParked() || fate.storedDone > 0 && fate.storedDone <= t.saved:
+		return violated("D12 counted", "group %s hands out %s again, though its leader has confirmed that it is done, or "+
+			"has found that stored", name, r.Name)
+	case tries < least || tries > most:
+		return violated("D12 counted", "group %s hands out %s with %d tries, expected %d to %d", name, r.Name, tries,
+			least, most)
+	case now < d.until && !ended && !fate.mayBeParked():
+		return violated("D12 delayed", "group %s hands out %s, which is delayed until %s", name, r.Name, seconds(d.until))
+	}
+	return nil
 }
 
 // checkDeal checks the events that a dealer hands out.
@@ -171,17 +255,16 @@ func (t *team) checkDeal(g *groupModel, m *machine, f *dealer.Dealing) *Violatio
 			}
 		}
 		w.checked("D12 counted")
-		if fate.doneAt == table && !fate.mayBeParked() {
-			return violated("D12 counted", "group %s hands out %s again, though the same leader has confirmed that it is "+
-				"done", g.Name, r.Name)
+		if table.delays[d.Ref].until > table.delays[d.Ref].since {
+			w.checked("D12 delayed")
 		}
-		if saved := table.tries[d.Ref]; d.Tries <= saved && !fate.parkWished || d.Tries > fate.deals+1 {
-			return violated("D12 counted", "group %s hands out %s with %d tries; it was handed out %d times, of which %d "+
-				"are stored", g.Name, r.Name, d.Tries, fate.deals, saved)
+		if v := table.checkCounted(r, fate, d.Tries, w.sched.Now()); v != nil {
+			return v
 		}
-		delete(table.tries, d.Ref)
-		fate.deals++
-		l.events = append(l.events, &handed{Record: r, fate: fate, lease: l, nth: len(l.events), tries: d.Tries})
+		h := &handed{Record: r, fate: fate, lease: l, nth: len(l.events), tries: d.Tries}
+		if l.events, table.last[d.Ref] = append(l.events, h), h; d.Tries >= g.Tries {
+			fate.exhausted = append(fate.exhausted, h)
+		}
 		g.leases[d.Receipt] = l
 	}
 	return nil

@@ -105,17 +105,26 @@ func (t *team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *Vio
 	for _, d := range all[p.Replayed:] {
 		r := w.model.recordOf(d.Ref)
 		if from, has := rests[r.key()]; kept[d.Ref] || has && r.Version >= from || !g.fate(r).mayBeParked() {
-			return violated("D12 parked once", "group %s has parked %s, which is parked or open already, or has had "+
-				"only %d of its tries", g.Name, r.Name, g.fate(r).deals)
+			return violated("D12 parked once", "group %s has parked %s, which is parked or open already, or has not "+
+				"failed in all its tries", g.Name, r.Name)
 		}
 		kept[d.Ref] = true
 	}
 	w.checked("D12 progress")
 	for _, r := range t.upTo(bucket, p.Head) {
+		if !g.wants(r) || r.trimmed.happened() {
+			continue
+		}
 		from, has := rests[r.key()]
-		if g.wants(r) && !kept[r.ref()] && !(has && r.Version >= from) && !g.fate(r).mayBeDone() && !r.trimmed.happened() {
+		switch fate, open := g.fate(r), kept[r.ref()] || has && r.Version >= from; {
+		case open && fate.storedDone > 0:
+			return violated("D12 progress", "the progress of group %s goes back to %s, version %d of stream %q, which was "+
+				"stored as done", g.Name, r.Name, r.Version, r.Stream)
+		case !open && !fate.mayBeDone():
 			return violated("D12 progress", "the progress of group %s has passed %s, version %d of stream %q, which "+
 				"nobody has processed", g.Name, r.Name, r.Version, r.Stream)
+		case !open && fate.storedDone == 0:
+			fate.storedDone = len(g.progress[bucket])
 		}
 	}
 	return nil

@@ -229,6 +229,9 @@ func (m *machine) damageExplains(req *Request) bool {
 			}
 		}
 	}
+	if trimmed := uint64(countTrimmed(records)); req.Selection.Kind == event.ScanStream && !req.Selection.Reverse {
+		first = max(first, trimmed) // it begins with the first version that is kept
+	}
 	if first < uint64(len(records)) && req.Selection.Kind != event.LastVersion &&
 		req.Selection.Kind != event.LastSequence {
 		if m.isHidden(model.bucketOf(req.Selection.Partition), records[first].Index) {

@@ -53,14 +53,18 @@ func requestsInFlightMax(k *plan.Knobs) int { return min(k.Inflight, k.Depth) }
 // one message when it ends. A session answers itself for buckets that are not served.
 func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	most, who, asked := 0, "", w.machineOf(p).subscriptionsAsked
+	isWorker := func(id actor.ID) bool { return id.Role == actor.Session && w.machineOf(p).conns[id] == nil }
 	switch {
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
-	case from.Role == actor.Guest || from.Role == actor.Planner:
-		return // what sessions of other nodes ask, and one event for each map or wish
-	case from.Role == actor.Dealer || w.team != nil && (w.machineOf(p).conns[from] == nil && from.Role == actor.Session ||
-		w.machineOf(p).conns[to] == nil && to.Role == actor.Session):
-		return // a lookup for each event that a group hands out
+	case from.Role == actor.Planner:
+		return // one event for each map or wish
+	case from.Role == actor.Guest || to.Role == actor.Guest && from.Role == actor.Replica:
+		most, who = w.guestMailMax(), "between a guest and its replica"
+	case w.team != nil && (isWorker(from) || isWorker(to)):
+		most, who = workerMailMax, "of a worker's session, or for it"
+	case from.Role == actor.Dealer || to.Role == actor.Dealer && from.Role == actor.Replica:
+		most, who = dealerMailMax, "of a dealer, or for it"
 	case to.Role == actor.Replica && from.Role == actor.Session:
 		most, who = 4*requestsInFlightMax(w.knobs)+1+2*asked[from], "of a session in a replica" // and one that it has ended
 		w.violate(w.checkQueue(to, replicaAt(p, to)))
@@ -83,6 +87,32 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	if n > most {
 		w.violate(violated("D7 limits", "%d events of %s wait for %s, expected at most %d", n, from, to, most))
 	}
+}
+
+const (
+	// workerMailMax bounds the events between a worker's session and one other actor. The worker has one EGREAD under
+	// way, with a lookup for each event, and an EGACK or EGFAIL for each event of the one before.
+	workerMailMax = workerCountMax + 8
+	// dealerMailMax bounds those between a dealer and a home. Each of two groups loads at most 256 runs of events at a
+	// time, beside a few reads and an append of its own, and one for each worker.
+	dealerMailMax = 2 * (256 + 16)
+)
+
+// guestMailMax bounds the events between a guest and its replica: they are what the sessions of other nodes ask. While
+// the plan holds their messages back, these give up and ask again, and all of that arrives at once.
+func (w *World) guestMailMax() int {
+	most, held := len(w.clients)*(4*requestsInFlightMax(w.knobs)+1)+w.knobs.Workers*workerMailMax, actor.Instant(0)
+	for _, m := range w.machines {
+		for _, n := range m.subscriptionsAsked { //det:ok a sum
+			most += 2 * n
+		}
+	}
+	for i := range w.plan.Faults {
+		if f := &w.plan.Faults[i]; f.Kind == plan.Pause || f.Kind == plan.LinkClog {
+			held = max(held, f.For)
+		}
+	}
+	return most * int(1+held/min(w.knobs.AppendTimeout, 2*actor.Second))
 }
 
 // checkQueue checks what a replica counts as queued: at most the limit, or a single

@@ -27,7 +27,7 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 		return violated("D4 linearizable", "%v", err), 0
 	}
 	for i, p := range parts {
-		if w.model.partitions[i].lostEvents || w.model.partitions[i].hadHole || !w.readBackDone {
+		if w.model.partitions[i].lostEvents || !w.readBackDone {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
 			w.counters.Add("partitions that porcupine can't judge", 1)
@@ -50,7 +50,7 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 func (w *World) plainHistory() *linear.History {
 	h := &linear.History{Partitions: w.knobs.Partitions}
 	for _, p := range w.model.partitions {
-		h.Lost = append(h.Lost, p.lostEvents || p.hadHole)
+		h.Lost = append(h.Lost, p.lostEvents)
 	}
 	plain := make(map[*Append]*linear.Append)
 	for ap := range w.model.allAppends {
@@ -126,6 +126,7 @@ func plainRequest(req *Request) *linear.Request {
 	default:
 		more, _ := reply.Get("has_more")
 		out.More, _ = more.Bool()
+		out.More = out.More && !req.endsAtHole
 		for _, r := range fieldList(reply, "events") {
 			out.Events = append(out.Events, plainEvent(&r))
 		}

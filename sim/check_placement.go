@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/node/replica"
@@ -61,6 +62,23 @@ func (w *World) checkMap(m *machine, f *event.Remapped) *Violation {
 	return nil
 }
 
+// checkMapStored checks that a node goes by no map in which more nodes may get votes than in the one on its disk. After
+// it has lost the end of a log, it must know each node that it may have given a vote.
+func (m *machine) checkMapStored(used *placement.Map) *Violation {
+	stored, err := core.ReadMap(m.disk.Mem, core.Identity{Salt: m.disk.Salt, Buckets: m.w.knobs.Buckets})
+	if err != nil || !stored.Known() && m.disk.WasCorrupt(-1) {
+		return nil
+	}
+	mayVote := func(s placement.State) bool { return s == placement.Active || s == placement.Draining }
+	for node := range used.Nodes {
+		if mayVote(used.State(node)) && !mayVote(stored.State(node)) {
+			return violated("S28 map", "node %d goes by map %d, in which node %d takes part, and has stored only map %d",
+				m.index, used.Number, node, stored.Number)
+		}
+	}
+	return nil
+}
+
 // checkRegrouped checks a change of members that a replica has applied.
 func (w *World) checkRegrouped(f *event.Regrouped) *Violation {
 	if !w.isSpread() || f.Index <= w.groups[f.Bucket].last.Index {
@@ -69,7 +87,7 @@ func (w *World) checkRegrouped(f *event.Regrouped) *Violation {
 	w.checked("S28 members")
 	w.logf("bucket %d from entry %d on: voters %v, before %v, others %v", f.Bucket, f.Index, f.Voters, f.Leaving, f.Others)
 	g := &w.groups[f.Bucket]
-	before := g.members()
+	before, learners := g.members(), g.last.Others
 	g.last = *f
 	for _, m := range before {
 		if !slices.Contains(g.members(), m) {
@@ -79,6 +97,9 @@ func (w *World) checkRegrouped(f *event.Regrouped) *Violation {
 	for i, m := range f.Voters {
 		if slices.ContainsFunc(f.Voters[:i], func(o event.Member) bool { return o.Node == m.Node }) {
 			return violated("S28 members", "node %d has two votes in bucket %d: %v", m.Node, f.Bucket, f.Voters)
+		}
+		if o := w.machines[m.Node]; slices.Contains(learners, m) && len(o.disk.Log(int(f.Bucket))) == 0 && !o.wasDamaged() {
+			return violated("S28 members", "node %d gets a vote in bucket %d, and has nothing of its log", m.Node, f.Bucket)
 		}
 	}
 	for _, m := range g.members() {

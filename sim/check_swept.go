@@ -50,21 +50,55 @@ func (w *World) checkDone(req *Request) *Violation {
 	return nil
 }
 
-// checkSwept checks the disk of a node that is said to be done. One that has got frames from others since it said so
-// has to sweep again.
-func (m *machine) checkSwept(req *Request) *Violation {
-	upTo, saidSince := req.Deletion.upTo, req.CallAt
-	if m != req.Conn.machine {
-		saidSince -= heardWithin + m.w.net.Longest()
-		if trouble, gone := m.w.troubled(saidSince); trouble || gone > 0 {
-			saidSince = 0
+// report is a report of another node that a machine has taken.
+type report struct {
+	from, life  int // the life is that of the machine which took it
+	sent, taken actor.Instant
+}
+
+// noteReport notes an event that the reporter has taken.
+func (m *machine) noteReport(ev *actor.Event) {
+	if ev.Kind == actor.Received {
+		m.reports = append(m.reports, report{int(ev.Token), m.process.Life, m.w.sched.Sent(), m.w.sched.Now()})
+	}
+}
+
+// reportAgeMax is how old the states of buckets may be that a node reports: it asks for them once a second.
+const reportAgeMax = 2 * actor.Second
+
+// saidSince returns the earliest time of which the answer to a request may say how the node was.
+func (m *machine) saidSince(req *Request) (since actor.Instant) {
+	if m == req.Conn.machine {
+		return req.CallAt
+	}
+	for _, r := range req.Conn.machine.reports {
+		if r.from == m.index && r.life == req.Conn.life && r.taken < req.CallAt {
+			since = max(since, r.sent-reportAgeMax)
 		}
 	}
-	if m.refilledAt > 0 && m.refilledAt >= saidSince || m.hasStrayWrite {
+	for _, p := range slices.Backward(m.pauses) {
+		if p.from <= since+reportAgeMax && since < p.until {
+			since = min(since, p.from-reportAgeMax)
+		}
+	}
+	return since
+}
+
+// checkSwept checks the disk of a node that is said to be done. A bucket that has got frames from others since the node
+// said so has to be swept again.
+func (m *machine) checkSwept(req *Request) *Violation {
+	upTo, since := slices.Clone(req.Deletion.upTo), m.saidSince(req)
+	for b, at := range m.refilledAt {
+		if at > 0 && at >= since && upTo[b] > 0 {
+			m.w.counters.Add("buckets not searched, since they were refilled", 1)
+			upTo[b] = 0
+		}
+	}
+	if slices.Max(upTo) == 0 {
 		return nil
 	}
 	m.w.checked("D11 swept")
-	secrets := m.w.model.secrets(upTo)
+	secrets := m.secrets(upTo)
 	cut := m.disk.Clone()
 	cut.PowerCut(actor.NewRand(0), vfs.CutLosesAll)
 	left := m.findDeleted(m.disk.Mem, upTo, secrets)
@@ -89,7 +123,7 @@ func (m *machine) checkSwept(req *Request) *Violation {
 
 // refill notes that the node gets entries of a bucket from others that it may have swept before.
 func (m *machine) refill(bucket int) {
-	m.refilledAt, m.swept[bucket] = m.w.sched.Now(), 0
+	m.refilledAt[bucket], m.swept[bucket] = m.w.sched.Now(), 0
 	if run := m.backups.running; run != nil {
 		run.swept[bucket] = 0
 	}
@@ -97,7 +131,7 @@ func (m *machine) refill(bucket int) {
 
 // checkBackupSwept checks a backup that began when the node was done with the deletions up to some entries.
 func (m *machine) checkBackupSwept(upTo []uint64) *Violation {
-	secrets := m.w.model.secrets(upTo)
+	secrets := m.secrets(upTo)
 	if len(secrets) == 0 {
 		return nil
 	}
@@ -153,13 +187,15 @@ func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
 // secrets are deleted events by the first 8 bytes of their payloads and metadata, where these are random.
 type secrets map[uint64]*Record
 
-// secrets returns those that the entries up to some indexes have deleted, by bucket.
-func (m *Model) secrets(upTo []uint64) secrets {
+// secrets returns those that the entries up to some indexes have deleted, by bucket. It leaves out those that the disk
+// has written to a wrong place, where no node would look for them.
+func (m *machine) secrets(upTo []uint64) secrets {
 	s := make(secrets)
-	for bucket, b := range m.buckets {
+	for bucket, b := range m.w.model.buckets {
 		for r := range b.events {
 			for _, content := range [][]byte{r.Payload, r.Metadata} {
-				if r.Append != nil && r.isDeletedBy(upTo[bucket]) && len(content) >= 8 && !bytes.Contains(content[:8], []byte{0}) {
+				if r.Append != nil && r.isDeletedBy(upTo[bucket]) && len(content) >= 8 && !bytes.Contains(content[:8], []byte{0}) &&
+					!bytes.Contains(m.strayBytes, content[:8]) {
 					s[binary.LittleEndian.Uint64(content)] = r
 				}
 			}

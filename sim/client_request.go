@@ -67,6 +67,8 @@ type Request struct {
 	Pulled   *pulled       // of EPREAD with a position, * or a list, or a filter
 	Blocks   bool          // of EREAD and EPREAD: it waits for events
 	BlockFor actor.Instant // at most so long; 0: without a limit
+
+	endsAtHole bool // its page has has_more only because later events might have been lost
 }
 
 // concerns says whether the request touches a bucket. A read by event id touches all.

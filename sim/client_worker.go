@@ -31,6 +31,7 @@ type order struct {
 	expect string            // the code with which it must be refused, if any
 	then   func(resp3.Value) // is not called if the line is lost; may be nil
 	done   bool
+	doneAt actor.Instant
 	reply  resp3.Value
 }
 
@@ -102,7 +103,7 @@ func (l *line) sessionOutput(out *actor.Effects) {
 			return
 		}
 		o := l.waiting[0]
-		rest, l.waiting, o.done, o.reply = rest[n:], l.waiting[1:], true, value
+		rest, l.waiting, o.done, o.doneAt, o.reply = rest[n:], l.waiting[1:], true, w.sched.Now(), value
 		l.m.logf("%s <- %s %s", l.id, o.words[0], o.code())
 		if w.violate(w.checkCode(o)); o.then != nil {
 			o.then(value)
@@ -132,6 +133,9 @@ func (w *World) checkCode(o *order) *Violation {
 	}
 	return nil
 }
+
+// workerCountMax is the most events that a worker asks for at a time.
+const workerCountMax = 100
 
 // worker is a consumer of a group. It fails events, forgets them, is late, and loses its connection.
 type worker struct {
@@ -165,7 +169,7 @@ func (k *worker) goOn(l *line, failed bool) {
 	if k.rand.Chance(1, 20) {
 		k.blunder(l)
 	}
-	words := []string{"EGREAD", k.group.name, k.name, "COUNT", choose(k.rand, "1", "3", "10", "100")}
+	words := []string{"EGREAD", k.group.name, k.name, "COUNT", strconv.Itoa(choose(k.rand, 1, 3, 10, workerCountMax))}
 	if k.rand.Chance(3, 4) {
 		words = append(words, "BLOCK", choose(k.rand, "30", "500", "3000", "0"))
 	}
@@ -206,6 +210,8 @@ func (k *worker) process(l *line, got []*handed) {
 		case before != nil:
 		case h.Stream == stuckStream && k.stuck:
 			failed[h.lease], h.fate.g.stuck = k.fail(l, h, "DELAY", "3600000"), append(h.fate.g.stuck, h)
+		case h.tries == 1 && k.careless(40): // so long that the leader may change meanwhile
+			failed[h.lease] = k.fail(l, h, "DELAY", "4000")
 		case h.isPoison() && !k.cured || k.careless(20):
 			failed[h.lease] = k.fail(l, h, choose(k.rand, nil, nil, []string{"DELAY", "20"}, []string{"DELAY", "300"},
 				[]string{"PARK"})...)
@@ -235,6 +241,9 @@ func (k *worker) ack(l *line, done ...*handed) {
 	for _, h := range done {
 		words, h.fate.processed = append(words, h.receipt), true
 		h.lease.release(0, h.nth+1)
+		for _, o := range h.lease.events[:h.nth+1] {
+			o.acked = true
+		}
 	}
 	l.send(func(reply resp3.Value) {
 		for _, h := range done {
@@ -247,12 +256,24 @@ func (k *worker) ack(l *line, done ...*handed) {
 
 func (k *worker) fail(l *line, h *handed, how ...string) *order {
 	h.lease.release(h.nth, len(h.lease.events))
+	o := l.send(nil, append([]string{"EGFAIL", k.group.name, h.receipt}, how...)...)
+	h.failed, h.fate.failures = true, append(h.fate.failures, o)
 	if len(how) == 1 {
 		h.fate.parkWished = true
 	} else if len(how) == 2 {
 		h.fate.g.delayed[h.key()] = true
+		millis, _ := strconv.Atoi(how[1])
+		d := delay{since: k.w.sched.Now(), until: k.w.sched.Now() + actor.Instant(millis)*actor.Millisecond, by: o}
+		o.then = func(reply resp3.Value) {
+			if reply.Int == 1 {
+				h.delayConfirmed(d)
+			}
+		}
 	}
-	return l.send(nil, append([]string{"EGFAIL", k.group.name, h.receipt}, how...)...)
+	if k.w.knobs.Deletes() && k.careless(4) { // the group has the event, and finds out when it hands it out again
+		k.w.stir(k.rand, "ETRIM", h.Stream, "MINVERSION", strconv.Itoa(int(h.Version)+1), "PARTITION_KEY", h.Key.String())
+	}
+	return o
 }
 
 // blunder sends a command that must be refused, or one that changes nothing for the checkers.

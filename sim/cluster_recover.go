@@ -26,8 +26,11 @@ func (w *World) loseMajority(c *Client) bool {
 	lost, left := holders[:len(holders)/2+1], holders[len(holders)/2+1:]
 	for b := range w.knobs.Buckets {
 		if !slices.ContainsFunc(w.holders(b), func(m *machine) bool { return !slices.Contains(lost, m) }) {
-			return true // only a backup would help
+			return w.refuseRecovery(lost, lost, "no node that is up has a copy") // only a backup would help
 		}
+	}
+	if !w.refuseRecovery(nil, lost, "is up") || !w.refuseRecovery(lost, lost[1:], "may have the best copy") {
+		return false
 	}
 	w.counters.Add("clusters that lost a majority", 1)
 	for _, m := range left {
@@ -41,6 +44,43 @@ func (w *World) loseMajority(c *Client) bool {
 		w.sched.After(heardWithin+w.net.Longest()+actor.Instant(w.rand.Intn(2000))*actor.Millisecond, func() { m.restart(1) })
 	}
 	return w.abandon(c, lost) && w.appendThrough(c, w.anyMachine(), "recovered-") && w.readEverything(c)
+}
+
+// refuseRecovery names some nodes as gone while some are down. The command must be refused for a reason, and change
+// nothing. Then all start again. It returns false when the run is over.
+func (w *World) refuseRecovery(down, named []*machine, reason string) bool {
+	up := slices.DeleteFunc(slices.Clone(w.members), func(m *machine) bool { return slices.Contains(down, m) })
+	if len(up) == 0 {
+		return true
+	}
+	for _, m := range down {
+		m.kill("for a while")
+	}
+	if len(down) > 0 {
+		w.pass(heardWithin + w.net.Longest())
+	}
+	c, before := w.addClient(choose(w.rand, up...).index), w.placed
+	req := recoverRequest(named)
+	c.queue = []*Request{req}
+	c.wake(0)
+	w.runUntil(w.sched.Now()+changeMax+serveMax, c.finished)
+	if w.checked("S28 recovery"); req.code() != "INVALIDARG" || !strings.Contains(req.Reply.Text(), reason) ||
+		w.placed != before {
+		w.violate(violated("S28 recovery", "%s is answered %s while %d nodes are down, and the map is %d; expected a "+
+			"refusal with %q, and map %d", req, &req.Reply, len(down), w.placed.Number, reason, before.Number))
+	}
+	for _, m := range down {
+		m.boot()
+	}
+	return !w.over() && w.awaitStart()
+}
+
+func recoverRequest(named []*machine) *Request {
+	words := []string{"ECLUSTER", "RECOVER"}
+	for _, m := range named {
+		words = append(words, strconv.Itoa(m.index))
+	}
+	return &Request{Workload: changeWork, Args: argv(words...)}
 }
 
 // appendInVain appends to a bucket through a node, whether that works or not.
@@ -58,11 +98,10 @@ func (w *World) appendInVain(m *machine, bucket int) {
 
 // abandon ends machines for good, says so until the cluster goes on, and waits until it has made new copies.
 func (w *World) abandon(c *Client, lost []*machine) bool {
-	words := []string{"ECLUSTER", "RECOVER"}
 	w.recovered, w.operator.single = true, true
 	for _, m := range lost {
 		m.switchOff()
-		m.abandoned, words = true, append(words, strconv.Itoa(m.index))
+		m.abandoned = true
 	}
 	w.net.Heal()
 	w.linksBrokenUntil = w.sched.Now()
@@ -71,7 +110,7 @@ func (w *World) abandon(c *Client, lost []*machine) bool {
 		if c.disconnect(); try > 0 || w.machines[c.at].off {
 			c.at = w.anyMachine().index
 		}
-		req := &Request{Workload: changeWork, Args: argv(words...)}
+		req := recoverRequest(lost)
 		c.queue = []*Request{req}
 		c.wake(0)
 		if w.runUntil(w.sched.Now()+changeMax+serveMax, c.finished); w.over() {
@@ -84,7 +123,7 @@ func (w *World) abandon(c *Client, lost []*machine) bool {
 		w.logf("%s is answered %s", req, req.Reply)
 		w.pass(heardWithin)
 	}
-	w.violate(violated("S28 recovery", "%v is refused again and again", words))
+	w.violate(violated("S28 recovery", "%s is refused again and again", recoverRequest(lost)))
 	return false
 }
 

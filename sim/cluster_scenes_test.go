@@ -332,6 +332,14 @@ var scenes = []struct {
 		s.mend()
 		s.expect(s.answer(second) == "" && s.answer(first) == "", "an append fails")
 	}},
+	{"a leader stops in order", setting{nodes: 3}, "stop-keeps-lead", func(s *stage) {
+		s.pass(stableMax)
+		old := s.leaderOf(1)
+		old.stop()
+		s.pass(500 * actor.Millisecond)
+		s.expect(s.leaderOf(1) != old, "it leads while its sessions end")
+		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "its successor takes no append")
+	}},
 	{"a follower gives up an append that its leader never got", impatient, "oldest-ignored", func(s *stage) {
 		follower := s.machines[(s.leaderOf(1).index+1)%3]
 		s.expect(s.answer(s.append(follower, 1)) == "", "an append fails")

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -24,6 +25,8 @@ type spread struct {
 	groups    []group          // by bucket
 	steps     int              // of moves, since faults began
 	inMove    map[int]*plan.Fault
+	copies    int // that were begun since then
+	starving  map[int]*plan.Fault
 	recovered bool // an operator has given up nodes with all that they had
 	stirred   int  // requests that each client was given for them
 }
@@ -38,6 +41,7 @@ func (w *World) found() {
 		clients: make([]*Client, len(w.machines)+1), single: k.Copies == 1,
 	}
 	w.groups, w.inMove = make([]group, k.Buckets), make(map[int]*plan.Fault)
+	w.starving = make(map[int]*plan.Fault)
 	if w.founding = core.NewFounding(w.rand.Fork(14), k.Founders); k.Founders == 1 {
 		w.founding.Members[0].ID = 1 // as that of every node that was made alone
 	}
@@ -90,6 +94,7 @@ func (m *machine) leave() {
 func (w *World) remapped(m *machine, f *event.Remapped) {
 	m.logf("it goes by map %d", f.Map.Number)
 	w.violate(w.checkMap(m, f))
+	w.violate(m.checkMapStored(f.Map))
 	if w.placed == nil || f.Map.Number > w.placed.Number {
 		w.placed, w.settledAt = f.Map, 0
 		w.logf("map %d: %v %v", f.Map.Number, f.Map.Nodes, f.Map.Buckets)
@@ -159,6 +164,47 @@ func (w *World) stepOfMove(m *machine) {
 				w.breakLink(&plan.Fault{Kind: plan.Isolate, Node: m.index, For: f.For})
 			}
 		})
+	}
+}
+
+// starveCopy is called when a node begins a copy.
+func (w *World) starveCopy(m *machine) {
+	if !w.begun || w.healed {
+		return
+	}
+	w.copies++
+	f := w.starving[w.copies]
+	if f == nil {
+		return
+	}
+	until := w.sched.Now() + f.For
+	w.recorder.faultStruck(f)
+	m.logf("it gets no entries for %s", seconds(f.For))
+	w.linksBrokenUntil, w.rivalsUntil = max(w.linksBrokenUntil, until), max(w.rivalsUntil, until)
+	for _, o := range w.machines {
+		w.net.CutBulk(o.index, m.index, until)
+	}
+	if f.Drop {
+		w.breakLink(&plan.Fault{Kind: plan.Isolate, Node: m.index, For: f.For})
+	}
+}
+
+// readFromAfar reads the buckets that a node leads at nodes without a copy, which get the frames from its disk.
+func (m *machine) readFromAfar() {
+	w := m.w
+	for b, log := range w.model.buckets {
+		i := slices.IndexFunc(w.members, func(o *machine) bool { return o.up() && !o.holds(b) })
+		if i < 0 || len(log.leaders) == 0 || w.leaderOf(b) != m {
+			continue
+		}
+		c := w.addClient(w.members[i].index)
+		for id, p := range w.model.partitions {
+			for n := 0; p.bucket == b && n < len(p.records) && len(c.queue) < 16; n++ {
+				from := upwards(uint64(n), event.NoVersion)
+				c.queue = append(c.queue, c.gen.epscan(event.PartitionID(id), strconv.Itoa(id), from, 1, argv("COUNT", "1")))
+			}
+		}
+		c.wake(0)
 	}
 }
 

@@ -42,7 +42,8 @@ func (m *machine) noteFailure(op vfs.Op) {
 	f.changes = true
 	// A bucket that has to drain the journal writes its file, and the segments of the others.
 	id := m.w.sched.Running()
-	if (id.Role == actor.Replica || id.Role == actor.Indexer) && (name == journal.Name || strings.HasSuffix(name, ".seg")) {
+	drained := name == journal.Name || strings.HasSuffix(name, ".seg")
+	if drained && (id.Role == actor.Replica || id.Role == actor.Indexer) {
 		m.failuresOf(int(id.N)).changes = true
 	}
 }

@@ -140,8 +140,8 @@ func (m *machine) After(op vfs.Op) {
 	m.opFault = nil
 	if changes(op.Kind) {
 		m.disk.NoteChange(op, m.booting)
-		m.watchJournal(op)
 	}
+	m.watchJournal(op)
 	if f != nil && !m.w.healed && f.Where != "before" && (f.Kind == plan.KillAtOp || f.Kind == plan.PowerAtOp) {
 		panic(m.crashAt(f))
 	}

@@ -21,9 +21,12 @@ func (m *machine) looksForJournal(op vfs.Op) bool {
 	return m.w.knobs.JournalSize == 0 && op.Name == journal.Name
 }
 
-// watchJournal looks at an operation that has ended. What a bucket cuts from a segment must not be in the journal any
-// more, which would write it there again.
+// watchJournal looks at an operation that has ended. The syncs of the drainer take time, in which batches and cuts meet
+// its drain. What a bucket cuts from a segment must not be in the journal any more, which would write it there again.
 func (m *machine) watchJournal(op vfs.Op) {
+	if op.Kind == vfs.OpSync && m.w.sched.Running() == journal.DrainerID {
+		m.process.Occupy(journal.DrainerID, 4*m.w.knobs.SyncMax)
+	}
 	m.redoing = m.redoing && (op.Kind != vfs.OpRemove || op.Name != journal.Name)
 	if op.Kind != vfs.OpTruncate || !strings.HasSuffix(op.Name, ".seg") || m.node == nil {
 		return
@@ -43,7 +46,8 @@ func (m *machine) watchJournal(op vfs.Op) {
 		return
 	}
 	m.w.checked("D3 cut for good")
-	if data, _ := vfs.ReadFile(left.Files, op.Name, m.w.knobs.SegmentSize); int64(len(bytes.TrimRight(data, "\x00"))) > size {
+	data, _ := vfs.ReadFile(left.Files, op.Name, m.w.knobs.SegmentSize)
+	if int64(len(bytes.TrimRight(data, "\x00"))) > size {
 		m.w.violate(violated("D3 cut for good", "node %d cuts %s to %d bytes, and its journal has later ones", m.index,
 			op.Name, size))
 	}
@@ -80,7 +84,8 @@ func (m *machine) redoJournal(backup vfs.FS) error {
 	if err == nil {
 		err = left.Redo(false)
 	}
-	if _, gone := m.disk.Durable(journal.Name); err == nil && gone == nil && !slices.Contains(m.disk.Names(), journal.Name) {
+	_, gone := m.disk.Durable(journal.Name)
+	if err == nil && gone == nil && !slices.Contains(m.disk.Names(), journal.Name) {
 		m.w.violate(violated("D6 repair", "a power cut would bring the journal back, after the repair has changed segments"))
 	}
 	if m.disk.Review(); err != nil && !m.disk.IsCorrupt(-1) {

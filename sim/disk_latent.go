@@ -246,6 +246,8 @@ func (m *machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 		sector = int64(r.Intn(end+1)) / unit
 	}
 	if sector >= 0 && (name != wr.name || sector != from/unit) { // not its own place
-		m.hasStrayWrite = m.disk.Damage(name, sector*unit+from%unit, moved, "a write lands elsewhere") || m.hasStrayWrite
+		if m.disk.Damage(name, sector*unit+from%unit, moved, "a write lands elsewhere") {
+			m.strayBytes = append(m.strayBytes, moved...)
+		}
 	}
 }

@@ -23,9 +23,10 @@ type sweeps struct {
 	rollsSlowly bool            // the sync at the end of a segment takes so long that a sweep could overtake it
 	cannotSweep bool            // there is no room for the copy of a segment
 
-	hasStrayWrite bool          // the disk has put bytes of a log where no node would look for them
-	swept         []uint64      // by bucket: it was found done with the deletions up to this entry
-	refilledAt    actor.Instant // when it last began to get entries from others that it may have swept before
+	strayBytes []byte          // that the disk has written to wrong places
+	swept      []uint64        // by bucket: it was found done with the deletions up to this entry
+	refilledAt []actor.Instant // by bucket: when it last began to get entries from others that it may have swept before
+	reports    []report
 }
 
 const (
@@ -94,7 +95,6 @@ func (m *machine) eraseIn(file string) {
 		return
 	}
 	w.erasedInSweeps++
-	c := choose(m.rand, w.clients[:w.knobs.Clients]...)
-	c.queue, c.toMake = append(c.queue, c.gen.understood("EERASE", choose(m.rand, kept...).ID.String())), max(c.toMake, 10)
-	c.wake(0)
+	c := w.stir(m.rand, "EERASE", choose(m.rand, kept...).ID.String())
+	c.toMake = max(c.toMake, 10)
 }

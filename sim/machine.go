@@ -126,6 +126,7 @@ func newMachine(w *World, index int) *machine {
 		damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets),
 		sweeps: sweeps{
 			bySweepOp: make(map[int]*plan.Fault), renamedIn: make(map[string]bool), swept: make([]uint64, w.knobs.Buckets),
+			refilledAt: make([]actor.Instant, w.knobs.Buckets),
 		}}
 	m.disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.knobs.Sector, SyncNames: names}))
 	for i, b := range w.model.buckets {

@@ -1,10 +1,13 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 
+	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
@@ -90,42 +93,72 @@ func (m *machine) bucketHalted(bucket int, reason string) {
 	})
 }
 
-// stop stops the process in order: sessions finish, then the node closes.
+// stop stops the process in order, as the server does: other nodes take the lead, sessions finish, the groups and the
+// replicas store how far they are, and the node closes.
 func (m *machine) stop() {
 	if !m.up() {
 		return
 	}
 	m.stopping = true
 	m.logf("orderly stop")
-	if len(m.w.machines) > 1 {
-		for b := range m.w.knobs.Buckets {
-			m.process.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.HandOver})
-		}
-	}
 	m.w.counters.Add("orderly stops", 1)
-	for _, c := range m.openConns() {
-		m.process.Post(c.id, actor.Event{Kind: actor.Stop})
+	n := m.node
+	after := func(d actor.Instant, do func()) func() {
+		return func() {
+			m.w.sched.After(d, func() {
+				if m.node == n {
+					do()
+				}
+			})
+		}
 	}
-	life, since := m.process.Life, m.w.sched.Now()
-	for _, cn := range m.openConns() {
-		m.w.sched.After(m.w.deliveryMax(cn, 100), func() { m.w.violate(cn.checkStopped(since)) })
+	stopReplicas := func() {
+		for b := range m.w.knobs.Buckets {
+			m.process.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: actor.Stop})
+		}
+		after(100*actor.Millisecond, m.closeNode)()
 	}
-	m.w.sched.After(2*actor.Second, func() {
-		if m.process.Life != life || !m.process.Alive() {
-			return
+	n.PrepareStop(true, after(0, func() {
+		since := m.w.sched.Now()
+		for _, cn := range m.openConns() {
+			m.process.Post(cn.id, actor.Event{Kind: actor.Stop})
+			m.w.sched.After(m.w.deliveryMax(cn, 100), func() { m.w.violate(cn.checkStopped(since)) })
 		}
-		n := m.node
-		m.dropConns()
-		var err error
-		if !m.process.Guard(func() { err = n.Close() }) {
-			return
+		after(2*actor.Second, func() {
+			m.dropConns()
+			n.PrepareStop(false, after(0, stopReplicas))
+		})()
+	}))
+}
+
+// checkStopped checks a replica that was just told to stop. Unless its disk is busy, full or has failed, raft.state
+// says durably that all it has applied is committed, so that the next start takes no damage there for a torn write.
+func (m *machine) checkStopped(bucket int, r *replica.Replica) *Violation {
+	b := m.served(bucket)
+	if r == nil || r.Halted() || r.Syncs() || b.HardState().Commit == 0 || m.spaceShort {
+		return nil
+	}
+	m.w.checked("shutdown")
+	id := event.BucketID(bucket)
+	file, _ := m.disk.Durable(core.BucketDir(id) + "/raft.state")
+	for slot := range slices.Chunk(file, segment.SlotSize) {
+		if _, st, ok := segment.DecodeSlot(segment.Seed(m.disk.Salt, id, 0), slot); ok && st.Commit >= b.Applied() {
+			return nil
 		}
-		m.w.checked("shutdown")
-		if err != nil && m.noChangeFailed() {
-			m.w.violate(violated("shutdown", "the node does not close: %v", err))
-		}
-		m.endProcess()
-		m.disk.Kill()
-		m.rebootIn(m.downtime())
-	})
+	}
+	return violated("shutdown", "bucket %d stops at entry %d, which is not durable in raft.state", bucket, b.Applied())
+}
+
+func (m *machine) closeNode() {
+	var err error
+	if !m.process.Guard(func() { err = m.node.Close() }) {
+		return
+	}
+	m.w.checked("shutdown")
+	if err != nil && m.noChangeFailed() {
+		m.w.violate(violated("shutdown", "the node does not close: %v", err))
+	}
+	m.endProcess()
+	m.disk.Kill()
+	m.rebootIn(m.downtime())
 }

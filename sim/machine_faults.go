@@ -17,6 +17,8 @@ func (m *machine) schedule(f *plan.Fault) {
 		m.byOp[opKey{f.Life, f.Op}] = append(m.byOp[opKey{f.Life, f.Op}], f)
 	case plan.PowerInMove, plan.IsolateInMove:
 		m.w.inMove[free(m.w.inMove, f.Op)] = f
+	case plan.StarveCopy:
+		m.w.starving[free(m.w.starving, f.Op)] = f
 	case plan.KillInRoll:
 		m.byNameSync[free(m.byNameSync, f.Op)] = f
 	case plan.PowerInSync:
@@ -73,12 +75,14 @@ func (m *machine) inject(f *plan.Fault) {
 	case plan.ReadErrors:
 		m.hold(f, &m.readErrors, "many reads fail", "reads work again")
 		w.counters.Add("disks that fail reads", 1)
+		m.readFromAfar()
 	case plan.SyncErrors:
 		m.hold(f, &m.syncErrors, "every sync fails", "syncs work again")
 		m.syncErrorsDropPages = f.Drop
 		w.counters.Add("disks that fail syncs", 1)
 	case plan.MisdirectedReads:
 		m.hold(f, &m.misreads, "reads return what stands elsewhere, now and then", "reads are right again")
+		m.readFromAfar()
 	case plan.SlowDisk:
 		m.hold(f, &m.slowDisk, "the disk is slow", "the disk is as fast as before")
 		m.slowFactor = actor.Instant(f.Arg)

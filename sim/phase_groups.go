@@ -273,7 +273,8 @@ func namesOf(records []*Record) (names []string) {
 func (t *team) drain(g *groupModel) (parked int) {
 	t.await(g, "in the end", func(*Record) bool { return false }, func() int {
 		for _, h := range g.stuck {
-			t.ask("EGFAIL", g.Name, h.receipt) // this ends its delay, unless the leader changes within a second
+			h.fate.failures = []*order{new(order)} // of which nobody knows when it counts
+			t.ask("EGFAIL", g.Name, h.receipt)     // this ends its delay, unless the leader changes within a second
 		}
 		state := t.ask("EGROUP", "STATE", g.Name)
 		parked = int(field64(&state, "parked"))

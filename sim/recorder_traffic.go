@@ -281,7 +281,7 @@ type fileWatch struct {
 // Before implements [vfs.Injector].
 func (f *fileWatch) Before(op vfs.Op) vfs.Verdict {
 	m := f.m
-	if m.looksForJournal(op) {
+	if m.inspected || m.looksForJournal(op) {
 		return vfs.Verdict{}
 	}
 	s := f.r.add(f.r.nodes[m.index].lane(timeline.Disk, diskOf(op.Name)), timeline.File, op.String(),

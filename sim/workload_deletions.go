@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/sim/plan"
@@ -233,4 +234,41 @@ func (w *World) askLastProof(now bool) *Request {
 func (req *Request) concernsDeletion(m *Model, bucket int) bool {
 	name := req.Deletion.stream
 	return name.ID == "" || m.bucketOf(route.PartitionOf(name.Key, m.partitionCount)) == bucket
+}
+
+// stir lets some client make a request next, while faults strike. A script has all its requests already.
+func (w *World) stir(r *actor.Rand, name string, words ...string) *Client {
+	c := choose(r, w.clients[:w.knobs.Clients]...)
+	if !w.healed && w.plan.Script == nil {
+		c.queue = append(c.queue, c.gen.understood(name, words...))
+		c.wake(0)
+	}
+	return c
+}
+
+// ageStreams sets two rules of which the one with the longer prefix has the shorter age, and appends to the streams of
+// both and reads them while they expire. These streams are few, so that the others keep their events.
+func (w *World) ageStreams() {
+	r := actor.NewRand(actor.Mix(w.plan.Seed) + 0xa9e)
+	if w.plan.Script != nil || r.Chance(1, 3) {
+		return
+	}
+	rules := [][]string{{"PREFIX", "aged", "MAXAGE", choose(r, "1500", "2000")}, {"PREFIX", "aged-1", "MAXAGE", "1000"}}
+	const every = 250 * actor.Millisecond
+	for i := range int(plan.SweepPhase / every) {
+		w.sched.At(w.began+actor.Instant(i)*every, func() {
+			stream := choose(r, "aged-0", "aged-1", "aged-1")
+			switch {
+			case w.healed:
+			case i < 2*len(rules): // twice, since the first try may come before all nodes are heard
+				w.stir(r, "EKEEP", rules[i%len(rules)]...)
+			case i >= 8:
+				w.stir(r, "ESCAN", "aged-1", "-", "+")
+			}
+			if c := choose(r, w.clients[:w.knobs.Clients]...); !w.healed && i < 10 {
+				c.queue = append(c.queue, c.gen.appendSecretTo(stream))
+				c.wake(0)
+			}
+		})
+	}
 }

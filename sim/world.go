@@ -124,6 +124,7 @@ func (w *World) run() {
 	}
 	if w.knobs.Deletes() {
 		w.rivalsUntil = max(w.rivalsUntil, w.began+plan.SweepPhase)
+		w.ageStreams()
 	}
 	for i := range w.plan.Script {
 		r := &w.plan.Script[i]
@@ -248,12 +249,15 @@ func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
 func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if id == event.Reporter {
 		w.machineOf(p).noteHeard()
+		w.machineOf(p).noteReport(ev)
 	}
 	if m := w.machineOf(p); m.renews {
 		m.renewed(int(id.N))
 	}
 	if h, ok := p.Actor(id).(*home.Home); ok {
-		w.machineOf(p).noteSide(int(id.N), h)
+		if w.machineOf(p).noteSide(int(id.N), h); ev.Kind == actor.Stop {
+			w.violate(w.machineOf(p).checkStopped(int(id.N), h.Replica()))
+		}
 	}
 	if ev.Kind == actor.Received && p.Speaks == 1 {
 		w.violate(w.checkReadable(id, ev))
@@ -368,6 +372,8 @@ func (w *World) Observe(p *sched.Process, fact any) {
 			w.violate(w.checkDropped(m, int(f.Bucket)))
 		}
 		m.reopened(int(f.Bucket), f.Changed)
+	case *event.Unreadable:
+		w.violate(w.checkUnreadable(m, f.Err))
 	case *event.Skipped:
 		w.violate(w.model.skip(p.Node(), f))
 	case *event.EntriesLost:
@@ -390,6 +396,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		m.forgetCopy(int(f.Bucket))
 		m.refill(int(f.Bucket))
 		w.stepOfMove(m)
+		w.starveCopy(m)
 	case *event.CopyDropped:
 		m.logf("it has deleted its copy of bucket %d: %v", f.Bucket, f.Err)
 		w.counters.Add("copies deleted", 1)

@@ -98,6 +98,9 @@ func (b *Bucket) readDeletions() error {
 	}
 	if err == nil && b.adoptDeletions(data) {
 		b.opts.Hooks.Sometimes("recovery: deletions from their file")
+		if b.deletions.state.HasExpiries() {
+			b.opts.Hooks.Sometimes("recovery: expiries from the file of deletions")
+		}
 	} else if !errors.Is(err, vfs.ErrNotExist) {
 		b.opts.Hooks.Sometimes("recovery: file of deletions unusable")
 	}

@@ -42,8 +42,8 @@ func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 }
 
 // NextWork returns what deletions need next, nil if there is nothing or something is under way. The work is to be given
-// back with WorkDone, done or not. All applied entries must be durable, since no file may name a record that a crash can
-// take. Raft hands out for applying only what the replica has synced.
+// back with WorkDone, done or not. All applied entries must be durable, since no file may name a record that a crash
+// can take. Raft hands out for applying only what the replica has synced.
 func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 	d := &b.deletions
 	if d.records == 0 || d.work != nil || b.failed != nil || b.opts.ReadOnly {

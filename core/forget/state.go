@@ -79,13 +79,16 @@ func (s *State) Apply(r *Record) {
 // Any says whether anything is deleted.
 func (s *State) Any() bool { return s.Len() > 0 }
 
+// HasExpiries says whether any prefix has lost events by their age.
+func (s *State) HasExpiries() bool { return len(s.expiries) > 0 }
+
 // Len returns of how many streams, events and prefixes it knows.
 func (s *State) Len() int { return s.firsts.Len() + s.erased.Len() + len(s.expiries) }
 
 // Fate says what became of an event whose frame is at a place.
 func (s *State) Fate(ev *event.Event, at event.Place) event.Fate {
 	switch {
-	case len(s.expiries) > 0 && !event.IsOwn(ev.Partition, s.partitions) && MarkOf(at) <= s.Expired(ev.Stream),
+	case s.HasExpiries() && !event.IsOwn(ev.Partition, s.partitions) && MarkOf(at) <= s.Expired(ev.Stream),
 		ev.Version < s.First(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}):
 		return event.Trimmed
 	case s.IsErased(Numbered{ev.Partition, ev.Sequence}):

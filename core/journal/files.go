@@ -91,6 +91,13 @@ func (f *segmentFile) setOpen(open bool) {
 	f.open = open
 }
 
+// noteSync notes how a sync of the file has ended. The caller holds Journal.mu.
+func (f *segmentFile) noteSync(err error) {
+	if err != nil && f.j.ends[f.name] > 0 {
+		f.j.dropped, f.j.redoDue = true, true
+	}
+}
+
 // forget begins the time after a barrier.
 func (f *segmentFile) forget() { f.writes, f.end, f.ownSync = f.writes[:0], 0, false }
 
@@ -150,8 +157,31 @@ func (f *segmentFile) Preallocate(size int64) error {
 	return err
 }
 
+// Sync implements [vfs.File].
+func (f *segmentFile) Sync() error {
+	err := f.File.Sync()
+	f.j.mu.Lock()
+	defer f.j.mu.Unlock()
+	f.noteSync(err)
+	return err
+}
+
+// Evict implements [vfs.File]. It leaves the page cache alone while that may have the only copy of a write, apart from
+// the journal's.
+func (f *segmentFile) Evict() error {
+	f.j.mu.Lock()
+	keep := f.j.dropped && f.j.ends[f.name] > 0
+	f.j.mu.Unlock()
+	if keep {
+		return nil
+	}
+	return f.File.Evict()
+}
+
 // Close implements [vfs.File].
 func (f *segmentFile) Close() error {
-	f.j.Ended([]vfs.File{f})
+	f.j.mu.Lock()
+	f.setOpen(false)
+	f.j.mu.Unlock()
 	return f.File.Close()
 }

@@ -47,6 +47,8 @@ type Journal struct {
 	begun   bool  // it has
 	paused  bool  // it is about to be drained
 	failed  error // since this it takes nothing more
+	dropped bool  // a sync has failed, so the page cache may have writes of it that the kernel no longer means to store
+	redoDue bool  // these are to be written again as soon as a sync succeeds
 	open    int   // files that a barrier waits for
 	crowded int   // for so many more barriers, several buckets count as busy
 }
@@ -191,17 +193,27 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 	return j.last
 }
 
-// Ended is called when a barrier has ended, in whatever way.
-func (j *Journal) Ended(files []vfs.File) {
+// Ended is called when a barrier has ended, with its error.
+//
+// A failed sync may also have dropped earlier writes to its files, which only the journal has made durable. They would
+// be read as zeros once they leave the page cache, so the journal is drained when the disk works again.
+func (j *Journal) Ended(files []vfs.File, err error) {
 	if j == nil {
 		return
 	}
 	j.mu.Lock()
-	defer j.mu.Unlock()
 	for _, file := range files {
 		if f, ok := file.(*segmentFile); ok {
 			f.setOpen(false)
+			f.noteSync(err)
 		}
+	}
+	due := j.redoDue && err == nil
+	j.redoDue = j.redoDue && !due
+	j.mu.Unlock()
+	if due {
+		j.hooks.Sometimes("journal: drained after a failed sync")
+		_ = j.drain(false) // a failure is observed
 	}
 }
 
@@ -320,6 +332,9 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 		j.undrained = j.undrained[1:]
 	}
 	if err != nil {
+		j.mu.Lock()
+		j.dropped, j.redoDue = true, vfs.IsShortage(err) // only a shortage is worth another try
+		j.mu.Unlock()
 		done, err = true, j.fail(err)
 	}
 	if done {
@@ -354,6 +369,7 @@ func (j *Journal) endDrain(wipe bool) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.writes, j.batched, j.room, j.paused = j.writes[:0], 0, j.size-start-batchHead, false
+	j.dropped, j.redoDue = false, false
 	for name := range j.ends { //det:ok each is treated alike
 		if j.ends[name] = 0; wipe {
 			delete(j.ends, name)

@@ -53,7 +53,7 @@ func newRigBefore(t *testing.T, named error) *rig {
 			t.Fatal("the journal stands in for the sync of a new length")
 		}
 		check(r.files[i].Sync())
-		r.j.Ended(r.files[i : i+1])
+		r.j.Ended(r.files[i:i+1], nil)
 	}
 	check(r.disk.SyncDir("."))
 	return r
@@ -78,7 +78,7 @@ func (r *rig) commit(i int, text string) (after actor.Effects) {
 	r.j.crowded = crowdedFor
 	r.write(i, text)
 	check(r.step(actor.Event{Kind: Await, Body: r.share(i)}).Barriers[0].Files[0].Sync())
-	r.j.Ended(r.files[i : i+1])
+	r.j.Ended(r.files[i:i+1], nil)
 	return r.step(actor.Event{Kind: actor.BarrierDone})
 }
 
@@ -99,12 +99,12 @@ func TestShare_OnlyWhenBucketsMeet(t *testing.T) {
 	if first, second := r.share(0), r.share(1); first != 0 || second == 0 {
 		t.Errorf("tickets %d and %d, want one for the barrier that meets another", first, second)
 	}
-	r.j.Ended(r.files[:])
+	r.j.Ended(r.files[:], nil)
 	var taken []bool
 	for range crowdedFor {
 		r.write(0, "more")
 		taken = append(taken, r.share(0) > 0)
-		r.j.Ended(r.files[:])
+		r.j.Ended(r.files[:], nil)
 	}
 	if !taken[0] || taken[crowdedFor-1] {
 		t.Errorf("of the barriers that follow alone, it takes %v: want the first, and not the last", taken)
@@ -301,5 +301,30 @@ func TestDrain_WritesAgainWhatAFailedSyncDropped(t *testing.T) {
 	check(r.j.Close())
 	if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
 		t.Errorf("the segment has %q", got)
+	}
+}
+
+// readsAfterFailedSync returns what a segment has after its own sync has failed, and dropped a write that the journal
+// had made durable: when the bucket has evicted it, and when the kernel has, after a later sync has succeeded.
+func readsAfterFailedSync(t *testing.T) [2]string {
+	r := newRig(t)
+	r.commit(0, "acknowledged")
+	r.j.Ended(r.files[:1], r.disk.BeginSync(r.files[:1], nil).Fail(true))
+	check(r.files[0].Evict())
+	first := text(r.disk, 0)
+	r.j.Ended(r.files[1:], r.files[1].Sync())
+	check(must(r.disk.Open(names[0], vfs.Read)).Evict())
+	return [2]string{first, text(r.disk, 0)}
+}
+
+func TestEnded_FailedSyncLeavesWritesReadable(t *testing.T) {
+	if got := readsAfterFailedSync(t); got != [2]string{"acknowledged", "acknowledged"} {
+		t.Errorf("the segment has %q", got)
+	}
+}
+
+func TestEnded_FindsBug(t *testing.T) {
+	if mutants.Plant(t, "dropped-pages-unnoticed"); readsAfterFailedSync(t) != [2]string{} {
+		t.Error("nothing shows it")
 	}
 }

@@ -109,6 +109,16 @@ func (m *Map) Next() *Map {
 	return next
 }
 
+// TakesBack reports whether a map gives up a move that an earlier one has under way.
+func (m *Map) TakesBack(earlier *Map) bool {
+	for b := range earlier.Buckets {
+		if move := earlier.Buckets[b].Move; move.Why != NoMove && !m.IsHome(b, move.To) {
+			return true
+		}
+	}
+	return false
+}
+
 // State returns the state of any index. Without a map, no node has one.
 func (m *Map) State(node int) State {
 	if m == nil || node < 0 || node >= len(m.Nodes) {

@@ -237,6 +237,7 @@ func (t *table) takeReceipts(env *actor.Env, e *Errand) {
 		case e.Op == wire.OpAck:
 			e.Answer.Count += uint64(t.g.Ack(r))
 		case e.Op == wire.OpPass:
+			env.Hooks.Sometimes("dealer: trimmed event passed")
 			t.g.Pass(r)
 		case e.Op == wire.OpReturn:
 			t.g.Return(r)

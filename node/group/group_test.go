@@ -276,6 +276,18 @@ func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 	w.next(t, 9, 1, 2)
 }
 
+func TestGroup_DelayLastsBehindAnotherOne(t *testing.T) {
+	w := offered(4, 5, "aaaab")
+	dealt := w.next(t, 9, 0, 1, 2, 3)
+	w.g.Fail(dealt[1].Receipt, 1000, false)
+	w.g.Fail(dealt[0].Receipt, 5, false)
+	w.g.Ack(w.next(t, 9, 4)[0].Receipt)
+	w.now = 5
+	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
+	w.now = 999
+	w.next(t, 9)
+}
+
 func TestGroup_DelayOfReplayedStopsNoOtherStream(t *testing.T) {
 	w := offered(4, 1, "aaaaab")
 	later := w.log[5]

@@ -23,11 +23,12 @@ func (g *Group) leave(s *stream, anchor event.Sequence, from event.Version) {
 	s.rest.from, s.rest.anchor = from, anchor
 }
 
-// shed leaves all events of a delayed stream in the log that can be found there again, but its first.
+// shed leaves all events of a delayed stream in the log that can be found there again, but its first. The log would
+// not say that an event has a delay of its own.
 func (g *Group) shed(s *stream) {
 	for n := len(s.items) - 1; n > 0; n-- {
 		it := s.items[n]
-		if it.replayed || it.gap {
+		if it.replayed || it.gap || it.notBefore != 0 {
 			return
 		}
 		g.leave(s, it.Sequence, it.version)

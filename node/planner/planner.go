@@ -200,6 +200,9 @@ func (p *Planner) review(env *actor.Env, c *event.Cluster) {
 	}
 	if m := p.o.Current.Get(); m.Known() && p.leads() && env.Now >= p.calmAt {
 		if next, _ := placement.Plan(m, c.View(len(m.Nodes))); next != nil {
+			if next.TakesBack(m) {
+				env.Hooks.Sometimes("planner: move taken back")
+			}
 			env.Tell(replica.ID(0), actor.Event{Kind: replica.ProposeMap, Body: next})
 		}
 	}

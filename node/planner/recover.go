@@ -78,8 +78,10 @@ func lacksLeader(c *event.Cluster) bool {
 // putOff refuses a wish, or notes why it waits.
 func (p *Planner) putOff(env *actor.Env, w *wish, why error) {
 	if errors.Is(why, placement.ErrNotYet) {
+		env.Hooks.Sometimes("planner: recovery put off")
 		w.later = why.Error()
 	} else {
+		env.Hooks.Sometimes("planner: recovery refused")
 		p.answer(env, w, fmt.Errorf("%w: %v", event.ErrInvalid, why))
 	}
 }

@@ -21,6 +21,7 @@ type Guest struct {
 
 	visits []*visit // oldest first
 	timed  bool     // the timer is set
+	asked  int      // lookups and surveys that the replica has not answered
 	cursor segment.Cursor
 	plan   []segment.Position // scratch of appendEvents, with events
 	events []byte
@@ -59,6 +60,10 @@ type errand struct {
 // visitMax is how long a reader may be silent. It speaks each second as long as it wants anything.
 const visitMax = 4 * replica.RoundTripMax
 
+// askedMax is how many lookups and surveys a guest leaves with its replica before it takes no further packets. Readers
+// give up and ask again, so nothing else would bound the mailbox of a replica whose disk hangs (rule S21).
+const askedMax = 1 << 16
+
 // Step takes one event.
 func (g *Guest) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
@@ -75,11 +80,13 @@ func (g *Guest) Step(env *actor.Env, ev *actor.Event) {
 			}
 		}
 	case replica.LookupReply:
+		g.asked--
 		g.lookedUp(env, ev.Body.(*replica.Lookup))
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
 		f.Owner.(*errand).takeFetch(f).done()
 	case replica.SurveyReply:
+		g.asked--
 		s := ev.Body.(*replica.Survey)
 		e := s.Owner.(*errand)
 		e.reply.Next = s.Next
@@ -105,7 +112,9 @@ func (g *Guest) receive(env *actor.Env, node uint32, p *wire.Packet) {
 		}
 		return
 	}
-	v.heard = env.Now
+	if v.heard = env.Now; g.asked >= askedMax {
+		p.Body = nil // as if it were lost: the reader sends it again, or goes to another node
+	}
 	for _, body := range v.take(env, p) {
 		items, _ := wire.Items(body)
 		for _, item := range items {
@@ -145,6 +154,7 @@ func (g *Guest) ask(env *actor.Env, v *visit, a *wire.Ask) {
 	case a.Kind == wire.AskForget:
 		g.forget(env, v, a.Subscriber)
 	case a.Kind == wire.AskNumbers:
+		g.asked++
 		env.Tell(to, actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: e, Sources: a.Sources}})
 	case a.Kind == wire.AskFetch:
 		g.fetch(env, e, a)
@@ -161,6 +171,7 @@ func (g *Guest) ask(env *actor.Env, v *visit, a *wire.Ask) {
 				l.Fetch = &feed.Fetch{Limit: a.FetchLimit}
 			}
 		}
+		g.asked++
 		env.Tell(to, actor.Event{Kind: replica.LookupRequest, Body: l})
 	}
 }

@@ -88,6 +88,7 @@ func (g *Guest) unreadable(env *actor.Env, err error) error {
 	if errors.Is(err, vfs.ErrClosed) {
 		return Moved(g.Bucket)
 	}
+	env.Hooks.Sometimes("remote: a guest can't read a frame")
 	env.Hooks.Observe(&event.Unreadable{Err: err})
 	if errors.Is(err, event.ErrDamaged) {
 		env.Tell(replica.ID(g.Bucket), actor.Event{Kind: replica.DamageFound, Err: err})

@@ -93,6 +93,7 @@ func (r *Reader) Lost(env *actor.Env, node uint32) {
 // Distrust goes on with another host, since a session has found frames of this one damaged.
 func (r *Reader) Distrust(env *actor.Env) {
 	if r.line != nil {
+		env.Hooks.Sometimes("remote: a host is distrusted")
 		r.leave(env)
 	}
 }

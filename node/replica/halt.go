@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/vfs"
 )
 
 // How a replica ends: with its process, after a failure, or since its group does without it.
@@ -21,11 +22,12 @@ func (r *Replica) stop(env *actor.Env) {
 	}
 	st := r.disk.saved
 	st.Commit = max(st.Commit, r.log.Applied())
-	if err := r.log.SaveState(st, true); err != nil {
+	if err := r.log.SaveState(st, true); err == nil {
+		r.disk.saved = st
+	} else if !vfs.IsShortage(err) { // without space, the next start knows only what an earlier commit index says
 		r.halt(env, fmt.Errorf("save state: %w", err))
 		return
 	}
-	r.disk.saved = st
 	_ = r.log.Finish() // else the next start reads more
 }
 

@@ -96,6 +96,8 @@ const (
 	// PowerInMove and IsolateInMove strike the node that makes the Op-th step of any move.
 	PowerInMove   FaultKind = "power-in-move"
 	IsolateInMove FaultKind = "isolate-in-move"
+	// StarveCopy keeps all entries from the node that begins the Op-th copy for For, or with Drop all messages.
+	StarveCopy FaultKind = "starve-copy"
 
 	// Backup is no fault: an operator begins a backup. Arg chooses how long its steps take.
 	Backup FaultKind = "backup"
@@ -171,8 +173,8 @@ var faultKinds = map[FaultKind]faultTraits{
 	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
 	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
 	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Forget: {}, Depose: {}, Rivalry: {},
-	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, Lose: {killsProcess: true, needsMap: true},
-	PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
+	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveCopy: moves,
+	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 }
 
 var (

@@ -64,6 +64,23 @@ var spreadClasses = []FaultClass{
 				return f
 			})
 		}},
+	{"starved-copy", "a new copy gets no entries, or its node is cut off until the move is taken back",
+		func(d faultGen) []Fault {
+			return d.upTo(1, func() Fault {
+				f := Fault{Kind: StarveCopy, Op: d.Range(1, 3), For: d.duration(3000)}
+				if f.Drop = d.Chance(1, 2); f.Drop {
+					f.For += d.k.RepairAfter
+				}
+				return f
+			})
+		}},
+	{"full-at-join", "a machine joins while another one has no room to store the map", func(d faultGen) []Fault {
+		if d.Chance(1, 2) {
+			return nil
+		}
+		at := d.soon()
+		return []Fault{{Kind: DiskFull, Node: d.Intn(d.k.NodeCount()), At: at, For: d.duration(3000)}, {Kind: Join, At: at}}
+	}},
 }
 
 // drawSpreadFaults adds what an operator does, and the faults that go with it. What a majority has forgotten is lost,

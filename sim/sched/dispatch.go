@@ -8,7 +8,7 @@ import (
 
 // runTurn gives an actor its turn: a batch of its mail, then Flush.
 func (s *Sched) runTurn(a *hostedActor) {
-	if still := a.process.pausedUntil; still > s.now {
+	if still := max(a.process.pausedUntil, a.busyUntil); still > s.now {
 		s.push(item{at: still, actor: a, turn: true})
 		return
 	}
@@ -47,6 +47,7 @@ func (s *Sched) runTurn(a *hostedActor) {
 
 func (s *Sched) step(a *hostedActor, msg *message) bool {
 	ev := &msg.ev
+	s.sent = msg.sent
 	s.traceEvent(a, ev)
 	if s.o.Watcher != nil {
 		s.o.Watcher.Handled(a.process, a.id, ev, msg.sent)

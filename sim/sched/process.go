@@ -40,6 +40,7 @@ type hostedActor struct {
 	env         actor.Env
 	mail        []message
 	turnQueued  bool
+	busyUntil   actor.Instant // it gets no turn before
 	gone        bool
 	lastArrival map[idKey]actor.Instant // by sender: when its last event arrives
 	senders     map[idKey]int           // events in mail, by sender
@@ -121,6 +122,13 @@ func (p *Process) DriftWall(gain int64) {
 // Pause lets no actor run before t. Events wait in mailboxes, and afterwards actors see
 // that the clock has jumped.
 func (p *Process) Pause(t actor.Instant) { p.pausedUntil = t }
+
+// Occupy lets the present turn of an actor take d longer. The other actors go on meanwhile.
+func (p *Process) Occupy(id actor.ID, d actor.Instant) {
+	if a := p.actors[idKeyOf(id)]; a != nil {
+		a.busyUntil = max(a.busyUntil, p.s.now) + d
+	}
+}
 
 // Add adds an actor. actor.Start is the first event that it gets.
 func (p *Process) Add(id actor.ID, a actor.Actor) {

@@ -119,6 +119,7 @@ type Sched struct {
 	trace     Trace
 	steps     uint64
 	running   actor.ID
+	sent      actor.Instant
 }
 
 // New returns a scheduler at time zero.
@@ -140,6 +141,9 @@ func (s *Sched) Steps() uint64 { return s.steps }
 
 // Running is the actor whose code runs now. It is the zero ID in recovery, and outside of all processes.
 func (s *Sched) Running() actor.ID { return s.running }
+
+// Sent is when the event was sent that an actor has taken last.
+func (s *Sched) Sent() actor.Instant { return s.sent }
 
 // Trace is the run's trace.
 func (s *Sched) Trace() *Trace { return &s.trace }

@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// unsavable is a log whose raft.state can't be written.
+type unsavable struct {
+	Log
+	err error
+}
+
+func (l unsavable) SaveState(segment.State, bool) error { return l.err }
+
+func TestStop_HaltsForAFailureAndNotForAShortage(t *testing.T) {
+	for err, halts := range map[error]bool{vfs.ErrIO: true, vfs.ErrNoSpace: false} {
+		b := newBench(t, 1<<20)
+		b.turn(appending(appendTo("s", event.Expected{})))
+		b.syncAll()
+		b.r.log = unsavable{b.log, err}
+		if b.turn(actor.Event{Kind: actor.Stop}); b.r.Halted() != halts {
+			t.Errorf("%v: halted %t, want %t", err, b.r.Halted(), halts)
+		}
+	}
+}
