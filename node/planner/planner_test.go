@@ -1,0 +1,180 @@
+package planner
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+	"sierradb/vfs"
+)
+
+// rig is the planner of node 0 in a cluster of three nodes with two buckets, and its disk.
+type rig struct {
+	*Planner
+	env     actor.Env
+	cluster *event.Cluster
+	stored  *placement.Map
+	diskErr error
+}
+
+func (r *rig) SaveMap(m *placement.Map) error {
+	if r.diskErr == nil {
+		r.stored = m
+	}
+	return r.diskErr
+}
+
+func (*rig) Free() (uint64, error) { return 1 << 30, nil }
+
+// newRig returns one whose cluster is well, and led by node 0.
+func newRig() *rig {
+	r := &rig{stored: placement.Everywhere(3, 2, 3).Next()}
+	r.env = actor.Env{Self: event.Planner, Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
+	current := new(placement.Current)
+	current.Set(r.stored)
+	r.Planner = New(Options{Buckets: 2, Founders: 3, MapMax: 1 << 10, Disk: r, Current: current})
+	r.cluster = &event.Cluster{Map: r.stored, Leaders: make([]event.Leadership, 2), RepairAfter: 3600 * actor.Second}
+	for range 3 {
+		state := event.BucketState{Served: true, LastTerm: 1, LastIndex: 10, Placed: 1, Members: []placement.Member{
+			{Node: 0, Role: placement.Voter}, {Node: 1, Role: placement.Voter}, {Node: 2, Role: placement.Voter},
+		}}
+		r.cluster.Nodes = append(r.cluster.Nodes, event.NodeState{
+			Condition: event.Up, Placed: 1, Buckets: []event.BucketState{state, state},
+		})
+	}
+	r.review()
+	return r
+}
+
+func (r *rig) step(kind actor.Kind, body any) actor.Effects {
+	r.env.Out = actor.Effects{}
+	r.Step(&r.env, &actor.Event{Kind: kind, Body: body})
+	return r.env.Out
+}
+
+func (r *rig) review() actor.Effects {
+	r.cluster.Map = r.o.Current.Get()
+	return r.step(Review, r.cluster)
+}
+
+// tick lets time pass, after which the wishes are repeated.
+func (r *rig) tick(d actor.Instant) actor.Effects {
+	r.env.Now += d
+	r.review()
+	return r.step(actor.Tick, nil)
+}
+
+// wish gives the planner a change, and returns its query.
+func (r *rig) wish(c placement.Change) *event.Query {
+	q := &event.Query{Change: &c}
+	r.step(ChangeRequest, q)
+	return q
+}
+
+// decide gives the planner a wish of its own node, as the leader. It returns the map that it proposes or its verdict.
+func (r *rig) decide(w wire.Wish) (proposed *placement.Map, verdict *wire.Verdict) {
+	for _, t := range r.step(actor.Received, w.Encode()).Tells {
+		if body, ok := t.Ev.Body.([]byte); ok {
+			v, _ := wire.DecodeVerdict(body[1:])
+			verdict = &v
+		} else if t.Ev.Kind == replica.ProposeMap {
+			proposed = t.Ev.Body.(*placement.Map)
+		}
+	}
+	return proposed, verdict
+}
+
+func TestAdopt_OnlyNewerMaps(t *testing.T) {
+	r := newRig()
+	second := r.stored.Next()
+	third := second.Next()
+	r.step(replica.MapLogged, third)
+	if out := r.step(replica.MapLogged, second); r.o.Current.Get() != third || r.stored != third || len(out.Tells) > 0 {
+		t.Errorf("it goes by map %d and has stored %d, want %d", r.o.Current.Get().Number, r.stored.Number, third.Number)
+	}
+}
+
+func TestAdopt_FullDisk(t *testing.T) {
+	r := newRig()
+	r.diskErr = vfs.ErrNoSpace
+	drained := r.stored.Next()
+	drained.Nodes[0].State = placement.Draining
+	if r.step(replica.MapLogged, drained); r.o.Current.Get() != drained {
+		t.Fatal("a node whose disk is full does not hear that its copies move away")
+	}
+	grown := drained.Next()
+	grown.Nodes = append(grown.Nodes, placement.Node{State: placement.Active})
+	if r.step(replica.MapLogged, grown); r.o.Current.Get() != drained {
+		t.Fatal("it goes by a map with a new node, which it has not stored")
+	}
+	r.diskErr = nil
+	if r.review(); r.o.Current.Get() != grown || r.stored != grown {
+		t.Errorf("with room again it goes by map %d and has stored %d", r.o.Current.Get().Number, r.stored.Number)
+	}
+}
+
+func TestReceive_IgnoresRemovedNodes(t *testing.T) {
+	r := newRig()
+	removed := r.stored.Next()
+	removed.Nodes[2].State = placement.Removed
+	r.step(replica.MapLogged, removed)
+	for _, from := range []uint64{2, 1} {
+		r.Step(&r.env, &actor.Event{Kind: actor.Received, Token: from, Body: removed.Next().Append([]byte{wire.PlanMap})})
+		if adopted := r.o.Current.Get() != removed; adopted != (from == 1) {
+			t.Errorf("the map of node %d is adopted: %t", from, adopted)
+		}
+	}
+}
+
+func TestDecide(t *testing.T) {
+	f := func(base uint64, c placement.Change, proposes, grants, refuses bool) {
+		t.Helper()
+		m, v := newRig().decide(wire.Wish{Base: base, Change: c})
+		if (m != nil) != proposes || (v != nil && v.Refusal == "") != grants || (v != nil && v.Refusal != "") != refuses {
+			t.Errorf("%+v on map %d: proposed %v, verdict %+v", c, base, m, v)
+		}
+	}
+	f(1, placement.Change{Kind: placement.SetFactor, Factor: 1}, true, false, false)
+	f(0, placement.Change{Kind: placement.SetFactor, Factor: 1}, false, false, false) // it could undo a later wish
+	f(1, placement.Change{Kind: placement.SetFactor, Factor: 3}, false, true, false)  // the map shows it
+	f(1, placement.Change{Kind: placement.Remove, Nodes: []int{1}}, false, false, true)
+}
+
+func TestDecide_MapMustFitTheLog(t *testing.T) {
+	r := newRig()
+	r.o.MapMax = 100
+	m, v := r.decide(wire.Wish{Base: 1, Change: placement.Change{Kind: placement.Join, ID: [16]byte{1}}})
+	if m != nil || v == nil || v.Refusal == "" || v.Later {
+		t.Errorf("proposed %v, verdict %+v, want a refusal", m, v)
+	}
+}
+
+func TestWish_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
+	r := newRig()
+	q := r.wish(placement.Change{Kind: placement.SetFactor, Factor: 1})
+	next := r.stored.Next()
+	next.Factor = 1
+	if r.step(actor.Received, (&wire.Verdict{Nonce: r.wishes[0].nonce, Number: next.Number}).Encode()); q.Map != nil {
+		t.Fatal("it is answered before this node goes by the new map")
+	}
+	if r.step(replica.MapLogged, next); q.Err != nil || q.Map != next {
+		t.Errorf("answered %v with map %v", q.Err, q.Map)
+	}
+}
+
+func TestWish_TimesOut(t *testing.T) {
+	r := newRig()
+	q := r.wish(placement.Change{Kind: placement.SetFactor, Factor: 1})
+	repeats := func(t actor.Tell) bool { return t.Ev.Kind == actor.Received }
+	if out := r.tick(wishMax - 1); !slices.ContainsFunc(out.Tells, repeats) || q.Err != nil {
+		t.Errorf("before its time is up: %v, %+v", q.Err, out)
+	}
+	if r.tick(1); !errors.Is(q.Err, event.ErrTimeout) {
+		t.Errorf("answered %v, want an unknown outcome", q.Err)
+	}
+}

@@ -1,0 +1,99 @@
+package planner
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/wire"
+)
+
+// lose lets nodes be silent for a time, in which no bucket has had a leader.
+func (r *rig) lose(silent actor.Instant, nodes ...int) {
+	for _, node := range nodes {
+		r.cluster.Nodes[node].Condition, r.cluster.Nodes[node].Silent = event.Unheard, silent
+	}
+	for b := range r.cluster.Leaders {
+		r.cluster.Leaders[b] = event.Leadership{Leader: -1, For: silent}
+		for _, n := range r.cluster.Nodes {
+			n.Buckets[b].Leadership = r.cluster.Leaders[b]
+		}
+	}
+}
+
+// forced returns the nodes that are told to go on alone with a bucket, by bucket.
+func forced(out actor.Effects) map[uint32]uint32 {
+	nodes := make(map[uint32]uint32)
+	for _, t := range out.Tells {
+		if body, ok := t.Ev.Body.([]byte); ok && t.To.Role == actor.Replica && body[0] == wire.KindForce {
+			nodes[t.To.N] = 0
+		}
+	}
+	for _, s := range out.Sends {
+		if s.To.Role == actor.Replica && s.Body[0] == wire.KindForce {
+			nodes[s.To.N] = s.Node
+		}
+	}
+	return nodes
+}
+
+func TestRecover_Refusals(t *testing.T) {
+	f := func(want error, text string, named []int, befall func(*rig)) {
+		t.Helper()
+		r := newRig()
+		befall(r)
+		before, q := r.stored, r.wish(placement.Change{Kind: placement.Abandon, Nodes: named})
+		if r.tick(freshAfter - 1); q.Err != nil {
+			t.Errorf("%q: refused by reports that may be older than the command: %v", text, q.Err)
+		}
+		for q.Err == nil && r.env.Now < 2*recoverMax {
+			if out := r.tick(wishEvery); len(forced(out)) > 0 || r.stored != before {
+				t.Fatalf("%q: nodes or entries are given up", text)
+			}
+		}
+		if !errors.Is(q.Err, want) || !strings.Contains(q.Err.Error(), text) {
+			t.Errorf("answered %v, want %v with %q", q.Err, want, text)
+		}
+	}
+	f(event.ErrInvalid, "node 1 is up", []int{1, 2}, func(r *rig) { r.lose(stuckAfter, 2) })
+	f(event.ErrInvalid, "node 1 is not up, and may have the best", []int{2}, func(r *rig) { r.lose(stuckAfter, 1, 2) })
+	f(event.ErrUnavailable, "node 1 was heard a moment ago", []int{1, 2}, func(r *rig) { r.lose(stuckAfter-1, 1, 2) })
+	f(event.ErrUnavailable, "node 1 is not up", []int{2}, func(r *rig) { r.lose(stuckAfter-1, 1, 2) })
+	f(event.ErrInvalid, "no node that is up has a copy of bucket 1", []int{1, 2}, func(r *rig) {
+		r.cluster.Nodes[0].Buckets[1] = event.BucketState{Served: true, Absent: true}
+		r.lose(stuckAfter, 1, 2)
+	})
+}
+
+func TestRecover_GoesOnFromTheBestCopy(t *testing.T) {
+	r := newRig()
+	r.lose(stuckAfter, 2)
+	own, other := r.cluster.Nodes[0].Buckets, r.cluster.Nodes[1].Buckets
+	own[0].LastIndex, other[0].LastTerm = 99, 2 // the later term counts, not the length
+	own[1].LastIndex = 11
+	q := r.wish(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
+	if out := r.tick(wishEvery); r.stored.State(2) != placement.Removed || len(forced(out)) > 0 {
+		t.Fatalf("want node 2 removed, and no bucket to go on before all nodes know that: %v, %v", r.stored, forced(out))
+	}
+	r.cluster.Nodes[0].Placed, r.cluster.Nodes[1].Placed = r.stored.Number, r.stored.Number
+	if got := forced(r.tick(wishEvery)); len(got) != 2 || got[0] != 1 || got[1] != 0 || q.Map != nil {
+		t.Errorf("the buckets go on from the nodes %v, want 1 and 0; answered: %t", got, q.Map != nil)
+	}
+}
+
+func TestRecover_WaitsForACopyThatCannotBeUsed(t *testing.T) {
+	r := newRig()
+	r.lose(stuckAfter, 2)
+	r.cluster.Nodes[1].Buckets[1].Err = event.ErrReadOnly
+	r.cluster.Nodes[0].Placed, r.cluster.Nodes[1].Placed = 1<<40, 1<<40
+	q := r.wish(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
+	if _, goesOn := forced(r.tick(wishEvery))[1]; goesOn {
+		t.Error("bucket 1 goes on without a copy that may be the best")
+	}
+	if r.tick(recoverMax); q.Err == nil || !strings.Contains(q.Err.Error(), "bucket 1 on node 1 may be the best") {
+		t.Errorf("answered %v", q.Err)
+	}
+}

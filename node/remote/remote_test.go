@@ -1,0 +1,320 @@
+package remote
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/core/segment"
+	"sierradb/node/feed"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+	"sierradb/sim/mutants"
+)
+
+// rig is a reader on node 0 and a guest, whose bucket is at home on nodes 1 and 2. The test is their network, the
+// reader's session and the guest's replica.
+type rig struct {
+	reader      *Reader
+	guest       *Guest
+	here, there actor.Env
+	host        uint32 // that the reader has spoken to last
+}
+
+const salt = 5
+
+var session = actor.ID{Role: actor.Session, N: 1}
+
+// smallReplies makes a guest send one frame at a time.
+type smallReplies struct{ actor.NoHooks }
+
+func (smallReplies) Buggify(site string) bool { return site == "guest/small-replies" }
+
+func newRig() *rig {
+	r := &rig{guest: &Guest{Partitions: 1}}
+	r.here = actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
+	r.there = actor.Env{Rand: actor.NewRand(2), Hooks: actor.NoHooks{}}
+	o := &replica.Options{Buckets: 1, Partitions: 1, Timeout: 10 * actor.Second, Map: placement.Everywhere(3, 1, 3).Next()}
+	r.reader = NewReader(o, replica.NewRelay(&r.here, o), salt)
+	r.here.Out.Reset()
+	return r
+}
+
+// take returns the elements of a list, and empties it.
+func take[T any](list *[]T) []T {
+	taken := *list
+	*list = nil
+	return taken
+}
+
+func (r *rig) stepGuest(kind actor.Kind, body any) {
+	r.guest.Step(&r.there, &actor.Event{Kind: kind, Body: body})
+	r.guest.Flush(&r.there)
+}
+
+// toGuest delivers what the reader has sent.
+func (r *rig) toGuest() {
+	r.reader.Flush(&r.here)
+	for _, s := range take(&r.here.Out.Sends) {
+		r.host = s.Node
+		r.stepGuest(actor.Received, s.Body)
+	}
+}
+
+// toReader delivers what the guest has sent.
+func (r *rig) toReader() {
+	for _, s := range take(&r.there.Out.Sends) {
+		r.reader.Receive(&r.here, r.host, s.Body[1:])
+	}
+}
+
+// answer lets the replica answer what the guest has asked, with some events or an error. It returns how many asks
+// there were.
+func (r *rig) answer(err error, events ...feed.FetchedEvent) (asks int) {
+	for _, t := range take(&r.there.Out.Tells) {
+		switch body := t.Ev.Body.(type) {
+		case *replica.Lookup:
+			if body.Err = err; body.Fetch != nil {
+				body.Subscriber, body.Fetch.Events = new(feed.Subscriber), events
+			}
+			r.stepGuest(replica.LookupReply, body)
+		case *feed.Fetch:
+			body.Events = events
+			r.stepGuest(feed.FetchReply, body)
+		default:
+			continue
+		}
+		asks++
+	}
+	return asks
+}
+
+// roundTrip passes the reader's asks to the replica, and its answer back.
+func (r *rig) roundTrip(err error, events ...feed.FetchedEvent) (asks int) {
+	r.toGuest()
+	asks = r.answer(err, events...)
+	r.toReader()
+	return asks
+}
+
+// eventsAt returns events whose frames stand at some offsets. That at offset 0 is damaged.
+func eventsAt(offsets ...int64) (events []feed.FetchedEvent) {
+	seed := segment.Seed(salt, 0, 1)
+	for _, at := range offsets {
+		frame, _ := segment.AppendFrame(nil, seed, 0, segment.Entry{Kind: segment.Empty, Term: 1, Index: 1})
+		if at == 0 {
+			frame[0]++
+		}
+		file := segment.NewExcerpts([]segment.Excerpt{{Offset: at, Frame: frame}}, "1.seg", 1, seed)
+		events = append(events, feed.FetchedEvent{Position: segment.Position{Segment: file, Offset: at}})
+	}
+	return events
+}
+
+func offsetsOf(f *feed.Fetch) (offsets []int64) {
+	for _, e := range f.Events {
+		offsets = append(offsets, e.Position.Offset)
+	}
+	return offsets
+}
+
+func (r *rig) lookUp() *replica.Lookup {
+	l := &replica.Lookup{Selection: event.Selection{Kind: event.LastSequence}}
+	r.reader.Lookup(&r.here, session, l)
+	return l
+}
+
+func (r *rig) subscribe() *replica.Lookup {
+	l := &replica.Lookup{Selection: event.Selection{Kind: event.Subscribe}}
+	l.Sources, l.Next, l.Fetch = make([]event.Source, 1), make([]uint64, 1), &feed.Fetch{Limit: 10}
+	r.reader.Lookup(&r.here, session, l)
+	return l
+}
+
+func TestLine_RepeatsWhatIsLostAndTakesItOnce(t *testing.T) {
+	r := newRig()
+	r.lookUp()
+	r.reader.Flush(&r.here)
+	first := take(&r.here.Out.Sends)
+	r.lookUp()
+	if asks := r.roundTrip(nil); asks != 0 {
+		t.Fatal("a packet overtakes one that is lost")
+	}
+	r.here.Out.Sends = append(r.here.Out.Sends, first...) // it was only late
+	if asks := r.roundTrip(nil); asks != 2 || len(r.here.Out.Tells) != 2 {
+		t.Errorf("the replica is asked %d times, and the session gets %d answers; want 2", asks, len(r.here.Out.Tells))
+	}
+}
+
+func TestReader_AsksEachHostBeforeItGivesUp(t *testing.T) {
+	r := newRig()
+	l, hosts := r.lookUp(), []uint32{}
+	for len(r.here.Out.Tells) == 0 && len(hosts) < 5 {
+		r.roundTrip(event.ErrDamaged)
+		hosts = append(hosts, r.host)
+	}
+	if !slices.Equal(hosts, []uint32{1, 2}) || !errors.Is(l.Err, event.ErrDamaged) {
+		t.Errorf("it has asked the nodes %v, and answers %v", hosts, l.Err)
+	}
+}
+
+func TestReader_LeavesAHost(t *testing.T) {
+	for name, cause := range map[string]func(*rig){
+		"whose frames are wrong": func(r *rig) { r.reader.Distrust(&r.here) },
+		"that is lost":           func(r *rig) { r.reader.Lost(&r.here, 1) },
+		"that is silent": func(r *rig) {
+			for range silentTicks {
+				r.reader.Tick(&r.here)
+			}
+		},
+	} {
+		r := newRig()
+		l := r.subscribe()
+		r.roundTrip(nil)
+		waiting := &feed.Fetch{Subscriber: l.Subscriber, Limit: 1}
+		r.reader.Fetch(&r.here, waiting)
+		cause(r)
+		r.lookUp()
+		if r.toGuest(); r.host != 2 || !errors.Is(waiting.Err, event.ErrUnavailable) || r.reader.Subscribers() != 0 {
+			t.Errorf("a host %s: the next is node %d, and the fetch that waited is answered %v", name, r.host, waiting.Err)
+		}
+	}
+}
+
+func TestReader_RefusesAReplyThatDoesNotFit(t *testing.T) {
+	r := newRig()
+	r.subscribe()
+	events := eventsAt(8)
+	events[0].Source = 1 // the session has one source
+	if r.roundTrip(nil, events...); len(r.here.Out.Tells) > 0 || r.reader.line != nil {
+		t.Errorf("the session gets %+v", r.here.Out.Tells)
+	}
+}
+
+// offsetsAfterRestart returns the events that a subscriber gets when two lives of a guest have answered its first
+// packet, and the second has found more events.
+func offsetsAfterRestart() []int64 {
+	r := newRig()
+	l := r.subscribe()
+	r.reader.Flush(&r.here)
+	first := slices.Clone(r.here.Out.Sends)
+	r.roundTrip(nil, eventsAt(8)...)
+	r.guest, r.here.Out.Sends = &Guest{Partitions: 1}, first
+	r.roundTrip(nil, eventsAt(8, 16)...)
+	next := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10}
+	r.reader.Fetch(&r.here, next)
+	r.roundTrip(nil, eventsAt(24)...)
+	return append(offsetsOf(l.Fetch), offsetsOf(next)...)
+}
+
+func TestReader_NoticesARestartedGuest(t *testing.T) {
+	if got := offsetsAfterRestart(); !slices.Equal(got, []int64{8}) {
+		t.Errorf("the subscriber gets the events at %v, want it to end after 8", got)
+	}
+}
+
+// offsetsInSmallReplies returns the events that a subscriber gets which fetches two at a time, while a reply has one.
+func offsetsInSmallReplies() []int64 {
+	r := newRig()
+	r.there.Hooks = smallReplies{}
+	l := r.subscribe()
+	r.roundTrip(nil, eventsAt(8, 16, 24, 32)...)
+	got := offsetsOf(l.Fetch)
+	for range 3 {
+		f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 2}
+		r.reader.Fetch(&r.here, f)
+		r.roundTrip(nil)
+		got = append(got, offsetsOf(f)...)
+	}
+	return got
+}
+
+func TestGuest_KeepsWhatDoesNotFitInOrder(t *testing.T) {
+	if got := offsetsInSmallReplies(); !slices.Equal(got, []int64{8, 16, 24, 32}) {
+		t.Errorf("the subscriber gets the events at %v", got)
+	}
+}
+
+func TestGuest_ReportsADamagedFrame(t *testing.T) {
+	r := newRig()
+	l := r.subscribe()
+	if r.roundTrip(nil, eventsAt(8, 0)...); !slices.Equal(offsetsOf(l.Fetch), []int64{8}) || !l.Fetch.Broken {
+		t.Fatalf("before the damage the subscriber gets %+v", l.Fetch)
+	}
+	f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10}
+	r.reader.Fetch(&r.here, f)
+	r.toGuest()
+	told := slices.ContainsFunc(r.there.Out.Tells, func(t actor.Tell) bool { return t.Ev.Kind == replica.DamageFound })
+	if r.toReader(); !told || !errors.Is(f.Err, event.ErrDamaged) || r.reader.line != nil {
+		t.Errorf("the replica is told: %t; the fetch is answered %v; the host is left: %t", told, f.Err, r.reader.line == nil)
+	}
+}
+
+func TestGuest_ForgetsASilentReader(t *testing.T) {
+	r := newRig()
+	r.subscribe()
+	r.roundTrip(nil)
+	r.there.Now += visitMax
+	if r.stepGuest(actor.Tick, nil); len(r.there.Out.Tells) != 1 || r.there.Out.Tells[0].Ev.Kind != feed.Unsubscribe {
+		t.Fatalf("the replica is told %+v", r.there.Out.Tells)
+	}
+	r.lookUp()
+	if asks := r.roundTrip(nil); asks != 0 || r.reader.Subscribers() != 0 {
+		t.Error("the conversation goes on, though the guest has forgotten its subscriber")
+	}
+}
+
+func TestGuest_RefusesUnknownPartitions(t *testing.T) {
+	r := newRig()
+	l := r.lookUp()
+	l.Partition = 2 // 1 is the bucket's own
+	if asks := r.roundTrip(nil); asks != 0 || !errors.Is(l.Err, event.ErrInvalid) {
+		t.Errorf("the replica is asked %d times, and the answer is %v", asks, l.Err)
+	}
+}
+
+// mailOfHungReplica returns how many lookups a guest passes on to a replica that answers none, when it is sent more
+// than askedMax.
+func mailOfHungReplica(r *rig) int {
+	var body []byte
+	for range 1024 {
+		body = wire.AppendItem(body, wire.AppendAsk(nil, &wire.Ask{
+			Kind: wire.AskLookup, Selection: event.Selection{Kind: event.LastSequence},
+		}))
+	}
+	for n := range uint64(askedMax/1024 + 1) {
+		r.stepGuest(actor.Received, wire.AppendPacket(nil, &wire.Packet{Conversation: n, Number: 1, Body: body}))
+	}
+	return len(r.there.Out.Tells)
+}
+
+func TestGuest_BoundsTheMailOfItsReplica(t *testing.T) {
+	r := newRig()
+	if got := mailOfHungReplica(r); got != askedMax {
+		t.Errorf("%d lookups wait for the replica, want %d", got, askedMax)
+	}
+	r.lookUp()
+	r.toGuest()
+	r.there.Out.Tells = r.there.Out.Tells[:1]
+	r.answer(nil)
+	if r.toReader(); r.roundTrip(nil) != 1 || len(r.here.Out.Tells) != 1 {
+		t.Error("a lookup that came meanwhile is not answered when the replica goes on")
+	}
+}
+
+func TestRemote_FindsBugs(t *testing.T) {
+	for bug, shows := range map[string]func() bool{
+		"restarted-guest-unnoticed": func() bool { return slices.Equal(offsetsAfterRestart(), []int64{8, 24}) },
+		"kept-in-wrong-order":       func() bool { return !slices.IsSorted(offsetsInSmallReplies()) },
+		"guest-asks-without-limit":  func() bool { return mailOfHungReplica(newRig()) > askedMax },
+	} {
+		t.Run(bug, func(t *testing.T) {
+			if mutants.Plant(t, bug); !shows() {
+				t.Error("nothing shows it")
+			}
+		})
+	}
+}
