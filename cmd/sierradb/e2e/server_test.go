@@ -117,12 +117,19 @@ func launchAt(t *testing.T, addr, dir string, args ...string) *server {
 // line as its last arguments.
 func launchIn(t *testing.T, wrapper []string, addr, dir string, args ...string) *server {
 	t.Helper()
+	return launchWith(t, nil, wrapper, addr, dir, args...)
+}
+
+// launchWith starts a server that inherits some open files.
+func launchWith(t *testing.T, inherited []*os.File, wrapper []string, addr, dir string, args ...string) *server {
+	t.Helper()
 	s := &server{addr: addr, dir: dir, args: args}
 	line := append(slices.Clone(wrapper), binary(t), "--dir", dir, "--client-address", addr)
 	line = append(line, args...)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = filepath.Dir(dir) // where no configuration file lies about
-	cmd.Stdout, cmd.Stderr = &s.log, &s.log
+	cmd.Env = append(process.Environ(), "XDG_RUNTIME_DIR="+runtimeDir(t))
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = &s.log, &s.log, inherited
 	var err error
 	if s.Process, err = process.Start(cmd, ""); err != nil {
 		t.Fatal(err)
@@ -137,6 +144,19 @@ func launchIn(t *testing.T, wrapper []string, addr, dir string, args ...string) 
 		}
 	})
 	return s
+}
+
+// runtimeDirs has the folder of each test, by its *testing.T.
+var runtimeDirs sync.Map
+
+// runtimeDir returns where the nodes of a test find each other. In the user's own folder they would meet all other
+// nodes on this machine that have the default cluster.name, and take those for members.
+func runtimeDir(t *testing.T) string {
+	dir, ok := runtimeDirs.Load(t)
+	if !ok {
+		dir, _ = runtimeDirs.LoadOrStore(t, t.TempDir())
+	}
+	return dir.(string)
 }
 
 // start starts a server in dir, or in a new directory for "", and waits until
