@@ -86,7 +86,7 @@ func OpenContext(ctx context.Context, dir string, o Options) (*DB, error) {
 	if o.Existing && isBare(dir) { // opening would make the directory, maybe where a volume is to be mounted
 		return nil, openError(dir, core.ErrNoDatabase)
 	}
-	disk, err := vfs.OpenOS(dir)
+	disk, err := vfs.OpenOSReserving(dir, o.ReservedFiles)
 	if err != nil {
 		return nil, openError(dir, err)
 	}

@@ -41,6 +41,9 @@ type Options struct {
 	// OpenFiles is of Open: about how many segments may be open at the same time, 512. Each bucket keeps a few more
 	// open while it writes to them.
 	OpenFiles int
+	// ReservedFiles is of Open: how many descriptors of the process's limit the database never takes, so that a server
+	// can always accept clients.
+	ReservedFiles int
 
 	QueueBytes int64         // bucket.queue_bytes: appends waiting for a bucket's disk, 64 MiB; more are refused with BUSY
 	Timeout    time.Duration // append.timeout_ms: 10 s; then the outcome is reported as unknown

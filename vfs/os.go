@@ -15,8 +15,9 @@ import (
 // osFS is a directory of the operating system. os_linux.go and os_other.go hold what differs
 // between systems: syncing data, reserving space, locks and free space.
 type osFS struct {
-	root   string
-	locked atomic.Pointer[os.FileInfo] // what root named when a lock was taken; nil while none is held
+	root    string
+	locked  atomic.Pointer[os.FileInfo] // what root named when a lock was taken; nil while none is held
+	reserve descriptorReserve
 
 	mu   sync.Mutex
 	dirs map[string]*os.File // open handles of directories that were synced, by path
@@ -97,7 +98,11 @@ func (o *osFS) Open(name string, flag Flag) (File, error) {
 	if flag&Excl != 0 {
 		mode |= os.O_EXCL
 	}
-	f, err := openFile(p, mode)
+	var f *os.File
+	err = o.reserve.open(func() (err error) {
+		f, err = openFile(p, mode)
+		return err
+	})
 	if err != nil {
 		return nil, fail("open", name, err)
 	}

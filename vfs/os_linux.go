@@ -30,8 +30,11 @@ func (o *osFS) syncDir(path string) error {
 	o.mu.Lock()
 	d := o.dirs[path]
 	if d == nil {
-		var err error
-		if d, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0); err != nil {
+		err := o.reserve.open(func() (err error) {
+			d, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
+			return err
+		})
+		if err != nil {
 			o.mu.Unlock()
 			return err
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -87,6 +86,7 @@ type serverRun struct {
 	log    *slog.Logger
 	deps   dependencies
 	memory memoryShares
+	files  descriptors
 	conns  int // the limit on connections
 	ln     net.Listener
 	db     database
@@ -96,9 +96,6 @@ type serverRun struct {
 	stopSignal os.Signal // the first signal; nil until it arrives
 	stopTime   time.Time // when it arrived
 }
-
-// filesMin is how many open files a server with a bucket and a client needs.
-const filesMin = 32
 
 // serve runs the server until a signal or its removal from the cluster, and returns the exit code.
 func serve(c *Config, log *slog.Logger, m dependencies) int {
@@ -110,9 +107,10 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	for _, w := range c.Warnings {
 		log.Warn(w)
 	}
-	if n := m.files; n > 0 && n < filesMin {
-		log.Error(fmt.Sprintf("the operating system allows %d open files, and the server needs %d at least (see ulimit -n)",
-			n, filesMin))
+	loops := min(cmp.Or(c.Threads.Loops, tcp.DefaultLoops(cores)), cores)
+	s.files = c.countDescriptors(m.files, loops)
+	if err := s.files.check(); err != nil {
+		log.Error(err.Error())
 		return exitError
 	}
 	if text := c.misplaced(); text != "" {
@@ -145,8 +143,7 @@ func serve(c *Config, log *slog.Logger, m dependencies) int {
 	metrics := newMetrics(c, k)
 	s.srv = m.accept(ln, tcp.Options{
 		MaxConnections: s.conns, WriteTimeout: c.Session.OutputTimeout, Logger: log,
-		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true,
-		Loops: min(cmp.Or(c.Threads.Loops, tcp.DefaultLoops(cores)), cores),
+		TLS: k.tlsConfig(), TLSOptional: c.TLS.Optional, Protect: true, Loops: loops,
 	}, k, metrics)
 	if code, ok := s.join(); !ok {
 		return code
@@ -220,7 +217,7 @@ func (s *serverRun) open(users *access.Users, meter node.Meter) (code int, ok bo
 		var err error
 		o := s.c.nodeOptions()
 		s.memory.apply(&o)
-		o.OpenFiles = s.openFiles()
+		o.OpenFiles, o.ReservedFiles = s.files.segments(s.conns), s.files.reserved()
 		o.Logger, o.Users, o.Meter = s.log, users, meter
 		o.Connect = connectWith(s.c, s.log)
 		o.ClientAddress = clientAddress(s.ln.Addr())
@@ -317,15 +314,6 @@ func (s *serverRun) logReady(took time.Duration) {
 	s.log.Warn("ready for clients, but not all is served", attrs...)
 }
 
-// openFiles returns how many segments may be open at the same time, 0 if the operating system does not say: half of the
-// descriptors that connections leave. The others are for directories, other nodes, and files that have to stay open.
-func (s *serverRun) openFiles() int {
-	if s.deps.files == 0 {
-		return 0
-	}
-	return (int(min(s.deps.files, 1<<30)) - s.conns) / 2
-}
-
 // connectionLimit returns limits.connections, or less if the operating system allows too few
 // open files: clients must not use up the file descriptors that the database needs.
 func (s *serverRun) connectionLimit() int {
@@ -334,17 +322,13 @@ func (s *serverRun) connectionLimit() int {
 		s.log.Warn("limits.connections is lowered: more could take a quarter of limits.memory", "asked", limit, "used", most)
 		limit = most
 	}
-	if s.deps.files == 0 {
-		return limit
-	}
-	files := int(min(s.deps.files, 1<<30))
-	ours := min(128+8*s.c.Bucket.Count, files/2)
-	if limit <= files-ours {
+	most := s.files.connections(s.c.Bucket.Count)
+	if s.files.limit == 0 || limit <= most {
 		return limit
 	}
 	s.log.Warn("limits.connections is lowered: the operating system allows too few open files (see ulimit -n)",
-		"asked", limit, "used", files-ours, "open_files", files)
-	return files - ours
+		"asked", limit, "used", most, "open_files", s.files.limit)
+	return most
 }
 
 // stop shuts the server down gracefully, or at once if another signal arrives.

@@ -122,8 +122,10 @@ func TestTrouble_DiskFull(t *testing.T) {
 	s.stop(t)
 }
 
-// fewFiles starts a program that can have 64 files open.
-var fewFiles = []string{"sh", "-c", `ulimit -n 64 && exec "$0" "$@"`}
+// withFiles returns a command that starts a program which can have n files open.
+func withFiles(n int) []string {
+	return []string{"sh", "-c", fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, n)}
+}
 
 // TestFewFiles lets a server and the tools work on more segments than they can have open.
 func TestFewFiles(t *testing.T) {
@@ -131,7 +133,7 @@ func TestFewFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	acked := 0
 	for range 2 {
-		s := launchIn(t, fewFiles, freeAddr(t), dir, "--config", config)
+		s := launchIn(t, withFiles(64), freeAddr(t), dir, "--config", config)
 		s.await(t)
 		c := dial(t, s.addr)
 		if n := countEvents(t, c); n != int64(acked) {
@@ -155,39 +157,88 @@ func TestFewFiles(t *testing.T) {
 	for _, args := range [][]string{
 		{"verify", "--dir", dir}, {"stats", "--dir", dir}, {"backup", "--dir", dir, dir + ".backup"},
 	} {
-		line := append(slices.Clone(fewFiles), binary(t))
+		line := append(withFiles(64), binary(t))
 		if out, err := exec.Command(line[0], append(line[1:], args...)...).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", args[0], err, out)
 		}
 	}
 }
 
-// TestTrouble_OpenFiles lets the server run out of file descriptors, since it has many buckets that write: it says so,
-// and calls it neither a full disk nor damage, also not at the next start.
-func TestTrouble_OpenFiles(t *testing.T) {
-	few := []string{"sh", "-c", `ulimit -n 48 && exec "$0" "$@"`}
-	config := writeConfig(t, smallSegments+"[bucket]\ncount = 16\n")
-	dir := filepath.Join(t.TempDir(), "data")
-	// There are enough descriptors for the buckets and the first client. Other clients take the rest.
-	s := launchIn(t, []string{"sh", "-c", `ulimit -n 80 && exec "$0" "$@"`}, freeAddr(t), dir, "--config", config)
-	s.await(t)
-	first := dial(t, s.addr)
-	first.must(t, "PING")
-	for {
-		if v, err := dial(t, s.addr).Do("PING"); err != nil || v.IsError() {
-			break
+// TestFewFiles_Least starts nodes with too few open files, and then with the number that they ask for.
+func TestFewFiles_Least(t *testing.T) {
+	t.Parallel()
+	for _, nodes := range []int{1, 3} {
+		c := newCluster(t)
+		launch := func(node, files int) *server {
+			dir, args := filepath.Join(t.TempDir(), "data"), []string{"--set", "bucket.count=16"}
+			if nodes == 1 {
+				return launchIn(t, withFiles(files), freeAddr(t), dir, args...)
+			}
+			c.launchBy(t, withFiles(files), node, freeAddr(t), dir, args...)
+			return c.nodes[node]
+		}
+		refused := launch(0, 48)
+		refused.wantEnd(t, 1, "allows 48 open files", "for 16 buckets", "ulimit -n")
+		_, number, _ := strings.Cut(refused.log.String(), "the server needs ")
+		needed, servers := 0, []*server{}
+		if _, err := fmt.Sscan(number, &needed); err != nil {
+			t.Fatal(err)
+		}
+		launch(0, needed-1).wantEnd(t, 1, "the server needs")
+		for node := range nodes {
+			servers = append(servers, launch(node, needed))
+		}
+		for _, s := range servers {
+			s.await(t)
+		}
+		wantTool(t, 0, "", "status", "--address", servers[0].addr, "--wait", "60s")
+		for _, c := range admitted(t, servers[0], 4) {
+			if _, codes := fill(t, c, 256); len(codes) > 0 {
+				t.Errorf("%d nodes with %d open files each: appends got %v", nodes, needed, codes)
+			}
 		}
 	}
-	acked, codes := fill(t, first, 1<<16)
+}
+
+// admitted returns connections that the server has answered. It waits for the places of earlier ones that are closed.
+func admitted(t *testing.T, s *server, n int) (conns []*conn) {
+	t.Helper()
+	eventually(t, fmt.Sprintf("%d clients are served", n), func() bool {
+		if c, err := dialTo(s.addr); err == nil {
+			t.Cleanup(func() { c.Close() })
+			if v, err := c.Do("PING"); err == nil && !v.IsError() {
+				conns = append(conns, c)
+			}
+		}
+		return len(conns) == n
+	})
+	return conns
+}
+
+// TestTrouble_OpenFiles lets the database run out of file descriptors, since the process has inherited many. The server
+// says so, calls it neither a full disk nor damage, and still accepts clients, also at the next start.
+func TestTrouble_OpenFiles(t *testing.T) {
+	config := writeConfig(t, smallSegments+"[bucket]\ncount = 16\n")
+	dir := filepath.Join(t.TempDir(), "data")
+	launch := func(inherited int) *server {
+		files := slices.Repeat([]*os.File{os.Stdin}, inherited)
+		s := launchWith(t, files, withFiles(128), freeAddr(t), dir, "--config", config)
+		s.await(t)
+		return s
+	}
+	// That leaves enough to open the buckets, but not to write to all of them.
+	s := launch(64)
+	acked, codes := fill(t, admitted(t, s, 1)[0], 1<<16)
 	if len(codes) != 1 || codes["UNAVAILABLE"] == 0 {
 		t.Errorf("appends without a descriptor got %v, want UNAVAILABLE alone", codes)
 	}
+	admitted(t, s, 3)
 	s.stop(t)
 	if !strings.Contains(s.log.String(), "too many open files") {
 		t.Errorf("the log does not name the cause:\n%s", s.log.String())
 	}
-	short := launchIn(t, few, freeAddr(t), dir, "--config", config)
-	short.await(t)
+	short := launch(84) // not all buckets can be opened
+	admitted(t, short, 3)
 	short.stop(t)
 	for _, log := range []string{s.log.String(), short.log.String()} {
 		if strings.Contains(log, "disk is full") || strings.Contains(log, "damaged") {
