@@ -11,7 +11,7 @@ LONG     ?= simlong
 HOURS    ?= 8
 
 .DEFAULT_GOAL := help
-.PHONY: help build release test race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
+.PHONY: help build release test test-all race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -24,8 +24,12 @@ build: ## build the server and the simulator into bin/
 release: ## build archives for Linux and macOS into bin/release, with checksums and SBOMs
 	@GO=$(GO) deploy/release
 
-test: ## run all tests
-	$(GO) test -timeout 20m ./...
+# Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
+test: ## test every package, a real server and some seeds, without the heavy tests
+	$(GO) test -short -count=1 -vet=off -p 4 ./...
+
+test-all: ## run all tests in full (several minutes)
+	$(GO) test -count=1 -timeout 20m ./...
 
 race: ## run the tests of the concurrent packages under the race detector
 	$(GO) test -race -timeout 20m ./client/... ./node/... ./vfs/... ./cmd/sierradb/...
@@ -75,7 +79,7 @@ lint: ## gofmt, go.mod, vet, staticcheck, detlint
 	$(GO) tool -modfile=tools.mod staticcheck ./...
 	$(GO) run ./cmd/detlint ./...
 
-check: lint test ## lint and test: what a change needs before it is sent
+check: lint test-all ## lint and test-all: what a change needs before it is sent
 
 clean: ## remove what the targets above built
 	rm -rf bin

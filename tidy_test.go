@@ -14,7 +14,8 @@ const module = "sierradb"
 // layers defines the import rules: a package may import only packages of lower layers. An entry
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
-	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop"},
+	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
+		"internal/heavy", "internal/porttest"},
 	1: {"core/event", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/journal", "core/index", "core/forget", "node/group",
 		"sim/sched", "sim/plan", "sim/rights", "client"},

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"sierradb/client"
 	"sierradb/core/route"
@@ -69,6 +68,7 @@ func TestFollow_BoundedMemory(t *testing.T) {
 // A node that is lost without a trace is noticed by a loop that has
 // nothing to do.
 func TestFollow_SilentNode(t *testing.T) {
+	t.Parallel()
 	node := play(t, func(c *fakeConn) {
 		c.want("ESUB", "s", "FROM", behind(4), "WINDOW", "1024")
 		c.subscribed()
@@ -84,7 +84,7 @@ func TestFollow_SilentNode(t *testing.T) {
 	})
 	var log strings.Builder
 	c := node.client(func(o *client.Options) {
-		o.ReplyTimeout = 300 * time.Millisecond
+		o.ReplyTimeout = patience / 10
 		o.Logger = slog.New(slog.NewTextHandler(&log, nil))
 	})
 	collect(t, c, client.Streams("s"), behind(4), 1)

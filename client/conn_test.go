@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"sierradb/client"
+	"sierradb/internal/porttest"
 )
 
 // Many callers share few connections, and each gets its own answer.
@@ -190,8 +191,11 @@ func TestConn_OutcomeUnknown(t *testing.T) {
 // for is not taken for another's.
 func TestConn_ContextEnds(t *testing.T) {
 	left := make(chan struct{})
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
 	node := play(t, func(c *fakeConn) {
 		cmd := c.want("EAPPEND", "s", "N", "EVENT_ID", "")
+		cancel()
 		<-left
 		c.want("ECHO", "b")
 		c.placed(cmd, 1)
@@ -199,10 +203,8 @@ func TestConn_ContextEnds(t *testing.T) {
 		c.awaitClose()
 	})
 	c := node.client()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
-	defer cancel()
 	_, err := c.Append(ctx, client.NewEvent{Stream: "s", Name: "N"})
-	if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, client.ErrUnknown) {
+	if !errors.Is(err, context.Canceled) || !errors.Is(err, client.ErrUnknown) {
 		t.Errorf("got %v", err)
 	}
 	close(left)
@@ -210,7 +212,7 @@ func TestConn_ContextEnds(t *testing.T) {
 		t.Errorf("the next reply: %v, %v", v, err)
 	}
 	_, err = c.Append(ctx, client.NewEvent{Stream: "s", Name: "N"})
-	if !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, client.ErrUnknown) {
+	if !errors.Is(err, context.Canceled) || errors.Is(err, client.ErrUnknown) {
 		t.Errorf("an append that was never sent: %v", err)
 	}
 }
@@ -235,6 +237,7 @@ func TestConn_PushBetweenReplies(t *testing.T) {
 
 // A node that owes a reply and says nothing is left.
 func TestConn_SilentNode(t *testing.T) {
+	t.Parallel()
 	node := play(t, func(c *fakeConn) {
 		c.want("PING")
 		c.awaitClose()
@@ -243,7 +246,7 @@ func TestConn_SilentNode(t *testing.T) {
 		c.write("+PONG\r\n")
 		c.awaitClose()
 	})
-	c := node.client(func(o *client.Options) { o.ReplyTimeout = 300 * time.Millisecond })
+	c := node.client(func(o *client.Options) { o.ReplyTimeout = patience / 10 })
 	if err := c.Ping(within(t)); err != nil {
 		t.Error(err)
 	}
@@ -376,12 +379,8 @@ func TestConn_TLS(t *testing.T) {
 
 // TestConn_NeverReached: an address where nothing listens is reported soon, and the log has said why.
 func TestConn_NeverReached(t *testing.T) {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr().String()
-	ln.Close()
+	t.Parallel()
+	addr := porttest.Closed(t)
 	var log strings.Builder
 	c := open(t, addr, func(o *client.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	began := time.Now()

@@ -14,6 +14,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
+	"sierradb/internal/porttest"
 )
 
 // of is an event of stream s as a fakeNode pushes it.
@@ -273,7 +274,8 @@ func TestFollow_Ends(t *testing.T) {
 
 // TestFollow_NobodyThere: as long as no node was ever reached, the address may be wrong.
 func TestFollow_NobodyThere(t *testing.T) {
-	c := open(t, "127.0.0.1:1")
+	t.Parallel()
+	c := open(t, porttest.Closed(t))
 	began := time.Now()
 	for _, err := range c.Follow(within(t), client.All(), client.Start) {
 		if !errors.Is(err, client.ErrConnection) {
@@ -315,6 +317,7 @@ func TestFollow_Closed(t *testing.T) {
 
 // TestFollow_LeavesSilentNode: a node takes connections and answers nothing but HELLO. The loop goes on at another one.
 func TestFollow_LeavesSilentNode(t *testing.T) {
+	t.Parallel()
 	silent := func(c *fakeConn) { c.awaitClose() }
 	a := play(t, silent, silent)
 	b := play(t, func(c *fakeConn) {
@@ -323,7 +326,7 @@ func TestFollow_LeavesSilentNode(t *testing.T) {
 		c.message(1, of(1))
 		c.awaitClose()
 	})
-	c := open(t, a.addr+","+b.addr, func(o *client.Options) { o.ReplyTimeout = 200 * time.Millisecond })
+	c := open(t, a.addr+","+b.addr, func(o *client.Options) { o.ReplyTimeout = patience / 10 })
 	got := 0
 	for e, err := range c.Follow(within(t), client.Streams("s"), behind(0)) {
 		if got++; err != nil {

@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -33,25 +32,23 @@ func TestFollow(t *testing.T) {
 	}
 	for i, what := range []client.Selection{client.All(), client.Partitions(half...)} {
 		got, position, last := make(map[string]int), "", make(map[string]uint64)
-		for loops := 1; ; loops++ {
-			ctx, cancel := context.WithTimeout(t.Context(), 300*1e6)
-			n, ended := 0, false
-			for e, err := range db.Follow(ctx, what, position) {
-				if ended = err != nil; ended {
-					break // nothing more came
-				}
+		left := 0
+		for _, err := range db.Follow(within(t), what.UntilEnd(), client.Start) {
+			noError(t, err)
+			left++
+		}
+		for loops := 1; left > 0; loops++ {
+			n := 0
+			for e, err := range db.Follow(within(t), what, position) {
+				noError(t, err)
 				if next, ok := last[e.Stream]; ok && e.Version != next || !ok && e.Version != 0 {
 					t.Fatalf("%s comes with version %d after %d", e.Stream, e.Version, next)
 				}
 				got[e.Name]++
 				last[e.Stream], position = e.Version+1, e.Position
-				if n++; n == 7*loops {
+				if n, left = n+1, left-1; n == 7*loops || left == 0 {
 					break
 				}
-			}
-			cancel()
-			if ended {
-				break
 			}
 		}
 		if i == 0 && len(got) != len(want) || len(got) == 0 {

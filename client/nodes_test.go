@@ -67,6 +67,7 @@ func TestNodes_FollowGoesOnElsewhere(t *testing.T) {
 // TestNodes_LeavesCutOffNode: a node stops to answer, and another one returns TIMEOUT. The append goes to the third,
 // with the id that it had.
 func TestNodes_LeavesCutOffNode(t *testing.T) {
+	t.Parallel()
 	ids := make(chan string, 3)
 	silent := play(t, func(c *fakeConn) {
 		ids <- option(c.want("EAPPEND", "s", "N", "EVENT_ID", ""), "EVENT_ID")
@@ -125,6 +126,7 @@ func playEach(t *testing.T, script func(i int, c *fakeConn)) (addr string, stop 
 
 // TestNodes_WaitsForSlowNode: a node answers late, but talks to new connections meanwhile. It is not left.
 func TestNodes_WaitsForSlowNode(t *testing.T) {
+	t.Parallel()
 	asked := make(chan struct{})
 	slow, stop := playEach(t, func(i int, c *fakeConn) {
 		if i == 0 {
@@ -148,6 +150,7 @@ func TestNodes_WaitsForSlowNode(t *testing.T) {
 // TestNodes_TakesAppendsAlong: a node without a leader keeps an append that it had taken. The client takes it to
 // another node.
 func TestNodes_TakesAppendsAlong(t *testing.T) {
+	t.Parallel()
 	alone, stopAlone := playEach(t, func(i int, c *fakeConn) {
 		for {
 			switch cmd, ok := c.next(); {

@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 )
 
@@ -125,6 +126,7 @@ func TestCopies_Crashes(t *testing.T) {
 
 // TestCopies_Errors fails each operation of each change. The store can be opened then, and another try succeeds.
 func TestCopies_Errors(t *testing.T) {
+	heavy.Skip(t)
 	for name, c := range steps(t) {
 		t.Run(name, func(t *testing.T) {
 			r, count := actor.NewRand(9), new(vfs.Counter)

@@ -3,12 +3,14 @@ package sim
 import (
 	"testing"
 
+	"sierradb/internal/heavy"
 	"sierradb/sim/coverage"
 )
 
 // TestOff: a checker whose verdicts are thrown away counts nothing, and all
 // others count what they did before.
 func TestOff(t *testing.T) {
+	heavy.Skip(t)
 	o := options(t)
 	whole := Run(NewPlan(4), o)
 	for _, name := range []string{"D3 reads", "D1 acknowledged", "I15 errors"} {

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/internal/heavy"
 )
 
 // TestCheck_Stalls: nothing that is visible waits for long, and nothing of it is
@@ -153,6 +154,7 @@ func TestCheck_Watches(t *testing.T) {
 // TestScripted_Subscriptions: a run's requests for subscriptions, and what they say of their ids, outlive the run
 // as a script. The requests of the last phase are not compared, since a script has none of them.
 func TestScripted_Subscriptions(t *testing.T) {
+	heavy.Skip(t)
 	succeeded := func(r *Result, sum map[string]int) {
 		t.Helper()
 		if r.Violation != nil {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/heavy"
 	"sierradb/sim/plan"
 )
 
@@ -18,6 +19,7 @@ func rivalryPlan(seed uint64, f plan.Fault) *plan.Plan {
 
 // TestRivalry: while it lasts, every second client uses only the node, and the others do without it.
 func TestRivalry(t *testing.T) {
+	heavy.Skip(t)
 	f := plan.Fault{Kind: plan.Rivalry, Node: 1, At: 5 * actor.Second, For: actor.Second}
 	inside, outside := 0, 0
 	for seed := range uint64(4) {
@@ -47,6 +49,7 @@ func TestRivalry(t *testing.T) {
 
 // TestDepose: the others elect while the old leader believes that it leads. Now and then their first campaigns fail.
 func TestDepose(t *testing.T) {
+	heavy.Skip(t)
 	const seeds = 8
 	f := plan.Fault{Kind: plan.Depose, At: 5 * actor.Second, For: 900 * actor.Millisecond}
 	inTime := 0

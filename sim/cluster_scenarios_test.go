@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/heavy"
 	"sierradb/sim/plan"
 )
 
@@ -135,7 +136,7 @@ func (h *scene) fault(f plan.Fault) { h.p.Faults = append(h.p.Faults, f) }
 func TestCluster_Scenarios(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.name, func(t *testing.T) {
-			for seed := range uint64(4) {
+			for seed := range heavy.Size[uint64](4, 1) {
 				p := NewClusterPlan(seed, 3)
 				p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 				k := &p.Knobs

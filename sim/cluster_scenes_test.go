@@ -12,6 +12,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/heavy"
 	"sierradb/sim/damage"
 	"sierradb/sim/mutants"
 )
@@ -365,6 +366,7 @@ func playScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *V
 }
 
 func TestCluster_Scenes(t *testing.T) {
+	heavy.Skip(t)
 	for _, scene := range scenes {
 		t.Run(scene.name, func(t *testing.T) {
 			for seed := range uint64(2) {

@@ -4,11 +4,13 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/heavy"
 	"sierradb/sim/plan"
 )
 
 // TestCluster_MinorityGone: a cluster answers while one of three nodes, or two of five, are down.
 func TestCluster_MinorityGone(t *testing.T) {
+	heavy.Skip(t)
 	answers := uint64(0)
 	for seed := range uint64(6) {
 		nodes := 3 + int(seed%2)*2

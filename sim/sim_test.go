@@ -10,6 +10,7 @@ import (
 
 	"sierradb/commands"
 	"sierradb/core/actor"
+	"sierradb/internal/heavy"
 	"sierradb/sim/mutants"
 	"sierradb/sim/plan"
 	"sierradb/sim/timeline"
@@ -26,7 +27,7 @@ func options(t *testing.T) Options {
 func TestSim(t *testing.T) {
 	modes := map[string]int{}
 	sum := make(Counters)
-	for seed := range uint64(30) {
+	for seed := range heavy.Size[uint64](30, 8) {
 		p := NewPlan(seed)
 		r := Run(p, options(t))
 		if r.Violation != nil {
@@ -39,6 +40,9 @@ func TestSim(t *testing.T) {
 		for _, name := range r.Counters.Names() {
 			sum.Add(name, r.Counters[name])
 		}
+	}
+	if testing.Short() {
+		return // too few seeds to reach all that follows
 	}
 	if len(modes) != 3 {
 		t.Errorf("modes drawn: %v, expected all, swarm and calm", modes)
@@ -57,7 +61,7 @@ func TestSim(t *testing.T) {
 }
 
 func TestSim_SameSeedSameRun(t *testing.T) {
-	for _, seed := range []uint64{3, 14, 15} {
+	for _, seed := range heavy.Size([]uint64{3, 14, 15}, []uint64{3}) {
 		a, b := Run(NewPlan(seed), options(t)), Run(NewPlan(seed), options(t))
 		if a.Hash != b.Hash || a.Records != b.Records {
 			t.Errorf("seed %d: hash %x after %d records, then %x after %d", seed, a.Hash, a.Records, b.Hash, b.Records)
@@ -83,6 +87,7 @@ func TestSim_TextChangesNothing(t *testing.T) {
 // TestSim_TimelineChangesNothing: a run that somebody listens to is the run that
 // failed, and what is handed out is in order and complete.
 func TestSim_TimelineChangesNothing(t *testing.T) {
+	heavy.Skip(t)
 	for _, seed := range []uint64{1, 5, 8, 21} {
 		o := options(t)
 		quiet := Run(NewPlan(seed), o)
@@ -154,6 +159,7 @@ func checkSpans(t *testing.T, seed uint64, r *Result, spans []*timeline.Span) {
 
 // TestTrace_Levels: each level tells what those before it tell, and more.
 func TestTrace_Levels(t *testing.T) {
+	heavy.Skip(t)
 	var last []string
 	for l := TraceWorld; l <= TraceFiles; l++ {
 		var lines []string

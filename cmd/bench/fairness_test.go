@@ -3,9 +3,12 @@ package main
 import (
 	"regexp"
 	"testing"
+
+	"sierradb/internal/heavy"
 )
 
 func TestRun_Fairness(t *testing.T) {
+	heavy.Skip(t)
 	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "fairness", "--dir", t.TempDir(),
 		"--idle", "20", "--seconds", "0.02", "--warmup", "0.01", "--rounds", "1")
 	if status != 0 {

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"sierradb/commands/resp3"
+	"sierradb/internal/heavy"
 )
 
 // TestRun_Growth measures small stores with the real server.
 func TestRun_Growth(t *testing.T) {
+	heavy.Skip(t)
 	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "growth", "--dir", t.TempDir(),
 		"--sizes", "10000,12000", "--seconds", "0.02", "--warmup", "0.01", "--rounds", "1")
 	if status != 0 {
@@ -54,6 +56,7 @@ func TestGrowthTable(t *testing.T) {
 
 // TestRun_Load loads a store and lets the real program verify it.
 func TestRun_Load(t *testing.T) {
+	heavy.Skip(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	if status, _, stderr := runBench(t, "load", "--dir", dir, "--events", "2000"); status != 0 ||
 		!strings.Contains(stderr, "loaded 2,000 of 2,000") {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 )
 
@@ -151,6 +152,7 @@ func TestGrouping(t *testing.T) {
 
 // TestRun_Subscribe measures subscriptions of the real server.
 func TestRun_Subscribe(t *testing.T) {
+	heavy.Skip(t)
 	status, stdout, stderr := runBench(t, "--redis", "none", "--rows", "subscribe", "--dir", t.TempDir(),
 		"--events", "500", "--subscribers", "1,3", "--seconds", "0.1", "--warmup", "0.01", "--rounds", "1")
 	if status != 0 {

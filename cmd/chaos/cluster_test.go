@@ -6,14 +6,13 @@ import (
 	"testing"
 
 	"sierradb/core/event"
+	"sierradb/internal/heavy"
 	"sierradb/sim/linear"
 )
 
 // TestCluster_Isolate shows that real nodes have no way around the proxies.
 func TestCluster_Isolate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts a cluster")
-	}
+	heavy.Skip(t)
 	t.Parallel()
 	o, err := parse([]string{"--faults", "isolate", "--set", "append.timeout_ms=1000"}, io.Discard)
 	if err != nil {

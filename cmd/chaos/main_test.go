@@ -7,14 +7,13 @@ import (
 	"testing"
 	"time"
 
+	"sierradb/internal/heavy"
 	"sierradb/sim/mutants"
 )
 
 // TestChaos lets faults strike a cluster for as long as SIERRADB_CHAOS says, ten seconds by default.
 func TestChaos(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts a cluster")
-	}
+	heavy.Skip(t)
 	lasts := "10s"
 	if s := os.Getenv("SIERRADB_CHAOS"); s != "" {
 		lasts = s

@@ -33,6 +33,9 @@ func TestWrite(t *testing.T) {
 	if len(args) < 10 {
 		t.Errorf("few packages hold a bug: %v", args[3:])
 	}
+	if testing.Short() {
+		return // the build compiles most of the module again
+	}
 	if out, err := exec.Command("go", args...).CombinedOutput(); err != nil {
 		t.Errorf("go %s: %v\n%s", strings.Join(args, " "), err, out)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/internal/porttest"
 )
 
 func TestTail_Help(t *testing.T) {
@@ -50,12 +51,7 @@ func TestTail_Misuse(t *testing.T) {
 
 // A node that can't be reached is an error at once.
 func TestTail_NobodyThere(t *testing.T) {
-	ln, err := listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr().String()
-	ln.Close()
+	addr := porttest.Closed(t)
 	got := runWith(nil, "tail", "--address", addr, "s")
 	if got.code != exitError || !strings.Contains(got.stderr, addr) {
 		t.Errorf("%+v", got)

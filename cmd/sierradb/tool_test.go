@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"sierradb/internal/porttest"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )
@@ -94,12 +95,7 @@ func TestMeter(t *testing.T) {
 
 // A node that can't be reached is an error at once, and named.
 func TestStatus_NobodyThere(t *testing.T) {
-	ln, err := listen("127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := ln.Addr().String()
-	ln.Close()
+	addr := porttest.Closed(t)
 	if got := runWith(nil, "status", "--address", addr); got.code != exitError || !strings.Contains(got.stderr, addr) {
 		t.Errorf("%+v", got)
 	}

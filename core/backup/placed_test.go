@@ -13,6 +13,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/storetest"
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 )
 
@@ -119,7 +120,7 @@ func TestCopy_MovesMeanwhile(t *testing.T) {
 		"filling":   func() error { return n.Fill(0, log[:11], 10) },
 		"caught up": func() error { return n.Get(0, log[:25], 25) },
 	} {
-		for op := 1; ; op++ {
+		for op := 1; ; op += heavy.Size(1, 11) {
 			must(t, n.Get(0, log[:25], 25))
 			from, moved := storetest.Meanwhile(n.FS, op, func() { must(t, move()) })
 			out := older.Clone()

@@ -10,6 +10,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 
 	"github.com/google/uuid"
@@ -151,7 +152,8 @@ func TestDamage_Anywhere(t *testing.T) { damageAnywhere(t) }
 
 func damageAnywhere(t tester) {
 	frozen, went, all := 0, 0, 0
-	for seed := range uint64(400) {
+	seeds := heavy.Size(400, 20)
+	for seed := range uint64(seeds) {
 		r := actor.NewRand(seed)
 		fs, _, log := written(t, 40, 40, 150, r.Chance(1, 2))
 		type wound struct {
@@ -226,7 +228,7 @@ func damageAnywhere(t tester) {
 		must(t, b.Close())
 	}
 	t.Logf("%d buckets were frozen, %d took more appends, nothing was left of %d", frozen, went, all)
-	if went < 100 || all > 10 {
+	if went < seeds/4 || all > 10 {
 		t.Fatalf("%d buckets were frozen, %d took more appends, nothing was left of %d", frozen, went, all)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/inspect"
 	"sierradb/core/storetest"
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 )
 
@@ -45,8 +46,8 @@ func (f busyFile) Size() (int64, error) {
 // TestVerify_BesideServer: while a log is read, a server appends to it, rolls segments, dies and starts again. None
 // of that looks like damage.
 func TestVerify_BesideServer(t *testing.T) {
-	restarts := 0
-	for seed := range uint64(600) {
+	restarts, seeds := 0, heavy.Size(600, 40)
+	for seed := range uint64(seeds) {
 		r := actor.NewRand(seed)
 		s, err := storetest.New(seed, 1, 4)
 		check := func(err error) {
@@ -79,7 +80,7 @@ func TestVerify_BesideServer(t *testing.T) {
 		}
 		check(s.Close())
 	}
-	if restarts < 600 {
+	if restarts < seeds {
 		t.Errorf("the servers started again %d times", restarts)
 	}
 }

@@ -432,6 +432,7 @@ func TestBestIP(t *testing.T) {
 }
 
 func TestMulticast(t *testing.T) {
+	t.Parallel()
 	lo, err := net.InterfaceByName("lo")
 	if err != nil {
 		t.Skip("no interface is called lo")

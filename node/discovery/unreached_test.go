@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"sierradb/internal/porttest"
 )
 
 func TestUnreached(t *testing.T) {
@@ -30,7 +32,8 @@ func TestUnreached(t *testing.T) {
 // TestDirectory_WrongSeeds: the log names each configured address that leads nowhere, with the reason. That an address
 // leads back to the node itself is no fault.
 func TestDirectory_WrongSeeds(t *testing.T) {
-	const nobody, unknown = "127.0.0.1:1", "node.invalid:7100"
+	t.Parallel()
+	nobody, unknown := porttest.Closed(t), "node..invalid:7100" // no name server is asked for a malformed name
 	itself := ""
 	n := startNode(t, 0, 1, func(o *Options) {
 		_, port, _ := net.SplitHostPort(o.Self.Peer)
@@ -57,10 +60,10 @@ func TestDirectory_WrongSeeds(t *testing.T) {
 			t.Fatal("the log does not name the addresses")
 		}
 	}
-	if line := lines(nobody)[0]; !strings.Contains(line, `reason="dial tcp 127.0.0.1:1: connect: connection refused"`) {
+	if line := lines(nobody)[0]; !strings.Contains(line, nobody+`: connect: connection refused"`) {
 		t.Error(line)
 	}
-	if line := lines(unknown)[0]; !strings.Contains(line, `reason="lookup node.invalid`) {
+	if line := lines(unknown)[0]; !strings.Contains(line, `reason="lookup node..invalid`) {
 		t.Error(line)
 	}
 	if found := lines(itself); len(found) > 0 {

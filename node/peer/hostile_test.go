@@ -84,6 +84,7 @@ func liar(t *testing.T, n *testNode, self Node) (net.Conn, agreed) {
 
 // What a member sends can end its connection, and nothing else.
 func TestHostile_LyingMember(t *testing.T) {
+	t.Parallel()
 	n := startNode(t, 0, nil)
 	message := frame{kind: kindMessage, to: replica0, from: replica1}
 	f := func(f frame, spoil func([]byte), text string) {

@@ -140,31 +140,32 @@ func (l *link) forward(from, to net.Conn) {
 }
 
 func TestTransport_SilentPeerIsLost(t *testing.T) {
-	quick := func(o *Options) { o.SilenceMax = 200 * time.Millisecond }
+	t.Parallel()
+	quick := func(o *Options) { o.SilenceMax = time.Second }
 	a, b := startNode(t, 0, quick), startNode(t, 1, quick)
 	l := startLink(t, b.address)
 	a.SetAddress(1, l.Addr().String())
-	a.send(1, "one", false)
-	b.inbox.await(t, "one", isMessage("one"))
+	sendUntil(t, a, b, 1, "one")
 	l.stop(true)
 	a.inbox.await(t, "the loss of node 1", isKind(actor.PeerLost))
 	b.inbox.await(t, "the loss of node 0", isKind(actor.PeerLost))
-	a.awaitLog(t, "nothing was heard for 200ms")
+	a.awaitLog(t, "nothing was heard for 1s")
 	l.stop(false)
 	sendUntil(t, a, b, 1, "two")
 }
 
 // An idle connection stays: both sides send keep-alives.
 func TestTransport_IdleConnectionStays(t *testing.T) {
-	quick := func(o *Options) { o.SilenceMax = 300 * time.Millisecond }
+	t.Parallel()
+	quick := func(o *Options) { o.SilenceMax = 2 * time.Second }
 	a, b := startNode(t, 0, quick), startNode(t, 1, quick)
 	l := startLink(t, b.address)
 	a.SetAddress(1, l.Addr().String())
 	a.send(1, "one", false)
 	b.inbox.await(t, "one", isMessage("one"))
 	began := l.moved.Load()
-	awaitTrue(t, "20 keep-alives on each of two connections and in each direction", func() bool {
-		return l.moved.Load() >= began+4*20*frameHead
+	awaitTrue(t, "6 keep-alives (4 span SilenceMax) on two connections in each direction", func() bool {
+		return l.moved.Load() >= began+4*6*frameHead
 	})
 	a.send(1, "two", false)
 	if _, before := b.inbox.await(t, "two", isMessage("two")); len(before) > 0 {

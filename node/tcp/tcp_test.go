@@ -13,6 +13,7 @@ import (
 	"sierradb/commands"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/internal/heavy"
 	"sierradb/node"
 )
 
@@ -258,6 +259,7 @@ func (w way) clientThatNeverReads(t *testing.T) {
 // one that takes nothing, though a reply takes many times the limit to leave, and
 // the system tells of room only when there is much of it.
 func (w way) slowReaderIsServed(t *testing.T) {
+	heavy.Skip(t)
 	const timeout = 400 * time.Millisecond
 	_, addr := w.serveNode(t, Options{WriteTimeout: timeout},
 		node.Options{Session: commands.Options{OutputTimeout: actor.Instant(timeout)}})

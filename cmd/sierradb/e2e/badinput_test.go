@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"sierradb/internal/heavy"
 )
 
 // noticeableDelay is how long another client's command may take meanwhile.
@@ -134,6 +136,7 @@ func strike(addr string, h hostile) (string, error) {
 }
 
 func TestBadInput(t *testing.T) {
+	heavy.Skip(t)
 	s := start(t, "")
 	bystander := watch(t, s)
 	rest, err := s.Memory("VmRSS")
@@ -170,6 +173,7 @@ func TestBadInput(t *testing.T) {
 
 // TestStalledReaders lets clients ask for much and read nothing.
 func TestStalledReaders(t *testing.T) {
+	heavy.Skip(t)
 	s := start(t, "")
 	c := dial(t, s.addr)
 	payload := strings.Repeat("p", 32<<10)

@@ -17,6 +17,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/client"
+	"sierradb/internal/heavy"
 )
 
 // A caseText is a text, the same one several times, or bytes.
@@ -95,6 +96,9 @@ func TestCases(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.Name, func(t *testing.T) {
+			if slices.ContainsFunc(c.Steps, func(s caseStep) bool { return s.Do == "fill" }) {
+				heavy.Skip(t)
+			}
 			db, err := client.New(client.Options{Addr: start(t, "", "--set", "bucket.count=1").addr})
 			if err != nil {
 				t.Fatal(err)

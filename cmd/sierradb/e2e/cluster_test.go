@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"sierradb/internal/heavy"
 )
 
 // A cluster is three servers, of which each has the same events.
@@ -77,6 +79,7 @@ func tellNext(t *testing.T, s *server, count int) {
 // TestCluster_Life follows docs/cluster.md: a node alone becomes one of three, each is stopped and started, one is
 // replaced, all die at once, and when nothing is left, the backup of any node makes a database that can grow again.
 func TestCluster_Life(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	alone := start(t, "")
 	for i := range 3 {

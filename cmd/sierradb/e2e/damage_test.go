@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"sierradb/core/route"
+	"sierradb/internal/heavy"
 )
 
 // fillStore appends n events to streams in all partitions, and returns how many each has.
@@ -105,6 +106,7 @@ func removeIndex(t *testing.T, dir string) {
 // TestDamage_OneBit flips one bit of a sealed segment: reads miss the events of that frame and no other, the log names
 // it, and all partitions take appends.
 func TestDamage_OneBit(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	const events = 60_000
 	s := start(t, filepath.Join(t.TempDir(), "data"), "--config", writeConfig(t, "[segment]\nsize_bytes = 1048576\n"))
@@ -153,6 +155,7 @@ func TestDamage_OneBit(t *testing.T) {
 // TestDamage_MisplacedFile puts a segment of one bucket in the place of another one's: that costs the
 // events which belong there and no other, and the file stays as it is.
 func TestDamage_MisplacedFile(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	const events = 20_000
 	s := start(t, filepath.Join(t.TempDir(), "data"), "--config", writeConfig(t, "[segment]\nsize_bytes = 262144\n"))

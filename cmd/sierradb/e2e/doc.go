@@ -11,6 +11,8 @@
 //   - SIERRADB_E2E_CLIENTS=1, for the client libraries of other languages;
 //     .ci/clients installs those and says which variables to set
 //
+// With -short, as in "make test", the tests that take seconds are skipped.
+//
 // SIERRADB_KILL_ROUNDS sets the rounds of the kill -9 test:
 //
 //	SIERRADB_KILL_ROUNDS=50 go test -run TestKillNine -v ./cmd/sierradb/e2e

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sierradb/core"
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 )
 
@@ -32,6 +33,7 @@ func TestForget_PositionOfAnotherHistory(t *testing.T) {
 
 // Asking for the proof raises no format, and what a repair has kept counts when the copy has moved away.
 func TestForget_ProofOfACluster(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	nodes := newCluster(t)
 	for i := range nodes.nodes {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/internal/heavy"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -105,6 +106,7 @@ func awaitDeleted(t *testing.T, c *conn, position string, options ...string) {
 
 // TestForget_Backups follows an erased event through backups, restores and a repair.
 func TestForget_Backups(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	s := start(t, "", oneBucket...)
 	c := dial(t, s.addr)
@@ -180,6 +182,7 @@ func TestForget_Backups(t *testing.T) {
 // TestForget_NodeWasAway: with sweep.days=0 nobody has to ask for haste. The node that comes back also has to mend a
 // segment, from the packed ones of the others.
 func TestForget_NodeWasAway(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	settings := append([]string{"--set", "sweep.days=0"}, oneBucket...)
 	nodes := newCluster(t)

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"sierradb/commands/resp3"
+	"sierradb/internal/heavy"
 )
 
 // untilClosed counts the events that a subscription delivers until it ends, and returns what the server
@@ -104,6 +105,7 @@ func TestDamage_Subscriptions(t *testing.T) {
 // TestDamage_Projection: a read model that comes to a damaged event is told with which position it gets all others,
 // whether the server has found the damage when it started or comes to it then.
 func TestDamage_Projection(t *testing.T) {
+	heavy.Skip(t)
 	const events = 2000
 	s := start(t, "")
 	fillStore(t, s, events)

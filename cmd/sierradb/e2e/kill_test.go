@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"sierradb/internal/heavy"
 )
 
 // smallSegments makes segments roll all the time.
@@ -28,7 +30,7 @@ func TestKillNine(t *testing.T) {
 }
 
 func killNine(t *testing.T, config string) {
-	rounds := 3
+	rounds := heavy.Size(3, 1)
 	if text := os.Getenv("SIERRADB_KILL_ROUNDS"); text != "" {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 1 {

@@ -1,10 +1,10 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"sierradb/internal/heavy"
 )
 
 // logTo returns the wrapper for [launchIn] with which a server logs to a file.
@@ -51,6 +53,7 @@ func fillPipe(t *testing.T, pipe *os.File) {
 // TestLog_NobodyReads fills the pipe that the server logs to. Clients must not notice, and SIGTERM ends the server in
 // order.
 func TestLog_NobodyReads(t *testing.T) {
+	heavy.Skip(t)
 	pipe := pipeForLog(t)
 	s := launchIn(t, logTo(pipe.Name()), freeAddr(t), filepath.Join(t.TempDir(), "data"), "--set", "limits.connections=5")
 	s.await(t)
@@ -141,12 +144,14 @@ func TestLog_LastLines(t *testing.T) {
 	pipe := pipeForLog(t)
 	read := func() string {
 		t.Helper()
-		pipe.SetReadDeadline(time.Now().Add(10 * time.Millisecond))
-		b, err := io.ReadAll(pipe)
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
+		if _, err := pipe.Write([]byte{0}); err != nil { // marks the end of what is there
+			t.Fatal(err)
+		}
+		log, err := bufio.NewReader(pipe).ReadString(0)
+		if err != nil {
 			t.Fatalf("read the log: %v", err)
 		}
-		return string(b)
+		return strings.TrimSuffix(log, "\x00")
 	}
 	s := launchIn(t, logTo(pipe.Name()), freeAddr(t), filepath.Join(t.TempDir(), "data"))
 	s.await(t)

@@ -13,6 +13,7 @@ import (
 
 	"sierradb/cmd/process"
 	"sierradb/core/access"
+	"sierradb/internal/heavy"
 )
 
 // TestLogin_SecurityManual types the shell commands of docs/security.md. Only the address is another one.
@@ -79,6 +80,7 @@ func TestLogin_Password(t *testing.T) {
 }
 
 func TestLogin_Tools(t *testing.T) {
+	heavy.Skip(t)
 	s, dir := startGuarded(t, "app # read=order-*"), t.TempDir()
 	appendTo(t, s.admin, "order-1", "tea")
 	file := putText(t, filepath.Join(dir, "password"), password+"\r\n")
@@ -114,6 +116,7 @@ func TestLogin_Tools(t *testing.T) {
 
 // TestLogin_StatusComparesUsers revokes a user on one node after the other.
 func TestLogin_StatusComparesUsers(t *testing.T) {
+	heavy.Skip(t)
 	c, dir := newCluster(t), t.TempDir()
 	secret := putText(t, filepath.Join(dir, "secret"), "what all the nodes share")
 	file := putText(t, filepath.Join(dir, "password"), password)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"sierradb/cmd/process"
+	"sierradb/internal/heavy"
 )
 
 // foundFive starts a new cluster of five nodes with 8 buckets and three copies of each. It begins with five copies,
@@ -37,6 +38,7 @@ func foundFive(t *testing.T) (nodes []*server) {
 // TestRestore_AllNodes follows docs/operations.md: the backups of five nodes, of which none has all buckets, become one
 // database that can grow again, and one with more buckets.
 func TestRestore_AllNodes(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	nodes := foundFive(t)
 	c := dial(t, nodes[3].addr)

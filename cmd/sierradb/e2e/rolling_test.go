@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"sierradb/core/access"
+	"sierradb/internal/heavy"
 )
 
 func (s *server) awaitReady(t *testing.T) {
@@ -20,6 +21,7 @@ func (s *server) awaitReady(t *testing.T) {
 
 // TestRollingUpdate introduces users as docs/security.md says, under load. Only /readyz paces the restarts.
 func TestRollingUpdate(t *testing.T) {
+	heavy.Skip(t)
 	app := "app " + access.HashOf("pw").String() + " read=*\n"
 	users, secret := writeConfig(t, app+"default read=* write=*\n"), writeConfig(t, strings.Repeat("secret", 4))
 	c := newCluster(t)

@@ -16,6 +16,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/cmd/process"
+	"sierradb/internal/heavy"
 )
 
 // program builds a command of this module below the folder of the server.
@@ -90,6 +91,7 @@ func eventually(t *testing.T, what string, f func() bool) {
 // what is paid out never exceeds what was paid in, and nobody is refused who
 // could be served.
 func TestSDK_Account(t *testing.T) {
+	heavy.Skip(t)
 	s := start(t, "")
 	account := program(t, "sierradb/client/examples/account")
 	if p := run(t, account, "-address", s.addr, "account-1", "70"); p.code() != 0 || p.stdout.String() != "70\n" {
@@ -124,6 +126,7 @@ func TestSDK_Account(t *testing.T) {
 // TestSDK_Balances runs the example of a projection. The server is stopped,
 // killed and started again, so is the projection; each event counts once.
 func TestSDK_Balances(t *testing.T) {
+	heavy.Skip(t)
 	s := start(t, "", "--config", writeConfig(t, smallSegments))
 	balances := program(t, "sierradb/client/examples/balances")
 	file := filepath.Join(t.TempDir(), "balances.json")

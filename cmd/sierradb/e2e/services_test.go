@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"sierradb/internal/heavy"
 )
 
 // service is one of the examples beside the clients: writers who want the same streams, and a read model that counts
@@ -39,6 +41,7 @@ var serviceEvents = func() int {
 // TestServices runs them all against one server. Every 500th reply on their wire is lost with its connection. The
 // server and the read models are killed ten times. In the end each event is stored once, and counted once.
 func TestServices(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	t.Parallel()
 	services := []service{

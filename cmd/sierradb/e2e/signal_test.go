@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"sierradb/internal/heavy"
 )
 
 // TestSIGTERM_Drains ends a server while it is written to. What it answered is
@@ -26,7 +28,8 @@ func TestSIGTERM_Drains(t *testing.T) {
 		writers = append(writers, w)
 		wg.Go(func() { w.run(func() bool { return true }) })
 	}
-	<-time.After(100 * time.Millisecond)
+	// A writer sends its next pipeline only when the last one is answered. That has fewer than 8 numbers for each command.
+	eventually(t, "a pipeline is answered", func() bool { return counter.Load() > 3*8*pipelineMax })
 	s.Signal(syscall.SIGTERM)
 	if code := s.exitCode(t); code != 0 {
 		t.Errorf("exit code %d, want 0", code)
@@ -52,18 +55,17 @@ func TestSIGTERM_Drains(t *testing.T) {
 	t.Logf("%d events acknowledged, %d of unknown fate", l.acked(), len(l.byID)-l.acked())
 }
 
+// drainedInVain is what a server logs that has waited for its clients as long as it may.
+const drainedInVain = "connections were closed before they took all replies"
+
 // TestSIGTERM_Idle wants a server with idle clients to leave at once.
 func TestSIGTERM_Idle(t *testing.T) {
 	s := start(t, "")
 	c := dial(t, s.addr)
 	c.must(t, "PING")
-	begin := time.Now()
-	s.Signal(syscall.SIGTERM)
-	if code := s.exitCode(t); code != 0 {
-		t.Errorf("exit code %d, want 0", code)
-	}
-	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("an idle server took %v to leave", took)
+	s.stop(t)
+	if strings.Contains(s.log.String(), drainedInVain) {
+		t.Error("the server has waited for an idle client")
 	}
 	if _, err := c.Next(); err == nil {
 		t.Error("the connection of an idle client is still open")
@@ -93,11 +95,10 @@ func TestSIGTERM_Twice(t *testing.T) {
 		}
 	}
 	<-time.After(600 * time.Millisecond) // sooner, it is taken for the first again
-	begin := time.Now()
 	s.Signal(syscall.SIGTERM)
 	code := s.exitCode(t)
-	if took := time.Since(begin); took > 3*time.Second {
-		t.Errorf("after the second signal the server took %v to leave", took)
+	if strings.Contains(s.log.String(), drainedInVain) {
+		t.Error("after the second signal the server has waited for its client")
 	}
 	if code != 0 && code != 1 {
 		t.Errorf("exit code %d, want 1, or 0 if the server was done already", code)
@@ -111,6 +112,7 @@ func TestSIGTERM_Twice(t *testing.T) {
 // TestSIGTERM_Repeated wants a signal that is sent twice, as timeout(1) does, to
 // end the server in order.
 func TestSIGTERM_Repeated(t *testing.T) {
+	heavy.Skip(t)
 	s := start(t, "")
 	c := dial(t, s.addr)
 	for range 50 {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"sierradb/cmd/process"
+	"sierradb/internal/heavy"
 )
 
 // runTool runs a subcommand of the binary and returns its exit code and output.
@@ -108,6 +109,7 @@ func dumpDir(t *testing.T, dir string) dump {
 // TestTools_BackupUnderLoad: a restored backup has everything that was acknowledged before the
 // backup began, and nothing that was never sent.
 func TestTools_BackupUnderLoad(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	s := start(t, "", "--config", writeConfig(t, smallSegments))
 	out := filepath.Join(t.TempDir(), "out")
@@ -193,6 +195,7 @@ func TestTools_InUse(t *testing.T) {
 // TestTools_Repair damages files and compares what a server shows after the repair with what it
 // showed before.
 func TestTools_Repair(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	s := start(t, "", "--config", writeConfig(t, smallSegments))
 	l := newLoad(t, s)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"sierradb/internal/heavy"
 )
 
 // A trap is something that those who built their first service on the store stumbled over. Each is a dialogue: what is
@@ -78,6 +80,7 @@ var traps = []trap{
 
 // TestTraps runs each dialogue against a store of its own.
 func TestTraps(t *testing.T) {
+	heavy.Skip(t)
 	for _, trap := range traps {
 		t.Run(strings.ReplaceAll(trap.name, " ", "_"), func(t *testing.T) {
 			s := start(t, "")

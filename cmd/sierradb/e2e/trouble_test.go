@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"sierradb/commands/resp3"
+	"sierradb/internal/heavy"
 )
 
 // These tests make trouble for a server as an operator meets it. SIERRADB_E2E_BINARY lets them
@@ -85,6 +86,7 @@ func smallDisk(t *testing.T, mib int) (dir string, resize func(mib int)) {
 // done, and never that its outcome is unknown. Everything can be read, also after restarts, and
 // appends go on as soon as there is space.
 func TestTrouble_DiskFull(t *testing.T) {
+	heavy.Skip(t)
 	skipUnderRace(t)
 	disk, resize := smallDisk(t, 24)
 	s := start(t, filepath.Join(disk, "data"))
@@ -129,6 +131,7 @@ func withFiles(n int) []string {
 
 // TestFewFiles lets a server and the tools work on more segments than they can have open.
 func TestFewFiles(t *testing.T) {
+	heavy.Skip(t)
 	config := writeConfig(t, "[segment]\nsize_bytes = 32768\n")
 	dir := filepath.Join(t.TempDir(), "data")
 	acked := 0
@@ -166,6 +169,7 @@ func TestFewFiles(t *testing.T) {
 
 // TestFewFiles_Least starts nodes with too few open files, and then with the number that they ask for.
 func TestFewFiles_Least(t *testing.T) {
+	heavy.Skip(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3} {
 		c := newCluster(t)
@@ -264,6 +268,7 @@ func TestTrouble_OpenFiles(t *testing.T) {
 // is no full disk. It does what the manual says about READONLY: restart the server, and retry with
 // the same event ids.
 func TestTrouble_ReadOnly(t *testing.T) {
+	heavy.Skip(t)
 	small := []string{"sh", "-c", `ulimit -f 40960 && exec "$0" "$@"`}
 	s := launchIn(t, small, freeAddr(t), filepath.Join(t.TempDir(), "data"))
 	s.await(t)
