@@ -10,14 +10,14 @@ var ECluster = Module{
 	Spec: Spec{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
-			"FACTOR <copies> | RECOVER [<node> ...] | UPGRADE",
+			"FACTOR <copies> | RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND",
 		Summary: "Say how the nodes of the cluster are and where each bucket is, or change that.",
 		Group:   "server",
 		Flags:   Connection,
 		Right:   NeedsLogin,
 		SubRights: map[string]Right{
 			"DRAIN": NeedsAdmin, "UNDRAIN": NeedsAdmin, "REMOVE": NeedsAdmin, "FACTOR": NeedsAdmin,
-			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin,
+			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin, "ACCEPT-CLOCK": NeedsAdmin, "REWIND": NeedsAdmin,
 		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
@@ -38,6 +38,11 @@ var ECluster = Module{
 				"Without nodes, it is for buckets whose majority was replaced at the same time.",
 			"UPGRADE raises the store to format 3 and deletes nothing: see [forgetting.md](forgetting.md#format-3). " +
 				"Older programs can't open it any more.",
+			"ACCEPT-CLOCK and REWIND say that the clock is right, so check it first: events that are too old by it are " +
+				"deleted. ACCEPT-CLOCK lets retention by age go on after the clock has jumped ahead, or after a long stop. " +
+				"REWIND sets commit times that are ahead of the clock back to it, and raises the store to format 5 if there " +
+				"are any. Both are refused with UNAVAILABLE unless the clocks of a majority of each bucket's voters agree, " +
+				"and both may be repeated: see [forgetting.md](forgetting.md#wrong-clocks).",
 			"STATE returns a map with `node`, the index of the node that answers, `nodes`, `buckets`; `factor`, the " +
 				"copies that are wished; `settled`, 1 if nothing moves or is about to; and `waiting`, texts that say what " +
 				"should move and why it does not. All times are in milliseconds.",
@@ -56,7 +61,8 @@ var ECluster = Module{
 				"place in the list need not be its index.",
 			"A bucket has `bucket`; `state` as in INFO store, unavailable if no leader has been known for a second; " +
 				"`leader`, the index of a node, or null; `leader_ms`, how long that has been so; `term`; `reason`, " +
-				"why the leader changed last, or null; `move`, null or a map with `from` (null for a further copy), `to`, " +
+				"why the leader changed last, or null; `clock`: ok, or why its leader has paused retention by age: disagree, " +
+				"jumped or behind; `move`, null or a map with `from` (null for a further copy), `to`, " +
 				"`reason` (balance, drain, loss or factor), `bytes` and `bytes_done`; and `replicas`, one for each node " +
 				"that has a copy or should have one.",
 			"A replica has `node`; `state`: as that of a bucket, or voteless while it does not count towards a " +
@@ -79,22 +85,33 @@ var ECluster = Module{
 
 type ecluster struct {
 	query event.Query
-	state bool
+	sub   string
 }
 
-var eclusterSubs = Keywords{"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "RECOVER", "UPGRADE"}
+var eclusterSubs = Keywords{
+	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "RECOVER", "UPGRADE", "ACCEPT-CLOCK", "REWIND",
+}
+
+// clusterRecords are the subcommands that append a record to each bucket, and what the node's log says of them.
+var clusterRecords = map[string]struct {
+	kind event.DeletionKind
+	what string
+}{
+	"UPGRADE":      {event.RaiseFormat, "format 3"},
+	"ACCEPT-CLOCK": {event.AcceptClock, "retention goes by the present clock"},
+	"REWIND":       {event.RewindTimes, "commit times are set back to the present clock"},
+}
 
 func (c *ecluster) Parse(a *Args) error {
 	*c = ecluster{query: event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}}
 	if a.More() {
-		sub := a.subcommand(eclusterSubs)
-		if kind, changes := clusterChanges[sub]; changes {
+		c.sub = a.subcommand(eclusterSubs)
+		if kind, changes := clusterChanges[c.sub]; changes {
 			c.query.Kind, c.query.Change = event.ChangeCluster, parseChange(a, kind)
 		}
-		if sub == "UPGRADE" {
-			c.query.Kind, c.query.Deletion = event.Forget, &event.Deletion{Kind: event.RaiseFormat}
+		if record, appends := clusterRecords[c.sub]; appends {
+			c.query.Kind, c.query.Deletion = event.Forget, &event.Deletion{Kind: record.kind}
 		}
-		c.state = sub == "STATE"
 	}
 	return a.End()
 }
@@ -104,10 +121,10 @@ func (c *ecluster) Run(call *Call) { call.Query(&c.query) }
 func (c *ecluster) Done(call *Call) {
 	switch q := &c.query; {
 	case call.Failed(q.Err):
-	case c.state:
+	case c.sub == "STATE":
 		replyCluster(call, q.Cluster)
 	case q.Deletion != nil:
-		tell(call, "ECLUSTER UPGRADE", "", "format 3")
+		tell(call, "ECLUSTER "+c.sub, "", clusterRecords[c.sub].what)
 		call.OK()
 	case q.Change == nil:
 		replyLines(call, clusterLines(q.Cluster))

@@ -72,6 +72,15 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 	if factorOf(c) == 1 && c.Nodes[c.Node].Holes > 0 {
 		say("stored data is damaged: the log names it. Stop the server and run `sierradb repair`")
 	}
+	var paused [event.ClockBehind + 1][]int
+	for b := range c.Leaders {
+		paused[c.ClockDoubt(b)] = append(paused[c.ClockDoubt(b)], b)
+	}
+	for doubt := event.ClocksDisagree; doubt <= event.ClockBehind; doubt++ {
+		if len(paused[doubt]) > 0 {
+			say("retention by age is paused in %s, because %s", numbered("bucket", paused[doubt]), doubt.Explain())
+		}
+	}
 	for i := range c.Nodes {
 		if ahead := c.Ahead(i); max(ahead, -ahead) > event.ClockOffMax {
 			say("the clocks of nodes %d and %d differ by %s: events get wrong time stamps. Set them by NTP",

@@ -99,7 +99,7 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	l := &c.Leaders[bucket]
-	call.Map(8)
+	call.Map(9)
 	call.Simple("bucket")
 	call.Int(int64(bucket))
 	call.Simple("state")
@@ -119,6 +119,8 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	call.Uint(l.Term)
 	call.Simple("reason")
 	call.textOrNull(l.Reason)
+	call.Simple("clock")
+	call.Simple(c.ClockDoubt(bucket).String())
 	call.Simple("move")
 	replyMove(call, c, bucket)
 	call.Simple("replicas")

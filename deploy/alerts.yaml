@@ -128,6 +128,13 @@ groups:
         annotations:
           summary: "Deleted events stay in the files of {{ $labels.instance }}: EDELETED says why"
 
+      - alert: SierraRetentionPaused
+        expr: sierradb_buckets_retention_paused > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "No event expires on {{ $labels.instance }} (clock: {{ $labels.clock }}): sierradb status says what to do"
+
       - alert: SierraGroupBehind
         expr: >-
           max by (job, group) (sierradb_group_lag_seconds) > 600

@@ -272,6 +272,19 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "Deleted events stay in the files of a: EDELETED says why"}
 
+  - name: one clock returns, and one does not
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets_retention_paused{job="sierradb",instance="a",clock="jumped"}', values: 0 4x9}
+      - {series: 'sierradb_buckets_retention_paused{job="sierradb",instance="b",clock="disagree"}', values: 2x3 0x6}
+    alert_rule_test:
+      - {alertname: SierraRetentionPaused, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraRetentionPaused
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a", clock: jumped}
+            exp_annotations: {summary: "No event expires on a (clock: jumped): sierradb status says what to do"}
+
   - name: a journal has failed
     interval: 1m
     input_series:

@@ -16,9 +16,19 @@ func (j *eventLogger) placement(fact any) {
 		j.log.Error("the new map of the cluster can't be stored; it is tried again", "error", f.Err)
 	case *event.SweepFailed:
 		j.log.Error("deleted events can't be taken out of a file; it is tried again", "bucket", f.Bucket, "error", f.Err)
-	case *event.StampsAhead:
-		j.log.Warn("this clock is behind, or an earlier one was ahead: new events don't age until then",
-			"bucket", f.Bucket, "until", time.UnixMilli(f.Stored).UTC())
+	case *event.ClockDoubted:
+		if f.Doubt == event.ClockTrusted {
+			j.log.Info("retention by age goes on: the clock is trusted again", "bucket", f.Bucket)
+		} else {
+			j.log.Warn("retention by age is paused: "+f.Doubt.Explain(), "bucket", f.Bucket,
+				"clock", time.UnixMilli(f.Clock).UTC(), "expected", time.UnixMilli(f.Expected).UTC())
+		}
+	case *event.Expired:
+		j.log.Info("events expire", "bucket", f.Bucket, "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge,
+			"stored_before", time.UnixMilli(f.Before).UTC())
+		if m, ok := j.meter.(interface{ Expired() }); ok {
+			m.Expired()
+		}
 	case *event.Parked:
 		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
 			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries)

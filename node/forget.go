@@ -23,6 +23,7 @@ type forgetting struct {
 	proofs     []proof         // by bucket
 	unanswered int             // lookups or appends
 	appended   int
+	stamped    bool // some bucket has commit times
 }
 
 // startForgetting begins such a query.
@@ -38,7 +39,7 @@ func (r *router) startForgetting(env *actor.Env, q *event.Query) {
 		r.startRead(env, f)
 	case event.ProveSwept:
 		r.askPlaces(env, f)
-	case event.SetRule, event.ShowRules:
+	case event.SetRule, event.ShowRules, event.AcceptClock, event.RewindTimes:
 		f.unanswered = r.node.o.Buckets
 		for b := range f.unanswered {
 			r.sendLookup(env, &replica.Lookup{Owner: f, Selection: event.Selection{Kind: event.AskDeletions}}, event.BucketID(b))
@@ -106,8 +107,12 @@ func (f *forgetting) Event(ev *event.Event) bool {
 func (f *forgetting) lookedUp(r *router, env *actor.Env, l *replica.Lookup) *event.Query {
 	f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
 	if l.Kind == event.AskDeletions {
-		f.rules = append(f.rules, l.Rules)
-		if f.unanswered--; f.unanswered == 0 && f.Err == nil {
+		f.rules, f.stamped = append(f.rules, l.Rules), f.stamped || l.Found
+		switch f.unanswered--; {
+		case f.unanswered > 0 || f.Err != nil:
+		case f.Deletion.Kind == event.AcceptClock || f.Deletion.Kind == event.RewindTimes:
+			r.setTime(env, f)
+		default:
 			r.listedRules(env, f)
 		}
 	} else if f.Found = l.Found; f.Found && f.Err == nil {
@@ -150,6 +155,21 @@ func (r *router) listedRules(env *actor.Env, f *forgetting) {
 			event.ErrInvalid, event.RulesMax)
 	default:
 		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Keep, Rule: d.Rule})
+	}
+}
+
+// setTime tells all buckets that the clock is right. A store without commit times has nothing to correct, and keeps its
+// format.
+func (r *router) setTime(env *actor.Env, f *forgetting) {
+	switch o := r.node.replicaOptions(0); {
+	case !f.stamped:
+	case f.Deletion.Kind == event.AcceptClock:
+		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Accept})
+	default:
+		// The leaders ask this, too, but an older one would append the record and change nothing.
+		if f.Err = o.RewindGate(env.Peers); f.Err == nil {
+			r.appendEverywhere(env, f, &forget.Record{Kind: forget.Rewind})
+		}
 	}
 }
 

@@ -277,6 +277,7 @@ func (r *router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
 		}
 	default:
 		c.req.Count += a.Count
+		a.State.Age = a.State.LagMillis(env.Wall)
 		c.req.State.Add(&a.State)
 	}
 	if c.unanswered--; c.unanswered == 0 {

@@ -65,6 +65,7 @@ type Node struct {
 	info     commands.Info
 	set      *commands.Set
 	policy   access.Current
+	clocks   replica.Clocks
 	alone    int // buckets that had no other voter at the start
 	nextConn uint32
 	routers  map[actor.ID]*router // of the sessions
@@ -199,6 +200,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
 		Journal:    n.store.Journal(),
 		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
+		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks,
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get()}
 }

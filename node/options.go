@@ -52,6 +52,9 @@ type Options struct {
 	SweepAfter time.Duration
 	KeepEvery  time.Duration // how often the rules of EKEEP are applied at least; an hour
 	KeepPaused bool          // keep.paused: this node applies none
+	// ClockJump is keep.clock_jump_ms: after a larger jump of the clock, or a longer stop, a node that alone has a bucket
+	// pauses retention by age; 24 hours.
+	ClockJump time.Duration
 
 	// Memory is what the process may hold, in bytes; 0: there is no limit. What is left after
 	// MemoryReserved, the indexes and three times the queues of appends is lent to clients, but at
@@ -68,7 +71,8 @@ type Options struct {
 	Meter  Meter        // of Open; nil: nothing is counted
 }
 
-// Meter counts what a node does. It is called by many goroutines, and must not block.
+// Meter counts what a node does. It is called by many goroutines, and must not block. If it has a method
+// Expired(), that is called each time that a rule lets events of a bucket expire.
 type Meter interface {
 	Served(*event.Served)
 	Synced(took time.Duration)
@@ -86,12 +90,14 @@ const (
 	DefaultRepairAfter = 10 * time.Minute
 	DefaultSweepAfter  = 7 * 24 * time.Hour
 	DefaultKeepEvery   = time.Hour
+	DefaultClockJump   = 24 * time.Hour
 	DefaultLentMin     = 64 << 20
 
 	SegmentSizeMin = 4 << 10
 	SegmentSizeMax = 10 << 30
 	QueueBytesMax  = 512 << 20
 	RepairAfterMin = 5 * time.Second
+	ClockJumpMin   = time.Minute
 )
 
 // withDefaults fills in what is zero.
@@ -111,7 +117,7 @@ func (o Options) withDefaults() Options {
 	if o.RepairAfter == 0 {
 		o.RepairAfter = DefaultRepairAfter
 	}
-	o.JournalSize = cmp.Or(o.JournalSize, DefaultJournalSize)
+	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultSweepAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
@@ -147,6 +153,8 @@ func (o Options) Check() error {
 			event.ErrInvalid, RepairAfterMin.Milliseconds())
 	case o.SweepAfter < 0 || o.KeepEvery < 0:
 		return fmt.Errorf("%w: sweep.days and KeepEvery must not be negative", event.ErrInvalid)
+	case o.ClockJump < ClockJumpMin:
+		return fmt.Errorf("%w: keep.clock_jump_ms must be at least %d", event.ErrInvalid, ClockJumpMin.Milliseconds())
 	case o.Timeout < time.Millisecond:
 		return fmt.Errorf("%w: append.timeout_ms must be at least 1", event.ErrInvalid)
 	}

@@ -279,6 +279,7 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 		env.Hooks.Observe(&event.NodeReplaced{Node: int(from)})
 	}
 	*h = heard{report: m, at: env.Now, seen: env.Now, why: h.why, off: h.off}
+	r.node.clocks.Note(int(from), m.Wall, env.Now)
 	r.noteHears(env, m.Hears)
 	if r.isBusy() {
 		r.review(env)

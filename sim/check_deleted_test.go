@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/core/segment"
+	"sierradb/sim/plan"
 	"sierradb/vfs"
 )
 
@@ -45,6 +46,7 @@ func trimA(first event.Version) forget.Record {
 }
 
 func TestModel_DeletesWhatIsAsked(t *testing.T) {
+	passed := int64(100) // of true time
 	f := func(asked Deletion, r forget.Record, property string) {
 		t.Helper()
 		m, _ := withSecrets(t, asked)
@@ -52,6 +54,7 @@ func TestModel_DeletesWhatIsAsked(t *testing.T) {
 			wantBroken(t, m.record(4, forget.Record{Kind: forget.Keep, Rule: *asked.rule}), "")
 		}
 		m.w.model.latestWall = func() int64 { return wallStart + 100 }
+		m.w.suspends = []plan.Fault{{Arg: passed}}
 		wantBroken(t, m.record(5, r), property)
 	}
 	expire := forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Prefix: "a", Through: 2}}
@@ -65,6 +68,8 @@ func TestModel_DeletesWhatIsAsked(t *testing.T) {
 	f(Deletion{rule: &event.Rule{Prefix: "b", MaxLength: 2}}, trimA(1), "D11 asked")
 	f(Deletion{rule: &event.Rule{MaxAge: 100}}, expire, "")
 	f(Deletion{rule: &event.Rule{MaxAge: 101}}, expire, "D11 asked")
+	passed = 99
+	f(Deletion{rule: &event.Rule{MaxAge: 100}}, expire, "S29 true time")
 }
 
 func TestCheck_ReadsOfDeleted(t *testing.T) {

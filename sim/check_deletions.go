@@ -115,6 +115,9 @@ func (w *World) checkDeletionError(req *Request) *Violation {
 	if v == nil || !req.Deletion.writes || req.code() == "WRONGKEY" {
 		return v
 	}
+	if isClockRefusal(req) {
+		return nil
+	}
 	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.holesFor(req) {
 		return nil
 	}
@@ -208,11 +211,11 @@ func (b *bucketLog) keptRule(want event.Rule, since uint64) bool {
 	})
 }
 
-// checkUpgrade checks the reply to ECLUSTER UPGRADE.
+// checkUpgrade checks the reply to ECLUSTER UPGRADE, ACCEPT-CLOCK or REWIND.
 func (w *World) checkUpgrade(req *Request) *Violation {
 	w.checked("D11 stamps")
 	for i, b := range w.model.buckets {
-		if len(b.own) == 0 {
+		if len(b.own) == 0 && !req.Deletion.setsTime {
 			return violated("D11 stamps", "%s is answered %s, and bucket %d has no own event", req, &req.Reply, i)
 		}
 	}

@@ -190,8 +190,9 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 			continue
 		}
 		r := landed[len(landed)-1]
-		older := !slices.ContainsFunc(landed, func(r *Record) bool { return cmp.Or(r.Stored, r.Timestamp) >= since })
+		older := !slices.ContainsFunc(landed, func(r *Record) bool { return cmp.Or(r.commit, r.Timestamp) >= since })
 		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*Record).isDeleted) // a shell knows no more than its day
+		unsure = unsure || r.correctedAt > req.Call
 		if reached = reached || !older || unsure || r.Tick > max(req.Call, req.Conn.ackedTick[bucket]); !reached {
 			from.lo = behind(r)
 		}

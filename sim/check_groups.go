@@ -165,7 +165,7 @@ func (t *team) observe(m *machine, fact any) {
 	}
 }
 
-// opened notes what a dealer has found stored. The rest of a delay goes by the wall clocks.
+// opened notes what a dealer has found stored. The rest of a delay goes by the true time.
 func (t *team) opened(g *groupModel, m *machine, f *dealer.Opened) {
 	b, now := int(f.Bucket), t.w.sched.Now()
 	table := &groupTable{
@@ -176,7 +176,7 @@ func (t *team) opened(g *groupModel, m *machine, f *dealer.Opened) {
 		return
 	}
 	p, seen := g.progress[b][f.Saved-1], make(map[event.StreamKey]bool)
-	ago := actor.Instant(min(max(m.clock.highest(now)-p.Saved, 0), 1<<32)) * actor.Millisecond
+	ago := actor.Instant(min(max(t.w.latestTime()-p.Saved, 0), 1<<32)) * actor.Millisecond
 	for _, o := range p.Open {
 		if o.Rest {
 			continue

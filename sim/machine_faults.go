@@ -19,6 +19,7 @@ func (m *machine) schedule(f *plan.Fault) {
 		m.w.inMove[free(m.w.inMove, f.Op)] = f
 	case plan.StarveCopy:
 		m.w.starving[free(m.w.starving, f.Op)] = f
+	case plan.WrongClock, plan.Suspend: // see watchClocks
 	case plan.KillInRoll:
 		m.byNameSync[free(m.byNameSync, f.Op)] = f
 	case plan.PowerInSync:

@@ -46,6 +46,9 @@ type Model struct {
 	wasDamaged  func() bool // the disk of some node; nil in tests without disks
 	// latestWall is the highest time that any wall clock has shown, in milliseconds.
 	latestWall func() int64
+	// trueStamp and trueAge judge a new entry, and an event that a rule lets expire, by the true time.
+	trueStamp func(*Record) *Violation
+	trueAge   func(r *Record, maxAge int64) *Violation
 	// entryAt returns the last entry up to a place in the files of the node that shows the next entry.
 	entryAt func(bucket int, at forget.Mark) uint64
 }
@@ -57,6 +60,7 @@ type bucketLog struct {
 	leaders []leader   // by term: one that is slow may say later that it led
 	own     []*Record  // of its own partition, by sequence
 	rules   []rule     // as they were set and ended
+	held    bool       // the commit times at its end are open
 }
 
 type logEntry struct {
@@ -91,6 +95,8 @@ type Record struct {
 	Append *Append       // nil in a bucket's own partition
 
 	erased, trimmed deletion
+	commit          int64  // its commit time: Stored, or what a record has made of that
+	correctedAt     uint64 // the tick at which one did so last
 }
 
 // Append is a transaction that a client wants in the log: one or more requests with the
@@ -302,6 +308,7 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	if len(records) == 0 {
 		return violated("D2 whole", "bucket %d entry %d is a transaction without events", bucket, f.Index)
 	}
+	b.landTime(records)
 	b.entries[f.Index-1].records = records
 	if v := m.checkStamp(bucket, records[0]); v != nil {
 		return v

@@ -3,6 +3,7 @@ package sim
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -177,12 +178,18 @@ func (m *Model) expire(bucket int, by *Record, e forget.Expiry) *Violation {
 		if r.Index > last || r.Append == nil || r.trimmed.holds() || !strings.HasPrefix(r.Stream, e.Prefix) {
 			continue
 		}
-		age := m.latestWall() - b.storedAt(r)
-		if !slices.ContainsFunc(b.rulesNow(), func(rule event.Rule) bool {
-			return rule.MaxAge > 0 && strings.HasPrefix(r.Stream, rule.Prefix) && age >= rule.MaxAge
-		}) {
+		age, maxAge := m.latestWall()-b.storedAt(r), int64(math.MaxInt64)
+		for _, rule := range b.rulesNow() {
+			if rule.MaxAge > 0 && strings.HasPrefix(r.Stream, rule.Prefix) {
+				maxAge = min(maxAge, rule.MaxAge)
+			}
+		}
+		if age < maxAge {
 			return violated("D11 asked", "entry %d of bucket %d lets %s expire, which is %d ms old at most; the rules are %+v",
 				by.Index, bucket, r, age, b.rulesNow())
+		}
+		if v := m.trueAge(r, maxAge); v != nil {
+			return v
 		}
 		r.trimmed.note(by)
 	}
@@ -190,7 +197,7 @@ func (m *Model) expire(bucket int, by *Record, e forget.Expiry) *Violation {
 }
 
 // storedAt is when the age of an event begins, in a bucket that has own events.
-func (b *bucketLog) storedAt(r *Record) int64 { return cmp.Or(r.Stored, b.own[0].Stored) }
+func (b *bucketLog) storedAt(r *Record) int64 { return cmp.Or(r.commit, b.own[0].commit) }
 
 // undoDeletions is called when the end of a log is given up.
 func (m *Model) undoDeletions(bucket int) {

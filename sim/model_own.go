@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
@@ -43,7 +44,7 @@ func (b *bucketLog) ownStream(id string) []*Record {
 }
 
 // checkStamp checks the first event of a new transaction: from a bucket's first own event on each has the time at which
-// it was stored, and that never goes back.
+// it was stored, and that goes back only with a rewind record.
 func (m *Model) checkStamp(bucket int, r *Record) *Violation {
 	b := m.buckets[bucket]
 	if len(b.own) == 0 && !m.isOwn(r.Partition) {
@@ -62,11 +63,11 @@ func (m *Model) checkStamp(bucket int, r *Record) *Violation {
 	if r.Stored < last && r.Stored > 0 && m.wasDamaged != nil && m.wasDamaged() {
 		return nil // the latest stamp may have been unreadable
 	}
-	if r.Stored == 0 || r.Stored < last || r.Stored > max(last, 1) && !m.clockShowed(r.Stored, 0) {
-		return violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d: expected that, "+
-			"or a later time that a clock has shown", r.Index, bucket, r.Stored, last)
+	if r.Stored == 0 || r.Stored < last && kindOf(r) != forget.Rewind {
+		return violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d",
+			r.Index, bucket, r.Stored, last)
 	}
-	return nil
+	return m.trueStamp(r)
 }
 
 // isEntry says whether some bytes are those of an entry, but for the content of events that are deleted.

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +26,7 @@ func (w *World) forgetForGood(c *Client) bool {
 	if w.anyDamage() {
 		return w.endRules(c) // a log with holes is not swept
 	}
-	if !w.awaitRules() || !w.endRules(c) {
+	if !w.correctClocks(c) || !w.awaitRules() || !w.endRules(c) {
 		return false
 	}
 	m, known := w.anyMachine(), len(w.proofs)
@@ -147,28 +148,27 @@ func (w *World) awaitRules() bool {
 				due[0], seconds(most), w.model.buckets[w.model.bucketOf(due[0].Partition)].rulesNow()))
 		}
 		w.pass(500 * actor.Millisecond)
-		still := w.overdue() // a clock may go backwards
+		still := w.overdue()
 		due = slices.DeleteFunc(due, func(r *Record) bool { return !slices.Contains(still, r) })
 	}
 	return !w.over()
 }
 
-// overdue returns the events that a rule would delete now, by the clock of any node.
+// overdue returns the events that a rule would delete now, by the true time. Whatever its commit time says, each
+// event was stored before the clocks were corrected.
 func (w *World) overdue() (due []*Record) {
-	wall := w.members[0].process.Wall()
-	for _, m := range w.members {
-		wall = min(wall, m.process.Wall())
-	}
+	wall := w.trueTime(w.sched.Now())
 	for _, b := range w.model.buckets {
 		rules := b.rulesNow()
 		for r := range b.events {
-			if r.Append == nil || r.trimmed.happened() {
+			if r.Append == nil || r.trimmed.happened() || len(rules) == 0 {
 				continue
 			}
 			later := uint64(len(w.model.stream(r.Key, r.Stream).records)) - 1 - uint64(r.Version)
+			stored := min(b.storedAt(r), cmp.Or(w.correctedAt, wall))
 			if slices.ContainsFunc(rules, func(rule event.Rule) bool {
 				return strings.HasPrefix(r.Stream, rule.Prefix) &&
-					(rule.MaxLength > 0 && later >= rule.MaxLength || rule.MaxAge > 0 && wall-b.storedAt(r) > rule.MaxAge)
+					(rule.MaxLength > 0 && later >= rule.MaxLength || rule.MaxAge > 0 && wall-stored > rule.MaxAge)
 			}) {
 				due = append(due, r)
 			}

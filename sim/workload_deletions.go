@@ -13,7 +13,7 @@ import (
 	"sierradb/sim/plan"
 )
 
-// Deletion is what ETRIM, EERASE, EKEEP, EDELETED or ECLUSTER UPGRADE asks for.
+// Deletion is what ETRIM, EERASE, EKEEP, EDELETED or ECLUSTER asks for.
 type Deletion struct {
 	stream event.StreamKey // of ETRIM
 	maxLen bool            // number is how many events stay, and not the first of them
@@ -22,7 +22,8 @@ type Deletion struct {
 	rule   *event.Rule // of an EKEEP that sets one
 	upTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
 
-	writes bool // it may append to the log
+	writes   bool // it may append to the log
+	setsTime bool // it is ECLUSTER ACCEPT-CLOCK or REWIND
 }
 
 // firstOf returns the version at which ETRIM lets a stream with so many events begin.

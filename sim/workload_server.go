@@ -43,11 +43,13 @@ var eclusterWork = &Workload{
 	},
 	Bad: func(g *Gen) [][]byte {
 		return choose(g.Rand, argv("ECLUSTER", "NODES"), argv("ECLUSTER", "STATE", "more"), argvNull("ECLUSTER", ""),
-			argv("ECLUSTER", "UPGRADE", "3"))
+			argv("ECLUSTER", "UPGRADE", "3"), argv("ECLUSTER", "REWIND", "1000"))
 	},
 	Read: func(req *Request, _ *plan.Knobs) error {
 		if len(req.Args) > 1 && isOption(req.Args[1], "UPGRADE") {
 			req.Deletion = &Deletion{writes: true}
+		} else if len(req.Args) > 1 && (isOption(req.Args[1], "ACCEPT-CLOCK") || isOption(req.Args[1], "REWIND")) {
+			req.Deletion = &Deletion{writes: true, setsTime: true}
 		}
 		return nil
 	},

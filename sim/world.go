@@ -29,6 +29,7 @@ type World struct {
 	machines []*machine // by the index of their node
 	members  []*machine // those of them that should serve
 	spread
+	clockRun
 	net              *netsim.Net
 	began            actor.Instant  // the times of the plan count from here
 	linksBrokenUntil actor.Instant  // end of the last fault of a link
@@ -94,6 +95,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 		}
 		return millis
 	}
+	w.model.trueStamp, w.model.trueAge = w.checkTrueStamp, w.checkTrueAge
 	w.connectMachines()
 	w.team = newTeam(w)
 	w.skip = make(map[plan.RequestID]bool)
@@ -141,6 +143,7 @@ func (w *World) run() {
 	}
 	w.begun = true
 	w.team.begin()
+	w.watchClocks()
 	for _, c := range w.clients {
 		c.scheduleScript()
 	}

@@ -42,6 +42,7 @@ var exempt = []exemption{
 	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
 	{"core/forget/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
+	{"node/replica/clocks.go", "replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},
 	{"core/journal/journal.go", "buckets put their writes into one journal under a lock; the simulator runs them in turn"},
 	{"core/journal/files.go", "asks that journal, under its lock, what it has"},

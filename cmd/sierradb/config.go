@@ -41,7 +41,10 @@ type Config struct {
 	Partition struct{ Count int }
 	Segment   struct{ SizeBytes int64 }
 	Sweep     struct{ Days float64 }
-	Keep      struct{ Paused bool }
+	Keep      struct {
+		Paused    bool
+		ClockJump time.Duration
+	}
 
 	Append struct {
 		StrictVersioning bool
@@ -335,6 +338,7 @@ func (c *Config) nodeOptions() node.Options {
 		RepairAfter: c.Replication.RepairAfter,
 		SweepAfter:  max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
 		KeepPaused:  c.Keep.Paused,
+		ClockJump:   c.Keep.ClockJump,
 		Joinable:    c.isJoinable(),
 		Seeded:      len(joinAddresses(c.Cluster.Join)) > 0,
 		Buckets:     c.Bucket.Count,

@@ -159,6 +159,11 @@ var keys = []key{
 		about: "Apply no rule of EKEEP in the buckets that this node leads. It is for a restored store, whose rules " +
 			"would delete at once what has grown old since the backup.",
 		field: func(c *Config) any { return &c.Keep.Paused }},
+	{name: "keep.clock_jump_ms", kind: millis, def: "86400000", min: 60_000, max: 100 * 365 * 86_400_000,
+		about: "A node that alone has a bucket pauses retention by age after its clock has jumped by more than this, " +
+			"or after a longer stop, until the clock returns or ECLUSTER ACCEPT-CLOCK is sent. Smaller jumps let events " +
+			"expire early by as much. Any leader pauses it while commit times are ahead of the clock by more.",
+		field: func(c *Config) any { return &c.Keep.ClockJump }},
 
 	{name: "append.strict_versioning", kind: boolean, def: "false",
 		about: "Refuse appends whose EXPECTED_VERSION is absent, any or exists.",

@@ -24,10 +24,11 @@ Usage:
 	notes: `
 The exit code is 3 if a node is not up or has found damage, a bucket has no leader, or
 a replica can't do its part, has no vote yet, mends damage, or is more than 10 seconds
-behind; and if clients of a node have not been served for 5 seconds. With --wait also if
-a replica is more than a second behind, copies move or are about to, or the nodes have
-different users: wait like this before you stop, replace or remove the next node, and
-after you have revoked a password.
+behind; if clients of a node have not been served for 5 seconds; and if retention is
+paused because a clock can't be trusted. With --wait also if a replica is more than a
+second behind, copies move or are about to, or the nodes have different users: wait like
+this before you stop, replace or remove the next node, and after you have revoked a
+password.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		fs.StringVarP(&c.address, "address", "a",
@@ -181,12 +182,18 @@ func isWhole(state client.Value) bool {
 	return all(state, "nodes", func(n client.Value) bool {
 		return (has(n, "state", "up") || isDrained(n)) && !hasHoles(n) && serves(n)
 	}) && all(state, "buckets", func(b client.Value) bool {
-		return has(b, "state", "ok") && all(b, "replicas", func(r client.Value) bool {
+		return has(b, "state", "ok") && trustsClock(b) && all(b, "replicas", func(r client.Value) bool {
 			damaged, _ := r.Get("partitions_damaged")
 			return has(r, "state", "filling") || has(r, "state", "leaving") || has(r, "state", "standby") ||
 				has(r, "state", "ok") && damaged.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
 		})
 	})
+}
+
+// trustsClock reports whether the leader of a bucket knows the time. Older nodes don't say that.
+func trustsClock(bucket client.Value) bool {
+	clock, said := bucket.Get("clock")
+	return !said || clock.Text() == "ok"
 }
 
 // isDrained reports whether nothing counts on a node any more, so that it need not be up.

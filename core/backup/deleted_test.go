@@ -2,6 +2,7 @@ package backup_test
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -37,14 +38,16 @@ func wantGone(t *testing.T, fs *vfs.Mem, deleted []storetest.Written) {
 // logged is what a store has, and whether store.state allows that.
 type logged struct {
 	*inspect.Deletions
-	id     core.Identity
-	stored int64
-	events map[forget.Numbered]stamped
+	id            core.Identity
+	first, stored int64 // the first stamp and the last one
+	held          bool
+	events        map[forget.Numbered]stamped
 }
 
 type stamped struct {
 	event.Event
 	stored int64
+	held   bool // it stands behind a hold record
 }
 
 func (l *logged) Segment(*inspect.Segment) error { return nil }
@@ -55,12 +58,16 @@ func (l *logged) Frame(_ int64, f *segment.Frame) error {
 		return errors.New("a frame of format 3 in a store of an older one")
 	}
 	body, _ := segment.DecodeBody(f.Entry.Index, bytes.Clone(f.Entry.Data))
-	if body.Count > 0 && body.Stored < l.stored {
+	if body.Count > 0 && body.Stored < l.stored && segment.FormatOf(f.Entry) < segment.FormatRewound {
 		return errors.New("a stamp goes back")
 	}
-	l.stored = max(l.stored, body.Stored)
-	for ev := (event.Event{}); body.Next(&ev) && !event.IsOwn(ev.Partition, l.id.Partitions); {
-		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = stamped{ev, body.Stored}
+	l.first, l.stored = cmp.Or(l.first, body.Stored), cmp.Or(body.Stored, l.stored)
+	for ev := (event.Event{}); body.Next(&ev); {
+		if event.IsOwn(ev.Partition, l.id.Partitions) {
+			l.held = l.held || ev.Name == string(forget.Hold)
+			break
+		}
+		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = stamped{ev, body.Stored, l.held}
 	}
 	return l.Take(&f.Entry)
 }
@@ -158,16 +165,61 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 			n, log := forget.Numbered{Partition: e.Partition, Sequence: e.Sequence}, logs[int(e.Partition)%buckets]
 			ev, stored := got[n], old[e.Bucket].events[n].stored
 			// An event keeps its stamp if it can, and never counts as older than it did.
-			if stored == 0 && (ev.stored != 0 || log.First < old[e.Bucket].First) ||
-				stored > 0 && ev.stored != max(stored, log.First) {
-				t.Fatalf("the stamp %d has become %d; the first one is %d", stored, ev.stored, log.First)
+			if stored == 0 && (ev.stored != 0 || log.first < old[e.Bucket].first) ||
+				stored > 0 && ev.stored != max(stored, log.first) {
+				t.Fatalf("the stamp %d has become %d; the first one is %d", stored, ev.stored, log.first)
 			}
-			first := log.State.First(e.Partition, event.StreamKey{Key: e.Key, ID: e.Stream})
+			first := log.First(e.Partition, event.StreamKey{Key: e.Key, ID: e.Stream})
 			if ev.ID != e.ID || ev.Version != e.Version || ev.Fate != e.Fate ||
 				(e.Fate == event.Trimmed) != (e.Version < first) || e.Fate == event.Kept && !bytes.Equal(ev.Payload, e.Payload) {
 				t.Fatalf("got %+v, want %+v; the stream begins at %d", ev, e, first)
 			}
 		}
 		entries(t, to) // a server opens it
+	}
+}
+
+// TestRestore_RebucketKeepsCommitTimes: the new logs lack the records that correct stamps, so their stamps have to be
+// the commit times. A backup keeps the records, and the format that they need.
+func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
+	s, copied := newStore(t), vfs.NewMem(vfs.MemOptions{})
+	run(t, s.FS, copied, backup.Options{}, nil)
+	everywhere := func(kind forget.Kind) {
+		for b := range event.BucketID(2) {
+			_, err := s.Delete(b, forget.Record{Kind: kind})
+			noError(t, err)
+		}
+		noError(t, s.Append(20, 100))
+	}
+	const year = 365 * 86_400_000
+	everywhere(forget.Upgrade)
+	s.MoveClock(year)
+	everywhere(forget.Clock)
+	s.MoveClock(-year)
+	everywhere(forget.Rewind)
+	everywhere(forget.Hold)
+	run(t, s.FS, copied, backup.Options{}, nil)
+	old := readLogs(t, copied)
+	if got := old[0].id.Format; got != segment.FormatRewound {
+		t.Errorf("the backup has format %d", got)
+	}
+
+	p, err := backup.NewPlan([]backup.Source{{Name: "old", FS: copied}}, backup.PlanOptions{Buckets: 1})
+	noError(t, err)
+	to := vfs.NewMem(vfs.MemOptions{})
+	_, _, err = p.Restore(to, actor.NewRand(1), nil)
+	noError(t, err)
+	log, held := readLogs(t, to)[0], 0
+	for n, ev := range log.events {
+		was := old[int(n.Partition)%2].events[n]
+		if ev.held != was.held || ev.stored > max(old[0].stored, old[1].stored) {
+			t.Fatalf("%+v has the stamp %d, held: %v; it had %d, held: %v", n, ev.stored, ev.held, was.stored, was.held)
+		}
+		if ev.held {
+			held++
+		}
+	}
+	if held == 0 || held == len(log.events) {
+		t.Errorf("%d of %d events are held", held, len(log.events))
 	}
 }

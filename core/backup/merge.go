@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 )
@@ -20,6 +21,8 @@ type oldLog struct {
 
 	// What the first reading has found. The others end where that did, even if a server goes on.
 	deletions *inspect.Deletions
+	timeline  forget.Timeline
+	first     int64 // the commit time of the first transaction with a stamp, 0 if there is none
 	last      uint64
 	unstamped bool // it has transactions without a stamp
 }
@@ -29,19 +32,30 @@ type oldFrame struct {
 	log  *oldLog
 	at   event.Place
 	body segment.Body
+	time int64 // its commit time, 0 if it has no stamp
 }
 
 // survey reads the log for the first time.
 func (o *oldLog) survey() error {
 	o.deletions = inspect.NewDeletions(o.identity)
-	return o.walk(func(_ event.Place, e *segment.Entry) error {
+	var first forget.Mark
+	err := o.walk(func(at event.Place, e *segment.Entry) error {
 		if o.last = e.Index; e.Kind != segment.Transaction {
 			return nil
 		}
-		h, err := segment.DecodeHead(e.Index, e.Data)
-		o.Stored, o.unstamped = max(o.Stored, h.Stored), o.unstamped || h.Stored == 0
+		body, err := segment.DecodeBody(e.Index, e.Data)
+		if o.first == 0 {
+			o.first, first = body.Stored, forget.MarkOf(at)
+		}
+		o.Stored, o.unstamped = body.Stored, o.unstamped || body.Stored == 0
+		var ev event.Event
+		if err == nil && event.IsOwn(body.Partition, o.identity.Partitions) && body.Next(&ev) && forget.IsRecord(&ev) {
+			o.timeline = o.timeline.With(forget.Kind(ev.Name), forget.MarkOf(at), body.Stored)
+		}
 		return errors.Join(err, o.deletions.Take(e))
 	})
+	o.first = o.timeline.Time(first, o.first)
+	return err
 }
 
 var errEnough = errors.New("no more entries are wanted")
@@ -60,7 +74,7 @@ func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 			if f.body, err = segment.DecodeBodyWith(e.Index, e.Data, keys); err != nil {
 				return err
 			}
-			if f.at = at; !yield(&f, nil) {
+			if f.at, f.time = at, o.timeline.Time(forget.MarkOf(at), f.body.Stored); !yield(&f, nil) {
 				stopped = true
 				return errEnough
 			}
@@ -72,8 +86,8 @@ func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 	}
 }
 
-// merge calls each with the transactions of some logs in the order of their stamps, by which a bucket finds a time and
-// what has expired. Those without come first, of one log after the other.
+// merge calls each with the transactions of some logs in the order of their commit times, by which a bucket finds a
+// time and what has expired. Those without come first, of one log after the other.
 func merge(logs []*oldLog, each func(*oldFrame) error) error {
 	type head struct {
 		next  func() (*oldFrame, error, bool)
@@ -105,7 +119,7 @@ func merge(logs []*oldLog, each func(*oldFrame) error) error {
 		case err != nil:
 			return err
 		case ok:
-			h.frame, h.stamp = f, f.body.Stored
+			h.frame, h.stamp = f, f.time
 		default:
 			heads = append(heads[:first], heads[first+1:]...)
 		}

@@ -34,31 +34,38 @@ func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 func firstStamp(all, ofNewLog []*oldLog) (stamp int64) {
 	var earliest, latest int64
 	for _, o := range all {
-		if latest = max(latest, o.Stored); o.deletions.First > 0 && (earliest == 0 || o.deletions.First < earliest) {
-			earliest = o.deletions.First
+		if latest = max(latest, o.Stored); o.first > 0 && (earliest == 0 || o.first < earliest) {
+			earliest = o.first
 		}
 	}
 	stamp = earliest
 	for _, o := range ofNewLog {
-		if o.unstamped && o.deletions.First == 0 {
+		if o.unstamped && o.first == 0 {
 			return latest
 		} else if o.unstamped {
-			stamp = max(stamp, o.deletions.First)
+			stamp = max(stamp, o.first)
 		}
 	}
 	return stamp
 }
 
-// stamp returns that of the next transaction, which had another one in its old log.
+// stamp returns that of the next transaction, which had a commit time in its old log. If that is still open, it stays
+// so behind a hold record.
 func (l *newLog) stamp(stored int64) segment.Stamp {
 	if stored == 0 && l.stored == 0 {
 		return segment.Stamp{}
 	}
-	if l.stored == 0 {
+	if l.stored == 0 && l.firstStamp != forget.Unknown {
 		l.stored = max(l.firstStamp, 1) // a copy that is filling may have shells, and no stamp yet
 		l.addRecord(&forget.Record{Kind: forget.Upgrade})
 	}
-	l.stored = max(l.stored, stored)
+	if !l.held && (stored == forget.Unknown || l.stored == 0) {
+		l.held, l.stored = true, max(l.stored, 1)
+		l.addRecord(&forget.Record{Kind: forget.Hold})
+	}
+	if stored != forget.Unknown {
+		l.stored = max(l.stored, stored)
+	}
 	return segment.Stamp{Stored: l.stored, Noise: uint32(l.rand.Uint64())}
 }
 

@@ -171,7 +171,7 @@ func (d *dealer) deal(f *oldFrame) error {
 		d.fates.of = append(d.fates.of, ev.Fate)
 	}
 	txn := event.Transaction{ID: body.Transaction, Key: body.Key, Partition: body.Partition, Events: d.events}
-	if l.add(l.stamp(body.Stored), &txn, body.First, d.assigned); d.fates.Any() {
+	if l.add(l.stamp(f.time), &txn, body.First, d.assigned); d.fates.Any() {
 		if err := l.sweepLast(&d.fates); err != nil {
 			return err
 		}

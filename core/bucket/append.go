@@ -290,9 +290,8 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 		if int(h.Partition) >= len(b.nextSequences) || !b.goesOnWith(h.Partition, h.First) {
 			return fmt.Errorf("entry %d does not continue partition %d: its first sequence is %d", e.Index, h.Partition, h.First)
 		}
-		p.isTransaction, p.partition, p.first = true, h.Partition, h.First
+		p.isTransaction, p.partition, p.first, p.stored = true, h.Partition, h.First, h.Stored
 		b.nextSequences[h.Partition] = h.First + event.Sequence(h.Count)
-		b.stored = max(b.stored, h.Stored)
 	}
 	b.grown = b.grown || b.isGrowth(&e)
 	s.offsets = append(s.offsets, uint32(off/segment.FrameAlign))

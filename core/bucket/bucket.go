@@ -13,6 +13,7 @@ package bucket
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"path"
@@ -85,7 +86,7 @@ type Bucket struct {
 	lastIndex     uint64           // index of the last entry
 	lastTerm      uint64           // of the last entry; that of the last run in terms
 	lastCRC       uint32           // of the last frame; the next frame refers to it
-	stored        int64            // the latest stamp of any entry that was appended
+	stored        int64            // the stamp of the last applied entry that has one
 	terms         []termRun        // in the order of the log; a term begins where the one before it ends
 	nextSequences []event.Sequence // by partition, counting all appended entries: never below that of index
 	unapplied     []unappliedEntry
@@ -128,6 +129,7 @@ type unappliedEntry struct {
 	partition     event.PartitionID
 	isTransaction bool           // partition and first are set
 	first         event.Sequence // of the transaction
+	stored        int64          // its stamp, 0 if it has none
 }
 
 // termRun says that the entries from index first on have a term.
@@ -315,7 +317,7 @@ func (b *Bucket) Apply(e segment.Entry) error {
 		e.Data = bytes.Clone(e.Data)
 		b.changes = append(b.changes, e)
 	}
-	b.appliedCRC = b.unapplied[b.unappliedFrom].crc
+	b.appliedCRC, b.stored = b.unapplied[b.unappliedFrom].crc, cmp.Or(b.unapplied[b.unappliedFrom].stored, b.stored)
 	if b.unappliedFrom++; b.unappliedFrom == len(b.unapplied) {
 		b.unapplied, b.unappliedFrom, b.recovered = b.unapplied[:0], 0, nil
 	}

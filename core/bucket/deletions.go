@@ -91,6 +91,7 @@ func (b *Bucket) delete(r *deletion) {
 		d.hurry = forget.MarkOf(r.at)
 	}
 	d.state.Apply(&r.Record)
+	d.state.Correct(r.Kind, forget.MarkOf(r.at), r.stored)
 	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)+10*r.searches
 }
 

@@ -2,36 +2,42 @@ package bucket
 
 import (
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
-// Before returns the place behind the applied transactions that are older than a time in milliseconds: by their stamps,
-// or without those by the latest of their timestamps. It halves the log, so if timestamps don't ascend, it is one of
-// the places where an older transaction is followed by one that is not. Lost entries between the two come behind the
-// place: the reader has to hear of them.
+// Before returns the place behind the applied transactions that are older than a time in milliseconds: by their commit
+// times, or without those by the latest of their timestamps. It halves the log, so if timestamps don't ascend, it is
+// one of the places where an older transaction is followed by one that is not. Lost entries between the two come behind
+// the place: the reader has to hear of them.
 func (b *Bucket) Before(millis int64) (event.Place, error) {
-	older, _, err := b.lastOlder(func(t *segment.Body) bool { return t.Latest() < millis })
+	older, _, err := b.lastOlder(millis, (*segment.Body).Latest)
 	return older, err
 }
 
-// StoredBefore does the same by stamps alone, which clients can't choose. What has none is as old as the first one.
+// StoredBefore does the same by commit times alone, which clients can't choose. What has none is as old as the first.
 func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
-	older, stored, err := b.lastOlder(func(t *segment.Body) bool { return t.Stored < millis })
+	older, stored, err := b.lastOlder(millis, func(*segment.Body) int64 { return 0 })
 	if stored == 0 {
 		older = event.Place{}
 	}
 	return older, err
 }
 
-// lastOlder returns the place behind the last transaction that is older, and its stamp.
-func (b *Bucket) lastOlder(isOlder func(*segment.Body) bool) (older event.Place, stored int64, err error) {
+// lastOlder returns the place behind the last transaction that is older than a time, and its stamp. guess returns
+// the time of one without a stamp.
+func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older event.Place, stored int64, _ error) {
 	for lo, hi := uint64(1), b.applied+1; lo < hi; {
 		mid := lo + (hi-lo)/2
 		i, body, behind, err := b.firstTransaction(mid, hi)
 		if err != nil {
 			return event.Place{}, 0, err
 		}
-		if i < hi && isOlder(&body) {
+		at := b.Timeline().Time(forget.MarkOf(behind), body.Stored)
+		if i < hi && body.Stored == 0 {
+			at = guess(&body)
+		}
+		if i < hi && at < millis {
 			older, stored, lo = behind, body.Stored, i+1
 		} else {
 			hi = mid

@@ -6,8 +6,11 @@ import (
 	"sierradb/core/segment"
 )
 
-// Stored returns the latest stamp in the log, 0 if there is none.
+// Stored returns the stamp of the last applied transaction, 0 if it has none.
 func (b *Bucket) Stored() int64 { return b.stored }
+
+// Timeline returns the commit times of the applied transactions.
+func (b *Bucket) Timeline() forget.Timeline { return b.deletions.state.Timeline() }
 
 // isStamped says whether the store is of format 3 or later.
 func (b *Bucket) isStamped() bool { return b.opts.Format >= segment.FormatStamped }

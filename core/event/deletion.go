@@ -12,6 +12,8 @@ const (
 	ShowRules                             // which rules are there?
 	ProveSwept                            // which nodes have the deletions up to Position out of their files?
 	RaiseFormat                           // all buckets go on in format 3
+	AcceptClock                           // a clock that has jumped ahead is right
+	RewindTimes                           // the clock is right, and commit times that are ahead of it are not
 )
 
 // RulesMax is how many rules a store may have: each read event is compared with their prefixes.

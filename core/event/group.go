@@ -96,6 +96,7 @@ type GroupState struct {
 	// wanted them.
 	Lag       uint64
 	Oldest    int64  // when the first was stored of those that it has looked at; 0: there are none
+	Age       int64  // of that event in milliseconds, by the time of its bucket; 0: an older node has not said it
 	Pending   uint64 // events that are with consumers
 	Delayed   uint64 // events that wait for the end of a delay
 	Parked    uint64
@@ -111,6 +112,7 @@ type Consumer struct {
 // Add adds the state of another bucket.
 func (s *GroupState) Add(o *GroupState) {
 	s.Lag, s.Pending, s.Delayed, s.Parked = s.Lag+o.Lag, s.Pending+o.Pending, s.Delayed+o.Delayed, s.Parked+o.Parked
+	s.Age = max(s.Age, o.Age)
 	if s.Oldest == 0 || o.Oldest != 0 && o.Oldest < s.Oldest {
 		s.Oldest = o.Oldest
 	}
@@ -134,10 +136,11 @@ type GroupReport struct {
 	GroupState
 }
 
-// LagMillis is the age of the oldest event that is not done, at a time in milliseconds since 1970.
+// LagMillis is the age of the oldest event that is not done. Only without an Age it goes by a clock, which shows
+// wall milliseconds since 1970.
 func (s *GroupState) LagMillis(wall int64) int64 {
-	if s.Oldest == 0 {
-		return 0
+	if s.Age > 0 || s.Oldest == 0 {
+		return s.Age
 	}
 	return max(wall-s.Oldest, 0)
 }

@@ -188,6 +188,8 @@ type SweepFailed struct {
 }
 
 // StampsAhead reports that a bucket's log has times which the clock of its leader is far from.
+//
+// Deprecated: nodes report [ClockDoubted] instead.
 type StampsAhead struct {
 	Bucket BucketID
 	Stored int64 // the latest one, in milliseconds since 1970

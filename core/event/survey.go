@@ -37,6 +37,10 @@ type BucketState struct {
 	Unswept string
 	// SweepOverdue says that this takes longer than it may, or needs an operator. A node says that only of itself.
 	SweepOverdue bool
+	// Clock says why the node, which leads the bucket, has paused retention by age. CommitsAhead is by how many
+	// milliseconds the last commit time is ahead of its clock: a node says that only of itself.
+	Clock        ClockDoubt
+	CommitsAhead int64
 
 	// Absent says that the node has no copy, and serves the bucket through other nodes. What follows is zero then, and
 	// so are Events and IndexBytes.
@@ -138,6 +142,14 @@ type Cluster struct {
 
 	Map         *placement.Map // nil: each node has each bucket
 	RepairAfter actor.Instant  // how long a node may be silent before its copies are made anew
+}
+
+// ClockDoubt says why the leader of a bucket has paused retention by age, as far as that is known.
+func (c *Cluster) ClockDoubt(bucket int) ClockDoubt {
+	if leader := c.Leaders[bucket].Leader; leader >= 0 && len(c.Nodes[leader].Buckets) > 0 {
+		return c.Nodes[leader].Buckets[bucket].Clock
+	}
+	return ClockTrusted
 }
 
 // UsersDiffer reports whether a node that is up has other users than the one that says so.

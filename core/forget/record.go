@@ -32,7 +32,17 @@ const (
 	Hurry   Kind = "hurry"   // what is deleted so far is to leave the files at once
 	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be swept
 	Upgrade Kind = "upgrade" // nothing but that the bucket's transactions are stamped from here on
+
+	// The records about time have no payload: their stamp is what they say. See [Timeline].
+
+	Hold   Kind = "hold"   // the leader does not know the time: commit times from here on are decided later
+	Clock  Kind = "clock"  // the leader knows the time, and what is held counts as stored now
+	Accept Kind = "accept" // the same, because an operator has said that the clock is right
+	Rewind Kind = "rewind" // the same, and no earlier transaction counts as stored later than now
 )
+
+// SetsTime says whether a record of the kind ends a [Hold].
+func (k Kind) SetsTime() bool { return k == Clock || k == Accept || k == Rewind }
 
 // Record is a deletion, or something that concerns deletions. Its kind says which other field counts.
 type Record struct {

@@ -20,6 +20,7 @@ type State struct {
 	erased     *btree.BTreeG[Numbered]
 	expiries   []Expiry     // replaced, never changed, like rules
 	rules      []event.Rule // by prefix
+	timeline   Timeline
 }
 
 // degree is small, since each record copies the nodes on its path that a snapshot has.
@@ -76,6 +77,14 @@ func (s *State) Apply(r *Record) {
 	}
 }
 
+// Correct lets the next record, which stands at a mark and has a stamp, correct the commit times.
+func (s *State) Correct(kind Kind, at Mark, stamp int64) {
+	s.timeline = s.timeline.With(kind, at, stamp)
+}
+
+// Timeline returns the commit times.
+func (s *State) Timeline() Timeline { return s.timeline }
+
 // Any says whether anything is deleted.
 func (s *State) Any() bool { return s.Len() > 0 }
 
@@ -119,8 +128,8 @@ func (s *State) Expired(prefix string) (through Mark) {
 // Rules returns the rules by ascending prefix. Nobody may change them.
 func (s *State) Rules() []event.Rule { return s.rules }
 
-// Append appends the state to b: its firsts, erased events, expiries and rules as in records, each list with its count
-// before it.
+// Append appends the state to b: its firsts, erased events, expiries and rules as in records, and then the
+// corrections of its timeline. Each list has its count before it.
 func (s *State) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(s.firsts.Len()))
 	s.firsts.Ascend(func(f First) bool {
@@ -140,7 +149,7 @@ func (s *State) Append(b []byte) []byte {
 	for _, r := range s.rules {
 		b = appendRule(b, r)
 	}
-	return b
+	return s.timeline.appendTo(b)
 }
 
 // DecodeState reads what Append has written. It returns nil if that is cut short.
@@ -151,6 +160,7 @@ func DecodeState(b []byte, partitions int) *State {
 		func() { s.erased.ReplaceOrInsert(r.numbered()) },
 		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
 		func() { s.rules = append(s.rules, r.rule()) },
+		func() { s.timeline = append(s.timeline, r.correction()) },
 	} {
 		for n := r.Uint(); n > 0 && !r.Bad; n-- {
 			one()

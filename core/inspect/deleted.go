@@ -17,9 +17,6 @@ import (
 // Deletions adds up the records of a bucket while its log is read.
 type Deletions struct {
 	*forget.State
-	// First is the stamp of the first event in the bucket's own partition, 0 if there is none.
-	First int64
-
 	partitions int
 	inRound    bool // a rule has been set, and not applied once yet
 }
@@ -37,9 +34,6 @@ func (d *Deletions) Take(e *segment.Entry) error {
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {
 		return err
-	}
-	if d.First == 0 {
-		d.First = body.Stored
 	}
 	for ev := new(event.Event); body.Next(ev); {
 		if forget.IsRecord(ev) {

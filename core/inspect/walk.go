@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -267,6 +268,6 @@ func (l *Log) count(e segment.Entry) error {
 		return fmt.Errorf("partition %d continues with sequence %d, not %d", b.Partition, l.next[b.Partition], b.First)
 	}
 	l.next[b.Partition] += event.Sequence(b.Count)
-	l.Commit, l.Stored = max(l.Commit, b.Commit), max(l.Stored, b.Stored)
+	l.Commit, l.Stored = max(l.Commit, b.Commit), cmp.Or(b.Stored, l.Stored)
 	return nil
 }

@@ -37,6 +37,10 @@ func (s *Store) stamp(b event.BucketID, own bool) segment.Stamp {
 	return segment.Stamp{Stored: 1_700_000_000_000 + s.now, Noise: uint32(s.rand.Uint64())}
 }
 
+// MoveClock makes the next stamps later by some milliseconds, or earlier. After the latter, a rewind record has to come
+// first in each bucket.
+func (s *Store) MoveClock(millis int64) { s.now += millis }
+
 // Delete appends and commits a record, and returns where it stands.
 func (s *Store) Delete(id event.BucketID, r forget.Record) (at event.Place, err error) {
 	h := &s.histories[id]
@@ -44,6 +48,7 @@ func (s *Store) Delete(id event.BucketID, r forget.Record) (at event.Place, err 
 		h.state = forget.NewState(s.partitions)
 	}
 	txn, stamp := r.Transaction(event.PartitionID(s.partitions)), s.stamp(id, true)
+	stamp.Rewinds = r.Kind == forget.Rewind
 	placed := []event.Assigned{{ID: event.NewID(s.rand, stamp.Stored, txn.Key), Version: event.Version(h.records)}}
 	err = s.commit(id, stamp, &txn, event.Sequence(h.records), placed)
 	h.records++

@@ -62,9 +62,10 @@ type Dealer struct {
 	nonce uint64 // tells the sessions of this life of the node from all others
 
 	lead     event.Leadership
-	known    bool // lead is at most a tick old
-	surveyed bool // the home is asked for it
-	timed    bool // the timer is set
+	time     replica.Time // of the bucket, as old as lead
+	known    bool         // lead is at most a tick old
+	surveyed bool         // the home is asked for it
+	timed    bool         // the timer is set
 
 	waiting []*Errand // for a leader, in order
 	call    *call     // to the dealer of the leader; nil: there is none
@@ -252,6 +253,7 @@ func (d *Dealer) survey(env *actor.Env) {
 	d.surveyed = true
 	d.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
 		was := d.lead
+		d.time = s.Time
 		d.surveyed, d.lead, d.known = false, s.State.Leadership, d.timed || d.isBusy()
 		if was.Leader != d.lead.Leader || was.Term != d.lead.Term {
 			d.beginAnew(env)

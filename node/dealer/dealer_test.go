@@ -37,7 +37,7 @@ type home struct {
 
 func (h *home) Step(env *actor.Env, ev *actor.Event) {
 	if s, ok := ev.Body.(*replica.Survey); ok {
-		s.State.Leadership = h.Leadership
+		s.State.Leadership, s.Time = h.Leadership, h.Replica.Time(env)
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
 		h.Replica.Step(env, ev)

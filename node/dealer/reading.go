@@ -264,7 +264,7 @@ func (t *table) describe(env *actor.Env, e *Errand) {
 		return
 	}
 	t.askHome(env, t.sources, func(env *actor.Env, s *replica.Survey) {
-		e.Answer.State = t.g.State()
+		e.Answer.State = t.g.State(s.Time.Age)
 		for i, end := range s.Next {
 			e.Answer.State.Lag += end - min(end, t.next[i])
 		}

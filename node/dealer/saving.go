@@ -59,12 +59,21 @@ func (t *table) save(env *actor.Env) {
 		if !due {
 			return
 		}
-		t.progress, t.eventID = t.g.Progress(env.Now, env.Wall), event.NewTransactionID(env.Rand)
+		t.progress, t.eventID = t.g.Progress(env.Now, t.savedTime(env)), event.NewTransactionID(env.Rand)
 		t.savedFor, t.replays = t.replays, nil
 	}
 	t.writing, t.savedAt = true, env.Now
 	t.appendOwn(env, t.o.Bucket, group.ProgressStream(t.def), "progress", t.version, t.eventID,
 		[][]byte{t.progress.Encode()}, t.saved)
+}
+
+// savedTime returns the time for a progress. If that is in doubt, it is one that no leader will find to have passed:
+// delays may last longer than they were asked to, but never shorter.
+func (t *table) savedTime(env *actor.Env) int64 {
+	if t.time.Doubt != event.ClockTrusted || t.time.Latest == 0 {
+		return event.TimestampMax
+	}
+	return t.time.Later(env.Now).Latest
 }
 
 func (t *table) saved(env *actor.Env, err error) {

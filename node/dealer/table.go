@@ -100,7 +100,7 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 	}
 	t.recall(env, refs, func(env *actor.Env, ev group.Event) {
 		env.Hooks.Sometimes("dealer: open event restored")
-		ago := actor.Instant(min(max(env.Wall-p.Saved, 0), 1<<32)) * actor.Millisecond
+		ago := actor.Instant(min(max(t.time.Later(env.Now).Earliest-p.Saved, 0), 1<<32)) * actor.Millisecond
 		g.Restore(&open[0], ev, env.Now, ago)
 		open = open[1:]
 	}, done)

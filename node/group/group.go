@@ -157,8 +157,9 @@ func (g *Group) touch(it *item) {
 	}
 }
 
-// State says how far the group is with the events that it was offered.
-func (g *Group) State() event.GroupState {
+// State says how far the group is with the events that it was offered. age returns how many milliseconds ago an event
+// was stored that has a place and a stamp.
+func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
 	p := &g.parking
 	st := event.GroupState{Lag: p.replayTo - p.replayed, Parked: p.end() - p.replayTo}
 	for _, s := range g.all {
@@ -176,8 +177,8 @@ func (g *Group) State() event.GroupState {
 			if st.Lag++; i < s.out {
 				pending++
 			}
-			if it.time != 0 && (st.Oldest == 0 || it.time < st.Oldest) {
-				st.Oldest = it.time
+			if it.time != 0 {
+				st.Oldest, st.Age = min(cmp.Or(st.Oldest, it.time), it.time), max(st.Age, age(it.place, it.time))
 			}
 		}
 		if st.Pending += pending; pending > 0 {

@@ -19,6 +19,8 @@ type batch struct {
 	data    []byte      // of the entries, one after another
 	ends    []int       // where the data of each entry ends
 	entries []*pb.Entry // as Raft is given them
+	stamps  stamping    // of the replica before the batch
+	time    Time        // that its transactions are stamped by; At is negative until that is needed
 	held    []request   // appends that are left to the next leader
 }
 
@@ -49,6 +51,7 @@ func (r *Replica) propose(env *actor.Env) {
 	}
 	b := &r.batch
 	b.reset()
+	b.stamps, b.time.At = r.stamps, -1
 	done, full := 0, r.fullEverywhere()
 	if full != nil {
 		env.Hooks.Sometimes("replica: too many disks full")
@@ -129,8 +132,12 @@ func (r *Replica) proposeBatch(env *actor.Env) {
 func (r *Replica) dropBatch(env *actor.Env, err error) {
 	b := &r.batch
 	r.uncommitted.undoBatch()
+	r.stamps = b.stamps
 	var back []request
 	for _, w := range b.waiters {
+		if w.append == nil { // a hold record, which the next append brings back
+			continue
+		}
 		t := &w.append.Transaction
 		for i := range t.Events {
 			ref := idRef{t.Partition, t.Events[i].ID}

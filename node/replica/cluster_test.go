@@ -140,7 +140,8 @@ func (c *cluster) start(i int, disk diskImage) {
 	c.lives++
 	c.livesOf[i]++
 	r, err := New(log, Options{Buckets: 1, Partitions: 4, QueueBytes: c.limits.queueBytes, Timeout: c.limits.timeout,
-		Members: c.founders, ID: c.ids[i], Nodes: nodeCount, Node: uint32(i), Life: c.livesOf[i]})
+		Members: c.founders, ID: c.ids[i], Nodes: nodeCount, Node: uint32(i), Life: c.livesOf[i],
+		Clocks: new(Clocks)})
 	if err != nil {
 		c.fail("start: node %d: %v", i, err)
 	}

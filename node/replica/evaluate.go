@@ -32,6 +32,13 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
 		return
 	}
+	if err := r.admitTime(env, t); err != nil {
+		r.replyAppend(env, q, err)
+		return
+	}
+	if !r.hold(env, q) {
+		return
+	}
 	b := &r.batch
 	mark := len(r.uncommitted.versionUndo)
 	index := r.lastIndex + uint64(len(b.ends)) + 1
@@ -43,17 +50,28 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.delayRefusal(env, q, refusal, dependsOn)
 		return
 	}
+	if err := r.addEntry(env, a, index, mark); err != nil {
+		r.reserveFailed(env, q, err)
+		return
+	}
+	b.waiters = append(b.waiters, waiter{request: q, index: index})
+}
+
+// addEntry adds an append whose versions are assigned to the batch. If no space can be reserved, it undoes the versions
+// from mark on.
+func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark int) error {
+	t, b := &a.Transaction, &r.batch
 	a.Repeated = false // it may have been one of an entry that is lost
 	a.First = r.uncommitted.assignSequences(t.Partition, len(t.Events), r.log.NextSequence(t.Partition))
 	ends, data := len(b.ends), len(b.data)
-	b.add(r.stamp(env).AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
+	stamp := r.stamp(env, t)
+	b.add(stamp.AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
 	// What waits to be written needs its space, too.
 	if err := r.log.Reserve(r.disk.waitingEntries+len(b.ends), r.disk.waitingBytes+int64(len(b.data))); err != nil {
 		b.ends, b.data = b.ends[:ends], b.data[:data]
 		r.uncommitted.undoVersionsTo(mark)
 		r.uncommitted.undoSequences()
-		r.reserveFailed(env, q, err)
-		return
+		return err
 	}
 	if !r.log.LowOnSpace() {
 		r.setShortage(env, nil)
@@ -63,8 +81,9 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			r.uncommitted.ids[idRef{t.Partition, t.Events[i].ID}] = index
 		}
 	}
-	r.noteRule(t, index)
-	b.waiters = append(b.waiters, waiter{request: q, index: index})
+	r.noteStamp(env, t, stamp)
+	r.noteRecord(env, a, index)
+	return nil
 }
 
 // validate refuses what can never be appended.

@@ -121,6 +121,8 @@ func (l *fakeLog) Reserve(entries int, _ int64) error {
 	}
 	return l.reserveErr
 }
+func (l *fakeLog) Timeline() forget.Timeline { return nil }
+
 func (l *fakeLog) Stored() int64 { return l.stored }
 func (l *fakeLog) DataMax() int  { return 1 << 20 }
 func (l *fakeLog) Append(entries []segment.Entry) error {

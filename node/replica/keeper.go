@@ -8,18 +8,19 @@ import (
 	"sierradb/core/forget"
 )
 
-// keeper is the part of a leader that appends records of its own accord: what rules delete, and seals. They are appends
-// like those of a client, one at a time.
+// keeper is the part of a leader that appends records of its own accord: what rules delete, seals, and the time. They
+// are appends like those of a client, one at a time.
 type keeper struct {
 	term      uint64
 	rules     []event.Rule // of the log, as tasks has them
 	tasks     []task       // the one for the bucket's own streams, and one for each rule
 	sent      *event.Append
-	sentFor   task          // the first task as it is once sent is done
-	ruleEntry uint64        // the last one that this leader has proposed and that sets a rule
-	sealAt    actor.Instant // before it, no seal is appended
-	appliedAt actor.Instant // the same for the record that ends a round
-	warned    bool          // of stamps that are ahead
+	sentFor   task           // the first task as it is once sent is done
+	ruleEntry uint64         // the last one that this leader has proposed and that sets a rule
+	sealAt    actor.Instant  // before it, no seal is appended
+	appliedAt actor.Instant  // the same for the record that ends a round
+	clockAt   actor.Instant  // and for a record of the time
+	expiry    *event.Expired // what sent does, if it lets events expire
 }
 
 // task is how far a rule is applied.
@@ -29,6 +30,7 @@ type task struct {
 	once    bool            // it has been applied
 	at      actor.Instant   // when it goes on
 	failed  bool            // something could not be read in this round
+	waits   bool            // its age was left out in this round or the last one, since the time is in doubt
 	expired bool            // its age is applied in this round
 	after   event.StreamKey // its length is, up to this stream
 }
@@ -40,8 +42,9 @@ const (
 	sealEvery = 10 * actor.Second
 	// A step that was refused is done again after retryEvery, a round that could not read all after failedEvery.
 	retryEvery, failedEvery = actor.Second, 5 * actor.Second
-	// aheadMax is how many milliseconds the stamps may be ahead of the clock before that is worth a word.
-	aheadMax = 3600 * 1000
+	// A single voter with a rule of age stamps something so many times in each Options.ClockJump. After a start, its last
+	// stamp then says since when it was stopped.
+	clockRecords = 16
 )
 
 // tickKeeper appends the next record, if one is due.
@@ -50,11 +53,13 @@ func (r *Replica) tickKeeper(env *actor.Env) {
 	if !r.canAppend() || r.log.Stored() == 0 || k.sent != nil || k.ruleEntry > r.log.Applied() {
 		return
 	}
-	if ahead := r.log.Stored() - env.Wall; ahead > aheadMax && !k.warned {
-		k.warned = true
-		env.Hooks.Observe(&event.StampsAhead{Bucket: r.o.Bucket, Stored: r.log.Stored()})
-	}
 	k.follow(r.log.Rules())
+	now := r.Time(env)
+	if kind := r.timeRecord(&now); kind != "" && env.Now >= k.clockAt {
+		k.clockAt, k.sentFor = env.Now+retryEvery, k.tasks[0]
+		r.appendRecord(env, &forget.Record{Kind: kind})
+		return
+	}
 	if env.Now >= k.sealAt && r.log.NeedsSeal(env.Wall, r.o.patience()) {
 		env.Hooks.Sometimes("keeper: seal")
 		k.sealAt, k.sentFor = env.Now+sealEvery, k.tasks[0]
@@ -68,18 +73,32 @@ func (r *Replica) tickKeeper(env *actor.Env) {
 		r.appendRecord(env, &forget.Record{Kind: forget.Applied})
 		return
 	}
-	i := slices.IndexFunc(k.tasks, func(t task) bool { return t.at <= env.Now && (t.own || !r.o.KeepPaused) })
+	i := slices.IndexFunc(k.tasks, func(t task) bool {
+		return (t.at <= env.Now || t.waits && now.Doubt == event.ClockTrusted) && (t.own || !r.o.KeepPaused)
+	})
 	if i < 0 {
 		return
 	}
 	k.tasks = slices.Concat(k.tasks[i:], k.tasks[:i])
 	k.sentFor = k.tasks[0]
-	if record := r.enforce(env, &k.sentFor); record != nil {
+	if record := r.enforce(env, &k.sentFor, &now); record != nil {
 		env.Hooks.Sometimes("keeper: rule applied")
 		r.appendRecord(env, record)
 	} else {
 		k.goOn()
 	}
+}
+
+// timeRecord returns the kind of the record about time that is due, "" if none is.
+func (r *Replica) timeRecord(now *Time) forget.Kind {
+	idle := r.group.onlyVoter() && now.Earliest-r.lastStamp() > r.o.clockJump()/clockRecords && r.hasAgeRule()
+	switch {
+	case now.Doubt == event.ClockTrusted && (idle || now.Timeline.IsHeld()):
+		return forget.Clock
+	case idle:
+		return forget.Hold
+	}
+	return ""
 }
 
 // enter forgets what is of an earlier term.
@@ -119,13 +138,17 @@ func (k *keeper) goOn() { k.tasks = append(k.tasks[1:], k.sentFor) }
 
 // enforce does the next step of a task, and returns what that deletes, nil for nothing. What can't be read is left for
 // the next round.
-func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
-	if t.MaxAge > 0 && !t.expired {
+func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
+	if t.waits = t.MaxAge > 0 && !t.expired && now.Doubt != event.ClockTrusted; t.waits {
+		env.Hooks.Sometimes("keeper: age waits for the time")
+	} else if t.MaxAge > 0 && !t.expired {
 		t.expired = true
-		expiry, deletes, err := r.log.Expiry(t.Prefix, env.Wall-t.MaxAge)
+		before := now.Earliest - t.MaxAge
+		expiry, deletes, err := r.log.Expiry(t.Prefix, before)
 		if t.failed = err != nil; t.failed {
 			r.unreadable(env, err)
 		} else if deletes {
+			r.keeper.expiry = &event.Expired{Bucket: r.o.Bucket, Rule: t.Rule, Before: before}
 			return &forget.Record{Kind: forget.Expire, Expiry: expiry}
 		}
 	}
@@ -142,7 +165,7 @@ func (r *Replica) enforce(env *actor.Env, t *task) *forget.Record {
 		if t.failed {
 			every = min(every, failedEvery)
 		}
-		*t = task{Rule: t.Rule, own: t.own, once: t.once || !t.failed, at: env.Now + every}
+		*t = task{Rule: t.Rule, own: t.own, once: t.once || !t.failed && !t.waits, waits: t.waits, at: env.Now + every}
 	}
 	if len(firsts) == 0 {
 		return nil
@@ -174,6 +197,12 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more 
 
 // appendRecord appends a record, unless another one comes first: that may end the rule that it follows from.
 func (r *Replica) appendRecord(env *actor.Env, record *forget.Record) {
+	r.keeper.sent = r.recordAppend(env, record)
+	r.enqueue(env, request{from: env.Self, append: r.keeper.sent, deadline: env.Now + r.o.Timeout})
+}
+
+// recordAppend returns the append of a record that has to be the next one.
+func (r *Replica) recordAppend(env *actor.Env, record *forget.Record) *event.Append {
 	own := event.PartitionID(r.o.Partitions)
 	a := &event.Append{Transaction: record.Transaction(own)}
 	t := &a.Transaction
@@ -184,8 +213,7 @@ func (r *Replica) appendRecord(env *actor.Env, record *forget.Record) {
 	if next = max(next, r.uncommitted.streams[streamRef{own, forget.Stream}].next); next > 0 {
 		ev.Expected = event.At(next - 1)
 	}
-	r.keeper.sent = a
-	r.enqueue(env, request{from: env.Self, append: a, deadline: env.Now + r.o.Timeout})
+	return a
 }
 
 // stepKept takes the answer to that. After a refusal, the step is done again in a while.
@@ -201,9 +229,15 @@ func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
 	k.goOn()
 }
 
-// noteRule notes that the entry at index is proposed for a transaction, which may set a rule.
-func (r *Replica) noteRule(t *event.Transaction, index uint64) {
-	if event.IsOwn(t.Partition, r.o.Partitions) && t.Events[0].Name == string(forget.Keep) {
+// noteRecord notes that the entry at index is proposed for an append, which may be a record. An expiry is reported now,
+// since the leader may never learn that it was committed.
+func (r *Replica) noteRecord(env *actor.Env, a *event.Append, index uint64) {
+	switch t := &a.Transaction; r.recordKind(t) {
+	case forget.Expire:
+		if a == r.keeper.sent {
+			env.Hooks.Observe(r.keeper.expiry)
+		}
+	case forget.Keep:
 		k := r.keeper.enter(r.term)
 		k.ruleEntry = index
 		prefix := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload}).Rule.Prefix

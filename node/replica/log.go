@@ -82,6 +82,8 @@ type Log interface {
 	IsWoundPacked() bool
 	Mend(entries []segment.Entry) (n int, end int64, err error)
 
+	// Timeline says when the applied transactions count as stored.
+	Timeline() forget.Timeline
 	// Rules says how much is kept, by ascending prefix. Nobody may change them.
 	Rules() []event.Rule
 	// Expiry is what a prefix loses if all goes that was stored before a time; false if that is nothing new.

@@ -23,6 +23,8 @@ type Options struct {
 	SweepAfter actor.Instant // how long deleted content may stay in the files
 	KeepEvery  actor.Instant // how often rules are applied
 	KeepPaused bool          // or not at all
+	ClockJump  actor.Instant // the largest jump of the clock that is trusted
+	Clocks     *Clocks       // of the other nodes
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone
 	ID      uint64         // Raft id of the replica; 0: that of the member on its node
@@ -42,6 +44,9 @@ type Options struct {
 
 // patience is SweepAfter in milliseconds.
 func (o *Options) patience() int64 { return int64(o.SweepAfter / actor.Millisecond) }
+
+// clockJump is ClockJump in milliseconds.
+func (o *Options) clockJump() int64 { return millis(o.ClockJump) }
 
 // Others yields the other nodes of the cluster in ascending order, homes of the bucket or not.
 func (o *Options) Others() iter.Seq[uint32] {

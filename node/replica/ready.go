@@ -84,7 +84,7 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 		r.surrender()
 	}
 	if r.isLeader != self {
-		r.termStart, r.changeIndex = 0, 0
+		r.termStart, r.changeIndex, r.stamps = 0, 0, stamping{}
 		r.uncommitted.reset()
 	}
 	if self {

@@ -111,7 +111,7 @@ type Replica struct {
 	changeIndex uint64      // of the last change of members that this leader proposed
 	uncommitted uncommitted // what the entries behind log.Applied will change
 	keeper      keeper
-	stored      int64   // the last stamp that this leader has given
+	stamps      stamping
 	waiters     waiters // requests that are answered when an entry is applied
 
 	// log.Applied() <= disk.commit <= lastIndex. What Raft has and the disk has not waits in disk.appends.
@@ -150,6 +150,8 @@ type Replica struct {
 	healing   healing
 	strangers map[uint32]int // by node: up to which tick it counts that its disk was replaced
 	disks     Disks          // of the other nodes
+
+	time timekeeping
 
 	ticks         int       // of the clock, in this life
 	marks         [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
@@ -274,6 +276,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		env.After(tickEvery, tickToken)
 		r.readNonce = env.Rand.Uint64()
 		r.disk.token = r.readNonce // a sync of an earlier copy of the bucket may still end
+		r.tickTime(env)
 		r.startAmnesia(env)
 		if !r.group.alone() {
 			break
@@ -396,6 +399,7 @@ func (r *Replica) stepTick(env *actor.Env) {
 	r.tickIndex(env)
 	r.tickHealing(env)
 	r.tickSweep(env)
+	r.tickTime(env)
 	r.tickKeeper(env)
 }
 

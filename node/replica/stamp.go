@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -8,68 +9,120 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/wire"
 )
 
-// The first event in the bucket's own partition begins format 3 in its log.
+// How a leader stamps transactions. While it doubts the time, no stamp would be right: a high one keeps events from
+// ageing, and a low one lets them expire as soon as the time is known. So it appends a hold record first, and the
+// record that ends the hold gives these transactions their commit time.
 
-// isStamped says whether the own partition has an event, counting those that this leader has proposed. If damage hides
-// them, a stamp of another event tells.
-func (r *Replica) isStamped() bool {
-	own := event.PartitionID(r.o.Partitions)
-	return event.IsOwn(own, r.o.Partitions) &&
-		(r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0 || !r.log.IsWhole() && r.log.Stored() > 0)
+// stamping is what a leader has proposed since it began to lead.
+type stamping struct {
+	last    int64 // stamp; 0: none yet
+	holding bool  // a hold record, and none that ends it
 }
 
-// gate refuses that first event while some node could not read it.
-func (r *Replica) gate(env *actor.Env, p event.PartitionID) error {
-	if !event.IsOwn(p, r.o.Partitions) || r.isStamped() {
+// lastStamp returns the stamp that the next one has to reach.
+func (r *Replica) lastStamp() int64 { return cmp.Or(r.stamps.last, r.log.Stored()) }
+
+// batchTime returns the time of the batch that is being put together.
+func (r *Replica) batchTime(env *actor.Env) *Time {
+	if r.batch.time.At < 0 {
+		r.batch.time = r.Time(env)
+	}
+	return &r.batch.time
+}
+
+// recordKind returns the kind of the record that a transaction is, "" if it is none.
+func (r *Replica) recordKind(t *event.Transaction) forget.Kind {
+	if !event.IsOwn(t.Partition, r.o.Partitions) || t.Events[0].Stream != forget.Stream.ID {
+		return ""
+	}
+	return forget.Kind(t.Events[0].Name)
+}
+
+// admitTime refuses a record that says what time it is, unless the leader knows that or the record settles its doubt.
+func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
+	kind := r.recordKind(t)
+	if !kind.SetsTime() {
 		return nil
 	}
-	for node := range r.o.Others() {
-		if err := r.tooOld(env, node); err != nil {
-			return err
-		}
+	switch doubt := r.batchTime(env).Doubt; {
+	case doubt == event.ClockTrusted, doubt == event.ClockJumped && kind == forget.Accept,
+		doubt == event.ClockBehind && kind == forget.Rewind:
+	default:
+		return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrUnavailable, doubt.Explain())
+	}
+	if kind == forget.Rewind {
+		return r.o.RewindGate(env.Peers)
 	}
 	return nil
 }
 
-// keepOwnFromOlder refuses the queued appends to the own partition, if the leader knows of none.
-func (r *Replica) keepOwnFromOlder(env *actor.Env) {
-	leader, _ := r.group.nodeOf(r.leader)
-	r.queue = slices.DeleteFunc(r.queue, func(q request) bool {
-		if !event.IsOwn(q.append.Transaction.Partition, r.o.Partitions) || r.isStamped() {
-			return false
-		}
-		err := r.tooOld(env, leader)
-		if err != nil {
-			r.replyAppend(env, q, err)
-		}
-		return err != nil
-	})
-}
-
-// tooOld returns an error unless a node has said that it reads format 3.
-func (r *Replica) tooOld(env *actor.Env, node uint32) error {
-	if int(node) < len(env.Peers) && env.Peers[node] >= wire.Forgetting {
-		return nil
+// hold adds a hold record to the batch if an append needs one before it. If that fails, it answers the append and
+// returns false.
+func (r *Replica) hold(env *actor.Env, q request) bool {
+	t, own := &q.append.Transaction, event.PartitionID(r.o.Partitions)
+	if r.stamps.holding || r.batchTime(env).Doubt == event.ClockTrusted || t.Partition != own && !r.isStamped() {
+		return true
 	}
-	env.Hooks.Sometimes("replica: format 3 has to wait")
-	return fmt.Errorf("bucket %d: %w: deletions and groups need format 3, and node %d has not said that it reads that: "+
-		"start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
+	if kind := r.recordKind(t); kind == forget.Hold || kind.SetsTime() {
+		return true
+	}
+	if hole, _ := r.log.Hole(own); hole != nil {
+		return true // no record can be appended until a repair, and appends must go on
+	}
+	a := r.recordAppend(env, &forget.Record{Kind: forget.Hold})
+	mark, index := len(r.uncommitted.versionUndo), r.lastIndex+uint64(len(r.batch.ends))+1
+	if _, err := r.assignVersions(a, index); err != nil { // the index can't be read
+		r.unreadable(env, err)
+		r.delayRefusal(env, q, err, 0)
+		return false
+	}
+	if err := r.addEntry(env, a, index, mark); err != nil {
+		r.reserveFailed(env, q, err)
+		return false
+	}
+	env.Hooks.Sometimes("replica: commit times held")
+	r.addWaiter(index, waiter{}) // nobody waits for it, but only a batch with waiters is proposed
+	return true
 }
 
-// stamp returns that of the next transaction, whose sequences are assigned. Its time never goes back, whatever the
-// clocks do: else one event that seems old would let all before it expire.
-func (r *Replica) stamp(env *actor.Env) segment.Stamp {
+// stamp returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go back: else
+// one event that seems old would let all before it expire.
+func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
 	if !r.isStamped() {
 		return segment.Stamp{}
 	}
-	r.stored = max(1, r.stored, r.log.Stored(), min(env.Wall, event.TimestampMax))
 	// The noise of other transactions must not tell the state of the generator.
 	var secret [16]byte
 	env.Rand.Read(secret[:])
 	noise := sha256.Sum256(secret[:])
-	return segment.Stamp{Stored: r.stored, Noise: binary.LittleEndian.Uint32(noise[:])}
+	now, last := r.batchTime(env), r.lastStamp()
+	s := segment.Stamp{Stored: max(1, last, now.Latest), Noise: binary.LittleEndian.Uint32(noise[:])}
+	switch kind := r.recordKind(t); {
+	case kind == forget.Rewind && last-now.Latest > millis(event.ClockOffMax):
+		s.Stored, s.Rewinds = max(1, now.Latest), true
+	case now.Doubt == event.ClockTrusted || kind.SetsTime():
+	case r.group.onlyVoter(), // it goes by its last stamp, so a high one would end its doubt
+		(r.stamps.holding || kind == forget.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
+		s.Stored = max(1, last, now.Earliest)
+	}
+	return s
+}
+
+// ignoresHolds says whether a node would take the stamps behind a hold record for commit times if it came to lead. For
+// its sake they are too high rather than too low.
+func ignoresHolds(speaks uint8) bool { return speaks >= wire.Forgetting && speaks < wire.Rewinding }
+
+// noteStamp notes that a transaction has joined the batch.
+func (r *Replica) noteStamp(env *actor.Env, t *event.Transaction, s segment.Stamp) {
+	r.stamps.last = s.Stored
+	if kind := r.recordKind(t); kind == forget.Hold {
+		r.stamps.holding = true
+	} else if kind.SetsTime() {
+		r.stamps.holding, r.time.expected, r.batch.time.At = false, s.Stored-millis(env.Now), -1
+	}
 }

@@ -13,6 +13,7 @@ import (
 type Survey struct {
 	Owner any // the asker's own, untouched
 	State event.BucketState
+	Time  Time // zero if the node has no replica
 
 	Sources []event.Source // of the bucket
 	Next    []uint64       // by source: the number of its next event, as far as the replica knows without asking others
@@ -34,6 +35,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	}
 	swept, left := r.log.Swept()
 	s.Swept, s.Unswept, s.SweepOverdue = uint64(swept), left, r.overdue
+	s.Clock, s.CommitsAhead = r.time.shown, r.time.ahead
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
 		s.Reason = lost

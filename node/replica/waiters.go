@@ -123,7 +123,7 @@ func (r *Replica) completeWaiters(env *actor.Env, e segment.Entry) {
 // completeWaiter answers a waiter.
 func (r *Replica) completeWaiter(env *actor.Env, w *waiter) {
 	switch {
-	case w.append == nil: // it timed out
+	case w.append == nil: // it timed out, or is a hold record
 		r.queuedBytes -= w.size
 	case w.refusal == errReevaluate:
 		r.queue = append(r.queue, w.request)

@@ -19,6 +19,7 @@ type Metrics struct {
 	duration *prometheus.HistogramVec
 	errors   *prometheus.CounterVec
 	sync     prometheus.Histogram
+	expiries prometheus.Counter
 	series   sync.Map // from an outcome to its *series, since finding them by their labels takes longer
 }
 
@@ -48,12 +49,15 @@ func NewMetrics(version string) *Metrics {
 		sync: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name: prefix + "sync_duration_seconds", Help: "Time that the disk took to make writes durable.", Buckets: durations,
 		}),
+		expiries: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: prefix + "expiries_total", Help: "Times that a rule has let events expire in a bucket that this node led.",
+		}),
 	}
 	build := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: prefix + "build_info", Help: "Always 1.", ConstLabels: prometheus.Labels{"version": version},
 	})
 	build.Set(1)
-	m.registry.MustRegister(m.duration, m.errors, m.sync, build, collectors.NewGoCollector(),
+	m.registry.MustRegister(m.duration, m.errors, m.sync, m.expiries, build, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }
@@ -82,6 +86,9 @@ func (m *Metrics) Served(c *event.Served) {
 
 // Synced counts a sync.
 func (m *Metrics) Synced(took time.Duration) { m.sync.Observe(took.Seconds()) }
+
+// Expired counts an expiry.
+func (m *Metrics) Expired() { m.expiries.Inc() }
 
 // scrapesMax is how many scrapes are answered at a time.
 const scrapesMax = 8

@@ -37,6 +37,7 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	s, outlook := scrape(out), cluster.Outlook()
 	s.buckets(cluster)
+	s.clocks(cluster.Nodes[cluster.Node].Buckets)
 	s.nodes(cluster, &outlook)
 	s.moves(cluster, &outlook)
 	s.counter("events_total", "Committed events of all buckets, as far as this node knows.",
@@ -107,6 +108,21 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("buckets_mending", "Buckets that get damaged events from other nodes.", mending)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
+}
+
+func (s scrape) clocks(buckets []event.BucketState) {
+	var paused [event.ClockBehind + 1]float64
+	var ahead int64
+	for i := range buckets {
+		paused[buckets[i].Clock]++
+		ahead = max(ahead, buckets[i].CommitsAhead)
+	}
+	for doubt := event.ClocksDisagree; doubt <= event.ClockBehind; doubt++ {
+		s.gaugeBy("clock", doubt.String(), "buckets_retention_paused",
+			"Buckets that this node leads, and in which nothing expires because the time is in doubt.", paused[doubt])
+	}
+	s.gauge("commit_time_ahead_seconds", "How far commit times are ahead of the clock in buckets that this node leads.",
+		float64(ahead)/1000)
 }
 
 func (s scrape) consumers(clients []event.Client) {

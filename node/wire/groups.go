@@ -127,6 +127,9 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 	for _, c := range s.Consumers {
 		b = varint.Append(varint.AppendBytes(b, c.Name), c.Pending)
 	}
+	if s.Age > 0 { // since version 6
+		b = varint.Append(b, uint64(s.Age))
+	}
 	return b
 }
 
@@ -141,6 +144,9 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	s.Pending, s.Delayed, s.Parked = r.Uint(), r.Uint(), r.Uint()
 	for range r.Count(2) {
 		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.Bytes()), Pending: r.Uint()})
+	}
+	if len(r.Rest) > 0 {
+		s.Age = int64(r.AtMost(math.MaxInt64))
 	}
 	return a
 }

@@ -26,6 +26,9 @@ var talks = []struct {
 			Lag: 1, Oldest: 2, Pending: 3, Delayed: 4, Parked: 5, Consumers: []event.Consumer{{Name: "w", Pending: 3}},
 		},
 	}}}, "0105000115040200010103ac0207080902010203040501017703"},
+	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
+		State: event.GroupState{Lag: 1, Oldest: 2, Age: 9},
+	}}}, "010500010c040000000001020000000009"},
 }
 
 func TestTalk(t *testing.T) {

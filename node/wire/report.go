@@ -50,6 +50,7 @@ const ReportBucketsMax = 64
 //	          count of members, and for each: node, role
 //	reported  since version 3: for each bucket
 //	swept     since version 4: for each bucket how far, and what is left, with its length before it
+//	clock     since version 6: for each bucket an event.ClockDoubt
 //
 // and a bucket as
 //
@@ -105,6 +106,9 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	}
 	for i := range m.Buckets {
 		dst = appendLine(varint.Append(dst, m.Buckets[i].Swept), m.Buckets[i].Unswept)
+	}
+	for i := range m.Buckets {
+		dst = append(dst, byte(m.Buckets[i].Clock))
 	}
 	return dst, basic
 }
@@ -197,6 +201,11 @@ func DecodeReport(b []byte) (Report, error) {
 	if len(r.Rest) > 0 {
 		for i := range m.Buckets {
 			m.Buckets[i].Swept, m.Buckets[i].Unswept = r.Uint(), r.line()
+		}
+	}
+	if len(r.Rest) > 0 {
+		for i := range m.Buckets {
+			m.Buckets[i].Clock = event.ClockDoubt(r.AtMost(uint64(event.ClockBehind)))
 		}
 	}
 	return m, r.end()

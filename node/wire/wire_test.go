@@ -123,6 +123,7 @@ var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, 
 			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
 			Bytes: 5000, LastTerm: 5, LastIndex: 13, Placed: 299,
 			Members: []placement.Member{{Node: 2, Role: placement.Voter}, {Node: 200, Role: placement.Learner}},
+			Clock:   event.ClockJumped,
 			Leadership: event.Leadership{Leader: 2, Term: 5, For: actor.Second, Reason: "first start",
 				Followers: []event.Follower{{Node: 0, Behind: -1, For: actor.Millisecond}, {Node: 1, Behind: 1 << 33}}}},
 		{Bucket: 8, Err: &Error{Text: "no room", Cause: event.ErrDiskFull}, Damaged: 2, Absent: true,
@@ -137,7 +138,8 @@ func reportOf(m *Report) []byte {
 // TestReport_Golden has a part for each version.
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
-		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4
+		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
+		reportVersion6
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -149,6 +151,7 @@ const (
 		"200006076e6f20726f6f6d000000020000000000"
 	reportVersion2 = "8080b3c19c33d83601000000"
 	reportVersion4 = "0000" + "07046c656674"
+	reportVersion6 = "0200"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -157,9 +160,10 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	second := basic + len(reportVersion2)/2
+	second, fourth := basic+len(reportVersion2)/2, len(b)-len(reportVersion6)/2
+	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth}
 	for n := range len(b) {
-		if _, err := DecodeReport(b[:n]); err == nil && n != basic && n != second && n != len(b)-len(reportVersion4)/2 {
+		if _, err := DecodeReport(b[:n]); err == nil && !slices.Contains(ends, n) {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))
 		}
 	}
@@ -167,6 +171,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
 	first := &old.Buckets[0]
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
+	first.Clock = event.ClockTrusted
 	old.Buckets[1].Absent, old.Buckets[1].Swept, old.Buckets[1].Unswept = false, 0, ""
 	if got, err := DecodeReport(b[:second]); err != nil || !reflect.DeepEqual(got, old) {
 		t.Errorf("what a node of version 2 sends is read as %+v, %v", got, err)

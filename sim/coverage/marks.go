@@ -182,6 +182,8 @@ var marks = []Mark{
 	{Name: "store: map lost", Meaning: "a start found the file placement damaged", Rare: true},
 	{Name: "deletion: place unknown", Meaning: "the index could not say where a record deletes, so all is swept",
 		Rare: true},
+	{Name: "keeper: age waits for the time", Meaning: "a leader left out a rule of age, since it doubted the time"},
+	{Name: "replica: commit times held", Meaning: "a leader that doubted the time put a hold record before an append"},
 	{Name: "keeper: rule applied", Meaning: "a leader appended a record for what a rule deletes"},
 	{Name: "keeper: seal", Meaning: "a leader ended the last segment, so that it can be swept"},
 	{Name: "recovery: deletions from their file", Meaning: "a start read only the records that a snapshot of them lacks"},

@@ -72,7 +72,7 @@ func (f *Fault) check(nodes int) error {
 	_, cut := cutMode(f.Cut)
 	kind, known := faultKinds[f.Kind]
 	signed := *f
-	if f.Kind == ClockJump || f.Kind == ClockDrift {
+	if f.Kind == ClockJump || f.Kind == ClockDrift || f.Kind == WrongClock {
 		signed.Arg = 0 // clocks go both ways
 	}
 	switch {

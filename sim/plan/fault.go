@@ -67,6 +67,10 @@ const (
 	// for memory within that time.
 	ConnectionLoss FaultKind = "connection-loss"
 
+	// The time At of these two counts from when an operator has set a rule of age.
+	WrongClock FaultKind = "wrong-clock" // for For the wall clock is Arg milliseconds ahead of the true time
+	Suspend    FaultKind = "suspend"     // Arg milliseconds of true time pass, and no monotonic clock counts them
+
 	// Of a cluster. For For, messages
 	LinkCut  FaultKind = "link-cut"  // from Node to To are lost
 	LinkClog FaultKind = "link-clog" // from Node to To are held back, and then all arrive
@@ -173,6 +177,7 @@ var faultKinds = map[FaultKind]faultTraits{
 	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
 	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
 	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Forget: {}, Depose: {}, Rivalry: {},
+	WrongClock: {}, Suspend: {},
 	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveCopy: moves,
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 }

@@ -115,6 +115,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	}
 	if p.Knobs.Deletes() {
 		p.drawSweepFaults(faultGen{actor.NewRand(actor.Mix(seed) + 0x5ee), &p.Knobs})
+		p.drawClockFaults(actor.NewRand(actor.Mix(seed) + 0xc10c))
 	}
 	if copies > 0 {
 		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, damaged)

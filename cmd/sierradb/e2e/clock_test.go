@@ -1,0 +1,171 @@
+package e2e
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"sierradb/cmd/process"
+)
+
+// wrongClock gives the actors of a server a clock that is CLOCK_DAYS days ahead.
+var wrongClock = process.Patch{
+	File:  "node/worker.go",
+	Edits: map[string]string{"now.UnixMilli()": "now.UnixMilli()+clockAhead"},
+	Source: `package node
+
+import (
+	"os"
+	"strconv"
+)
+
+var clockDays, _ = strconv.ParseInt(os.Getenv("CLOCK_DAYS"), 10, 64)
+var clockAhead = clockDays * 86_400_000
+`,
+}
+
+// TestClock follows "Wrong clocks" in docs/forgetting.md.
+func TestClock(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it builds another server")
+	}
+	skipUnderRace(t)
+	program := filepath.Join(t.TempDir(), "sierradb")
+	overlay, err := wrongClock.Overlay(context.Background(), t.TempDir(), "")
+	if err == nil {
+		err = process.Build(context.Background(), program, process.Server, "-overlay", overlay)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	ahead := func(days int) []string {
+		return []string{"env", "CLOCK_DAYS=" + strconv.Itoa(days), "sh", "-c", `shift; exec "$0" "$@"`, program}
+	}
+	t.Run("alone", func(t *testing.T) { clockAlone(t, ahead) })
+	t.Run("cluster", func(t *testing.T) { clockInCluster(t, ahead) })
+}
+
+const monthMillis = "2592000000"
+
+func sayTo(t *testing.T, s *server, args ...string) {
+	t.Helper()
+	c := dial(t, s.addr)
+	defer c.Close()
+	c.must(t, args...)
+}
+
+func eventsLeft(t *testing.T, s *server, stream string) int {
+	t.Helper()
+	c := dial(t, s.addr)
+	defer c.Close()
+	events, _, err := page(c.must(t, "ESCAN", stream, "-", "+"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return len(events)
+}
+
+func awaitStatus(t *testing.T, s *server, code int, text string) {
+	t.Helper()
+	eventually(t, "status says "+text, func() bool {
+		got, out, _ := runTool(t, "status", "--address", s.addr)
+		return got == code && strings.Contains(out, text)
+	})
+}
+
+func metricsOf(t *testing.T, s *server) string {
+	t.Helper()
+	reply, err := http.Get("http://" + s.addr + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer reply.Body.Close()
+	body, err := io.ReadAll(reply.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(body)
+}
+
+func clockAlone(t *testing.T, ahead func(days int) []string) {
+	s := start(t, "")
+	restart := func(days int) {
+		s.stop(t)
+		s = launchIn(t, ahead(days), freeAddr(t), s.dir)
+		s.await(t)
+	}
+	sayTo(t, s, "EKEEP", "PREFIX", "", "MAXAGE", monthMillis)
+	sayTo(t, s, "EAPPEND", "s", "Old")
+
+	restart(40)
+	sayTo(t, s, "EAPPEND", "s", "New")
+	s.awaitLog(t, "retention by age is paused")
+	awaitStatus(t, s, 3, "ECLUSTER ACCEPT-CLOCK")
+	if !strings.Contains(metricsOf(t, s), `sierradb_buckets_retention_paused{clock="jumped"} 4`) ||
+		eventsLeft(t, s, "s") != 2 {
+		t.Fatalf("while retention is paused, %d events are left:\n%s", eventsLeft(t, s, "s"), metricsOf(t, s))
+	}
+	sayTo(t, s, "ECLUSTER", "ACCEPT-CLOCK")
+	eventually(t, "the old event alone expires", func() bool { return eventsLeft(t, s, "s") == 1 })
+	s.awaitLog(t, "events expire")
+	awaitStatus(t, s, 0, "")
+	if strings.Contains(metricsOf(t, s), "sierradb_expiries_total 0") {
+		t.Error("no expiry is counted")
+	}
+
+	restart(0)
+	awaitStatus(t, s, 3, "ECLUSTER REWIND")
+	sayTo(t, s, "ECLUSTER", "REWIND")
+	awaitStatus(t, s, 0, "")
+	restart(0)
+	if eventsLeft(t, s, "s") != 1 {
+		t.Fatal("REWIND has let an event expire")
+	}
+	sayTo(t, s, "EKEEP", "PREFIX", "", "MAXAGE", "1000")
+	eventually(t, "the event ages again", func() bool { return eventsLeft(t, s, "s") == 0 })
+	s.stop(t)
+	wantTool(t, 0, "", "verify", "--dir", s.dir)
+	if state, err := os.ReadFile(filepath.Join(s.dir, "store.state")); err != nil || state[8] != 5 {
+		t.Errorf("the store is not of format 5: %v", err)
+	}
+}
+
+func clockInCluster(t *testing.T, ahead func(days int) []string) {
+	c := newCluster(t)
+	for i, days := range []int{0, 0, 365} {
+		c.launchBy(t, ahead(days), i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
+	}
+	c.awaitWell(t)
+	first := c.nodes[0]
+	sayTo(t, first, "EKEEP", "PREFIX", "month-", "MAXAGE", monthMillis)
+	sayTo(t, first, "EKEEP", "PREFIX", "short-", "MAXAGE", "1000")
+	const streams = 16
+	store := func() {
+		for i := range streams {
+			sayTo(t, first, "EAPPEND", "month-"+strconv.Itoa(i), "E")
+			sayTo(t, first, "EAPPEND", "short-"+strconv.Itoa(i), "E")
+		}
+	}
+	awaitExpiry := func(stay int) {
+		for i := range streams {
+			eventually(t, "a short rule works", func() bool { return eventsLeft(t, first, "short-"+strconv.Itoa(i)) == 0 })
+			if got := eventsLeft(t, first, "month-"+strconv.Itoa(i)); got != stay {
+				t.Fatalf("%d events under the long rule are left, want %d", got, stay)
+			}
+		}
+	}
+	store()
+	awaitExpiry(1)
+
+	c.nodes[1].stop(t) // one right clock and one wrong clock are left
+	awaitStatus(t, first, 3, "retention by age is paused")
+	store()
+	c.relaunch(t, 1)
+	c.awaitWell(t)
+	awaitExpiry(2)
+}

@@ -1,0 +1,237 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/node/wire"
+	"sierradb/vfs"
+)
+
+const (
+	today   = 1_760_000_000_000
+	day     = 24 * 3600 * 1000
+	year    = 365 * day
+	unheard = 0
+)
+
+func TestTime_OfSeveralVoters(t *testing.T) {
+	f := func(earliest, latest int64, doubt event.ClockDoubt, own int64, others ...int64) {
+		t.Helper()
+		o := Options{Partitions: 4, Nodes: len(others) + 1, Clocks: new(Clocks), ClockJump: day * actor.Millisecond}
+		for node, wall := range append([]int64{unheard}, others...) {
+			o.Members = append(o.Members, event.Member{ID: uint64(node + 1), Node: uint32(node)})
+			o.Clocks.Note(node, max(wall-1000, unheard), actor.Second)
+		}
+		log := newFakeLog()
+		log.stored = today - 40*day
+		r, err := New(log, o)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := r.Time(&actor.Env{Now: 2 * actor.Second, Wall: own})
+		if got.Earliest != earliest || got.Latest != latest || got.Doubt != doubt {
+			t.Errorf("own clock %d, others %v: %+v, want %d to %d, %s", own, others, got, earliest, latest, doubt)
+		}
+		later := &actor.Env{Now: 2*actor.Second + clockHeardMax, Wall: own + millis(clockHeardMax)}
+		if got := r.Time(later); got.Doubt != event.ClocksDisagree {
+			t.Errorf("without further reports: %+v", got)
+		}
+	}
+	f(today-1, today, event.ClockTrusted, today, today-1, today-2)
+	f(today-1, today, event.ClockTrusted, today+year, today, today-1)
+	f(today-1, today, event.ClockTrusted, today-year, today, today-1)
+	f(today-4000, today, event.ClockTrusted, today-4000, today, unheard)
+	f(today, today, event.ClockTrusted, today+year, today+year, today, today, today)
+	f(0, today+year, event.ClocksDisagree, today+year, unheard, unheard)
+	f(today, today+year, event.ClocksDisagree, today+year, today, unheard)
+	f(today-year, today, event.ClocksDisagree, today, today-year)
+	f(today, today+year, event.ClocksDisagree, today+year, today+year, today, today)
+	f(today-year, today-year, event.ClockBehind, today-year, today-year, today)
+}
+
+// clockBench is a single voter with a real log and a rule of 30 days, whose clocks the test moves.
+type clockBench struct {
+	bench
+	fs     *vfs.Mem
+	bucket *bucket.Bucket
+}
+
+func newClockBench(t *testing.T) *clockBench {
+	b := &clockBench{bench: bench{t: t}, fs: vfs.NewMem(vfs.MemOptions{})}
+	b.must(b.fs.MkdirAll("b"))
+	b.start(today)
+	t.Cleanup(func() { b.must(b.bucket.Close()) })
+	b.must(b.record(forget.Record{Kind: forget.Keep, Rule: event.Rule{MaxAge: 30 * day}}))
+	return b
+}
+
+func (b *clockBench) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+// start starts the replica, or starts it again, with a clock that shows wall.
+func (b *clockBench) start(wall int64) {
+	if b.bucket != nil {
+		b.must(b.bucket.Close())
+	}
+	var err error
+	b.bucket, err = bucket.Open(b.fs, "b", bucket.Options{Partitions: 4, SegmentSize: 1 << 20})
+	b.must(err)
+	b.r, err = New(b.bucket, Options{
+		Buckets: 1, Partitions: 4, QueueBytes: 1 << 20, Timeout: actor.Second, KeepEvery: actor.Second,
+		SweepAfter: 10 * year * actor.Millisecond, ClockJump: day * actor.Millisecond,
+	})
+	b.must(err)
+	b.env = &actor.Env{Self: ID(0), Rand: actor.NewRand(uint64(wall)), Hooks: actor.NoHooks{}, Wall: wall}
+	b.turn(actor.Event{Kind: actor.Start})
+	b.pass(0)
+}
+
+// pass lets some milliseconds pass on both clocks, and then the ticks of three seconds.
+func (b *clockBench) pass(ms int64) {
+	b.env.Now, b.env.Wall = b.env.Now+actor.Instant(ms)*actor.Millisecond, b.env.Wall+ms
+	for range 30 {
+		b.syncAll()
+		b.env.Now, b.env.Wall = b.env.Now+tickEvery, b.env.Wall+millis(tickEvery)
+		replies := slices.DeleteFunc(b.taken(), func(ev actor.Event) bool { return ev.Kind != event.AppendReply })
+		b.turn(append(replies, actor.Event{Kind: actor.Tick, Token: tickToken})...)
+	}
+	b.syncAll()
+}
+
+func (b *clockBench) do(a *event.Append) error {
+	b.turn(appending(a))
+	b.pass(0)
+	return a.Err
+}
+
+func (b *clockBench) record(r forget.Record) error {
+	a := &event.Append{Transaction: r.Transaction(4)}
+	a.Transaction.Events[0].ID = event.NewTransactionID(b.env.Rand)
+	return b.do(a)
+}
+
+func (b *clockBench) store() { b.must(b.do(appendTo("s", event.Expected{}))) }
+
+// want checks how many events have expired, and what the operator is told.
+func (b *clockBench) want(expired event.Sequence, doubt event.ClockDoubt) {
+	b.t.Helper()
+	b.pass(0)
+	if got, state := b.bucket.FirstSequence(1), b.r.State(b.env.Now); got != expired || state.Clock != doubt {
+		b.t.Fatalf("%d events have expired and the clock is %q, want %d and %q", got, state.Clock, expired, doubt)
+	}
+}
+
+func TestTime_JumpAndReturn(t *testing.T) {
+	for _, jump := range []int64{year, -year} {
+		b, doubt := newClockBench(t), event.ClockJumped
+		if jump < 0 {
+			doubt = event.ClockBehind
+		}
+		b.store()
+		b.env.Wall += jump
+		b.store()
+		b.pass(5 * day)
+		b.want(0, doubt)
+		b.start(b.env.Wall)
+		b.want(0, doubt)
+		b.start(b.env.Wall - jump)
+		b.want(0, event.ClockTrusted)
+		b.pass(26 * day)
+		b.want(1, event.ClockTrusted)
+		b.pass(5 * day)
+		b.want(2, event.ClockTrusted)
+	}
+}
+
+func TestTime_LongStop(t *testing.T) {
+	b := newClockBench(t)
+	b.store()
+	b.start(today + 40*day)
+	b.store()
+	b.want(0, event.ClockJumped)
+	if err := b.record(forget.Record{Kind: forget.Rewind}); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("a rewind must not confirm a jump ahead: %v", err)
+	}
+	b.must(b.record(forget.Record{Kind: forget.Accept}))
+	b.want(1, event.ClockTrusted)
+	b.start(b.env.Wall)
+	b.pass(29 * day)
+	b.want(1, event.ClockTrusted)
+	b.pass(2 * day)
+	b.want(2, event.ClockTrusted)
+}
+
+func TestTime_IdleBucketIsNoLongStop(t *testing.T) {
+	b := newClockBench(t)
+	b.pass(10 * day)
+	b.start(b.env.Wall + day/2)
+	b.want(0, event.ClockTrusted)
+}
+
+func TestTime_Rewind(t *testing.T) {
+	b := newClockBench(t)
+	b.env.Wall += year
+	b.must(b.record(forget.Record{Kind: forget.Accept}))
+	b.store()
+	b.start(today + day)
+	b.store()
+	b.want(0, event.ClockBehind)
+	if ahead := b.r.State(b.env.Now).CommitsAhead; ahead < year-2*day || ahead > year {
+		t.Errorf("commit times are %d ms ahead", ahead)
+	}
+	if err := b.record(forget.Record{Kind: forget.Accept}); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("accepting the clock does not set commit times back: %v", err)
+	}
+	b.r.o.Nodes, b.env.Peers = 2, actor.Versions{wire.Version, wire.Rewinding - 1}
+	if err := b.record(forget.Record{Kind: forget.Rewind}); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("another node can't read format 5: %v", err)
+	}
+	b.env.Peers = actor.Versions{wire.Version, wire.Rewinding}
+	b.must(b.record(forget.Record{Kind: forget.Rewind}))
+	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.FormatRewound {
+		t.Errorf("the record needs format %d; %v", segment.FormatOf(e), err)
+	}
+	b.start(b.env.Wall)
+	b.store()
+	b.pass(29 * day)
+	b.want(0, event.ClockTrusted)
+	if age := b.r.Time(b.env).Age(event.Place{Segment: 1}, today+year); age/day != 29 {
+		t.Errorf("a group would find the first event %d ms old", age)
+	}
+	b.pass(2 * day)
+	b.want(3, event.ClockTrusted)
+}
+
+func TestStamp_InDoubt(t *testing.T) {
+	f := func(what string, r *Replica, holding bool, oldest uint8, want int64) {
+		t.Helper()
+		r.log.(*fakeLog).stored, r.log.(*fakeLog).hole = today-day, event.ErrDamaged
+		r.stamps.holding, r.batch.time = holding, Time{Earliest: today, Latest: today + year, Doubt: event.ClocksDisagree}
+		env := &actor.Env{Rand: actor.NewRand(1), Peers: actor.Versions{wire.Version, oldest}}
+		if got := r.stamp(env, &appendTo("s", event.Expected{}).Transaction).Stored; got != want {
+			t.Errorf("%s: the stamp is %d, want %d", what, got, want)
+		}
+	}
+	several, single := newTestCluster(t).nodes[0].replica, newBench(t, 1<<20).r
+	f("behind a hold record", several, true, wire.Version, today)
+	f("a node was not met yet", several, true, 1, today)
+	f("an older node would ignore the hold record", several, true, wire.Rewinding-1, today+year)
+	f("no hold record could be appended", several, false, wire.Version, today+year)
+	f("a single voter would come to trust its own stamp", single, false, wire.Rewinding-1, today)
+
+	single.o.ClockJump, single.time = day*actor.Millisecond, timekeeping{}
+	if got := single.Time(&actor.Env{Wall: today + year}); got.Doubt != event.ClockJumped {
+		t.Errorf("damage may hide a rule of age, and the time is %+v", got)
+	}
+}

@@ -1,0 +1,48 @@
+package plan
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+)
+
+// Day is a day in milliseconds, which is also the default of keep.clock_jump_ms.
+const Day = 24 * 3600 * 1000
+
+// clockClass has the faults of clocks that retention has to bear: they strike fewer than half of the nodes, and exceed
+// keep.clock_jump_ms. Only runs with deletions have them.
+var clockClass = FaultClass{"wrong-clock", "the clocks of a minority are off by months, or all machines sleep for days",
+	func(d faultGen) (out []Fault) {
+		n := d.k.NodeCount()
+		f := Fault{Kind: WrongClock, Node: d.Intn(n), Arg: choose[int64](d.Rand, -365, -30, 30, 365) * Day}
+		for range 2 {
+			f.At += f.For + d.duration(500)
+			f.For, f.Arg = d.duration(choose(d.Rand, 1000, 4000)), -f.Arg
+			if out = append(out, f); n >= 5 && d.k.Copies == 0 {
+				other := f
+				other.Node = (f.Node + 1) % n
+				out = append(out, other)
+			}
+		}
+		if d.Chance(1, 2) {
+			out = append(out, Fault{Kind: Suspend, At: d.duration(3000), Arg: 3 * Day})
+		}
+		return out
+	}}
+
+// drawClockFaults puts these in the place of the other faults of clocks in most runs.
+func (p *Plan) drawClockFaults(r *actor.Rand) {
+	if p.Mode == "calm" || r.Chance(1, 3) {
+		return
+	}
+	p.Without("clock")
+	for _, f := range clockClass.draw(faultGen{r, &p.Knobs}) {
+		f.Class = clockClass.Name
+		p.Faults = append(p.Faults, f)
+	}
+}
+
+// Has says whether the plan has a fault of one of some kinds.
+func (p *Plan) Has(kinds ...FaultKind) bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return slices.Contains(kinds, f.Kind) })
+}
