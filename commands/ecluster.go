@@ -10,7 +10,7 @@ var ECluster = Module{
 	Spec: Spec{
 		Name: "ECLUSTER",
 		Usage: "[STATE] | DRAIN <node> [<node> ...] | UNDRAIN <node> [<node> ...] | REMOVE <node> [<node> ...] | " +
-			"FACTOR <copies> | RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND",
+			"FACTOR <copies> | ACCEPT-LOSS | RECOVER [<node> ...] | UPGRADE | ACCEPT-CLOCK | REWIND",
 		Summary: "Say how the nodes of the cluster are and where each bucket is, or change that.",
 		Group:   "server",
 		Flags:   Connection,
@@ -18,6 +18,7 @@ var ECluster = Module{
 		SubRights: map[string]Right{
 			"DRAIN": NeedsAdmin, "UNDRAIN": NeedsAdmin, "REMOVE": NeedsAdmin, "FACTOR": NeedsAdmin,
 			"RECOVER": NeedsAdmin, "UPGRADE": NeedsAdmin, "ACCEPT-CLOCK": NeedsAdmin, "REWIND": NeedsAdmin,
+			"ACCEPT-LOSS": NeedsAdmin,
 		},
 		Args: []Arg{
 			{Name: "subcommand", Type: "string", Optional: true, About: "one of those in the usage line"},
@@ -32,6 +33,10 @@ var ECluster = Module{
 				"the cluster for good, and their processes end. FACTOR sets how many copies each event has, as far as there " +
 				"are nodes. These are answered when the cluster has stored the wish, before anything has moved. " +
 				"After UNAVAILABLE or TIMEOUT they may be repeated.",
+			"ACCEPT-LOSS is for a node that may have lost acknowledged events, and waits for another node that is down: see " +
+				"[failures.md](failures.md#a-bucket-waits-for-a-node). It acts on the node that is asked, and removes no node. " +
+				"The buckets that wait there go on without the events and deletions that only the absent node has. " +
+				"If none waits, it does nothing, and answers INVALIDARG.",
 			"RECOVER removes nodes that are gone for good, whatever they had. A bucket that has lost its majority by that " +
 				"goes on from its best copy: acknowledged events may be lost, and acknowledged deletions undone. The reply " +
 				"names those buckets. All other nodes must be up. " +
@@ -69,6 +74,7 @@ var ECluster = Module{
 				"majority yet, since it joins or may have forgotten what it confirmed, or mending while it gets what " +
 				"is damaged there from other nodes, or, if no majority counts on it, filling while it catches up, " +
 				"standby after that, and leaving when it has moved away; " +
+				"`waiting`, 1 while the bucket has no leader because that node waits for one that is down; " +
 				"`partitions_damaged`, of how many partitions it has lost events; " +
 				"`entries_behind`, how many committed transactions it has not stored; and `behind_ms`: " +
 				"what was committed before that has arrived. The leader measures both, " +
@@ -76,7 +82,7 @@ var ECluster = Module{
 				"`appends_wait_ms` and `reads_wait_ms` are for how long clients of that node have not been served: since the " +
 				"oldest request came that waits there, or was given up in the last 30 seconds while no later one was served.",
 		},
-		Returns:  "Lines of text, also for RECOVER. STATE: a map. All others: OK.",
+		Returns:  "Lines of text, also for ACCEPT-LOSS and RECOVER. STATE: a map. All others: OK.",
 		Examples: []string{"ECLUSTER", "ECLUSTER STATE"},
 		Errors:   inTableOrder([]Code{Syntax, InvalidArg, Err}, recordErrors),
 	},
@@ -89,7 +95,7 @@ type ecluster struct {
 }
 
 var eclusterSubs = Keywords{
-	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "RECOVER", "UPGRADE", "ACCEPT-CLOCK", "REWIND",
+	"STATE", "DRAIN", "UNDRAIN", "REMOVE", "FACTOR", "ACCEPT-LOSS", "RECOVER", "UPGRADE", "ACCEPT-CLOCK", "REWIND",
 }
 
 // clusterRecords are the subcommands that append a record to each bucket, and what the node's log says of them.
@@ -112,6 +118,9 @@ func (c *ecluster) Parse(a *Args) error {
 		if record, appends := clusterRecords[c.sub]; appends {
 			c.query.Kind, c.query.Deletion = event.Forget, &event.Deletion{Kind: record.kind}
 		}
+		if c.sub == "ACCEPT-LOSS" {
+			c.query.Kind = event.AcceptLoss
+		}
 	}
 	return a.End()
 }
@@ -123,6 +132,8 @@ func (c *ecluster) Done(call *Call) {
 	case call.Failed(q.Err):
 	case c.sub == "STATE":
 		replyCluster(call, q.Cluster)
+	case q.Kind == event.AcceptLoss:
+		replyAccepted(call, q.Cluster)
 	case q.Deletion != nil:
 		tell(call, "ECLUSTER "+c.sub, "", clusterRecords[c.sub].what)
 		call.OK()

@@ -24,7 +24,9 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		}
 	}
 	stuck := slices.ContainsFunc(c.Leaders, func(l event.Leadership) bool { return l.Leader < 0 && l.For >= waitsLong })
+	lines = waitLines(c)
 	switch orphans := orphanedBuckets(c); {
+	case len(lines) > 0:
 	case len(orphans) > 0:
 		say("no node that is up has a copy of %s: start one that has. If all copies are lost, only backups help: "+
 			"see Backups of a cluster in docs/operations.md", numbered("bucket", orphans))

@@ -129,7 +129,7 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	for _, node := range holders {
 		behind, known := behindOf(l, node)
 		appends, reads := waitsOn(c, bucket, node)
-		call.Map(7)
+		call.Map(8)
 		call.Simple("node")
 		call.Int(int64(node))
 		call.Simple("state")
@@ -144,6 +144,8 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 		call.Int(int64(appends / actor.Millisecond))
 		call.Simple("reads_wait_ms")
 		call.Int(int64(reads / actor.Millisecond))
+		call.Simple("waiting")
+		call.Int(waitingOn(c, bucket, node))
 	}
 }
 

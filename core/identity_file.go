@@ -46,6 +46,7 @@ type identity struct {
 	segmentSize int64
 	salt        uint64
 	group       group
+	series      uint64 // see marks.go; 0: there is none
 }
 
 const (
@@ -96,7 +97,7 @@ func (id identity) encode() []byte {
 		le.PutUint32(b[84:], crc32.Checksum(record, castagnoli))
 	}
 	setChecksum(b)
-	return append(b, record...)
+	return appendSeries(append(b, record...), id.series)
 }
 
 func bit(set bool) uint32 {
@@ -137,7 +138,7 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 		bucketsMade: le.Uint32(b[12:]) == 1, seq: le.Uint64(b[16:]),
 		cluster: uuid.UUID(b[24:40]), node: uuid.UUID(b[40:56]),
 		buckets: int(le.Uint32(b[56:])), partitions: int(le.Uint32(b[60:])),
-		segmentSize: int64(le.Uint64(b[64:])), salt: le.Uint64(b[72:]), group: g,
+		segmentSize: int64(le.Uint64(b[64:])), salt: le.Uint64(b[72:]), group: g, series: decodeSeries(b),
 	}, ok, nil
 }
 

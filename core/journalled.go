@@ -28,18 +28,21 @@ func (s *Store) openJournal() error {
 	switch {
 	case err != nil:
 		return err
-	case left.Damage != nil:
+	case left.Damage != nil && (s.o.ReadOnly || !left.othersHaveAll()):
 		return fmt.Errorf("%w; %w", left.Damage, ErrJournalDamaged)
 	case s.o.ReadOnly:
 		s.fs = left.Files
 		return nil
+	case left.Damage != nil:
+		s.o.Hooks.Sometimes("journal: damaged in a cluster")
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%v; this node gets what it has lost from the other nodes", left.Damage))
 	case left.content != nil && left.content.Torn:
 		s.Warnings = append(s.Warnings, "the journal's last write is not whole, as after a loss of power, and is left out")
 		fallthrough
 	case left.content != nil:
 		s.Warnings = append(s.Warnings, "the last run did not stop in order: its journal is redone")
 	}
-	if err = left.redo(s.o.Hooks); err == nil {
+	if err = left.redo(s.o.Hooks, s.marks()); err == nil {
 		err = f.dropJournal()
 	}
 	if s.identity = f.id; err == nil && s.o.JournalSize > 0 {
@@ -178,8 +181,20 @@ func readOrphanedJournal(fs, backup vfs.FS) (*LeftJournal, error) {
 	return readJournal(fs, identity{})
 }
 
+// othersHaveAll says whether each bucket of the store has voters on other nodes, so that these can make up for a
+// damaged journal. They can't for one that store.state does not name: its writes may be older than the segments.
+func (j *LeftJournal) othersHaveAll() bool {
+	id := j.id.public()
+	for b := 0; id.Placed && b < id.Buckets; b++ {
+		if c, err := ReadCopy(j.fs, id, event.BucketID(b)); !errors.Is(err, ErrNoCopy) && !c.Shared && !c.Filling {
+			return false
+		}
+	}
+	return j.id.journal != 0 && id.HasPeers()
+}
+
 // redo puts the content into the segments. A node of several notes what it may have forgotten.
-func (j *LeftJournal) redo(hooks actor.Hooks) error {
+func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 	c := j.content
 	if c == nil {
 		return nil
@@ -192,8 +207,11 @@ func (j *LeftJournal) redo(hooks actor.Hooks) error {
 	}
 	for b := 0; (c.Torn || c.Damage != nil) && j.id.public().HasPeers() && b < j.id.buckets; b++ {
 		hooks.Sometimes("journal: torn")
-		id := event.BucketID(b)
-		if err := bucket.NoteAmnesia(j.fs, bucketDir(id), segment.Seed(j.id.salt, id, 0), c.Damage != nil); err != nil {
+		id, evidence := event.BucketID(b), bucket.Torn
+		if c.Damage != nil {
+			evidence = bucket.Lost
+		}
+		if err := bucket.NoteAmnesia(j.fs, bucketDir(id), segment.Seed(j.id.salt, id, 0), marks, evidence); err != nil {
 			return err
 		}
 	}
@@ -209,7 +227,7 @@ func (j *LeftJournal) Redo(acceptLoss bool) error {
 	case j.Damage != nil && !acceptLoss:
 		return fmt.Errorf("%w; %w", j.Damage, ErrJournalDamaged)
 	}
-	if err := j.redo(actor.NoHooks{}); err != nil {
+	if err := j.redo(actor.NoHooks{}, bucket.Marks{}); err != nil {
 		return err
 	}
 	f := newIdentityFile(j.fs, nil)

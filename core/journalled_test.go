@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 
 	"sierradb/core/actor"
@@ -115,36 +116,71 @@ func TestJournal_TornEndIsAmnesia(t *testing.T) {
 			spoil(t, fs, 1)
 		}
 		b, err := open(t, fs, journalled(3)).Bucket(0)
-		if err != nil || (b.HardState().Amnesia == 1) != torn || (b.LastIndex() == 2) != torn {
+		if err != nil || b.HardState().Amnesia != 1 || b.HardState().Precaution == torn || (b.LastIndex() == 2) != torn {
 			t.Errorf("torn %t: %v, state %+v, the log ends at %d", torn, err, b.HardState(), b.LastIndex())
 		}
 	}
 }
 
-func TestJournal_LostBatchRefusesTheStart(t *testing.T) {
-	for _, nodes := range []int{1, 3} {
-		for name, lose := range map[string]func(*vfs.Mem){
-			"damaged": func(fs *vfs.Mem) { spoil(t, fs, 0) },
-			"missing": func(fs *vfs.Mem) { fs.Remove(journal.Name) },
-		} {
-			fs := cutOff(t, journalled(nodes))
-			lose(fs)
-			_, opened := Open(fs, journalled(nodes))
-			if left, err := ReadJournal(fs, nil); err != nil || left.Damage == nil {
-				t.Errorf("%s, %d nodes: a tool finds %+v, %v", name, nodes, left, err)
-			}
-			for _, err := range []error{opened, RedoJournal(fs, false)} {
-				if !errors.Is(err, event.ErrDamaged) || !errors.Is(err, ErrJournalDamaged) {
-					t.Errorf("%s, %d nodes: %v", name, nodes, err)
-				}
-			}
-			if err := RedoJournal(fs, true); err != nil || formatOf(t, fs) != formatWhole {
-				t.Fatalf("%s, %d nodes, with the loss accepted: %v, format %d", name, nodes, err, formatOf(t, fs))
-			}
-			if b, err := open(t, fs, journalled(nodes)).Bucket(0); err != nil || b.HardState().Lost != (nodes > 1) {
-				t.Errorf("%s, %d nodes: %v, state %+v; one of several must know of its loss", name, nodes, err, b.HardState())
+var lossesOfAJournal = map[string]func(*testing.T, *vfs.Mem){
+	"damaged": func(t *testing.T, fs *vfs.Mem) { spoil(t, fs, 0) },
+	"missing": func(_ *testing.T, fs *vfs.Mem) { fs.Remove(journal.Name) },
+}
+
+func TestJournal_LostBatchRefusesTheStartOfANodeAlone(t *testing.T) {
+	for name, lose := range lossesOfAJournal {
+		fs := cutOff(t, journalled(1))
+		lose(t, fs)
+		_, opened := Open(fs, journalled(1))
+		if left, err := ReadJournal(fs, nil); err != nil || left.Damage == nil {
+			t.Errorf("%s: a tool finds %+v, %v", name, left, err)
+		}
+		for _, err := range []error{opened, RedoJournal(fs, false)} {
+			if !errors.Is(err, event.ErrDamaged) || !errors.Is(err, ErrJournalDamaged) {
+				t.Errorf("%s: %v", name, err)
 			}
 		}
+		if err := RedoJournal(fs, true); err != nil || formatOf(t, fs) != formatWhole {
+			t.Fatalf("%s, with the loss accepted: %v, format %d", name, err, formatOf(t, fs))
+		}
+		if b, err := open(t, fs, journalled(1)).Bucket(0); err != nil || b.HardState().Amnesia != 0 {
+			t.Errorf("%s: %v, state %+v", name, err, b.HardState())
+		}
+	}
+}
+
+// The other nodes have what the journal has lost, whether the node starts by itself or is repaired first.
+func TestJournal_LostBatchIsAmnesiaInACluster(t *testing.T) {
+	for name, lose := range lossesOfAJournal {
+		for _, repaired := range []bool{false, true} {
+			fs := cutOff(t, journalled(3))
+			if lose(t, fs); repaired && RedoJournal(fs, true) != nil {
+				t.Fatalf("%s: the loss is not accepted", name)
+			}
+			s := open(t, fs, journalled(3))
+			if b, err := s.Bucket(0); err != nil || !b.HardState().Lost || b.HardState().Precaution {
+				t.Errorf("%s, repaired %t: %v, state %+v; the replica must know of its loss", name, repaired, err, b.HardState())
+			}
+			if warned := strings.Contains(strings.Join(s.Warnings, "\n"), "journal: damaged"); warned == repaired {
+				t.Errorf("%s, repaired %t: the warnings are %q", name, repaired, s.Warnings)
+			}
+		}
+	}
+}
+
+// No other node has the events of a bucket with a single copy.
+func TestJournal_LostBatchRefusesTheStartOfAnOnlyCopy(t *testing.T) {
+	fs := cutOff(t, journalled(3))
+	f := newIdentityFile(fs, nil)
+	err := f.load(journalled(3), vfs.Write)
+	f.id.placed = true
+	member := Copy{ID: 1}.encode(memberSeed(f.id.salt, f.id.node, 0))
+	if err := errors.Join(err, f.save(), f.close(), vfs.WriteFile(fs, BucketDir(0)+"/"+memberName, member)); err != nil {
+		t.Fatal(err)
+	}
+	spoil(t, fs, 0)
+	if _, err := Open(fs, journalled(3)); !errors.Is(err, ErrJournalDamaged) {
+		t.Errorf("the start: %v", err)
 	}
 }
 

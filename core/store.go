@@ -38,6 +38,8 @@ type Options struct {
 	Rand        *actor.Rand
 	Owner       string      // written into the lock file for others to read: "pid 123"
 	Hooks       actor.Hooks // nil: none
+	// Boot is [vfs.Boot] of the files. Without it, a replica of several takes each crash for one of the machine.
+	Boot string
 	// JournalSize is the size in bytes of a journal through which several buckets share their syncs; 0: there is none.
 	JournalSize int64
 	// Existing refuses to make a new store.
@@ -210,7 +212,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 	}
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
-		Voters: voters, Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
+		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, Names: &s.names, RestoredAt: s.identity.group.since,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
 	})
@@ -349,6 +351,9 @@ func (s *Store) beginLife(nodes int) error {
 	grown := nodes > 1 && len(s.Members()) == 1 && group.own == 0
 	if max(len(s.Members()), nodes) > 1 || group.grown != grown || s.identity.placed {
 		group.grown = grown
+		if id := &s.identityFile.id; id.series == 0 {
+			id.series = id.seq + 1
+		}
 		if err := s.identityFile.save(); err != nil {
 			return err
 		}

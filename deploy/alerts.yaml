@@ -17,6 +17,16 @@ groups:
         annotations:
           summary: "Buckets have no leader, and take no requests"
 
+      - alert: SierraBucketsWaiting
+        expr: sierradb_buckets_waiting > 0
+        for: 10s
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} may have lost acknowledged events, and its buckets wait for a node that is down"
+          description: >-
+            sierradb status names that node: start it. If it won't come back, ECLUSTER ACCEPT-LOSS on
+            {{ $labels.instance }} goes on without it.
+
       # A node that is cut off misses all others, so the majority decides. One without copies endangers no bucket.
       - alert: SierraNodeGone
         expr: >-

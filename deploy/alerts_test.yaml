@@ -30,6 +30,23 @@ tests:
           - exp_labels: {severity: page, job: sierradb}
             exp_annotations: {summary: "Buckets have no leader, and take no requests"}
 
+  - name: a node waits for another one that may have the only copy of events
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_buckets_waiting{job="sierradb",instance="a"}', values: 0x9}
+      - {series: 'sierradb_buckets_waiting{job="sierradb",instance="b"}', values: 0x4 2x4}
+    alert_rule_test:
+      - {alertname: SierraBucketsWaiting, eval_time: 4m, exp_alerts: []}
+      - alertname: SierraBucketsWaiting
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: page, job: sierradb, instance: b}
+            exp_annotations:
+              summary: "b may have lost acknowledged events, and its buckets wait for a node that is down"
+              description: >-
+                sierradb status names that node: start it. If it won't come back, ECLUSTER ACCEPT-LOSS on
+                b goes on without it.
+
   - name: only the node that is cut off is named
     interval: 1m
     input_series:

@@ -127,8 +127,8 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	db.runner = NewRunner(files, seed.Fork(1), hooks, func(reason string) { panic("node: stopped: " + reason) })
 	hooks.meter, db.runner.meter = o.Meter, o.Meter
 	startup := Startup{
-		Rand: seed, LockOwner: lockOwner(), Version: Version, Hooks: hooks, Found: hooks.found,
-		Maps: new(placement.Current),
+		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
+		Found: hooks.found, Maps: new(placement.Current),
 	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})
@@ -152,7 +152,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	db.removed = hooks.removed
 	close(db.opened)
 	if buckets := db.node.Mending(); len(buckets) > 0 {
-		db.mending.Go(func() { db.mend(buckets) })
+		db.mending.Go(func() { db.mend(buckets, hooks) })
 	}
 	return db, nil
 }
@@ -168,7 +168,7 @@ const ballastSize = 32 << 20
 const mendFor = time.Minute
 
 // mend mends damaged buckets while the others are served.
-func (db *DB) mend(buckets []event.BucketID) {
+func (db *DB) mend(buckets []event.BucketID, hooks *eventLogger) {
 	pause := 100 * time.Millisecond // the others are connected soon after the start, if they run
 	defer func() {
 		for _, o := range db.others {
@@ -176,20 +176,26 @@ func (db *DB) mend(buckets []event.BucketID) {
 		}
 	}()
 	for began := time.Now(); ; {
+		tried := time.Now()
 		buckets = slices.DeleteFunc(buckets, func(b event.BucketID) bool {
+			if hooks.isAccepted(b) {
+				db.node.AcceptLoss(b)
+			}
 			return db.node.Mend(b, time.Since(began) < mendFor)
 		})
 		if len(buckets) == 0 {
 			return
 		}
+		// A try reads the whole bucket, so a long wait for another node must not keep the disk busy.
+		wait := pause
+		if pause = min(2*pause, time.Second); time.Since(began) > mendFor {
+			wait = min(max(wait, 10*time.Since(tried)), mendFor)
+		}
 		select {
 		case <-db.closing:
 			return
-		case <-time.After(pause):
-			if pause *= 2; time.Since(began) < mendFor {
-				pause = min(pause, time.Second)
-			}
-			pause = min(pause, mendFor)
+		case <-hooks.accepts:
+		case <-time.After(wait):
 		}
 	}
 }

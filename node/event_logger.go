@@ -25,10 +25,13 @@ type eventLogger struct {
 	meter   Meter         // may be nil
 	removed chan struct{} // closed when a map says that this node is
 	remove  sync.Once
+	accepts chan struct{} // has a value once a bucket is added to accepted
 
 	mu      sync.Mutex // guards the fields below
 	damaged map[damagedPlace]bool
 	latest  map[string]time.Time // when damage of a file was logged
+	// accepted are the buckets for whose mending an operator has accepted a loss.
+	accepted map[event.BucketID]bool
 
 	loginsSince    time.Time // when the present loginsEvery began
 	logins         int       // refused since then
@@ -53,8 +56,9 @@ const headroom = 64 << 20
 const damageEvery = 10 * time.Second
 
 func newEventLogger(log *slog.Logger) *eventLogger {
-	return &eventLogger{log: log, removed: make(chan struct{}),
-		damaged: make(map[damagedPlace]bool), latest: make(map[string]time.Time)}
+	return &eventLogger{log: log, removed: make(chan struct{}), accepts: make(chan struct{}, 1),
+		accepted: make(map[event.BucketID]bool),
+		damaged:  make(map[damagedPlace]bool), latest: make(map[string]time.Time)}
 }
 
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
@@ -98,6 +102,10 @@ func (j *eventLogger) Observe(fact any) {
 		j.log.Warn("damage of the bucket was looked after", "bucket", f.Bucket, "what", f.What)
 	case *event.Amnesia:
 		j.amnesia(f)
+	case *event.Waiting:
+		j.waiting(f)
+	case *event.LossAccepted:
+		j.lossAccepted(f)
 	case *event.Leaderless:
 		j.leaderless(f)
 	case *event.ClockOff:
@@ -161,20 +169,6 @@ func (j *eventLogger) leaderless(f *event.Leaderless) {
 		return
 	}
 	j.log.Error("buckets have no leader: they take no requests", "buckets", f.Buckets, "reason", f.Reason)
-}
-
-// amnesia logs the beginning and the end of a replica's doubt about the end of its log.
-func (j *eventLogger) amnesia(f *event.Amnesia) {
-	switch {
-	case !f.Over:
-		j.log.Info("a crash or damage cut the end of the bucket's log: this node does not vote before it has all of it again",
-			"bucket", f.Bucket)
-	case f.Known:
-		j.log.Info("the end of the bucket's log is complete again", "bucket", f.Bucket)
-	default:
-		j.log.Warn("too few nodes can tell whether the end of the bucket's log is complete: this node votes again",
-			"bucket", f.Bucket)
-	}
 }
 
 // At most loginsMax refused logins are logged in loginsEvery, since anybody can cause them.

@@ -25,11 +25,20 @@ type mender struct {
 	store   *core.Store
 	hooks   actor.Hooks
 	filesOf func(node int) vfs.FS // see Startup.FilesOf
-	others  []vfs.FS              // the directories of those that have the bucket; they may not be reachable
+	others  []source              // the nodes that have the bucket; they may not be reachable
 	buckets []event.BucketID      // that are to be mended
 	begun   []event.BucketID      // of which the log knows
+	failed  []event.BucketID      // of which it knows an error
 	id      core.Identity
-	silent  bool // a node did not answer when a bucket was to be mended last
+	silent  []int // the nodes that did not answer when a bucket was to be mended last
+	// accepted are the buckets for which an operator has ended the wait for those.
+	accepted []event.BucketID
+}
+
+// source is the directory of another node.
+type source struct {
+	node  int
+	files vfs.FS
 }
 
 // Mending returns the buckets that are damaged, and can be mended from other nodes. Their copies
@@ -40,12 +49,23 @@ func (n *Node) Mending() []event.BucketID { return slices.Clone(n.mender.buckets
 // try may do more, since some can't be reached: for as long as patient is set, or the replica would be of no use. It
 // may run beside the actors, but for one bucket at a time.
 func (n *Node) Mend(id event.BucketID, patient bool) (served bool) {
-	if n.tryToMend(id) && (patient || !n.isUseful(id)) {
+	if n.tryToMend(id) && (patient && !n.mender.isAccepted(id) || !n.isUseful(id)) {
+		n.host.Post(replica.ID(id), actor.Event{Kind: home.Unanswered, Body: slices.Clone(n.mender.silent)})
 		return false
 	}
 	n.serve(id)
 	return true
 }
+
+// AcceptLoss makes [Node.Mend] do without the nodes that don't answer. Whoever calls that calls this in between, after
+// it has observed an [event.LossAccepted] of a copy that is being mended.
+func (n *Node) AcceptLoss(id event.BucketID) {
+	if !n.mender.isAccepted(id) {
+		n.mender.accepted = append(n.mender.accepted, id)
+	}
+}
+
+func (m *mender) isAccepted(id event.BucketID) bool { return slices.Contains(m.accepted, id) }
 
 // tryToMend returns true if another try may do more.
 func (n *Node) tryToMend(id event.BucketID) (again bool) {
@@ -54,18 +74,19 @@ func (n *Node) tryToMend(id event.BucketID) (again bool) {
 		m.begun = append(m.begun, id)
 		m.hooks.Observe(&event.Mending{Bucket: id})
 	}
-	m.others = nil
+	m.others, m.silent = nil, nil
 	o := n.replicaOptions(id)
 	for _, node := range o.Hosts() {
 		if files := m.filesOf(int(node)); files != nil {
-			m.others = append(m.others, files)
+			m.others = append(m.others, source{int(node), files})
 		}
 	}
 	var err error
 	if m.id, _, err = core.ReadIdentity(m.fs); err == nil {
 		again, err = m.mend(id)
 	}
-	if err != nil && !again {
+	if err != nil && (!again || !slices.Contains(m.failed, id)) {
+		m.failed = append(m.failed, id)
 		m.hooks.Observe(&event.Mended{Bucket: id, What: fmt.Sprintf("it can't be mended: %v", err)})
 	}
 	return again && m.isDamaged(id)
@@ -75,7 +96,7 @@ func (n *Node) tryToMend(id event.BucketID) (again bool) {
 // entries does not as long as a node is silent that may have them; and without them it can't begin a new segment.
 func (n *Node) isUseful(id event.BucketID) bool {
 	b, err := n.mender.store.Bucket(id)
-	return err == nil && b.Frozen() == nil && (b.IsWhole() || !n.mender.silent)
+	return err == nil && b.Frozen() == nil && (b.IsWhole() || len(n.mender.silent) == 0 || n.mender.isAccepted(id))
 }
 
 // serve puts the replica of a bucket to work that was to be mended, whether it is whole now or not.
@@ -128,7 +149,6 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 	}
 	var p *repair.Plan
 	endLost := false
-	m.silent = false
 	mending := event.Mending{Bucket: id}
 	progress := func(n int64) {
 		if mending.Bytes += n; mending.Bytes/reportEach > (mending.Bytes-n)/reportEach {
@@ -138,11 +158,13 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 	for i := range len(m.others) + 1 {
 		o := repair.Options{Peer: true, Progress: progress}
 		if i < len(m.others) {
-			o.From = m.others[i]
+			o.From = m.others[i].files
+		} else {
+			o.CutEnd = m.isAccepted(id)
 		}
 		attempt, tryErr := repair.NewBucket(legible{m.fs}, id, o)
 		if tryErr != nil && o.From != nil {
-			again, m.silent = true, true
+			again, m.silent = true, append(m.silent, m.others[i].node)
 			continue
 		}
 		if tryErr != nil {
@@ -166,7 +188,8 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 			break // this replica may have confirmed more than the other node knows to be committed
 		}
 	}
-	if err != nil || slices.ContainsFunc(p.Left, func(d inspect.Damage) bool { return d.Segment > 0 }) {
+	committed := func(d inspect.Damage) bool { return d.Segment > 0 && d.First <= p.Commit }
+	if err != nil || slices.ContainsFunc(p.Left, committed) {
 		// Committed entries are missing, and nobody who has them can be reached, or knows yet that they are committed.
 		return true, err
 	}
@@ -175,16 +198,19 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 		return true, err
 	}
 	what := "the end of its log was lost, but nothing that is known to be committed"
-	if len(p.Left) > 0 {
+	if lostState(p) {
 		what = "raft.state was lost, and with it how this node had voted"
 		m.hooks.Sometimes("node: lost vote mended")
 	} else {
 		m.hooks.Sometimes("node: lost end of log mended")
 	}
 	m.hooks.Observe(&event.Mended{Bucket: id, What: what + "; the other nodes know what is missing"})
-	return false, m.store.Reopen(id, func() error {
-		return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
-	})
+	err = m.store.Reopen(id, func() error { return m.writeState(id, st) })
+	return err != nil, err
+}
+
+func lostState(p *repair.Plan) bool {
+	return slices.ContainsFunc(p.Left, func(d inspect.Damage) bool { return d.Segment == 0 })
 }
 
 // apply changes the files of a bucket that is closed.
@@ -204,7 +230,7 @@ func (m *mender) raiseTerm(id event.BucketID, p *repair.Plan) error {
 	}
 	st := have.State
 	st.Term, st.Vote = p.LastTerm, m.store.Copy(id).ID
-	return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
+	return m.writeState(id, st)
 }
 
 // forget notes, before the end of the log is back, that this replica may have confirmed more.
@@ -213,8 +239,10 @@ func (m *mender) forget(id event.BucketID, p *repair.Plan) error {
 	if err != nil || !have.Valid || !p.EndMended {
 		return err
 	}
-	st := have.State
-	st.Amnesia, st.Lost = st.Term, true
+	return m.writeState(id, have.State.WithLoss())
+}
+
+func (m *mender) writeState(id event.BucketID, st segment.State) error {
 	return vfs.WriteFile(m.fs, inspect.StatePath(id), segment.EncodeState(segment.Seed(m.id.Salt, id, 0), st))
 }
 
@@ -233,17 +261,18 @@ func (m *mender) stateOf(id event.BucketID, p *repair.Plan) (segment.State, bool
 		return segment.State{}, false, err
 	}
 	st := have.State
-	if len(p.Left) > 0 || !have.Valid {
+	if lostState(p) || !have.Valid {
 		st.Vote, st.Term = m.store.Copy(id).ID, max(st.Term, p.LastTerm)
-		for _, fs := range m.others {
-			other, err := inspect.ReadState(fs, m.id, id)
-			if err != nil {
+		for _, from := range m.others {
+			other, err := inspect.ReadState(from.files, m.id, id)
+			if err != nil && !m.isAccepted(id) {
+				m.silent = []int{from.node}
 				return st, false, nil
 			}
 			st.Term = max(st.Term, other.Term) // 0 if it is lost there, too
 		}
 		st.Term = min(st.Term+termsMax, segment.TermMax)
 	}
-	st.Batch, st.Amnesia, st.Lost = segment.Batch{}, st.Term, true
-	return st, true, nil
+	st.Batch = segment.Batch{}
+	return st.WithLoss(), true, nil
 }

@@ -12,7 +12,8 @@ import (
 )
 
 // TestMend_NotKnownYet: all nodes have lost power. One has lost its last entry, which its raft.state calls committed.
-// The others have it, and don't know yet that it is committed: the same try succeeds a second later.
+// The others have it, and don't know yet that it is committed. They may need this replica to find that out,
+// so it cuts its log, and takes part with amnesia.
 func TestMend_NotKnownYet(t *testing.T) {
 	m := newMendable(t)
 	last := len(m.entries)
@@ -23,8 +24,34 @@ func TestMend_NotKnownYet(t *testing.T) {
 	}
 	defer s.Close()
 	n := mending(s, disk, logged{t: t}, m.peer, m.peer)
-	if again := n.tryToMend(0); !again || n.isUseful(0) {
-		t.Errorf("another try: %v, useful: %v", again, n.isUseful(0))
+	if again := n.tryToMend(0); again || !n.isUseful(0) {
+		t.Fatalf("another try: %v, useful: %v", again, n.isUseful(0))
+	}
+	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-1) || !b.HardState().Lost {
+		t.Errorf("the log ends at %d of %d, state %+v", b.LastIndex(), last, b.HardState())
+	}
+}
+
+// TestMend_AcceptLoss: the only other node that has the end of the log is silent. The replica waits, until an operator
+// gives those entries up.
+func TestMend_AcceptLoss(t *testing.T) {
+	m := newMendable(t)
+	last := len(m.entries)
+	disk := m.lose(t, last-20, last)
+	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	n := mending(s, disk, logged{t: t}, silent{}, silent{})
+	if again := n.tryToMend(0); !again || n.isUseful(0) || len(n.mender.silent) != 2 {
+		t.Fatalf("another try: %v, useful: %v, it waits for %v", again, n.isUseful(0), n.mender.silent)
+	}
+	if n.AcceptLoss(0); n.tryToMend(0) || !n.isUseful(0) {
+		t.Fatal("it goes on waiting")
+	}
+	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-21) || b.HardState().Vote == 0 {
+		t.Errorf("the log ends at %d of %d, state %+v", b.LastIndex(), last, b.HardState())
 	}
 }
 

@@ -135,7 +135,7 @@ func numberOf(digits string) (n uint64) {
 func TestMend_Hole(t *testing.T) {
 	m := newMendable(t)
 	got, st, err := m.mended(t, m.lose(t, 20, 23), silent{}, m.peer)
-	if err != nil || st.Amnesia > 0 || !reflect.DeepEqual(got, m.entries) {
+	if err != nil || st.Amnesia > 0 && !st.Precaution || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 }
@@ -158,7 +158,7 @@ func TestMend_Misplaced(t *testing.T) {
 		}
 	})
 	got, st, err := m.mended(t, disk, m.peer, silent{})
-	if err != nil || st.Amnesia > 0 || !reflect.DeepEqual(got, m.entries) {
+	if err != nil || st.Amnesia > 0 && !st.Precaution || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), last, st, err)
 	}
 }
@@ -169,7 +169,7 @@ func TestMend_FailedRead(t *testing.T) {
 	m := newMendable(t)
 	fs := vfs.Inject(m.disk.Clone(), vfs.On(vfs.OpRead).In("raft.state").Nth(1, vfs.Verdict{Err: vfs.ErrIO}))
 	got, st, err := m.mended(t, fs, silent{}, silent{})
-	if err != nil || st.Amnesia > 0 || !reflect.DeepEqual(got, m.entries) {
+	if err != nil || st.Amnesia > 0 && !st.Precaution || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 }
@@ -183,16 +183,16 @@ func TestMend_End(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, %v", len(got), last, err)
 	}
-	uncommitted := func() error {
-		_, _, err := m.mended(t, m.lose(t, last, last), m.peer, m.peer)
-		return err
+	takesUncommitted := func() bool {
+		got, _, err := m.mended(t, m.lose(t, last, last), m.peer, m.peer)
+		return err != nil || len(got) == last
 	}
-	if uncommitted() == nil {
+	if takesUncommitted() {
 		t.Error("an entry was taken that may not be committed")
 	}
 	t.Run("mended-from-anybody", func(t *testing.T) {
 		mutants.Plant(t, "mended-from-anybody")
-		if uncommitted() != nil {
+		if !takesUncommitted() {
 			t.Error("the planted bug changes nothing")
 		}
 	})

@@ -36,6 +36,7 @@ var _ replica.Log = (*bucket.Bucket)(nil)
 type Startup struct {
 	Rand      *actor.Rand // seeds all randomness of this life of the node
 	LockOwner string      // written into the lock file, "pid 4711"
+	Boot      string      // see [vfs.Boot]; without it, a node of a cluster takes each crash for one of its machine
 	Hooks     actor.Hooks // nil in production
 	Version   string      // of the program, for HELLO and INFO
 	Store     *core.Store // if it is open already; New takes it over
@@ -160,7 +161,7 @@ func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
 		JournalSize: max(o.JournalSize, 0),
-		Rand:        startup.Rand, Owner: startup.LockOwner, Hooks: startup.Hooks,
+		Rand:        startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding,
 	}
 }

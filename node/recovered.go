@@ -61,8 +61,8 @@ func mended(s *core.Store) (warnings []string) {
 		}
 	}
 	if cut > 0 {
-		warnings = append(warnings, fmt.Sprintf("the last process was stopped while it wrote: "+
-			"%d bytes of unfinished writes are cut off, none of them acknowledged", cut))
+		warnings = append(warnings, fmt.Sprintf("%d bytes at the end of the log are not whole, as after a crash in the "+
+			"middle of a write, and are cut off", cut))
 	}
 	return warnings
 }

@@ -27,6 +27,7 @@ type reporter struct {
 	asked                  bool    // the replicas have not all answered yet
 	stopping               bool    // this node has said so
 	leaderless             bool    // buckets have no leader, and somebody was told
+	waiting                int     // buckets that somebody was told to be Waiting
 	voteless               bool    // some of its replicas have had no vote, and nobody was told yet that all have one
 	others                 []heard // by index
 	timed                  bool    // it reports once a second
@@ -148,6 +149,7 @@ func (r *reporter) Step(env *actor.Env, ev *actor.Event) {
 			r.asked, r.self.Buckets = false, q.Buckets
 			r.tellDisks(env)
 			r.noteLeaders(env)
+			r.noteWaiting(env)
 			r.noteVotes(env)
 			r.send(env)
 			if r.review(env); r.again {
@@ -182,6 +184,15 @@ func (r *reporter) noteLeaders(env *actor.Env) {
 		r.leaderless = none
 		env.Hooks.Observe(&waiting)
 	}
+}
+
+// noteWaiting tells the operator when more buckets wait for a node that may have the only copy of events.
+func (r *reporter) noteWaiting(env *actor.Env) {
+	buckets, reason := event.WaitingBuckets(r.self.Buckets)
+	if len(buckets) > r.waiting {
+		env.Hooks.Observe(&event.Waiting{Buckets: buckets, Reason: reason})
+	}
+	r.waiting = len(buckets)
 }
 
 // noteVotes tells the operator when a node that could not vote votes in all buckets.

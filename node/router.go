@@ -89,7 +89,7 @@ func (r *router) Query(env *actor.Env, q *event.Query) {
 	switch q.Kind {
 	case event.Subscribe:
 		r.subscribe(env, q)
-	case event.SurveyBuckets, event.SurveyCluster:
+	case event.SurveyBuckets, event.SurveyCluster, event.AcceptLoss:
 		r.startSurvey(env, q)
 	case event.ListClients, event.KillClients:
 		env.Tell(event.Reporter, actor.Event{Kind: clientsRequest, Body: q})

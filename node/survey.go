@@ -25,9 +25,10 @@ func (r *router) startSurvey(env *actor.Env, q *event.Query) {
 	}
 	q.Buckets, q.Cluster = make([]event.BucketState, r.node.o.Buckets), nil
 	for b := range q.Buckets {
-		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: s}})
+		request := &replica.Survey{Owner: s, AcceptLoss: q.Kind == event.AcceptLoss}
+		env.Tell(replica.ID(event.BucketID(b)), actor.Event{Kind: replica.SurveyRequest, Body: request})
 	}
-	if q.Kind == event.SurveyCluster {
+	if q.Kind != event.SurveyBuckets {
 		s.unanswered++
 		env.Tell(event.Reporter, actor.Event{Kind: clusterRequest, Body: &clusterSurvey{owner: s}})
 	}

@@ -61,14 +61,11 @@ const heardWithin = 5 * actor.Second
 
 // askCluster asks what a cluster without faults looks like, and then after the death of a node.
 func (w *World) askCluster(c *Client) bool {
-	if slices.ContainsFunc(w.members, (*machine).isHurt) {
-		return true
-	}
 	asked := w.machines[c.at]
 	dead := w.nextMember(asked, 1)
 	ask := func(down *machine) bool {
 		since := w.sched.Now()
-		for settled := false; !settled && !w.givenUp; {
+		for settled := false; !settled; {
 			w.pass(500 * actor.Millisecond)
 			w.checked("S26 cluster")
 			req := &Request{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true}

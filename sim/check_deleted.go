@@ -63,7 +63,7 @@ const framesKeptMax = actor.Second
 // other nodes may have now.
 func (w *World) appliedLongAgo(bucket int) uint64 {
 	then := w.sched.Now() - framesKeptMax - 2*tick - w.net.Longest() - latencyMax(w.knobs, 0, 0)
-	if trouble, gone := w.troubled(then); trouble || gone > 0 || !w.settledSince(then) {
+	if !w.settledSince(then) {
 		return 0
 	}
 	entry := uint64(len(w.model.buckets[bucket].entries))

@@ -36,7 +36,8 @@ func (w *World) checkError(req *Request) *Violation {
 	}
 	switch {
 	case req.Pulled != nil && req.Pulled.unknown && (code == "WRONGPOS" || code == "INVALIDARG") ||
-		code == "WRONGPOS" && (w.model.lostAny() || m.wasDamaged() || m.failuresExplainRead(req)):
+		code == "WRONGPOS" && (w.model.lostAny() || m.failuresExplainRead(req) ||
+			m.wasDamaged() && w.excuse("position in a damaged log")):
 		return nil
 	case req.calledBack(code):
 		return nil
@@ -48,27 +49,30 @@ func (w *World) checkError(req *Request) *Violation {
 		return nil
 	case w.plan.Mode == "calm" && w.isSpread() && !w.healed:
 		return w.checkPlanned(req)
-	case req.Append != nil && (code == "UNAVAILABLE" || code == "TIMEOUT" && w.settingsExplain(req, code)) &&
-		w.leaderChanged(req):
+	case !req.NoExcuse && !w.isQuiet(req):
+		if w.faultExplains(req, code) || w.clusterExplains(req, code) {
+			return w.checkPulledError(req)
+		}
+	case w.settingsExplain(req, code) && !req.NoExcuse:
 		return nil
-	case req.NoExcuse:
-		if req.Append == nil && w.settingsExplain(req, code) { // leaders are still handed over after the start
+	case w.settingsExplain(req, code) && req.Append == nil, // leaders are still handed over after the start
+		(code == "READERR" || code == "UNAVAILABLE") && len(w.machines) > 1 && w.damageExplains(req) &&
+			w.excuse("error until mended"):
+		if req.NoExcuse {
 			w.clients[req.Client].askAgain(req)
-			return nil
 		}
-	case (req.InSecondBurst || w.plan.Mode == "calm") && w.settledSince(req.CallAt):
-		if w.settingsExplain(req, code) {
-			return nil
-		}
-	case w.faultExplains(req, code) || w.clusterExplains(req, code):
-		return w.checkPulledError(req)
-	}
-	if trouble, gone := w.troubled(req.CallAt); !trouble && gone > 0 {
-		return violated("D8 majority", "%s is answered %s, though only %d of %d nodes are gone, for %s and more",
-			req, req.Reply, gone, len(w.machines), seconds(recoverMax))
+		return nil
+	case req.Append != nil && (code == "UNAVAILABLE" || code == "TIMEOUT" && w.settingsExplain(req, code)) &&
+		w.leaderChanged(req) && w.excuse("error at a change of leader"):
+		return nil
 	}
 	return violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.spaceShort, m.isHalted)
+}
+
+// isQuiet says whether no fault can have met a request.
+func (w *World) isQuiet(req *Request) bool {
+	return (req.InSecondBurst || w.plan.Mode == "calm") && w.settledSince(req.CallAt)
 }
 
 // checkPlanned checks an error in a cluster to which nothing happens but what an operator has planned (rule S28). A
@@ -130,14 +134,12 @@ func (m *machine) faultExplains(req *Request, code string) bool {
 		// Unless the bucket has halted, nobody may give up before the timeout.
 		return write && (touched(m.isHalted) || slow && req.ReturnAt-req.CallAt >= w.knobs.AppendTimeout)
 	case "UNAVAILABLE":
-		if len(w.machines) > 1 && m.damageExplains(req) {
-			return true // the others have it
-		}
 		return touched(m.isDamaged) || write && touched(m.isHalted) || m.stopping || m.failuresExplainRead(req) ||
 			slow && req.ReturnAt-req.CallAt >= w.knobs.AppendTimeout
 	case "READERR":
 		return touched(m.isDamaged) || m.failuresExplainRead(req) || m.damageExplains(req) ||
-			strings.Contains(req.Reply.Text(), "the position is not found") && m.logIsCorrupt(req)
+			strings.Contains(req.Reply.Text(), "the position is not found") && m.logIsCorrupt(req) &&
+				w.excuse("position in a damaged log")
 	case "DBOPFAILED":
 		return m.failuresExplainRead(req) || touched(m.isDamaged)
 	}

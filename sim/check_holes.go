@@ -35,7 +35,8 @@ func (m *machine) entriesLost(f *event.EntriesLost) *Violation {
 	w.counters.Add("entries stepped over", f.Last-f.First+1)
 	m.lost[i], m.hadHole[i] = append(m.lost[i], *f), true
 	for e := f.First; e <= f.Last; e++ {
-		if !m.disk.IsHit(i, e) && !m.disk.IsBeyondRepair(i) && !m.zerosMislead(i, e) {
+		if !m.disk.IsHit(i, e) &&
+			!((m.disk.IsBeyondRepair(i) || m.zerosMislead(i, e)) && w.excuse("hole wider than its damage")) {
 			return violated("D6 holes", "bucket %d gives up entries %d to %d, but nobody damaged entry %d",
 				i, f.First, f.Last, e)
 		}
@@ -89,17 +90,6 @@ func (m *machine) hasHolesFor(req *Request) bool {
 // hadHoles says whether it was served so at some time since then.
 func (m *machine) hadHoles(i int, since actor.Instant) bool {
 	return m.hasHoles(i) || m.disk.RepairedSince(i, since)
-}
-
-// isFrozenFor says whether this life found a log damaged that a request needs, so that it can't be continued. In a
-// cluster, such a replica sends clients to other nodes.
-func (m *machine) isFrozenFor(req *Request) bool {
-	for i := range m.w.model.buckets {
-		if b := m.served(i); b != nil && b.Frozen() != nil && req.concerns(m.w.model, i) {
-			return true
-		}
-	}
-	return false
 }
 
 // checkHoles checks what recovery made of a damaged bucket that it serves.

@@ -56,7 +56,7 @@ func (wr *idleTimer) at(now actor.Instant) actor.Instant {
 func (w *World) checkLatency(req *Request) *Violation {
 	wr := &req.Conn.idle
 	wr.eventsShown += len(fieldList(&req.Reply, "events")) + req.toPass(w.model)
-	if !req.InSecondBurst && w.plan.Mode != "calm" || req.blockedAhead < 0 || !w.settledSince(req.CallAt) {
+	if !w.isQuiet(req) || req.blockedAhead < 0 {
 		return nil
 	}
 	w.checked("D8 liveness")

@@ -19,7 +19,7 @@ const linearBudget = time.Second
 // undecided counts the partitions for which the time was too short.
 func (r *Result) CheckLinear() (v *Violation, undecided int) {
 	w := r.world
-	if w.unchecked["D4 linearizable"] || w.givenUp {
+	if w.unchecked["D4 linearizable"] {
 		return nil, 0
 	}
 	parts, err := linear.Split(w.plainHistory())
@@ -27,7 +27,7 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 		return violated("D4 linearizable", "%v", err), 0
 	}
 	for i, p := range parts {
-		if w.model.partitions[i].lostEvents || !w.readBackDone {
+		if w.hasGap(w.model.partitions[i]) || !w.readBackDone {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
 			w.counters.Add("partitions that porcupine can't judge", 1)
@@ -45,12 +45,15 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 	return nil, undecided
 }
 
+// hasGap says whether events of a partition are lost, or were hidden from the last read by damage beyond repair.
+func (w *World) hasGap(p *partitionLog) bool { return p.lostEvents || w.beyondRepair && p.hadHole }
+
 // plainHistory is what clients asked and were answered, without anything that the world
 // or the model knows besides, but for which of several variants landed.
 func (w *World) plainHistory() *linear.History {
 	h := &linear.History{Partitions: w.knobs.Partitions}
 	for _, p := range w.model.partitions {
-		h.Lost = append(h.Lost, p.lostEvents)
+		h.Lost = append(h.Lost, w.hasGap(p))
 	}
 	plain := make(map[*Append]*linear.Append)
 	for ap := range w.model.allAppends {

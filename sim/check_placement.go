@@ -44,7 +44,7 @@ func (w *World) checkMap(m *machine, f *event.Remapped) *Violation {
 			return nil
 		}
 	}
-	if w.maps = append(w.maps, f.Map); w.settled != nil && !w.recovered && !w.anyDamage() {
+	if w.maps = append(w.maps, f.Map); w.settled != nil && !w.recovered {
 		return violated("S28 settled", "a settled cluster goes on from map %v to %v", w.settled, f.Map)
 	}
 	for b := range f.Map.Buckets {
@@ -175,7 +175,7 @@ func (w *World) unsettled() string {
 	if missed < 0 && slices.Max(loads) > slices.Min(loads)+1 {
 		return fmt.Sprintf("the nodes have %v copies", p.Loads())
 	}
-	if missed < 0 && !w.anyDamage() {
+	if missed < 0 {
 		return unevenLeaders(p)
 	}
 	return ""

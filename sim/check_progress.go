@@ -1,6 +1,10 @@
 package sim
 
-import "sierradb/core/actor"
+import (
+	"fmt"
+
+	"sierradb/core/actor"
+)
 
 // Subscriptions never stall (rule D5). When nothing else is in the way, a visible event
 // is sent in bounded time, and in the end every subscription has got all that it
@@ -151,7 +155,9 @@ func (w *World) finishSubscriptions(strict bool) {
 	w.counters.Add("subscriptions followed to the end", live)
 	most := serveMax + actor.Instant(owed)*actor.Second/2
 	w.runUntil(w.sched.Now()+most, func() bool {
-		w.violate(w.checkStalled())
+		if w.undisturbed() {
+			w.violate(w.checkStalled())
+		}
 		return w.violation != nil || w.subscriptionsDone()
 	})
 	if strict && w.violation == nil && !w.subscriptionsDone() {
@@ -190,7 +196,8 @@ func (w *World) nameUndelivered() string {
 			}
 		}
 		if len(c.acksDue)+len(c.resubscribe)+len(c.conn.waiting) > 0 {
-			return "a client has requests that are not answered"
+			return fmt.Sprintf("client %d has %d acknowledgements to send and %d subscriptions to make, and waits for %v",
+				c.n, len(c.acksDue), len(c.resubscribe), c.conn.waiting)
 		}
 	}
 	return "messages are on their way"

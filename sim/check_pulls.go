@@ -73,7 +73,8 @@ func (w *World) checkPull(req *Request) *Violation {
 			}
 		}
 	}
-	if more && !left && !slices.ContainsFunc(w.model.partitions, func(p *partitionLog) bool { return p.hadHole }) {
+	hadHole := func(p *partitionLog) bool { return p.hadHole }
+	if more && !left && !(slices.ContainsFunc(w.model.partitions, hadHole) && w.excuse("more beside a hole")) {
 		return violated("D3 positions", "%s says that there are more events, and there are none", req)
 	}
 	w.positions.note(text, at)

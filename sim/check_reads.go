@@ -119,9 +119,9 @@ func (w *World) checkScan(req *Request) *Violation {
 	for _, n := range lengthsIn(records, req.tickRange(w.model)) {
 		want := inRange(records[:n], &req.Selection)
 		last = req.matches(want, events.Elems, yes)
-		if last != nil && yes && len(events.Elems) > 0 && req.Conn.machine.holeIn(req.Selection.Partition) {
-			last = req.matches(want, events.Elems, false) // more events may be lost: the next page says so
-			req.endsAtHole = last == nil
+		if last != nil && yes && len(events.Elems) > 0 && req.Conn.machine.holeIn(req.Selection.Partition) &&
+			req.matches(want, events.Elems, false) == nil && w.excuse("more beside a hole") {
+			last, req.endsAtHole = nil, true // more events may be lost: the next page says so
 		}
 		if last == nil && n == 0 && req.Selection.From <= req.Selection.To && req.Selection.Limit > 0 {
 			return w.checkEmpty(req)

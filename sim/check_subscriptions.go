@@ -354,7 +354,7 @@ func (cn *conn) checkStopped(since actor.Instant) *Violation {
 		cn.machine.spaceShortAt > since || cn.machine.pausedSince(since) > 0 {
 		return nil
 	}
-	if trouble, _ := w.troubled(since); trouble && len(w.machines) > 1 {
+	if len(w.machines) > 1 { // whose own stop hands leaders over
 		return nil // the scan waits for a leader
 	}
 	w.checked("D5 long polls")

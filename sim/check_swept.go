@@ -89,8 +89,7 @@ func (m *machine) saidSince(req *Request) (since actor.Instant) {
 func (m *machine) checkSwept(req *Request) *Violation {
 	upTo, since := slices.Clone(req.Deletion.upTo), m.saidSince(req)
 	for b, at := range m.refilledAt {
-		if at > 0 && at >= since && upTo[b] > 0 {
-			m.w.counters.Add("buckets not searched, since they were refilled", 1)
+		if at > 0 && at >= since && upTo[b] > 0 && m.w.excuse("copy refilled after its sweep") {
 			upTo[b] = 0
 		}
 	}

@@ -474,7 +474,7 @@ func TestCheck_Damage(t *testing.T) {
 // TestModel_LosableEntries: damage may cost entries above the highest commit index
 // that the disk names, and no other.
 func TestModel_LosableEntries(t *testing.T) {
-	f := func(exempt uint64, property string) *handmade {
+	f := func(exempt uint64, strict bool, property string) *handmade {
 		t.Helper()
 		m := newHandmade(t)
 		m.land(1, m.wants("a"))
@@ -482,14 +482,16 @@ func TestModel_LosableEntries(t *testing.T) {
 		b := m.w.model.buckets[0]
 		n := b.nodes[0]
 		*n.loss = damage.Loss{Possible: true, MustKeep: exempt}
+		m.w.strict = strict
 		m.w.model.beginLife(0)
 		wantBroken(t, m.w.model.Apply(0,
 			&event.Applied{Index: 1, Term: 1, Kind: uint8(segment.Transaction), Data: b.entries[0].data}), "")
 		wantBroken(t, m.w.model.Apply(0, &event.Applied{Index: 2, Term: 2, Kind: uint8(segment.Empty)}), property)
 		return m
 	}
-	f(2, "D3 immutable")
-	m := f(1, "")
+	f(2, false, "D3 immutable")
+	f(1, true, "D3 immutable") // the plan damages nothing, whatever else says so
+	m := f(1, false, "")
 	lost := m.w.model.appends[1]
 	if !lost.LostToDamage || lost.Landed != nil || len(m.w.model.partitions[0].records) != 1 {
 		t.Errorf("the lost entry is still there: %+v", lost)

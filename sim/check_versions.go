@@ -31,9 +31,7 @@ func (w *World) gateMayBeClosed(req *Request) bool {
 	if !strings.Contains(req.Reply.Text(), "format 3") {
 		return false
 	}
-	return !w.settledSince(req.CallAt-heardWithin) || slices.ContainsFunc(w.machines, func(m *machine) bool {
-		return !m.isSpare && (m.isOld() || m.troubledSince(req.CallAt-heardWithin))
-	})
+	return !w.settledSince(req.CallAt-heardWithin) || slices.ContainsFunc(w.machines, (*machine).isOld)
 }
 
 // checkGate checks that no leader has begun the own partition of a bucket while another node has an old program. The

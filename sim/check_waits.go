@@ -23,10 +23,8 @@ func (w *World) askCutOff(m *machine, bucket int) bool {
 		return true // it gives up as soon for another reason
 	}
 	w.pass(max(0, m.hearsUntil+deposedMax-w.sched.Now()))
-	c := newClient(w, len(w.clients))
-	w.clients = append(w.clients, c)
-	c.queueOnly, c.toMake, c.resubscribe = true, 0, nil
-	c.rivalry = rivalry{until: w.sched.Now() + forLong, node: m.index, inside: true}
+	c := w.addClient(m.index)
+	c.rivalry = rivalry{until: w.sched.Now() + forGood, node: m.index, inside: true}
 	stream := c.gen.streamIn(bucket, "cut-off-")
 	for _, req := range []*Request{
 		c.gen.appendTo(stream, event.Expected{}), c.gen.esver(event.StreamKey{Key: homeOf(stream), ID: stream}, false),

@@ -41,7 +41,8 @@ type Client struct {
 
 func newClient(w *World, n int) *Client {
 	c := &Client{
-		w: w, n: n, toMake: w.knobs.Requests, rand: actor.NewRand(actor.Mix(w.plan.Seed^uint64(n)<<20) + 0xc11),
+		w: w, n: n, at: n % len(w.machines), toMake: w.knobs.Requests,
+		rand:          actor.NewRand(actor.Mix(w.plan.Seed^uint64(n)<<20) + 0xc11),
 		knownVersions: make(map[event.StreamKey]event.Version), subsByNumber: make(map[int]*subscription),
 	}
 	if w.knobs.NeverReads && n == 0 {
@@ -323,9 +324,6 @@ func (c *Client) answered(req *Request) {
 		w.violate(w.checkDeclared(req, code))
 	}
 	v := w.checkReply(req)
-	if v == nil && req.Outcome == Done {
-		w.noteMajority(req)
-	}
 	w.recorder.requestAnswered(req)
 	w.violate(v)
 	if req.Outcome == Unknown || req.code() == "DISKFULL" && c.rand.Chance(2, 3) {

@@ -41,9 +41,12 @@ func (g *Gen) disconnectSoon() { g.disconnectWithin(2 * g.knobs.TransitMax) }
 
 // disconnectWithin makes the client lose its connection after max at the latest.
 func (g *Gen) disconnectWithin(most actor.Instant) {
+	if g.w.healed {
+		return
+	}
 	c, cn := g.c, g.c.conn
 	g.w.sched.After(actor.Instant(g.Uint64n(uint64(most)+1)), func() {
-		if c.conn == cn && !g.w.healed && g.w.violation == nil {
+		if c.conn == cn && !g.w.over() {
 			if c.n < g.knobs.Clients {
 				g.w.disconnects = append(g.w.disconnects, plan.Fault{
 					Kind: plan.ConnectionLoss, At: g.w.sched.Now(), Arg: int64(c.n),

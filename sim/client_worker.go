@@ -44,7 +44,7 @@ func (o *order) succeeded() bool { return o.done && !o.reply.IsError() }
 // dial connects to any node that is up, or returns nil.
 func (t *team) dial() *line {
 	m := t.w.members[t.rand.Intn(len(t.w.members))]
-	if !m.up() || m.off {
+	if !m.up() || m.off || m.faulty {
 		return nil
 	}
 	l := &line{m: m, node: m.node, id: m.node.Connect()}

@@ -11,7 +11,7 @@ import (
 )
 
 // In a run with deletions and faults of clocks, an operator keeps some streams for a day, appends to them, and now and
-// then says that the clock is right. When the faults are over, he corrects all clocks.
+// then says that the clock is right. When the faults are over, the operator corrects all clocks.
 
 // clockRun is the true time of a run, and how far that operator is.
 type clockRun struct {
@@ -124,7 +124,7 @@ func (m *machine) setClock(millis int64) {
 // correctClocks sets all clocks to the true time, and shortens the rule, so that all of its events have to expire.
 // It returns false when the run is over.
 func (w *World) correctClocks(c *Client) bool {
-	if !w.clocksAreWild() && !w.plan.Has(plan.WrongClock, plan.Suspend) {
+	if w.correctedAt != 0 || !w.clocksAreWild() && !w.plan.Has(plan.WrongClock, plan.Suspend) {
 		return true
 	}
 	for _, m := range w.machines {

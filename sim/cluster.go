@@ -8,7 +8,6 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/placement"
 	"sierradb/netsim"
 	"sierradb/node/home"
 	"sierradb/node/replica"
@@ -34,9 +33,6 @@ func (w *World) connectMachines() {
 			DropOneIn: k.LinkDropOneIn, CopyOneIn: k.LinkCopyOneIn, InOrder: k.LinkInOrder, BytesMilli: k.LinkBytes})
 	if !w.isSpread() {
 		w.slowLinks()
-	}
-	for i, c := range w.clients {
-		c.at = i % len(w.machines)
 	}
 }
 
@@ -70,7 +66,7 @@ func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Proce
 }
 
 // chooseMachine chooses where a client connects: it stays with its node while that is up, but
-// changes now and then. At the end it avoids nodes that damage has hurt. It returns nil if no node
+// changes now and then. After the faults it avoids the faulty minority. It returns nil if no node
 // is up.
 func (c *Client) chooseMachine() *machine {
 	machines := c.w.machines
@@ -84,7 +80,7 @@ func (c *Client) chooseMachine() *machine {
 		return r.choose(machines)
 	}
 	good := func(m *machine) bool {
-		return m.up() && !(c.w.healed && (m.isHurt() || !slices.Contains(c.w.members, m)))
+		return m.up() && !(c.w.healed && (m.faulty || !slices.Contains(c.w.members, m)))
 	}
 	if !good(machines[c.at]) || !c.queueOnly && c.w.plan.Script == nil && c.rand.Chance(1, 4) {
 		c.at = c.rand.Intn(len(machines))
@@ -103,7 +99,6 @@ func (w *World) breakLink(f *plan.Fault) {
 	now := w.sched.Now()
 	until := now + f.For
 	w.counters.Add("faults of links", 1)
-	w.linksBrokenUntil = max(w.linksBrokenUntil, until)
 	switch f.Kind {
 	case plan.LinkCut:
 		w.net.Cut(f.Node, f.To, until)
@@ -176,9 +171,6 @@ func (m *machine) meetPeers() {
 // nodes follow.
 const electMax = 15 * actor.Second
 
-// amnesiaMax is how much longer that takes if replicas ask what they have forgotten, and too few can tell.
-const amnesiaMax = 30 * actor.Second
-
 // awaitLeaders waits for that. A node alone leads when it has started.
 func (w *World) awaitLeaders() {
 	if len(w.machines) == 1 {
@@ -186,27 +178,15 @@ func (w *World) awaitLeaders() {
 	}
 	began := w.sched.Now()
 	w.checked("D8 liveness")
-	most := electMax
-	if slices.ContainsFunc(w.members, (*machine).isHurt) || slices.ContainsFunc(w.machines, (*machine).isMissed) {
-		most += amnesiaMax
-	}
-	w.runUntil(began+most, func() bool {
-		if slices.ContainsFunc(w.members, func(m *machine) bool { return m.up() && m.heardAt == 0 }) {
-			return false
-		}
-		return w.withoutLeader(true) < 0 || w.sched.Now() > began+electMax/2 && w.withoutLeader(false) < 0
+	w.runUntil(began+electMax, func() bool {
+		return !slices.ContainsFunc(w.members, func(m *machine) bool { return m.up() && m.heardAt == 0 }) &&
+			w.withoutLeader() < 0
 	})
-	w.peak("time until all buckets have leaders, % of its bound", uint64(w.sched.Now()-began), uint64(most))
-	if b := w.withoutLeader(false); w.violation == nil && b >= 0 {
-		w.violate(violated("D8 liveness", "bucket %d has no leader that all nodes follow within %s", b, seconds(most)))
+	w.peak("time until all buckets have leaders, % of its bound", uint64(w.sched.Now()-began), uint64(electMax))
+	if b := w.withoutLeader(); b >= 0 {
+		w.violate(violated("D8 liveness", "bucket %d has no leader that all nodes follow within %s", b, seconds(electMax)))
 	}
 	w.settledAt = w.sched.Now()
-	for _, m := range w.members {
-		m.behind = false
-		for i, b := range w.model.buckets {
-			m.behind = m.behind || m.holds(i) && m.log(i).next <= uint64(len(b.entries))
-		}
-	}
 }
 
 // settledSince says whether all buckets have had their leaders since t, without a fault.
@@ -214,9 +194,8 @@ func (w *World) settledSince(t actor.Instant) bool {
 	return len(w.machines) == 1 || 0 < w.settledAt && w.settledAt <= t
 }
 
-// withoutLeader returns a bucket without a leader whose log all nodes have applied, or -1. Unless all
-// is set, those may lag whose leader has damage: it can't send what it can't read.
-func (w *World) withoutLeader(all bool) int {
+// withoutLeader returns a bucket without a leader whose log all nodes have applied, or -1.
+func (w *World) withoutLeader() int {
 	for i, b := range w.model.buckets {
 		if len(b.leaders) == 0 {
 			return i
@@ -225,15 +204,9 @@ func (w *World) withoutLeader(all bool) int {
 		if p := w.machines[last.node].process; !p.Alive() || p.Life != last.life {
 			return i
 		}
-		if l := w.machines[last.node]; !all && (l.hasHoles(i) || l.disk.IsCorrupt(i)) {
-			continue
-		}
 		for _, m := range w.members {
 			h, ok := m.process.Actor(replica.ID(event.BucketID(i))).(*home.Home)
-			if ok && h.Seeks() && (all || !w.anyDamage()) {
-				return i
-			}
-			if m.holds(i) && m.log(i).next <= max(last.first, uint64(len(b.entries))) && !m.isDamaged[i] && !m.hasHoles(i) {
+			if ok && h.Seeks() || m.holds(i) && m.log(i).next <= max(last.first, uint64(len(b.entries))) {
 				return i
 			}
 		}
@@ -241,77 +214,36 @@ func (w *World) withoutLeader(all bool) int {
 	return -1
 }
 
-// recoverMax is how long a cluster may feel a fault that is over: an election, some of whose
-// messages are lost, and followers that catch up.
-const recoverMax = 4 * actor.Second
-
-// troubledSince says whether anything since t may keep the node from doing its part in time.
-func (m *machine) troubledSince(t actor.Instant) bool {
-	return !m.up() || m.startedAt > t || m.stalledUntil > t || m.spaceWasShort(t) || m.slowDisk > 0 ||
-		slices.Contains(m.isHalted, true) || slices.Contains(m.isDamaged, true)
-}
-
-// isGone says whether the node has been down since t.
-func (m *machine) isGone(t actor.Instant) bool { return m.node == nil && m.downSince <= t }
-
-// troubled says whether anything since t may keep a cluster from answering in time: a broken link,
-// or a node that was not well. A minority may be gone for good. gone is how many are.
-func (w *World) troubled(t actor.Instant) (trouble bool, gone int) {
-	t -= recoverMax
-	if w.knobs.LinkCopyOneIn > 0 {
-		t -= w.net.Longest() // copies of what a leader sent before it died keep the others waiting
-	}
-	if w.knobs.LinkDropOneIn > 0 && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.isGone(t) }) {
-		t -= recoverMax / 2 // each vote is needed then, and one that is lost costs a whole election
-	}
-	trouble = w.linksBrokenUntil > t || w.knobs.LinkDropOneIn > 0 && w.knobs.AppendTimeout <= 2*actor.Second && !w.healed
-	for _, m := range w.machines {
-		if m.isSpare || m.isGone(t) && w.placed.State(m.index) == placement.Removed {
-			continue
-		}
-		if m.isGone(t) {
-			gone++
-		} else if m.troubledSince(t) {
-			trouble = true
-		}
-	}
-	if gone > 0 {
-		// Too few may know what a replica has forgotten.
-		trouble = trouble || slices.ContainsFunc(w.machines, func(m *machine) bool {
-			return m.amnesias > 0 || m.amnesiaOverAt > t
-		})
-	}
-	return trouble || 2*gone >= w.votesMin(), gone
-}
-
-// clusterExplains says whether the state of other nodes explains an error.
+// clusterExplains says whether faults of other nodes, or of links, explain an error. While they strike, a cluster owes
+// its clients only a true answer in time. The liveness phase demands service.
 func (w *World) clusterExplains(req *Request, code string) bool {
-	if len(w.machines) == 1 {
+	some := func(is func(*machine) bool) bool { return slices.ContainsFunc(w.machines, is) }
+	switch {
+	case len(w.machines) == 1:
 		return false
-	}
-	if code == "DBOPFAILED" { // the leader reads what an append repeats
-		return req.Append != nil && slices.ContainsFunc(w.machines, func(m *machine) bool {
-			return m.failuresExplainRead(req)
-		})
-	}
-	if code == "READERR" || code == "UNAVAILABLE" && req.Append != nil {
-		if damaged := req.Append != nil && slices.ContainsFunc(w.machines, func(m *machine) bool {
-			// A follower keeps the answer until earlier ones have theirs. The leader may have been repaired by then.
-			return m.damageExplains(req) || m.failuresExplainRead(req) ||
-				m.damagedUntil[w.model.bucketOf(req.Append.Partition)] > req.CallAt
-		}); damaged || code == "READERR" {
-			return damaged
-		}
-	}
-	if code == "UNAVAILABLE" && req.Conn.machine.isFrozenFor(req) {
+	case code == "UNAVAILABLE":
 		return true
+	case req.Append == nil:
+		return false
+	case code == "DBOPFAILED": // the leader reads what an append repeats
+		return some(func(m *machine) bool { return m.failuresExplainRead(req) })
+	case code == "READERR":
+		return w.damageExplains(req) || some(func(m *machine) bool { return m.failuresExplainRead(req) })
+	case code == "DISKFULL":
+		return some(func(m *machine) bool { return m.spaceWasShort(req.CallAt - heardWithin) })
 	}
-	trouble, _ := w.troubled(req.CallAt)
-	switch code {
-	case "BUSY", "DISKFULL", "READONLY", "TIMEOUT":
-		return trouble && req.Append != nil
+	return code == "BUSY" || code == "TIMEOUT" || code == "READONLY"
+}
+
+// damageExplains says whether damage on any node that may have served a request explains its failure.
+func (w *World) damageExplains(req *Request) bool {
+	if req.Append == nil {
+		return slices.ContainsFunc(w.servers(req), func(m *machine) bool { return m.damageExplains(req) })
 	}
-	return trouble && code == "UNAVAILABLE"
+	return slices.ContainsFunc(w.machines, func(m *machine) bool {
+		// A follower keeps the answer until earlier ones have theirs. The leader may have been repaired by then.
+		return m.damageExplains(req) || m.damagedUntil[w.model.bucketOf(req.Append.Partition)] > req.CallAt
+	})
 }
 
 // leaderChanged says whether another replica began to lead while an append was under way, or just before. A leader may
@@ -325,14 +257,4 @@ func (w *World) leaderChanged(req *Request) bool {
 // it takes no appends for it.
 func (w *World) leaderHasHole(p event.PartitionID) bool {
 	return len(w.machines) > 1 && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.holeIn(p) })
-}
-
-// noteMajority counts answers for which a majority was enough.
-func (w *World) noteMajority(req *Request) {
-	if len(w.machines) == 1 || !req.concernsAny(w.model) {
-		return
-	}
-	if trouble, gone := w.troubled(req.CallAt); !trouble && gone > 0 {
-		w.checked("D8 majority")
-	}
 }

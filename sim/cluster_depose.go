@@ -19,7 +19,6 @@ func (w *World) depose(f *plan.Fault) {
 	old := w.machines[leaders[len(leaders)-1].node]
 	const after = 50 * actor.Millisecond
 	until := w.sched.Now() + f.For
-	w.linksBrokenUntil = max(w.linksBrokenUntil, until+after)
 	w.logf("node %d, which leads bucket %d, hears nothing, and is cut off then for %s", old.index, bucket, seconds(f.For))
 	for _, o := range w.machines {
 		switch {

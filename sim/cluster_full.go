@@ -16,21 +16,19 @@ const roundMax = 8 * actor.Second
 
 // fillDisks does that in some runs of three nodes. It returns false when the run is over.
 func (w *World) fillDisks(c *Client) bool {
-	if w.plan.Mode == "calm" || len(w.machines) != 3 || actor.Mix(w.plan.Seed+0xf0)%3 != 1 || w.anyDamage() {
+	if w.plan.Mode == "calm" || len(w.machines) != 3 || actor.Mix(w.plan.Seed+0xf0)%2 != 1 {
 		return true
 	}
 	room := w.rand.Intn(3)
 	for _, m := range w.machines {
 		if m.index != room {
-			m.disk.SetCapacity(m.disk.Used())
-			m.spaceShort = true
-			m.logf("the disk is full")
+			m.fillDisk()
 		}
 	}
 	bucket := w.rand.Intn(w.knobs.Buckets)
 	refused := false
 	for range 40 {
-		if refused = w.followAnswers(c, bucket); refused || w.violation != nil || w.givenUp {
+		if refused = w.followAnswers(c, bucket); refused || w.over() {
 			break
 		}
 	}
@@ -38,14 +36,24 @@ func (w *World) fillDisks(c *Client) bool {
 		w.counters.Add("clusters with too many full disks", 1)
 	}
 	for _, m := range w.machines {
-		if m.spaceShort {
-			m.disk.SetCapacity(0)
-			m.spaceShort, m.spaceShortAt = false, w.sched.Now()
-			m.logf("the disk has room again")
-		}
+		m.emptyDisk()
 	}
 	w.awaitLeaders()
-	return w.violation == nil && !w.givenUp
+	return !w.over()
+}
+
+// fillDisk leaves no space until emptyDisk.
+func (m *machine) fillDisk() {
+	m.disk.SetCapacity(m.disk.Used())
+	m.spaceShort, m.w.settledAt = true, 0
+	m.logf("the disk is full")
+}
+
+func (m *machine) emptyDisk() {
+	if m.disk.SetCapacity(0); m.spaceShort { // errors because of it may still be on the way
+		m.spaceShort, m.spaceShortAt = false, m.w.sched.Now()
+		m.logf("the disk has room again")
+	}
 }
 
 // followAnswers makes an append, and goes where the answers send it. It reports whether that ends because disks are

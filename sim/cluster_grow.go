@@ -45,7 +45,7 @@ func (w *World) grow() {
 	if w.plan.Mode != "calm" && w.rand.Chance(1, 2) {
 		// Its log says once more that it is alone. It must not believe that.
 		first.kill("to lose all that came after the others")
-		first.damageEnd(bucket, known+1)
+		first.damageEnd(bucket, known+1, w.rand.Chance(1, 2))
 		if w.rand.Chance(1, 2) {
 			first.damageState(bucket)
 		}
@@ -57,7 +57,7 @@ func (w *World) grow() {
 // addOthers starts the first machine as one of several, and the others with nothing, and waits until they have all.
 func (w *World) addOthers(c *Client) bool {
 	w.alone = false
-	w.machines[0].restart(0)
+	w.machines[0].restart()
 	for _, m := range w.machines[1:] {
 		m.beginAnew()
 	}

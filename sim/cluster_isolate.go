@@ -3,6 +3,8 @@ package sim
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/sim/plan"
+	"sierradb/vfs"
 )
 
 // When nothing is wrong with a cluster, a leader is cut off with a client, and the others elect and go on. What the
@@ -10,21 +12,17 @@ import (
 // loses what they have stored since, and the new leader, which alone has it still, is cut off, too. The first one and
 // the damaged node can talk to each other, but may not go on.
 
-const (
-	// briefly is how long those two are left to themselves, and forLong a time in which a replica may stop asking what it
-	// has forgotten.
-	briefly = 3 * actor.Second
-	forLong = 45 * actor.Second
-)
+// briefly is how long those two are left to themselves: less than a replica waits as a precaution.
+const briefly = 2 * actor.Second
 
-// isolateLeader does that in some runs of three nodes. It returns false when the run is over.
+// isolateLeader does that in runs of three nodes. It returns false when the run is over.
 func (w *World) isolateLeader(c *Client) bool {
-	if w.plan.Mode == "calm" || len(w.machines) != 3 || actor.Mix(w.plan.Seed+0x3e)%3 != 1 || w.anyDamage() {
+	if w.plan.Mode == "calm" || len(w.machines) != 3 {
 		return true
 	}
 	bucket := w.rand.Intn(w.knobs.Buckets)
 	first, known := w.leaderOf(bucket), uint64(len(w.model.buckets[bucket].entries))
-	refused := w.knobs.AppendTimeout > briefly && w.rand.Chance(1, 2)
+	refused := w.knobs.AppendTimeout > 3*actor.Second && w.rand.Chance(1, 2)
 	if refused {
 		w.cutBulk(first) // the others still confirm that it leads
 	}
@@ -49,42 +47,43 @@ func (w *World) isolateLeader(c *Client) bool {
 	if !w.askCutOff(first, bucket) {
 		return false
 	}
-	if !refused {
-		w.loseEnd(w.machines[3-first.index-leader.index], leader, bucket, known)
-	}
-	return w.rejoin(inside)
+	leader = w.leaderOf(bucket) // it may have handed over
+	return (refused || w.loseEnd(w.machines[3-first.index-leader.index], leader, bucket, known)) && w.rejoin(inside)
 }
 
 // loseEnd lets a node lose all of a bucket but the entries up to known. The leader is cut off instead of the one before
-// it.
-func (w *World) loseEnd(m, leader *machine, bucket int, known uint64) {
-	if !m.up() || m.served(bucket).Frozen() != nil || m.served(bucket).LastIndex() == known {
-		return
-	}
+// it, or lost. It returns false when the run is over.
+func (w *World) loseEnd(m, leader *machine, bucket int, known uint64) bool {
 	w.counters.Add("ends of logs lost", 1)
 	m.kill("to lose the end of its log")
-	m.damageEnd(bucket, known+1)
 	w.net.Heal()
-	if w.rand.Chance(1, 2) { // it knows that committed entries are lost, and the first leader has others in their place
-		w.cutOff(leader)
-		m.boot()
-	} else { // it knows no more than that it has lost how it voted
+	how := w.rand.Intn(4)
+	if how >= 2 {
+		m.disk.PowerCut(m.rand, vfs.CutLosesAll) // and with it the notes of what it has confirmed
+	}
+	m.damageEnd(bucket, known+1, how == 3 || how < 2 && w.rand.Chance(1, 2))
+	if how == 1 { // it knows no more than that it has lost how it voted
 		m.damageState(bucket)
 		m.boot()
-		w.cutOff(leader)
 	}
-	alone := briefly
-	if w.rand.Chance(1, 2) {
-		alone = forLong
+	w.cutOff(leader)
+	m.boot()
+	switch {
+	case how == 3: // nothing may show the loss, so a longer absence would be outside the fault model
+		w.pass(briefly)
+	case how == 1 || w.rand.Chance(1, 2):
+		w.pass(choose(w.rand, briefly, plan.LongAbsence))
+	default:
+		return w.acceptLoss(m, leader, bucket, known)
 	}
-	w.pass(alone)
+	return !w.over()
 }
 
 // clientInside lets a new client make appends to a leader that is cut off. Every second one is refused if refused is
 // set.
 func (w *World) clientInside(m *machine, bucket int, refused bool) *Client {
 	c := w.addClient(0)
-	c.rivalry = rivalry{until: w.sched.Now() + 2*forLong, node: m.index, inside: true}
+	c.rivalry = rivalry{until: w.sched.Now() + forGood, node: m.index, inside: true}
 	most := min(w.knobs.Depth, 6)
 	for len(c.queue) < most {
 		pair := c.gen.appendAndRefused(bucket)
@@ -101,21 +100,6 @@ func (w *World) clientInside(m *machine, bucket int, refused bool) *Client {
 	return c
 }
 
-// anyDamage says whether anything is wrong with a disk.
-func (w *World) anyDamage() bool {
-	for _, m := range w.members {
-		if m.isHurt() {
-			return true
-		}
-		for i := -1; i < w.knobs.Buckets; i++ {
-			if !m.disk.IsRestored(i) {
-				return true
-			}
-		}
-	}
-	return false
-}
-
 // leaderOf returns the machine that led a bucket last.
 func (w *World) leaderOf(bucket int) *machine {
 	leaders := w.model.buckets[bucket].leaders
@@ -124,31 +108,21 @@ func (w *World) leaderOf(bucket int) *machine {
 
 // cutOff isolates a node until the network heals.
 func (w *World) cutOff(m *machine) {
-	until := w.sched.Now() + 10*forLong
-	w.linksBrokenUntil = until
-	w.net.Isolate(m.index, until)
+	w.settledAt = 0
+	w.net.Isolate(m.index, w.sched.Now()+forGood)
 	m.logf("it is cut off from the others")
 }
 
 // cutBulk lets the others get only small messages of a node.
 func (w *World) cutBulk(m *machine) {
-	w.linksBrokenUntil = w.sched.Now() + forLong
+	w.settledAt = 0
 	for _, o := range w.machines {
-		w.net.CutBulk(m.index, o.index, w.linksBrokenUntil)
+		w.net.CutBulk(m.index, o.index, w.sched.Now()+forGood)
 	}
 }
 
 // rejoin heals the network, and waits until all nodes are whole and the client that was cut off has its answers.
 func (w *World) rejoin(inside *Client) bool {
 	w.net.Heal()
-	w.linksBrokenUntil = w.sched.Now()
-	if w.violation != nil || w.givenUp {
-		return false
-	}
-	for _, m := range w.machines {
-		if m.isHurt() {
-			m.restart(1)
-		}
-	}
 	return w.awaitStart() && w.runClient(inside, "D8 liveness", "a client of the node that was cut off gets no answers")
 }

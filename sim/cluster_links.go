@@ -1,139 +1,80 @@
 package sim
 
 import (
-	"fmt"
-	"slices"
-
 	"sierradb/core/actor"
-	"sierradb/core/event"
-	"sierradb/netsim"
 	"sierradb/node/replica"
 	"sierradb/sim/plan"
 )
 
-// When nothing else is wrong with a cluster, some of its links are bad for long. Whoever can must go on: after a time
-// in which the nodes may notice, each of them that reaches a majority takes an append to each bucket, and reads it.
-
-const (
-	// noticedWithin is how long nodes may take to find a leader that serves all that can be served.
-	noticedWithin = 25 * actor.Second
-	flapsFor      = 80 * actor.Second
-)
+// When nothing else is wrong with a cluster, some of its links are bad for long. Leaders must not change again and
+// again, and each node that reaches a majority must serve. The liveness phase has the faults that strike a single node.
 
 // badLinks is a way in which links can be bad. Node a leads a bucket, node b is another one.
 type badLinks struct {
 	name    string
-	strike  func(net *netsim.Net, now, until actor.Instant, nodes, a, b int)
-	served  served        // who must have answers then
+	strike  func(w *World, until actor.Instant, a, b *machine)
+	serves  bool          // all nodes must have answers then
 	lasts   actor.Instant // until these are demanded
 	changes int           // of the leader of a bucket with three copies until then, at most
 }
 
-// served says which nodes must serve.
-type served int
-
-const (
-	nobody served = iota
-	others        // all but node a
-	everybody
-)
-
 var allBadLinks = []badLinks{
-	{"all links are slow", func(net *netsim.Net, _, until actor.Instant, nodes, _, _ int) {
-		for node := range nodes {
-			eachLink(nodes, node, func(from, to int) { net.Slow(from, to, until, replica.RoundTripMax/2) })
+	{"all links are slow", func(w *World, until actor.Instant, _, _ *machine) { w.slowAllLinks(until) },
+		true, 15 * actor.Second, 4},
+	{"only small messages pass between all nodes", func(w *World, until actor.Instant, _, _ *machine) {
+		for _, m := range w.machines {
+			m.eachLink(func(from, to int) { w.net.CutBulk(from, to, until) })
 		}
-	}, everybody, noticedWithin, 4},
-	{"only small messages pass from and to node a", func(net *netsim.Net, _, until actor.Instant, nodes, a, _ int) {
-		eachLink(nodes, a, func(from, to int) { net.CutBulk(from, to, until) })
-	}, others, noticedWithin, 4},
-	{"only small messages pass between all nodes", func(net *netsim.Net, _, until actor.Instant, nodes, _, _ int) {
-		for node := range nodes {
-			eachLink(nodes, node, func(from, to int) { net.CutBulk(from, to, until) })
-		}
-	}, nobody, flapsFor, 4},
-	{"the links of node a are thin", func(net *netsim.Net, _, until actor.Instant, nodes, a, _ int) {
-		eachLink(nodes, a, func(from, to int) { net.Thin(from, to, until, 1) })
-	}, others, noticedWithin, 4},
-	{"nodes a and b don't reach each other", func(net *netsim.Net, _, until actor.Instant, _, a, b int) {
-		net.Cut(a, b, until)
-		net.Cut(b, a, until)
-	}, everybody, noticedWithin, 4},
-	{"no message gets from node a to node b", func(net *netsim.Net, _, until actor.Instant, _, a, b int) {
-		net.Cut(a, b, until)
-	}, everybody, noticedWithin, 4},
-	{"node a is cut off again and again", func(net *netsim.Net, now, until actor.Instant, nodes, a, _ int) {
-		eachLink(nodes, a, func(from, to int) { net.Flap(from, to, now, until, 2*actor.Second) })
-	}, others, flapsFor, 10},
+	}, false, 80 * actor.Second, 2 + 80/12}, // each follower tries at once, and later after 12 seconds
+	{"nodes a and b don't reach each other", func(w *World, until actor.Instant, a, b *machine) {
+		w.net.Cut(a.index, b.index, until)
+		w.net.Cut(b.index, a.index, until)
+	}, true, 15 * actor.Second, 4},
+	{"no message gets from node a to node b", func(w *World, until actor.Instant, a, b *machine) {
+		w.net.Cut(a.index, b.index, until)
+	}, true, 15 * actor.Second, 4},
+	{"node a is cut off again and again", func(w *World, until actor.Instant, a, _ *machine) {
+		a.eachLink(func(from, to int) { w.net.Flap(from, to, w.sched.Now(), until, 2*actor.Second) })
+	}, false, 80 * actor.Second, 10},
 	{"node a is cut off again and again, and its connections survive that",
-		func(net *netsim.Net, now, until actor.Instant, nodes, a, _ int) {
-			eachLink(nodes, a, func(from, to int) { net.Stutter(from, to, now, until, 2*actor.Second) })
-		}, others, flapsFor, 10},
-}
-
-// eachLink visits all links of a node.
-func eachLink(nodes, node int, visit func(from, to int)) {
-	for other := range nodes {
-		if other != node {
-			visit(node, other)
-			visit(other, node)
-		}
-	}
+		func(w *World, until actor.Instant, a, _ *machine) {
+			a.eachLink(func(from, to int) { w.net.Stutter(from, to, w.sched.Now(), until, 2*actor.Second) })
+		}, false, 80 * actor.Second, 10},
 }
 
 // spoilLinks does that in runs whose requests wait long enough for their answers. It returns false when the run is
 // over.
 func (w *World) spoilLinks() bool {
-	halted := func(m *machine) bool { return slices.Contains(m.isHalted, true) }
-	if w.knobs.AppendTimeout < 10*actor.Second || w.anyDamage() || slices.ContainsFunc(w.members, halted) {
+	if w.knobs.AppendTimeout < 10*actor.Second {
 		return true
 	}
-	bad := &allBadLinks[actor.Mix(w.plan.Seed+0x11)%uint64(len(allBadLinks))]
-	a := w.leaderOf(w.rand.Intn(w.knobs.Buckets)).index
-	b := w.nextMember(w.machines[a], w.rand.Range(1, len(w.members)-1)).index
-	w.logf("%s: a is %d, b is %d", bad.name, a, b)
+	bad := choose(w.rand, allBadLinks...)
+	a := w.leaderOf(w.rand.Intn(w.knobs.Buckets))
+	b := w.nextMember(a, w.rand.Range(1, len(w.members)-1))
+	w.logf("%s: a is %d, b is %d", bad.name, a.index, b.index)
 	w.counters.Add("clusters with bad links", 1)
 	began := w.sched.Now()
-	w.settledAt, w.linksBrokenUntil = 0, began+10*forLong
-	bad.strike(w.net, began, w.linksBrokenUntil, len(w.machines), a, b)
-
-	var clients []*Client
+	w.settledAt = 0
+	bad.strike(w, began+forGood, a, b)
+	var probes []*probe
 	for _, m := range w.members {
-		if bad.served != others || m.index != a {
-			clients = append(clients, w.addClient(m.index))
-		}
+		probes = append(probes, &probe{c: w.addClient(m.index), m: m})
 	}
-	finished := func() bool { return !slices.ContainsFunc(clients, func(c *Client) bool { return !c.finished() }) }
-	for round := 0; w.sched.Now() < began+bad.lasts && w.violation == nil; round++ {
-		for _, c := range clients {
-			if c.finished() {
-				c.queue = c.gen.appendToEachBucket(fmt.Sprintf("links-%d-%d-", c.at, round))
-				for _, req := range c.queue {
-					req.NoExcuse = false
-				}
-				c.wake(0)
+	for ; w.sched.Now() < began+bad.lasts && !w.over(); w.pass(actor.Second) {
+		for _, p := range probes {
+			if p.advance() {
+				p.bucket = 0
 			}
 		}
-		w.pass(2 * actor.Second)
 	}
-	most := serveMax + actor.Instant(8*w.knobs.Buckets)*actor.Second
-	w.runUntil(w.sched.Now()+most, finished)
-	w.checkChanges(bad, began)
-	w.checked("D8 bad links")
-	if bad.served != nobody && bad.lasts != flapsFor { // a leader that is lost just then is no fault
-		for _, c := range clients { // one after the other: the queue of some runs has no room for the appends of five
-			c.queue = c.gen.appendAndRead(fmt.Sprintf("bad-links-%d-", c.at))
-			c.wake(0)
-			w.runUntil(w.sched.Now()+most, finished)
-		}
-	}
-	if w.violation == nil && !finished() {
-		w.violate(violated("D8 bad links", "%s (a is %d, b is %d), and the clients of others get no answers", bad.name, a, b))
+	w.checkChanges(&bad, began)
+	if w.checked("D8 bad links"); bad.serves && !w.demandService(w.members) {
+		return false
 	}
 	w.net.Heal()
-	w.linksBrokenUntil = w.sched.Now()
+	w.runUntil(w.sched.Now()+serveMax, w.clientsDone)
 	w.awaitLeaders()
-	return w.violation == nil && !w.givenUp
+	return !w.over()
 }
 
 // checkChanges checks how often the leaders have changed since a time.
@@ -160,20 +101,11 @@ func (w *World) slowLinks() {
 		return
 	}
 	w.counters.Add("clusters with slow links", 1)
-	until := w.began + plan.WorkPhase
-	w.linksBrokenUntil = until
-	for node := range w.machines {
-		eachLink(len(w.machines), node, func(from, to int) { w.net.Slow(from, to, until, replica.RoundTripMax/2) })
-	}
+	w.slowAllLinks(w.began + plan.WorkPhase)
 }
 
-// appendAndRead appends to each bucket, and reads what it has appended.
-func (g *Gen) appendAndRead(prefix string) (ops []*Request) {
-	for _, req := range g.appendToEachBucket(prefix) {
-		stream := req.Append.Events[0].Stream
-		read := g.esver(event.StreamKey{Key: req.Append.Key, ID: stream}, false)
-		read.NoExcuse = true
-		ops = append(ops, req, read)
+func (w *World) slowAllLinks(until actor.Instant) {
+	for _, m := range w.machines {
+		m.eachLink(func(from, to int) { w.net.Slow(from, to, until, replica.RoundTripMax/2) })
 	}
-	return ops
 }

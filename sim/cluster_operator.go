@@ -83,7 +83,9 @@ func (w *World) operate() {
 		}
 		c := o.clients[i]
 		c.disconnect()
-		c.at = c.rand.Intn(len(w.machines))
+		if c.at = c.rand.Intn(len(w.machines)); words[0] == "ACCEPT-LOSS" {
+			c.at = i
+		}
 		c.queue = []*Request{{Workload: changeWork, Args: argv(append([]string{"ECLUSTER"}, words...)...)}}
 		c.wake(0)
 	}
@@ -98,6 +100,8 @@ func (w *World) commandsDue() [][]string {
 	due := make([][]string, len(o.clients))
 	for i, leaves := range o.leaves {
 		switch state := w.placed.State(i); {
+		case w.waitsInVain(w.machines[i]):
+			due[i] = []string{"ACCEPT-LOSS"}
 		case state == placement.Active && leaves && w.machines[i].diskLost && w.placed.Loads()[i] == 0:
 			due[i] = []string{"REMOVE", strconv.Itoa(i)}
 		case state == placement.Active && leaves:

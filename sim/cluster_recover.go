@@ -41,7 +41,7 @@ func (w *World) loseMajority(c *Client) bool {
 		}
 	}
 	if m := w.anyMachine(); !slices.Contains(lost, m) && w.rand.Chance(1, 2) { // while the command runs
-		w.sched.After(heardWithin+w.net.Longest()+actor.Instant(w.rand.Intn(2000))*actor.Millisecond, func() { m.restart(1) })
+		w.sched.After(heardWithin+w.net.Longest()+actor.Instant(w.rand.Intn(2000))*actor.Millisecond, func() { m.restart() })
 	}
 	return w.abandon(c, lost) && w.appendThrough(c, w.anyMachine(), "recovered-") && w.readEverything(c)
 }
@@ -104,7 +104,6 @@ func (w *World) abandon(c *Client, lost []*machine) bool {
 		m.abandoned = true
 	}
 	w.net.Heal()
-	w.linksBrokenUntil = w.sched.Now()
 	w.pass(heardWithin + w.net.Longest())
 	for try := range 5 {
 		if c.disconnect(); try > 0 || w.machines[c.at].off {
@@ -146,6 +145,7 @@ func (w *World) forced(m *machine, f *event.Forced) *Violation {
 				b, m.index, kept, o.index, shown)
 		}
 	}
+	w.excuse("loss accepted")
 	w.counters.Add("entries given up", uint64(len(w.model.buckets[b].entries)-kept))
 	w.model.loseFrom(b, kept)
 	w.groups[b] = group{forcedOn: m}

@@ -23,7 +23,7 @@ const (
 
 // replaceNode does that in some runs. It returns false when the run is over.
 func (w *World) replaceNode(c *Client) bool {
-	if w.plan.Mode == "calm" || actor.Mix(w.plan.Seed+0x3e)%3 != 0 || w.anyDamage() {
+	if w.plan.Mode == "calm" || actor.Mix(w.plan.Seed+0x3e)%3 != 0 {
 		return true
 	}
 	first := w.anyMachine()
@@ -58,7 +58,7 @@ func (w *World) replaceNode(c *Client) bool {
 func (w *World) awaitWell(c *Client) bool {
 	c.disconnect()
 	c.at = w.anyMachine().index
-	began := max(w.sched.Now(), w.linksBrokenUntil) // with the longest round trip, every second election is split
+	began := w.sched.Now()
 	for wrong := "nobody was asked"; wrong != ""; {
 		if w.sched.Now() > began+joinMax {
 			w.violate(violated("D8 liveness", "%s, %s after a node has joined", wrong, seconds(joinMax)))
@@ -101,7 +101,7 @@ func (m *machine) newDisk() {
 	salt := m.disk.Salt
 	m.disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: m.w.knobs.Sector}))
 	m.disk.Salt = salt
-	m.peerID, m.backups, m.unsynced = "", backups{}, nil
+	m.peerID, m.backups, m.unsynced, m.bootID, m.rebootedAt = "", backups{}, nil, m.disk.Boot(), 0
 	clear(m.hadHole)
 	for i, b := range m.w.model.buckets {
 		b.nodes[m.index] = &nodeLog{next: 1, loss: m.disk.Loss(i)}

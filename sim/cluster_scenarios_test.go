@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"strconv"
 	"testing"
 
@@ -51,7 +50,7 @@ var scenarios = []struct {
 	tell        func(h *scene)
 }{
 	{"a cut-off leader returns", "The leader is cut off, the others take events. When it is back it must take over " +
-		"their log, not continue its own.", 9, func(h *scene) {
+		"their log, not continue its own.", 8, func(h *scene) {
 		h.fault(plan.Fault{Kind: plan.CutLeader, At: 4000 * ms, For: 4000 * ms})
 		for i := range 12 {
 			h.append(i%3, 3500*ms+actor.Instant(i)*500*ms)
@@ -70,7 +69,7 @@ var scenarios = []struct {
 		}
 	}},
 	{"the leader dies while a replica lags", "Node 2 misses events that the others acknowledged. " +
-		"Then one of those dies: node 2 must not lead before it has them.", 10, func(h *scene) {
+		"Then one of those dies: node 2 must not lead before it has them.", 8, func(h *scene) {
 		h.fault(plan.Fault{Kind: plan.Isolate, Node: 2, At: 3500 * ms, For: 2500 * ms})
 		h.fault(plan.Fault{Kind: plan.Down, Node: 0, At: 6000 * ms, For: 6000 * ms})
 		for i := range 8 {
@@ -143,16 +142,21 @@ func TestCluster_Scenarios(t *testing.T) {
 				k.Buckets, k.Partitions, k.Clients, k.Depth, k.AppendTimeout = 1, 1, 3, 4, 2*actor.Second
 				k.Requests, k.Weights, k.MalformedOneIn, k.Retries, k.NeverReads, k.LinkDropOneIn = 0, nil, 0, 0, false, 0
 				k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
+				k.Workers, k.Drills = 0, false
 				h := &scene{p: p}
 				s.tell(h)
 				r := Run(p, options(t))
 				if r.Violation != nil {
 					t.Fatalf("%s\nseed %d: %v", s.story, seed, r.Violation)
 				}
-				n := r.Counters["ok EAPPEND"] + r.Counters["ok EMAPPEND"]
-				if n < uint64(s.acked) || r.Counters["checked D3 same bytes"] == 0 {
-					t.Errorf("seed %d: %d appends were acknowledged, expected %d and more: %s",
-						seed, n, s.acked, fmt.Sprint(r.Counters))
+				n := 0
+				for _, req := range r.world.history {
+					if req.Append != nil && req.Outcome == Done && !req.AfterHealing {
+						n++
+					}
+				}
+				if n < s.acked || r.Counters["checked D3 same bytes"] == 0 {
+					t.Errorf("seed %d: %d appends were acknowledged, expected %d and more", seed, n, s.acked)
 				}
 			}
 		})

@@ -15,6 +15,7 @@ import (
 	"sierradb/internal/heavy"
 	"sierradb/sim/damage"
 	"sierradb/sim/mutants"
+	"sierradb/sim/plan"
 )
 
 // Schedules that break simpler designs of a cluster whose buckets move. Each begins with a cluster that is well. All
@@ -38,7 +39,7 @@ var scenes = []struct {
 		few, many := s.machines[:2], s.machines[2:]
 		for _, m := range few {
 			m.factor = 3
-			m.restart(1)
+			m.restart()
 			for _, o := range many {
 				s.cut(m, o)
 			}
@@ -60,10 +61,10 @@ var scenes = []struct {
 		s.operator.leaves[0] = false
 		s.until("it has the only vote", func() bool { return len(s.groups[bucket].last.Voters) == 1 })
 		founder.kill("to lose all that came after it was alone")
-		founder.damageEnd(bucket, known+1)
+		founder.damageEnd(bucket, known+1, true)
 		s.cutOff(founder)
 		founder.boot()
-		s.pass(forLong)
+		s.pass(plan.LongAbsence)
 		s.expect(s.leaderOf(bucket) != founder, "the founder leads again, by itself")
 		s.expect(s.answer(s.append(s.leaderOf(bucket), bucket)) == "", "the new home takes no append")
 	}},
@@ -102,8 +103,8 @@ var scenes = []struct {
 	{"the only node that is left has heard no other since its start", threeByThree, "", func(s *stage) {
 		last := s.machines[0]
 		s.cutOff(last)
-		last.restart(1)
-		s.pass(forLong)
+		last.restart()
+		s.pass(plan.LongAbsence)
 		s.abandon(s.c, s.machines[1:3])
 		s.expect(s.answer(s.append(last, 1)) == "", "it takes no append")
 	}},
@@ -129,10 +130,10 @@ var scenes = []struct {
 		reader := s.members[slices.IndexFunc(s.members, func(m *machine) bool {
 			return m != fresh && !slices.Contains(before, m)
 		})]
-		s.linksBrokenUntil = s.sched.Now() + forLong
+		s.settledAt = 0
 		for _, m := range before { // the reader hears who leads, and gets events from the new home alone
-			s.net.CutBulk(m.index, fresh.index, s.linksBrokenUntil)
-			s.net.CutBulk(m.index, reader.index, s.linksBrokenUntil)
+			s.net.CutBulk(m.index, fresh.index, s.sched.Now()+forGood)
+			s.net.CutBulk(m.index, reader.index, s.sched.Now()+forGood)
 		}
 		for range 3 {
 			read := s.start(reader, s.c.gen.epseq(1, "1"))
@@ -204,13 +205,13 @@ var scenes = []struct {
 			s.loseDirectory(m, 1)
 			m.boot()
 		}
-		s.pass(forLong)
-		s.linksBrokenUntil = s.sched.Now() + 10*forLong // any error is right
+		s.pass(plan.LongAbsence)
+		s.settledAt = 0 // any error is right
 		for _, m := range []*machine{holders[0], s.stranger(1)} {
 			s.expect(s.answer(s.append(m, 1)) == "UNAVAILABLE", "node %d takes the bucket for a new one", m.index)
 			s.expect(s.answer(s.start(m, s.c.gen.epseq(1, "1"))) == "UNAVAILABLE", "node %d takes it for empty", m.index)
 		}
-		s.givenUp = true // only a backup would help
+		s.ended = true // only a backup would help
 	}},
 	{"one home loses the directory of a bucket", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
@@ -250,7 +251,7 @@ var scenes = []struct {
 		s.until("it is mended from the other copy", func() bool { return best.disk.IsRestored(1) })
 	}},
 	{"a node is lost, and another has lost the end of its log", fiveByThree, "", func(s *stage) {
-		s.loseAndDamage(func(m *machine, last uint64) { m.damageEnd(1, last) })
+		s.loseAndDamage(func(m *machine, last uint64) { m.damageEnd(1, last, true) })
 	}},
 	{"a node is lost, and another has lost how it voted", fiveByThree, "", func(s *stage) {
 		s.loseAndDamage(func(m *machine, _ uint64) { m.damageState(1) })
@@ -266,7 +267,7 @@ var scenes = []struct {
 	}},
 	{"a new node knocks at two, and one of them passes it on late", fiveByThree, "joined-twice", func(s *stage) {
 		late := s.follower(0)
-		s.linksBrokenUntil = s.sched.Now() + forLong
+		s.settledAt = 0
 		s.net.Isolate(late.index, s.sched.Now()+6*actor.Second)
 		s.operator.joining = uuid.UUID{1}
 		late.takeKnock(&placement.Change{Kind: placement.Join, ID: s.operator.joining})
@@ -277,10 +278,10 @@ var scenes = []struct {
 		s.pass(s.knobs.LinkDelayMax)
 		for _, o := range s.members { // they forget that they have heard it
 			if o != late {
-				o.restart(1)
+				o.restart()
 			}
 		}
-		s.pass(forLong)
+		s.pass(plan.LongAbsence)
 		s.expect(len(s.placed.Nodes) == m.index+1, "it has two indexes: %v", s.placed.Nodes)
 	}},
 	{"the disk of a new node is nearly full", fiveByThree, "moved-to-full-disk", func(s *stage) {
@@ -297,10 +298,10 @@ var scenes = []struct {
 	{"a new leader is asked before it has applied its term", fiveByThree, "asked-too-early", func(s *stage) {
 		old, relay := s.leaderOf(1), s.stranger(1)
 		s.expect(s.answer(s.append(relay, 1)) == "", "an append fails")
-		s.linksBrokenUntil = s.sched.Now() + forLong
+		s.settledAt = 0
 		followers := slices.DeleteFunc(s.holders(1), func(m *machine) bool { return m == old })
 		for _, m := range followers { // they store the append, and don't hear that it is committed
-			s.net.Cut(m.index, old.index, s.linksBrokenUntil)
+			s.net.Cut(m.index, old.index, s.sched.Now()+forGood)
 		}
 		last := followers[0].served(1).LastIndex()
 		req := s.append(relay, 1)
@@ -319,9 +320,9 @@ var scenes = []struct {
 		before := s.holders(1)
 		s.operator.leaves[s.follower(1).index] = true
 		fresh := s.newHome(1, before)
-		s.linksBrokenUntil = s.sched.Now() + forLong
+		s.settledAt = 0
 		for _, m := range before {
-			s.net.CutBulk(fresh.index, m.index, s.linksBrokenUntil)
+			s.net.CutBulk(fresh.index, m.index, s.sched.Now()+forGood)
 		}
 		c := s.addClient(fresh.index)
 		c.queueOnly = false // so that it sends before the first answer
@@ -357,9 +358,7 @@ func playScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *V
 	if !s.over() {
 		play(s)
 	}
-	s.mend()
-	s.heal()
-	if !s.over() && s.goOn() {
+	if s.heal(nil); !s.over() && !s.ended && s.healAll() && s.demandService(s.members) {
 		s.readEverything(s.addClient(s.anyMachine().index))
 	}
 	return s.violation

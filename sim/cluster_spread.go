@@ -127,7 +127,7 @@ func (m *machine) forgetCopy(bucket int) {
 	m.w.model.buckets[bucket].nodes[m.index] = &nodeLog{next: 1, loss: old.loss, away: old.away, wasAway: old.wasAway}
 	delete(m.lost, bucket)
 	delete(m.hadHole, bucket)
-	m.isDamaged[bucket], m.isHalted[bucket], m.hasForgotten[bucket], m.whole[bucket] = false, false, false, 0
+	m.isDamaged[bucket], m.isHalted[bucket] = false, false
 	m.backups.forget(bucket)
 	for p := range m.w.model.partitions {
 		if m.w.model.bucketOf(event.PartitionID(p)) == bucket {
@@ -180,7 +180,7 @@ func (w *World) starveCopy(m *machine) {
 	until := w.sched.Now() + f.For
 	w.recorder.faultStruck(f)
 	m.logf("it gets no entries for %s", seconds(f.For))
-	w.linksBrokenUntil, w.rivalsUntil = max(w.linksBrokenUntil, until), max(w.rivalsUntil, until)
+	w.rivalsUntil = max(w.rivalsUntil, until)
 	for _, o := range w.machines {
 		w.net.CutBulk(o.index, m.index, until)
 	}
@@ -229,10 +229,6 @@ func (w *World) awaitSettled() bool {
 		}
 		if w.sched.Now() < began+movesMax {
 			continue
-		}
-		if w.anyDamage() {
-			w.logf("%s, and a disk is beyond repair", wrong)
-			w.giveUp()
 		}
 		w.violate(violated("S28 settled", "%s, after %s without faults", wrong, seconds(movesMax)))
 	}

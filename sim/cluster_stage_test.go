@@ -25,7 +25,8 @@ type setting struct {
 // stage is a world in which only the scene acts.
 type stage struct {
 	*World
-	c *Client
+	c     *Client
+	ended bool // the cluster can't go on, and the scene has checked all that it should do then
 }
 
 func newStage(t *testing.T, seed uint64, s setting) *stage {
@@ -55,7 +56,7 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	for _, m := range w.machines {
 		m.neglected = true
 	}
-	return &stage{w, w.addClient(0)}
+	return &stage{World: w, c: w.addClient(0)}
 }
 
 // expect ends the scene unless something is so.
@@ -125,23 +126,22 @@ func (s *stage) follower(bucket int) *machine {
 
 // cut breaks the link between two nodes until the network heals.
 func (s *stage) cut(a, b *machine) {
-	s.linksBrokenUntil = s.sched.Now() + 10*forLong
-	s.net.Cut(a.index, b.index, s.linksBrokenUntil)
-	s.net.Cut(b.index, a.index, s.linksBrokenUntil)
+	s.settledAt = 0
+	s.net.Cut(a.index, b.index, s.sched.Now()+forGood)
+	s.net.Cut(b.index, a.index, s.sched.Now()+forGood)
 }
 
 func (s *stage) mend() {
 	s.net.Heal()
-	s.linksBrokenUntil = s.sched.Now()
 }
 
 // starve keeps all entries from the nodes that have no copy of a bucket, so that a move of it can't end.
 func (s *stage) starve(bucket int) {
-	s.linksBrokenUntil = s.sched.Now() + 10*forLong
+	s.settledAt = 0
 	for _, from := range s.holders(bucket) {
 		for _, to := range s.members {
 			if !to.holds(bucket) {
-				s.net.CutBulk(from.index, to.index, s.linksBrokenUntil)
+				s.net.CutBulk(from.index, to.index, s.sched.Now()+forGood)
 			}
 		}
 	}
@@ -167,7 +167,7 @@ func (s *stage) loseAndDamage(damage func(m *machine, last uint64)) {
 	lost.switchOff()
 	damage(hurt, last)
 	hurt.boot()
-	s.pass(forLong)
+	s.pass(plan.LongAbsence)
 	s.abandon(s.c, []*machine{lost})
 	s.expect(s.counters["entries given up"] == 0, "entries are lost")
 }

@@ -12,55 +12,32 @@ import (
 // mendedWithin is how long a node of a cluster may take to mend what a read found damaged.
 const mendedWithin = 10 * actor.Second
 
-// awaitMended waits until the nodes have mended what they found damaged when they started, and others have whole.
+// awaitMended waits until the nodes of a cluster have mended what they found damaged when they started.
 func (w *World) awaitMended() {
 	if len(w.machines) == 1 {
 		return
 	}
-	var node, bucket int
-	mended := func() bool {
-		for _, m := range w.members {
-			node = m.index
-			for bucket = range w.model.buckets {
-				if w.isMendable(node, bucket) {
-					return false
-				}
-			}
-		}
-		return true
+	hurt := func() int { return slices.IndexFunc(w.members, (*machine).isHurt) }
+	w.runUntil(w.sched.Now()+serveMax, func() bool { return hurt() < 0 })
+	if w.checked("D6 damage is mended"); hurt() >= 0 {
+		w.violate(violated("D6 damage is mended", "node %d has not mended its buckets within %s, which all others have whole",
+			w.members[hurt()].index, seconds(serveMax)))
 	}
-	w.runUntil(w.sched.Now()+serveMax, mended)
-	w.checked("D6 damage is mended")
-	if w.violation == nil && !mended() {
-		w.violate(violated("D6 damage is mended", "node %d has not mended bucket %d within %s, which all others have whole",
-			node, bucket, seconds(serveMax)))
-	}
-}
-
-// isMendable says whether a node has found damage in a bucket that all others have whole.
-func (w *World) isMendable(node, bucket int) bool {
-	hurt := w.machines[node]
-	return (hurt.isDamaged[bucket] || hurt.hasHoles(bucket)) &&
-		!slices.ContainsFunc(w.holders(bucket), func(m *machine) bool {
-			return m != hurt && (!m.up() || m.isDamaged[bucket] || m.hasHoles(bucket) || m.disk.IsCorrupt(bucket))
-		})
 }
 
 // loseVote damages raft.state of a node that is down. To replace it, the node has to hear from all others, one of which
 // is cut off when it starts.
 func (w *World) loseVote(c *Client) bool {
-	if w.plan.Mode == "calm" || w.knobs.NoLastFlip || slices.ContainsFunc(w.members, (*machine).isHurt) ||
-		w.rand.Chance(1, 2) {
+	if w.plan.Mode == "calm" || w.rand.Chance(1, 2) {
 		return true
 	}
 	m, bucket := w.machines[c.at], w.rand.Intn(w.knobs.Buckets)
-	if !m.holds(bucket) || slices.ContainsFunc(w.members, func(m *machine) bool { return m.disk.IsCorrupt(bucket) }) {
+	if !m.holds(bucket) {
 		return true
 	}
 	m.kill("to lose how it has voted")
 	m.damageState(bucket)
-	w.linksBrokenUntil = w.sched.Now() + actor.Second
-	w.net.Isolate(w.nextMember(m, 1).index, w.linksBrokenUntil)
+	w.net.Isolate(w.nextMember(m, 1).index, w.sched.Now()+actor.Second)
 	m.boot()
 	w.counters.Add("votes lost", 1)
 	return w.awaitStart()
@@ -69,14 +46,9 @@ func (w *World) loseVote(c *Client) bool {
 // woundNode flips bits in the log of a node that serves. The first read of what is there finds that, and the node has
 // to mend it with the help of the others, while it goes on.
 func (w *World) woundNode(c *Client) bool {
-	if w.plan.Mode == "calm" || w.knobs.NoLastFlip {
-		return true
-	}
 	m, bucket := w.machines[c.at], w.rand.Intn(w.knobs.Buckets)
-	for _, o := range w.members {
-		if o.isHurt() || o.disk.IsCorrupt(bucket) || !m.holds(bucket) {
-			return true
-		}
+	if w.plan.Mode == "calm" || !m.holds(bucket) {
+		return true
 	}
 	if w.knobs.Deletes() || w.team != nil { // no read would find a wound in an event of the bucket's own
 		return w.woundSwept(c, m, bucket)
@@ -108,11 +80,7 @@ func (w *World) woundNode(c *Client) bool {
 
 // awaitHealed reads everything, and waits until a node has mended what that finds.
 func (w *World) awaitHealed(c *Client, m *machine, bucket int, mended func() bool) bool {
-	c.queue = c.gen.readBack()
-	for _, req := range c.queue {
-		req.NoExcuse = false
-	}
-	if !w.runClient(c, "D8 liveness", "reading everything back does not end") {
+	if !w.readEverything(c) {
 		return false
 	}
 	for end := w.sched.Now() + mendedWithin; w.sched.Now() < end && !w.over() && !mended(); {

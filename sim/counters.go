@@ -6,6 +6,9 @@ import "sort"
 // clean. simrun prints the names.
 type Counters map[string]uint64
 
+// CheckedToTheEnd is the counter of runs that have passed all of their phases. A run that has not is no pass.
+const CheckedToTheEnd = "runs checked to the end"
+
 // Add counts n more.
 func (c Counters) Add(name string, n uint64) {
 	if n > 0 {

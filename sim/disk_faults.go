@@ -29,11 +29,19 @@ func (m *machine) Before(op vfs.Op) vfs.Verdict {
 	if !m.noteSweep(op) {
 		return vfs.Verdict{Err: vfs.ErrNoSpace}
 	}
+	if m.diesInWrite && !m.booting && op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".seg") {
+		m.diesInWrite = false
+		v, _ := m.injectIntoOp(&plan.Fault{Kind: plan.KillAtOp, Node: m.index, Where: "mid"}, op)
+		return v
+	}
 	if m.w.healed {
 		return vfs.Verdict{}
 	}
 	m.keepWrite(op)
 	if v := m.verdictOfStates(op); v.Err != nil || v.Shift != 0 {
+		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, "raft.state") {
+			m.bootID = "" // a failed sync counts as a reboot
+		}
 		return v
 	}
 	key := opKey{m.process.Life, m.fileOps}

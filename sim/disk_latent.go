@@ -231,7 +231,7 @@ func (m *machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 	}
 	old, moved := wr.old[from-wr.off:to-wr.off], wr.new[from-wr.off:to-wr.off]
 	m.w.recorder.faultStruck(f)
-	if !m.disk.Damage(wr.name, from, old, "a write is lost") {
+	if m.keepNotes(); !m.disk.Damage(wr.name, from, old, "a write is lost") {
 		return
 	}
 	if f.Kind == plan.LostWrite {

@@ -22,6 +22,9 @@ func (m *machine) sync(id actor.ID, br *actor.Barrier) sched.Sync {
 		after += actor.Second
 		m.stalledUntil = max(m.stalledUntil, w.sched.Now()+after)
 	}
+	if m.syncsHang {
+		after += forGood
+	}
 	if w.healed {
 		return sched.Sync{After: after, Done: done}
 	}
@@ -63,6 +66,7 @@ func (m *machine) sync(id actor.ID, br *actor.Barrier) sched.Sync {
 			done = w.recorder.strikeInSync(f, m.failSync(id, p, f.Drop))
 		}
 	}
+	m.syncEndsAt = max(m.syncEndsAt, w.sched.Now()+after)
 	return sched.Sync{After: after, Done: m.misplaceAfter(done, writes)}
 }
 

@@ -44,8 +44,8 @@ type machine struct {
 	downSince   actor.Instant // when the last life ended; it counts only while node is nil
 	goneUntil   actor.Instant // the node does not start before
 	hearsUntil  actor.Instant // when the last message arrives that other nodes have sent so far; never falls
-	repairs     int           // starts in a row that found damage
-	behind      bool          // it lacks entries that nobody can send
+	bootID      string        // of its disk, when the node last started
+	rebootedAt  actor.Instant // when the node first started after the last power cut
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
 	wasNew      bool          // some life had a new program
 	renews      bool          // an indexer recovers a copy anew, in this step
@@ -67,23 +67,18 @@ type machine struct {
 	batchSyncs   int         // of two sectors and more
 	cutAfterBoot *plan.Fault // power is cut soon after the next start
 
-	hasForgotten []bool // by bucket: entries that it had confirmed, and it has not learnt yet what they were
-	// whole is, by bucket, the last entry that it would have without damage, 0 if there was none: see noteWhole.
-	whole         []uint64
-	voteLost      []bool        // by bucket: this life started without raft.state
-	amnesias      int           // replicas of this life whose amnesia has begun and not ended
-	amnesiaOverAt actor.Instant // when one last found out
-	isHalted      []bool        // by bucket, in this life
-	haltedTick    []uint64      // by bucket: when it halted; it counts only where isHalted is true
-	isDamaged     []bool        // by bucket: not served in this life
-	inspected     bool          // a checker asks the node's store: what it reads is no operation of the node
-	failures      []ioFailures  // of the store's own files, then by bucket: see failuresOf
-	forwarded     map[actor.ID]forwarding
-	damagedUntil  []actor.Instant // by bucket: end of the last life in which its log was corrupt
-	spaceShort    bool            // space is limited now
-	spaceShortAt  actor.Instant   // when space was last limited
-	stalledUntil  actor.Instant   // end of the last stalled sync or pause
-	pauses        []pausePeriod
+	isHalted     []bool       // by bucket, in this life
+	haltedTick   []uint64     // by bucket: when it halted; it counts only where isHalted is true
+	isDamaged    []bool       // by bucket: not served in this life
+	inspected    bool         // a checker asks the node's store: what it reads is no operation of the node
+	failures     []ioFailures // of the store's own files, then by bucket: see failuresOf
+	forwarded    map[actor.ID]forwarding
+	damagedUntil []actor.Instant // by bucket: end of the last life in which its log was corrupt
+	spaceShort   bool            // space is limited now
+	spaceShortAt actor.Instant   // when space was last limited
+	syncEndsAt   actor.Instant   // end of the last sync of this life
+	stalledUntil actor.Instant   // end of the last stalled sync or pause
+	pauses       []pausePeriod
 
 	// How many faults hold each of these states now. Faults overlap, so a state ends only when its count is 0.
 	lowSpace, noReserve, diskErrors, readErrors, syncErrors, slowDisk, misreads int
@@ -92,6 +87,9 @@ type machine struct {
 	slowFactor actor.Instant
 
 	factor      int  // in its settings, if the cluster is not spread
+	faulty      bool // it is in the minority of the liveness phase
+	syncsHang   bool // in that phase
+	diesInWrite bool // in that phase: the next write to a segment ends its process halfway
 	neglected   bool // nobody repairs its disk when it starts with damage
 	lingers     bool // its node does not stop when it is removed, as in a program that embeds it
 	isSpare     bool // it has not joined yet
@@ -122,13 +120,13 @@ func newMachine(w *World, index int) *machine {
 		isHalted: make([]bool, w.knobs.Buckets), haltedTick: make([]uint64, w.knobs.Buckets),
 		isDamaged: make([]bool, w.knobs.Buckets), failures: make([]ioFailures, w.knobs.Buckets+1),
 		lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
-		hasForgotten: make([]bool, w.knobs.Buckets), voteLost: make([]bool, w.knobs.Buckets),
-		damagedUntil: make([]actor.Instant, w.knobs.Buckets), whole: make([]uint64, w.knobs.Buckets),
+		damagedUntil: make([]actor.Instant, w.knobs.Buckets),
 		sweeps: sweeps{
 			bySweepOp: make(map[int]*plan.Fault), renamedIn: make(map[string]bool), swept: make([]uint64, w.knobs.Buckets),
 			refilledAt: make([]actor.Instant, w.knobs.Buckets),
 		}}
 	m.disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.knobs.Sector, SyncNames: names}))
+	m.bootID = m.disk.Boot()
 	for i, b := range w.model.buckets {
 		b.nodes[index].loss = m.disk.Loss(i)
 	}
@@ -145,7 +143,7 @@ func (m *machine) boot() {
 	if m.process.Alive() || w.violation != nil || m.off || m.goneUntil > w.sched.Now() {
 		return
 	}
-	m.fileOps, m.syncsOfLife, m.stopping, m.unsynced, m.behind = 0, 0, false, nil, false
+	m.fileOps, m.syncsOfLife, m.stopping, m.unsynced = 0, 0, false, nil
 	for i, f := range m.failures {
 		// What it led to may be on its way to a client of another node.
 		m.failures[i] = ioFailures{readAt: f.readAt, ever: f.ever}
@@ -155,10 +153,10 @@ func (m *machine) boot() {
 	clear(m.isDamaged)
 	clear(m.lost)
 	clear(m.holed)
-	m.amnesias, m.heardAt, m.syncing = 0, 0, nil
+	m.heardAt, m.syncing, m.syncEndsAt = 0, nil, 0
 	m.dropReplaced()
+	m.disk.NoteLostBatches()
 	m.disk.Review()
-	m.noteWhole()
 	// Opening a file again is no operation of the node.
 	fs := vfs.Inject(vfs.NewPool(m.disk, m.openFiles()), w.recorder.injector(m))
 	m.process.Speaks = m.speaks(m.process.Life + 1)
@@ -172,7 +170,7 @@ func (m *machine) boot() {
 	ended := m.process.Guard(func() {
 		n, err = node.New(m.process, fs, m.options(), node.Startup{
 			Rand: m.process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.process.Life), Hooks: m.process.Hooks(),
-			Version: "sim", FilesOf: m.filesOf(),
+			Boot: m.disk.Boot(), Version: "sim", FilesOf: m.filesOf(),
 		})
 		if err != nil {
 			return
@@ -191,9 +189,10 @@ func (m *machine) boot() {
 		return
 	}
 	m.node, m.disk.Salt, m.startedAt = n, n.Store().Salt(), w.sched.Now()
-	if w.noteForgotten(m); !w.givenUp {
-		m.bootDone()
+	if boot := m.disk.Boot(); boot != m.bootID {
+		m.bootID, m.rebootedAt = boot, max(1, m.startedAt)
 	}
+	m.bootDone()
 }
 
 // openFiles is how many files the node's pool has open. Most often that is so few that files are opened again all the
@@ -237,14 +236,19 @@ func (m *machine) startRefused(err error) {
 	w := m.w
 	m.logf("the node refuses to start: %v", err)
 	w.counters.Add("starts refused", 1)
-	excused := m.failuresExplainStart(-1) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace) || m.disk.IsCorrupt(-1)
-	if !excused {
+	excused := m.failuresExplainStart(-1) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace)
+	// A node of a cluster gets what its journal has lost from the others.
+	damaged := m.disk.IsCorrupt(-1) &&
+		(len(w.machines) == 1 || w.operator.single || !errors.Is(err, core.ErrJournalDamaged))
+	if !excused && !(damaged && w.excuse("start refused for damage")) {
 		w.violate(violated("D8 recovery", "the node refuses to start though nothing is wrong with its disk: %v", err))
 		return
 	}
 	m.process.End()
 	m.disk.Kill()
-	m.repair("refused")
+	if damaged {
+		m.repair("refused")
+	}
 	m.rebootIn(100 * actor.Millisecond)
 }
 
@@ -258,20 +262,8 @@ func (m *machine) bootDone() {
 	for _, b := range m.node.Mending() {
 		m.mendLater(b)
 	}
-	if damaged == 0 {
-		m.repairs = 0
-	}
-	if damaged > 0 && !m.neglected && (len(w.machines) == 1 || m.repairs < repairsMax) {
-		m.repairs++
-		// After a while the operator repairs the disk.
-		life := m.process.Life
-		w.sched.After(m.downtime(), func() {
-			if m.process.Life == life {
-				m.kill("operator repairs the disk")
-				m.repair("damaged")
-				m.rebootIn(m.downtime())
-			}
-		})
+	if damaged > 0 && !m.neglected {
+		m.restartLater()
 	}
 	if f := m.cutAfterBoot; f != nil {
 		m.cutAfterBoot = nil
@@ -294,6 +286,25 @@ func (m *machine) bootDone() {
 	for _, c := range w.clients {
 		c.wake(w.knobs.TransitMax)
 	}
+}
+
+// restartLater lets an operator restart a node that can't serve a bucket. Only the disk of a node alone is repaired:
+// the nodes of a cluster mend themselves, and are restarted only if a bucket could not even be opened.
+func (m *machine) restartLater() {
+	life, alone := m.process.Life, len(m.w.machines) == 1
+	m.w.sched.After(m.downtime(), func() {
+		unopened := false
+		for i, is := range m.isDamaged {
+			unopened = unopened || is && !m.isMending(i)
+		}
+		if m.process.Life != life || !m.process.Alive() || !alone && !unopened {
+			return
+		}
+		if m.kill("an operator restarts it"); alone {
+			m.repair("damaged")
+		}
+		m.rebootIn(m.downtime())
+	})
 }
 
 // checkRecovered looks at what recovery made of a bucket, and counts what is wrong with it.
@@ -320,15 +331,8 @@ func (m *machine) checkRecovered(i int) (damaged int) {
 	return damaged
 }
 
-// repairsMax is how often an operator repairs a node of a cluster in vain. Then it must be replaced;
-// until then the others do without it.
-const repairsMax = 3
-
 // isHurt says whether a bucket of the node is not served, or not whole.
 func (m *machine) isHurt() bool {
-	if m.behind {
-		return true
-	}
 	for i := range m.isDamaged {
 		if m.isDamaged[i] || m.hasHoles(i) {
 			return true

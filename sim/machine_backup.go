@@ -189,21 +189,26 @@ func (m *machine) checkBackup() *Violation {
 				}
 			}
 		}
-		if k.costly[i] {
-			continue
+		if v := m.checkRestored(i, log, isRight); v != nil && !(k.costly[i] && m.w.excuse("backup of a damaged log")) {
+			return v
 		}
-		if log.err != nil {
-			return violated("D6 backup", "bucket %d of a backup can't be opened: %v", i, log.err)
-		}
-		if n := uint64(len(log.entries)); n < k.least[i] {
-			return violated("D6 backup", "a backup has %d entries of bucket %d, but %d were visible before it began",
-				n, i, k.least[i])
-		}
-		for at, e := range log.entries[:min(max(log.commit, k.least[i]), uint64(len(log.entries)), uint64(len(entries)))] {
-			if !isRight(log, at) {
-				return violated("D6 backup", "entry %d of bucket %d is %s in a backup, and %s in the log", at+1, i,
-					m.w.model.describe(e.Index, e.Data), m.w.model.describe(e.Index, entries[at].data))
-			}
+	}
+	return nil
+}
+
+// checkRestored checks one bucket of that.
+func (m *machine) checkRestored(i int, log restoredLog, isRight func(restoredLog, int) bool) *Violation {
+	entries, least := m.w.model.buckets[i].entries, m.backups.least[i]
+	if log.err != nil {
+		return violated("D6 backup", "bucket %d of a backup can't be opened: %v", i, log.err)
+	}
+	if n := uint64(len(log.entries)); n < least {
+		return violated("D6 backup", "a backup has %d entries of bucket %d, but %d were visible before it began", n, i, least)
+	}
+	for at, e := range log.entries[:min(max(log.commit, least), uint64(len(log.entries)), uint64(len(entries)))] {
+		if !isRight(log, at) {
+			return violated("D6 backup", "entry %d of bucket %d is %s in a backup, and %s in the log", at+1, i,
+				m.w.model.describe(e.Index, e.Data), m.w.model.describe(e.Index, entries[at].data))
 		}
 	}
 	return nil

@@ -9,14 +9,14 @@ import (
 
 // diskOf keeps the books of damage for new files.
 func (m *machine) diskOf(files *vfs.Mem) *damage.Disk {
-	w := m.w
+	w, cluster := m.w, m.w.knobs.NodeCount() > 1
 	return damage.New(files, damage.Options{Buckets: w.knobs.Buckets, SegmentSize: w.knobs.SegmentSize,
-		Now: w.sched.Now, Logf: m.logf,
-		Redo:        func(disk *vfs.Mem) { _ = core.RedoJournal(disk, false) }, // else no start looks at the segments
+		Now: w.sched.Now, Logf: m.logf, Replicated: cluster,
+		Redo:        func(disk *vfs.Mem) { _ = core.RedoJournal(disk, cluster) }, // as a start would
 		Repaired:    func() { w.counters.Add("damage repaired", 1) },
 		IndexRemade: m.checkRemade,
 		LogLost: func(bucket int) {
-			if len(w.machines) == 1 {
+			if len(w.machines) == 1 && w.excuse("last batches lost") {
 				w.model.loseFrom(bucket, 0)
 			}
 		}})
@@ -41,21 +41,25 @@ func (m *machine) repair(why string) {
 // endReplaced notes that a repair had to take an older end of a log for the one that damage has wiped out. In a
 // cluster no entry may be lost, so nothing is excused there.
 func (m *machine) endReplaced(bucket int, from uint64) {
-	if w := m.w; len(w.machines) == 1 && from <= uint64(len(w.model.buckets[bucket].entries)) {
+	if w := m.w; len(w.machines) == 1 && from <= uint64(len(w.model.buckets[bucket].entries)) &&
+		w.excuse("last batches lost") {
 		m.logf("bucket %d: from entry %d on, the backup has brought back what damage had cost before", bucket, from)
 		w.model.loseFrom(bucket, int(from)-1)
 	}
 }
 
-// wasCorrupt says whether any file has corrupted bytes, or had some.
-func (m *machine) wasCorrupt() bool {
+// anyFile says whether something holds for the files of the store, or for those of any bucket.
+func (m *machine) anyFile(is func(bucket int) bool) bool {
 	for i := -1; i < m.w.knobs.Buckets; i++ {
-		if m.disk.WasCorrupt(i) {
+		if is(i) {
 			return true
 		}
 	}
 	return false
 }
 
-// wasDamaged says whether any bucket is damaged, or was.
-func (m *machine) wasDamaged() bool { return m.wasCorrupt() || len(m.hadHole) > 0 }
+// isCorrupt says whether any file has corrupted bytes.
+func (m *machine) isCorrupt() bool { return m.anyFile(m.disk.IsCorrupt) }
+
+// wasDamaged says whether any file has corrupted bytes, or had some.
+func (m *machine) wasDamaged() bool { return m.anyFile(m.disk.WasCorrupt) }

@@ -132,13 +132,13 @@ func (m *machine) injectIntoProcess(f *plan.Fault) {
 	case plan.Shutdown:
 		m.stop()
 	case plan.Pause:
-		until := m.w.sched.Now() + f.For
-		m.process.Pause(until)
-		m.stalledUntil = max(m.stalledUntil, until)
-		m.pauses = append(m.pauses, pausePeriod{m.w.sched.Now(), until})
+		m.pause(m.w.sched.Now() + f.For)
 		m.logf("the process stands still for %s", seconds(f.For))
 		m.w.counters.Add("pauses", 1)
 	case plan.BitFlip, plan.ZeroSector:
+		if f.Kind == plan.ZeroSector {
+			m.keepNotes()
+		}
 		if f.Live {
 			m.corruptAtRest(f)
 			return
@@ -159,6 +159,13 @@ func (m *machine) injectIntoProcess(f *plan.Fault) {
 	}
 }
 
+// pause stops the process until a time, as SIGSTOP does.
+func (m *machine) pause(until actor.Instant) {
+	m.process.Pause(until)
+	m.stalledUntil = max(m.stalledUntil, until)
+	m.pauses = append(m.pauses, pausePeriod{m.w.sched.Now(), until})
+}
+
 // hold keeps up a state of the machine for the duration of a fault.
 func (m *machine) hold(f *plan.Fault, states *int, begins, ends string) {
 	w := m.w
@@ -176,10 +183,13 @@ func (m *machine) hold(f *plan.Fault, states *int, begins, ends string) {
 // noteSpace notes whether space is short, which explains some errors.
 func (m *machine) noteSpace() {
 	now := m.w.sched.Now()
+	if m.w.healed {
+		return
+	}
 	if m.lowSpace == 0 {
 		m.disk.SetCapacity(0)
 	}
-	full := !m.w.healed && m.lowSpace+m.noReserve > 0
+	full := m.lowSpace+m.noReserve > 0
 	if full || m.spaceShort {
 		m.spaceShort, m.spaceShortAt = full, now
 	}

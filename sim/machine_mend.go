@@ -52,8 +52,8 @@ func (m *machine) mendLater(b event.BucketID) {
 			return
 		}
 		w.counters.Add("buckets mended late", 1)
-		if w.noteForgotten(m); !w.givenUp {
-			m.checkRecovered(int(b))
+		if m.checkRecovered(int(b)) > 0 && !m.neglected {
+			m.restartLater()
 		}
 	})
 }
@@ -84,8 +84,8 @@ func (d *remoteDisk) dial(m *machine) {
 	now, net := m.w.sched.Now(), m.w.net
 	cut := !net.Connected(m.index, d.machine.index, now) || !net.Connected(d.machine.index, m.index, now)
 	d.FS = d.machine.disk // maybe a new one
-	d.silent = cut || d.machine.off || !d.machine.up() && d.rand.Chance(1, 2) || d.rand.Chance(1, 8)
-	d.flaky = d.rand.Chance(1, 4)
+	d.silent = cut || d.machine.off || !d.machine.up() || !m.w.healed && d.rand.Chance(1, 8)
+	d.flaky = !m.w.healed && d.rand.Chance(1, 4)
 }
 
 func (d *remoteDisk) fails(what, name string) error {

@@ -35,6 +35,7 @@ type Model struct {
 	appends        []*Append               // by number
 	deletions      []*Request              // that delete something, or set a rule
 	checked        func(property string)   // counts a check of a property
+	excuse         func(name string) bool  // see World.excuse
 	sizes          sizes
 
 	now           func() actor.Instant // nil in tests without a clock
@@ -151,7 +152,8 @@ func (ap *Append) allRefused() bool {
 
 func newModel(nodes, buckets, partitions int) *Model {
 	m := &Model{
-		partitionCount: partitions, checked: func(string) {}, streams: make(map[event.StreamKey]*streamLog),
+		partitionCount: partitions, checked: func(string) {}, excuse: func(string) bool { return true },
+		streams:   make(map[event.StreamKey]*streamLog),
 		namesakes: make(map[string]bool), byID: make(map[uuid.UUID][]*Record),
 	}
 	for range buckets {
@@ -216,7 +218,7 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 				"bucket %d entry %d has term %d and %s on node %d, and term %d and %s on another one",
 				f.Bucket, f.Index, f.Term, m.describe(f.Index, f.Data), node, e.term, m.describe(f.Index, e.data))
 		}
-		if !n.loss.Possible || f.Index <= n.loss.MustKeep || len(b.nodes) > 1 {
+		if !n.loss.Possible || f.Index <= n.loss.MustKeep || len(b.nodes) > 1 || !m.excuse("last batches lost") {
 			return violated("D3 immutable",
 				"bucket %d entry %d was visible with term %d and %s, and comes back with term %d and %s",
 				f.Bucket, f.Index, e.term, m.describe(f.Index, e.data), f.Term, m.describe(f.Index, f.Data))
@@ -393,7 +395,7 @@ func (m *Model) recovered(bucket int) *Violation {
 	if have >= len(b.entries) {
 		return nil
 	}
-	if !n.loss.Possible || n.next <= n.loss.MustKeep {
+	if !n.loss.Possible || n.next <= n.loss.MustKeep || !m.excuse("last batches lost") {
 		return violated("D1 acknowledged", "bucket %d comes back with %d entries, but %d were visible: %s is missing",
 			bucket, have, len(b.entries), m.describe(n.next, b.entries[have].data))
 	}

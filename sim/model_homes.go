@@ -119,7 +119,7 @@ func (w *World) checkElsewhere(req *Request) *Violation {
 // checkEmpty is called when a node has taken a stream for empty. That was wrong if no key was given and an event of a
 // namesake was visible before. Several nodes know that from each other a moment later, and damage hides it.
 func (w *World) checkEmpty(req *Request) *Violation {
-	if len(w.machines) > 1 || w.machines[0].wasCorrupt() || w.machines[0].isHurt() {
+	if len(w.machines) > 1 {
 		return nil
 	}
 	for _, name := range req.keyless() {
@@ -128,7 +128,8 @@ func (w *World) checkEmpty(req *Request) *Violation {
 		if req.Append == nil && s != nil && len(s.records) > 0 && s.records[0].Tick <= req.Return {
 			continue // it got its first event meanwhile
 		}
-		if tick := w.model.namesake(name); tick > 0 && tick <= req.Call {
+		if tick := w.model.namesake(name); tick > 0 && tick <= req.Call &&
+			!(w.machines[0].wasDamaged() && w.excuse("namesake hidden by damage")) {
 			return violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s",
 				req, name.ID, req.Reply)
 		}

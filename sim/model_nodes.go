@@ -126,8 +126,8 @@ func (m *Model) lead(node, life int, f *event.Leading, now actor.Instant) *Viola
 	b.leaders = append(b.leaders, leader{node, f.Term, f.First, life, now})
 	slices.SortStableFunc(b.leaders, func(x, y leader) int { return cmp.Compare(x.term, y.term) })
 	m.checked("D1 leaders")
-	if b.nodes[node].loss.Possible {
-		return nil // a node alone may lose entries to damage
+	if len(b.nodes) == 1 && b.nodes[0].loss.Possible {
+		return nil // [Model.Apply] judges what it has lost
 	}
 	for i := f.First; i <= uint64(len(b.entries)); i++ {
 		if e := &b.entries[i-1]; e.term < f.Term && e.led < f.Term {

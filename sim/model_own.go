@@ -60,8 +60,8 @@ func (m *Model) checkStamp(bucket int, r *Record) *Violation {
 			last = records[0].Stored
 		}
 	}
-	if r.Stored < last && r.Stored > 0 && m.wasDamaged != nil && m.wasDamaged() {
-		return nil // the latest stamp may have been unreadable
+	if r.Stored < last && r.Stored > 0 && m.wasDamaged != nil && m.wasDamaged() && m.excuse("stamp hidden by damage") {
+		return nil
 	}
 	if r.Stored == 0 || r.Stored < last && kindOf(r) != forget.Rewind {
 		return violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d",

@@ -15,9 +15,6 @@ func (w *World) runSecondBurst() bool {
 	w.inSecondBurst = true
 	w.watchForStalls()
 	for _, c := range w.clients[:w.knobs.Clients] {
-		if cn := c.conn; cn != nil && len(w.machines) > 1 && cn.machine.isHurt() {
-			c.disconnect()
-		}
 		c.toMake = w.knobs.Requests / 4
 		c.wake(0)
 	}
@@ -30,19 +27,16 @@ func (w *World) runSecondBurst() bool {
 		w.finishSubscriptions(true)
 	}
 	w.inSecondBurst = false
-	if w.violation == nil {
-		w.endConnections()
-	}
 	w.counters.Add("second bursts", 1)
 	return w.violation == nil
 }
 
 // endConnections ends all connections: the node stops in order, or the clients
 // disconnect.
-func (w *World) endConnections() {
+func (w *World) endConnections(stop bool) {
 	w.leaving = true
 	w.counters.Add("watches at the end", uint64(w.countWatches()))
-	if w.rand.Chance(1, 2) {
+	if stop {
 		w.stopNode()
 		return
 	}
@@ -85,7 +79,11 @@ const guestMax = 5 * actor.Second
 // anything for them.
 func (w *World) disconnectClients() {
 	for _, c := range w.clients {
+		c.resubscribe = nil
 		c.disconnect()
+	}
+	if w.team != nil {
+		return // dealers watch for their groups
 	}
 	deadline := w.sched.Now() + 100*actor.Millisecond + latencyMax(w.knobs, 0, 0)
 	if len(w.machines) > 1 {

@@ -15,10 +15,12 @@ func TestBurst_Stuck(t *testing.T) {
 	wantBroken(t, m.w.violation, "D8 liveness")
 }
 
-// TestBurst_IsMade: every run that comes to its end makes it, and its requests
+// TestBurst_IsMade: every run with drills makes it, and its requests
 // are answered.
 func TestBurst_IsMade(t *testing.T) {
-	r := Run(NewPlan(11), options(t))
+	p := NewPlan(11)
+	p.Knobs.Drills = true
+	r := Run(p, options(t))
 	if r.Violation != nil {
 		t.Fatal(r.Violation)
 	}

@@ -18,13 +18,25 @@ import (
 // have failed again and again waits up to 32 seconds before it begins.
 const sweepMax = (32 + 30) * actor.Second
 
-// forgetForGood demands that. It returns false when the run is over.
+// demandSweep demands, with the faults of the liveness phase, that the rules go on and that an erased event leaves the
+// files of the majority. Buckets without an own event are left out: only all nodes together begin format 3.
+func (w *World) demandSweep() bool {
+	bucket := w.rand.Intn(w.knobs.Buckets)
+	if !w.knobs.Deletes() || w.over() || w.hasOldVersions() || len(w.model.buckets[bucket].own) == 0 {
+		return true
+	}
+	m := choose(w.rand, w.healthy()...)
+	c := w.addClient(m.index)
+	secret, known := c.gen.appendSecret(bucket), len(w.proofs)
+	return w.correctClocks(c) && w.awaitRules() && w.insist(c, secret) &&
+		w.insist(c, c.gen.understood("EERASE", secret.Append.Landed[0].ID.String())) &&
+		(len(w.proofs) == known || w.awaitDone(c, w.proofs[len(w.proofs)-1], true, m)) // a rule may have been faster
+}
+
+// forgetForGood demands all of that from all nodes. It returns false when the run is over.
 func (w *World) forgetForGood(c *Client) bool {
 	if !w.knobs.Deletes() {
 		return true
-	}
-	if w.anyDamage() {
-		return w.endRules(c) // a log with holes is not swept
 	}
 	if !w.correctClocks(c) || !w.awaitRules() || !w.endRules(c) {
 		return false

@@ -89,10 +89,24 @@ func (t *team) end() {
 	}
 }
 
+// demandProgress demands that reliable workers get through all events, with the faults of the liveness phase.
+func (t *team) demandProgress() {
+	if t == nil || t.w.over() || t.w.model.lostAny() {
+		return
+	}
+	t.reliable = true
+	t.begin()
+	for _, g := range t.made {
+		t.await(g, "with a healthy majority", func(r *Record) bool { return g.fate(r).mayBeParked() }, nil)
+	}
+	t.end()
+	t.reliable = false
+}
+
 // runGroups runs the phase, if the seed has it. It returns false when the run is over.
 func (w *World) runGroups() bool {
 	t := w.team
-	if t == nil || w.over() || w.anyDamage() || w.model.lostAny() {
+	if t == nil || w.over() || w.model.lostAny() {
 		return !w.over()
 	}
 	w.counters.Add("runs with groups", 1)
@@ -111,7 +125,7 @@ func (w *World) runGroups() bool {
 	if w.net != nil {
 		w.net.Heal()
 	}
-	if t.reliable = true; !w.over() && w.awaitStart() && !w.anyDamage() {
+	if t.reliable = true; !w.over() && w.awaitStart() {
 		t.finish()
 	}
 	t.end()
@@ -156,7 +170,7 @@ func (t *team) strike() {
 	default:
 		w.net.Cut(m.index, t.other(m).index, until)
 	}
-	w.linksBrokenUntil = max(w.linksBrokenUntil, until)
+	w.settledAt = 0
 }
 
 func (t *team) other(m *machine) *machine {
@@ -175,7 +189,8 @@ func (t *team) finish() {
 	}
 	for _, g := range t.made {
 		t.await(g, "beside a stream that is delayed", func(r *Record) bool {
-			return r.Stream == stuckStream || g.fate(r).mayBeParked() || g.mayBeClogged(w.model.bucketOf(r.Partition), w.model)
+			return r.Stream == stuckStream || g.fate(r).mayBeParked() ||
+				g.mayBeClogged(w.model.bucketOf(r.Partition), w.model) && w.excuse("window full of a delayed stream")
 		}, nil)
 	}
 	t.stuck = false

@@ -3,225 +3,170 @@ package sim
 import (
 	"slices"
 	"strconv"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/core/index"
 	"sierradb/core/route"
 	"sierradb/sim/plan"
-	"sierradb/vfs"
 )
 
-// The last phase. All faults end and the node restarts. Every bucket must take an
-// append in time (rule D8), all clients make some more requests, and then everything in the
-// model is read back: by partition, by stream and by id, page by page. After one more
-// power cut all of it is read again: a second recovery must change nothing.
+// After the liveness phase all nodes heal, and serve without a restart. Then all of them crash at once, and everything
+// in the model is read back: by partition, by stream and by id, page by page.
 
-// serveMax is how much virtual time the node has to serve again.
+// serveMax is how much virtual time a node has to start, or to answer, when all faults are over.
 const serveMax = 20 * actor.Second
 
-// heal ends all faults.
-func (w *World) heal() {
-	w.healed = true
+// heal ends the faults of the plan. The nodes of a minority get no further help.
+func (w *World) heal(minority []*machine) {
+	w.healed, w.settledAt = true, 0
+	w.logf("the faults end")
 	for _, m := range w.machines {
-		m.heal()
+		if m.faulty, m.cutAfterBoot = slices.Contains(minority, m), nil; !m.faulty {
+			m.heal()
+		}
 	}
 	if w.net != nil {
 		w.net.Heal()
 	}
 	for _, c := range w.clients {
-		c.toMake, c.scheduled, c.retries, c.queue, c.dialogue, c.readsNothingUntil, c.acksDue, c.rivalry = 0, nil, nil,
-			nil, nil, 0, nil, rivalry{}
+		if c.conn != nil && (c.conn.machine.faulty || c.holdsOut()) {
+			c.disconnect()
+		}
+		c.toMake, c.scheduled, c.retries, c.queue, c.dialogue, c.readsNothingUntil, c.rivalry = 0, nil, nil, nil, nil, 0,
+			rivalry{}
+		c.wake(0)
 	}
-	w.logf("everything heals")
 }
 
-// heal ends all faults of a machine.
+// holdsOut says whether the client itself would keep its connection from getting on: it reads nothing for long, or
+// waits for events that may never come.
+func (c *Client) holdsOut() bool {
+	return c.w.knobs.NeverReads && c.n == 0 || c.readsNothingUntil > c.w.sched.Now()+2*actor.Second ||
+		slices.ContainsFunc(c.conn.waiting, func(req *Request) bool { return req.Blocks && req.BlockFor == 0 })
+}
+
+// heal ends all faults of a machine. Only a restart ends a sync that hangs.
 func (m *machine) heal() {
-	m.disk.SetCapacity(0)
+	now := m.w.sched.Now()
+	m.emptyDisk()
 	m.process.Pause(0)
-	if m.spaceShort { // errors because of it may still be on the way
-		m.spaceShort, m.spaceShortAt = false, m.w.sched.Now()
+	if n := len(m.pauses); n > 0 {
+		m.pauses[n-1].until = min(m.pauses[n-1].until, now+actor.Second)
 	}
-	m.cutAfterBoot = nil
-	if m.goneUntil > m.w.sched.Now() {
-		m.goneUntil = 0
-		m.rebootIn(m.downtime())
+	if m.process.Alive() && (m.syncsHang || m.syncEndsAt > now+actor.Second) {
+		m.kill("to end a sync that hangs")
 	}
-}
-
-// verify restarts the node and reads everything back, twice.
-func (w *World) verify() {
-	if len(w.machines) > 1 && !w.goOn() {
-		return
-	}
-	for round := range 2 {
-		if !w.restart(round) {
-			return
-		}
-		c := newClient(w, len(w.clients))
-		c.at = w.members[(int(w.plan.Seed%16)+round)%len(w.members)].index
-		c.queueOnly, c.toMake = true, 0
-		w.clients = append(w.clients, c)
-		if round == 0 {
-			c.queue = c.gen.appendToEachBucket("alive-")
-			if !w.runClient(c, "D8 liveness", "a bucket does not take an append") || !w.runSecondBurst() ||
-				!w.forgetForGood(c) {
-				return
-			}
-		}
-		if !w.readEverything(c) {
-			return
-		}
-		if round == 1 && len(w.machines) > 1 && !w.drillCluster(c) {
-			return
-		}
-		w.counters.Add("read back", 1)
-		w.readBackDone = true
-		for _, m := range w.members {
-			w.checkIndexes(m)
-		}
-		if len(w.machines) > 1 && w.violation == nil {
-			w.awaitLeaders() // all nodes have caught up
-			w.violate(w.checkSegments())
-		}
-		if round == 0 && !w.runGroups() {
-			return
-		}
-	}
-	if w.recovered {
-		return // what is left of the cluster may have no second copy
-	}
-	if w.plan.Mode != "calm" && !w.knobs.NoLastFlip {
-		w.flipBitAtRest(w.members[0])
-		if len(w.machines) == 1 && w.plan.Seed%2 == 0 {
-			w.flipBitOfIndex(w.members[0])
-		}
-	}
-	w.runWithUsers()
-}
-
-// flipBitOfIndex corrupts the first records of an index file, and asks for all ids and versions: the damage must not
-// be taken for their absence.
-func (w *World) flipBitOfIndex(m *machine) {
-	names := slices.DeleteFunc(m.disk.Names(), func(name string) bool { return !strings.HasSuffix(name, index.Ext) })
-	if len(names) == 0 || w.over() || w.anyDamage() {
-		return
-	}
-	m.kill("to flip a bit of an index")
-	name := choose(w.rand, names...)
-	if data, err := m.disk.ReadFile(name); err == nil && len(data) > 0 {
-		m.disk.Damage(name, 0, []byte{data[0] ^ 1}, "bit 0 flips")
-	}
+	m.faulty, m.syncsHang, m.goneUntil, m.stalledUntil = false, false, 0, min(m.stalledUntil, now+actor.Second)
 	m.rebootIn(m.downtime())
-	w.runUntil(w.sched.Now()+serveMax, m.up)
-	c := w.addClient(m.index)
-	c.queue = slices.DeleteFunc(c.gen.readBack(), func(req *Request) bool {
-		req.NoExcuse = false
-		return string(req.Args[0]) != "ESVER" && string(req.Args[0]) != "EGET"
-	})
-	w.runClient(c, "D8 liveness", "reading through a damaged index does not end")
 }
 
-// drillCluster lets one thing after the other go wrong in a cluster that is well. A spread one takes longer for each,
-// so that a run has some of them, or the loss of a majority, or nothing. It returns false when the run is over.
-func (w *World) drillCluster(c *Client) bool {
-	switch which := actor.Mix(w.plan.Seed+0x12) % 8; {
-	case !w.isSpread():
-		return w.spoilLinks() && w.woundNode(c) && w.loseVote(c) && w.isolateLeader(c) && w.fillDisks(c) &&
-			w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
-	case which < 2:
-		return w.spoilLinks() && w.readEverything(c)
-	case which < 4:
-		return w.woundNode(c) && w.loseVote(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
-	case which < 6 && w.plan.Mode != "calm" && !w.anyDamage():
-		return w.loseMajority(c)
-	case which == 6 && w.plan.Mode != "calm" && !w.anyDamage():
-		return w.restoreAll() && w.readEverything(c)
+// repairOnlyCopy restarts a node alone on a repaired disk, if that is damaged. It returns false if damage stays,
+// because the node has written over it: then the run demands right answers, but no service.
+func (w *World) repairOnlyCopy() bool {
+	m := w.machines[0]
+	if m.isCorrupt() || m.isHurt() {
+		m.restart()
 	}
-	return true
+	return w.awaitStart() && !w.beyondRepair
+}
+
+// healAll heals the minority, too. It returns false when the run is over.
+func (w *World) healAll() bool {
+	var minority []*machine
+	for _, m := range w.machines {
+		if m.faulty {
+			m.heal()
+			minority = append(minority, m)
+		}
+	}
+	if w.net != nil {
+		w.net.Heal()
+	}
+	if !w.demandService(minority) || w.isSpread() && !w.settle() || !w.awaitStart() {
+		return false
+	}
+	w.runUntil(w.sched.Now()+serveMax, w.clientsDone)
+	burst := !w.beyondRepair && (w.knobs.Drills || actor.Mix(w.plan.Seed+0xb0)%8 == 0)
+	if burst {
+		w.pass(2 * actor.Second) // what clients left in queues is done
+		w.runSecondBurst()
+	}
+	if !w.over() {
+		w.endConnections(burst && w.rand.Chance(2, 3))
+	}
+	return !w.over()
+}
+
+// readBack restarts all nodes and reads everything. It returns false when the run is over.
+func (w *World) readBack() bool {
+	if !w.restart() {
+		return false
+	}
+	c := w.addClient(w.anyMachine().index)
+	if !w.beyondRepair && !w.demandService(w.machines[c.at:c.at+1]) || !w.readEverything(c) {
+		return false
+	}
+	w.readBackDone = true
+	return w.checkFiles()
+}
+
+// checkFiles compares the indexes with the logs, and the logs of all nodes with each other.
+func (w *World) checkFiles() bool {
+	for _, m := range w.members {
+		w.checkIndexes(m)
+	}
+	if len(w.machines) > 1 && !w.over() {
+		w.awaitLeaders() // all nodes have caught up
+		w.violate(w.checkSegments())
+	}
+	return !w.over()
 }
 
 // readEverything reads all events. What is appended later and not acknowledged might never be seen.
 func (w *World) readEverything(c *Client) bool {
 	c.queue = c.gen.readBack()
+	for i, req := range c.queue {
+		req.NoExcuse, req.Pipelined = !w.beyondRepair, i%min(w.knobs.Depth, 16) > 0
+	}
 	return w.runClient(c, "D8 liveness", "reading everything back does not end")
 }
 
-// flipBitAtRest corrupts one bit of the newest segment: the node must report it, or
-// show every entry that the disk proves to be committed. Then the bit is restored and
-// everything must be there.
-func (w *World) flipBitAtRest(m *machine) {
-	m.backUpNow()
-	if m.kill("to flip a bit at rest"); m.rand.Chance(1, 2) {
-		// Without what was only cached: then frames are the only evidence of what is
-		// committed.
-		m.disk.PowerCut(m.rand, vfs.CutLosesAll)
-	}
-	m.corruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.index, Arg: int64(w.rand.Uint64() >> 1)})
-	w.violate(m.acceptLoss())
-	if len(w.machines) == 1 {
-		m.backUpNow() // what the older backup has must stay right
-	}
-	m.rebootIn(m.downtime())
-	w.counters.Add("drills", 1)
-	w.runUntil(w.sched.Now()+serveMax, m.up)
-	// A bucket states its whole log when it has written the first entry of its term.
-	w.pass(200 * actor.Millisecond)
-	if w.violation != nil || !w.restart(2) {
-		return
-	}
-	w.pass(200 * actor.Millisecond)
-}
-
-// restart ends the process in some way and starts the next one.
-func (w *World) restart(round int) bool {
+// restart ends all processes in some way and starts the next ones.
+func (w *World) restart() bool {
 	for _, m := range w.members {
-		m.restart(round)
+		m.restart()
 	}
 	return w.awaitStart()
 }
 
 // awaitStart waits until all nodes serve.
 func (w *World) awaitStart() bool {
-	deadline := w.sched.Now() + serveMax
 	allUp := func() bool { return !slices.ContainsFunc(w.members, func(m *machine) bool { return !m.up() }) }
-	w.runUntil(deadline, allUp)
-	w.checked("D8 liveness")
-	if w.violation == nil && !allUp() {
+	w.runUntil(w.sched.Now()+serveMax, allUp)
+	if w.checked("D8 liveness"); !allUp() {
 		w.violate(violated("D8 liveness", "the node does not start within %s", seconds(serveMax)))
 	}
 	w.awaitMended()
 	w.awaitLeaders()
-	for _, m := range w.members {
-		for i, hurt := range m.isDamaged {
-			if (hurt || m.hasHoles(i)) && w.violation == nil {
-				// The node has written over a corruption, so it can't be repaired.
-				w.counters.Add("beyond repair", 1)
-				m.logf("bucket %d is beyond repair", i)
-				if len(w.machines) == 1 {
-					return false
-				}
-			}
+	if m := w.machines[0]; len(w.machines) == 1 && m.isHurt() && !w.over() {
+		if w.beyondRepair, m.neglected = true, true; !w.excuse("damage beyond repair") {
+			w.violate(violated("D8 recovery", "a bucket is not whole, though nothing is wrong with the disk"))
 		}
 	}
-	return w.violation == nil
+	return !w.over()
 }
 
-// restart ends the process in some way. The next one starts soon, on a repaired disk.
-func (m *machine) restart(round int) {
-	if m.process.Alive() {
-		how := m.rand.Intn(3)
-		switch {
-		case how == 0 && round == 0:
-			m.kill("for the last phase")
-			m.rebootIn(m.downtime())
-		default:
-			m.cutPower(&plan.Fault{Kind: plan.Power, Node: m.index, Cut: m.lastCut()}, "for the last phase")
-		}
+// restart ends the process in some way. The next one starts soon; that of a node alone on a repaired disk.
+func (m *machine) restart() {
+	if m.process.Alive() && m.rand.Chance(1, 5) {
+		m.kill("for the last phase")
+		m.rebootIn(m.downtime())
+	} else if m.process.Alive() {
+		m.cutPower(&plan.Fault{Kind: plan.Power, Node: m.index, Cut: m.lastCut()}, "for the last phase")
 	}
-	m.repair("last phase")
+	if len(m.w.machines) == 1 {
+		m.repair("last phase")
+	}
 }
 
 // lastCut draws what a power cut of the last phase keeps.
@@ -246,13 +191,17 @@ func (w *World) runClient(c *Client, property, what string) bool {
 	if w.violation == nil && !c.finished() {
 		w.violate(violated(property, "%s: %d requests are left", what, len(c.queue)))
 	}
-	return w.violation == nil && !w.givenUp
+	return !w.over()
 }
 
-// askAgain lets a client repeat a read before all others that it has to make.
+// askAgain lets a client repeat a request before all others that it has to make.
 func (c *Client) askAgain(req *Request) {
 	again := &Request{Workload: req.Workload, Args: req.Args, Selection: req.Selection, Deletion: req.Deletion,
-		NoExcuse: true}
+		Pulled: req.Pulled}
+	if req.Append != nil {
+		again = c.gen.attempt(req.Append)
+	}
+	again.NoExcuse = true
 	c.queue = slices.Insert(c.queue, 0, again)
 }
 
@@ -323,9 +272,6 @@ func (g *Gen) readBack() []*Request {
 			append(argv("EPREAD", "*", "FROM", text), count...)...)
 		req.Pulled = &pulled{from: at, text: text}
 		ops = append(ops, req)
-	}
-	for _, req := range ops {
-		req.NoExcuse = true
 	}
 	return ops
 }

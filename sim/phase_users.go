@@ -36,11 +36,8 @@ func (m *machine) users() *access.Users {
 	return users
 }
 
-// runWithUsers runs the phase, if the seed has it.
+// runWithUsers runs the phase.
 func (w *World) runWithUsers() {
-	if w.plan.Mode == "calm" || actor.Mix(w.plan.Seed+0xacc)%3 != 0 || w.over() || w.anyDamage() {
-		return
-	}
 	var file rights.File
 	for range 6 {
 		file = file.Changed(w.rand)
@@ -60,8 +57,6 @@ func (w *World) runWithUsers() {
 		}
 	}
 }
-
-func (w *World) over() bool { return w.violation != nil || w.givenUp }
 
 func (w *World) anyMachine() *machine { return w.members[w.rand.Intn(len(w.members))] }
 

@@ -53,7 +53,7 @@ func TestSim(t *testing.T) {
 		"crashes in recovery", "sectors torn",
 		"bits flipped", "damage reported", "retries acknowledged", "connections cut", "replies WRONGVER",
 		"replies IDCONFLICT",
-		"malformed requests", "read back", "mark log rolled"} {
+		"malformed requests", CheckedToTheEnd, "mark log rolled"} {
 		if sum[name] == 0 {
 			t.Errorf("30 seeds never counted %q", name)
 		}

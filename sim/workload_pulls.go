@@ -210,7 +210,7 @@ func (p *pulled) mustFail(req *Request) bool {
 		return p != nil && p.foreign
 	}
 	m := req.Conn.machine
-	return req.code() != "" || !m.wasDamaged() && !m.failuresExplainRead(req)
+	return req.code() != "" || !m.failuresExplainRead(req) && !(m.wasDamaged() && m.w.excuse("position in a damaged log"))
 }
 
 func listOf(partitions []event.PartitionID) string {

@@ -30,17 +30,16 @@ type World struct {
 	members  []*machine // those of them that should serve
 	spread
 	clockRun
-	net              *netsim.Net
-	began            actor.Instant  // the times of the plan count from here
-	linksBrokenUntil actor.Instant  // end of the last fault of a link
-	rivalsUntil      actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
-	founding         *core.Founding // nil: the node is alone
-	alone            bool           // the first node is, though there will be others
-	model            *Model
-	clients          []*Client
+	net         *netsim.Net
+	began       actor.Instant  // the times of the plan count from here
+	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
+	founding    *core.Founding // nil: the node is alone
+	alone       bool           // the first node is, though there will be others
+	model       *Model
+	clients     []*Client
 
 	begun         bool          // clients make requests
-	settledAt     actor.Instant // since when all buckets of a cluster have leaders, 0: they may have none
+	settledAt     actor.Instant // since when a cluster has had no fault, and a leader for each bucket; 0: it has not
 	healed        bool          // all faults are over
 	inSecondBurst bool
 	leaving       bool // clients don't subscribe again
@@ -49,7 +48,8 @@ type World struct {
 	violation     *Violation
 	unchecked     map[string]bool // properties that are switched off
 	readBackDone  bool            // the last phase has read everything
-	givenUp       bool            // nothing can be demanded any more: see noteForgotten
+	strict        bool            // the run is within the fault model, and may lose nothing: see plan.Plan.Strict
+	beyondRepair  bool            // damage to the only copy of a bucket stays
 	stack         []byte
 	recorder      *recorder    // nil: no timeline is wanted
 	history       []*Request   // all requests, in order
@@ -68,6 +68,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 	w := &World{plan: p, knobs: &p.Knobs, options: o, rand: actor.NewRand(actor.Mix(p.Seed) + 0x3d),
 		counters: make(Counters), checks: make(Counters), peaks: make(Counters)}
 	k := w.knobs
+	w.strict = p.Strict()
 	w.recorder = newRecorder(w, o.Spans)
 	options := sched.Options{
 		Knobs: sched.Knobs{
@@ -82,7 +83,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 	w.sched = sched.New(p.Seed, options)
 	w.disableProperties(slices.Concat(o.Off, p.Off))
 	w.model = newModel(k.NodeCount(), k.Buckets, k.Partitions)
-	w.model.checked, w.model.now = w.checked, w.sched.Now
+	w.model.checked, w.model.excuse, w.model.now = w.checked, w.excuse, w.sched.Now
 	w.model.wasDamaged = func() bool { return slices.ContainsFunc(w.machines, (*machine).wasDamaged) }
 	w.model.clockShowed = func(millis int64, since actor.Instant) bool {
 		return slices.ContainsFunc(w.machines, func(m *machine) bool {
@@ -118,7 +119,7 @@ func (w *World) run() {
 	for i := range w.plan.Faults {
 		f := &w.plan.Faults[i]
 		w.machines[f.Node].schedule(f)
-		if f.Kind == plan.Rivalry || f.Kind == plan.Depose {
+		if f.Kind == plan.Rivalry || f.Kind == plan.Depose || f.Kind == plan.Forget && f.For >= plan.LongAbsence {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+f.For)
 		} else if f.Kind == plan.Join || f.Kind == plan.Drain || f.Kind == plan.Factor || f.Kind == plan.Lose {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+max(f.For, w.knobs.RepairAfter)+5*actor.Second)
@@ -140,6 +141,8 @@ func (w *World) run() {
 	}
 	if w.plan.Mode == "calm" {
 		w.awaitLeaders()
+	} else {
+		w.settledAt = 0
 	}
 	w.begun = true
 	w.team.begin()
@@ -150,16 +153,33 @@ func (w *World) run() {
 	for _, c := range w.clients {
 		c.wake(0)
 	}
-	w.runUntil(w.began+plan.WorkPhase, func() bool { return w.clientsDone() && w.sched.Now() >= w.rivalsUntil })
+	w.runUntil(max(w.began+plan.WorkPhase, w.absentUntil()), func() bool {
+		return w.clientsDone() && w.sched.Now() >= w.rivalsUntil
+	})
 	w.team.end()
 	if w.violation == nil && w.plan.Mode == "calm" {
 		w.finishSubscriptions(false)
 	}
-	w.heal()
-	if w.violation == nil && !w.givenUp {
-		w.verify()
+	if !w.over() && w.demandLiveness() && w.healAll() && w.readBack() && w.knobs.Drills {
+		w.drill()
+	}
+	if !w.readBackDone {
+		w.violate(violated("liveness", "the run has ended before all was read back, and no check has failed"))
 	}
 }
+
+// absentUntil is when the last long absence of a node ends.
+func (w *World) absentUntil() (end actor.Instant) {
+	for _, f := range w.plan.Faults {
+		if f.Kind == plan.Forget {
+			end = max(end, w.began+f.At+f.For)
+		}
+	}
+	return end
+}
+
+// over says whether the run has ended, which only a violation does before its time.
+func (w *World) over() bool { return w.violation != nil }
 
 // runUntil runs the world until done returns true, t has passed, or a property is
 // broken.
@@ -169,7 +189,7 @@ func (w *World) runUntil(t actor.Instant, done func() bool) {
 		if w.sched.Steps() > stepsMax {
 			w.violate(violated("liveness", "the run does not end: %d steps", w.sched.Steps()))
 		}
-		return w.violation != nil || w.givenUp || done()
+		return w.over() || done()
 	})
 }
 
@@ -193,7 +213,7 @@ func (w *World) clientsDone() bool {
 
 // violate ends the run, unless v is nil or its property is switched off.
 func (w *World) violate(v *Violation) {
-	if v == nil || w.violation != nil || w.givenUp || w.unchecked[v.Property] {
+	if v == nil || w.over() || w.unchecked[v.Property] {
 		return
 	}
 	v.At = w.sched.Now()
@@ -228,6 +248,9 @@ func (w *World) result() *Result {
 	w.counters.Add("steps", w.sched.Steps())
 	w.checkedTimes("D7 no panic", w.sched.Steps())
 	w.checked("liveness")
+	if w.readBackDone && !w.over() {
+		w.counters.Add(CheckedToTheEnd, 1)
+	}
 	return &Result{Seed: w.plan.Seed, Hash: t.Hash(), Checkpoints: t.Checkpoints(), Records: t.Count(),
 		Virtual: w.sched.Now(), Counters: w.allCounters(), Violation: w.violation, Stack: w.stack, world: w}
 }
@@ -384,7 +407,11 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	case *event.Leading:
 		w.violate(w.model.lead(p.Node(), p.Life, f, w.sched.Now()))
 	case *event.Amnesia:
-		w.noteAmnesia(m, f)
+		m.logf("amnesia: %+v", *f)
+	case *event.Waiting:
+		w.counters.Add("waits logged", 1)
+	case *event.LossAccepted:
+		w.lossAccepted(m, f)
 	case *event.Remapped:
 		w.remapped(m, f)
 	case *event.Regrouped:

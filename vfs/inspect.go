@@ -13,7 +13,7 @@ func (m *Mem) Clone() *Mem {
 	defer m.mu.Unlock()
 	c := cloner{}
 	n := &Mem{
-		opts: m.opts, root: c.inode(m.root), seq: m.seq, lastID: m.lastID,
+		opts: m.opts, root: c.inode(m.root), seq: m.seq, lastID: m.lastID, powerCuts: m.powerCuts,
 		dirty: make(map[uint64]*inode), locks: make(map[*inode]string),
 	}
 	for i := range m.nameOps {

@@ -37,6 +37,7 @@ var exempt = []exemption{
 	{"node/buffers.go", "lends the runner's sessions memory; in the simulator the heap does"},
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
+	{"node/event_logger_loss.go", "is a part of that, and wakes the goroutine that mends buckets"},
 	{"core/event/encoding_cache.go",
 		"actors share encodings of events through an atomic pointer; each would encode the same"},
 	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},

@@ -47,3 +47,18 @@ func (t *tally) coverage(out io.Writer, asked bool) (complete bool) {
 	fmt.Fprintf(out, "of %d declared errors, checked properties and marked states %d were not seen\n", len(list), unseen)
 	return complete
 }
+
+// excuses prints the share of the seeds that needed each excuse. It returns false if one is above its budget.
+func (t *tally) excuses(out io.Writer) (inBudget bool) {
+	inBudget = true
+	fmt.Fprintf(out, "%-34s %-18s %8s %8s %8s\n", "excuse", "property", "seeds", "share", "budget")
+	for _, e := range coverage.Excuses() {
+		seeds, verdict := t.seeds[e.Counter()], ""
+		if e.Exceeds(seeds, t.runs) {
+			inBudget, verdict = false, "  ABOVE ITS BUDGET"
+		}
+		fmt.Fprintf(out, "%-34s %-18s %8d %7.2f%% %7.2f%%%s\n",
+			e.Name, e.Property, seeds, 100*float64(seeds)/float64(t.runs), e.Budget, verdict)
+	}
+	return inBudget
+}

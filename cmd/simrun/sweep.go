@@ -69,7 +69,7 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stdout, "each seed ran twice (%s; %s): the same records, counters and verdicts\n",
 			strings.Join(settingsTwice[0], " "), strings.Join(settingsTwice[1], " "))
 	}
-	complete := t.coverage(stdout, f.requireAll)
+	complete, inBudget := t.coverage(stdout, f.requireAll), t.excuses(stdout)
 	for i, r := range t.failed {
 		fmt.Fprintln(stdout)
 		switch {
@@ -85,7 +85,7 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 		}
 	}
 	status := worst(t.failed)
-	if status == exitClean && f.requireAll && !complete {
+	if status == exitClean && (f.requireAll && !complete || !inBudget) {
 		status = exitViolation
 	}
 	return status
@@ -140,8 +140,8 @@ func (t *tally) diverged() int {
 
 // print prints the sums, the most important ones first.
 func (t *tally) print(out io.Writer, took time.Duration) {
-	fmt.Fprintf(out, "%d runs in %s: %.1f seeds a second, %.0f s of virtual time\n",
-		t.runs, took.Round(time.Millisecond), float64(t.runs)/took.Seconds(), t.virtual)
+	fmt.Fprintf(out, "%d runs in %s, %d of them checked to the end: %.1f seeds a second, %.0f s of virtual time\n",
+		t.runs, took.Round(time.Millisecond), t.seeds[sim.CheckedToTheEnd], float64(t.runs)/took.Seconds(), t.virtual)
 	c := t.counters
 	fmt.Fprintf(out,
 		"crashes %d (power cuts %d, in recovery %d), torn sectors %d, acknowledged events %d, violations %d\n",
@@ -160,7 +160,7 @@ func (t *tally) print(out io.Writer, took time.Duration) {
 	}
 	fmt.Fprintf(out, "%-46s %12s %8s\n", "count", "total", "seeds")
 	for _, name := range c.Names() {
-		if !strings.HasPrefix(name, "mark ") {
+		if !strings.HasPrefix(name, "mark ") && !strings.HasPrefix(name, "excused ") {
 			fmt.Fprintf(out, "%-46s %12d %8d\n", name, c[name], t.seeds[name])
 		}
 	}

@@ -41,6 +41,7 @@ type Options struct {
 	// promised to others what it synced, and how it voted: recovery then takes no loss of that for
 	// a crash, and freezes the bucket instead.
 	Voters int
+	Marks  Marks // with several voters
 	// TableEvents is how many events the index keeps in memory before it writes them to a file. 0: all
 	TableEvents int
 	RestoredAt  uint64       // changes of members in this term or before don't count: they are of a cluster that is lost
@@ -212,6 +213,7 @@ func (b *Bucket) Close() error {
 		}
 	}
 	b.segs, b.prepared, b.doomed = nil, nil, nil
+	b.noteClosed()
 	add(b.index.Close())
 	add(b.state.close())
 	b.poison(event.ErrClosed)

@@ -388,29 +388,6 @@ func (r *recovery) apply(e segment.Entry) error {
 	return nil
 }
 
-// noteAmnesia notes in raft.state that entries may be lost which this replica has confirmed to others. What is
-// about to be cut may be a write that a crash tore, or damage to the last entries: the two look the same. The
-// replica clears the note once it knows more.
-func (r *recovery) noteAmnesia() error {
-	b := r.b
-	announced := r.savedState.Batch.First + uint64(r.savedState.Batch.Count)
-	torn := r.cutsBytes() || announced > b.lastIndex+1
-	if !torn || !b.several() || !r.stateFound || b.opts.ReadOnly || b.state.state.Amnesia == b.state.state.Term {
-		return nil
-	}
-	b.opts.Hooks.Sometimes("recovery: amnesia")
-	// After the end of a process, the slot that was read may be in the page cache only.
-	if err := b.state.file.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", b.state.name, err)
-	}
-	found := b.state.state.Commit // by frames that may be in the page cache only
-	st := r.savedState
-	st.Amnesia = st.Term
-	err := b.state.saveInBoth(st)
-	b.state.state.Commit = found
-	return err
-}
-
 // cutsBytes says whether more than zeros follow the log.
 func (r *recovery) cutsBytes() bool {
 	segs := r.b.segs

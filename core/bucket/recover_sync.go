@@ -40,8 +40,8 @@ func (r *recovery) syncAll() error {
 		}
 		s.dirty = false
 	}
-	if err := f.file.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", f.name, err)
+	if err := f.sync(); err != nil {
+		return err
 	}
 	if err := r.syncNames(); err != nil {
 		return err
@@ -53,16 +53,29 @@ func (r *recovery) syncAll() error {
 	}
 	b.dirDirty = false
 	b.report.StateRebuilt = r.stateLost
+	if b.several() {
+		return r.renewNote()
+	}
 	if r.stateLost || !r.stateFound { // a bucket that is alone now may have others at the next start
 		return f.save(f.state, true)
 	}
-	if r.stateFound && f.slotsDiffer {
-		if b.several() {
-			return f.writeSynced(f.state) // a crash may have interrupted saveInBoth
-		}
+	if f.slotsDiffer {
 		return f.write(f.state)
 	}
 	return nil
+}
+
+// renewNote notes that all of the log is synced, since the replica confirms all of it from now on. The note must be
+// durable if a power cut could bring back one that saves the next start its questions, and if a crash has interrupted
+// saveInBoth.
+func (r *recovery) renewNote() (err error) {
+	f, st := &r.b.state, r.b.syncedState()
+	reassures := f.state.Batch.First == 0 || f.state.Mark != 0 && f.state.Mark == r.b.opts.Marks.Closed
+	if sync := reassures || f.slotsDiffer || !f.bothValid; sync || st != r.savedState {
+		err = f.save(st, sync)
+	}
+	f.current = err == nil
+	return err
 }
 
 // keepProof saves the commit index before a torn write is cut off a damaged log. A frame of that write may be all that
@@ -87,7 +100,7 @@ func (r *recovery) keepProof() error {
 func (r *recovery) syncFound() (err error) {
 	b := r.b
 	if b.state.file != nil {
-		err = b.state.file.Sync()
+		err = b.state.sync()
 	}
 	for _, number := range r.files {
 		f, syncErr := b.fs.Open(b.name(segmentName(number)), vfs.Write)

@@ -3,6 +3,7 @@ package bucket
 import (
 	"errors"
 	"io"
+	"path"
 
 	"sierradb/core/event"
 	"sierradb/core/index"
@@ -61,10 +62,15 @@ func (b *Bucket) Distrust(found error) {
 const SuspectName = "suspect"
 
 func (b *Bucket) markSuspect() error {
-	f, err := b.fs.Open(b.name(SuspectName), vfs.Write|vfs.Create)
-	if err == nil {
-		err = errors.Join(f.Sync(), f.Close(), b.fs.SyncDir(b.dir))
-	}
+	err := markSuspect(b.fs, b.dir)
 	b.suspected = err == nil
 	return err
+}
+
+func markSuspect(fs vfs.FS, dir string) error {
+	f, err := fs.Open(path.Join(dir, SuspectName), vfs.Write|vfs.Create)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), fs.SyncDir(dir))
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 
 	"sierradb/core/event"
 	"sierradb/core/segment"
@@ -24,6 +23,8 @@ type stateFile struct {
 	syncedSlot  int    // the slot with the newest synced write, -1 if there is none
 	state       segment.State
 	slotsDiffer bool // when loaded, the slots held different promises
+	bothValid   bool // when loaded, both slots were
+	current     bool // recovery has renewed the note of the last batch, and no sync has failed since
 	buf         []byte
 }
 
@@ -36,7 +37,7 @@ func (f *stateFile) load() (found, torn bool, err error) {
 		return false, false, fmt.Errorf("read %s: %w", f.name, err)
 	}
 	clear(b[n:])
-	f.syncedSlot = -1
+	f.syncedSlot, f.bothValid = -1, true
 	var states [2]segment.State
 	for i := range 2 {
 		slot := b[i*segment.SlotSize:][:segment.SlotSize]
@@ -45,7 +46,7 @@ func (f *stateFile) load() (found, torn bool, err error) {
 		if ok && seq > f.seq {
 			f.seq, f.state, f.syncedSlot = seq, st, i
 		}
-		torn = torn || !ok && !segment.Blank(slot)
+		torn, f.bothValid = torn || !ok && !segment.Blank(slot), f.bothValid && ok
 	}
 	f.slotsDiffer = !samePromise(states[0], states[1])
 	return f.syncedSlot >= 0, torn, nil
@@ -53,7 +54,8 @@ func (f *stateFile) load() (found, torn bool, err error) {
 
 // samePromise says whether two states agree in all that limits whom a replica may vote for.
 func samePromise(a, b segment.State) bool {
-	return a.Term == b.Term && a.Vote == b.Vote && a.Amnesia == b.Amnesia && a.Lost == b.Lost
+	return a.Term == b.Term && a.Vote == b.Vote && a.Amnesia == b.Amnesia && a.Lost == b.Lost &&
+		a.Precaution == b.Precaution
 }
 
 // recheck reads the slots again, from the medium. A bad read must not bring back an older term
@@ -94,6 +96,7 @@ func (f *stateFile) saveInBoth(st segment.State) error {
 	before := f.state
 	for range 2 {
 		if err := f.writeSynced(st); err != nil {
+			before.Mark = f.state.Mark
 			f.state = before // after a shortage, st is still new and goes to both slots again
 			return err
 		}
@@ -107,12 +110,26 @@ func (f *stateFile) writeSynced(st segment.State) error {
 	if err := f.write(st); err != nil {
 		return err
 	}
-	if err := f.file.Sync(); err != nil {
-		f.state = before // if this is a shortage, the next save writes all of the slot again
-		return fmt.Errorf("sync %s: %w", f.name, err)
+	f.state = before // if the sync fails with a shortage, the next save writes all of the slot again
+	if err := f.sync(); err != nil {
+		return err
 	}
-	f.syncedSlot = slot
+	f.syncedSlot, f.state = slot, st
 	return nil
+}
+
+// sync syncs the file. If that fails, the kernel may drop the newest note and show an older one with the same mark, so
+// the state is written once more without a mark.
+func (f *stateFile) sync() error {
+	err := f.file.Sync()
+	if err == nil {
+		return nil
+	}
+	if f.current = false; f.state.Mark != 0 {
+		f.state.Mark = 0
+		_ = f.write(f.state) // nothing else is left to try
+	}
+	return fmt.Errorf("sync %s: %w", f.name, err)
 }
 
 // writableSlot returns the slot that may be written.
@@ -147,7 +164,7 @@ func (f *stateFile) close() error {
 // raft.state, because frames name commit indexes too.
 func (b *Bucket) HardState() segment.State {
 	st := b.state.state
-	st.Batch = segment.Batch{}
+	st.Batch, st.Mark = segment.Batch{}, 0
 	return st
 }
 
@@ -162,41 +179,19 @@ func (b *Bucket) SaveState(st segment.State, sync bool) error {
 		return fmt.Errorf("%w: state %+v of bucket %d does not follow %+v with a log that ends at %d",
 			event.ErrInvalid, st, b.opts.Bucket, b.state.state, b.lastIndex)
 	}
-	st.Batch = b.state.state.Batch
-	var err error
+	st.Batch, st.Mark = b.state.state.Batch, b.state.state.Mark
 	if sync && b.several() && !samePromise(st, b.state.state) {
-		err = b.state.saveInBoth(st)
-	} else {
-		err = b.state.save(st, sync)
+		return b.saved(b.state.saveInBoth(st))
 	}
+	return b.saved(b.state.save(st, sync))
+}
+
+// saved takes the result of a write of raft.state.
+func (b *Bucket) saved(err error) error {
 	if vfs.IsShortage(err) {
 		return fmt.Errorf("bucket %d: %w", b.opts.Bucket, err)
 	} else if err != nil {
 		return b.poison(fmt.Errorf("bucket %d: %w", b.opts.Bucket, err))
 	}
 	return nil
-}
-
-// NoteAmnesia notes in the raft.state of a bucket that is not open that its replica may have forgotten entries, or
-// surely has. One without a valid slot needs no note: it is new, or will be frozen.
-func NoteAmnesia(fs vfs.FS, dir string, seed uint32, surely bool) error {
-	f := stateFile{name: path.Join(dir, stateName), seed: seed}
-	var err error
-	if f.file, err = fs.Open(f.name, vfs.Write); errors.Is(err, vfs.ErrNotExist) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	found := false
-	if err = errors.Join(f.file.Sync(), f.file.Evict()); err == nil { // the newest slot may be in the page cache only
-		found, _, err = f.load()
-	}
-	if err == nil {
-		err = f.recheck()
-	}
-	if st := f.state; err == nil && found && (st.Amnesia != st.Term || surely || f.slotsDiffer) {
-		st.Amnesia, st.Lost = st.Term, st.Term > 0 && (st.Lost || surely)
-		err = f.saveInBoth(st)
-	}
-	return errors.Join(err, f.close())
 }

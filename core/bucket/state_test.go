@@ -17,10 +17,11 @@ func wantStateInEachSlot(t *testing.T, fs *vfs.Mem, want segment.State) {
 	for slot := range int64(2) {
 		damaged := fs.Clone()
 		must(t, damaged.FlipBit(state, slot*segment.SlotSize+30, 1))
-		b, err := bucket.Open(damaged, dir, ofThree())
+		b, err := bucket.Open(damaged, dir, rebooted())
 		must(t, err)
 		must(t, b.Frozen())
-		if st := b.HardState(); st.Term != want.Term || st.Vote != want.Vote || st.Amnesia != want.Amnesia {
+		if st := b.HardState(); st.Term != want.Term || st.Vote != want.Vote || st.Precaution != (want.Amnesia == 0) ||
+			st.Amnesia != st.Term {
 			t.Errorf("without slot %d: %+v, want %+v", slot, st, want)
 		}
 		must(t, b.Close())

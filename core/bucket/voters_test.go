@@ -16,7 +16,7 @@ import (
 // ofThree are the options of a replica whose group has two more.
 func ofThree() bucket.Options {
 	o := options
-	o.Voters, o.Existing = 3, true
+	o.Voters, o.Existing, o.Marks = 3, true, bucket.Marks{Running: 10, Closed: 20}
 	return o
 }
 
@@ -280,35 +280,4 @@ func TestVoters_ReserveAhead(t *testing.T) {
 	if n := size(newScript(1, nil).txn(1, 1, 0, 1, 100)); n < 64<<10 {
 		t.Errorf("the file has %d bytes, nothing was reserved", n)
 	}
-}
-
-// TestVoters_Amnesia: damage to the last entries looks like a crash. Whatever is cut, a replica of several notes that
-// it may have forgotten what it had confirmed, and keeps the note until it knows more.
-func TestVoters_Amnesia(t *testing.T) {
-	f := func(what string, change func(fs *vfs.Mem, at int64), voters int, want uint64) {
-		t.Helper()
-		fs := vfs.NewMem(vfs.MemOptions{})
-		b, log := follower(t, fs, 1, 4, 4)
-		at := b.PositionOf(8).Offset
-		must(t, b.Close())
-		change(fs, at)
-		o := ofThree()
-		o.Voters = voters
-		for range 2 { // the second start finds a log that was cut
-			b, err := bucket.Open(fs, dir, o)
-			must(t, err)
-			if b.Frozen() != nil || b.LastIndex() < 4 || b.LastIndex() > uint64(len(log)) {
-				t.Fatalf("%s: frozen: %v, %d entries", what, b.Frozen(), b.LastIndex())
-			}
-			if st := b.HardState(); st.Amnesia != want || st.Term != 3 || st.Vote != 2 {
-				t.Errorf("%s: %+v, want amnesia %d", what, st, want)
-			}
-			must(t, b.Close())
-		}
-	}
-	f("nothing happened", func(*vfs.Mem, int64) {}, 3, 0)
-	f("the last entry is damaged", func(fs *vfs.Mem, at int64) { must(t, fs.FlipBit(seg1, at+30, 1)) }, 3, 3)
-	f("the last entry is gone without a trace", func(fs *vfs.Mem, at int64) {
-		must(t, fs.Corrupt(seg1, at, make([]byte, 300)))
-	}, 3, 3)
 }

@@ -122,9 +122,24 @@ type Forming struct {
 // Amnesia reports that a replica may have lost the last entries that it had confirmed to others, or that
 // this is over.
 type Amnesia struct {
-	Bucket BucketID
-	Over   bool
-	Known  bool // if Over: the replica has all entries that were committed. Else nobody could tell
+	Bucket     BucketID
+	Precaution bool // nothing shows a loss: the machine has restarted without an orderly stop
+	Over       bool
+	Known      bool // if Over: the replica has all entries that were committed. Else nobody could tell
+}
+
+// Waiting reports that buckets have no leader because this node may have lost acknowledged events of them, and waits
+// for nodes that can tell.
+type Waiting struct {
+	Buckets []int
+	Reason  string // names those nodes
+}
+
+// LossAccepted reports that an operator has ended that wait for a bucket.
+type LossAccepted struct {
+	Bucket  BucketID
+	Reason  string // of the wait
+	Mending bool   // the copy is being mended, and has no replica yet
 }
 
 // Halted reports that a replica stopped for the rest of this process (rule S5).

@@ -51,6 +51,7 @@ const (
 	AskDeletions                       // the rules of a bucket, and whether it has any record; only a router asks that
 	UseGroup                           // do what Query.Group says
 	RecallEvents                       // as ScanPartition, but it leaves out no trimmed events; only groups ask for it
+	AcceptLoss                         // as SurveyCluster, and it ends the wait of this node's buckets that are Waiting
 )
 
 // Selection says which events are wanted.

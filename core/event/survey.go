@@ -1,6 +1,7 @@
 package event
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,7 +21,10 @@ type BucketState struct {
 	Served bool // it can be read
 	// Voteless says that the replica does not count towards a majority yet: it joins, or may have forgotten what it
 	// confirmed.
-	Voteless   bool
+	Voteless bool
+	// Waiting says that the bucket has no leader because this node may have lost acknowledged events, and waits for the
+	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
+	Waiting    bool
 	Mending    bool   // damage was found in its log, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
@@ -188,4 +192,14 @@ func (c *Cluster) Lacks() string {
 		}
 	}
 	return ""
+}
+
+// WaitingBuckets returns the buckets of a node that are Waiting, and the reason of the first.
+func WaitingBuckets(states []BucketState) (buckets []int, reason string) {
+	for i := range states {
+		if b := &states[i]; b.Waiting {
+			buckets, reason = append(buckets, int(b.Bucket)), cmp.Or(reason, b.Reason)
+		}
+	}
+	return buckets, reason
 }

@@ -91,6 +91,13 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Dam
 
 // cutLog ends the log of a bucket before damage that nothing follows.
 func (p *Plan) cutLog(b event.BucketID, log *inspect.Log, d *inspect.Damage) error {
+	_, term, _ := log.Last()
+	err := p.cutSegments(b, d)
+	p.writeState(b, segment.State{Term: max(term, log.State.Term), Commit: d.First - 1})
+	return err
+}
+
+func (p *Plan) cutSegments(b event.BucketID, d *inspect.Damage) error {
 	files, err := inspect.Segments(p.view, b)
 	if err != nil {
 		return err
@@ -102,9 +109,10 @@ func (p *Plan) cutLog(b event.BucketID, log *inspect.Log, d *inspect.Damage) err
 			p.view.replace(inspect.SegmentPath(b, n), piece{off: d.From}, true)
 		}
 	}
-	_, term, _ := log.Last()
-	st := segment.State{Term: max(term, log.State.Term), Commit: d.First - 1}
+	return nil
+}
+
+func (p *Plan) writeState(b event.BucketID, st segment.State) {
 	data := segment.EncodeState(segment.Seed(p.identity.Salt, b, 0), st)
 	p.view.replace(inspect.StatePath(b), piece{data: data, size: int64(len(data))}, true)
-	return nil
 }

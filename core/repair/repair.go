@@ -39,6 +39,8 @@ type Options struct {
 	// AcceptLoss makes logs go on without entries that are lost, or may be. Their versions may be given
 	// again then, and their sequences, too, if nothing follows them.
 	AcceptLoss bool
+	// CutEnd is AcceptLoss for a replica of several, and only for entries at the end of its log.
+	CutEnd bool
 	// Progress, if not nil, is called with the number of bytes that were read since the last call.
 	Progress func(bytes int64)
 }
@@ -49,11 +51,12 @@ type Plan struct {
 	Left       []inspect.Damage    // what can't be repaired
 	Losses     []Loss              // what AcceptLoss gives up
 	Holdings   []inspect.Holding   // by bucket, set by New
-	EndMended  bool                // entries with nothing behind them were taken from another node: more may have followed
+	EndMended  bool                // the end of a log was taken from another node, or cut: more may have followed
 	Acceptable bool                // AcceptLoss would repair some of Left
 	HasPeers   bool                // AcceptLoss changes nothing, since other nodes may have what is lost
 	Kept       string              // the folder with the replaced files, set by Apply
 	LastTerm   uint64              // of the last log that was read, with what is mended
+	Commit     uint64              // the highest commit index that it names
 	OwnTerm    uint64              // of what was whole before
 	Format     segment.StoreFormat // what the frames of the logs need, with what is mended
 
@@ -154,7 +157,7 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		if _, p.LastTerm, _ = log.Last(); first {
 			p.OwnTerm = p.LastTerm
 		}
-		if m.mended {
+		if p.Commit = log.Commit; m.mended {
 			continue // what is right again may help with the rest
 		}
 		if p.o.AcceptLoss {
@@ -163,6 +166,14 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			} else if accepted {
 				continue
 			}
+		}
+		if at, err := p.placeToCut(b, log, m.left); err != nil {
+			return err
+		} else if at != nil {
+			if err := p.cutReplica(b, log, at); err != nil {
+				return err
+			}
+			continue
 		}
 		m.unpackFrail()
 		p.Left = append(p.Left, m.left...)

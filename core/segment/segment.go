@@ -32,8 +32,19 @@ type State struct {
 	// Amnesia is the last term of entries that may be lost from the end of the log, although this replica had
 	// confirmed them to others. 0: there are none.
 	Amnesia uint64
-	Lost    bool  // they are known to be lost, not only suspected
-	Batch   Batch // the bucket's own; who saves a term, vote or commit index leaves it out
+	Lost    bool // they are known to be lost, not only suspected
+	// Precaution says that nothing shows a loss: the amnesia is noted only because the machine has restarted.
+	Precaution bool
+
+	// The rest is the bucket's own; who saves a term, vote or commit index leaves it out.
+	Batch Batch
+	Mark  uint64 // says whether a start can rely on Batch being the newest; 0: it can't
+}
+
+// WithLoss returns the state of a replica which knows that it has lost entries that it had confirmed.
+func (s State) WithLoss() State {
+	s.Amnesia, s.Lost, s.Precaution = s.Term, true, false
+	return s
 }
 
 // Position says where an event is: it is the Item-th event of the frame at Offset. The

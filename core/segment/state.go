@@ -17,16 +17,26 @@ import (
 //	48  first   u64 Batch.First
 //	56  count   u32 Batch.Count
 //	60  crc     u32 over the 60 bytes before it, seeded
+//
+// With several voters, 16 bytes follow that older programs ignore. Their crc is seeded with the one above, so a write
+// of the slot without them leaves them invalid, and then they count as zeros:
+//
+//	64  mark    u64 State.Mark
+//	72  flags   u32 1: State.Precaution
+//	76  crc     u32 over the 12 bytes before it
 const (
 	// SlotSize is the distance in bytes between the starts of the slots.
 	SlotSize = 4 << 10
-	// SlotUsed is the number of bytes of a slot that are used.
+	// SlotUsed is the number of bytes that each slot uses.
 	SlotUsed = 64
 	// StateSize is the size of raft.state.
 	StateSize = 2 * SlotSize
 
 	stateMagic  = "SIERRAST"
 	amnesiaLost = 1 << 31
+
+	extensionSize  = 16
+	precautionFlag = 1
 )
 
 // AppendSlot appends the used bytes of a slot to dst.
@@ -52,7 +62,16 @@ func AppendSlot(dst []byte, seed uint32, seq uint64, st State) []byte {
 	le.PutUint64(b[48:], st.Batch.First)
 	le.PutUint32(b[56:], st.Batch.Count)
 	le.PutUint32(b[60:], crc32.Update(seed, castagnoli, b[:60]))
-	return append(dst, b[:]...)
+	dst = append(dst, b[:]...)
+	if st.Mark == 0 && !st.Precaution {
+		return dst
+	}
+	flags := uint32(0)
+	if st.Precaution {
+		flags = precautionFlag
+	}
+	dst = le.AppendUint32(le.AppendUint64(dst, st.Mark), flags)
+	return le.AppendUint32(dst, crc32.Update(le.Uint32(b[60:]), castagnoli, dst[len(dst)-12:]))
 }
 
 // EncodeState returns the content of a new raft.state, with st in both slots.
@@ -80,12 +99,16 @@ func DecodeSlot(seed uint32, b []byte) (seq uint64, st State, ok bool) {
 	if d := uint64(le.Uint32(b[12:])); d > 0 {
 		st.Lost, st.Amnesia = d&amnesiaLost > 0, st.Term+1-d&^amnesiaLost
 	}
+	if x := b[SlotUsed:]; len(x) >= extensionSize &&
+		le.Uint32(x[12:]) == crc32.Update(le.Uint32(b[60:]), castagnoli, x[:12]) {
+		st.Mark, st.Precaution = le.Uint64(x), le.Uint32(x[8:])&precautionFlag != 0
+	}
 	return le.Uint64(b[16:]), st, true
 }
 
 // Batch names the entries that were written last. It was written before them, and says two
 // things: entries before First were synced; and a crash may have torn any of the batch while
-// others of it are whole.
+// others of it are whole. Once they are synced, First moves behind them and Count is 0.
 type Batch struct {
 	First uint64 // index of its first entry; 0: there is none
 	Count uint32

@@ -197,6 +197,9 @@ func (h *Home) arrived(env *actor.Env, ev *actor.Event) {
 	h.replica = ev.Body.(*replica.Replica)
 	h.remap(env)
 	h.replica.Step(env, &actor.Event{Kind: actor.Start})
+	if h.lossAccepted && !h.replica.Halted() {
+		h.replica.AcceptLoss(env)
+	}
 }
 
 // remap goes by the node's newest map.

@@ -22,6 +22,9 @@ import (
 // Arrived is the event that ends the mending of a copy. Body is its *replica.Replica, or Err says why there is none.
 const Arrived actor.Kind = 88
 
+// Unanswered says that the mending of a copy waits for other nodes. Body lists them, as an []int.
+const Unanswered actor.Kind = 87
+
 // Home is the actor. It has the id replica.ID.
 type Home struct {
 	o     replica.Options // with the newest map
@@ -29,11 +32,13 @@ type Home struct {
 	maps  *placement.Current
 
 	// The node's copy. With neither a replica nor a reason against one, there is none.
-	replica *replica.Replica
-	broken  error // why the copy has no replica
-	mending bool  // somebody else uses its files until Arrived
-	since   actor.Instant
-	copy    copyState
+	replica      *replica.Replica
+	broken       error // why the copy has no replica
+	mending      bool  // somebody else uses its files until Arrived
+	awaited      []int // the nodes that the mending waits for
+	lossAccepted bool  // an operator has ended that wait, and with it that of the replica to come
+	since        actor.Instant
+	copy         copyState
 
 	relay  *replica.Relay // nil, like reader, until other nodes are needed
 	reader *remote.Reader
@@ -146,6 +151,9 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 	case Arrived:
 		h.arrived(env, ev)
 		return false
+	case Unanswered:
+		h.awaited = ev.Body.([]int)
+		return false
 	case replica.Discarded:
 		h.discarded(env, ev.Err)
 		return false
@@ -177,6 +185,9 @@ func (h *Home) receive(env *actor.Env, node uint32, body []byte) bool {
 		if s, err := wire.DecodeStream(body[1:]); err == nil {
 			if to, _ := s.Relay(); to != h.o.Node { // its relay has sent the appends through this node
 				env.Send(actor.Send{Node: to, To: env.Self, Body: body, Since: wire.Placing})
+				if h.replica != nil {
+					h.replica.RelayAnswered()
+				}
 				return false
 			}
 		}

@@ -199,6 +199,15 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 			state.Err = fmt.Errorf("bucket %d: %w", h.o.Bucket, replica.ErrLeaderless)
 		}
 	}
+	if h.mending && len(h.awaited) > 0 && state.Leader < 0 && state.For >= replica.WaitingAfter {
+		state.Waiting, state.Reason = true, replica.WaitReason(h.o.Node, h.awaited)
+	}
+	if state.Waiting = state.Waiting && state.Leader < 0; state.Waiting && s.AcceptLoss {
+		env.Hooks.Observe(&event.LossAccepted{Bucket: h.o.Bucket, Reason: state.Reason, Mending: h.mending})
+		if h.awaited, h.lossAccepted = nil, h.mending; h.replica != nil {
+			h.replica.AcceptLoss(env)
+		}
+	}
 	switch {
 	case len(s.Sources) > 0 && h.away && ev.From.Role != actor.Guest:
 		h.reader.Numbers(env, ev.From, s)

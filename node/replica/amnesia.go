@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -22,6 +23,9 @@ import (
 // without it (Chandra and others, Paxos Made Live, 2007, 5.1). If there is no such leader, because all nodes lost power
 // at once, the members tell each other where their logs end, like the recovering replicas of Liskov and Cowling,
 // Viewstamped Replication Revisited, 2012, 4.3.
+//
+// If too few of them answer, the bucket waits, since a silent one may have the only copy of an acknowledged event. Only
+// an operator ends that wait. core/bucket/amnesia.go decides which starts begin with amnesia.
 
 // position is the place of an entry in the order in which Raft compares logs.
 type position struct{ term, index uint64 }
@@ -35,19 +39,33 @@ type amnesia struct {
 	term uint64 // the first in which this replica has confirmed nothing that it lacks
 	// forgotten is where the entries end that it may have forgotten.
 	forgotten position
-	ends      map[uint64]position // where the logs of other members end
+	answers   []endAnswer // the last one of each other replica
+	waited    int         // ticks without a leader, in which other replicas could be heard
 }
 
-// amnesiaTicks is after how many ticks without a leader a replica votes all the same. It lacks committed
-// entries only if the disk was damaged just there, and the members that could tell are gone for good.
-const amnesiaTicks = 300
+// endAnswer is what another replica has said of its log.
+type endAnswer struct {
+	replica uint64
+	node    uint32
+	end     position
+	unsure  bool // it has found evidence of a loss, too
+	tick    int  // at which it arrived
+}
+
+const (
+	// precautionTicks is after how many ticks a replica votes that has found no evidence of a loss, and waits only since
+	// its machine has restarted. With evidence, no timer ends the wait.
+	precautionTicks = 3 * roundTripTicks
+	// WaitingAfter is after which time the wait is reported, and an operator may end it.
+	WaitingAfter = actor.Instant(precautionTicks+roundTripTicks) * tickEvery
+)
 
 // newAmnesia returns that of a replica that starts with a state, nil if it has forgotten nothing.
 func newAmnesia(st segment.State) *amnesia {
 	if st.Amnesia == 0 {
 		return nil
 	}
-	return &amnesia{term: st.Term + 1, forgotten: position{st.Amnesia, math.MaxUint64}, ends: make(map[uint64]position)}
+	return &amnesia{term: st.Term + 1, forgotten: position{st.Amnesia, math.MaxUint64}}
 }
 
 // startAmnesia begins a term of its own: a leader that counts on what this replica had must give up.
@@ -55,7 +73,7 @@ func (r *Replica) startAmnesia(env *actor.Env) {
 	if r.amnesia == nil {
 		return
 	}
-	env.Hooks.Observe(&event.Amnesia{Bucket: r.o.Bucket})
+	env.Hooks.Observe(&event.Amnesia{Bucket: r.o.Bucket, Precaution: r.disk.saved.Precaution})
 	for _, id := range r.group.conf.Voters {
 		if id != r.group.self {
 			r.takeTerm(id, r.amnesia.term)
@@ -74,7 +92,7 @@ func (r *Replica) remember(env *actor.Env, m *pb.Message) {
 		return
 	}
 	env.Hooks.Sometimes("replica: a leader counts on what is lost")
-	st.Amnesia, st.Lost = st.Term, true
+	st = st.WithLoss()
 	if err := r.log.SaveState(st, true); vfs.IsShortage(err) {
 		return // the next heartbeat says it again
 	} else if err != nil {
@@ -112,14 +130,63 @@ func (r *Replica) logEnd() position {
 
 // tickAmnesia asks the other members where their logs end.
 func (r *Replica) tickAmnesia(env *actor.Env) {
-	if r.amnesia == nil {
+	a := r.amnesia
+	if a == nil {
 		return
 	}
-	if r.leadership.leaderless >= amnesiaTicks && !r.disk.saved.Lost {
+	// While nobody is heard, a vote would be of no use, and those who come next may be able to tell.
+	if a.waited++; r.leader != 0 || !r.group.onlyVoter() && !slices.ContainsFunc(a.answers, r.isRecent) {
+		a.waited = 0
+	}
+	if r.disk.saved.Precaution && a.waited >= precautionTicks && !r.isOutrun() {
+		r.group.hadOthers = r.group.hadOthers && !r.log.IsWhole()
 		r.endAmnesia(env, false)
 		return
 	}
-	r.askEnds(env, r.amnesia.term)
+	r.askEnds(env, a.term)
+}
+
+func (r *Replica) isRecent(a endAnswer) bool { return r.ticks-a.tick <= deafPauseTicks }
+
+// isOutrun says whether a replica that knows no other voter has heard of a longer log than its own. That is evidence of
+// a loss: see holdBack.
+func (r *Replica) isOutrun() bool {
+	return r.group.onlyVoter() && slices.ContainsFunc(r.amnesia.answers, r.isAhead)
+}
+
+func (r *Replica) isAhead(a endAnswer) bool { return r.logEnd().isBefore(a.end) }
+
+// awaited returns the nodes for which this replica withholds its vote, if that has kept its bucket without a leader for
+// a while.
+func (r *Replica) awaited() (nodes []int) {
+	a, g := r.amnesia, &r.group
+	if a == nil || a.waited < int(WaitingAfter/tickEvery) || r.halted != "" {
+		return nil
+	}
+	for _, id := range slices.Concat(g.conf.Voters, g.conf.VotersOutgoing) {
+		if i := a.indexOf(id); id != g.self && (i < 0 || !r.isRecent(a.answers[i])) {
+			node, _ := g.nodeOf(id)
+			nodes = append(nodes, int(node))
+		}
+	}
+	for _, answer := range a.answers {
+		if !g.votes(answer.replica) && g.onlyVoter() && r.isAhead(answer) {
+			nodes = append(nodes, int(answer.node))
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// Waits says whether the state of the replica is Waiting.
+func (r *Replica) Waits() bool { return len(r.awaited()) > 0 }
+
+// AcceptLoss lets a replica vote whose state is Waiting, as an operator has ordered. Its bucket then goes on without
+// the entries that only the awaited nodes have.
+func (r *Replica) AcceptLoss(env *actor.Env) { r.clearAmnesia(env) }
+
+func (a *amnesia) indexOf(replica uint64) int {
+	return slices.IndexFunc(a.answers, func(x endAnswer) bool { return x.replica == replica })
 }
 
 // askEnds asks the other members where their logs end. From then on they confirm nothing to leaders of terms before
@@ -136,46 +203,69 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 		r.takeTerm(m.Replica, m.Term)
 	case r.disk.saved.Term >= m.Term && !r.disk.full: // entries that wait for space may be of an earlier term
 		end := r.logEnd()
-		answer := wire.End{Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.led, Term: end.term, Index: end.index}
-		env.Send(actor.Send{Node: node, To: env.Self, Body: answer.Encode()})
+		body := wire.End{Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.led, Term: end.term, Index: end.index,
+			Unsure: r.amnesia != nil && !r.disk.saved.Precaution}.Encode()
+		env.Send(actor.Send{Node: node, To: env.Self, Body: body, Basic: wire.EndBasic})
 	}
 }
 
-// stepEnd takes the answer of another member.
-func (r *Replica) stepEnd(env *actor.Env, m *wire.End) {
-	if m.Nonce != r.readNonce || !r.group.votes(m.Replica) {
-		return
-	}
+// stepEnd takes the answer of another replica.
+func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	a, end := r.amnesia, position{m.Term, m.Index}
-	if a == nil {
-		r.noteEnd(m.Replica, end)
+	switch {
+	case m.Nonce != r.readNonce:
+		return
+	case a == nil:
+		if r.group.votes(m.Replica) {
+			r.noteEnd(m.Replica, end)
+		}
 		return
 	}
-	a.ends[m.Replica] = end
+	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return x.node == node })
+	a.answers = append(a.answers, endAnswer{replica: m.Replica, node: node, end: end, unsure: m.Unsure, tick: r.ticks})
 	switch {
-	case m.Led >= r.disk.saved.Amnesia:
+	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
 		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before
-	case r.enoughEnds(r.group.conf.Voters) && r.enoughEnds(r.group.conf.VotersOutgoing):
+	case r.enoughAnswers():
 		a.forgotten = position{}
-		for _, end := range a.ends { //det:ok the highest, in any order
-			if a.forgotten.isBefore(end) {
-				a.forgotten = end
+		for _, x := range a.answers {
+			if a.forgotten.isBefore(x.end) && (r.group.onlyVoter() || r.group.hasVote(x.replica)) {
+				a.forgotten = x.end
 			}
 		}
 	}
 	r.recall(env)
 }
 
-// enoughEnds says whether one of those that have answered has each entry that a majority of the voters,
-// with this replica, had confirmed.
-func (r *Replica) enoughEnds(voters []uint64) bool {
-	silent := 0
-	for _, id := range voters {
-		if _, ok := r.amnesia.ends[id]; !ok && id != r.group.self {
-			silent++
+// enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.
+func (r *Replica) enoughAnswers() bool {
+	g := &r.group
+	if !g.onlyVoter() {
+		return r.enoughOf(g.conf.Voters) && r.enoughOf(g.conf.VotersOutgoing)
+	}
+	for node := range r.o.Others() { // it may have lost the change that gave any of them a vote
+		answered := slices.ContainsFunc(r.amnesia.answers, func(x endAnswer) bool { return x.node == node })
+		if !answered && !slices.Contains(g.newcomers, node) {
+			return false
 		}
 	}
-	return silent < max(1, len(voters)/2)
+	return true
+}
+
+// enoughOf says the same of one set of voters. It is false if this replica, those that are silent and those that may
+// have lost entries themselves make a majority: then a silent one may have the only copy.
+func (r *Replica) enoughOf(voters []uint64) bool {
+	silent, unsure := 0, 0
+	for _, id := range voters {
+		switch i := r.amnesia.indexOf(id); {
+		case id == r.group.self:
+		case i < 0:
+			silent++
+		case r.amnesia.answers[i].unsure:
+			unsure++
+		}
+	}
+	return silent == 0 || silent+unsure < len(voters)/2
 }
 
 // recall ends the amnesia if all of the log is durable, and has what was forgotten.
@@ -186,10 +276,14 @@ func (r *Replica) recall(env *actor.Env) {
 }
 
 func (r *Replica) endAmnesia(env *actor.Env, known bool) {
+	env.Hooks.Observe(&event.Amnesia{Bucket: r.o.Bucket, Precaution: r.disk.saved.Precaution, Over: true, Known: known})
+	r.clearAmnesia(env)
+}
+
+func (r *Replica) clearAmnesia(env *actor.Env) {
 	r.amnesia = nil
-	env.Hooks.Observe(&event.Amnesia{Bucket: r.o.Bucket, Over: true, Known: known})
 	st := r.disk.saved
-	st.Amnesia, st.Lost = 0, false
+	st.Amnesia, st.Lost, st.Precaution = 0, false, false
 	if err := r.log.SaveState(st, false); vfs.IsShortage(err) {
 		return // the next start asks again
 	} else if err != nil {

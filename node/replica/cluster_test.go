@@ -327,10 +327,6 @@ func (c *cluster) sync(i int, err error) {
 
 func (c *cluster) tick(i, times int) {
 	for range times {
-		n := c.nodes[i]
-		if n.isForgetful() && !n.replica.disk.saved.Lost && n.replica.leadership.leaderless == amnesiaTicks-1 {
-			return // the others come back before it gives up waiting for them
-		}
 		c.nodes[i].env.Now += tickEvery
 		c.turn(i, actor.Event{Kind: actor.Tick, Token: tickToken})
 	}
@@ -370,12 +366,8 @@ func (c *cluster) finish() {
 			c.crash(i, false, false)
 		}
 	}
-	patience := 200
-	for _, n := range c.nodes {
-		if n.replica.amnesia != nil {
-			patience = 200 + amnesiaTicks // the disk of another one may be lost
-		}
-	}
+	const patience = 300
+	diskLost := slices.ContainsFunc(c.ids[:], func(id uint64) bool { return id != 0 })
 	for round := 0; !c.converged(); round++ {
 		if round == patience {
 			for _, o := range c.ops {
@@ -390,8 +382,10 @@ func (c *cluster) finish() {
 			}
 			c.fail("no convergence: logs differ after %d ticks without faults", round)
 		}
-		for i := range c.nodes {
-			c.tick(i, 1)
+		for i, n := range c.nodes {
+			if c.tick(i, 1); diskLost && n.replica.Waits() { // for a replica that will never answer
+				n.replica.AcceptLoss(n.env)
+			}
 		}
 		c.settle(-1)
 	}

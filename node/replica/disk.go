@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
@@ -24,6 +25,9 @@ type disk struct {
 	barrierInFlight bool
 	token           uint64 // of the barrier in flight
 	syncTicks       int    // since it was asked for
+	unnoted         bool   // it has ended, and counts as in flight until there is space to note that
+
+	held []*pb.Message // MsgApp of a sole voter that wait for its own sync, in order
 
 	written uint64 // last index in the log
 	covered uint64 // last index that the barrier in flight covers
@@ -157,8 +161,24 @@ func (r *Replica) stepBarrier(env *actor.Env, ev *actor.Event) {
 		r.halt(env, fmt.Errorf("sync: %w", ev.Err))
 		return
 	}
-	d.barrierInFlight = false
-	r.entriesSynced(env, d.covered)
+	r.noteSynced(env)
+}
+
+// noteSynced ends the barrier in flight. Its entries are confirmed only after raft.state says that they are durable: so
+// a start after the crash of the process knows that a batch without this note was promised to nobody.
+func (r *Replica) noteSynced(env *actor.Env) {
+	d := &r.disk
+	switch err := r.log.NoteSynced(); {
+	case vfs.IsShortage(err):
+		env.Hooks.Sometimes("replica: the note of a sync waits for space")
+		d.unnoted, d.full = true, true
+		r.setShortage(env, err)
+	case err != nil:
+		r.halt(env, fmt.Errorf("note a sync: %w", err))
+	default:
+		d.barrierInFlight, d.unnoted, d.full = false, false, false
+		r.entriesSynced(env, d.covered)
+	}
 }
 
 // unwrite undoes what the barrier in flight covers, since there was no space for it. It waits, to be written again.
@@ -199,6 +219,7 @@ func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 	d := &r.disk
 	d.synced = max(d.synced, synced)
 	r.recall(env)
+	r.sendHeld(env)
 	for _, m := range d.syncing {
 		for _, resp := range m.GetResponses() {
 			if resp.GetTo() == r.group.self {
@@ -211,6 +232,27 @@ func (r *Replica) entriesSynced(env *actor.Env, synced uint64) {
 	clear(d.syncing)
 	d.syncing = d.syncing[:0]
 }
+
+// holdBack keeps a message with entries until they are durable here, if this replica is the only voter. Nobody waits
+// for learners, and so a learner with a longer log than the voter's proves that the voter has lost synced entries.
+func (r *Replica) holdBack(m *pb.Message) bool {
+	d := &r.disk
+	if m.GetType() != pb.MsgApp || len(d.held) == 0 && (!r.group.onlyVoter() || lastIndexOf(m) <= d.synced) {
+		return false
+	}
+	d.held = append(d.held, m)
+	return true
+}
+
+func (r *Replica) sendHeld(env *actor.Env) {
+	d, n := &r.disk, 0
+	for ; n < len(d.held) && lastIndexOf(d.held[n]) <= d.synced; n++ {
+		r.sendRaft(env, d.held[n])
+	}
+	d.held = slices.Delete(d.held, 0, n)
+}
+
+func lastIndexOf(app *pb.Message) uint64 { return app.GetIndex() + uint64(len(app.GetEntries())) }
 
 // saveApplied makes durable that all applied entries are committed, if there is space.
 func (r *Replica) saveApplied() error {

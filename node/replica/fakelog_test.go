@@ -132,6 +132,7 @@ func (l *fakeLog) Append(entries []segment.Entry) error {
 	l.entries = append(l.entries[:entries[0].Index-1], entries...)
 	return nil
 }
+func (l *fakeLog) NoteSynced() error { return nil }
 func (l *fakeLog) Unwrite(first uint64) error {
 	l.entries = l.entries[:first-1]
 	return nil

@@ -78,7 +78,12 @@ func (g *group) single() bool { return g.alone() && len(g.conf.Learners) == 0 }
 
 // names says whether an id is a member in any role.
 func (g *group) names(id uint64) bool {
-	return g.votes(id) || g.learns(id) || slices.Contains(g.conf.VotersOutgoing, id)
+	return g.hasVote(id) || g.learns(id)
+}
+
+// hasVote says whether a member votes before a change of members that is under way, or after it.
+func (g *group) hasVote(id uint64) bool {
+	return g.votes(id) || slices.Contains(g.conf.VotersOutgoing, id)
 }
 
 // hasLeft says whether an id was a member and is none any more.

@@ -119,12 +119,13 @@ func (r *Replica) tickHealing(env *actor.Env) {
 	}
 }
 
-// stepAskEntries sends committed entries to a replica that has lost them.
+// stepAskEntries sends entries to a replica that has lost them. They need not be known here to be committed: that may
+// be what a damaged leader can't tell. The other replica takes only those with the terms that it has applied.
 func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries) {
-	if m.First == 0 || m.First > r.log.Applied() {
+	if m.First == 0 || m.First > r.log.LastIndex() {
 		return
 	}
-	entries, err := r.log.Entries(nil, m.First, r.log.Applied()+1, int64(min(m.Bytes, wire.EntriesBytesMax)))
+	entries, err := r.log.Entries(nil, m.First, r.log.LastIndex()+1, int64(min(m.Bytes, wire.EntriesBytesMax)))
 	if err != nil {
 		r.unreadable(env, err)
 		return

@@ -52,6 +52,9 @@ type Log interface {
 	// segment when the entry does not fit. After a shortage the log is as it
 	// was before, but what was to be replaced may be gone; any other error poisons the log.
 	Append(entries []segment.Entry) error
+	// NoteSynced notes that all entries are durable, before they are confirmed to others. After a shortage it may be
+	// called again; any other error poisons the log.
+	NoteSynced() error
 	// Unwrite removes the entries from first on, whose sync has failed with a shortage: they have to be appended again.
 	Unwrite(first uint64) error
 	// Unsynced adds to files and dirs what was changed since the last call and must be

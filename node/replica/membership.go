@@ -46,8 +46,8 @@ func (r *Replica) askVotes(env *actor.Env) {
 // noteNewcomer notes that a node whose log ends with last has no vote. If all others say so, no change that added them
 // was committed: a majority with their votes would have it, and one of them belongs to it.
 //
-// A longer log has what was lost here, and that may be the change. But once the amnesia is over, it counts as a write
-// that a crash tore: a leader alone commits nothing before it is synced.
+// A longer log has what was lost here, and that may be the change. It counts only once an operator has accepted the
+// loss.
 func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 	g := &r.group
 	if !g.mayHaveOthers() || slices.Contains(g.newcomers, node) ||

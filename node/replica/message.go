@@ -54,7 +54,7 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 			}
 			if err == nil && r.isContradicted(m) {
 				r.halt(env, errors.New("the leader has other events than this node acknowledged: "+
-					"an old copy of a data directory was put in place of a newer one"))
+					"ECLUSTER ACCEPT-LOSS has given them up, or an old copy of a data directory was put in place of a newer one"))
 			}
 			return
 		}
@@ -119,7 +119,7 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		}
 	case wire.KindEnd:
 		if m, err := wire.DecodeEnd(body[1:]); err == nil {
-			r.stepEnd(env, &m)
+			r.stepEnd(env, node, &m)
 		}
 	case wire.KindAskEntries:
 		if m, err := wire.DecodeAskEntries(body[1:]); err == nil {

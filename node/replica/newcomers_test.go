@@ -124,13 +124,13 @@ func TestNewcomers_TwoForget(t *testing.T) {
 	c.finish()
 }
 
-// TestNewcomers_SilentLeader: a node that was alone is one of three now, and has not yet applied the change that says
+// TestNewcomers_SilentLeader: a node that was alone is one of three now, and has lost the change that says
 // so. It hears of a leader, which then is silent. It must give that up, and vote for the third node.
 func TestNewcomers_SilentLeader(t *testing.T) {
 	c := newGrown(t)
 	d := &c.nodes[0].durable
 	d.state.Commit, d.state.Amnesia = 1, d.state.Term
-	d.entries = d.entries[:provenByChanges(d.entries)] // a later change would prove that this one is committed
+	d.entries = d.entries[:provenByChanges(d.entries)-1]
 	c.cut[0], c.cut[1][0], c.cut[2][0] = [nodeCount]bool{true, true, true}, true, true
 	c.crash(0, true, false)
 	c.nodes[0].replica.endAmnesia(c.nodes[0].env, true) // it had asked the others

@@ -70,7 +70,9 @@ func (r *Replica) handleReady(env *actor.Env, rd raft.Ready) {
 		case raft.LocalApplyThread:
 			r.disk.applies = append(r.disk.applies, m)
 		default:
-			r.sendRaft(env, m)
+			if !r.holdBack(m) {
+				r.sendRaft(env, m)
+			}
 		}
 	}
 }
@@ -84,7 +86,7 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 		r.surrender()
 	}
 	if r.isLeader != self {
-		r.termStart, r.changeIndex, r.stamps = 0, 0, stamping{}
+		r.termStart, r.changeIndex, r.stamps, r.disk.held = 0, 0, stamping{}, nil
 		r.uncommitted.reset()
 	}
 	if self {

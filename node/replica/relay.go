@@ -187,7 +187,8 @@ func (y *Relay) resend(env *actor.Env) {
 // Tick asks again for what is missing, and gives up what has waited too long. busy says that reads wait.
 func (y *Relay) Tick(env *actor.Env, busy bool) {
 	f := &y.given
-	if y.stalled++; f.left == 0 {
+	// An append that was given up hands its time on to the next one: else a short time-out would hide a stall.
+	if y.stalled++; f.left == 0 && (y.unserved.since == 0 || env.Now-y.unserved.failed > RoundTripMax) {
 		y.stalled = 0
 	}
 	// Small messages may pass where appends get lost.

@@ -68,6 +68,7 @@ func (r *Replica) passToLeader(env *actor.Env, from uint32, s wire.Stream, body 
 	if leader, ok := r.group.nodeOf(r.leader); relayed && origin == from && ok && r.followsLeader() && s.Term == r.term {
 		env.Hooks.Sometimes("replica: appends passed on")
 		sendPlacing(env, leader, body, true)
+		r.notePassed()
 	}
 }
 

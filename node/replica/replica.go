@@ -198,11 +198,11 @@ func New(log Log, o Options) (*Replica, error) {
 	// Only a replica with others notes amnesia.
 	group.hadOthers = (st.Amnesia > 0 || !log.IsWhole() && (o.Nodes > 1 || o.Map != nil)) && !o.Sole
 	st.Commit = max(st.Commit, provenByChanges(log.Unapplied()))
-	if log.Frozen() == nil && group.alone() {
+	if log.Frozen() == nil && (group.alone() || group.onlyVoter() && log.IsWhole()) {
 		if err := applyAlone(log, &group); err != nil {
 			return nil, fmt.Errorf("bucket %d: %w", o.Bucket, err)
 		}
-		st.Commit = log.Applied()
+		st.Commit = max(st.Commit, log.Applied())
 	}
 	r := &Replica{o: o, log: log, group: group, lastIndex: last, term: st.Term, marks: [2]uint64{last, last}}
 	for p := range o.Partitions {
@@ -243,7 +243,7 @@ func New(log Log, o Options) (*Replica, error) {
 // change may have added others.
 func applyAlone(log Log, g *group) error {
 	for _, e := range log.Unapplied() {
-		if !g.alone() {
+		if !g.onlyVoter() {
 			return nil
 		}
 		if err := log.Apply(e); err != nil {
@@ -277,12 +277,12 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		r.readNonce = env.Rand.Uint64()
 		r.disk.token = r.readNonce // a sync of an earlier copy of the bucket may still end
 		r.tickTime(env)
-		r.startAmnesia(env)
 		if !r.group.alone() {
+			r.startAmnesia(env)
 			break
 		}
 		if r.amnesia != nil {
-			r.endAmnesia(env, true) // nobody else has confirmed anything
+			r.clearAmnesia(env) // nobody else has confirmed anything
 		}
 		// A group of one needs nobody's vote, so it does not wait for an election
 		// timeout (rule S6).

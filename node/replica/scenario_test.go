@@ -79,13 +79,13 @@ var scenarios = []struct {
 			{appends, 0, 0, 12}, {deliver, 0, 1, 0}, {deliver, 1, 0, 0}, {isolate, 0, 0, 0}, {elect, 1, 0, 0},
 			{appends, 1, 0, 0}, {settleAll, 0, 0, 0},
 		}},
-	{"lost-or-not", "one of two that have an entry knows that it lost it, and the third asks for its vote for a long time",
+	{"amnesia-times-out", "one of two that have an entry forgets it, and the third asks for its vote for a minute",
 		"fork",
 		slices.Concat([]step{
-			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forgetEnd, 1, 1, 0},
+			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forgetEnd, 1, 0, 0},
 			{isolate, 0, 0, 0},
 		},
-			slices.Repeat([]step{{tick, 1, 0, 7}, {tick, 2, 0, 7}, {settleAll, 0, 0, 0}}, amnesiaTicks/8+2),
+			slices.Repeat([]step{{tick, 1, 0, 7}, {tick, 2, 0, 7}, {settleAll, 0, 0, 0}}, 75),
 			[]step{{elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0}})},
 }
 

@@ -110,6 +110,9 @@ func (d *disk) lacksSpaceFor(index uint64) bool {
 
 // tickShortage looks whether a shortage is over, and ends what waited too long for that.
 func (r *Replica) tickShortage(env *actor.Env) {
+	if r.disk.unnoted && r.halted == "" {
+		r.noteSynced(env)
+	}
 	r.recheckShortage(env)
 	r.endUnseen(env)
 }

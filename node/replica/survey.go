@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/core/route"
 )
 
@@ -14,6 +15,8 @@ type Survey struct {
 	Owner any // the asker's own, untouched
 	State event.BucketState
 	Time  Time // zero if the node has no replica
+	// AcceptLoss ends the wait of a copy whose State is Waiting.
+	AcceptLoss bool
 
 	Sources []event.Source // of the bucket
 	Next    []uint64       // by source: the number of its next event, as far as the replica knows without asking others
@@ -21,6 +24,16 @@ type Survey struct {
 
 // ErrLeaderless is the state of a bucket of which a node has known no leader for a while.
 var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)
+
+// WaitReason is the reason of a bucket that is [event.BucketState.Waiting] on a node.
+func WaitReason(node uint32, awaited []int) string {
+	noun := "node"
+	if len(awaited) > 1 {
+		noun = "nodes"
+	}
+	return fmt.Sprintf("node %d may have lost acknowledged events, and waits for %s %s",
+		node, noun, placement.List(awaited))
+}
 
 // State says how the bucket is doing here.
 func (r *Replica) State(now actor.Instant) event.BucketState {
@@ -39,6 +52,8 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
 		s.Reason = lost
+	} else if nodes := r.awaited(); len(nodes) > 0 {
+		s.Waiting, s.Reason = true, WaitReason(r.o.Node, nodes)
 	}
 	switch {
 	case r.halted != "":

@@ -20,13 +20,15 @@ import (
 // better placed and leads.
 //
 // Nobody takes over unless a majority has told that it would elect it. Who has lost the leadership in this way is not
-// given it for a while, and does not take it because of its own requests: so it stays with the last one if none can do
-// better. All of these messages are as old as the store: nodes of any version understand them.
+// given it for a while, and waits longer before it takes it because of its own requests: so the leadership moves slowly
+// if no replica can do better. All of these messages are as old as the store: nodes of any version understand them.
 
 const (
 	// unansweredTicks is how long a follower waits for any answer of a leader that hears it, before it leads itself. An
 	// append of a follower takes two round trips and a half.
 	unansweredTicks = 4 * roundTripTicks
+	// restingTicks is the same for a follower from which another one has taken over lately.
+	restingTicks = 12 * roundTripTicks
 	// doubtTicks is how long it waits before it asks the others, and unheardTicks before it says that the leader does
 	// not hear it.
 	doubtTicks   = 2 * roundTripTicks
@@ -50,23 +52,30 @@ const (
 // takeover is what a replica knows about grounds to lead.
 type takeover struct {
 	appends, reads delay
+	passed         span               // when appends of relays were passed on to the leader, since its last answer
 	deaf           map[uint64]span    // voters that ask for votes though there is a leader, and when
 	contacts       map[uint64]contact // with those that have answered since there is any doubt in the leader
 	again          int                // the tick from which on this replica may take over again
 	rests          int                // up to which tick it does not want to lead
 }
 
-// delay measures how long the oldest request waits.
+// delay measures how long requests wait without any of them being served.
 type delay struct {
-	number uint64 // of the request, 0: there is none
+	number uint64 // of the oldest request, 0: there is none
 	ticks  int
+	idle   int // ticks without a request
 }
 
-// measure is called with each tick.
-func (d *delay) measure(number uint64) int {
-	if d.ticks++; d.number != number || number == 0 {
-		*d = delay{number: number}
+// measure is called with each tick. A request that was given up hands its time on to the next one: else a short
+// time-out would hide that the leader answers nothing.
+func (d *delay) measure(number uint64, u *Unserved) int {
+	if d.idle++; number != 0 {
+		d.ticks, d.idle = d.ticks+1, 0
 	}
+	if u.since == 0 && (d.number != number || number == 0) || d.idle > roundTripTicks {
+		d.ticks = 0
+	}
+	d.number = number
 	return d.ticks
 }
 
@@ -109,10 +118,22 @@ func (r *Replica) heardCandidate(id uint64) {
 	t.deaf[id] = d
 }
 
+// notePassed notes that appends of a relay are passed on to the leader. They count like this replica's own, since a
+// relay can't take over. One that gets no answers tries all nodes in turn, so they come with long pauses.
+func (r *Replica) notePassed() {
+	if p := &r.takeover.passed; p.last == 0 || r.ticks-p.last > len(r.group.conf.Voters)*unheardTicks {
+		p.first = r.ticks
+	}
+	r.takeover.passed.last = r.ticks
+}
+
+// RelayAnswered notes that the leader has answered such appends.
+func (r *Replica) RelayAnswered() { r.takeover.passed = span{} }
+
 // leaderKnown forgets what was found out under an earlier leader.
 func (r *Replica) leaderKnown() {
 	t := &r.takeover
-	t.appends, t.reads, t.contacts = delay{}, delay{}, nil
+	t.appends, t.reads, t.passed, t.contacts = delay{}, delay{}, span{}, nil
 	clear(t.deaf)
 }
 
@@ -123,7 +144,10 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 	if r.forwarded.left > 0 && r.forwarded.term == r.term {
 		oldest = r.forwarded.first
 	}
-	waits := max(t.appends.measure(oldest), t.reads.measure(r.oldestAttempt()))
+	waits := max(t.appends.measure(oldest, &r.unservedAppends), t.reads.measure(r.oldestAttempt(), &r.unservedReads))
+	if r.ticks-t.passed.last <= contactTicks {
+		waits = max(waits, t.passed.last-t.passed.first)
+	}
 	if waits < doubtTicks && !r.someoneComplains() {
 		t.contacts = nil
 		return
@@ -143,7 +167,7 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 	case r.ticks < t.again || r.isUnfit() || !r.isElectable():
 	case deaf != 0:
 		r.takeOver(env, whyUnheard, deaf)
-	case waits >= unansweredTicks+later && heard && !r.rests():
+	case heard && (waits >= unansweredTicks+later && !r.rests() || waits >= restingTicks+later):
 		r.takeOver(env, whyUnanswered, 0)
 	}
 }

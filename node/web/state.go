@@ -77,7 +77,7 @@ func (s scrape) gaugeWith(labels, values []string, name, help string, v float64)
 
 func (s scrape) buckets(c *event.Cluster) {
 	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
-	var copies, bytes, queued, damaged, leading, leaderless, voteless, mending, overdue float64
+	var copies, bytes, queued, damaged, leading, leaderless, voteless, waiting, mending, overdue float64
 	var unserved actor.Instant
 	for i, b := range c.Nodes[c.Node].Buckets {
 		if !b.Absent {
@@ -90,6 +90,7 @@ func (s scrape) buckets(c *event.Cluster) {
 		leading += one(b.Leader == c.Node)
 		leaderless += one(b.Leader < 0)
 		voteless += one((b.Voteless || b.Absent) && c.CountsOn(i, c.Node))
+		waiting += one(b.Waiting)
 		mending += one(b.Mending)
 		overdue += one(b.SweepOverdue)
 		unserved = max(unserved, b.AppendsWait, b.ReadsWait)
@@ -105,6 +106,7 @@ func (s scrape) buckets(c *event.Cluster) {
 	s.gauge("buckets_leading", "Buckets that this node leads.", leading)
 	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
 	s.gauge("buckets_voteless", "Buckets that count on a vote of this node, which it does not have yet.", voteless)
+	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only copy of events.", waiting)
 	s.gauge("buckets_mending", "Buckets that get damaged events from other nodes.", mending)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))

@@ -36,7 +36,11 @@ type End struct {
 	Led     uint64 // the last term that the sender led, 0 for none
 	Term    uint64 // of the last entry of its log
 	Index   uint64 // of that entry
+	Unsure  bool   // the sender may have lost entries that it had confirmed; since version 6
 }
+
+// EndBasic is how many bytes of an End nodes of version 1 read.
+const EndBasic = 1 + 5*8
 
 // Removed says that a replica is no member any more.
 type Removed struct {
@@ -68,7 +72,13 @@ func (m AskVotes) Encode() []byte { return encode(KindAskVotes, m.Nonce) }
 func (m AskEnd) Encode() []byte { return encode(KindAskEnd, m.Nonce, m.Replica, m.Term) }
 
 // Encode returns the message with its kind.
-func (m End) Encode() []byte { return encode(KindEnd, m.Nonce, m.Replica, m.Led, m.Term, m.Index) }
+func (m End) Encode() []byte {
+	b := encode(KindEnd, m.Nonce, m.Replica, m.Led, m.Term, m.Index)
+	if m.Unsure {
+		b = append(b, 1)
+	}
+	return b
+}
 
 // Encode returns the message with its kind.
 func (m Removed) Encode() []byte { return encode(KindRemoved, m.Replica, m.Term) }
@@ -114,6 +124,7 @@ func DecodeAskEnd(b []byte) (AskEnd, error) {
 func DecodeEnd(b []byte) (End, error) {
 	r := readerOf(b)
 	m := End{Nonce: r.fixed64(), Replica: r.fixed64(), Led: r.fixed64(), Term: r.fixed64(), Index: r.fixed64()}
+	m.Unsure = len(r.Rest) > 0 && r.byte() != 0
 	return m, r.end()
 }
 

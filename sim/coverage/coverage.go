@@ -26,9 +26,8 @@ func isRareOfDeletion(command string, code commands.Code) bool {
 		!slices.Contains([]commands.Code{commands.Syntax, commands.InvalidArg, commands.NotFound}, code)
 }
 
-// rareChecks are properties that are checked in fewer than one seed of a hundred. Tests of their own
-// make sure of them.
-var rareChecks = []string{"D8 majority"}
+// rareChecks are properties that are checked in fewer than one seed of a hundred.
+var rareChecks = []string{"D8 waits"}
 
 // Requirement is something that a sweep must have counted.
 type Requirement struct {
@@ -38,7 +37,7 @@ type Requirement struct {
 }
 
 // Requirements returns what a sweep must count: each error that a command declares,
-// each property, each state marked by Sometimes, each site of Buggify.
+// each property, each state marked by Sometimes, each excuse, each site of Buggify.
 func Requirements() (list []Requirement) {
 	for _, m := range commands.Builtin().All() {
 		for _, code := range m.Spec.Errors {
@@ -52,6 +51,9 @@ func Requirements() (list []Requirement) {
 	}
 	for _, m := range marks {
 		list = append(list, Requirement{Counter: "mark " + m.Name, Rare: m.Rare, NeverReached: m.NeverReached})
+	}
+	for _, e := range excuses { // one that no run needs has to go
+		list = append(list, Requirement{Counter: e.Counter(), Rare: true})
 	}
 	for _, s := range sites {
 		list = append(list, Requirement{Counter: "mark " + sitePrefix + s.Name})

@@ -102,10 +102,11 @@ var properties = []Property{
 	{"D8 halts", "A bucket halts only after an operation on its disk failed."},
 	{"D8 liveness",
 		"When everything has healed, every request is answered in bounded time; before, in the time of the timeouts."},
-	{"D8 majority", "While a minority of the nodes is gone and all else is well, requests are answered."},
+	{"D8 majority", "Whatever is wrong with a minority of the nodes, each of the others takes appends and answers reads."},
 	{"D8 recovery", "The node starts on every disk that a crash can leave."},
 	{"D8 votes",
 		"One of several replicas that has lost its raft.state, and with it its vote, takes no part until it is repaired."},
+	{"D8 waits", "A node that waits for the only copy of events names the node that has it, and goes on when told to."},
 	{"D9 failed sync", "After a failed sync a bucket makes nothing visible until it has started anew, or, " +
 		"if there was only no space, until it has written again what that covered."},
 	{"I12 index", "Every index answers as a full scan of the log does."},

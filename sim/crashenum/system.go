@@ -3,6 +3,7 @@ package crashenum
 import (
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 
 	"sierradb/core"
@@ -40,6 +41,7 @@ func oneBucket(voters int) system {
 	return func(fs vfs.FS, _ uint64) (*openBucket, error) {
 		b, err := bucket.Open(fs, bucketDir, bucket.Options{
 			Partitions: partitions, SegmentSize: segment.SizeMin, Salt: 0x5eed, Voters: voters,
+			Marks: bucket.Marks{Running: 1 + uint64(crc32.ChecksumIEEE([]byte(vfs.Boot(fs))))},
 		})
 		if err != nil {
 			return nil, err
@@ -65,7 +67,7 @@ func settings(seed uint64) core.Options {
 func wholeStore(voters int, journalled bool) system {
 	return func(fs vfs.FS, seed uint64) (*openBucket, error) {
 		o := settings(seed)
-		if journalled && seed == scriptSeed {
+		if o.Boot = vfs.Boot(fs); journalled && seed == scriptSeed {
 			o.JournalSize = journal.SizeMin
 		}
 		if voters > 1 {

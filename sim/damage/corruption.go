@@ -48,7 +48,7 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	if held := d.Files(BucketOf(name))[name]; held != nil && !bytes.Equal(held[off:end], data[off:end]) {
 		return false // after a failed sync the cache has bytes that the medium lacks: a repair would write them
 	}
-	if name == journal.Name && !maySpoilJournal(data, off, end) {
+	if name == journal.Name && !d.o.Replicated && !maySpoilJournal(data, off, end) {
 		return false
 	}
 	c := corruption{name: name, bucket: BucketOf(name), off: off, written: bytes.Clone(is)}
@@ -137,7 +137,7 @@ func (d *Disk) Review() {
 	}
 	for i := range d.losses {
 		if d.IsCorrupt(i) {
-			d.atStart[i] = d.Files(i)
+			d.atStart[i] = filesOf(d.asFound(), i)
 			d.updateMustKeep(i)
 		}
 	}

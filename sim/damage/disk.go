@@ -37,6 +37,7 @@ type Options struct {
 	SegmentSize int64
 	Now         func() actor.Instant
 	Logf        func(format string, args ...any)
+	Replicated  bool           // other nodes have the logs, so that the node starts with a damaged journal
 	Redo        func(*vfs.Mem) // puts what a journal has into the segments
 
 	Repaired    func()           // right bytes are back
@@ -84,8 +85,11 @@ func BucketOf(name string) int {
 // Files returns the files of a bucket as the next process will find them: without
 // cached pages that no medium holds.
 func (d *Disk) Files(bucket int) map[string][]byte {
+	return filesOf(d.settled(false), bucket)
+}
+
+func filesOf(disk *vfs.Mem, bucket int) map[string][]byte {
 	files := make(map[string][]byte)
-	disk := d.settled(false)
 	for _, name := range disk.Names() {
 		if strings.HasSuffix(name, "/") || bucket < 0 || BucketOf(name) != bucket {
 			continue

@@ -2,8 +2,12 @@ package damage
 
 import (
 	"encoding/binary"
+	"errors"
+	"path"
+	"slices"
 
 	"sierradb/core/journal"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
@@ -28,8 +32,57 @@ func (d *Disk) settled(mended bool) *vfs.Mem {
 	return disk
 }
 
-// maySpoilJournal says whether damage to some bytes of a journal has to be found, or does no harm. That to its last
-// batch can't be told from a crash, and a power cut may make the one before it the last.
+// asFound returns a copy of the disk as a start finds it. A node of a cluster goes on with a damaged journal.
+func (d *Disk) asFound() *vfs.Mem {
+	if !d.o.Replicated {
+		return d.settled(false)
+	}
+	disk := d.Clone()
+	disk.SetCapacity(0)
+	d.o.Redo(disk)
+	return disk
+}
+
+// NoteLostBatches is called before a start. If that goes on with a damaged journal, the segments lack what the lost
+// batches had: from here on that counts as damage to them.
+func (d *Disk) NoteLostBatches() {
+	i := slices.IndexFunc(d.corruptions, func(c corruption) bool {
+		return c.name == journal.Name && !c.repaired && c.present(d.ReadFile)
+	})
+	if i < 0 || !d.o.Replicated {
+		return
+	}
+	segments := slices.DeleteFunc(d.Names(), func(name string) bool { return path.Ext(name) != ".seg" })
+	for _, name := range segments { // the kernel may write its cache back at any time
+		if f, err := d.Open(name, vfs.Write); err != nil || errors.Join(f.Sync(), f.Evict(), f.Close()) != nil {
+			panic("damage: write back " + name)
+		}
+	}
+	right, found := d.settled(false), d.asFound()
+	for _, name := range segments {
+		want, _ := right.ReadFile(name)
+		have, _ := found.ReadFile(name)
+		for from := 0; from < min(len(want), len(have)); from++ {
+			if want[from] == have[from] {
+				continue
+			}
+			to := from + 1 // frames have zeros inside, which look right
+			for at := to; at < min(len(want), len(have), to+segment.FrameHead); at++ {
+				if want[at] != have[at] {
+					to = at + 1
+				}
+			}
+			_ = d.Corrupt(name, int64(from), want[from:to]) // it is inside the file
+			if !d.Damage(name, int64(from), have[from:to], "a batch of the journal is lost") {
+				_ = d.Corrupt(name, int64(from), have[from:to])
+			}
+			from = to
+		}
+	}
+}
+
+// maySpoilJournal says whether damage to some bytes of the journal of a node alone has to be found, or does no harm.
+// That to its last batch can't be told from a crash, and a power cut may make the one before it the last.
 func maySpoilJournal(data []byte, from, to int64) bool {
 	const first, head = 8192, 16
 	le := binary.LittleEndian

@@ -33,6 +33,9 @@ func (p *Plan) Check() error {
 		max(k.Founders, k.Copies) > k.Nodes-k.Spares || k.Nodes < 2):
 		return fmt.Errorf("the knobs Copies and Founders are 1, 3 or 5, and at most Nodes without Spares")
 	}
+	if k.NodeCount() > 1 && !p.Strict() {
+		return fmt.Errorf("the faults of a cluster may damage the disks of a minority of the copies only")
+	}
 	if name := negative(k); name != "" {
 		return fmt.Errorf("the knob %s must not be negative", name)
 	}

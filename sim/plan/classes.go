@@ -65,7 +65,7 @@ var simplifications = []Simplification{
 	{"crashes", "no death and no power cut but those of the last phase", func(p *Plan) {
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return faultKinds[f.Kind].killsProcess })
 	}},
-	{"drill", "no bit flips in the last phase", func(p *Plan) { p.Knobs.NoLastFlip = true }},
+	{"drill", "no drills after the faults", func(p *Plan) { p.Knobs.Drills = false }},
 	{"groups", "no consumer groups", func(p *Plan) { p.Knobs.Workers = 0 }},
 	{"pipelines", "one request in flight on a connection", func(p *Plan) { p.Knobs.Depth = 1 }},
 	{"retries", "appends with an unknown outcome are not tried again", func(p *Plan) { p.Knobs.Retries = 0 }},

@@ -22,6 +22,9 @@ func (d faultGen) link(kind FaultKind) Fault {
 	}
 }
 
+// LongAbsence is how long a node stays away in about one seed of thirty.
+const LongAbsence = 40 * actor.Second
+
 // afterRush draws a time when most other faults are over, so that they hide less.
 func (d faultGen) afterRush() actor.Instant { return 4*actor.Second + d.duration(8000) }
 
@@ -103,12 +106,16 @@ var clusterClasses = []FaultClass{
 		}},
 	{"forgotten", "a node loses entries that only the leader has, too, and the leader is cut off",
 		func(d faultGen) []Fault {
-			return d.upTo(2, func() Fault {
+			out := d.upTo(2, func() Fault {
 				return Fault{
 					Kind: Forget, At: actor.Second + d.duration(2000), For: d.duration(choose(d.Rand, 1000, 5000)),
 					Arg: int64(d.Intn(d.k.Buckets)),
 				}
 			})
+			if len(out) > 0 && d.Chance(1, 12) { // no timer may end the wait for it
+				out[0].At, out[0].For = d.afterRush(), LongAbsence
+			}
+			return out
 		}},
 	{"blackout", "all nodes lose power at once", func(d faultGen) (out []Fault) {
 		for range d.Intn(3) {

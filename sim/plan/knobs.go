@@ -77,8 +77,8 @@ type Knobs struct {
 	Workers int // consumers of groups; 0: there are none
 
 	// Of the last phase; for [Simplifications].
-	LastCuts   string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing
-	NoLastFlip bool
+	LastCuts string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing
+	Drills   bool   // single faults are tried one after the other, when all others are over
 }
 
 // NodeCount is how many nodes the cluster has.

@@ -97,14 +97,10 @@ func (p *Plan) drawSpreadFaults(d faultGen, damaged int) {
 			}
 		}
 	}
+	if p.Knobs.Copies == 1 { // runs of one node try what damage does to an only copy
+		p.Faults = slices.DeleteFunc(p.Faults, Fault.damages)
+	}
 	if p.Forgets() {
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind == Factor && f.Arg == 1 })
 	}
-}
-
-// Forgets says whether a disk may lose what it has confirmed, so that others must have it, too.
-func (p *Plan) Forgets() bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool {
-		return f.Kind == Forget || f.Kind == Lose || slices.Contains(latentClasses, f.Class)
-	})
 }

@@ -9,7 +9,7 @@ import (
 // runTurn gives an actor its turn: a batch of its mail, then Flush.
 func (s *Sched) runTurn(a *hostedActor) {
 	if still := max(a.process.pausedUntil, a.busyUntil); still > s.now {
-		s.push(item{at: still, actor: a, turn: true})
+		s.push(item{at: min(still, s.now+actor.Second), actor: a, turn: true}) // a pause may be ended early
 		return
 	}
 	a.turnQueued = false

@@ -120,7 +120,7 @@ func (p *Process) DriftWall(gain int64) {
 }
 
 // Pause lets no actor run before t. Events wait in mailboxes, and afterwards actors see
-// that the clock has jumped.
+// that the clock has jumped. An earlier t ends a pause within a second.
 func (p *Process) Pause(t actor.Instant) { p.pausedUntil = t }
 
 // Occupy lets the present turn of an actor take d longer. The other actors go on meanwhile.

@@ -304,7 +304,7 @@ func (s *Shrinker) simplifyKnobs() {
 		func(k *plan.Knobs) { k.Buckets, k.Partitions = 1, 1 },
 		func(k *plan.Knobs) { k.Partitions = k.Buckets },
 		func(k *plan.Knobs) { k.SegmentSize = 1 << 20 },
-		func(k *plan.Knobs) { k.NoLastFlip = true },
+		func(k *plan.Knobs) { k.Drills = false },
 		func(k *plan.Knobs) { k.Clients = max(1, s.clientsNeeded()) },
 	} {
 		before := s.best.Knobs

@@ -41,8 +41,7 @@ var knobMeanings = map[string]struct {
 	"SyncMax":        {actor.Instant(0), "a sync takes up to so long"},
 	"ThinkMax":       {actor.Instant(0), "a client thinks up to so long between requests"},
 	"LastCuts":       {"", "what power cuts of the last phase leave alone"},
-	"NoLastFlip":     {false, "no bit is flipped at the end"},
-	"TransitMax":     {actor.Instant(0), "bytes are on their way up to so long"},
+	"Drills":         {false, "single faults are tried one after the other at the end"},
 }
 
 // unusual lists the knobs with unusual values, in the order of the plan.

@@ -1,0 +1,67 @@
+package commands
+
+import (
+	"fmt"
+
+	"sierradb/core/event"
+)
+
+// Buckets that wait for a node which may have the only copy of acknowledged events, and ECLUSTER ACCEPT-LOSS.
+
+// waitingNodes returns the nodes that are up, and have buckets that are Waiting.
+func waitingNodes(c *event.Cluster) (nodes []int) {
+	for i := range c.Nodes {
+		if buckets, _ := event.WaitingBuckets(c.Nodes[i].Buckets); len(buckets) > 0 && c.Nodes[i].Condition == event.Up {
+			nodes = append(nodes, i)
+		}
+	}
+	return nodes
+}
+
+// waitingOn is 1 if a bucket is Waiting on a node, else 0.
+func waitingOn(c *event.Cluster, bucket, node int) int64 {
+	if n := &c.Nodes[node]; n.Condition == event.Up && len(n.Buckets) > 0 && n.Buckets[bucket].Waiting {
+		return 1
+	}
+	return 0
+}
+
+// waitLines are the advice for each of them.
+func waitLines(c *event.Cluster) (lines []string) {
+	for _, i := range waitingNodes(c) {
+		buckets, reason := event.WaitingBuckets(c.Nodes[i].Buckets)
+		lines = append(lines, fmt.Sprintf("advice: no leader can be elected for %s, because %s. Start that node, or mend "+
+			"its network. Only if it won't come back, ECLUSTER ACCEPT-LOSS on node %d%s goes on without the events that it "+
+			"alone has: see A bucket waits for a node in docs/failures.md",
+			numbered("bucket", buckets), reason, i, inParentheses(c.Nodes[i].Address)))
+	}
+	return lines
+}
+
+// replyAccepted answers ECLUSTER ACCEPT-LOSS. The node's own buckets in c are as they were just before.
+func replyAccepted(call *Call, c *event.Cluster) {
+	var lines []string
+	for _, b := range c.Nodes[c.Node].Buckets {
+		if b.Waiting {
+			lines = append(lines, fmt.Sprintf("bucket %d: the wait is ended (%s)", b.Bucket, b.Reason))
+		}
+	}
+	var elsewhere []string
+	for _, i := range waitingNodes(c) {
+		if i != c.Node {
+			elsewhere = append(elsewhere, fmt.Sprintf("node %d%s waits: ECLUSTER ACCEPT-LOSS has to be sent there",
+				i, inParentheses(c.Nodes[i].Address)))
+		}
+	}
+	switch {
+	case len(lines) > 0:
+		lines = append(lines, "acknowledged events may be lost, their versions may be given to other events, and deletions "+
+			"may be undone: repeat recent ETRIM, EERASE and EKEEP",
+			"if the absent node comes back with such events, those copies stop there, and it has to be replaced")
+		replyLines(call, append(lines, elsewhere...))
+	case len(elsewhere) > 0:
+		call.Failed(Errorf(InvalidArg, "nothing was done, since no bucket waits on this node; %s", elsewhere[0]))
+	default:
+		call.Failed(Errorf(InvalidArg, "nothing was done, since no bucket waits for another node: see ECLUSTER"))
+	}
+}

@@ -1,0 +1,144 @@
+package bucket
+
+import (
+	"errors"
+	"path"
+
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// A replica of several must know at each start whether it may have lost entries that it confirmed to others.
+//
+// It notes the beginning and the end of each batch in raft.state, without a sync, together with a mark of the page
+// cache that holds the note. If the next start finds the same mark, the note is the newest one, and says exactly what
+// was confirmed. With another mark it may be seconds old.
+
+// Marks are the values of [segment.State.Mark] that a start can rely on. The zero value relies on none.
+type Marks struct {
+	Running uint64 // the note was written through the present page cache
+	Closed  uint64 // the bucket was closed after the note, with all of its log synced
+}
+
+// Evidence is what a start has found of a loss at the end of a log.
+type Evidence int
+
+const (
+	// NoEvidence says that nothing is cut or missing.
+	NoEvidence Evidence = iota
+	// Torn says that a write is not whole. A crash may have torn it before its sync, or damage after it.
+	Torn
+	// Lost says that a write is gone which was synced.
+	Lost
+)
+
+// withAmnesia returns a state that notes what its replica may have forgotten.
+func withAmnesia(st segment.State, e Evidence) segment.State {
+	if st.Term == 0 {
+		return st // it has confirmed nothing
+	}
+	st.Precaution = e == NoEvidence && (st.Amnesia == 0 || st.Precaution)
+	st.Amnesia, st.Lost = st.Term, st.Lost || e == Lost
+	return st
+}
+
+// hasMark says whether the newest note has a mark. If a slot is not valid, that may have held a newer note.
+func (f *stateFile) hasMark(mark uint64) bool {
+	return mark != 0 && f.state.Mark == mark && f.bothValid
+}
+
+// noteAmnesia notes in raft.state, before anything is cut, that entries may be lost which this replica has confirmed.
+// The replica clears the note once it knows more.
+func (r *recovery) noteAmnesia() error {
+	b, saved := r.b, r.savedState
+	if !b.several() || !r.stateFound || b.opts.ReadOnly {
+		return nil
+	}
+	f, marks, evidence := &b.state, b.opts.Marks, NoEvidence
+	if r.cutsBytes() || saved.Batch.First+uint64(saved.Batch.Count) > b.lastIndex+1 {
+		evidence = Torn
+	}
+	switch {
+	case evidence == Torn && f.hasMark(marks.Running) && saved.Batch.Count > 0:
+		b.opts.Hooks.Sometimes("recovery: an unconfirmed batch is cut")
+		return nil
+	case evidence == NoEvidence && (f.hasMark(marks.Running) || f.hasMark(marks.Closed) || !b.grown):
+		return nil
+	}
+	st := withAmnesia(saved, evidence)
+	if st == saved && !f.slotsDiffer {
+		return nil
+	}
+	if st.Precaution {
+		b.opts.Hooks.Sometimes("recovery: amnesia as a precaution")
+	} else {
+		b.opts.Hooks.Sometimes("recovery: amnesia")
+	}
+	// After the end of a process, the slot that was read may be in the page cache only.
+	if err := f.sync(); err != nil {
+		return err
+	}
+	found := f.state.Commit // by frames that may be in the page cache only
+	err := f.saveInBoth(st)
+	f.state.Commit = found
+	return err
+}
+
+// NoteAmnesia notes what the journal of a store shows of a loss in the raft.state of a bucket that is not open.
+//
+// A bucket without a valid slot needs no note: it is new, or will be frozen. Neither does one whose process died
+// without its machine: its segments have all that was written, and its recovery knows what was confirmed.
+func NoteAmnesia(fs vfs.FS, dir string, seed uint32, marks Marks, e Evidence) error {
+	f := stateFile{name: path.Join(dir, stateName), seed: seed}
+	var err error
+	if f.file, err = fs.Open(f.name, vfs.Write); errors.Is(err, vfs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	found := false
+	if err = f.file.Evict(); err == nil {
+		found, _, err = f.load()
+	}
+	if err == nil {
+		err = f.recheck()
+	}
+	if err == nil {
+		err = f.sync() // the newest slot may be in the page cache only, and has to outlast the journal
+	}
+	if err != nil || !found || f.hasMark(marks.Running) {
+		return errors.Join(err, f.close())
+	}
+	if st := withAmnesia(f.state, e); st != f.state || f.slotsDiffer {
+		err = f.saveInBoth(st)
+	}
+	if err == nil && e == Lost {
+		err = markSuspect(fs, dir) // the lost writes may be of entries that index files cover
+	}
+	return errors.Join(err, f.close())
+}
+
+// NoteSynced notes that all entries are durable. The replica must not confirm them to others before this has
+// succeeded. After a shortage (vfs.IsShortage) it may be called again; after any other error the bucket is read-only.
+func (b *Bucket) NoteSynced() error {
+	if err := b.writable("note a sync"); err != nil || !b.several() {
+		return err
+	}
+	return b.saved(b.state.write(b.syncedState()))
+}
+
+// syncedState returns the state of a bucket of several whose entries are all durable.
+func (b *Bucket) syncedState() segment.State {
+	st := b.state.state
+	st.Batch, st.Mark = segment.Batch{First: b.lastIndex + 1}, b.opts.Marks.Running
+	return st
+}
+
+// noteClosed saves the next start the questions to other nodes, also after a restart of the machine. It needs no sync
+// and may fail: without the note, that start asks them.
+func (b *Bucket) noteClosed() {
+	st, allSynced := b.state.state, segment.Batch{First: b.lastIndex + 1}
+	if st.Mark = b.opts.Marks.Closed; st.Mark != 0 && b.state.current && b.failed == nil && st.Batch == allSynced {
+		_ = b.state.write(st)
+	}
+}

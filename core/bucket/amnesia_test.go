@@ -1,0 +1,144 @@
+package bucket_test
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/bucket"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// rebooted are the options of a replica of three after a restart of its machine.
+func rebooted() bucket.Options {
+	o := ofThree()
+	o.Marks.Running++
+	return o
+}
+
+// ending is a follower with 8 confirmed entries, and what happens to it before its next start.
+type ending struct {
+	t   *testing.T
+	fs  *vfs.Mem
+	b   *bucket.Bucket
+	log []segment.Entry
+}
+
+func (e *ending) confirm() { must(e.t, e.b.NoteSynced()) }
+
+// write appends entry 9, which it may sync and confirm later.
+func (e *ending) write() {
+	must(e.t, e.b.Append([]segment.Entry{newScript(3, e.log).txn(3, 9, 1, 1, 300)}))
+}
+
+func (e *ending) sync() { syncAll(e.t, e.fs, e.b) }
+
+func (e *ending) damage() { must(e.t, e.fs.FlipBit(seg1, e.b.PositionOf(9).Offset+30, 1)) }
+
+func (e *ending) erase() { must(e.t, e.fs.Corrupt(seg1, e.b.PositionOf(9).Offset, make([]byte, 384))) }
+
+func (e *ending) close() { must(e.t, e.b.Close()) }
+
+func (e *ending) cutPower() { e.fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll) }
+
+func (e *ending) flush() { e.fs.PowerCut(actor.NewRand(1), vfs.CutKeepsAll) }
+
+func (e *ending) damageSlots(slots ...int64) {
+	for _, slot := range slots {
+		must(e.t, e.fs.FlipBit(state, slot*segment.SlotSize+30, 1))
+	}
+}
+
+func verdictOf(b *bucket.Bucket) string {
+	switch st := b.HardState(); {
+	case b.Frozen() != nil:
+		return "frozen"
+	case st.Amnesia == 0:
+		return "nothing"
+	case st.Precaution:
+		return "precaution"
+	}
+	return "amnesia"
+}
+
+// TestAmnesia_WhatAStartConcludes: each case starts twice, and the second start must not conclude less.
+func TestAmnesia_WhatAStartConcludes(t *testing.T) {
+	f := func(what string, o bucket.Options, want string, happens func(*ending)) {
+		t.Helper()
+		e := &ending{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
+		e.b, e.log = follower(t, e.fs, 1, 4, 4)
+		e.confirm()
+		happens(e)
+		for start := range 2 {
+			e.fs.Kill()
+			b, err := bucket.Open(e.fs, dir, o)
+			must(t, err)
+			if got := verdictOf(b); got != want {
+				t.Errorf("%s, start %d: %s, want %s", what, start+1, got, want)
+			}
+		}
+	}
+	same, unknown := ofThree(), ofThree()
+	unknown.Marks.Running = 0
+	f("the process dies at rest", same, "nothing", func(*ending) {})
+	f("it dies in a write", same, "nothing", func(e *ending) { e.write(); e.damage() })
+	f("it dies before a write that it has announced", same, "nothing", func(e *ending) { e.write(); e.erase() })
+	f("it dies before it has confirmed", same, "nothing", func(e *ending) { e.write(); e.sync(); e.damage() })
+	f("a confirmed entry is damaged", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.damage() })
+	f("a confirmed entry is erased", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.erase() })
+	f("the notes of a damaged entry are lost", same, "amnesia", func(e *ending) {
+		before, err := e.fs.ReadFile(state)
+		must(t, err)
+		e.write()
+		e.sync()
+		e.confirm()
+		e.damage()
+		must(t, e.fs.Corrupt(state, 0, before))
+	})
+	for slot := range int64(2) {
+		f("a slot is damaged", same, "precaution", func(e *ending) { e.damageSlots(slot) })
+		f("a slot and an entry are damaged", same, "amnesia", func(e *ending) { e.write(); e.damage(); e.damageSlots(slot) })
+	}
+	f("the system does not name its boot", unknown, "amnesia", func(e *ending) { e.write(); e.damage() })
+	f("power is lost at rest", rebooted(), "precaution", (*ending).cutPower)
+	f("power is lost with all of a write", rebooted(), "precaution", func(e *ending) { e.write(); e.cutPower() })
+	f("power is lost in a write", rebooted(), "amnesia", func(e *ending) { e.write(); e.damage(); e.flush() })
+	f("the machine restarts in order", rebooted(), "nothing", func(e *ending) { e.close(); e.flush() })
+	f("it is closed in a batch", rebooted(), "precaution", func(e *ending) { e.write(); e.close(); e.flush() })
+	f("power is lost in the run after an orderly stop", rebooted(), "precaution", func(e *ending) {
+		e.close()
+		e.flush()
+		_, err := bucket.Open(e.fs, dir, same)
+		must(t, err)
+		e.cutPower()
+	})
+}
+
+// failingSync fails each sync of raft.state once it is armed.
+type failingSync struct{ armed bool }
+
+func (f *failingSync) Before(op vfs.Op) vfs.Verdict {
+	if f.armed && op.Kind == vfs.OpSync && op.Name == state {
+		return vfs.Verdict{Err: vfs.ErrIO, Drop: true}
+	}
+	return vfs.Verdict{}
+}
+
+func (*failingSync) After(vfs.Op) {}
+
+// TestAmnesia_FailedSyncCountsAsReboot: the kernel may have dropped the newest note, and shows an older one.
+func TestAmnesia_FailedSyncCountsAsReboot(t *testing.T) {
+	fs, faults := vfs.NewMem(vfs.MemOptions{}), new(failingSync)
+	b, _ := follower(t, vfs.Inject(fs, faults), 1, 4)
+	must(t, b.NoteSynced())
+	faults.armed = true
+	if b.SaveState(segment.State{Term: 4}, true) == nil {
+		t.Fatal("the sync has not failed")
+	}
+	fs.Kill()
+	b, err := bucket.Open(fs, dir, ofThree())
+	must(t, err)
+	if got := verdictOf(b); got != "precaution" {
+		t.Errorf("%s, want precaution", got)
+	}
+}

@@ -1,0 +1,34 @@
+package core
+
+import (
+	"testing"
+
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// An older program confirms entries without a note of their sync, so the notes from before its run prove nothing.
+func TestMarks_AreVoidAfterAnOlderProgram(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		fs, o := vfs.NewMem(vfs.MemOptions{}), journalled(3)
+		o.Boot = vfs.Boot(fs)
+		b, err := open(t, fs, o).Bucket(0)
+		if err == nil {
+			err = b.SaveState(segment.State{Term: 1}, true)
+		}
+		if fs.Kill(); err == nil && older {
+			f := newIdentityFile(fs, nil)
+			if err = f.load(o, vfs.Write); err == nil {
+				f.id.series = 0 // it writes the slots as far as it knows them
+				err = f.save()
+			}
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		fs.Kill()
+		if b, err = open(t, fs, o).Bucket(0); err != nil || b.HardState().Precaution != older {
+			t.Errorf("an older program ran: %t; %v, state %+v", older, err, b.HardState())
+		}
+	}
+}

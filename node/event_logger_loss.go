@@ -1,0 +1,50 @@
+package node
+
+import (
+	"sierradb/core/event"
+	"sierradb/core/placement"
+)
+
+// What is logged when a node may have lost events that it had confirmed.
+
+// amnesia logs the beginning and the end of a replica's doubt about the end of its log.
+func (j *eventLogger) amnesia(f *event.Amnesia) {
+	switch {
+	case !f.Over && f.Precaution:
+		j.log.Info("this node may have lost power: it asks the other nodes for the end of the bucket's log before it votes",
+			"bucket", f.Bucket)
+	case !f.Over:
+		j.log.Info("a crash or damage cut the end of the bucket's log: this node does not vote before it has all of it again",
+			"bucket", f.Bucket)
+	case f.Known:
+		j.log.Info("the end of the bucket's log is complete again", "bucket", f.Bucket)
+	default:
+		j.log.Warn("too few nodes can tell whether the end of the bucket's log is complete: this node votes again",
+			"bucket", f.Bucket)
+	}
+}
+
+func (j *eventLogger) waiting(f *event.Waiting) {
+	j.log.Error("buckets have no leader until the awaited node is back. If it won't come back, ECLUSTER ACCEPT-LOSS "+
+		"on this node goes on without it, and acknowledged events may be lost",
+		"buckets", placement.List(f.Buckets), "reason", f.Reason)
+}
+
+// lossAccepted also passes the order on to the goroutine that mends buckets.
+func (j *eventLogger) lossAccepted(f *event.LossAccepted) {
+	j.log.Warn("ECLUSTER ACCEPT-LOSS: the bucket goes on; acknowledged events may be lost, and deletions undone",
+		"bucket", f.Bucket, "reason", f.Reason)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.accepted[f.Bucket] = f.Mending
+	select {
+	case j.accepts <- struct{}{}:
+	default:
+	}
+}
+
+func (j *eventLogger) isAccepted(b event.BucketID) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.accepted[b]
+}

@@ -1,0 +1,74 @@
+package coverage
+
+import (
+	"math"
+	"slices"
+)
+
+// An Excuse lets a run pass although a check has failed, or could not be made, because the manual allows that. A run
+// asks for it only then, and counts it.
+type Excuse struct {
+	Name     string
+	Property string // that is not kept, or not checked
+	Page     string // in docs/
+	Sentence string // of that page, which allows it
+	// Budget is the highest share of seeds that may need it, in percent. A sweep fails above it: the product has changed,
+	// or the excuse has grown.
+	Budget float64
+	// Strict says that a run within the fault model may need it. The others are for runs whose plan damages the only copy.
+	Strict bool
+}
+
+// Excuses returns all of them.
+func Excuses() []Excuse { return excuses }
+
+// ExcuseNamed returns an excuse, and panics if there is none of that name.
+func ExcuseNamed(name string) *Excuse {
+	i := slices.IndexFunc(excuses, func(e Excuse) bool { return e.Name == name })
+	if i < 0 {
+		panic("coverage: no excuse is called " + name)
+	}
+	return &excuses[i]
+}
+
+// Counter is the name under which runs count the excuse.
+func (e *Excuse) Counter() string { return "excused " + e.Name }
+
+// Exceeds says whether so many of the seeds of a sweep are more than the budget allows. Chance explains up to three
+// standard deviations above it, and two seeds in any sweep.
+func (e *Excuse) Exceeds(seeds, runs uint64) bool {
+	allowed := e.Budget / 100 * float64(runs)
+	return float64(seeds) > allowed+3*math.Sqrt(allowed)+2
+}
+
+var excuses = []Excuse{
+	{Name: "last batches lost", Property: "D1 acknowledged", Budget: 6, Page: "failures.md",
+		Sentence: "Damage to the last two batches before a crash looks like a torn write, and is cut off with a warning."},
+	{Name: "loss accepted", Property: "D1 acknowledged", Budget: 4, Strict: true, Page: "failures.md",
+		Sentence: "No timer and no election gives up an acknowledged event. Only an operator does"},
+	{Name: "namesake hidden by damage", Property: "D3 namesakes", Budget: 0.5, Page: "cluster.md",
+		Sentence: "`WRONGKEY` knows only the streams of the buckets on the node that is asked"},
+	{Name: "position in a damaged log", Property: "D3 positions", Budget: 0.5, Strict: true, Page: "format.md",
+		Sentence: "Where frames are used in wrong places, a position whose frame is not at its offset gets `READERR`"},
+	{Name: "more beside a hole", Property: "D3 reads", Budget: 4, Strict: true, Page: "commands.md",
+		Sentence: "If an event is damaged, the page ends before it. The next one is refused with READERR"},
+	{Name: "backup of a damaged log", Property: "D6 backup", Budget: 8, Strict: true, Page: "operations.md",
+		Sentence: "If the database is damaged, `backup` says so and exits with 3."},
+	{Name: "hole wider than its damage", Property: "D6 holes", Budget: 0.5, Strict: true, Page: "format.md",
+		Sentence: "the disk has put one of the two into a wrong place"},
+	{Name: "damage beyond repair", Property: "D8 liveness", Budget: 6, Page: "failures.md",
+		Sentence: "The damage is reported, never returned as data, and needs a [backup](operations.md#repair)."},
+	{Name: "start refused for damage", Property: "D8 recovery", Budget: 1, Strict: true, Page: "failures.md",
+		Sentence: "If `store.state` or the whole directory is lost, the node does not start"},
+	{Name: "stamp hidden by damage", Property: "D11 stamps", Budget: 0.5, Page: "format.md",
+		Sentence: "A leader that can't read the latest stamp goes by an earlier one."},
+	{Name: "copy refilled after its sweep", Property: "D11 swept", Budget: 5, Strict: true, Page: "forgetting.md",
+		Sentence: "A node that later gets frames from others, for a new copy or to mend damage, is not done until it has " +
+			"swept those, too."},
+	{Name: "window full of a delayed stream", Property: "D12 nothing lost", Budget: 2, Strict: true, Page: "groups.md",
+		Sentence: "It takes more if one of its later events was acknowledged out of order"},
+	{Name: "error until mended", Property: "I15 errors", Budget: 6, Strict: true, Page: "failures.md",
+		Sentence: "A request that meets damage fails, and succeeds once the node has mended it."},
+	{Name: "error at a change of leader", Property: "I15 errors", Budget: 1, Strict: true, Page: "failures.md",
+		Sentence: "An append that ends with `TIMEOUT` may have succeeded or not"},
+}

@@ -1,0 +1,49 @@
+package coverage_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"sierradb/sim/coverage"
+)
+
+// TestExcuses_StandInTheManual: an excuse for what the manual does not allow would hide a bug.
+func TestExcuses_StandInTheManual(t *testing.T) {
+	files, _ := filepath.Glob("../*.go")
+	var code []byte
+	for _, name := range files {
+		data, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		code = append(code, data...)
+	}
+	for _, e := range coverage.Excuses() {
+		page, err := os.ReadFile(filepath.Join("../../docs", e.Page))
+		text := strings.Join(strings.Fields(string(page)), " ")
+		if err != nil || len(e.Sentence) < 40 || !strings.Contains(text, e.Sentence) {
+			t.Errorf("%s: %s does not say %q: %v", e.Name, e.Page, e.Sentence, err)
+		}
+		if coverage.Meaning(e.Property) == "" {
+			t.Errorf("%s: no property is called %q", e.Name, e.Property)
+		}
+		if !strings.Contains(string(code), `excuse("`+e.Name+`")`) {
+			t.Errorf("%s: no check asks for it", e.Name)
+		}
+	}
+}
+
+func TestExcuse_Exceeds(t *testing.T) {
+	f := func(budget float64, seeds, runs uint64, want bool) {
+		t.Helper()
+		if got := (&coverage.Excuse{Budget: budget}).Exceeds(seeds, runs); got != want {
+			t.Errorf("%d of %d seeds with a budget of %v %%: exceeds is %t", seeds, runs, budget, got)
+		}
+	}
+	f(1, 2, 10, false) // chance, in a short sweep
+	f(1, 5, 10, true)
+	f(4, 450, 10_000, false)
+	f(4, 470, 10_000, true)
+}
