@@ -92,6 +92,32 @@ func TestCheckPlace_SegmentEnded(t *testing.T) {
 	must(t, b.Close())
 }
 
+// TestCheckPlace_SegmentWithoutEntries: two segments in a row have lost their only entries and their headers, so that
+// recovery counts both entries to the second. A place in the first is one among lost entries.
+func TestCheckPlace_SegmentWithoutEntries(t *testing.T) {
+	fs := vfs.NewMem(vfs.MemOptions{})
+	b := open(t, fs)
+	s := newScript(1, nil)
+	must(t, b.SaveState(segment.State{Term: 1, Vote: 1}, true))
+	var places []event.Place
+	for i := range uint64(4) {
+		e := s.txn(1, i+1, i, 1, b.DataMax()-200)
+		must(t, errors.Join(b.Append([]segment.Entry{e}), b.Apply(e)))
+		places = append(places, b.End())
+	}
+	must(t, errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1, Commit: 4}, true), b.Close()))
+	for _, name := range []string{"/0000000002.seg", "/0000000003.seg"} {
+		must(t, fs.Corrupt(dir+name, 0, make([]byte, 200)))
+	}
+	b = open(t, fs)
+	for _, p := range places {
+		if err := b.CheckPlace(p); err != nil {
+			t.Errorf("place %+v: %v", p, err)
+		}
+	}
+	must(t, b.Close())
+}
+
 // TestPlaces_OfThree: a replica that may have lost events begins no segment: the header would be longer than on other
 // nodes.
 func TestPlaces_OfThree(t *testing.T) {

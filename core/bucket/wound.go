@@ -161,6 +161,9 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 	if segment+1 < len(b.segs) {
 		end = min(end, b.segs[segment+1].base)
 	}
+	if end <= s.base { // none is applied, or all are lost and count as entries of the next segment
+		return s.base, s.start, nil
+	}
 	place := func(i uint64) (uint64, int64) {
 		if i >= s.known {
 			return i, s.offset(i)
