@@ -223,7 +223,7 @@ func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 func (j *LeftJournal) Redo(acceptLoss bool) error {
 	switch {
 	case j.content == nil:
-		return nil
+		return j.fs.SyncDir(".") // a process that was killed may have removed one, and not made that durable
 	case j.Damage != nil && !acceptLoss:
 		return fmt.Errorf("%w; %w", j.Damage, ErrJournalDamaged)
 	}

@@ -233,3 +233,22 @@ func TestJournal_OlderIdentityDoesNotDropIt(t *testing.T) {
 		}
 	}
 }
+
+// A journal that came back after a repair would be taken for one with events that the segments lack.
+func TestJournal_StaysRemovedAfterATool(t *testing.T) {
+	for _, killed := range []bool{false, true} {
+		fs := cutOff(t, journalled(1))
+		if killed { // the start that has redone it, before it has synced the directory
+			left, err := ReadJournal(fs, nil)
+			id, _, idErr := ReadIdentity(fs)
+			err = errors.Join(err, idErr, left.content.Redo(fs), WriteIdentity(fs, id), fs.Remove(journal.Name))
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := RedoJournal(fs, false)
+		if fs.PowerCut(nil, vfs.CutLosesAll); err != nil || slices.Contains(fs.Names(), journal.Name) {
+			t.Errorf("killed %t: %v, files %q", killed, err, fs.Names())
+		}
+	}
+}
