@@ -53,7 +53,6 @@ func requestsInFlightMax(k *plan.Knobs) int { return min(k.Inflight, k.Depth) }
 // one message when it ends. A session answers itself for buckets that are not served.
 func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	most, who, asked := 0, "", w.machineOf(p).subscriptionsAsked
-	isWorker := func(id actor.ID) bool { return id.Role == actor.Session && w.machineOf(p).conns[id] == nil }
 	switch {
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
@@ -61,8 +60,10 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		return // one event for each map or wish
 	case from.Role == actor.Guest || to.Role == actor.Guest && from.Role == actor.Replica:
 		most, who = w.guestMailMax(), "between a guest and its replica"
-	case w.team != nil && (isWorker(from) || isWorker(to)):
+	case from.Role != 0 && (w.team.hasDialled(p, from) || w.team.hasDialled(p, to)):
 		most, who = workerMailMax, "of a worker's session, or for it"
+	case w.team != nil && len(w.machineOf(p).files) > 0 && from.Role != 0 && asked[from]+asked[to] > 0:
+		most, who = (asked[from]+asked[to])*workerMailMax, "of a visitor's session, or for it" // each visit may read a group
 	case from.Role == actor.Dealer || to.Role == actor.Dealer && from.Role == actor.Replica:
 		most, who = dealerMailMax, "of a dealer, or for it"
 	case to.Role == actor.Replica && from.Role == actor.Session:

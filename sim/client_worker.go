@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/node"
 	"sierradb/sim/coverage"
+	"sierradb/sim/sched"
 )
 
 // workerCommands are the commands that workers send, in place of a Workload.
@@ -48,10 +49,23 @@ func (t *team) dial() *line {
 		return nil
 	}
 	l := &line{m: m, node: m.node, id: m.node.Connect()}
+	t.dialled[session{m.process, m.process.Life, l.id}] = true
 	if t.lines = append(slices.DeleteFunc(t.lines, (*line).lost), l); t.rand.Chance(1, 2) {
 		l.send(nil, "HELLO", "3")
 	}
 	return l
+}
+
+// session names one of any life of any process.
+type session struct {
+	process *sched.Process
+	life    int
+	id      actor.ID
+}
+
+// hasDialled says whether an actor is the session of a line, even of one that is lost.
+func (t *team) hasDialled(p *sched.Process, id actor.ID) bool {
+	return t != nil && id.Role == actor.Session && t.dialled[session{p, p.Life, id}]
 }
 
 func (l *line) lost() bool { return l == nil || l.closed || l.m.node != l.node }

@@ -50,6 +50,7 @@ func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Proce
 		return nil, nil // an index was given out, and no machine has heard of it
 	}
 	w.violate(w.checkForwarding(w.machineOf(p), id, m.Body))
+	w.violate(w.machineOf(p).checkAsks(m))
 	bulk := 0
 	if m.Bulk {
 		bulk = len(m.Body)

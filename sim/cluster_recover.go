@@ -24,13 +24,13 @@ func (w *World) loseMajority(c *Client) bool {
 		holders[i], holders[j] = holders[j], holders[i]
 	}
 	lost, left := holders[:len(holders)/2+1], holders[len(holders)/2+1:]
+	if !w.refuseRecovery(holders, lost) {
+		return false
+	}
 	for b := range w.knobs.Buckets {
 		if !slices.ContainsFunc(w.holders(b), func(m *machine) bool { return !slices.Contains(lost, m) }) {
-			return w.refuseRecovery(lost, lost, "no node that is up has a copy") // only a backup would help
+			return true // only a backup would help
 		}
-	}
-	if !w.refuseRecovery(nil, lost, "is up") || !w.refuseRecovery(lost, lost[1:], "may have the best copy") {
-		return false
 	}
 	w.counters.Add("clusters that lost a majority", 1)
 	for _, m := range left {
@@ -46,18 +46,22 @@ func (w *World) loseMajority(c *Client) bool {
 	return w.abandon(c, lost) && w.appendThrough(c, w.anyMachine(), "recovered-") && w.readEverything(c)
 }
 
-// refuseRecovery names some nodes as gone while some are down. The command must be refused for a reason, and change
-// nothing. Then all start again. It returns false when the run is over.
-func (w *World) refuseRecovery(down, named []*machine, reason string) bool {
-	up := slices.DeleteFunc(slices.Clone(w.members), func(m *machine) bool { return slices.Contains(down, m) })
-	if len(up) == 0 {
-		return true
+// refuseRecovery says that nodes are gone which are up, or leaves out one that is down, or names all that have a copy
+// of a bucket. The command must be refused for that reason, and change nothing. Then all start again. It returns false
+// when the run is over.
+func (w *World) refuseRecovery(holders, majority []*machine) bool {
+	down, named, reason := []*machine(nil), majority, "is up"
+	if w.rand.Chance(1, 2) && len(holders) < len(w.members) {
+		down, named, reason = holders, holders, "no node that is up has a copy"
+	} else if w.rand.Chance(1, 2) && len(majority) < len(w.members) {
+		down, named, reason = majority, majority[1:], "may have the best copy"
 	}
+	up := slices.DeleteFunc(slices.Clone(w.members), func(m *machine) bool { return slices.Contains(down, m) })
 	for _, m := range down {
 		m.kill("for a while")
 	}
 	if len(down) > 0 {
-		w.pass(heardWithin + w.net.Longest())
+		w.pass(3500 * actor.Millisecond) // they are missed, but may still be restarting
 	}
 	c, before := w.addClient(choose(w.rand, up...).index), w.placed
 	req := recoverRequest(named)

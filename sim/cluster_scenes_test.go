@@ -197,6 +197,18 @@ var scenes = []struct {
 		s.until("the move is taken back", func() bool { return m.holds(1) })
 		s.expect(m.log(1).id == id, "it has lost its copy")
 	}},
+	{"the node for a further copy is cut off", fiveByThree, "stuck-copy-stays", func(s *stage) {
+		s.operator.factor, s.operator.single = 1, true
+		s.until("bucket 1 has one copy", func() bool { return len(s.holders(1)) == 1 && s.unsettled() == "" })
+		before := s.holders(1)
+		s.starve(1)
+		s.operator.factor = 3
+		fresh := s.newHome(1, before)
+		fresh.kill("for long")
+		s.until("it is no home any more", func() bool { return !fresh.holds(1) })
+		s.expect(s.placed.Buckets[1].Move.Why != placement.Loss, "its copy is replaced like one that had caught up")
+		fresh.boot()
+	}},
 	{"all homes lose the directory of a bucket", fiveByThree, "", func(s *stage) {
 		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
 		holders := s.holders(1)

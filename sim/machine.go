@@ -30,9 +30,10 @@ type machine struct {
 	rand    *actor.Rand // draws latencies, power cuts and delays
 	clock   wallClock   // may drift and jump, unlike the time of the scheduler
 
-	conns              map[actor.ID]*conn // by session, of the present life
-	subscriptionsAsked map[actor.ID]int   // by session: subscriptions that it was asked for
-	peerID             string             // is set by the first HELLO, and stays the same as long as the disk does
+	conns              map[actor.ID]*conn      // by session, of the present life
+	subscriptionsAsked map[actor.ID]int        // by session: subscriptions that it was asked for
+	conversations      map[uint64]conversation // of its readers, by id
+	peerID             string                  // is set by the first HELLO, and stays the same as long as the disk does
 
 	usersFiles
 	sweeps
@@ -114,7 +115,7 @@ func newMachine(w *World, index int) *machine {
 	names := w.rand.Chance(1, 2)
 	m := &machine{w: w, index: index, hadHole: make(map[int]bool), forwarded: make(map[actor.ID]forwarding),
 		conns: make(map[actor.ID]*conn), subscriptionsAsked: make(map[actor.ID]int),
-		process: w.sched.NewProcess(wallStart), rand: w.rand.Fork(11),
+		process: w.sched.NewProcess(wallStart), rand: w.rand.Fork(11), conversations: make(map[uint64]conversation),
 		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault),
 		byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),
 		isHalted: make([]bool, w.knobs.Buckets), haltedTick: make([]uint64, w.knobs.Buckets),

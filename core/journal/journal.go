@@ -272,11 +272,12 @@ func (j *Journal) State() (begun, failed bool) {
 	return j.begun, j.failed != nil
 }
 
-// pauseIfFull reports whether the journal has to be drained, once. It takes nothing until then.
-func (j *Journal) pauseIfFull() bool {
+// pauseIfFull reports whether the journal has to be drained, once. It takes nothing until then. With early it counts as
+// full.
+func (j *Journal) pauseIfFull(early bool) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	full := !j.paused && j.failed == nil && j.room < batchSize(j.shareMax())
+	full := !j.paused && j.failed == nil && (early || j.room < batchSize(j.shareMax()))
 	j.paused = j.paused || full
 	return full
 }

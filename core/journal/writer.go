@@ -44,13 +44,16 @@ func (w *Writer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case Await:
 		w.waiting = append(w.waiting, awaited{ev.From, ev.Token, ev.Body.(Ticket)})
+		if env.Hooks.Buggify("journal/early-drain") && w.Journal.pauseIfFull(true) {
+			env.Tell(DrainerID, actor.Event{Kind: full})
+		}
 	case actor.BarrierDone:
 		if ev.Err != nil {
 			w.Journal.fail(ev.Err)
 		} else {
 			w.durable = w.covered
 		}
-		if w.covered = 0; w.Journal.pauseIfFull() {
+		if w.covered = 0; w.Journal.pauseIfFull(false) {
 			env.Tell(DrainerID, actor.Event{Kind: full})
 		}
 	}

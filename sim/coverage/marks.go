@@ -234,6 +234,7 @@ var sites = []Site{
 	{"subscription/keep-nothing", "events that another node has sent are dropped, and fetched again"},
 	{"guest/small-replies", "another node gets one frame at a time"},
 	{"journal/crowded", "the journal takes barriers that meet no other"},
+	{"journal/early-drain", "the journal is drained before it is full, while barriers wait for it"},
 	{"node/loan-waits", "a loan waits though there is memory for it"},
 	{"indexer/scrub-soon", "a server reads at once what it did not read for the start"},
 	{"indexer/small-steps", "an index file is written in many turns"},

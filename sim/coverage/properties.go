@@ -132,6 +132,7 @@ var properties = []Property{
 	{"S28 recovery", "A bucket that lost its majority goes on from the best copy, only when told to, and names the loss."},
 	{"S28 settled", "In the end copies are where the map says, evenly; nothing is left of others, and nothing moves."},
 	{"S29 true time", "While a minority of clocks is wrong, no stamp is ahead and no event expires early."},
+	{"conversations", "A node that reads through another one takes the replies of one guest only in a conversation."},
 	{"forwarding", "A replica sends each append to the leader in one message of a turn."},
 	{"identity", "The node keeps its identity from life to life."},
 	{"liveness", "A run comes to an end: actors do not keep each other busy for ever."},
