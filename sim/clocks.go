@@ -59,6 +59,7 @@ func (w *World) watchClocks() {
 	}
 	c := w.addClient(0)
 	var rule *Request
+	keep := func() *Request { return c.gen.understood("EKEEP", "PREFIX", "aged-", "MAXAGE", strconv.Itoa(plan.Day)) }
 	var next func()
 	next = func() {
 		if w.healed {
@@ -68,28 +69,32 @@ func (w *World) watchClocks() {
 		case !c.done():
 			return
 		case rule == nil || rule.Outcome != Done:
-			rule = c.gen.understood("EKEEP", "PREFIX", "aged-", "MAXAGE", strconv.Itoa(plan.Day))
-			c.queue = []*Request{rule}
+			rule, w.rivalsUntil = keep(), max(w.rivalsUntil, min(w.sched.Now()+actor.Second, w.began+plan.WorkPhase/2))
+			c.queue = []*Request{c.gen.appendAged(0), rule}
 		case w.wrongUntil == 0:
-			w.scheduleClockFaults()
+			w.scheduleClockFaults(c)
 		case w.sched.Now() > w.wrongUntil+actor.Second:
 			return
 		// To vouch for the wrong clock of a single voter is a mistake that nothing can make up for.
 		case c.rand.Chance(1, 8) && (w.clocksAreWild() || !w.mayVoteAlone() || w.sched.Now() > w.wrongUntil):
 			c.queue = []*Request{c.gen.understood("ECLUSTER", choose(c.rand, "ACCEPT-CLOCK", "REWIND"))}
+		case c.rand.Chance(1, 5):
+			c.queue = []*Request{keep()} // a rule that is set again is applied at once
 		default:
-			c.queue = []*Request{c.gen.appendSecretTo(c.gen.streamIn(c.rand.Intn(w.knobs.Buckets), "aged-"))}
+			c.queue = []*Request{c.gen.appendAged(c.rand.Intn(w.knobs.Buckets))}
 		}
 		c.wake(0)
 	}
 	w.sched.After(0, next)
 }
 
-func (w *World) scheduleClockFaults() {
-	now := w.sched.Now()
+func (g *Gen) appendAged(bucket int) *Request { return g.appendSecretTo(g.streamIn(bucket, "aged-")) }
+
+func (w *World) scheduleClockFaults(c *Client) {
+	now, leaders := w.sched.Now(), w.model.buckets[0].leaders
 	w.wrongUntil = now + actor.Second
 	for i := range w.plan.Faults {
-		f, m := &w.plan.Faults[i], w.machines[w.plan.Faults[i].Node]
+		f, m := &w.plan.Faults[i], w.machines[(leaders[len(leaders)-1].node+w.plan.Faults[i].Node)%len(w.machines)]
 		if f.Kind != plan.WrongClock && f.Kind != plan.Suspend {
 			continue
 		}
@@ -108,6 +113,8 @@ func (w *World) scheduleClockFaults() {
 			for _, m := range w.machines {
 				m.setClock(m.process.Wall() + f.Arg)
 			}
+			c.queue = append(c.queue, c.gen.appendAged(0)) // before the next reports
+			c.wake(0)
 		})
 	}
 	w.rivalsUntil = max(w.rivalsUntil, w.wrongUntil+actor.Second)

@@ -14,18 +14,19 @@ const Day = 24 * 3600 * 1000
 var clockClass = FaultClass{"wrong-clock", "the clocks of a minority are off by months, or all machines sleep for days",
 	func(d faultGen) (out []Fault) {
 		n := d.k.NodeCount()
-		f := Fault{Kind: WrongClock, Node: d.Intn(n), Arg: choose[int64](d.Rand, -365, -30, 30, 365) * Day}
+		f := Fault{Kind: WrongClock, Node: choose(d.Rand, 0, 0, d.Intn(n))}
+		f.Arg = choose[int64](d.Rand, -365, -30, 30, 365) * Day
 		for range 2 {
 			f.At += f.For + d.duration(500)
-			f.For, f.Arg = d.duration(choose(d.Rand, 1000, 4000)), -f.Arg
+			f.For, f.Arg = d.duration(4000), -f.Arg
 			if out = append(out, f); n >= 5 && d.k.Copies == 0 {
 				other := f
 				other.Node = (f.Node + 1) % n
 				out = append(out, other)
 			}
 		}
-		if d.Chance(1, 2) {
-			out = append(out, Fault{Kind: Suspend, At: d.duration(3000), Arg: 3 * Day})
+		if d.Chance(2, 3) {
+			out = append(out, Fault{Kind: Suspend, At: d.duration(6000), Arg: 3 * Day})
 		}
 		return out
 	}}

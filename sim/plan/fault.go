@@ -67,7 +67,8 @@ const (
 	// for memory within that time.
 	ConnectionLoss FaultKind = "connection-loss"
 
-	// The time At of these two counts from when an operator has set a rule of age.
+	// The time At of these two counts from when an operator has set a rule of age, and Node from the node that leads
+	// bucket 0 then.
 	WrongClock FaultKind = "wrong-clock" // for For the wall clock is Arg milliseconds ahead of the true time
 	Suspend    FaultKind = "suspend"     // Arg milliseconds of true time pass, and no monotonic clock counts them
 
