@@ -49,7 +49,9 @@ func (n *Node) Mending() []event.BucketID { return slices.Clone(n.mender.buckets
 // try may do more, since some can't be reached: for as long as patient is set, or the replica would be of no use. It
 // may run beside the actors, but for one bucket at a time.
 func (n *Node) Mend(id event.BucketID, patient bool) (served bool) {
-	if n.tryToMend(id) && (patient && !n.mender.isAccepted(id) || !n.isUseful(id)) {
+	// A replica without space helps nobody, and once it serves, its holes stay until the next start.
+	again, err := n.tryToMend(id)
+	if again && ((patient || vfs.IsShortage(err)) && !n.mender.isAccepted(id) || !n.isUseful(id)) {
 		n.host.Post(replica.ID(id), actor.Event{Kind: home.Unanswered, Body: slices.Clone(n.mender.silent)})
 		return false
 	}
@@ -67,8 +69,8 @@ func (n *Node) AcceptLoss(id event.BucketID) {
 
 func (m *mender) isAccepted(id event.BucketID) bool { return slices.Contains(m.accepted, id) }
 
-// tryToMend returns true if another try may do more.
-func (n *Node) tryToMend(id event.BucketID) (again bool) {
+// tryToMend says whether another try may do more, and why this one has failed.
+func (n *Node) tryToMend(id event.BucketID) (again bool, err error) {
 	m := &n.mender
 	if !slices.Contains(m.begun, id) {
 		m.begun = append(m.begun, id)
@@ -81,7 +83,6 @@ func (n *Node) tryToMend(id event.BucketID) (again bool) {
 			m.others = append(m.others, source{int(node), files})
 		}
 	}
-	var err error
 	if m.id, _, err = core.ReadIdentity(m.fs); err == nil {
 		again, err = m.mend(id)
 	}
@@ -89,7 +90,7 @@ func (n *Node) tryToMend(id event.BucketID) (again bool) {
 		m.failed = append(m.failed, id)
 		m.hooks.Observe(&event.Mended{Bucket: id, What: fmt.Sprintf("it can't be mended: %v", err)})
 	}
-	return again && m.isDamaged(id)
+	return again && m.isDamaged(id), err
 }
 
 // isUseful says whether the replica of a bucket that could not be mended helps the others as it is. One that lacks

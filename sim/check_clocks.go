@@ -39,7 +39,7 @@ func kindOf(r *Record) forget.Kind {
 // checkTrueStamp checks that no wrong clock has put a stamp ahead. Damage may keep a leader from holding commit times.
 func (w *World) checkTrueStamp(r *Record) *Violation {
 	now := w.latestTime()
-	if r.Stored <= now || w.model.wasDamaged() {
+	if r.Stored <= now || w.model.wasDamaged() && w.excuse("stamp hidden by damage") {
 		return nil
 	}
 	return violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)

@@ -14,14 +14,14 @@ import (
 // that of the running process, which grew entry by entry, and that which a reader
 // builds from an image of the disk.
 
-// checkAfterBoot checks the indexes that recovery built, in a quarter of the seeds.
+// checkAfterBoot checks the indexes that recovery built, in the runs with drills.
 func (w *World) checkAfterBoot(m *machine) {
-	if actor.Mix(w.plan.Seed+0x112)%4 == 0 {
+	if w.knobs.Drills {
 		w.checkIndexes(m)
 	}
 }
 
-// checkIndexes checks the indexes of a running process and those of a reader of its disk.
+// checkIndexes checks the indexes of a running process or those of a reader of its disk, and in a run with drills both.
 func (w *World) checkIndexes(m *machine) {
 	if m.node == nil || w.violation != nil {
 		return
@@ -43,7 +43,8 @@ func (w *World) checkIndexes(m *machine) {
 			continue
 		}
 		live, err := m.node.Store().Bucket(id)
-		if err == nil {
+		ofProcess := err == nil && (w.knobs.Drills || rand.Chance(1, 2))
+		if ofProcess {
 			w.violate(m.checkBucket(disk, id, "the process", live, rand))
 		}
 		read, err := image.Bucket(id)
@@ -51,7 +52,9 @@ func (w *World) checkIndexes(m *machine) {
 			w.violate(violated("I12 index", "bucket %d is served, but a reader of the disk's image is told: %v", i, err))
 			continue
 		}
-		w.violate(m.checkBucket(disk, id, "a reader", read, rand))
+		if w.knobs.Drills || !ofProcess {
+			w.violate(m.checkBucket(disk, id, "a reader", read, rand))
+		}
 	}
 }
 

@@ -84,7 +84,9 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		return // input and news of sent bytes: bounded by checkSession
 	}
 	w.checked("D7 limits")
-	w.peak("mail "+who+", % of its bound", uint64(n), uint64(most))
+	if n > 1 || most == 1 { // most mailboxes hold one event, and the name takes time to make
+		w.peak("mail "+who+", % of its bound", uint64(n), uint64(most))
+	}
 	if n > most {
 		w.violate(violated("D7 limits", "%d events of %s wait for %s, expected at most %d", n, from, to, most))
 	}

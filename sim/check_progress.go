@@ -154,12 +154,11 @@ func (w *World) finishSubscriptions(strict bool) {
 	live, owed := w.countUndelivered()
 	w.counters.Add("subscriptions followed to the end", live)
 	most := serveMax + actor.Instant(owed)*actor.Second/2
-	w.runUntil(w.sched.Now()+most, func() bool {
+	for end := w.sched.Now() + most; !w.over() && w.sched.Now() < end && !w.subscriptionsDone(); w.pass(tick / 10) {
 		if w.undisturbed() {
 			w.violate(w.checkStalled())
 		}
-		return w.violation != nil || w.subscriptionsDone()
-	})
+	}
 	if strict && w.violation == nil && !w.subscriptionsDone() {
 		w.violate(violated("D5 liveness", "the subscriptions do not come to their end within %s: %s",
 			seconds(most), w.nameUndelivered()))

@@ -181,8 +181,7 @@ func (w *World) checkGet(req *Request) *Violation {
 		return w.checkAbsent(req, records)
 	}
 	w.checked("D6 reads")
-	last := violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible",
-		req, shorten(req.Reply.String()))
+	var last *Violation
 	for _, r := range records {
 		if r.Tick >= iv.to || len(records) > 1 && !r.is(&req.Reply) {
 			continue
@@ -190,6 +189,9 @@ func (w *World) checkGet(req *Request) *Violation {
 		if last = wantEvent(req, &req.Reply, r).as("D3 reads"); last == nil {
 			return w.checkFirst(req, records, r)
 		}
+	}
+	if last == nil {
+		last = violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible", req, shortened{&req.Reply})
 	}
 	return last
 }

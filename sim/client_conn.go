@@ -328,3 +328,8 @@ func (m *machine) dropConns() {
 		cn.drop()
 	}
 }
+
+// shortened shows a reply in the text of a violation, and costs nothing unless there is one.
+type shortened struct{ value *resp3.Value }
+
+func (s shortened) String() string { return shorten(s.value.String()) }

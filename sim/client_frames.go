@@ -169,7 +169,7 @@ func (cn *conn) pushLeft(f *frame) *Violation {
 	if len(f.value.Elems) > 2 {
 		kind, id = f.value.Elems[0].Text(), f.value.Elems[1].Text()
 	}
-	what := shorten(f.value.String())
+	what := shortened{&f.value}
 	if cn.announcing != nil && (kind != "subscribe" || id != cn.announcing.id) {
 		return violated("D5 pushes", "%s pushes %s between the reply to %s and its announcement",
 			cn.id, what, cn.announcing.request)

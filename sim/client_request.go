@@ -91,16 +91,6 @@ func (req *Request) concerns(m *Model, bucket int) bool {
 	return false
 }
 
-// concernsAny says whether the request touches any bucket.
-func (req *Request) concernsAny(m *Model) bool {
-	for b := range m.buckets {
-		if req.concerns(m, b) {
-			return true
-		}
-	}
-	return false
-}
-
 // name is the request in messages: "c1/17" is request 17 of client 1.
 func (req *Request) name() string { return fmt.Sprintf("c%d/%d", req.Client, req.N) }
 

@@ -129,9 +129,9 @@ func (m *machine) setClock(millis int64) {
 }
 
 // correctClocks sets all clocks to the true time, and shortens the rule, so that all of its events have to expire.
-// It returns false when the run is over.
+// It returns false when the run is over, or if retention stays paused until a node is back.
 func (w *World) correctClocks(c *Client) bool {
-	if w.correctedAt != 0 || !w.clocksAreWild() && !w.plan.Has(plan.WrongClock, plan.Suspend) {
+	if !w.clocksAreWild() && !w.plan.Has(plan.WrongClock, plan.Suspend) {
 		return true
 	}
 	for _, m := range w.machines {
@@ -142,19 +142,25 @@ func (w *World) correctClocks(c *Client) bool {
 	w.correctedAt = w.trueTime(w.sched.Now())
 	w.pass(3 * actor.Second) // the reports count again, and the shortest rules are due for all events
 	if w.needsOperator() {   // some buckets may need the one command and refuse the other
-		c.queue = []*Request{c.gen.understood("ECLUSTER", "ACCEPT-CLOCK")}
-		if !w.runClient(c, "D8 liveness", "ACCEPT-CLOCK is not answered") ||
-			!w.insist(c, c.gen.understood("ECLUSTER", "REWIND")) {
+		rewind := c.gen.understood("ECLUSTER", "REWIND")
+		c.queue = []*Request{c.gen.understood("ECLUSTER", "ACCEPT-CLOCK"), rewind}
+		if !w.runClient(c, "D8 liveness", "ACCEPT-CLOCK or REWIND is not answered") {
+			return false
+		}
+		if len(w.healthy()) < len(w.machines) && strings.Contains(rewind.Reply.Text(), needsFormat5) &&
+			w.excuse("rewind while a node is away") || !w.insist(c, c.gen.understood("ECLUSTER", "REWIND")) {
 			return false
 		}
 	}
 	return w.insist(c, c.gen.understood("EKEEP", "PREFIX", "aged-", "MAXAGE", "1000"))
 }
 
+const needsFormat5 = "REWIND needs format 5"
+
 // isClockRefusal says whether ACCEPT-CLOCK or REWIND is refused as the manual says. That it succeeds when the faults
 // are over is demanded by correctClocks.
 func isClockRefusal(req *Request) bool {
 	return req.Deletion.setsTime && slices.ContainsFunc([]string{
-		event.ClocksDisagree.Explain(), event.ClockJumped.Explain(), event.ClockBehind.Explain(), "REWIND needs format 5",
+		event.ClocksDisagree.Explain(), event.ClockJumped.Explain(), event.ClockBehind.Explain(), needsFormat5,
 	}, func(reason string) bool { return strings.Contains(req.Reply.Text(), reason) })
 }

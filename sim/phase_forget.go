@@ -27,8 +27,11 @@ func (w *World) demandSweep() bool {
 	}
 	m := choose(w.rand, w.healthy()...)
 	c := w.addClient(m.index)
+	if !w.correctClocks(c) {
+		return !w.over()
+	}
 	secret, known := c.gen.appendSecret(bucket), len(w.proofs)
-	return w.correctClocks(c) && w.awaitRules() && w.insist(c, secret) &&
+	return w.awaitRules() && w.insist(c, secret) &&
 		w.insist(c, c.gen.understood("EERASE", secret.Append.Landed[0].ID.String())) &&
 		(len(w.proofs) == known || w.awaitDone(c, w.proofs[len(w.proofs)-1], true, m)) // a rule may have been faster
 }

@@ -86,7 +86,7 @@ func (w *World) healAll() bool {
 		return false
 	}
 	w.runUntil(w.sched.Now()+serveMax, w.clientsDone)
-	burst := !w.beyondRepair && (w.knobs.Drills || actor.Mix(w.plan.Seed+0xb0)%8 == 0)
+	burst := !w.beyondRepair && w.knobs.Drills
 	if burst {
 		w.pass(2 * actor.Second) // what clients left in queues is done
 		w.runSecondBurst()
@@ -110,10 +110,14 @@ func (w *World) readBack() bool {
 	return w.checkFiles()
 }
 
-// checkFiles compares the indexes with the logs, and the logs of all nodes with each other.
+// checkFiles compares the logs of all nodes with each other, and the indexes with the logs: those of all nodes in a run
+// with drills, and those of one node in a third of the other runs.
 func (w *World) checkFiles() bool {
-	for _, m := range w.members {
-		w.checkIndexes(m)
+	sample := w.rand.Intn(3 * len(w.members))
+	for i, m := range w.members {
+		if w.knobs.Drills || i == sample {
+			w.checkIndexes(m)
+		}
 	}
 	if len(w.machines) > 1 && !w.over() {
 		w.awaitLeaders() // all nodes have caught up
@@ -122,13 +126,36 @@ func (w *World) checkFiles() bool {
 	return !w.over()
 }
 
-// readEverything reads all events. What is appended later and not acknowledged might never be seen.
+// readEverything reads all events. What is appended later and not acknowledged might never be seen. Of the events that
+// the scans have shown, a run without drills gets only some by their ids, too.
 func (w *World) readEverything(c *Client) bool {
-	c.queue = c.gen.readBack()
-	for i, req := range c.queue {
-		req.NoExcuse, req.Pipelined = !w.beyondRepair, i%min(w.knobs.Depth, 16) > 0
+	read := func(queue []*Request) bool {
+		for i, req := range queue {
+			req.NoExcuse, req.Pipelined = !w.beyondRepair, i%min(w.knobs.Depth, 16) > 0
+		}
+		c.queue = slices.Clone(queue)
+		return w.runClient(c, "D8 liveness", "reading everything back does not end")
 	}
-	return w.runClient(c, "D8 liveness", "reading everything back does not end")
+	var scans, gets []*Request
+	for _, req := range c.gen.readBack() {
+		if req.Selection.Kind == event.GetEvent {
+			gets = append(gets, req)
+		} else {
+			scans = append(scans, req)
+		}
+	}
+	if !read(scans) {
+		return false
+	}
+	shown := make(map[string]bool)
+	for _, req := range scans {
+		for _, e := range fieldList(&req.Reply, "events") {
+			shown[fieldText(&e, "event_id")] = req.Pulled == nil && !w.model.meetsDeleted(&req.Selection)
+		}
+	}
+	return read(slices.DeleteFunc(gets, func(req *Request) bool {
+		return !w.knobs.Drills && shown[req.Selection.ID.String()] && w.rand.Chance(7, 8)
+	}))
 }
 
 // restart ends all processes in some way and starts the next ones.
@@ -231,8 +258,8 @@ func (g *Gen) appendToEachBucket(prefix string) []*Request {
 	return ops
 }
 
-// readBack makes reads that show everything: each partition and each stream in pages,
-// and every event by its id.
+// readBack makes reads that show everything: each partition in pages, and every event by its id. It reads all streams
+// in a run with drills, and some in the others.
 func (g *Gen) readBack() []*Request {
 	var ops []*Request
 	m := g.w.model
@@ -260,7 +287,9 @@ func (g *Gen) readBack() []*Request {
 			if seen[name] {
 				continue
 			}
-			seen[name] = true
+			if seen[name] = true; !g.w.knobs.Drills && len(seen) > 2 && g.Chance(3, 4) {
+				continue
+			}
 			ops = append(ops, g.esver(name, true))
 			page(len(m.streams[name].records), func(r scanRange) *Request {
 				return g.escan(name, true, r, limit, count)

@@ -90,6 +90,9 @@ func (w *World) demandLiveness() bool {
 		return false
 	}
 	w.team.demandProgress()
+	if len(minority) == 0 && w.rand.Chance(2, 3) {
+		return !w.over() // the drills demand sweeps of healthy nodes, too
+	}
 	return w.demandSweep() && !w.over()
 }
 

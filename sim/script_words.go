@@ -150,7 +150,7 @@ func readAppend(req *Request, ap *Append, words [][]byte) error {
 
 // idIn parses a UUID in any form that generated requests use.
 func idIn(s string) (id uuid.UUID) {
-	s = strings.NewReplacer("-", "", "{", "", "}", "").Replace(s)
+	s = strings.ReplaceAll(strings.Trim(s, "{}"), "-", "")
 	if b, err := hex.DecodeString(s); err == nil {
 		copy(id[:], b)
 	}

@@ -41,7 +41,7 @@ func (f *flags) fleet(stderr io.Writer) *fleet {
 // settings are the environments of the workers of a runner. A run allocates much and
 // keeps little, so a lazy garbage collector makes it faster.
 var (
-	settingsOne   = [][]string{{"GOGC=400"}}
+	settingsOne   = [][]string{{"GOMAXPROCS=1", "GOGC=1000", "GOMEMLIMIT=1GiB"}}
 	settingsTwice = [][]string{{"GOMAXPROCS=1", "GOGC=400"}, {"GOMAXPROCS=4", "GOGC=10"}}
 )
 

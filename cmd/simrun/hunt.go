@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"sierradb/sim/mutants"
+	"sierradb/sim/plan"
 )
 
 func listMutants(out io.Writer) {
@@ -41,20 +42,45 @@ func huntOne(f *flags, stdout, stderr io.Writer) int {
 	return exitViolation
 }
 
-// hunt runs the seeds from first to last until one breaks a property, and
-// returns how many it took, counted from first.
+// hunt runs the seeds from first to last until one breaks a property, and returns how many it took.
 func (f fleet) hunt(bug string, first, last uint64) (tried uint64, hit *report, err error) {
 	f.mutant = bug
-	err = f.each(first, last, func(r report) bool {
-		if r.Violation != "" && (hit == nil || r.Seed < hit.Seed) {
+	next, number := huntOrder(first, last), make(map[uint64]uint64)
+	err = f.eachOf(func() (uint64, bool) {
+		seed, ok := next()
+		if ok {
+			number[seed] = uint64(len(number)) + 1
+		}
+		return seed, ok
+	}, func(r report) bool {
+		if r.Violation != "" && (hit == nil || number[r.Seed] < number[hit.Seed]) {
 			hit = &r
 		}
 		return hit == nil
 	})
 	if hit != nil {
-		return hit.Seed - first + 1, hit, err
+		return number[hit.Seed], hit, err
 	}
 	return last - first + 1, nil, err
+}
+
+// huntOrder returns each seed of a range once. Those with drills are few and find bugs that no others do, so each third
+// seed is one of them as long as there are any.
+func huntOrder(first, last uint64) (next func() (uint64, bool)) {
+	const every = plan.DrillsEvery
+	// Both count from first, so that a range may end with the highest seed.
+	size, turn, plain, drilled := last-first, 0, uint64(0), (every-first%every)%every
+	return func() (uint64, bool) {
+		if plain <= size && (first+plain)%every == 0 {
+			plain++
+		}
+		if turn++; drilled <= size && (turn%3 == 0 || plain > size) {
+			drilled += every
+			return first + drilled - every, true
+		}
+		plain++
+		return first + plain - 1, plain-1 <= size
+	}
 }
 
 // huntAll looks for each planted bug from several first seeds.

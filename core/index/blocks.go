@@ -5,6 +5,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"sierradb/core/event"
 	"sierradb/vfs"
@@ -38,6 +39,7 @@ type blockWriter struct {
 // block appends a block; what b lacks is zero.
 func (w *blockWriter) block(b []byte) error {
 	at := len(w.buf)
+	w.buf = slices.Grow(w.buf, blockRoom+4) // in one step
 	w.buf = append(append(w.buf, b...), make([]byte, blockRoom-len(b))...)
 	w.buf = binary.LittleEndian.AppendUint32(w.buf, blockSum(w.seed, w.next, w.buf[at:]))
 	if w.next++; len(w.buf) >= writeSize {

@@ -129,7 +129,7 @@ type Log struct {
 // Open prepares to read the log of a bucket. The store may be in use.
 func Open(fs vfs.FS, id core.Identity, b event.BucketID) (*Log, error) {
 	l := &Log{Bucket: b, Dir: core.BucketDir(b), fs: fs, identity: id,
-		next: make([]event.Sequence, event.WithOwn(id.Partitions)), keys: segment.NewKeyCache(4096)}
+		next: make([]event.Sequence, event.WithOwn(id.Partitions)), keys: segment.NewGrowingKeyCache(64, 4096)}
 	// First raft.state, then the files: what it names is there.
 	var err error
 	if l.State, err = ReadState(fs, id, b); err != nil {

@@ -9,7 +9,6 @@ package damage
 
 import (
 	"errors"
-	"fmt"
 	"path"
 	"strconv"
 	"strings"
@@ -28,6 +27,7 @@ type Disk struct {
 	o           Options
 	corruptions []corruption        // as they struck, also the repaired ones; no two that last overlap
 	losses      []Loss              // by bucket
+	inflated    map[string]inflated // by segment
 	atStart     []map[string][]byte // by bucket: the files of a corrupt one as the present life of the node found them
 }
 
@@ -47,7 +47,8 @@ type Options struct {
 
 // New returns a disk that nothing has damaged yet.
 func New(files *vfs.Mem, o Options) *Disk {
-	return &Disk{Mem: files, o: o, losses: make([]Loss, o.Buckets), atStart: make([]map[string][]byte, o.Buckets)}
+	return &Disk{Mem: files, o: o, inflated: make(map[string]inflated),
+		losses: make([]Loss, o.Buckets), atStart: make([]map[string][]byte, o.Buckets)}
 }
 
 // Loss returns what damage may cost a bucket. It changes with the damage.
@@ -68,8 +69,12 @@ func (d *Disk) seed(name string) (seed uint32, ok bool) {
 
 // segmentNumber is the number in the name of a segment file.
 func segmentNumber(name string) (number uint64, ok bool) {
-	_, err := fmt.Sscanf(path.Base(name), "%d.seg", &number)
-	return number, err == nil && path.Ext(name) == ".seg"
+	digits, isSegment := strings.CutSuffix(path.Base(name), ".seg")
+	if !isSegment {
+		return 0, false
+	}
+	number, err := strconv.ParseUint(digits, 10, 64)
+	return number, err == nil
 }
 
 // BucketOf is the bucket that a file belongs to, -1 for files of the store.

@@ -28,7 +28,7 @@ func (d *Disk) Log(bucket int) (log []Frame) {
 	for _, name := range d.Names() {
 		if _, ok := segmentNumber(name); ok && BucketOf(name) == bucket {
 			if data, err := disk.ReadFile(name); err == nil {
-				files[name] = bytes.Clone(data)
+				files[name] = data
 			}
 		}
 	}
@@ -43,7 +43,7 @@ func (d *Disk) Log(bucket int) (log []Frame) {
 	last := uint64(0)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		seed, _ := d.seed(name)
-		data, isPacked := Unpacked(files[name])
+		data, isPacked := d.unpacked(name, files[name])
 		for off := int64(segment.HeaderSize); off < int64(len(data)); {
 			f, err := segment.DecodeFrame(seed, data[off:])
 			if err != nil || f.Entry.Index <= last {
@@ -69,3 +69,16 @@ func (d *Disk) noteHit(c *corruption, log []Frame) {
 		}
 	}
 }
+
+// unpacked is [Unpacked] for a segment, which is inflated only once as long as it stays the same.
+func (d *Disk) unpacked(name string, data []byte) (plain []byte, isPacked bool) {
+	if known, ok := d.inflated[name]; ok && bytes.Equal(known.packed, data) {
+		return known.plain, true
+	}
+	if plain, isPacked = Unpacked(data); isPacked {
+		d.inflated[name] = inflated{data, plain}
+	}
+	return plain, isPacked
+}
+
+type inflated struct{ packed, plain []byte }

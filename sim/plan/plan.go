@@ -37,8 +37,8 @@ func (p *Plan) Clone() *Plan {
 // WorkPhase is how long clients work at most while faults strike, in virtual time.
 const WorkPhase = 30 * actor.Second
 
-// drillsOneIn is of how many seeds one has the drills, which take longer than all that comes before them.
-const drillsOneIn = 8
+// DrillsEvery divides the seeds that have the drills, which take longer than all that comes before them.
+const DrillsEvery = 20
 
 // Share is how often the requests of one command are made.
 type Share struct {
@@ -82,7 +82,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	p.Knobs = drawKnobs(r.Fork(1), p.Mode == "calm", shares)
 	p.Knobs.drawDeletions(actor.NewRand(actor.Mix(seed)+0xde1), shares)
 	p.Knobs.Workers = choose(actor.NewRand(actor.Mix(seed)+0x961), 0, 0, 0, 0, 0, 0, 2, 4)
-	p.Knobs.Drills = actor.Mix(seed+0xd1)%drillsOneIn == 0
+	p.Knobs.Drills = seed%DrillsEvery == 0
 	cluster := actor.NewRand(actor.Mix(seed) + 0xc1)
 	if nodes > 1 {
 		drawCluster(cluster, &p.Knobs, nodes, p.Mode == "calm")

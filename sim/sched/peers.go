@@ -53,17 +53,16 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 		return fmt.Sprintf("n%d.%d %-11s sends %d bytes to %s of node %d, %d copies arrive",
 			from.ID, from.Life, a.id, len(m.Body), m.To, m.Node, len(at))
 	}, 8, uint64(from.ID), uint64(a.id.N), uint64(m.Node), DigestBytes(0, m.Body), uint64(len(at)))
-	ev := actor.Event{From: a.id, Kind: actor.Received, Token: uint64(from.Node())}
-	message, speaks, sent := *m, from.Speaks, s.now // m is reused
+	id, node, message, speaks, sent := a.id, from.Node(), *m, from.Speaks, s.now // m is reused
+	arrive := func() {
+		// An old program neither gets nor sends what came later.
+		if version, message := min(speaks, to.Speaks), message; version >= message.Since {
+			ev := actor.Event{From: id, Kind: actor.Received, Token: uint64(node), Body: message.BodyFor(version)}
+			s.receive(to, from, message.To, ev, sent)
+		}
+	}
 	for _, t := range at {
-		s.At(t, func() {
-			// An old program neither gets nor sends what came later.
-			if version := min(speaks, to.Speaks); version >= message.Since {
-				ev := ev
-				ev.Body = message.BodyFor(version)
-				s.receive(to, from, message.To, ev, sent)
-			}
-		})
+		s.At(t, arrive)
 	}
 }
 
