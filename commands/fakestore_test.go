@@ -211,7 +211,7 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 			{ID: 3, Address: "10.0.0.5:4711", User: "app", Proto: 3, Subscriptions: make([]event.Progress, 2), Behind: 17},
 			{ID: 7, Address: "10.0.0.6:4712", User: "default", Proto: 2},
 		}, func(c event.Client) bool { return q.Kill != nil && !q.Kill.Matches(&c) })
-	case event.SurveyCluster:
+	case event.SurveyCluster, event.AcceptLoss:
 		for b := range f.buckets {
 			q.Buckets = append(q.Buckets, event.BucketState{Bucket: event.BucketID(b), Served: true})
 		}

@@ -116,3 +116,24 @@ func TestLookup_LateAnswer(t *testing.T) {
 	}
 	t.Error("the read is never answered")
 }
+
+// TestDelay_SurvivesTimeouts: requests that time out one after the other must add up to the wait for a takeover.
+func TestDelay_SurvivesTimeouts(t *testing.T) {
+	f := func(givenUp bool, want int) {
+		t.Helper()
+		var d delay
+		var u Unserved
+		got := 0
+		for tick := range 60 {
+			if givenUp && tick == 10 {
+				u.since = actor.Second
+			}
+			got = d.measure(uint64(1+tick/10), &u)
+		}
+		if got != want {
+			t.Errorf("requests are given up: %t; the delay is %d ticks, expected %d", givenUp, got, want)
+		}
+	}
+	f(true, 59)
+	f(false, 9) // each request is answered
+}

@@ -44,6 +44,8 @@ var members = []struct {
 	{"removed", Removed{Replica: 12, Term: 5}.Encode(), "08" + "0c00000000000000" + "0500000000000000"},
 	{"end", End{Nonce: 0x0807060504030201, Replica: 12, Led: 2, Term: 3, Index: 4}.Encode(),
 		"09" + "0102030405060708" + "0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"},
+	{"unsure end", End{Nonce: 1, Replica: 12, Led: 2, Term: 3, Index: 4, Unsure: true}.Encode(), "09" + "0100000000000000" +
+		"0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "01"},
 	{"ask entries", AskEntries{First: 0x0203, Bytes: 1}.Encode(), "0a" + "0302000000000000" + "01000000"},
 	{"entries", AppendEntries([]byte{KindEntries}, sentEntries),
 		"0b" + "0700000000000000" + "03" + "0300000000000000" + "03000000" + "6f6e65" + "01" +
@@ -102,9 +104,10 @@ func TestMembers_Cut(t *testing.T) {
 		if got, err := recode(append(slices.Clone(m.message), "\x00later"...)); err != nil || !bytes.Equal(got, m.message) {
 			t.Errorf("%s: with a field of a later version, read as %x, %v", m.name, got, err)
 		}
-		firstOnly := len(m.message) - entryHead // where the second entry begins
+		// These are whole without their second entry, or without the field that came with version 6.
+		shorter := map[string]int{"entries": len(m.message) - entryHead, "unsure end": len(m.message) - 1}[m.name]
 		for n := 1; n < len(m.message); n++ {
-			if _, err := recode(m.message[:n]); !errors.Is(err, ErrMalformed) && (m.name != "entries" || n != firstOnly) {
+			if _, err := recode(m.message[:n]); !errors.Is(err, ErrMalformed) && n != shorter {
 				t.Errorf("%s: %d of %d bytes are taken for the whole message: %v", m.name, n, len(m.message), err)
 			}
 		}

@@ -135,6 +135,15 @@ func reportOf(m *Report) []byte {
 	return b
 }
 
+func TestReport_Waiting(t *testing.T) {
+	sent := report
+	sent.Buckets = []event.BucketState{{Bucket: 7, Waiting: true, Leadership: event.Leadership{Leader: -1}}}
+	got, err := DecodeReport(reportOf(&sent))
+	if err != nil || !got.Buckets[0].Waiting || got.Buckets[0].Mending {
+		t.Errorf("the report is read as %+v, %v", got, err)
+	}
+}
+
 // TestReport_Golden has a part for each version.
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +

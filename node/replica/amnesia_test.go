@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/mutants"
+)
+
+// isolate cuts a node off from the others, or connects it again.
+func (c *cluster) isolate(i int, cut bool) {
+	for j := range c.nodes {
+		c.cut[i][j], c.cut[j][i] = cut && i != j, cut && i != j
+	}
+}
+
+// leaveOneCopy returns a cluster in which node 0 is cut off, and has the only copy of an acknowledged event: node 1
+// has confirmed it, and lost it.
+func leaveOneCopy(t *testing.T) *cluster {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.pass(2)
+	c.isolate(2, true)
+	c.append(0, "a", event.Expected{}, false)
+	c.settle(-1)
+	if o := c.ops[0]; !o.done || o.err != nil {
+		t.Fatalf("%s is answered %v", o, o.err)
+	}
+	c.links = [nodeCount][nodeCount][]actor.Send{}
+	c.forget(1, 1, false)
+	c.isolate(2, false)
+	c.isolate(0, true)
+	if got, whole := c.nodes[1].log.LastIndex(), c.nodes[0].log.LastIndex(); got != whole-1 {
+		t.Fatalf("node 1 has %d of %d entries", got, whole)
+	}
+	return c
+}
+
+func TestAmnesia_WaitsWithoutTimer(t *testing.T) {
+	c := leaveOneCopy(t)
+	c.pass(6000) // ten minutes
+	r := c.nodes[1].replica
+	if got := c.leader(); got >= 0 || !slices.Equal(r.awaited(), []int{0}) {
+		t.Fatalf("node %d leads, and node 1 waits for %v; expected no leader, and a wait for node 0", got, r.awaited())
+	}
+	if s := r.State(c.nodes[1].env.Now); !s.Waiting || !strings.Contains(s.Reason, "waits for node 0") {
+		t.Errorf("the state of node 1 is %+v", s)
+	}
+	c.isolate(0, false)
+	c.pass(10 * electTicks)
+	if c.leader() < 0 || r.Waits() {
+		t.Errorf("node 0 is back, but node %d leads, and node 1 waits for %v", c.leader(), r.awaited())
+	}
+	c.finish() // the event is on all nodes
+}
+
+func TestAmnesia_AcceptLoss(t *testing.T) {
+	c := leaveOneCopy(t)
+	c.pass(100)
+	c.nodes[1].replica.AcceptLoss(c.nodes[1].env)
+	c.pass(10 * electTicks)
+	if r := c.nodes[1].replica; !slices.ContainsFunc(c.nodes[1:], func(n *testNode) bool { return n.replica.isLeader }) ||
+		r.Waits() {
+		t.Errorf("nodes 1 and 2 have no leader, or node 1 waits for %v", r.awaited())
+	}
+}
+
+// wrongQuorum returns the answers of five voters that a replica with amnesia judges wrongly, "" if there are none. In
+// each string the other four are sure (s), may have lost entries themselves (u), or are silent (-).
+func wrongQuorum() string {
+	for _, c := range []struct {
+		answers string
+		enough  bool
+	}{{"ssss", true}, {"sss-", true}, {"ss--", false}, {"ssu-", false}, {"ssuu", true}, {"uuuu", true}} {
+		r := &Replica{amnesia: &amnesia{}}
+		r.group.self = 1
+		for i, a := range c.answers {
+			if a != '-' {
+				r.amnesia.answers = append(r.amnesia.answers, endAnswer{replica: uint64(i + 2), unsure: a == 'u'})
+			}
+		}
+		if r.enoughOf([]uint64{1, 2, 3, 4, 5}) != c.enough {
+			return c.answers
+		}
+	}
+	return ""
+}
+
+func TestAmnesia_FiveVoters(t *testing.T) {
+	if answers := wrongQuorum(); answers != "" {
+		t.Errorf("the answers %q are judged wrongly", answers)
+	}
+}
+
+func TestAmnesia_FiveVotersShowBug(t *testing.T) {
+	mutants.Plant(t, "unsure-answers-count")
+	if wrongQuorum() == "" {
+		t.Error("the planted bug is not found")
+	}
+}
