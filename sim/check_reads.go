@@ -191,7 +191,8 @@ func (w *World) checkGet(req *Request) *Violation {
 		}
 	}
 	if last == nil {
-		last = violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible", req, shortened{&req.Reply})
+		last = violated("D6 reads", "%s is answered %s, but nothing with that id was ever visible", req,
+			shortened{&req.Reply})
 	}
 	return last
 }

@@ -44,8 +44,9 @@ var members = []struct {
 	{"removed", Removed{Replica: 12, Term: 5}.Encode(), "08" + "0c00000000000000" + "0500000000000000"},
 	{"end", End{Nonce: 0x0807060504030201, Replica: 12, Led: 2, Term: 3, Index: 4}.Encode(),
 		"09" + "0102030405060708" + "0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000"},
-	{"unsure end", End{Nonce: 1, Replica: 12, Led: 2, Term: 3, Index: 4, Unsure: true}.Encode(), "09" + "0100000000000000" +
-		"0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" + "01"},
+	{"unsure end", End{Nonce: 1, Replica: 12, Led: 2, Term: 3, Index: 4, Unsure: true}.Encode(),
+		"09" + "0100000000000000" + "0c00000000000000" + "0200000000000000" + "0300000000000000" + "0400000000000000" +
+			"01"},
 	{"ask entries", AskEntries{First: 0x0203, Bytes: 1}.Encode(), "0a" + "0302000000000000" + "01000000"},
 	{"entries", AppendEntries([]byte{KindEntries}, sentEntries),
 		"0b" + "0700000000000000" + "03" + "0300000000000000" + "03000000" + "6f6e65" + "01" +
