@@ -30,9 +30,9 @@ func waitingOn(c *event.Cluster, bucket, node int) int64 {
 func waitLines(c *event.Cluster) (lines []string) {
 	for _, i := range waitingNodes(c) {
 		buckets, reason := event.WaitingBuckets(c.Nodes[i].Buckets)
-		lines = append(lines, fmt.Sprintf("advice: no leader can be elected for %s, because %s. Start that node, or mend "+
-			"its network. Only if it won't come back, ECLUSTER ACCEPT-LOSS on node %d%s goes on without the events that it "+
-			"alone has: see A bucket waits for a node in docs/failures.md",
+		lines = append(lines, fmt.Sprintf("advice: no leader can be elected for %s, because %s. Start any node that is "+
+			"down, or mend its network. Only if neither a node nor a backup can bring the events back, ECLUSTER ACCEPT-LOSS "+
+			"on node %d%s goes on without them: see A bucket waits for a node in docs/failures.md",
 			numbered("bucket", buckets), reason, i, inParentheses(c.Nodes[i].Address)))
 	}
 	return lines

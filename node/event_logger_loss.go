@@ -25,8 +25,8 @@ func (j *eventLogger) amnesia(f *event.Amnesia) {
 }
 
 func (j *eventLogger) waiting(f *event.Waiting) {
-	j.log.Error("buckets have no leader until the awaited node is back. If it won't come back, ECLUSTER ACCEPT-LOSS "+
-		"on this node goes on without it, and acknowledged events may be lost",
+	j.log.Error("buckets have no leader until this node gets back the events that it may have lost. If no node can "+
+		"bring them, ECLUSTER ACCEPT-LOSS on this node goes on without them, although they may be acknowledged",
 		"buckets", placement.List(f.Buckets), "reason", f.Reason)
 }
 

@@ -52,7 +52,8 @@ func (n *Node) Mend(id event.BucketID, patient bool) (served bool) {
 	// A replica without space helps nobody, and once it serves, its holes stay until the next start.
 	again, err := n.tryToMend(id)
 	if again && ((patient || vfs.IsShortage(err)) && !n.mender.isAccepted(id) || !n.isUseful(id)) {
-		n.host.Post(replica.ID(id), actor.Event{Kind: home.Unanswered, Body: slices.Clone(n.mender.silent)})
+		wait := home.MendingWait{Silent: slices.Clone(n.mender.silent), Lacks: err == nil && !n.isUseful(id)}
+		n.host.Post(replica.ID(id), actor.Event{Kind: home.Unanswered, Body: wait})
 		return false
 	}
 	n.serve(id)
@@ -219,7 +220,11 @@ func (m *mender) apply(id event.BucketID, p *repair.Plan) error {
 	if err := m.store.RaiseFormat(p.Format); err != nil {
 		return err
 	}
-	return errors.Join(m.raiseTerm(id, p), m.forget(id, p), p.Apply())
+	// The notes come first: a log that is whole again no longer shows what this replica may have forgotten.
+	if err := errors.Join(m.raiseTerm(id, p), m.forget(id, p)); err != nil {
+		return err
+	}
+	return p.Apply()
 }
 
 // raiseTerm takes over the term of entries that this node will get, as it does when a leader sends them. raft.state is

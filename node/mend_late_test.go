@@ -24,7 +24,7 @@ func TestMend_NotKnownYet(t *testing.T) {
 	}
 	defer s.Close()
 	n := mending(s, disk, logged{t: t}, m.peer, m.peer)
-	if again := n.tryToMend(0); again || !n.isUseful(0) {
+	if again, _ := n.tryToMend(0); again || !n.isUseful(0) {
 		t.Fatalf("another try: %v, useful: %v", again, n.isUseful(0))
 	}
 	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-1) || !b.HardState().Lost {
@@ -44,10 +44,11 @@ func TestMend_AcceptLoss(t *testing.T) {
 	}
 	defer s.Close()
 	n := mending(s, disk, logged{t: t}, silent{}, silent{})
-	if again := n.tryToMend(0); !again || n.isUseful(0) || len(n.mender.silent) != 2 {
+	if again, _ := n.tryToMend(0); !again || n.isUseful(0) || len(n.mender.silent) != 2 {
 		t.Fatalf("another try: %v, useful: %v, it waits for %v", again, n.isUseful(0), n.mender.silent)
 	}
-	if n.AcceptLoss(0); n.tryToMend(0) || !n.isUseful(0) {
+	n.AcceptLoss(0)
+	if again, _ := n.tryToMend(0); again || !n.isUseful(0) {
 		t.Fatal("it goes on waiting")
 	}
 	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-21) || b.HardState().Vote == 0 {
@@ -66,7 +67,7 @@ func TestMend_HoleNeedsOthers(t *testing.T) {
 	}
 	defer s.Close()
 	n := mending(s, disk, logged{t: t}, silent{}, silent{})
-	if again := n.tryToMend(0); !again || n.isUseful(0) {
+	if again, _ := n.tryToMend(0); !again || n.isUseful(0) {
 		t.Errorf("another try: %v, useful: %v", again, n.isUseful(0))
 	}
 }

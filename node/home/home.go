@@ -22,8 +22,14 @@ import (
 // Arrived is the event that ends the mending of a copy. Body is its *replica.Replica, or Err says why there is none.
 const Arrived actor.Kind = 88
 
-// Unanswered says that the mending of a copy waits for other nodes. Body lists them, as an []int.
+// Unanswered says that the mending of a copy waits for other nodes. Body is a MendingWait.
 const Unanswered actor.Kind = 87
+
+// MendingWait says why a copy is not mended yet.
+type MendingWait struct {
+	Silent []int // the nodes that have not answered
+	Lacks  bool  // those that have answered don't have what the copy needs to take part
+}
 
 // Home is the actor. It has the id replica.ID.
 type Home struct {
@@ -35,8 +41,8 @@ type Home struct {
 	replica      *replica.Replica
 	broken       error // why the copy has no replica
 	mending      bool  // somebody else uses its files until Arrived
-	awaited      []int // the nodes that the mending waits for
-	lossAccepted bool  // an operator has ended that wait, and with it that of the replica to come
+	wait         MendingWait
+	lossAccepted bool // an operator has ended that wait, and with it that of the replica to come
 	since        actor.Instant
 	copy         copyState
 
@@ -152,7 +158,7 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 		h.arrived(env, ev)
 		return false
 	case Unanswered:
-		h.awaited = ev.Body.([]int)
+		h.wait = ev.Body.(MendingWait)
 		return false
 	case replica.Discarded:
 		h.discarded(env, ev.Err)

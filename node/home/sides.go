@@ -199,12 +199,13 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 			state.Err = fmt.Errorf("bucket %d: %w", h.o.Bucket, replica.ErrLeaderless)
 		}
 	}
-	if h.mending && len(h.awaited) > 0 && state.Leader < 0 && state.For >= replica.WaitingAfter {
-		state.Waiting, state.Reason = true, replica.WaitReason(h.o.Node, h.awaited)
+	if h.mending && (len(h.wait.Silent) > 0 || h.wait.Lacks) && state.Leader < 0 && state.For >= replica.WaitingAfter {
+		state.Waiting, state.Reason = true, replica.WaitReason(h.o.Node, h.wait.Silent)
 	}
 	if state.Waiting = state.Waiting && state.Leader < 0; state.Waiting && s.AcceptLoss {
 		env.Hooks.Observe(&event.LossAccepted{Bucket: h.o.Bucket, Reason: state.Reason, Mending: h.mending})
-		if h.awaited, h.lossAccepted = nil, h.mending; h.replica != nil {
+		h.wait, h.lossAccepted = MendingWait{}, h.mending
+		if h.replica != nil {
 			h.replica.AcceptLoss(env)
 		}
 	}

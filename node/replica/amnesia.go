@@ -41,6 +41,7 @@ type amnesia struct {
 	forgotten position
 	answers   []endAnswer // the last one of each other replica
 	waited    int         // ticks without a leader, in which other replicas could be heard
+	accepted  bool        // an operator has accepted a loss before the others could answer
 }
 
 // endAnswer is what another replica has said of its log.
@@ -144,6 +145,9 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 		return
 	}
 	r.askEnds(env, a.term)
+	if a.accepted {
+		r.AcceptLoss(env)
+	}
 }
 
 func (r *Replica) isRecent(a endAnswer) bool { return r.ticks-a.tick <= deafPauseTicks }
@@ -181,9 +185,32 @@ func (r *Replica) awaited() (nodes []int) {
 // Waits says whether the state of the replica is Waiting.
 func (r *Replica) Waits() bool { return len(r.awaited()) > 0 }
 
-// AcceptLoss lets a replica vote whose state is Waiting, as an operator has ordered. Its bucket then goes on without
-// the entries that only the awaited nodes have.
-func (r *Replica) AcceptLoss(env *actor.Env) { r.clearAmnesia(env) }
+// AcceptLoss makes a replica do without the nodes that are silent, as an operator has ordered. Its bucket then goes on
+// without the entries that only they have. A replica that has just started listens for the others first.
+func (r *Replica) AcceptLoss(env *actor.Env) {
+	a := r.amnesia
+	if a == nil {
+		return
+	}
+	if a.accepted = a.waited < precautionTicks; a.accepted {
+		return
+	}
+	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
+	// With five voters, a majority can be found without the one that has answered with the longest log.
+	if a.forgotten, a.waited = r.longestAnswer(), 0; r.group.onlyVoter() || r.mayVote(r.logEnd()) {
+		r.clearAmnesia(env)
+	}
+}
+
+// longestAnswer returns where the longest log ends of those that have answered and may be elected.
+func (r *Replica) longestAnswer() (end position) {
+	for _, x := range r.amnesia.answers {
+		if end.isBefore(x.end) && (r.group.onlyVoter() || r.group.hasVote(x.replica)) {
+			end = x.end
+		}
+	}
+	return end
+}
 
 func (a *amnesia) indexOf(replica uint64) int {
 	return slices.IndexFunc(a.answers, func(x endAnswer) bool { return x.replica == replica })
@@ -227,12 +254,7 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
 		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before
 	case r.enoughAnswers():
-		a.forgotten = position{}
-		for _, x := range a.answers {
-			if a.forgotten.isBefore(x.end) && (r.group.onlyVoter() || r.group.hasVote(x.replica)) {
-				a.forgotten = x.end
-			}
-		}
+		a.forgotten = r.longestAnswer()
 	}
 	r.recall(env)
 }

@@ -68,6 +68,20 @@ func TestAmnesia_AcceptLoss(t *testing.T) {
 	}
 }
 
+// Of five voters, three could elect a log that lacks what the fourth has reported.
+func TestAmnesia_AcceptLossKeepsWhatOthersHave(t *testing.T) {
+	c := leaveOneCopy(t)
+	c.pass(100)
+	r := c.nodes[1].replica
+	own := r.logEnd()
+	longer := position{own.term, own.index + 1}
+	r.amnesia.answers[0].end = longer
+	r.AcceptLoss(c.nodes[1].env)
+	if r.mayVote(own) || !r.mayVote(longer) || r.Waits() {
+		t.Errorf("votes for its own log: %v, for the longer one: %v, waits: %v", r.mayVote(own), r.mayVote(longer), r.Waits())
+	}
+}
+
 // wrongQuorum returns the answers of five voters that a replica with amnesia judges wrongly, "" if there are none. In
 // each string the other four are sure (s), may have lost entries themselves (u), or are silent (-).
 func wrongQuorum() string {

@@ -27,6 +27,9 @@ var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)
 
 // WaitReason is the reason of a bucket that is [event.BucketState.Waiting] on a node.
 func WaitReason(node uint32, awaited []int) string {
+	if len(awaited) == 0 {
+		return fmt.Sprintf("node %d has lost acknowledged events, and no other node has them", node)
+	}
 	noun := "node"
 	if len(awaited) > 1 {
 		noun = "nodes"

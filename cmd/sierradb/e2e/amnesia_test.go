@@ -13,7 +13,10 @@ import (
 	"time"
 
 	"sierradb/cmd/process"
+	"sierradb/core"
+	"sierradb/core/inspect"
 	"sierradb/internal/heavy"
+	"sierradb/vfs"
 )
 
 // startCluster starts three new nodes, and waits until they are well.
@@ -68,7 +71,7 @@ func damageLastEvent(t *testing.T, powerCut bool) *cluster {
 	})
 	c.launch(t, 1, c.nodes[1].dir, one...)
 	c.launch(t, 2, c.nodes[2].dir, one...)
-	c.nodes[1].awaitLog(t, "buckets have no leader until the awaited node is back")
+	c.nodes[1].awaitLog(t, "buckets have no leader until this node gets back the events")
 	wantTool(t, 3, "because node 1 may have lost acknowledged events, and waits for node 0",
 		"status", "--address", c.nodes[1].addr)
 	return c
@@ -102,6 +105,66 @@ func TestAmnesia_WaitsForTheOnlyCopy(t *testing.T) {
 			c.awaitWell(t)
 			c.wantEvents(t, 2)
 		})
+	}
+}
+
+// TestAmnesia_NoNodeHasTheEnd damages a committed event in both of its copies. No node is left to wait for, and the
+// operator must still have a way out.
+func TestAmnesia_NoNodeHasTheEnd(t *testing.T) {
+	one := []string{"--set", "bucket.count=1"}
+	c := startCluster(t, one...)
+	tellNext(t, c.nodes[0], 0)
+	c.awaitWell(t)
+	c.nodes[2].Kill()
+	const marker = "the second event"
+	if _, err := process.Ask(c.nodes[0].addr, "EAPPEND", "story", "Told", "PAYLOAD", marker); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range c.nodes[:2] {
+		awaitCommitNoted(t, s)
+	}
+	for _, s := range c.nodes[:2] {
+		s.Kill()
+		rewrite(t, filepath.Join(s.dir, "buckets", "00000", "0000000001.seg"), func(data []byte) {
+			copy(data[bytes.Index(data, []byte(marker)):], "damaged")
+		})
+	}
+	for i, s := range c.nodes {
+		c.launch(t, i, s.dir, one...)
+	}
+	for _, s := range c.nodes[:2] {
+		s.awaitLog(t, "has lost acknowledged events, and no other node has them")
+	}
+	for _, s := range c.nodes[:2] {
+		if _, err := process.Ask(s.addr, "ECLUSTER", "ACCEPT-LOSS"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitService(t, c.nodes[2], 1)
+	tellNext(t, c.nodes[2], 1)
+	c.awaitWell(t)
+	c.wantEvents(t, 2)
+}
+
+// awaitCommitNoted waits until the raft.state of a node's first bucket calls all of its log committed.
+func awaitCommitNoted(t *testing.T, s *server) {
+	t.Helper()
+	fs, err := vfs.OpenOS(s.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, _, err := core.ReadIdentity(fs)
+	if err == nil {
+		err = s.Await(t.Context(), func() error {
+			st, err := inspect.ReadState(fs, id, 0)
+			if err == nil && (st.Batch.Count > 0 || st.Commit+1 != st.Batch.First) {
+				err = fmt.Errorf("raft.state says %+v", st)
+			}
+			return err
+		})
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
 
