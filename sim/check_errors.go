@@ -62,9 +62,6 @@ func (w *World) checkError(req *Request) *Violation {
 			w.clients[req.Client].askAgain(req)
 		}
 		return nil
-	case req.Append != nil && (code == "UNAVAILABLE" || code == "TIMEOUT" && w.settingsExplain(req, code)) &&
-		w.leaderChanged(req) && w.excuse("error at a change of leader"):
-		return nil
 	}
 	return violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.spaceShort, m.isHalted)

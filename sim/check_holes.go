@@ -206,7 +206,7 @@ func (m *machine) damageExplains(req *Request) bool {
 		})
 	}
 	records := model.recordsOf(&req.Selection)
-	if countTrimmed(records) > 0 && m.logIsCorrupt(req) {
+	if countTrimmed(records) > 0 && (m.logIsCorrupt(req) || m.hasHolesFor(req)) {
 		return true // it may have passed over any number of events before
 	}
 	first := req.Selection.From

@@ -46,7 +46,9 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 }
 
 // hasGap says whether events of a partition are lost, or were hidden from the last read by damage beyond repair.
-func (w *World) hasGap(p *partitionLog) bool { return p.lostEvents || w.beyondRepair && p.hadHole }
+func (w *World) hasGap(p *partitionLog) bool {
+	return p.lostEvents || w.beyondRepair && (p.hadHole || w.machines[0].isDamaged[p.bucket])
+}
 
 // plainHistory is what clients asked and were answered, without anything that the world
 // or the model knows besides, but for which of several variants landed.

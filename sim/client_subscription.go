@@ -93,7 +93,7 @@ func (s *source) visible(m *Model, node int) []*Record {
 func (s *source) rest(m *Model, node int) []*Record {
 	visible, next := s.visible(m, node), s.next
 	if !s.decided() {
-		next = uint64(s.starts[len(s.starts)-1])
+		next = uint64(slices.Max(s.starts))
 	}
 	return visible[min(next, uint64(len(visible))):]
 }

@@ -247,13 +247,6 @@ func (w *World) damageExplains(req *Request) bool {
 	})
 }
 
-// leaderChanged says whether another replica began to lead while an append was under way, or just before. A leader may
-// hand over before all have heard what it refused.
-func (w *World) leaderChanged(req *Request) bool {
-	leaders := w.model.buckets[w.model.bucketOf(req.Append.Partition)].leaders
-	return len(w.machines) > 1 && len(leaders) > 0 && leaders[len(leaders)-1].since > req.CallAt-actor.Second
-}
-
 // leaderHasHole says whether a replica that may lead has lost events of a partition to damage, so that
 // it takes no appends for it.
 func (w *World) leaderHasHole(p event.PartitionID) bool {

@@ -253,7 +253,8 @@ func (w *World) restoreAll() bool {
 // repairByTool lets the operator's tool repair the disk, mostly with the help of a backup. Nobody
 // uses the disk now.
 func (m *machine) repairByTool() {
-	if m.disk.Salt == 0 || m.spaceShort || !m.rand.Chance(2, 3) {
+	needed := m.w.healed && m.anyFile(m.disk.IsBeyondRepair) // the right bytes can't be put back
+	if m.disk.Salt == 0 || m.spaceShort || !m.rand.Chance(2, 3) && !needed {
 		return
 	}
 	var from vfs.FS

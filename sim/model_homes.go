@@ -129,7 +129,7 @@ func (w *World) checkEmpty(req *Request) *Violation {
 			continue // it got its first event meanwhile
 		}
 		if tick := w.model.namesake(name); tick > 0 && tick <= req.Call &&
-			!(w.machines[0].wasDamaged() && w.excuse("namesake hidden by damage")) {
+			!((w.machines[0].wasDamaged() || w.machines[0].isHurt()) && w.excuse("namesake that can't be read")) {
 			return violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s",
 				req, name.ID, req.Reply)
 		}

@@ -66,7 +66,7 @@ func (w *World) forgetForGood(c *Client) bool {
 			return false
 		}
 	}
-	if m.rollsSlowly = false; w.rand.Chance(1, 3) && !w.forgetByRule(c) {
+	if m.rollsSlowly = false; !w.beyondRepair && w.rand.Chance(1, 3) && !w.forgetByRule(c) {
 		return false
 	}
 	m.backUpNow()
@@ -145,6 +145,11 @@ func (w *World) awaitDone(c *Client, p proof, now bool, m *machine) bool {
 			return true
 		}
 		if w.sched.Now() > began+most {
+			if only := w.machines[0]; !w.strict && only.anyFile(only.disk.IsBeyondRepair) &&
+				strings.Contains(req.Reply.String(), "damaged at offset") && w.excuse("damage beyond repair") {
+				w.beyondRepair, only.neglected = true, true
+				return true
+			}
 			w.violate(violated("D11 liveness", "%s is answered %s after %s without faults", req, &req.Reply, seconds(most)))
 			return false
 		}
