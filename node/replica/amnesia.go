@@ -160,12 +160,36 @@ func (r *Replica) isOutrun() bool {
 
 func (r *Replica) isAhead(a endAnswer) bool { return r.logEnd().isBefore(a.end) }
 
-// awaited returns the nodes for which this replica withholds its vote, if that has kept its bucket without a leader for
-// a while.
+// isOverdue says whether the amnesia has kept the bucket without a leader for a while.
+func (r *Replica) isOverdue() bool {
+	return r.amnesia != nil && r.amnesia.waited >= int(WaitingAfter/tickEvery) && r.halted == ""
+}
+
+// lostOnlyCopy says whether the replica has lost synced entries, and knows no other voter that would have them. Then no
+// answer shows that nothing acknowledged is missing.
+func (r *Replica) lostOnlyCopy() bool {
+	return r.amnesia != nil && r.disk.saved.Lost && r.group.onlyVoter() && r.logEnd().term <= r.disk.saved.Amnesia
+}
+
+// silentOthers returns the nodes that may have a vote of which an only voter knows nothing, and don't answer.
+func (r *Replica) silentOthers() (nodes []uint32) {
+	for node := range r.o.Others() {
+		answers := func(x endAnswer) bool { return x.node == node && r.isRecent(x) }
+		if r.group.mayHaveOthers() && r.mayHaveVote(node) && !slices.ContainsFunc(r.amnesia.answers, answers) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// awaited returns the nodes for which this replica withholds its vote, if that is overdue.
 func (r *Replica) awaited() (nodes []int) {
 	a, g := r.amnesia, &r.group
-	if a == nil || a.waited < int(WaitingAfter/tickEvery) || r.halted != "" {
+	if !r.isOverdue() {
 		return nil
+	}
+	for _, node := range r.silentOthers() {
+		nodes = append(nodes, int(node))
 	}
 	for _, id := range slices.Concat(g.conf.Voters, g.conf.VotersOutgoing) {
 		if i := a.indexOf(id); id != g.self && (i < 0 || !r.isRecent(a.answers[i])) {
@@ -183,7 +207,7 @@ func (r *Replica) awaited() (nodes []int) {
 }
 
 // Waits says whether the state of the replica is Waiting.
-func (r *Replica) Waits() bool { return len(r.awaited()) > 0 }
+func (r *Replica) Waits() bool { return len(r.awaited()) > 0 || r.isOverdue() && r.lostOnlyCopy() }
 
 // AcceptLoss makes a replica do without the nodes that are silent, as an operator has ordered. Its bucket then goes on
 // without the entries that only they have. A replica that has just started listens for the others first.
@@ -197,7 +221,13 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
 	// With five voters, a majority can be found without the one that has answered with the longest log.
-	if a.forgotten, a.waited = r.longestAnswer(), 0; r.group.onlyVoter() || r.mayVote(r.logEnd()) {
+	a.forgotten, a.waited = r.longestAnswer(), 0
+	switch g := &r.group; {
+	case g.onlyVoter():
+		g.newcomers = append(g.newcomers, r.silentOthers()...)
+		r.clearAmnesia(env)
+		r.countNewcomers(env)
+	case r.mayVote(r.logEnd()):
 		r.clearAmnesia(env)
 	}
 }
@@ -292,7 +322,7 @@ func (r *Replica) enoughOf(voters []uint64) bool {
 
 // recall ends the amnesia if all of the log is durable, and has what was forgotten.
 func (r *Replica) recall(env *actor.Env) {
-	if r.amnesia != nil && !r.disk.barrierInFlight && r.mayVote(r.logEnd()) {
+	if r.amnesia != nil && !r.disk.barrierInFlight && r.mayVote(r.logEnd()) && !r.lostOnlyCopy() {
 		r.endAmnesia(env, true)
 	}
 }

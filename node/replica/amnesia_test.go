@@ -115,3 +115,49 @@ func TestAmnesia_FiveVotersShowBug(t *testing.T) {
 		t.Error("the planted bug is not found")
 	}
 }
+
+// leftAlone returns a cluster whose only voter, node 0, has crashed before the others got their votes.
+func leftAlone(t *testing.T) *cluster {
+	l := roomy
+	l.grows = true
+	c := newCluster(l, func(string, ...any) {})
+	c.settle(-1)
+	c.append(0, "a", event.Expected{}, false)
+	c.settle(-1)
+	if o := c.ops[0]; !o.done || o.err != nil {
+		t.Fatalf("%s is answered %v", o, o.err)
+	}
+	return c
+}
+
+// wantWayOut demands that node 0 waits for some nodes however long it takes, and leads after ACCEPT-LOSS.
+func wantWayOut(t *testing.T, c *cluster, awaited ...int) {
+	t.Helper()
+	c.pass(1200)
+	n := c.nodes[0]
+	if s := n.replica.State(n.env.Now); n.replica.isLeader || !s.Waiting || !slices.Equal(n.replica.awaited(), awaited) {
+		t.Fatalf("node 0 waits for %v, and its state is %+v", n.replica.awaited(), s)
+	}
+	n.replica.AcceptLoss(n.env)
+	if c.pass(10 * electTicks); !n.replica.isLeader {
+		t.Errorf("node 0 does not lead after ACCEPT-LOSS: %+v", n.replica.State(n.env.Now))
+	}
+}
+
+func TestAmnesia_OnlyVoterWaitsForSilentNode(t *testing.T) {
+	c := leftAlone(t)
+	c.isolate(2, true)
+	c.crash(0, true, true)
+	wantWayOut(t, c, 2)
+}
+
+// A damaged journal leaves such a note. The answers of nodes without a vote can't show that nothing is missing.
+func TestAmnesia_OnlyVoterHasLostSyncedEntries(t *testing.T) {
+	c := leftAlone(t)
+	log := c.nodes[0].log
+	if err := log.SaveState(log.HardState().WithLoss(), true); err != nil {
+		t.Fatal(err)
+	}
+	c.crash(0, false, false)
+	wantWayOut(t, c)
+}

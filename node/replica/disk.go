@@ -240,9 +240,14 @@ func (r *Replica) holdBack(m *pb.Message) bool {
 	if m.GetType() != pb.MsgApp || len(d.held) == 0 && (!r.group.onlyVoter() || lastIndexOf(m) <= d.synced) {
 		return false
 	}
-	d.held = append(d.held, m)
+	if len(d.held) < heldMax { // Raft repeats what is dropped
+		d.held = append(d.held, m)
+	}
 	return true
 }
+
+// heldMax limits the messages that wait for a sync: while that hangs, each heartbeat adds one.
+const heldMax = 64
 
 func (r *Replica) sendHeld(env *actor.Env) {
 	d, n := &r.disk, 0

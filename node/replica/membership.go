@@ -62,11 +62,11 @@ func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 // have named any of them.
 func (r *Replica) countNewcomers(env *actor.Env) {
 	g := &r.group
-	if r.o.Map != nil && !r.o.Map.Known() {
+	if r.o.Map != nil && !r.o.Map.Known() || r.lostOnlyCopy() {
 		return
 	}
 	for node := range r.o.Others() {
-		if !slices.Contains(g.newcomers, node) && r.o.Map.State(int(node)) != placement.Joining {
+		if r.mayHaveVote(node) {
 			return
 		}
 	}
@@ -74,6 +74,11 @@ func (r *Replica) countNewcomers(env *actor.Env) {
 	if r.amnesia != nil {
 		r.endAmnesia(env, true) // nobody else has confirmed anything
 	}
+}
+
+// mayHaveVote says whether nothing shows that a node has no vote.
+func (r *Replica) mayHaveVote(node uint32) bool {
+	return !slices.Contains(r.group.newcomers, node) && r.o.Map.State(int(node)) != placement.Joining
 }
 
 // stepJoin takes the wish of a replica to join, or its answer that it has no vote.

@@ -28,7 +28,7 @@ var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)
 // WaitReason is the reason of a bucket that is [event.BucketState.Waiting] on a node.
 func WaitReason(node uint32, awaited []int) string {
 	if len(awaited) == 0 {
-		return fmt.Sprintf("node %d has lost acknowledged events, and no other node has them", node)
+		return fmt.Sprintf("node %d has lost the end of its log, and no other node has it", node)
 	}
 	noun := "node"
 	if len(awaited) > 1 {
@@ -55,8 +55,8 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
 		s.Reason = lost
-	} else if nodes := r.awaited(); len(nodes) > 0 {
-		s.Waiting, s.Reason = true, WaitReason(r.o.Node, nodes)
+	} else if r.Waits() {
+		s.Waiting, s.Reason = true, WaitReason(r.o.Node, r.awaited())
 	}
 	switch {
 	case r.halted != "":

@@ -133,7 +133,7 @@ func TestAmnesia_NoNodeHasTheEnd(t *testing.T) {
 		c.launch(t, i, s.dir, one...)
 	}
 	for _, s := range c.nodes[:2] {
-		s.awaitLog(t, "has lost acknowledged events, and no other node has them")
+		s.awaitLog(t, "has lost the end of its log, and no other node has it")
 	}
 	for _, s := range c.nodes[:2] {
 		if _, err := process.Ask(s.addr, "ECLUSTER", "ACCEPT-LOSS"); err != nil {
