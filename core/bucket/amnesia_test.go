@@ -6,6 +6,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/segment"
+	"sierradb/sim/mutants"
 	"sierradb/vfs"
 )
 
@@ -112,6 +113,23 @@ func TestAmnesia_WhatAStartConcludes(t *testing.T) {
 		must(t, err)
 		e.cutPower()
 	})
+}
+
+// TestAmnesia_ShowsUnnotedSync plants a bug that a seed shows only if a node dies before it hears of a commit.
+func TestAmnesia_ShowsUnnotedSync(t *testing.T) {
+	e := &ending{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
+	e.b, e.log = follower(t, e.fs, 1, 4, 4)
+	e.confirm()
+	mutants.Plant(t, "sync-unnoted")
+	e.write()
+	e.sync()
+	e.confirm()
+	e.damage()
+	e.fs.Kill()
+	b, err := bucket.Open(e.fs, dir, ofThree())
+	if must(t, err); verdictOf(b) == "frozen" {
+		t.Error("the planted bug is not found")
+	}
 }
 
 // failingSync fails each sync of raft.state once it is armed.

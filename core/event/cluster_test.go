@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core/placement"
+	"sierradb/sim/mutants"
 )
 
 // fourNodes has one bucket on the nodes 0 to 2, led by node 0, as node 3 sees it.
@@ -50,6 +51,18 @@ func TestCluster_LacksWithoutMap(t *testing.T) {
 	}}
 	if !strings.Contains(c.Lacks(), "no leader") {
 		t.Errorf("it lacks %q", c.Lacks())
+	}
+}
+
+// TestCluster_LacksVote: a node with all events is not ready for another one to stop before it votes.
+func TestCluster_LacksVote(t *testing.T) {
+	c := fourNodes()
+	c.Node, c.Nodes[2].Buckets[0].Voteless = 2, true
+	if !strings.Contains(c.Lacks(), "no vote") {
+		t.Fatalf("it lacks %q", c.Lacks())
+	}
+	if mutants.Plant(t, "ready-without-vote"); c.Lacks() != "" {
+		t.Error("the planted bug is not found")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/sim/mutants"
 )
 
 // pass lets time pass for all nodes, and campaigns as their timers would.
@@ -70,8 +71,9 @@ func TestTakeover_NotForRestarts(t *testing.T) {
 	}
 }
 
-// TestLeadership_WaitsLonger takes the leadership from the node that should have it, again and again.
-func TestLeadership_WaitsLonger(t *testing.T) {
+// waitsLonger takes the leadership from the node that should have it, again and again. It must go back soon at first,
+// and after about twice as long each time.
+func waitsLonger(t *testing.T) bool {
 	c := newTestCluster(t)
 	c.elect(0)
 	var waits []int
@@ -79,8 +81,48 @@ func TestLeadership_WaitsLonger(t *testing.T) {
 		c.elect(1)
 		waits = append(waits, c.leaderWithin(t, 1000, func(node int) bool { return node == 0 }))
 	}
-	if !slices.IsSorted(waits) || waits[0] > moveTicks || waits[4] < 15*moveTicks {
-		t.Errorf("leadership goes back after %v ticks, expected %d, and about twice as many each time", waits, moveTicks)
+	return slices.IsSorted(waits) && waits[0] <= moveTicks && waits[4] >= 15*moveTicks
+}
+
+// restsAfterTakeover lets node 2 take over from node 0, and then node 1 lead, which knows nothing of that.
+func restsAfterTakeover(t *testing.T) bool {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.pass(2)
+	c.cut[0][1] = true
+	c.pass(2*electTicks + 2*deafTicks + 2*rankTicks)
+	if c.cut[0][1] = false; c.leader() != 2 {
+		t.Fatalf("node %d leads", c.leader())
+	}
+	c.pass(2)
+	c.elect(1)
+	c.pass(10 * moveTicks)
+	return c.leader() == 1
+}
+
+// countsGivenUp says whether a request that was given up counts as unserved until another one is served.
+func countsGivenUp(*testing.T) bool {
+	var u Unserved
+	const now = 5 * actor.Second
+	u.noteAppend(actor.Second, event.ErrUnavailable, 4*actor.Second)
+	before := u.Waits(now, now)
+	u.noteAppend(now, nil, now)
+	return before == 4*actor.Second && u.Waits(now, now) == 0
+}
+
+// The simulator demands service, but not who leads or what status says. So these tests have to find the planted bugs.
+func TestLeadership_Rules(t *testing.T) {
+	for bug, holds := range map[string]func(*testing.T) bool{
+		"back-at-once": waitsLonger, "never-rests": restsAfterTakeover, "refused-is-served": countsGivenUp,
+	} {
+		t.Run(bug, func(t *testing.T) {
+			if !holds(t) {
+				t.Fatal("the rule is broken without the planted bug")
+			}
+			if mutants.Plant(t, bug); holds(t) {
+				t.Error("the planted bug is not found")
+			}
+		})
 	}
 }
 
