@@ -17,7 +17,7 @@ import (
 // A follower whose requests the leader does not answer asks all others where their logs end. If the leader answers
 // that, large messages get lost, and the follower leads itself. If it does not, it can't hear the follower, which asks
 // for votes then like one that hears no leader. Who hears that for long, though there is a leader, and is heard, is
-// better placed and leads.
+// better placed and leads. A follower that lags too far to be elected, and gets no entries, asks for votes as well.
 //
 // Nobody takes over unless a majority has told that it would elect it. Who has lost the leadership in this way is not
 // given it for a while, and waits longer before it takes it because of its own requests: so the leadership moves slowly
@@ -57,6 +57,15 @@ type takeover struct {
 	contacts       map[uint64]contact // with those that have answered since there is any doubt in the leader
 	again          int                // the tick from which on this replica may take over again
 	rests          int                // up to which tick it does not want to lead
+	stall          stall
+}
+
+// stall is what a follower knows that waits for entries which never arrive.
+type stall struct {
+	index      uint64 // the last of its log
+	since      int    // the tick at which it got that
+	complained bool   // about the present leader
+	quiet      int    // the tick up to which it does not complain about another one: its own link may be the bad one
 }
 
 // delay measures how long requests wait without any of them being served.
@@ -135,11 +144,17 @@ func (r *Replica) leaderKnown() {
 	t := &r.takeover
 	t.appends, t.reads, t.passed, t.contacts = delay{}, delay{}, span{}, nil
 	clear(t.deaf)
+	if t.stall.complained {
+		t.stall.complained, t.stall.quiet = false, r.ticks+restTicks
+	}
 }
 
 // tickTakeover lets a follower lead if it has grounds to, and is sure to be elected.
 func (r *Replica) tickTakeover(env *actor.Env) {
 	t := &r.takeover
+	if t.stall.index != r.lastIndex {
+		t.stall.index, t.stall.since = r.lastIndex, r.ticks
+	}
 	oldest := uint64(0)
 	if r.forwarded.left > 0 && r.forwarded.term == r.term {
 		oldest = r.forwarded.first
@@ -163,6 +178,9 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 	_, heard := t.contacts[r.leader]
 	switch {
 	case waits >= unheardTicks && !heard:
+		r.complain(env)
+	case min(waits, r.ticks-t.stall.since) >= restingTicks && r.ticks >= t.stall.quiet && !r.isUnfit() && !r.isElectable():
+		t.stall.complained = true
 		r.complain(env)
 	case r.ticks < t.again || r.isUnfit() || !r.isElectable():
 	case deaf != 0:

@@ -55,6 +55,41 @@ func TestTakeover_BetweenTwo(t *testing.T) {
 	}
 }
 
+// TestTakeover_ForLaggingFollower lets only small messages pass from the leader to a follower that lacks entries. That
+// one can't be elected, so the third node has to lead.
+func TestTakeover_ForLaggingFollower(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.pass(2)
+	hasEntries := func(s actor.Send) bool { return s.Bulk }
+	c.append(1, "a", event.Expected{}, false)
+	for tick := 0; c.leader() != 2; tick++ {
+		if tick > restingTicks+deafTicks+5*rankTicks {
+			t.Fatalf("node %d leads after %d ticks", c.leader(), tick)
+		}
+		if c.ops[len(c.ops)-1].done {
+			c.append(1, "a", event.Expected{}, false)
+		}
+		for i := range c.nodes {
+			c.tick(i, 1)
+		}
+		for range 4 {
+			c.links[0][1] = slices.DeleteFunc(c.links[0][1], hasEntries)
+			for from := range c.nodes {
+				for to := range c.nodes {
+					queue := c.links[from][to]
+					c.links[from][to] = nil
+					for _, s := range queue {
+						c.deliver(from, to, s)
+					}
+				}
+				c.sync(from, nil)
+			}
+		}
+	}
+	c.finish()
+}
+
 // TestTakeover_NotForRestarts starts a voter again and again: it asks for votes, and hears the leader soon.
 func TestTakeover_NotForRestarts(t *testing.T) {
 	c := newTestCluster(t)
