@@ -101,7 +101,7 @@ var Codes = []CodeInfo{
 var (
 	readErrors   = []Code{Unavailable, ReadErr, DBOpFailed}
 	appendErrors = []Code{
-		WrongVer, WrongKey, IDConflict, TooLarge, Busy, DiskFull, ReadOnly, Unavailable, Timeout, ReadErr, DBOpFailed,
+		WrongVer, IDConflict, TooLarge, Busy, DiskFull, ReadOnly, Unavailable, Timeout, ReadErr, DBOpFailed,
 	}
 )
 
