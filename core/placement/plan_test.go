@@ -234,6 +234,15 @@ func TestPlan_LostNodes(t *testing.T) {
 	}
 }
 
+func TestPlan_ExactlyAThirdIsSilent(t *testing.T) {
+	c := spread(t, 6)
+	c.v.Nodes[2], c.v.Nodes[3] = lostNode, lostNode
+	if n := c.settle(); n > 0 {
+		t.Fatalf("%d copies move while two of six nodes are silent", n)
+	}
+	c.wantHeld("2 of 6 nodes are silent")
+}
+
 func TestPlan_Cancels(t *testing.T) {
 	f := func(name string, meanwhile func(c *cluster, move [3]int)) {
 		t.Helper()
