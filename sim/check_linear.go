@@ -30,20 +30,23 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 		if w.hasGap(w.model.partitions[i]) || !w.readBackDone {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
-			w.counters.Add("partitions that porcupine can't judge", 1)
+			r.Counters.Add("partitions that porcupine can't judge", 1)
 			continue
 		}
 		err := p.Check(linearBudget)
 		if err != nil && !errors.Is(err, linear.ErrUndecided) {
 			return violated("D4 linearizable", "%v", err), undecided
 		}
-		w.checked("D4 linearizable")
+		r.checked("D4 linearizable")
 		if err != nil {
 			undecided++
 		}
 	}
 	return nil, undecided
 }
+
+// checked counts a check that is made after the run.
+func (r *Result) checked(property string) { r.Counters.Add("checked "+property, 1) }
 
 // hasGap says whether events of a partition are lost, or were hidden from the last read by damage beyond repair.
 func (w *World) hasGap(p *partitionLog) bool {

@@ -305,6 +305,8 @@ func (k *worker) blunder(l *line) {
 		{"INVALIDARG", "EGACK", name, "7"}, {"INVALIDARG", "EGFAIL", name, stray[1:]},
 		{"NOTFOUND", "EGROUP", "DROP", "none"}, {"NOTFOUND", "EGREAD", "none", "x"}, {"NOTFOUND", "EGACK", name, stray},
 		{"NOTFOUND", "EGFAIL", "none", stray}, {"WRONGPOS", "EGROUP", "CREATE", "none", "FROM", foreign.String()},
+		{"WRONGPOS", "EREAD", "none", "FROM", foreign.String()}, {"WRONGPOS", "ESUB", "none", "FROM", foreign.String()},
+		{"WRONGPOS", "EPSUB", "*", "FROM", foreign.String()},
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "STATE", name}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}
 	if k.w.knobs.SegmentSize <= 4<<10 && k.w.knobs.BulkMax == 0 && k.w.knobs.MemoryBudget == 0 {
@@ -314,5 +316,9 @@ func (k *worker) blunder(l *line) {
 		wrong = append(wrong, []string{"", "EGROUP", "REPLAY", name}, []string{"", "EGROUP", "REPLAY", name})
 	}
 	words := choose(k.rand, wrong...)
-	l.send(nil, words[1:]...).expect = words[0]
+	if !strings.HasSuffix(words[1], "SUB") {
+		l.send(nil, words[1:]...).expect = words[0]
+	} else if own := k.team.dial(); own != nil { // in RESP2, nothing may be sent behind a subscription
+		own.send(func(resp3.Value) { own.close() }, words[1:]...).expect = words[0]
+	}
 }

@@ -147,6 +147,8 @@ func (w *World) readEverything(c *Client) bool {
 	if !read(scans) {
 		return false
 	}
+	// Porcupine does not judge a scan of events that are deleted later, as a rule may do at any time.
+	hasRules := slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool { return len(b.rulesNow()) > 0 })
 	shown := make(map[string]bool)
 	for _, req := range scans {
 		for _, e := range fieldList(&req.Reply, "events") {
@@ -154,7 +156,7 @@ func (w *World) readEverything(c *Client) bool {
 		}
 	}
 	return read(slices.DeleteFunc(gets, func(req *Request) bool {
-		return !w.knobs.Drills && shown[req.Selection.ID.String()] && w.rand.Chance(7, 8)
+		return !w.knobs.Drills && !hasRules && shown[req.Selection.ID.String()] && w.rand.Chance(7, 8)
 	}))
 }
 

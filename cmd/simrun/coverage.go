@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	rareShare  = 100  // what fewer than one of so many seeds counts is rare
-	wholeSweep = 5000 // so many seeds must count rare things, too
-	shortSweep = 1000 // fewer seeds miss too much to list unless asked
+	rareShare  = 100   // what fewer than one of so many seeds counts is rare
+	wholeSweep = 20000 // so many seeds must count rare things, too
+	shortSweep = 1000  // fewer seeds miss too much to list unless asked
 )
 
 // coverage prints what no seed of the sweep counted though it should have, what few
@@ -30,7 +30,7 @@ func (t *tally) coverage(out io.Writer, asked bool) (complete bool) {
 			complete = false
 			line = fmt.Sprintf("seen in %d seeds, though it can't be: %s", seeds, r.NeverReached)
 		case r.NeverReached != "":
-		case seeds == 0 && r.Rare && t.runs < wholeSweep:
+		case seeds == 0 && (r.Optional || r.Rare && t.runs < wholeSweep):
 			unseen++
 			line = "not seen, rare"
 		case seeds == 0:

@@ -30,9 +30,11 @@ func TestCoverage(t *testing.T) {
 			t.Errorf("complete %v, expected %v and %q in:\n%s", got, complete, want, out.String())
 		}
 	}
-	var rare, never string
+	var rare, optional, never string
 	for _, r := range coverage.Requirements() {
 		switch {
+		case r.Optional:
+			optional = r.Counter
 		case r.Rare:
 			rare = r.Counter
 		case r.NeverReached != "":
@@ -46,6 +48,7 @@ func TestCoverage(t *testing.T) {
 	f(func(s *tally) { s.seeds[never] = 1 }, 100, false, "though it can't be")
 	f(func(s *tally) { s.seeds[rare] = 0 }, 100, true, "not seen, rare")
 	f(func(s *tally) { s.seeds[rare] = 0 }, wholeSweep, false, "NEVER SEEN")
+	f(func(s *tally) { s.seeds[optional] = 0 }, wholeSweep, true, "not seen, rare")
 }
 
 func TestRequireAll(t *testing.T) {

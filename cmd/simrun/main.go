@@ -158,7 +158,7 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 	s.BoolVar(&f.expectFound, "expect-found", false,
 		"with --mutant: exit with 0 when a violation is found, with 1 when none is")
 	s.BoolVar(&f.requireAll, "require-all", false, "with --seeds: fail unless every declared error and every marked "+
-		"state was seen; fewer than 5000 seeds may miss the rare ones")
+		"state was seen; fewer than 20000 seeds may miss the rare ones")
 	s.BoolVar(&f.worker, "worker", false, "read seeds from standard input, for simrun's own use")
 	if err := s.MarkHidden("worker"); err != nil {
 		return nil, err

@@ -14,10 +14,15 @@ func Answer(command, code string) string { return "answer " + command + " " + co
 
 // rareErrors are seen in fewer than one seed of a hundred.
 var rareErrors = []string{
-	"answer EAPPEND DBOPFAILED", "answer EMAPPEND DBOPFAILED",
-	"answer EGROUP DBOPFAILED", "answer EGROUP DISKFULL", "answer EGROUP BUSY", "answer EGROUP READONLY",
-	"answer EGROUP TIMEOUT", "answer EGROUP TOOLARGE", "answer EGREAD DBOPFAILED", "answer EGACK UNAVAILABLE",
-	"answer EGFAIL UNAVAILABLE", "answer EGFAIL TIMEOUT",
+	"answer EGROUP DISKFULL", "answer EGROUP BUSY", "answer EGROUP READONLY", "answer EGROUP TIMEOUT",
+	"answer EGROUP TOOLARGE", "answer EGACK UNAVAILABLE", "answer EGFAIL UNAVAILABLE", "answer EGFAIL TIMEOUT",
+}
+
+// isLeftToChance says whether an error is so rare that even a long sweep may miss it. One table maps the store's errors
+// to codes, so other commands show that the code is reported.
+func isLeftToChance(command string, code commands.Code) bool {
+	return code == commands.DBOpFailed && command != "EGET" ||
+		isRareOfDeletion(command, code) && (code == commands.ReadErr || code == commands.Busy)
 }
 
 // isRareOfDeletion says whether an error needs a fault to meet one of the few commands about deletions.
@@ -27,12 +32,16 @@ func isRareOfDeletion(command string, code commands.Code) bool {
 }
 
 // rareChecks are properties that are checked in fewer than one seed of a hundred.
-var rareChecks = []string{"D8 waits"}
+var rareChecks = []string{"D6 accepted loss", "D8 bad links", "D8 disks", "D8 waits", "S27 ready", "S28 recovery"}
+
+// rareSites are the same for the sites of Buggify.
+var rareSites = []string{"replica/heal-in-pieces", "roster/measure-few"}
 
 // Requirement is something that a sweep must have counted.
 type Requirement struct {
 	Counter      string
 	Rare         bool   // in fewer than one seed of a hundred: a short sweep may miss it
+	Optional     bool   // so rare that any sweep may miss it
 	NeverReached string // why no run can count it yet; a sweep that does shows that this is wrong
 }
 
@@ -43,20 +52,22 @@ func Requirements() (list []Requirement) {
 		for _, code := range m.Spec.Errors {
 			name := Answer(m.Spec.Name, string(code))
 			rare := slices.Contains(rareErrors, name) || isRareOfDeletion(m.Spec.Name, code)
-			list = append(list, Requirement{Counter: name, Rare: rare})
+			list = append(list, Requirement{Counter: name, Rare: rare, Optional: isLeftToChance(m.Spec.Name, code)})
 		}
 	}
 	for _, p := range properties {
 		list = append(list, Requirement{Counter: "checked " + p.Name, Rare: slices.Contains(rareChecks, p.Name)})
 	}
 	for _, m := range marks {
-		list = append(list, Requirement{Counter: "mark " + m.Name, Rare: m.Rare, NeverReached: m.NeverReached})
+		list = append(list, Requirement{
+			Counter: "mark " + m.Name, Rare: m.Rare, Optional: m.Test != "", NeverReached: m.NeverReached,
+		})
 	}
 	for _, e := range excuses { // one that no run needs has to go
 		list = append(list, Requirement{Counter: e.Counter(), Rare: true})
 	}
 	for _, s := range sites {
-		list = append(list, Requirement{Counter: "mark " + sitePrefix + s.Name})
+		list = append(list, Requirement{Counter: "mark " + sitePrefix + s.Name, Rare: slices.Contains(rareSites, s.Name)})
 	}
 	return list
 }

@@ -16,13 +16,15 @@ var hook = regexp.MustCompile(`\b(Sometimes|Buggify)(?:For)?\(([^,)]*)[,)]`)
 // nobody lists is not demanded of a sweep.
 func TestMarks(t *testing.T) {
 	found := map[string][]string{}
+	var tests strings.Builder
 	for _, dir := range []string{"core", "node", "commands", "vfs"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(name string, _ fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			if err != nil || !strings.HasSuffix(name, ".go") {
 				return err
 			}
 			text, err := os.ReadFile(name)
-			if err != nil {
+			if err != nil || strings.HasSuffix(name, "_test.go") {
+				tests.Write(text)
 				return err
 			}
 			for _, m := range hook.FindAllStringSubmatch(string(text), -1) {
@@ -46,6 +48,9 @@ func TestMarks(t *testing.T) {
 		states = append(states, m.Name)
 		if m.Meaning == "" || m.Rare && m.NeverReached != "" {
 			t.Errorf("the entry of %q is not complete", m.Name)
+		}
+		if m.Test != "" && !strings.Contains(tests.String(), "func "+m.Test+"(") {
+			t.Errorf("%q is left to %s, which does not exist", m.Name, m.Test)
 		}
 	}
 	for _, s := range Sites() {
