@@ -10,9 +10,9 @@ import (
 // Pool is a file system whose files need few descriptors. A file that its caller has open is closed below while it
 // is idle, the one that was not used for longest first, and opened again when it is used.
 //
-// A file stays open while an operation runs on it, from a change until a sync that covers it, after a failed sync,
-// and while it is locked: Linux reports that it could not write a page only to descriptors that were open then. If
-// all files have to stay open, there are more than the pool should have, up to the limit of the process.
+// A file stays open while an operation runs on it, from a write or a cut until a sync that covers it, after a failed
+// sync, and while it is locked: Linux reports that it could not write a page only to descriptors that were open then.
+// If all files have to stay open, there are more than the pool should have, up to the limit of the process.
 //
 // A File is always the file that was opened, whatever its name is by now. The Pool sees to that if its own methods
 // rename or remove files. If another program does so, operations on a file that is closed at that moment return an

@@ -87,9 +87,8 @@ func TestPool_FewDescriptors(t *testing.T) {
 func TestPool_KeepsUnsynced(t *testing.T) {
 	p := newPooled(t, 1)
 	change := map[string]func(vfs.File) error{
-		"write":       func(f vfs.File) error { _, err := f.WriteAt([]byte("x"), 0); return err },
-		"truncate":    func(f vfs.File) error { return f.Truncate(0) },
-		"preallocate": func(f vfs.File) error { return f.Preallocate(8192) },
+		"write":    func(f vfs.File) error { _, err := f.WriteAt([]byte("x"), 0); return err },
+		"truncate": func(f vfs.File) error { return f.Truncate(0) },
 	}
 	for name, do := range change {
 		f := p.put(name)
@@ -102,6 +101,15 @@ func TestPool_KeepsUnsynced(t *testing.T) {
 		p.put("other")
 		p.stayed(f, false)
 	}
+}
+
+// TestPool_ClosesReserved: segments that are reserved for later must not use up the descriptors.
+func TestPool_ClosesReserved(t *testing.T) {
+	p := newPooled(t, 1)
+	f := p.put("f")
+	p.ok(f.Preallocate(8192))
+	p.put("other")
+	p.stayed(f, false)
 }
 
 func TestPool_KeepsAfterFailedSync(t *testing.T) {

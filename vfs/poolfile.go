@@ -148,8 +148,15 @@ func (f *poolFile) Truncate(size int64) error {
 	return f.change("truncate", func(file File) error { return file.Truncate(size) })
 }
 
+// Preallocate does not keep the file open: it leaves no data whose loss a sync would have to report, and a bucket may
+// reserve segments long before it writes to them.
 func (f *poolFile) Preallocate(size int64) error {
-	return f.change("preallocate", func(file File) error { return file.Preallocate(size) })
+	file, err := f.use("preallocate")
+	if err != nil {
+		return err
+	}
+	defer f.release()
+	return file.Preallocate(size)
 }
 
 // change runs an operation that changes the file. Also if it fails, it may have changed something.

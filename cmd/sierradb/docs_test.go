@@ -124,8 +124,8 @@ The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" 
 ` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" + `, with a warning. What connections
 leave is enough for any number of segments, since the server opens them when it needs them; each bucket keeps a few
 open. The server refuses to start, and names the number that it needs, unless the limit allows about 28 files, 3 more
-for each bucket that the node has, and 10 for each other node. If the node gets more buckets later, the database still
-leaves descriptors for four clients and for the other nodes.
+for each bucket that the node has, and in a cluster 35 and 10 for each other node. If the node gets more buckets later,
+the database still leaves descriptors for four clients and for the other nodes.
 
 SIGTERM and SIGINT stop the server in order: it accepts no more connections, answers the commands it has, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses

@@ -16,10 +16,12 @@ func (j *Journal) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	if err != nil || flag&vfs.Write == 0 || !strings.HasSuffix(name, ".seg") || len(name) > math.MaxUint8 {
 		return f, err
 	}
-	length, err := f.Size()
-	if err != nil {
-		f.Close()
-		return nil, err
+	var length int64
+	if flag&vfs.Excl == 0 { // a new file is empty, and an error would leave it in the way of the next try
+		if length, err = f.Size(); err != nil {
+			f.Close()
+			return nil, err
+		}
 	}
 	return &segmentFile{File: f, j: j, name: name, length: length, ownSync: true}, nil
 }

@@ -279,6 +279,15 @@ func keepsSecret(t *testing.T) bool {
 	})
 }
 
+// A pool may have closed the new file, and find no descriptor to ask for its size.
+func TestOpen_NewSegmentNeedsNoSize(t *testing.T) {
+	r := newRig(t)
+	r.j.FS = vfs.Inject(r.j.FS, vfs.FailNth(vfs.OpSize, "new.seg", 1, vfs.ErrOpenFiles))
+	if _, err := r.j.Open("new.seg", vfs.Write|vfs.Create|vfs.Excl); err != nil {
+		t.Errorf("the file is made, and in the way of the next try: %v", err)
+	}
+}
+
 func TestRename_LeavesNoBytesInTheJournal(t *testing.T) {
 	if keepsSecret(t) {
 		t.Error("the journal has bytes of a file that was replaced")
