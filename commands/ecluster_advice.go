@@ -39,6 +39,13 @@ func adviceLines(c *event.Cluster, outlook *event.Outlook) (lines []string) {
 		say("some buckets have no leader: the nodes may not reach each other, or were replaced at the same time. " +
 			"In the latter case ECLUSTER RECOVER without nodes goes on: see Most nodes are lost in docs/operations.md")
 	}
+	for i := range c.Nodes {
+		if slices.ContainsFunc(c.Nodes[i].Buckets, func(b event.BucketState) bool { return b.Mending }) &&
+			c.Nodes[i].Condition == event.Up {
+			say("node %d needs events from other nodes to mend damage. If that lasts, start any node that is down; if no "+
+				"node has them, see Damage in docs/failures.md", i)
+		}
+	}
 	for _, node := range outlook.Drained {
 		if c.Map.State(node) == placement.Draining {
 			say("node %d is drained: move its clients to others, and take it out with ECLUSTER REMOVE %[1]d", node)

@@ -193,6 +193,14 @@ func (j *LeftJournal) othersHaveAll() bool {
 	return j.id.journal != 0 && id.HasPeers()
 }
 
+// Advice says what to do about the Damage. It wraps ErrJournalDamaged.
+func (j *LeftJournal) Advice() error {
+	if j.othersHaveAll() {
+		return fmt.Errorf("start the node, which gets what it has lost from the others; without them, %w", ErrJournalDamaged)
+	}
+	return ErrJournalDamaged
+}
+
 // redo puts the content into the segments. A node of several notes what it may have forgotten.
 func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 	c := j.content
@@ -225,7 +233,7 @@ func (j *LeftJournal) Redo(acceptLoss bool) error {
 	case j.content == nil:
 		return j.fs.SyncDir(".") // a process that was killed may have removed one, and not made that durable
 	case j.Damage != nil && !acceptLoss:
-		return fmt.Errorf("%w; %w", j.Damage, ErrJournalDamaged)
+		return fmt.Errorf("%w; %w", j.Damage, j.Advice())
 	}
 	if err := j.redo(actor.NoHooks{}, bucket.Marks{}); err != nil {
 		return err

@@ -101,6 +101,12 @@ func (n *Node) isUseful(id event.BucketID) bool {
 	return err == nil && b.Frozen() == nil && (b.IsWhole() || len(n.mender.silent) == 0 || n.mender.isAccepted(id))
 }
 
+// isLastCopy says of a damaged copy without other nodes whether ECLUSTER RECOVER has removed those, and the copy can't
+// take part as it is. Only mending lets an operator accept the loss.
+func (n *Node) isLastCopy(id event.BucketID) bool {
+	return n.maps.Get() != nil && n.store.Copy(id).Shared && !n.isUseful(id)
+}
+
 // serve puts the replica of a bucket to work that was to be mended, whether it is whole now or not.
 func (n *Node) serve(id event.BucketID) {
 	n.mender.buckets = slices.DeleteFunc(n.mender.buckets, func(b event.BucketID) bool { return b == id })

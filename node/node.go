@@ -173,7 +173,7 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 		id := event.BucketID(i)
 		o := n.replicaOptions(id)
 		mending := n.mender.filesOf != nil && n.mender.isDamaged(id) &&
-			(len(o.Hosts()) > 0 || n.mender.lacksOnlyState(id))
+			(len(o.Hosts()) > 0 || n.mender.lacksOnlyState(id) || n.isLastCopy(id))
 		if mending {
 			n.mender.buckets = append(n.mender.buckets, id)
 		}

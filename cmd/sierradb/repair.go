@@ -154,6 +154,8 @@ func printRepair(c *toolCall, p *repair.Plan, lost *givenUp) {
 	}
 	c.printHoldings(p.Holdings)
 	switch gone := holdings(p.Holdings).buckets(inspect.CopyLost); {
+	case len(p.Actions)+len(p.Left) == 0 && c.journalDamage != nil:
+		c.printf("no damage but that of the journal")
 	case len(p.Actions)+len(p.Left) == 0:
 		c.printf("no damage")
 	case len(gone) > 0 && len(gone) == len(p.Left):

@@ -257,7 +257,7 @@ func (c *toolCall) openStore(dir string) (vfs.FS, core.Identity, error) {
 func (c *toolCall) noteJournal(dir string, left *core.LeftJournal) {
 	if left.Damage != nil {
 		c.journalDamage = left.Damage
-		fmt.Fprintf(c.stderr, "sierradb %s: %s: %v; %v\n", c.name, dir, left.Damage, core.ErrJournalDamaged)
+		fmt.Fprintf(c.stderr, "sierradb %s: %s: %v; %v\n", c.name, dir, left.Damage, left.Advice())
 	}
 }
 

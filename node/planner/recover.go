@@ -104,6 +104,9 @@ func (p *Planner) checkRecovery(gone []int) error {
 				"good, name it, too", i)
 		}
 	}
+	if err := checkDamage(c, gone); err != nil {
+		return err
+	}
 	var lost []int
 	for b := range c.Leaders {
 		if c.Leading(b) != nil {
@@ -120,6 +123,25 @@ func (p *Planner) checkRecovery(gone []int) error {
 	return nil
 }
 
+// checkDamage refuses a recovery that a damaged copy would keep from doing any good, before it removes the nodes that
+// could mend the damage.
+func checkDamage(c *event.Cluster, gone []int) error {
+	for i := range c.Nodes {
+		for b, s := range c.Nodes[i].Buckets {
+			switch {
+			case c.Nodes[i].Condition != event.Up:
+			case s.Waiting && !s.Served:
+				return fmt.Errorf("node %d has lost the end of bucket %d: send ECLUSTER ACCEPT-LOSS there, and then repeat "+
+					"this command", i, b)
+			case s.Mending && len(gone) > 0 && !lacksLeader(c):
+				return fmt.Errorf("%w: each bucket has a leader, but node %d can't mend damage in bucket %d, of which a node "+
+					"that you name may have the only whole copy: see Damage in docs/failures.md", placement.ErrNotYet, i, b)
+			}
+		}
+	}
+	return nil
+}
+
 // bestCopy returns the node whose log of a bucket Raft would prefer, -1 if all are empty. A longer one of an earlier
 // term may be what a leader wrote that was cut off.
 func bestCopy(c *event.Cluster, bucket int) (node int, err error) {
@@ -131,7 +153,7 @@ func bestCopy(c *event.Cluster, bucket int) (node int, err error) {
 		s := &c.Nodes[i].Buckets[bucket]
 		if !s.Served || errors.Is(s.Err, event.ErrReadOnly) {
 			return -1, fmt.Errorf("the copy of bucket %d on node %d may be the best, and can't be used (%v): restart or "+
-				"repair that node, or stop it and delete that bucket's directory", bucket, i, s.Err)
+				"repair that node. Only if another node has a copy, stop it and delete that bucket's directory", bucket, i, s.Err)
 		}
 		order := cmp.Or(cmp.Compare(s.LastTerm, best.LastTerm), cmp.Compare(s.LastIndex, best.LastIndex))
 		if order > 0 || order == 0 && s.Damaged < best.Damaged {

@@ -66,6 +66,14 @@ func TestRecover_Refusals(t *testing.T) {
 		r.cluster.Nodes[0].Buckets[1] = event.BucketState{Served: true, Absent: true}
 		r.lose(stuckAfter, 1, 2)
 	})
+	f(event.ErrInvalid, "send ECLUSTER ACCEPT-LOSS there", []int{1, 2}, func(r *rig) {
+		r.cluster.Nodes[0].Buckets[1] = event.BucketState{Waiting: true}
+		r.lose(stuckAfter, 1, 2)
+	})
+	f(event.ErrUnavailable, "node 1 can't mend damage in bucket 0", []int{2}, func(r *rig) {
+		r.cluster.Nodes[1].Buckets[0].Mending = true
+		r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = event.Unheard, stuckAfter
+	})
 }
 
 func TestRecover_GoesOnFromTheBestCopy(t *testing.T) {

@@ -110,7 +110,9 @@ func (r *Replica) nextToAsk() uint32 {
 // tickHealing asks the next node, and looks after what another member could not be sent.
 func (r *Replica) tickHealing(env *actor.Env) {
 	if err := r.storage.failure; err != nil {
-		r.storage.failure = nil
+		if r.storage.failure = nil; errors.Is(err, event.ErrDamaged) && len(r.healing.found) == 0 {
+			env.Hooks.Observe(&event.Unreadable{Err: err})
+		}
 		r.damageFound(env, err)
 	}
 	if r.healing.entry > 0 && r.ticks%askEntryTicks == 0 {

@@ -62,7 +62,9 @@ func (r *Replica) replyAppend(env *actor.Env, q request, err error) {
 		r.answerForwarded(env, q)
 		return
 	}
-	r.unservedAppends.noteAppend(q.deadline-r.o.Timeout, err, env.Now)
+	if !r.recordKind(&q.append.Transaction).SetsTime() { // a leader that serves refuses those while clocks disagree
+		r.unservedAppends.noteAppend(q.deadline-r.o.Timeout, err, env.Now)
+	}
 	answerAppend(env, q.from, q.append, err)
 }
 

@@ -59,7 +59,9 @@ func (y *Relay) Append(env *actor.Env, from actor.ID, a *event.Append) {
 
 func (y *Relay) replyAppend(env *actor.Env, q request, err error) {
 	y.queuedBytes -= q.size
-	y.unserved.noteAppend(q.deadline-y.o.Timeout, err, env.Now)
+	if !recordKind(&q.append.Transaction, y.o.Partitions).SetsTime() { // see Replica.replyAppend
+		y.unserved.noteAppend(q.deadline-y.o.Timeout, err, env.Now)
+	}
 	answerAppend(env, q.from, q.append, err)
 }
 

@@ -36,8 +36,10 @@ func (r *Replica) batchTime(env *actor.Env) *Time {
 }
 
 // recordKind returns the kind of the record that a transaction is, "" if it is none.
-func (r *Replica) recordKind(t *event.Transaction) forget.Kind {
-	if !event.IsOwn(t.Partition, r.o.Partitions) || t.Events[0].Stream != forget.Stream.ID {
+func (r *Replica) recordKind(t *event.Transaction) forget.Kind { return recordKind(t, r.o.Partitions) }
+
+func recordKind(t *event.Transaction, partitions int) forget.Kind {
+	if !event.IsOwn(t.Partition, partitions) || t.Events[0].Stream != forget.Stream.ID {
 		return ""
 	}
 	return forget.Kind(t.Events[0].Name)
