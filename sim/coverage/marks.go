@@ -151,7 +151,7 @@ var marks = []Mark{
 		Meaning: "a leader got an append of a follower before the one ahead of it"},
 	{Name: "replica: append left to the next leader",
 		Meaning: "the disk of a leader was full, and an append of another node waited until there was a new one",
-		Rare: true},
+		Rare:    true},
 	{Name: "replica: append sent to another node",
 		Meaning: "a node that had known no leader for a while refused an append that it had sent to nobody"},
 	{Name: "replica: append timed out", Meaning: "an append was given up with an unknown outcome"},
