@@ -121,11 +121,12 @@ An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" + 
 address, a warning says if [users or TLS](security.md) are missing.
 
 The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
-` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" + `, with a warning. What connections
-leave is enough for any number of segments, since the server opens them when it needs them; each bucket keeps a few
-open. The server refuses to start, and names the number that it needs, unless the limit allows about 28 files, 3 more
-for each bucket that the node has, and in a cluster 35 and 10 for each other node. If the node gets more buckets later,
-the database still leaves descriptors for four clients and for the other nodes.
+` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" + `, with a warning. The server opens
+segments when it needs them, and each bucket keeps a few open. The server refuses to start, and names the number that it
+needs, unless the limit allows about 28 files and 3 more for each bucket that the node has. A node of a cluster needs
+another 35, and 10 for each other node. If the node gets more buckets later, the database still leaves descriptors for
+four clients and for the other nodes. Give a node of a cluster a limit of at least 1,024: near the minimum, a replica
+that catches up on many small segments can run out of descriptors, and then it lags and its reads fail.
 
 SIGTERM and SIGINT stop the server in order: it accepts no more connections, answers the commands it has, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses
