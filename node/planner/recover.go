@@ -130,7 +130,7 @@ func checkDamage(c *event.Cluster, gone []int) error {
 		for b, s := range c.Nodes[i].Buckets {
 			switch {
 			case c.Nodes[i].Condition != event.Up:
-			case s.Waiting && !s.Served:
+			case s.Waiting && !s.Served && !isServedSomewhere(c, b):
 				return fmt.Errorf("node %d has lost the end of bucket %d: send ECLUSTER ACCEPT-LOSS there, and then repeat "+
 					"this command", i, b)
 			case s.Mending && len(gone) > 0 && !lacksLeader(c):
@@ -140,6 +140,13 @@ func checkDamage(c *event.Cluster, gone []int) error {
 		}
 	}
 	return nil
+}
+
+// isServedSomewhere says whether a node that is up has a copy of a bucket from which a damaged one can be mended.
+func isServedSomewhere(c *event.Cluster, bucket int) bool {
+	return slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
+		return n.Condition == event.Up && bucket < len(n.Buckets) && n.Buckets[bucket].Served && !n.Buckets[bucket].Absent
+	})
 }
 
 // bestCopy returns the node whose log of a bucket Raft would prefer, -1 if all are empty. A longer one of an earlier

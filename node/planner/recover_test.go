@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/placement"
 	"sierradb/node/wire"
+	"sierradb/sim/mutants"
 )
 
 // lose lets nodes be silent for a time, in which no bucket has had a leader.
@@ -74,6 +75,27 @@ func TestRecover_Refusals(t *testing.T) {
 		r.cluster.Nodes[1].Buckets[0].Mending = true
 		r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = event.Unheard, stuckAfter
 	})
+}
+
+func TestRecover_RefusalShowsBug(t *testing.T) {
+	mutants.Plant(t, "recovered-without-best")
+	r := newRig()
+	r.lose(stuckAfter, 1, 2)
+	q := r.wish(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
+	if r.tick(freshAfter + wishEvery); q.Err != nil {
+		t.Errorf("the planted bug is not found: %v", q.Err)
+	}
+}
+
+// The node that waits can mend its copy from the other one, once the silent node is removed.
+func TestRecover_BesideACopyThatWaits(t *testing.T) {
+	r := newRig()
+	r.lose(stuckAfter, 2)
+	r.cluster.Nodes[0].Buckets[1] = event.BucketState{Waiting: true}
+	q := r.wish(placement.Change{Kind: placement.Abandon, Nodes: []int{2}})
+	if r.tick(freshAfter + wishEvery); r.stored.State(2) != placement.Removed {
+		t.Errorf("node 2 is not removed: %v", q.Err)
+	}
 }
 
 func TestRecover_GoesOnFromTheBestCopy(t *testing.T) {
