@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -12,7 +13,8 @@ import (
 //
 // A file stays open while an operation runs on it, from a write or a cut until a sync that covers it, after a failed
 // sync, and while it is locked: Linux reports that it could not write a page only to descriptors that were open then.
-// If all files have to stay open, there are more than the pool should have, up to the limit of the process.
+// If all files have to stay open, there are more than the pool should have, up to the limit of the process. At that
+// limit the pool syncs changed files itself, so that one batch can write to more files than there are descriptors.
 //
 // A File is always the file that was opened, whatever its name is by now. The Pool sees to that if its own methods
 // rename or remove files. If another program does so, operations on a file that is closed at that moment return an
@@ -145,7 +147,8 @@ func (p *Pool) forget(f *poolFile) File {
 	return file
 }
 
-// retry runs an operation that needs a descriptor. While there is none, it closes idle files.
+// retry runs an operation that needs a descriptor. While there is none, it closes idle files, and then makes
+// changed files idle.
 func (p *Pool) retry(run func() error) error {
 	for {
 		err := run()
@@ -155,10 +158,18 @@ func (p *Pool) retry(run func() error) error {
 		p.mu.Lock()
 		closed := p.closeIdle()
 		p.mu.Unlock()
-		if !closed {
+		if !closed && !p.syncOne() {
 			return err
 		}
 	}
+}
+
+// syncOne syncs a file that only its unsynced changes keep open. It returns false if there is none.
+func (p *Pool) syncOne() bool {
+	p.mu.Lock()
+	open := slices.Clone(p.files[:p.open])
+	p.mu.Unlock()
+	return slices.ContainsFunc(open, (*poolFile).syncEarly)
 }
 
 // Rename implements [FS].

@@ -103,6 +103,24 @@ func TestPool_KeepsUnsynced(t *testing.T) {
 	}
 }
 
+func TestPool_SyncsEarlyAtTheLimit(t *testing.T) {
+	p := newPooled(t, 1)
+	p.below.Max = 2
+	p.pool = vfs.NewPool(vfs.Inject(p.below, vfs.FailNth(vfs.OpSync, "f1", 1, vfs.ErrIO)), 1)
+	var files []vfs.File
+	for i := range 10 {
+		f, err := p.pool.Open(fmt.Sprint("f", i), vfs.Write|vfs.Create)
+		p.ok(err)
+		p.write(f, "x", 0)
+		files = append(files, f)
+	}
+	for i, f := range files {
+		if err := f.Sync(); errors.Is(err, vfs.ErrIO) != (i == 1) {
+			t.Errorf("the sync of file %d returns %v; only the early sync of file 1 has failed", i, err)
+		}
+	}
+}
+
 // TestPool_ClosesReserved: segments that are reserved for later must not use up the descriptors.
 func TestPool_ClosesReserved(t *testing.T) {
 	p := newPooled(t, 1)
@@ -193,7 +211,8 @@ func TestPool_Shortage(t *testing.T) {
 	f, g, h := p.put("f"), p.put("g"), p.put("h")
 	i := p.put("i")
 	for _, f := range []vfs.File{f, g, h} {
-		p.write(f, "x", 0)
+		_, err := f.TryLock()
+		p.ok(err)
 	}
 	if _, err := p.pool.Open("i", vfs.Read); !vfs.IsShortage(err) {
 		t.Fatalf("open while no file is idle: %v", err)
@@ -201,7 +220,7 @@ func TestPool_Shortage(t *testing.T) {
 	if _, err := i.ReadAt(make([]byte, 1), 0); !vfs.IsShortage(err) {
 		t.Fatalf("read while no file is idle: %v", err)
 	}
-	p.ok(h.Sync())
+	p.ok(h.Close())
 	p.says(i, "i")
 }
 

@@ -26,6 +26,7 @@ type poolFile struct {
 	locked   bool
 	changes  uint64 // number of changes so far
 	unsynced bool   // a change is not synced yet
+	earlyErr error  // of syncEarly, for the next Sync: the system reports it only once
 }
 
 const isOpen = 1 << 32
@@ -194,7 +195,12 @@ func (f *poolFile) beginSync() (file File, end func(synced bool), err error) {
 	}
 	f.mu.Lock()
 	covered := f.changes
+	err, f.earlyErr = f.earlyErr, nil
 	f.mu.Unlock()
+	if err != nil {
+		f.release()
+		return nil, nil, err
+	}
 	return file, func(synced bool) {
 		f.mu.Lock()
 		if synced && f.unsynced && f.changes == covered {
@@ -205,6 +211,24 @@ func (f *poolFile) beginSync() (file File, end func(synced bool), err error) {
 		f.release()
 		f.pool.trim() // there may be too many, and the process may need descriptors for something else
 	}, nil
+}
+
+// syncEarly syncs the file before its owner does, if nothing else keeps it open, and reports whether it is idle then.
+// It holds f.mu meanwhile, so that no Sync can succeed beside it while it takes the error.
+func (f *poolFile) syncEarly() bool {
+	if !f.mu.TryLock() { // the caller may hold that of another file
+		return false
+	}
+	defer f.mu.Unlock()
+	if !f.unsynced || f.earlyErr != nil || f.state.Load() != isOpen+1 {
+		return false
+	}
+	if f.earlyErr = f.file.Sync(); f.earlyErr != nil {
+		return false
+	}
+	f.unsynced = false
+	f.release()
+	return true
 }
 
 // failSync passes on that a sync fails, as [Inject] wants it.

@@ -20,8 +20,6 @@ const (
 	filesOfCopy = 3
 	// filesOfCluster are the listeners for other nodes, and filesOfPeer the connections with each of them.
 	filesOfCluster, filesOfPeer = 3, 5
-	// filesOfCatchingUp are for the segments that a replica begins, and a leader reads, for one large batch.
-	filesOfCatchingUp = 32
 	// clientsMin is how many clients a server must be able to accept.
 	clientsMin = 4
 )
@@ -72,7 +70,7 @@ func (d descriptors) reserved() int { return clientsMin + filesOfPeer*d.peers }
 func (d descriptors) own() int {
 	n := filesOfProcess + filesOfLoop*d.loops + filesOfCopy*d.copies + d.reserved()
 	if d.peers > 0 {
-		n += filesOfCluster + filesOfCatchingUp + filesOfPeer*d.peers
+		n += filesOfCluster + filesOfPeer*d.peers
 	}
 	return n
 }

@@ -42,7 +42,7 @@ const (
 var handOverReasons = [...]string{
 	"handed over by node %d, to share the work",
 	"node %d was stopped",
-	"no space on the disk of node %d",
+	"node %d is short of disk space, file descriptors or memory",
 	"the copy of node %d moves away",
 }
 
