@@ -12,6 +12,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/node/group"
+	"sierradb/sim/mutants"
 )
 
 // world is a log, the leader that serves a group in it, and the group's consumers.
@@ -275,6 +276,13 @@ func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 	w.now = 1000
 	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
 	w.next(t, 9, 1, 2)
+}
+
+func TestGroup_DelayShowsBug(t *testing.T) {
+	mutants.Plant(t, "delay-fills-window")
+	w := offered(3, 5, "aaaaaaab")
+	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false)
+	w.next(t, 9) // without the bug, stream b has its turn
 }
 
 func TestGroup_DelayLastsBehindAnotherOne(t *testing.T) {

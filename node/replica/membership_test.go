@@ -5,7 +5,10 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/sim/mutants"
 	"sierradb/vfs"
 )
 
@@ -41,6 +44,32 @@ func TestMembership_LeavesJoint(t *testing.T) {
 	}
 	if out := n0.group.conf.VotersOutgoing; len(out) > 0 {
 		t.Errorf("the replaced member still has a say: %v", out)
+	}
+}
+
+// voteMove returns the change with which a leader moves the vote of member 12 to the learner 13.
+func voteMove() []*pb.ConfChangeSingle {
+	c := newCluster(roomy, func(string, ...any) {})
+	c.elect(0)
+	n0 := c.nodes[0].replica
+	n0.changeMembers(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{noVote(13)}})
+	c.turn(0)
+	c.settle(-1)
+	n0.o.Map = &placement.Map{Number: 1, Buckets: []placement.Bucket{{Homes: []int{0, 2, 3}}}}
+	return n0.nextVotes(&actor.Env{Hooks: actor.NoHooks{}})
+}
+
+// A voter becomes a learner before it leaves, so that it learns what became of the appends that it has forwarded.
+func TestMembership_MovedVoterStaysAsLearner(t *testing.T) {
+	if got := voteMove(); len(got) != 2 || got[1].GetNodeId() != 12 || got[1].GetType() != pb.ConfChangeAddLearnerNode {
+		t.Errorf("the vote moves by %v", got)
+	}
+}
+
+func TestMembership_MovedVoterShowsBug(t *testing.T) {
+	mutants.Plant(t, "removed-at-once")
+	if got := voteMove(); len(got) != 2 || got[1].GetType() != pb.ConfChangeRemoveNode {
+		t.Errorf("the planted bug is not found: %v", got)
 	}
 }
 
