@@ -36,10 +36,10 @@ func kindOf(r *Record) forget.Kind {
 	return forget.Kind(r.Name)
 }
 
-// checkTrueStamp checks that no wrong clock has put a stamp ahead. Damage may keep a leader from holding commit times.
+// checkTrueStamp checks that no wrong clock has put a stamp ahead.
 func (w *World) checkTrueStamp(r *Record) *Violation {
 	now := w.latestTime()
-	if r.Stored <= now || w.model.wasDamaged() && w.excuse("stamp hidden by damage") {
+	if r.Stored <= now {
 		return nil
 	}
 	return violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)

@@ -47,6 +47,8 @@ func (w *World) checkError(req *Request) *Violation {
 		}
 	case code == "READONLY" && req.Append != nil && w.leaderHasHole(req.Append.Partition):
 		return nil
+	case w.holdMayFail(req) && w.excuse("pause beside damage"):
+		return nil
 	case w.plan.Mode == "calm" && w.isSpread() && !w.healed:
 		return w.checkPlanned(req)
 	case !req.NoExcuse && !w.isQuiet(req):

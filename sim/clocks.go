@@ -164,3 +164,13 @@ func isClockRefusal(req *Request) bool {
 		event.ClocksDisagree.Explain(), event.ClockJumped.Explain(), event.ClockBehind.Explain(), needsFormat5,
 	}, func(reason string) bool { return strings.Contains(req.Reply.Text(), reason) })
 }
+
+// holdMayFail says whether an append is refused since damage keeps a leader from recording a pause of retention. A
+// cluster may pause without a wrong clock, while the clocks of other nodes are not heard.
+func (w *World) holdMayFail(req *Request) bool {
+	return req.Append != nil && strings.Contains(req.Reply.Text(), "the time is in doubt, and damage") &&
+		(len(w.machines) > 1 || w.clocksAreWild() || w.plan.Has(plan.WrongClock, plan.Suspend)) &&
+		slices.ContainsFunc(w.machines, func(m *machine) bool {
+			return m.hadHoles(w.model.partitions[req.Append.Partition].bucket, req.CallAt)
+		})
+}

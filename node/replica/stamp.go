@@ -74,7 +74,12 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 		return true
 	}
 	if hole, _ := r.log.Hole(own); hole != nil {
-		return true // no record can be appended until a repair, and appends must go on
+		// No record can be appended until a repair, and without one the event could expire as soon as the time is known.
+		env.Hooks.Sometimes("replica: damage prevents a hold")
+		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and damage keeps the bucket from recording "+
+			"that, so a new event could expire early; correct the clock, or repair the bucket: %v", r.o.Bucket,
+			event.ErrUnavailable, hole))
+		return false
 	}
 	a := r.recordAppend(env, &forget.Record{Kind: forget.Hold})
 	mark, index := len(r.uncommitted.versionUndo), r.lastIndex+uint64(len(r.batch.ends))+1

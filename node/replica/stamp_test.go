@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"errors"
 	"testing"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/sim/mutants"
 )
 
 // An event without a stamp would pass for old, and let all before it expire.
@@ -20,4 +22,37 @@ func TestStamp_GoesOnIfDamageHidesTheOwnEvents(t *testing.T) {
 	if got := n.replica.stamp(env, txn).Stored; got != env.Wall {
 		t.Errorf("the stamp is %d, want %d", got, env.Wall)
 	}
+}
+
+// Without a hold record, the event would get the time before the stop, and expire at ECLUSTER ACCEPT-CLOCK.
+func TestHold_DamageRefusesAppendsInDoubt(t *testing.T) {
+	if err := appendBesideDamage(t, day/2); err != nil {
+		t.Errorf("with a trusted clock: %v", err)
+	}
+	if err := appendBesideDamage(t, 40*day); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("after a long stop: %v", err)
+	}
+}
+
+func TestHold_DamageShowsBug(t *testing.T) {
+	if mutants.Plant(t, "unheld-beside-damage"); appendBesideDamage(t, 40*day) != nil {
+		t.Error("the planted bug is not found")
+	}
+}
+
+// appendBesideDamage appends after a stop of some milliseconds, in which the bucket's own partition was damaged.
+func appendBesideDamage(t *testing.T, stop int64) error {
+	b := newClockBench(t)
+	b.start(today + stop)
+	b.r.log = ownHole{b.r.log}
+	return b.do(appendTo("s", event.Expected{}))
+}
+
+type ownHole struct{ Log }
+
+func (ownHole) Hole(p event.PartitionID) (error, bool) {
+	if p == 4 {
+		return event.ErrDamaged, true
+	}
+	return nil, false
 }

@@ -62,6 +62,8 @@ var excuses = []Excuse{
 		Sentence: "If `store.state` or the whole directory is lost, the node does not start"},
 	{Name: "stamp hidden by damage", Property: "D11 stamps", Budget: 1, Page: "format.md",
 		Sentence: "A leader that can't read the latest stamp goes by an earlier one."},
+	{Name: "pause beside damage", Property: "I15 errors", Budget: 1, Strict: true, Page: "forgetting.md",
+		Sentence: "A bucket with unrepaired damage may be unable to record the pause. It then refuses appends"},
 	{Name: "rewind while a node is away", Property: "D11 liveness", Budget: 1.5, Strict: true, Page: "forgetting.md",
 		Sentence: "So it is refused until all nodes run a release that reads that format, and have been seen."},
 	{Name: "copy refilled after its sweep", Property: "D11 swept", Budget: 2.5, Strict: true, Page: "forgetting.md",

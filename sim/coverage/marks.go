@@ -199,6 +199,8 @@ var marks = []Mark{
 		Rare: true},
 	{Name: "keeper: age waits for the time", Meaning: "a leader left out a rule of age, since it doubted the time"},
 	{Name: "replica: commit times held", Meaning: "a leader that doubted the time put a hold record before an append"},
+	{Name: "replica: damage prevents a hold", Meaning: "a leader refused an append, since it could not write that record",
+		Rare: true},
 	{Name: "keeper: rule applied", Meaning: "a leader appended a record for what a rule deletes"},
 	{Name: "keeper: seal", Meaning: "a leader ended the last segment, so that it can be swept"},
 	{Name: "recovery: deletions from their file", Meaning: "a start read only the records that a snapshot of them lacks"},
