@@ -87,6 +87,7 @@ func (n *Node) tryToMend(id event.BucketID) (again bool, err error) {
 	if m.id, _, err = core.ReadIdentity(m.fs); err == nil {
 		again, err = m.mend(id)
 	}
+	again = again || errors.Is(err, vfs.ErrIO) || vfs.IsShortage(err) // the node's own disk may recover
 	if err != nil && (!again || !slices.Contains(m.failed, id)) {
 		m.failed = append(m.failed, id)
 		m.hooks.Observe(&event.Mended{Bucket: id, What: fmt.Sprintf("it can't be mended: %v", err)})

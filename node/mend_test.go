@@ -174,6 +174,25 @@ func TestMend_FailedRead(t *testing.T) {
 	}
 }
 
+// TestMend_TriesAgainAfterOwnDiskFails: the node's own disk fails for a moment, while the others have all that it lacks.
+func TestMend_TriesAgainAfterOwnDiskFails(t *testing.T) {
+	m := newMendable(t)
+	var disk vfs.FS = m.lose(t, 2, 2)
+	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Rand: actor.NewRand(2), Owner: "a test"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	disk = vfs.Inject(disk, vfs.On(vfs.OpRead).In("store.state").Nth(1, vfs.Verdict{Err: vfs.ErrIO}))
+	n := mending(s, disk, logged{t: t}, m.peer, m.peer)
+	if again, err := n.tryToMend(0); !again || !errors.Is(err, vfs.ErrIO) {
+		t.Errorf("the first try: again %t, %v", again, err)
+	}
+	if _, err := n.tryToMend(0); err != nil || n.mender.isDamaged(0) {
+		t.Errorf("the second try leaves damage: %v", err)
+	}
+}
+
 // TestMend_End: the end of the log is back as far as another node knows that it is committed, and the replica asks
 // for what it had confirmed beyond.
 func TestMend_End(t *testing.T) {
