@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
@@ -49,6 +48,8 @@ func (w *World) checkError(req *Request) *Violation {
 		return nil
 	case w.holdMayFail(req) && w.excuse("pause beside damage"):
 		return nil
+	case w.isQuiet(req) && w.refusalWasLost(req) && w.excuse("refusal lost with its leader"):
+		return nil
 	case w.plan.Mode == "calm" && w.isSpread() && !w.healed:
 		return w.checkPlanned(req)
 	case !req.NoExcuse && !w.isQuiet(req):
@@ -75,13 +76,21 @@ func (w *World) isQuiet(req *Request) bool {
 }
 
 // checkPlanned checks an error in a cluster to which nothing happens but what an operator has planned (rule S28). A
-// node that is removed sends its clients away, and a leader may hand over before all have heard why it refused an
-// append.
+// node that is removed sends its clients away.
 func (w *World) checkPlanned(req *Request) *Violation {
-	if req.Conn.machine.off || bytes.Contains(req.Reply.Str, []byte("refused the append and is gone")) {
+	if req.Conn.machine.off || w.refusalWasLost(req) && w.excuse("refusal lost with its leader") {
 		return nil
 	}
 	return violated("S28 planned", "%s is answered %s, though nothing has failed", req, req.Reply)
+}
+
+// refusalWasLost says whether an append is answered that its leader refused it, and the bucket has a new leader since.
+func (w *World) refusalWasLost(req *Request) bool {
+	if req.Append == nil || !strings.Contains(req.Reply.Text(), "refused the append and is gone") {
+		return false
+	}
+	leaders := w.model.buckets[w.model.partitions[req.Append.Partition].bucket].leaders
+	return leaders[len(leaders)-1].since >= req.CallAt
 }
 
 // settingsExplain says whether the settings of the run explain an error. A read that needs the leader on

@@ -30,13 +30,15 @@ func (w *World) checkLoans(b *node.MemoryBudget, ev *actor.Event) {
 // checkSettled demands that nothing is lent soon after all connections have ended.
 func (w *World) checkSettled(deadline actor.Instant) {
 	for _, m := range w.machines {
-		b, ok := m.process.Actor(event.MemoryBudget).(*node.MemoryBudget)
-		if !ok || w.violation != nil {
-			continue
+		state := func() (s event.MemoryState) { // the node may restart meanwhile
+			if b, ok := m.process.Actor(event.MemoryBudget).(*node.MemoryBudget); ok {
+				s = b.State()
+			}
+			return s
 		}
 		w.checked("D7 memory")
-		w.runUntil(deadline, func() bool { return b.State().Lent == 0 && b.State().Waiting == 0 })
-		if s := b.State(); s.Lent > 0 || s.Waiting > 0 {
+		w.runUntil(deadline, func() bool { return state().Lent == 0 && state().Waiting == 0 })
+		if s := state(); w.violation == nil && (s.Lent > 0 || s.Waiting > 0) {
 			w.violate(violated("D7 memory", "all connections have ended, and %d bytes are lent by node %d, "+
 				"%d sessions wait for memory", s.Lent, m.index, s.Waiting))
 		}

@@ -62,6 +62,8 @@ var excuses = []Excuse{
 		Sentence: "If `store.state` or the whole directory is lost, the node does not start"},
 	{Name: "stamp hidden by damage", Property: "D11 stamps", Budget: 1, Page: "format.md",
 		Sentence: "A leader that can't read the latest stamp goes by an earlier one."},
+	{Name: "refusal lost with its leader", Property: "I15 errors", Budget: 0.5, Strict: true, Page: "failures.md",
+		Sentence: "an append that the old leader would have refused, for example with `WRONGVER`, may get `UNAVAILABLE`"},
 	{Name: "pause beside damage", Property: "I15 errors", Budget: 1, Strict: true, Page: "forgetting.md",
 		Sentence: "A bucket with unrepaired damage may be unable to record the pause. It then refuses appends"},
 	{Name: "rewind while a node is away", Property: "D11 liveness", Budget: 1.5, Strict: true, Page: "forgetting.md",
