@@ -268,6 +268,19 @@ var scenes = []struct {
 	{"a node is lost, and another has lost how it voted", fiveByThree, "", func(s *stage) {
 		s.loseAndDamage(func(m *machine, _ uint64) { m.damageState(1) })
 	}},
+	{"one of five is down, and another starts with a copy that it can't mend", setting{nodes: 5}, "", func(s *stage) {
+		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
+		down, hurt := s.machines[3], s.machines[4]
+		down.kill("for long")
+		hurt.kill("to be damaged")
+		hurt.damageState(1)
+		hurt.boot()
+		s.pass(stableMax)
+		s.settledAt = 0 // with old releases, an error is right
+		code := s.answer(s.append(hurt, 1))
+		s.expect(hurt.isMending(1) && (code == "" || s.hasOldVersions()), "its clients get %s", code)
+		down.boot()
+	}},
 	{"a node asks for an index that was long expected", fiveByThree, "", func(s *stage) {
 		for _, index := range []int{6, 5} {
 			s.leaderOf(0).takeKnock(&placement.Change{Kind: placement.Join, ID: uuid.UUID{byte(index)}, Nodes: []int{index}})

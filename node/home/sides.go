@@ -18,11 +18,21 @@ import (
 
 // Which side a request goes to.
 
-// othersMayServe says whether other nodes have the bucket, and all read what this one would send them.
+// othersMayServe says whether other nodes have the bucket, and read what this one would send them. Without a map,
+// this node and a majority must be known to read it, not all: one that has been down since this one started passes for
+// an old one.
 func (h *Home) othersMayServe(env *actor.Env) bool {
 	m := h.o.Map
 	if m == nil {
-		return h.o.Nodes > 1 && env.Peers.Of(h.o.Nodes).Read(wire.Placing)
+		older := 0
+		for node, speaks := range env.Peers.Of(h.o.Nodes) {
+			if speaks < wire.Placing && node == int(h.o.Node) {
+				return false
+			} else if speaks < wire.Placing {
+				older++
+			}
+		}
+		return h.o.Nodes > 1 && 2*older < h.o.Nodes
 	}
 	return h.broken == nil || h.mending || !m.Known() || !slices.Equal(m.Buckets[h.o.Bucket].Homes, []int{int(h.o.Node)})
 }
