@@ -38,7 +38,7 @@ const (
 // recover does the next step. removed says that the map shows the wish.
 func (p *Planner) recover(env *actor.Env, w *wish, removed bool) {
 	c, r, gone := p.cluster, w.recovery, w.query.Change.Nodes
-	err := p.checkRecovery(gone)
+	err := p.checkRecovery(gone, removed)
 	if err != nil && env.Now < w.deadline-recoverMax+freshAfter {
 		err = fmt.Errorf("%w: %v", placement.ErrNotYet, err)
 	}
@@ -87,7 +87,7 @@ func (p *Planner) putOff(env *actor.Env, w *wish, why error) {
 }
 
 // checkRecovery returns why nothing may be given up.
-func (p *Planner) checkRecovery(gone []int) error {
+func (p *Planner) checkRecovery(gone []int, removed bool) error {
 	c := p.cluster
 	for i := range c.Nodes {
 		n, named := &c.Nodes[i], slices.Contains(gone, i)
@@ -104,7 +104,7 @@ func (p *Planner) checkRecovery(gone []int) error {
 				"good, name it, too", i)
 		}
 	}
-	if err := checkDamage(c, gone); err != nil {
+	if err := checkDamage(c, len(gone) > 0 && !removed); err != nil {
 		return err
 	}
 	var lost []int
@@ -125,15 +125,14 @@ func (p *Planner) checkRecovery(gone []int) error {
 
 // checkDamage refuses a recovery that a damaged copy would keep from doing any good, before it removes the nodes that
 // could mend the damage.
-func checkDamage(c *event.Cluster, gone []int) error {
+func checkDamage(c *event.Cluster, removesNodes bool) error {
 	for i := range c.Nodes {
 		for b, s := range c.Nodes[i].Buckets {
 			switch {
 			case c.Nodes[i].Condition != event.Up:
 			case s.Waiting && !s.Served && !isServedSomewhere(c, b):
-				return fmt.Errorf("node %d has lost the end of bucket %d: send ECLUSTER ACCEPT-LOSS there, and then repeat "+
-					"this command", i, b)
-			case s.Mending && len(gone) > 0 && !lacksLeader(c):
+				return needsAcceptedLoss(i, b)
+			case s.Mending && removesNodes && !lacksLeader(c):
 				return fmt.Errorf("%w: each bucket has a leader, but node %d can't mend damage in bucket %d, of which a node "+
 					"that you name may have the only whole copy: see Damage in docs/failures.md", placement.ErrNotYet, i, b)
 			}
@@ -142,10 +141,15 @@ func checkDamage(c *event.Cluster, gone []int) error {
 	return nil
 }
 
+func needsAcceptedLoss(node, bucket int) error {
+	return fmt.Errorf("node %d has lost the end of bucket %d: send ECLUSTER ACCEPT-LOSS there, and then repeat this "+
+		"command", node, bucket)
+}
+
 // isServedSomewhere says whether a node that is up has a copy of a bucket from which a damaged one can be mended.
 func isServedSomewhere(c *event.Cluster, bucket int) bool {
 	return slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
-		return n.Condition == event.Up && bucket < len(n.Buckets) && n.Buckets[bucket].Served && !n.Buckets[bucket].Absent
+		return n.Condition == event.Up && len(n.Buckets) > 0 && n.Buckets[bucket].Served && n.Buckets[bucket].LastIndex > 0
 	})
 }
 
@@ -158,6 +162,9 @@ func bestCopy(c *event.Cluster, bucket int) (node int, err error) {
 			continue
 		}
 		s := &c.Nodes[i].Buckets[bucket]
+		if s.Waiting && !s.Served {
+			return -1, needsAcceptedLoss(i, bucket)
+		}
 		if !s.Served || errors.Is(s.Err, event.ErrReadOnly) {
 			return -1, fmt.Errorf("the copy of bucket %d on node %d may be the best, and can't be used (%v): restart or "+
 				"repair that node. Only if another node has a copy, stop it and delete that bucket's directory", bucket, i, s.Err)

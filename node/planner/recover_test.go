@@ -96,6 +96,21 @@ func TestRecover_BesideACopyThatWaits(t *testing.T) {
 	if r.tick(freshAfter + wishEvery); r.stored.State(2) != placement.Removed {
 		t.Errorf("node 2 is not removed: %v", q.Err)
 	}
+	r.cluster.Nodes[0].Placed, r.cluster.Nodes[1].Placed = r.stored.Number, r.stored.Number
+	r.tick(wishEvery)
+	if r.tick(recoverMax); q.Err == nil || !strings.Contains(q.Err.Error(), "send ECLUSTER ACCEPT-LOSS there") {
+		t.Errorf("the copy still waits, and the answer is %v", q.Err)
+	}
+}
+
+func TestRecover_DamageRefusesOnlyBeforeTheRemoval(t *testing.T) {
+	r := newRig()
+	r.cluster.Nodes[1].Buckets[0].Mending = true
+	r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = event.Unheard, stuckAfter
+	p := &Planner{cluster: r.cluster}
+	if before, after := p.checkRecovery([]int{2}, false), p.checkRecovery([]int{2}, true); before == nil || after != nil {
+		t.Errorf("before node 2 is removed: %v; afterwards: %v", before, after)
+	}
 }
 
 func TestRecover_GoesOnFromTheBestCopy(t *testing.T) {
