@@ -140,6 +140,10 @@ func TestPool_KeepsAfterFailedSync(t *testing.T) {
 	}
 	p.put("other")
 	p.stayed(f, true)
+	p.below.Max = 1
+	if _, err := p.pool.Open("third", vfs.Write|vfs.Create); !vfs.IsShortage(err) {
+		t.Fatalf("the pool has repeated the sync to get a descriptor: %v", err)
+	}
 }
 
 // TestPool_Barrier: a sync of the simulator covers what was written before it began.

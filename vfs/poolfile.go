@@ -26,6 +26,7 @@ type poolFile struct {
 	locked   bool
 	changes  uint64 // number of changes so far
 	unsynced bool   // a change is not synced yet
+	failed   bool   // the last sync has failed, and only the owner may try another one
 	earlyErr error  // of syncEarly, for the next Sync: the system reports it only once
 }
 
@@ -203,7 +204,7 @@ func (f *poolFile) beginSync() (file File, end func(synced bool), err error) {
 	}
 	return file, func(synced bool) {
 		f.mu.Lock()
-		if synced && f.unsynced && f.changes == covered {
+		if f.failed = !synced; synced && f.unsynced && f.changes == covered {
 			f.unsynced = false
 			f.release()
 		}
@@ -220,10 +221,11 @@ func (f *poolFile) syncEarly() bool {
 		return false
 	}
 	defer f.mu.Unlock()
-	if !f.unsynced || f.earlyErr != nil || f.state.Load() != isOpen+1 {
+	if !f.unsynced || f.failed || f.state.Load() != isOpen+1 {
 		return false
 	}
 	if f.earlyErr = f.file.Sync(); f.earlyErr != nil {
+		f.failed = true
 		return false
 	}
 	f.unsynced = false
