@@ -84,7 +84,10 @@ func (n *Node) tryToMend(id event.BucketID) (again bool, err error) {
 			m.others = append(m.others, source{int(node), files})
 		}
 	}
-	if m.id, _, err = core.ReadIdentity(m.fs); err == nil {
+	if m.id.Buckets == 0 { // read once: a try that ends here does not learn which nodes are silent
+		m.id, _, err = core.ReadIdentity(m.fs)
+	}
+	if err == nil {
 		again, err = m.mend(id)
 	}
 	again = again || errors.Is(err, vfs.ErrIO) || vfs.IsShortage(err) // the node's own disk may recover

@@ -174,7 +174,7 @@ func TestMend_FailedRead(t *testing.T) {
 	}
 }
 
-// TestMend_TriesAgainAfterOwnDiskFails: the node's own disk fails for a moment, while the others have all that it lacks.
+// TestMend_TriesAgainAfterOwnDiskFails: the node's disk fails for a moment, and the others have all that it lacks.
 func TestMend_TriesAgainAfterOwnDiskFails(t *testing.T) {
 	m := newMendable(t)
 	var disk vfs.FS = m.lose(t, 2, 2)
