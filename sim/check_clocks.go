@@ -36,10 +36,11 @@ func kindOf(r *Record) forget.Kind {
 	return forget.Kind(r.Name)
 }
 
-// checkTrueStamp checks that no wrong clock has put a stamp ahead.
+// checkTrueStamp checks that no wrong clock has put a stamp ahead. A single voter that has lost its rule of age
+// follows its clock.
 func (w *World) checkTrueStamp(r *Record) *Violation {
 	now := w.latestTime()
-	if r.Stored <= now {
+	if r.Stored <= now || w.model.lostAny() && w.excuse("last batches lost") {
 		return nil
 	}
 	return violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)
