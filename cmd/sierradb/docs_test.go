@@ -125,7 +125,7 @@ The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" 
 segments when it needs them, and each bucket keeps a few open. The server refuses to start, and names the number that it
 needs, unless the limit allows about 28 files and 3 more for each bucket that the node has. A node of a cluster needs
 another 3, and 10 for each other node. If the node gets more buckets later, the database still leaves descriptors for
-four clients and for the other nodes. Near the minimum the server is slower, since it syncs files in order to close them.
+four clients and for the other nodes. Near the minimum the server is slower: it syncs files in order to close them.
 
 SIGTERM and SIGINT stop the server in order: it accepts no more connections, answers the commands it has, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses

@@ -17,7 +17,7 @@ type filterFlags struct {
 }
 
 func (f *filterFlags) flags(fs *pflag.FlagSet) {
-	fs.Func("prefix", "only streams whose ids begin with this `TEXT`", func(text string) error {
+	fs.Func("prefix", "only streams whose ids begin with this `TEXT`; a * at its end is ignored", func(text string) error {
 		if f.prefix != "" {
 			return errors.New("only one prefix is expected")
 		}

@@ -77,7 +77,7 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 		// No record can be appended until a repair, and without one the event could expire as soon as the time is known.
 		env.Hooks.Sometimes("replica: damage prevents a hold")
 		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and damage keeps the bucket from recording "+
-			"that, so a new event could expire early; correct the clock, or repair the bucket: %v", r.o.Bucket,
+			"that, so a new event could expire early; if the clocks are right, only sierradb repair helps: %v", r.o.Bucket,
 			event.ErrUnavailable, hole))
 		return false
 	}
