@@ -15,6 +15,14 @@ import (
 // Before implements [vfs.Injector]: it is asked about every file operation of
 // the node.
 func (m *machine) Before(op vfs.Op) vfs.Verdict {
+	v := m.verdict(op)
+	if (v.Short > 0 || v.Err != nil && op.Kind == vfs.OpSync) && strings.HasSuffix(op.Name, "raft.state") {
+		m.bootID = "" // the newest note may be gone, as after a power cut
+	}
+	return v
+}
+
+func (m *machine) verdict(op vfs.Op) vfs.Verdict {
 	if m.inspected || m.looksForJournal(op) {
 		return vfs.Verdict{}
 	}
@@ -39,9 +47,6 @@ func (m *machine) Before(op vfs.Op) vfs.Verdict {
 	}
 	m.keepWrite(op)
 	if v := m.verdictOfStates(op); v.Err != nil || v.Shift != 0 {
-		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, "raft.state") {
-			m.bootID = "" // a failed sync counts as a reboot
-		}
 		return v
 	}
 	key := opKey{m.process.Life, m.fileOps}

@@ -47,6 +47,9 @@ func (f *stateFile) hasMark(mark uint64) bool {
 	return mark != 0 && f.state.Mark == mark && f.bothValid
 }
 
+// lacksNote says whether a slot is torn or damaged. It may have held the only note of a batch that is gone as well.
+func (f *stateFile) lacksNote() bool { return !f.bothValid && f.state.Term > 0 }
+
 // noteAmnesia notes in raft.state, before anything is cut, that entries may be lost which this replica has confirmed.
 // The replica clears the note once it knows more.
 func (r *recovery) noteAmnesia() error {
@@ -55,7 +58,7 @@ func (r *recovery) noteAmnesia() error {
 		return nil
 	}
 	f, marks, evidence := &b.state, b.opts.Marks, NoEvidence
-	if r.cutsBytes() || saved.Batch.First+uint64(saved.Batch.Count) > b.lastIndex+1 {
+	if r.cutsBytes() || saved.Batch.First+uint64(saved.Batch.Count) > b.lastIndex+1 || f.lacksNote() {
 		evidence = Torn
 	}
 	switch {
@@ -108,6 +111,9 @@ func NoteAmnesia(fs vfs.FS, dir string, seed uint32, marks Marks, e Evidence) er
 	}
 	if err != nil || !found || f.hasMark(marks.Running) {
 		return errors.Join(err, f.close())
+	}
+	if f.lacksNote() {
+		e = max(e, Torn) // what is saved now would hide that from recovery
 	}
 	if st := withAmnesia(f.state, e); st != f.state || f.slotsDiffer {
 		err = f.saveInBoth(st)

@@ -97,7 +97,7 @@ func TestAmnesia_WhatAStartConcludes(t *testing.T) {
 		must(t, e.fs.Corrupt(state, 0, before))
 	})
 	for slot := range int64(2) {
-		f("a slot is damaged", same, "precaution", func(e *ending) { e.damageSlots(slot) })
+		f("a slot is damaged", same, "amnesia", func(e *ending) { e.damageSlots(slot) })
 		f("a slot and an entry are damaged", same, "amnesia", func(e *ending) { e.write(); e.damage(); e.damageSlots(slot) })
 	}
 	f("the system does not name its boot", unknown, "amnesia", func(e *ending) { e.write(); e.damage() })

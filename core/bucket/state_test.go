@@ -20,8 +20,7 @@ func wantStateInEachSlot(t *testing.T, fs *vfs.Mem, want segment.State) {
 		b, err := bucket.Open(damaged, dir, rebooted())
 		must(t, err)
 		must(t, b.Frozen())
-		if st := b.HardState(); st.Term != want.Term || st.Vote != want.Vote || st.Precaution != (want.Amnesia == 0) ||
-			st.Amnesia != st.Term {
+		if st := b.HardState(); st.Term != want.Term || st.Vote != want.Vote || st.Precaution || st.Amnesia != st.Term {
 			t.Errorf("without slot %d: %+v, want %+v", slot, st, want)
 		}
 		must(t, b.Close())
