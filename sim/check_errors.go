@@ -59,8 +59,7 @@ func (w *World) checkError(req *Request) *Violation {
 	case w.settingsExplain(req, code) && !req.NoExcuse:
 		return nil
 	case w.settingsExplain(req, code) && req.Append == nil, // leaders are still handed over after the start
-		(code == "READERR" || code == "UNAVAILABLE") && len(w.machines) > 1 && w.damageExplains(req) &&
-			w.excuse("error until mended"):
+		w.failsUntilMended(req, code):
 		if req.NoExcuse {
 			w.clients[req.Client].askAgain(req)
 		}
@@ -68,6 +67,12 @@ func (w *World) checkError(req *Request) *Violation {
 	}
 	return violated("I15 errors", "%s is answered %s, and nothing in the world explains it (failed operations %v, "+
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.spaceShort, m.isHalted)
+}
+
+// failsUntilMended says whether a request has met damage that its node had not found before, and mends now.
+func (w *World) failsUntilMended(req *Request, code string) bool {
+	return (code == "READERR" || code == "UNAVAILABLE") && len(w.machines) > 1 && w.damageExplains(req) &&
+		w.excuse("error until mended")
 }
 
 // isQuiet says whether no fault can have met a request.

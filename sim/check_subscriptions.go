@@ -293,11 +293,10 @@ func (w *World) mayClose(sub *subscription, code string) bool {
 		(sub.conn.notRequestSent || sub.conn.closeTold) && code == "ERR" || sub.conn.held.Ended && code == "BUSY" {
 		return true
 	}
-	if w.undisturbed() {
-		return false
-	}
 	req := *sub.request
-	req.ReturnAt = w.sched.Now()
+	if req.ReturnAt = w.sched.Now(); w.undisturbed() {
+		return w.failsUntilMended(&req, code)
+	}
 	switch code {
 	case "UNAVAILABLE", "READERR", "DBOPFAILED":
 		return w.faultExplains(&req, code) || w.clusterExplains(&req, code)

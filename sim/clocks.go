@@ -140,6 +140,10 @@ func (w *World) correctClocks(c *Client) bool {
 		m.setClock(w.trueTime(w.sched.Now()))
 	}
 	w.correctedAt = w.trueTime(w.sched.Now())
+	if len(w.healthy()) < len(w.machines) &&
+		slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool { return len(b.own) == 0 }) {
+		return false // the commands go to all buckets, and only all nodes together begin format 3
+	}
 	w.pass(3 * actor.Second) // the reports count again, and the shortest rules are due for all events
 	if w.needsOperator() {   // some buckets may need the one command and refuse the other
 		rewind := c.gen.understood("ECLUSTER", "REWIND")
