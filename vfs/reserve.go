@@ -18,7 +18,9 @@ func OpenOSReserving(root string, reserved int) (FS, error) {
 // A descriptorReserve needs no count of who has which descriptors: the system always gives out the lowest free one.
 type descriptorReserve struct {
 	descriptors int
-	near        sync.Mutex // close to the reserve, files are opened one at a time: two would count on one descriptor
+	// Close to the reserve, files are opened one at a time, since two would count on one descriptor. Nobody may look for
+	// the lowest free one meanwhile, which occupies it for a moment.
+	near sync.RWMutex
 }
 
 // nearReserve is how close that is: more files than this are hardly opened at the same moment.
@@ -29,7 +31,10 @@ func (r *descriptorReserve) open(open func() error) error {
 	if r.descriptors == 0 {
 		return open()
 	}
-	if free, known := freeAbove(); !known || free >= r.descriptors+nearReserve {
+	r.near.RLock()
+	free, known := freeAbove()
+	r.near.RUnlock()
+	if !known || free >= r.descriptors+nearReserve {
 		return open()
 	}
 	r.near.Lock()

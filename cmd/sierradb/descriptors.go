@@ -20,6 +20,9 @@ const (
 	filesOfCopy = 3
 	// filesOfCluster are the listeners for other nodes, and filesOfPeer the connections with each of them.
 	filesOfCluster, filesOfPeer = 3, 5
+	// filesOfAccept are needed for a moment: an event loop copies a new connection, and meanwhile the database may be
+	// given a reserved descriptor in place of the one that it counted on.
+	filesOfAccept = 2
 	// clientsMin is how many clients a server must be able to accept.
 	clientsMin = 4
 )
@@ -64,7 +67,7 @@ func storedNodes(dir string) int {
 
 // reserved returns how many descriptors the database never takes, also when the node gets more copies: those for some
 // clients, and for other nodes that connect again.
-func (d descriptors) reserved() int { return clientsMin + filesOfPeer*d.peers }
+func (d descriptors) reserved() int { return clientsMin + filesOfAccept + filesOfPeer*d.peers }
 
 // own returns how many descriptors clients must leave, so that all copies can be written.
 func (d descriptors) own() int {

@@ -123,7 +123,7 @@ address, a warning says if [users or TLS](security.md) are missing.
 The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
 ` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" + `, with a warning. The server opens
 segments when it needs them, and each bucket keeps a few open. The server refuses to start, and names the number that it
-needs, unless the limit allows about 28 files and 3 more for each bucket that the node has. A node of a cluster needs
+needs, unless the limit allows about 30 files and 3 more for each bucket that the node has. A node of a cluster needs
 another 3, and 10 for each other node. If the node gets more buckets later, the database still leaves descriptors for
 four clients and for the other nodes. Near the minimum the server is slower: it syncs files in order to close them.
 

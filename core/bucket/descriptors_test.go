@@ -66,11 +66,11 @@ func TestNoDescriptorLeft(t *testing.T) {
 	syncAll(t, fs, b)
 	other, err := fs.Open("other", vfs.Write|vfs.Create)
 	must(t, err)
-	_, err = other.WriteAt([]byte{1}, 0) // so that it stays open, in place of the segment
+	_, err = other.TryLock() // so that it stays open, in place of the segment
 	must(t, err)
 	last := b.LastIndex()
 	next := []segment.Entry{f.entry(last + 1)}
-	below.Max, _, _ = below.Count()
+	below.Max = 1
 	if err := b.Append(next); !vfs.IsShortage(err) {
 		t.Fatalf("an append without a descriptor returned %v, want a shortage", err)
 	}

@@ -230,18 +230,18 @@ func TestTrouble_OpenFiles(t *testing.T) {
 		s.await(t)
 		return s
 	}
-	// That leaves enough to open the buckets, but not to write to all of them.
+	// That leaves enough to open the buckets, but not to keep the changed files of all of them open. The server syncs
+	// those to close them, and refuses an append only if all of its descriptors are in use at that moment.
 	s := launch(64)
-	acked, codes := fill(t, admitted(t, s, 1)[0], 1<<16)
-	if len(codes) != 1 || codes["UNAVAILABLE"] == 0 {
-		t.Errorf("appends without a descriptor got %v, want UNAVAILABLE alone", codes)
-	}
+	acked, codes := fill(t, admitted(t, s, 1)[0], 1<<11)
 	admitted(t, s, 3)
 	s.stop(t)
-	if !strings.Contains(s.log.String(), "too many open files") {
+	if refused := codes["UNAVAILABLE"]; acked == 0 || len(codes) > min(refused, 1) {
+		t.Errorf("%d appends are acknowledged, and the others got %v, want UNAVAILABLE alone", acked, codes)
+	} else if refused > 0 && !strings.Contains(s.log.String(), "too many open files") {
 		t.Errorf("the log does not name the cause:\n%s", s.log.String())
 	}
-	short := launch(84) // not all buckets can be opened
+	short := launch(84) // too few for all buckets to work at once
 	admitted(t, short, 3)
 	short.stop(t)
 	for _, log := range []string{s.log.String(), short.log.String()} {
@@ -259,7 +259,7 @@ func TestTrouble_OpenFiles(t *testing.T) {
 	if _, codes := fill(t, c, 1<<10); len(codes) > 0 {
 		t.Errorf("appends with enough descriptors got %v", codes)
 	}
-	reportFault(t, "too many open files", "nothing; appends get `UNAVAILABLE`",
+	reportFault(t, "too many open files", "nothing; appends slow down, and may get `UNAVAILABLE`",
 		"raise `ulimit -n`, start again", "nothing", took)
 	s.stop(t)
 }
