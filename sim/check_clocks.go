@@ -36,11 +36,10 @@ func kindOf(r *Record) forget.Kind {
 	return forget.Kind(r.Name)
 }
 
-// checkTrueStamp checks that no wrong clock has put a stamp ahead. A single voter that has lost its rule of age
-// follows its clock.
+// checkTrueStamp checks that no wrong clock has put a stamp ahead.
 func (w *World) checkTrueStamp(r *Record) *Violation {
 	now := w.latestTime()
-	if r.Stored <= now || w.model.lostAny() && w.excuse("last batches lost") {
+	if r.Stored <= now || w.mayHaveLostRule() {
 		return nil
 	}
 	return violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)
@@ -57,8 +56,12 @@ func (w *World) checkTrueAge(r *Record, maxAge int64) *Violation {
 	if len(w.machines) > 1 && w.plan.Mode != "calm" {
 		late = int64(plan.WorkPhase / actor.Millisecond)
 	}
-	if age := w.trueTime(w.sched.Now()) - w.trueTime(r.Append.firstSentAt()-1); age+late < maxAge {
+	if age := w.trueTime(w.sched.Now()) - w.trueTime(r.Append.firstSentAt()-1); age+late < maxAge &&
+		!w.mayHaveLostRule() {
 		return violated("S29 true time", "%s expires by a rule of %d ms, and was sent %d ms ago", r, maxAge, age)
 	}
 	return nil
 }
+
+// mayHaveLostRule says whether damage may have taken the rule of age from the only copy, which then follows its clock.
+func (w *World) mayHaveLostRule() bool { return w.model.lostAny() && w.excuse("last batches lost") }

@@ -37,6 +37,10 @@ func (m *machine) mendLater(b event.BucketID) {
 		if m.process.Life != life || m.node == nil || w.violation != nil {
 			return
 		}
+		if n := len(m.pauses); n > 0 && m.pauses[n-1].until > w.sched.Now() { // the whole process stands still
+			m.mendLater(b)
+			return
+		}
 		served := false
 		m.booting = true
 		m.process.Guard(func() { served = m.mend(m.node, b) })
