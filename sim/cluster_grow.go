@@ -50,7 +50,6 @@ func (w *World) grow() {
 			first.damageState(bucket)
 		}
 		first.boot()
-		w.pass(heardWithin) // until then, the others may report what they knew before
 		w.awaitWell(c)
 	}
 }

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math"
+	"slices"
 
 	"sierradb/commands/resp3"
 	"sierradb/core"
@@ -67,7 +68,9 @@ func (w *World) awaitWell(c *Client) bool {
 		w.pass(100 * actor.Millisecond)
 		c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true,
 			WantReply: func(r *resp3.Value) bool {
-				wrong = w.wrongInCluster(r, nil)
+				if wrong = w.wrongInCluster(r, nil); slices.ContainsFunc(fieldList(r, "nodes"), w.isOfEarlierLife) {
+					wrong = "a node is known from before its start only"
+				}
 				return true
 			}}}
 		if !w.runClient(c, "D8 liveness", "ECLUSTER is not answered") {
@@ -75,6 +78,12 @@ func (w *World) awaitWell(c *Client) bool {
 		}
 	}
 	return true
+}
+
+// isOfEarlierLife says whether ECLUSTER STATE describes a node by a report of a process that has ended.
+func (w *World) isOfEarlierLife(node resp3.Value) bool {
+	m := w.machines[field64(&node, "node")]
+	return !m.up() || actor.Instant(field64(&node, "up_ms"))*actor.Millisecond > w.sched.Now()-m.startedAt
 }
 
 // appendThrough demands that a node takes an append to each bucket.
