@@ -273,7 +273,7 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	case m.Nonce != r.readNonce:
 		return
 	case a == nil:
-		if r.group.votes(m.Replica) {
+		if r.group.hasVote(m.Replica) {
 			r.noteEnd(m.Replica, end)
 		}
 		return

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/wire"
 	"sierradb/sim/mutants"
 )
 
@@ -213,4 +214,17 @@ func TestDelay_SurvivesTimeouts(t *testing.T) {
 	}
 	f(true, 59)
 	f(false, 9) // each request is answered
+}
+
+// TestTakeover_WhileMembersChange: the leader may fail in the middle of a change, and then those who leave have a say.
+func TestTakeover_WhileMembersChange(t *testing.T) {
+	r := newTestCluster(t).nodes[1].replica
+	r.group.conf.Voters, r.group.conf.VotersOutgoing = []uint64{11, 12, 14}, []uint64{11, 12, 13}
+	r.takeover.contacts = make(map[uint64]contact)
+	for node, id := range []uint64{13, 14} {
+		r.stepEnd(nil, uint32(node+2), &wire.End{Nonce: r.readNonce, Replica: id})
+	}
+	if !r.isElectable() {
+		t.Errorf("a majority of the old voters and one of the new ones have answered: %v", r.takeover.contacts)
+	}
 }
