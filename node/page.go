@@ -22,13 +22,14 @@ const waitOver actor.Kind = 75
 // bucket that has one ends that.
 type page struct {
 	*event.Query
-	taken    int  // events that are on the page
-	passed   int  // bytes of events that were passed over, see passedMax
-	full     bool // an event had no room, or was not passed over
-	err      error
-	deadline actor.Instant // until then it waits for an event; 0: for ever
-	waiting  bool          // no bucket has an event, and all have been asked for the next one
-	canceled bool          // it must not wait any more
+	taken       int           // events that are on the page
+	passed      int           // bytes of events that were passed over, see passedMax
+	passesUntil actor.Instant // see passingMax
+	full        bool          // an event had no room, or was not passed over
+	err         error
+	deadline    actor.Instant // until then it waits for an event; 0: for ever
+	waiting     bool          // no bucket has an event, and all have been asked for the next one
+	canceled    bool          // it must not wait any more
 }
 
 var _ event.SubscriptionSink = (*page)(nil)

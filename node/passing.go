@@ -12,6 +12,9 @@ const (
 	// passedMax is how many bytes of events a page passes over. It ends then, so that its client keeps what is gained,
 	// and is answered within its time-out however rare the wanted events are.
 	passedMax = 32 << 20
+	// passingMax is for how long it does so. Trimmed events come without their content, whose size is therefore unknown,
+	// but cost as much to read.
+	passingMax = 5 * actor.Second
 	// passedEach is what an event counts in that, beyond its content.
 	passedEach = 256
 	// passedDelay is how long a subscriber may not know that its position has moved. It bounds the pushes for that, too.
@@ -39,8 +42,11 @@ func (r *router) offer(env *actor.Env, sub *subscription, source int, ev *event.
 // pass counts an event that is not for the page. It returns false if the page ends before it. One that has all its
 // events does not search for another just to tell whether there is one.
 func (p *page) pass(env *actor.Env, ev *event.Event) bool {
-	if p.taken == max(p.Limit, 0) ||
-		p.hasMoved() && (p.passed >= passedMax || p.passed > 0 && env.Hooks.Buggify("page/pass-few")) {
+	if p.passed == 0 {
+		p.passesUntil = env.Now + passingMax
+	}
+	if p.taken == max(p.Limit, 0) || p.hasMoved() && (p.passed >= passedMax || env.Now >= p.passesUntil ||
+		p.passed > 0 && env.Hooks.Buggify("page/pass-few")) {
 		p.full = true
 		return false
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 )
 
@@ -121,5 +122,17 @@ func TestFromTime(t *testing.T) {
 		if slices.Sort(want); !slices.Equal(got, want) {
 			t.Errorf("from %d on: %q, expected %q", since, got, want)
 		}
+	}
+}
+
+// Trimmed events come without their content, so only the time shows how much a page has read.
+func TestPage_EndsAfterPassingForLong(t *testing.T) {
+	p := &page{Query: &event.Query{Pull: new(event.Pull)}}
+	p.Limit = 1
+	passes := func(at actor.Instant) bool {
+		return p.pass(&actor.Env{Now: at, Hooks: actor.NoHooks{}}, &event.Event{Fate: event.Trimmed})
+	}
+	if first := 100 * actor.Second; !passes(first) || !passes(first+passingMax-1) || passes(first+passingMax) {
+		t.Errorf("the page does not end after %d ms of passing over events", passingMax/actor.Millisecond)
 	}
 }
