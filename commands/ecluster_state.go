@@ -276,7 +276,7 @@ const (
 )
 
 // replicaState names the state of a bucket on one node. A replica that others follow is there,
-// even if its last report was older.
+// even if its last report was older. But for a moment they also follow one that has started anew, damaged or empty.
 func replicaState(c *event.Cluster, bucket, node int) string {
 	leads := c.Leaders[bucket].Leader == node
 	n := &c.Nodes[node]
@@ -296,9 +296,9 @@ func replicaState(c *event.Cluster, bucket, node int) string {
 	switch {
 	case !leads && b.Absent:
 		return stateVoteless
-	case leads && errors.Is(b.Err, event.ErrUnavailable):
+	case leads && errors.Is(b.Err, event.ErrUnavailable) && b.Damaged == 0 && !b.Voteless:
 		return stateOK
-	case !leads && b.Err == nil && b.Voteless:
+	case b.Err == nil && b.Voteless:
 		return stateVoteless
 	case b.Err == nil && b.Mending:
 		return stateMending

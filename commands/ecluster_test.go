@@ -129,3 +129,17 @@ func TestECluster_State(t *testing.T) {
 		}
 	}
 }
+
+// For a moment, the others follow a leader that has started anew. An operator who took it for well might stop the next.
+func TestReplicaState_LeaderThatHasStartedAnew(t *testing.T) {
+	f := func(want string, b event.BucketState) {
+		t.Helper()
+		if got := replicaState(clusterOfOne([]event.BucketState{b}), 0, 0); got != want {
+			t.Errorf("%+v is %s, want %s", b, got, want)
+		}
+	}
+	f(stateOK, event.BucketState{Served: true, Err: event.ErrUnavailable}) // a report from before its election
+	f(stateUnavailable, event.BucketState{Err: event.ErrUnavailable, Damaged: 1})
+	f(stateUnavailable, event.BucketState{Served: true, Err: event.ErrUnavailable, Voteless: true})
+	f(stateVoteless, event.BucketState{Served: true, Voteless: true})
+}
