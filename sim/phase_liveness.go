@@ -51,7 +51,8 @@ var outages = []outage{
 		m.eachLink(func(from, to int) { m.w.net.CutBulk(from, to, until) })
 	}},
 	{"has thin links", func(m *machine, until actor.Instant) {
-		if m.w.knobs.AppendTimeout >= 10*actor.Second { // else the seconds that they cost are too long for any append
+		// The seconds that they cost are too long for short time-outs, and the bound leaves out the time to catch up.
+		if m.w.knobs.AppendTimeout >= 10*actor.Second && !slices.ContainsFunc(m.w.healthy(), (*machine).lags) {
 			m.eachLink(func(from, to int) { m.w.net.Thin(from, to, until, 1) })
 		}
 	}},
@@ -135,6 +136,16 @@ func (m *machine) hasCaughtUp() bool {
 		}
 	}
 	return m.bootID == m.disk.Boot()
+}
+
+// lags says whether the node is down, or lacks more entries of a bucket than may just be on their way.
+func (m *machine) lags() bool {
+	for i, b := range m.w.model.buckets {
+		if m.holds(i) && m.log(i).shown()+8 < uint64(len(b.entries)) {
+			return true
+		}
+	}
+	return !m.up()
 }
 
 // healthy returns the members that are not in the minority.
