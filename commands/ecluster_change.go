@@ -56,7 +56,8 @@ func recoveryLines(nodes []int, recovered []event.Recovery) (lines []string) {
 		lines = append(lines, line)
 	}
 	if len(recovered) == 0 {
-		return append(lines, "lost: nothing, since each bucket has kept its majority")
+		return append(lines, "lost: nothing by this command, since each bucket has kept its majority; what ECLUSTER "+
+			"ACCEPT-LOSS has given up stays lost")
 	}
 	return append(lines, "lost: whatever was acknowledged behind these events. Their versions and sequences are given "+
 		"again, and readers whose position is behind them get WRONGPOS. Deletions among what is lost are undone: repeat "+

@@ -216,7 +216,12 @@ func (m *mender) mend(id event.BucketID) (again bool, err error) {
 	} else {
 		m.hooks.Sometimes("node: lost end of log mended")
 	}
-	m.hooks.Observe(&event.Mended{Bucket: id, What: what + "; the other nodes know what is missing"})
+	if m.isAccepted(id) {
+		what += "; acknowledged events may be lost, as ECLUSTER ACCEPT-LOSS has allowed"
+	} else {
+		what += "; the other nodes know what is missing"
+	}
+	m.hooks.Observe(&event.Mended{Bucket: id, What: what})
 	err = m.store.Reopen(id, func() error { return m.writeState(id, st) })
 	return err != nil, err
 }
