@@ -51,24 +51,28 @@ func (m *mender) committed(d *inspect.Damage, parts []inspect.Part) ([]inspect.P
 			return nil, err
 		}
 	}
-	if older, err := m.isOlder(parts); err != nil || older {
+	if older, err := m.isOlder(d, parts); err != nil || older {
 		return nil, err
 	}
 	return parts, nil
 }
 
-// isOlder says whether a later term has written other entries than the copy has in parts: a disk may have put one of
-// their frames in a wrong place. It looks at the files as they were, since that place may be mended already.
-func (m *mender) isOlder(parts []inspect.Part) (bool, error) {
+// isOlder says whether a later term has written other entries than the copy has in parts: the entry before the damage
+// is of that term, or a disk has put one of their frames in a wrong place. It looks at the files as they were, since
+// that place may be mended already.
+func (m *mender) isOlder(d *inspect.Damage, parts []inspect.Part) (bool, error) {
+	before := inspect.Part{Segment: d.Segment, First: d.First - 1, Run: inspect.Run{Last: d.First - 1}}
+	reached, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, before)
+	if err != nil {
+		return false, err
+	}
 	for _, p := range parts {
 		ours, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, p)
 		if err != nil {
 			return false, err
 		}
-		if ours == 0 {
-			continue
-		}
-		if theirs, err := inspect.HighestTerm(m.o.From, m.identity, m.bucket, p); err != nil || ours > theirs {
+		theirs, err := inspect.HighestTerm(m.o.From, m.identity, m.bucket, p)
+		if err != nil || ours > theirs || p.To > p.From && reached > theirs {
 			return true, err
 		}
 	}

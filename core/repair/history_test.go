@@ -52,3 +52,32 @@ func TestRepair_OlderEnd(t *testing.T) {
 	f(segment.Entry{Kind: segment.Empty, Term: 2, Index: 4}, 3, 1)
 	f(last.Entry, 4, 0) // the log has not gone on in another way
 }
+
+// TestRepair_LaterTermBeforeTheEnd: the log has lost its end and gone on with a new entry 2. The backup is damaged just
+// there, so that only the terms show that its later entries don't belong behind that one.
+func TestRepair_LaterTermBeforeTheEnd(t *testing.T) {
+	s, err := storetest.New(1, 1, 4)
+	if err == nil {
+		err = errors.Join(s.Append(4, 50), s.SaveCommits(), s.Close())
+	}
+	id, _, idErr := core.ReadIdentity(s.FS)
+	data, readErr := s.FS.ReadFile(first)
+	if err = errors.Join(err, idErr, readErr); err != nil {
+		t.Fatal(err)
+	}
+	backup, seed, at := copyOf(t, s.FS), segment.Seed(id.Salt, 0, 1), int64(segment.HeaderSize)
+	var f segment.Frame
+	for ; f.Entry.Index != 2; at += segment.FrameAlign {
+		f, _ = segment.DecodeFrame(seed, data[at:])
+	}
+	at -= segment.FrameAlign
+	end, _ := segment.AppendFrame(nil, seed, f.PrevCRC, segment.Entry{Kind: segment.Empty, Term: 2, Index: 2})
+	st := segment.EncodeState(segment.Seed(id.Salt, 0, 0), segment.State{Term: 2, Vote: 1, Commit: 2})
+	if err := errors.Join(s.FS.Corrupt(state, 0, st), s.FS.Corrupt(first, at, make([]byte, int64(len(data))-at)),
+		s.FS.Corrupt(first, at, end), backup.Corrupt(first, at, make([]byte, f.Size))); err != nil {
+		t.Fatal(err)
+	}
+	if p := apply(t, s.FS, backup); len(p.Actions) > 0 || len(p.Left) == 0 {
+		t.Errorf("the repair does %+v, and leaves %+v", p.Actions, p.Left)
+	}
+}
