@@ -29,6 +29,7 @@ type Disk struct {
 	losses      []Loss              // by bucket
 	inflated    map[string]inflated // by segment
 	atStart     []map[string][]byte // by bucket: the files of a corrupt one as the present life of the node found them
+	unredone    []map[string][]byte // the same before the journal is redone
 }
 
 // Options say what a Disk has to know of the simulation, and whom it tells.
@@ -48,7 +49,8 @@ type Options struct {
 // New returns a disk that nothing has damaged yet.
 func New(files *vfs.Mem, o Options) *Disk {
 	return &Disk{Mem: files, o: o, inflated: make(map[string]inflated),
-		losses: make([]Loss, o.Buckets), atStart: make([]map[string][]byte, o.Buckets)}
+		losses: make([]Loss, o.Buckets), atStart: make([]map[string][]byte, o.Buckets),
+		unredone: make([]map[string][]byte, o.Buckets)}
 }
 
 // Loss returns what damage may cost a bucket. It changes with the damage.

@@ -16,6 +16,14 @@ import (
 func (d *Disk) Changed(bucket int) bool {
 	ofIndex := func(name string, _ []byte) bool { return strings.Contains(name, index.Ext) }
 	before, after := maps.Clone(d.atStart[bucket]), d.Files(bucket)
+	for name := range before { //det:ok each is judged alone
+		// A start notes what a damaged journal may have lost only if the machine has restarted.
+		data, was := d.unredone[bucket][name]
+		if now, is := after[name]; !strings.HasSuffix(name, ".seg") && is == was && bytes.Equal(now, data) {
+			delete(before, name)
+			delete(after, name)
+		}
+	}
 	maps.DeleteFunc(before, ofIndex)
 	maps.DeleteFunc(after, ofIndex)
 	return !maps.EqualFunc(before, after, bytes.Equal)
