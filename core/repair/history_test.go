@@ -10,9 +10,9 @@ import (
 	"sierradb/core/storetest"
 )
 
-// TestRepair_OlderEnd: the backup has a last entry that damage has cost the log since. The disk has written the entry
-// that took its index to a wrong place, where it shows that the one of the backup is not what is missing.
-func TestRepair_OlderEnd(t *testing.T) {
+// fourEntries returns a closed store with four committed entries, its identity, and the bytes of its segment.
+func fourEntries(t *testing.T) (*storetest.Store, core.Identity, []byte) {
+	t.Helper()
 	s, err := storetest.New(1, 1, 4)
 	if err == nil {
 		err = errors.Join(s.Append(4, 50), s.SaveCommits(), s.Close())
@@ -22,6 +22,13 @@ func TestRepair_OlderEnd(t *testing.T) {
 	if err = errors.Join(err, idErr, readErr); err != nil {
 		t.Fatal(err)
 	}
+	return s, id, data
+}
+
+// TestRepair_OlderEnd: the backup has a last entry that damage has cost the log since. The disk has written the entry
+// that took its index to a wrong place, where it shows that the one of the backup is not what is missing.
+func TestRepair_OlderEnd(t *testing.T) {
+	s, id, data := fourEntries(t)
 	backup, seed := copyOf(t, s.FS), segment.Seed(id.Salt, 0, 1)
 	var last segment.Frame
 	var at []int64 // of the frames
@@ -56,15 +63,7 @@ func TestRepair_OlderEnd(t *testing.T) {
 // TestRepair_LaterTermBeforeTheEnd: the log has lost its end and gone on with a new entry 2. The backup is damaged just
 // there, so that only the terms show that its later entries don't belong behind that one.
 func TestRepair_LaterTermBeforeTheEnd(t *testing.T) {
-	s, err := storetest.New(1, 1, 4)
-	if err == nil {
-		err = errors.Join(s.Append(4, 50), s.SaveCommits(), s.Close())
-	}
-	id, _, idErr := core.ReadIdentity(s.FS)
-	data, readErr := s.FS.ReadFile(first)
-	if err = errors.Join(err, idErr, readErr); err != nil {
-		t.Fatal(err)
-	}
+	s, id, data := fourEntries(t)
 	backup, seed, at := copyOf(t, s.FS), segment.Seed(id.Salt, 0, 1), int64(segment.HeaderSize)
 	var f segment.Frame
 	for ; f.Entry.Index != 2; at += segment.FrameAlign {
