@@ -191,9 +191,9 @@ func (d *Dealer) route(env *actor.Env) {
 	d.waiting = nil
 	for _, e := range waiting {
 		switch {
+		case e.visit != nil && !d.serves(e.visit): // its dealer will find out who leads
 		case d.leads():
 			d.serve(env, e)
-		case e.visit != nil: // its dealer will find out who leads
 		case d.lead.Leader >= 0:
 			d.forward(env, e)
 		case d.lead.For >= leaderlessMax:
@@ -202,9 +202,7 @@ func (d *Dealer) route(env *actor.Env) {
 			d.waiting = append(d.waiting, e)
 		}
 	}
-	if !d.leads() {
-		d.visits = nil
-	}
+	d.visits = slices.DeleteFunc(d.visits, func(v *visit) bool { return !d.serves(v) })
 }
 
 // serve takes an errand to its table.

@@ -268,12 +268,33 @@ func TestVisit_EachAskOnceAndInOrder(t *testing.T) {
 	}
 }
 
+func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
+	r := newRig(t)
+	r.home.Term = 4
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Group = r.group.ID
+	talk := wire.Talk{Conversation: 7, Floor: 1, Numbers: []uint64{1}, Asks: []wire.GroupAsk{fail}, Term: 4}
+	if r.tell(ID(0), actor.Received, talk.Encode()); len(r.sent) != 1 {
+		t.Fatalf("answered %+v, want one answer", r.sent)
+	}
+	r.pass(2 * saveEvery)
+	r.home.Term = 5
+	r.startDealer(ID(0))
+	fail.Time = 60 * actor.Second
+	r.ask(fail)
+	r.tell(ID(0), actor.Received, talk.Encode())
+	r.deal() // the first failure had no delay, and must not end that of the second
+}
+
 func TestCall_ToALeaderThatIsSilent(t *testing.T) {
 	r := newRig(t)
-	r.home.Leader = 1
+	r.home.Leader, r.home.Term = 1, 4
 	deal, ack := r.ask(dealing(1)), r.ask(about(wire.OpAck, event.Dealt{}))
 	if r.pass(resendEvery + tickEvery); len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1, 2}) {
 		t.Errorf("sent %+v, want each ask, and then both again", r.sent)
+	}
+	if r.sent[0].Term != 4 {
+		t.Errorf("sent %+v, want it to name the term", r.sent[0])
 	}
 	if r.pass(timeout); !errors.Is(deal.Answer.Err, event.ErrUnavailable) || !errors.Is(ack.Answer.Err, event.ErrTimeout) {
 		t.Errorf("answered %v and %v, want the outcome of the acknowledgement unknown", deal.Answer.Err, ack.Answer.Err)

@@ -61,7 +61,7 @@ type call struct {
 
 func (d *Dealer) forward(env *actor.Env, e *Errand) {
 	if d.call == nil {
-		talk := wire.Talk{Conversation: env.Rand.Uint64(), Floor: 1}
+		talk := wire.Talk{Conversation: env.Rand.Uint64(), Floor: 1, Term: d.lead.Term}
 		d.call = &call{outbox: outbox{node: uint32(d.lead.Leader), talk: talk}, heard: env.Now}
 	}
 	c := d.call
@@ -88,7 +88,12 @@ type visit struct {
 	floor, next uint64             // asks below floor are forgotten, those below next are taken
 	asks        map[uint64]*Errand // by number, with their answers
 	heard       actor.Instant
+	term        uint64 // that the asks are for; 0 if their node is too old to say
 }
+
+// serves says whether this node may carry out the asks of a visit. A node forgets its visits with the lead, so only the
+// term keeps it from carrying out a repeated ask a second time when it leads again.
+func (d *Dealer) serves(v *visit) bool { return d.leads() && (v.term == d.lead.Term || v.term == 0) }
 
 func (v *visit) say(e *Errand) {
 	v.talk.Answers = append(v.talk.Answers, e.Answer)
@@ -103,7 +108,7 @@ func (d *Dealer) receive(env *actor.Env, node uint32, t *wire.Talk) {
 	i := slices.IndexFunc(d.visits, func(v *visit) bool { return v.talk.Conversation == t.Conversation && v.node == node })
 	if i < 0 {
 		box := outbox{node: node, talk: wire.Talk{Conversation: t.Conversation, IsAnswer: true}}
-		i, d.visits = len(d.visits), append(d.visits, &visit{outbox: box, asks: make(map[uint64]*Errand)})
+		i, d.visits = len(d.visits), append(d.visits, &visit{outbox: box, asks: make(map[uint64]*Errand), term: t.Term})
 	}
 	v := d.visits[i]
 	if v.heard = env.Now; t.Floor > v.floor {

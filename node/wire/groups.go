@@ -59,6 +59,7 @@ type Talk struct {
 	Numbers      []uint64
 	Asks         []GroupAsk    // by index in Numbers, or else
 	Answers      []GroupAnswer // the same
+	Term         uint64        // of asks: the term of the leader that they are for; 0 before version 6
 }
 
 // Encode returns the message.
@@ -72,6 +73,9 @@ func (t *Talk) Encode() []byte {
 			item = appendGroupAsk(item, &t.Asks[i])
 		}
 		b = varint.AppendBytes(b, item)
+	}
+	if t.Term > 0 {
+		b = varint.Append(b, t.Term)
 	}
 	return b
 }
@@ -91,6 +95,9 @@ func DecodeTalk(b []byte) (t Talk, err error) {
 		if item.Bad {
 			return t, ErrMalformed
 		}
+	}
+	if len(r.Rest) > 0 {
+		t.Term = r.Uint()
 	}
 	return t, r.end()
 }

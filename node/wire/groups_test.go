@@ -29,6 +29,7 @@ var talks = []struct {
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
 		State: event.GroupState{Lag: 1, Oldest: 2, Age: 9},
 	}}}, "010500010c040000000001020000000009"},
+	{Talk{Conversation: 5, Floor: 2, Term: 3}, "0005020003"},
 }
 
 func TestTalk(t *testing.T) {
