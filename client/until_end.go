@@ -43,7 +43,8 @@ func (c *Client) readUntilEnd(ctx context.Context, what *Selection, at string, y
 		if len(what.streams) == 1 {
 			cmd = what.streams[0].read(at)
 		}
-		v, err := ask(ctx, cmd.word("COUNT").word(strconv.Itoa(pageDefault)))
+		// With BLOCK, a node answers in time however many trimmed events it has to pass over.
+		v, err := ask(ctx, cmd.word("COUNT").word(strconv.Itoa(pageDefault)).word("BLOCK").word("1"))
 		if errors.Is(err, ErrNoPerm) && len(what.streams) > 1 {
 			if err = c.subscribeUntilEnd(ctx, ask, what, at, yield); err == nil {
 				return

@@ -25,9 +25,9 @@ var notesFilter = []string{
 	"With PREFIX or EVENTS, the node passes over other events, and the position moves on behind them. " +
 		"Such a position goes with the same PREFIX and EVENTS only, since it says nothing of the rest: " +
 		"other reads get INVALIDARG. That of a read without them goes with any.",
-	"A page of EPREAD ends when it has passed over some 30 MB, or for 5 seconds, also with BLOCK. So it may have no " +
-		"event although has_more is true, and has_more may be true although no further event is wanted: go on until " +
-		"it is false. " +
+	"A page of EPREAD ends when it has passed over some 30 MB; a trimmed event counts as 256 bytes. With BLOCK, however " +
+		"short, it also ends after 5 seconds of passing over events. So a page may have no event although has_more is " +
+		"true, and has_more may be true although no further event is wanted: go on until it is false. " +
 		"From a sequence on, the map has next_sequence in place of a position.",
 	"The cursor of EPSUB is always a counter then, and FROM 0 and LATEST count as positions. " +
 		"When a position has moved without an event, the push passed follows within a tenth of a second, " +

@@ -12,8 +12,9 @@ const (
 	// passedMax is how many bytes of events a page passes over. It ends then, so that its client keeps what is gained,
 	// and is answered within its time-out however rare the wanted events are.
 	passedMax = 32 << 20
-	// passingMax is for how long it does so. Trimmed events come without their content, whose size is therefore unknown,
-	// but cost as much to read.
+	// passingMax is for how long a page with BLOCK does so. Trimmed events come without their content, whose size is
+	// therefore unknown, but cost as much to read. Without BLOCK there is no such limit: released Go clients, which
+	// never send it, take an empty page with has_more for an error.
 	passingMax = 5 * actor.Second
 	// passedEach is what an event counts in that, beyond its content.
 	passedEach = 256
@@ -45,7 +46,7 @@ func (p *page) pass(env *actor.Env, ev *event.Event) bool {
 	if p.passed == 0 {
 		p.passesUntil = env.Now + passingMax
 	}
-	if p.taken == max(p.Limit, 0) || p.hasMoved() && (p.passed >= passedMax || env.Now >= p.passesUntil ||
+	if p.taken == max(p.Limit, 0) || p.hasMoved() && (p.passed >= passedMax || p.Wait && env.Now >= p.passesUntil ||
 		p.passed > 0 && env.Hooks.Buggify("page/pass-few")) {
 		p.full = true
 		return false

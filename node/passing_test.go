@@ -127,12 +127,14 @@ func TestFromTime(t *testing.T) {
 
 // Trimmed events come without their content, so only the time shows how much a page has read.
 func TestPage_EndsAfterPassingForLong(t *testing.T) {
-	p := &page{Query: &event.Query{Pull: new(event.Pull)}}
-	p.Limit = 1
-	passes := func(at actor.Instant) bool {
-		return p.pass(&actor.Env{Now: at, Hooks: actor.NoHooks{}}, &event.Event{Fate: event.Trimmed})
-	}
-	if first := 100 * actor.Second; !passes(first) || !passes(first+passingMax-1) || passes(first+passingMax) {
-		t.Errorf("the page does not end after %d ms of passing over events", passingMax/actor.Millisecond)
+	for _, blocks := range []bool{true, false} {
+		p := &page{Query: &event.Query{Pull: new(event.Pull), Wait: blocks}}
+		p.Limit = 1
+		passes := func(at actor.Instant) bool {
+			return p.pass(&actor.Env{Now: at, Hooks: actor.NoHooks{}}, &event.Event{Fate: event.Trimmed})
+		}
+		if first := 100 * actor.Second; !passes(first) || !passes(first+passingMax-1) || passes(first+passingMax) == blocks {
+			t.Errorf("BLOCK is %t: only a page with BLOCK must end by the time, and not before it is up", blocks)
+		}
 	}
 }

@@ -45,7 +45,8 @@ export async function* behind<E extends Events>(ask: Ask, position = '', what: F
     at = await positionAt(ask, ['EPREAD', stream.includes(',') ? '*' : `{${stream}},{${stream}}`], '0');
   }
   for (let more = true; more || !untilEnd; ) {
-    const reply: Page = await ask(...read, 'FROM', at, 'COUNT', page, ...only, ...(untilEnd ? [] : ['BLOCK', 2000]));
+    // With BLOCK, a node answers in time however many trimmed events it has to pass over.
+    const reply: Page = await ask(...read, 'FROM', at, 'COUNT', page, ...only, 'BLOCK', untilEnd ? 1 : 2000);
     more = reply.has_more;
     for (const [i, e] of reply.events.entries()) {
       at = e.position!.toString();

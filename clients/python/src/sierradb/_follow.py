@@ -65,7 +65,8 @@ def follow(
             place = (yield from ask([*what, "FROM", *place.split(), "COUNT", 0]))[b"position"].decode()
         elif stream is not None and str(place).isdecimal():
             place = (yield from _since(ask, stream, int(place))).decode()
-        options = ["COUNT", PAGE, *only] if until_end else ["COUNT", PAGE, *only, "BLOCK", WAIT]
+        # With BLOCK, a node answers in time however many trimmed events it has to pass over.
+        options = ["COUNT", PAGE, *only, "BLOCK", 1 if until_end else WAIT]
         while True:
             page = yield from ask([*what, "FROM", place, *options], waits=not until_end)
             last = len(page[b"events"]) - 1  # has_more does not say that another event comes
