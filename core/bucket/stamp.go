@@ -40,6 +40,9 @@ func (b *Bucket) findStamps() error {
 	}
 	for i, step := b.applied, uint64(1); i > 0 && b.stored == 0; i -= min(i, step) {
 		e, err := b.Entry(i)
+		if err != nil { // a bad read must not make stamps go back
+			e, err = b.Entry(i)
+		}
 		if err == nil && e.Kind != segment.Transaction {
 			continue
 		}

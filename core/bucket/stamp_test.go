@@ -4,12 +4,14 @@ import (
 	"errors"
 	"testing"
 
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/vfs"
 )
 
-// TestStored_BehindDamage: without any stamp, a clock that is years behind would date the next events.
-func TestStored_BehindDamage(t *testing.T) {
+// stampedLog returns a closed bucket and its last transaction, which has the stamp 3000 and is skipped by recovery.
+func stampedLog(t *testing.T) (*forgetful, segment.Position) {
 	f := newForgetful(t)
 	f.record(trim("a", 1))
 	for _, stored := range []int64{2000, 3000} {
@@ -22,8 +24,31 @@ func TestStored_BehindDamage(t *testing.T) {
 	syncAll(t, f.fs, f.Bucket)
 	must(t, errors.Join(f.Apply(noop), f.SaveState(segment.State{Term: 1, Commit: noop.Index}, true), f.Close()))
 	must(t, openIndexed(t, f.fs).Close())
+	return f, at
+}
+
+// TestStored_BehindDamage: without any stamp, a clock that is years behind would date the next events.
+func TestStored_BehindDamage(t *testing.T) {
+	f, at := stampedLog(t)
 	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
 	if f.Bucket = openIndexed(t, f.fs); f.Stored() != 2000 {
 		t.Errorf("the latest stamp is %d, expected that of the last whole entry", f.Stored())
+	}
+}
+
+func TestStored_AfterABadRead(t *testing.T) {
+	o := options
+	o.TableEvents = 1000
+	for read := 1; ; read++ {
+		f, _ := stampedLog(t)
+		var reads vfs.Counter
+		bad := vfs.On(vfs.OpRead).Nth(read, vfs.Verdict{Shift: 512})
+		b, err := bucket.Open(vfs.Inject(f.fs, vfs.All(&reads, bad)), dir, o)
+		if err == nil && b.Stored() != 3000 {
+			t.Errorf("after bad read %d the latest stamp is %d", read, b.Stored())
+		}
+		if reads.Kinds[vfs.OpRead] < read {
+			return
+		}
 	}
 }
