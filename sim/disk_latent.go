@@ -181,6 +181,12 @@ type unsyncedWrite struct {
 
 // keepWrite remembers what a write replaces, if a fault waits for a write.
 func (m *machine) keepWrite(op vfs.Op) {
+	if op.Kind == vfs.OpSync && len(m.unsynced) > 0 { // no single lost write brings back what a synced cut has removed
+		data, _ := m.disk.ReadFile(op.Name)
+		m.unsynced = slices.DeleteFunc(m.unsynced, func(wr unsyncedWrite) bool {
+			return wr.name == op.Name && wr.off+int64(len(wr.old)) > int64(len(data))
+		})
+	}
 	if len(m.writeFaults) == 0 || op.Kind != vfs.OpWrite || op.Size == 0 {
 		return
 	}

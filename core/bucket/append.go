@@ -59,15 +59,16 @@ func (b *Bucket) append(entries []segment.Entry) error {
 		return err
 	}
 	if replaces {
+		b.replacing = true
 		if err := b.truncateFrom(first); err != nil {
 			return err
 		}
 		b.opts.Hooks.Sometimes("log truncated")
 	}
-	// The old frames go first. If the disk then puts those that replace them somewhere else, it can be seen that
-	// they are missing. Otherwise the old ones would still stand there, whole, and would count as committed
-	// because later frames say that their numbers are.
 	if err := b.trimStale(); err != nil {
+		return err
+	}
+	if err := b.syncCut(); err != nil {
 		return err
 	}
 	if err = b.reserveAhead(entries); err == nil {
@@ -80,6 +81,19 @@ func (b *Bucket) append(entries []segment.Entry) error {
 		}
 	}
 	return err
+}
+
+// syncCut makes it durable that replaced frames are gone, before others are written in their place. If the disk then
+// loses or misplaces the new ones, it can be seen that they are missing. Otherwise the old ones would still stand there,
+// whole, and would count as committed because later frames say that their numbers are.
+func (b *Bucket) syncCut() error {
+	if n := len(b.segs); b.replacing && n > 0 {
+		if err := b.segs[n-1].file.Sync(); err != nil {
+			return fmt.Errorf("sync the cut of %s: %w", b.segs[n-1].reader.Name(), err)
+		}
+	}
+	b.replacing = false
+	return nil
 }
 
 // takeBack removes the entries from index first on. What a shortage keeps from being deleted is deleted before anything

@@ -79,6 +79,7 @@ type Bucket struct {
 	segs       []*logFile // in order
 	prepared   []*logFile // empty segments that Reserve has created
 	doomed     []*logFile // segments that are to be deleted before anything else is written, see removeDoomed
+	replacing  bool       // entries were cut off to be replaced, and that is not synced yet
 	lowOnSpace bool       // see LowOnSpace
 	dirDirty   bool       // a file was created or removed since the last call of Unsynced
 	unsynced   uint64     // index of the first entry written since the last call of Unsynced, 0 for none

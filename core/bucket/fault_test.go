@@ -128,7 +128,7 @@ func TestAppend_ReplacedIsGone(t *testing.T) {
 	if err := b.Append(batch); !errors.Is(err, vfs.ErrIO) {
 		t.Fatal(err)
 	}
-	must(t, b.Close())
+	fs.CutKeeping(func(int) bool { return false })
 	prefixOf(t, open(t, fs), log[:3])
 }
 
