@@ -286,6 +286,10 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	case r.enoughAnswers():
 		a.forgotten = r.longestAnswer()
 	}
+	if r.log.IsWhole() && r.log.Applied() == r.log.LastIndex() && !r.logEnd().isBefore(end) {
+		// That node holds no change that was lost here. It may lack the one that took its vote, and never say so.
+		r.noteNewcomer(env, node, 0)
+	}
 	r.recall(env)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/node/wire"
 	"sierradb/sim/mutants"
 )
 
@@ -149,6 +150,20 @@ func TestAmnesia_OnlyVoterWaitsForSilentNode(t *testing.T) {
 	c.isolate(2, true)
 	c.crash(0, true, true)
 	wantWayOut(t, c, 2)
+}
+
+// A node that has missed the change which took its vote says only where its log ends.
+func TestAmnesia_OnlyVoterBesideFormerVoter(t *testing.T) {
+	c := leftAlone(t)
+	c.isolate(2, true)
+	c.crash(0, true, true)
+	c.pass(2 * electTicks)
+	r := c.nodes[0].replica
+	end := wire.End{Nonce: r.readNonce, Replica: c.nodes[2].replica.ID(), Term: 1, Index: 1}
+	c.turn(0, actor.Event{Kind: actor.Received, Token: 2, Body: end.Encode()})
+	if c.pass(10 * electTicks); !r.isLeader {
+		t.Errorf("node 0 does not lead: %+v", r.State(c.nodes[0].env.Now))
+	}
 }
 
 // A damaged journal leaves such a note. The answers of nodes without a vote can't show that nothing is missing.

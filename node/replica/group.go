@@ -23,7 +23,7 @@ type group struct {
 	// hadOthers says that the replica had others when this life began, and may have lost the change that
 	// added them.
 	hadOthers bool
-	newcomers []uint32 // nodes that have said in this life that they have no vote
+	newcomers []uint32 // nodes whose answers in this life show that they have no vote
 	// restoredAt is the last term of a lost cluster that the store was restored from. Its members don't count.
 	restoredAt uint64
 	left       []uint64 // ids that the log has named, and names no more
