@@ -186,7 +186,7 @@ func (b *Bucket) markOf(p event.PartitionID, key event.StreamKey, v event.Versio
 }
 
 // firstBehind returns the first version from lo on that stands behind a mark, or hi if none below that does. After an
-// error it is lo.
+// error it may be too low.
 func (b *Bucket) firstBehind(
 	p event.PartitionID, key event.StreamKey, lo, hi event.Version, mark forget.Mark,
 ) (_ event.Version, failed error) {
@@ -199,10 +199,7 @@ func (b *Bucket) firstBehind(
 	if n > 0 && isBehind(n-1) { // most often none is
 		n = sort.Search(n-1, isBehind)
 	}
-	if failed != nil {
-		return lo, failed
-	}
-	return lo + event.Version(n), nil
+	return lo + event.Version(n), failed
 }
 
 // firstBelow returns the first version of a stream that is kept, or limit if none below that is.
