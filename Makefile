@@ -25,8 +25,9 @@ release: ## build archives for Linux and macOS into bin/release, with checksums 
 	@GO=$(GO) deploy/release
 
 # Many tests wait for a server or a timer, so more packages run at once than two cores would get by default.
+# The compiler is a tenth faster with GOGC=400; the tests run without it.
 test: ## test every package, a real server and some seeds, without the heavy tests
-	$(GO) test -short -count=1 -vet=off -p 4 ./...
+	GOGC=400 $(GO) test -short -tags short -count=1 -vet=off -p 4 -exec 'env -u GOGC' ./...
 
 test-all: ## run all tests in full (several minutes)
 	$(GO) test -count=1 -timeout 20m ./...

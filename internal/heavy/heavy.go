@@ -2,7 +2,7 @@
 // all of them in full. Only tests use this package.
 //
 // A test is heavy if it takes more than about a second of processor time, builds a program other than the server, or
-// waits for seconds.
+// waits for seconds. A test file that is slow to compile has the build constraint "!short" instead.
 package heavy
 
 import "testing"

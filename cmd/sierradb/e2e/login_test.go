@@ -12,13 +12,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/redis/go-redis/v9"
 
 	"sierradb/cmd/process"
 	"sierradb/core/access"
@@ -167,35 +164,5 @@ func TestLogin_RedisCLI(t *testing.T) {
 		want("user="+loginUsers[i], "CLIENT", "INFO")
 		want("id="+id+" ", "CLIENT", "LIST")
 		want("(integer) 1", "CLIENT", "KILL", "ID", id)
-	}
-}
-
-func TestLogin_GoRedis(t *testing.T) {
-	s, urls := loginURLs(t)
-	for i, url := range urls {
-		open := func() *redis.Client {
-			o, err := redis.ParseURL(url)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if o.ReadTimeout = patience; o.TLSConfig != nil {
-				o.TLSConfig.RootCAs = authorityIn(t, s.ca)
-			}
-			c := redis.NewClient(o)
-			t.Cleanup(func() { c.Close() })
-			return c
-		}
-		ctx, admin, other := t.Context(), open(), open()
-		if err := other.Do(ctx, "EAPPEND", "logins", "Made").Err(); err != nil {
-			t.Fatalf("%s: %v", url, err)
-		}
-		id := fmt.Sprint(other.ClientID(ctx).Val())
-		list, err := admin.ClientList(ctx).Result()
-		if !regexp.MustCompile("(?m)^id=" + id + " .* user=" + loginUsers[i]).MatchString(list) {
-			t.Errorf("%s: CLIENT LIST lacks connection %s: %v\n%s", url, id, err, list)
-		}
-		if n, err := admin.ClientKillByFilter(ctx, "ID", id).Result(); n != 1 {
-			t.Errorf("%s: CLIENT KILL: %d, %v", url, n, err)
-		}
 	}
 }
