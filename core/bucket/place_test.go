@@ -164,3 +164,15 @@ func TestBehind_SamePlace(t *testing.T) {
 	}
 	must(t, b.Close())
 }
+
+// TestBehind_FileIsGone: a reader whose position is in a file that is gone must hear of the events that it misses.
+func TestBehind_FileIsGone(t *testing.T) {
+	fs, _, _ := written(t, 40, 40, 300, true)
+	must(t, fs.Remove(dir+"/0000000002.seg"))
+	b := open(t, fs)
+	reader := event.Place{Segment: 2, Offset: options.SegmentSize / 2}
+	if end, ok := b.Behind(b.Holes()[0].Damage(), reader); !ok || end.Compare(reader) <= 0 {
+		t.Errorf("the hole ends at %+v, before the reader at %+v", end, reader)
+	}
+	must(t, b.Close())
+}

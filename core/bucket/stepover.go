@@ -60,7 +60,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 				b.report.Derived = append(b.report.Derived, s.reader.Name())
 			}
 			s.end = off
-			r.lose(f.Entry.Index-1, f.PrevCRC, f.Entry.Term)
+			r.lose(f.Entry.Index-1, f.PrevCRC, f.Entry.Term, off)
 			return true, nil
 		}
 	}
@@ -129,15 +129,15 @@ func (r *recovery) provenBefore(s *logFile, next int64) (uint64, error) {
 }
 
 // lose gives up the entries up to last. The next one has the term given and refers to the frame
-// with checksum crc.
-func (r *recovery) lose(last uint64, crc uint32, term uint64) {
+// with checksum crc. The lost frames stood before the offset end of the last segment.
+func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 	b := r.b
 	first := b.lastIndex + 1
 	if last >= first {
 		s := b.segs[len(b.segs)-1]
 		b.addHole(event.Hole{Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset,
 			Reason: r.hole.reason.Error(), First: first, Last: last,
-			Behind: beforeFrame(s, s.end), Accepted: r.accepted.Has(first, last)})
+			Behind: beforeFrame(s, end&^(segment.FrameAlign-1)), Accepted: r.accepted.Has(first, last)})
 		b.opts.Hooks.Observe(&event.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
 		b.opts.Hooks.Sometimes("recovery: stepped over damage")
 		for range last - b.lastIndex {
@@ -194,7 +194,8 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		}
 	} else {
 		if h.Base > b.lastIndex+1 {
-			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm)
+			// The file before may be cut or gone, and readers may have positions in the part that it lacks.
+			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
 		}
 		if !b.tableContinues(h.NextSequences, false) {
 			return false, errors.Join(damage(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"),
