@@ -75,15 +75,22 @@ func (w *World) plainHistory() *linear.History {
 		h.Landed = append(h.Landed, plain[ap.whichLanded()])
 	}
 	for _, req := range w.history {
-		if !req.Bad && req.Outcome == Done && req.Selection.Kind != 0 && req.Selection.Kind != event.ListStreams &&
-			req.Pulled == nil && !w.model.meetsDeleted(&req.Selection) {
-			h.Reads = append(h.Reads, plainRequest(req))
+		if req.Bad || req.Outcome != Done || req.Selection.Kind == 0 || req.Selection.Kind == event.ListStreams ||
+			req.Pulled != nil {
+			continue
+		}
+		if read := plainRequest(req); w.model.meetsDeleted(&req.Selection) {
+			h.Others = append(h.Others, slices.DeleteFunc(read.Events, func(e linear.Event) bool {
+				return e.Name == erasedName
+			})...)
+		} else {
+			h.Reads = append(h.Reads, read)
 		}
 	}
 	for _, p := range w.model.partitions {
 		for _, r := range p.records {
 			if r.isDeleted() {
-				h.Deleted = append(h.Deleted, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
+				h.Others = append(h.Others, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
 					Sequence: uint64(r.Sequence), Version: uint64(r.Version)})
 			}
 		}

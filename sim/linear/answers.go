@@ -61,7 +61,7 @@ func (p *Partition) addAppend(a *Append) {
 
 // addAnswer records an answer that changes nothing.
 func (p *Partition) addAnswer(r *Request, holds ...lengths) {
-	p.ops = append(p.ops, &operation{client: r.Client, call: r.Call, ret: r.Return, holds: holds})
+	p.ops = append(p.ops, &operation{request: r, client: r.Client, call: r.Call, ret: r.Return, holds: holds})
 }
 
 // wrongVersionAt returns the lengths at which WRONGVER is the right answer: the event

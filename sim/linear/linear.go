@@ -35,8 +35,9 @@ type History struct {
 	// that share the names the one that is in the log, else any.
 	Landed []*Append
 	Reads  []*Request // that were answered without an error
-	// Deleted has the events that no read at the end can show, with the names and places that they had.
-	Deleted []Event
+	// Others has the events that were deleted, with the names and places that they had, and those that only reads beside
+	// deleted ones have shown.
+	Others []Event
 }
 
 // Append is a transaction that a client wanted to append, with all attempts at it.
@@ -117,7 +118,7 @@ func Split(h *History) ([]*Partition, error) {
 	for p := range h.Partitions {
 		parts = append(parts, &Partition{seen: newSeen(event.PartitionID(p), h.Landed, h.Lost[p])})
 	}
-	for _, e := range h.Deleted {
+	for _, e := range h.Others {
 		if err := parts[e.Partition].add(&Request{Stringer: theLog{}}, e); err != nil {
 			return parts, err
 		}
@@ -142,7 +143,7 @@ func Split(h *History) ([]*Partition, error) {
 	return parts, nil
 }
 
-// theLog stands in messages for who has shown a deleted event.
+// theLog stands in messages for who has shown one of the other events.
 type theLog struct{}
 
 func (theLog) String() string { return "the log" }
@@ -198,6 +199,7 @@ func (p *Partition) Check(budget time.Duration) error {
 // operation is what porcupine orders: an append that landed, or an answer that holds
 // at some lengths of the partition.
 type operation struct {
+	request       *Request // of an answer
 	client        int
 	call, ret     uint64 // ticks; an append whose answer was lost returns never
 	first, events int    // of an append: where it landed, and how many
@@ -211,7 +213,7 @@ func (op *operation) String() string {
 	if op.events > 0 {
 		return fmt.Sprintf("an append of client %d at sequence %d", op.client, op.first)
 	}
-	return fmt.Sprintf("an answer to client %d that holds at lengths %v", op.client, op.holds)
+	return fmt.Sprintf("the answer to %v, which holds at lengths %v", op.request, op.holds)
 }
 
 // model is a partition as porcupine sees it.
