@@ -153,6 +153,36 @@ func TestDamage_WentOnBehind(t *testing.T) {
 	must(t, b.Close())
 }
 
+// TestDamage_MisplacedBehindTheEnd: entry 3 is lost, and the disk has put entry 4 behind entry 5. A start that went on
+// behind 4 would write what the next start cuts off. So it goes on at 5, or not at all if 4 may be uncommitted.
+func TestDamage_MisplacedBehindTheEnd(t *testing.T) {
+	for _, named := range []uint64{4, 3} { // the commit index in entry 5
+		fs, at := separateWrites(t, []int{900, 900, 900}, nil)
+		b, err := bucket.Open(fs, dir, roomy())
+		must(t, err)
+		log, err := b.Entries(nil, 1, 4, 1<<20)
+		must(t, err)
+		s := newScript(2, log)
+		last := []segment.Entry{s.txn(1, 4, 3, 1, 0), s.txn(1, 5, named, 1, 0)}
+		must(t, b.Append(last))
+		syncAll(t, fs, b)
+		must(t, b.Close())
+		from, to := offsetOf(t, fs, last[0]), offsetOf(t, fs, last[1])
+		data, err := fs.ReadFile(seg1)
+		must(t, err)
+		f, err := fs.Open(seg1, vfs.Write)
+		must(t, err)
+		_, err = f.WriteAt(data[from:to], to+1024)
+		must(t, errors.Join(err, f.Sync(), f.Close(), fs.Corrupt(seg1, at[2], make([]byte, to-at[2]))))
+		b, err = bucket.Open(fs, dir, roomy())
+		must(t, err)
+		if frozen := b.Frozen() != nil; frozen != (named == 3) || !frozen && b.LastIndex() != 5 {
+			t.Errorf("entry 5 names %d: frozen is %t, and the log ends at %d", named, frozen, b.LastIndex())
+		}
+		must(t, b.Close())
+	}
+}
+
 // TestDamage_MisplacedIntoZeros lets the disk put a small write into the payload of an earlier event, which is mostly
 // zeros. They look like the place of the events behind it, which were given up once. But the head of the damaged
 // event's frame says where the log goes on.

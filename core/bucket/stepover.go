@@ -3,6 +3,7 @@ package bucket
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"sierradb/core/event"
@@ -48,7 +49,10 @@ func (r *recovery) stepOver() (over bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		r.commitIndex = max(r.commitIndex, proven, again)
+		if proven = max(proven, again); proven > r.commitIndex {
+			r.commitIndex = proven // more frames qualify now, so the search begins again
+			return true, nil
+		}
 		if s.moved = s.moved || off > s.end && f.Entry.Index == b.lastIndex+1; s.moved && b.several() {
 			// Nothing is lost, but the frame belongs before its place: nothing from there on would stand where it does on other
 			// nodes.
@@ -109,10 +113,20 @@ func (r *recovery) isForeign(number uint64) (foreign bool, err error) {
 // there is none.
 func (r *recovery) nextFrame(s *logFile) (next segment.Frame, at int64, err error) {
 	want := r.b.lastIndex + 1
-	return r.scanner.Resume(s.end, want, r.b.lastTerm, r.b.lastCRC, func(off int64, index uint64) bool {
-		fits := s.full || index-want <= uint64((off-s.start)/segment.FrameMin)
-		return index-1 <= r.commitIndex && fits
-	})
+	resume := func(commit uint64) (segment.Frame, int64, error) {
+		return r.scanner.Resume(s.end, want, r.b.lastTerm, r.b.lastCRC, func(off int64, index uint64) bool {
+			fits := s.full || index-want <= uint64((off-s.start)/segment.FrameMin)
+			return index-1 <= commit && fits
+		})
+	}
+	if next, at, err = resume(r.commitIndex); err != nil || at == 0 || next.Entry.Index == want {
+		return next, at, err
+	}
+	// A later start knows a higher commit index. If that makes it go on elsewhere, it cuts off what this one writes.
+	if _, later, err := resume(math.MaxUint64); err != nil || later != at {
+		return segment.Frame{}, 0, err
+	}
+	return next, at, nil
 }
 
 // provenBefore returns up to which entry the damaged bytes before offset next of the last segment, or up to
