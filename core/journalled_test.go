@@ -127,6 +127,23 @@ var lossesOfAJournal = map[string]func(*testing.T, *vfs.Mem){
 	"missing": func(_ *testing.T, fs *vfs.Mem) { fs.Remove(journal.Name) },
 }
 
+func TestJournal_AdviceNamesTheOthers(t *testing.T) {
+	for name, lose := range lossesOfAJournal {
+		for _, nodes := range []int{1, 3} {
+			fs := cutOff(t, journalled(nodes))
+			lose(t, fs)
+			left, err := ReadJournal(fs, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			advice := left.Advice()
+			if !errors.Is(advice, ErrJournalDamaged) || strings.HasPrefix(advice.Error(), "start the node") != (nodes > 1) {
+				t.Errorf("%s, %d nodes: %v", name, nodes, advice)
+			}
+		}
+	}
+}
+
 func TestJournal_LostBatchRefusesTheStartOfANodeAlone(t *testing.T) {
 	for name, lose := range lossesOfAJournal {
 		fs := cutOff(t, journalled(1))

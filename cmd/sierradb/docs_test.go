@@ -126,7 +126,7 @@ segments when it needs them, and each bucket keeps a few open. The server refuse
 needs, unless the limit allows about 30 files and 3 more for each bucket that the node has. A node of a cluster needs
 another 3, and 10 for each other node. If the node gets more buckets later, the database still leaves descriptors for
 four clients and for the other nodes. Near the minimum the server is slower: it syncs files in order to close them.
-Each start checks the limit anew, so leave room for the nodes and buckets that may come.
+Each start checks the limit again, so leave room for the nodes and buckets that may come.
 
 SIGTERM and SIGINT stop the server in order: it accepts no more connections, answers the commands it has, gives
 clients 5 seconds to read their replies, and closes the directory. A second signal stops it at once, which loses

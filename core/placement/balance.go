@@ -103,7 +103,9 @@ func (p *planning) holdBalance() {
 	targets = slices.DeleteFunc(targets, func(node int) bool { return p.loads[node] > 0 && p.loads[node]+1 >= p.least })
 	for node, load := range p.loads {
 		if load > 0 && p.view.Nodes[node].Away && len(targets) > 0 {
-			p.hold("node %s gets its share when node %d is back, or its copies are made anew", List(targets), node)
+			for _, target := range targets {
+				p.hold("node %d gets its share when node %d is back, or its copies are made anew", target, node)
+			}
 		}
 	}
 }

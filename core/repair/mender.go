@@ -202,7 +202,7 @@ func (m *mender) misplaced(d *inspect.Damage) (parts []inspect.Part, moved piece
 	return parts, piece{off: last.To, size: int64(len(frames)), data: frames}, nil
 }
 
-const howFlipped = "a single bit had flipped"
+const howFlipped = "from its checksum, since a single bit had flipped"
 
 // flipBackPacked puts single flipped bits right in the blocks of packed segments.
 func (m *mender) flipBackPacked(d *inspect.Damage) (bool, error) {

@@ -180,3 +180,17 @@ func TestReplica_Votes(t *testing.T) {
 		}
 	}
 }
+
+// While the sync of an only voter hangs, each heartbeat adds a message for its learners.
+func TestHoldBack_IsBounded(t *testing.T) {
+	r := leftAlone(t).nodes[0].replica
+	app := &pb.Message{Type: pb.MsgApp.Enum(), Index: ptr(r.disk.synced), Entries: []*pb.Entry{{}}}
+	for range 10 * heldMax {
+		if !r.holdBack(app) {
+			t.Fatal("an entry that is not synced may leave the only voter")
+		}
+	}
+	if len(r.disk.held) != heldMax {
+		t.Errorf("%d messages are held", len(r.disk.held))
+	}
+}
