@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"sierradb/core/actor"
 )
@@ -131,7 +132,8 @@ func (w *World) watchForStalls() {
 func (w *World) subscriptionsDone() bool {
 	for _, c := range w.clients {
 		cn := c.conn
-		if cn == nil || cn.dead || cn.closing || c.readsNothingUntil > w.sched.Now() {
+		if cn == nil || cn.dead || cn.closing || c.readsNothingUntil > w.sched.Now() ||
+			len(cn.subs) == 0 && slices.ContainsFunc(cn.waiting, isOperators) {
 			continue
 		}
 		if len(c.acksDue) > 0 || len(c.resubscribe) > 0 || len(cn.waiting) > 0 || len(cn.frames) > 0 {
@@ -145,6 +147,9 @@ func (w *World) subscriptionsDone() bool {
 	}
 	return true
 }
+
+// isOperators says whether a request is about the cluster. An operator repeats it for as long as a move is held up.
+func isOperators(req *Request) bool { return req.Workload != nil && req.Workload.Name == "ECLUSTER" }
 
 // finishSubscriptions waits until all subscriptions have got everything. Each event may
 // need an acknowledgement first. With strict it is a violation if some are not done in

@@ -48,6 +48,7 @@ type machine struct {
 	bootID      string        // of its disk, when the node last started
 	rebootedAt  actor.Instant // when the node first started after the last power cut
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
+	halfMended  map[int]bool  // by bucket: a full disk has interrupted its repair
 	wasNew      bool          // some life had a new program
 	renews      bool          // an indexer recovers a copy anew, in this step
 	booting     bool          // is true only inside a call that recovers or mends, never between two events
@@ -113,8 +114,9 @@ const wallStart = 1_760_000_000_000
 
 func newMachine(w *World, index int) *machine {
 	names := w.rand.Chance(1, 2)
-	m := &machine{w: w, index: index, hadHole: make(map[int]bool), forwarded: make(map[actor.ID]forwarding),
-		conns: make(map[actor.ID]*conn), subscriptionsAsked: make(map[actor.ID]int),
+	m := &machine{w: w, index: index, hadHole: make(map[int]bool), halfMended: make(map[int]bool),
+		forwarded: make(map[actor.ID]forwarding),
+		conns:     make(map[actor.ID]*conn), subscriptionsAsked: make(map[actor.ID]int),
 		process: w.sched.NewProcess(wallStart), rand: w.rand.Fork(11), conversations: make(map[uint64]conversation),
 		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault),
 		byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),
