@@ -282,15 +282,24 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	a.answers = append(a.answers, endAnswer{replica: m.Replica, node: node, end: end, unsure: m.Unsure, tick: r.ticks})
 	switch {
 	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
-		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before
+		a.forgotten = r.forgottenOf(end) // a leader has all that was confirmed to it, and all that was committed before
 	case r.enoughAnswers():
-		a.forgotten = r.longestAnswer()
+		a.forgotten = r.forgottenOf(r.longestAnswer())
 	}
 	if r.log.IsWhole() && r.log.Applied() == r.log.LastIndex() && !r.logEnd().isBefore(end) {
 		// That node holds no change that was lost here. It may lack the one that took its vote, and never say so.
 		r.noteNewcomer(env, node, 0)
 	}
 	r.recall(env)
+}
+
+// forgottenOf returns where the entries end at the latest that this replica may have forgotten of a log. An entry of a
+// later term is none of them, and a leader whose large messages get lost would keep it waiting for that.
+func (r *Replica) forgottenOf(end position) position {
+	if term := r.disk.saved.Amnesia; end.term > term {
+		return position{term, end.index - 1}
+	}
+	return end
 }
 
 // enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.

@@ -166,6 +166,22 @@ func TestAmnesia_OnlyVoterBesideFormerVoter(t *testing.T) {
 	}
 }
 
+// The leader's first entry of a new term never arrives. All that was confirmed to it before stands in front of that.
+func TestAmnesia_EndsWithoutEntriesOfALaterTerm(t *testing.T) {
+	for _, lacks := range []uint64{0, 1} {
+		c := leaveOneCopy(t)
+		c.pass(1)
+		r := c.nodes[1].replica
+		term := r.disk.saved.Amnesia + 2
+		end := wire.End{
+			Nonce: r.readNonce, Replica: c.nodes[0].replica.ID(), Led: term, Term: term, Index: r.lastIndex + lacks + 1,
+		}
+		if c.turn(1, actor.Event{Kind: actor.Received, Body: end.Encode()}); (r.amnesia == nil) != (lacks == 0) {
+			t.Errorf("the replica lacks %d entries of earlier terms, and its amnesia is %+v", lacks, r.amnesia)
+		}
+	}
+}
+
 // A damaged journal leaves such a note. The answers of nodes without a vote can't show that nothing is missing.
 func TestAmnesia_OnlyVoterHasLostSyncedEntries(t *testing.T) {
 	c := leftAlone(t)
