@@ -41,6 +41,8 @@ type amnesia struct {
 	forgotten position
 	answers   []endAnswer // the last one of each other replica
 	waited    int         // ticks without a leader, in which other replicas could be heard
+	starved   int         // ticks with a leader since the log has got its last entry
+	last      uint64      // the index of that
 	accepted  bool        // an operator has accepted a loss before the others could answer
 }
 
@@ -139,7 +141,13 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 	if a.waited++; r.leader != 0 || !r.group.onlyVoter() && !slices.ContainsFunc(a.answers, r.isRecent) {
 		a.waited = 0
 	}
-	if r.disk.saved.Precaution && a.waited >= precautionTicks && !r.isOutrun() {
+	if a.last != r.lastIndex {
+		a.last, a.starved = r.lastIndex, 0
+	} else if r.leader != 0 {
+		a.starved++
+	}
+	// A leader whose entries never arrive is no more help than one that is away, and another replica has to take over.
+	if r.disk.saved.Precaution && (a.waited >= precautionTicks || a.starved >= restingTicks) && !r.isOutrun() {
 		r.group.hadOthers = r.group.hadOthers && !r.log.IsWhole()
 		r.endAmnesia(env, false)
 		return
@@ -282,24 +290,15 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	a.answers = append(a.answers, endAnswer{replica: m.Replica, node: node, end: end, unsure: m.Unsure, tick: r.ticks})
 	switch {
 	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
-		a.forgotten = r.forgottenOf(end) // a leader has all that was confirmed to it, and all that was committed before
+		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before
 	case r.enoughAnswers():
-		a.forgotten = r.forgottenOf(r.longestAnswer())
+		a.forgotten = r.longestAnswer()
 	}
 	if r.log.IsWhole() && r.log.Applied() == r.log.LastIndex() && !r.logEnd().isBefore(end) {
 		// That node holds no change that was lost here. It may lack the one that took its vote, and never say so.
 		r.noteNewcomer(env, node, 0)
 	}
 	r.recall(env)
-}
-
-// forgottenOf returns where the entries end at the latest that this replica may have forgotten of a log. An entry of a
-// later term is none of them, and a leader whose large messages get lost would keep it waiting for that.
-func (r *Replica) forgottenOf(end position) position {
-	if term := r.disk.saved.Amnesia; end.term > term {
-		return position{term, end.index - 1}
-	}
-	return end
 }
 
 // enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.

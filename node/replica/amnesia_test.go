@@ -166,18 +166,21 @@ func TestAmnesia_OnlyVoterBesideFormerVoter(t *testing.T) {
 	}
 }
 
-// The leader's first entry of a new term never arrives. All that was confirmed to it before stands in front of that.
-func TestAmnesia_EndsWithoutEntriesOfALaterTerm(t *testing.T) {
-	for _, lacks := range []uint64{0, 1} {
+// Only the small messages of the leader arrive. A replica that has found no evidence of a loss must vote in the end,
+// or the third one could never take over.
+func TestAmnesia_PrecautionEndsBesideAStarvingLeader(t *testing.T) {
+	for _, precaution := range []bool{true, false} {
 		c := leaveOneCopy(t)
 		c.pass(1)
-		r := c.nodes[1].replica
-		term := r.disk.saved.Amnesia + 2
-		end := wire.End{
-			Nonce: r.readNonce, Replica: c.nodes[0].replica.ID(), Led: term, Term: term, Index: r.lastIndex + lacks + 1,
+		r, env := c.nodes[1].replica, c.nodes[1].env
+		r.disk.saved.Precaution, r.leader = precaution, c.nodes[0].replica.ID()
+		for tick := range restingTicks + 1 {
+			if r.tickAmnesia(env); r.amnesia == nil && tick < precautionTicks {
+				t.Fatalf("the replica has waited for its leader's entries for %d ticks only", tick)
+			}
 		}
-		if c.turn(1, actor.Event{Kind: actor.Received, Body: end.Encode()}); (r.amnesia == nil) != (lacks == 0) {
-			t.Errorf("the replica lacks %d entries of earlier terms, and its amnesia is %+v", lacks, r.amnesia)
+		if (r.amnesia == nil) != precaution {
+			t.Errorf("the amnesia is a precaution: %t, and is %+v now", precaution, r.amnesia)
 		}
 	}
 }
