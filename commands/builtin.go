@@ -12,7 +12,7 @@ func Builtin() *Set {
 		EPScan, EPRead, EPSeq, EPSub,
 		EAck, EUnsub,
 		ETrim, EErase, EKeep, EDeleted,
-		EGroup, EGRead, EGAck, EGFail,
+		EGroup, EGRead, EGAck, EGFail, EGExtend, EGRelease,
 		Hello, Ping, Echo, Auth, Select, Client, ReadOnlyMode, ReadWriteMode, Reset, Quit,
 		Multi, Exec, Discard, Watch, Unwatch,
 		InfoText, ECluster, Cluster, CommandList, Time,

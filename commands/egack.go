@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"errors"
+
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -16,18 +18,19 @@ var EGAck = Module{
 		Right:   NeedsRead,
 		Args: []Arg{
 			argGroup,
-			{Name: "receipt", Type: "string", Multiple: true, About: "as EGREAD has returned it; at most 10000"},
+			argReceipts,
 		},
 		Notes: []string{
 			"A receipt counts for the earlier events of its stream in the same reply, too. One that comes after the event " +
 				"was taken back counts for that event only. Any connection to any node may send it, and may repeat it.",
+			"The consumer has the group's TIMEOUT again for the later events of that stream.",
 			"Acknowledgements are stored once a second. If a bucket's leader changes before that, the events come again.",
 		},
 		Returns:  "How many events are done that were not before.",
 		Examples: []string{"EGACK billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX"},
 		Errors:   receiptErrors,
 	},
-	New: func() Command { return new(egack) },
+	New: func() Command { return &egack{op: event.AckEvents} },
 }
 
 // EGFail is the EGFAIL module: it gives an event back to its group.
@@ -57,33 +60,80 @@ var EGFail = Module{
 		},
 		Errors: receiptErrors,
 	},
-	New: func() Command { return &egack{fails: true} },
+	New: func() Command { return &egack{op: event.FailEvents} },
+}
+
+// EGExtend is the EGEXTEND module: it lets a consumer keep events for longer.
+var EGExtend = Module{
+	Spec: Spec{
+		Name:    "EGEXTEND",
+		Usage:   "<group> <receipt> [<receipt> ...]",
+		Summary: "Keep events of a group for another TIMEOUT, and learn which ones the consumer still has.",
+		Group:   "group",
+		Flags:   Write,
+		Right:   NeedsRead,
+		Args:    []Arg{argGroup, argReceipts},
+		Notes: []string{
+			"The lease of each event's stream begins again. An event whose receipt is not returned is done, or was taken " +
+				"back and may be with another consumer: the consumer must not begin to work on it.",
+			"While the leader of one of the buckets runs a release without this command, the reply is ERR. " +
+				"The leases in other buckets are extended all the same.",
+		},
+		Returns: "A map with `timeout_ms`, for how long the leases last from now, and `receipts`, those of the request " +
+			"whose events the consumer still has, in any order.",
+		Examples: []string{"EGEXTEND billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX"},
+		Errors:   inTableOrder(receiptErrors, []Code{Err}),
+	},
+	New: func() Command { return &egack{op: event.ExtendLeases} },
+}
+
+// EGRelease is the EGRELEASE module: it gives untried events back to their group.
+var EGRelease = Module{
+	Spec: Spec{
+		Name:    "EGRELEASE",
+		Usage:   "<group> <receipt> [<receipt> ...]",
+		Summary: "Give events back to their group at no cost to their tries.",
+		Group:   "group",
+		Flags:   Write,
+		Right:   NeedsRead,
+		Args:    []Arg{argGroup, argReceipts},
+		Notes: []string{
+			"A consumer that stops sends it for the events that it has not begun. The later events of their streams in the " +
+				"same reply go back with them. A receipt whose event the consumer has no more changes nothing.",
+		},
+		Returns:  "OK.",
+		Examples: []string{"EGRELEASE billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX"},
+		Errors:   receiptErrors,
+	},
+	New: func() Command { return &egack{op: event.ReleaseEvents} },
+}
+
+var argReceipts = Arg{
+	Name: "receipt", Type: "string", Multiple: true, About: "as EGREAD has returned it; at most 10000",
 }
 
 var receiptErrors = []Code{Syntax, InvalidArg, Unavailable, Timeout, NotFound}
 
+// egack is any of the commands that name receipts.
 type egack struct {
 	groupCommand
-	fails bool
+	op event.GroupOp
 }
 
 var egfailOptions = Keywords{"DELAY", "PARK"}
 
 func (c *egack) Parse(a *Args) error {
-	c.init(event.AckEvents)
+	c.init(c.op)
 	c.req.Group.Name = a.groupName("group")
 	if a.Left() > event.ReceiptsMax {
 		a.Fail(Errorf(InvalidArg, "receipts must be at most %d, got %d", event.ReceiptsMax, a.Left()))
 		return a.End()
 	}
 	c.req.Receipts = make([]event.Receipt, 0, a.Left())
-	for first := true; first || !c.fails && a.More(); first = false {
+	for first := true; first || c.op != event.FailEvents && a.More(); first = false {
 		c.req.Receipts = append(c.req.Receipts, a.receipt())
 	}
-	if !c.fails {
-		return a.End()
-	}
-	if c.req.Op = event.FailEvents; a.Option(egfailOptions) {
+	if c.op == event.FailEvents && a.Option(egfailOptions) {
 		if c.req.Park = a.Keyword == "PARK"; !c.req.Park {
 			c.req.Delay = actor.Instant(a.Int("milliseconds", blockMax)) * actor.Millisecond
 		}
@@ -103,13 +153,29 @@ func (a *Args) receipt() event.Receipt {
 func (c *egack) Run(call *Call) { c.run(call) }
 
 func (c *egack) Done(call *Call) {
-	if c.query.Err == nil {
-		call.Uint(c.req.Count)
-	} else if why := Coded(c.query.Err); why.Code == ReadErr || why.Code == DBOpFailed {
-		// No event was asked for. What the consumer has to do is to say it again, here or at another node.
-		call.Fail(Errorf(Unavailable, "the state of the group can't be read: %s", why.Text))
-	} else {
+	switch err := c.query.Err; {
+	case errors.Is(err, event.ErrOlderLeader): // the code that an older node has for the whole command
+		call.Fail(Errorf(Err, "%v", err))
+	case err != nil:
+		why := Coded(err)
+		if why.Code == ReadErr || why.Code == DBOpFailed {
+			// No event was asked for. What the consumer has to do is to say it again, here or at another node.
+			why = Errorf(Unavailable, "the state of the group can't be read: %s", why.Text)
+		}
 		call.Fail(why)
+	case c.op == event.ExtendLeases:
+		call.Map(2)
+		call.count("timeout_ms", uint64(c.req.Group.Timeout/actor.Millisecond))
+		call.Simple("receipts")
+		call.Array(len(c.req.Held))
+		var room [event.ReceiptLen]byte
+		for i := range c.req.Held {
+			call.Bulk(c.req.Held[i].Append(room[:0]))
+		}
+	case c.op == event.ReleaseEvents:
+		call.OK()
+	default:
+		call.Uint(c.req.Count)
 	}
 	c.init(0)
 }

@@ -25,8 +25,8 @@ var EGRead = Module{
 		},
 		Notes: []string{
 			"The events of a stream are with one consumer at a time, in order: later ones follow when those that it has " +
-				"are acknowledged. They come again after the group's TIMEOUT, or as soon as the connection closes " +
-				"that has read them.",
+				"are acknowledged. They come again when the consumer has been silent about them for the group's TIMEOUT, " +
+				"or as soon as it closes the connection that has read them.",
 			"There may be fewer events than COUNT although more are waiting. " +
 				"A bucket that can't serve is an error only if no other one has events.",
 		},

@@ -1,6 +1,8 @@
 package commands
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -12,9 +14,9 @@ var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
-			"[TIMEOUT <milliseconds>] [TRIES <tries>] | LIST | STATE <group> | " +
-			"PARKED <group> [FROM <number>] [COUNT <count>] | REPLAY <group> | DROP <group>",
-		Summary:   "Make a group of consumers that share events, look at it, or drop it.",
+			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [TIMEOUT <milliseconds>] [TRIES <tries>] | " +
+			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | REPLAY <group> | DROP <group>",
+		Summary:   "Make a group of consumers that share events, change it, look at it, or drop it.",
 		Group:     "group",
 		Flags:     Read | Write,
 		Right:     NeedsRead,
@@ -27,7 +29,7 @@ var EGroup = Module{
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
 				About: "CREATE: where the group begins, as for EPREAD *; 0 by default. PARKED: the `next` of the last page"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
-				About: "how long a consumer has for the events of one EGREAD; 30000 by default"},
+				About: "how long a consumer may be silent about events that it has; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
 				About: "how often an event is handed out before it is parked, 1 to 1000; 5 by default"},
 			argCount,
@@ -36,18 +38,24 @@ var EGroup = Module{
 			"CREATE changes nothing if the group exists with the same PREFIX, EVENTS, TIMEOUT and TRIES, whatever FROM " +
 				"says, so each worker may send it when it starts. With other settings it gets INVALIDARG. " +
 				"A store has at most 100 groups. [groups.md](groups.md) explains them.",
-			"All commands for a group need the right to read its PREFIX. LIST leaves out the others.",
+			"UPDATE changes TIMEOUT, TRIES or both, and the group keeps its progress. Leases that are running end as before. " +
+				"Workers that send CREATE when they start must name the new settings from then on.",
+			"All commands for a group need the right to read its PREFIX and, if the user has `groups=`, its name among " +
+				"those. LIST leaves out the other groups.",
 			"LIST returns a map for each group, with `group`, `prefix`, `events` (null for all), `timeout_ms` and `tries`. " +
 				"STATE returns such a map with `lag`, the events that are neither done nor parked, of which those that " +
 				"the group has not looked at yet count as if it wanted them; `lag_ms`, how long ago the oldest one was " +
 				"stored; `pending`, those that consumers have; `delayed`, those that wait for the end of a DELAY; " +
-				"`parked`; and `consumers`, maps with the `consumer` and `pending` of those who have events.",
+				"`parked`; `consumers`, maps with the `consumer` and `pending` of those who have events; and `position`, " +
+				"up to which all events are done or parked. Another group or a reader with the same PREFIX and EVENTS can " +
+				"begin there. It is null while an older release leads a bucket.",
 			"PARKED returns a map with `has_more`, `next` and `events`, each with its `tries`. " +
 				"REPLAY has all parked events handed out again, with all their tries, and returns how many they are.",
 		},
-		Returns: "CREATE and DROP: OK. The others: see above.",
+		Returns: "CREATE, UPDATE and DROP: OK. The others: see above.",
 		Examples: []string{
-			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5", "EGROUP LIST",
+			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5",
+			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
 			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing", "EGROUP DROP billing",
 		},
 		Errors: inTableOrder([]Code{WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
@@ -62,26 +70,35 @@ var groupErrors = inTableOrder([]Code{Syntax, InvalidArg, NotFound}, readErrors)
 type egroup struct {
 	groupCommand
 	from pullCommand
+	sub  string
 }
 
 var (
-	egroupSubs = Keywords{"CREATE", "LIST", "STATE", "PARKED", "REPLAY", "DROP"}
+	egroupSubs = Keywords{"CREATE", "UPDATE", "LIST", "STATE", "PARKED", "REPLAY", "DROP"}
 	egroupOps  = map[string]event.GroupOp{
 		"CREATE": event.CreateGroup, "LIST": event.ListGroups, "STATE": event.DescribeGroup, "PARKED": event.ListParked,
-		"REPLAY": event.ReplayParked, "DROP": event.DropGroup,
+		"REPLAY": event.ReplayParked, "DROP": event.DropGroup, "UPDATE": event.UpdateGroup,
 	}
 	createOptions = Keywords{"PREFIX", "EVENTS", "FROM", "TIMEOUT", "TRIES"}
+	updateOptions = Keywords{"TIMEOUT", "TRIES"}
 	parkedOptions = Keywords{"FROM", "COUNT"}
 )
 
 func (c *egroup) Parse(a *Args) error {
 	c.from = pullCommand{}
-	op := egroupOps[a.Choice("subcommand", egroupSubs)]
+	c.sub = a.Choice("subcommand", egroupSubs)
+	op := egroupOps[c.sub]
 	if c.init(op); op != event.ListGroups {
 		c.req.Group.Name = a.groupName("group")
 	}
-	if op == event.CreateGroup {
-		c.parseSettings(a)
+	switch g := &c.req.Group; op {
+	case event.CreateGroup:
+		g.Name, g.Timeout, g.Tries = strings.Clone(g.Name), 30*actor.Second, 5
+		c.parseSettings(a, createOptions)
+	case event.UpdateGroup:
+		if c.parseSettings(a, updateOptions); g.Timeout == 0 && g.Tries == 0 && !a.More() {
+			a.Choice("TIMEOUT or TRIES", updateOptions)
+		}
 	}
 	for op == event.ListParked && a.Option(parkedOptions) {
 		if a.Keyword == "FROM" {
@@ -93,10 +110,9 @@ func (c *egroup) Parse(a *Args) error {
 	return a.End()
 }
 
-func (c *egroup) parseSettings(a *Args) {
+func (c *egroup) parseSettings(a *Args, options Keywords) {
 	g := &c.req.Group
-	g.Name, g.Timeout, g.Tries = strings.Clone(g.Name), 30*actor.Second, 5
-	for a.Option(createOptions) {
+	for a.Option(options) {
 		switch a.Keyword {
 		case "FROM":
 			const want = "0, LATEST, TIME or a position"
@@ -137,18 +153,33 @@ func (c *egroup) Done(call *Call) {
 		c.endPage(call)
 	case call.Failed(c.query.Err):
 	case c.req.Op == event.ListGroups:
+		c.req.Groups = slices.DeleteFunc(c.req.Groups, func(g *event.Group) bool { return !c.user.MayUseGroup(g.Name) })
 		call.Array(len(c.req.Groups))
 		for _, g := range c.req.Groups {
 			call.group(g, 0)
 		}
 	case c.req.Op == event.DescribeGroup:
-		call.groupState(c.req.Groups[0], &c.req.State)
+		call.groupState(&c.req)
 	case c.req.Op == event.ReplayParked:
 		call.Uint(c.req.Count)
+		c.log(call, fmt.Sprintf("%d events", c.req.Count))
+	case c.req.Op == event.DropGroup:
+		call.OK()
+		c.log(call, "")
 	default:
 		call.OK()
+		if g := c.req.Groups[0]; c.req.Changed {
+			c.log(call, fmt.Sprintf("PREFIX %q TIMEOUT %d TRIES %d", g.Filter.Prefix, g.Timeout/actor.Millisecond, g.Tries))
+		}
 	}
 	c.init(0)
+}
+
+// log lets the node's log say who has changed the group.
+func (c *egroup) log(call *Call, what string) {
+	call.Env().Hooks.Observe(&event.GroupChanged{
+		User: c.user.Name, Command: "EGROUP " + c.sub, Group: c.req.Group.Name, What: what,
+	})
 }
 
 // group begins a map with the settings of a group, which more pairs follow.
@@ -170,8 +201,9 @@ func (c *Call) group(g *event.Group, more int) {
 	c.count("tries", uint64(g.Tries))
 }
 
-func (c *Call) groupState(g *event.Group, s *event.GroupState) {
-	c.group(g, 6)
+func (c *Call) groupState(r *event.GroupRequest) {
+	s := &r.State
+	c.group(r.Groups[0], 7)
 	c.count("lag", s.Lag)
 	c.count("lag_ms", uint64(s.LagMillis(c.Env().Wall)))
 	c.count("pending", s.Pending)
@@ -184,6 +216,11 @@ func (c *Call) groupState(g *event.Group, s *event.GroupState) {
 		c.Simple("consumer")
 		c.BulkString(consumer.Name)
 		c.count("pending", consumer.Pending)
+	}
+	if c.Simple("position"); r.Position == nil {
+		c.Null()
+	} else {
+		c.BulkString(r.Position.String())
 	}
 }
 

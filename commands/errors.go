@@ -92,7 +92,7 @@ var Codes = []CodeInfo{
 	{ExecAbort, NotDone, "EXEC ends what MULTI began, and no command after MULTI was run: " +
 		"EMAPPEND appends several events as one transaction.", nil},
 	{Err, NotDone, "Whatever Redis answers with ERR: an unknown command or subcommand, a command after MULTI or, " +
-		"in RESP2, beside a subscription, bytes that are not RESP.", nil},
+		"in RESP2, beside a subscription, bytes that are not RESP. Also EGEXTEND while an older release leads.", nil},
 }
 
 // The codes of errors that the store may return: for lookups in the index, for reads of

@@ -327,6 +327,9 @@ func answerGroup(q *event.Query) {
 	}
 	r.Groups, r.Count, r.Dealt, q.Next = []*event.Group{g}, uint64(len(r.Receipts)), event.Dealt{Tries: 2}, 1
 	r.State = event.GroupState{Lag: 4, Pending: 3, Delayed: 1, Consumers: []event.Consumer{{Name: "w", Pending: 3}}}
+	if r.Op == event.ExtendLeases {
+		r.Held, r.Group.Timeout = r.Receipts[:1], g.Timeout
+	}
 	if r.Op == event.ReadGroup {
 		r.Dealt.Lease = 1
 	}

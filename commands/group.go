@@ -14,6 +14,7 @@ type groupCommand struct {
 	query event.Query
 	req   event.GroupRequest
 	page  Page
+	user  *access.User // when the command began
 }
 
 func (c *groupCommand) init(op event.GroupOp) {
@@ -39,12 +40,21 @@ func (a *Args) dealCount() int { return min(a.positive("count", blockMax), event
 
 // run starts the request. Only the store knows the prefix of the group, so it asks for the right to read that.
 func (c *groupCommand) run(call *Call) {
-	user := call.s.login.User
+	user, name := call.s.login.User, c.req.Group.Name
+	if c.user = user; c.req.Op != event.ListGroups && !user.MayUseGroup(name) {
+		call.Fail(Errorf(NoPerm, "user %s may not use group %q, but has groups=%s", user.Name, name, user.Groups))
+		return
+	}
 	c.req.Refusal = func(prefix string) error {
-		if why := readRefusal(user, access.Pattern{Text: prefix, Prefix: true}); why != nil {
+		why := readRefusal(user, access.Pattern{Text: prefix, Prefix: true})
+		switch {
+		case why == nil:
+			return nil
+		case c.req.Op == event.CreateGroup && prefix == c.req.Group.Filter.Prefix:
 			return why
 		}
-		return nil
+		// The prefix may say more than the user is meant to know.
+		return Errorf(NoPerm, "user %s may not read all streams of group %q, but has read=%s", user.Name, name, user.Read)
 	}
 	call.Query(&c.query)
 }

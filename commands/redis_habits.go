@@ -13,7 +13,7 @@ var redisHabits = []struct{ names, instead string }{
 	{" XREAD BLPOP BRPOP BLMOVE LPOP RPOP ",
 		"EREAD waits for the next event of a stream, ESUB subscribes to it"},
 	{" XGROUP XREADGROUP XACK XCLAIM XAUTOCLAIM XPENDING ", "EGROUP, EGREAD and EGACK let consumers share events"},
-	{" XNACK EGNACK EGNAK NACK NAK ", "EGFAIL gives an event back to its group"},
+	{" XNACK EGNACK EGNAK NACK NAK ", "EGFAIL gives a failed event back to its group, EGRELEASE an untried one"},
 	{" SUBSCRIBE PSUBSCRIBE SSUBSCRIBE ", "ESUB subscribes to streams, EPSUB to partitions"},
 	{" UNSUBSCRIBE PUNSUBSCRIBE SUNSUBSCRIBE ", "EUNSUB ends a subscription"},
 	{" EVERSION EVER XLEN XINFO EXISTS TYPE LLEN STRLEN ", "ESVER returns the last version of a stream"},

@@ -130,6 +130,9 @@ func (s *Session) handle(ev *actor.Event) {
 		s.draining = true
 		s.closeSubscriptions(errClosing)
 		s.store.CancelWaits(s.env, true)
+		if store, ok := s.store.(interface{ Stopping() }); ok { // not a method of Store, which programs implement
+			store.Stopping()
+		}
 	case ev.Kind == actor.Tick && ev.Token == timerToken:
 		s.timerSet = false
 		s.checkOutput()

@@ -106,7 +106,9 @@ func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
 	list := ask(event.ListGroups, "")
 	for i := 0; list != nil && i < len(list.Groups) && ctx.Err() == nil; i++ {
 		if req := ask(event.DescribeGroup, list.Groups[i].Name); req != nil {
-			reports = append(reports, event.GroupReport{Name: req.Group.Name, GroupState: req.State})
+			reports = append(reports, event.GroupReport{
+				Name: req.Group.Name, GroupState: req.State, Prefix: req.Groups[0].Filter.Prefix,
+			})
 		}
 	}
 	return reports

@@ -80,6 +80,8 @@ func (j *eventLogger) Observe(fact any) {
 			"by_user", f.By.User, "by_remote", f.By.Address)
 	case *event.Forgotten:
 		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User)
+	case *event.GroupChanged:
+		j.log.Info("consumer group", "command", f.Command, "group", strings.Clone(f.Group), "what", f.What, "user", f.User)
 	case *event.ClientsDenied:
 		if f.Err != nil {
 			j.log.Error("no clients are served", "error", f.Err)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -19,12 +20,13 @@ const groupDone actor.Kind = 120
 type groupUse struct {
 	// queue has those that later ones must not overtake: until they have asked their dealers, or, if they are no
 	// consumer's, until they are done.
-	queue  []*groupCall
-	known  []*event.Group // by name: those that the session has used, without their EVENTS and their beginnings
-	reads  []*groupCall   // those of consumers that are under way
-	turn   int            // counts reads, so that buckets take turns
-	rounds uint64         // counts the rounds of watches
-	holds  bool           // the session may have been dealt events
+	queue   []*groupCall
+	known   []*event.Group // by name: those that the session has used, without their EVENTS and their beginnings
+	reads   []*groupCall   // those of consumers that are under way
+	turn    int            // counts reads, so that buckets take turns
+	rounds  uint64         // counts the rounds of watches
+	holds   bool           // the session may have been dealt events
+	stopped bool           // the node has told the session to end, because it stops
 }
 
 // running returns the reads of consumers. Most sessions have no groupUse.
@@ -33,6 +35,13 @@ func (u *groupUse) running() []*groupCall {
 		return nil
 	}
 	return u.reads
+}
+
+// Stopping tells the router that its session ends because the node stops, which is no fault of a consumer.
+func (r *router) Stopping() {
+	if r.groups != nil {
+		r.groups.stopped = true
+	}
 }
 
 // groupCall is a request under way.
@@ -74,7 +83,7 @@ func (r *router) beginGroupCall(env *actor.Env) {
 		c.begun = true
 		switch c.def, _ = dealer.Find(u.known, c.req.Group.Name); {
 		case c.req.Op == event.SaveGroups:
-			r.askAll(env, c, dealer.SaveRequest, 0)
+			r.askAll(env, c, dealer.SaveRequest, wire.GroupAsk{})
 		case c.req.Op == event.CreateGroup:
 			r.findBeginning(env, c)
 		case c.def != nil && c.isConsumers() && !slices.ContainsFunc(c.req.Receipts, c.isForeign):
@@ -85,8 +94,14 @@ func (r *router) beginGroupCall(env *actor.Env) {
 	}
 }
 
+// receiptOps says what dealers are asked for the requests that name receipts.
+var receiptOps = map[event.GroupOp]wire.GroupOp{
+	event.AckEvents: wire.OpAck, event.FailEvents: wire.OpFail, event.ExtendLeases: wire.OpExtend,
+	event.ReleaseEvents: wire.OpReturn,
+}
+
 func (c *groupCall) isConsumers() bool {
-	return c.req.Op == event.ReadGroup || c.req.Op == event.AckEvents || c.req.Op == event.FailEvents
+	return c.req.Op == event.ReadGroup || receiptOps[c.req.Op] != 0
 }
 
 func (c *groupCall) isForeign(r event.Receipt) bool { return r.Group != c.def.ID }
@@ -162,6 +177,7 @@ func (r *router) askCatalog(env *actor.Env, ask *dealer.Catalog) {
 
 func (r *router) catalogRead(env *actor.Env, c *groupCall, answer *dealer.Catalog) {
 	name, u := c.req.Group.Name, r.groups
+	c.req.Changed = answer.Changed
 	switch {
 	case answer.Err != nil:
 		r.finishGroupCall(env, c, answer.Err)
@@ -176,11 +192,17 @@ func (r *router) catalogRead(env *actor.Env, c *groupCall, answer *dealer.Catalo
 		return g.Name == name || now == nil
 	})
 	if answer.Drop != 0 {
-		r.askAll(env, c, dealer.AskRequest, wire.OpDropped)
+		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpDropped})
 		return
 	}
-	if c.def, _ = dealer.Find(answer.Groups, name); c.def == nil {
+	if c.def, _ = dealer.Find(answer.Groups, name); c.def == nil || answer.Update != nil && answer.Update.ID != c.def.ID {
 		r.finishGroupCall(env, c, noGroup(name))
+		return
+	}
+	if answer.Update != nil {
+		c.req.Groups = []*event.Group{c.def}
+		r.askAll(env, c, dealer.AskRequest,
+			wire.GroupAsk{Op: wire.OpUpdate, Time: c.def.Timeout, Count: c.def.Tries, Skip: answer.Version})
 		return
 	}
 	_, at := dealer.Find(u.known, name)
@@ -205,17 +227,27 @@ func (r *router) useGroup(env *actor.Env, c *groupCall) {
 	switch c.req.Op {
 	case event.DropGroup:
 		r.askCatalog(env, &dealer.Catalog{Owner: c, Drop: c.def.ID})
+	case event.UpdateGroup:
+		update := &event.Group{ID: c.def.ID, Timeout: c.req.Group.Timeout, Tries: c.req.Group.Tries}
+		r.askCatalog(env, &dealer.Catalog{Owner: c, Update: update})
 	case event.CreateGroup, event.DescribeGroup:
 		// A new group gets its first progress now: later, a node may be away that has to read the format for that.
-		c.req.Groups = []*event.Group{c.def}
-		r.askAll(env, c, dealer.AskRequest, wire.OpState)
+		c.req.Groups, c.req.Position = []*event.Group{c.def}, r.positionFor(c.def)
+		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpState})
 	case event.ReplayParked:
-		r.askAll(env, c, dealer.AskRequest, wire.OpReplay)
-	case event.AckEvents, event.FailEvents:
+		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpReplay})
+	case event.AckEvents, event.FailEvents, event.ExtendLeases, event.ReleaseEvents:
 		r.sendReceipts(env, c)
 	default:
 		r.beginRead(env, c)
 	}
+}
+
+// positionFor returns a position for all partitions and the filter of a group, without its places.
+func (r *router) positionFor(g *event.Group) *event.Position {
+	p := &event.Position{Cluster: event.ClusterOf(r.node.store.Cluster()), Places: make([]event.Place, r.node.o.Buckets)}
+	p.Narrow(&g.Filter)
+	return p
 }
 
 // askDealer sends an ask about the group of a request. With wanted, the answer comes back to it.
@@ -228,11 +260,11 @@ func (r *router) askDealer(env *actor.Env, c *groupCall, b int, ask wire.GroupAs
 	return e
 }
 
-func (r *router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, op wire.GroupOp) {
+func (r *router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, ask wire.GroupAsk) {
 	c.unanswered = r.node.o.Buckets
 	for b := range r.node.o.Buckets {
 		if kind == dealer.AskRequest {
-			r.askDealer(env, c, b, wire.GroupAsk{Op: op}, true)
+			r.askDealer(env, c, b, ask, true)
 		} else {
 			env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: kind, Body: &dealer.Errand{Owner: c}})
 		}
@@ -249,10 +281,7 @@ func (r *router) sendReceipts(env *actor.Env, c *groupCall) {
 	}
 	bucket := func(x event.Receipt) int { return int(r.Bucket(x.Partition)) }
 	slices.SortStableFunc(receipts, func(x, y event.Receipt) int { return bucket(x) - bucket(y) })
-	ask := wire.GroupAsk{Op: wire.OpAck}
-	if c.req.Op == event.FailEvents {
-		ask = wire.GroupAsk{Op: wire.OpFail, Time: c.req.Delay, Park: c.req.Park}
-	}
+	ask := wire.GroupAsk{Op: receiptOps[c.req.Op], Time: c.req.Delay, Park: c.req.Park}
 	for len(receipts) > 0 {
 		b, n := bucket(receipts[0]), 1
 		for n < len(receipts) && bucket(receipts[n]) == b {
@@ -275,7 +304,14 @@ func (r *router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
 		if c.Err = a.Err; c.req.Op != event.DescribeGroup && (c.several || c.unanswered > 1) {
 			c.Err = fmt.Errorf("%w: repeat it: %v", event.ErrTimeout, a.Err)
 		}
+	case c.req.Op == event.ExtendLeases:
+		c.extended(e)
 	default:
+		if a.Through == nil {
+			c.req.Position = nil
+		} else if c.req.Position != nil {
+			c.req.Position.Places[e.Bucket] = *a.Through
+		}
 		c.req.Count += a.Count
 		a.State.Age = a.State.LagMillis(env.Wall)
 		c.req.State.Add(&a.State)
@@ -284,4 +320,17 @@ func (r *router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
 		r.finishGroupCall(env, c, c.Err)
 	}
 	c.several = true
+}
+
+// extended takes a dealer's answer to OpExtend.
+func (c *groupCall) extended(e *dealer.Errand) {
+	if e.Answer.Count == 0 {
+		c.Err = cmp.Or(c.Err, fmt.Errorf("bucket %d can't extend leases yet: %w", e.Bucket, event.ErrOlderLeader))
+		return
+	}
+	timeout := actor.Instant(e.Answer.Count) * actor.Millisecond
+	c.req.Group.Timeout = min(cmp.Or(c.req.Group.Timeout, timeout), timeout) // they differ for a moment after an update
+	for _, d := range e.Answer.Dealt {
+		c.req.Held = append(c.req.Held, d.Receipt)
+	}
 }

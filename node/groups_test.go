@@ -1,12 +1,15 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/event"
+	"sierradb/node/dealer"
 )
 
 // dealtIn returns the receipts of a reply, and its events as "stream@version name".
@@ -119,4 +122,73 @@ func TestGroup_LargeEvents(t *testing.T) {
 	}
 	c.wantState("lag", 0)
 	c.wantState("parked", 0)
+}
+
+func TestGroup_LagWithoutTrimmedEvents(t *testing.T) {
+	c := openFiltered(t, 1)
+	for _, stream := range []string{"a", "a", "b"} {
+		c.do("EAPPEND", stream, "Made")
+	}
+	c.do("EGROUP", "CREATE", "g")
+	c.wantState("lag", 3)
+	c.do("ETRIM", "a", "MAXLEN", "0")
+	c.wantState("lag", 1)
+}
+
+func TestGroup_UpdateKeepsProgress(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("EAPPEND", "a", "Made")
+	c.do("EAPPEND", "a", "Sent")
+	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
+	c.do("EGACK", "g", c.take("a@0 Made", "COUNT", "1")[0])
+	c.do("EGROUP", "UPDATE", "g", "TRIES", "2")
+	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "3600000")
+	c.wantState("tries", 2)
+	receipt := c.take("a@1 Sent")[0]
+	if timeout, _ := c.do("EGEXTEND", "g", receipt).Get("timeout_ms"); timeout.Int != 3600000 {
+		t.Errorf("the lease lasts %d ms", timeout.Int)
+	}
+	c.do("EGFAIL", "g", receipt)
+	c.take("a@1 Sent")
+}
+
+// TestGroup_Position: the open events stand in the middle of a transaction, and at the beginning of one.
+func TestGroup_Position(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("EMAPPEND", "{a}", "a", "Made", "a", "Sent")
+	c.do("EAPPEND", "a", "Paid")
+	c.do("EGROUP", "CREATE", "g", "PREFIX", "a")
+	receipts := c.take("a@0 Made, a@1 Sent, a@2 Paid")
+	for i, want := range []string{"a@0 Made, a@1 Sent, a@2 Paid", "a@1 Sent, a@2 Paid", "a@2 Paid", ""} {
+		at, next := textOf(c.do("EGROUP", "STATE", "g"), "position"), "next-"+strconv.Itoa(i)
+		c.do("EGROUP", "CREATE", next, "PREFIX", "a", "FROM", at)
+		_, dealt := dealtIn(c.do("EGREAD", next, "w"))
+		if _, read := dealtIn(c.do("EPREAD", "*", "FROM", at, "PREFIX", "a")); dealt != want || read != want {
+			t.Errorf("after %d events, a new group gets %q and a reader %q", i, dealt, read)
+		}
+		c.do("EGACK", "g", receipts[min(i, 2)])
+	}
+}
+
+func TestGroup_ExtendAndRelease(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("EAPPEND", "a", "Made")
+	c.do("EAPPEND", "a", "Sent")
+	c.do("EGROUP", "CREATE", "g", "TRIES", "1", "TIMEOUT", "3600000")
+	receipts := c.take("a@0 Made, a@1 Sent")
+	c.do("EGRELEASE", "g", receipts[1])
+	held, _ := c.do("EGEXTEND", "g", receipts[0], receipts[1]).Get("receipts")
+	if len(held.Elems) != 1 || held.Elems[0].Text() != receipts[0] {
+		t.Errorf("the consumer has %s, expected the first event", held.String())
+	}
+	c.do("EGRELEASE", "g", receipts[0])
+	c.take("a@0 Made, a@1 Sent")
+	c.wantState("parked", 0)
+}
+
+func TestGroupCall_ExtendedByAnOlderLeader(t *testing.T) {
+	c := &groupCall{Query: new(event.Query), req: new(event.GroupRequest)}
+	if c.extended(new(dealer.Errand)); !errors.Is(c.Err, event.ErrOlderLeader) {
+		t.Errorf("the empty answer of a dealer that does not know the request gives %v", c.Err)
+	}
 }

@@ -261,7 +261,11 @@ func (n *Node) Disconnect(id actor.ID) {
 	for b := range n.o.Buckets {
 		n.host.Post(replica.ID(event.BucketID(b)), actor.Event{From: id, Kind: feed.SessionClosed})
 		if r != nil && r.groups != nil && r.groups.holds {
-			n.host.Post(dealer.ID(event.BucketID(b)), actor.Event{From: id, Kind: feed.SessionClosed})
+			closed := actor.Event{From: id, Kind: feed.SessionClosed}
+			if r.groups.stopped {
+				closed.Token = dealer.Orderly
+			}
+			n.host.Post(dealer.ID(event.BucketID(b)), closed)
 		}
 	}
 }

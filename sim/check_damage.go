@@ -17,7 +17,8 @@ func (m *machine) checkDamageReport(bucket int, err error) *Violation {
 	if m.failuresExplainStart(bucket) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace) {
 		return nil
 	}
-	// A repair that has removed the damaged file and then found the disk full leaves the bucket damaged until the next one.
+	// A repair that has removed the damaged file and then found the disk full leaves the bucket damaged until the next
+	// one.
 	if (m.spaceShort || m.halfMended[bucket]) && m.disk.WasCorrupt(bucket) && !m.disk.IsCorrupt(bucket) {
 		m.halfMended[bucket] = true
 		return nil

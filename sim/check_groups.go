@@ -63,6 +63,7 @@ type delay struct {
 type lease struct {
 	table  *groupTable
 	at     actor.Instant
+	until  actor.Instant // it lasts at least so long
 	events []*handed
 	line   *line // nil: they have not reached a worker
 	next   *lease
@@ -79,6 +80,8 @@ type handed struct {
 	held    bool // the worker has it, and has not said anything that ends that
 	acked   bool // the worker has sent its receipt with EGACK, or a later one of the lease
 	failed  bool // or with EGFAIL
+	untried bool // or with EGRELEASE
+	free    bool // which has come in time
 }
 
 func (r *Record) key() event.StreamKey { return event.StreamKey{Key: r.Key, ID: r.Stream} }
@@ -98,7 +101,7 @@ func (l *lease) release(from, to int) {
 // mayHaveCost says whether the deal may have used up a try: the worker has failed the event, or the lease may have
 // ended while it was the first one. The events behind a failed one get their try back.
 func (h *handed) mayHaveCost() bool {
-	return h.failed || !slices.ContainsFunc(h.lease.events[:h.nth], func(o *handed) bool {
+	return h.failed || !h.free && !slices.ContainsFunc(h.lease.events[:h.nth], func(o *handed) bool {
 		return !o.acked && !o.trimmed.happened()
 	})
 }
@@ -196,7 +199,8 @@ func (t *groupTable) triesOf(r *Record, fate *groupFate) (least, most int) {
 		if least, most = 1, h.tries; h.mayHaveCost() {
 			most++
 		}
-		if h.nth == 0 && h.receipt != "" { // it has failed, so it is parked if that was its last try
+		// It has failed, so it is parked if that was its last try.
+		if h.nth == 0 && h.receipt != "" && !h.untried && !h.lease.line.stopped {
 			if least = most; h.tries >= fate.g.Tries {
 				most = 1
 			}
@@ -239,9 +243,9 @@ func (t *team) checkDeal(g *groupModel, m *machine, f *dealer.Dealing) *Violatio
 		}
 		l, fate := leases[r.key()], g.fate(r)
 		if l == nil {
-			l = &lease{table: table, at: f.At}
+			l = &lease{table: table, at: w.sched.Now(), until: w.sched.Now() + g.Timeout}
 			if before := table.leases[r.key()]; before != nil {
-				if before.next = l; before.overlaps(g) {
+				if before.next = l; before.overlaps() {
 					return before.violation(g)
 				}
 			}
@@ -270,17 +274,6 @@ func (t *team) checkDeal(g *groupModel, m *machine, f *dealer.Dealing) *Violatio
 	return nil
 }
 
-// overlaps says whether a worker still has events of a lease, though the next one has begun.
-func (l *lease) overlaps(g *groupModel) bool {
-	return l.next != nil && !l.line.lost() && l.next.at < l.at+g.Timeout &&
-		slices.ContainsFunc(l.events, func(h *handed) bool { return h.held })
-}
-
-func (l *lease) violation(g *groupModel) *Violation {
-	return violated("D12 one consumer", "group %s hands out stream %q at %s, which %s has had since %s", g.Name,
-		l.events[0].Stream, seconds(l.next.at), l.line.id, seconds(l.at))
-}
-
 // received checks the reply to an EGREAD, and returns its events.
 func (t *team) received(on *line, words []string, asked uint64, reply *resp3.Value) (got []*handed, _ *Violation) {
 	w, events := t.w, fieldList(reply, "events")
@@ -307,7 +300,7 @@ func (t *team) received(on *line, words []string, asked uint64, reply *resp3.Val
 				words, shorten(ev.String()), h.Name)
 		}
 		l.line, h.held, h.receipt, got = on, true, text, append(got, h)
-		if w.checked("D12 one consumer"); l.overlaps(g) {
+		if w.checked("D12 one consumer"); l.overlaps() {
 			return nil, l.violation(g)
 		}
 	}

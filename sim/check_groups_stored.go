@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/event"
@@ -45,7 +46,7 @@ func (t *team) checkStored(bucket int, r *Record) *Violation {
 			if g.progress[bucket] = append(g.progress[bucket], p); err != nil {
 				return undecodable(r, err)
 			}
-			return t.checkProgress(g, bucket, p)
+			return cmp.Or(t.checkProgress(g, bucket, p), t.checkRunningTries(g, bucket, p))
 		case stored.ParkedStream(g.Group):
 			d, err := stored.DecodeParked(r.Payload)
 			g.parked[bucket] = append(g.parked[bucket], d)

@@ -5,148 +5,13 @@ import (
 	"strconv"
 	"strings"
 
-	"sierradb/commands"
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node"
-	"sierradb/sim/coverage"
-	"sierradb/sim/sched"
 )
 
 // workerCommands are the commands that workers send, in place of a Workload.
-var workerCommands = []string{"EGROUP", "EGREAD", "EGACK", "EGFAIL"}
-
-// line is the connection of a worker, or of whoever looks after the workers. It loses and delays nothing.
-type line struct {
-	m       *machine
-	node    *node.Node
-	id      actor.ID
-	closed  bool
-	waiting []*order
-}
-
-// order is a command on a line.
-type order struct {
-	words  []string
-	expect string            // the code with which it must be refused, if any
-	then   func(resp3.Value) // is not called if the line is lost; may be nil
-	done   bool
-	doneAt actor.Instant
-	reply  resp3.Value
-}
-
-func (o *order) String() string { return shorten(strings.Join(o.words, " ")) }
-
-func (o *order) code() string { return (&visit{reply: o.reply}).code() }
-
-func (o *order) succeeded() bool { return o.done && !o.reply.IsError() }
-
-// dial connects to any node that is up, or returns nil.
-func (t *team) dial() *line {
-	m := t.w.members[t.rand.Intn(len(t.w.members))]
-	if !m.up() || m.off || m.faulty {
-		return nil
-	}
-	l := &line{m: m, node: m.node, id: m.node.Connect()}
-	t.dialled[session{m.process, m.process.Life, l.id}] = true
-	if t.lines = append(slices.DeleteFunc(t.lines, (*line).lost), l); t.rand.Chance(1, 2) {
-		l.send(nil, "HELLO", "3")
-	}
-	return l
-}
-
-// session names one of any life of any process.
-type session struct {
-	process *sched.Process
-	life    int
-	id      actor.ID
-}
-
-// hasDialled says whether an actor is the session of a line, even of one that is lost.
-func (t *team) hasDialled(p *sched.Process, id actor.ID) bool {
-	return t != nil && id.Role == actor.Session && t.dialled[session{p, p.Life, id}]
-}
-
-func (l *line) lost() bool { return l == nil || l.closed || l.m.node != l.node }
-
-func (l *line) send(then func(resp3.Value), words ...string) *order {
-	o := &order{words: words, then: then}
-	if !l.lost() {
-		l.m.logf("%s -> %s", l.id, o)
-		l.waiting = append(l.waiting, o)
-		l.m.process.Post(l.id, actor.Event{Kind: actor.Input, Body: encodeRequest(argv(words...))})
-	}
-	return o
-}
-
-func (l *line) close() {
-	if l.lost() {
-		return
-	}
-	l.closed = true
-	l.m.w.sched.After(0, func() {
-		if l.m.node == l.node {
-			l.node.Disconnect(l.id)
-		}
-	})
-}
-
-// lineOf returns the line of a session, or nil.
-func (t *team) lineOf(m *machine, id actor.ID) *line {
-	if t == nil {
-		return nil
-	}
-	i := slices.IndexFunc(t.lines, func(l *line) bool { return l.m == m && l.id == id && l.node == m.node })
-	if i < 0 {
-		return nil
-	}
-	return t.lines[i]
-}
-
-// sessionOutput takes what the session has written, which is whole replies.
-func (l *line) sessionOutput(out *actor.Effects) {
-	w := l.m.w
-	if n := len(out.Output); n > 0 {
-		l.m.process.Post(l.id, actor.Event{Kind: actor.Sent, Token: uint64(n)})
-	}
-	for rest := slices.Clone(out.Output); len(rest) > 0 && !l.closed; {
-		value, n, err := resp3.Parse(rest)
-		if err != nil || n == 0 || len(l.waiting) == 0 {
-			w.violate(violated("replies", "%s writes %.100q, expected the reply to a command", l.id, rest))
-			return
-		}
-		o := l.waiting[0]
-		rest, l.waiting, o.done, o.doneAt, o.reply = rest[n:], l.waiting[1:], true, w.sched.Now(), value
-		l.m.logf("%s <- %s %s", l.id, o.words[0], o.code())
-		if w.violate(w.checkCode(o)); o.then != nil {
-			o.then(value)
-		}
-	}
-	if out.Hangup || out.Abort {
-		l.close()
-	}
-}
-
-// checkCode checks the code of a reply.
-func (w *World) checkCode(o *order) *Violation {
-	code := o.code()
-	spec, _ := builtin.Lookup([]byte(o.words[0]))
-	if code != "" {
-		w.counters.Add(coverage.Answer(o.words[0], code), 1)
-	}
-	mistake := code == "SYNTAX" || code == "INVALIDARG" || code == "NOTFOUND" || code == "WRONGPOS" || code == "TOOLARGE"
-	switch {
-	case code == o.expect || w.model.lostAny():
-	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
-		if !strings.Contains(o.reply.Text(), "limits.memory") {
-			return violated("replies", "%s is answered %s, a code that it does not declare", o, o.reply.String())
-		}
-	case code == "" || mistake && !w.team.ending || w.plan.Mode == "calm" && !w.isSpread() && !w.healed:
-		return violated("I15 errors", "%s is answered %s, expected %q", o, shorten(o.reply.String()), o.expect)
-	}
-	return nil
-}
+var workerCommands = []string{"EGROUP", "EGREAD", "EGACK", "EGFAIL", "EGEXTEND", "EGRELEASE"}
 
 // workerCountMax is the most events that a worker asks for at a time.
 const workerCountMax = 100
@@ -182,6 +47,9 @@ func (k *worker) goOn(l *line, failed bool) {
 	}
 	if k.rand.Chance(1, 20) {
 		k.blunder(l)
+	} else if k.rand.Chance(1, 20) {
+		name := k.group.name
+		l.send(func(state resp3.Value) { k.w.violate(k.checkPosition(name, &state)) }, "EGROUP", "STATE", name)
 	}
 	words := []string{"EGREAD", k.group.name, k.name, "COUNT", strconv.Itoa(choose(k.rand, 1, 3, 10, workerCountMax))}
 	if k.rand.Chance(3, 4) {
@@ -195,6 +63,7 @@ func (k *worker) goOn(l *line, failed bool) {
 			pause *= 20
 		} else if k.careless(15) {
 			pause = min(k.group.timeout, actor.Second) * 3 / 2
+			k.w.sched.After(pause/2, func() { got = k.renew(l, got) })
 		}
 		k.w.sched.After(pause, func() {
 			if k.round == k.team.round && !l.lost() {
@@ -203,6 +72,34 @@ func (k *worker) goOn(l *line, failed bool) {
 			}
 		})
 	}, words...)
+}
+
+// renew may keep the leases of a slow worker alive. It returns the events that are still to be processed.
+func (k *worker) renew(l *line, got []*handed) []*handed {
+	sent := k.w.sched.Now()
+	switch how := k.rand.Intn(3); {
+	case k.round != k.team.round || l.lost():
+	case how == 0:
+		words := []string{"EGEXTEND", k.group.name}
+		for _, h := range got {
+			words = append(words, h.receipt)
+		}
+		l.send(func(reply resp3.Value) {
+			if !reply.IsError() {
+				k.w.violate(k.checkExtended(got, sent, &reply))
+			}
+		}, words...)
+	case how == 1 && !got[0].isPoison() && got[0].Stream != stuckStream:
+		o := k.ack(l, got[0])
+		confirm := o.then
+		o.then = func(reply resp3.Value) {
+			if confirm(reply); reply.Int > 0 {
+				got[0].renewed(sent, k.w.sched.Now())
+			}
+		}
+		return got[1:]
+	}
+	return got
 }
 
 func (k *worker) careless(oneIn int) bool { return !k.reliable && k.rand.Chance(1, oneIn) }
@@ -229,6 +126,8 @@ func (k *worker) process(l *line, got []*handed) {
 		case h.isPoison() && !k.cured || k.careless(20):
 			failed[h.lease] = k.fail(l, h, choose(k.rand, nil, nil, []string{"DELAY", "20"}, []string{"DELAY", "300"},
 				[]string{"PARK"})...)
+		case k.careless(25):
+			failed[h.lease] = k.release(l, h)
 		case k.careless(60):
 			l.close()
 			return
@@ -250,7 +149,7 @@ func (k *worker) process(l *line, got []*handed) {
 	k.ack(l, done...)
 }
 
-func (k *worker) ack(l *line, done ...*handed) {
+func (k *worker) ack(l *line, done ...*handed) *order {
 	words := []string{"EGACK", k.group.name}
 	for _, h := range done {
 		words, h.fate.processed = append(words, h.receipt), true
@@ -259,7 +158,7 @@ func (k *worker) ack(l *line, done ...*handed) {
 			o.acked = true
 		}
 	}
-	l.send(func(reply resp3.Value) {
+	return l.send(func(reply resp3.Value) {
 		for _, h := range done {
 			if !reply.IsError() {
 				h.confirmed()
@@ -290,6 +189,15 @@ func (k *worker) fail(l *line, h *handed, how ...string) *order {
 	return o
 }
 
+// release gives an event back untried, with the later ones of its stream.
+func (k *worker) release(l *line, h *handed) *order {
+	h.lease.release(h.nth, len(h.lease.events))
+	h.untried = true
+	return l.send(func(reply resp3.Value) {
+		h.free = !reply.IsError() && h.isLeased(k.w.sched.Now())
+	}, "EGRELEASE", k.group.name, h.receipt)
+}
+
 // blunder sends a command that must be refused, or one that changes nothing for the checkers.
 func (k *worker) blunder(l *line) {
 	name, stray := k.group.name, string((&event.Receipt{Group: 1}).Append(nil))
@@ -301,13 +209,15 @@ func (k *worker) blunder(l *line) {
 	wrong := [][]string{
 		{"SYNTAX", "EGROUP", "STATE"}, {"SYNTAX", "EGREAD", name}, {"SYNTAX", "EGACK", name},
 		{"SYNTAX", "EGFAIL", name, stray, "PARK", "DELAY", "1"},
+		{"SYNTAX", "EGEXTEND", name}, {"INVALIDARG", "EGEXTEND", name, "7"}, {"NOTFOUND", "EGEXTEND", "none", stray},
+		{"SYNTAX", "EGRELEASE", name}, {"INVALIDARG", "EGRELEASE", name, "7"}, {"NOTFOUND", "EGRELEASE", name, stray},
 		{"INVALIDARG", "EGROUP", "CREATE", name, "TRIES", "999"}, {"INVALIDARG", "EGREAD", name, "x", "COUNT", "0"},
 		{"INVALIDARG", "EGACK", name, "7"}, {"INVALIDARG", "EGFAIL", name, stray[1:]},
 		{"NOTFOUND", "EGROUP", "DROP", "none"}, {"NOTFOUND", "EGREAD", "none", "x"}, {"NOTFOUND", "EGACK", name, stray},
 		{"NOTFOUND", "EGFAIL", "none", stray}, {"WRONGPOS", "EGROUP", "CREATE", "none", "FROM", foreign.String()},
 		{"WRONGPOS", "EREAD", "none", "FROM", foreign.String()}, {"WRONGPOS", "ESUB", "none", "FROM", foreign.String()},
 		{"WRONGPOS", "EPSUB", "*", "FROM", foreign.String()},
-		{"", "EGROUP", "LIST"}, {"", "EGROUP", "STATE", name}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
+		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}
 	if k.w.knobs.SegmentSize <= 4<<10 && k.w.knobs.BulkMax == 0 && k.w.knobs.MemoryBudget == 0 {
 		wrong = append(wrong, []string{"TOOLARGE", "EGROUP", "CREATE", "none", "EVENTS", huge})

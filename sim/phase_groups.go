@@ -111,7 +111,9 @@ func (w *World) runGroups() bool {
 		return !w.over()
 	}
 	w.counters.Add("runs with groups", 1)
-	t.stuck = t.rand.Chance(1, 2)
+	if t.stuck = t.rand.Chance(1, 2); t.rand.Chance(1, 2) {
+		t.update(choose(t.rand, t.wishes...))
+	}
 	t.begin()
 	for i := 0; t.stuck && i < 8; i++ {
 		t.produce(stuckStream, 10)
@@ -132,6 +134,19 @@ func (w *World) runGroups() bool {
 	t.end()
 	w.pass(actor.Second)
 	return !w.over()
+}
+
+// update raises the settings of a group whose workers are at home. What its leaders do before they have heard of that
+// is right by the old settings, by which the model goes until the reply.
+func (t *team) update(g *wish) {
+	t.ask(g.create()...)
+	g.timeout, g.tries = 2*g.timeout, g.tries+2
+	t.ask(append([]string{"EGROUP", "UPDATE", g.name}, g.create()[5:]...)...)
+	for _, made := range t.made {
+		if made.Name == g.name {
+			made.Timeout, made.Tries = g.timeout, g.tries
+		}
+	}
 }
 
 // produce appends events to a stream, or fails to.
@@ -160,6 +175,10 @@ func (t *team) strike() {
 	until := w.sched.Now() + choose(t.rand, 300*actor.Millisecond, 2*actor.Second)
 	switch how := t.rand.Intn(4); {
 	case !m.up():
+	case how == 0 && t.rand.Chance(1, 2):
+		if m = choose(t.rand, w.members...); !m.stopping {
+			m.stop()
+		}
 	case len(w.machines) == 1 || how == 0:
 		m.kill("while it serves groups")
 		m.rebootIn(m.downtime())

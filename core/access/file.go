@@ -28,7 +28,7 @@ const (
 // Parse reads a file of users, which has a line for each:
 //
 //	# a comment
-//	app    #<sha256>  read=order-*,prices,"a, b"*  write=order-*
+//	app    #<sha256>  read=order-*,prices,"a, b"*  write=order-*  groups=billing,mail-*
 //	admin  #<sha256> #<sha256>  read=*  write=*  admin=yes
 //
 // A file without a user or without the last line feed may be half written, so both are mistakes. The error is a
@@ -162,13 +162,20 @@ func (l *line) right(u *User, at int, name string) (err error) {
 		u.Read, err = l.streams()
 	case hasValue && name == "write":
 		u.Write, err = l.streams()
+	case hasValue && name == "groups":
+		if rest, none := strings.CutPrefix(l.rest(), `""`); none && (rest == "" || unicode.IsSpace(rune(rest[0]))) {
+			u.Groups, l.at = Streams{{}}, l.at+len(`""`)
+		} else {
+			u.Groups, err = l.streams()
+		}
 	case hasValue && name == "admin":
 		value := strings.ToLower(l.word(""))
 		if u.Admin = value == "yes"; !u.Admin && value != "no" {
 			err = l.mistake(at, "expected admin=yes or admin=no")
 		}
 	default:
-		err = l.mistake(at, "expected #HASH (never the password itself), read=STREAMS, write=STREAMS or admin=yes")
+		err = l.mistake(at,
+			"expected #HASH (never the password itself), read=STREAMS, write=STREAMS, groups=NAMES or admin=yes")
 	}
 	return err
 }

@@ -102,3 +102,44 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestParse_Groups(t *testing.T) {
+	f := func(rights, uses, sees string) {
+		t.Helper()
+		u := mustParse(t, "app #A "+rights+"\n").Login("app", "a").User
+		var used, seen []string
+		for _, name := range []string{"billing", "mail-1"} {
+			if u.MayUseGroup(name) {
+				used = append(used, name)
+			}
+			if u.SeesGroup(name, "order-") {
+				seen = append(seen, name)
+			}
+		}
+		if strings.Join(used, " ") != uses || strings.Join(seen, " ") != sees {
+			t.Errorf("%s: the user may use %q, and sees %q", rights, used, seen)
+		}
+	}
+	f("read=*", "billing mail-1", "billing mail-1")
+	f("read=* groups=mail-*,billing-2", "mail-1", "mail-1")
+	f(`groups="" read=*`, "", "")
+	f("read=cart-*", "billing mail-1", "")
+	f("write=order-*", "billing mail-1", "")
+	f("", "billing mail-1", "billing mail-1")
+	f(`groups=""`, "", "")
+}
+
+func TestUsers_RenewGroups(t *testing.T) {
+	f := func(was, is string, stays bool) {
+		t.Helper()
+		login := mustParse(t, "app #A "+was+"\n").Login("app", "a")
+		if _, ok := mustParse(t, "app #A "+is+"\n").Renew(login); ok != stays {
+			t.Errorf("from %q to %q, the login stays: %t", was, is, ok)
+		}
+	}
+	f("", "groups=a", false)
+	f("groups=a", `groups=""`, false)
+	f(`groups=""`, "groups=a", true)
+	f("groups=a", "", true)
+	f("", "groups=*", true)
+}

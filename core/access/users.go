@@ -35,7 +35,7 @@ var AllStreams = Pattern{Prefix: true}
 // String returns the pattern for people to read.
 func (p Pattern) String() string {
 	text := p.Text
-	if quoted := strconv.Quote(text); strings.ContainsAny(quoted, ` ,*\`) {
+	if quoted := strconv.Quote(text); strings.ContainsAny(quoted, ` ,*\`) || p == (Pattern{}) {
 		text = quoted
 	}
 	if p.Prefix {
@@ -75,7 +75,25 @@ type User struct {
 	Name        string
 	Read, Write Streams
 	Admin       bool
-	hashes      []Hash // none: the user is the default one, and needs no password
+	// Groups limits the user to consumer groups with these names. nil is no limit, and the empty name matches none.
+	Groups Streams
+	hashes []Hash // none: the user is the default one, and needs no password
+}
+
+// MayUseGroup says whether groups= allows a group. The user must be allowed to read its streams, too.
+func (u *User) MayUseGroup(name string) bool { return u.groups().Cover(Pattern{Text: name}) }
+
+// SeesGroup says whether the metrics may show a group to the user: if it may use the group, or has no right to any
+// stream and so exists for monitoring.
+func (u *User) SeesGroup(name, prefix string) bool {
+	return u.MayUseGroup(name) && (len(u.Read)+len(u.Write) == 0 || u.Read.Cover(Pattern{Text: prefix, Prefix: true}))
+}
+
+func (u *User) groups() Streams {
+	if u.Groups == nil {
+		return Streams{AllStreams}
+	}
+	return u.Groups
 }
 
 // Users are all who may use a node.
@@ -110,7 +128,8 @@ func (u *Users) Changed(earlier *Users) (names []string) {
 }
 
 func (u *User) mayAllOf(other *User) bool {
-	return u.Read.coverAll(other.Read) && u.Write.coverAll(other.Write) && (u.Admin || !other.Admin)
+	return u.Read.coverAll(other.Read) && u.Write.coverAll(other.Write) && (u.Admin || !other.Admin) &&
+		!slices.ContainsFunc(other.groups(), func(p Pattern) bool { return p != Pattern{} && !u.groups().Cover(p) })
 }
 
 // Login is a user together with the password that was shown. The zero Login is nobody, who has no rights.

@@ -84,8 +84,8 @@ func (b *Bucket) append(entries []segment.Entry) error {
 }
 
 // syncCut makes it durable that replaced frames are gone, before others are written in their place. If the disk then
-// loses or misplaces the new ones, it can be seen that they are missing. Otherwise the old ones would still stand there,
-// whole, and would count as committed because later frames say that their numbers are.
+// loses or misplaces the new ones, it can be seen that they are missing. Otherwise the old ones would still stand
+// there, whole, and would count as committed because later frames say that their numbers are.
 func (b *Bucket) syncCut() error {
 	if n := len(b.segs); b.replacing && n > 0 {
 		if err := b.segs[n-1].file.Sync(); err != nil {

@@ -48,6 +48,9 @@ func (b *Bucket) FirstSequence(p event.PartitionID) event.Sequence {
 // Rules returns the rules by ascending prefix. Nobody may change them.
 func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 
+// Deletions returns what tells the fate of events, also to other goroutines.
+func (b *Bucket) Deletions() *forget.Current { return b.deletions.current }
+
 // Hurried returns where the last record stands that asks for a sweep at once.
 func (b *Bucket) Hurried() forget.Mark { return b.deletions.hurry }
 

@@ -22,7 +22,11 @@ const (
 // ErrNoGroup is returned for a group that does not exist. Not done.
 var ErrNoGroup = errors.New("there is no group")
 
-// Group says which events some consumers share, and how. It never changes.
+// ErrOlderLeader is returned for a request about a group that the leader of a bucket does not know yet. Other buckets
+// may have done their part.
+var ErrOlderLeader = errors.New("its leader runs an older release")
+
+// Group says which events some consumers share, and how. A value never changes; an update makes another one.
 type Group struct {
 	Name    string
 	ID      uint32 // random and not 0: it tells the group from earlier ones of its name
@@ -134,6 +138,7 @@ func (s *GroupState) AddConsumer(c Consumer) {
 type GroupReport struct {
 	Name string
 	GroupState
+	Prefix string // of the streams that it wants
 }
 
 // LagMillis is the age of the oldest event that is not done. Only without an Age it goes by a clock, which shows
@@ -160,6 +165,9 @@ const (
 	ListParked    // they go to Query.Sink, but for the first Query.From; Query.Next is where to go on
 	ReplayParked  // they are handed out again
 	SaveGroups    // the node is about to stop: it stores the progress of all groups that it serves
+	UpdateGroup   // it gets the Timeout and the Tries of Group, each unless that is 0
+	ExtendLeases  // of Receipts; Held gets those that the consumer still has, and Group.Timeout for how long
+	ReleaseEvents // those of Receipts come again at no cost to their tries
 )
 
 // GroupRequest is what a Query of kind UseGroup asks, and its result.
@@ -175,9 +183,13 @@ type GroupRequest struct {
 	Refusal func(prefix string) error
 	Owner   any // for the store
 
-	Again  bool       // set by the sink: it drops its events, and the same query comes once more for them
-	Dealt  Dealt      // while the sink gets an event
-	Count  uint64     // AckEvents, FailEvents, ReplayParked: how many events were concerned
-	Groups []*Group   // ListGroups: by name; DescribeGroup: the one
-	State  GroupState // DescribeGroup
+	Again   bool       // set by the sink: it drops its events, and the same query comes once more for them
+	Dealt   Dealt      // while the sink gets an event
+	Count   uint64     // AckEvents, FailEvents, ReplayParked: how many events were concerned
+	Groups  []*Group   // ListGroups: by name; DescribeGroup: the one
+	State   GroupState // DescribeGroup
+	Held    []Receipt  // ExtendLeases
+	Changed bool       // CreateGroup, UpdateGroup: the group was not so before
+	// Position is set by DescribeGroup: all events up to it are done or parked. It is nil if a leader is too old to tell.
+	Position *Position
 }

@@ -210,6 +210,12 @@ type StampsAhead struct {
 	Stored int64 // the latest one, in milliseconds since 1970
 }
 
+// GroupChanged reports that a user has made, updated, replayed or dropped a group.
+type GroupChanged struct {
+	User, Command, Group string
+	What                 string
+}
+
 // Forgotten reports that a user has deleted something, or has set a rule.
 type Forgotten struct {
 	User, Command string

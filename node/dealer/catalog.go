@@ -1,6 +1,7 @@
 package dealer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -17,9 +18,12 @@ type Catalog struct {
 	Owner  any          // the session's own, untouched
 	Create *event.Group // without ID and Created; nil: none
 	Drop   uint32       // the ID of one; 0: none
+	Update *event.Group // the ID of one, with a Timeout and Tries that count unless they are 0; nil: none
 
-	Groups []*event.Group // by name; they never change
-	Err    error
+	Groups  []*event.Group // by name; they never change
+	Version uint64         // of the catalog that has them
+	Changed bool           // by this request
+	Err     error
 }
 
 // catalogMax is the most bytes of all groups, which each connection of a consumer reads once.
@@ -61,7 +65,7 @@ func (d *Dealer) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline
 	}
 	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, next uint64, err error) {
 		changed := false
-		if c.Groups = groups; err == nil {
+		if c.Groups, c.Version = groups, next; err == nil {
 			changed, err = c.edit(env)
 		}
 		if !changed {
@@ -69,7 +73,7 @@ func (d *Dealer) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline
 			return
 		}
 		payload := group.EncodeCatalog(c.Groups)
-		if most := min(catalogMax, d.o.DataMax-catalogAround); c.Create != nil && len(payload) > most {
+		if most := min(catalogMax, d.o.DataMax-catalogAround); c.Drop == 0 && len(payload) > most {
 			reply(env, fmt.Errorf("%w: all groups may take %d bytes, with their EVENTS and their beginnings: drop one",
 				event.ErrTooLarge, most))
 			return
@@ -78,6 +82,7 @@ func (d *Dealer) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline
 		d.appendOwn(env, 0, group.CatalogStream, "groups", next, id, [][]byte{payload}, func(env *actor.Env, err error) {
 			switch {
 			case !errors.Is(err, event.ErrWrongVersion):
+				c.Version, c.Changed = next+1, true
 				reply(env, err)
 			case env.Now < deadline:
 				d.editCatalog(env, from, c, deadline)
@@ -93,6 +98,9 @@ const catalogAround = 256
 
 // edit changes Groups as wished, and says whether they are others now.
 func (c *Catalog) edit(env *actor.Env) (bool, error) {
+	if c.Update != nil {
+		return c.update(), nil
+	}
 	if c.Create == nil {
 		before := len(c.Groups)
 		c.Groups = slices.DeleteFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Drop })
@@ -103,8 +111,8 @@ func (c *Catalog) edit(env *actor.Env) (bool, error) {
 	case g != nil && g.SameSettings(c.Create):
 		return false, nil
 	case g != nil:
-		return false, fmt.Errorf("%w: group %q exists with another PREFIX, EVENTS, TIMEOUT or TRIES: drop it, or choose "+
-			"another name", event.ErrInvalid, g.Name)
+		return false, fmt.Errorf("%w: group %q exists with another PREFIX, EVENTS, TIMEOUT or TRIES: "+
+			"EGROUP UPDATE changes the last two; else drop it, or choose another name", event.ErrInvalid, g.Name)
 	case len(c.Groups) >= event.GroupsMax:
 		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
 	}
@@ -114,4 +122,16 @@ func (c *Catalog) edit(env *actor.Env) (bool, error) {
 	}
 	made.Created, c.Groups = env.Wall, slices.Insert(c.Groups, i, &made)
 	return true, nil
+}
+
+// update changes the settings of a group, and says whether they are others now.
+func (c *Catalog) update() bool {
+	i := slices.IndexFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Update.ID })
+	if i < 0 {
+		return false
+	}
+	was, now := c.Groups[i], *c.Groups[i]
+	now.Timeout, now.Tries = cmp.Or(c.Update.Timeout, was.Timeout), cmp.Or(c.Update.Tries, was.Tries)
+	c.Groups[i] = &now
+	return !now.SameSettings(was)
 }

@@ -29,6 +29,9 @@ const (
 	SaveRequest                            // Body *Errand without an ask: the node is about to stop
 )
 
+// Orderly is the Token of a feed.SessionClosed whose session has ended because the node stops.
+const Orderly = 1
+
 // ID is the actor id of a bucket's dealer.
 func ID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Dealer, N: uint32(b)} }
 
@@ -108,7 +111,7 @@ func (d *Dealer) Step(env *actor.Env, ev *actor.Event) {
 	case AskRequest:
 		d.take(env, ev.From, ev.Body.(*Errand))
 	case feed.SessionClosed:
-		d.take(env, ev.From, &Errand{GroupAsk: wire.GroupAsk{Op: wire.OpLeave}})
+		d.take(env, ev.From, &Errand{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
 	case SaveRequest:
 		e := ev.Body.(*Errand)
 		e.session, e.came, d.stops, d.hurried = ev.From, env.Now, append(d.stops, e), true
@@ -146,9 +149,12 @@ func (d *Dealer) giveUp(env *actor.Env, e *Errand) bool {
 	return late
 }
 
+// changingOps are those whose caller must not take a missing answer for a refusal.
+var changingOps = []wire.GroupOp{wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend}
+
 // refuse answers an errand that no leader has answered.
 func (d *Dealer) refuse(env *actor.Env, e *Errand, why error) {
-	if e.sentAt != 0 && (e.Op == wire.OpAck || e.Op == wire.OpFail || e.Op == wire.OpReplay) {
+	if e.sentAt != 0 && slices.Contains(changingOps, e.Op) {
 		why = fmt.Errorf("bucket %d: %w: its leader did not confirm it", d.o.Bucket, event.ErrTimeout)
 	}
 	d.answer(env, e, why)

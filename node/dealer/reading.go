@@ -264,7 +264,11 @@ func (t *table) describe(env *actor.Env, e *Errand) {
 		return
 	}
 	t.askHome(env, t.sources, func(env *actor.Env, s *replica.Survey) {
-		e.Answer.State = t.g.State(s.Time.Age)
+		if s.Deletions != nil && s.Deletions.Any() {
+			t.g.Prune(s.Deletions.Fate)
+		}
+		through := t.g.Through()
+		e.Answer.State, e.Answer.Through = t.g.State(s.Time.Age), &through
 		for i, end := range s.Next {
 			e.Answer.State.Lag += end - min(end, t.next[i])
 		}

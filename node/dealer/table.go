@@ -14,6 +14,7 @@ type table struct {
 	*Dealer
 	id     uint32
 	def    *event.Group
+	defAt  uint64        // the version of the catalog by whose settings the group goes
 	g      *group.Group  // nil until it is loaded
 	loaded actor.Instant // when that was
 	closed bool          // answers of the home are of no use any more
@@ -52,7 +53,7 @@ func (d *Dealer) openTable(env *actor.Env, id uint32) *table {
 
 // findInCatalog closes the table if its group is gone, and else calls then.
 func (t *table) findInCatalog(env *actor.Env, then afterDone) {
-	t.readCatalog(env, func(env *actor.Env, groups []*event.Group, _ uint64, err error) {
+	t.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
 		i := slices.IndexFunc(groups, func(g *event.Group) bool { return g.ID == t.id && len(g.Start) == t.o.Buckets })
 		switch {
 		case t.closed:
@@ -60,11 +61,22 @@ func (t *table) findInCatalog(env *actor.Env, then afterDone) {
 			then(env, err)
 		case i < 0:
 			t.fail(env, wire.GroupAnswer{Gone: true})
+		case t.g == nil:
+			t.def, t.defAt = groups[i], version
+			then(env, nil)
 		default:
-			t.def = groups[i]
+			t.update(version, groups[i].Timeout, groups[i].Tries)
 			then(env, nil)
 		}
 	})
+}
+
+// update takes the settings that a version of the catalog has, unless it knows a later one.
+func (t *table) update(version uint64, timeout actor.Instant, tries int) {
+	if version > t.defAt {
+		t.defAt = version
+		t.g.Update(timeout, tries)
+	}
 }
 
 // resume takes the last progress, if there is one.
@@ -117,7 +129,6 @@ type Opened struct {
 type Dealing struct {
 	Bucket event.BucketID
 	Group  uint32
-	At     actor.Instant
 	Dealt  []event.Dealt
 }
 
@@ -155,7 +166,7 @@ func (t *table) tick(env *actor.Env) {
 	idle := env.Now-t.used >= idleMax || env.Now-t.used > WatchMax && env.Hooks.Buggify("dealer/close-idle")
 	if changed, moved, _ := t.g.Unsaved(); idle && t.g.Idle() && !changed && !moved && !t.isUnsaved() {
 		t.reopen(env)
-	} else if env.Now-t.checkedAt >= checkEvery { // a drop may not have been announced here
+	} else if env.Now-t.checkedAt >= checkEvery { // a drop or an update may not have been announced here
 		t.checkedAt = env.Now
 		t.findInCatalog(env, func(*actor.Env, error) {})
 	}
@@ -209,7 +220,17 @@ func (t *table) carryOut(env *actor.Env, e *Errand) {
 	case wire.OpLeave:
 		same := func(o *Errand) bool { return o.Holder == e.Holder }
 		t.watches, t.patient = t.end(env, t.watches, same), t.end(env, t.patient, same)
-		t.g.Leave(e.Holder)
+		if e.Orderly {
+			env.Hooks.Sometimes("dealer: leases outlast an orderly stop")
+			t.g.Spare(e.Holder)
+		} else {
+			t.g.Leave(e.Holder)
+		}
+	case wire.OpUpdate:
+		t.update(e.Skip, e.Time, e.Count)
+	case wire.OpExtend:
+		e.Answer.Count = uint64(t.g.Timeout() / actor.Millisecond)
+		t.takeReceipts(env, e)
 	default:
 		t.takeReceipts(env, e)
 	}
@@ -235,7 +256,9 @@ func (t *table) takeReceipts(env *actor.Env, e *Errand) {
 	for _, r := range e.Receipts {
 		switch {
 		case e.Op == wire.OpAck:
-			e.Answer.Count += uint64(t.g.Ack(r))
+			e.Answer.Count += uint64(t.g.Ack(r, env.Now))
+		case e.Op == wire.OpExtend && t.g.Extend(r, env.Now):
+			e.Answer.Dealt = append(e.Answer.Dealt, event.Dealt{Receipt: r})
 		case e.Op == wire.OpPass:
 			env.Hooks.Sometimes("dealer: trimmed event passed")
 			t.g.Pass(r)
@@ -260,7 +283,7 @@ func (t *table) tryPatient(env *actor.Env, e *Errand) bool {
 	case e.Op == wire.OpDeal && ready > 0:
 		w := group.Wish{Holder: e.Holder, Consumer: e.Consumer, Count: e.Count, Bytes: e.Bytes, First: e.First}
 		e.Answer.Dealt, e.Answer.Alone = t.g.Deal(w, env.Now)
-		env.Hooks.Observe(&Dealing{Bucket: t.o.Bucket, Group: t.id, At: env.Now, Dealt: e.Answer.Dealt})
+		env.Hooks.Observe(&Dealing{Bucket: t.o.Bucket, Group: t.id, Dealt: e.Answer.Dealt})
 		t.woken = max(t.woken-1, 0)
 		t.answer(env, e, nil)
 	default:

@@ -76,6 +76,15 @@ func New(o Options, head event.Place) *Group {
 	}
 }
 
+// Update sets the timeout of leases that begin from now on, and the tries.
+func (g *Group) Update(timeout actor.Instant, tries int) {
+	def := *g.o.Group
+	def.Timeout, def.Tries, g.o.Group = timeout, tries, &def
+}
+
+// Timeout is how long a lease lasts.
+func (g *Group) Timeout() actor.Instant { return g.o.Timeout }
+
 // Head is the place of the last event that was offered.
 func (g *Group) Head() event.Place { return g.head }
 
@@ -103,7 +112,7 @@ func (g *Group) Offer(ev Event) {
 	}
 	s := g.streamOf(ev.Event)
 	if s.rest == nil && s.in == &g.delayed {
-		g.leave(s, ev.Sequence, ev.Version)
+		g.leave(s, ev.Sequence, ev.Place, ev.Version)
 	}
 	if s.rest != nil {
 		s.rest.end = ev.Version + 1
@@ -155,35 +164,4 @@ func (g *Group) touch(it *item) {
 	if g.changed = true; it.place.Compare(g.touched) > 0 {
 		g.touched = it.place
 	}
-}
-
-// State says how far the group is with the events that it was offered. age returns how many milliseconds ago an event
-// was stored that has a place and a stamp.
-func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
-	p := &g.parking
-	st := event.GroupState{Lag: p.replayTo - p.replayed, Parked: p.end() - p.replayTo}
-	for _, s := range g.all {
-		if s.rest != nil {
-			st.Lag += uint64(max(s.rest.end, s.rest.from) - s.rest.from)
-		}
-		if s.in == &g.delayed {
-			st.Delayed++
-		}
-		pending := uint64(0)
-		for i, it := range s.items {
-			if it.done {
-				continue
-			}
-			if st.Lag++; i < s.out {
-				pending++
-			}
-			if it.time != 0 {
-				st.Oldest, st.Age = min(cmp.Or(st.Oldest, it.time), it.time), max(st.Age, age(it.place, it.time))
-			}
-		}
-		if st.Pending += pending; pending > 0 {
-			st.AddConsumer(event.Consumer{Name: s.consumer, Pending: pending})
-		}
-	}
-	return st
 }

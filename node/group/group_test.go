@@ -103,12 +103,17 @@ func (w *world) take(t *rapid.T) *receipt {
 }
 
 func (w *world) ack(r *receipt) {
+	for _, o := range w.receipts {
+		if r.until > w.now && o.until > w.now && slices.Contains(o.earlier, r) {
+			o.until = w.now + w.o.Timeout
+		}
+	}
 	for _, o := range append(r.earlier, r) {
 		if o == r || o.until > w.now && r.until > w.now {
 			w.processed[o.Sequence], o.until = true, 0
 		}
 	}
-	w.g.Ack(r.Receipt)
+	w.g.Ack(r.Receipt, w.now)
 }
 
 // giveBack ends the lease of the events that follow one in its deal.
@@ -267,14 +272,14 @@ func (w *world) next(t *testing.T, count int, want ...event.Sequence) []event.De
 func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 	w := offered(3, 5, "aaaaaaab")
 	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false)
-	w.g.Ack(w.next(t, 9, 7)[0].Receipt)
+	w.g.Ack(w.next(t, 9, 7)[0].Receipt, w.now)
 	w.now = 999
 	w.next(t, 9)
 	if s := w.g.State(func(event.Place, int64) int64 { return 1 }); s.Lag != 7 || s.Delayed != 1 {
 		t.Errorf("during the delay: %+v", s)
 	}
 	w.now = 1000
-	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
+	w.g.Ack(w.next(t, 9, 0)[0].Receipt, w.now)
 	w.next(t, 9, 1, 2)
 }
 
@@ -290,9 +295,9 @@ func TestGroup_DelayLastsBehindAnotherOne(t *testing.T) {
 	dealt := w.next(t, 9, 0, 1, 2, 3)
 	w.g.Fail(dealt[1].Receipt, 1000, false)
 	w.g.Fail(dealt[0].Receipt, 5, false)
-	w.g.Ack(w.next(t, 9, 4)[0].Receipt)
+	w.g.Ack(w.next(t, 9, 4)[0].Receipt, w.now)
 	w.now = 5
-	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
+	w.g.Ack(w.next(t, 9, 0)[0].Receipt, w.now)
 	w.now = 999
 	w.next(t, 9)
 }
@@ -320,10 +325,10 @@ func TestGroup_LastTryAlone(t *testing.T) {
 	w := offered(10, 2, "abc")
 	w.next(t, 9, 0, 1, 2)
 	w.g.Leave(0)
-	w.g.Ack(w.next(t, 9, 0)[0].Receipt)
+	w.g.Ack(w.next(t, 9, 0)[0].Receipt, w.now)
 	w.next(t, 9, 1)
 	w.g.Leave(0)
-	w.g.Ack(w.next(t, 9, 2)[0].Receipt)
+	w.g.Ack(w.next(t, 9, 2)[0].Receipt, w.now)
 	if _, _, parked := w.g.Parked(); len(parked) != 1 || parked[0].Sequence != 1 || parked[0].Tries != 2 {
 		t.Errorf("parked: %+v", parked)
 	}
@@ -336,13 +341,41 @@ func TestGroup_LateReceipt(t *testing.T) {
 	w.feed()
 	other := late
 	other.CRC++
-	if a, b, c := w.g.Ack(other), w.g.Ack(late), w.g.Ack(late); a != 0 || b != 1 || c != 0 {
+	if a, b, c := w.g.Ack(other, w.now), w.g.Ack(late, w.now), w.g.Ack(late, w.now); a != 0 || b != 1 || c != 0 {
 		t.Errorf("the receipt of another event counts %d, a late one %d, and %d again", a, b, c)
 	}
 	w.next(t, 9, 0)
 }
 
 // TestProgress_Size: what is only read ahead costs nothing.
+func TestGroup_SparedLeaseCostsNoTry(t *testing.T) {
+	w := offered(8, 1, "ab")
+	w.next(t, 9, 0, 1)
+	w.g.Spare(0)
+	w.next(t, 9) // the consumer may be at work
+	w.now += w.o.Timeout
+	if got := w.next(t, 9, 0, 1); got[0].Tries != 1 {
+		t.Errorf("dealt %+v, want the first try again", got)
+	}
+	w.now += w.o.Timeout
+	w.next(t, 9) // this time-out is a failure, and parks them
+}
+
+func TestGroup_PruneLeavesWhatConsumersHave(t *testing.T) {
+	w := offered(8, 5, "aabb")
+	w.next(t, 1, 0)
+	w.g.Prune(func(ev *event.Event, _ event.Place) event.Fate {
+		if ev.Stream == "b" && ev.Version == 1 {
+			return event.Erased
+		}
+		return event.Trimmed
+	})
+	if s := w.g.State(func(event.Place, int64) int64 { return 1 }); s.Lag != 2 || s.Pending != 1 {
+		t.Errorf("the state is %+v, want the event of the consumer and the erased one", s)
+	}
+	w.next(t, 9, 3)
+}
+
 func TestProgress_Size(t *testing.T) {
 	w := offered(4096, 5, strings.Repeat("abcd", 1000))
 	w.next(t, 1, 0)

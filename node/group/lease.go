@@ -42,7 +42,7 @@ func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool
 		if s.out == 0 {
 			break
 		}
-		s.lease, s.holder, s.consumer, s.due = g.o.Lease, w.Holder, w.Consumer, now+g.o.Timeout
+		s.lease, s.holder, s.consumer, s.due, s.spared = g.o.Lease, w.Holder, w.Consumer, now+g.o.Timeout, false
 		g.put(s)
 	}
 	if inOrder { // they are read faster so
@@ -72,9 +72,19 @@ func (g *Group) find(r event.Receipt) (it *item, at int, current bool) {
 	return it, at, at < s.out && r.Lease == s.lease
 }
 
-// Ack notes that an event is done, and returns how many are done by that. A late receipt counts for its own event only:
-// nobody knows any more what came with it, and whether that has failed.
-func (g *Group) Ack(r event.Receipt) (done int) {
+// Extend lets the lease of an event's stream begin again. It returns false if the consumer has the event no more.
+func (g *Group) Extend(r event.Receipt, now actor.Instant) bool {
+	it, _, current := g.find(r)
+	if current {
+		it.stream.due = now + g.o.Timeout
+		g.put(it.stream)
+	}
+	return current
+}
+
+// Ack notes that an event is done, and returns how many are done by that. The lease of its stream begins again. A late
+// receipt counts for its own event only: nobody knows any more what came with it, and whether that has failed.
+func (g *Group) Ack(r event.Receipt, now actor.Instant) (done int) {
 	it, at, current := g.find(r)
 	if it == nil {
 		return 0
@@ -88,6 +98,7 @@ func (g *Group) Ack(r event.Receipt) (done int) {
 			}
 			s.items[0], s.items, s.out = nil, s.items[1:], s.out-1
 		}
+		s.due = now + g.o.Timeout
 	case it.done:
 		return 0
 	case at < s.out: // the stream stays with the consumer who is at work on it
@@ -122,7 +133,7 @@ func (g *Group) Fail(r event.Receipt, again actor.Instant, park bool) bool {
 	return failed
 }
 
-// Return takes back an event that has not reached its consumer, with the later ones of its stream.
+// Return takes back an event that its consumer has not tried, with the later ones of its stream.
 func (g *Group) Return(r event.Receipt) {
 	if it, at, current := g.find(r); current {
 		g.takeBack(it.stream, at, at)
@@ -159,6 +170,11 @@ func (g *Group) takeBack(s *stream, from, untried int) {
 
 // lose takes back a stream whose consumer has said nothing.
 func (g *Group) lose(s *stream) {
+	if s.spared {
+		g.takeBack(s, 0, 0)
+		g.put(s)
+		return
+	}
 	first := s.items[0]
 	first.suspect = true
 	if g.takeBack(s, 0, 1); !first.done && first.tries >= g.o.Tries {
@@ -173,6 +189,14 @@ func (g *Group) Leave(holder uint64) {
 		if e.holder == holder {
 			g.lose(e.stream)
 		}
+	}
+}
+
+// Spare notes that a node has closed a connection because it stops. The consumer may be at work, and answer through
+// another node, so its leases go on. If it does not, that is no failure of the events.
+func (g *Group) Spare(holder uint64) {
+	for _, e := range g.held {
+		e.spared = e.spared || e.holder == holder
 	}
 }
 

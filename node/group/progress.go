@@ -48,14 +48,18 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 		if rest.Rest {
 			rest.Ref, rest.From = event.Ref{Partition: s.partition, Sequence: s.rest.anchor}, s.rest.from
 		}
-		for _, it := range s.items {
+		for i, it := range s.items {
+			tries := it.tries
+			if i < s.out { // the next leader takes the event from its consumer, which is no failure
+				tries--
+			}
 			switch {
 			case it.done:
 			case it.place.Compare(g.touched) > 0:
 				p.Head, rest.From = g.touched, min(rest.From, it.version)
 			default:
 				p.Open = append(p.Open, Open{
-					Ref: it.Ref, Tries: it.tries, Delay: max(it.notBefore-now, 0), Replayed: it.replayed, Suspect: it.suspect,
+					Ref: it.Ref, Tries: tries, Delay: max(it.notBefore-now, 0), Replayed: it.replayed, Suspect: it.suspect,
 					Gap: it.gap,
 				})
 			}
@@ -86,7 +90,7 @@ func Resume(o Options, p *Progress) *Group {
 func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 	s := g.streamOf(ev.Event)
 	if o.Rest {
-		g.leave(s, o.Sequence, o.From)
+		g.leave(s, o.Sequence, ev.Place, o.From)
 		s.rest.end = o.From
 	} else if ev.Fate != event.Trimmed {
 		it := g.add(s, len(s.items), ev)

@@ -10,17 +10,18 @@ import "sierradb/core/event"
 type rest struct {
 	from, end event.Version  // none from end on has been offered since the group was made or resumed
 	anchor    event.Sequence // of any event of the stream, by which a Progress names it
+	place     event.Place    // of that event, which is not behind version from
 }
 
 // refillMax is how many events of a rest are asked for at a time.
 const refillMax = 256
 
-func (g *Group) leave(s *stream, anchor event.Sequence, from event.Version) {
+func (g *Group) leave(s *stream, anchor event.Sequence, at event.Place, from event.Version) {
 	if s.rest == nil {
 		s.rest = &rest{end: from + 1}
 		g.left++
 	}
-	s.rest.from, s.rest.anchor = from, anchor
+	s.rest.from, s.rest.anchor, s.rest.place = from, anchor, at
 }
 
 // shed leaves all events of a delayed stream in the log that can be found there again, but its first. The log would
@@ -31,7 +32,7 @@ func (g *Group) shed(s *stream) {
 		if it.replayed || it.gap || it.notBefore != 0 {
 			return
 		}
-		g.leave(s, it.Sequence, it.version)
+		g.leave(s, it.Sequence, it.place, it.version)
 		delete(g.open, it.Ref)
 		s.items[n], s.items = nil, s.items[:n]
 	}

@@ -19,6 +19,7 @@ type stream struct {
 	lease    uint32
 	holder   uint64
 	consumer string
+	spared   bool // the end of the lease costs no try, see Group.Spare
 
 	due     actor.Instant // the end of the lease, or of the delay
 	in      *queue        // nil if it has no items

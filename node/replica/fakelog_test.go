@@ -217,6 +217,8 @@ func (l *fakeLog) Transaction(pos segment.Position) (segment.Stored, error) {
 
 // Nothing is ever deleted here: the simulator and core/bucket try that with real logs.
 func (l *fakeLog) Rules() []event.Rule { return nil }
+
+func (l *fakeLog) Deletions() *forget.Current { return nil }
 func (l *fakeLog) Expiry(string, int64) (forget.Expiry, bool, error) {
 	return forget.Expiry{}, false, nil
 }

@@ -89,6 +89,8 @@ type Log interface {
 	Timeline() forget.Timeline
 	// Rules says how much is kept, by ascending prefix. Nobody may change them.
 	Rules() []event.Rule
+	// Deletions tells the fate of events.
+	Deletions() *forget.Current
 	// Expiry is what a prefix loses if all goes that was stored before a time; false if that is nothing new.
 	Expiry(prefix string, millis int64) (forget.Expiry, bool, error)
 	// Hurried is where the last record stands that asks for a sweep at once.

@@ -82,7 +82,7 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 		return false
 	}
 	a := r.recordAppend(env, &forget.Record{Kind: forget.Hold})
-	a.Transaction.Events[0].Expected = event.Expected{} // a failed read leaves a wrong one, which is no fault of the client
+	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read it would be a wrong one
 	mark, index := len(r.uncommitted.versionUndo), r.lastIndex+uint64(len(r.batch.ends))+1
 	if _, err := r.assignVersions(a, index); err != nil { // the index can't be read
 		r.unreadable(env, err)

@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/placement"
 	"sierradb/core/route"
 )
@@ -15,12 +16,17 @@ type Survey struct {
 	Owner any // the asker's own, untouched
 	State event.BucketState
 	Time  Time // zero if the node has no replica
+	// Deletions tells the fate of events; nil if the node has no replica.
+	Deletions *forget.Current
 	// AcceptLoss ends the wait of a copy whose State is Waiting.
 	AcceptLoss bool
 
 	Sources []event.Source // of the bucket
 	Next    []uint64       // by source: the number of its next event, as far as the replica knows without asking others
 }
+
+// Deletions returns what tells the fate of the bucket's events.
+func (r *Replica) Deletions() *forget.Current { return r.log.Deletions() }
 
 // ErrLeaderless is the state of a bucket of which a node has known no leader for a while.
 var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"sierradb/core/access"
 	"sierradb/core/event"
 )
 
@@ -94,6 +95,25 @@ func (m *Metrics) Expired() { m.expiries.Inc() }
 const scrapesMax = 8
 
 func (m *Metrics) handler(node func() Node) http.Handler {
-	m.registry.MustRegister(&stateCollector{node: node})
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: scrapesMax})
+	events, running := new(eventCount), make(chan struct{}, scrapesMax)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case running <- struct{}{}:
+			defer func() { <-running }()
+		default:
+			http.Error(w, "too many scrapes at once: try again", http.StatusServiceUnavailable)
+			return
+		}
+		state := prometheus.NewRegistry() // for this request, since not every user sees every group
+		state.MustRegister(&stateCollector{node: node, events: events, user: userOf(r, node().Policy().Users)})
+		promhttp.HandlerFor(prometheus.Gatherers{m.registry, state}, promhttp.HandlerOpts{}).ServeHTTP(w, r)
+	})
+}
+
+// userOf returns who has sent a request, or nil if the login has been revoked since it was checked.
+func userOf(r *http.Request, users *access.Users) *access.User {
+	if name, password, given := r.BasicAuth(); given && users != access.Everybody {
+		return users.Login(cmp.Or(name, access.DefaultName), password).User
+	}
+	return users.Anonymous().User
 }

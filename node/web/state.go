@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"sierradb/core/access"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
@@ -16,7 +17,8 @@ import (
 // but the names of groups, which are few.
 type stateCollector struct {
 	node   func() Node
-	events eventCount
+	events *eventCount
+	user   *access.User
 }
 
 // Describe sends nothing, since the series depend on the cluster.
@@ -44,7 +46,7 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 		float64(sc.events.total(cluster)))
 	s.consumers(clients)
 	if n, ok := sc.node().(groupNode); ok && cluster.Nodes[cluster.Node].Buckets[0].Leader == cluster.Node {
-		s.groups(ctx, n)
+		s.groups(ctx, n, sc.user)
 	}
 	s.gauge("open_connections", "Connections of clients.", float64(cluster.Clients))
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
@@ -149,10 +151,13 @@ type groupNode interface {
 
 // groups reports those of the whole store, so only the node does it that leads bucket 0. It has half of the time of a
 // scrape: a bucket without a leader must not make this node count as down.
-func (s scrape) groups(ctx context.Context, n groupNode) {
+func (s scrape) groups(ctx context.Context, n groupNode, user *access.User) {
 	ctx, cancel := context.WithTimeout(ctx, askMax/2)
 	defer cancel()
 	for _, g := range n.Groups(ctx) {
+		if user == nil || !user.SeesGroup(g.Name, g.Prefix) {
+			continue
+		}
 		s.gaugeBy("group", g.Name, "group_lag_events", "Events that a group has neither done nor parked.", float64(g.Lag))
 		s.gaugeBy("group", g.Name, "group_lag_seconds", "Age of the oldest of those events.",
 			float64(g.LagMillis(time.Now().UnixMilli()))/1000)

@@ -129,6 +129,33 @@ func TestGuard_HalfRequestsPushOutNoUser(t *testing.T) {
 	wantPage()
 }
 
+// TestGroups_AreHidden: a user learns nothing of a group that it may not use, from commands or from the metrics.
+func TestGroups_AreHidden(t *testing.T) {
+	s := newSite(t, "hr # read=*\nshop # read=order-*\nviewer # read=* groups=mail-*\nmonitor #\n")
+	replies := func(user, commands string) (text string) {
+		r := s.send("AUTH " + user + " pw\r\n" + commands + "PING\r\n")
+		for !strings.HasSuffix(text, "+PONG\r\n") {
+			line, err := r.ReadString('\n')
+			if text += line; err != nil {
+				t.Fatal(err)
+			}
+		}
+		return text
+	}
+	replies("hr", "EGROUP CREATE layoffs PREFIX payroll-\r\n")
+	for _, user := range []string{"shop", "viewer"} {
+		text := replies(user, "EGROUP LIST\r\nEGROUP STATE layoffs\r\nEGREAD layoffs w\r\nEGROUP UPDATE layoffs TRIES 1\r\n")
+		if !strings.Contains(text, "*0\r\n") || strings.Count(text, "-NOPERM") != 3 || strings.Contains(text, "payroll") {
+			t.Errorf("%s is told %q", user, text)
+		}
+	}
+	for user, sees := range map[string]bool{"hr": true, "shop": false, "viewer": false, "monitor": true} {
+		if strings.Contains(s.get(200, "/metrics", as(user+":pw")), "layoffs") != sees {
+			t.Errorf("the metrics show the group to %s: %t", user, !sees)
+		}
+	}
+}
+
 func TestMetrics(t *testing.T) {
 	s := newSite(t, "app # read=* write=a\n")
 	r := s.send("AUTH app pw\r\nEAPPEND a 1\r\nEAPPEND a 2\r\nEAPPEND a 3\r\nEAPPEND b 1\r\nNOSUCH\r\n" +

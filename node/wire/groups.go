@@ -25,6 +25,8 @@ const (
 	OpReplay                     // hand them out again
 	OpDropped                    // the group is gone
 	OpPass                       // of Receipts: their events are trimmed
+	OpExtend                     // of Receipts: their leases begin again; since version 6
+	OpUpdate                     // to the timeout Time and Count tries, of catalog version Skip; since version 6
 )
 
 // GroupAsk is a request about a group.
@@ -35,6 +37,7 @@ type GroupAsk struct {
 	Consumer     string
 	Count, Bytes int
 	First, Park  bool // First: the reply of the consumer has no events yet
+	Orderly      bool // OpLeave: its node stops in order, and the consumer may go on at another one; since version 6
 	Time         actor.Instant
 	Skip         uint64
 	Receipts     []event.Receipt
@@ -43,11 +46,14 @@ type GroupAsk struct {
 // GroupAnswer is the answer to a GroupAsk.
 type GroupAnswer struct {
 	Err   error
-	Gone  bool   // there is no such group
-	Alone bool   // OpDeal: the consumer must get no other event with this one
-	Count uint64 // OpWatch: events that are ready; OpParked: all that are parked; else: events that were concerned
-	Dealt []event.Dealt
-	State event.GroupState
+	Gone  bool // there is no such group
+	Alone bool // OpDeal: the consumer must get no other event with this one
+	// Count is, for OpWatch, the events that are ready; for OpParked, all that are parked; for OpExtend, the timeout in
+	// milliseconds, or 0 from an older node; else the events that were concerned.
+	Count   uint64
+	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
+	State   event.GroupState
+	Through *event.Place // OpState: all events up to it are done or parked; nil before version 6
 }
 
 // Talk is a message between two dealers: asks, or answers to such. The asks of a conversation are numbered from 1, and
@@ -103,7 +109,7 @@ func DecodeTalk(b []byte) (t Talk, err error) {
 }
 
 func appendGroupAsk(b []byte, a *GroupAsk) []byte {
-	b = varint.AppendBytes(append(b, byte(a.Op), flags(a.First, a.Park)), a.Consumer)
+	b = varint.AppendBytes(append(b, byte(a.Op), flags(a.First, a.Park, a.Orderly)), a.Consumer)
 	b = varint.Append(b, uint64(a.Group), a.Holder, a.Call, uint64(a.Count), uint64(a.Bytes), uint64(a.Time), a.Skip)
 	b = varint.Append(b, uint64(len(a.Receipts)))
 	for i := range a.Receipts {
@@ -114,7 +120,7 @@ func appendGroupAsk(b []byte, a *GroupAsk) []byte {
 
 func (r *reader) groupAsk() GroupAsk {
 	a := GroupAsk{Op: GroupOp(r.byte())}
-	r.flags(&a.First, &a.Park)
+	r.flags(&a.First, &a.Park, &a.Orderly)
 	a.Consumer, a.Group, a.Holder, a.Call = string(r.Bytes()), r.uint32(), r.Uint(), r.Uint()
 	a.Count, a.Bytes = int(r.AtMost(event.DealMax)), int(r.AtMost(math.MaxInt32))
 	a.Time, a.Skip = actor.Instant(r.AtMost(math.MaxInt32*uint64(actor.Millisecond))), r.Uint()
@@ -134,8 +140,11 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 	for _, c := range s.Consumers {
 		b = varint.Append(varint.AppendBytes(b, c.Name), c.Pending)
 	}
-	if s.Age > 0 { // since version 6
+	if s.Age > 0 || a.Through != nil { // since version 6
 		b = varint.Append(b, uint64(s.Age))
+	}
+	if a.Through != nil {
+		b = appendPlace(b, *a.Through)
 	}
 	return b
 }
@@ -154,6 +163,10 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	}
 	if len(r.Rest) > 0 {
 		s.Age = int64(r.AtMost(math.MaxInt64))
+	}
+	if len(r.Rest) > 0 {
+		through := r.place()
+		a.Through = &through
 	}
 	return a
 }

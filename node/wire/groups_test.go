@@ -29,6 +29,11 @@ var talks = []struct {
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
 		State: event.GroupState{Lag: 1, Oldest: 2, Age: 9},
 	}}}, "010500010c040000000001020000000009"},
+	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
+		Through: &event.Place{Segment: 1, Offset: 8, Item: 2, CRC: 3},
+	}}}, "010500011004000000000000000000000001080203"},
+	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpLeave, Orderly: true}}},
+		"000502010c040704000000000000000000"},
 	{Talk{Conversation: 5, Floor: 2, Term: 3}, "0005020003"},
 }
 

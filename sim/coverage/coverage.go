@@ -16,12 +16,14 @@ func Answer(command, code string) string { return "answer " + command + " " + co
 var rareErrors = []string{
 	"answer EGROUP DISKFULL", "answer EGROUP BUSY", "answer EGROUP READONLY", "answer EGROUP TIMEOUT",
 	"answer EGROUP TOOLARGE", "answer EGACK UNAVAILABLE", "answer EGFAIL UNAVAILABLE", "answer EGFAIL TIMEOUT",
+	"answer EGEXTEND UNAVAILABLE", "answer EGEXTEND TIMEOUT", "answer EGRELEASE UNAVAILABLE", "answer EGRELEASE TIMEOUT",
 }
 
 // isLeftToChance says whether an error is so rare that even a long sweep may miss it. One table maps the store's errors
 // to codes, so other commands show that the code is reported.
 func isLeftToChance(command string, code commands.Code) bool {
 	return code == commands.DBOpFailed && command != "EGET" ||
+		code == commands.Err && command == "EGEXTEND" || // simulated nodes of older releases have no groups
 		isRareOfDeletion(command, code) && (code == commands.ReadErr || code == commands.Busy)
 }
 

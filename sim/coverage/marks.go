@@ -24,6 +24,7 @@ var marks = []Mark{
 		Meaning: "a dealer found that the progress was not its own any more, and loaded the group anew"},
 	{Name: "dealer: answer sent again", Meaning: "another node repeated an ask that had been carried out"},
 	{Name: "dealer: group given up with the lead", Meaning: "a node that served a group saw another term"},
+	{Name: "dealer: leases outlast an orderly stop", Meaning: "a node that stopped in order closed a worker's connection"},
 	{Name: "dealer: open event restored", Meaning: "a leader went on from a progress that had open events"},
 	{Name: "dealer: parked events were recorded before",
 		Meaning: "a leader wanted to record parked events that an earlier one had recorded"},

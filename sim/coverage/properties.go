@@ -37,6 +37,7 @@ var properties = []Property{
 	{"D11 swept", "Nothing deleted is in any file of a node that says done, even after a power cut or without a name."},
 	{"D12 counted", "A group counts each acknowledgement, also a late one, and one try for each failure of an event."},
 	{"D12 delayed", "An event is not handed out before the end of its DELAY, also by a leader that finds that stored."},
+	{"D12 extended", "EGEXTEND names the events that a consumer still has, and no others."},
 	{"D12 in order", "A group hands out the events that it wants, those of a stream in order, and replies show them."},
 	{"D12 nothing lost", "In the end each event of a group is processed or listed as parked; a delay stops no other."},
 	{"D12 one consumer", "A leader gives a stream to nobody else while a consumer has events of it."},

@@ -1,0 +1,87 @@
+package group
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"sierradb/core/event"
+)
+
+// What a group tells an operator.
+
+// Prune finishes the events that were trimmed since they were read, but for those that consumers have.
+func (g *Group) Prune(fate func(*event.Event, event.Place) event.Fate) {
+	for _, s := range slices.Clone(g.all) {
+		ev := event.Event{Partition: s.partition, Key: s.key.Key, Stream: s.key.ID}
+		kept := s.items[:s.out:s.out]
+		for _, it := range s.items[s.out:] {
+			if ev.Version, ev.Sequence = it.version, it.Sequence; fate(&ev, it.place) == event.Trimmed {
+				g.finish(it)
+			} else {
+				kept = append(kept, it)
+			}
+		}
+		if len(kept) < len(s.items) {
+			s.items = kept
+			g.put(s)
+		}
+	}
+}
+
+// Through returns a place up to which all events are done, or were parked.
+func (g *Group) Through() event.Place {
+	through := g.head
+	before := func(p event.Place) {
+		if p.Item > 0 {
+			p.Item--
+		} else { // frames begin at multiples of 8
+			p = event.Place{Segment: p.Segment, Offset: p.Offset - 8, Item: math.MaxUint16}
+		}
+		if p.Compare(through) < 0 {
+			through = p
+		}
+	}
+	for _, s := range g.all {
+		if s.rest != nil {
+			before(s.rest.place)
+		}
+		for _, it := range s.items {
+			if !it.done && !it.replayed {
+				before(it.place)
+			}
+		}
+	}
+	return through
+}
+
+// State says how far the group is with the events that it was offered. age returns how many milliseconds ago an event
+// was stored that has a place and a stamp.
+func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
+	p := &g.parking
+	st := event.GroupState{Lag: p.replayTo - p.replayed, Parked: p.end() - p.replayTo}
+	for _, s := range g.all {
+		if s.rest != nil {
+			st.Lag += uint64(max(s.rest.end, s.rest.from) - s.rest.from)
+		}
+		if s.in == &g.delayed {
+			st.Delayed++
+		}
+		pending := uint64(0)
+		for i, it := range s.items {
+			if it.done {
+				continue
+			}
+			if st.Lag++; i < s.out {
+				pending++
+			}
+			if it.time != 0 {
+				st.Oldest, st.Age = min(cmp.Or(st.Oldest, it.time), it.time), max(st.Age, age(it.place, it.time))
+			}
+		}
+		if st.Pending += pending; pending > 0 {
+			st.AddConsumer(event.Consumer{Name: s.consumer, Pending: pending})
+		}
+	}
+	return st
+}
