@@ -15,7 +15,7 @@ type Group struct {
 	Prefix  string        // of the ids of its streams
 	Events  []string      // their names; nil: all
 	From    string        // where it begins: Start, Latest, Since or a position
-	Timeout time.Duration // for the events that a worker takes at once, 30 s
+	Timeout time.Duration // for which a worker may be silent about its events, 30 s
 	Tries   int           // after so many an event is parked, 5
 }
 
@@ -34,14 +34,24 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	} else if g.From != Start {
 		cmd.word("FROM").word(g.From)
 	}
-	if g.Timeout != 0 {
-		cmd.word("TIMEOUT").word(millisOf(g.Timeout))
-	}
-	if g.Tries != 0 {
-		cmd.word("TRIES").word(strconv.Itoa(g.Tries))
-	}
-	_, _, err := c.run(ctx, retryRead, cmd)
+	_, _, err := c.run(ctx, retryRead, withSettings(cmd, g.Timeout, g.Tries))
 	return err
+}
+
+// UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.
+func (c *Client) UpdateGroup(ctx context.Context, name string, timeout time.Duration, tries int) error {
+	_, _, err := c.run(ctx, retryRead, withSettings(newCommand("EGROUP", "UPDATE", name), timeout, tries))
+	return err
+}
+
+func withSettings(cmd *command, timeout time.Duration, tries int) *command {
+	if timeout != 0 {
+		cmd.word("TIMEOUT").word(millisOf(timeout))
+	}
+	if tries != 0 {
+		cmd.word("TRIES").word(strconv.Itoa(tries))
+	}
+	return cmd
 }
 
 func millisOf(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
@@ -76,6 +86,16 @@ func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error
 		Delayed: r.count("delayed"), Parked: r.count("parked"),
 	}
 	return s, r.err
+}
+
+// GroupPosition returns a position up to which a group has done or parked all events. A group or a reader with the same
+// prefix and event names can begin there.
+func (c *Client) GroupPosition(ctx context.Context, name string) (string, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "STATE", name))
+	if err != nil {
+		return "", err
+	}
+	return positionIn(v)
 }
 
 // Parked returns an iterator over the events that a group has given up.

@@ -26,23 +26,25 @@ type Worker struct {
 	Group string
 	// Handle returns nil if the event is done. After an error it comes again, and later events of its stream wait.
 	Handle func(context.Context, Job) error
-	Name   string        // what EGROUP STATE shows; the host and the process
-	Count  int           // events that it takes at once, all of which it must handle within the group's Timeout; 10
-	Delay  time.Duration // before the second try, 1 s; it doubles with each further one, up to 64 times as long
+	Name   string // what EGROUP STATE shows; the host and the process
+	Count  int    // events that it takes at once; 10
+	// Delay is the pause before the second try. It doubles with each further one, up to 64 times as long. By default the
+	// pauses are 1 s, 10 s, 100 s and then 10 minutes, so that five tries outlast an outage of 11 minutes.
+	Delay time.Duration
+	// MaxLease is for how long the worker extends its leases while Handle is at one event; 10 minutes. After that, the
+	// group's Timeout runs out, and the event goes to another worker.
+	MaxLease time.Duration
 }
 
-const (
-	// workWait is how long one request waits for events, in milliseconds: less than the client waits for a silent node.
-	workWait = 1000
-	// ackEvery is how long acknowledgements are gathered while a worker has further events.
-	ackEvery = 100 * time.Millisecond
-)
+// workWait is how long one request waits for events, in milliseconds: less than the client waits for a silent node.
+const workWait = 1000
 
 // Work handles events of a group, one after the other, until ctx ends, the client is closed, or there is an error that
 // no waiting mends. Call it from as many goroutines and programs as shall share the work. The events of a stream come
 // in order and to one worker at a time, and each at least once.
 //
 // When ctx ends, the events that the worker has taken are still handled: the context of Handle does not end with it.
+// That stop costs no event a try, while [Client.Close] counts as a failure of the events that the worker has.
 func (c *Client) Work(ctx context.Context, w Worker) error {
 	if w.Name == "" {
 		host, _ := os.Hostname() // it only helps people to tell workers apart
@@ -51,18 +53,22 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	ask, done := c.consumer() // the node takes the events back as soon as this connection closes
 	defer done()
 	read := newCommand("EGREAD", w.Group, w.Name, "COUNT", strconv.Itoa(cmp.Or(w.Count, 10)), "BLOCK").number(workWait)
-	for {
-		v, err := ask(ctx, read)
+	// A reply that is under way when ctx ends may have events, which a closed connection would fail.
+	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
+	held := &leases{ctx: context.WithoutCancel(ctx), ask: ask, worker: &w, log: c.o.Logger}
+	for ctx.Err() == nil {
+		v, err := ask(reading, read)
 		if err == nil {
 			r := fieldReader{v: v}
 			jobs := r.jobs()
 			if err = r.err; err == nil {
-				err = c.handle(context.WithoutCancel(ctx), ask, &w, jobs)
+				err = held.handle(jobs)
 			}
 		}
 		switch {
 		case ctx.Err() != nil:
-			return context.Cause(ctx)
 		case err != nil && (!c.reached.Load() || !retryRead.allows(err, true)):
 			return err
 		case err != nil:
@@ -71,45 +77,18 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 			}
 		}
 	}
+	return context.Cause(ctx)
 }
 
-// handle works through the events of one reply.
-func (c *Client) handle(ctx context.Context, ask asker, w *Worker, jobs []Job) error {
-	failed := make(map[source]bool)
-	var done []string
-	since := time.Now()
-	ack := func() (err error) {
-		if len(done) > 0 {
-			_, err = ask(ctx, newCommand(append([]string{"EGACK", w.Group}, done...)...))
-		}
-		done, since = done[:0], time.Now()
-		return err
-	}
-	for _, j := range jobs {
-		stream := source{stream: j.Stream, key: j.PartitionKey}
-		if failed[stream] {
-			continue // it has gone back with the one that failed
-		}
-		var err error
-		if why := w.Handle(ctx, j); why != nil {
-			c.o.Logger.Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
-			failed[stream] = true
-			_, err = ask(ctx, w.failure(&j, why))
-		} else if done = append(done, j.receipt); time.Since(since) >= ackEvery {
-			err = ack()
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return ack()
-}
+// defaultDelays are the pauses after the first tries; the last is that after all further ones.
+var defaultDelays = []time.Duration{time.Second, 10 * time.Second, 100 * time.Second, 10 * time.Minute}
 
 func (w *Worker) failure(j *Job, why error) *command {
 	if errors.Is(why, ErrPark) {
 		return newCommand("EGFAIL", w.Group, j.receipt, "PARK")
 	}
-	delay := cmp.Or(w.Delay, time.Second) << min(max(j.Tries-1, 0), 6)
+	before := max(j.Tries-1, 0)
+	delay := cmp.Or(w.Delay<<min(before, 6), defaultDelays[min(before, len(defaultDelays)-1)])
 	return newCommand("EGFAIL", w.Group, j.receipt, "DELAY", millisOf(min(delay, 24*24*time.Hour)))
 }
 

@@ -87,3 +87,43 @@ func TestWork(t *testing.T) {
 		t.Errorf("a worker of a group that is dropped ends with %v", err)
 	}
 }
+
+// TestWork_OrderlyStopCostsNoTry restarts the node while the worker has events that would be parked after one try.
+func TestWork_OrderlyStopCostsNoTry(t *testing.T) {
+	n := serve(t)
+	db, err := client.New(client.Options{Addr: n.addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	const events = 5
+	for i := range events {
+		_, failed := db.AppendAll(ctx, client.NewEvent{Stream: fmt.Sprint("order-", i), Name: "Placed"})
+		err = errors.Join(err, failed)
+	}
+	err = errors.Join(err, db.CreateGroup(ctx, client.Group{Name: "billing"}), db.UpdateGroup(ctx, "billing", 0, 1))
+	before, failed := db.GroupPosition(ctx, "billing")
+	if err = errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	seen := make(map[string]bool)
+	err = db.Work(ctx, client.Worker{Group: "billing", Handle: func(_ context.Context, j client.Job) error {
+		if len(seen) == 0 {
+			n.stop()
+			n.start()
+		}
+		if seen[j.Stream] = true; len(seen) == events {
+			cancel()
+		}
+		return nil
+	}})
+	state, failed := db.GroupState(t.Context(), "billing")
+	if !errors.Is(err, context.Canceled) || failed != nil || state != (client.GroupState{}) {
+		t.Errorf("the worker ends with %v, and the group has %+v, %v", err, state, failed)
+	}
+	if after, err := db.GroupPosition(t.Context(), "billing"); err != nil || after == before {
+		t.Errorf("the position of the group is still %s, %v", after, err)
+	}
+}

@@ -53,3 +53,63 @@ def test_work(server):
     db.drop_group("billing")
     with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
         db.work("billing", handle)
+
+
+def one_try(server, events=5):
+    """A client of a store whose group parks an event after one try."""
+    db = sierradb.SierraDB(server.url)
+    for i in range(events):
+        db.append(f"order-{i}", "Placed")
+    db.create_group("billing")
+    db.update_group("billing", tries=1)
+    return db
+
+
+def left(db):
+    state = db.group_state("billing")
+    return state.lag, state.pending, state.parked
+
+
+def test_close_costs_no_try(server):
+    db, worker = one_try(server), sierradb.SierraDB(server.url)
+    worker.work("billing", lambda _: worker.close())
+    assert left(db) == (4, 0, 0)
+    assert len(list(db.follow(db.group_position("billing"), until_end=True))) == 4
+
+
+def test_cancel_costs_no_try(server):
+    db = one_try(server)
+
+    async def work():
+        async with sierradb.asyncio.SierraDB(server.url) as adb:
+            began = asyncio.Event()
+
+            async def handle(_):
+                began.set()
+                await asyncio.Event().wait()
+
+            task = asyncio.create_task(adb.work("billing", handle))
+            await began.wait()
+            task.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await task
+
+    asyncio.run(work())
+    assert left(db) == (5, 0, 0)
+
+
+def test_handler_that_would_not_run(server):
+    db = one_try(server)
+
+    async def later(_):
+        pass
+
+    def generates(_):
+        yield
+
+    for handle in later, generates, lambda job: later(job), lambda job: generates(job), "a name":
+        with pytest.raises(TypeError, match="handle"):
+            db.work("billing", handle)
+        assert left(db) == (5, 0, 0)
+    with pytest.raises(TypeError, match="on_passed"):
+        db.follow(on_passed=later)

@@ -3,8 +3,9 @@ import { SierraError } from './errors.js';
 import { event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
 import { behind, narrowing, type Filter, type Following } from './follow.js';
 import * as forget from './forget.js';
-import { parkedOf, settings, stateOf, work, type Group, type GroupState, type Job, type Working } from './groups.js';
+import { changes, parkedOf, positionOf, settings, stateOf, type Group, type GroupState, type Job } from './groups.js';
 import type { Login, Word } from './link.js';
+import { work, type Working } from './worker.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
 export type Stream = { id: string; version: number; key: string; partition: number };
@@ -207,6 +208,16 @@ export class SierraDB<E extends Events = Events> {
   /** How far a group is. */
   groupState(group: string): Promise<GroupState> {
     return stateOf((...words) => this.#shared.ask(words), group);
+  }
+
+  /** Changes settings of a group, which keeps its progress. */
+  async updateGroup(group: string, what: Pick<Group, 'timeout' | 'tries'>): Promise<void> {
+    await this.#shared.ask(['EGROUP', 'UPDATE', group, ...changes(what)]);
+  }
+
+  /** A position up to which a group has done or parked all events. Another group or `follow` with the same filter can begin there. */
+  groupPosition(group: string): Promise<string> {
+    return positionOf((...words) => this.#shared.ask(words), group);
   }
 
   /** The events that a group has given up. */

@@ -2,7 +2,6 @@
 
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
-from contextlib import closing
 from datetime import timedelta
 from typing import Any, Self
 
@@ -10,7 +9,8 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _core, _follow, _forget, _groups
+from . import _addresses, _core, _follow, _forget, _groups, _worker
+from ._callbacks import refuse_deferred, refuse_unfinished
 from ._core import LATEST, CertificateRefused
 from ._events import Appended, Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
 from ._forget import ERASED, Deletion, Erased, Rule, Trimmed
@@ -150,6 +150,7 @@ class SierraDB:
         """Every event behind a position, then each new one, until `close`: of all streams, of one, or of a partition.
         With `until_end` the loop ends when there are no more. With `prefix` or `events`, the server passes over
         other streams and names, and `on_passed` gets the position if that has moved without an event."""
+        refuse_deferred("on_passed", on_passed)
         only = _follow.narrowing(prefix, events)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
         return self._follow(steps, until_end, on_passed)
@@ -195,21 +196,63 @@ class SierraDB:
         tries: int = 5,
     ) -> None:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
-        worker has `timeout` seconds for the events that it takes at once. After `tries` an event is parked."""
+        worker may be silent about its events for `timeout` seconds. After `tries` an event is parked."""
         next(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
 
+    def update_group(self, group: str, *, timeout: float | None = None, tries: int | None = None) -> None:
+        """Changes settings of a group, which keeps its progress."""
+        next(self._drive(_groups.update(self._commands, group, timeout, tries)))
+
     def work(
-        self, group: str, handle: Callable[[Job], object], *, name: str | None = None, count: int = 10, delay: float = 1
+        self,
+        group: str,
+        handle: Callable[[Job], object],
+        *,
+        name: str | None = None,
+        count: int = 10,
+        delay: float | None = None,
+        max_lease: float = 600,
     ) -> None:
         """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
-        it raises an exception, the event comes again after `delay` seconds, which double with each try up to 64 times
-        as many. The worker takes `count` events at once, and `name` is what EGROUP STATE shows."""
-        with closing(self._follow(_groups.work(self._commands, group, name, count, delay), False, None)) as turns:
-            for turn in turns:
+        it raises an exception, the event comes again after 1, 10, 100 and then 600 seconds; or after `delay` seconds,
+        which double with each try up to 64 times as many. The worker takes `count` events at once, and keeps them
+        while `handle` takes up to `max_lease` seconds for one. `name` is what EGROUP STATE shows."""
+        refuse_deferred("handle", handle)
+        worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
+        own, turn, ended = self._open(self._waiting), threading.Lock(), threading.Event()
+
+        def run(steps: _core.Steps) -> Any:
+            with turn:
+                return next(self._drive(steps, own), None)
+
+        def keep_alive() -> None:
+            while not ended.wait(worker.every / 2):
+                run(worker.keep_alive())
+
+        beside = threading.Thread(target=keep_alive, name="sierradb leases", daemon=True)
+        try:
+            while (job := run(worker.take())) is not None:
+                if beside.ident is None:  # only now the worker knows how often it has to
+                    beside.start()
                 try:
-                    handle(turn.job)
+                    result, error = handle(job), None
                 except Exception as e:
-                    turn.error = e
+                    result, error = None, e
+                refuse_unfinished("handle", result)
+                run(worker.settle(error))
+        finally:
+            ended.set()
+            if turn.acquire(timeout=1):  # else the thread waits for a node that is away
+                next(self._drive(worker.leave(), own), None)
+                turn.release()
+            for node in own:
+                node.close()
+
+    def group_position(self, group: str) -> str:
+        """A position up to which a group has done or parked all events. Another group or `follow` with the same prefix
+        and events can begin there."""
+        at: str = next(self._drive(_groups.position(self._commands, group)))
+        return at
 
     def group_state(self, group: str) -> GroupState:
         """How far a group is."""
@@ -230,7 +273,8 @@ class SierraDB:
         next(self._drive(_groups.order(self._commands, "DROP", group)))
 
     def close(self) -> None:
-        """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`."""
+        """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`. A worker
+        finishes the event that it is at and gives the others back, so let its thread end before the program does."""
         self._commands.closed = True
         self._closed.set()
         for node in self._nodes + self._hasty + list(self._following):
@@ -262,7 +306,7 @@ class SierraDB:
                 if not isinstance(e, _follow.Passed):
                     yield e
                 elif on_passed:
-                    on_passed(e.position)
+                    refuse_unfinished("on_passed", on_passed(e.position))
         finally:
             self._following.difference_update(own)
             for node in own:

@@ -45,6 +45,7 @@ class Send(NamedTuple):
     waits: bool = False  # for events that may come, and holds up its connection
     hasty: bool = False  # another node may answer sooner
     since: float = 0.0  # when its first try began to wait
+    parting: bool = False  # it is sent after `close`, too, if its connection is still there
 
 
 class Give(NamedTuple):

@@ -1,18 +1,12 @@
 """The commands of groups. They are generators like those of `_core`."""
 
-import os
-import socket
-import time
 from collections.abc import Iterable
 from dataclasses import dataclass, fields
-from functools import partial
 from typing import Any
 
-from ._core import WAIT, Commands, Give, Steps, log
-from ._events import Closed, Event, event
+from ._core import Commands, Give, Steps
+from ._events import Event, SierraError, event
 from ._follow import narrowing
-
-ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worker has further events
 
 
 @dataclass(frozen=True)
@@ -38,14 +32,6 @@ class Park(Exception):
     """Raised by a handler, it parks the event without further tries."""
 
 
-@dataclass
-class Turn:
-    """Is given to the client, which calls the handler and notes what that has raised."""
-
-    job: Job
-    error: Exception | None = None
-
-
 def create(
     commands: Commands,
     group: str,
@@ -57,6 +43,20 @@ def create(
 ) -> Steps:
     settings = ["FROM", *(start or "0").split(), "TIMEOUT", round(timeout * 1000), "TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *narrowing(prefix, events), *settings])))
+
+
+def update(commands: Commands, group: str, timeout: float | None, tries: int | None) -> Steps:
+    settings: list[Any] = [] if timeout is None else ["TIMEOUT", round(timeout * 1000)]
+    if tries is not None:
+        settings += ["TRIES", tries]
+    yield Give((yield from commands.ask(["EGROUP", "UPDATE", group, *settings])))
+
+
+def position(commands: Commands, group: str) -> Steps:
+    at = (yield from commands.ask(["EGROUP", "STATE", group])).get(b"position")
+    if at is None:
+        raise SierraError("ERR a group has no position while a node of an older release leads")
+    yield Give(at.decode())
 
 
 def order(commands: Commands, subcommand: str, group: str) -> Steps:
@@ -73,46 +73,10 @@ def parked(commands: Commands, group: str) -> Steps:
     while more:
         page = yield from commands.ask(["EGROUP", "PARKED", group, "FROM", at])
         for e in page[b"events"]:
-            yield Give(_job(e))
+            yield Give(job(e))
         at, more = page[b"next"], page[b"has_more"]
 
 
-def work(commands: Commands, group: str, name: str | None, count: int, delay: float) -> Steps:
-    if commands.closed:
-        raise Closed
-    ask = partial(commands.ask, endless=True, follows=True, waits=True)
-    read = ["EGREAD", group, name or f"{socket.gethostname()[:100]}-{os.getpid()}", "COUNT", count, "BLOCK", WAIT]
-    try:
-        while True:
-            events = (yield from ask(read))[b"events"]
-            done, failed, since = [], set(), time.monotonic()
-            for e in events:
-                stream = e[b"partition_key"], e[b"stream_id"]
-                if commands.closed or stream in failed:  # then it has gone back with the one that failed
-                    continue
-                yield Give(turn := Turn(_job(e)))
-                if turn.error is None:
-                    done.append(e[b"receipt"])
-                else:
-                    failed.add(stream)
-                    yield from ask(["EGFAIL", group, e[b"receipt"], *_failure(group, turn, delay)])
-                if done and time.monotonic() - since >= ACK_EVERY:
-                    yield from ask(["EGACK", group, *done])
-                    done, since = [], time.monotonic()
-            if done:
-                yield from ask(["EGACK", group, *done])
-    except Closed:
-        return
-
-
-def _failure(group: str, turn: Turn, delay: float) -> list[Any]:
-    job = turn.job
-    log.warning("event %s of group %s has failed in try %d", job.id, group, job.tries, exc_info=turn.error)
-    if isinstance(turn.error, Park):
-        return ["PARK"]
-    return ["DELAY", min(round(delay * 1000) << min(job.tries - 1, 6), (1 << 31) - 1)]
-
-
-def _job(e: dict[bytes, Any]) -> Job:
+def job(e: dict[bytes, Any]) -> Job:
     read = event(e)
     return Job(**{f.name: getattr(read, f.name) for f in fields(read)}, tries=e[b"tries"])

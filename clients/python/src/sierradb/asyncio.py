@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import inspect
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Sequence
 from datetime import timedelta
 from typing import Any, Self
 
@@ -11,7 +11,8 @@ import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _core, _follow, _forget, _groups
+from . import _addresses, _core, _follow, _forget, _groups, _worker
+from ._callbacks import refuse_deferred, refuse_unfinished
 from ._events import Appended, Event, Expected, New, Stream, Time
 from ._forget import Deletion, Erased, Rule, Trimmed
 from ._groups import GroupState, Job
@@ -114,6 +115,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         on_passed: Callable[[str], object] | None = None,
     ) -> AsyncIterator[Event]:
+        refuse_deferred("on_passed", on_passed, awaits=True)
         only = _follow.narrowing(prefix, events)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
         return self._follow(steps, until_end, on_passed)
@@ -155,17 +157,71 @@ class SierraDB:
     ) -> None:
         await anext(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
 
-    async def work(
-        self, group: str, handle: Callable[[Job], object], *, name: str | None = None, count: int = 10, delay: float = 1
+    async def update_group(
+        self,
+        group: str,
+        *,
+        timeout: float | None = None,  # noqa: ASYNC109 (it is that of the group, not of this call)
+        tries: int | None = None,
     ) -> None:
-        steps = _groups.work(self._commands, group, name, count, delay)
-        async with contextlib.aclosing(self._follow(steps, False, None)) as turns:
-            async for turn in turns:
+        await anext(self._drive(_groups.update(self._commands, group, timeout, tries)))
+
+    async def work(
+        self,
+        group: str,
+        handle: Callable[[Job], object],
+        *,
+        name: str | None = None,
+        count: int = 10,
+        delay: float | None = None,
+        max_lease: float = 600,
+    ) -> None:
+        refuse_deferred("handle", handle, awaits=True)
+        self._enter_loop()
+        worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
+        own, turn, ended = self._open(self._waiting), asyncio.Lock(), asyncio.Event()
+
+        async def run(steps: _core.Steps) -> Any:
+            async with turn, contextlib.aclosing(self._drive(steps, own)) as given:
+                return await anext(given, None)
+
+        async def keep_alive() -> None:
+            while not await _comes(ended, worker.every / 2):
+                await run(worker.keep_alive())
+
+        async def leave() -> None:
+            """It waits for a read that is under way: to cancel that would close the connection, and fail its events."""
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(2 * _worker.WAIT / 1000):
+                    await run(worker.leave())
+
+        tasks: set[asyncio.Task[Any]] = set()
+        beside = None
+        try:
+            while (job := await _shielded(run(worker.take()), tasks)) is not None:
+                beside = beside or asyncio.create_task(keep_alive())  # only now the worker knows how often it has to
                 try:
-                    if inspect.isawaitable(handling := handle(turn.job)):
-                        await handling
+                    result, error = handle(job), None
+                    if inspect.isawaitable(result):
+                        result = await result
                 except Exception as e:
-                    turn.error = e
+                    result, error = None, e
+                refuse_unfinished("handle", result)
+                await _shielded(run(worker.settle(error)), tasks)
+        finally:
+            ended.set()
+            worker.stopping = True
+            try:
+                await leave()
+            finally:
+                for task in filter(None, [*tasks, beside]):
+                    task.cancel()
+                for node in own:
+                    await node.aclose()
+
+    async def group_position(self, group: str) -> str:
+        at: str = await anext(self._drive(_groups.position(self._commands, group)))
+        return at
 
     async def group_state(self, group: str) -> GroupState:
         state: GroupState = await anext(self._drive(_groups.state(self._commands, group)))
@@ -229,7 +285,7 @@ class SierraDB:
             for node in own:
                 await node.aclose()
 
-    async def _drive(self, steps: _core.Steps, own: Sequence[redis.asyncio.Redis] = ()) -> AsyncIterator[Any]:
+    async def _drive(self, steps: _core.Steps, own: Sequence[redis.asyncio.Redis] = ()) -> AsyncGenerator[Any, None]:
         reply: Any = None
         fault: Exception | None = None
         while True:
@@ -242,9 +298,7 @@ class SierraDB:
             if isinstance(step, _core.Give):
                 yield step.value
             elif isinstance(step, float):
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(step):
-                        await self._closed.wait()
+                await _comes(self._closed, step)
             else:
                 queued = not step.waits and self._free.locked()
                 async with contextlib.nullcontext() if step.waits else self._free:
@@ -259,7 +313,7 @@ class SierraDB:
         canceled = task.cancelling() if task else 0
         reply, fault = None, None
         try:
-            if self._commands.closed:
+            if self._commands.closed and not step.parting:
                 raise redis.ConnectionError("Closed before connecting to the server")
             nodes = own or (self._hasty if step.hasty else self._nodes)
             reply = await nodes[self._commands.node % len(nodes)].execute_command(*step.words)
@@ -273,3 +327,19 @@ class SierraDB:
         if task and task.cancelling() > canceled:
             raise asyncio.CancelledError
         return reply, fault
+
+
+async def _comes(event: asyncio.Event, seconds: float) -> bool:
+    """Whether an event is set within some time."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await event.wait()
+    return event.is_set()
+
+
+async def _shielded(work: Coroutine[Any, Any, Any], tasks: set[asyncio.Task[Any]]) -> Any:
+    """Awaits work that goes on if the caller is canceled. It is among `tasks` until it ends."""
+    task = asyncio.create_task(work)
+    tasks.add(task)
+    task.add_done_callback(tasks.discard)
+    return await asyncio.shield(task)

@@ -1,0 +1,23 @@
+"""Callbacks that would return without having run. Their events would count as done."""
+
+import inspect
+
+_ADVICE = "use sierradb.asyncio for `async def`, and no `yield`"
+
+
+def refuse_deferred(name: str, callback: object, *, awaits: bool = False) -> None:
+    """Raises TypeError if it is known before any call. `awaits` says that the client awaits what a callback returns."""
+    if callback is not None and not callable(callback):
+        raise TypeError(f"{name} must be callable, got {type(callback).__name__}")
+    generates = inspect.isgeneratorfunction(callback) or inspect.isasyncgenfunction(callback)
+    if generates or (inspect.iscoroutinefunction(callback) and not awaits):
+        raise TypeError(f"{name} would return without having run: {_ADVICE}")
+
+
+def refuse_unfinished(name: str, result: object) -> None:
+    """Raises TypeError if a callback, such as a lambda, has returned its work in place of doing it."""
+    if inspect.iscoroutine(result):
+        result.close()  # else Python warns of it, too
+    elif not (inspect.isgenerator(result) or inspect.isasyncgen(result)):
+        return
+    raise TypeError(f"{name} has returned a {type(result).__name__}, which nobody runs: {_ADVICE}")

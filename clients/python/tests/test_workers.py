@@ -1,0 +1,97 @@
+"""The cases for workers that all clients share: clients/cases/README.md explains them."""
+
+import asyncio
+import json
+import threading
+from collections import defaultdict
+from pathlib import Path
+
+import pytest
+import redis
+
+import sierradb
+import sierradb.asyncio
+
+CASES = json.loads((Path(__file__).parents[2] / "cases" / "workers.json").read_text("utf-8"))
+
+
+class Node:
+    """Stands in for the connections of a worker."""
+
+    def __init__(self, case):
+        self.case, self.got = case, {"handled": [], "acked": [], "released": [], "delayed": None}
+        self.dealt = self.slow = False
+        self.heard = threading.Event()
+
+    def execute_command(self, name, _group, *words):
+        if name == "EGREAD":
+            return self.deal()
+        if name == "EGFAIL":
+            self.got["delayed"] = words[-1]
+        elif name != "EGEXTEND":
+            self.got["acked" if name == "EGACK" else "released"] += map(int, words)
+        elif self.case.get("older"):
+            raise redis.ResponseError("unknown command 'EGEXTEND'")
+        if self.slow and name == ("EGRELEASE" if "max_lease" in self.case else "EGEXTEND"):
+            self.heard.set()
+        lost = [b"%d" % i for i in self.case.get("loses", []) if self.slow]
+        return {b"timeout_ms": 30, b"receipts": [receipt for receipt in words if receipt not in lost]}
+
+    def deal(self):
+        if self.dealt:
+            raise redis.ResponseError("NOTFOUND the case is over")
+        self.dealt = True
+        common = {b"timestamp": 0, b"tries": self.case.get("tries", 1)}
+        return {
+            b"events": [
+                defaultdict(bytes, {b"receipt": b"%d" % i, b"stream_version": i, b"stream_id": s.encode(), **common})
+                for i, s in enumerate(self.case["streams"])
+            ]
+        }
+
+    def begins(self, job):
+        """Says whether the handler has to wait."""
+        self.got["handled"].append(job.version)
+        if job.version == self.case.get("fails"):
+            raise ValueError("no such customer")
+        self.slow = self.slow or job.version == self.case.get("slow")
+        return job.version == self.case.get("slow")
+
+    def close(self):
+        pass
+
+
+class AsyncNode(Node):
+    async def execute_command(self, *words):
+        return super().execute_command(*words)
+
+    async def aclose(self):
+        pass
+
+
+def blocking(case, settings):
+    db, node = sierradb.SierraDB(), Node(case)
+    db._open = lambda _: [node]
+    with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
+        db.work("g", lambda job: node.begins(job) and node.heard.wait(), **settings)
+    return node
+
+
+def awaiting(case, settings):
+    db, node = sierradb.asyncio.SierraDB(), AsyncNode(case)
+    db._open = lambda _: [node]
+
+    async def handle(job):
+        if node.begins(job):
+            await asyncio.to_thread(node.heard.wait)
+
+    with pytest.raises(sierradb.SierraError, match="NOTFOUND"):
+        asyncio.run(db.work("g", handle, **settings))
+    return node
+
+
+@pytest.mark.parametrize("client", [blocking, awaiting])
+@pytest.mark.parametrize("case", CASES, ids=lambda case: case["name"])
+def test_worker(case, client):
+    node = client(case, {name: case[name] / 1000 for name in ("delay", "max_lease") if name in case})
+    assert node.got == {name: case.get(name, None if name == "delayed" else []) for name in node.got}
