@@ -63,7 +63,7 @@ func (k *worker) goOn(l *line, failed bool) {
 			pause *= 20
 		} else if k.careless(15) {
 			pause = min(k.group.timeout, actor.Second) * 3 / 2
-			k.w.sched.After(pause/2, func() { got = k.renew(l, got) })
+			k.w.sched.After(choose(k.rand, pause/2, pause/2, pause-1), func() { got = k.renew(l, got) }) // or too late
 		}
 		k.w.sched.After(pause, func() {
 			if k.round == k.team.round && !l.lost() {

@@ -111,9 +111,8 @@ func (w *World) runGroups() bool {
 		return !w.over()
 	}
 	w.counters.Add("runs with groups", 1)
-	if t.stuck = t.rand.Chance(1, 2); t.rand.Chance(1, 2) {
-		t.update(choose(t.rand, t.wishes...))
-	}
+	t.stuck = t.rand.Chance(1, 2)
+	t.update(choose(t.rand, t.wishes...))
 	t.begin()
 	for i := 0; t.stuck && i < 8; i++ {
 		t.produce(stuckStream, 10)
