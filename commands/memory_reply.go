@@ -107,7 +107,8 @@ func (s *Session) hasMemory(c *Call) bool {
 // pushFits reports whether there is memory for a push of n bytes. If not, the subscription is blocked
 // until there is.
 func (s *Session) pushFits(u *subscription, n int) bool {
-	if s.bytes+s.heldBytes+s.unsent+n <= s.room || s.pushFor == u && n <= s.pushSize {
+	granted := s.pushFor == u && n <= s.pushSize && s.loanFor != forPush
+	if s.bytes+s.heldBytes+s.unsent+n <= s.room || granted {
 		s.pushFor = nil
 		return true
 	}

@@ -82,3 +82,22 @@ func TestSession_PutOffBehindAWait(t *testing.T) {
 		t.Errorf("%d reads are answered, expected 2", got)
 	}
 }
+
+// TestSession_PushWaitsForItsLoan: a further event makes the store offer the large one again while the loan is only
+// asked for.
+func TestSession_PushWaitsForItsLoan(t *testing.T) {
+	store := newFakeStore()
+	h := newHarness(t, Builtin(), store, Options{Budget: true, FreeBytes: 1500})
+	h.do("HELLO", "3")
+	h.subscribed("ESUB", "orders")
+	h.elsewhere("EAPPEND", "orders", "Made", "PAYLOAD", strings.Repeat("x", 5000))
+	h.elsewhere("EAPPEND", "orders", "Sent")
+	if out := h.take(); out != "" || len(h.loans) != 1 {
+		t.Fatalf("%d bytes are pushed without memory, and %d loans are asked for", len(out), len(h.loans))
+	}
+	h.loans[0].Granted = h.loans[0].Most
+	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
+	if h.settle(); len(h.frames()) != 2 {
+		t.Error("the events are not pushed when the loan is granted")
+	}
+}
