@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -251,11 +252,20 @@ func (f *identityFile) refuseOrphanedBuckets() error {
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil
 	}
-	if err == nil && len(names) > 0 {
-		err = &event.DamageError{File: stateName, Offset: 0, Reason: "the file is missing, but there are buckets"}
+	if err != nil || len(names) == 0 {
+		return err
 	}
-	return err
+	if slices.ContainsFunc(names, func(bucket string) bool {
+		inside, _ := f.fs.List("buckets/" + bucket) // an error leaves it at the report of damage
+		return slices.Contains(inside, "segments")
+	}) {
+		return errOriginal
+	}
+	return &event.DamageError{File: stateName, Offset: 0, Reason: "the file is missing, but there are buckets"}
 }
+
+var errOriginal = errors.New("it is a data directory of the original SierraDB, whose files have another format: " +
+	"choose an empty directory, and bring the events over as docs/moving.md says")
 
 // create writes store.state under a temporary name and renames it, so that nobody ever sees
 // half of it. It overwrites what an interrupted earlier try has left.

@@ -204,6 +204,11 @@ func TestJoin_Refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.launch(loner.dir).wantEnd(t, 1, "the file is missing, but there are buckets")
+	original := g.newDir()
+	if err := os.MkdirAll(filepath.Join(original, "buckets", "00000", "segments"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	g.launch(original).wantEnd(t, 1, "a data directory of the original SierraDB")
 	unusable := g.newDir()
 	if err := os.MkdirAll(filepath.Join(unusable, "LOCK"), 0o700); err != nil { // permissions would not stop root
 		t.Fatal(err)
