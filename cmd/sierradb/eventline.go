@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/google/uuid"
@@ -94,31 +96,62 @@ func decodeLine(text []byte) (l eventLine, err error) {
 	case in.InputOffset() < int64(len(text)):
 		return l, fmt.Errorf("expected the end of the line behind the object, got %.20q", text[in.InputOffset():])
 	}
-	return l, nil
+	return l, checkDecodable(text)
+}
+
+// checkDecodable refuses a valid object of which encoding/json would lose something without an error: it keeps only the
+// last value of a field, and replaces half of a surrogate pair. Deeper values are stored as they are written.
+func checkDecodable(text []byte) error {
+	var fields [][]byte
+	for i, depth := 0, 0; i < len(text); i++ {
+		switch text[i] {
+		case '{', '[':
+			depth++
+		case '}', ']':
+			depth--
+		case '"':
+			s, halfPair := stringAt(text[i:])
+			i += len(s) - 1
+			switch isField := bytes.HasPrefix(bytes.TrimLeft(text[i+1:], " \t\r"), []byte(":")); {
+			case depth != 1:
+			case isField && slices.ContainsFunc(fields, func(f []byte) bool { return bytes.EqualFold(f, s) }):
+				return fmt.Errorf("the field %s is given twice", s)
+			case isField:
+				fields = append(fields, s)
+			case halfPair && len(fields) > 0:
+				return fmt.Errorf("%s has half of a surrogate pair, which is no text: "+
+					"give such bytes as data_base64 or metadata_base64", fields[len(fields)-1])
+			}
+		}
+	}
+	return nil
+}
+
+// stringAt returns the string of JSON with which valid text begins, with its quotes.
+func stringAt(text []byte) (s []byte, halfPair bool) {
+	escaped := func(at int) rune {
+		if !bytes.HasPrefix(text[at:], []byte(`\u`)) {
+			return 0
+		}
+		n, _ := strconv.ParseUint(string(text[at+2:at+6]), 16, 16)
+		return rune(n)
+	}
+	i := 1
+	for ; text[i] != '"'; i++ {
+		if text[i] != '\\' {
+			continue
+		}
+		if r := escaped(i); utf16.IsSurrogate(r) && utf16.DecodeRune(r, escaped(i+6)) != utf8.RuneError {
+			i += 6
+		} else if utf16.IsSurrogate(r) {
+			halfPair = true
+		}
+		i++
+	}
+	return text[:i+1], halfPair
 }
 
 func isAbsent(v json.RawMessage) bool { return len(v) == 0 || string(v) == "null" }
-
-// timeLayouts are those of RFC 3339 and of databases. A time without a zone is in UTC; seconds may have a fraction.
-var timeLayouts = []string{
-	time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04:05", "2006-01-02T15:04",
-	time.DateOnly,
-}
-
-// parseTime reads a time as text, or in milliseconds since 1970. A number that would be a time before 1973 is more
-// likely one of seconds.
-func parseTime(text string) (time.Time, error) {
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil && n >= 1e11 && n <= event.TimestampMax {
-		return time.UnixMilli(n), nil
-	}
-	for _, layout := range timeLayouts {
-		if t, err := time.Parse(layout, strings.Replace(text, " ", "T", 1)); err == nil && t.UnixMilli() >= 0 {
-			return t, nil
-		}
-	}
-	return time.Time{}, fmt.Errorf("expected a time since 1970 such as 2026-03-01T14:30:00Z, or its milliseconds "+
-		"(not seconds), got %.60q", text)
-}
 
 func lineTime(v json.RawMessage) (t time.Time, err error) {
 	if isAbsent(v) {

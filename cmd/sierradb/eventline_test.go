@@ -44,10 +44,31 @@ func TestEventLine_Times(t *testing.T) {
 	want := time.Date(2026, 3, 1, 14, 30, 0, 0, time.UTC)
 	for _, text := range []string{
 		`1772375400000`, `"2026-03-01T14:30:00Z"`, `"2026-03-01 15:30:00+01"`, `"2026-03-01T14:30:00.0000001"`,
-		`"2026-03-01T09:30:00-0500"`,
+		`"2026-03-01T09:30:00-0500"`, `"20260301143000"`, `20260301143000`, `"20260301T143000Z"`,
+		`"2026-03-01t14:30:00z"`, `"2026-03-01 14:30:00 UTC"`, `"2026-03-01 15:30:00.0000000 +01:00"`,
+		`"2026-03-01 15:30:00 +0100 CET"`, `"2026-03-01T15:30+01:00"`, `"2026-03-01T14:30:00,000Z"`,
 	} {
 		if e, _, err := parseLine([]byte(lineBegins + `,"time":` + text + "}")); e.Time.UnixMilli() != want.UnixMilli() {
 			t.Errorf("%s is read as %v, %v", text, e.Time, err)
+		}
+	}
+}
+
+// A leap second stays in its day, behind all earlier times.
+func TestParseTime_LeapSecond(t *testing.T) {
+	got, err := parseTime("2016-12-31T23:59:60.5Z")
+	if want := time.Date(2016, 12, 31, 23, 59, 59, 999e6, time.UTC); !got.Equal(want) {
+		t.Errorf("it is read as %v, %v", got, err)
+	}
+}
+
+func TestEventLine_KeepsEscapes(t *testing.T) {
+	for data, want := range map[string]string{
+		`"\ud83d\ude00 \\ud800 \ufffd"`: "😀 \\ud800 \ufffd",
+		`{"a":"\ud800","a":2,"name":1}`: `{"a":"\ud800","a":2,"name":1}`,
+	} {
+		if e, _, err := parseLine([]byte(lineBegins + `,"data":` + data + "}")); string(e.Payload) != want {
+			t.Errorf("%s is read as %q, %v", data, e.Payload, err)
 		}
 	}
 }
@@ -59,6 +80,10 @@ func TestEventLine_Mistakes(t *testing.T) {
 		lineBegins + `,"time":1772375400}`:                     "line 1: time: expected a time since 1970",
 		lineBegins + `,"data":1,"data_base64":"AA=="}`:         "line 1: expected data or data_base64",
 		lineBegins + `,"metadata_base64":"\\x00"}`:             "line 1: metadata_base64: expected base64",
+		lineBegins + `,"time":"202603011430"}`:                 "line 1: time: 202603011430 may be a date or milliseconds",
+		lineBegins + `,"time":"2026-03-01 14:30:00 CET"}`:      "line 1: time: expected a time since 1970",
+		lineBegins + `,"data":1,"Data" :2}`:                    `line 1: the field "Data" is given twice`,
+		lineBegins + `,"data":"cut \ud83d"}`:                   `line 1: "data" has half of a surrogate pair`,
 		lineBegins + `,"key":"7"}`:                             "line 1: key: expected a UUID",
 		lineBegins + `,"data":"` + "\xe9" + `"}`:               "line 1: expected UTF-8",
 		lineBegins + "},":                                      "line 1: expected the end of the line",

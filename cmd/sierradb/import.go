@@ -88,6 +88,10 @@ func runImport(c *toolCall) (int, error) {
 		return exitOK, c.printJSON(im.imported)
 	}
 	c.printf("%s", im.summary())
+	if im.Deleted > 0 {
+		c.printf("%d of those already there have been deleted in this store, and stay so: import into a new store to "+
+			"get them back", im.Deleted)
+	}
 	if im.Behind > 0 {
 		c.printf("%d streams had other events before, such as %q: those of the file come behind them", im.Behind, im.Example)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/client"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )
@@ -100,6 +101,37 @@ func TestImport_Refusals(t *testing.T) {
 	if got := exported(t, addr, "--prefix", "s-0"); len(got) != 4 {
 		t.Errorf("an event was stored behind one that was refused: %q", got)
 	}
+}
+
+// TestImport_IDForTwoEvents: the corrected file must find nothing in the place of the line that was refused.
+func TestImport_IDForTwoEvents(t *testing.T) {
+	at(t)
+	addr, all := serving(t, node.Options{}), history(200)
+	a, b, c := all[0], all[97], all[194]
+	importLines(t, addr, []string{a, strings.Replace(a, `"n"`, `"m"`, 1), c}, exitError, "line 2: IDCONFLICT")
+	importLines(t, addr, []string{a, b, c}, exitOK, "2 events appended and 1 already there")
+}
+
+func TestImport_Deletions(t *testing.T) {
+	at(t)
+	addr, all := serving(t, node.Options{}), history(300)
+	var lines []string
+	for _, line := range []string{all[0], all[97], all[194]} {
+		lines = append(lines, strings.Replace(line, `{"stream"`, `{"transaction":1,"stream"`, 1))
+	}
+	importLines(t, addr, lines, exitOK, "3 events appended")
+	// A later export of a store that has trimmed the beginning of the transaction.
+	importLines(t, addr, []string{lines[2], all[291]}, exitOK, "1 events appended and 1 already there")
+	importLines(t, addr, []string{strings.Replace(lines[2], `"n"`, `"m"`, 1)}, exitError, "line 1: IDCONFLICT")
+	db, err := client.New(client.Options{Addr: addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if _, err := db.Do(t.Context(), "ETRIM", "s-0", "MAXLEN", 1); err != nil {
+		t.Fatal(err)
+	}
+	importLines(t, addr, append(lines, all[291]), exitOK, "3 of those already there have been deleted")
 }
 
 func TestImport_RepeatedLines(t *testing.T) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,7 @@ type importer struct {
 type imported struct {
 	Appended int    `json:"appended"`
 	Found    int    `json:"already_there"`
+	Deleted  int    `json:"already_deleted"` // of those that were found
 	Streams  int    `json:"streams"`
 	Behind   int    `json:"streams_with_other_events"`
 	Late     int    `json:"behind_newer_events"`
@@ -36,6 +38,7 @@ type imported struct {
 // importedStream is what is known of a stream of the file.
 type importedStream struct {
 	length  uint64 // as far as appends were answered
+	first   uint64 // the events below it are trimmed
 	planned uint64 // the same with the appends of the pipeline that is being made
 	older   bool   // it had events, and none was appended yet: the next ones of the file may be there
 	found   uint64 // while it is older: behind the last event of the file that is there
@@ -138,6 +141,7 @@ func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error
 			}
 		}
 	}
+	var older []client.StreamID
 	for i, r := range im.db.Pipeline(ctx, commands...) {
 		last, found, err := uint64(r.Value.Int), !r.Value.IsNull(), r.Err
 		if err != nil {
@@ -146,8 +150,26 @@ func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error
 			}
 		}
 		if found {
-			*im.streams[ids[i]] = importedStream{length: last + 1, older: true}
+			*im.streams[ids[i]], older = importedStream{length: last + 1, older: true}, append(older, ids[i])
 		}
+	}
+	return im.learnTrimmed(ctx, older)
+}
+
+// learnTrimmed asks where some streams begin.
+func (im *importer) learnTrimmed(ctx context.Context, ids []client.StreamID) error {
+	commands := make([][]any, len(ids))
+	for i, id := range ids {
+		commands[i] = []any{"ESCAN", id.ID, "-", "+", "PARTITION_KEY", id.PartitionKey, "COUNT", 0}
+	}
+	for i, r := range im.db.Pipeline(ctx, commands...) {
+		if r.Err != nil {
+			if r.Value, r.Err = im.db.Do(ctx, commands[i]...); r.Err != nil {
+				return fmt.Errorf("the first version of stream %q: %w", ids[i].ID, r.Err)
+			}
+		}
+		first, _ := r.Value.Get("first_version")
+		im.streams[ids[i]].first = uint64(first.Int)
 	}
 	return nil
 }
@@ -166,6 +188,9 @@ func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) ([]*
 		if !errors.Is(g.refusal, client.ErrWrongVersion) {
 			im.sendAlone(ctx, g)
 		}
+		if errors.Is(g.refusal, client.ErrIDConflict) {
+			im.findPart(ctx, g)
+		}
 		if g.refusal != nil && !errors.Is(g.refusal, client.ErrWrongVersion) {
 			return nil, fmt.Errorf("line %d: %w", g.line, g.refusal)
 		}
@@ -174,6 +199,29 @@ func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) ([]*
 		return nil, err
 	}
 	return slices.DeleteFunc(groups, func(g *lineGroup) bool { return g.versions != nil }), nil
+}
+
+// findPart takes back the refusal of a transaction whose events are all stored, as a part of a larger one. An export
+// has such parts where its store has deleted the rest, or a filter has left it out.
+func (im *importer) findPart(ctx context.Context, g *lineGroup) {
+	var versions []uint64
+	for _, e := range g.events {
+		stored, found, err := im.db.Get(ctx, e.ID)
+		if e.Time = e.Time.Truncate(time.Millisecond); e.Time.IsZero() {
+			e.Time = stored.Time
+		}
+		if err != nil || !found || stored.PartitionKey != e.PartitionKey || !isSameEvent(e, client.NewEvent{
+			ID: stored.ID, Stream: stored.Stream, Name: stored.Name, Time: stored.Time, Payload: stored.Payload,
+			Metadata: stored.Metadata,
+		}) {
+			return
+		}
+		versions = append(versions, stored.Version)
+	}
+	g.refusal = nil
+	for _, version := range versions {
+		im.note(g, version)
+	}
 }
 
 var impossible = client.Exactly(1 << 62)
@@ -207,7 +255,8 @@ func errGap(g *lineGroup, stream string) error {
 }
 
 // expect gives the events of some transactions the versions that they come behind, if all are appended. A
-// line that comes again takes no version.
+// line that comes again takes no version. One with the same id and other content does: it will be refused, and must
+// take the later events of its stream with it.
 func (im *importer) expect(groups []*lineGroup) {
 	for _, g := range groups {
 		for i := range g.events {
@@ -215,14 +264,15 @@ func (im *importer) expect(groups []*lineGroup) {
 			s.planned = s.length
 		}
 	}
-	seen := make(map[[2]uuid.UUID]bool, len(groups))
+	seen := make(map[[2]uuid.UUID]*lineGroup, len(groups))
 	for _, g := range groups {
 		first := [2]uuid.UUID{g.events[0].PartitionKey, g.events[0].ID}
-		if seen[first] {
+		if earlier := seen[first]; earlier == nil {
+			seen[first] = g
+		} else if slices.EqualFunc(earlier.events, g.events, isSameEvent) {
 			g.events[0].Expected = impossible
 			continue
 		}
-		seen[first] = true
 		for i := range g.events {
 			e := &g.events[i]
 			s := im.streamOf(e)
@@ -232,6 +282,11 @@ func (im *importer) expect(groups []*lineGroup) {
 			s.planned++
 		}
 	}
+}
+
+func isSameEvent(a, b client.NewEvent) bool {
+	return a.ID == b.ID && a.Stream == b.Stream && a.Name == b.Name && a.Time.Equal(b.Time) &&
+		bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata)
 }
 
 // send appends transactions in one pipeline, and returns those that have failed.
@@ -277,6 +332,9 @@ func (im *importer) note(g *lineGroup, version uint64) {
 	}
 	if version < s.length {
 		im.Found, im.repeats = im.Found+1, im.repeats || !s.older
+		if version < s.first {
+			im.Deleted++
+		}
 		return
 	}
 	im.Appended++
