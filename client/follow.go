@@ -49,13 +49,16 @@ func (c *Client) End(ctx context.Context) (position string, err error) {
 
 // consumer returns a connection for reads that give positions, and what closes it. The node counts the lag of a
 // connection from its last position, so a shared one would seem to fall behind ever after.
-func (c *Client) consumer() (ask asker, done func()) {
-	own := newPool(c, 1)
+func (c *Client) consumer() (ask asker, done func()) { return c.askerOf(newPool(c, 1)) }
+
+// askerOf returns what asks on a pool of one connection, and what closes that.
+func (c *Client) askerOf(own pool) (ask asker, done func()) {
 	ask = func(ctx context.Context, cmd *command) (Value, error) {
 		v, _, err := c.runBy(ctx, retryRead, func() (Value, bool, error) { return own.do(ctx, cmd) })
 		return v, err
 	}
 	return ask, func() {
+		own.slots[0].closeLeft()
 		if n := own.slots[0].current.Load(); n != nil {
 			n.close(ErrClosed)
 		}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -17,139 +18,189 @@ const (
 	renewEvery = time.Second
 )
 
-// leases is the events that a worker has. It keeps them from other workers while the handler runs, and lets the handler
-// begin none that the group has taken back.
-type leases struct {
-	ctx    context.Context
-	ask    asker
-	worker *Worker
-	log    *slog.Logger
+// working is a Worker at work.
+type working struct {
+	*Worker
+	ctx        context.Context
+	ask, aside asker // the second is for extensions, which must not wait behind an acknowledgement
+	log        *slog.Logger
+	timeout    atomic.Int64 // of the group, in nanoseconds; 0 until a node has told it
+}
 
-	mu      sync.Mutex // guards the fields below, and the connection; it is free while the handler runs
-	running *Job
-	began   time.Time // when the handler got that
-	waiting []Job
-	done    []string // receipts
-	acked   time.Time
+// batch is the events of one reply. A goroutine extends their leases until the worker is through with all of them.
+type batch struct {
+	*working
+	jobs []Job
+
+	mu      sync.Mutex      // guards the fields below
+	lost    map[string]bool // receipts whose leases have ended
 	renewed time.Time
-	every   time.Duration // see renewEvery; 0 until the node has told the Timeout
-	timer   *time.Timer
+	running int       // index of the job that the handler has got last
+	began   time.Time // when that was; zero once it has returned
+	done    []string  // receipts that are not acknowledged yet
 }
 
 // handle works through the events of one reply.
-func (l *leases) handle(jobs []Job) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.waiting, l.acked, l.renewed = jobs, time.Now(), time.Now()
-	for len(l.waiting) > 0 {
-		if time.Since(l.renewed) >= l.every {
-			if err := l.renew(); err != nil {
-				return err
-			}
+func (w *working) handle(jobs []Job) error {
+	if len(jobs) == 0 {
+		return nil
+	}
+	b := &batch{working: w, jobs: jobs, lost: make(map[string]bool), renewed: time.Now()}
+	if err := b.confirm(); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(w.ctx)
+	var keeping sync.WaitGroup
+	defer keeping.Wait()
+	defer cancel()
+	keeping.Go(func() { b.keepAlive(ctx) })
+	failed, acked := make(map[source]bool), time.Now()
+	for i := range jobs {
+		j := &jobs[i]
+		stream := source{stream: j.Stream, key: j.PartitionKey}
+		if err := b.confirm(); err != nil {
+			return err
 		}
-		if len(l.waiting) == 0 {
-			break
+		if failed[stream] || !b.begin(i) { // the later events of a stream go back with the one that has failed
+			continue
 		}
-		j := &l.waiting[0]
-		l.waiting = l.waiting[1:]
-		if err := l.settle(j, l.run(j)); err != nil {
+		var err error
+		why := w.Handle(w.ctx, *j)
+		if b.end(j, why == nil); why != nil {
+			w.log.Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
+			failed[stream] = true
+			_, err = w.ask(w.ctx, w.failure(j, why))
+		} else if time.Since(acked) >= ackEvery {
+			err, acked = b.ack(w.ctx, w.ask), time.Now()
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return l.ack()
+	return b.ack(w.ctx, w.ask)
 }
 
-// run calls the handler.
-func (l *leases) run(j *Job) error {
-	l.running, l.began = j, time.Now()
-	if due := l.every - time.Since(l.renewed); l.timer == nil {
-		l.timer = time.AfterFunc(due, l.keepAlive)
-	} else {
-		l.timer.Reset(due)
-	}
-	l.mu.Unlock()
-	defer func() {
-		l.mu.Lock()
-		l.running = nil
-		l.timer.Stop()
-	}()
-	return l.worker.Handle(l.ctx, *j)
-}
-
-// keepAlive runs beside the handler. Its errors don't count: the worker renews again before it begins the next event.
-func (l *leases) keepAlive() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	switch {
-	case l.running == nil:
-	case time.Since(l.began) < cmp.Or(l.worker.MaxLease, 10*time.Minute):
-		_ = l.renew()
-		l.timer.Reset(l.every)
-	default:
-		l.log.Warn("the handler takes longer than MaxLease: the event will go to another worker",
-			"group", l.worker.Group, "event", l.running.ID)
-		if len(l.waiting) > 0 {
-			_, _ = l.ask(l.ctx, l.about("EGRELEASE", receiptsOf(l.waiting)))
-			l.waiting = nil
+// confirm renews the leases if they may be about to end, as after a pause of the program. An answer that has taken
+// long may be out of date itself.
+func (b *batch) confirm() error {
+	for range 3 {
+		b.mu.Lock()
+		isSure := time.Since(b.renewed) < time.Duration(b.timeout.Load())*2/3
+		b.mu.Unlock()
+		if isSure {
+			break
+		}
+		if err := b.renew(b.ctx, b.ask); err != nil {
+			return err
 		}
 	}
-}
-
-// settle tells the group how an event has gone.
-func (l *leases) settle(j *Job, failure error) error {
-	if failure == nil {
-		if l.done = append(l.done, j.receipt); time.Since(l.acked) < ackEvery {
-			return nil
-		}
-		return l.ack()
-	}
-	l.log.Warn("an event has failed", "group", l.worker.Group, "event", j.ID, "tries", j.Tries, "error", failure)
-	// The later events of its stream go back with it.
-	l.waiting = slices.DeleteFunc(l.waiting, func(o Job) bool {
-		return o.Stream == j.Stream && o.PartitionKey == j.PartitionKey
-	})
-	_, err := l.ask(l.ctx, l.worker.failure(j, failure))
-	return err
-}
-
-func (l *leases) ack() (err error) {
-	if len(l.done) > 0 {
-		_, err = l.ask(l.ctx, l.about("EGACK", l.done))
-	}
-	l.done, l.acked = l.done[:0], time.Now()
-	return err
-}
-
-// renew extends the leases, and forgets the waiting events whose leases have ended.
-func (l *leases) renew() error {
-	receipts := receiptsOf(l.waiting)
-	if l.running != nil {
-		receipts = append(receipts, l.running.receipt)
-	}
-	if err := l.ack(); err != nil {
-		return err
-	}
-	sent := time.Now()
-	v, err := l.ask(l.ctx, l.about("EGEXTEND", receipts))
-	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Code == "ERR" { // an older release can't tell
-		l.renewed, l.every = sent, renewEvery
-		return nil
-	}
-	r := fieldReader{v: v, err: err}
-	timeout, held := time.Duration(r.count("timeout_ms"))*time.Millisecond, make(map[string]bool)
-	for _, receipt := range r.get("receipts").Elems {
-		held[receipt.Text()] = true
-	}
-	if r.err != nil {
-		return r.err
-	}
-	l.renewed, l.every = sent, min(renewEvery, timeout/3)
-	l.waiting = slices.DeleteFunc(l.waiting, func(j Job) bool { return !held[j.receipt] })
 	return nil
 }
 
-func (l *leases) about(name string, receipts []string) *command {
-	return newCommand(append([]string{name, l.worker.Group}, receipts...)...)
+// begin says whether the worker still has a job, and notes that the handler gets it.
+func (b *batch) begin(i int) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.lost[b.jobs[i].receipt] {
+		return false
+	}
+	b.running, b.began = i, time.Now()
+	return true
+}
+
+func (b *batch) end(j *Job, isDone bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.began = (time.Time{}); isDone {
+		b.done = append(b.done, j.receipt)
+	}
+}
+
+// keepAlive extends the leases until ctx ends, or the handler is overdue. Its errors don't count: see confirm.
+func (b *batch) keepAlive(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(min(renewEvery, time.Duration(b.timeout.Load())/3)):
+		}
+		if waiting, overdue := b.giveUp(); overdue {
+			b.log.Warn("the handler takes longer than MaxLease: its event will go to another worker", "group", b.Group)
+			if b.ack(ctx, b.aside) == nil && len(waiting) > 0 {
+				_, _ = b.aside(b.ctx, b.about("EGRELEASE", waiting))
+			}
+			return
+		}
+		if b.renew(ctx, b.aside) == nil {
+			_ = b.ack(ctx, b.aside)
+		}
+	}
+}
+
+// giveUp returns the receipts of the jobs that wait, and takes them from the worker, if the handler is overdue.
+func (b *batch) giveUp() (waiting []string, overdue bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.began.IsZero() || time.Since(b.began) < cmp.Or(b.MaxLease, 10*time.Minute) {
+		return nil, false
+	}
+	waiting = receiptsOf(b.jobs[b.running+1:])
+	for _, receipt := range waiting {
+		b.lost[receipt] = true
+	}
+	return waiting, true
+}
+
+func (b *batch) ack(ctx context.Context, ask asker) error {
+	b.mu.Lock()
+	done := slices.Clone(b.done)
+	b.mu.Unlock()
+	if len(done) == 0 {
+		return nil
+	}
+	if _, err := ask(ctx, b.about("EGACK", done)); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if last := slices.Index(b.done, done[len(done)-1]); last >= 0 { // else the other goroutine was faster
+		b.done = b.done[last+1:]
+	}
+	return nil
+}
+
+// renew extends the leases, and notes which ones have ended.
+func (b *batch) renew(ctx context.Context, ask asker) error {
+	sent, receipts := time.Now(), receiptsOf(b.jobs)
+	v, err := ask(ctx, b.about("EGEXTEND", receipts))
+	held := make(map[string]bool)
+	if refusal := (*Error)(nil); errors.As(err, &refusal) && refusal.Code == "ERR" { // an older release can't tell
+		b.timeout.CompareAndSwap(0, int64(3*renewEvery))
+		receipts = nil
+	} else {
+		r := fieldReader{v: v, err: err}
+		timeout := time.Duration(r.count("timeout_ms")) * time.Millisecond
+		for _, receipt := range r.get("receipts").Elems {
+			held[receipt.Text()] = true
+		}
+		if r.err != nil {
+			return r.err
+		}
+		b.timeout.Store(int64(timeout))
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, receipt := range receipts {
+		b.lost[receipt] = b.lost[receipt] || !held[receipt]
+	}
+	if sent.After(b.renewed) {
+		b.renewed = sent
+	}
+	return nil
+}
+
+func (w *working) about(name string, receipts []string) *command {
+	return newCommand(append([]string{name, w.Group}, receipts...)...)
 }
 
 func receiptsOf(jobs []Job) (receipts []string) {

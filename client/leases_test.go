@@ -26,6 +26,7 @@ type workerCase struct {
 	Fails, Slow   *int
 	Loses         []int
 	Older         bool
+	SlowAck       bool `json:"slow_ack"`
 	workerOutcome
 }
 
@@ -41,9 +42,10 @@ type playedNode struct {
 	got    workerOutcome
 	isSlow bool          // the handler has come to its slow event
 	heard  chan struct{} // has a value once the handler may go on
+	acking chan struct{} // of an EGACK that waits for an EGEXTEND
 }
 
-func (n *playedNode) ask(_ context.Context, cmd *command) (Value, error) {
+func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	request, _, _ := resp3.Parse(cmd.appendTo(nil))
@@ -55,7 +57,20 @@ func (n *playedNode) ask(_ context.Context, cmd *command) (Value, error) {
 	name, held := request.Elems[0].Text(), ""
 	switch {
 	case name == "EGACK":
-		n.got.Acked = append(n.got.Acked, numbers...)
+		if n.SlowAck {
+			acking := make(chan struct{})
+			n.SlowAck, n.acking = false, acking
+			n.mu.Unlock()
+			select {
+			case <-acking:
+			case <-ctx.Done():
+			}
+			n.mu.Lock()
+		}
+		n.got.Acked = slices.Compact(slices.Sorted(slices.Values(append(n.got.Acked, numbers...))))
+	case name == "EGEXTEND" && n.acking != nil:
+		close(n.acking)
+		n.acking = nil
 	case name == "EGFAIL":
 		n.got.Delayed = numbers[2]
 	case name == "EGRELEASE":
@@ -106,7 +121,7 @@ func TestWorkerCases(t *testing.T) {
 			Group: "g", Handle: n.handle, Delay: time.Duration(c.Delay) * time.Millisecond,
 			MaxLease: time.Duration(c.MaxLease) * time.Millisecond,
 		}
-		l := &leases{ctx: t.Context(), ask: n.ask, worker: w, log: slog.New(slog.DiscardHandler)}
+		l := &working{Worker: w, ctx: t.Context(), ask: n.ask, aside: n.ask, log: slog.New(slog.DiscardHandler)}
 		if err := l.handle(jobs); err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
 			t.Errorf("%s: %+v, %v", c.Name, n.got, err)
 		}

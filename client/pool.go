@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -21,6 +22,9 @@ type slot struct {
 	dialErr error         // of the last dial; guarded by dialing, as are the fields below
 	backoff backoff
 	retryAt time.Time // after dialErr, don't dial before
+	// keeps says that a connection which is replaced stays open, in left, because the node's leases end with it.
+	keeps bool
+	left  []*conn
 }
 
 func newPool(c *Client, n int) pool {
@@ -108,22 +112,36 @@ func (s *slot) get(ctx context.Context, c *Client) (*conn, error) {
 	}
 	s.backoff.reset()
 	s.dialErr = nil
-	if old := s.current.Swap(n); old != nil {
+	if old := s.current.Swap(n); old != nil && s.keeps {
+		s.left = append(slices.DeleteFunc(s.left, (*conn).isDead), old)
+	} else if old != nil {
 		old.retire()
 	}
 	return n, nil
 }
 
+// closeLeft closes the connections that were kept. Nobody may use the slot meanwhile.
+func (s *slot) closeLeft() {
+	for _, n := range s.left {
+		n.close(ErrClosed)
+	}
+	s.left = nil
+}
+
 // alive returns the slot's connection, or nil if it is lost or leads to a node that was left.
 func (s *slot) alive(c *Client) *conn {
 	n := s.current.Load()
-	if n == nil || n.turn != c.nodes.turn.Load() {
+	if n == nil || n.turn != c.nodes.turn.Load() || n.isDead() {
 		return nil
 	}
+	return n
+}
+
+func (n *conn) isDead() bool {
 	select {
 	case <-n.dead:
-		return nil
+		return true
 	default:
-		return n
+		return false
 	}
 }

@@ -50,21 +50,26 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 		host, _ := os.Hostname() // it only helps people to tell workers apart
 		w.Name = fmt.Sprintf("%.100s-%d", host, os.Getpid())
 	}
-	ask, done := c.consumer() // the node takes the events back as soon as this connection closes
+	own := newPool(c, 1) // the node takes the events back as soon as the connection closes that has read them
+	own.slots[0].keeps = true
+	ask, done := c.askerOf(own)
 	defer done()
+	aside, doneAside := c.consumer() // it connects when a batch first takes long
+	defer doneAside()
 	read := newCommand("EGREAD", w.Group, w.Name, "COUNT", strconv.Itoa(cmp.Or(w.Count, 10)), "BLOCK").number(workWait)
 	// A reply that is under way when ctx ends may have events, which a closed connection would fail.
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
-	held := &leases{ctx: context.WithoutCancel(ctx), ask: ask, worker: &w, log: c.o.Logger}
+	at := &working{Worker: &w, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside, log: c.o.Logger}
 	for ctx.Err() == nil {
+		own.slots[0].closeLeft()
 		v, err := ask(reading, read)
 		if err == nil {
 			r := fieldReader{v: v}
 			jobs := r.jobs()
 			if err = r.err; err == nil {
-				err = held.handle(jobs)
+				err = at.handle(jobs)
 			}
 		}
 		switch {

@@ -1,10 +1,14 @@
 package client_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"reflect"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -126,4 +130,71 @@ func TestWork_OrderlyStopCostsNoTry(t *testing.T) {
 	if after, err := db.GroupPosition(t.Context(), "billing"); err != nil || after == before {
 		t.Errorf("the position of the group is still %s, %v", after, err)
 	}
+}
+
+// TestWork_LeasesOutlastAChangeOfNodes: a request of the handler makes the client leave the node. The connection that
+// has read the events must stay open, or they all fail.
+func TestWork_LeasesOutlastAChangeOfNodes(t *testing.T) {
+	n := serve(t)
+	direct, err := client.New(client.Options{Addr: n.addr})
+	db, failed := client.New(client.Options{Addr: refusing(t, n.addr, "invoice") + "," + n.addr})
+	if err = errors.Join(err, failed); err != nil {
+		t.Fatal(err)
+	}
+	defer direct.Close()
+	defer db.Close()
+	ctx := within(t)
+	err = direct.CreateGroup(ctx, client.Group{Name: "billing", Prefix: "order-", Tries: 1})
+	for i := range 3 {
+		_, failed := direct.AppendAll(ctx, client.NewEvent{Stream: fmt.Sprint("order-", i), Name: "Placed"})
+		err = errors.Join(err, failed)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	working, stop := context.WithCancel(ctx)
+	defer stop()
+	var parked []uint64
+	err = db.Work(working, client.Worker{Group: "billing", Handle: func(ctx context.Context, _ client.Job) error {
+		if _, err := db.AppendAll(ctx, client.NewEvent{Stream: "invoice", Name: "Made"}); err != nil {
+			t.Error(err)
+		}
+		state, _ := direct.GroupState(ctx, "billing")
+		if parked = append(parked, state.Parked); len(parked) == 3 || state.Lag == 0 {
+			stop()
+		}
+		return client.ErrPark // which is told at once, through the other node
+	}})
+	if !errors.Is(err, context.Canceled) || !slices.Equal(parked, []uint64{0, 1, 2}) {
+		t.Errorf("the worker ends with %v; before its events, %v were parked", err, parked)
+	}
+}
+
+// refusing returns the address of a proxy that answers the requests with some word by UNAVAILABLE.
+func refusing(t *testing.T, addr, word string) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { ln.Close() })
+	pass := func(from, to net.Conn) {
+		defer to.Close()
+		buf := make([]byte, 64<<10)
+		for n, err := from.Read(buf); err == nil; n, err = from.Read(buf) {
+			if bytes.Contains(buf[:n], []byte(word)) {
+				io.WriteString(from, "-UNAVAILABLE no leader is known\r\n")
+			} else {
+				to.Write(buf[:n])
+			}
+		}
+	}
+	go func() {
+		for front, err := ln.Accept(); err == nil; front, err = ln.Accept() {
+			if back, err := net.Dial("tcp", addr); err == nil {
+				go pass(front, back)
+				go pass(back, front)
+			}
+		}
+	}()
+	return ln.Addr().String()
 }

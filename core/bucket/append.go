@@ -89,6 +89,7 @@ func (b *Bucket) append(entries []segment.Entry) error {
 func (b *Bucket) syncCut() error {
 	if n := len(b.segs); b.replacing && n > 0 {
 		if err := b.segs[n-1].file.Sync(); err != nil {
+			b.segs[n-1].stale = true // a second sync would prove nothing unless the cut is made again
 			return fmt.Errorf("sync the cut of %s: %w", b.segs[n-1].reader.Name(), err)
 		}
 	}

@@ -86,6 +86,8 @@ const (
 	tickToken = 1
 	// leaderlessMax is how long asks wait for a leader that nobody knows, as appends do.
 	leaderlessMax = 3 * replica.RoundTripMax
+	// extendMax is how long an extension waits. Its consumer has to get on, or its leases in other buckets would end.
+	extendMax = 2 * replica.RoundTripMax
 	// WatchMax is the longest time that a watch lasts, so that nothing stays of one whose node is gone.
 	WatchMax = 2 * actor.Second
 )
@@ -142,7 +144,8 @@ func (d *Dealer) answer(env *actor.Env, e *Errand, err error) {
 
 // giveUp answers an errand if it has waited too long, and says whether it has.
 func (d *Dealer) giveUp(env *actor.Env, e *Errand) bool {
-	late := env.Now-e.came >= d.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= d.o.Timeout
+	late := env.Now-e.came >= d.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= d.o.Timeout ||
+		e.Op == wire.OpExtend && env.Now-e.came >= extendMax
 	if late {
 		d.refuse(env, e, fmt.Errorf("bucket %d: %w: its leader did not answer in time", d.o.Bucket, event.ErrUnavailable))
 	}

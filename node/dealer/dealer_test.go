@@ -301,6 +301,15 @@ func TestCall_ToALeaderThatIsSilent(t *testing.T) {
 	}
 }
 
+func TestCall_ExtensionWaitsBriefly(t *testing.T) {
+	r := newRig(t)
+	r.home.Leader, r.actors[ID(0)].(*Dealer).o.Timeout = 1, 10*extendMax
+	extend := r.ask(about(wire.OpExtend, event.Dealt{}))
+	if r.pass(extendMax + tickEvery); !errors.Is(extend.Answer.Err, event.ErrTimeout) {
+		t.Errorf("answered %v, want a time-out", extend.Answer.Err)
+	}
+}
+
 func TestRoute_WithoutALeader(t *testing.T) {
 	r := newRig(t)
 	r.home.Leader = -1

@@ -1,6 +1,7 @@
 """Workers of a group, against a real server."""
 
 import asyncio
+import sys
 
 import pytest
 
@@ -96,6 +97,16 @@ def test_cancel_costs_no_try(server):
 
     asyncio.run(work())
     assert left(db) == (5, 0, 0)
+
+
+def test_event_that_ends_its_worker_is_parked(server):
+    db = one_try(server)
+    with pytest.raises(SystemExit):
+        db.work("billing", lambda _: sys.exit(0))
+    assert left(db) == (5, 0, 0)
+    with pytest.raises(SystemExit):
+        db.work("billing", lambda _: sys.exit(1))
+    assert left(db) == (4, 0, 1)
 
 
 def test_handler_that_would_not_run(server):

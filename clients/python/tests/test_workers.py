@@ -21,17 +21,25 @@ class Node:
     def __init__(self, case):
         self.case, self.got = case, {"handled": [], "acked": [], "released": [], "delayed": None}
         self.dealt = self.slow = False
-        self.heard = threading.Event()
+        self.heard, self.extended = threading.Event(), threading.Event()
+        self.slow_ack = case.get("slow_ack")
 
     def execute_command(self, name, _group, *words):
         if name == "EGREAD":
             return self.deal()
+        if name == "EGACK" and self.slow_ack:
+            self.slow_ack = False
+            self.extended.clear()
+            self.extended.wait()
         if name == "EGFAIL":
             self.got["delayed"] = words[-1]
         elif name != "EGEXTEND":
-            self.got["acked" if name == "EGACK" else "released"] += map(int, words)
+            which = "acked" if name == "EGACK" else "released"
+            self.got[which] = sorted({*self.got[which], *map(int, words)})
         elif self.case.get("older"):
             raise redis.ResponseError("unknown command 'EGEXTEND'")
+        else:
+            self.extended.set()
         if self.slow and name == ("EGRELEASE" if "max_lease" in self.case else "EGEXTEND"):
             self.heard.set()
         lost = [b"%d" % i for i in self.case.get("loses", []) if self.slow]
@@ -39,6 +47,7 @@ class Node:
 
     def deal(self):
         if self.dealt:
+            self.extended.set()
             raise redis.ResponseError("NOTFOUND the case is over")
         self.dealt = True
         common = {b"timestamp": 0, b"tries": self.case.get("tries", 1)}
@@ -63,7 +72,7 @@ class Node:
 
 class AsyncNode(Node):
     async def execute_command(self, *words):
-        return super().execute_command(*words)
+        return await asyncio.to_thread(super().execute_command, *words)
 
     async def aclose(self):
         pass

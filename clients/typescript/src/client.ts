@@ -194,14 +194,21 @@ export class SierraDB<E extends Events = Events> {
   async work(group: string, handle: (job: Job<E>) => unknown, how: Working<E> = {}): Promise<void> {
     const connection = new Connection(this.#nodes, Infinity); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
-    this.#following.add(connection);
+    const aside = new Connection(this.#nodes, Infinity); // it connects when a batch first takes long
+    const ask = <Reply>(...words: Word[]): Promise<Reply> => {
+      if (words[0] === 'EGREAD') connection.keepLinks();
+      return connection.ask(words);
+    };
+    this.#following.add(connection).add(aside);
     try {
-      await work<E>((...words) => connection.ask(words), group, handle, how);
+      await work<E>(ask, (...words) => aside.ask(words), group, handle, how);
     } catch (e) {
       if (!connection.closed) throw e;
     } finally {
-      this.#following.delete(connection);
-      connection.close(closed());
+      for (const own of [connection, aside]) {
+        this.#following.delete(own);
+        own.close(closed());
+      }
     }
   }
 

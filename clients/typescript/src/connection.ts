@@ -62,6 +62,7 @@ export class Connection {
   readonly #end = new AbortController();
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
+  #left?: Link[]; // see keepLinks
 
   /**
    * What can pass is tried again for `patience` milliseconds, and for 2 seconds if no node has ever answered. A reply is
@@ -81,6 +82,13 @@ export class Connection {
   close(why: unknown): void {
     this.#end.abort(why);
     this.#link?.close();
+    this.#left?.splice(0).forEach((link) => link.close());
+  }
+
+  /** From now on, a link that is replaced stays open until the next call: the leases of a worker end with its link. */
+  keepLinks(): void {
+    this.#left?.forEach((link) => link.retire());
+    this.#left = [];
   }
 
   /** Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids. */
@@ -126,7 +134,8 @@ export class Connection {
 
   async #send(words: Word[], overdue: Promise<never>): Promise<unknown> {
     if (!this.#link || this.#link.dead || this.#turn !== this.#nodes.turn) {
-      this.#link?.retire();
+      if (this.#left && this.#link && !this.#link.dead) this.#left.push(this.#link);
+      else this.#link?.retire();
       this.#turn = this.#nodes.turn;
       this.#link = this.#nodes.connect(this.#patience);
     }

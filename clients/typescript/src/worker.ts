@@ -28,26 +28,33 @@ const ackEvery = 100; // for which acknowledgements are gathered while a worker 
 const renewEvery = 1000; // between extensions of the leases, unless that is more than a third of the time-out
 const delays = [1000, 10_000, 100_000, 600_000]; // after the first tries; the last is that after all further ones
 
+/** What the batches of a worker share. `aside` is for extensions, which must not wait behind an acknowledgement. */
+type Shared = { ask: Ask; aside: Ask; group: string; maxLease: number; timeout: number };
+
 /** Handles events until the signal comes, or a request fails for good. */
-export async function work<E extends Events>(ask: Ask, group: string, handle: (job: Job<E>) => unknown, how: Working<E>): Promise<void> {
+export async function work<E extends Events>(ask: Ask, aside: Ask, group: string, handle: (job: Job<E>) => unknown, how: Working<E>): Promise<void> {
   if (typeof handle !== 'function') throw new TypeError(`handle must be a function, got ${typeof handle}`);
   const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, delay, maxLease = 600_000, signal } = how;
   const onError = how.onError ?? ((error, job) => console.error(`event ${job.id} of group ${group} has failed in try ${job.tries}:`, error));
-  const leases = new Leases(ask, group, maxLease);
+  const shared = { ask, aside, group, maxLease, timeout: 0 }; // the time-out is 0 until a node has told it
   while (!signal?.aborted) {
-    leases.begin((await ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', wait)).events);
-    for (let e = await leases.next(); e; e = await leases.next()) {
-      const job = jobOf<E>(e);
-      try {
-        await leases.keepDuring(e, () => handle(job));
-      } catch (error) {
-        onError(error, job);
-        await leases.fail(e, error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)]);
-        continue;
+    const batch = new Batch(shared, (await ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', wait)).events);
+    try {
+      for (let e = await batch.next(); e; e = await batch.next()) {
+        const job = jobOf<E>(e);
+        try {
+          await handle(job);
+        } catch (error) {
+          onError(error, job);
+          await batch.fail(e, error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)]);
+          continue;
+        }
+        await batch.finish(e);
       }
-      await leases.finish(e);
+      await batch.ack(ask);
+    } finally {
+      batch.end();
     }
-    await leases.ack();
   }
 }
 
@@ -56,90 +63,90 @@ function pauseAfter(tries: number, delay: number | undefined): number {
   return Math.min(Math.round(delay) * 2 ** Math.min(tries - 1, 6), 2 ** 31 - 1);
 }
 
-/** The events that a worker has. It keeps them from other workers, and hands out none that the group has taken back. */
-class Leases {
-  readonly #ask: Ask;
-  readonly #group: string;
-  readonly #maxLease: number;
-  readonly #done: Buffer[] = []; // receipts
-  #waiting: Dealt[] = [];
-  #acked = 0;
-  #renewed = 0;
-  #every = 0; // see renewEvery; 0 until a node has told the time-out
+/** The events of one reply. A timer extends their leases until the worker is through with all of them. */
+class Batch {
+  readonly #worker: Shared;
+  readonly #receipts: Buffer[];
+  #waiting: Dealt[]; // whose leases last
+  #done: Buffer[] = []; // receipts that are not acknowledged yet
+  #acked = performance.now();
+  #renewed = performance.now();
+  #began = Infinity; // when the handler got its event, until it has returned
+  #timer?: NodeJS.Timeout;
+  #ended = false;
 
-  constructor(ask: Ask, group: string, maxLease: number) {
-    this.#ask = ask;
-    this.#group = group;
-    this.#maxLease = maxLease;
-  }
-
-  begin(events: Dealt[]): void {
+  constructor(worker: Shared, events: Dealt[]) {
+    this.#worker = worker;
     this.#waiting = events;
-    this.#acked = this.#renewed = performance.now();
+    this.#receipts = events.map((e) => e.receipt);
   }
 
-  /** The next event whose lease lasts. */
+  /** The next event whose lease lasts. The program may have been busy, and an answer that has taken long may be out of date itself. */
   async next(): Promise<Dealt | undefined> {
-    if (this.#waiting.length > 0 && this.#isDue()) await this.#renew([]);
-    return this.#waiting.shift();
-  }
-
-  /** Runs the handler. What fails beside it does not count: `next` renews again. */
-  async keepDuring(e: Dealt, handle: () => unknown): Promise<void> {
-    const began = performance.now();
-    let beside: Promise<void> | undefined;
-    const timer = setInterval(() => {
-      if (beside || !this.#isDue()) return;
-      const overdue = performance.now() - began >= this.#maxLease;
-      if (overdue) clearInterval(timer);
-      beside = (overdue ? this.#release() : this.#renew([e])).catch(() => {}).finally(() => (beside = undefined));
-    }, this.#every / 2).unref();
-    try {
-      await handle();
-    } finally {
-      clearInterval(timer);
-      await beside;
+    for (let n = 0; n < 3 && this.#waiting.length > 0 && performance.now() - this.#renewed >= (this.#worker.timeout * 2) / 3; n++) {
+      await this.#renew(this.#worker.ask);
     }
+    const e = this.#waiting.shift();
+    if (e && !this.#timer) this.#keepAlive();
+    if (e) this.#began = performance.now();
+    return e;
   }
 
   async finish(e: Dealt): Promise<void> {
+    this.#began = Infinity;
     this.#done.push(e.receipt);
-    if (performance.now() - this.#acked >= ackEvery) await this.ack();
+    if (performance.now() - this.#acked >= ackEvery) await this.ack(this.#worker.ask);
   }
 
   /** The later events of its stream go back with it. */
   async fail(e: Dealt, how: (string | number)[]): Promise<void> {
+    this.#began = Infinity;
     this.#waiting = this.#waiting.filter((other) => other.partition_key !== e.partition_key || !other.stream_id.equals(e.stream_id));
-    await this.#ask('EGFAIL', this.#group, e.receipt, ...how);
+    await this.#worker.ask('EGFAIL', this.#worker.group, e.receipt, ...how);
   }
 
-  async ack(): Promise<void> {
-    if (this.#done.length > 0) await this.#ask('EGACK', this.#group, ...this.#done.splice(0));
+  async ack(ask: Ask): Promise<void> {
+    const told = new Set(this.#done);
+    if (told.size > 0) await ask('EGACK', this.#worker.group, ...told);
+    this.#done = this.#done.filter((receipt) => !told.has(receipt));
     this.#acked = performance.now();
   }
 
-  #isDue(): boolean {
-    return performance.now() - this.#renewed >= this.#every;
+  end(): void {
+    this.#ended = true;
+    clearTimeout(this.#timer);
   }
 
-  async #release(): Promise<void> {
-    if (this.#waiting.length > 0) await this.#ask('EGRELEASE', this.#group, ...this.#waiting.splice(0).map((e) => e.receipt));
+  /** Its errors don't count: `next` renews leases that may be about to end. */
+  #keepAlive(): void {
+    const { aside, group, maxLease, timeout } = this.#worker;
+    const tick = async (): Promise<void> => {
+      const overdue = performance.now() - this.#began >= maxLease;
+      const waiting = overdue ? this.#waiting.splice(0).map((e) => e.receipt) : [];
+      try {
+        if (!overdue) await this.#renew(aside);
+        await this.ack(aside);
+        if (waiting.length > 0) await aside('EGRELEASE', group, ...waiting);
+      } catch {
+        // The next tick tries again.
+      }
+      if (!overdue && !this.#ended) this.#keepAlive();
+    };
+    this.#timer = setTimeout(() => void tick(), Math.min(renewEvery, timeout / 3)).unref();
   }
 
   /** Extends the leases, and forgets the waiting events whose leases have ended. */
-  async #renew(running: Dealt[]): Promise<void> {
-    await this.ack();
+  async #renew(ask: Ask): Promise<void> {
     const sent = performance.now();
     try {
-      const receipts = [...running, ...this.#waiting].map((e) => e.receipt);
-      const reply = await this.#ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.#group, ...receipts);
+      const reply = await ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.#worker.group, ...this.#receipts);
       const held = new Set(reply.receipts.map(String));
       this.#waiting = this.#waiting.filter((e) => held.has(String(e.receipt)));
-      this.#every = Math.min(renewEvery, reply.timeout_ms / 3);
+      this.#worker.timeout = reply.timeout_ms;
     } catch (error) {
       if (!(error instanceof SierraError && error.code === 'ERR')) throw error;
-      this.#every = renewEvery; // an older release can't tell
+      this.#worker.timeout ||= 3 * renewEvery; // an older release can't tell
     }
-    this.#renewed = sent;
+    this.#renewed = Math.max(this.#renewed, sent);
   }
 }

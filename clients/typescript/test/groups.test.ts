@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Park, SierraDB } from 'sierradb';
-import { list, Server } from './server.js';
+import { list, Server, wire } from './server.js';
 
 test('groups', async (t) => {
   const db = new SierraDB((await Server.start(t)).url);
@@ -31,4 +31,22 @@ test('groups', async (t) => {
 
   await db.dropGroup('billing');
   await assert.rejects(db.work('billing', () => {}), { code: 'NOTFOUND' });
+});
+
+test('leases outlast a change of nodes', async (t) => {
+  const server = await Server.start(t);
+  const refusing = await wire(t, server, (request) => (request.includes('invoice') ? '-UNAVAILABLE no leader is known\r\n' : undefined));
+  const [db, direct] = [new SierraDB(`${refusing},${server.url}`), new SierraDB(server.url)];
+  t.after(() => [db, direct].forEach((client) => client.close()));
+  for (const i of [1, 2, 3]) await direct.append(`order-${i}`, 'Placed');
+  await direct.createGroup('billing', { prefix: 'order-', tries: 1 });
+  const parked: number[] = [];
+  const enough = new AbortController();
+  await db.work('billing', async () => {
+    await db.append('invoice', 'Made'); // makes the client leave the first node
+    const state = await direct.groupState('billing');
+    if (parked.push(state.parked) === 3 || state.lag === 0) enough.abort();
+    throw new Park(); // which is told at once, through the other node
+  }, { signal: enough.signal, onError: () => {} });
+  assert.deepEqual(parked, [0, 1, 2]);
 });

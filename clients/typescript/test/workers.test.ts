@@ -17,6 +17,7 @@ type Case = Partial<Outcome> & {
   slow?: number;
   loses?: number[];
   older?: boolean;
+  slow_ack?: boolean;
 };
 
 for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Case[]) {
@@ -24,6 +25,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const got: Outcome = { handled: [], acked: [], released: [], delayed: 0 };
     const over = new AbortController();
     let heard: (() => void) | undefined;
+    let extended: (() => void) | undefined;
     const answer = (name: unknown, words: unknown[]): unknown => {
       const numbers = words.map((word) => Number(String(word)));
       if (name === 'EGREAD') {
@@ -32,7 +34,11 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
       }
       if (name === 'EGFAIL') return (got.delayed = numbers.at(-1)!);
-      if (name === 'EGACK') return got.acked.push(...numbers);
+      if (name === 'EGACK') {
+        got.acked = [...new Set([...got.acked, ...numbers])].sort();
+        return c.slow_ack && !extended ? new Promise<void>((resolve) => (extended = resolve)) : 1;
+      }
+      extended?.();
       if (name === 'EGRELEASE') got.released.push(...numbers);
       if (c.older) throw new SierraError("ERR unknown command 'EGEXTEND'");
       if (name === (c.max_lease ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
@@ -42,7 +48,7 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
     t.after(() => clearInterval(alive));
     const how = { signal: over.signal, onError: () => {}, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
-    await work(ask, 'g', async (job) => {
+    await work(ask, ask, 'g', async (job) => {
       got.handled.push(job.version);
       if (job.version === c.fails) throw new Error('no such customer');
       if (job.version === c.slow) await new Promise<void>((resolve) => (heard = resolve));

@@ -2,6 +2,7 @@
 
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from contextlib import suppress
 from datetime import timedelta
 from typing import Any, Self
 
@@ -219,15 +220,21 @@ class SierraDB:
         while `handle` takes up to `max_lease` seconds for one. `name` is what EGROUP STATE shows."""
         refuse_deferred("handle", handle)
         worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
-        own, turn, ended = self._open(self._waiting), threading.Lock(), threading.Event()
+        own, ended, fatal = self._open(self._waiting), threading.Event(), False
 
         def run(steps: _core.Steps) -> Any:
-            with turn:
-                return next(self._drive(steps, own), None)
+            return next(self._drive(steps, own), None)
+
+        def close() -> None:
+            for node in own:
+                node.close()
 
         def keep_alive() -> None:
             while not ended.wait(worker.every / 2):
-                run(worker.keep_alive())
+                # A connection that is closed under it makes redis-py raise whatever it trips over.
+                with suppress(Exception):
+                    run(worker.keep_alive())
+            close()  # a request that was under way may have connected again
 
         beside = threading.Thread(target=keep_alive, name="sierradb leases", daemon=True)
         try:
@@ -240,13 +247,15 @@ class SierraDB:
                     result, error = None, e
                 refuse_unfinished("handle", result)
                 run(worker.settle(error))
+        except BaseException as e:
+            fatal = _worker.is_fatal(e)
+            raise
         finally:
-            ended.set()
-            if turn.acquire(timeout=1):  # else the thread waits for a node that is away
-                next(self._drive(worker.leave(), own), None)
-                turn.release()
-            for node in own:
-                node.close()
+            try:
+                run(worker.leave(fatal))
+            finally:
+                ended.set()
+                close()
 
     def group_position(self, group: str) -> str:
         """A position up to which a group has done or parked all events. Another group or `follow` with the same prefix

@@ -1,14 +1,15 @@
 """A worker of a group, apart from all I/O. Its steps are generators like those of `_core`.
 
-A client calls `take`, runs the handler, and calls `settle`. Meanwhile it calls `keep_alive` from a thread or a task,
-but never two of them at once.
+A client calls `take`, runs the handler, and calls `settle`. Beside all of these it calls `keep_alive`, from a thread
+or a task.
 """
 
 import os
 import socket
+import threading
 import time
-from collections import deque
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Any
 
 import redis
@@ -25,6 +26,28 @@ DELAYS = (1, 10, 100, 600)  # seconds after the first tries; the last is that af
 Dealt = dict[bytes, Any]
 
 
+@dataclass
+class _Batch:
+    """The events of one reply."""
+
+    events: list[Dealt]
+    renewed: float = field(default_factory=time.monotonic)
+    acked: float = field(default_factory=time.monotonic)
+    next: int = 0  # index of the event behind the one that the handler has got last
+    began: float | None = None  # when that was, until it has returned
+    lost: set[bytes] = field(default_factory=set)  # receipts that the worker has no more
+    done: list[bytes] = field(default_factory=list)  # those that are not acknowledged yet
+    kept: bool = True  # its leases are extended
+    lock: threading.Lock = field(default_factory=threading.Lock)  # for next, began, lost and done
+
+    def give_up(self, first: int) -> list[bytes]:
+        """Takes the events from an index on from the worker, and returns their receipts."""
+        receipts = [e[b"receipt"] for e in self.events[first:] if e[b"receipt"] not in self.lost]
+        self.lost.update(receipts)
+        self.kept = False
+        return receipts
+
+
 class Worker:
     def __init__(
         self, commands: Commands, group: str, name: str | None, count: int, delay: float | None, max_lease: float
@@ -34,62 +57,82 @@ class Worker:
         name = name or f"{socket.gethostname()[:100]}-{os.getpid()}"
         self._commands, self._group, self._delay, self._max_lease = commands, group, delay, max_lease
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT]
-        self._waiting: deque[Dealt] = deque()
-        self._running: Dealt | None = None
-        self._done: list[bytes] = []  # receipts
-        self._began = self._acked = self._renewed = 0.0
-        self._overdue = False  # the handler has taken longer than max_lease
+        self._batch = _Batch([], kept=False)
+        self._timeout = 0.0  # of the group; 0 until a node has told it
         self.stopping = False  # its task is canceled
-        self.every = 0.0  # see RENEW_EVERY; 0 until a node has told the time-out
+
+    @property
+    def every(self) -> float:
+        return min(RENEW_EVERY, self._timeout / 3)
 
     def take(self) -> Steps:
         """Gives the next job whose lease lasts, or nothing once the client is closed."""
         with suppress(Closed):
             while not self._ends():
-                if not self._waiting:
-                    yield from self._ack()
-                    self._waiting = deque((yield from self._ask(self._read))[b"events"])
-                    self._acked = self._renewed = time.monotonic()
-                if self._waiting and time.monotonic() - self._renewed >= self.every:
-                    yield from self._renew()
-                if self._waiting and not self._ends():
-                    self._running, self._began, self._overdue = self._waiting.popleft(), time.monotonic(), False
-                    yield Give(job(self._running))
-                    return
+                b = self._batch
+                if b.next == len(b.events):
+                    yield from self._ack(b)
+                    b.kept = False
+                    events = (yield from self._ask(self._read))[b"events"]
+                    self._batch = _Batch(events, kept=bool(events))
+                    continue
+                # The program may have been paused. An answer that has taken long may be out of date itself.
+                for _ in range(3):
+                    if time.monotonic() - b.renewed >= self._timeout * 2 / 3:
+                        yield from self._renew(b)
+                with b.lock:
+                    e = b.events[b.next]
+                    if self._ends():
+                        return
+                    b.next += 1
+                    if e[b"receipt"] in b.lost:
+                        continue
+                    b.began = time.monotonic()
+                yield Give(job(e))
+                return
 
     def keep_alive(self) -> Steps:
-        """Its errors don't count: the worker renews again before it begins the next job."""
-        now = time.monotonic()
-        if self._running is None or self._overdue or now - self._renewed < self.every:
+        """Its errors don't count: `take` renews leases that may be about to end."""
+        b, now = self._batch, time.monotonic()
+        if not b.kept or now - b.renewed < self.every:
             return
+        with b.lock:
+            overdue = b.began is not None and now - b.began >= self._max_lease
+            waiting = b.give_up(b.next) if overdue else []
         with suppress(Closed, SierraError, redis.RedisError):
-            if now - self._began < self._max_lease:
-                yield from self._renew()
-                return
-            self._overdue = True
-            log.warning("a handler of group %s takes longer than max_lease: another worker gets its event", self._group)
-            yield from self._release()
+            if overdue:
+                log.warning("a handler of group %s takes longer than max_lease: its event goes back", self._group)
+            else:
+                yield from self._renew(b, endless=False)
+            yield from self._ack(b, endless=False)
+            if waiting:
+                yield from self._ask(["EGRELEASE", self._group, *waiting], endless=False)
 
     def settle(self, error: Exception | None) -> Steps:
         """Tells the group how the running job has gone."""
-        e, self._running = self._running, None
-        assert e is not None
+        b = self._batch
+        e = b.events[b.next - 1]
+        with b.lock:
+            b.began = None
+            if error is None:
+                b.done.append(e[b"receipt"])
+            else:  # the later events of its stream go back with it
+                b.lost.update(other[b"receipt"] for other in b.events[b.next :] if _stream(other) == _stream(e))
         with suppress(Closed):
             if error is not None:
-                # The later events of its stream go back with it.
-                self._waiting = deque(other for other in self._waiting if _stream(other) != _stream(e))
                 yield from self._ask(["EGFAIL", self._group, e[b"receipt"], *self._failure(job(e), error)])
-                return
-            self._done.append(e[b"receipt"])
-            if time.monotonic() - self._acked >= ACK_EVERY:
-                yield from self._ack()
+            elif time.monotonic() - b.acked >= ACK_EVERY:
+                yield from self._ack(b)
 
-    def leave(self) -> Steps:
-        """Gives back what is not done, at no cost to its tries. It waits for no node that is away."""
-        if self._running is not None:
-            self._waiting.appendleft(self._running)
-            self._running = None
-        for name, receipts in ("EGACK", self._done), ("EGRELEASE", [e[b"receipt"] for e in self._waiting]):
+    def leave(self, fatal: bool) -> Steps:
+        """Gives back what is not done, at no cost to its tries. But a running job that is `fatal` to the
+        worker has failed: else it would end each further worker, too. It waits for no node that is away."""
+        b = self._batch
+        with b.lock:
+            running = b.began is not None
+            failed = [b.events[b.next - 1][b"receipt"]] if running and fatal else []
+            untried = b.give_up(b.next - (running and not fatal))
+        for name, receipts in ("EGACK", b.done), ("EGFAIL", failed), ("EGRELEASE", untried):
             if receipts:
                 with suppress(redis.RedisError):
                     yield Send([name, self._group, *receipts], waits=True, parting=True)
@@ -97,39 +140,35 @@ class Worker:
     def _ends(self) -> bool:
         return self.stopping or self._commands.closed
 
-    def _ask(self, words: list[Any]) -> Asked:
+    def _ask(self, words: list[Any], endless: bool = True) -> Asked:
         """After `close` there is one try, on the connection that the worker has."""
         if self._commands.closed:
             try:
                 return (yield Send(words, waits=True, parting=True))
             except redis.RedisError as e:
                 raise Closed from e
-        return (yield from self._commands.ask(words, endless=True, follows=True, waits=True))
+        return (yield from self._commands.ask(words, endless=endless, follows=True, waits=True))
 
-    def _ack(self) -> Asked:
-        if self._done:
-            yield from self._ask(["EGACK", self._group, *self._done])
-        self._done, self._acked = [], time.monotonic()
+    def _ack(self, b: _Batch, endless: bool = True) -> Asked:
+        if done := b.done.copy():
+            yield from self._ask(["EGACK", self._group, *done], endless)
+        with b.lock:
+            told = set(done)
+            b.done, b.acked = [receipt for receipt in b.done if receipt not in told], time.monotonic()
 
-    def _release(self) -> Asked:
-        receipts, self._waiting = [e[b"receipt"] for e in self._waiting], deque()
-        if receipts:
-            yield from self._ask(["EGRELEASE", self._group, *receipts])
-
-    def _renew(self) -> Asked:
-        """Extends the leases, and forgets the waiting events whose leases have ended."""
-        yield from self._ack()
-        sent, events = time.monotonic(), [*self._waiting, *filter(None, [self._running])]
+    def _renew(self, b: _Batch, endless: bool = True) -> Asked:
+        """Extends the leases, and notes which ones have ended."""
+        sent, receipts = time.monotonic(), [e[b"receipt"] for e in b.events]
         try:
-            reply = yield from self._ask(["EGEXTEND", self._group, *(e[b"receipt"] for e in events)])
+            reply = yield from self._ask(["EGEXTEND", self._group, *receipts], endless)
+            self._timeout = reply[b"timeout_ms"] / 1000
+            with b.lock:
+                b.lost.update(set(receipts) - set(reply[b"receipts"]))
         except SierraError as e:
             if e.code != "ERR":
                 raise
-            self._renewed, self.every = sent, RENEW_EVERY  # an older release can't tell
-            return
-        held = set(reply[b"receipts"])
-        self._renewed, self.every = sent, min(RENEW_EVERY, reply[b"timeout_ms"] / 3000)
-        self._waiting = deque(e for e in self._waiting if e[b"receipt"] in held)
+            self._timeout = self._timeout or 3 * RENEW_EVERY  # an older release can't tell
+        b.renewed = max(b.renewed, sent)
 
     def _failure(self, failed: Job, error: Exception) -> list[Any]:
         log.warning("event %s of group %s has failed in try %d", failed.id, self._group, failed.tries, exc_info=error)
@@ -143,3 +182,8 @@ class Worker:
 
 def _stream(e: Dealt) -> tuple[bytes, bytes]:
     return e[b"partition_key"], e[b"stream_id"]
+
+
+def is_fatal(error: BaseException) -> bool:
+    """Whether what ends a worker counts against its event. A wish to stop does not, nor an error of the client."""
+    return not (isinstance(error, KeyboardInterrupt | Exception) or (isinstance(error, SystemExit) and not error.code))

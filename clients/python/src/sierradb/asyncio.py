@@ -179,10 +179,10 @@ class SierraDB:
         refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
         worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
-        own, turn, ended = self._open(self._waiting), asyncio.Lock(), asyncio.Event()
+        own, ended, fatal = self._open(self._waiting), asyncio.Event(), False
 
         async def run(steps: _core.Steps) -> Any:
-            async with turn, contextlib.aclosing(self._drive(steps, own)) as given:
+            async with contextlib.aclosing(self._drive(steps, own)) as given:
                 return await anext(given, None)
 
         async def keep_alive() -> None:
@@ -193,7 +193,9 @@ class SierraDB:
             """It waits for a read that is under way: to cancel that would close the connection, and fail its events."""
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(2 * _worker.WAIT / 1000):
-                    await run(worker.leave())
+                    if tasks:
+                        await asyncio.wait(tasks)
+                    await run(worker.leave(fatal))
 
         tasks: set[asyncio.Task[Any]] = set()
         beside = None
@@ -208,6 +210,10 @@ class SierraDB:
                     result, error = None, e
                 refuse_unfinished("handle", result)
                 await _shielded(run(worker.settle(error)), tasks)
+        except BaseException as e:
+            task = asyncio.current_task()
+            fatal = _worker.is_fatal(e) and not (task and task.cancelling())
+            raise
         finally:
             ended.set()
             worker.stopping = True
