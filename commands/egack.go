@@ -56,7 +56,8 @@ var EGFail = Module{
 		},
 		Returns: "1, or 0 if the event is done, parked or with another consumer.",
 		Examples: []string{
-			"EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX DELAY 5000", "EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX PARK",
+			"EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX DELAY 5000",
+			"EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX PARK",
 		},
 		Errors: receiptErrors,
 	},
@@ -76,8 +77,8 @@ var EGExtend = Module{
 		Notes: []string{
 			"The lease of each event's stream begins again. An event whose receipt is not returned is done, or was taken " +
 				"back and may be with another consumer: the consumer must not begin to work on it.",
-			"If the leader of one of the buckets is silent for 2 seconds, the reply is TIMEOUT or UNAVAILABLE. While it runs a " +
-				"release without this command, the reply is ERR. The leases in other buckets are extended all the same.",
+			"If the leader of one of the buckets is silent for 2 seconds, the reply is TIMEOUT or UNAVAILABLE. While it runs " +
+				"a release without this command, the reply is ERR. The leases in other buckets are extended all the same.",
 		},
 		Returns: "A map with `timeout_ms`, for how long the leases last from now, and `receipts`, those of the request " +
 			"whose events the consumer still has, in any order.",
