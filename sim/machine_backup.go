@@ -156,8 +156,10 @@ func (m *machine) noteCostly() {
 	if k.costly == nil {
 		k.costly = make([]bool, m.w.knobs.Buckets)
 	}
+	// Damage to the last batch of the journal can't be told from a crash. Only a node of a cluster gets such damage.
+	mayLackBatch := len(m.w.machines) > 1 && !m.up() && m.disk.IsJournalCorrupt()
 	for b := range k.costly {
-		k.costly[b] = k.costly[b] || m.disk.WasCorrupt(b)
+		k.costly[b] = k.costly[b] || mayLackBatch || m.disk.WasCorrupt(b)
 	}
 }
 

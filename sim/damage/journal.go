@@ -43,13 +43,17 @@ func (d *Disk) asFound() *vfs.Mem {
 	return disk
 }
 
+// IsJournalCorrupt says whether the journal has corrupted bytes.
+func (d *Disk) IsJournalCorrupt() bool {
+	return slices.ContainsFunc(d.corruptions, func(c corruption) bool {
+		return c.name == journal.Name && !c.repaired && c.present(d.ReadFile)
+	})
+}
+
 // NoteLostBatches is called before a start. If that goes on with a damaged journal, the segments lack what the lost
 // batches had: from here on that counts as damage to them.
 func (d *Disk) NoteLostBatches() {
-	i := slices.IndexFunc(d.corruptions, func(c corruption) bool {
-		return c.name == journal.Name && !c.repaired && c.present(d.ReadFile)
-	})
-	if i < 0 || !d.o.Replicated {
+	if !d.o.Replicated || !d.IsJournalCorrupt() {
 		return
 	}
 	segments := slices.DeleteFunc(d.Names(), func(name string) bool { return path.Ext(name) != ".seg" })
