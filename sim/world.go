@@ -113,6 +113,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 func (w *World) run() {
 	if w.grows() {
 		w.grow()
+		w.began = w.sched.Now()
 	} else if w.isSpread() {
 		w.found()
 	}
