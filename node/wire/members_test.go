@@ -134,9 +134,14 @@ func FuzzDecodeMembers(f *testing.F) {
 	for _, m := range members {
 		f.Add(m.message)
 	}
+	f.Add(append(End{Nonce: 1}.Encode(), 0x65))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if len(b) == 0 {
 			return
+		}
+		if b[0] == KindEnd && len(b) > EndBasic && b[EndBasic] > 1 { // any byte but 0 stands for true
+			b = bytes.Clone(b)
+			b[EndBasic] = 1
 		}
 		if again, err := recode(b); err == nil && !bytes.HasPrefix(b, again) {
 			t.Errorf("%x is encoded again as %x", b, again)
