@@ -48,7 +48,13 @@ func (d *Disk) updateMustKeep(bucket int) {
 		whole = min(whole, loss.intact)
 	}
 	files := d.atStart[bucket]
-	loss.Possible, loss.intact, loss.MustKeep = true, whole, max(whole, d.commitNamed(bucket, files, d.logEnd(files)))
+	end := d.logEnd(files)
+	if slices.ContainsFunc(d.corruptions, func(c corruption) bool {
+		return c.bucket == bucket && !c.repaired && c.hitFirst == end.entry+1
+	}) {
+		whole = min(whole, end.entry) // when the frame was hit, the cache may have had it in a journal whose sync had failed
+	}
+	loss.Possible, loss.intact, loss.MustKeep = true, whole, max(whole, d.commitNamed(bucket, files, end))
 }
 
 // mayCostEntries says whether a corruption in the log of a bucket may cost entries, and
