@@ -158,10 +158,24 @@ func (w *world) changeLeader(t *rapid.T) {
 	}
 }
 
+// checkThrough demands that the position of the group passes no event that is open.
+func (w *world) checkThrough(fail func(string, ...any)) {
+	through := w.g.Through()
+	for _, ev := range w.log {
+		s := ev.Sequence
+		if ev.Name == "wanted" && !w.processed[s] && !w.parkable[s] && w.event(s).Place.Compare(through) <= 0 {
+			fail("the position %v has passed event %d, which is open", through, s)
+		}
+	}
+}
+
 func (w *world) actions() map[string]func(*rapid.T) {
 	versions := make(map[string]event.Version)
 	return map[string]func(*rapid.T){
-		"": func(*rapid.T) { w.feed() },
+		"": func(t *rapid.T) {
+			w.feed()
+			w.checkThrough(t.Fatalf)
+		},
 		"append": func(t *rapid.T) {
 			for _, n := range rapid.SliceOfN(rapid.IntRange(0, 11), 1, 8).Draw(t, "events") {
 				ev := event.Event{Sequence: event.Sequence(len(w.log)), Stream: fmt.Sprint(n % 3), Name: "wanted"}
@@ -403,6 +417,20 @@ func TestDecode(t *testing.T) {
 	for n := range len(progress) + 1 {
 		if got, err := group.DecodeProgress(progress[:n]); (err == nil && reflect.DeepEqual(got, p)) != (n == len(progress)) {
 			t.Errorf("%d of %d bytes of a progress: %+v, %v", n, len(progress), got, err)
+		}
+	}
+}
+
+// TestGroup_ThroughAfterResume: a delayed stream has left events in the log, of which some were only read ahead. The
+// next leader must know where they begin, also from the progress of a release that named a later event.
+func TestGroup_ThroughAfterResume(t *testing.T) {
+	w := offered(8, 3, "aaaa")
+	for _, anchor := range []event.Sequence{1, 3} {
+		rest := group.Open{Ref: event.Ref{Sequence: anchor}, Rest: true, From: 1}
+		w.g = group.Resume(w.o, &group.Progress{Head: w.event(3).Place, Open: []group.Open{rest}})
+		w.g.Restore(&rest, w.event(anchor), w.now, 0)
+		if through := w.g.Through(); through.Compare(w.event(1).Place) >= 0 {
+			t.Errorf("with the anchor %d, the position %v has passed event 1, which is open", anchor, through)
 		}
 	}
 }

@@ -56,7 +56,9 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 			switch {
 			case it.done:
 			case it.place.Compare(g.touched) > 0:
-				p.Head, rest.From = g.touched, min(rest.From, it.version)
+				if p.Head = g.touched; it.version < rest.From {
+					rest.Ref, rest.From = it.Ref, it.version
+				}
 			default:
 				p.Open = append(p.Open, Open{
 					Ref: it.Ref, Tries: tries, Delay: max(it.notBefore-now, 0), Replayed: it.replayed, Suspect: it.suspect,
@@ -90,6 +92,9 @@ func Resume(o Options, p *Progress) *Group {
 func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 	s := g.streamOf(ev.Event)
 	if o.Rest {
+		if ev.Version > o.From { // older releases may name a later event, so it is unknown where the rest begins
+			ev.Place = event.Place{}
+		}
 		g.leave(s, o.Sequence, ev.Place, o.From)
 		s.rest.end = o.From
 	} else if ev.Fate != event.Trimmed {

@@ -10,7 +10,7 @@ import "sierradb/core/event"
 type rest struct {
 	from, end event.Version  // none from end on has been offered since the group was made or resumed
 	anchor    event.Sequence // of any event of the stream, by which a Progress names it
-	place     event.Place    // of that event, which is not behind version from
+	place     event.Place    // no event from version from on stands before it
 }
 
 // refillMax is how many events of a rest are asked for at a time.

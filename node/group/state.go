@@ -35,7 +35,7 @@ func (g *Group) Through() event.Place {
 	before := func(p event.Place) {
 		if p.Item > 0 {
 			p.Item--
-		} else { // frames begin at multiples of 8
+		} else if p != (event.Place{}) { // frames begin at multiples of 8
 			p = event.Place{Segment: p.Segment, Offset: p.Offset - 8, Item: math.MaxUint16}
 		}
 		if p.Compare(through) < 0 {
