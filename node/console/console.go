@@ -9,6 +9,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"strings"
 	"time"
 
 	"sierradb/client"
@@ -66,7 +67,8 @@ func New(dial Dial, users func() *access.Users) http.Handler {
 			fail(w, r, errNoLogin)
 			return
 		}
-		http.Redirect(w, r, "/", http.StatusSeeOther)
+		w.Header().Set("Location", rootOf(r)) // http.Redirect would make it absolute
+		w.WriteHeader(http.StatusSeeOther)
 	})
 	mux.HandleFunc("GET /", func(w http.ResponseWriter, r *http.Request) {
 		fail(w, r, &failure{http.StatusNotFound, "There is no such page."})
@@ -92,7 +94,7 @@ func (e *endpoint) serve(w http.ResponseWriter, r *http.Request) error {
 		Connections: 1, Retry: client.Retry{For: time.Second},
 	}}
 	defer v.disconnect()
-	f := frame{Name: e.name, User: userOf(r), Live: e.lives != nil, Page: p}
+	f := frame{Name: e.name, User: userOf(r), Root: rootOf(r), Live: e.lives != nil, Page: p}
 	if f.Live && r.Header.Get("Accept") == eventStream {
 		e.follow(w, r, v, f)
 		return nil
@@ -128,6 +130,14 @@ func userOf(r *http.Request) string {
 		return cmp.Or(name, access.DefaultName)
 	}
 	return ""
+}
+
+// rootOf returns the way from a request's address to the first page. An escaped slash is no level to a browser.
+func rootOf(r *http.Request) string {
+	if levels := strings.Count(r.URL.EscapedPath(), "/"); levels > 1 {
+		return strings.Repeat("../", levels-1)
+	}
+	return "./"
 }
 
 func respond(w http.ResponseWriter, status int, html []byte) {
@@ -180,7 +190,7 @@ func fail(w http.ResponseWriter, r *http.Request, err error) {
 	if f.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Basic realm="SierraDB", charset="UTF-8"`)
 	}
-	html, err := frame{Name: "failure", User: userOf(r), Page: f}.execute("layout")
+	html, err := frame{Name: "failure", User: userOf(r), Root: rootOf(r), Page: f}.execute("layout")
 	if err != nil {
 		http.Error(w, f.Text, f.Status)
 		return

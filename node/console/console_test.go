@@ -15,7 +15,7 @@ import (
 	"sierradb/client"
 )
 
-const streamLinks, eventLinks = `<td><a href="(/stream[^"]*)"`, `<td><a href="(/event[^"]*)"`
+const streamLinks, eventLinks = `<td><a href="(stream[^"]*)"`, `<td><a href="(event[^"]*)"`
 
 func wantEachOnce(t *testing.T, links []string, n int) {
 	t.Helper()
@@ -39,7 +39,7 @@ func TestHostileDataStaysText(t *testing.T) {
 		for _, format := range (data{}).Formats() {
 			s.get(link(event, "payload", format, "metadata", format), 200, clean...)
 		}
-		s.get(strings.Replace(event, "/event", "/related", 1), 200, clean...)
+		s.get(strings.Replace(event, "event", "related", 1), 200, clean...)
 	}
 	s.get("/latest", 200, clean...)
 	s.live("/latest")(`a<mark>\r</mark>id: 0`)
@@ -97,7 +97,7 @@ func TestRights(t *testing.T) {
 		app.get(path, 403, "!Secret")
 		nobody.get(path, 401, "!Secret")
 	}
-	nobody.get("/", 200, "stream=public", "/login")
+	nobody.get("/", 200, "stream=public", `href="login"`)
 	nobody.get("/login", 401)
 	app.get("/login", 200, "order-1")
 	s.as("writer").get("/", 403, "may read no stream")

@@ -101,7 +101,7 @@ func parseEvent(q *query) page {
 }
 
 func (p *eventPage) Title() string   { return p.Name }
-func (p *eventPage) Related() string { return link("/related?"+p.Stream.Query(), "version", p.Version) }
+func (p *eventPage) Related() string { return link("related?"+p.Stream.Query(), "version", p.Version) }
 
 func (p *eventPage) load(ctx context.Context, v *visit) error {
 	e, err := p.address.get(ctx, v)

@@ -60,7 +60,7 @@ func (p *streamsPage) load(ctx context.Context, v *visit) (err error) {
 	if p.Limits, p.Next = v.limits(), ""; len(p.Streams) > rowsMax {
 		p.Streams = p.Streams[:rowsMax]
 		last := p.Streams[rowsMax-1].Stream
-		p.Next = link("/", "prefix", p.Prefix, "after", last.ID, "key", last.PartitionKey)
+		p.Next = link("./", "prefix", p.Prefix, "after", last.ID, "key", last.PartitionKey)
 	}
 	return err
 }

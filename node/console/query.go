@@ -85,7 +85,8 @@ func (q *query) stream() stream {
 	return stream{ID: q.name("stream"), PartitionKey: q.uuid("key")}
 }
 
-// link adds arguments to an address, given as names and values in turn. Empty ones are left out.
+// link adds arguments to an address, given as names and values in turn. Empty ones are left out. Addresses are
+// relative, since a proxy may serve the pages below a path of its own.
 func link(address string, pairs ...any) string {
 	path, raw, _ := strings.Cut(address, "?")
 	values, _ := url.ParseQuery(raw) // it was encoded here
@@ -109,7 +110,7 @@ func (s stream) Key() string {
 }
 
 func (s stream) Query() string { return link("", "stream", s.ID, "key", s.Key())[1:] }
-func (s stream) Link() string  { return "/stream?" + s.Query() }
+func (s stream) Link() string  { return "stream?" + s.Query() }
 func (s stream) EventLink(version uint64) string {
-	return link("/event?"+s.Query(), "version", version)
+	return link("event?"+s.Query(), "version", version)
 }

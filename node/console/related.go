@@ -53,7 +53,7 @@ func (p *relatedPage) load(ctx context.Context, v *visit) error {
 		return err
 	}
 	p.row, p.lineage, p.id = rowOf(&e), lineageOf(&e), reference(e.ID.String())
-	self := link("/related?"+p.Stream.Query(), "version", p.Version)
+	self := link("related?"+p.Stream.Query(), "version", p.Version)
 	begun := false
 	for s, err := range v.sources(ctx, "", p.at) {
 		whole := false

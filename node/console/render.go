@@ -16,6 +16,7 @@ import (
 // A frame is a page with what stands around it.
 type frame struct {
 	Name, User string
+	Root       string // the relative address of the first page, beside which all others are
 	Live       bool
 	Page       page
 }

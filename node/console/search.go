@@ -77,7 +77,7 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 		return nil
 	}
 	stop := func(position string) {
-		p.Next = link("/search", "prefix", p.Prefix, "events", p.Events, "since", p.Since, "from", position)
+		p.Next = link("search", "prefix", p.Prefix, "events", p.Events, "since", p.Since, "from", position)
 	}
 	what := p.what.OnPassed(func(position string) error {
 		if !v.spent() {

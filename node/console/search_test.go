@@ -23,7 +23,7 @@ func TestSearch(t *testing.T) {
 		}
 	}
 	all := s.walk("/search?prefix=order-*&events=Lost,+Paid&since=2026-03-01+12:10", "Search further")
-	if got := found(all, `href="/event\?stream=[^"]*version=(\d+)"`); !slices.Equal(got, want) {
+	if got := found(all, `href="event\?stream=[^"]*version=(\d+)"`); !slices.Equal(got, want) {
 		t.Errorf("versions %v were found, expected %v", got, want)
 	}
 	s.get("/search", 200, "Type the beginning", "!order-1")

@@ -77,7 +77,8 @@ func (s site) append(e client.NewEvent) string {
 
 func (s site) open(path, accept string) *http.Response {
 	s.t.Helper()
-	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.url+path, nil)
+	address := s.url + "/" + strings.TrimLeft(path, "./") // it may be a link
+	r, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, address, nil)
 	check(s.t, err)
 	if r.Header.Set("Accept", accept); s.user != "" {
 		r.SetBasicAuth(s.user, "secret")
