@@ -246,3 +246,28 @@ write = 4                    # Write thread pool size
 		t.Errorf("warnings:\n%s", strings.Join(c.Warnings, "\n"))
 	}
 }
+
+// TestFile_WrongSection: the error says where a setting belongs.
+func TestFile_WrongSection(t *testing.T) {
+	f := func(text string, want ...string) {
+		t.Helper()
+		_, problems := parseFile("f", []byte(text))
+		if len(problems) != len(want) {
+			t.Fatalf("%q: got %q, want %q", text, problems, want)
+		}
+		for i, p := range problems {
+			if !strings.HasSuffix(p.String(), want[i]) {
+				t.Errorf("%q: got %q, want %q", text, p, want[i])
+			}
+		}
+	}
+	f("[network]\ndir = 'x'", "f:2:1: unknown key network.dir; dir belongs at the top, before the first section")
+	f("[log]\ninflight = 1", "unknown key log.inflight; inflight belongs in [session]")
+	f("mdns = true", "unknown key mdns; mdns belongs in [network]")
+	f("[cluster]\ncount = 3", "count belongs in [node], [bucket], [partition] or [scan]")
+	f("[log]\nscan.count = 3", "unknown key log.scan.count; count belongs in [scan]")
+	f("[server]\nmdns = true\nx = 1", "lists all keys", "f:2:1: unknown key server.mdns; mdns belongs in [network]")
+	f("[buckets]\ncount = 3", "did you mean bucket?")
+	f("tls_cert = 'x'", "did you mean tls.cert?")
+	f("buckets.count = 3", "did you mean bucket.count?")
+}

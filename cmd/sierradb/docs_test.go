@@ -65,6 +65,11 @@ const docsHead = `<!-- Printed by "go test ./cmd/sierradb -update" from cmd/sier
 ` + "`sierradb config`" + ` prints the effective value of every setting and where it comes from; its output
 is a configuration file itself. ` + "`sierradb help config <key>`" + ` explains one setting.
 
+Don't send that output to the file that is read: the shell empties the file first, so its settings are lost, and the
+command can only say so. Write another file, and rename it:
+
+    sierradb config > sierradb.toml.new && mv sierradb.toml.new sierradb.toml
+
 ## Sources
 
 The first source that gives a setting wins:
@@ -94,6 +99,7 @@ source, even if another source overrides them. The server prints all of them, on
 and exits with code 1:
 
     sierradb.toml:6:1: unknown key bucket.cuont; did you mean bucket.count?
+    sierradb.toml:9:1: unknown key log.inflight; inflight belongs in [session]
     SIERRADB_SCAN_COUNT: scan.count must be an integer of 1 to 1000000; got "many"
 
 Variables that Kubernetes makes for a service called sierradb (` + "`SIERRADB_SERVICE_HOST`" + `,

@@ -91,7 +91,7 @@ type fileReader struct {
 	parser   unstable.Parser
 	values   map[string]any
 	table    []string        // path of the current table
-	skip     bool            // the current table is unknown: don't report each of its keys too
+	skip     bool            // the current table is unknown: report only those of its keys that belong elsewhere
 	seen     map[string]bool // names of the keys so far
 	entries  []entry
 	problems []problem
@@ -109,6 +109,8 @@ func (r *fileReader) expression(e *unstable.Node) {
 	case unstable.KeyValue:
 		if !r.skip {
 			r.keyValue(r.table, e)
+		} else if path, at := r.path(r.table, e.Key()); belongs(path) != "" {
+			r.value(path, at, at)
 		}
 	}
 }
@@ -153,7 +155,44 @@ func (r *fileReader) value(path []string, at, valueAt origin) {
 		r.refuse(at, "unknown section "+quoteParts(path)+didYouMean(near))
 		return
 	}
+	if hint := belongs(path); hint != "" {
+		r.refuse(at, "unknown key "+quoteParts(path)+"; "+hint)
+		return
+	}
 	r.refuse(at, unknownKey(quoteParts(path), name))
+}
+
+// belongs says where a setting has to stand that is in the wrong section. It returns "" for any other path, also if
+// the section is only misspelled.
+func belongs(path []string) string {
+	last, table := path[len(path)-1], path[:len(path)-1]
+	if hasDot(path) || keyNamed(strings.Join(path, ".")) != nil ||
+		len(table) > 0 && !isSection(table[:1]) && nearest(table[0], sections()) != "" {
+		return ""
+	}
+	if dotted := strings.Replace(last, "_", ".", 1); dotted != last && keyNamed(dotted) != nil {
+		return "" // tls_cert may well mean tls.cert, not cluster.tls_cert
+	}
+	var homes []string
+	for i := range keys {
+		switch section := keys[i].section(); {
+		case keys[i].name == last:
+			return last + " belongs at the top, before the first section"
+		case keys[i].name != section+"."+last:
+		case slices.Contains(table, section): // as in "scan.count" below [log]
+			return last + " belongs in [" + section + "]"
+		default:
+			homes = append(homes, "["+section+"]")
+		}
+	}
+	switch n := len(homes); n {
+	case 0:
+		return ""
+	case 1:
+		return last + " belongs in " + homes[0]
+	default:
+		return last + " belongs in " + strings.Join(homes[:n-1], ", ") + " or " + homes[n-1]
+	}
 }
 
 // record adds the value of a key, unless the key was seen before.

@@ -25,9 +25,10 @@ func showConfig(c *Config, named bool, stdout, stderr io.Writer) int {
 			"sierradb config: the shell has emptied %s before it could be read, since the output goes there: "+
 				"put its settings back, and write to another file\n", c.File)
 		return exitError
-	case same:
-		fmt.Fprintf(stderr, "warning: these are the defaults; if %s had settings before, the shell has emptied it, "+
-			"since the output goes there\n", c.File)
+	case same: // no error: a first file is made this way, and looks the same
+		fmt.Fprintf(stderr, "warning: if %s had settings before, they are lost: the output goes there, so the shell has "+
+			"emptied it before it could be read. It gets the defaults, with flags and variables. "+
+			"To keep the settings of a file, write to another file and rename that\n", c.File)
 	}
 	out := &output{to: stdout}
 	if writeConfig(out, c); out.err != nil {

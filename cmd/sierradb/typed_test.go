@@ -130,7 +130,8 @@ func TestConfigCommand_OwnFile(t *testing.T) {
 	}
 	const settings = "dir = '/data'\n"
 	f(settings, os.O_APPEND, exitError, "nothing is added to sierradb.toml", settings)
-	f(settings, os.O_TRUNC, exitOK, "if sierradb.toml had settings before, the shell has emptied it", "dir  ")
+	f(settings, os.O_TRUNC, exitOK, "if sierradb.toml had settings before, they are lost", "dir  ")
+	f(settings, os.O_TRUNC, exitOK, "write to another file and rename that", "dir  ", "--dir", "other")
 	f(settings, os.O_TRUNC, exitError, "put its settings back", `dir = ""  #`, "-c", "sierradb.toml")
 	got := runWith(nil, "-c", "sierradb.toml")
 	if got.code != exitError || !strings.HasPrefix(got.stderr, "sierradb.toml:1:7: dir must be") {
