@@ -125,6 +125,9 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	return n, nil
 }
 
+// groupsShare is the part of Options.Memory that groups may fill with events that they read ahead: an eighth.
+const groupsShare = 8
+
 // addActors puts all actors to work but the sessions, each before those that send it something when they start.
 func (n *Node) addActors(homes []*home.Home) {
 	host, o := n.host, &n.o
@@ -143,6 +146,7 @@ func (n *Node) addActors(homes []*home.Home) {
 		host.Add(dealer.ID(id), dealer.New(dealer.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
+			Memory: (o.Memory/groupsShare + int64(o.Buckets) - 1) / int64(o.Buckets),
 		}))
 		if host.Add(replica.ID(id), h); open {
 			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions})

@@ -41,6 +41,7 @@ type Options struct {
 	Buckets, Partitions int // of the whole store
 	Node                int
 	DataMax             int           // bytes of a transaction
+	Memory              int64         // bytes for the events that groups read ahead; 0: no limit
 	Timeout             actor.Instant // after which an ask that still waits is answered with an error
 }
 
@@ -76,6 +77,9 @@ type Dealer struct {
 	tables  []*table
 	stops   []*Errand // that wait until all is saved
 	hurried bool      // the node is about to stop: progress is saved at once
+
+	queued    int           // events that all tables have in memory, as of this batch
+	checkedAt actor.Instant // when the catalog was last asked whether their groups are still there
 
 	cursor  segment.Cursor
 	appends map[*event.Append]afterDone // that are under way
@@ -174,6 +178,7 @@ func (d *Dealer) Flush(env *actor.Env) {
 	if d.known {
 		d.route(env)
 	}
+	d.countQueued()
 	for _, t := range d.tables {
 		t.work(env)
 	}
@@ -235,7 +240,7 @@ func (d *Dealer) serve(env *actor.Env, e *Errand) {
 		i, d.tables = len(d.tables), append(d.tables, d.openTable(env, e.Group))
 	}
 	t := d.tables[i]
-	t.queue, t.used = append(t.queue, e), env.Now
+	t.queue, t.used, t.consumed = append(t.queue, e), env.Now, t.consumed || e.Op == wire.OpDeal || e.Op == wire.OpWatch
 }
 
 func (d *Dealer) tick(env *actor.Env) {
@@ -245,6 +250,7 @@ func (d *Dealer) tick(env *actor.Env) {
 	for _, t := range d.tables {
 		t.tick(env)
 	}
+	d.checkCatalog(env)
 	if d.known = d.known && d.isBusy(); d.known {
 		d.survey(env)
 	} else {

@@ -35,13 +35,39 @@ type reading struct {
 
 const (
 	aheadMax   = 1024 // no more is read while so many events are ready
+	aheadMin   = 16   // so many events a group may have in memory, whatever the others have
+	eventBytes = 512  // what one takes there, with a stream of its own and its share of garbage
 	fetchMax   = 512
 	retryAfter = 300 * actor.Millisecond
 )
 
 func (t *table) wantsMore() bool {
 	ready, _ := t.g.Ready()
-	return ready < aheadMax && t.g.Room() > 0
+	return ready < aheadMax && t.room() > 0
+}
+
+// countQueued notes how many events the tables have in memory.
+func (d *Dealer) countQueued() {
+	d.queued = 0
+	for _, t := range d.tables {
+		if t.g != nil {
+			d.queued += t.g.Queued()
+		}
+	}
+}
+
+// room is how many more events of the log the table may take. Groups without consumers leave half of the dealer's
+// memory to the others.
+func (t *table) room() int {
+	room := t.g.Room()
+	if t.o.Memory == 0 {
+		return room
+	}
+	most := int(t.o.Memory / eventBytes)
+	if !t.consumed {
+		most /= 2
+	}
+	return min(room, max(most-t.queued, aheadMin-t.g.Queued(), 0))
 }
 
 // hasReadAhead says whether waiting would bring the group no events that it can use.
@@ -116,7 +142,7 @@ func (t *table) unsubscribe(env *actor.Env) {
 }
 
 func (t *table) fetch(env *actor.Env) {
-	f := &feed.Fetch{Subscriber: t.subscriber, Limit: fetchMax, AtOnce: !t.caughtUp}
+	f := &feed.Fetch{Subscriber: t.subscriber, Limit: min(max(t.room(), 2*aheadMin), fetchMax), AtOnce: !t.caughtUp}
 	if env.Hooks.Buggify("dealer/small-fetch") {
 		f.Limit = 1
 	}
@@ -140,7 +166,7 @@ func (t *table) fetch(env *actor.Env) {
 
 // offer reads the events that were fetched, as far as the group has room.
 func (t *table) offer(env *actor.Env) {
-	if len(t.fetched) == 0 || t.g.Room() == 0 {
+	if len(t.fetched) == 0 || t.room() == 0 {
 		return
 	}
 	for i := range t.fetched {
@@ -148,7 +174,7 @@ func (t *table) offer(env *actor.Env) {
 	}
 	t.cursor.Plan(t.plan)
 	var stored event.Event
-	for len(t.fetched) > 0 && t.g.Room() > 0 {
+	for len(t.fetched) > 0 && t.room() > 0 {
 		f := &t.fetched[0]
 		ev, err := read(&t.cursor, f.Position, &stored, func() bool {
 			return t.sources[f.Source].Has(&stored, t.next[f.Source])
@@ -159,7 +185,9 @@ func (t *table) offer(env *actor.Env) {
 			}
 			break
 		}
+		before := t.g.Queued()
 		t.g.Offer(ev)
+		t.queued += t.g.Queued() - before
 		t.next[f.Source]++
 		*f, t.fetched = feed.FetchedEvent{}, t.fetched[1:]
 	}

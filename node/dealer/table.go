@@ -19,13 +19,13 @@ type table struct {
 	loaded actor.Instant // when that was
 	closed bool          // answers of the home are of no use any more
 
-	queue     []*Errand // in order, until the group is loaded and has read ahead
-	begun     bool      // that has happened
-	patient   []*Errand // that wait a moment for the group to read on
-	watches   []*Errand
-	woken     int           // consumers who were told of events since the last tick, and have not asked yet
-	used      actor.Instant // when the last ask came
-	checkedAt actor.Instant // when the catalog was last asked whether the group is still there
+	queue    []*Errand // in order, until the group is loaded and has read ahead
+	begun    bool      // that has happened
+	patient  []*Errand // that wait a moment for the group to read on
+	watches  []*Errand
+	woken    int           // consumers who were told of events since the last tick, and have not asked yet
+	used     actor.Instant // when the last ask came
+	consumed bool          // a consumer has asked, and not only an operator
 
 	reading
 	saving
@@ -40,35 +40,51 @@ const (
 
 // openTable begins to load a group: its definition, its progress, and the events that are open in that.
 func (d *Dealer) openTable(env *actor.Env, id uint32) *table {
-	t := &table{Dealer: d, id: id, checkedAt: env.Now}
-	t.findInCatalog(env, func(env *actor.Env, err error) {
+	if len(d.tables) == 0 {
+		d.checkedAt = env.Now
+	}
+	t := &table{Dealer: d, id: id}
+	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
 		if err != nil {
 			t.fail(env, wire.GroupAnswer{Err: err})
-			return
+		} else if t.findIn(env, groups, version) {
+			d.readLast(env, d.o.Bucket, group.ProgressStream(t.def), t.resume)
 		}
-		d.readLast(env, d.o.Bucket, group.ProgressStream(t.def), t.resume)
 	})
 	return t
 }
 
-// findInCatalog closes the table if its group is gone, and else calls then.
-func (t *table) findInCatalog(env *actor.Env, then afterDone) {
-	t.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
-		i := slices.IndexFunc(groups, func(g *event.Group) bool { return g.ID == t.id && len(g.Start) == t.o.Buckets })
-		switch {
-		case t.closed:
-		case err != nil:
-			then(env, err)
-		case i < 0:
-			t.fail(env, wire.GroupAnswer{Gone: true})
-		case t.g == nil:
-			t.def, t.defAt = groups[i], version
-			then(env, nil)
-		default:
-			t.update(version, groups[i].Timeout, groups[i].Tries)
-			then(env, nil)
+// checkCatalog reads the catalog now and then, since a drop or an update may not have been announced here.
+func (d *Dealer) checkCatalog(env *actor.Env) {
+	if len(d.tables) == 0 || env.Now-d.checkedAt < checkEvery {
+		return
+	}
+	d.checkedAt = env.Now
+	// A table that is still being loaded may be of a group that is newer than the answer.
+	tables := slices.DeleteFunc(slices.Clone(d.tables), func(t *table) bool { return t.g == nil })
+	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
+		for _, t := range tables {
+			if err == nil {
+				t.findIn(env, groups, version)
+			}
 		}
 	})
+}
+
+// findIn takes the settings of the table's group from a version of the catalog. It closes the table if its group is
+// gone, and says whether the table is open.
+func (t *table) findIn(env *actor.Env, groups []*event.Group, version uint64) bool {
+	i := slices.IndexFunc(groups, func(g *event.Group) bool { return g.ID == t.id && len(g.Start) == t.o.Buckets })
+	switch {
+	case t.closed:
+	case i < 0:
+		t.fail(env, wire.GroupAnswer{Gone: true})
+	case t.g == nil:
+		t.def, t.defAt = groups[i], version
+	default:
+		t.update(version, groups[i].Timeout, groups[i].Tries)
+	}
+	return !t.closed
 }
 
 // update takes the settings that a version of the catalog has, unless it knows a later one.
@@ -166,9 +182,6 @@ func (t *table) tick(env *actor.Env) {
 	idle := env.Now-t.used >= idleMax || env.Now-t.used > WatchMax && env.Hooks.Buggify("dealer/close-idle")
 	if changed, moved, _ := t.g.Unsaved(); idle && t.g.Idle() && !changed && !moved && !t.isUnsaved() {
 		t.reopen(env)
-	} else if env.Now-t.checkedAt >= checkEvery { // a drop or an update may not have been announced here
-		t.checkedAt = env.Now
-		t.findInCatalog(env, func(*actor.Env, error) {})
 	}
 }
 

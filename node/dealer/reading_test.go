@@ -1,0 +1,52 @@
+package dealer
+
+import (
+	"fmt"
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// TestRead_GroupsShareTheMemory: groups that are behind read ahead within the dealer's memory, those that only an
+// operator asks about leave half of it to the others, and each group gets all its events.
+func TestRead_GroupsShareTheMemory(t *testing.T) {
+	const events, most, groups = 600, 200, 8
+	r := newRig(t)
+	d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: most * eventBytes})
+	r.start(ID(0), d)
+	for i := 3; i < events; i++ {
+		a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
+			{ID: event.NewTransactionID(r.env.Rand), Stream: fmt.Sprint("s", i), Name: "e"},
+		}}}
+		if r.tell(replica.ID(0), event.AppendRequest, a); a.Err != nil {
+			t.Fatal(a.Err)
+		}
+	}
+	var all []*event.Group
+	for i := range groups {
+		all = r.create(fmt.Sprint("g", i), 5).Groups
+	}
+	all = all[:groups]
+	for _, r.group = range all {
+		if a := r.ask(wire.GroupAsk{Op: wire.OpState}).Answer; a.Err != nil || a.State.Lag < aheadMin {
+			t.Fatalf("group %s has a lag of %d, %v", r.group.Name, a.State.Lag, a.Err)
+		}
+	}
+	if d.countQueued(); d.queued > most/2+groups*aheadMin {
+		t.Errorf("groups without consumers have %d events in memory", d.queued)
+	}
+	for _, r.group = range all {
+		for done := 0; done < events; {
+			a := r.ask(dealing(50)).Answer
+			if d.countQueued(); a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin {
+				t.Fatalf("after %d events, group %s gets %d, %v; %d are in memory", done, r.group.Name, len(a.Dealt), a.Err,
+					d.queued)
+			}
+			for _, dealt := range a.Dealt {
+				done += int(r.ask(about(wire.OpAck, dealt)).Answer.Count)
+			}
+		}
+	}
+}
