@@ -5,6 +5,8 @@ import random
 import socket
 import subprocess
 from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
 
 import pytest
 
@@ -20,15 +22,28 @@ def free_port() -> int:
             pass
 
 
-@pytest.fixture(scope="session", autouse=True)
-def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+@contextmanager
+def serving(folder: Path) -> Iterator[str]:
     address = f"127.0.0.1:{free_port()}"
     flags = ["--client-address", address, "--log", "error", "--set", "partition.count=1024"]
     binary = os.environ.get("SIERRADB", "sierradb")
-    with subprocess.Popen([binary, "--dir", tmp_path_factory.mktemp("data"), *flags]) as process:
+    with subprocess.Popen([binary, "--dir", folder, *flags]) as process:
         try:
             subprocess.run([binary, "status", address, "--wait", "60s"], check=True, capture_output=True)
-            os.environ.update(SIERRADB_URL=address, PERSISTENCE_MODULE="eventsourcing_sierradb")
-            yield
+            yield address
         finally:
             process.kill()
+
+
+@pytest.fixture(scope="session", autouse=True)
+def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    with serving(tmp_path_factory.mktemp("data")) as address:
+        os.environ.update(SIERRADB_URL=address, PERSISTENCE_MODULE="eventsourcing_sierradb")
+        yield
+
+
+@pytest.fixture(scope="session")
+def other_server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """The address of a store to import into."""
+    with serving(tmp_path_factory.mktemp("other")) as address:
+        yield address

@@ -40,7 +40,7 @@ def test_deleted_events_are_left_out():
     ids = recorder.insert_events([StoredEvent("cart", version, "Shop:Cart.E", b"") for version in (1, 2, 3, 4)])
     for e in list(db.read(f"{recorder.prefix}cart"))[1::2]:
         db.erase(e.id)
-    assert [e.originator_version for e in recorder.select_events("cart", gt=0)] == [1, 3]
+    assert [e.originator_version for e in recorder.select_events("cart", gt=0, lte=3)] == [1, 3]
     assert [n.id for n in recorder.select_notifications(None, 2)] == ids[::2]
     assert recorder.max_notification_id() == ids[2]
     with pytest.raises(IntegrityError):

@@ -24,7 +24,7 @@ from sierradb import Event, New, WrongVersion
 
 from . import factory
 from .recorders import SierraDBTrackingRecorder
-from .records import SierraDBDatastore, kept, translated
+from .records import SierraDBDatastore, kept, refuse_unreached, translated
 
 
 def _matching(events: Iterator[Event], query: DCBQuery | None) -> Iterator[DCBSequencedEvent]:
@@ -76,6 +76,7 @@ class SierraDBDCBRecorder(DCBRecorder):
                 return db.append_all([New(self.stream, e.type, e.data, metadata=e.tags) for e in events])[-1] + 1
             while True:
                 head = self._head()
+                refuse_unreached(self.stream, after, head)
                 if next(self._between(condition.fail_if_events_match, after, head), None):
                     raise IntegrityError(condition)
                 behind = enumerate(events, head - 1)

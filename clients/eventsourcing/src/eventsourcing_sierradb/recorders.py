@@ -1,16 +1,21 @@
 """The recorders of aggregates, applications and their followers."""
 
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import partial
 from itertools import islice, takewhile
 from typing import Any
 from uuid import UUID
 
+from eventsourcing.domain import Aggregate
 from eventsourcing.persistence import (
     AggregateRecorder,
     ApplicationRecorder,
+    DataError,
+    IntegrityError,
     Notification,
+    OperationalError,
     ProcessRecorder,
     StoredEvent,
     Subscription,
@@ -18,9 +23,9 @@ from eventsourcing.persistence import (
     TrackingRecorder,
 )
 
-from sierradb import Event
+from sierradb import ERASED, Event
 
-from .records import Record, SierraDBDatastore, SierraDBRecorder, kept, translated
+from .records import Record, SierraDBDatastore, SierraDBRecorder, kept, refuse_unreached, translated
 
 
 class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
@@ -29,12 +34,20 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
     def __init__(self, datastore: SierraDBDatastore, purpose: str = "events") -> None:
         super().__init__(datastore)
         self.prefix = f"{datastore.partition}{purpose}-"
+        self._snapshots = purpose == "snapshots"
 
     def records(self, events: Sequence[StoredEvent]) -> list[Record]:
         return [Record(f"{self.prefix}{e.originator_id}", e.originator_version, e.topic, e.state) for e in events]
 
     def insert_events(self, stored_events: Sequence[StoredEvent], **kwargs: Any) -> Sequence[int] | None:
-        self.insert(self.records(stored_events))
+        if not self._snapshots:
+            self.insert(self.records(stored_events))
+            return None
+        for record in self.records(stored_events):
+            # `save` takes snapshots after it has stored its events, so a conflict here would have its caller store them
+            # again. The snapshot that is in the way is at least as new, and serves as well.
+            with suppress(IntegrityError):
+                self.insert([record])
         return None
 
     def select_events(
@@ -49,14 +62,40 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
         db, stream = self.datastore.db, f"{self.prefix}{originator_id}"
         found: Iterable[Event]
         with translated():
-            if gt is None and not desc:
-                found = takewhile(lambda e: lte is None or e.metadata <= lte, kept(db.read(stream)))
+            if desc:
+                found = (e for e in kept(self._back(stream, gt, lte)) if lte is None or e.metadata <= lte)
+                found = takewhile(lambda e: gt is None or e.metadata > gt, found)
             else:  # what comes behind a snapshot is near the end
-                back = kept(db.read(stream, None if lte is None else max(lte, 0), backwards=True))
-                newer = takewhile(lambda e: gt is None or e.metadata > gt, back)
-                found = (e for e in newer if lte is None or e.metadata <= lte)
-                found = found if desc else reversed(list(found))
+                events = db.read(stream) if gt is None else reversed(list(self._back(stream, gt, lte)))
+                found = self._up_to_end(stream, events, gt, lte)
             return [StoredEvent(originator_id, e.metadata, e.name, e.payload) for e in islice(found, limit)]
+
+    def _back(self, stream: str, gt: int | None, lte: int | None) -> Iterator[Event]:
+        """Includes the first event that is too old, since it tells the numbers of erased ones behind it."""
+        for e in self.datastore.db.read(stream, None if lte is None else max(lte, 0), backwards=True):
+            yield e
+            if gt is not None and e.name != ERASED and e.metadata <= gt:
+                return
+
+    def _up_to_end(self, stream: str, events: Iterable[Event], gt: int | None, lte: int | None) -> Iterator[Event]:
+        """The events of a range, and then an error if its last ones are deleted. The library notices a gap only by the
+        event behind it, and would take an earlier state of the aggregate for the one that was asked for."""
+        reached, end, offset = gt, None, Aggregate.INITIAL_VERSION
+        for e in events:
+            if e.name != ERASED:
+                offset = e.metadata - e.version
+            if lte is not None and e.version + offset > lte:
+                break
+            end = e.version + offset
+            if e.name != ERASED and (gt is None or end > gt):
+                reached = end
+                yield e
+        if self._snapshots or reached is None or (lte is not None and reached >= lte):
+            return
+        if end is None and (first := self.datastore.db.first_version(stream)):
+            end = first - 1 + offset
+        if end is not None and end > reached:
+            raise DataError(f"the events of {stream} behind version {reached} are deleted, and no snapshot covers them")
 
 
 class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder):
@@ -83,6 +122,8 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
         db, first = self.datastore.db, max((start or 0) - inclusive_of_start, 0)
         read = partial(db.read_partition, self.datastore.partition, prefix=self.prefix, events=topics or None)
         found: list[Event] = []
+        if not inclusive_of_start:
+            self._refuse_unreached(start)
         with translated():
             while (wanted := limit - len(found)) > 0:  # fewer than the limit would say that there are no more
                 events = list(read(first, stop, limit=wanted))
@@ -91,6 +132,12 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
                     break
                 first = events[-1].sequence + 1
         return [self.notification(e) for e in found]
+
+    def _refuse_unreached(self, seen: int | None) -> None:
+        if seen:
+            with translated():
+                last = self.datastore.db.sequence(self.datastore.partition)
+            refuse_unreached(self.datastore.partition, seen, 0 if last is None else last + 1)
 
     def max_notification_id(self) -> int | None:
         db, partition = self.datastore.db, self.datastore.partition
@@ -105,6 +152,7 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
         return None
 
     def subscribe(self, gt: int | None = None, topics: Sequence[str] = ()) -> Subscription[ApplicationRecorder]:
+        self._refuse_unreached(gt)
         return SierraDBSubscription(self, gt, topics)
 
 
@@ -133,11 +181,27 @@ class SierraDBSubscription(Subscription[SierraDBApplicationRecorder]):
 
 
 class SierraDBTrackingRecorder(SierraDBRecorder, TrackingRecorder):
-    """How far an upstream application was followed is the last record of {application}tracking-UPSTREAM."""
+    """How far an upstream application was followed is the last record of {application}tracking-UPSTREAM.
+
+    An import numbers events anew but keeps their ids. So if the upstream is in this store, a record has the id of the
+    event as its data, which tells whether its number still means that event."""
 
     def tracked(self, tracking: Tracking) -> Record:
         """For a view that keeps its state in SierraDB: `insert` it together with the view's own records."""
-        return Record(self._tracking_stream(tracking.application_name), tracking.notification_id, "Tracked")
+        name, number = tracking.application_name, tracking.notification_id
+        return Record(self._tracking_stream(name), number, "Tracked", self._event_id(name, number).encode())
+
+    def _event_id(self, application_name: str, number: int) -> str:
+        """That of a notification, or of a position among decisions. It is empty if this store has neither."""
+        if number < 1 or not application_name or {"{", "}"} & set(application_name):
+            return ""
+        db, partition = self.datastore.db, f"{{{application_name}}}"
+        with translated():
+            for e in db.read_partition(partition, number - 1, number):
+                if e.stream.startswith(f"{partition}events-"):
+                    return e.id
+            decision = next(db.read(f"{partition}decisions", number - 1, backwards=True), None)
+        return decision.id if decision and decision.version == number - 1 else ""
 
     def _tracking_stream(self, application_name: str) -> str:
         return f"{self.datastore.partition}tracking-{application_name}"
@@ -146,7 +210,30 @@ class SierraDBTrackingRecorder(SierraDBRecorder, TrackingRecorder):
         self.insert([self.tracked(tracking)])
 
     def max_tracking_id(self, application_name: str) -> int | None:
-        return self.last_number(self._tracking_stream(application_name))
+        db, stream = self.datastore.db, self._tracking_stream(application_name)
+        with translated():
+            last = next(kept(db.read(stream, backwards=True)), None)
+            if last is None:
+                return None
+            number: int = last.metadata
+            tracked = last.payload.decode()
+            if not tracked or (there := self._event_id(application_name, number)) == tracked:
+                return number
+            moved = db.get(tracked)
+        if moved is None and not there:  # trimmed in its place
+            return number
+        if moved is None:
+            now = "is deleted: find the last one that was processed, and give its id to resume_tracking"
+        else:
+            new = (moved.version if moved.stream.endswith("}decisions") else moved.sequence) + 1
+            now = f"is {new} now: call resume_tracking(Tracking({application_name!r}, {new}))"
+        raise OperationalError(f"an import has renumbered {application_name}; event {number} of {stream} {now}")
+
+    def resume_tracking(self, tracking: Tracking) -> None:
+        """Has a stopped follower go on behind a notification, even one with a lower id than it has tracked."""
+        stream, number, name, data = self.tracked(tracking)
+        with translated():
+            self.datastore.db.append(stream, name, data, metadata=number)
 
 
 class SierraDBProcessRecorder(SierraDBTrackingRecorder, SierraDBApplicationRecorder, ProcessRecorder):

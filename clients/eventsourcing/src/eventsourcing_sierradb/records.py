@@ -45,6 +45,14 @@ def kept(events: Iterable[Event]) -> Iterator[Event]:
     return (e for e in events if e.name != ERASED)
 
 
+def refuse_unreached(where: str, seen: int, end: int) -> None:
+    """To go on behind a number that was never given would skip all events up to it."""
+    if seen > end:
+        raise OperationalError(
+            f"{where} ends at {end}, so {seen} is a number of another store: this one was imported or restored"
+        )
+
+
 class Record(NamedTuple):
     """Its number is stored as its metadata: versions of aggregates may begin at 1, and those of snapshots leave numbers
     out. So no number is below the version that SierraDB gives its event."""

@@ -1,0 +1,187 @@
+"""Applications whose events are deleted, whose writers race, or whose store is moved."""
+
+import os
+import re
+import subprocess
+from typing import Any
+from uuid import UUID, uuid4
+
+import pytest
+from eventsourcing.application import AggregateNotFoundError, Application
+from eventsourcing.dcb.api import DCBAppendCondition, DCBEvent
+from eventsourcing.domain import Aggregate, event
+from eventsourcing.persistence import DataError, OperationalError, Tracking
+from eventsourcing.system import Follower
+
+import eventsourcing_sierradb as sierra
+from eventsourcing_sierradb.dcb import SierraDBDCBRecorder
+from eventsourcing_sierradb.records import Record
+from sierradb import SierraDB
+
+
+class Tally(Aggregate):
+    def __init__(self) -> None:
+        self.count = 0
+
+    @event("Raised")
+    def bump(self) -> None:
+        self.count += 1
+
+
+class Audit(Follower[UUID]):
+    def __init__(self, upstream: Application[UUID]) -> None:
+        super().__init__({"SIERRADB_URL": upstream.env["SIERRADB_URL"], "SIERRADB_APPLICATION": upstream.name + "-a"})
+        self.versions: list[int] = []
+        self.follow(upstream.name, upstream.notification_log)
+
+    def policy(self, domain_event: Any, processing_event: Any) -> None:
+        self.versions.append(domain_event.originator_version)
+
+
+@pytest.fixture
+def app(other_server: str) -> Any:
+    """Its partition is empty in both stores, so that its notifications begin at 1."""
+    with SierraDB(os.environ["SIERRADB_URL"]) as old, SierraDB(other_server) as new:
+        names = iter(lambda: f"App{uuid4().hex}", None)
+        name = next(n for n in names if all(db.sequence(f"{{{n}}}") is None for db in (old, new)))
+    return type(name, (Application,), {"is_snapshotting_enabled": True})()
+
+
+def client(app: Any) -> SierraDB:
+    return app.recorder.datastore.db
+
+
+def tally_at(app: Any, version: int, tally: Tally | None = None) -> Tally:
+    tally = tally or Tally()
+    while tally.version < version:
+        tally.bump()
+    app.save(tally)
+    return tally
+
+
+def erase(app: Any, tally: Tally, *versions: int, purpose: str = "events") -> None:
+    for e in list(client(app).read(f"{{{app.name}}}{purpose}-{tally.id}")):
+        if e.metadata in versions:
+            client(app).erase(e.id)
+
+
+def move(name: str, target: str) -> None:
+    binary = os.environ.get("SIERRADB", "sierradb")
+    export = [binary, "export", "--address", os.environ["SIERRADB_URL"], "--prefix", "{" + name]
+    lines = subprocess.run(export, check=True, capture_output=True).stdout
+    subprocess.run([binary, "import", "--address", target, "-"], input=lines, check=True, capture_output=True)
+
+
+@pytest.mark.parametrize("other", [2, 3])
+def test_save_succeeds_although_its_snapshot_is_late(app: Any, other: int) -> None:
+    app.snapshotting_intervals = {Tally: 2}
+    tally = Tally()
+    while tally.version < other:
+        tally.bump()
+    app.snapshots.put([Tally.Snapshot.take(tally)])
+    assert len(app.save(tally)) == other
+    assert [s.originator_version for s in app.snapshots.get(tally.id)] == [other]
+
+
+@pytest.mark.parametrize("snapshot", [None, 2, 3])
+def test_erased_last_event_is_refused(app: Any, snapshot: int | None) -> None:
+    tally = tally_at(app, 4)
+    if snapshot:
+        app.take_snapshot(tally.id, snapshot)
+    erase(app, tally, 4)
+    for version in (None, 4, 9):
+        with pytest.raises(DataError, match="behind version 3"):
+            app.repository.get(tally.id, version=version)
+    assert app.repository.get(tally.id, version=3).count == 2
+
+
+def test_version_that_is_erased_is_refused(app: Any) -> None:
+    tally = tally_at(app, 4)
+    erase(app, tally, 3)
+    with pytest.raises(DataError):
+        app.repository.get(tally.id, version=3)
+
+
+@pytest.mark.parametrize("trim", [False, True])
+@pytest.mark.parametrize("snapshot", [None, 2, 3])
+def test_all_events_are_deleted(app: Any, snapshot: int | None, trim: bool) -> None:
+    tally = tally_at(app, 3)
+    if snapshot:
+        app.take_snapshot(tally.id, snapshot)
+    if trim:
+        client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=0)
+    else:
+        erase(app, tally, 1, 2, 3)
+    if snapshot == 3:
+        tally_at(app, 4, app.repository.get(tally.id))
+        assert app.repository.get(tally.id).count == 3
+    else:
+        with pytest.raises(DataError if snapshot else AggregateNotFoundError):
+            app.repository.get(tally.id)
+
+
+def test_snapshot_covers_erased_last_event(app: Any) -> None:
+    tally = tally_at(app, 3)
+    app.take_snapshot(tally.id)
+    erase(app, tally, 3)
+    tally_at(app, 4, app.repository.get(tally.id))
+    app.take_snapshot(tally.id)
+    erase(app, tally, 4, purpose="snapshots")
+    assert [s.originator_version for s in app.snapshots.get(tally.id)] == [3]
+    assert app.repository.get(tally.id).count == 3
+
+
+@pytest.mark.parametrize("saved", [3, 4, 9])
+def test_follower_notices_import(app: Any, other_server: str, monkeypatch: pytest.MonkeyPatch, saved: int) -> None:
+    tally = tally_at(app, 2)
+    app.take_snapshot(tally.id)
+    tally_at(app, 3, tally)
+    Audit(app).pull_and_process(app.name)
+    client(app).trim(f"{{{app.name}}}snapshots-{tally.id}", keep=0)
+    move(app.name, other_server)
+
+    moved = type(app)({"SIERRADB_URL": other_server})
+    tally_at(moved, saved, tally)
+    audit = Audit(moved)
+    with pytest.raises(OperationalError, match=re.escape(f"resume_tracking(Tracking({app.name!r}, 3))")):
+        audit.pull_and_process(app.name)
+    audit.recorder.resume_tracking(Tracking(app.name, 3))
+    audit.pull_and_process(app.name)
+    assert audit.versions == list(range(4, saved + 1))
+
+
+def test_follower_goes_on_behind_deleted_events_and_a_faithful_import(app: Any, other_server: str) -> None:
+    tally, audit = tally_at(app, 2), Audit(app)
+    audit.pull_and_process(app.name)
+    move(app.name, other_server)
+    assert Audit(type(app)({"SIERRADB_URL": other_server})).recorder.max_tracking_id(app.name) == 2
+    last = app.recorder.max_notification_id()
+    erase(app, tally, 2)
+    assert audit.recorder.max_tracking_id(app.name) == last
+    client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=0)
+    assert audit.recorder.max_tracking_id(app.name) == last
+
+
+def test_id_beyond_the_end_is_refused(app: Any) -> None:
+    tally_at(app, 2)
+    beyond, audit = client(app).sequence(f"{{{app.name}}}") + 100, Audit(app)
+    audit.recorder.insert([Record(f"{audit.recorder.datastore.partition}tracking-{app.name}", beyond, "Tracked")])
+    with pytest.raises(OperationalError, match="another store"):
+        audit.pull_and_process(app.name)
+    with pytest.raises(OperationalError, match="another store"):
+        app.recorder.subscribe(gt=beyond)
+    assert app.recorder.select_notifications(beyond, 10) == []
+
+
+def test_decisions_notice_import(other_server: str) -> None:
+    name, decided = uuid4().hex, DCBEvent("Decided", b"", ["a"])
+    old, new = (sierra.SierraDBDatastore(url, name) for url in (os.environ["SIERRADB_URL"], other_server))
+    head = SierraDBDCBRecorder(old).append([decided] * 3)
+    sierra.SierraDBTrackingRecorder(old).insert_tracking(Tracking(name, head))
+    old.db.trim(f"{old.partition}decisions", keep=1)
+    move(name, other_server)
+    with pytest.raises(OperationalError, match="another store"):
+        SierraDBDCBRecorder(new).append([decided], DCBAppendCondition(after=head))
+    SierraDBDCBRecorder(new).append([decided] * 3)
+    with pytest.raises(OperationalError, match="is 1 now"):
+        sierra.SierraDBTrackingRecorder(new).max_tracking_id(name)
