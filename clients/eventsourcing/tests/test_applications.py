@@ -7,6 +7,7 @@ from typing import Any
 from uuid import UUID, uuid4
 
 import pytest
+import redis
 from eventsourcing.application import AggregateNotFoundError, Application
 from eventsourcing.dcb.api import DCBAppendCondition, DCBEvent
 from eventsourcing.domain import Aggregate, event
@@ -185,3 +186,15 @@ def test_decisions_notice_import(other_server: str) -> None:
     SierraDBDCBRecorder(new).append([decided] * 3)
     with pytest.raises(OperationalError, match="is 1 now"):
         sierra.SierraDBTrackingRecorder(new).max_tracking_id(name)
+
+
+def test_subscription_can_be_made_while_the_server_is_down(app: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    tally_at(app, 2)
+    last = app.recorder.max_notification_id()
+
+    def refuse(*_: object) -> None:
+        raise redis.ConnectionError("refused")
+
+    monkeypatch.setattr(app.recorder.datastore.db, "sequence", refuse)
+    with app.recorder.subscribe(gt=last - 1) as subscription:
+        assert next(subscription).id == last

@@ -152,7 +152,11 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
         return None
 
     def subscribe(self, gt: int | None = None, topics: Sequence[str] = ()) -> Subscription[ApplicationRecorder]:
-        self._refuse_unreached(gt)
+        try:
+            self._refuse_unreached(gt)
+        except OperationalError as e:
+            if e.__cause__ is None:  # else the server has not answered, and a subscription waits for it
+                raise
         return SierraDBSubscription(self, gt, topics)
 
 
