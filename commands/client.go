@@ -152,9 +152,11 @@ func (c *client) setInfo(call *Call) {
 		return
 	}
 	conn.LibName = strings.Clone(c.value)
-	// SierraDB's Rust client is built on redis-rs, which identifies itself like this but sends
-	// no HELLO. It needs the types of RESP3.
-	if conn.LibName == "redis-rs" && !conn.SaidHello && call.Options().Proto == 0 {
+	// The original's client sends no HELLO, but needs the types of RESP3.
+	if conn.LibName == originalLibrary && !conn.SaidHello && call.Options().Proto == 0 {
 		conn.Proto = resp3.RESP3
 	}
 }
+
+// originalLibrary is the LIB-NAME of the Rust client of the original SierraDB.
+const originalLibrary = "redis-rs"

@@ -176,6 +176,7 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 	u := &subscription{s: s, single: c.single, window: c.window, epoch: s.subs.epoch}
 	u.id = newUUID(s)
 	u.request = event.Subscription{Sources: sources, Next: next, Behind: behind, Sink: u}
+	u.request.Waits = s.conn.LibName == originalLibrary // it ignores the push closed, and would wait for ever
 	if behind != nil {
 		u.positionMax = s.positionMax(sources)
 	}

@@ -12,7 +12,7 @@ import (
 
 // A subscription outlives the copy of a bucket that serves it. It knows the number of the next event of each source, so
 // whenever a bucket says that it can't go on, it is subscribed to anew from there. Only if that fails, the client hears
-// of it.
+// of it, unless the subscription Waits.
 
 // reopen subscribes to a bucket anew.
 func (r *router) reopen(env *actor.Env, c *bucketCursor) {
@@ -54,6 +54,31 @@ func (c *bucketCursor) reopened(r *router, env *actor.Env, l *replica.Lookup) *e
 		return r.turnPage(env, c.sub)
 	}
 	return nil
+}
+
+// retryEvery is how often a subscription that waits for an unavailable bucket tries again.
+const retryEvery = 500 * actor.Millisecond
+
+// stall lets a cursor wait for its bucket. The other buckets of its subscription go on.
+func (r *router) stall(env *actor.Env, c *bucketCursor) {
+	env.Hooks.Sometimes("subscription: waits for a bucket")
+	c.release(r, env)
+	c.requested, c.stale, r.stalled = true, false, append(r.stalled, c)
+	if r.retryAt == 0 {
+		r.retryAt = env.Now + retryEvery
+		r.setTimer(env)
+	}
+	r.pump(env, c.sub)
+}
+
+func (r *router) retryStalled(env *actor.Env) {
+	stalled := r.stalled
+	r.stalled, r.retryAt = nil, 0
+	for _, c := range stalled {
+		if !c.sub.ended {
+			r.reopen(env, c)
+		}
+	}
 }
 
 // release gives up the subscriber of a cursor, and what it has fetched.

@@ -32,7 +32,9 @@ type router struct {
 	reached       reached
 	passing       []*subscription // those that have passed over events since tellAt was set
 	tellAt        actor.Instant   // when they are told, 0: there are none
-	timerAt       actor.Instant   // when the timer for both fires, 0: it is not set
+	stalled       []*bucketCursor // of subscriptions that wait for their buckets to be available
+	retryAt       actor.Instant   // when these are subscribed to again, 0: there are none
+	timerAt       actor.Instant   // when the timer for all those fires, 0: it is not set
 	endingPage    bool            // the event that ends one of them is on its way
 	waitsCanceled bool            // no query waits for events any more
 

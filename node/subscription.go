@@ -236,7 +236,7 @@ func (r *router) pump(env *actor.Env, sub *subscription) {
 					r.reopen(env, c)
 					break
 				}
-				r.end(c, c.fetch.Err, c.fetch.Behind)
+				r.end(env, c, c.fetch.Err, c.fetch.Behind)
 				return
 			}
 			if !r.fetchMore(env, c) {
@@ -255,7 +255,7 @@ func (r *router) pump(env *actor.Env, sub *subscription) {
 			}
 			if err != nil {
 				r.unreadable(env, c.bucket, err)
-				r.end(c, err, r.behindFrame(c.fetch.Events[c.delivered].Position))
+				r.end(env, c, err, r.behindFrame(c.fetch.Events[c.delivered].Position))
 				return
 			}
 			if full {
@@ -267,8 +267,11 @@ func (r *router) pump(env *actor.Env, sub *subscription) {
 }
 
 // end tells the client why a bucket can't go on. behind is where it could without what is damaged.
-func (r *router) end(c *bucketCursor, why error, behind event.Place) {
+func (r *router) end(env *actor.Env, c *bucketCursor, why error, behind event.Place) {
 	switch {
+	case c.sub.Waits && errors.Is(r.orElsewhere(why), event.ErrUnavailable):
+		r.stall(env, c)
+		return
 	case c.sub.Behind != nil:
 		why = skipping(why, c.sub.Behind, c.bucket, behind)
 	case c.sub.page != nil && c.remaining() > 0 && !r.node.hasSpares():

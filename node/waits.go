@@ -12,8 +12,8 @@ const (
 	timerMax = 10 * actor.Second
 )
 
-// setTimer sets the timer for the earliest deadline of all reads that wait, and of subscribers that are to be told
-// their positions.
+// setTimer sets the timer for the earliest deadline of all reads that wait, of subscribers that are to be told their
+// positions, and of those that wait for a bucket.
 func (r *router) setTimer(env *actor.Env) {
 	at := r.tellAt
 	earlier := func(d actor.Instant) {
@@ -21,6 +21,7 @@ func (r *router) setTimer(env *actor.Env) {
 			at = d
 		}
 	}
+	earlier(r.retryAt)
 	for _, sub := range r.pages {
 		if !sub.page.canceled {
 			earlier(sub.page.deadline)
@@ -48,6 +49,9 @@ func (r *router) timerFired(env *actor.Env) {
 	r.timerAt = 0
 	if r.tellAt != 0 && r.tellAt <= env.Now {
 		r.tellPassed(env)
+	}
+	if r.retryAt != 0 && r.retryAt <= env.Now {
+		r.retryStalled(env)
 	}
 	r.endWaitingPages(env, func(p *page) bool { return p.deadline != 0 && p.deadline <= env.Now })
 	r.endSlowRounds(env)

@@ -293,6 +293,9 @@ func (w *World) mayClose(sub *subscription, code string) bool {
 		(sub.conn.notRequestSent || sub.conn.closeTold) && code == "ERR" || sub.conn.held.Ended && code == "BUSY" {
 		return true
 	}
+	if sub.waits && code == "UNAVAILABLE" {
+		return false
+	}
 	req := *sub.request
 	if req.ReturnAt = w.sched.Now(); w.undisturbed() {
 		return w.failsUntilMended(&req, code)

@@ -67,6 +67,7 @@ type conn struct {
 
 	name    string // by CLIENT SETNAME
 	greeted bool   // HELLO was said
+	waits   bool   // its client has said that it is that of the original SierraDB, whose subscriptions wait
 
 	ackedTick  []uint64 // by bucket: tick of the latest append that was acknowledged here
 	ackedIndex []uint64 // by bucket: index of the last append that was acknowledged here

@@ -48,7 +48,7 @@ func (cn *conn) noteSubscription(req *Request) {
 	switch req.Workload.Name {
 	case "ESUB", "EPSUB":
 		sub := req.Sub
-		sub.request, sub.conn, sub.number = req, cn, len(c.subs)
+		sub.request, sub.conn, sub.number, sub.waits = req, cn, len(c.subs), cn.waits
 		sub.ackPolicy = c.gen.ackPolicy(sub)
 		c.subs = append(c.subs, sub)
 		cn.subs = append(cn.subs, sub)
@@ -161,6 +161,9 @@ func (c *Client) nextAck() *Request {
 		if c.rand.Chance(1, 2) { // sometimes the last word is about an old event
 			return c.gen.eack(sub, c.rand.Uint64n(sub.lastCursor+1))
 		}
+	}
+	if cn := c.conn; len(c.resubscribe) > 0 && c.n%2 == 0 && cn != nil && !cn.waits && len(cn.subs) == 0 {
+		return &Request{Workload: workloadOf("CLIENT"), Args: argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs")}
 	}
 	for len(c.resubscribe) > 0 {
 		args := c.resubscribe[0]

@@ -106,7 +106,8 @@ var clientWork = &Workload{
 		case "SETNAME":
 			cn.name = string(req.Args[2])
 		case "SETINFO":
-			if string(req.Args[3]) == "redis-rs" && !cn.greeted {
+			original := string(req.Args[3]) == "redis-rs"
+			if cn.waits = cn.waits || original; original && !cn.greeted {
 				cn.proto = resp3.RESP3
 			}
 		}
@@ -137,7 +138,7 @@ var resetWork = &Workload{
 	Bad: func(*Gen) [][]byte { return argv("RESET", "all") },
 	Sent: func(cn *conn, req *Request) {
 		if !req.Bad {
-			cn.proto, cn.name, cn.greeted = resp3.RESP2, "", false
+			cn.proto, cn.name, cn.greeted, cn.waits = resp3.RESP2, "", false, false
 		}
 	},
 	Check: func(_ *World, req *Request) *Violation {

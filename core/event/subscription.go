@@ -38,6 +38,8 @@ type Subscription struct {
 	Behind *Position
 	Sink   SubscriptionSink
 	Owner  any // for the store
+	// Waits says that an open subscription does not end while one of its buckets is unavailable, but goes on afterwards.
+	Waits bool
 }
 
 // SubscriptionSink receives the events of a subscription.

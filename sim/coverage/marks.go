@@ -211,6 +211,7 @@ var marks = []Mark{
 	{Name: "sweep: done", Meaning: "a segment was replaced by a packed one without what is deleted"},
 	{Name: "sweep: failed", Meaning: "a sweep was given up, and its segment stayed as it was"},
 	{Name: "sweep: segment unpacked", Meaning: "a packed segment became a plain one, to be mended", Rare: true},
+	{Name: "subscription: waits for a bucket", Meaning: "a subscription outlasted a time without a leader"},
 	{Name: "subscription: reopened", Meaning: "a subscription went on at another copy of its bucket"},
 }
 
