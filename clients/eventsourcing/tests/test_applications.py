@@ -104,7 +104,7 @@ def test_version_that_is_erased_is_refused(app: Any) -> None:
 
 
 @pytest.mark.parametrize("trim", [False, True])
-@pytest.mark.parametrize("snapshot", [None, 2, 3])
+@pytest.mark.parametrize("snapshot", [None, 1, 3])
 def test_all_events_are_deleted(app: Any, snapshot: int | None, trim: bool) -> None:
     tally = tally_at(app, 3)
     if snapshot:
@@ -198,3 +198,20 @@ def test_subscription_can_be_made_while_the_server_is_down(app: Any, monkeypatch
     monkeypatch.setattr(app.recorder.datastore.db, "sequence", refuse)
     with app.recorder.subscribe(gt=last - 1) as subscription:
         assert next(subscription).id == last
+
+
+class FromZero(Tally):
+    INITIAL_VERSION = 0
+
+
+@pytest.mark.parametrize("kind", [Tally, FromZero])
+@pytest.mark.parametrize("trim", [False, True])
+def test_snapshot_may_cover_all_events(app: Any, kind: type[Tally], trim: bool) -> None:
+    tally = tally_at(app, 3, kind())
+    app.take_snapshot(tally.id)
+    if trim:
+        client(app).trim(f"{app.recorder.prefix}{tally.id}", keep=0)
+    else:
+        erase(app, tally, 0, 1, 2, 3)
+    assert app.repository.get(tally.id).version == 3
+    assert list(app.events.get(tally.id, gt=0)) == []

@@ -8,7 +8,6 @@ from itertools import islice, takewhile
 from typing import Any
 from uuid import UUID
 
-from eventsourcing.domain import Aggregate
 from eventsourcing.persistence import (
     AggregateRecorder,
     ApplicationRecorder,
@@ -80,7 +79,7 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
     def _up_to_end(self, stream: str, events: Iterable[Event], gt: int | None, lte: int | None) -> Iterator[Event]:
         """The events of a range, and then an error if its last ones are deleted. The library notices a gap only by the
         event behind it, and would take an earlier state of the aggregate for the one that was asked for."""
-        reached, end, offset = gt, None, Aggregate.INITIAL_VERSION
+        reached, end, offset = gt, None, 0  # without an event that tells, the lowest that the first version can be
         for e in events:
             if e.name != ERASED:
                 offset = e.metadata - e.version
@@ -90,8 +89,8 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
             if e.name != ERASED and (gt is None or end > gt):
                 reached = end
                 yield e
-        if self._snapshots or reached is None or (lte is not None and reached >= lte):
-            return
+        if self._snapshots or not reached or (lte is not None and reached >= lte):
+            return  # from 0 on, an aggregate that is deleted as a whole has no events
         if end is None and (first := self.datastore.db.first_version(stream)):
             end = first - 1 + offset
         if end is not None and end > reached:
