@@ -35,7 +35,7 @@ type reading struct {
 
 const (
 	aheadMax   = 1024 // no more is read while so many events are ready
-	aheadMin   = 16   // so many events a group may have in memory, whatever the others have
+	aheadMin   = 16   // so many events a group may have ready, whatever the others have in memory
 	eventBytes = 512  // what one takes there, with a stream of its own and its share of garbage
 	fetchMax   = 512
 	retryAfter = 300 * actor.Millisecond
@@ -51,7 +51,7 @@ func (d *Dealer) countQueued() {
 	d.queued = 0
 	for _, t := range d.tables {
 		if t.g != nil {
-			d.queued += t.g.Queued()
+			d.queued += t.g.Len()
 		}
 	}
 }
@@ -67,7 +67,10 @@ func (t *table) room() int {
 	if !t.consumed {
 		most /= 2
 	}
-	return min(room, max(most-t.queued, aheadMin-t.g.Queued(), 0))
+	// Only ready events count for the minimum: else one stream that is delayed, or with a consumer, would stop the
+	// others.
+	ready, _ := t.g.Ready()
+	return min(room, max(most-t.queued, aheadMin-ready, 0))
 }
 
 // hasReadAhead says whether waiting would bring the group no events that it can use.
@@ -185,9 +188,9 @@ func (t *table) offer(env *actor.Env) {
 			}
 			break
 		}
-		before := t.g.Queued()
+		before := t.g.Len()
 		t.g.Offer(ev)
-		t.queued += t.g.Queued() - before
+		t.queued += t.g.Len() - before
 		t.next[f.Source]++
 		*f, t.fetched = feed.FetchedEvent{}, t.fetched[1:]
 	}

@@ -9,6 +9,36 @@ import (
 	"sierradb/node/wire"
 )
 
+func (r *rig) appendTo(stream string) {
+	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
+		{ID: event.NewTransactionID(r.env.Rand), Stream: stream, Name: "e"},
+	}}}
+	if r.tell(replica.ID(0), event.AppendRequest, a); a.Err != nil {
+		r.Fatal(a.Err)
+	}
+}
+
+// TestRead_OneStreamStopsNoOtherWithoutMemory: the stream has a long backlog, and is with a consumer or delayed.
+func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
+	for _, delayed := range []bool{false, true} {
+		r := newRig(t)
+		r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: 1}))
+		for range 4 * aheadMin {
+			r.appendTo("s")
+		}
+		r.appendTo("other")
+		first := r.ask(dealing(1)).Answer.Dealt
+		if len(first) != 1 {
+			t.Fatalf("dealt %+v", first)
+		}
+		if fail := about(wire.OpFail, first[0]); delayed {
+			fail.Time = 1000 * timeout
+			r.ask(fail)
+		}
+		r.deal(3 + 4*aheadMin)
+	}
+}
+
 // TestRead_GroupsShareTheMemory: groups that are behind read ahead within the dealer's memory, those that only an
 // operator asks about leave half of it to the others, and each group gets all its events.
 func TestRead_GroupsShareTheMemory(t *testing.T) {
@@ -17,12 +47,7 @@ func TestRead_GroupsShareTheMemory(t *testing.T) {
 	d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: most * eventBytes})
 	r.start(ID(0), d)
 	for i := 3; i < events; i++ {
-		a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
-			{ID: event.NewTransactionID(r.env.Rand), Stream: fmt.Sprint("s", i), Name: "e"},
-		}}}
-		if r.tell(replica.ID(0), event.AppendRequest, a); a.Err != nil {
-			t.Fatal(a.Err)
-		}
+		r.appendTo(fmt.Sprint("s", i))
 	}
 	var all []*event.Group
 	for i := range groups {
@@ -40,7 +65,7 @@ func TestRead_GroupsShareTheMemory(t *testing.T) {
 	for _, r.group = range all {
 		for done := 0; done < events; {
 			a := r.ask(dealing(50)).Answer
-			if d.countQueued(); a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin {
+			if d.countQueued(); a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin+len(a.Dealt) {
 				t.Fatalf("after %d events, group %s gets %d, %v; %d are in memory", done, r.group.Name, len(a.Dealt), a.Err,
 					d.queued)
 			}

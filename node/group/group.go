@@ -91,8 +91,8 @@ func (g *Group) Head() event.Place { return g.head }
 // Ready returns how many events could be handed out now, and to how many consumers.
 func (g *Group) Ready() (events, streams int) { return g.waiting, g.ready.Len() }
 
-// Queued is how many events the group has in memory, but for the first one of each delayed stream.
-func (g *Group) Queued() int { return len(g.open) - g.delayed.Len() }
+// Len is how many open events the group has in memory.
+func (g *Group) Len() int { return len(g.open) }
 
 // Room is how many more events the group takes. Delayed streams give way: else one of them could stop all others.
 func (g *Group) Room() int {
