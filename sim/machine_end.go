@@ -17,6 +17,9 @@ import (
 
 // endProcess removes the process with its actors, connections and open files.
 func (m *machine) endProcess() {
+	for _, d := range m.remote {
+		d.hangUp()
+	}
 	m.process.End()
 	m.downSince = m.w.sched.Now()
 	for b := range m.damagedUntil {

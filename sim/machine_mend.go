@@ -81,6 +81,15 @@ type remoteDisk struct {
 	machine       *machine
 	rand          *actor.Rand
 	silent, flaky bool
+	opened        []vfs.File
+}
+
+// hangUp closes the files that the other machine has opened for a process, as it does when their connection ends.
+func (d *remoteDisk) hangUp() {
+	for _, f := range d.opened {
+		_ = f.Close() // most are closed already
+	}
+	d.opened = nil
 }
 
 // dial draws whether the other machine answers m this time.
@@ -111,6 +120,7 @@ func (d *remoteDisk) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
+	d.opened = append(d.opened, f)
 	return remoteFile{File: f, disk: d, name: name}, nil
 }
 
