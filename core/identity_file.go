@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"path"
 	"slices"
 
 	"sierradb/core/actor"
@@ -256,8 +257,8 @@ func (f *identityFile) refuseOrphanedBuckets() error {
 		return err
 	}
 	if slices.ContainsFunc(names, func(bucket string) bool {
-		inside, _ := f.fs.List("buckets/" + bucket) // an error leaves it at the report of damage
-		return slices.Contains(inside, "segments")
+		inside, _ := f.fs.List(path.Join("buckets", bucket)) // an error leaves it at the report of damage
+		return slices.Contains(inside, "segments/")
 	}) {
 		return errOriginal
 	}
