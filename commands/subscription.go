@@ -16,7 +16,6 @@ type subscription struct {
 	s       *Session
 	id      uuid.UUID
 	request event.Subscription // what the store delivers, and from where
-	single  bool               // the cursor is the event's version or sequence; otherwise it counts events
 	window  uint64             // most events that are not acknowledged, 0: no limit
 
 	positionMax int    // most bytes of a position; 0: pushes have none
@@ -28,6 +27,7 @@ type subscription struct {
 
 	epoch      uint64 // subscriptions.epoch when the command was run
 	index      int    // in subscriptions.list
+	single     bool   // the cursor is the event's version or sequence; otherwise it counts events
 	windowFull bool   // paused until the client acknowledges events
 	blocked    bool   // in subscriptions.blocked
 }
