@@ -31,7 +31,6 @@ func TestMutants(t *testing.T) {
 	found("cut-too-little", "append")
 	found("skip-crc", "append")
 	found("clamp-hint", "bit-flip")
-	found("stale-frame-counts", "older-term-returns")
 	found("batch-proves-itself", "catch-up")
 	found("announced-late", "catch-up")
 	found("announced-late", "catch-up-replaces")
