@@ -75,10 +75,13 @@ type delay struct {
 	idle   int // ticks without a request
 }
 
-// measure is called with each tick. A request that was given up hands its time on to the next one: else a short
-// time-out would hide that the leader answers nothing.
+// measure is called with each tick. A request that was given up hands its time on to the next one, and the client's
+// pause between them counts, too: else a short time-out would hide that the leader answers nothing.
 func (d *delay) measure(number uint64, u *Unserved) int {
 	if d.idle++; number != 0 {
+		if d.ticks > 0 {
+			d.ticks += d.idle - 1
+		}
 		d.ticks, d.idle = d.ticks+1, 0
 	}
 	if u.since == 0 && (d.number != number || number == 0) || d.idle > roundTripTicks {

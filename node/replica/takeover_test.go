@@ -195,25 +195,34 @@ func TestLookup_LateAnswer(t *testing.T) {
 	t.Error("the read is never answered")
 }
 
-// TestDelay_SurvivesTimeouts: requests that time out one after the other must add up to the wait for a takeover.
+// TestDelay_SurvivesTimeouts: requests that time out one after the other must add up to the wait for a takeover, with
+// the pauses between them.
 func TestDelay_SurvivesTimeouts(t *testing.T) {
-	f := func(givenUp bool, want int) {
+	f := func(givenUp bool, pause, want int) {
 		t.Helper()
 		var d delay
 		var u Unserved
 		got := 0
-		for tick := range 60 {
-			if givenUp && tick == 10 {
+		for number := range uint64(6) {
+			for range pause {
+				d.measure(0, &u)
+			}
+			for range 10 {
+				got = d.measure(1+number, &u)
+			}
+			if givenUp {
 				u.since = actor.Second
 			}
-			got = d.measure(uint64(1+tick/10), &u)
 		}
 		if got != want {
-			t.Errorf("requests are given up: %t; the delay is %d ticks, expected %d", givenUp, got, want)
+			t.Errorf("given up: %t, pauses of %d ticks: the delay is %d ticks, expected %d", givenUp, pause, got, want)
 		}
 	}
-	f(true, 59)
-	f(false, 9) // each request is answered
+	f(true, 0, 59)
+	f(true, 4, 79)
+	f(true, roundTripTicks+1, 10) // the leader may have been well meanwhile
+	f(false, 0, 9)                // each request is answered
+	f(false, 4, 9)
 }
 
 // TestTakeover_WhileMembersChange: the leader may fail in the middle of a change, and then those who leave have a say.
