@@ -24,6 +24,24 @@ type mender struct {
 	left    []inspect.Damage
 	state   *inspect.Damage // raft.state is damaged
 	frail   []string        // packed segments of whose tables one is damaged
+	segment uint64          // that is being read
+	read    []stretch
+	spared  []stretch // entries in wrong places, which the frames of the copy would displace
+}
+
+// stretch is a range of entries that can be read in one segment.
+type stretch struct{ segment, first, last uint64 }
+
+// lacks says whether one of these entries is missing after the repair.
+func (m *mender) lacks(s stretch) bool {
+	return slices.ContainsFunc(m.left, func(d inspect.Damage) bool {
+		return d.Missing() > 0 && d.First <= s.last && s.first <= d.Last
+	})
+}
+
+// isSpared says whether the frames that are missing at d may belong where spared entries stand.
+func (m *mender) isSpared(d *inspect.Damage) bool {
+	return slices.ContainsFunc(m.spared, func(s stretch) bool { return d.Next == s.segment && d.Last+1 == s.first })
 }
 
 // place is where the log stops, and the last entry that is missing there.
@@ -35,7 +53,7 @@ type place struct {
 
 // Segment implements [inspect.Visitor].
 func (m *mender) Segment(s *inspect.Segment) error {
-	if s.Packed == nil {
+	if m.segment = s.Number; s.Packed == nil {
 		return nil
 	}
 	whole, err := s.Packed.IsWhole()
@@ -57,6 +75,11 @@ func (m *mender) unpackFrail() {
 
 // Frame implements [inspect.Visitor].
 func (m *mender) Frame(_ int64, f *segment.Frame) error {
+	if n, index := len(m.read), f.Entry.Index; n > 0 && m.read[n-1].segment == m.segment && m.read[n-1].last+1 == index {
+		m.read[n-1].last = index
+	} else {
+		m.read = append(m.read, stretch{m.segment, index, index})
+	}
 	m.Format = max(m.Format, segment.FormatOf(f.Entry))
 	m.passed(f.Size)
 	return nil
@@ -87,7 +110,9 @@ func (m *mender) Damage(d *inspect.Damage) error {
 			how = howFlipped
 		}
 	}
-	if how == "" && m.o.From != nil {
+	if how == "" && m.isSpared(d) {
+		d.Reason += "; the copy is not used here: later entries stand in this place, and would be lost"
+	} else if how == "" && m.o.From != nil {
 		if ok, err := m.fromCopy(d, &a); err != nil {
 			return err
 		} else if how = "from the copy"; !ok {

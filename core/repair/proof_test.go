@@ -149,6 +149,51 @@ func TestRepair_Misplaced(t *testing.T) {
 	}
 }
 
+// TestRepair_KeepsMisplaced: the disk has written the last entries of a segment over its first ones, and the log goes
+// on with them there. A backup that has only the first ones must not take their place.
+func TestRepair_KeepsMisplaced(t *testing.T) {
+	s, err := storetest.New(1, 1, 4)
+	if err == nil {
+		err = errors.Join(s.Append(4, 300), s.SaveCommits())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	old := copyOf(t, s.FS)
+	if err := errors.Join(s.Append(40, 300), s.SaveCommits(), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	id, _, err := core.ReadIdentity(s.FS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data, err := s.FS.ReadFile(first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var at []int64 // of the frames, from entry 1 on
+	for off := int64(segment.HeaderSize); off < int64(len(data)); off += segment.FrameAlign {
+		if f, err := segment.DecodeFrame(segment.Seed(id.Salt, 0, 1), data[off:]); err == nil && f.Entry.Index > 0 {
+			at = append(at, off)
+		}
+	}
+	moved := data[at[len(at)-3]:]
+	f := func(to int64) {
+		t.Helper()
+		fs := s.FS.Clone()
+		if err := errors.Join(fs.Corrupt(first, 0, make([]byte, len(data))), fs.Corrupt(first, to, moved),
+			fs.FlipBit(second, 200, 0)); err != nil {
+			t.Fatal(err)
+		}
+		p := apply(t, fs, old)
+		if len(p.Left) != 1 || p.Left[0].Last != uint64(len(at)-3) || len(p.Actions) != 1 || p.Actions[0].File != second {
+			t.Errorf("entries %d to %d at %d: %+v, left %+v", len(at)-2, len(at), to, p.Actions, p.Left)
+		}
+	}
+	f(at[1])     // the first of them would stand right behind the mended entry, where no start looks for it
+	f(at[1] + 8) // there would be no room for the missing entries before it
+}
+
 // TestRepair_WrittenWrong: what was written wrong has a right checksum, in the backup, too. It
 // can't be repaired, and that ends.
 func TestRepair_WrittenWrong(t *testing.T) {

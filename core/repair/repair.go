@@ -140,7 +140,8 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			return err
 		}
 	}
-	tried := make(map[place]bool)
+	tried, actions, format := make(map[place]bool), len(p.Actions), p.Format
+	var readable, spared []stretch
 	for first := true; ; first = false {
 		log, err := inspect.Open(p.view, p.identity, b)
 		if err != nil {
@@ -150,16 +151,25 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 		if p.source.Node == p.identity.Node && !p.isCut[b] && h == inspect.CopyWhole {
 			log.Commit = max(log.Commit, source.Commit) // what was committed when the copy was made must still be there
 		}
-		m := &mender{Plan: p, bucket: b, source: source, tried: tried}
+		m := &mender{Plan: p, bucket: b, source: source, tried: tried, spared: spared}
 		if err := log.Walk(m); err != nil {
 			return err
 		}
 		if _, p.LastTerm, _ = log.Last(); first {
-			p.OwnTerm = p.LastTerm
+			p.OwnTerm, readable = p.LastTerm, m.read
 		}
 		if p.Commit = log.Commit; m.mended {
 			continue // what is right again may help with the rest
 		}
+		if i := slices.IndexFunc(readable, m.lacks); i >= 0 && !p.o.Peer { // a peer has these entries, too
+			// They stood in a wrong place, which the copy has filled. The repair begins again and leaves that alone.
+			spared, readable = append(spared, readable[i]), slices.Delete(readable, i, i+1)
+			p.Actions, p.Format = p.Actions[:actions], format
+			p.view.undo(log.Dir)
+			clear(tried)
+			continue
+		}
+		readable = nil // an accepted loss is not undone
 		if p.o.AcceptLoss {
 			if accepted, err := p.acceptLoss(b, log, m.left); err != nil {
 				return err

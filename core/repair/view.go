@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"path"
 	"slices"
 
 	"sierradb/vfs"
@@ -41,6 +43,11 @@ func (v *view) replace(name string, p piece, cut bool) {
 
 // discard leaves out a file.
 func (v *view) discard(name string) { v.mended(name).discarded = true }
+
+// undo takes back all changes to the files of a directory.
+func (v *view) undo(dir string) {
+	maps.DeleteFunc(v.files, func(name string, _ *mended) bool { return path.Dir(name) == dir })
+}
 
 func (v *view) mended(name string) *mended {
 	m := v.files[name]
