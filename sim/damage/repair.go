@@ -106,7 +106,8 @@ func (d *Disk) NoteRepair() {
 			continue
 		}
 		if !state && !c.restored(d.ReadFile) { // a part of it: the backup did not have the rest
-			if err := d.restoreRest(c); err != nil {
+			// If the node has gone on without the right bytes, it may have cut off the rest, or use frames that stand there.
+			if c.superseded && d.logEnd(d.Files(c.bucket)).entry < c.hitLast || d.restoreRest(c) != nil {
 				continue
 			}
 		}
