@@ -27,7 +27,7 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 		return violated("D4 linearizable", "%v", err), 0
 	}
 	for i, p := range parts {
-		if w.hasGap(w.model.partitions[i]) || !w.readBackDone {
+		if w.hasGap(w.model.partitions[i]) || w.readBackFrom == 0 {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
 			r.Counters.Add("partitions that porcupine can't judge", 1)
@@ -54,7 +54,7 @@ func (w *World) hasGap(p *partitionLog) bool {
 }
 
 // plainHistory is what clients asked and were answered, without anything that the world
-// or the model knows besides, but for which of several variants landed.
+// or the model knows besides, but for which of several variants landed, and the events that the read-back can't show.
 func (w *World) plainHistory() *linear.History {
 	h := &linear.History{Partitions: w.knobs.Partitions}
 	for _, p := range w.model.partitions {
@@ -89,7 +89,7 @@ func (w *World) plainHistory() *linear.History {
 	}
 	for _, p := range w.model.partitions {
 		for _, r := range p.records {
-			if r.isDeleted() {
+			if r.isDeleted() || r.Tick >= w.readBackFrom {
 				h.Others = append(h.Others, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
 					Sequence: uint64(r.Sequence), Version: uint64(r.Version)})
 			}

@@ -24,7 +24,7 @@ type history struct {
 
 func newHistory(t *testing.T) *history {
 	m := newHandmade(t)
-	m.w.readBackDone = true
+	m.w.readBackFrom = 25
 	s := &history{handmade: m, one: m.wants("a:empty"), two: m.wants("a:0", "b", "b:0"), lost: m.wants("c")}
 	s.ackOne, s.ackTwo = m.attempt(1, 3, s.one), m.attempt(4, 8, s.two)
 	m.attempt(4, 20, s.lost)
@@ -104,6 +104,15 @@ func TestCheck_Linear(t *testing.T) {
 		first, second := s.one.Landed[0], s.two.Landed
 		s.late.Reply = page(false, first, second[0], second[1], second[2])
 	}, "")
+	counted := func(readBackFrom uint64) func(*history) { // EPSEQ counts the unknown append, and no scan shows it
+		return func(s *history) {
+			s.w.readBackFrom, s.late.Call, s.late.Return = readBackFrom, 13, 14
+			s.late.Reply = page(false, s.one.Landed[0], s.two.Landed[0], s.two.Landed[1], s.two.Landed[2])
+			s.last.Call, s.last.Return, s.last.Reply = 30, 31, number(4)
+		}
+	}
+	f("an append lands during the read-back", counted(13), "")
+	f("the read-back misses an earlier append", counted(25), bad)
 	f("a refusal just before the change", func(s *history) {
 		s.setReply(s.refused, wrongVersion("a", "empty", "0"))
 		s.refused.Call, s.refused.Return = 1, 2

@@ -103,11 +103,7 @@ func (w *World) readBack() bool {
 		return false
 	}
 	c := w.addClient(w.anyMachine().index)
-	if !w.beyondRepair && !w.demandService(w.machines[c.at:c.at+1]) || !w.readEverything(c) {
-		return false
-	}
-	w.readBackDone = true
-	return w.checkFiles()
+	return (w.beyondRepair || w.demandService(w.machines[c.at:c.at+1])) && w.readEverything(c) && w.checkFiles()
 }
 
 // checkFiles compares the logs of all nodes with each other, and the indexes with the logs: those of all nodes in a run
@@ -136,6 +132,7 @@ func (w *World) readEverything(c *Client) bool {
 		c.queue = slices.Clone(queue)
 		return w.runClient(c, "D8 liveness", "reading everything back does not end")
 	}
+	w.readBackFrom = w.model.tick
 	var scans, gets []*Request
 	for _, req := range c.gen.readBack() {
 		if req.Selection.Kind == event.GetEvent {

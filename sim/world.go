@@ -47,7 +47,7 @@ type World struct {
 	checks, peaks Counters
 	violation     *Violation
 	unchecked     map[string]bool // properties that are switched off
-	readBackDone  bool            // the last phase has read everything
+	readBackFrom  uint64          // the tick at which the last read-back began; 0: none has
 	strict        bool            // the run is within the fault model, and may lose nothing: see plan.Plan.Strict
 	beyondRepair  bool            // damage to the only copy of a bucket stays
 	stack         []byte
@@ -164,7 +164,7 @@ func (w *World) run() {
 	if !w.over() && w.demandLiveness() && w.healAll() && w.readBack() && w.knobs.Drills {
 		w.drill()
 	}
-	if !w.readBackDone {
+	if w.readBackFrom == 0 {
 		w.violate(violated("liveness", "the run has ended before all was read back, and no check has failed"))
 	}
 }
@@ -249,7 +249,7 @@ func (w *World) result() *Result {
 	w.counters.Add("steps", w.sched.Steps())
 	w.checkedTimes("D7 no panic", w.sched.Steps())
 	w.checked("liveness")
-	if w.readBackDone && !w.over() {
+	if w.readBackFrom > 0 && !w.over() {
 		w.counters.Add(CheckedToTheEnd, 1)
 	}
 	return &Result{Seed: w.plan.Seed, Hash: t.Hash(), Checkpoints: t.Checkpoints(), Records: t.Count(),

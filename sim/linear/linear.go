@@ -1,7 +1,7 @@
 // Package linear gives a second opinion on a run: porcupine decides for each
 // partition whether some order of all requests explains all answers. It knows the
 // requests, their answers and their times, and which variant of an append landed;
-// of the node's log it knows nothing else, but where the events stood that are deleted.
+// of the node's log it knows nothing else, but the places of [History.Others].
 //
 // Appends return their position, and at the end of a run everything is read back, so
 // what clients saw tells the order of a partition (the idea of Elle: recover the order
@@ -35,8 +35,8 @@ type History struct {
 	// that share the names the one that is in the log, else any.
 	Landed []*Append
 	Reads  []*Request // that were answered without an error
-	// Others has the events that were deleted, with the names and places that they had, and those that only reads beside
-	// deleted ones have shown.
+	// Others has the events that the read-back may not show: deleted ones, with the names and places that they had, those
+	// that only reads beside deleted ones have shown, and those that became visible after it began.
 	Others []Event
 }
 
