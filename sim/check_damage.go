@@ -17,9 +17,9 @@ func (m *machine) checkDamageReport(bucket int, err error) *Violation {
 	if m.failuresExplainStart(bucket) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace) {
 		return nil
 	}
-	// A repair that has removed the damaged file and then found the disk full leaves the bucket damaged until the next
-	// one.
-	if (m.spaceShort || m.halfMended[bucket]) && m.disk.WasCorrupt(bucket) && !m.disk.IsCorrupt(bucket) {
+	// A node of a cluster that has removed the damaged file and then found its disk full has not yet mended the bucket.
+	if (m.spaceShort || m.halfMended[bucket]) && len(m.w.machines) > 1 && m.disk.WasCorrupt(bucket) &&
+		!m.disk.IsCorrupt(bucket) {
 		m.halfMended[bucket] = true
 		return nil
 	}

@@ -148,8 +148,8 @@ func (w *World) subscriptionsDone() bool {
 	return true
 }
 
-// isOperators says whether a request is about the cluster. An operator repeats it for as long as a move is held up.
-func isOperators(req *Request) bool { return req.Workload != nil && req.Workload.Name == "ECLUSTER" }
+// isOperators says whether a request changes the cluster. An operator repeats it for as long as a move is held up.
+func isOperators(req *Request) bool { return req.Workload == changeWork }
 
 // finishSubscriptions waits until all subscriptions have got everything. Each event may
 // need an acknowledgement first. With strict it is a violation if some are not done in

@@ -323,6 +323,8 @@ func (m *machine) checkRecovered(i int) (damaged int) {
 		w.recorder.damaged(m, i, err)
 		m.logf("bucket %d is not served: %v", i, err)
 		w.violate(m.checkDamageReport(i, err))
+	} else {
+		delete(m.halfMended, i)
 	}
 	w.violate(m.checkVote(i))
 	if w.violate(m.checkHoles(i)); m.hasHoles(i) {
