@@ -1,6 +1,7 @@
 package node
 
 import (
+	"errors"
 	"testing"
 
 	"sierradb/core"
@@ -8,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
+	"sierradb/core/storetest"
 	"sierradb/vfs"
 )
 
@@ -54,6 +56,51 @@ func TestMend_AcceptLoss(t *testing.T) {
 	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-21) || b.HardState().Vote == 0 {
 		t.Errorf("the log ends at %d of %d, state %+v", b.LastIndex(), last, b.HardState())
 	}
+}
+
+// TestMend_LastCopy: ECLUSTER RECOVER has left a bucket one copy, which has lost the end of its log. That waits like
+// one with silent peers, since only then can an operator accept the loss. Other copies without peers are not mended.
+func TestMend_LastCopy(t *testing.T) {
+	f := func(what string, shared bool, lost int, waits bool) {
+		t.Helper()
+		c, err := storetest.NewCluster(1, []int{0})
+		if err != nil {
+			t.Fatal(err)
+		}
+		own, last := c.Nodes[0], len(c.Logs[0])
+		if err := errors.Join(own.SaveCopy(0, core.Copy{ID: own.Copy(0).ID, Shared: shared}), own.Close()); err != nil {
+			t.Fatal(err)
+		}
+		m := mendable{disk: own.FS}
+		if m.id, _, err = core.ReadIdentity(own.FS); err != nil {
+			t.Fatal(err)
+		}
+		disk := m.lose(t, last-lost, last-lost)
+		s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 8, Rand: actor.NewRand(2), Owner: "a test"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		n := mending(s, disk, logged{t: t})
+		n.o = Options{Buckets: 1, Partitions: 8}.withDefaults()
+		n.maps.Set(s.Map())
+		if _, err := n.makeHomes(); err != nil || !n.mender.isDamaged(0) || (len(n.Mending()) > 0) != waits {
+			t.Fatalf("%s: buckets %v wait with the damage %v: %v", what, n.Mending(), n.mender.damage(0), err)
+		}
+		if !waits {
+			return
+		}
+		if again, err := n.tryToMend(0); !again || n.isUseful(0) {
+			t.Errorf("%s: it goes on before the loss is accepted: %v", what, err)
+		}
+		n.AcceptLoss(0)
+		if again, err := n.tryToMend(0); again || !n.isUseful(0) {
+			t.Errorf("%s: it waits after the loss is accepted: %v", what, err)
+		}
+	}
+	f("the end is lost", true, 0, true)
+	f("an entry in the middle is lost", true, 20, false)
+	f("the bucket never had another copy", false, 0, false)
 }
 
 // TestMend_HoleNeedsOthers: a replica that lacks an entry is not put to work as long as others are silent that may have
