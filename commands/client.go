@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"fmt"
 	"strings"
 
 	"sierradb/commands/resp3"
@@ -14,7 +15,7 @@ var Client = Module{
 		Usage: "ID | INFO | LIST | KILL <address> | KILL [ID <id>] [ADDR <address>] [USER <username>] " +
 			"[SKIPME YES] | GETNAME | " +
 			"SETNAME <name> | SETINFO LIB-NAME <name> | SETINFO LIB-VER <version> " +
-			"| NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
+			"| KEEP-SUBSCRIPTIONS ON|OFF | NO-EVICT ON|OFF | NO-TOUCH ON|OFF | REPLY ON",
 		Summary:   "Name the connection, or list and close connections.",
 		Group:     "connection",
 		Flags:     Connection,
@@ -29,6 +30,13 @@ var Client = Module{
 				"sub (its subscriptions) and user. A consumer also has lag: the events that its subscriptions have " +
 				"not delivered, or that it has not acknowledged although it uses WINDOW or EACK, " +
 				"and those behind the position of its last EREAD or EPREAD. Reads from a version or sequence have none.",
+			"INFO has the line of this connection, without lag, and with the other fields that libraries for Redis " +
+				"expect. These are bytes: qbuf of input that is not parsed yet, argv-mem of commands without a reply, " +
+				"obl of output that is not sent yet, omem of that and of replies that wait for earlier ones, and tot-mem " +
+				"of all of them. oll counts the earlier commands without a reply. psub and qbuf-free are always 0.",
+			"After KEEP-SUBSCRIPTIONS ON, new subscriptions of the connection wait while a bucket is unavailable, and " +
+				"then go on. By default they end with the push closed, so that the client can turn to another node. " +
+				"With LIB-NAME redis-rs they always wait: the client of the original SierraDB does not know that push.",
 			"KILL closes the connections to this node that match all that is given, but never its own. " +
 				"Their appends in flight may still be stored.",
 			"NO-EVICT and NO-TOUCH have no effect. REPLY OFF and REPLY SKIP are not " +
@@ -53,7 +61,9 @@ type client struct {
 }
 
 var (
-	clientSubs = Keywords{"ID", "INFO", "LIST", "KILL", "GETNAME", "SETNAME", "SETINFO", "NO-EVICT", "NO-TOUCH", "REPLY"}
+	clientSubs = Keywords{
+		"ID", "INFO", "LIST", "KILL", "GETNAME", "SETNAME", "SETINFO", "KEEP-SUBSCRIPTIONS", "NO-EVICT", "NO-TOUCH", "REPLY",
+	}
 	clientKeys = Keywords{"LIB-NAME", "LIB-VER"}
 	onOff      = Keywords{"ON", "OFF"}
 	onOnly     = Keywords{"ON"}
@@ -69,8 +79,8 @@ func (c *client) Parse(a *Args) error {
 	case "SETINFO":
 		c.key = a.Choice("attribute", clientKeys)
 		c.value = a.clientWord("value")
-	case "NO-EVICT", "NO-TOUCH":
-		a.Choice("switch", onOff)
+	case "KEEP-SUBSCRIPTIONS", "NO-EVICT", "NO-TOUCH":
+		c.value = a.Choice("switch", onOff)
 	case "REPLY":
 		a.Choice("mode", onOnly)
 	}
@@ -119,7 +129,7 @@ func (c *client) Run(call *Call) {
 		call.Int(int64(conn.ID))
 		return
 	case "INFO":
-		call.Bulk(append(appendClient(nil, call.s.describe(), call.Env().Now), '\n'))
+		call.Bulk(call.s.clientInfo())
 		return
 	case "LIST":
 		c.req.Kind = event.ListClients
@@ -140,9 +150,20 @@ func (c *client) Run(call *Call) {
 		conn.Name = strings.Clone(c.value)
 	case "SETINFO":
 		c.setInfo(call)
+	case "KEEP-SUBSCRIPTIONS":
+		conn.keepsSubscriptions = c.value == "ON"
 	}
 	c.value = ""
 	call.OK()
+}
+
+// clientInfo returns the reply to CLIENT INFO. redis-py 5.0 fails if one of the numbers is missing, and go-redis 9.0 if
+// there is a field that Redis does not have. multi is -1, as outside of MULTI, where alone this command runs.
+func (s *Session) clientInfo() []byte {
+	input, output := s.reader.Buffered(), s.unsent+s.heldBytes
+	return fmt.Appendf(appendClient(nil, s.describe(), s.env.Now),
+		" psub=0 multi=-1 qbuf=%d qbuf-free=0 argv-mem=%d obl=%d oll=%d omem=%d tot-mem=%d cmd=client|info\n",
+		input, s.bytes, s.unsent, s.outstanding()-1, output, input+s.bytes+output)
 }
 
 func (c *client) setInfo(call *Call) {

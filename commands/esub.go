@@ -66,8 +66,8 @@ var notesSubscription = []string{
 	"Send HELLO 3 first. In RESP2 events look like replies, so a connection with a subscription takes only ESUB, " +
 		"EPSUB, EACK, EUNSUB, " +
 		"PING, RESET and QUIT there; redis-cli may go on with any command.",
-	"After CLIENT SETINFO LIB-NAME redis-rs, an open subscription waits while a bucket is unavailable, and then goes " +
-		"on: the client of the original SierraDB does not know the push closed.",
+	"If a bucket stays unavailable, the node ends the subscription. After CLIENT KEEP-SUBSCRIPTIONS ON or CLIENT " +
+		"SETINFO LIB-NAME redis-rs, it waits instead, and goes on without a gap. Other buckets deliver meanwhile.",
 	"A subscription ends with EUNSUB, with RESET or when the connection is closed. If the node ends it, " +
 		"it sends the push closed with " +
 		"the id, the cursor of the next event, the reason, and what FROM goes on with: a position, " +

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -24,11 +25,12 @@ var InfoText = Module{
 		},
 		Notes: []string{
 			"The sections are Server, Clients, Persistence, Replication, Cluster, Keyspace, Store, " +
-				"Memory and those that the node adds. Each line is name:value. " +
+				"Memory, Stats and those that the node adds. Each line is name:value. " +
 				"The result is empty for a section that doesn't exist, such as INFO CACHE: there is no cache.",
 			"Server has uptime_in_seconds, and sierradb_mode: standalone, or cluster if there are several nodes. " +
 				"Clients has connected_clients and total_connections_received, the connections to this node now " +
-				"and since it started.",
+				"and since it started, and blocked_clients, those that have a read with BLOCK in progress. " +
+				"Stats has total_commands_processed, the commands that it has answered.",
 			"Store says how the node is doing now. copies counts the buckets of which it has a copy, and events " +
 				"is of those alone; it serves the others through other nodes. Each bucket is ok, " +
 				"full (no space on the disk: it can be read), " +
@@ -37,7 +39,7 @@ var InfoText = Module{
 				"partitions_damaged counts the partitions that take no appends, because events of theirs may be " +
 				"lost. buckets_mending counts the buckets that get damaged events from other nodes: meanwhile they are ok.",
 			"Memory says how much memory may be lent to clients, how much is, and how many connections wait for " +
-				"some; the setting is limits.memory.",
+				"some; the setting is limits.memory. used_memory is what the Go runtime holds for the process, in bytes.",
 			"Replication is about the cluster as this node sees it: nodes and nodes_up; " +
 				"the buckets that this node leads, buckets_led, and buckets_without_leader; " +
 				"and how far the voting replica that lags most is behind its leader, in committed transactions " +
@@ -45,7 +47,8 @@ var InfoText = Module{
 				"caught_up is 1 if this node votes in all buckets that count on it, and has what the others had " +
 				"a moment ago. ECLUSTER has more.",
 			"redis_version, redis_mode, role and cluster_enabled are there for Redis clients: " +
-				"the node speaks the protocol of that Redis version and has no cluster commands.",
+				"the node speaks the protocol of that Redis version and has no cluster commands. " +
+				"redis-cli --stat shows 0 keys, since streams are none.",
 		},
 		Returns:  "Text.",
 		Examples: []string{"INFO", "INFO server"},
@@ -159,9 +162,13 @@ func infoSections(call *Call, survey *event.Query) []InfoSection {
 			{"clients_waiting_for_memory", strconv.Itoa(m.Waiting)},
 		}})
 	}
+	more := info.Sections
+	if store, ok := call.s.store.(interface{ Usage() []InfoSection }); ok { // programs implement Store without it
+		more = slices.Concat(more, store.Usage())
+	}
 	own := len(sections)
 next:
-	for _, added := range info.Sections {
+	for _, added := range more {
 		for i := range sections[:own] {
 			if strings.EqualFold(sections[i].Name, added.Name) {
 				sections[i].Fields = append(sections[i].Fields, added.Fields...)
@@ -223,9 +230,9 @@ func storeFields(buckets []event.BucketState, holes int) [][2]string {
 		state := b.Name()
 		count[state]++
 		if b.Err != nil {
-			trouble = append(trouble, [2]string{
-				"bucket" + strconv.Itoa(int(b.Bucket)), "state=" + state + ",reason=" + Coded(b.Err).line(),
-			})
+			// A comma begins the next name=value, and redis-py 5 fails on the whole reply if none follows.
+			reason := strings.ReplaceAll(Coded(b.Err).line(), ",", ";")
+			trouble = append(trouble, [2]string{"bucket" + strconv.Itoa(int(b.Bucket)), "state=" + state + ",reason=" + reason})
 		}
 	}
 	fields := [][2]string{

@@ -68,6 +68,8 @@ type Conn struct {
 	Multi      bool // MULTI was received: commands without the flag InMulti are refused
 	RedisCLI   bool // the client is redis-cli, which understands pushes in RESP2 too: see Session.recognise
 	ReadOnly   bool // READONLY was received: reads from a lagging replica are allowed
+
+	keepsSubscriptions bool // CLIENT KEEP-SUBSCRIPTIONS
 }
 
 // reset restores the state of a new connection.

@@ -176,7 +176,8 @@ func (c *subscribeCommand) run(call *Call, sources []event.Source, next []uint64
 	u := &subscription{s: s, single: c.single, window: c.window, epoch: s.subs.epoch}
 	u.id = newUUID(s)
 	u.request = event.Subscription{Sources: sources, Next: next, Behind: behind, Sink: u}
-	u.request.Waits = s.conn.LibName == originalLibrary // it ignores the push closed, and would wait for ever
+	// The original's client ignores the push closed, and would wait for ever.
+	u.request.Waits = s.conn.keepsSubscriptions || s.conn.LibName == originalLibrary
 	if behind != nil {
 		u.positionMax = s.positionMax(sources)
 	}

@@ -128,7 +128,7 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	hooks.meter, db.runner.meter = o.Meter, o.Meter
 	startup := Startup{
 		Rand: seed, LockOwner: lockOwner(), Boot: vfs.Boot(disk), Version: Version, Hooks: hooks,
-		Found: hooks.found, Maps: new(placement.Current),
+		Found: hooks.found, Maps: new(placement.Current), usage: &hooks.usage,
 	}
 	startup.Phase = func(name, detail string) {
 		db.report.Phases = append(db.report.Phases, Phase{Name: name, Took: time.Since(begin), Detail: detail})

@@ -22,7 +22,8 @@ import (
 type eventLogger struct {
 	actor.NoHooks
 	log     *slog.Logger
-	meter   Meter         // may be nil
+	meter   Meter // may be nil
+	usage   usage
 	removed chan struct{} // closed when a map says that this node is
 	remove  sync.Once
 	accepts chan struct{} // has a value once a bucket is added to accepted
@@ -66,6 +67,7 @@ func (j *eventLogger) Observe(fact any) {
 	switch f := fact.(type) {
 	case *event.Applied:
 	case *event.Served:
+		j.usage.commands.Add(1)
 		if j.meter != nil {
 			j.meter.Served(f)
 		}

@@ -54,6 +54,8 @@ type Startup struct {
 
 	// Phase is called at the end of each phase of start-up; nil: nobody wants to know.
 	Phase func(name, detail string)
+
+	usage *usage // nil: nothing is counted
 }
 
 // Node is an open store with its actors. It is not safe for concurrent use:
@@ -75,6 +77,7 @@ type Node struct {
 	damaged  []error                    // by bucket: why its copy could not be opened at the start
 	warnings []string                   // what recovery has put right
 	found    func() []event.DamageError // see Startup.Found
+	usage    *usage                     // see Startup.usage
 }
 
 // New recovers the store in fs and adds the actors of all buckets to host. A copy with
@@ -98,7 +101,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	startup.Phase("recover the store", recovered(store))
 	n := &Node{host: host, o: o, store: store, set: o.Commands, maps: cmp.Or(startup.Maps, new(placement.Current)),
 		found: startup.Found, mender: mender{fs: fs, store: store, filesOf: startup.filesOf(o.Node), hooks: startup.Hooks}}
-	n.routers = make(map[actor.ID]*router)
+	n.routers, n.usage = make(map[actor.ID]*router), startup.usage
 	n.maps.Set(store.Map())
 	homes, err := n.makeHomes()
 	if err != nil {
@@ -252,6 +255,9 @@ func (n *Node) session(address string) (actor.ID, *commands.Session) {
 	o := n.o.Session
 	o.Policy, o.Address = &n.policy, address
 	n.routers[id] = n.router()
+	if n.usage != nil {
+		return id, commands.NewSession(n.set, countingStore{n.routers[id]}, o)
+	}
 	return id, commands.NewSession(n.set, n.routers[id], o)
 }
 
@@ -262,6 +268,9 @@ func (n *Node) Disconnect(id actor.ID) {
 	n.host.Post(event.Reporter, actor.Event{From: id, Kind: event.SessionEnded})
 	r := n.routers[id]
 	delete(n.routers, id)
+	if r != nil && r.blocking > 0 {
+		n.usage.blocked.Add(-1)
+	}
 	for b := range n.o.Buckets {
 		n.host.Post(replica.ID(event.BucketID(b)), actor.Event{From: id, Kind: feed.SessionClosed})
 		if r != nil && r.groups != nil && r.groups.holds {

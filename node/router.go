@@ -37,6 +37,7 @@ type router struct {
 	timerAt       actor.Instant   // when the timer for all those fires, 0: it is not set
 	endingPage    bool            // the event that ends one of them is on its way
 	waitsCanceled bool            // no query waits for events any more
+	blocking      int32           // queries with Wait that are in progress, as countingStore counts them
 
 	groups *groupUse // nil until the session uses one
 }

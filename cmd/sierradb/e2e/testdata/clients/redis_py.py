@@ -11,6 +11,13 @@ PROTOCOL = int(sys.argv[1])
 client = redis.Redis(host="localhost", port=int(os.environ["PORT"]), protocol=PROTOCOL)
 assert client.ping() is True
 
+# redis-py 5.0 insists on these numbers; later versions take what is there.
+own = client.client_info()
+for name in "db", "sub", "psub", "multi", "qbuf", "qbuf-free", "obl", "argv-mem", "oll", "omem", "tot-mem":
+    assert isinstance(own[name], int), own
+assert client.info()["used_memory"] > 0
+assert client.command()["eappend"]["arity"] == -3
+
 
 def pairs(reply):
     """A map: RESP2 has none and sends keys and values by turns."""

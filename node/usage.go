@@ -1,0 +1,62 @@
+package node
+
+import (
+	"runtime/metrics"
+	"strconv"
+	"sync/atomic"
+
+	"sierradb/commands"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// usage counts over all sessions what tools for Redis read in INFO. Like the meter, it is outside of the actors, and
+// safe for concurrent use.
+type usage struct {
+	commands atomic.Uint64 // that were answered
+	blocked  atomic.Int64  // sessions that have a read with BLOCK in progress
+}
+
+// countingStore is the router of a session in a node that counts its usage.
+type countingStore struct{ *router }
+
+// Query implements [commands.Store].
+func (s countingStore) Query(env *actor.Env, q *event.Query) {
+	if q.Wait {
+		if s.blocking++; s.blocking == 1 {
+			s.node.usage.blocked.Add(1)
+		}
+	}
+	s.router.Query(env, q)
+}
+
+// Deliver implements [commands.Store].
+func (s countingStore) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event.Query) {
+	a, q := s.router.Deliver(env, ev)
+	if q != nil && q.Wait {
+		if s.blocking--; s.blocking == 0 {
+			s.node.usage.blocked.Add(-1)
+		}
+	}
+	return a, q
+}
+
+// Usage returns the fields that it adds to INFO.
+func (s countingStore) Usage() []commands.InfoSection {
+	field := func(section, name string, value uint64) commands.InfoSection {
+		return commands.InfoSection{Name: section, Fields: [][2]string{{name, strconv.FormatUint(value, 10)}}}
+	}
+	return []commands.InfoSection{
+		field("clients", "blocked_clients", uint64(s.node.usage.blocked.Load())),
+		field("memory", "used_memory", usedMemory()),
+		field("stats", "total_commands_processed", s.node.usage.commands.Load()),
+	}
+}
+
+// usedMemory returns what the Go runtime holds, in bytes, without the ballast, whose pages are never touched.
+func usedMemory() uint64 {
+	samples := []metrics.Sample{{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"}}
+	metrics.Read(samples)
+	held := samples[0].Value.Uint64() - samples[1].Value.Uint64()
+	return held - min(held, ballastSize)
+}
