@@ -84,6 +84,7 @@ func TestEventLine_Mistakes(t *testing.T) {
 		lineBegins + `,"time":"2026-03-01 14:30:00 CET"}`:      "line 1: time: expected a time since 1970",
 		lineBegins + `,"data":1,"Data" :2}`:                    `line 1: the field "Data" is given twice`,
 		lineBegins + `,"data":"cut \ud83d"}`:                   `line 1: "data" has half of a surrogate pair`,
+		lineBegins + `,"time":"20260230143000"}`:               "line 1: time: 20260230143000 looks like a date",
 		lineBegins + `,"key":"7"}`:                             "line 1: key: expected a UUID",
 		lineBegins + `,"data":"` + "\xe9" + `"}`:               "line 1: expected UTF-8",
 		lineBegins + "},":                                      "line 1: expected the end of the line",

@@ -76,7 +76,11 @@ func runImport(c *toolCall) (int, error) {
 		return 0, err
 	}
 	defer db.Close()
-	if err := c.checkImport(file); err != nil {
+	node, err := db.Hello(ctx)
+	if err != nil {
+		return 0, withLoginAdvice(err)
+	}
+	if err := c.checkImport(file, node.Partitions); err != nil {
 		return 0, fmt.Errorf("%s: %w; nothing was appended", name, err)
 	}
 	im := newImporter(db)
@@ -102,7 +106,7 @@ func runImport(c *toolCall) (int, error) {
 }
 
 // checkImport reads a file that can be read twice, and goes back to where it began.
-func (c *toolCall) checkImport(file *os.File) error {
+func (c *toolCall) checkImport(file *os.File, partitions int) error {
 	st, err := file.Stat()
 	if err != nil || !st.Mode().IsRegular() {
 		return err
@@ -113,7 +117,11 @@ func (c *toolCall) checkImport(file *os.File) error {
 	}
 	c.meter.name = "check"
 	c.meter.expect(st.Size() - start)
-	for _, err := range transactionsIn(&meteredReader{file, c.meter}) {
+	ids := newSeenIDs(partitions)
+	for g, err := range transactionsIn(&meteredReader{file, c.meter}) {
+		if err == nil {
+			err = ids.add(g)
+		}
 		if err != nil {
 			return err
 		}

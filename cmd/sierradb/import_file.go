@@ -6,13 +6,17 @@ import (
 	"compress/gzip"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"iter"
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
+
 	"sierradb/client"
 	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
 // lineMax is the longest line of an import, and the most bytes of a transaction.
@@ -86,6 +90,51 @@ func (g *lineGroup) add(e client.NewEvent, size int) error {
 			event.EventsMax, bytesText(lineMax))
 	}
 	g.events = append(g.events, e)
+	return nil
+}
+
+// seenIDs finds an id that a file has for two different events of a partition, which no node would store.
+type seenIDs struct {
+	partitions int
+	hash       maphash.Hash
+	first      map[partitionAndID]firstUse
+}
+
+type partitionAndID struct {
+	partition event.PartitionID
+	id        uuid.UUID
+}
+
+type firstUse struct {
+	line    int // at which its transaction begins
+	content uint64
+}
+
+// seenIDsMax is after how many events the ids are forgotten, so that a file of any size needs some 100 MB at most.
+const seenIDsMax = 1_000_000
+
+func newSeenIDs(partitions int) *seenIDs {
+	return &seenIDs{partitions: partitions, first: make(map[partitionAndID]firstUse)}
+}
+
+func (s *seenIDs) add(g *lineGroup) error {
+	if len(s.first) >= seenIDsMax {
+		clear(s.first)
+	}
+	for i := range g.events {
+		e := &g.events[i]
+		s.hash.Reset()
+		fmt.Fprint(&s.hash, e.Stream, "\x00", e.Name, "\x00", len(e.Payload), "\x00")
+		s.hash.Write(e.Payload)
+		s.hash.Write(e.Metadata)
+		key, use := partitionAndID{route.PartitionOf(e.PartitionKey, s.partitions), e.ID}, firstUse{g.line, s.hash.Sum64()}
+		if first, ok := s.first[key]; !ok {
+			s.first[key] = use
+		} else if first.content != use.content {
+			return fmt.Errorf("line %d: the id %s is that of another event, from line %d on: give each its own",
+				g.line, e.ID, first.line)
+		}
+	}
 	return nil
 }
 

@@ -108,7 +108,21 @@ func TestImport_IDForTwoEvents(t *testing.T) {
 	at(t)
 	addr, all := serving(t, node.Options{}), history(200)
 	a, b, c := all[0], all[97], all[194]
-	importLines(t, addr, []string{a, strings.Replace(a, `"n"`, `"m"`, 1), c}, exitError, "line 2: IDCONFLICT")
+	wrong := []string{a, strings.Replace(a, `"n"`, `"m"`, 1), c}
+	importLines(t, addr, wrong, exitError, "line 2: the id 01000000-0000-0000-0000-000000000000 is that of another event")
+	if got := exported(t, addr); len(got) > 0 {
+		t.Fatalf("the check of the file has let %q through", got)
+	}
+	// A pipe is not checked first.
+	db, err := client.New(client.Options{Addr: addr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	err = newImporter(db).importAll(t.Context(), transactionsIn(strings.NewReader(strings.Join(wrong, ""))))
+	if !errors.Is(err, client.ErrIDConflict) || !strings.HasPrefix(err.Error(), "line 2: ") {
+		t.Fatalf("got %v, expected IDCONFLICT in line 2", err)
+	}
 	importLines(t, addr, []string{a, b, c}, exitOK, "2 events appended and 1 already there")
 }
 

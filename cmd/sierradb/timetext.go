@@ -35,6 +35,9 @@ func parseTime(text string) (time.Time, error) {
 		if t, ok := compactDate(text); ok {
 			return t, nil
 		}
+		if n >= 19e12 && n < 21e12 { // beyond the year 2570 as milliseconds
+			return time.Time{}, fmt.Errorf("%s looks like a date, but is none since 1970", text)
+		}
 		return time.UnixMilli(n), nil
 	}
 	if t, err := time.Parse(time.RFC3339, text); err == nil && t.UnixMilli() >= 0 {
