@@ -1,10 +1,11 @@
 import { Connection, Nodes } from './connection.js';
 import { SierraError } from './errors.js';
-import { event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
+import { checkEvent, event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
 import { behind, narrowing, type Filter, type Following } from './follow.js';
 import * as forget from './forget.js';
 import { changes, parkedOf, positionOf, settings, stateOf, type Group, type GroupState, type Job } from './groups.js';
 import type { Login, Word } from './link.js';
+import { checkCallback, checkOptions } from './options.js';
 import { work, type Working } from './worker.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
@@ -29,7 +30,9 @@ export class SierraDB<E extends Events = Events> {
   readonly #shared: Connection;
   readonly #following = new Set<Connection>();
 
-  constructor(url = 'redis://localhost:9090', { patience = 30_000, ...login }: Login & { patience?: number | undefined } = {}) {
+  constructor(url = 'redis://localhost:9090', options: Login & { patience?: number | undefined } = {}) {
+    checkOptions('SierraDB', options, ['patience', 'user', 'password', 'tls', 'name']);
+    const { patience = 30_000, ...login } = options;
     this.#nodes = new Nodes(url, login);
     this.#patience = patience;
     this.#shared = new Connection(this.#nodes, patience);
@@ -37,6 +40,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** Appends an event and returns its version. Bytes are stored as they are, all else as JSON. */
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options: Options = {}): Promise<number> {
+    checkEvent('append', options ?? {}, []);
     const one = sent({ ...options, stream, name, data });
     return (await this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words], [one])).stream_version;
   }
@@ -60,6 +64,7 @@ export class SierraDB<E extends Events = Events> {
     if (events.length === 0) throw new TypeError('appendAll needs at least one event');
     const odd = events.findIndex(({ stream }, i) => i > 0 && keywords.includes(`${stream}`.toUpperCase()));
     if (odd > 0) throw new SierraError(`INVALIDARG stream ${events[odd]!.stream} can only be that of the first event`);
+    events.forEach((e, i) => checkEvent('appendAll', e, ['stream', 'name', 'data'], `events[${i}].`));
     const all = events.map((e, i) => sent(e, `events[${i}].`));
     const words = ['EMAPPEND', ...options, `{${events[0]?.stream}}`, ...all.flatMap((one) => one.words)];
     const reply: Committed = await this.#shared.ask(words, all);
@@ -68,7 +73,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** The events of a stream, from a version on, or back from it. */
-  async *read(stream: string, start?: number, { backwards = false } = {}): AsyncGenerator<Event<E>> {
+  async *read(stream: string, start?: number, options: { backwards?: boolean | undefined } = {}): AsyncGenerator<Event<E>> {
+    checkOptions('read', options, ['backwards']);
+    const { backwards = false } = options;
     let at: Word = start ?? (backwards ? '+' : '-');
     let count = backwards ? 1 : page; // often only the last event is wanted
     for (let more = true; more; count = Math.min(10 * count, page)) {
@@ -83,6 +90,8 @@ export class SierraDB<E extends Events = Events> {
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
   async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Filter = {}): AsyncGenerator<Event<E>> {
+    if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
+    checkOptions('readPartition', filter, ['prefix', 'events']);
     for (let more = true; more && start < stop; ) {
       const reply: Page = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
       for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
@@ -120,9 +129,9 @@ export class SierraDB<E extends Events = Events> {
    * Every event behind a position, then each new one, for ever: of all streams, of one, or of a partition. With `untilEnd`
    * the loop ends when it has had all. `signal` and `close` end it, too.
    */
-  follow(position?: string, { signal, ...what }: Following & { signal?: AbortSignal } = {}): AsyncGenerator<Event<E>> {
+  follow(position?: string, what: Following & { signal?: AbortSignal } = {}): AsyncGenerator<Event<E>> {
     const connection = new Connection(this.#nodes, what.untilEnd ? this.#patience : Infinity); // a read that waits holds up what comes behind it
-    const events = this.#follow(connection, position, what, signal);
+    const events = this.#follow(connection, position, what, what.signal);
     // Who leaves the loop does not wait for the next event.
     const leave = events.return.bind(events);
     events.return = (value: unknown) => {
@@ -133,6 +142,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#follow(connection: Connection, position: string | undefined, what: Following, signal?: AbortSignal): AsyncGenerator<Event<E>> {
+    checkOptions('follow', what, ['stream', 'partition', 'prefix', 'events', 'untilEnd', 'onPassed', 'signal']);
+    checkCallback('onPassed', what.onPassed);
+    if (what.stream && !(Number(what.partition ?? -1) < 0)) throw new TypeError('follow takes a stream or a partition, not both');
     const stop = () => connection.close(signal?.reason);
     if (this.#shared.closed) connection.close(closed());
     if (signal?.aborted) stop();
@@ -178,12 +190,14 @@ export class SierraDB<E extends Events = Events> {
    * Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
    * The position of a deletion is about its bucket only: ask for each.
    */
-  deleted(position: string, { now = false } = {}): Promise<forget.Deletion> {
-    return forget.deleted(this.#shared, position, now);
+  async deleted(position: string, options: { now?: boolean | undefined } = {}): Promise<forget.Deletion> {
+    checkOptions('deleted', options, ['now']);
+    return forget.deleted(this.#shared, position, options.now ?? false);
   }
 
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
+    checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
   }
 
@@ -219,6 +233,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** Changes settings of a group, which keeps its progress. */
   async updateGroup(group: string, what: Pick<Group, 'timeout' | 'tries'>): Promise<void> {
+    checkOptions('updateGroup', what, ['timeout', 'tries']);
     await this.#shared.ask(['EGROUP', 'UPDATE', group, ...changes(what)]);
   }
 

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Word } from './link.js';
+import { checkOptions } from './options.js';
 import { bytesOf, printable, valueOf } from './values.js';
 
 /** Names of events and what they hold: `{ ItemAdded: { sku: string }; Emptied: null }`. */
@@ -48,7 +49,6 @@ export type Sent = { id: string; expected: number | string; words: Word[] };
 
 /** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. `at` is where errors say that the event is. */
 export function sent(e: { stream: string; name: string; data?: unknown } & Options, at = ''): Sent {
-  checkNames(e, at);
   const id = e.id ?? randomUUID();
   const expected = 'expected' in e ? (e.expected ?? 'empty') : 'any';
   const words: Word[] = [e.stream, e.name, 'EVENT_ID', id, 'EXPECTED_VERSION', expected];
@@ -58,18 +58,17 @@ export function sent(e: { stream: string; name: string; data?: unknown } & Optio
   return { id, expected, words };
 }
 
-/** Without types, nobody would notice that an append is not checked, or is empty, because other clients have other names. */
-function checkNames(e: object, at: string): void {
-  const keys = Object.keys(e);
-  for (const [name, others] of [['expected', /^expected./], ['data', /^payload$/]] as const) {
-    const other = keys.find((key) => others.test(key));
-    if (other && !keys.includes(name)) throw new TypeError(`${at}${other} is not known: it is called ${name}`);
-  }
+const readFields: (keyof Event)[] = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more'];
+
+/** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
+export function checkEvent(call: string, e: object, fields: string[], at = ''): void {
+  const own = typeof e === 'object' && 'rawMetadata' in e ? readFields : [];
+  checkOptions(call, e, [...fields, 'expected', 'metadata', 'id', 'time', ...own], at);
 }
 
 export function milliseconds(time: Date | number): number {
   const ms = Math.floor(Number(time));
-  if (!Number.isFinite(ms)) throw new TypeError(`time is ${String(time)}, expected a Date or milliseconds since 1970`);
+  if (!Number.isFinite(ms) || (!time && time !== 0)) throw new TypeError(`time is ${String(time)}, expected a Date or milliseconds since 1970`);
   return ms;
 }
 

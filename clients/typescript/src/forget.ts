@@ -1,5 +1,6 @@
 /** The commands that delete, and their replies. Each may be sent twice: that ends as if only the second had been carried out. */
 import type { Word } from './link.js';
+import { checkOptions } from './options.js';
 
 /** The name of an event that has lost its content. */
 export const ERASED = '$erased';
@@ -24,8 +25,10 @@ export type Deletion = { done: boolean; waiting: { node: number; reason: string 
 
 type Asker = { ask<Reply>(words: Word[]): Promise<Reply> };
 
-export async function trim(node: Asker, stream: string, { keep, before }: Partial<Trim> = {}): Promise<Trimmed> {
+export async function trim(node: Asker, stream: string, what: Partial<Trim> = {}): Promise<Trimmed> {
+  const { keep, before } = what;
   if ((keep === undefined) === (before === undefined)) throw new TypeError('trim takes either { keep }, how many of the last events stay, or { before }, a version');
+  checkOptions('trim', what, ['keep', 'before']);
   const limit = keep === undefined ? ['MINVERSION', before!] : ['MAXLEN', keep];
   const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit]);
   return { firstVersion: reply.first_version, count: reply.trimmed, position: reply.position.toString() };

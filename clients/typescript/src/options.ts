@@ -1,0 +1,45 @@
+/** Checks of what programs without types pass. An option under a wrong name would change nothing, and nobody would notice. */
+
+// What other libraries call some options, and slips of the pen. To go on without such an option does the wrong thing.
+const mistakes: Record<string, RegExp> = {
+  backwards: /^(backward|reverse)$/,
+  data: /^payload$/,
+  events: /^(event|names|types)$/,
+  expected: /^expect/,
+  from: /^(start|position)$/,
+  partition: /^partitions$/,
+  prefix: /^prefixes$/,
+  stream: /^stream(s|_?id|_?name)$/i,
+  tls: /^(ssl|tls_?ca)$/i,
+  user: /^username$/,
+};
+
+const warned = new Set<string>();
+const warningsMax = 100; // names may come from data
+
+/**
+ * Throws a TypeError if a known option is given under another name. Other unknown names get a warning, once: an object may
+ * serve further purposes. `at` is where errors say that the object is.
+ */
+export function checkOptions(call: string, options: unknown, known: readonly string[], at = ''): void {
+  if (typeof options !== 'object' || options === null || Array.isArray(options)) throw new TypeError(`${call} takes { ${known.join(', ')} }, got ${kindOf(options)}`);
+  for (const key of Object.keys(options).filter((key) => !known.includes(key))) {
+    const plain = key.replaceAll('_', '').toLowerCase();
+    const meant = known.find((name) => name.toLowerCase() === plain || mistakes[name]?.test(key));
+    if (meant && !(meant in options)) throw new TypeError(`${at}${key} is not known: it is called ${meant}`);
+    const warning = `${call} ignores ${key}: it takes { ${known.join(', ')} }`;
+    if (warned.has(warning) || warned.size === warningsMax) continue;
+    warned.add(warning);
+    process.emitWarning(warning, 'SierraDBWarning');
+  }
+}
+
+/** A generator would return without having run. */
+export function checkCallback(name: string, callback: unknown): void {
+  if (callback === undefined || callback === null) return;
+  if (typeof callback !== 'function') throw new TypeError(`${name} must be a function, got ${kindOf(callback)}`);
+  if (Object.prototype.toString.call(callback).includes('Generator')) throw new TypeError(`${name} would return without having run: use no function*`);
+}
+
+// It does not quote the value, which may be a password.
+const kindOf = (value: unknown): string => (value === null ? 'null' : Array.isArray(value) ? 'an array' : `a value of type ${typeof value}`);
