@@ -45,10 +45,15 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   constructor(
     private readonly db: SierraDB,
     private readonly options: SierraDBEventStoreOptions,
-  ) {}
+  ) {
+    // Emmett's other stores run these with each append, and a read model would stay empty here.
+    const { projections, hooks } = (options ?? {}) as { projections?: unknown[]; hooks?: { onBeforeCommit?: unknown } };
+    if (projections?.length || hooks?.onBeforeCommit) throw new TypeError('there are no inline projections and no onBeforeCommit: follow the events with the client');
+  }
 
   /** `from` and `to` are inclusive, and the current version is that of the last event that was read. */
   async readStream<E extends Event, P extends Event = E>(streamName: string, read?: ReadStreamOptions<bigint, E, P>): Promise<ReadStreamResult<E, SierraDBReadEventMetadata>> {
+    checkExpected('readStream', read);
     const first = Math.max(Number(read?.from ?? 1n) - 1, 0);
     const end = Math.min(Number(read?.to ?? Infinity), first + Number(read?.maxCount ?? Infinity));
     const events: SierraDBReadEvent<P>[] = [];
@@ -70,6 +75,7 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   }
 
   async appendToStream<E extends Event, P extends Event = E>(streamName: string, events: E[], append?: AppendToStreamOptions<bigint, E, P>): Promise<SierraDBAppendResult> {
+    checkExpected('appendToStream', append);
     const expected = append?.expectedStreamVersion ?? NO_CONCURRENCY_CHECK;
     if (events.length === 0) {
       const current = BigInt(await this.length(streamName));
@@ -114,6 +120,14 @@ type Message = { type: string; data: unknown; metadata?: unknown };
 function recorded<E extends Event>(e: Message, streamName: string, messageId: string, version: number): SierraDBReadEvent<E> {
   const own = typeof e.metadata === 'object' ? e.metadata : {};
   return { ...e, kind: 'Event', metadata: { ...own, streamName, messageId, streamPosition: BigInt(version + 1) } } as SierraDBReadEvent<E>;
+}
+
+/** Without types, nobody would notice that a version is not checked. */
+function checkExpected(call: string, options: object | undefined): void {
+  if (options === undefined || options === null) return;
+  if (typeof options !== 'object' || (!('expectedStreamVersion' in options) && Object.keys(options).some((key) => /^expected/.test(key)))) {
+    throw new TypeError(`${call} takes the version to expect as { expectedStreamVersion }`);
+  }
 }
 
 function expectedOf(version: ExpectedStreamVersion): Expected {

@@ -90,3 +90,13 @@ test('a trimmed stream keeps its version', async () => {
   }
   assert.equal((await store.appendToStream('trimmed', added(8), { expectedStreamVersion: 3n })).nextExpectedStreamVersion, 4n);
 });
+
+test('options that would be ignored are refused', async () => {
+  for (const options of [{ projections: [{}] }, { hooks: { onBeforeCommit() {} } }]) assert.throws(() => getSierraDBEventStore(db, options as never), /no inline projections/);
+  getSierraDBEventStore(db, { projections: [] } as never);
+  for (const options of [{ expectedVersion: 3n }, 3n, STREAM_EXISTS]) {
+    await assert.rejects(store.appendToStream('unchecked', added(1), options as never), /expectedStreamVersion/);
+    await assert.rejects(store.readStream('unchecked', options as never), /expectedStreamVersion/);
+  }
+  assert.equal(await store.streamExists('unchecked'), false);
+});
