@@ -6,6 +6,7 @@ import pytest
 
 import sierradb
 import sierradb.asyncio
+from servers import Server
 from sierradb import New, reached, since
 
 NAMES = ["Placed", "Shop.Paid, Shop", "Sent", "Placed", "Sent"]
@@ -55,6 +56,17 @@ def test_on_passed_is_awaited(server):
             return [e.version async for e in db.follow(events=["Placed"], on_passed=store)]
 
     assert asyncio.run(main()) == [0, 0, 3, 3]
+
+
+def test_on_passed_has_to_run(server: Server) -> None:
+    fill(sierradb.SierraDB(server.url))
+
+    async def main() -> None:
+        async with sierradb.asyncio.SierraDB(server.url) as db:
+            with pytest.raises(TypeError, match="on_passed has returned a generator"):
+                await anext(db.follow(events=["Lost"], until_end=True, on_passed=lambda at: (c for c in at)))
+
+    asyncio.run(main())
 
 
 def test_read_partition(server):

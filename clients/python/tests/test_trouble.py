@@ -4,6 +4,7 @@ import asyncio
 import json
 import signal
 import socket
+import ssl
 import threading
 import time
 from collections.abc import Callable
@@ -187,6 +188,8 @@ def test_wrong_arguments(client: Any) -> None:
     db = client(node.address)
     with pytest.raises(TypeError, match="url is a list, expected a text with commas"):
         client([node.address])
+    with pytest.raises(TypeError, match="tls is a SSLContext, expected True"):
+        client(node.address, tls=ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
     for events, expected in (
         ([{"stream": "a", "name": "B"}], r"events\[0\] is a dict, expected New"),
         (New("a", "B"), r"append_all\(\[New"),

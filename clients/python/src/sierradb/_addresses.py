@@ -22,6 +22,8 @@ def nodes(
     """A URL for redis-py of each node. What the first address has before its host holds for all, and so do options."""
     if not isinstance(typed, str):
         raise TypeError(f"url is a {type(typed).__name__}, expected a text with commas between the nodes: 'db1, db2'")
+    if not isinstance(tls, int | str | None):  # of an SSLContext, only that it is true would count
+        raise TypeError(f"tls is a {type(tls).__name__}, expected True: give an authority's file as tls_ca")
     # The password may have commas in it.
     first = re.match(r"\s*(\w+://)?([^/?\s]*@)?", typed)
     assert first  # it matches anything

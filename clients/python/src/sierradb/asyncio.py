@@ -284,8 +284,9 @@ class SierraDB:
             async for e in self._drive(steps, own):
                 if not isinstance(e, _follow.Passed):
                     yield e
-                elif on_passed and inspect.isawaitable(storing := on_passed(e.position)):
-                    await storing
+                elif on_passed:
+                    result = on_passed(e.position)
+                    refuse_unfinished("on_passed", await result if inspect.isawaitable(result) else result)
         finally:
             self._following.difference_update(own)
             for node in own:
