@@ -12,7 +12,8 @@ func (s Selection) Prefix(prefix string) Selection {
 	return s.narrowed()
 }
 
-// Events is [Selection.Prefix] for the events that have one of some names. A selection may have both.
+// Events is [Selection.Prefix] for the events that have one of some names. A selection may have both; a second
+// call of either replaces the first.
 func (s Selection) Events(names ...string) Selection {
 	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return name == "" || name[0] == ',' }) {
 		s.err = &Error{Code: "INVALIDARG", Text: "no name of events to follow, or one that is empty or begins with a comma"}

@@ -10,7 +10,7 @@ import (
 
 // ScanOptions say which events a scan returns. The zero value means all.
 type ScanOptions struct {
-	PartitionKey uuid.UUID // that the stream's events were appended with, if any
+	PartitionKey uuid.UUID // that the stream's events were appended with, if any; a partition is read with all keys
 	From         uint64    // the first version or sequence
 	Before       uint64    // the version or sequence after the last one; 0: no end
 	Limit        int       // maximum number of events; 0: no limit
