@@ -57,7 +57,30 @@ func (a *Args) Fail(err *Error) {
 
 // badUsage records a SYNTAX error, with the command's usage appended.
 func (a *Args) badUsage(format string, args ...any) {
-	a.Fail(Errorf(Syntax, "%s; usage: %s", fmt.Sprintf(format, args...), a.spec.usageLine()))
+	a.Fail(Errorf(Syntax, "%s; usage: %s", fmt.Sprintf(format, args...), a.usage()))
+}
+
+// usage returns the command's usage, or only that of its subcommand once that is read.
+func (a *Args) usage() string {
+	var forms []string
+	depth, start, all := 0, 0, a.spec.Usage+" | "
+	for i := 0; i < len(all) && a.next > 0; i++ {
+		switch {
+		case all[i] == '[' || all[i] == '(':
+			depth++
+		case all[i] == ']' || all[i] == ')':
+			depth--
+		case depth == 0 && strings.HasPrefix(all[i:], " | "):
+			if sub, _, _ := strings.Cut(all[start:i], " "); isWord(a.words[0], sub) {
+				forms = append(forms, all[start:i])
+			}
+			start = i + len(" | ")
+		}
+	}
+	if forms == nil {
+		return a.spec.usageLine()
+	}
+	return a.spec.Name + " " + strings.Join(forms, " | ")
 }
 
 // invalid records an INVALIDARG error for the argument that errors call name.

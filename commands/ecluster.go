@@ -41,8 +41,8 @@ var ECluster = Module{
 				"goes on from its best copy: acknowledged events may be lost, and acknowledged deletions undone. The reply " +
 				"names those buckets. All other nodes must be up. " +
 				"Without nodes, it is for buckets whose majority was replaced at the same time.",
-			"UPGRADE raises the store to format 3 and deletes nothing: see [forgetting.md](forgetting.md#format-3). " +
-				"Older programs can't open it any more.",
+			"UPGRADE raises the store to the newest format that all nodes read, 3 or 5, and deletes nothing: see " +
+				"[forgetting.md](forgetting.md#format-3). Older programs can't open it any more.",
 			"ACCEPT-CLOCK and REWIND say that the clock is right, so check it first: events that are too old by it are " +
 				"deleted. ACCEPT-CLOCK lets retention by age go on after the clock has jumped ahead, or after a long stop. " +
 				"REWIND sets commit times that are ahead of the clock back to it, and raises the store to format 5 if there " +
@@ -103,7 +103,7 @@ var clusterRecords = map[string]struct {
 	kind event.DeletionKind
 	what string
 }{
-	"UPGRADE":      {event.RaiseFormat, "format 3"},
+	"UPGRADE":      {event.RaiseFormat, "the newest format that all nodes read"},
 	"ACCEPT-CLOCK": {event.AcceptClock, "retention goes by the present clock"},
 	"REWIND":       {event.RewindTimes, "commit times are set back to the present clock"},
 }

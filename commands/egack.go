@@ -22,7 +22,8 @@ var EGAck = Module{
 		},
 		Notes: []string{
 			"A receipt counts for the earlier events of its stream in the same reply, too. One that comes after the event " +
-				"was taken back counts for that event only. Any connection to any node may send it, and may repeat it.",
+				"was taken back counts for that event only, and removes it from the parked ones. " +
+				"Any connection to any node may send it, and may repeat it.",
 			"The consumer has the group's TIMEOUT again for the later events of that stream.",
 			"Acknowledgements are stored once a second. If a bucket's leader changes before that, the events come again.",
 		},
@@ -37,7 +38,7 @@ var EGAck = Module{
 var EGFail = Module{
 	Spec: Spec{
 		Name:    "EGFAIL",
-		Usage:   "<group> <receipt> [DELAY <milliseconds> | PARK]",
+		Usage:   "<group> <receipt> [DELAY <milliseconds> | PARK] [REASON <text>]",
 		Summary: "Give an event back to its group, to be tried again or parked.",
 		Group:   "group",
 		Flags:   Write,
@@ -48,16 +49,19 @@ var EGFail = Module{
 			{Name: "milliseconds", Token: "DELAY", Type: "integer", Optional: true,
 				About: "how long the event and its stream wait; 0 by default"},
 			{Name: "park", Token: "PARK", Type: "pure-token", Optional: true, About: "park it, whatever tries are left"},
+			{Name: "text", Token: "REASON", Type: "string", Optional: true,
+				About: "what went wrong; the first 1024 bytes are stored if this failure parks the event"},
 		},
 		Notes: []string{
-			"The later events of its stream in the same reply are taken back with it, at no cost to their tries: " +
+			"The later events of its stream in the same reply are taken back with it, and that uses up none of their tries: " +
 				"the consumer must leave them alone. The earlier ones stay with it.",
-			"An event that has had the group's TRIES is parked, and its stream goes on without it.",
+			"An event that has had the group's TRIES is parked, and its stream goes on without it. EGROUP PARKED shows its " +
+				"reason, once the store has [format 5](groups.md#parked-events). The reason is deleted with the event.",
 		},
 		Returns: "1, or 0 if the event is done, parked or with another consumer.",
 		Examples: []string{
 			"EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX DELAY 5000",
-			"EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX PARK",
+			"EGFAIL billing RACsLQ1mAB8AAAAAAAAABwgqgL1vPJoX PARK REASON \"no such customer\"",
 		},
 		Errors: receiptErrors,
 	},
@@ -93,7 +97,7 @@ var EGRelease = Module{
 	Spec: Spec{
 		Name:    "EGRELEASE",
 		Usage:   "<group> <receipt> [<receipt> ...]",
-		Summary: "Give events back to their group at no cost to their tries.",
+		Summary: "Give untried events back to their group, without using up a try.",
 		Group:   "group",
 		Flags:   Write,
 		Right:   NeedsRead,
@@ -121,32 +125,50 @@ type egack struct {
 	op event.GroupOp
 }
 
-var egfailOptions = Keywords{"DELAY", "PARK"}
+var egfailOptions = Keywords{"DELAY", "PARK", "REASON"}
 
 func (c *egack) Parse(a *Args) error {
 	c.init(c.op)
 	c.req.Group.Name = a.groupName("group")
-	if a.Left() > event.ReceiptsMax {
-		a.Fail(Errorf(InvalidArg, "receipts must be at most %d, got %d", event.ReceiptsMax, a.Left()))
+	if c.op != event.FailEvents {
+		c.req.Receipts = a.receipts()
 		return a.End()
 	}
-	c.req.Receipts = make([]event.Receipt, 0, a.Left())
-	for first := true; first || c.op != event.FailEvents && a.More(); first = false {
-		c.req.Receipts = append(c.req.Receipts, a.receipt())
-	}
-	if c.op == event.FailEvents && a.Option(egfailOptions) {
-		if c.req.Park = a.Keyword == "PARK"; !c.req.Park {
+	c.req.Receipts = []event.Receipt{a.receipt()}
+	for when := false; a.Option(egfailOptions); when = when || a.Keyword != "REASON" {
+		switch {
+		case a.Keyword == "REASON":
+			text, _ := a.nextArg("text")
+			c.req.Reason = event.CutText(string(text[:min(len(text), event.ReasonMax+1)]), event.ReasonMax)
+		case when:
+			a.badUsage("DELAY and PARK exclude each other")
+		case a.Keyword == "PARK":
+			c.req.Park = true
+		default:
 			c.req.Delay = actor.Instant(a.Int("milliseconds", blockMax)) * actor.Millisecond
 		}
 	}
 	return a.End()
 }
 
+// receipts reads all arguments that are left, and one at least.
+func (a *Args) receipts() []event.Receipt {
+	if a.Left() > event.ReceiptsMax {
+		a.Fail(Errorf(InvalidArg, "receipts must be at most %d, got %d", event.ReceiptsMax, a.Left()))
+		return nil
+	}
+	list := append(make([]event.Receipt, 0, a.Left()), a.receipt())
+	for a.More() {
+		list = append(list, a.receipt())
+	}
+	return list
+}
+
 func (a *Args) receipt() event.Receipt {
 	w, given := a.nextArg("receipt")
 	r, ok := event.ParseReceipt(w)
 	if given && (!ok || int(r.Partition) >= a.partitions) {
-		a.invalid("receipt", "one that EGREAD has returned", w)
+		a.invalid("receipt", "one that EGREAD or EGROUP PARKED has returned", w)
 	}
 	return r
 }

@@ -1,6 +1,7 @@
 package commands
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,7 +16,8 @@ var EGroup = Module{
 		Name: "EGROUP",
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [TIMEOUT <milliseconds>] [TRIES <tries>] | " +
-			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | REPLAY <group> | DROP <group>",
+			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | " +
+			"REPLAY <group> [<receipt> ...] | DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
 		Summary:   "Make a group of consumers that share events, change it, look at it, or drop it.",
 		Group:     "group",
 		Flags:     Read | Write,
@@ -29,10 +31,12 @@ var EGroup = Module{
 			{Name: "from", Token: "FROM", Type: "string", Optional: true,
 				About: "CREATE: where the group begins, as for EPREAD *; 0 by default. PARKED: the `next` of the last page"},
 			{Name: "milliseconds", Token: "TIMEOUT", Type: "integer", Optional: true,
-				About: "how long a consumer may be silent about events that it has; 30000 by default"},
+				About: "how long a lease lasts unless EGACK or EGEXTEND renews it; 30000 by default"},
 			{Name: "tries", Token: "TRIES", Type: "integer", Optional: true,
 				About: "how often an event is handed out before it is parked, 1 to 1000; 5 by default"},
 			argCount,
+			{Name: "receipt", Type: "string", Optional: true, Multiple: true,
+				About: "REPLAY, DISCARD: as PARKED has returned it; at most 10000"},
 		},
 		Notes: []string{
 			"CREATE changes nothing if the group exists with the same PREFIX, EVENTS, TIMEOUT and TRIES, whatever FROM " +
@@ -46,19 +50,25 @@ var EGroup = Module{
 				"STATE returns such a map with `lag`, the events that are neither done nor parked, of which those that " +
 				"the group has not looked at yet count as if it wanted them; `lag_ms`, how long ago the oldest one was " +
 				"stored; `pending`, those that consumers have; `delayed`, those that wait for the end of a DELAY; " +
-				"`parked`; `consumers`, maps with the `consumer` and `pending` of those who have events; and `position`, " +
+				"`parked`; `missed`, the events that were trimmed before they were done; " +
+				"`consumers`, maps with the `consumer` and `pending` of those who have events; and `position`, " +
 				"up to which all events are done or parked. Another group or a reader with the same PREFIX and EVENTS can " +
 				"begin there. It is null while an older release leads a bucket.",
-			"PARKED returns a map with `has_more`, `next` and `events`, each with its `tries`. " +
-				"REPLAY has all parked events handed out again, with all their tries, and returns how many they are.",
+			"PARKED returns a map with `has_more`, `next` and `events`, each with its `receipt`, its `tries`, the " +
+				"`cause` of its last failure (failed, timeout or disconnected) and the `reason` that EGFAIL has given. " +
+				"The last two may be null. A page may have fewer events than COUNT.",
+			"REPLAY has all parked events handed out again, or those of some receipts, with all their tries. DISCARD gives " +
+				"them up for good; the events themselves stay. Both return how many of them were parked. DISCARD, and REPLAY " +
+				"with receipts, get ERR until the store has [format 5](groups.md#parked-events).",
 		},
 		Returns: "CREATE, UPDATE and DROP: OK. The others: see above.",
 		Examples: []string{
 			"EGROUP CREATE billing PREFIX order- EVENTS OrderPlaced TIMEOUT 30000 TRIES 5",
 			"EGROUP UPDATE billing TIMEOUT 60000", "EGROUP LIST",
-			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing", "EGROUP DROP billing",
+			"EGROUP STATE billing", "EGROUP PARKED billing COUNT 10", "EGROUP REPLAY billing",
+			"EGROUP DISCARD billing ALL", "EGROUP DROP billing",
 		},
-		Errors: inTableOrder([]Code{WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
+		Errors: inTableOrder([]Code{Err, WrongPos, TooLarge, Busy, DiskFull, ReadOnly, Timeout}, groupErrors),
 	},
 	New: func() Command { return new(egroup) },
 }
@@ -74,10 +84,11 @@ type egroup struct {
 }
 
 var (
-	egroupSubs = Keywords{"CREATE", "UPDATE", "LIST", "STATE", "PARKED", "REPLAY", "DROP"}
+	egroupSubs = Keywords{"CREATE", "UPDATE", "LIST", "STATE", "PARKED", "REPLAY", "DISCARD", "DROP"}
 	egroupOps  = map[string]event.GroupOp{
 		"CREATE": event.CreateGroup, "LIST": event.ListGroups, "STATE": event.DescribeGroup, "PARKED": event.ListParked,
 		"REPLAY": event.ReplayParked, "DROP": event.DropGroup, "UPDATE": event.UpdateGroup,
+		"DISCARD": event.DiscardParked,
 	}
 	createOptions = Keywords{"PREFIX", "EVENTS", "FROM", "TIMEOUT", "TRIES"}
 	updateOptions = Keywords{"TIMEOUT", "TRIES"}
@@ -98,6 +109,16 @@ func (c *egroup) Parse(a *Args) error {
 	case event.UpdateGroup:
 		if c.parseSettings(a, updateOptions); g.Timeout == 0 && g.Tries == 0 && !a.More() {
 			a.Choice("TIMEOUT or TRIES", updateOptions)
+		}
+	case event.ReplayParked:
+		if a.More() {
+			c.req.Receipts = a.receipts()
+		}
+	case event.DiscardParked:
+		if a.Left() == 1 && len(a.words[a.next]) != event.ReceiptLen || !a.More() {
+			a.Choice("ALL or receipts", Keywords{"ALL"})
+		} else {
+			c.req.Receipts = a.receipts()
 		}
 	}
 	for op == event.ListParked && a.Option(parkedOptions) {
@@ -151,6 +172,8 @@ func (c *egroup) Done(call *Call) {
 	switch {
 	case c.req.Op == event.ListParked:
 		c.endPage(call)
+	case errors.Is(c.query.Err, event.ErrNotUpgraded):
+		call.Fail(Errorf(Err, "%v", c.query.Err))
 	case call.Failed(c.query.Err):
 	case c.req.Op == event.ListGroups:
 		c.req.Groups = slices.DeleteFunc(c.req.Groups, func(g *event.Group) bool { return !c.user.MayUseGroup(g.Name) })
@@ -160,7 +183,7 @@ func (c *egroup) Done(call *Call) {
 		}
 	case c.req.Op == event.DescribeGroup:
 		call.groupState(&c.req)
-	case c.req.Op == event.ReplayParked:
+	case c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked:
 		call.Uint(c.req.Count)
 		c.log(call, fmt.Sprintf("%d events", c.req.Count))
 	case c.req.Op == event.DropGroup:
@@ -203,12 +226,13 @@ func (c *Call) group(g *event.Group, more int) {
 
 func (c *Call) groupState(r *event.GroupRequest) {
 	s := &r.State
-	c.group(r.Groups[0], 7)
+	c.group(r.Groups[0], 8)
 	c.count("lag", s.Lag)
 	c.count("lag_ms", uint64(s.LagMillis(c.Env().Wall)))
 	c.count("pending", s.Pending)
 	c.count("delayed", s.Delayed)
 	c.count("parked", s.Parked)
+	c.count("missed", s.Missed)
 	c.Simple("consumers")
 	c.Array(len(s.Consumers))
 	for _, consumer := range s.Consumers {

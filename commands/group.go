@@ -66,8 +66,10 @@ func (c *groupCommand) beginPage(call *Call, count int) {
 	c.page.Begin(call)
 }
 
-// dealtMax is what a receipt and tries add to an event, in bytes, and more than next adds to the header.
-const dealtMax = len("+receipt\r\n$32\r\n\r\n+tries\r\n:2147483647\r\n") + event.ReceiptLen
+// dealtMax is what a receipt, tries and a cause add to an event, in bytes and without the text of a reason. It is more
+// than next adds to the header.
+const dealtMax = len("+receipt\r\n$32\r\n\r\n+tries\r\n:2147483647\r\n") + event.ReceiptLen +
+	len("+cause\r\n$12\r\ndisconnected\r\n+reason\r\n$1024\r\n\r\n")
 
 // Event adds an event to the reply.
 func (c *groupCommand) Event(ev *event.Event) bool {
@@ -76,15 +78,26 @@ func (c *groupCommand) Event(ev *event.Event) bool {
 	return taken
 }
 
-// appendDealt appends an event with its tries, and with its receipt unless it is parked.
+// appendDealt appends an event with its receipt and its tries, and why it is parked if it is.
 func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byte {
+	pairs := eventPairs + 2
 	if d.Lease == 0 {
-		b = resp3.AppendMap(b, p, eventPairs+1)
-	} else {
-		var room [event.ReceiptLen]byte
-		b = resp3.AppendBulk(append(resp3.AppendMap(b, p, eventPairs+2), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
+		pairs += 2
 	}
-	return appendEventPairs(resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries)), ev)
+	var room [event.ReceiptLen]byte
+	b = resp3.AppendBulk(append(resp3.AppendMap(b, p, pairs), "+receipt\r\n"...), d.Receipt.Append(room[:0]))
+	if b = resp3.AppendInt(append(b, "+tries\r\n"...), int64(d.Tries)); d.Lease == 0 {
+		b = appendTextOrNull(append(b, "+cause\r\n"...), p, d.Cause.String())
+		b = appendTextOrNull(append(b, "+reason\r\n"...), p, d.Reason)
+	}
+	return appendEventPairs(b, ev)
+}
+
+func appendTextOrNull(b []byte, p resp3.Proto, text string) []byte {
+	if text == "" {
+		return resp3.AppendNull(b, p)
+	}
+	return resp3.AppendBulk(b, []byte(text))
 }
 
 // endPage completes that reply.

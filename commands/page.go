@@ -54,7 +54,11 @@ func (b *Page) Event(ev *event.Event) bool {
 	if b.events == 0 && cap(c.buf) < c.s.expectedReply {
 		c.buf = append(c.s.env.Buffer(c.s.expectedReply+c.s.expectedReply/8), c.buf...)
 	}
-	if n := len(c.buf) + eventSize(ev) + b.position; n > c.reserved {
+	n := len(c.buf) + eventSize(ev) + b.position
+	if b.dealt != nil {
+		n += len(b.dealt.Reason)
+	}
+	if n > c.reserved {
 		if b.events == 0 && !c.reserve(n) {
 			return false
 		}

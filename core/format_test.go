@@ -89,8 +89,8 @@ func TestFormat_Number(t *testing.T) {
 	f(0, 7, true, 4)
 	f(segment.FormatStamped, 0, true, 3)
 	f(segment.FormatStamped, 7, false, 4)
-	f(segment.FormatRewound, 0, false, 5)
-	f(segment.FormatRewound, journalMax, true, 5)
+	f(segment.FormatUpgraded, 0, false, 5)
+	f(segment.FormatUpgraded, journalMax, true, 5)
 }
 
 func TestFormat_Member(t *testing.T) {

@@ -21,7 +21,7 @@ import (
 // 96 bytes, little endian:
 //
 //	 0  magic       8   "SIERRADB"
-//	 8  format      u32 formatWhole, formatPlaced, formatStamped, formatJournal or formatRewound
+//	 8  format      u32 formatWhole, formatPlaced, formatStamped, formatJournal or formatUpgraded
 //	12  complete    u32 1 once all buckets were created, 0 before
 //	16  seq         u64 number of the write, from 1; the valid slot with the higher one counts
 //	24  cluster     16  uuid
@@ -58,11 +58,11 @@ const (
 	slotSize   = 4 << 10
 	slotHead   = 96
 
-	formatWhole   = 1 // the store has all buckets
-	formatPlaced  = 2 // a map says which ones it should have
-	formatStamped = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
-	formatJournal = 4 // any of them, with a journal
-	formatRewound = 5 // formatStamped with or without a journal, and the stamps in its logs may go back
+	formatWhole    = 1 // the store has all buckets
+	formatPlaced   = 2 // a map says which ones it should have
+	formatStamped  = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
+	formatJournal  = 4 // any of them, with a journal
+	formatUpgraded = 5 // formatStamped with or without a journal, and frames that need segment.FormatUpgraded
 
 	journalMax = 1<<30 - 1 // the highest id
 )
@@ -124,14 +124,14 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 		return id, false, nil
 	}
 	format := le.Uint32(b[8:])
-	if format < formatWhole || format > formatRewound {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatRewound)
+	if format < formatWhole || format > formatUpgraded {
+		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatUpgraded)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
 	has := le.Uint32(b[88:])
 	var logs segment.StoreFormat
-	if format == formatRewound {
-		logs = segment.FormatRewound
+	if format == formatUpgraded {
+		logs = segment.FormatUpgraded
 	} else if format == formatStamped || has&2 != 0 {
 		logs = segment.FormatStamped
 	}

@@ -223,7 +223,7 @@ func TestOpen_NewerFormat(t *testing.T) {
 	}
 	id := identity{seq: 9, buckets: 3}
 	b := id.encode()
-	b[8] = formatRewound + 1
+	b[8] = formatUpgraded + 1
 	setChecksum(b)
 	if err := fs.Corrupt(stateName, 0, b); err != nil {
 		t.Fatal(err)

@@ -162,6 +162,12 @@ groups:
         annotations:
           summary: "Group {{ $labels.group }} has parked events"
 
+      - alert: SierraGroupMisses
+        expr: delta(max by (job, group) (sierradb_group_missed_events)[1h:1m]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Events were deleted before group {{ $labels.group }} had handled them"
+
       - alert: SierraCertificateExpires
         expr: sierradb_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

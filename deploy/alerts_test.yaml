@@ -249,7 +249,15 @@ tests:
       - {series: 'sierradb_group_lag_events{job="sierradb",instance="a",group="search"}', values: 900000-1000x20}
       - {series: 'sierradb_group_lag_seconds{job="sierradb",instance="a",group="search"}', values: 90000x20}
       - {series: 'sierradb_group_parked_events{job="sierradb",instance="a",group="search"}', values: 0x20}
+      - {series: 'sierradb_group_missed_events{job="sierradb",instance="a",group="mail"}', values: 7x20}
+      - {series: 'sierradb_group_missed_events{job="sierradb",instance="a",group="search"}', values: 0x9 40x10}
     alert_rule_test:
+      - {alertname: SierraGroupMisses, eval_time: 8m, exp_alerts: []}
+      - alertname: SierraGroupMisses
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, group: "search"}
+            exp_annotations: {summary: "Events were deleted before group search had handled them"}
       - {alertname: SierraGroupBehind, eval_time: 14m, exp_alerts: []}
       - alertname: SierraGroupBehind
         eval_time: 16m

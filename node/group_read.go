@@ -32,8 +32,13 @@ type groupRead struct {
 	canceled bool
 }
 
-// roundMax is after how long a consumer who has events waits for no further bucket: their leases are running.
-const roundMax = 50 * actor.Millisecond
+const (
+	// roundMax is after how long a consumer who has events waits for no further bucket: their leases are running.
+	roundMax = 50 * actor.Millisecond
+	// silenceMax is after how long a consumer who has none takes those of any bucket that has some. It is no shorter, or
+	// a bucket with a distant leader would never have its turn.
+	silenceMax = replica.RoundTripMax
+)
 
 func (r *router) beginRead(env *actor.Env, c *groupCall) {
 	if c.req.Op == event.ListParked {
@@ -62,10 +67,13 @@ func (r *router) askBucket(env *actor.Env, c *groupCall) {
 	}
 }
 
-// roundEnd returns when a read stops waiting for the bucket that it has asked, 0 for never.
+// roundEnd returns when a read stops waiting for nothing but the bucket that it has asked, 0 for never.
 func (c *groupCall) roundEnd() actor.Instant {
-	if c.asked == nil || c.asked.Op != wire.OpDeal || len(c.dealt) == 0 {
+	switch {
+	case c.asked == nil || c.asked.Op != wire.OpDeal || c.round != 0:
 		return 0
+	case len(c.dealt) == 0:
+		return c.began + silenceMax
 	}
 	return c.began + roundMax
 }
@@ -73,7 +81,12 @@ func (c *groupCall) roundEnd() actor.Instant {
 // endSlowRounds lets the reads go on whose rounds are over.
 func (r *router) endSlowRounds(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
-		if end := c.roundEnd(); end != 0 && end <= env.Now {
+		switch end := c.roundEnd(); {
+		case end == 0 || end > env.Now:
+		case len(c.dealt) == 0:
+			env.Hooks.Sometimes("router: others watched beside a silent dealer")
+			r.watchAll(env, c, c.bucket)
+		default:
 			env.Hooks.Sometimes("router: slow dealer left out")
 			c.asked, c.left = nil, 0
 			r.recallNext(env, c)
@@ -91,8 +104,11 @@ func (r *router) dealerAnswered(env *actor.Env, c *groupCall, e *dealer.Errand) 
 		if e.Call != c.round {
 			return
 		}
-		if a.Count == 0 && a.Err == nil && !a.Gone && c.mayWait(r, env) {
+		if a.Count == 0 && a.Err == nil && !a.Gone && (c.mayWait(r, env) || c.asked != nil) {
 			r.watch(env, c, e.Bucket)
+			return
+		}
+		if c.asked != nil && (a.Count == 0 || c.canceled) { // the read ends with the answer of that bucket
 			return
 		}
 		r.unwatch(env, c, e.Bucket)
@@ -103,6 +119,9 @@ func (r *router) dealerAnswered(env *actor.Env, c *groupCall, e *dealer.Errand) 
 	} else if e != c.asked {
 		r.giveBack(env, e.Group, a.Dealt)
 		return
+	} else if c.round != 0 {
+		r.unwatch(env, c, e.Bucket)
+		c.round = 0
 	}
 	c.asked = nil
 	switch {
@@ -155,11 +174,7 @@ func (r *router) recallNext(env *actor.Env, c *groupCall) {
 	case len(c.dealt) > 0 && c.req.Op == event.ReadGroup: // all were trimmed
 		r.beginRead(env, c)
 	case c.mayWait(r, env):
-		r.groups.rounds++
-		c.round = r.groups.rounds
-		for b := range r.node.o.Buckets {
-			r.watch(env, c, b)
-		}
+		r.watchAll(env, c, -1)
 	default:
 		r.endRead(env, c)
 	}
@@ -173,8 +188,14 @@ func (c *groupCall) lookedUp(r *router, env *actor.Env, _ *replica.Lookup) *even
 	full := false
 	var trimmed []event.Receipt
 	err := c.recall.Read(env, &r.cursor, func(ev group.Event) bool {
-		if c.req.Dealt = c.dealt[c.at]; ev.Fate == event.Trimmed {
-			trimmed = append(trimmed, c.req.Dealt.Receipt)
+		d := &c.req.Dealt
+		if *d = c.dealt[c.at]; c.req.Op == event.ListParked {
+			if d.Group, d.CRC = c.def.ID, ev.Place.CRC; ev.Fate != event.Kept {
+				d.Reason = "" // it may not have been stored yet, or was read before the deletion
+			}
+		}
+		if ev.Fate == event.Trimmed {
+			trimmed = append(trimmed, d.Receipt)
 		} else if full = !c.Sink.Event(ev.Event); full {
 			return false
 		} else {
@@ -228,9 +249,20 @@ func (r *router) giveBack(env *actor.Env, id uint32, rest []event.Dealt) {
 	}
 }
 
+// watchAll begins a round of watches, of all buckets but one.
+func (r *router) watchAll(env *actor.Env, c *groupCall, but int) {
+	r.groups.rounds++
+	c.round = r.groups.rounds
+	for b := range r.node.o.Buckets {
+		if b != but {
+			r.watch(env, c, b)
+		}
+	}
+}
+
 func (r *router) watch(env *actor.Env, c *groupCall, b int) {
 	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Time: dealer.WatchMax}
-	if c.deadline != 0 {
+	if c.deadline != 0 && c.asked == nil {
 		ask.Time = min(ask.Time, c.deadline-env.Now)
 	}
 	r.askDealer(env, c, b, ask, true)
@@ -248,7 +280,7 @@ func (r *router) unwatch(env *actor.Env, c *groupCall, but int) {
 // cancelGroupReads ends the waits for events of groups, or lets them not begin.
 func (r *router) cancelGroupReads(env *actor.Env) {
 	for _, c := range slices.Clone(r.groups.running()) {
-		if c.canceled = true; c.round != 0 {
+		if c.canceled = true; c.round != 0 && c.asked == nil {
 			r.unwatch(env, c, -1)
 			c.round = 0
 			r.endRead(env, c)

@@ -97,11 +97,15 @@ func (r *router) beginGroupCall(env *actor.Env) {
 // receiptOps says what dealers are asked for the requests that name receipts.
 var receiptOps = map[event.GroupOp]wire.GroupOp{
 	event.AckEvents: wire.OpAck, event.FailEvents: wire.OpFail, event.ExtendLeases: wire.OpExtend,
-	event.ReleaseEvents: wire.OpReturn,
+	event.ReleaseEvents: wire.OpReturn, event.ReplayParked: wire.OpRevive, event.DiscardParked: wire.OpDiscard,
+}
+
+func (c *groupCall) isUnparking() bool {
+	return c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked
 }
 
 func (c *groupCall) isConsumers() bool {
-	return c.req.Op == event.ReadGroup || receiptOps[c.req.Op] != 0
+	return c.req.Op == event.ReadGroup || receiptOps[c.req.Op] != 0 && !c.isUnparking()
 }
 
 func (c *groupCall) isForeign(r event.Receipt) bool { return r.Group != c.def.ID }
@@ -224,6 +228,10 @@ func (r *router) useGroup(env *actor.Env, c *groupCall) {
 	if c.isConsumers() {
 		r.groups.dequeue(c)
 	}
+	if len(c.req.Receipts) > 0 {
+		r.sendReceipts(env, c)
+		return
+	}
 	switch c.req.Op {
 	case event.DropGroup:
 		r.askCatalog(env, &dealer.Catalog{Owner: c, Drop: c.def.ID})
@@ -236,8 +244,8 @@ func (r *router) useGroup(env *actor.Env, c *groupCall) {
 		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpState})
 	case event.ReplayParked:
 		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpReplay})
-	case event.AckEvents, event.FailEvents, event.ExtendLeases, event.ReleaseEvents:
-		r.sendReceipts(env, c)
+	case event.DiscardParked:
+		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpDiscard})
 	default:
 		r.beginRead(env, c)
 	}
@@ -281,7 +289,7 @@ func (r *router) sendReceipts(env *actor.Env, c *groupCall) {
 	}
 	bucket := func(x event.Receipt) int { return int(r.Bucket(x.Partition)) }
 	slices.SortStableFunc(receipts, func(x, y event.Receipt) int { return bucket(x) - bucket(y) })
-	ask := wire.GroupAsk{Op: receiptOps[c.req.Op], Time: c.req.Delay, Park: c.req.Park}
+	ask := wire.GroupAsk{Op: receiptOps[c.req.Op], Time: c.req.Delay, Park: c.req.Park, Reason: c.req.Reason}
 	for len(receipts) > 0 {
 		b, n := bucket(receipts[0]), 1
 		for n < len(receipts) && bucket(receipts[n]) == b {
@@ -306,6 +314,8 @@ func (r *router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
 		}
 	case c.req.Op == event.ExtendLeases:
 		c.extended(e)
+	case (e.Op == wire.OpRevive || e.Op == wire.OpDiscard) && !a.Upgraded:
+		c.Err = cmp.Or(c.Err, fmt.Errorf("bucket %d: %w", e.Bucket, event.ErrNotUpgraded))
 	default:
 		if a.Through == nil {
 			c.req.Position = nil

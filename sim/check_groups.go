@@ -25,14 +25,16 @@ type groupModel struct {
 	newest   map[int]*groupTable      // by bucket
 	leases   map[event.Receipt]*lease // by each receipt of theirs
 	progress map[int][]*stored.Progress
-	parked   map[int][]event.Dealt // by bucket: the records
-	stuck    []*handed             // were delayed for an hour
+	parked   map[int][]stored.Parked // by bucket: the records
+	stuck    []*handed               // were delayed for an hour
 }
 
 type groupFate struct {
 	g          *groupModel
 	processed  bool // by some worker, who may have said so
 	parkWished bool
+	discarded  bool        // an operator was told so
+	reasons    []string    // that workers have given
 	exhausted  []*handed   // its deals with the last of its tries, or a later one
 	failures   []*order    // all EGFAILs of it
 	overtaken  []*order    // its failures behind which a later event was acknowledged at once
@@ -219,7 +221,7 @@ func (t *groupTable) checkCounted(r *Record, fate *groupFate, tries int, now act
 		return o != d.by && (!o.succeeded() || o.doneAt >= d.since)
 	})
 	switch least, most := t.triesOf(r, fate); {
-	case fate.doneAt == t && !fate.mayBeParked() || fate.storedDone > 0 && fate.storedDone <= t.saved:
+	case fate.doneAt == t && !fate.mayBeParked() || fate.discarded || fate.storedDone > 0 && fate.storedDone <= t.saved:
 		return violated("D12 counted", "group %s hands out %s again, though its leader has confirmed that it is done, or "+
 			"has found that stored", name, r.Name)
 	case tries < least || tries > most:

@@ -50,7 +50,7 @@ func (t *team) checkStored(bucket int, r *Record) *Violation {
 		case stored.ParkedStream(g.Group):
 			d, err := stored.DecodeParked(r.Payload)
 			g.parked[bucket] = append(g.parked[bucket], d)
-			if all := g.numbered(bucket); err == nil && (int(r.Version) >= len(all) || all[r.Version] != d) {
+			if all := g.numbered(bucket); err == nil && (int(r.Version) >= len(all) || !isSameParked(all[r.Version], d)) {
 				return violated("D12 parked once", "group %s records %v as number %d of the parked events of bucket %d, "+
 					"which its progress does not say", g.Name, d.Ref, r.Version, bucket)
 			}
@@ -58,6 +58,12 @@ func (t *team) checkStored(bucket int, r *Record) *Violation {
 		}
 	}
 	return nil
+}
+
+// isSameParked compares a parked event of a progress with its record. Its reason may have been stored in between.
+func isSameParked(saved, recorded stored.Parked) bool {
+	saved.Reason = cmp.Or(saved.Reason, recorded.Reason)
+	return saved == recorded
 }
 
 func undecodable(r *Record, err error) *Violation {
@@ -71,13 +77,13 @@ func (t *team) addGroup(g *event.Group) {
 	t.groups[g.ID] = &groupModel{
 		Group: g, fates: make(map[*Record]*groupFate), delayed: make(map[event.StreamKey]bool),
 		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
-		progress: make(map[int][]*stored.Progress), parked: make(map[int][]event.Dealt),
+		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),
 	}
 	t.made = append(t.made, t.groups[g.ID])
 }
 
 // numbered returns all events that a group has parked in a bucket according to its last progress, replayed or not.
-func (g *groupModel) numbered(bucket int) []event.Dealt {
+func (g *groupModel) numbered(bucket int) []stored.Parked {
 	saved := g.progress[bucket]
 	if len(saved) == 0 {
 		return nil
@@ -91,7 +97,8 @@ func (g *groupModel) numbered(bucket int) []event.Dealt {
 func (t *team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *Violation {
 	w, recorded, all := t.w, g.parked[bucket], g.numbered(bucket)
 	w.checked("D12 parked once")
-	if int(p.Recorded) > len(recorded) || len(all) < len(recorded) || !slices.Equal(all[:len(recorded)], recorded) {
+	if int(p.Recorded) > len(recorded) || len(all) < len(recorded) ||
+		!slices.EqualFunc(all[:len(recorded)], recorded, isSameParked) {
 		return violated("D12 parked once", "the progress of group %s in bucket %d has parked %v, %d of them recorded; "+
 			"recorded are %v", g.Name, bucket, all, p.Recorded, recorded)
 	}
@@ -103,9 +110,14 @@ func (t *team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *Vio
 			kept[o.Ref] = true
 		}
 	}
-	for _, d := range all[p.Replayed:] {
+	for n := p.Replayed; n < uint64(len(all)); n++ {
+		if slices.ContainsFunc(p.Removed, func(s stored.Span) bool { return s.From <= n && n < s.To }) {
+			continue
+		}
+		d := all[n]
 		r := w.model.recordOf(d.Ref)
-		if from, has := rests[r.key()]; kept[d.Ref] || has && r.Version >= from || !g.fate(r).mayBeParked() {
+		from, has := rests[r.key()]
+		if kept[d.Ref] || g.fate(r).discarded || has && r.Version >= from || !g.fate(r).mayBeParked() {
 			return violated("D12 parked once", "group %s has parked %s, which is parked or open already, or has not "+
 				"failed in all its tries", g.Name, r.Name)
 		}

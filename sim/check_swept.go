@@ -168,7 +168,7 @@ func (m *machine) findDeleted(files *vfs.Mem, upTo []uint64, secrets secrets) st
 }
 
 // deletedIn returns an event that is whole in an entry, though one up to an index has deleted it; nil if there is none.
-// The bucket's own events have no content of clients, and may stay.
+// Of the bucket's own events only reasons have content of clients; the others may stay.
 func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
 	if e.Index > uint64(len(b.entries)) || e.Term != b.entries[e.Index-1].term {
 		return nil
@@ -176,7 +176,8 @@ func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	var ev event.Event
 	for _, r := range b.entries[e.Index-1].records {
-		if err == nil && body.Next(&ev) && ev.Fate == event.Kept && r.isDeletedBy(upTo) && r.Append != nil {
+		if err == nil && body.Next(&ev) && ev.Fate == event.Kept && r.isDeletedBy(upTo) &&
+			(r.Append != nil || r.subject != nil) {
 			return r
 		}
 	}
@@ -192,9 +193,9 @@ func (m *machine) secrets(upTo []uint64) secrets {
 	s := make(secrets)
 	for bucket, b := range m.w.model.buckets {
 		for r := range b.events {
-			for _, content := range [][]byte{r.Payload, r.Metadata} {
-				if r.Append != nil && r.isDeletedBy(upTo[bucket]) && len(content) >= 8 && !bytes.Contains(content[:8], []byte{0}) &&
-					!bytes.Contains(m.strayBytes, content[:8]) {
+			for i, content := range [][]byte{r.Payload, r.Metadata} {
+				if (r.Append != nil || r.subject != nil && i == 0) && r.isDeletedBy(upTo[bucket]) && len(content) >= 8 &&
+					!bytes.Contains(content[:8], []byte{0}) && !bytes.Contains(m.strayBytes, content[:8]) {
 					s[binary.LittleEndian.Uint64(content)] = r
 				}
 			}

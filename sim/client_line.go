@@ -39,6 +39,12 @@ func (o *order) code() string { return (&visit{reply: o.reply}).code() }
 
 func (o *order) succeeded() bool { return o.done && !o.reply.IsError() }
 
+// meetsParkedLimit says whether a replay or a discard was refused for a reason that the manual names.
+func (o *order) meetsParkedLimit() bool {
+	return o.words[0] == "EGROUP" && slices.ContainsFunc([]string{"ECLUSTER UPGRADE", " gaps", "more replayed events"},
+		func(why string) bool { return o.reply.IsError() && strings.Contains(o.reply.Text(), why) })
+}
+
 // dial connects to any node that is up, or returns nil.
 func (t *team) dial() *line {
 	m := t.w.members[t.rand.Intn(len(t.w.members))]
@@ -148,7 +154,7 @@ func (w *World) checkCode(o *order) *Violation {
 	}
 	mistake := code == "SYNTAX" || code == "INVALIDARG" || code == "NOTFOUND" || code == "WRONGPOS" || code == "TOOLARGE"
 	switch {
-	case code == o.expect || w.model.lostAny():
+	case code == o.expect || w.model.lostAny() || o.meetsParkedLimit():
 	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
 		if !strings.Contains(o.reply.Text(), "limits.memory") {
 			return violated("replies", "%s is answered %s, a code that it does not declare", o, o.reply.String())

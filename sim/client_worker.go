@@ -35,7 +35,9 @@ func (k *worker) connect() {
 		return
 	}
 	l := k.dial()
-	k.line = l
+	if k.line = l; k.upgrades {
+		l.send(func(reply resp3.Value) { k.upgrades = k.upgrades && reply.IsError() }, "ECLUSTER", "UPGRADE")
+	}
 	l.send(func(reply resp3.Value) { k.goOn(l, reply.IsError()) }, k.group.create()...)
 }
 
@@ -47,6 +49,8 @@ func (k *worker) goOn(l *line, failed bool) {
 	}
 	if k.rand.Chance(1, 20) {
 		k.blunder(l)
+	} else if k.careless(15) {
+		k.meddle(l)
 	} else if k.rand.Chance(1, 20) {
 		name := k.group.name
 		l.send(func(state resp3.Value) { k.w.violate(k.checkPosition(name, &state)) }, "EGROUP", "STATE", name)
@@ -169,7 +173,7 @@ func (k *worker) ack(l *line, done ...*handed) *order {
 
 func (k *worker) fail(l *line, h *handed, how ...string) *order {
 	h.lease.release(h.nth, len(h.lease.events))
-	o := l.send(nil, append([]string{"EGFAIL", k.group.name, h.receipt}, how...)...)
+	o := l.send(nil, slices.Concat([]string{"EGFAIL", k.group.name, h.receipt}, how, k.newReason(h))...)
 	h.failed, h.fate.failures = true, append(h.fate.failures, o)
 	if len(how) == 1 {
 		h.fate.parkWished = true
@@ -217,6 +221,7 @@ func (k *worker) blunder(l *line) {
 		{"NOTFOUND", "EGFAIL", "none", stray}, {"WRONGPOS", "EGROUP", "CREATE", "none", "FROM", foreign.String()},
 		{"WRONGPOS", "EREAD", "none", "FROM", foreign.String()}, {"WRONGPOS", "ESUB", "none", "FROM", foreign.String()},
 		{"WRONGPOS", "EPSUB", "*", "FROM", foreign.String()},
+		{"SYNTAX", "EGROUP", "DISCARD", name}, {"NOTFOUND", "EGROUP", "REPLAY", name, stray},
 		{"", "EGROUP", "LIST"}, {"", "EGROUP", "PARKED", name, "COUNT", "3"},
 	}
 	if k.w.knobs.SegmentSize <= 4<<10 && k.w.knobs.BulkMax == 0 && k.w.knobs.MemoryBudget == 0 {

@@ -95,6 +95,7 @@ type Record struct {
 	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
 	Append *Append       // nil in a bucket's own partition
 
+	subject         *Record // of a reason
 	erased, trimmed deletion
 	commit          int64  // its commit time: Stored, or what a record has made of that
 	correctedAt     uint64 // the tick at which one did so last

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/event"
@@ -31,7 +32,7 @@ func (m *Model) landOwn(bucket int, records []*Record) *Violation {
 			return violated("routing", "the own stream %q of bucket %d has the key %s", r.Stream, bucket, r.Key)
 		}
 		b.own = append(b.own, r)
-		if v := m.landRecord(bucket, r); v != nil {
+		if v := cmp.Or(m.landRecord(bucket, r), m.landReason(b, r)); v != nil {
 			return v
 		}
 	}

@@ -26,6 +26,7 @@ type team struct {
 	reliable bool // workers fail nothing but poison
 	cured    bool // nor that
 	stuck    bool // they delay stuckStream for an hour
+	upgrades bool // workers raise the store to format 5
 	ending   bool // the groups are dropped
 
 	groups map[uint32]*groupModel // by ID
@@ -58,7 +59,7 @@ func newTeam(w *World) *team {
 	r := actor.NewRand(actor.Mix(w.plan.Seed) + 0x960)
 	t := &team{
 		w: w, rand: r, groups: make(map[uint32]*groupModel), places: make(map[[2]int]event.Place),
-		seen: make([]int, w.knobs.Buckets), dialled: make(map[session]bool),
+		seen: make([]int, w.knobs.Buckets), dialled: make(map[session]bool), upgrades: r.Chance(3, 4),
 	}
 	for i, prefix := range choose(r, []string{""}, []string{"s1"}, []string{"s", "s1"}) {
 		t.wishes = append(t.wishes, &wish{
@@ -215,11 +216,12 @@ func (t *team) finish() {
 	t.stuck = false
 	for _, g := range t.made {
 		for !w.over() {
-			parked := t.drain(g)
-			if t.checkParked(g, parked); t.cured || w.over() {
+			listed := t.checkParked(g, t.drain(g))
+			if t.cured || w.over() {
 				break
 			}
 			t.cured = true
+			t.unpark(g, listed)
 			t.ask("EGROUP", "REPLAY", g.Name)
 		}
 		t.cured = false
@@ -252,7 +254,7 @@ func (t *team) ask(words ...string) resp3.Value {
 		l := t.dial()
 		o := l.send(nil, words...)
 		w.runUntil(end, func() bool { return o.done || l.lost() })
-		if l.close(); o.succeeded() || o.code() == "NOTFOUND" {
+		if l.close(); o.succeeded() || o.code() == "NOTFOUND" || o.meetsParkedLimit() {
 			return o.reply
 		}
 		if w.sched.Now() >= end {
@@ -315,40 +317,6 @@ func (t *team) drain(g *groupModel) (parked int) {
 		return int(field64(&state, "lag"))
 	})
 	return parked
-}
-
-// checkParked reads the parked events of a group without lag: all others must be processed.
-func (t *team) checkParked(g *groupModel, count int) {
-	w := t.w
-	var listed []*Record
-	next, asked := uint64(0), w.model.tick
-	for more := true; more && !w.over(); {
-		page := t.ask("EGROUP", "PARKED", g.Name, "FROM", strconv.FormatUint(next, 10), "COUNT", choose(t.rand, "2", "100"))
-		for _, ev := range fieldList(&page, "events") {
-			r := w.model.recordOf(event.Ref{
-				Partition: event.PartitionID(field64(&ev, "partition_id")),
-				Sequence:  event.Sequence(field64(&ev, "partition_sequence")),
-			})
-			if r == nil || !shows(&ev, r, asked) || slices.Contains(listed, r) {
-				w.violate(violated("D12 parked once", "group %s lists as parked, again or wrongly: %s", g.Name, ev.String()))
-				return
-			}
-			listed = append(listed, r)
-		}
-		flag, _ := page.Get("has_more")
-		more, _ = flag.Bool()
-		next = field64(&page, "next")
-	}
-	asked = w.model.tick // an append that was held up may land later
-	if state := t.ask("EGROUP", "STATE", g.Name); w.over() || field64(&state, "lag") > 0 ||
-		int(field64(&state, "parked")) != count {
-		return // another leader has gone back to the last progress
-	}
-	open := t.open(g, func(r *Record) bool { return r.Tick > asked || slices.Contains(listed, r) })
-	if w.counters.Add("events parked", uint64(count)); len(open) > 0 || int(next) != count {
-		w.violate(violated("D12 nothing lost", "group %s has no lag, and lists %d of %d parked events; neither processed "+
-			"nor among them are %v", g.Name, next, count, namesOf(open)))
-	}
 }
 
 // groupVisit draws a command for a group, for the phase with users.

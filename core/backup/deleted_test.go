@@ -58,7 +58,7 @@ func (l *logged) Frame(_ int64, f *segment.Frame) error {
 		return errors.New("a frame of format 3 in a store of an older one")
 	}
 	body, _ := segment.DecodeBody(f.Entry.Index, bytes.Clone(f.Entry.Data))
-	if body.Count > 0 && body.Stored < l.stored && segment.FormatOf(f.Entry) < segment.FormatRewound {
+	if body.Count > 0 && body.Stored < l.stored && segment.FormatOf(f.Entry) < segment.FormatUpgraded {
 		return errors.New("a stamp goes back")
 	}
 	l.first, l.stored = cmp.Or(l.first, body.Stored), cmp.Or(body.Stored, l.stored)
@@ -200,7 +200,7 @@ func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 	everywhere(forget.Hold)
 	run(t, s.FS, copied, backup.Options{}, nil)
 	old := readLogs(t, copied)
-	if got := old[0].id.Format; got != segment.FormatRewound {
+	if got := old[0].id.Format; got != segment.FormatUpgraded {
 		t.Errorf("the backup has format %d", got)
 	}
 

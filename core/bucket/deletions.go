@@ -42,9 +42,10 @@ type debt struct {
 // deletion is a record at its place in the log.
 type deletion struct {
 	forget.Record
-	at       event.Place
-	stored   int64
-	searches int // for the end of a stream's events in a segment, so far
+	at        event.Place
+	stored    int64
+	searches  int    // for the end of a stream's events in a segment, so far
+	reasonsOf uint64 // the segment whose reasons were looked for last
 }
 
 // searchesMax is how many of them a record may take, while appends wait.
@@ -104,8 +105,35 @@ func (b *Bucket) debtOf(number uint64) *debt {
 	return &d.debts[number-1]
 }
 
-// owe notes that a record deletes something in a segment. It returns nil if that is swept already.
+// owe notes that a record deletes something in a segment, and so perhaps reasons in later ones. It returns nil if the
+// segment is swept already.
 func (b *Bucket) owe(r *deletion, number uint64) *debt {
+	if r.reasonsOf != number {
+		r.reasonsOf = number
+		b.oweReasons(r, number)
+	}
+	return b.oweSegment(r, number)
+}
+
+// oweReasons notes a debt for each segment that has reasons for the events of another one. No reason is appended
+// behind the record that deletes its subject.
+func (b *Bucket) oweReasons(r *deletion, subjects uint64) {
+	own, stream := event.PartitionID(b.opts.Partitions), forget.ReasonStream(subjects)
+	next, err := b.NextVersion(own, stream)
+	for v := event.Version(0); v < next && err == nil; {
+		var at forget.Mark
+		if at, err = b.markOf(own, stream, v); err != nil || at > forget.MarkOf(r.at) {
+			break
+		}
+		b.oweSegment(r, at.Segment())
+		v, err = b.firstBehind(own, stream, v+1, next, forget.MarkOf(event.Place{Segment: at.Segment() + 1}))
+	}
+	if err != nil {
+		b.oweAll(r)
+	}
+}
+
+func (b *Bucket) oweSegment(r *deletion, number uint64) *debt {
 	o, at := b.debtOf(number), forget.MarkOf(r.at)
 	if o.last = at; at <= b.segs[number-1].swept {
 		return nil
@@ -120,7 +148,7 @@ func (b *Bucket) owe(r *deletion, number uint64) *debt {
 func (b *Bucket) oweAll(r *deletion) {
 	b.opts.Hooks.Sometimes("deletion: place unknown")
 	for n := range r.at.Segment {
-		b.owe(r, n+1)
+		b.oweSegment(r, n+1)
 	}
 }
 

@@ -15,6 +15,9 @@ func (b *Bucket) Timeline() forget.Timeline { return b.deletions.state.Timeline(
 // isStamped says whether the store is of format 3 or later.
 func (b *Bucket) isStamped() bool { return b.opts.Format >= segment.FormatStamped }
 
+// Upgraded says whether the store is of format 5.
+func (b *Bucket) Upgraded() bool { return b.opts.Format >= segment.FormatUpgraded }
+
 // raiseFormat raises the store to a format, unless it has that.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
 	if to > b.opts.Format && b.opts.RaiseFormat != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"sierradb/core/actor"
 )
@@ -17,6 +18,7 @@ const (
 	DealMax      = 1000  // events in one reply
 	ReceiptsMax  = 10000 // in one request
 	TriesMax     = 1000
+	ReasonMax    = 1024 // bytes that are kept of the reason for a failure
 )
 
 // ErrNoGroup is returned for a group that does not exist. Not done.
@@ -25,6 +27,9 @@ var ErrNoGroup = errors.New("there is no group")
 // ErrOlderLeader is returned for a request about a group that the leader of a bucket does not know yet. Other buckets
 // may have done their part.
 var ErrOlderLeader = errors.New("its leader runs an older release")
+
+// ErrNotUpgraded is returned for a request about a group that needs format 5. Other buckets may have done their part.
+var ErrNotUpgraded = errors.New("this needs format 5: upgrade all nodes, and then send ECLUSTER UPGRADE")
 
 // Group says which events some consumers share, and how. A value never changes; an update makes another one.
 type Group struct {
@@ -88,10 +93,40 @@ func ParseReceipt(text []byte) (r Receipt, ok bool) {
 	return r, err == nil && n == len(b) && be.Uint16(b[:]) == receiptBegins
 }
 
-// Dealt is an event that a group hands out, or has parked. Of a parked one the receipt has only its Ref.
+// Dealt is an event that a group hands out, or has parked. The receipt of a parked one has no Lease.
 type Dealt struct {
 	Receipt
 	Tries int // how often it was handed out, with this time
+
+	Cause  Cause  // why it was parked
+	Reason string // what its consumer has said of that; "": nothing, or it is not stored
+}
+
+// Cause says what ended the last try of a parked event. The numbers are stored.
+type Cause uint8
+
+// The causes. Older releases have stored none.
+const (
+	Failed       Cause = iota + 1 // its consumer has said so
+	TimedOut                      // its lease has ended
+	Disconnected                  // the connection of its consumer was closed
+)
+
+// String returns the cause as replies have it, "" for none.
+func (c Cause) String() string { return [...]string{"", "failed", "timeout", "disconnected"}[c&3] }
+
+// CutText returns at most n bytes of a text, without cutting a character in two.
+func CutText(text string, n int) string {
+	if len(text) <= n {
+		return text
+	}
+	n = max(n, 0)
+	for i := n; i > n-utf8.UTFMax && i >= 0; i-- {
+		if utf8.RuneStart(text[i]) {
+			return text[:i]
+		}
+	}
+	return text[:n]
 }
 
 // GroupState says how far a group is, in one bucket or in all.
@@ -104,6 +139,7 @@ type GroupState struct {
 	Pending   uint64 // events that are with consumers
 	Delayed   uint64 // events that wait for the end of a delay
 	Parked    uint64
+	Missed    uint64     // events that were trimmed before they were done
 	Consumers []Consumer // who have events, by name
 }
 
@@ -116,7 +152,7 @@ type Consumer struct {
 // Add adds the state of another bucket.
 func (s *GroupState) Add(o *GroupState) {
 	s.Lag, s.Pending, s.Delayed, s.Parked = s.Lag+o.Lag, s.Pending+o.Pending, s.Delayed+o.Delayed, s.Parked+o.Parked
-	s.Age = max(s.Age, o.Age)
+	s.Age, s.Missed = max(s.Age, o.Age), s.Missed+o.Missed
 	if s.Oldest == 0 || o.Oldest != 0 && o.Oldest < s.Oldest {
 		s.Oldest = o.Oldest
 	}
@@ -163,11 +199,12 @@ const (
 	AckEvents     // those of Receipts are done
 	FailEvents    // they come again after Delay, or are parked
 	ListParked    // they go to Query.Sink, but for the first Query.From; Query.Next is where to go on
-	ReplayParked  // they are handed out again
+	ReplayParked  // they are handed out again: all, or those of Receipts
 	SaveGroups    // the node is about to stop: it stores the progress of all groups that it serves
 	UpdateGroup   // it gets the Timeout and the Tries of Group, each unless that is 0
 	ExtendLeases  // of Receipts; Held gets those that the consumer still has, and Group.Timeout for how long
-	ReleaseEvents // those of Receipts come again at no cost to their tries
+	ReleaseEvents // those of Receipts come again, and this try does not count
+	DiscardParked // they are given up: all, or those of Receipts
 )
 
 // GroupRequest is what a Query of kind UseGroup asks, and its result.
@@ -178,14 +215,15 @@ type GroupRequest struct {
 	Receipts []Receipt
 	Delay    actor.Instant
 	Park     bool
-	Bytes    int // of the reply to ReadGroup, about
+	Reason   string // FailEvents: is stored if they are parked by this
+	Bytes    int    // of the reply to ReadGroup, about
 	// Refusal returns why the client may not use a group with a prefix, or nil. Without it, all may be used.
 	Refusal func(prefix string) error
 	Owner   any // for the store
 
 	Again   bool       // set by the sink: it drops its events, and the same query comes once more for them
 	Dealt   Dealt      // while the sink gets an event
-	Count   uint64     // AckEvents, FailEvents, ReplayParked: how many events were concerned
+	Count   uint64     // AckEvents, FailEvents, ReplayParked, DiscardParked: how many events were concerned
 	Groups  []*Group   // ListGroups: by name; DescribeGroup: the one
 	State   GroupState // DescribeGroup
 	Held    []Receipt  // ExtendLeases

@@ -73,6 +73,9 @@ type Parked struct {
 	Last   Dealt
 }
 
+// ReasonsDropped reports that a group has parked events without their reasons, since the store is not of format 5.
+type ReasonsDropped struct{ Group string }
+
 // CopyFailed reports that a copy of a bucket can't be made. It is tried again.
 type CopyFailed struct {
 	Bucket BucketID

@@ -98,7 +98,7 @@ func (s *State) Len() int { return s.firsts.Len() + s.erased.Len() + len(s.expir
 func (s *State) Fate(ev *event.Event, at event.Place) event.Fate {
 	switch {
 	case s.HasExpiries() && !event.IsOwn(ev.Partition, s.partitions) && MarkOf(at) <= s.Expired(ev.Stream),
-		ev.Version < s.First(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}):
+		ev.Version < s.First(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}), s.isDeletedReason(ev):
 		return event.Trimmed
 	case s.IsErased(Numbered{ev.Partition, ev.Sequence}):
 		return event.Erased

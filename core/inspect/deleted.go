@@ -98,13 +98,15 @@ func (f *finder) Segment(s *Segment) error {
 // Frame implements [Visitor].
 func (f *finder) Frame(off int64, frame *segment.Frame) error {
 	deletions := f.reporter.deletions
-	if p, ok := frame.Entry.Partition(); !ok || event.IsOwn(p, deletions.partitions) {
+	p, ok := frame.Entry.Partition()
+	if !ok {
 		return nil
 	}
 	body, err := segment.DecodeBodyWith(frame.Entry.Index, frame.Entry.Data, f.reporter.keys)
 	at := event.Place{Segment: f.segment.Number, Offset: off}
 	for ev := new(event.Event); err == nil && body.Next(ev); {
-		if ev.Fate == event.Kept && deletions.Fate(ev, at) != event.Kept {
+		ofClient := !event.IsOwn(p, deletions.partitions) || forget.IsReason(ev.Stream)
+		if ofClient && ev.Fate == event.Kept && deletions.Fate(ev, at) != event.Kept {
 			f.found[f.segment.Name]++
 		}
 	}

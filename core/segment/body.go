@@ -13,7 +13,7 @@ import (
 // The body of a transaction is the data of its entry. uvarint is the unsigned LEB128 of
 // encoding/binary, in its shortest form.
 //
-//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyRewinds
+//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyUpgraded
 //	partition    u16
 //	first        uvarint  sequence of the first event
 //	distance     uvarint  index of the entry minus the leader's commit index when it was proposed
@@ -34,15 +34,15 @@ import (
 //	metadata     uvarint  bytes of the metadata
 //	stream id, event name, metadata, payload (all that remains)
 const (
-	bodyDerived = 1 << iota // the partition key is route.KeyOf the first event's stream
-	bodyEventID             // the transaction id is the id of the only event
-	bodySingle              // there is one event
-	bodyStamped             // there is a stamp
-	bodySwept               // some events are shells: see shell.go
-	_                       // reserved
-	bodyRewinds             // the stamp is lower than those of earlier entries
+	bodyDerived  = 1 << iota // the partition key is route.KeyOf the first event's stream
+	bodyEventID              // the transaction id is the id of the only event
+	bodySingle               // there is one event
+	bodyStamped              // there is a stamp
+	bodySwept                // some events are shells: see shell.go
+	_                        // reserved
+	bodyUpgraded             // the store has to be of format 5
 
-	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyRewinds
+	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyUpgraded
 )
 
 // Stamp is what a transaction of format 3 has beyond one of format 1.
@@ -51,8 +51,9 @@ type Stamp struct {
 	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
 	// which of some likely contents that had.
 	Noise uint32
-	// Rewinds says that Stored is lower than in earlier entries, which needs format 5.
-	Rewinds bool
+	// Upgraded says that the transaction needs format 5, or begins it. Only then may Stored be lower than in earlier
+	// entries.
+	Upgraded bool
 }
 
 const noiseSize = 4
@@ -336,8 +337,8 @@ type StoreFormat uint8
 
 // The formats that have brought new frames.
 const (
-	FormatStamped StoreFormat = 3 // stamps, shells, own partitions and packed segments
-	FormatRewound StoreFormat = 5 // stamps that go back
+	FormatStamped  StoreFormat = 3 // stamps, shells, own partitions and packed segments
+	FormatUpgraded StoreFormat = 5 // stamps that go back, reasons, and gaps among parked events
 )
 
 // FormatOf returns the format that some entries need.
@@ -349,8 +350,8 @@ func FormatOf(entries ...Entry) StoreFormat {
 		}
 	}
 	switch {
-	case flags&bodyRewinds != 0:
-		return FormatRewound
+	case flags&bodyUpgraded != 0:
+		return FormatUpgraded
 	case flags&(bodyStamped|bodySwept) != 0:
 		return FormatStamped
 	}

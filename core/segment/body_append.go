@@ -45,8 +45,8 @@ func (s Stamp) AppendBody(
 	if s.Stored > 0 {
 		flags |= bodyStamped
 	}
-	if s.Rewinds {
-		flags |= bodyRewinds
+	if s.Upgraded {
+		flags |= bodyUpgraded
 	}
 	dst = append(dst, flags)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(txn.Partition))

@@ -48,7 +48,7 @@ func (s *Store) Delete(id event.BucketID, r forget.Record) (at event.Place, err 
 		h.state = forget.NewState(s.partitions)
 	}
 	txn, stamp := r.Transaction(event.PartitionID(s.partitions)), s.stamp(id, true)
-	stamp.Rewinds = r.Kind == forget.Rewind
+	stamp.Upgraded = r.Kind == forget.Rewind
 	placed := []event.Assigned{{ID: event.NewID(s.rand, stamp.Stored, txn.Key), Version: event.Version(h.records)}}
 	err = s.commit(id, stamp, &txn, event.Sequence(h.records), placed)
 	h.records++

@@ -111,8 +111,7 @@ func (c *Catalog) edit(env *actor.Env) (bool, error) {
 	case g != nil && g.SameSettings(c.Create):
 		return false, nil
 	case g != nil:
-		return false, fmt.Errorf("%w: group %q exists with another PREFIX, EVENTS, TIMEOUT or TRIES: "+
-			"EGROUP UPDATE changes the last two; else drop it, or choose another name", event.ErrInvalid, g.Name)
+		return false, fmt.Errorf("%w: group %q exists with %s", event.ErrInvalid, g.Name, difference(g, c.Create))
 	case len(c.Groups) >= event.GroupsMax:
 		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
 	}
@@ -122,6 +121,18 @@ func (c *Catalog) edit(env *actor.Env) (bool, error) {
 	}
 	made.Created, c.Groups = env.Wall, slices.Insert(c.Groups, i, &made)
 	return true, nil
+}
+
+// difference says how a group differs from the one that is wished, and what to do.
+func difference(g, wished *event.Group) string {
+	switch {
+	case g.Filter.Prefix != wished.Filter.Prefix:
+		return "another PREFIX: drop it, or choose another name"
+	case !slices.Equal(g.Filter.Names, wished.Filter.Names):
+		return "other EVENTS: drop it, or choose another name"
+	}
+	return fmt.Sprintf("TIMEOUT %d TRIES %d: name these, or change them with EGROUP UPDATE",
+		g.Timeout/actor.Millisecond, g.Tries)
 }
 
 // update changes the settings of a group, and says whether they are others now.

@@ -79,10 +79,11 @@ type Dealer struct {
 	hurried bool      // the node is about to stop: progress is saved at once
 
 	queued    int           // events that all tables have in memory, as of this batch
+	unstored  int           // bytes of the reasons that they have there
 	checkedAt actor.Instant // when the catalog was last asked whether their groups are still there
 
 	cursor  segment.Cursor
-	appends map[*event.Append]afterDone // that are under way
+	appends map[*event.Append]afterAppend // that are under way
 }
 
 const (
@@ -97,7 +98,7 @@ const (
 )
 
 // New returns the dealer of a bucket.
-func New(o Options) *Dealer { return &Dealer{o: o, appends: make(map[*event.Append]afterDone)} }
+func New(o Options) *Dealer { return &Dealer{o: o, appends: make(map[*event.Append]afterAppend)} }
 
 // Step takes one event.
 func (d *Dealer) Step(env *actor.Env, ev *actor.Event) {
@@ -157,7 +158,9 @@ func (d *Dealer) giveUp(env *actor.Env, e *Errand) bool {
 }
 
 // changingOps are those whose caller must not take a missing answer for a refusal.
-var changingOps = []wire.GroupOp{wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend}
+var changingOps = []wire.GroupOp{
+	wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend, wire.OpRevive, wire.OpDiscard,
+}
 
 // refuse answers an errand that no leader has answered.
 func (d *Dealer) refuse(env *actor.Env, e *Errand, why error) {

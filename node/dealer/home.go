@@ -21,6 +21,7 @@ type (
 	afterLookup func(*actor.Env, *replica.Lookup)
 	afterSurvey func(*actor.Env, *replica.Survey)
 	afterFetch  func(*actor.Env, *feed.Fetch)
+	afterAppend func(*actor.Env, *event.Append)
 	afterDone   func(*actor.Env, error)
 )
 
@@ -35,7 +36,7 @@ func (d *Dealer) takeAnswer(env *actor.Env, ev *actor.Event) {
 	case *event.Append:
 		then := d.appends[body]
 		delete(d.appends, body)
-		then(env, body.Err)
+		then(env, body)
 	}
 }
 
@@ -61,19 +62,29 @@ func (d *Dealer) ownStream(id string) event.Selection {
 func (d *Dealer) appendOwn(
 	env *actor.Env, b event.BucketID, stream, name string, next uint64, id uuid.UUID, payloads [][]byte, then afterDone,
 ) {
-	s := d.ownStream(stream)
-	t := event.Transaction{ID: id, Key: s.Stream.Key, Partition: s.Partition}
+	events := make([]event.NewEvent, len(payloads))
 	for i, payload := range payloads {
-		ev := event.NewEvent{ID: id, GivenID: true, Stream: stream, Name: name, Payload: payload}
-		if ev.Timestamp = min(max(env.Wall, 0), event.TimestampMax); len(payloads) > 1 {
-			ev.ID = event.NewID(env.Rand, ev.Timestamp, t.Key)
+		events[i] = event.NewEvent{Name: name, Payload: payload, Expected: event.Expected{Kind: event.Empty}}
+		if next+uint64(i) > 0 {
+			events[i].Expected = event.At(event.Version(next + uint64(i) - 1))
 		}
-		if ev.Expected.Kind = event.Empty; next+uint64(i) > 0 {
-			ev.Expected = event.At(event.Version(next + uint64(i) - 1))
-		}
-		t.Events = append(t.Events, ev)
 	}
-	a := &event.Append{Transaction: t}
+	d.appendEvents(env, b, stream, id, events, func(env *actor.Env, a *event.Append) { then(env, a.Err) })
+}
+
+// appendEvents gives events their ids, their time and an own stream, and appends them.
+func (d *Dealer) appendEvents(
+	env *actor.Env, b event.BucketID, stream string, id uuid.UUID, events []event.NewEvent, then afterAppend,
+) {
+	s := d.ownStream(stream)
+	a := &event.Append{Transaction: event.Transaction{ID: id, Key: s.Stream.Key, Partition: s.Partition, Events: events}}
+	for i := range events {
+		ev := &events[i]
+		ev.ID, ev.GivenID, ev.Stream, ev.Timestamp = id, true, stream, min(max(env.Wall, 0), event.TimestampMax)
+		if len(events) > 1 {
+			ev.ID = event.NewID(env.Rand, ev.Timestamp, s.Stream.Key)
+		}
+	}
 	d.appends[a] = then
 	env.Tell(replica.ID(b), actor.Event{Kind: event.AppendRequest, Body: a})
 }

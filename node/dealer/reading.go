@@ -46,12 +46,16 @@ func (t *table) wantsMore() bool {
 	return ready < aheadMax && t.room() > 0
 }
 
-// countQueued notes how many events the tables have in memory.
+// countQueued notes how many events and reasons the tables have in memory.
 func (d *Dealer) countQueued() {
-	d.queued = 0
+	d.queued, d.unstored = 0, 0
 	for _, t := range d.tables {
-		if t.g != nil {
-			d.queued += t.g.Len()
+		if t.g == nil {
+			continue
+		}
+		d.queued += t.g.Len()
+		for _, r := range t.g.Reasons() {
+			d.unstored += len(r.Text)
 		}
 	}
 }
@@ -133,6 +137,7 @@ func (t *table) subscribe(env *actor.Env) {
 			t.pause(env, l.Err)
 		default:
 			t.next = slices.Clone(l.Next)
+			t.g.Skip(l.Skipped)
 		}
 	})
 }
@@ -223,68 +228,12 @@ func (t *table) refill(env *actor.Env) {
 	})
 }
 
-// readParked reads at most n records of parked events, and one at least.
-func (t *table) readParked(env *actor.Env, from uint64, n int, then func(*actor.Env, []event.Dealt, error)) {
-	s := t.ownStream(group.ParkedStream(t.def))
-	s.From, s.Limit = from, n
-	var list []event.Dealt
-	t.scan(env, t.o.Bucket, s, func(ev group.Event) bool {
-		parked, err := group.DecodeParked(ev.Payload)
-		if err == nil {
-			list = append(list, parked)
-		}
-		return err == nil
-	}, func(env *actor.Env, l *replica.Lookup) {
-		if l.Err == nil && len(list) == 0 {
-			l.Err = group.ErrMalformed
-		}
-		then(env, list, l.Err)
-	})
-}
-
-// revive reads parked events that are wished back.
-func (t *table) revive(env *actor.Env) {
-	from, n := t.g.Replaying()
-	if t.reviving || n == 0 {
-		return
-	}
-	t.reviving = true
-	done := func(env *actor.Env, err error) {
-		t.reviving = false
-		t.pause(env, err)
-	}
-	t.readParked(env, from, n, func(env *actor.Env, list []event.Dealt, err error) {
-		if err != nil || t.closed {
-			done(env, err)
-			return
-		}
-		t.recall(env, RefsOf(nil, list), func(_ *actor.Env, ev group.Event) { t.g.Revive(ev) }, done)
-	})
-}
-
 // RefsOf appends the names of some events to refs.
 func RefsOf(refs []event.Ref, list []event.Dealt) []event.Ref {
 	for i := range list {
 		refs = append(refs, list[i].Ref)
 	}
 	return refs
-}
-
-// listParked answers an OpParked, perhaps with fewer events than it asks for.
-func (t *table) listParked(env *actor.Env, e *Errand) {
-	from, to, others := t.g.Parked()
-	e.Answer.Count = to - from + uint64(len(others))
-	if e.Skip >= to-from || e.Count == 0 {
-		others = others[min(e.Skip-min(e.Skip, to-from), uint64(len(others))):]
-		e.Answer.Dealt = others[:min(e.Count, len(others))]
-		t.answer(env, e, nil)
-		return
-	}
-	t.readParked(env, from+e.Skip, int(min(uint64(e.Count), to-from-e.Skip)),
-		func(env *actor.Env, list []event.Dealt, err error) {
-			e.Answer.Dealt = list
-			t.answer(env, e, err)
-		})
 }
 
 // describe answers an OpState.

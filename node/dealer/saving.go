@@ -17,7 +17,10 @@ type saving struct {
 	eventID  uuid.UUID       // of its event
 	writing  bool            // the home has an append
 	failed   bool            // the last one was not confirmed
-	savedAt  actor.Instant   // when that began
+	failedAt actor.Instant   // when that was said
+	savedAt  actor.Instant   // when the last progress was begun
+	reasoned bool            // reasons were stored since then
+	refused  int             // appends of reasons, in a row
 
 	replays  []*Errand // that wait for the next progress
 	savedFor []*Errand // and for the one under way
@@ -45,7 +48,7 @@ func (t *table) isUnsaved() bool {
 // save begins the next append, if one is due.
 func (t *table) save(env *actor.Env) {
 	since := env.Now - t.savedAt
-	if t.writing || t.failed && since < retryAfter {
+	if t.writing || t.failed && env.Now-t.failedAt < retryAfter {
 		return
 	}
 	changed, moved, parked := t.g.Unsaved()
@@ -56,9 +59,16 @@ func (t *table) save(env *actor.Env) {
 	if t.progress == nil {
 		due := changed && (since >= saveEvery || t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
 			moved && since >= passEvery || parked && since >= parkEvery || len(t.replays) > 0
+		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
+		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && since >= saveEvery) {
+			t.reasoned = true
+			t.storeReasons(env)
+			return
+		}
 		if !due {
 			return
 		}
+		t.reasoned = false
 		t.progress, t.eventID = t.g.Progress(env.Now, t.savedTime(env)), event.NewTransactionID(env.Rand)
 		t.savedFor, t.replays = t.replays, nil
 	}
@@ -76,8 +86,13 @@ func (t *table) savedTime(env *actor.Env) int64 {
 	return t.time.Later(env.Now).Latest
 }
 
+// written notes the answer to an append.
+func (t *table) written(env *actor.Env, err error) {
+	t.writing, t.failed, t.failedAt = false, err != nil, env.Now
+}
+
 func (t *table) saved(env *actor.Env, err error) {
-	t.writing, t.failed = false, err != nil
+	t.written(env, err)
 	switch {
 	case t.closed:
 	case errors.Is(err, event.ErrWrongVersion):
@@ -93,15 +108,14 @@ func (t *table) saved(env *actor.Env, err error) {
 }
 
 // record appends records of parked events. An earlier attempt, or an earlier leader, may have appended the same.
-func (t *table) record(env *actor.Env, first uint64, list []event.Dealt) {
+func (t *table) record(env *actor.Env, first uint64, list []group.Parked) {
 	var payloads [][]byte
 	for _, parked := range list[:min(len(list), max(t.o.DataMax/recordBytes-1, 1))] {
-		payloads = append(payloads, group.AppendParked(nil, parked))
+		payloads = append(payloads, parked.Encode())
 	}
-	if t.writing = true; t.failed {
-		t.savedAt = env.Now
-	}
-	parked := event.Parked{Group: t.def.Name, Events: len(payloads), Last: list[len(payloads)-1]}
+	t.writing = true
+	parked, last := event.Parked{Group: t.def.Name, Events: len(payloads)}, list[len(payloads)-1]
+	parked.Last = event.Dealt{Receipt: event.Receipt{Ref: last.Ref}, Tries: last.Tries, Cause: last.Cause}
 	stream, id := group.ParkedStream(t.def), event.NewTransactionID(env.Rand)
 	t.appendOwn(env, t.o.Bucket, stream, "parked", first, id, payloads, func(env *actor.Env, err error) {
 		next := first + uint64(len(payloads))
@@ -112,7 +126,7 @@ func (t *table) record(env *actor.Env, first uint64, list []event.Dealt) {
 			env.Hooks.Sometimes("dealer: parked events were recorded before")
 			next, err = uint64(wrong.Next), nil
 		}
-		if t.writing, t.failed = false, err != nil; err == nil && !t.closed && !t.g.Recorded(next) {
+		if t.written(env, err); err == nil && !t.closed && !t.g.Recorded(next) {
 			t.reopen(env)
 		}
 	})

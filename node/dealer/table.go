@@ -23,6 +23,7 @@ type table struct {
 	begun    bool      // that has happened
 	patient  []*Errand // that wait a moment for the group to read on
 	watches  []*Errand
+	searches []*Errand     // that read the records of parked events
 	woken    int           // consumers who were told of events since the last tick, and have not asked yet
 	used     actor.Instant // when the last ask came
 	consumed bool          // a consumer has asked, and not only an operator
@@ -155,7 +156,7 @@ func (t *table) close(env *actor.Env) []*Errand {
 	}
 	t.closed = true
 	t.unsubscribe(env)
-	return slices.Concat(t.savedFor, t.replays, t.patient, t.watches, t.queue)
+	return slices.Concat(t.savedFor, t.replays, t.searches, t.patient, t.watches, t.queue)
 }
 
 // reopen closes the table. Its errands begin again.
@@ -173,7 +174,7 @@ func (t *table) tick(env *actor.Env) {
 	if t.woken = 0; t.closed {
 		return
 	}
-	for _, list := range []*[]*Errand{&t.queue, &t.replays, &t.savedFor} {
+	for _, list := range []*[]*Errand{&t.queue, &t.replays, &t.savedFor, &t.searches} {
 		*list = slices.DeleteFunc(*list, func(e *Errand) bool { return t.giveUp(env, e) })
 	}
 	if t.g == nil {
@@ -224,6 +225,14 @@ func (t *table) carryOut(env *actor.Env, e *Errand) {
 	case wire.OpReplay:
 		e.Answer.Count, e.sentAt, t.replays = e.Answer.Count+t.g.Replay(), max(env.Now, 1), append(t.replays, e)
 		return
+	case wire.OpRevive, wire.OpDiscard:
+		t.unpark(env, e)
+		return
+	case wire.OpAck:
+		if late := t.acknowledge(env, e); len(late) > 0 {
+			t.acknowledgeParked(env, e, late)
+			return
+		}
 	case wire.OpUnwatch:
 		before := len(t.watches)
 		t.watches = t.end(env, t.watches, func(o *Errand) bool { return o.Holder == e.Holder && o.Call == e.Call })
@@ -261,6 +270,17 @@ func (t *table) end(env *actor.Env, list []*Errand, which func(*Errand) bool) []
 	})
 }
 
+// acknowledge takes the receipts of an OpAck, and returns those that may be of parked events.
+func (t *table) acknowledge(env *actor.Env, e *Errand) (late []event.Receipt) {
+	if parked, _, _ := t.g.Parked(); parked > 0 {
+		late = slices.DeleteFunc(slices.Clone(e.Receipts), t.g.IsOpen)
+	}
+	for _, r := range e.Receipts {
+		e.Answer.Count += uint64(t.g.Ack(r, env.Now))
+	}
+	return late
+}
+
 func (t *table) takeReceipts(env *actor.Env, e *Errand) {
 	again := actor.Instant(0)
 	if e.Time > 0 {
@@ -268,8 +288,6 @@ func (t *table) takeReceipts(env *actor.Env, e *Errand) {
 	}
 	for _, r := range e.Receipts {
 		switch {
-		case e.Op == wire.OpAck:
-			e.Answer.Count += uint64(t.g.Ack(r, env.Now))
 		case e.Op == wire.OpExtend && t.g.Extend(r, env.Now):
 			e.Answer.Dealt = append(e.Answer.Dealt, event.Dealt{Receipt: r})
 		case e.Op == wire.OpPass:
@@ -277,7 +295,7 @@ func (t *table) takeReceipts(env *actor.Env, e *Errand) {
 			t.g.Pass(r)
 		case e.Op == wire.OpReturn:
 			t.g.Return(r)
-		case e.Op == wire.OpFail && t.g.Fail(r, again, e.Park):
+		case e.Op == wire.OpFail && t.g.Fail(r, again, e.Park, t.fitReason(e.Reason)):
 			e.Answer.Count++
 		}
 	}

@@ -30,9 +30,9 @@ type outbox struct {
 	bytes int      // in talk, about
 }
 
-func (o *outbox) added(number uint64, items int) {
+func (o *outbox) added(number uint64, items, text int) {
 	o.talk.Numbers = append(o.talk.Numbers, number)
-	if o.bytes += 64 + 32*items; o.bytes >= talkBytes {
+	if o.bytes += 64 + 32*items + text; o.bytes >= talkBytes {
 		o.seal()
 	}
 }
@@ -71,7 +71,7 @@ func (d *Dealer) forward(env *actor.Env, e *Errand) {
 
 func (c *call) ask(env *actor.Env, e *Errand) {
 	e.sentAt, c.talk.Asks = max(env.Now, 1), append(c.talk.Asks, e.GroupAsk)
-	c.added(e.number, len(e.Receipts))
+	c.added(e.number, len(e.Receipts), len(e.Reason))
 }
 
 // hangUp ends the conversation with the leader. Its open asks wait again.
@@ -97,7 +97,11 @@ func (d *Dealer) serves(v *visit) bool { return d.leads() && (v.term == d.lead.T
 
 func (v *visit) say(e *Errand) {
 	v.talk.Answers = append(v.talk.Answers, e.Answer)
-	v.added(e.number, len(e.Answer.Dealt)+len(e.Answer.State.Consumers))
+	text := 0
+	for i := range e.Answer.Dealt {
+		text += len(e.Answer.Dealt[i].Reason)
+	}
+	v.added(e.number, len(e.Answer.Dealt)+len(e.Answer.State.Consumers), text)
 }
 
 func (d *Dealer) receive(env *actor.Env, node uint32, t *wire.Talk) {

@@ -56,6 +56,7 @@ type Subscription struct {
 	Since   int64          // with Behind, if not 0: before the events from this time on, which is filled in
 	Fetch   *Fetch         // if not nil: is filled with the events that are there already
 	First   uint64         // the answer: the FirstNumber of the last source
+	Skipped uint64         // the answer: how many events were asked for that stand below the FirstNumber of their sources
 }
 
 // Subscribe makes a subscriber, which belongs to a session.
@@ -75,6 +76,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 			}
 		}
 		want.First = f.FirstNumber(src)
+		want.Skipped += want.First - min(want.First, want.Next[i])
 		if want.Next[i] = max(want.Next[i], want.First); want.Behind != nil {
 			latest = f.nothingLost(src, *want.Behind)
 		}

@@ -40,8 +40,10 @@ type Group struct {
 	left    int       // streams that have left events in the log
 
 	parking parking
-	changed bool // since the last Progress, in more than head
-	moved   bool // head has, since then
+	missed  uint64 // events that were trimmed before they were done
+	skipped uint64 // more of those, which stand behind head and will not be offered
+	changed bool   // since the last Progress, in more than head
+	moved   bool   // head has, since then
 }
 
 // Event is an event as it was read from the log.
@@ -50,6 +52,15 @@ type Event struct {
 	Place  event.Place
 	Size   int   // of its transaction, in bytes
 	Stored int64 // the stamp of that, 0 if it has none
+}
+
+// Bare returns the event with no more than the group keeps of it, in memory of its own.
+func (e Event) Bare() Event {
+	e.Event = &event.Event{
+		Partition: e.Partition, Sequence: e.Sequence, Key: e.Key, Stream: strings.Clone(e.Stream), Version: e.Version,
+		Timestamp: e.Timestamp, Fate: e.Fate,
+	}
+	return e
 }
 
 // item is an open event.
@@ -110,8 +121,16 @@ func (g *Group) wants(ev *event.Event) bool { return ev.Fate != event.Trimmed &&
 
 // Offer takes the next event of the log, wanted or not. There must be Room.
 func (g *Group) Offer(ev Event) {
-	if g.head, g.moved = ev.Place, true; !g.wants(ev.Event) {
-		return
+	g.head, g.moved = ev.Place, true
+	g.miss(g.skipped, ev.Place)
+	if g.skipped = 0; !g.wants(ev.Event) {
+		if ev.Fate != event.Trimmed || !strings.HasPrefix(ev.Stream, g.o.Filter.Prefix) {
+			return
+		}
+		if s := g.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}]; s == nil || s.rest == nil { // else a refill counts it
+			g.miss(1, ev.Place)
+			return
+		}
 	}
 	s := g.streamOf(ev.Event)
 	if s.rest == nil && s.in == &g.delayed {
@@ -123,6 +142,17 @@ func (g *Group) Offer(ev Event) {
 	}
 	g.add(s, len(s.items), ev)
 	g.put(s)
+}
+
+// Skip says that so many events behind the head are trimmed, and will not be offered.
+func (g *Group) Skip(n uint64) { g.skipped = n }
+
+// miss counts trimmed events up to a place. No Progress stands before that, or the next leader would count them again.
+func (g *Group) miss(n uint64, at event.Place) {
+	if n > 0 {
+		g.missed += n
+		g.touch(at)
+	}
 }
 
 func (g *Group) streamOf(ev *event.Event) *stream {
@@ -154,7 +184,7 @@ func (g *Group) finish(it *item) {
 
 // passed notes that an event will not be handed out again.
 func (g *Group) passed(it *item) {
-	g.touch(it)
+	g.touch(it.place)
 	for _, before := range it.stream.items {
 		if before == it {
 			break
@@ -163,8 +193,8 @@ func (g *Group) passed(it *item) {
 	}
 }
 
-func (g *Group) touch(it *item) {
-	if g.changed = true; it.place.Compare(g.touched) > 0 {
-		g.touched = it.place
+func (g *Group) touch(at event.Place) {
+	if g.changed = true; at.Compare(g.touched) > 0 {
+		g.touched = at
 	}
 }

@@ -21,8 +21,8 @@ type world struct {
 	log   []event.Event
 	g     *group.Group
 	now   actor.Instant
-	saved []byte        // the last progress; nil: there is none
-	parks []event.Dealt // the records
+	saved []byte         // the last progress; nil: there is none
+	parks []group.Parked // the records
 
 	processed map[event.Sequence]bool
 	deals     map[event.Sequence]int
@@ -194,7 +194,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 			r, again := w.take(t), rapid.SampledFrom([]actor.Instant{0, w.now + 3, w.now + 50, -1}).Draw(t, "again")
 			w.parkable[r.Sequence] = w.parkable[r.Sequence] || again < 0
 			w.giveBack(r)
-			w.g.Fail(r.Receipt, max(again, 0), again < 0)
+			w.g.Fail(r.Receipt, max(again, 0), again < 0, "")
 		},
 		"return": func(t *rapid.T) {
 			r := w.take(t)
@@ -213,7 +213,31 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"wait":   func(t *rapid.T) { w.now += actor.Instant(rapid.IntRange(1, 12).Draw(t, "time")) },
 		"save":   func(t *rapid.T) { w.save(t, rapid.Bool().Draw(t, "record")) },
 		"replay": func(*rapid.T) { w.g.Replay() },
+		"unpark": w.unpark,
 		"leader": w.changeLeader,
+	}
+}
+
+// unpark replays or discards one parked event, or discards all.
+func (w *world) unpark(t *rapid.T) {
+	count, numbers, recorded := w.g.Parked()
+	if count == 0 {
+		return
+	}
+	all := slices.Concat(w.parks[:recorded], w.g.ParkedFrom(recorded))
+	n := w.g.NthParked(rapid.Uint64Max(count-1).Draw(t, "nth"))
+	switch how := rapid.IntRange(0, 4).Draw(t, "how"); {
+	case how == 0:
+		for n := numbers.From; n < numbers.To; n++ {
+			w.processed[all[n].Sequence] = w.processed[all[n].Sequence] || w.g.IsParked(n)
+		}
+		if got := w.g.Discard(); got != count {
+			t.Fatalf("%d of %d parked events are discarded", got, count)
+		}
+	case how < 3 && w.g.Unpark(n):
+		w.processed[all[n].Sequence] = true
+	case how >= 3 && w.g.ReplayRoom() > 0 && w.g.Unpark(n):
+		w.g.Reopen(w.event(all[n].Sequence))
 	}
 }
 
@@ -240,9 +264,14 @@ func TestGroup(t *testing.T) {
 				w.ack(r)
 			}
 		}
-		from, _, _ := w.g.Parked()
 		parked := make(map[event.Sequence]bool)
-		for _, d := range w.parks[from:] {
+		for n, d := range w.parks {
+			if !w.g.IsParked(uint64(n)) {
+				continue
+			}
+			if nth := w.g.NthParked(uint64(len(parked))); nth != uint64(n) {
+				t.Fatalf("parked event %d has the number %d, expected %d", len(parked), nth, n)
+			}
 			if parked[d.Sequence] || !w.parkable[d.Sequence] {
 				t.Fatalf("event %d is parked twice, or before its tries", d.Sequence)
 			}
@@ -285,7 +314,7 @@ func (w *world) next(t *testing.T, count int, want ...event.Sequence) []event.De
 
 func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 	w := offered(3, 5, "aaaaaaab")
-	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false)
+	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false, "")
 	w.g.Ack(w.next(t, 9, 7)[0].Receipt, w.now)
 	w.now = 999
 	w.next(t, 9)
@@ -300,15 +329,15 @@ func TestGroup_DelayStopsNoOtherStream(t *testing.T) {
 func TestGroup_DelayShowsBug(t *testing.T) {
 	mutants.Plant(t, "delay-fills-window")
 	w := offered(3, 5, "aaaaaaab")
-	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false)
+	w.g.Fail(w.next(t, 9, 0, 1, 2)[0].Receipt, 1000, false, "")
 	w.next(t, 9) // without the bug, stream b has its turn
 }
 
 func TestGroup_DelayLastsBehindAnotherOne(t *testing.T) {
 	w := offered(4, 5, "aaaab")
 	dealt := w.next(t, 9, 0, 1, 2, 3)
-	w.g.Fail(dealt[1].Receipt, 1000, false)
-	w.g.Fail(dealt[0].Receipt, 5, false)
+	w.g.Fail(dealt[1].Receipt, 1000, false, "")
+	w.g.Fail(dealt[0].Receipt, 5, false, "")
 	w.g.Ack(w.next(t, 9, 4)[0].Receipt, w.now)
 	w.now = 5
 	w.g.Ack(w.next(t, 9, 0)[0].Receipt, w.now)
@@ -321,7 +350,7 @@ func TestGroup_DelayOfReplayedStopsNoOtherStream(t *testing.T) {
 	later := w.log[5]
 	w.log = w.log[:5]
 	for s := range event.Sequence(5) {
-		w.g.Fail(w.next(t, 1, s)[0].Receipt, 0, true)
+		w.g.Fail(w.next(t, 1, s)[0].Receipt, 0, true, "")
 		w.g.Stored(w.g.Progress(0, 0))
 		_, list := w.g.Unrecorded()
 		w.parks = append(w.parks, list...)
@@ -329,7 +358,7 @@ func TestGroup_DelayOfReplayedStopsNoOtherStream(t *testing.T) {
 	}
 	w.o.Tries = 2
 	w.g.Replay()
-	w.g.Fail(w.next(t, 1, 0)[0].Receipt, 1000, false)
+	w.g.Fail(w.next(t, 1, 0)[0].Receipt, 1000, false, "")
 	w.log = append(w.log, later)
 	w.next(t, 9, 5)
 }
@@ -343,7 +372,7 @@ func TestGroup_LastTryAlone(t *testing.T) {
 	w.next(t, 9, 1)
 	w.g.Leave(0)
 	w.g.Ack(w.next(t, 9, 2)[0].Receipt, w.now)
-	if _, _, parked := w.g.Parked(); len(parked) != 1 || parked[0].Sequence != 1 || parked[0].Tries != 2 {
+	if parked := w.g.ParkedFrom(0); len(parked) != 1 || parked[0].Sequence != 1 || parked[0].Tries != 2 {
 		t.Errorf("parked: %+v", parked)
 	}
 }
@@ -404,7 +433,9 @@ func TestDecode(t *testing.T) {
 		Timeout: actor.Second, Tries: 5, Created: 17, Start: []event.Place{{}, {Segment: 2, Offset: 64, Item: 3, CRC: 9}},
 	}}
 	p := &group.Progress{
-		Head: groups[0].Start[1], Saved: 17, Recorded: 2, Replayed: 1, ReplayTo: 3, Parking: []event.Dealt{{Tries: 5}},
+		Head: groups[0].Start[1], Saved: 17, Recorded: 2, Replayed: 1, ReplayTo: 3,
+		Parking: []group.Parked{{Tries: 5, Cause: event.Failed, Reason: 300}},
+		Removed: []group.Span{{From: 2, To: 3}}, Missed: 4,
 		Open: []group.Open{{Tries: 2, Delay: actor.Second, Replayed: true, Suspect: true, Gap: true}, {Rest: true, From: 9}},
 	}
 	catalog, progress := group.EncodeCatalog(groups), p.Encode()
@@ -418,6 +449,10 @@ func TestDecode(t *testing.T) {
 		if got, err := group.DecodeProgress(progress[:n]); (err == nil && reflect.DeepEqual(got, p)) != (n == len(progress)) {
 			t.Errorf("%d of %d bytes of a progress: %+v, %v", n, len(progress), got, err)
 		}
+	}
+	// Older releases store no more than this of a parked event.
+	if got, err := group.DecodeParked([]byte{1, 2, 3}); err != nil || got.Tries != 3 || got.Cause != 0 || got.Reason != 0 {
+		t.Errorf("the record of an older release: %+v, %v", got, err)
 	}
 }
 

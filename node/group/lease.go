@@ -37,7 +37,7 @@ func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool
 			given, w.Bytes, alone, inOrder = append(given, it), w.Bytes-size, last, inOrder && !it.replayed
 			it.tries++
 			s.out++
-			g.touch(it)
+			g.touch(it.place)
 		}
 		if s.out == 0 {
 			break
@@ -71,6 +71,9 @@ func (g *Group) find(r event.Receipt) (it *item, at int, current bool) {
 	at = slices.Index(s.items, it)
 	return it, at, at < s.out && r.Lease == s.lease
 }
+
+// IsOpen says whether the event of a receipt is open.
+func (g *Group) IsOpen(r event.Receipt) bool { return g.open[r.Ref] != nil }
 
 // Extend lets the lease of an event's stream begin again. It returns false if the consumer has the event no more.
 func (g *Group) Extend(r event.Receipt, now actor.Instant) bool {
@@ -114,20 +117,21 @@ func (g *Group) Ack(r event.Receipt, now actor.Instant) (done int) {
 }
 
 // Fail takes an event back, with the later ones of its stream. It comes again from a time on, 0 for at once, unless
-// it has had its tries or park is set. A late receipt counts if nobody else has the event.
-func (g *Group) Fail(r event.Receipt, again actor.Instant, park bool) bool {
+// it has had its tries or park is set. A late receipt counts if nobody else has the event. Only a parked event
+// keeps the reason.
+func (g *Group) Fail(r event.Receipt, again actor.Instant, park bool, reason string) bool {
 	it, at, current := g.find(r)
 	if it == nil || !current && at < it.stream.out {
 		return false
 	}
 	failed := !it.done
 	it.notBefore, it.suspect = again, false
-	g.touch(it)
+	g.touch(it.place)
 	if current {
 		g.takeBack(it.stream, at, at+1)
 	}
 	if failed && (park || current && it.tries >= g.o.Tries) {
-		g.park(it)
+		g.park(it, event.Failed, reason)
 	}
 	g.put(it.stream)
 	return failed
@@ -145,6 +149,9 @@ func (g *Group) Return(r event.Receipt) {
 func (g *Group) Pass(r event.Receipt) {
 	if it, at, current := g.find(r); it != nil && (current || at >= it.stream.out) {
 		s := it.stream
+		if !it.done {
+			g.missed++
+		}
 		if g.finish(it); current {
 			s.out--
 		}
@@ -169,7 +176,7 @@ func (g *Group) takeBack(s *stream, from, untried int) {
 }
 
 // lose takes back a stream whose consumer has said nothing.
-func (g *Group) lose(s *stream) {
+func (g *Group) lose(s *stream, cause event.Cause) {
 	if s.spared {
 		g.takeBack(s, 0, 0)
 		g.put(s)
@@ -178,7 +185,7 @@ func (g *Group) lose(s *stream) {
 	first := s.items[0]
 	first.suspect = true
 	if g.takeBack(s, 0, 1); !first.done && first.tries >= g.o.Tries {
-		g.park(first)
+		g.park(first, cause, "")
 	}
 	g.put(s)
 }
@@ -187,7 +194,7 @@ func (g *Group) lose(s *stream) {
 func (g *Group) Leave(holder uint64) {
 	for _, e := range slices.Clone(g.held) {
 		if e.holder == holder {
-			g.lose(e.stream)
+			g.lose(e.stream, event.Disconnected)
 		}
 	}
 }
@@ -203,7 +210,7 @@ func (g *Group) Spare(holder uint64) {
 // Expire ends the leases and delays whose time is up.
 func (g *Group) Expire(now actor.Instant) {
 	for g.held.Len() > 0 && g.held[0].due <= now {
-		g.lose(g.held[0].stream)
+		g.lose(g.held[0].stream, event.TimedOut)
 	}
 	for g.delayed.Len() > 0 && g.delayed[0].due <= now {
 		s := g.delayed[0].stream

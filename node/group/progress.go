@@ -13,8 +13,10 @@ type Progress struct {
 	Saved int64       // milliseconds since 1970
 	Open  []Open      // those of a stream in the order of its queue
 
-	Recorded, Replayed, ReplayTo uint64        // numbers of parked events: see parking
-	Parking                      []event.Dealt // those from Recorded on
+	Recorded, Replayed, ReplayTo uint64   // numbers of parked events: see parking
+	Parking                      []Parked // those from Recorded on
+	Removed                      []Span   // those from Replayed on that are parked no more
+	Missed                       uint64   // events that were trimmed before they were done
 }
 
 // Open is an event that is not done. With Rest it stands for all wanted events of its stream from version From on
@@ -41,7 +43,7 @@ func (g *Group) Progress(now actor.Instant, wall int64) *Progress {
 	k := &g.parking
 	p := &Progress{
 		Head: g.head, Saved: wall, Recorded: k.recorded, Replayed: k.replayed, ReplayTo: k.replayTo,
-		Parking: slices.Clone(k.list),
+		Parking: slices.Clone(k.list), Removed: slices.Clone(k.removed), Missed: g.missed,
 	}
 	for _, s := range g.all {
 		rest := Open{Rest: s.rest != nil}
@@ -81,8 +83,11 @@ func (g *Group) Stored(p *Progress) { g.parking.stored = p.Recorded + uint64(len
 // [Group.Restore], in order.
 func Resume(o Options, p *Progress) *Group {
 	g := New(o, p.Head)
-	g.changed = false
-	g.parking = parking{recorded: p.Recorded, list: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo}
+	g.changed, g.missed = false, p.Missed
+	g.parking = parking{
+		recorded: p.Recorded, list: slices.Clone(p.Parking), replayed: p.Replayed, replayTo: p.ReplayTo,
+		removed: slices.Clone(p.Removed),
+	}
 	g.Stored(p)
 	return g
 }
@@ -97,7 +102,9 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 		}
 		g.leave(s, o.Sequence, ev.Place, o.From)
 		s.rest.end = o.From
-	} else if ev.Fate != event.Trimmed {
+	} else if ev.Fate == event.Trimmed {
+		g.missed++
+	} else {
 		it := g.add(s, len(s.items), ev)
 		it.gap = o.Gap
 		if o.Replayed {

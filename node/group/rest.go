@@ -67,8 +67,12 @@ func (g *Group) Refill(ev Event) bool {
 	case s == nil || s.rest == nil || len(s.items) > 0 && g.room() <= 0:
 		return false
 	case ev.Place.Compare(g.head) > 0: // it will be offered
+		g.passRest(s, ev.Version)
 		g.endRest(s)
 		return false
+	}
+	if g.miss(uint64(ev.Version-min(ev.Version, s.rest.from)), ev.Place); ev.Fate == event.Trimmed {
+		g.miss(1, ev.Place)
 	}
 	s.rest.from = ev.Version + 1
 	if g.wants(ev.Event) {
@@ -81,10 +85,17 @@ func (g *Group) Refill(ev Event) bool {
 // Refilled says that the group has got all events of a stream below a version, and that it had no others a moment ago.
 func (g *Group) Refilled(key event.StreamKey, next event.Version) {
 	if s := g.streams[key]; s != nil && s.rest != nil {
-		if s.rest.from = max(s.rest.from, next); s.rest.from >= s.rest.end {
+		if g.passRest(s, next); s.rest.from >= s.rest.end {
 			g.endRest(s)
 		}
 	}
+}
+
+// passRest lets a rest begin at a version, since the log has no earlier events of it any more.
+func (g *Group) passRest(s *stream, to event.Version) {
+	end := min(to, s.rest.end)
+	g.miss(uint64(end-min(end, s.rest.from)), g.head)
+	s.rest.from = max(s.rest.from, to)
 }
 
 func (g *Group) endRest(s *stream) {

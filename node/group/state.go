@@ -17,6 +17,7 @@ func (g *Group) Prune(fate func(*event.Event, event.Place) event.Fate) {
 		kept := s.items[:s.out:s.out]
 		for _, it := range s.items[s.out:] {
 			if ev.Version, ev.Sequence = it.version, it.Sequence; fate(&ev, it.place) == event.Trimmed {
+				g.missed++
 				g.finish(it)
 			} else {
 				kept = append(kept, it)
@@ -59,7 +60,7 @@ func (g *Group) Through() event.Place {
 // was stored that has a place and a stamp.
 func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
 	p := &g.parking
-	st := event.GroupState{Lag: p.replayTo - p.replayed, Parked: p.end() - p.replayTo}
+	st := event.GroupState{Lag: p.removed.others(p.replayed, p.replayTo), Parked: p.count(), Missed: g.missed + g.skipped}
 	for _, s := range g.all {
 		if s.rest != nil {
 			st.Lag += uint64(max(s.rest.end, s.rest.from) - s.rest.from)

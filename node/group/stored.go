@@ -63,8 +63,17 @@ func (p *Progress) Encode() []byte {
 		}
 	}
 	b = varint.Append(b, uint64(len(p.Parking)))
-	for _, d := range p.Parking {
-		b = AppendParked(b, d)
+	for i := range p.Parking {
+		b = p.Parking[i].appendEvent(b)
+	}
+	// Older releases pass over the rest.
+	for i := range p.Parking {
+		b = p.Parking[i].appendWhy(b)
+	}
+	b = varint.Append(b, p.Missed, uint64(len(p.Removed)))
+	at := p.Replayed
+	for _, s := range p.Removed {
+		b, at = varint.Append(b, s.From-at, s.To-s.From), s.To
 	}
 	return b
 }
@@ -87,21 +96,42 @@ func DecodeProgress(b []byte) (*Progress, error) {
 	for range d.Count(1) {
 		p.Parking = append(p.Parking, d.parked())
 	}
-	if p.Replayed > min(p.Recorded, p.ReplayTo) || p.ReplayTo > p.Recorded+uint64(len(p.Parking)) {
+	end := p.Recorded + uint64(len(p.Parking))
+	if p.Replayed > min(p.Recorded, p.ReplayTo) || p.ReplayTo > end {
 		d.Fail()
+	}
+	if len(d.Rest) == 0 || d.Bad {
+		return p, d.err()
+	}
+	for i := range p.Parking {
+		d.why(&p.Parking[i])
+	}
+	p.Missed = d.Uint()
+	at := p.Replayed
+	for range d.Count(2) {
+		from := at + d.AtMost(end-at)
+		at = from + d.AtMost(end-from)
+		p.Removed = append(p.Removed, Span{from, at})
 	}
 	return p, d.err()
 }
 
-// AppendParked appends the record of a parked event.
-func AppendParked(b []byte, d event.Dealt) []byte {
-	return varint.Append(b, uint64(d.Partition), uint64(d.Sequence), uint64(d.Tries))
+// Encode returns the record as it is stored.
+func (p *Parked) Encode() []byte { return p.appendWhy(p.appendEvent(nil)) }
+
+func (p *Parked) appendEvent(b []byte) []byte {
+	return varint.Append(b, uint64(p.Partition), uint64(p.Sequence), uint64(p.Tries))
 }
 
-// DecodeParked is the reverse of [AppendParked].
-func DecodeParked(b []byte) (event.Dealt, error) {
+func (p *Parked) appendWhy(b []byte) []byte { return varint.Append(b, p.Reason<<2|uint64(p.Cause)) }
+
+// DecodeParked is the reverse of [Parked.Encode].
+func DecodeParked(b []byte) (Parked, error) {
 	d := decoder{varint.Reader{Rest: b}}
 	parked := d.parked()
+	if len(d.Rest) > 0 {
+		d.why(&parked)
+	}
 	return parked, d.err()
 }
 
@@ -176,6 +206,9 @@ func (d *decoder) ref() event.Ref {
 	}
 }
 
-func (d *decoder) parked() event.Dealt {
-	return event.Dealt{Receipt: event.Receipt{Ref: d.ref()}, Tries: int(d.AtMost(math.MaxInt32))}
+func (d *decoder) parked() Parked { return Parked{Ref: d.ref(), Tries: int(d.AtMost(math.MaxInt32))} }
+
+func (d *decoder) why(p *Parked) {
+	n := d.Uint()
+	p.Reason, p.Cause = n>>2, event.Cause(n&3)
 }

@@ -180,7 +180,7 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 	state := &s.State
 	switch {
 	case h.replica != nil:
-		s.Deletions = h.replica.Deletions()
+		s.Deletions, s.Upgraded = h.replica.Deletions(), h.replica.Upgraded()
 		if *state, s.Time = h.replica.State(env.Now), h.replica.Time(env); h.isRemoved() {
 			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
 		}

@@ -115,7 +115,7 @@ func (t *Transport) tooOld(n Node) refusal {
 	if n.speaks < wire.Rewinding && t.o.Files != nil {
 		switch id, _, err := core.ReadIdentity(t.o.Files); {
 		case err != nil:
-		case id.Format >= segment.FormatRewound:
+		case id.Format >= segment.FormatUpgraded:
 			return refusal(fmt.Sprintf("node %d runs an older program, which can't read format 5, and this cluster has "+
 				"that format: upgrade it", n.Index))
 		case id.Stamped() && n.speaks < wire.Forgetting:

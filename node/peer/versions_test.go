@@ -81,8 +81,8 @@ func TestVersions_Format(t *testing.T) {
 	f(0, wire.Placing, "")
 	f(segment.FormatStamped, wire.Placing, "format 3")
 	f(segment.FormatStamped, wire.Journalling, "")
-	f(segment.FormatRewound, wire.Journalling, "format 5")
-	f(segment.FormatRewound, wire.Rewinding, "")
+	f(segment.FormatUpgraded, wire.Journalling, "format 5")
+	f(segment.FormatUpgraded, wire.Rewinding, "")
 }
 
 func TestVersions_Read(t *testing.T) {

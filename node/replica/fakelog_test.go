@@ -124,7 +124,9 @@ func (l *fakeLog) Reserve(entries int, _ int64) error {
 func (l *fakeLog) Timeline() forget.Timeline { return nil }
 
 func (l *fakeLog) Stored() int64 { return l.stored }
-func (l *fakeLog) DataMax() int  { return 1 << 20 }
+
+func (l *fakeLog) Upgraded() bool { return false }
+func (l *fakeLog) DataMax() int   { return 1 << 20 }
 func (l *fakeLog) Append(entries []segment.Entry) error {
 	if l.appendErr != nil {
 		return l.appendErr

@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/node/wire"
 )
 
@@ -55,6 +56,34 @@ func (r *Replica) tooOld(env *actor.Env, node uint32) error {
 	env.Hooks.Sometimes("replica: format 3 has to wait")
 	return fmt.Errorf("bucket %d: %w: deletions and groups need format 3, and node %d has not said that it reads that: "+
 		"start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
+}
+
+// needsUpgrade says whether a transaction raises each store that gets it to format 5. An operator's record does if all
+// nodes read that. From then on, groups may store what older releases would misread.
+func (r *Replica) needsUpgrade(env *actor.Env, t *event.Transaction) bool {
+	return event.IsOwn(t.Partition, r.o.Partitions) && r.log.Upgraded() || r.hasReasons(t) ||
+		r.recordKind(t) == forget.Upgrade && r.o.RewindGate(env.Peers) == nil
+}
+
+func (r *Replica) hasReasons(t *event.Transaction) bool {
+	return event.IsOwn(t.Partition, r.o.Partitions) && forget.IsReason(t.Events[0].Stream)
+}
+
+// admitReasons refuses reasons that could stand behind the record that deletes their subjects, which would not have
+// them swept.
+func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
+	if !r.hasReasons(t) {
+		return nil
+	}
+	if r.uncommitted.streams[streamRef{t.Partition, forget.Stream}].index > r.log.Applied() ||
+		slices.ContainsFunc(t.Events, func(ev event.NewEvent) bool {
+			subject, _ := forget.DecodeSubject(ev.Metadata)
+			return subject.IsDeletedIn(r.log.Deletions().Fate)
+		}) {
+		env.Hooks.Sometimes("replica: reason meets a deletion")
+		return fmt.Errorf("bucket %d: %w: events are being deleted", r.o.Bucket, event.ErrBusy)
+	}
+	return nil
 }
 
 // RewindGate returns an error unless all nodes have said that they read format 5.

@@ -85,6 +85,8 @@ type Log interface {
 	IsWoundPacked() bool
 	Mend(entries []segment.Entry) (n int, end int64, err error)
 
+	// Upgraded says whether the store is of format 5.
+	Upgraded() bool
 	// Timeline says when the applied transactions count as stored.
 	Timeline() forget.Timeline
 	// Rules says how much is kept, by ascending prefix. Nobody may change them.

@@ -110,9 +110,10 @@ func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
 	noise := sha256.Sum256(secret[:])
 	now, last := r.batchTime(env), r.lastStamp()
 	s := segment.Stamp{Stored: max(1, last, now.Latest), Noise: binary.LittleEndian.Uint32(noise[:])}
+	s.Upgraded = r.needsUpgrade(env, t)
 	switch kind := r.recordKind(t); {
 	case kind == forget.Rewind && last-now.Latest > millis(event.ClockOffMax):
-		s.Stored, s.Rewinds = max(1, now.Latest), true
+		s.Stored, s.Upgraded = max(1, now.Latest), true
 	case now.Doubt == event.ClockTrusted || kind.SetsTime():
 	case r.group.onlyVoter(), // it goes by its last stamp, so a high one would end its doubt
 		(r.stamps.holding || kind == forget.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):

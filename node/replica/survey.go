@@ -18,6 +18,8 @@ type Survey struct {
 	Time  Time // zero if the node has no replica
 	// Deletions tells the fate of events; nil if the node has no replica.
 	Deletions *forget.Current
+	// Upgraded says whether the store of its replica is of format 5.
+	Upgraded bool
 	// AcceptLoss ends the wait of a copy whose State is Waiting.
 	AcceptLoss bool
 
@@ -27,6 +29,9 @@ type Survey struct {
 
 // Deletions returns what tells the fate of the bucket's events.
 func (r *Replica) Deletions() *forget.Current { return r.log.Deletions() }
+
+// Upgraded says whether the store is of format 5.
+func (r *Replica) Upgraded() bool { return r.log.Upgraded() }
 
 // ErrLeaderless is the state of a bucket of which a node has known no leader for a while.
 var ErrLeaderless = fmt.Errorf("%w: no leader is known", event.ErrUnavailable)

@@ -179,6 +179,18 @@ func TestTime_IdleBucketIsNoLongStop(t *testing.T) {
 	b.want(0, event.ClockTrusted)
 }
 
+// TestUpgrade: the record raises the store to the newest format that all nodes read.
+func TestUpgrade(t *testing.T) {
+	b := newClockBench(t)
+	b.r.o.Nodes = 2
+	for _, speaks := range []uint8{wire.Rewinding - 1, wire.Rewinding} {
+		b.env.Peers = actor.Versions{wire.Version, speaks}
+		if b.must(b.record(forget.Record{Kind: forget.Upgrade})); b.r.Upgraded() != (speaks == wire.Rewinding) {
+			t.Errorf("beside a node of version %d, the store is of format 5: %v", speaks, b.r.Upgraded())
+		}
+	}
+}
+
 func TestTime_Rewind(t *testing.T) {
 	b := newClockBench(t)
 	b.env.Wall += year
@@ -199,7 +211,7 @@ func TestTime_Rewind(t *testing.T) {
 	}
 	b.env.Peers = actor.Versions{wire.Version, wire.Rewinding}
 	b.must(b.record(forget.Record{Kind: forget.Rewind}))
-	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.FormatRewound {
+	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.FormatUpgraded {
 		t.Errorf("the record needs format %d; %v", segment.FormatOf(e), err)
 	}
 	b.start(b.env.Wall)

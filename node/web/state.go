@@ -163,6 +163,8 @@ func (s scrape) groups(ctx context.Context, n groupNode, user *access.User) {
 			float64(g.LagMillis(time.Now().UnixMilli()))/1000)
 		s.gaugeBy("group", g.Name, "group_pending_events", "Events that the consumers of a group have.", float64(g.Pending))
 		s.gaugeBy("group", g.Name, "group_parked_events", "Events that a group has parked.", float64(g.Parked))
+		s.gaugeBy("group", g.Name, "group_missed_events", "Events that were trimmed before a group had handled them.",
+			float64(g.Missed))
 	}
 }
 

@@ -171,6 +171,7 @@ func TestMetrics(t *testing.T) {
 		`command_errors_total{code="ERR",command="unknown"} 1`, `events_total 3`, `consumer_lag_events{user="app"} 2`,
 		`buckets{state="ok"} 4`, `open_connections 1`, `node_up{node="0"} 1`, `build_info{version="1.2.3"} 1`,
 		`group_lag_events{group="g"} 3`, `group_pending_events{group="g"} 2`, `group_parked_events{group="g"} 0`,
+		`group_missed_events{group="g"} 0`,
 	} {
 		if !strings.Contains(text, "\n"+prefix+line+"\n") {
 			t.Errorf("the metrics lack %s", line)

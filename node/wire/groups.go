@@ -2,6 +2,7 @@ package wire
 
 import (
 	"math"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -27,6 +28,8 @@ const (
 	OpPass                       // of Receipts: their events are trimmed
 	OpExtend                     // of Receipts: their leases begin again; since version 6
 	OpUpdate                     // to the timeout Time and Count tries, of catalog version Skip; since version 6
+	OpRevive                     // the parked events of Receipts are handed out again; since version 6
+	OpDiscard                    // the parked events of Receipts, or without any all, are given up; since version 6
 )
 
 // GroupAsk is a request about a group.
@@ -41,6 +44,7 @@ type GroupAsk struct {
 	Time         actor.Instant
 	Skip         uint64
 	Receipts     []event.Receipt
+	Reason       string // OpFail; since version 6
 }
 
 // GroupAnswer is the answer to a GroupAsk.
@@ -48,6 +52,8 @@ type GroupAnswer struct {
 	Err   error
 	Gone  bool // there is no such group
 	Alone bool // OpDeal: the consumer must get no other event with this one
+	// Upgraded says that an OpRevive or OpDiscard was carried out, which needs format 5.
+	Upgraded bool
 	// Count is, for OpWatch, the events that are ready; for OpParked, all that are parked; for OpExtend, the timeout in
 	// milliseconds, or 0 from an older node; else the events that were concerned.
 	Count   uint64
@@ -115,6 +121,9 @@ func appendGroupAsk(b []byte, a *GroupAsk) []byte {
 	for i := range a.Receipts {
 		b = appendReceipt(b, &a.Receipts[i])
 	}
+	if a.Reason != "" {
+		b = varint.AppendBytes(b, a.Reason)
+	}
 	return b
 }
 
@@ -127,11 +136,14 @@ func (r *reader) groupAsk() GroupAsk {
 	for range r.Count(5) {
 		a.Receipts = append(a.Receipts, r.receipt())
 	}
+	if len(r.Rest) > 0 {
+		a.Reason = string(r.Bytes())
+	}
 	return a
 }
 
 func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
-	b = varint.Append(appendError(append(b, flags(a.Gone, a.Alone)), a.Err), a.Count, uint64(len(a.Dealt)))
+	b = varint.Append(appendError(append(b, flags(a.Gone, a.Alone, a.Upgraded)), a.Err), a.Count, uint64(len(a.Dealt)))
 	for i := range a.Dealt {
 		b = varint.Append(appendReceipt(b, &a.Dealt[i].Receipt), uint64(a.Dealt[i].Tries))
 	}
@@ -140,17 +152,23 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 	for _, c := range s.Consumers {
 		b = varint.Append(varint.AppendBytes(b, c.Name), c.Pending)
 	}
-	if s.Age > 0 || a.Through != nil { // since version 6
+	// Since version 6, an answer ends with the causes of its parked events, or else with more of the state.
+	switch {
+	case slices.ContainsFunc(a.Dealt, func(d event.Dealt) bool { return d.Cause != 0 }):
+		for i := range a.Dealt {
+			b = varint.AppendBytes(append(b, byte(a.Dealt[i].Cause)), a.Dealt[i].Reason)
+		}
+	case len(a.Dealt) > 0:
+	case a.Through != nil:
+		b = varint.Append(appendPlace(varint.Append(b, uint64(s.Age)), *a.Through), s.Missed)
+	case s.Age > 0:
 		b = varint.Append(b, uint64(s.Age))
-	}
-	if a.Through != nil {
-		b = appendPlace(b, *a.Through)
 	}
 	return b
 }
 
 func (r *reader) groupAnswer() (a GroupAnswer) {
-	r.flags(&a.Gone, &a.Alone)
+	r.flags(&a.Gone, &a.Alone, &a.Upgraded)
 	a.Err, a.Count = r.error(), r.Uint()
 	for range r.Count(6) {
 		a.Dealt = append(a.Dealt, event.Dealt{Receipt: r.receipt(), Tries: int(r.AtMost(math.MaxInt32))})
@@ -161,12 +179,18 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	for range r.Count(2) {
 		s.Consumers = append(s.Consumers, event.Consumer{Name: string(r.Bytes()), Pending: r.Uint()})
 	}
+	if len(r.Rest) > 0 && len(a.Dealt) > 0 {
+		for i := range a.Dealt {
+			a.Dealt[i].Cause, a.Dealt[i].Reason = event.Cause(r.byte()), string(r.Bytes())
+		}
+		return a
+	}
 	if len(r.Rest) > 0 {
 		s.Age = int64(r.AtMost(math.MaxInt64))
 	}
 	if len(r.Rest) > 0 {
 		through := r.place()
-		a.Through = &through
+		a.Through, s.Missed = &through, r.Uint()
 	}
 	return a
 }

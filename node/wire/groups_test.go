@@ -30,8 +30,13 @@ var talks = []struct {
 		State: event.GroupState{Lag: 1, Oldest: 2, Age: 9},
 	}}}, "010500010c040000000001020000000009"},
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
-		Through: &event.Place{Segment: 1, Offset: 8, Item: 2, CRC: 3},
-	}}}, "010500011004000000000000000000000001080203"},
+		Through: &event.Place{Segment: 1, Offset: 8, Item: 2, CRC: 3}, State: event.GroupState{Missed: 4},
+	}}}, "01050001110400000000000000000000000108020304"},
+	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
+		Dealt: []event.Dealt{{Tries: 2, Cause: event.Failed, Reason: "no"}, {Tries: 1}},
+	}}}, "010500011d04000000020000000000020000000000010000000000000102" + "6e6f0000"},
+	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpFail, Reason: "no"}}},
+		"000502010f040500000000000000000000026e6f"},
 	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpLeave, Orderly: true}}},
 		"000502010c040704000000000000000000"},
 	{Talk{Conversation: 5, Floor: 2, Term: 3}, "0005020003"},

@@ -44,7 +44,8 @@ const Forgetting = 4
 // back, also after a crash.
 const Journalling = 5
 
-// Rewinding is the version that brought format 5, in which a record may set the commit times of a log back.
+// Rewinding is the version that brought format 5, in which a record may set the commit times of a log back, and
+// groups store more about parked events.
 const Rewinding = 6
 
 // ErrMalformed is returned for a message that can't be decoded.

@@ -1,0 +1,166 @@
+package node
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// parked returns the receipts of all parked events of group g, and these as "stream cause reason", in order.
+func (c *talker) parked() (receipts map[string]string, list []string) {
+	receipts = make(map[string]string)
+	for from, more := int64(0), true; more; {
+		page := c.do("EGROUP", "PARKED", "g", "FROM", strconv.FormatInt(from, 10), "COUNT", "100")
+		events, _ := page.Get("events")
+		for _, ev := range events.Elems {
+			receipts[textOf(ev, "stream_id")] = textOf(ev, "receipt")
+			list = append(list, strings.TrimSpace(textOf(ev, "stream_id")+" "+textOf(ev, "cause")+" "+textOf(ev, "reason")))
+		}
+		next, _ := page.Get("next")
+		flag, _ := page.Get("has_more")
+		from = next.Int
+		more, _ = flag.Bool()
+	}
+	slices.Sort(list)
+	return receipts, list
+}
+
+func (c *talker) wantParked(want ...string) map[string]string {
+	c.t.Helper()
+	receipts, got := c.parked()
+	if !slices.Equal(got, want) {
+		c.t.Fatalf("parked are %q, expected %q", got, want)
+	}
+	c.wantState("parked", int64(len(want)))
+	return receipts
+}
+
+// park appends an event to a stream, and parks it with a reason. It returns the id and the worker's receipt.
+func (c *talker) park(stream, reason string) (id, receipt string) {
+	id = textOf(c.do("EAPPEND", stream, "Made"), "event_id")
+	receipt = c.take(stream+"@0 Made", "BLOCK", "0")[0]
+	c.do("EGFAIL", "g", receipt, "PARK", "REASON", reason)
+	return id, receipt
+}
+
+func (c *talker) wantCount(want int64, words ...string) {
+	c.t.Helper()
+	if got := c.do(words...).Int; got != want {
+		c.t.Fatalf("%q returns %d, expected %d", words, got, want)
+	}
+}
+
+func TestGroup_ParkedSingly(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.do("ECLUSTER", "UPGRADE")
+	c.do("EGROUP", "CREATE", "g")
+	long := strings.Repeat("x", 1023)
+	c.park("a", "no\r\nmail")
+	erased, _ := c.park("b", "Alice")
+	_, late := c.park("c", "")
+	c.park("d", long+"ü")
+	c.park("e", "five")
+	receipts := c.wantParked("a failed no\r\nmail", "b failed Alice", "c failed", "d failed "+long, "e failed five")
+	c.wantCount(1, "EGROUP", "DISCARD", "g", receipts["d"])
+	c.wantCount(0, "EGROUP", "REPLAY", "g", receipts["d"])
+	c.wantCount(1, "EGACK", "g", late)
+	c.wantCount(0, "EGACK", "g", late)
+	c.wantCount(1, "EGROUP", "REPLAY", "g", receipts["e"], receipts["e"])
+	c.do("EERASE", erased)
+	c.wantParked("a failed no\r\nmail", "b failed")
+	c.do("EGFAIL", "g", c.take("e@0 Made")[0], "REASON", "again", "PARK")
+	c.wantParked("a failed no\r\nmail", "b failed", "e failed again")
+	c.wantCount(3, "EGROUP", "DISCARD", "g", "ALL")
+	c.wantCount(0, "EGROUP", "REPLAY", "g")
+	c.wantParked()
+	c.wantState("lag", 0)
+}
+
+// TestGroup_ParkedBeforeUpgrade: no worker and no request about a group closes the way back to the last release.
+func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
+	c.do("EAPPEND", "a", "Made")
+	gone := connect(t, c.db)
+	gone.take("a@0 Made", "BLOCK", "0")
+	c.db.Disconnect(gone.id)
+	c.park("b", "Alice")
+	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "1")
+	c.do("EAPPEND", "c", "Made")
+	c.do("EAPPEND", "c", "Sent")
+	c.take("c@0 Made", "COUNT", "1", "BLOCK", "0")
+	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "3600000")
+	c.take("c@1 Sent", "BLOCK", "0")
+	var receipts map[string]string
+	for list := []string(nil); len(list) < 3 || list[1] != "b failed"; { // until the dealer has dropped the reason
+		receipts, list = c.parked()
+	}
+	c.wantParked("a disconnected", "b failed", "c timeout")
+	for _, sub := range []string{"REPLAY", "DISCARD"} {
+		c.send("EGROUP", sub, "g", receipts["b"])
+		if text := c.next().Text(); !strings.HasPrefix(text, "ERR") || !strings.Contains(text, "ECLUSTER UPGRADE") {
+			t.Errorf("%s is answered %q", sub, text)
+		}
+	}
+	c.wantCount(1, "EGACK", "g", receipts["b"])
+	c.wantCount(2, "EGROUP", "REPLAY", "g")
+}
+
+// TestGroup_ManyParked: a list has more records than are read at a time, and as many gaps as it may.
+func TestGroup_ManyParked(t *testing.T) {
+	c := openFiltered(t, 1)
+	c.do("ECLUSTER", "UPGRADE")
+	c.do("EGROUP", "CREATE", "g")
+	const events = 2100
+	words := []string{"EMAPPEND", "{t}"}
+	for i := range events {
+		if words = append(words, strconv.Itoa(i)+"{t}", "Made"); i%100 == 99 {
+			c.do(words...)
+			words = words[:2]
+		}
+	}
+	for parked := 0; parked < events; {
+		receipts, _ := dealtIn(c.do("EGREAD", "g", "w", "COUNT", "100", "BLOCK", "0"))
+		for _, r := range receipts {
+			c.send("EGFAIL", "g", r, "PARK", "REASON", "why")
+		}
+		for range receipts {
+			parked += int(c.next().Int)
+		}
+	}
+	receipts, list := c.parked()
+	if len(list) != events || slices.ContainsFunc(list, func(s string) bool { return !strings.HasSuffix(s, " why") }) {
+		t.Fatalf("%d events are listed, or one has no reason", len(list))
+	}
+	words = []string{"EGROUP", "DISCARD", "g"}
+	for i := 1; i < events; i += 2 {
+		words = append(words, receipts[strconv.Itoa(i)+"{t}"])
+	}
+	if c.send(words...); !strings.HasPrefix(c.next().Text(), "TOOLARGE") {
+		t.Fatal("a list has more gaps than a progress can name")
+	}
+	c.wantCount(100, append(words[:3:3], words[len(words)-100:]...)...)
+	if _, list = c.parked(); len(list) != events-100 {
+		t.Errorf("%d events are listed", len(list))
+	}
+	c.wantCount(events-100, "EGROUP", "REPLAY", "g")
+}
+
+func TestGroup_Missed(t *testing.T) {
+	c := openFiltered(t, 1)
+	for _, stream := range []string{"a", "a", "b", "a2", "a2", "a3"} {
+		c.do("EAPPEND", stream, "Made")
+	}
+	c.do("ETRIM", "a", "MAXLEN", "0")
+	c.do("ETRIM", "b", "MAXLEN", "0")
+	c.do("EGROUP", "CREATE", "g", "PREFIX", "a")
+	c.wantState("missed", 2)
+	c.do("ETRIM", "a2", "MAXLEN", "1")
+	c.wantState("missed", 3)
+	c.do("ETRIM", "a2", "MAXLEN", "0")
+	c.do("EGACK", "g", c.take("a3@0 Made")[0])
+	c.do("ETRIM", "a3", "MAXLEN", "0")
+	c.wantState("missed", 4)
+	c.wantState("lag", 0)
+}
