@@ -76,8 +76,10 @@ func TestServices(t *testing.T) {
 		models = append(models, begin(sv, "count", file(sv)))
 	}
 	for range serviceKills {
-		kept := s.stored(t) + serviceEvents*len(services)/(3*serviceKills)
-		eventually(t, "the writers go on", func() bool { return s.stored(t) >= min(kept, serviceEvents*len(services)) })
+		goal := min(s.stored(t)+serviceEvents*len(services)/(3*serviceKills), serviceEvents*len(services))
+		for was := s.stored(t); was < goal; was = s.stored(t) { // at any speed
+			eventually(t, "the writers go on", func() bool { return s.stored(t) > was })
+		}
 		s.Kill()
 		s = launchAt(t, s.addr, s.dir, s.args...)
 		for i, sv := range services {
