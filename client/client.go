@@ -34,6 +34,7 @@ package client
 
 import (
 	"context"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 )
@@ -46,6 +47,7 @@ type Client struct {
 
 	reached atomic.Bool // a node has answered HELLO once
 	retries retries
+	workLog *slog.Logger // Options.Logger as it was given
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc
@@ -61,10 +63,11 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	workLog := o.Logger
 	if o, err = o.withDefaults(); err != nil {
 		return nil, err
 	}
-	c := &Client{o: o, nodes: nodes{addrs: addrs}, conns: make(map[*conn]struct{})}
+	c := &Client{o: o, workLog: workLog, nodes: nodes{addrs: addrs}, conns: make(map[*conn]struct{})}
 	c.life, c.end = context.WithCancel(context.Background())
 	c.pool = newPool(c, o.Connections)
 	return c, nil

@@ -55,6 +55,14 @@ func (r *fieldReader) text(name string) string {
 	return v.Text()
 }
 
+// textIfAny reads a field that may be null, and that an older release lacks.
+func (r *fieldReader) textIfAny(name string) string {
+	if v, has := r.v.Get(name); !has || v.IsNull() {
+		return ""
+	}
+	return r.text(name)
+}
+
 func (r *fieldReader) time(name string) time.Time {
 	v := r.get(name)
 	if v.Kind != resp3.KindInt {

@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-	"iter"
 	"strconv"
 	"strings"
 	"time"
@@ -72,6 +71,7 @@ type GroupState struct {
 	Pending uint64        // those of them that workers have
 	Delayed uint64        // those that wait for their next try
 	Parked  uint64
+	Missed  uint64 // events that were trimmed or expired before they were handled; 0 from an older release
 }
 
 // GroupState says how far a group is.
@@ -85,6 +85,9 @@ func (c *Client) GroupState(ctx context.Context, name string) (GroupState, error
 		Lag: r.count("lag"), Behind: time.Duration(r.count("lag_ms")) * time.Millisecond, Pending: r.count("pending"),
 		Delayed: r.count("delayed"), Parked: r.count("parked"),
 	}
+	if _, has := v.Get("missed"); has {
+		s.Missed = r.count("missed")
+	}
 	return s, r.err
 }
 
@@ -96,31 +99,4 @@ func (c *Client) GroupPosition(ctx context.Context, name string) (string, error)
 		return "", err
 	}
 	return positionIn(v)
-}
-
-// Parked returns an iterator over the events that a group has given up.
-func (c *Client) Parked(ctx context.Context, name string) iter.Seq2[Job, error] {
-	return func(yield func(Job, error) bool) {
-		for next, more := uint64(0), true; more; {
-			v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "PARKED", name, "FROM").number(next))
-			r := fieldReader{v: v, err: err}
-			jobs := r.jobs()
-			more, _ = r.get("has_more").Bool()
-			if next = r.count("next"); r.err != nil {
-				yield(Job{}, r.err)
-				return
-			}
-			for _, j := range jobs {
-				if !yield(j, nil) {
-					return
-				}
-			}
-		}
-	}
-}
-
-// Replay has the parked events of a group handed out again, and returns how many they are.
-func (c *Client) Replay(ctx context.Context, name string) (int, error) {
-	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "REPLAY", name))
-	return int(v.Int), err
 }

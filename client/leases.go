@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -25,6 +26,9 @@ type working struct {
 	ask, aside asker // the second is for extensions, which must not wait behind an acknowledgement
 	log        *slog.Logger
 	timeout    atomic.Int64 // of the group, in nanoseconds; 0 until a node has told it
+	isOlder    atomic.Bool  // the last extension was refused by an older release, so timeout is a guess
+
+	reasonsFrom time.Time // before it, EGFAIL has no REASON
 }
 
 // batch is the events of one reply. A goroutine extends their leases until the worker is through with all of them.
@@ -38,6 +42,9 @@ type batch struct {
 	running int       // index of the job that the handler has got last
 	began   time.Time // when that was; zero once it has returned
 	done    []string  // receipts that are not acknowledged yet
+
+	interrupt context.CancelCauseFunc // ends the context of the handler; nil once it has returned
+	expiry    *time.Timer             // calls watch when the lease runs out
 }
 
 // handle works through the events of one reply.
@@ -61,15 +68,20 @@ func (w *working) handle(jobs []Job) error {
 		if err := b.confirm(); err != nil {
 			return err
 		}
-		if failed[stream] || !b.begin(i) { // the later events of a stream go back with the one that has failed
+		if failed[stream] { // the later events of a stream go back with the one that has failed
+			continue
+		}
+		leased, has := b.begin(i)
+		if !has {
 			continue
 		}
 		var err error
-		why := w.Handle(w.ctx, *j)
+		why := w.Handle(leased, *j)
 		if b.end(j, why == nil); why != nil {
-			w.log.Warn("an event has failed", "group", w.Group, "event", j.ID, "tries", j.Tries, "error", why)
-			failed[stream] = true
-			_, err = w.ask(w.ctx, w.failure(j, why))
+			if leased.Err() != nil && !errors.Is(why, ErrLeaseLost) { // "context canceled" would explain nothing
+				why = fmt.Errorf("%w: %w", ErrLeaseLost, why)
+			}
+			failed[stream], err = true, w.fail(j, why)
 		} else if time.Since(acked) >= ackEvery {
 			err, acked = b.ack(w.ctx, w.ask), time.Now()
 		}
@@ -97,22 +109,45 @@ func (b *batch) confirm() error {
 	return nil
 }
 
-// begin says whether the worker still has a job, and notes that the handler gets it.
-func (b *batch) begin(i int) bool {
+// begin says whether the worker still has a job, and returns the context for its handler. That outlasts the
+// handler, which may have passed it on.
+func (b *batch) begin(i int) (leased context.Context, has bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.lost[b.jobs[i].receipt] {
-		return false
+	if b.lost[b.jobs[i].Receipt] {
+		return nil, false
 	}
 	b.running, b.began = i, time.Now()
-	return true
+	leased, b.interrupt = context.WithCancelCause(b.ctx)
+	b.watch()
+	return leased, true
+}
+
+// watch interrupts the handler if its lease has ended, and else looks again when it will have: an extension may wait
+// for a node much longer. Its caller holds mu.
+func (b *batch) watch() {
+	if b.expiry != nil {
+		b.expiry.Stop()
+	}
+	switch left := time.Duration(b.timeout.Load()) - time.Since(b.renewed); {
+	case b.interrupt == nil || b.isOlder.Load():
+	case left <= 0 || b.lost[b.jobs[b.running].Receipt]:
+		b.interrupt(ErrLeaseLost)
+	default:
+		b.expiry = time.AfterFunc(left, func() {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			b.watch()
+		})
+	}
 }
 
 func (b *batch) end(j *Job, isDone bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.began = (time.Time{}); isDone {
-		b.done = append(b.done, j.receipt)
+	b.began, b.interrupt = time.Time{}, nil
+	if b.watch(); isDone {
+		b.done = append(b.done, j.Receipt)
 	}
 }
 
@@ -190,12 +225,14 @@ func (b *batch) renew(ctx context.Context, ask asker) error {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	b.isOlder.Store(receipts == nil)
 	for _, receipt := range receipts {
 		b.lost[receipt] = b.lost[receipt] || !held[receipt]
 	}
 	if sent.After(b.renewed) {
 		b.renewed = sent
 	}
+	b.watch()
 	return nil
 }
 
@@ -205,7 +242,7 @@ func (w *working) about(name string, receipts []string) *command {
 
 func receiptsOf(jobs []Job) (receipts []string) {
 	for i := range jobs {
-		receipts = append(receipts, jobs[i].receipt)
+		receipts = append(receipts, jobs[i].Receipt)
 	}
 	return receipts
 }

@@ -11,9 +11,12 @@ import (
 	"reflect"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+	"unicode/utf8"
 
 	"sierradb/commands/resp3"
 )
@@ -23,16 +26,20 @@ type workerCase struct {
 	Name, Streams string
 	Tries, Delay  int
 	MaxLease      int `json:"max_lease"`
-	Fails, Slow   *int
-	Loses         []int
-	Older         bool
+	Slow          *int
+	Fails, Loses  []int
+	Error         string
+	Times         int
+	Older, Silent bool
 	SlowAck       bool `json:"slow_ack"`
 	workerOutcome
 }
 
 type workerOutcome struct {
-	Handled, Acked, Released []int
-	Delayed                  int
+	Handled, Acked, Released, Told []int
+	Reasons, Refused               []int
+	WithoutReason                  []int `json:"without_reason"`
+	Delayed                        int
 }
 
 // playedNode answers a worker as a case says.
@@ -71,8 +78,14 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	case name == "EGEXTEND" && n.acking != nil:
 		close(n.acking)
 		n.acking = nil
+	case name == "EGEXTEND" && n.Silent && n.isSlow:
+		n.mu.Unlock()
+		<-ctx.Done()
+		n.mu.Lock()
+		return Value{}, ctx.Err()
 	case name == "EGFAIL":
 		n.got.Delayed = numbers[2]
+		return Value{}, n.fail(numbers[0], request.Elems[5:])
 	case name == "EGRELEASE":
 		n.got.Released = append(n.got.Released, numbers...)
 	case n.Older:
@@ -85,21 +98,50 @@ func (n *playedNode) ask(ctx context.Context, cmd *command) (Value, error) {
 	for _, i := range numbers {
 		held += fmt.Sprintf("+%d\r\n", i)
 	}
-	v, _, err := resp3.Parse(fmt.Appendf(nil, "%%2\r\n+timeout_ms\r\n:30\r\n+receipts\r\n*%d\r\n%s", len(numbers), held))
+	timeout := time.Hour.Milliseconds()
+	if n.Silent {
+		timeout = 30
+	}
+	const reply = "%%2\r\n+timeout_ms\r\n:%d\r\n+receipts\r\n*%d\r\n%s"
+	v, _, err := resp3.Parse(fmt.Appendf(nil, reply, timeout, len(numbers), held))
 	return v, err
 }
 
-func (n *playedNode) handle(_ context.Context, j Job) error {
+// fail takes the words of an EGFAIL that follow its delay.
+func (n *playedNode) fail(i int, more []Value) error {
+	if len(more) == 0 {
+		n.got.WithoutReason = append(n.got.WithoutReason, i)
+		return nil
+	}
+	if n.Older {
+		n.got.Refused = append(n.got.Refused, i)
+		return &Error{Code: "SYNTAX"}
+	}
+	if reason := more[1].Text(); len(reason) > 1024 || !utf8.ValidString(reason) || !strings.HasSuffix(reason, n.Error) {
+		return fmt.Errorf("the reason is %q", reason)
+	}
+	n.got.Reasons = append(n.got.Reasons, i)
+	return nil
+}
+
+func (n *playedNode) handle(ctx context.Context, j Job) error {
 	i := int(j.Version)
 	slow := n.Slow != nil && *n.Slow == i
 	n.mu.Lock()
 	n.got.Handled, n.isSlow = append(n.got.Handled, i), n.isSlow || slow
 	n.mu.Unlock()
-	if slow {
+	if slow && n.Told != nil {
+		<-ctx.Done()
+	} else if slow {
 		<-n.heard
 	}
-	if n.Fails != nil && *n.Fails == i {
-		return errors.New("no such customer")
+	if errors.Is(context.Cause(ctx), ErrLeaseLost) {
+		n.mu.Lock()
+		n.got.Told = append(n.got.Told, i)
+		n.mu.Unlock()
+	}
+	if slices.Contains(n.Fails, i) {
+		return errors.New(strings.Repeat(n.Error, max(n.Times, 1)))
 	}
 	return nil
 }
@@ -111,19 +153,24 @@ func TestWorkerCases(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range cases {
-		n := &playedNode{workerCase: c, heard: make(chan struct{}, 1)}
-		var jobs []Job
-		for i, stream := range c.Streams {
-			e := Event{Stream: string(stream), Version: uint64(i)}
-			jobs = append(jobs, Job{Event: e, Tries: cmp.Or(c.Tries, 1), receipt: strconv.Itoa(i)})
-		}
-		w := &Worker{
-			Group: "g", Handle: n.handle, Delay: time.Duration(c.Delay) * time.Millisecond,
-			MaxLease: time.Duration(c.MaxLease) * time.Millisecond,
-		}
-		l := &working{Worker: w, ctx: t.Context(), ask: n.ask, aside: n.ask, log: slog.New(slog.DiscardHandler)}
-		if err := l.handle(jobs); err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
-			t.Errorf("%s: %+v, %v", c.Name, n.got, err)
-		}
+		t.Run(c.Name, func(t *testing.T) { synctest.Test(t, c.run) })
+	}
+}
+
+func (c workerCase) run(t *testing.T) {
+	c.Error = cmp.Or(c.Error, "no such customer")
+	n := &playedNode{workerCase: c, heard: make(chan struct{}, 1)}
+	var jobs []Job
+	for i, stream := range c.Streams {
+		e := Event{Stream: string(stream), Version: uint64(i)}
+		jobs = append(jobs, Job{Event: e, Tries: cmp.Or(c.Tries, 1), Receipt: strconv.Itoa(i)})
+	}
+	w := &Worker{
+		Group: "g", Handle: n.handle, Delay: time.Duration(c.Delay) * time.Millisecond,
+		MaxLease: time.Duration(c.MaxLease) * time.Millisecond,
+	}
+	l := &working{Worker: w, ctx: t.Context(), ask: n.ask, aside: n.ask, log: slog.New(slog.DiscardHandler)}
+	if err := l.handle(jobs); err != nil || !reflect.DeepEqual(n.got, c.workerOutcome) {
+		t.Errorf("%+v, %v", n.got, err)
 	}
 }

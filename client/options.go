@@ -39,7 +39,8 @@ type Options struct {
 	// Retry says how long and how often a command is retried.
 	Retry Retry
 
-	// Logger, if not nil, is told when commands are retried, at most once a second.
+	// Logger, if not nil, is told when commands are retried, at most once a second. It also gets the failures of
+	// a [Worker], which go to slog.Default without it.
 	Logger *slog.Logger
 
 	// Dial replaces net.Dialer for opening connections.

@@ -5,26 +5,33 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"strconv"
 	"time"
 )
 
-// A Job is an event that a group has handed out.
+// A Job is an event that a group has handed out, or has parked.
 type Job struct {
 	Event
 	Tries int // how often, with this time
 
-	receipt string
+	// Receipt names a parked event for ReplayEvents and DiscardEvents. Cause is why it was parked: "failed",
+	// "timeout" or "disconnected". Reason is the error of its handler. Each is empty if the server has none.
+	Receipt, Cause, Reason string
 }
 
 // ErrPark parks the event without further tries, if a handler returns or wraps it.
 var ErrPark = errors.New("park the event")
 
+// ErrLeaseLost is the cause with which the context of a handler ends when its event may be with another worker.
+var ErrLeaseLost = errors.New("the lease has ended")
+
 // A Worker handles events of a group. Fields that are zero have their default.
 type Worker struct {
 	Group string
 	// Handle returns nil if the event is done. After an error it comes again, and later events of its stream wait.
+	// The error is logged, and its text is the Reason if the event is parked. The context ends with [ErrLeaseLost].
 	Handle func(context.Context, Job) error
 	Name   string // what EGROUP STATE shows; the host and the process
 	Count  int    // events that it takes at once; 10
@@ -61,7 +68,8 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
-	at := &working{Worker: &w, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside, log: c.o.Logger}
+	log := cmp.Or(c.workLog, slog.Default())
+	at := &working{Worker: &w, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside, log: log}
 	for ctx.Err() == nil {
 		own.slots[0].closeLeft()
 		v, err := ask(reading, read)
@@ -85,18 +93,6 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	return context.Cause(ctx)
 }
 
-// defaultDelays are the pauses after the first tries; the last is that after all further ones.
-var defaultDelays = []time.Duration{time.Second, 10 * time.Second, 100 * time.Second, 10 * time.Minute}
-
-func (w *Worker) failure(j *Job, why error) *command {
-	if errors.Is(why, ErrPark) {
-		return newCommand("EGFAIL", w.Group, j.receipt, "PARK")
-	}
-	before := max(j.Tries-1, 0)
-	delay := cmp.Or(w.Delay<<min(before, 6), defaultDelays[min(before, len(defaultDelays)-1)])
-	return newCommand("EGFAIL", w.Group, j.receipt, "DELAY", millisOf(min(delay, 24*24*time.Hour)))
-}
-
 // jobs reads the events of a reply about a group.
 func (r *fieldReader) jobs() []Job {
 	list := r.get("events")
@@ -105,8 +101,10 @@ func (r *fieldReader) jobs() []Job {
 	jobs := make([]Job, len(events))
 	for i := range jobs {
 		of := fieldReader{v: list.Elems[i]}
-		receipt, _ := of.v.Get("receipt")
-		jobs[i] = Job{Event: events[i], Tries: int(of.count("tries")), receipt: receipt.Text()}
+		jobs[i] = Job{
+			Event: events[i], Tries: int(of.count("tries")),
+			Receipt: of.textIfAny("receipt"), Cause: of.textIfAny("cause"), Reason: of.textIfAny("reason"),
+		}
 		r.err = cmp.Or(r.err, of.err)
 	}
 	return jobs

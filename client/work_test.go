@@ -6,14 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"reflect"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"sierradb/client"
+	"sierradb/client/clienttest"
 )
 
 // TestWork has three workers share streams of which one event fails, and goes on after a restart of the node.
@@ -167,6 +170,27 @@ func TestWork_LeasesOutlastAChangeOfNodes(t *testing.T) {
 	}})
 	if !errors.Is(err, context.Canceled) || !slices.Equal(parked, []uint64{0, 1, 2}) {
 		t.Errorf("the worker ends with %v; before its events, %v were parked", err, parked)
+	}
+}
+
+// TestWork_LogsWithoutALogger: a handler that always fails must not go unnoticed.
+func TestWork_LogsWithoutALogger(t *testing.T) {
+	var logged bytes.Buffer
+	defer log.SetOutput(log.Writer())
+	log.SetOutput(&logged) // where slog.Default writes
+	db := clienttest.New(t)
+	ctx, stop := context.WithCancel(within(t))
+	defer stop()
+	_, err := db.Append(ctx, client.NewEvent{Stream: "order-1", Name: "Placed"})
+	if err = errors.Join(err, db.CreateGroup(ctx, client.Group{Name: "billing"})); err != nil {
+		t.Fatal(err)
+	}
+	err = db.Work(ctx, client.Worker{Group: "billing", Handle: func(context.Context, client.Job) error {
+		stop()
+		return errors.New("no such customer")
+	}})
+	if !errors.Is(err, context.Canceled) || !strings.Contains(logged.String(), "no such customer") {
+		t.Errorf("the worker ends with %v, and has logged %q", err, &logged)
 	}
 }
 

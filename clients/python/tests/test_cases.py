@@ -2,11 +2,12 @@
 
 import asyncio
 import json
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 import pytest
+import redis
 
 import sierradb
 import sierradb.asyncio
@@ -80,8 +81,8 @@ def check(event: Event, want: dict[str, Any]) -> None:
 
 
 class Run:
-    def __init__(self, db: Any) -> None:
-        self.db = db
+    def __init__(self, client: Any, url: str) -> None:
+        self.client, self.url, self.db = client, url, client(url)
         self.kept = {"latest": sierradb.LATEST}
 
     def append(self, event: dict[str, Any]) -> Any:
@@ -132,6 +133,49 @@ class Run:
             self.kept[keep] = events[-1].position
         return events
 
+    def upgrade(self) -> None:
+        with redis.Redis.from_url(self.url) as node:
+            self.db.version("s")  # waits until the server is there
+            node.execute_command("ECLUSTER", "UPGRADE")
+
+    def create_group(self) -> None:
+        self.db.create_group("g", tries=1, timeout=3600)
+
+    def fail(self, count: int) -> list[int]:
+        worker, versions = self.client(self.url), []
+
+        def handle(job: sierradb.Job) -> None:
+            versions.append(job.version)
+            if len(versions) == count:
+                worker.close()
+            raise ValueError(job.name)
+
+        async def handle_later(job: sierradb.Job) -> None:
+            versions.append(job.version)
+            if len(versions) == count:
+                await worker.db.close()
+            raise ValueError(job.name)
+
+        worker.work("g", handle_later if self.client is Awaited else handle)
+        return versions
+
+    def parked(self) -> list[str]:
+        jobs = self.db.parked("g")
+        return [f"{j.version}/{j.tries}/{j.cause}/{j.reason.removeprefix('ValueError: ')}" for j in jobs]
+
+    def receipts(self, versions: Sequence[int] = (), receipts: Sequence[str] = ()) -> list[str]:
+        return [*receipts, *(job.receipt for job in self.db.parked("g") if job.version in versions)]
+
+    def replay(self, **which: Any) -> Any:
+        return self.db.replay_events("g", *self.receipts(**which)) if which else self.db.replay("g")
+
+    def discard(self, **which: Any) -> Any:
+        return self.db.discard_events("g", *self.receipts(**which)) if which else self.db.discard_all("g")
+
+    def group_state(self) -> dict[str, int]:
+        state = self.db.group_state("g")
+        return {"lag": state.lag, "missed": state.missed, "parked": state.parked}
+
     def close(self) -> None:
         self.db.close()
 
@@ -163,7 +207,7 @@ def single(tmp_path: Path) -> Iterator[Server]:
 @pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 @pytest.mark.parametrize("case", STEPS, ids=lambda case: case["name"])
 def test_case(single: Server, case: dict[str, Any], client: Any) -> None:
-    run = Run(client(f"redis://127.0.0.1:{single.port}"))
+    run = Run(client, f"redis://127.0.0.1:{single.port}")
     for step in case["steps"]:
         run.step(**step)
     run.close()

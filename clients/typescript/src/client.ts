@@ -3,7 +3,8 @@ import { SierraError } from './errors.js';
 import { checkEvent, event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
 import { behind, narrowing, type Filter, type Following } from './follow.js';
 import * as forget from './forget.js';
-import { changes, parkedOf, positionOf, settings, stateOf, type Group, type GroupState, type Job } from './groups.js';
+import { changes, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
+import type { Group, GroupState, Leased, Parked } from './groups.js';
 import type { Login, Word } from './link.js';
 import { checkCallback, checkOptions } from './options.js';
 import { work, type Working } from './worker.js';
@@ -205,7 +206,7 @@ export class SierraDB<E extends Events = Events> {
    * Calls `handle` with events of a group, one after the other, until `signal` or `close`: those of a stream in order, and each at
    * least once. If it throws, the event comes again.
    */
-  async work(group: string, handle: (job: Job<E>) => unknown, how: Working<E> = {}): Promise<void> {
+  async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
     const connection = new Connection(this.#nodes, Infinity); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
     const aside = new Connection(this.#nodes, Infinity); // it connects when a batch first takes long
@@ -243,13 +244,28 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** The events that a group has given up. */
-  parked(group: string): AsyncGenerator<Job<E>> {
+  parked(group: string): AsyncGenerator<Parked<E>> {
     return parkedOf<E>((...words) => this.#shared.ask(words), group);
   }
 
-  /** Has the parked events of a group handed out again, and returns how many they are. */
+  /** Has all parked events of a group handed out again, and returns how many they are. */
   replay(group: string): Promise<number> {
     return this.#shared.ask(['EGROUP', 'REPLAY', group]);
+  }
+
+  /** `replay` for the parked events with some receipts. Without receipts it does nothing. */
+  replayEvents(group: string, ...receipts: string[]): Promise<number> {
+    return unpark((...words) => this.#shared.ask(words), 'REPLAY', group, receipts);
+  }
+
+  /** Gives up all parked events of a group for good, and returns how many they are. They stay in their streams. */
+  discardAll(group: string): Promise<number> {
+    return this.#shared.ask(['EGROUP', 'DISCARD', group, 'ALL']);
+  }
+
+  /** `discardAll` for the parked events with some receipts. Without receipts it does nothing. */
+  discardEvents(group: string, ...receipts: string[]): Promise<number> {
+    return unpark((...words) => this.#shared.ask(words), 'DISCARD', group, receipts);
   }
 
   /** Ends a group, and forgets how far it was. */

@@ -11,12 +11,33 @@ export type Group = Filter & { from?: string; timeout?: number; tries?: number }
 
 /**
  * `lag` counts the events that are neither done nor parked, and the oldest was stored `behind` milliseconds ago. Workers have
- * `pending` of them, and `delayed` wait for their next try.
+ * `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired before they
+ * were handled; an older release does not say.
  */
-export type GroupState = { lag: number; behind: number; pending: number; delayed: number; parked: number };
+export type GroupState = {
+  lag: number;
+  behind: number;
+  pending: number;
+  delayed: number;
+  parked: number;
+  missed?: number;
+};
 
 /** An event that a group has handed out. `tries` says how often, with this time. */
 export type Job<E extends Events = Events> = Event<E> & { tries: number };
+
+/** The job of a handler. `signal` is aborted when the lease has ended, and the event may be with another worker. */
+export type Leased<E extends Events = Events> = Job<E> & { readonly signal: AbortSignal };
+
+/**
+ * An event that a group has given up. `receipt` names it for `replayEvents` and `discardEvents`. `cause` is why it was
+ * parked, and `reason` the error of its handler. Each is empty if the server has none.
+ */
+export type Parked<E extends Events = Events> = Job<E> & {
+  receipt: string;
+  cause: 'failed' | 'timeout' | 'disconnected' | '';
+  reason: string;
+};
 
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
 export type Dealt = Stored & { partition_key: string; receipt: Buffer; tries: number };
@@ -36,15 +57,29 @@ export async function positionOf(ask: Ask, group: string): Promise<string> {
 }
 
 export async function stateOf(ask: Ask, group: string): Promise<GroupState> {
-  const { lag, lag_ms, pending, delayed, parked } = await ask<Omit<GroupState, 'behind'> & { lag_ms: number }>('EGROUP', 'STATE', group);
-  return { lag, behind: lag_ms, pending, delayed, parked };
+  type Reply = Omit<GroupState, 'behind'> & { lag_ms: number };
+  const { lag, lag_ms, pending, delayed, parked, missed } = await ask<Reply>('EGROUP', 'STATE', group);
+  return { lag, behind: lag_ms, pending, delayed, parked, ...(missed !== undefined && { missed }) };
 }
 
-export async function* parkedOf<E extends Events>(ask: Ask, group: string): AsyncGenerator<Job<E>> {
-  for (let page = { has_more: true, next: 0, events: [] as Dealt[] }; page.has_more; ) {
+export async function* parkedOf<E extends Events>(ask: Ask, group: string): AsyncGenerator<Parked<E>> {
+  type Listed = Dealt & { cause?: Buffer | string | null; reason?: Buffer | null };
+  for (let page = { has_more: true, next: 0, events: [] as Listed[] }; page.has_more; ) {
     page = await ask<typeof page>('EGROUP', 'PARKED', group, 'FROM', page.next);
-    yield* page.events.map((e) => jobOf<E>(e));
+    for (const e of page.events) {
+      const [receipt, cause, reason] = [e.receipt, e.cause, e.reason].map((text) => text?.toString() ?? '');
+      yield Object.assign(jobOf<E>(e), { receipt, cause, reason }) as Parked<E>;
+    }
   }
+}
+
+/** Sends nothing that a server would take for all events. */
+export async function unpark(ask: Ask, subcommand: string, group: string, receipts: string[]): Promise<number> {
+  for (const receipt of receipts) {
+    if (typeof receipt !== 'string') throw new TypeError(`a receipt must be a string, got ${typeof receipt}`);
+    if (receipt.toUpperCase() === 'ALL') throw new SierraError('INVALIDARG ALL is not a receipt');
+  }
+  return receipts.length === 0 ? 0 : ask<number>('EGROUP', subcommand, group, ...receipts);
 }
 
 export const jobOf = <E extends Events>(e: Dealt): Job<E> => Object.assign(event<E>(e), { tries: e.tries });

@@ -4,7 +4,7 @@ export { CertificateRefused, SierraError, Unknown, WrongVersion } from './errors
 export type { Event, Events, Expected, New, Options } from './event.js';
 export { LATEST, type Filter } from './follow.js';
 export { ERASED, type Deletion, type Erased, type Limits, type Rule, type Trim, type Trimmed } from './forget.js';
-export type { Group, GroupState, Job } from './groups.js';
+export type { Group, GroupState, Job, Leased, Parked } from './groups.js';
 export { Park, type Working } from './worker.js';
 export type { Login } from './link.js';
 export { reached, since } from './position.js';

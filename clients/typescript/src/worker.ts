@@ -1,7 +1,8 @@
 import { hostname } from 'node:os';
+import { inspect } from 'node:util';
 import { SierraError } from './errors.js';
 import type { Events } from './event.js';
-import { jobOf, type Ask, type Dealt, type Job } from './groups.js';
+import { jobOf, type Ask, type Dealt, type Job, type Leased } from './groups.js';
 
 /**
  * A worker takes `count` events at once, 10, and keeps them while the handler takes up to `maxLease` milliseconds for one, 600,000.
@@ -18,7 +19,7 @@ export type Working<E extends Events = Events> = {
   signal?: AbortSignal;
 };
 
-/** Thrown by a handler, it parks the event without further tries. */
+/** Thrown by a handler, it parks the event without further tries. Its message is the reason. */
 export class Park extends Error {
   override name = 'Park';
 }
@@ -27,26 +28,40 @@ const wait = 1000; // milliseconds that a read waits for events, before `signal`
 const ackEvery = 100; // for which acknowledgements are gathered while a worker has further events
 const renewEvery = 1000; // between extensions of the leases, unless that is more than a third of the time-out
 const delays = [1000, 10_000, 100_000, 600_000]; // after the first tries; the last is that after all further ones
+const reasonMax = 1024; // bytes of a reason that a server keeps; more might exceed its limit for an argument
+const reasonsPause = 600_000; // without reasons after a server has refused one; it may be upgraded by then
 
-/** What the batches of a worker share. `aside` is for extensions, which must not wait behind an acknowledgement. */
-type Shared = { ask: Ask; aside: Ask; group: string; maxLease: number; timeout: number };
+/** What the batches of a worker share. */
+type Shared = {
+  ask: Ask;
+  aside: Ask; // for extensions, which must not wait behind an acknowledgement
+  group: string;
+  maxLease: number;
+  timeout: number; // 0 until a node has told it
+  older: boolean; // the last extension was refused by an older release, so the time-out is a guess
+  reasonsFrom: number; // before this time, EGFAIL has no REASON
+};
 
 /** Handles events until the signal comes, or a request fails for good. */
-export async function work<E extends Events>(ask: Ask, aside: Ask, group: string, handle: (job: Job<E>) => unknown, how: Working<E>): Promise<void> {
+export async function work<E extends Events>(
+  ask: Ask, aside: Ask, group: string, handle: (job: Leased<E>) => unknown, how: Working<E>,
+): Promise<void> {
   if (typeof handle !== 'function') throw new TypeError(`handle must be a function, got ${typeof handle}`);
   const { name = `${hostname().slice(0, 100)}-${process.pid}`, count = 10, delay, maxLease = 600_000, signal } = how;
   const onError = how.onError ?? ((error, job) => console.error(`event ${job.id} of group ${group} has failed in try ${job.tries}:`, error));
-  const shared = { ask, aside, group, maxLease, timeout: 0 }; // the time-out is 0 until a node has told it
+  const shared = { ask, aside, group, maxLease, timeout: 0, older: false, reasonsFrom: 0 };
   while (!signal?.aborted) {
     const batch = new Batch(shared, (await ask<{ events: Dealt[] }>('EGREAD', group, name, 'COUNT', count, 'BLOCK', wait)).events);
     try {
       for (let e = await batch.next(); e; e = await batch.next()) {
-        const job = jobOf<E>(e);
+        // The signal is not enumerable, so that the job can be copied and stored.
+        const job = Object.defineProperty(jobOf<E>(e), 'signal', { value: batch.begin(e) }) as Leased<E>;
         try {
           await handle(job);
         } catch (error) {
           onError(error, job);
-          await batch.fail(e, error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)]);
+          const then = error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)];
+          await batch.fail(e, then, reasonOf(error));
           continue;
         }
         await batch.finish(e);
@@ -63,6 +78,12 @@ function pauseAfter(tries: number, delay: number | undefined): number {
   return Math.min(Math.round(delay) * 2 ** Math.min(tries - 1, 6), 2 ** 31 - 1);
 }
 
+function reasonOf(error: unknown): string {
+  const text = error instanceof Error || typeof error === 'string' ? String(error) : inspect(error);
+  const room = Buffer.alloc(reasonMax);
+  return room.toString('utf8', 0, room.write(text)); // it writes no part of a character
+}
+
 /** The events of one reply. A timer extends their leases until the worker is through with all of them. */
 class Batch {
   readonly #worker: Shared;
@@ -71,8 +92,9 @@ class Batch {
   #done: Buffer[] = []; // receipts that are not acknowledged yet
   #acked = performance.now();
   #renewed = performance.now();
-  #began = Infinity; // when the handler got its event, until it has returned
+  #running?: { receipt: string; began: number; lease: AbortController }; // until the handler has returned
   #timer?: NodeJS.Timeout;
+  #expiry?: NodeJS.Timeout;
   #ended = false;
 
   constructor(worker: Shared, events: Dealt[]) {
@@ -88,21 +110,36 @@ class Batch {
     }
     const e = this.#waiting.shift();
     if (e && !this.#timer) this.#keepAlive();
-    if (e) this.#began = performance.now();
     return e;
   }
 
+  /** Notes that the handler gets an event, and returns the signal of its lease. */
+  begin(e: Dealt): AbortSignal {
+    this.#running = { receipt: String(e.receipt), began: performance.now(), lease: new AbortController() };
+    this.#watch();
+    return this.#running.lease.signal;
+  }
+
   async finish(e: Dealt): Promise<void> {
-    this.#began = Infinity;
+    this.#running = undefined;
     this.#done.push(e.receipt);
     if (performance.now() - this.#acked >= ackEvery) await this.ack(this.#worker.ask);
   }
 
   /** The later events of its stream go back with it. */
-  async fail(e: Dealt, how: (string | number)[]): Promise<void> {
-    this.#began = Infinity;
+  async fail(e: Dealt, how: (string | number)[], reason: string): Promise<void> {
+    this.#running = undefined;
     this.#waiting = this.#waiting.filter((other) => other.partition_key !== e.partition_key || !other.stream_id.equals(e.stream_id));
-    await this.#worker.ask('EGFAIL', this.#worker.group, e.receipt, ...how);
+    const words = ['EGFAIL', this.#worker.group, e.receipt, ...how];
+    if (performance.now() >= this.#worker.reasonsFrom) {
+      try {
+        return await this.#worker.ask(...words, 'REASON', reason);
+      } catch (error) {
+        if (!(error instanceof SierraError && error.code === 'SYNTAX')) throw error;
+        this.#worker.reasonsFrom = performance.now() + reasonsPause; // an older release, which has done nothing
+      }
+    }
+    await this.#worker.ask(...words);
   }
 
   async ack(ask: Ask): Promise<void> {
@@ -115,13 +152,23 @@ class Batch {
   end(): void {
     this.#ended = true;
     clearTimeout(this.#timer);
+    clearTimeout(this.#expiry);
+  }
+
+  /** Tells the handler if its lease has ended, and else looks again when it will have: an extension may wait longer. */
+  #watch(lost = false): void {
+    clearTimeout(this.#expiry);
+    if (!this.#running || this.#worker.older) return;
+    const left = this.#renewed + this.#worker.timeout - performance.now();
+    if (lost || left <= 0) this.#running.lease.abort(new Error('the lease has ended'));
+    else this.#expiry = setTimeout(() => this.#watch(), Math.min(left, 2 ** 31 - 1)).unref();
   }
 
   /** Its errors don't count: `next` renews leases that may be about to end. */
   #keepAlive(): void {
     const { aside, group, maxLease, timeout } = this.#worker;
     const tick = async (): Promise<void> => {
-      const overdue = performance.now() - this.#began >= maxLease;
+      const overdue = performance.now() - (this.#running?.began ?? Infinity) >= maxLease;
       const waiting = overdue ? this.#waiting.splice(0).map((e) => e.receipt) : [];
       try {
         if (!overdue) await this.#renew(aside);
@@ -138,15 +185,19 @@ class Batch {
   /** Extends the leases, and forgets the waiting events whose leases have ended. */
   async #renew(ask: Ask): Promise<void> {
     const sent = performance.now();
+    let lost = false; // the lease of the running event
     try {
       const reply = await ask<{ timeout_ms: number; receipts: Buffer[] }>('EGEXTEND', this.#worker.group, ...this.#receipts);
       const held = new Set(reply.receipts.map(String));
       this.#waiting = this.#waiting.filter((e) => held.has(String(e.receipt)));
-      this.#worker.timeout = reply.timeout_ms;
+      lost = this.#running !== undefined && !held.has(this.#running.receipt);
+      [this.#worker.timeout, this.#worker.older] = [reply.timeout_ms, false];
     } catch (error) {
       if (!(error instanceof SierraError && error.code === 'ERR')) throw error;
       this.#worker.timeout ||= 3 * renewEvery; // an older release can't tell
+      this.#worker.older = true;
     }
     this.#renewed = Math.max(this.#renewed, sent);
+    this.#watch(lost);
   }
 }

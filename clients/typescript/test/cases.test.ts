@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { createClient } from 'redis';
 import { LATEST, SierraDB, WrongVersion, type Event, type Expected, type Options } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { list, Server } from './server.js';
@@ -25,6 +26,9 @@ type Step = {
   partition?: number;
   after?: string;
   keep?: string;
+  count?: number;
+  versions?: number[];
+  receipts?: string[];
 };
 
 function raw(text: Text): Buffer {
@@ -54,7 +58,9 @@ function same(e: Event, want: Partial<Fields>): void {
   }
 }
 
-async function run(db: SierraDB, kept: Map<string, string>, { do: what, ...step }: Step): Promise<unknown> {
+async function run(
+  db: SierraDB, url: string, kept: Map<string, string>, { do: what, ...step }: Step,
+): Promise<unknown> {
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
   const filter = { prefix: step.prefix, events: step.names };
   switch (what) {
@@ -87,29 +93,66 @@ async function run(db: SierraDB, kept: Map<string, string>, { do: what, ...step 
     case 'close':
       return db.close();
   }
+  return runInGroup(db, url, { do: what, ...step });
+}
+
+async function runInGroup(db: SierraDB, url: string, { do: what, ...step }: Step): Promise<unknown> {
+  switch (what) {
+    case 'upgrade': {
+      await db.version('s'); // waits until the server is there
+      const node = await createClient({ url }).connect();
+      await node.sendCommand(['ECLUSTER', 'UPGRADE']);
+      return node.destroy();
+    }
+    case 'create_group':
+      return db.createGroup('g', { tries: 1, timeout: 3_600_000 });
+    case 'fail': {
+      const [versions, enough] = [[] as number[], new AbortController()];
+      await db.work('g', (job) => {
+        if (versions.push(job.version) === step.count) enough.abort();
+        throw new Error(job.name);
+      }, { signal: enough.signal, onError: () => {} });
+      return versions;
+    }
+    case 'parked':
+      return (await list(db.parked('g')))
+        .map((job) => [job.version, job.tries, job.cause, job.reason.replace('Error: ', '')].join('/'));
+    case 'replay':
+    case 'discard': {
+      if (!step.versions && !step.receipts) return what === 'replay' ? db.replay('g') : db.discardAll('g');
+      const jobs = (await list(db.parked('g'))).filter((job) => step.versions?.includes(job.version));
+      return db[`${what}Events`]('g', ...(step.receipts ?? jobs.map((job) => job.receipt)));
+    }
+    case 'group_state': {
+      const { lag, missed, parked } = await db.groupState('g');
+      return { lag, missed, parked };
+    }
+  }
   throw new Error(`${what} is no step that this test knows`);
 }
 
-const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id', 'prefix', 'names', 'thousands', 'partition', 'after', 'keep'];
+const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
+  'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts'];
 const cases = JSON.parse(readFileSync('../cases/cases.json', 'utf8')) as { name: string; steps: Step[] }[];
 assert.ok(cases.length >= 10);
 
 for (const { name, steps } of cases) {
   test(name, async (t) => {
-    const db = new SierraDB((await Server.start(t, '--set', 'bucket.count=1')).url);
+    const { url } = await Server.start(t, '--set', 'bucket.count=1');
+    const db = new SierraDB(url);
     t.after(() => db.close());
     const kept = new Map([['latest', LATEST]]);
     for (const step of steps) {
       assert.deepEqual(Object.keys(step).filter((field) => !known.includes(field)), []);
       if (step.fails !== undefined) {
-        await assert.rejects(run(db, kept, step), (e) => {
+        await assert.rejects(run(db, url, kept, step), (e) => {
           assert.equal((e as { code?: string }).code, step.fails, String(e));
           if ('current' in step) assert.equal((e as WrongVersion).current, step.current ?? undefined);
           return true;
         });
         continue;
       }
-      const got = await run(db, kept, step);
+      const got = await run(db, url, kept, step);
       const events = Array.isArray(step.gives) ? step.gives : [step.gives];
       if (['read', 'read_partition', 'follow'].includes(step.do) || (step.do === 'get' && step.gives)) {
         const all = (Array.isArray(got) ? got : [got]) as Event[];

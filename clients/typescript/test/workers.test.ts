@@ -1,28 +1,38 @@
 // The cases for workers that all clients share: clients/cases/README.md explains them.
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { SierraError } from '../src/errors.js';
 import type { Ask } from '../src/groups.js';
 import { work } from '../src/worker.js';
 
-type Outcome = { handled: number[]; acked: number[]; released: number[]; delayed: number };
+const lists = ['handled', 'acked', 'released', 'told', 'reasons', 'without_reason', 'refused'] as const;
+type Outcome = Record<(typeof lists)[number], number[]> & { delayed: number };
 type Case = Partial<Outcome> & {
   name: string;
   streams: string;
   tries?: number;
   delay?: number;
   max_lease?: number;
-  fails?: number;
+  fails?: number[];
+  error?: string;
+  times?: number;
+  silent?: boolean;
   slow?: number;
   loses?: number[];
   older?: boolean;
   slow_ack?: boolean;
 };
 
+const outcome = (c: Partial<Outcome>) =>
+  ({ ...Object.fromEntries(lists.map((name) => [name, c[name] ?? []])), delayed: c.delayed ?? 0 }) as Outcome;
+
 for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Case[]) {
   test(`worker: ${c.name}`, async (t) => {
-    const got: Outcome = { handled: [], acked: [], released: [], delayed: 0 };
+    const got = outcome({});
+    const error = c.error ?? 'no such customer';
+    let slow = false; // the handler has come to its slow event
     const over = new AbortController();
     let heard: (() => void) | undefined;
     let extended: (() => void) | undefined;
@@ -33,16 +43,24 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
         const empty = { event_name: Buffer.alloc(0), payload: Buffer.alloc(0), metadata: Buffer.alloc(0), tries: c.tries ?? 1 };
         return { events: [...c.streams].map((s, i) => ({ ...empty, receipt: Buffer.from(`${i}`), stream_version: i, stream_id: Buffer.from(s) })) };
       }
-      if (name === 'EGFAIL') return (got.delayed = numbers.at(-1)!);
+      if (name === 'EGFAIL') {
+        const reason = words[4] as string | undefined;
+        got[reason === undefined ? 'without_reason' : c.older ? 'refused' : 'reasons'].push(numbers[0]!);
+        if (reason !== undefined && c.older) throw new SierraError('SYNTAX unexpected REASON');
+        assert.ok(reason === undefined || (Buffer.byteLength(reason) <= 1024 && reason.endsWith(error)), reason);
+        return (got.delayed = numbers[2]!);
+      }
       if (name === 'EGACK') {
         got.acked = [...new Set([...got.acked, ...numbers])].sort();
         return c.slow_ack && !extended ? new Promise<void>((resolve) => (extended = resolve)) : 1;
       }
+      if (c.silent && slow) return new Promise(() => {});
       extended?.();
       if (name === 'EGRELEASE') got.released.push(...numbers);
       if (c.older) throw new SierraError("ERR unknown command 'EGEXTEND'");
       if (name === (c.max_lease ? 'EGRELEASE' : 'EGEXTEND')) heard?.();
-      return { timeout_ms: 30, receipts: numbers.filter((i) => !(heard && c.loses?.includes(i))).map((i) => Buffer.from(`${i}`)) };
+      const receipts = numbers.filter((i) => !(slow && c.loses?.includes(i))).map((i) => Buffer.from(`${i}`));
+      return { timeout_ms: c.silent ? 30 : 3_600_000, receipts };
     };
     const ask = ((name, _group, ...words) => new Promise<unknown>((resolve) => resolve(answer(name, words)))) as Ask;
     const alive = setInterval(() => {}, 1000); // as a connection would keep the process alive
@@ -50,9 +68,13 @@ for (const c of JSON.parse(readFileSync('../cases/workers.json', 'utf8')) as Cas
     const how = { signal: over.signal, onError: () => {}, ...(c.delay && { delay: c.delay }), ...(c.max_lease && { maxLease: c.max_lease }) };
     await work(ask, ask, 'g', async (job) => {
       got.handled.push(job.version);
-      if (job.version === c.fails) throw new Error('no such customer');
-      if (job.version === c.slow) await new Promise<void>((resolve) => (heard = resolve));
+      if (c.fails?.includes(job.version)) throw new Error(error.repeat(c.times ?? 1));
+      slow ||= job.version === c.slow;
+      if (job.version === c.slow && !job.signal.aborted) {
+        await (c.told ? once(job.signal, 'abort') : new Promise<void>((resolve) => (heard = resolve)));
+      }
+      if (job.signal.aborted) got.told.push(job.version);
     }, how);
-    assert.deepEqual(got, { handled: c.handled, acked: c.acked ?? [], released: c.released ?? [], delayed: c.delayed ?? 0 });
+    assert.deepEqual(got, outcome(c));
   });
 }

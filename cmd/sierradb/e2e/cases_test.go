@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -68,6 +69,9 @@ type caseStep struct {
 	Prefix        string
 	Names         []string
 	Thousands     int
+	Count         int
+	Versions      []uint64
+	Receipts      []string
 	Partition     *client.PartitionID
 	From          *caseNumber
 	Backwards     bool
@@ -198,6 +202,55 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	case "close":
 		return nil, db.Close()
 	}
+	return s.runInGroup(t, db)
+}
+
+func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	switch s.Do {
+	case "upgrade":
+		_, err := db.Do(ctx, "ECLUSTER", "UPGRADE")
+		return nil, err
+	case "create_group":
+		return nil, db.CreateGroup(ctx, client.Group{Name: "g", Tries: 1, Timeout: time.Hour})
+	case "fail":
+		var versions []uint64
+		err := db.Work(ctx, client.Worker{Group: "g", Handle: func(_ context.Context, j client.Job) error {
+			if versions = append(versions, j.Version); len(versions) == s.Count {
+				stop()
+			}
+			return errors.New(j.Name)
+		}})
+		if errors.Is(err, context.Canceled) {
+			err = nil
+		}
+		return versions, err
+	case "parked":
+		jobs, err := list(db.Parked(ctx, "g"))
+		lines := []string{}
+		for _, j := range jobs {
+			lines = append(lines, fmt.Sprintf("%d/%d/%s/%s", j.Version, j.Tries, j.Cause, j.Reason))
+		}
+		return lines, err
+	case "replay", "discard":
+		all, some := db.Replay, db.ReplayEvents
+		if s.Do == "discard" {
+			all, some = db.DiscardAll, db.DiscardEvents
+		}
+		if s.Versions == nil && s.Receipts == nil {
+			return all(ctx, "g")
+		}
+		for _, j := range collect(t, db.Parked(ctx, "g")) {
+			if slices.Contains(s.Versions, j.Version) {
+				s.Receipts = append(s.Receipts, j.Receipt)
+			}
+		}
+		return some(ctx, "g", s.Receipts...)
+	case "group_state":
+		state, err := db.GroupState(ctx, "g")
+		return map[string]uint64{"lag": state.Lag, "missed": state.Missed, "parked": state.Parked}, err
+	}
 	t.Fatalf("this test does not know how to do %q", s.Do)
 	return nil, nil
 }
@@ -280,6 +333,8 @@ func (s *caseStep) judge(got any, err error) string {
 		differ = each(s.Gives, got, func(want stream, got client.ListedStream) bool {
 			return string(want.ID) == got.ID && uint64(want.Version) == got.Version
 		})
+	case []string:
+		differ = each(s.Gives, got, func(want, got string) bool { return want == got })
 	case nil:
 		if len(s.Gives) > 0 && string(s.Gives) != "null" {
 			differ = "nothing"

@@ -217,7 +217,8 @@ class SierraDB:
         """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
         it raises an exception, the event comes again after 1, 10, 100 and then 600 seconds; or after `delay` seconds,
         which double with each try up to 64 times as many. The worker takes `count` events at once, and keeps them
-        while `handle` takes up to `max_lease` seconds for one. `name` is what EGROUP STATE shows."""
+        while `handle` takes up to `max_lease` seconds for one. `name` is what EGROUP STATE shows. A handler that
+        takes long should look at `job.lease_lost`."""
         refuse_deferred("handle", handle)
         worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
         own, ended, fatal = self._open(self._waiting), threading.Event(), False
@@ -273,8 +274,23 @@ class SierraDB:
         return self._drive(_groups.parked(self._commands, group))
 
     def replay(self, group: str) -> int:
-        """Has the parked events of a group handed out again, and returns how many they are."""
+        """Has all parked events of a group handed out again, and returns how many they are."""
         count: int = next(self._drive(_groups.order(self._commands, "REPLAY", group)))
+        return count
+
+    def replay_events(self, group: str, *receipts: str) -> int:
+        """`replay` for the parked events with some receipts. Without receipts it does nothing."""
+        count: int = next(self._drive(_groups.unpark(self._commands, "REPLAY", group, receipts)))
+        return count
+
+    def discard_all(self, group: str) -> int:
+        """Gives up all parked events of a group for good, and returns how many they are. They stay in their streams."""
+        count: int = next(self._drive(_groups.order(self._commands, "DISCARD", group, "ALL")))
+        return count
+
+    def discard_events(self, group: str, *receipts: str) -> int:
+        """`discard_all` for the parked events with some receipts. Without receipts it does nothing."""
+        count: int = next(self._drive(_groups.unpark(self._commands, "DISCARD", group, receipts)))
         return count
 
     def drop_group(self, group: str) -> None:

@@ -1,7 +1,10 @@
 """The commands of groups. They are generators like those of `_core`."""
 
-from collections.abc import Iterable
+import math
+import time
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, fields
+from functools import cached_property
 from typing import Any
 
 from ._core import Commands, Give, Steps
@@ -9,27 +12,49 @@ from ._events import Event, SierraError, event
 from ._follow import narrowing
 
 
+@dataclass
+class Lease:
+    end: float = math.inf  # by time.monotonic; infinite while it is not known
+
+
 @dataclass(frozen=True)
 class Job(Event):
-    """An event that a group has handed out. `tries` says how often, with this time."""
+    """An event that a group has handed out, or has parked. `tries` says how often, with this time.
+
+    `receipt` names a parked event for `replay_events` and `discard_events`. `cause` is why it was parked: "failed",
+    "timeout" or "disconnected". `reason` is the exception of its handler. Each is empty if the server has none."""
 
     tries: int = 0
+    receipt: str = ""
+    cause: str = ""
+    reason: str = ""
+
+    @cached_property
+    def _lease(self) -> Lease:
+        return Lease()
+
+    @property
+    def lease_lost(self) -> bool:
+        """Whether the event may be with another worker by now. A handler that takes long should look, and give up."""
+        return time.monotonic() >= self._lease.end
 
 
 @dataclass(frozen=True)
 class GroupState:
     """`lag` counts the events that are neither done nor parked, and the oldest was stored `behind` seconds ago.
-    Workers have `pending` of them, and `delayed` wait for their next try."""
+    Workers have `pending` of them, and `delayed` wait for their next try. `missed` events were trimmed or expired
+    before they were handled; an older release says 0."""
 
     lag: int
     behind: float
     pending: int
     delayed: int
     parked: int
+    missed: int = 0
 
 
 class Park(Exception):
-    """Raised by a handler, it parks the event without further tries."""
+    """Raised by a handler, it parks the event without further tries. Its text is the reason."""
 
 
 def create(
@@ -59,13 +84,28 @@ def position(commands: Commands, group: str) -> Steps:
     yield Give(at.decode())
 
 
-def order(commands: Commands, subcommand: str, group: str) -> Steps:
-    yield Give((yield from commands.ask(["EGROUP", subcommand, group])))
+def order(commands: Commands, subcommand: str, group: str, *which: str) -> Steps:
+    yield Give((yield from commands.ask(["EGROUP", subcommand, group, *which])))
+
+
+def unpark(commands: Commands, subcommand: str, group: str, receipts: Sequence[str]) -> Steps:
+    """Sends nothing that a server would take for all events."""
+    for receipt in receipts:
+        if not isinstance(receipt, str):
+            raise TypeError(f"a receipt must be a str, got {type(receipt).__name__}")
+        if receipt.upper() == "ALL":
+            raise SierraError("INVALIDARG ALL is not a receipt")
+    if receipts:
+        yield from order(commands, subcommand, group, *receipts)
+    else:
+        yield Give(0)
 
 
 def state(commands: Commands, group: str) -> Steps:
     s = yield from commands.ask(["EGROUP", "STATE", group])
-    yield Give(GroupState(s[b"lag"], s[b"lag_ms"] / 1000, s[b"pending"], s[b"delayed"], s[b"parked"]))
+    yield Give(
+        GroupState(s[b"lag"], s[b"lag_ms"] / 1000, s[b"pending"], s[b"delayed"], s[b"parked"], s.get(b"missed", 0))
+    )
 
 
 def parked(commands: Commands, group: str) -> Steps:
@@ -79,4 +119,6 @@ def parked(commands: Commands, group: str) -> Steps:
 
 def job(e: dict[bytes, Any]) -> Job:
     read = event(e)
-    return Job(**{f.name: getattr(read, f.name) for f in fields(read)}, tries=e[b"tries"])
+    receipt, cause, reason = ((e.get(key) or b"").decode(errors="replace") for key in (b"receipt", b"cause", b"reason"))
+    common = {f.name: getattr(read, f.name) for f in fields(read)}
+    return Job(**common, tries=e[b"tries"], receipt=receipt, cause=cause, reason=reason)

@@ -4,6 +4,7 @@ A client calls `take`, runs the handler, and calls `settle`. Beside all of these
 or a task.
 """
 
+import math
 import os
 import socket
 import threading
@@ -16,12 +17,14 @@ import redis
 
 from ._core import Asked, Commands, Give, Send, Steps, log
 from ._events import Closed, SierraError
-from ._groups import Job, Park, job
+from ._groups import Job, Lease, Park, job
 
 WAIT = 1000  # milliseconds that a read waits for events, and so how long a worker may take to see `close`
 ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worker has further events
 RENEW_EVERY = 1.0  # seconds between extensions of the leases, unless that is more than a third of the time-out
 DELAYS = (1, 10, 100, 600)  # seconds after the first tries; the last is that after all further ones
+REASON_MAX = 1024  # bytes of a reason that a server keeps; more might exceed its limit for an argument
+REASONS_PAUSE = 600  # seconds without reasons after a server has refused one; it may be upgraded by then
 
 Dealt = dict[bytes, Any]
 
@@ -38,7 +41,8 @@ class _Batch:
     lost: set[bytes] = field(default_factory=set)  # receipts that the worker has no more
     done: list[bytes] = field(default_factory=list)  # those that are not acknowledged yet
     kept: bool = True  # its leases are extended
-    lock: threading.Lock = field(default_factory=threading.Lock)  # for next, began, lost and done
+    lease: Lease = field(default_factory=Lease)  # of the job that the handler has got last
+    lock: threading.Lock = field(default_factory=threading.Lock)  # for next, began, lost, done and lease
 
     def give_up(self, first: int) -> list[bytes]:
         """Takes the events from an index on from the worker, and returns their receipts."""
@@ -59,11 +63,18 @@ class Worker:
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT]
         self._batch = _Batch([], kept=False)
         self._timeout = 0.0  # of the group; 0 until a node has told it
+        self._older = False  # the last extension was refused by an older release, so the time-out is a guess
+        self._reasons_from = -math.inf  # before this time, EGFAIL has no REASON
         self.stopping = False  # its task is canceled
 
     @property
     def every(self) -> float:
         return min(RENEW_EVERY, self._timeout / 3)
+
+    @property
+    def lease_end(self) -> float:
+        """When the lease of the running job ends, by time.monotonic."""
+        return self._batch.lease.end
 
     def take(self) -> Steps:
         """Gives the next job whose lease lasts, or nothing once the client is closed."""
@@ -87,8 +98,10 @@ class Worker:
                     b.next += 1
                     if e[b"receipt"] in b.lost:
                         continue
-                    b.began = time.monotonic()
-                yield Give(job(e))
+                    taken = job(e)
+                    b.began, b.lease = time.monotonic(), taken._lease
+                    self._note_lease(b)
+                yield Give(taken)
                 return
 
     def keep_alive(self) -> Steps:
@@ -120,7 +133,7 @@ class Worker:
                 b.lost.update(other[b"receipt"] for other in b.events[b.next :] if _stream(other) == _stream(e))
         with suppress(Closed):
             if error is not None:
-                yield from self._ask(["EGFAIL", self._group, e[b"receipt"], *self._failure(job(e), error)])
+                yield from self._fail(job(e), error)
             elif time.monotonic() - b.acked >= ACK_EVERY:
                 yield from self._ack(b)
 
@@ -146,6 +159,8 @@ class Worker:
             try:
                 return (yield Send(words, waits=True, parting=True))
             except redis.RedisError as e:
+                if str(e).startswith("SYNTAX"):
+                    raise SierraError(str(e)) from e
                 raise Closed from e
         return (yield from self._commands.ask(words, endless=endless, follows=True, waits=True))
 
@@ -161,23 +176,52 @@ class Worker:
         sent, receipts = time.monotonic(), [e[b"receipt"] for e in b.events]
         try:
             reply = yield from self._ask(["EGEXTEND", self._group, *receipts], endless)
-            self._timeout = reply[b"timeout_ms"] / 1000
+            self._timeout, self._older = reply[b"timeout_ms"] / 1000, False
             with b.lock:
                 b.lost.update(set(receipts) - set(reply[b"receipts"]))
         except SierraError as e:
             if e.code != "ERR":
                 raise
-            self._timeout = self._timeout or 3 * RENEW_EVERY  # an older release can't tell
-        b.renewed = max(b.renewed, sent)
+            self._timeout, self._older = self._timeout or 3 * RENEW_EVERY, True  # an older release can't tell
+        with b.lock:
+            b.renewed = max(b.renewed, sent)
+            self._note_lease(b)
+
+    def _note_lease(self, b: _Batch) -> None:
+        """Tells the running job when its lease ends, unless that is past. Its caller holds the lock."""
+        if b.began is None or b.lease.end <= time.monotonic():
+            return
+        if b.events[b.next - 1][b"receipt"] in b.lost:
+            b.lease.end = b.began
+        else:
+            b.lease.end = math.inf if self._older else b.renewed + self._timeout
+
+    def _fail(self, failed: Job, error: Exception) -> Asked:
+        log.warning("event %s of group %s has failed in try %d", failed.id, self._group, failed.tries, exc_info=error)
+        words = ["EGFAIL", self._group, failed.receipt, *self._failure(failed, error)]
+        if time.monotonic() >= self._reasons_from:
+            try:
+                return (yield from self._ask([*words, "REASON", _reason(error)]))
+            except SierraError as e:
+                if e.code != "SYNTAX":
+                    raise
+            self._reasons_from = time.monotonic() + REASONS_PAUSE  # an older release, which has done nothing
+        return (yield from self._ask(words))
 
     def _failure(self, failed: Job, error: Exception) -> list[Any]:
-        log.warning("event %s of group %s has failed in try %d", failed.id, self._group, failed.tries, exc_info=error)
         before = failed.tries - 1
         if isinstance(error, Park):
             return ["PARK"]
         if self._delay is None:
             return ["DELAY", 1000 * DELAYS[min(before, len(DELAYS) - 1)]]
         return ["DELAY", min(round(self._delay * 1000) << min(before, 6), (1 << 31) - 1)]
+
+
+def _reason(error: Exception) -> str:
+    text = type(error).__name__
+    with suppress(Exception):  # of its __str__
+        text += f": {error}" if str(error) else ""
+    return text[:REASON_MAX].encode(errors="replace")[:REASON_MAX].decode(errors="ignore")
 
 
 def _stream(e: Dealt) -> tuple[bytes, bytes]:

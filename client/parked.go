@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+)
+
+// Parked returns an iterator over the events that a group has given up.
+func (c *Client) Parked(ctx context.Context, name string) iter.Seq2[Job, error] {
+	return func(yield func(Job, error) bool) {
+		for next, more := uint64(0), true; more; {
+			v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "PARKED", name, "FROM").number(next))
+			r := fieldReader{v: v, err: err}
+			jobs := r.jobs()
+			more, _ = r.get("has_more").Bool()
+			if next = r.count("next"); r.err != nil {
+				yield(Job{}, r.err)
+				return
+			}
+			for _, j := range jobs {
+				if !yield(j, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Replay has all parked events of a group handed out again, and returns how many they are.
+func (c *Client) Replay(ctx context.Context, name string) (int, error) {
+	return c.unpark(ctx, "REPLAY", name)
+}
+
+// ReplayEvents is [Client.Replay] for the parked events with some receipts. Without receipts it does nothing.
+func (c *Client) ReplayEvents(ctx context.Context, name string, receipts ...string) (int, error) {
+	return c.unparkEvents(ctx, "REPLAY", name, receipts)
+}
+
+// DiscardAll gives up all parked events of a group for good, and returns how many they are. They stay in their streams.
+func (c *Client) DiscardAll(ctx context.Context, name string) (int, error) {
+	return c.unpark(ctx, "DISCARD", name, "ALL")
+}
+
+// DiscardEvents is [Client.DiscardAll] for the parked events with some receipts. Without receipts it does nothing.
+func (c *Client) DiscardEvents(ctx context.Context, name string, receipts ...string) (int, error) {
+	return c.unparkEvents(ctx, "DISCARD", name, receipts)
+}
+
+// unparkEvents sends nothing that a node would take for all events.
+func (c *Client) unparkEvents(ctx context.Context, subcommand, name string, receipts []string) (int, error) {
+	if slices.ContainsFunc(receipts, func(receipt string) bool { return strings.EqualFold(receipt, "ALL") }) {
+		return 0, &Error{Code: "INVALIDARG", Text: "ALL is not a receipt"}
+	}
+	if len(receipts) == 0 {
+		return 0, nil
+	}
+	return c.unpark(ctx, subcommand, name, receipts...)
+}
+
+func (c *Client) unpark(ctx context.Context, subcommand, name string, which ...string) (int, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand(append([]string{"EGROUP", subcommand, name}, which...)...))
+	return int(v.Int), err
+}
