@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
 	"os"
 
@@ -77,20 +78,5 @@ func identify(f *os.File) (id identity) {
 	return id
 }
 
-func freeSpace(path string) (uint64, error) {
-	var st unix.Statfs_t
-	for {
-		err := unix.Statfs(path, &st)
-		if err == nil {
-			break
-		}
-		if err != unix.EINTR {
-			return 0, err
-		}
-	}
-	unit := uint64(st.Frsize)
-	if unit == 0 {
-		unit = uint64(st.Bsize)
-	}
-	return st.Bavail * unit, nil
-}
+// blockSize returns the unit in which a file system counts its blocks.
+func blockSize(st *unix.Statfs_t) uint64 { return uint64(cmp.Or(st.Frsize, st.Bsize)) }

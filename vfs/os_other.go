@@ -4,7 +4,6 @@ package vfs
 
 import (
 	"errors"
-	"math"
 	"os"
 	"runtime"
 )
@@ -20,7 +19,6 @@ import (
 //     data that never reached the medium
 //   - that Direct reads past the page cache
 //   - that Sync notices a file that was deleted, or a Pool one that was replaced
-//   - the result of Free: the free space is unknown, and reported as unlimited
 
 func syncData(f *os.File) error { return f.Sync() }
 
@@ -56,5 +54,3 @@ func (o *osFS) syncDir(path string) error {
 func isDeleted(*os.File) (bool, error) { return false, nil }
 
 func identify(*os.File) identity { return identity{} }
-
-func freeSpace(string) (uint64, error) { return math.MaxInt64, nil }
