@@ -89,7 +89,12 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 	}
 	switch c.Kind {
 	case DrainNode:
-		return next, next.checkDrain(c.Nodes, v)
+		err := next.checkDrain(c.Nodes, v)
+		if joining := next.joining(v); err != nil && len(joining) > 0 {
+			err = fmt.Errorf("%w: node %s is still joining, and without it too few nodes or too little room would be "+
+				"left: try again when ECLUSTER no longer says joining", ErrNotYet, List(joining))
+		}
+		return next, err
 	case Remove:
 		return next, m.checkRemove(c.Nodes, v)
 	}
@@ -118,6 +123,16 @@ func (m *Map) join(c *Change, expected int) error {
 	}
 	m.Nodes[index] = Node{State: Joining, ID: c.ID}
 	return nil
+}
+
+// joining returns the nodes that can't be given copies yet, but probably in a moment.
+func (m *Map) joining(v *View) (nodes []int) {
+	for node, n := range v.Nodes {
+		if state := m.State(node); state == Joining && !n.Away || state == Unused && n.Up {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
 }
 
 // checkDrain returns why the copies of nodes that have begun to drain can't go elsewhere.

@@ -38,6 +38,28 @@ func TestChange_Refused(t *testing.T) {
 	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{1}}, "take 60 MiB")
 }
 
+// TestChange_DrainWaitsForJoining: nodes serve clients before the map counts them.
+func TestChange_DrainWaitsForJoining(t *testing.T) {
+	drain := Change{Kind: DrainNode, Nodes: []int{1}}
+	c := spread(t, 3)
+	c.join(2)
+	c.v.Nodes = append(c.v.Nodes, NodeView{Up: true, Free: roomy}) // it has joined with a fixed index
+	if err := wantRefused(t, c, drain, "node 3, 4, 5 is still joining"); !errors.Is(err, ErrNotYet) {
+		t.Errorf("%v is final", err)
+	}
+	c.plan()
+	if err := c.change(drain); err != nil {
+		t.Errorf("when they have joined: %v", err)
+	}
+
+	c = spread(t, 3)
+	c.join(1)
+	c.v.Nodes[3] = NodeView{Away: true}
+	if err := wantRefused(t, c, drain, "2 would be left"); errors.Is(err, ErrNotYet) {
+		t.Errorf("%v waits for a node that is away", err)
+	}
+}
+
 // TestChange_RemovedByTheLogs: a node that the map has drained stays until each leader has said that it does without.
 func TestChange_RemovedByTheLogs(t *testing.T) {
 	c := spread(t, 4)
