@@ -181,7 +181,7 @@ func (c *Config) validate() []problem {
 	if c.Node.Index > 0 && c.joins() {
 		refuse("node.index", "node.index is %d without node.count: leave it out, and the cluster gives this node an "+
 			"index; or set node.count (--node-count) as the others do", c.Node.Index)
-	} else if c.Node.Index >= c.Node.Count {
+	} else if c.Node.Index >= c.Node.Count && len(joinAddresses(c.Cluster.Join)) == 0 {
 		refuse("node.index", "node.index must be below node.count (%d), got %d", c.Node.Count, c.Node.Index)
 	}
 	if c.Node.Replace >= 0 && c.Node.Count == 1 {
@@ -260,6 +260,7 @@ func (c *Config) originOf(key string) origin {
 // adjust lowers settings that are too high for the other settings, and warns about settings
 // that have no effect.
 func (c *Config) adjust() {
+	c.adjustNode()
 	c.adjustFactor()
 	var idle []string
 	for i := range keys {
@@ -285,6 +286,18 @@ func (c *Config) adjust() {
 	if len(idle) > 0 {
 		c.Warnings = append(c.Warnings, "settings that do nothing in this version: "+strings.Join(idle, ", "))
 	}
+}
+
+// adjustNode makes a node beyond node.count one that joins, so that all pods of a StatefulSet can have one template.
+// It can't keep its number as an index: Kubernetes gives the numbers of pods again, and a cluster gives no index twice.
+func (c *Config) adjustNode() {
+	if c.Node.Index < c.Node.Count {
+		return
+	}
+	o := c.originOf("node.index")
+	o = origin{source: o.source, name: fmt.Sprintf("since %d of %s is not below node.count", c.Node.Index, o)}
+	c.Node.Count, c.Node.Index, c.Node.Replace = 1, 0, -1
+	c.origins["node.count"], c.origins["node.index"], c.origins["node.replace"] = o, o, o
 }
 
 // adjustFactor warns if there are not as many copies as one would think. Files with any factor from node.count on are

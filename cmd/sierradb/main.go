@@ -100,7 +100,8 @@ func run(args, env []string, stdout, stderr io.Writer) int {
 	}
 	if command == "replace-node" {
 		if c.Node.Count == 1 {
-			return badUsage(stderr, "replace-node is for nodes of a cluster: it needs --node-count and --node-index")
+			return badUsage(stderr,
+				"replace-node is for nodes of a cluster: it needs --node-count and --node-index, which is below it")
 		}
 		c.Replaces = true
 	}
