@@ -1,4 +1,4 @@
-# Three nodes with users, for Kubernetes 1.28 or newer. docs/install.md says how to make the secret and name the image.
+# Three nodes or more, with users, for Kubernetes 1.28 or newer. docs/install.md says how to install and update them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -38,8 +38,12 @@ metadata:
   labels: {app: sierradb}
 spec:
   serviceName: sierradb-nodes
-  replicas: 3 # This is --node-count. Further nodes are those of kubernetes-more.yaml.
+  # There is no replicas, because each apply would undo kubectl scale.
   podManagementPolicy: Parallel # A new cluster waits for all of its nodes.
+  # A rolling update would stop a pod while another one is down, so kubernetes-update restarts them.
+  # Don't add "rollingUpdate: null". Without it, Kubernetes refuses this for a set that still has rolling updates. Such
+  # a set was applied with replicas, and would shrink to one pod: see "From a manifest with replicas" in the manual.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {app: sierradb}
   template:
@@ -65,8 +69,9 @@ spec:
         - name: sierradb
           image: sierradb
           args:
-            - --node-count=3
-            - --cluster-address=0.0.0.0:7100
+            - --node-count=3 # Further pods join these, and the cluster gives them their indexes.
+            - --client-address=:9090 # IPv4 and IPv6
+            - --cluster-address=:7100
             - --join=sierradb-0.sierradb-nodes,sierradb-1.sierradb-nodes,sierradb-2.sierradb-nodes
             - --secret-file=/run/secrets/cluster
             - --users=/run/secrets/users
@@ -75,7 +80,10 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
-            # This comes from a ConfigMap, because a change of the template would restart the healthy nodes, too.
+            # These come from ConfigMaps, so that the template suits every cluster at all times.
+            - name: SIERRADB_BUCKET_COUNT
+              valueFrom:
+                configMapKeyRef: {name: sierradb-buckets, key: count, optional: true}
             - name: SIERRADB_NODE_REPLACE
               valueFrom:
                 configMapKeyRef: {name: sierradb-replace, key: node, optional: true}
