@@ -1,5 +1,6 @@
-// Package console serves the pages on which people look at streams, events and the cluster. It is an ordinary client
-// of its node: each request logs in with its own name and password, so the pages show nothing that commands would not.
+// Package console serves the pages on which people look at streams, events, groups and the cluster. It is an ordinary
+// client of its node: each request logs in with its own name and password, so the pages show nothing that commands
+// would not.
 package console
 
 import (
@@ -59,6 +60,8 @@ func New(dial Dial, users func() *access.Users) http.Handler {
 	mux.Handle("GET /search", &endpoint{dial, users, "search", parseSearch, turns, nil})
 	mux.Handle("GET /event", &endpoint{dial, users, "event", parseEvent, turns, nil})
 	mux.Handle("GET /related", &endpoint{dial, users, "related", parseRelated, turns, nil})
+	mux.Handle("GET /groups", &endpoint{dial, users, "groups", parseGroups, turns, lives})
+	mux.Handle("GET /group", &endpoint{dial, users, "group", parseGroup, turns, lives})
 	// The cluster has turns of its own, since it is wanted most while reads wait for a leader.
 	mux.Handle("GET /cluster", &endpoint{dial, users, "cluster", parseCluster, make(chan struct{}, turnsMax), lives})
 	mux.Handle("GET /static/{file}", http.FileServerFS(files))

@@ -29,6 +29,10 @@ func TestBelowPath(t *testing.T) {
 		s.append(client.NewEvent{Stream: "other-" + id, Name: "Filler"})
 		id = s.append(client.NewEvent{Stream: "other-" + id, Name: "Paid", Metadata: []byte(`{"$causationId":"` + id + `"}`)})
 	}
+	s.do("EGROUP", "CREATE", "a:b/../c", "PREFIX", "other-")
+	for range rowsMax + 1 {
+		s.park("a:b/../c")
+	}
 	// These are typed, or sent by a form. Pages that don't exist have links too, and at any depth.
 	starts := map[string]int{
 		"/": 200, "/?prefix=" + id: 200, "/search?events=Paid": 200, "/login": 200, "/stream": 400,
@@ -65,7 +69,8 @@ func TestBelowPath(t *testing.T) {
 		visit(s, path, status)
 	}
 	visit(s.as(""), "/", 200)
-	for _, page := range strings.Fields("stream latest search event related cluster login static/pages.js") {
+	const pages = "stream latest search event related groups group cluster login static/pages.js"
+	for page := range strings.FieldsSeq(pages) {
 		if !seen["/tools/events/"+page] {
 			t.Errorf("no link leads to %s", page)
 		}

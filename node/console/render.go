@@ -28,7 +28,7 @@ var templates = sync.OnceValue(func() map[string]*template.Template {
 		"size": size[int], "size64": size[int64],
 	}
 	all := make(map[string]*template.Template)
-	for _, name := range []string{"streams", "stream", "latest", "search", "event", "related", "cluster", "failure"} {
+	for name := range strings.FieldsSeq("streams stream latest search event related groups group cluster failure") {
 		t := template.New(name).Funcs(funcs)
 		all[name] = template.Must(t.ParseFS(files, "templates/layout.html", "templates/"+name+".html"))
 	}

@@ -60,13 +60,13 @@ async function fill(append) {
 }
 
 // look checks a page as it is on a desk by day and on a phone by night.
-async function look(page, name) {
+async function look(page, name, fullPage = false) {
   await page.waitForLoadState();
   await page.evaluate(axe.source);
   for (const [colorScheme, width] of [['dark', 360], ['light', 1100]]) {
     await page.emulateMedia({ colorScheme, reducedMotion: 'reduce' });
     await page.setViewportSize({ width, height: 720 });
-    await page.screenshot({ path: `${name}-${colorScheme}.png`, caret: 'initial' });
+    await page.screenshot({ path: `${name}-${colorScheme}.png`, caret: 'initial', fullPage });
     const { violations } = await page.evaluate('axe.run({ preload: false })');
     faults.push(...violations.map((v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`));
     if (await page.evaluate('document.documentElement.scrollWidth') > width) faults.push(`${name}: too wide`);
@@ -78,6 +78,11 @@ const state = (page, word) => page.locator('#state', { hasText: word }).waitFor(
 const loads = (page, act) => Promise.all([page.waitForEvent('load'), act()]);
 const click = (page, name) => loads(page, () => page.getByRole('link', { name }).first().click());
 const press = (page, key) => loads(page, () => page.keyboard.press(key));
+
+async function isInert(page) {
+  assert.equal(await page.locator('main :is(script, img)').count(), 0);
+  assert.doesNotMatch(await page.locator('html').textContent(), /[\u202e\r\ufffd]/);
+}
 
 async function hostileNames(page, append) {
   await page.goto('/');
@@ -92,8 +97,7 @@ async function hostileNames(page, append) {
     await press(page, 'Enter');
     await loads(page, () => page.locator('tbody a').click());
     assert.equal(new URL(page.url()).searchParams.get('stream'), name);
-    assert.equal(await page.locator('main :is(script, img)').count(), 0);
-    assert.doesNotMatch(await page.locator('html').textContent(), /[\u202e\r\ufffd]/);
+    await isInert(page);
     if (name === hostile[1] || name.length === 255) await look(page, `hostile-${name.length}`);
   }
   await page.goto('/latest');
@@ -134,13 +138,67 @@ async function causesAndEffects(page) {
   await look(page, 'related');
 }
 
+// groups parks events for each cause, and then with hostile names and reasons.
+async function groups(page, db, append) {
+  const send = (...words) => db.sendCommand(words.map((word) => (Buffer.isBuffer(word) ? word : String(word))));
+  const take = async (group, consumer, from = db) =>
+    (await from.sendCommand(['EGREAD', group, consumer, 'COUNT', '1', 'BLOCK', '60000'])).events[0].receipt;
+  const park = async (group, ...more) => send('EGFAIL', group, await take(group, 'worker'), 'PARK', ...more);
+  const short = (name) => name.slice(0, 64); // as the name of a group or of a consumer
+  await send('EGROUP', 'CREATE', 'billing', 'PREFIX', 'order-', 'EVENTS', 'OrderPlaced', 'TRIES', 1, 'TIMEOUT', 1);
+  await take('billing', 'silent');
+  await page.goto('/group?name=billing');
+  await sees(page, 'Its lease ended');
+  await send('EGROUP', 'UPDATE', 'billing', 'TIMEOUT', 3_600_000);
+  await park('billing');
+  await sees(page, 'Reasons need ECLUSTER UPGRADE');
+  const leaving = await db.duplicate().connect();
+  await take('billing', 'leaving', leaving);
+  leaving.destroy();
+  await sees(page, 'The connection of its consumer closed');
+  await send('ECLUSTER', 'UPGRADE');
+  for (let n = 0; n < 5; n++) await append('order-1044', 'OrderPlaced', {});
+  await park('billing', 'REASON', 'ValueError: no such customer: 1044');
+  await take('billing', 'invoicing-7');
+  await sees(page, 'invoicing-7');
+  await sees(page, 'no such customer');
+  await look(page, 'group', true);
+
+  for (const name of hostile) await send('EGROUP', 'CREATE', short(name), 'PREFIX', 'prices', 'TIMEOUT', 3_600_000);
+  const all = 'W'.repeat(128);
+  await send('EGROUP', 'CREATE', all, 'TIMEOUT', 3_600_000);
+  for (const name of hostile) await take(all, short(name));
+  const reasons = [...hostile, 'W'.repeat(2000), Buffer.from('a\xff\x00b', 'latin1')];
+  for (const reason of reasons) await park(all, 'REASON', reason);
+  for (let n = 0; n < 51; n++) await park(hostile[1], 'REASON', `${hostile[n % hostile.length]} (${n})`);
+  await page.goto('/groups');
+  await look(page, 'groups');
+  for (const name of [...hostile.map(short), all]) {
+    await page.goto('/groups');
+    const indexOf = (links, name) => links.findIndex((link) => new URL(link.href).searchParams.get('name') === name);
+    let at; // on a slow machine, the list has several pages
+    while ((at = await page.locator('tbody a').evaluateAll(indexOf, name)) < 0) await click(page, 'Next');
+    await loads(page, () => page.locator('tbody a').nth(at).click());
+    await state(page, 'Live');
+    assert.equal(new URL(page.url()).searchParams.get('name'), name);
+    await isInert(page);
+  }
+  await look(page, 'group-hostile', true);
+  await page.goto(`/group?name=${encodeURIComponent(hostile[1])}`);
+  await press(page, 'n');
+  await sees(page, '(50)');
+  assert.equal(await page.locator('tbody tr').count(), 1);
+}
+
 async function fewRights(page) {
+  await page.goto('/groups');
+  assert.deepEqual(await page.locator('tbody a').allTextContents(), ['billing']);
   await page.goto('/stream?stream=prices');
   await sees(page, 'may not read prices');
   await look(page, 'forbidden');
   await click(page, 'Latest');
   await state(page, 'Live');
-  assert.equal(await page.locator('tbody tr').count(), 6);
+  assert.equal(await page.locator('tbody tr').count(), 11);
   writeUsers('read=prices');
   await state(page, 'Ended');
   await look(page, 'ended');
@@ -166,6 +224,7 @@ async function main() {
   await hostileNames(page, append);
   await keyboard(page, append);
   await causesAndEffects(page);
+  await groups(page, db, append);
   await fewRights(await open('app'));
 
   const plain = await open('admin', { javaScriptEnabled: false });
@@ -183,6 +242,13 @@ async function main() {
   await look(page, 'cluster');
 
   db.destroy();
+  nodes[1].kill('SIGKILL');
+  const unavailable = await open('admin');
+  let status; // a leader answers until it notices that it is alone
+  do status = (await unavailable.goto('/groups')).status(); while (status === 200);
+  assert.equal(status, 503);
+  await look(unavailable, 'groups-unavailable');
+
   nodes[0].kill();
   assert.deepEqual(await events.once(nodes[0], 'exit'), [0, null]);
   await state(page, 'Offline');

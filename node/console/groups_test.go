@@ -1,0 +1,88 @@
+package console
+
+import (
+	"fmt"
+	"net/url"
+	"strings"
+	"testing"
+
+	"sierradb/client"
+)
+
+func (s site) do(words ...any) client.Value {
+	s.t.Helper()
+	reply, err := s.db.Do(s.t.Context(), words...)
+	check(s.t, err)
+	return reply
+}
+
+// park parks the next event of a group, with further words for EGFAIL.
+func (s site) park(group string, more ...any) {
+	s.t.Helper()
+	e := field(s.do("EGREAD", group, "worker", "COUNT", 1), "events").Elems[0]
+	s.do(append([]any{"EGFAIL", group, field(e, "receipt").Text(), "PARK"}, more...)...)
+}
+
+func TestGroup(t *testing.T) {
+	s := newSite(t, "")
+	s.get("/groups", 200, "There are no groups")
+	s.get("/group", 400)
+	s.get("/group?name=none", 404)
+	const name = "<b>&from=1"
+	path := "/group?name=" + url.QueryEscape(name)
+	s.do("EGROUP", "CREATE", name, "PREFIX", "order-", "EVENTS", "Placed", "TIMEOUT", 3600000, "TRIES", 7)
+	s.get(path, 200, "&lt;b&gt;", "!<b>", "order-</bdi>*", "Placed", "3,600,000 ms", "There are no parked events.")
+	var last string
+	for range rowsMax + 3 {
+		last = s.append(client.NewEvent{Stream: "order-1", Name: "Placed"})
+	}
+	s.park(name)
+	s.get(path, 200, "failed", "Reasons need <code>ECLUSTER UPGRADE</code>")
+
+	s.do("ECLUSTER", "UPGRADE")
+	await := s.live(path)
+	for i := range rowsMax + 2 {
+		s.park(name, "REASON", fmt.Sprintf("<i>reason %d\r\u202e", i))
+	}
+	await("&lt;i&gt;reason 48<mark>")
+	all := s.walk(path, "Next")
+	if got := found(all, `&lt;i&gt;reason (\d+)`); len(got) != rowsMax+2 || strings.ContainsAny(all, "\r\u202e") {
+		t.Errorf("the pages have the reasons %v", got)
+	}
+	s.do("EERASE", last)
+	all = s.walk(path, "Next")
+	if strings.Contains(all, "reason 51") || !strings.Contains(all, "erased with its event") {
+		t.Error("the reason of an erased event is shown")
+	}
+
+	s.append(client.NewEvent{Stream: "order-2", Name: "Placed"})
+	s.do("EGREAD", name, "<u>worker")
+	s.get(path, 200, "&lt;u&gt;worker", "1 event")
+	s.get("/groups", 200, "&lt;b&gt;", "<strong>53</strong>")
+	s.do("EGROUP", "DROP", name)
+	await("There is no group")
+}
+
+func TestGroups_Pages(t *testing.T) {
+	s := newSite(t, "")
+	for i := range rowsMax + 1 {
+		s.do("EGROUP", "CREATE", fmt.Sprint("g", i))
+	}
+	s.get("/groups", 200, "!name=g9\"")
+	if got := found(s.walk("/groups", "Next"), `href="group\?name=(\w+)"`); len(got) != rowsMax+1 {
+		t.Errorf("the pages have the groups %v", got)
+	}
+}
+
+func TestGroups_Rights(t *testing.T) {
+	s := newSite(t, "orders # read=order-*\nmailer # read=* groups=mail-*\nwriter # write=*")
+	s.do("EGROUP", "CREATE", "billing", "PREFIX", "order-")
+	s.do("EGROUP", "CREATE", "mail-out", "PREFIX", "secret-")
+	s.as("orders").get("/groups", 200, "billing", "!mail-out", "!secret-")
+	s.as("orders").get("/group?name=mail-out", 403, "!secret-")
+	s.as("mailer").get("/groups", 200, "mail-out", "!billing")
+	s.as("mailer").get("/group?name=billing", 403, "!order-")
+	s.as("writer").get("/groups", 403)
+	s.as("").get("/groups", 401)
+	s.as("").get("/group?name=billing", 401)
+}
