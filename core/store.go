@@ -98,6 +98,7 @@ type Store struct {
 	format       format
 	journal      *journal.Journal // if there is one, it is fs
 	names        index.Names
+	outlines     *segment.Outlines
 	buckets      []*bucket.Bucket
 	errs         []error // by bucket: why it could not be opened, or ErrNoCopy
 	copies       []Copy  // by bucket
@@ -160,6 +161,7 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 		return err
 	}
 	s.identity, s.format.file, s.format.logs = f.id, f, f.id.logs
+	s.outlines = segment.NewOutlines(s.identity.segmentSize)
 	s.Warnings = append(s.Warnings, f.warnings...)
 	if err := s.checkFixed(o); err != nil {
 		return err
@@ -213,7 +215,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
-		TableEvents: tableEvents, Names: &s.names, RestoredAt: s.identity.group.since,
+		TableEvents: tableEvents, Names: &s.names, Outlines: s.outlines, RestoredAt: s.identity.group.since,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
 	})
 }

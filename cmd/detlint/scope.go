@@ -45,6 +45,7 @@ var exempt = []exemption{
 	{"core/forget/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
 	{"node/replica/clocks.go", "replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},
+	{"core/segment/outline.go", "readers share the outlines of large transactions under a lock; each would make the same"},
 	{"core/journal/journal.go", "buckets put their writes into one journal under a lock; the simulator runs them in turn"},
 	{"core/journal/files.go", "asks that journal, under its lock, what it has"},
 	{"core/format.go", "buckets raise the format of their store under a lock; each would write the same"},

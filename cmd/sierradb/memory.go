@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"sierradb/core/segment"
 	"sierradb/node"
 )
 
@@ -11,8 +12,8 @@ const (
 	memoryMin = 256 << 20
 	// memoryUnknown is the default of limits.memory if nobody knows how much the machine has.
 	memoryUnknown = 1 << 30
-	// processBytes is what the program takes without events and clients.
-	processBytes = 32 << 20
+	// processBytes is what the program takes without events and clients, and its cache of outlines.
+	processBytes = 30<<20 + segment.OutlinesBytes
 	// connectionBytes is the price of a connection: what each takes, whatever its client does, beside
 	// what it borrows. docs/performance.md has the measurement.
 	connectionBytes = 64 << 10

@@ -48,6 +48,8 @@ type Options struct {
 	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
 	Hooks       actor.Hooks  // nil: none
 
+	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
+
 	// Format is what the store allows of frames. RaiseFormat raises it, durably, before the first frame is written that
 	// needs more; nil: there is no store.
 	Format      segment.StoreFormat

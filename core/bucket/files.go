@@ -63,7 +63,7 @@ func (b *Bucket) openSegment(number uint64, flag vfs.Flag) (*logFile, error) {
 	}
 	seed := segment.Seed(b.opts.Salt, b.opts.Bucket, number)
 	s := &logFile{file: f, reader: segment.NewReader(f, name, number, seed), number: number, seed: seed}
-	s.reader.Judge = b.deletions.current
+	s.reader.Judge, s.reader.Outlines = b.deletions.current, b.opts.Outlines
 	return s, nil
 }
 

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"hash/crc32"
 
 	"sierradb/core/event"
 )
@@ -19,8 +20,8 @@ const cachedSlack = 48
 
 // Cursor reads the events of one scan by their positions. It fetches positions that are close
 // together with one read, and keeps the last frame decoded, so that the events of a
-// transaction cost one checksum. The zero Cursor is ready to use. Reuse a Cursor for many
-// scans, since it keeps its buffers. It is not safe for concurrent use.
+// transaction cost one checksum. Of a frame that has an outline it reads single blocks. The zero Cursor is ready to
+// use. Reuse a Cursor for many scans, since it keeps its buffers. It is not safe for concurrent use.
 type Cursor struct {
 	// BeforeLarge, if it is set, is called before a frame of more than Lookahead bytes is read into memory.
 	BeforeLarge func(size int64)
@@ -32,7 +33,9 @@ type Cursor struct {
 	bufStart    int64   // offset of buf in the file
 	buf         []byte
 	keys        *KeyCache
-	decoded     bool // body is the transaction at frameOffset of reader
+	decoded     bool // body is the transaction at frameOffset of reader, or a block of it
+	firstItem   int  // the number that the first event of body has in the transaction
+	bodySize    int  // of the transaction
 	frameOffset int64
 	frameSize   int64
 	frameCRC    uint32
@@ -56,7 +59,7 @@ func (c *Cursor) Plan(positions []Position) {
 // Event reads the event at pos into ev, which stays valid until the next call. Damaged bytes
 // give a *event.DamageError.
 func (c *Cursor) Event(pos Position, ev *event.Event) error {
-	if !c.decoded || pos.Segment != c.reader || pos.Offset != c.frameOffset {
+	if !c.decoded || pos.Segment != c.reader || pos.Offset != c.frameOffset || !c.hasItem(pos.Item) {
 		if err := c.load(pos); err != nil {
 			c.decoded = false
 			return err
@@ -65,11 +68,11 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 	if c.next < len(c.plan) && c.plan[c.next] == pos {
 		c.next++
 	}
-	if int(pos.Item) >= c.body.Count {
+	if !c.hasItem(pos.Item) {
 		return c.reader.damage(pos.Offset,
-			flaw(fmt.Sprintf("event %d of a transaction of %d is wanted", pos.Item, c.body.Count)))
+			flaw(fmt.Sprintf("event %d of a transaction of %d is wanted", pos.Item, c.firstItem+c.body.Count)))
 	}
-	c.seek(int(pos.Item))
+	c.seek(int(pos.Item) - c.firstItem)
 	if !c.body.Next(ev) {
 		return c.reader.damage(pos.Offset, flawBodyEnd)
 	}
@@ -77,11 +80,18 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 	return nil
 }
 
+func (c *Cursor) hasItem(item uint16) bool {
+	return int(item) >= c.firstItem && int(item) < c.firstItem+c.body.Count
+}
+
 // Frame returns the frame that holds the event at pos, checked and without what is deleted, for another node. It stays
 // valid until the next call.
 func (c *Cursor) Frame(pos Position) ([]byte, error) {
 	c.decoded = false
-	b, err := c.fetch(pos)
+	b, err := c.begin(pos)
+	if err == nil {
+		b, err = c.complete(pos, b)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -145,10 +155,23 @@ func (c *Cursor) keyCache() *KeyCache {
 	return c.keys
 }
 
-// load reads and decodes the transaction at pos.
+// load reads and decodes the transaction at pos, or the block of it that has the event.
 func (c *Cursor) load(pos Position) error {
-	b, err := c.fetch(pos)
+	b, err := c.begin(pos)
 	if err != nil {
+		return err
+	}
+	if id, o := pos.Segment.outline(pos.Offset, b); o != nil {
+		if ok, err := c.loadBlock(pos, id, o); ok || err != nil {
+			return err
+		}
+		// The frame is damaged, or was swept a moment ago. Its own checksum tells which.
+		pos.Segment.Outlines.drop(id)
+		if b, err = c.begin(pos); err != nil {
+			return err
+		}
+	}
+	if b, err = c.complete(pos, b); err != nil {
 		return err
 	}
 	f, err := DecodeFrame(pos.Segment.seed, b)
@@ -162,7 +185,29 @@ func (c *Cursor) load(pos Position) error {
 		return pos.Segment.damage(pos.Offset, err)
 	}
 	c.frameOffset, c.frameSize, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, f.Size, f.CRC, c.itemOffsets[:0], true
+	c.firstItem, c.bodySize = 0, len(c.body.data)
+	pos.Segment.Outlines.add(pos.Segment.frameID(pos.Offset, b), f.CRC, &c.body)
 	return nil
+}
+
+// loadBlock reads the block that has the event at pos. It reports whether that is as the outline knows it.
+func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err error) {
+	this, next := o.blockOf(pos.Item)
+	size := int(next.start - this.start)
+	if size > Lookahead && c.BeforeLarge != nil {
+		c.BeforeLarge(int64(size))
+	}
+	if c.buf = c.buf[:0]; cap(c.buf) <= size { // it stays empty, since it does not stand for a range of the file
+		c.buf = make([]byte, 0, size+firstRead)
+	}
+	data := c.buf[:1+size]
+	n, err := c.reader.read(data[1:], pos.Offset+FrameHead+int64(this.start))
+	if err != nil || n < size || crc32.Checksum(data[1:], castagnoli) != this.crc {
+		return false, err
+	}
+	c.frameOffset, c.frameSize, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, id.size, o.crc, c.itemOffsets[:0], true
+	c.body, c.firstItem, c.bodySize = o.body(this, next, data), int(this.item), int(o.blocks[len(o.blocks)-1].start)
+	return true, nil
 }
 
 // CRC returns the checksum of the frame that held the last event.
@@ -172,10 +217,10 @@ func (c *Cursor) CRC() uint32 { return c.frameCRC }
 func (c *Cursor) Stored() int64 { return c.body.Stored }
 
 // Size returns the bytes of the transaction of the last event.
-func (c *Cursor) Size() int { return len(c.body.data) }
+func (c *Cursor) Size() int { return c.bodySize }
 
-// fetch returns the bytes of the frame at pos, perhaps followed by more.
-func (c *Cursor) fetch(pos Position) ([]byte, error) {
+// begin returns the bytes from pos on, as far as one read brings them.
+func (c *Cursor) begin(pos Position) ([]byte, error) {
 	if pos.Segment.file.Load() == nil {
 		c.reader, c.buf = pos.Segment, c.buf[:0]
 		return pos.Segment.excerpt(pos.Offset), nil
@@ -189,12 +234,16 @@ func (c *Cursor) fetch(pos Position) ([]byte, error) {
 		c.reader = nil
 		return nil, err
 	}
-	b := c.buffered(pos)
+	return c.buffered(pos), nil
+}
+
+// complete returns the bytes of the frame at pos, perhaps followed by more. b is what begin has returned.
+func (c *Cursor) complete(pos Position, b []byte) ([]byte, error) {
 	size, err := frameSizeAt(b, DataMax+FrameHead)
 	if err != nil {
 		return nil, pos.Segment.damage(pos.Offset, err)
 	}
-	if size <= int64(len(b)) {
+	if size <= int64(len(b)) || pos.Segment.file.Load() == nil {
 		return b, nil
 	}
 	if size <= int64(cap(c.buf)) && c.reader.readCached(c.buf[:size], pos.Offset) {

@@ -2,6 +2,7 @@ package segment
 
 import (
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -17,6 +18,8 @@ import (
 type Reader struct {
 	// Judge, if it is set before the Reader is shared, lets each [Cursor] show events as a sweep would leave them.
 	Judge Judge
+	// Outlines, if it is set before the Reader is shared, lets each [Cursor] read large transactions in blocks.
+	Outlines *Outlines
 
 	file   atomic.Pointer[vfs.File] // nil if there is none
 	name   string
@@ -109,6 +112,11 @@ func (r *Reader) ReadFrame(off int64, buf []byte) (Entry, []byte, error) {
 	if err != nil {
 		return Entry{}, buf, err
 	}
+	return r.completeFrame(off, buf, n)
+}
+
+// completeFrame is ReadFrame once the first n bytes are in buf.
+func (r *Reader) completeFrame(off int64, buf []byte, n int) (Entry, []byte, error) {
 	size, err := frameSizeAt(buf[:n], DataMax+FrameHead)
 	if err != nil {
 		return Entry{}, buf, r.damage(off, err)
@@ -149,13 +157,46 @@ func (r *Reader) ReadFrames(dst []Entry, off, size int64, first, last uint64) ([
 	return dst, nil
 }
 
-// CRC returns the checksum of the frame at off, once all of the frame has been checked against it.
+// CRC returns the checksum of the frame at off, once all of the frame has been checked against it: now, or when its
+// outline was made.
 func (r *Reader) CRC(off int64) (uint32, error) {
-	_, frame, err := r.ReadFrame(off, nil)
+	buf := make([]byte, firstRead)
+	n, err := r.read(buf, off)
 	if err != nil {
 		return 0, err
 	}
-	return FrameCRC(frame), nil
+	if _, o := r.outline(off, buf[:n]); o != nil {
+		return o.crc, nil
+	}
+	e, frame, err := r.completeFrame(off, buf, n)
+	if err != nil {
+		return 0, err
+	}
+	crc := FrameCRC(frame)
+	if id := r.frameID(off, frame); e.Kind == Transaction && r.Outlines.isLarge(id.size) {
+		if body, err := DecodeBody(e.Index, e.Data); err == nil {
+			r.Outlines.add(id, crc, &body)
+		}
+	}
+	return crc, nil
+}
+
+// frameID returns that of the frame at off, which begins with b. It is zero if b is too short or no frame.
+func (r *Reader) frameID(off int64, b []byte) frameID {
+	size, err := frameSizeAt(b, DataMax+FrameHead)
+	if err != nil || len(b) < FrameHead {
+		return frameID{}
+	}
+	return frameID{seed: r.seed, crc: binary.LittleEndian.Uint32(b[frameCRC:]), offset: off, size: size}
+}
+
+// outline returns that of the frame at off, which begins with b, or nil.
+func (r *Reader) outline(off int64, b []byte) (frameID, *outline) {
+	id := r.frameID(off, b)
+	if !r.Outlines.isLarge(id.size) {
+		return id, nil
+	}
+	return id, r.Outlines.find(id)
 }
 
 // readMore reads a frame that is longer than firstRead. It checks the frame's length against

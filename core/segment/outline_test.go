@@ -1,0 +1,146 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/vfs"
+)
+
+// meteredFile counts the bytes that are read.
+type meteredFile struct {
+	vfs.File
+	read int
+}
+
+func (f *meteredFile) ReadAt(p []byte, off int64) (int, error) {
+	n, err := f.File.ReadAt(p, off)
+	f.read += n
+	return n, err
+}
+
+// outlined is a segment with one large transaction, which was read once.
+type outlined struct {
+	*Reader
+	file      *meteredFile
+	positions []Position
+	payloads  [][]byte
+}
+
+func newOutlined(t *testing.T) outlined {
+	r, positions, payloads := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "s", []int{5000}, []int{200})
+	s := outlined{r, &meteredFile{File: *r.file.Load()}, positions, payloads}
+	r.Replace(s.file)
+	r.Outlines = NewOutlines(SizeMax)
+	if _, err := s.get(0); err != nil {
+		t.Fatal(err)
+	}
+	s.file.read = 0
+	return s
+}
+
+// get reads an event as another connection would.
+func (s outlined) get(item int) (ev event.Event, err error) {
+	var c Cursor
+	err = c.Event(s.positions[item], &ev)
+	return ev, err
+}
+
+func TestEventOfLargeTransactionCostsOneBlock(t *testing.T) {
+	s := newOutlined(t)
+	for item := len(s.positions) - 1; item >= 0; item -= 37 {
+		s.file.read = 0
+		ev, err := s.get(item)
+		if err != nil || !bytes.Equal(ev.Payload, s.payloads[item]) || int(ev.Sequence) != item {
+			t.Fatalf("event %d is read as %d: %v", item, ev.Sequence, err)
+		}
+		if s.file.read > blockBytes+2*firstRead {
+			t.Fatalf("event %d costs %d bytes", item, s.file.read)
+		}
+	}
+	s.file.read = 0
+	if _, err := s.CRC(0); err != nil || s.file.read > firstRead {
+		t.Fatalf("checking a position costs %d bytes: %v", s.file.read, err)
+	}
+}
+
+func TestBlocksReadLikeTheWholeFrame(t *testing.T) {
+	s := newOutlined(t)
+	whole := NewReader(s.file, "s", 1, s.seed)
+	var a, b Cursor
+	var got, want event.Event
+	for i := range 2 * len(s.positions) {
+		pos := s.positions[min(i, 2*len(s.positions)-1-i)] // forwards, then backwards
+		if err := errors.Join(a.Event(pos, &got), b.Event(Position{whole, 0, pos.Item}, &want)); err != nil {
+			t.Fatal(err)
+		}
+		if got.ID != want.ID || got.Key != want.Key || got.Transaction != want.Transaction || got.Sequence != want.Sequence ||
+			!bytes.Equal(got.Payload, want.Payload) || a.CRC() != b.CRC() || a.Size() != b.Size() {
+			t.Fatalf("event %d is %+v, want %+v", pos.Item, got, want)
+		}
+	}
+	if err := a.Event(Position{s.Reader, 0, 5000}, &got); !errors.Is(err, event.ErrDamaged) {
+		t.Fatalf("an event behind the last one: %v", err)
+	}
+}
+
+func TestDamageInBlockIsFound(t *testing.T) {
+	s := newOutlined(t)
+	_, frame, _ := s.ReadFrame(0, nil)
+	at := bytes.Index(frame, s.payloads[3000])
+	if _, err := s.file.WriteAt([]byte{^frame[at]}, int64(at)); err != nil {
+		t.Fatal(err)
+	}
+	for _, item := range []int{3000, 0} { // once it is found, all of the transaction counts as damaged
+		if _, err := s.get(item); !errors.Is(err, event.ErrDamaged) {
+			t.Fatalf("event %d: %v", item, err)
+		}
+	}
+}
+
+func TestOutlineBringsNothingErasedBack(t *testing.T) {
+	s := newOutlined(t)
+	_, frame, _ := s.ReadFrame(0, nil)
+	f, _ := DecodeFrame(s.seed, frame)
+	judge := make(fates, len(s.positions))
+	judge[3000] = event.Erased
+	isErased := func(when string) {
+		t.Helper()
+		for range 2 {
+			if ev, err := s.get(3000); err != nil || ev.Fate != event.Erased || len(ev.Payload) > 0 {
+				t.Fatalf("%s: %+v, %v", when, ev, err)
+			}
+		}
+		if crc, err := s.CRC(0); err != nil || crc != f.CRC {
+			t.Fatalf("%s: the crc is %x, want %x: %v", when, crc, f.CRC, err)
+		}
+	}
+	s.Judge = judge
+	isErased("before the sweep")
+	swept, _, _ := Sweep(&f, event.Place{}, judge, nil)
+	frame, _ = AppendFrame(nil, s.seed, 0, swept)
+	if _, err := s.file.WriteAt(frame, 0); err != nil {
+		t.Fatal(err)
+	}
+	s.Judge = nil
+	isErased("after the sweep")
+}
+
+func TestOutlinesAreBounded(t *testing.T) {
+	s := newOutlined(t)
+	e, frame, _ := s.ReadFrame(0, nil)
+	body, _ := DecodeBody(e.Index, e.Data)
+	c := NewOutlines(SizeMin) // with a block for each event
+	for off := range int64(50) {
+		c.add(s.frameID(off, frame), 0, &body)
+		sum := 0
+		for _, o := range c.byFrame {
+			sum += o.bytes()
+		}
+		if sum != c.bytes || sum == 0 || sum > OutlinesBytes {
+			t.Fatalf("%d bytes are kept, and %d counted", sum, c.bytes)
+		}
+	}
+}
