@@ -65,6 +65,11 @@ const (
 	forPipeline                    // more in flight
 )
 
+// leaves is [event.Loan.Leaves] for each purpose. One append makes every subscriber borrow, and those that read
+// nothing keep their loans for a second each. So pushes never get all of the budget, and neither do replies: a writer
+// finds memory at once however many clients don't read, and a reader however many subscribers don't.
+var leaves = [...]int64{forCommand: 0, forReply: 1, forPush: 2, forPipeline: 2}
+
 const (
 	// callsFree is how many commands in flight cost nothing beyond their bytes. callSize is what
 	// each further one takes, with its reply.
@@ -116,7 +121,7 @@ func (s *Session) borrow(why loanPurpose, least, most int) bool {
 		return false
 	}
 	s.loanFor = why
-	s.loan = event.Loan{Least: int64(least), Most: int64(max(least, most))}
+	s.loan = event.Loan{Least: int64(least), Most: int64(max(least, most)), Leaves: leaves[why]}
 	s.env.Tell(event.MemoryBudget, actor.Event{Kind: event.LoanRequest, Body: &s.loan})
 	return true
 }

@@ -95,6 +95,9 @@ func TestSession_PushWaitsForItsLoan(t *testing.T) {
 	if out := h.take(); out != "" || len(h.loans) != 1 {
 		t.Fatalf("%d bytes are pushed without memory, and %d loans are asked for", len(out), len(h.loans))
 	}
+	if h.loans[0].Leaves <= leaves[forReply] {
+		t.Error("a push may take the memory that replies and commands need")
+	}
 	h.loans[0].Granted = h.loans[0].Most
 	h.step(actor.Event{Kind: event.LoanReply, Body: h.loans[0]})
 	if h.settle(); len(h.frames()) != 2 {

@@ -10,9 +10,9 @@ const pushTurn = 64 << 10
 
 // pushesMustWait reports whether no subscription may push now: because the output is half full,
 // so that replies to commands always have room, or because one subscription has used up its
-// turn while others are waiting.
+// turn while others are waiting, or because one waits for the memory of a push.
 func (s *Session) pushesMustWait() bool {
-	return s.unsent >= s.pushRoom || s.turnBytes >= pushTurn && len(s.subs.blocked) > 0
+	return s.unsent >= s.pushRoom || s.loanFor == forPush || s.turnBytes >= pushTurn && len(s.subs.blocked) > 0
 }
 
 // pushBuffer returns the output of this step with room for a push.
@@ -81,7 +81,7 @@ func (s *Session) eventsAcked(u *subscription) {
 
 // resumeBlocked resumes subscriptions that wait for room in the output, until it is half full.
 func (s *Session) resumeBlocked() {
-	for n := len(s.subs.blocked); n > 0 && s.unsent < s.pushRoom; n-- {
+	for n := len(s.subs.blocked); n > 0 && s.unsent < s.pushRoom && s.loanFor != forPush; n-- {
 		u := s.subs.blocked[0]
 		left := copy(s.subs.blocked, s.subs.blocked[1:])
 		s.subs.blocked[left] = nil

@@ -28,6 +28,9 @@ func dropRecent(f *feed.Fetch) {
 // sendToSink hands the events of the fetch to the sink, until that is full.
 func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err error) {
 	events := c.fetch.Events[c.delivered:]
+	if c.sub.page == nil && events[0].Recent == nil && c.sub.Sink.Room() == 0 {
+		return true, nil // the event may be large, and would be read in vain
+	}
 	r.fromLog = r.fromLog[:0]
 	for i := range events {
 		if events[i].Recent == nil {

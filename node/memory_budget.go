@@ -13,10 +13,10 @@ import (
 // (commands.Options.FreeBytes); more it borrows here, for a long command before that is
 // received, for a long reply before it is made, and for a long pipeline.
 //
-// A request that can wait (event.Loan.Least) waits in line, the smallest first. All others are
-// answered at once, with what there is. That alone would let sessions wait for each other for
-// ever, each with a part of the budget. So one session at a time may borrow beyond it: the one
-// that has waited longest. Nobody waits for ever, because
+// A request that can wait (event.Loan.Least) waits in line, the smallest first; what it has to leave
+// free (event.Loan.Leaves) counts in its size. All others are answered at once, with what there is.
+// That alone would let sessions wait for each other for ever, each with a part of the budget. So one
+// session at a time may borrow beyond it: the one that has waited longest. Nobody waits for ever, because
 //
 //  1. while anybody waits, all who have borrowed are told so, at once and every recallEvery;
 //  2. a session that was told takes no new command until it has given everything back. What it
@@ -105,9 +105,17 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 // Flush implements [actor.Actor].
 func (m *MemoryBudget) Flush(*actor.Env) {}
 
+// free returns how much a request could get now. What is lent beyond the budget takes nothing from the others.
+func (m *MemoryBudget) free(l *event.Loan) int64 {
+	return m.total - m.lent + m.Beyond() - m.total/8*l.Leaves
+}
+
+// size returns how much of the budget has to be free for a request.
+func (m *MemoryBudget) size(l *event.Loan) int64 { return l.Least + m.total/8*l.Leaves }
+
 // request answers a request, or puts it in line.
 func (m *MemoryBudget) request(env *actor.Env, from actor.ID, l *event.Loan) {
-	free := m.total - m.lent
+	free := m.free(l)
 	switch {
 	case l.Least == 0:
 		if len(m.line) > 0 {
@@ -119,7 +127,7 @@ func (m *MemoryBudget) request(env *actor.Env, from actor.ID, l *event.Loan) {
 		m.lend(env, from, l, l.Least)
 	default:
 		m.asked++
-		at := sort.Search(len(m.line), func(i int) bool { return m.line[i].loan.Least > l.Least })
+		at := sort.Search(len(m.line), func(i int) bool { return m.size(m.line[i].loan) > m.size(l) })
 		m.line = slices.Insert(m.line, at, waitingLoan{from, l, m.asked})
 		if len(m.line) == 1 && l.Least > free {
 			m.recall(env)
@@ -136,7 +144,7 @@ func (m *MemoryBudget) serve(env *actor.Env) {
 			return // until the next event
 		}
 		next := 0
-		if free := m.total - m.lent; m.line[0].loan.Least > free {
+		if first := m.line[0].loan; first.Least > m.free(first) {
 			if m.extra != (actor.ID{}) {
 				return
 			}
@@ -150,7 +158,7 @@ func (m *MemoryBudget) serve(env *actor.Env) {
 		}
 		w := m.line[next]
 		m.line = slices.Delete(m.line, next, next+1)
-		m.lend(env, w.session, w.loan, max(w.loan.Least, min(w.loan.Most, m.total-m.lent)))
+		m.lend(env, w.session, w.loan, max(w.loan.Least, min(w.loan.Most, m.free(w.loan))))
 	}
 }
 
@@ -233,7 +241,7 @@ func (m *MemoryBudget) Knows(session actor.ID) bool {
 	return borrowed || slices.ContainsFunc(m.line, func(w waitingLoan) bool { return w.session == session })
 }
 
-// Sum adds up what is lent from the loans themselves. Like Beyond, it is meant for checks.
+// Sum adds up what is lent from the loans themselves. It is meant for checks.
 func (m *MemoryBudget) Sum() (sum int64) {
 	for i := range m.loans {
 		sum += m.loans[i].bytes

@@ -41,10 +41,28 @@ func TestMemoryBudget_Order(t *testing.T) {
 	step(2, event.LoanRequest, 50, 2) // it needs more to finish
 	step(5, event.SessionEnded, 0)    // it had nothing
 	step(2, event.LoanReturn, 130, 3) // the oldest of those that wait
-	step(1, event.LoanReturn, 90)     // 3 has 70 of 100
-	step(3, event.SessionEnded, 0, 4)
+	step(1, event.LoanReturn, 90, 4)  // what 3 has is beyond the budget
+	step(3, event.SessionEnded, 0)
 	step(4, event.LoanReturn, 60)
 	if m.lent != 0 || len(m.line) != 0 || len(m.loans) != 0 {
 		t.Errorf("%d lent, %d wait, %d loans; want none", m.lent, len(m.line), len(m.loans))
+	}
+}
+
+// TestMemoryBudget_WriterPassesSubscribers: subscribers that never give anything back have all that they can get, and
+// hundreds wait. A reader and a writer with events of the same size are served at once.
+func TestMemoryBudget_WriterPassesSubscribers(t *testing.T) {
+	m := &MemoryBudget{total: 96 << 20, index: make(map[actor.ID]int)}
+	env := &actor.Env{Hooks: actor.NoHooks{}}
+	ask := func(session uint32, leaves int64) (granted bool) {
+		l := &event.Loan{Least: 3 << 20, Leaves: leaves}
+		m.Step(env, &actor.Event{From: actor.ID{Role: actor.Session, N: session}, Kind: event.LoanRequest, Body: l})
+		return l.Granted > 0
+	}
+	for n := range uint32(300) {
+		ask(10+n, 2)
+	}
+	if reader, writer := ask(1, 1), ask(2, 0); !reader || !writer || len(m.line) < 250 {
+		t.Errorf("served: reader %v, writer %v; %d wait", reader, writer, len(m.line))
 	}
 }

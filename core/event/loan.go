@@ -19,6 +19,8 @@ var MemoryBudget = actor.ID{Role: actor.Budget}
 type Loan struct {
 	Least int64 // the answer comes when there is so much; with 0 it comes at once
 	Most  int64 // as much as is wanted
+	// Leaves is how many eighths of the budget have to stay free, for loans that are more urgent.
+	Leaves int64
 
 	Granted  int64
 	Recalled bool // others wait: give it back soon
