@@ -26,8 +26,15 @@ type credentials struct {
 
 	// Only one goroutine at a time uses these.
 	users    *access.Users // nil without auth.users
-	seen     string        // digest of the users that the file had a moment ago
+	seen     usersFile     // as it was a moment ago
 	problems string        // as they were logged last
+}
+
+// usersFile is the bytes of a file of users, and what they say. They are parsed only when they have changed.
+type usersFile struct {
+	data  []byte
+	users *access.Users
+	err   error
 }
 
 // reloadEvery is how often the files are read. Users count when they were read twice, which is within a second.
@@ -85,11 +92,19 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 	if k.users == nil {
 		return nil
 	}
-	users, err := readUsers(k.c.Auth.Users)
+	data, err := readSmall(k.c.Auth.Users)
 	if err != nil {
 		return fmt.Errorf("auth.users: %w", err)
 	}
-	if digest := users.Digest(); digest != k.users.Digest() && digest == k.seen {
+	again := k.seen.data != nil && bytes.Equal(data, k.seen.data)
+	if !again {
+		k.seen.data = data
+		k.seen.users, k.seen.err = parseUsers(k.c.Auth.Users, data)
+	}
+	if k.seen.err != nil {
+		return fmt.Errorf("auth.users: %w", k.seen.err)
+	}
+	if users, digest := k.seen.users, k.seen.users.Digest(); again && digest != k.users.Digest() {
 		setUsers(users)
 		k.log.Info("the users have changed", "digest", digest, "changed", strings.Join(users.Changed(k.users), ","))
 		if users.Anonymous().User != nil && k.users.Anonymous().User == nil {
@@ -97,7 +112,6 @@ func (k *credentials) reloadUsers(setUsers func(*access.Users)) error {
 		}
 		k.users = users
 	}
-	k.seen = users.Digest()
 	return nil
 }
 
@@ -155,11 +169,15 @@ func readCertificate(certFile, keyFile string) (*tls.Certificate, error) {
 
 // readUsers reads a file of users.
 func readUsers(name string) (*access.Users, error) {
-	text, err := readText(name)
+	data, err := readSmall(name)
 	if err != nil {
 		return nil, err
 	}
-	users, err := access.Parse(string(text))
+	return parseUsers(name, data)
+}
+
+func parseUsers(name string, data []byte) (*access.Users, error) {
+	users, err := access.Parse(string(plainText(data)))
 	if err != nil {
 		return nil, fmt.Errorf("%s:%w", name, err)
 	}
@@ -171,14 +189,23 @@ const textMax = 1 << 20
 
 // readText reads a small text file, however an editor has saved it.
 func readText(name string) ([]byte, error) {
+	data, err := readSmall(name)
+	return plainText(data), err
+}
+
+// readSmall reads a file of up to textMax bytes.
+func readSmall(name string) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, textMax+1))
-	if err == nil && len(data) > textMax {
+	var data bytes.Buffer
+	if info, err := f.Stat(); err == nil {
+		data.Grow(int(min(info.Size(), textMax)) + bytes.MinRead)
+	}
+	if _, err = data.ReadFrom(io.LimitReader(f, textMax+1)); err == nil && data.Len() > textMax {
 		err = fmt.Errorf("%s is larger than %s", name, sizeText(textMax))
 	}
-	return plainText(data), err
+	return data.Bytes(), err
 }
