@@ -42,6 +42,8 @@ type Options struct {
 	Boot string
 	// JournalSize is the size in bytes of a journal through which several buckets share their syncs; 0: there is none.
 	JournalSize int64
+	// TableBytes is the most memory that the newest events take in the index of a bucket; 0: only their number counts.
+	TableBytes int64
 	// Existing refuses to make a new store.
 	Existing bool
 	// Node is the index of this node in its cluster, from 0. It is fixed when the store is created.
@@ -215,8 +217,9 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 	return bucket.Open(s.fs, bucketDir(id), bucket.Options{
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
-		TableEvents: tableEvents, Names: &s.names, Outlines: s.outlines, RestoredAt: s.identity.group.since,
-		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
+		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
+		RestoredAt: s.identity.group.since,
+		Format:     s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
 	})
 }
 

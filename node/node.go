@@ -131,6 +131,18 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 // groupsShare is the part of Options.Memory that groups may fill with events that they read ahead: an eighth.
 const groupsShare = 8
 
+// tablesShare is the part that the indexes may fill with the newest events. While those are written to files, the next
+// ones take as much again. Tables below tableBytesMin would make too many files.
+const tablesShare, tableBytesMin = 16, 1 << 20
+
+// bucketShare returns what each bucket gets of a part of Memory, or 0 if that is not limited.
+func (o Options) bucketShare(part, least int64) int64 {
+	if o.Memory == 0 {
+		return 0
+	}
+	return max(o.Memory/part/int64(o.Buckets), least)
+}
+
 // addActors puts all actors to work but the sessions, each before those that send it something when they start.
 func (n *Node) addActors(homes []*home.Home) {
 	host, o := n.host, &n.o
@@ -167,8 +179,8 @@ func (n *Node) addActors(homes []*home.Home) {
 func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
-		JournalSize: max(o.JournalSize, 0),
-		Rand:        startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
+		JournalSize: max(o.JournalSize, 0), TableBytes: o.bucketShare(tablesShare, tableBytesMin),
+		Rand: startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding,
 	}
 }

@@ -27,7 +27,7 @@ var errIndexUnfit = errors.New("the index does not fit the log")
 
 func (b *Bucket) indexOptions() index.Options {
 	o := IndexOptions(b.fs, b.dir, b.opts.Salt, b.opts.Bucket, b.opts.Partitions)
-	o.TableEvents, o.Names = b.opts.TableEvents, b.opts.Names
+	o.TableEvents, o.TableBytes, o.Names = b.opts.TableEvents, b.opts.TableBytes, b.opts.Names
 	return o
 }
 

@@ -22,11 +22,16 @@ func (x *Index) Parts() int { return 1 + len(x.sealed) + len(x.files) }
 // the slots free.
 const mapEntrySize = 2 * (int64(unsafe.Sizeof(streamKey{})) + 4 + 1)
 
+// emptyBytes is what a table takes without events.
+func (t *memtable) emptyBytes() int64 {
+	return int64(unsafe.Sizeof(*t)) + int64(cap(t.byPartition))*int64(unsafe.Sizeof(source{}))
+}
+
 func (t *memtable) bytes() int64 {
-	n := int64(unsafe.Sizeof(*t)) + int64(cap(t.offsets))*4 + int64(cap(t.items))*2 + int64(cap(t.partitions))*2 +
+	n := t.emptyBytes() + int64(cap(t.offsets))*4 + int64(cap(t.items))*2 + int64(cap(t.partitions))*2 +
 		int64(cap(t.ids))*16 +
 		int64(cap(t.slots))*8 + int64(cap(t.lists.words))*4 + int64(cap(t.marks))*int64(unsafe.Sizeof(mark{})) +
-		int64(cap(t.keyed))*4 + int64(cap(t.byPartition)+cap(t.streams))*int64(unsafe.Sizeof(source{}))
+		int64(cap(t.keyed))*4 + int64(cap(t.streams))*int64(unsafe.Sizeof(source{}))
 	n += int64(len(t.streamNumbers))*mapEntrySize + t.nameBytes
 	if t.order != nil {
 		// Nodes are two thirds full.

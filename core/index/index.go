@@ -44,6 +44,8 @@ type Options struct {
 	Names *Names
 	// TableEvents is how many events a table in memory takes before it is written to a file. 0: any number
 	TableEvents int
+	// TableBytes is how much memory it takes before that at most, unless TableEvents is 0. 0: any amount
+	TableBytes int64
 }
 
 // Index is the index of a bucket. Make it with New or Open.

@@ -117,10 +117,10 @@ func (x *Index) Unused(names []string) []string {
 	})
 }
 
-// IsFull says whether the table in memory has enough events to be sealed. early says that any will do.
+// IsFull says whether the table in memory has enough events or bytes to be sealed. early says that any will do.
 func (x *Index) IsFull(early bool) bool {
 	enough := x.o.TableEvents
-	if early {
+	if early || x.o.TableBytes > 0 && x.active.bytes()-x.active.emptyBytes() >= x.o.TableBytes {
 		enough = min(enough, 1)
 	}
 	return enough > 0 && !x.whole && x.active.events() >= enough
