@@ -13,6 +13,8 @@ type indexMemory struct {
 	fixed   int64 // of that, what is needed anyway, without indexes
 	lentMin int64
 	indexes []int64 // in bytes, by bucket
+
+	subscriptions subscriptionMemory
 }
 
 const (
@@ -29,14 +31,14 @@ const (
 func (x *indexMemory) init(n *Node) (lent int64) {
 	o := &n.o
 	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
-	x.fixed = o.MemoryReserved + QueueCopies*int64(o.Buckets)*o.QueueBytes
+	x.fixed = o.MemoryReserved + o.Memory/feedsShare + QueueCopies*int64(o.Buckets)*o.QueueBytes
 	x.indexes = make([]int64, o.Buckets)
 	return x.lent()
 }
 
 // sum returns what is not lent.
 func (x *indexMemory) sum() int64 {
-	sum := x.fixed
+	sum := x.fixed + x.subscriptions.sum
 	for _, n := range x.indexes {
 		sum += n
 	}

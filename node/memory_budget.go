@@ -1,6 +1,7 @@
 package node
 
 import (
+	"math"
 	"slices"
 	"sort"
 
@@ -61,6 +62,9 @@ const recallEvery = 500 * actor.Millisecond
 
 func newMemoryBudget(n *Node) *MemoryBudget {
 	m := &MemoryBudget{index: make(map[actor.ID]int)}
+	m.rest.subscriptions = subscriptionMemory{
+		limit: max(n.o.Memory/subscriptionsShare, DefaultLentMin), bySession: make(map[actor.ID]int64),
+	}
 	m.total = m.rest.init(n)
 	return m
 }
@@ -80,6 +84,11 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 		m.giveBack(ev.From, int64(ev.Token))
 	case event.SessionEnded:
 		m.ended(ev.From)
+		m.rest.subscriptions.release(ev.From, math.MaxInt64)
+	case admitRequest:
+		m.rest.subscriptions.admit(env, ev)
+	case admitEnded:
+		m.rest.subscriptions.release(ev.From, int64(ev.Token))
 	case memorySurvey:
 		s := ev.Body.(*survey)
 		s.query.Memory = m.State()

@@ -135,6 +135,9 @@ const groupsShare = 8
 // ones take as much again. Tables below tableBytesMin would make too many files.
 const tablesShare, tableBytesMin = 16, 1 << 20
 
+// feedsShare is the part that feeds may fill with the latest events, and with those that are located for subscribers.
+const feedsShare, feedBytesMin = 16, 512 << 10
+
 // bucketShare returns what each bucket gets of a part of Memory, or 0 if that is not limited.
 func (o Options) bucketShare(part, least int64) int64 {
 	if o.Memory == 0 {
@@ -218,7 +221,7 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
-		Journal:    n.store.Journal(),
+		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(feedsShare, feedBytesMin),
 		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks,
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),

@@ -28,6 +28,8 @@ type router struct {
 	event   event.Event
 	fetched int // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
 
+	subscribed int32 // bytes of subscriptions that the memory budget does not know of
+
 	pages         []*subscription // those that may wait for an event
 	reached       reached
 	passing       []*subscription // those that have passed over events since tellAt was set
@@ -164,6 +166,8 @@ func (r *router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		return f.Owner.(*bucketCursor).fetched(r, env, f)
 	case dealer.AskReply, dealer.CatalogReply, groupDone:
 		return r.deliverToGroup(env, ev)
+	case admitReply:
+		return r.admitted(env, ev.Body.(*subscription), ev.Err)
 	case waitOver:
 		return r.endWait(env, ev.Body.(*subscription))
 	case actor.Tick:

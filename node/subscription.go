@@ -19,10 +19,12 @@ type subscription struct {
 	page     *page // of which this is the subscription; nil: it lasts
 	filter   *event.Filter
 	opening  *event.Query // answered once all buckets are subscribed to
-	unopened int          // buckets that are not subscribed to yet
+	unopened int32        // buckets that are not subscribed to yet
+	bytes    int32        // that it was admitted with
 	openErr  error        // why a bucket could not be
 	cursors  []bucketCursor
-	turn     int // index of the cursor that delivers first
+	turn     int  // index of the cursor that delivers first
+	charged  bool // the memory budget has admitted it; else its bytes count in router.subscribed
 	ended    bool
 	passes   bool // it has come upon trimmed events
 	untold   bool // its position has moved since the sink got an event or was told
@@ -66,13 +68,13 @@ func (r *router) subscribe(env *actor.Env, q *event.Query) {
 		copy(next.Places, at.Places)
 		sub.Behind = &next
 	}
-	r.open(env, sub)
+	r.admit(env, sub)
 }
 
 // open subscribes in each bucket that has sources of a subscription.
 func (r *router) open(env *actor.Env, sub *subscription) {
 	sub.cursors = r.cursorsOf(sub)
-	sub.unopened = len(sub.cursors)
+	sub.unopened = int32(len(sub.cursors))
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
 		c.fetch = &feed.Fetch{Owner: c}
@@ -206,6 +208,7 @@ func (r *router) release(env *actor.Env, sub *subscription) {
 		sub.cursors[i].release(r, env)
 	}
 	sub.cursors = nil
+	r.discharge(env, sub)
 }
 
 // fetched takes events that a bucket has for the subscription.

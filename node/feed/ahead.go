@@ -62,7 +62,7 @@ func (f *Feed) lookAhead(sub *Subscriber, a *ahead) bool {
 	}
 	limit := 1
 	if sub.fetch != nil {
-		limit = min(1+sub.fetch.Limit/(len(sub.ready)+1), aheadMax)
+		limit = min(1+f.limitOf(sub.fetch)/(len(sub.ready)+1), aheadMax)
 	}
 	a.places, a.lost = f.positionsOf(a.places, s.source(), s.next, next-1, limit)
 	if len(a.places) > 0 {

@@ -9,6 +9,7 @@ package feed
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 
 	"sierradb/core/actor"
@@ -74,14 +75,18 @@ type Feed struct {
 	subscribers map[actor.ID]*Subscriber // the newest of each session; Subscriber.next leads to the others
 	watches     watches
 	recent      recentEntries
+	locatable   int // how many more events may be located for subscribers; below 0 each still gets locatedMin
 
 	woken  []*Subscriber // scratch of Wake, empty outside of it
 	spares []*ahead      // for reuse
 }
 
-// New returns a Feed without subscribers.
-func New(log Log, damaged func(env *actor.Env, found error)) *Feed {
-	f := &Feed{log: log, damaged: damaged, subscribers: make(map[actor.ID]*Subscriber)}
+// New returns a Feed without subscribers. Of memory, in bytes, half is for the latest events and half for those that
+// are located for subscribers; 0 is no limit.
+func New(log Log, memory int64, damaged func(env *actor.Env, found error)) *Feed {
+	half := int(min(cmp.Or(memory/2, math.MaxInt32), math.MaxInt32))
+	f := &Feed{log: log, damaged: damaged, subscribers: make(map[actor.ID]*Subscriber), locatable: half / locatedBytes}
+	f.recent.limit = min(half, recentMax)
 	f.watches.init()
 	return f
 }
@@ -99,20 +104,18 @@ func (f *Feed) Applied(e segment.Entry) {
 	if e.Kind != segment.Transaction {
 		return
 	}
-	f.recent.add(e, f.log.PositionOf(e.Index), f.log.End().CRC)
-	if len(f.watches.streams) == 0 {
-		head, err := segment.DecodeHead(e.Index, e.Data)
-		if err != nil {
-			panic("feed: an entry was applied and can't be decoded: " + err.Error())
-		}
-		f.watches.mark(f.watches.partitions[head.Partition])
+	head, err := segment.DecodeHead(e.Index, e.Data)
+	if err != nil {
+		panic("feed: an entry was applied and can't be decoded: " + err.Error())
+	}
+	f.recent.add(e, head.Count, f.log.PositionOf(e.Index), f.log.End().CRC)
+	if f.watches.mark(f.watches.partitions[head.Partition]); len(f.watches.streams) == 0 {
 		return
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {
 		panic("feed: an entry was applied and can't be decoded: " + err.Error())
 	}
-	f.watches.mark(f.watches.partitions[body.Partition])
 	var ev event.Event
 	for body.Next(&ev) {
 		f.watches.mark(f.watches.streams[event.StreamKey{Key: ev.Key, ID: ev.Stream}])

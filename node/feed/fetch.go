@@ -39,6 +39,22 @@ type FetchedEvent struct {
 // waitingFetchKeep is how much room for events a Fetch that waits keeps.
 const waitingFetchKeep = 4
 
+const (
+	// locatedBytes is what an event takes from when it is located until it is delivered: in two fetches, and in ahead.
+	locatedBytes = 128
+	// locatedMin is how many events a Fetch may have whatever other subscribers hold.
+	locatedMin = 8
+)
+
+// limitOf returns how many events a Fetch gets at most. A subscriber that stops reading keeps them, so each gets only a
+// quarter of what the others have left. A page, which comes back at once, keeps nothing.
+func (f *Feed) limitOf(q *Fetch) int {
+	if q.AtOnce || q.Subscriber == nil {
+		return q.Limit
+	}
+	return min(q.Limit, max(f.locatable/4, locatedMin))
+}
+
 // Fetch takes a Fetch of a subscriber. over is the reason why no new events will come, nil if they may.
 func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 	sub := q.Subscriber
@@ -79,12 +95,17 @@ func (sub *Subscriber) end(env *actor.Env, why error) {
 // whatever their sources: so one place in it says all that a subscriber has got of the bucket. fill returns false if
 // there are none.
 func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
-	if cap(q.Events) > waitingFetchKeep && len(sub.ready) == 0 {
+	f.locatable += int(sub.located)
+	limit := f.limitOf(q)
+	if cap(q.Events) > waitingFetchKeep && len(sub.ready) == 0 || limit < q.Limit && cap(q.Events) > 2*limit {
 		q.Events = nil
 	}
 	clear(q.Events)
 	q.Events, q.Err, q.Behind, q.Broken = q.Events[:0], nil, event.Place{}, false
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
+		if q.Broken = len(q.Events) == limit; q.Broken {
+			break
+		}
 		if first := sub.ready[0]; first.lost != nil {
 			if q.Broken = len(q.Events) > 0; q.Broken {
 				break
@@ -104,6 +125,8 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 		}
 		q.Events = append(q.Events, f.goOn(sub))
 	}
+	sub.located = int32(len(q.Events))
+	f.locatable -= len(q.Events)
 	for i := range q.Events {
 		q.Events[i].Recent = f.recent.find(q.Events[i].Position)
 	}

@@ -38,7 +38,7 @@ func (l *partitionLog) PartitionPositions(
 // subscribe returns a Feed of a log, with a subscriber to the first events of some partitions.
 func subscribe(t *testing.T, log Log, env *actor.Env, partitions ...event.PartitionID) (*Feed, *Subscriber) {
 	t.Helper()
-	f := New(log, func(*actor.Env, error) {})
+	f := New(log, 0, func(*actor.Env, error) {})
 	want := &Subscription{Next: make([]uint64, len(partitions))}
 	for _, p := range partitions {
 		want.Sources = append(want.Sources, event.Source{Partition: p})
@@ -103,5 +103,41 @@ func TestFeed_Ends(t *testing.T) {
 	}
 	if f.Fetch(env, late, nil); len(env.Out.Tells) != 2 {
 		t.Error("a subscriber that is gone gets an answer")
+	}
+}
+
+// TestFetch_SubscribersShareTheMemory: many subscribers that are far behind each keep a large fetch.
+func TestFetch_SubscribersShareTheMemory(t *testing.T) {
+	const memory, subscribers = 1 << 20, 200
+	env := &actor.Env{Hooks: actor.NoHooks{}}
+	f := New(&partitionLog{next: 10000}, memory, nil)
+	fetch := func() *Fetch {
+		sub, _ := f.Subscribe(env, actor.ID{}, &Subscription{Sources: []event.Source{{}}, Next: []uint64{0}})
+		q := &Fetch{Subscriber: sub, Limit: 512}
+		if f.Fetch(env, q, nil); len(q.Events) < locatedMin || q.HasAll() {
+			t.Fatalf("a fetch has %d events, and says that they are all: %v", len(q.Events), q.HasAll())
+		}
+		return q
+	}
+	held := 0
+	for range subscribers {
+		held += len(fetch().Events)
+	}
+	if most := memory/2/locatedBytes + subscribers*locatedMin; held > most {
+		t.Errorf("%d events are held, want at most %d", held, most)
+	}
+	if f.CloseSession(actor.ID{}); len(fetch().Events) != 512 {
+		t.Error("subscribers that are gone still count")
+	}
+}
+
+// TestRecent_CountsDecodedEvents: small events take far more memory decoded than in their entries.
+func TestRecent_CountsDecodedEvents(t *testing.T) {
+	q := recentEntries{limit: 1 << 20}
+	for range 100 {
+		q.add(segment.Entry{Data: make([]byte, 100*30)}, 100, segment.Position{}, 0)
+	}
+	if events := (len(q.entries) - q.first) * 100; events == 0 || events*recentEventBytes > q.limit {
+		t.Errorf("%d events are kept in %d bytes", events, q.limit)
 	}
 }

@@ -15,31 +15,37 @@ type RecentEvent struct {
 	Encodings event.EncodingCache
 }
 
-// recentMax is how many bytes of entries a bucket keeps in memory for subscribers. A subscriber
+// recentMax is the most memory that a bucket fills with entries for subscribers. A subscriber
 // that is further behind reads the log.
-const recentMax = 4 << 20
+const recentMax = 16 << 20
+
+// recentEventBytes is what an event takes beyond its bytes once it is decoded and encoded.
+const recentEventBytes = 800
 
 // recentEntries holds the entries applied last, while anybody watches for events. They are
 // a cache of the end of the log: events take the same path with the cache and without it.
 type recentEntries struct {
 	entries []recentEntry // in the order of the log, from first on; those before first are zero
 	first   int
-	bytes   int // of the data of all entries, at most recentMax between two calls
+	bytes   int // of all entries, at most limit between two calls
+	limit   int
 }
 
 type recentEntry struct {
 	position segment.Position // of its first event
 	index    uint64
 	crc      uint32 // of its frame
+	bytes    int    // that it takes once its events are encoded
 	data     []byte
 	events   []RecentEvent // once somebody wants them
 }
 
-// add takes an applied entry, whose data must not be written any more.
-func (q *recentEntries) add(e segment.Entry, position segment.Position, crc uint32) {
-	q.entries = append(q.entries, recentEntry{position: position, index: e.Index, crc: crc, data: e.Data})
-	for q.bytes += len(e.Data); q.bytes > recentMax; q.first++ {
-		q.bytes -= len(q.entries[q.first].data)
+// add takes an applied entry with some events, whose data must not be written any more.
+func (q *recentEntries) add(e segment.Entry, events int, position segment.Position, crc uint32) {
+	bytes := 2*len(e.Data) + events*recentEventBytes
+	q.entries = append(q.entries, recentEntry{position: position, index: e.Index, crc: crc, bytes: bytes, data: e.Data})
+	for q.bytes += bytes; q.bytes > q.limit; q.first++ {
+		q.bytes -= q.entries[q.first].bytes
 		q.entries[q.first] = recentEntry{}
 	}
 	if q.first > 1024 && 2*q.first > len(q.entries) {
@@ -49,7 +55,7 @@ func (q *recentEntries) add(e segment.Entry, position segment.Position, crc uint
 	}
 }
 
-func (q *recentEntries) clear() { *q = recentEntries{} }
+func (q *recentEntries) clear() { *q = recentEntries{limit: q.limit} }
 
 // find returns the event at a position, nil if it is not in memory.
 func (q *recentEntries) find(p segment.Position) *RecentEvent {

@@ -29,6 +29,7 @@ type Subscriber struct {
 	at         *event.Place // in a log with holes: where the subscriber is, or began; else nil
 	ready      aheadHeap    // sources that have events
 	fetch      *Fetch       // the one that waits for events, nil if there is none
+	located    int32        // events of its last answer, which count in Feed.locatable
 	woken      bool         // the subscriber is in Feed.woken
 	gone       bool         // the subscriber was dropped; all other fields are zero
 }
@@ -159,6 +160,7 @@ func (f *Feed) Unsubscribe(sub *Subscriber) {
 		sub.next.prev = sub.prev
 	}
 	sub.gone = true
+	f.locatable += int(sub.located)
 	for i := range sub.sources {
 		if s := &sub.sources[i]; s.watched {
 			f.watches.remove(s)

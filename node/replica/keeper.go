@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 
 	"sierradb/core/actor"
@@ -124,13 +125,19 @@ func (k *keeper) follow(rules []event.Rule) {
 	if k.tasks == nil {
 		k.tasks = []task{{Rule: event.Rule{Prefix: event.LatestPrefix, MaxLength: 1}, own: true}}
 	}
-	k.tasks = slices.DeleteFunc(k.tasks, func(t task) bool { return !t.own && !slices.Contains(rules, t.Rule) })
+	k.tasks = slices.DeleteFunc(k.tasks, func(t task) bool { return !t.own && !hasRule(rules, t.Rule) })
 	for _, rule := range rules {
-		if !slices.Contains(k.rules, rule) {
+		if !hasRule(k.rules, rule) {
 			k.tasks = append(k.tasks, task{Rule: rule})
 		}
 	}
 	k.rules = rules
+}
+
+// hasRule looks for a rule among some that ascend by their prefixes.
+func hasRule(rules []event.Rule, rule event.Rule) bool {
+	i, found := slices.BinarySearchFunc(rules, rule, func(a, b event.Rule) int { return cmp.Compare(a.Prefix, b.Prefix) })
+	return found && rules[i] == rule
 }
 
 // goOn ends a step of the first task, and lets the others have their turn.

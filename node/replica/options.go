@@ -20,6 +20,8 @@ type Options struct {
 	Journal    *journal.Journal // through which the buckets share syncs; may be nil
 	Timeout    actor.Instant    // after which an append or a lookup that still waits is answered with an error
 
+	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
+
 	SweepAfter actor.Instant // how long deleted content may stay in the files
 	KeepEvery  actor.Instant // how often rules are applied
 	KeepPaused bool          // or not at all

@@ -27,7 +27,8 @@ func (r *Replica) enqueue(env *actor.Env, q request) {
 	size := sizeOf(q.append)
 	if r.queuedBytes+size > r.o.QueueBytes && r.queuedBytes > 0 {
 		env.Hooks.Sometimes("replica: busy")
-		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk", r.o.Bucket, event.ErrBusy, r.queuedBytes)
+		busy := fmt.Errorf("bucket %d: %w: %d bytes are waiting for the disk, of %d (bucket.queue_bytes, limits.memory)",
+			r.o.Bucket, event.ErrBusy, r.queuedBytes, r.o.QueueBytes)
 		r.replyAppend(env, q, cmp.Or(r.fullEverywhere(), busy))
 		return
 	}

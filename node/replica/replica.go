@@ -217,7 +217,7 @@ func New(log Log, o Options) (*Replica, error) {
 	r.leadership.story.founded = last == 0 && st.Term == 0
 	r.leadership.leaderless = electTicks // none is known yet
 	r.uncommitted.init()
-	r.feed = feed.New(log, r.damageFound)
+	r.feed = feed.New(log, o.FeedBytes, r.damageFound)
 	if err := log.Frozen(); err != nil {
 		r.halted = err.Error()
 		last, _ := log.Term(last) // raft.state may be older

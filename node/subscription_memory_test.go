@@ -1,0 +1,43 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"sierradb/core/event"
+)
+
+// TestSubscriptionsAreRefusedBeyondTheirShare: the limit is one for all connections, and what ends makes room.
+func TestSubscriptionsAreRefusedBeyondTheirShare(t *testing.T) {
+	db, err := Open(t.TempDir(), Options{SegmentSize: 1 << 20, Memory: 1 << 40})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	account := func() *subscriptionMemory {
+		db.runner.Quiesce()
+		return &db.runner.find(event.MemoryBudget).actor.(*MemoryBudget).rest.subscriptions
+	}
+	account().limit = 100 * streamBytes * 3 / 2
+	large := []string{"ESUB"}
+	for i := range 100 {
+		large = append(large, fmt.Sprint("s", i))
+	}
+	first, second := connect(t, db), connect(t, db)
+	id := first.subscribe(large...)
+	second.send(large...)
+	if v := second.next(); !strings.HasPrefix(v.Text(), "BUSY ") || !strings.Contains(v.Text(), "limits.memory") {
+		t.Fatalf("beyond the limit: %s", v)
+	}
+	second.subscribe("EPSUB", "*") // it is in the price of a connection
+	first.do("EUNSUB", id)
+	if n := account().sum; n != 0 {
+		t.Errorf("%d bytes count after EUNSUB", n)
+	}
+	second.subscribe(large...)
+	db.Disconnect(second.id)
+	if a := account(); a.sum != 0 || len(a.bySession) != 0 {
+		t.Errorf("%d bytes of %d sessions count after the connection has ended", a.sum, len(a.bySession))
+	}
+}
