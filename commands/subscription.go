@@ -133,6 +133,17 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 	return true
 }
 
+// Expects is asked before a large event is read, with its size in the log. It refuses as Event would.
+func (u *subscription) Expects(bytes int) bool {
+	s := u.s
+	granted := s.pushFor
+	if u.Room() == 0 || s.limited && !s.pushFits(u, eventOverhead+bytes+u.positionMax) {
+		return false
+	}
+	s.pushFor = granted // for Event
+	return true
+}
+
 // passedSize is that of the push passed, without its position.
 const passedSize = 96
 

@@ -3,6 +3,7 @@ package node
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
 
@@ -44,7 +45,11 @@ func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err err
 		env.Hooks.Sometimes("subscription: events from the log")
 	}
 	r.cursor.Plan(r.fromLog)
+	if c.sub.filter == nil { // else nobody knows whether the sink gets the event
+		r.cursor.Sink, _ = c.sub.Sink.(segment.Sink)
+	}
 	defer func() {
+		r.cursor.Sink = nil
 		r.cursor.Plan(nil)
 		r.event = event.Event{} // a large frame is not kept
 	}()
@@ -58,7 +63,9 @@ func (r *router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err err
 				ev, encodings = &r.event, nil
 				ev.Meet(fate)
 			}
-		} else if err := r.cursor.Event(f.Position, ev); err != nil {
+		} else if err := r.cursor.Event(f.Position, ev); err == segment.ErrNoRoom {
+			return true, nil
+		} else if err != nil {
 			return false, err
 		} else {
 			crc = r.cursor.CRC()

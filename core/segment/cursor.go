@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"hash/crc32"
 
@@ -18,6 +19,16 @@ const cachedGap = 768
 // that is copied in vain has to come from memory.
 const cachedSlack = 48
 
+// Sink is a reader that may have to wait for the memory of a large event. It is told the size first, so that hundreds
+// of subscribers don't each read an event only to find that they can't take it.
+type Sink interface {
+	// Expects reports whether there is room for an event that takes so many bytes in the log.
+	Expects(bytes int) bool
+}
+
+// ErrNoRoom says that an event was not read, since Cursor.Sink has no room for it.
+var ErrNoRoom = errors.New("the reader has no room for the event")
+
 // Cursor reads the events of one scan by their positions. It fetches positions that are close
 // together with one read, and keeps the last frame decoded, so that the events of a
 // transaction cost one checksum. Of a frame that has an outline it reads single blocks. The zero Cursor is ready to
@@ -25,6 +36,8 @@ const cachedSlack = 48
 type Cursor struct {
 	// BeforeLarge, if it is set, is called before a frame of more than Lookahead bytes is read into memory.
 	BeforeLarge func(size int64)
+	// Sink, if it is set, is asked before a single event of more than Lookahead bytes is read. See ErrNoRoom.
+	Sink Sink
 
 	plan []Position
 	next int // index in plan of the next position
@@ -171,6 +184,9 @@ func (c *Cursor) load(pos Position) error {
 			return err
 		}
 	}
+	if len(b) > FrameHead && b[FrameHead]&bodySingle != 0 && c.lacksRoom(pos.Segment.frameID(pos.Offset, b).size) {
+		return ErrNoRoom
+	}
 	if b, err = c.complete(pos, b); err != nil {
 		return err
 	}
@@ -194,6 +210,9 @@ func (c *Cursor) load(pos Position) error {
 func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err error) {
 	this, next := o.blockOf(pos.Item)
 	size := int(next.start - this.start)
+	if uint32(pos.Item)+1 == next.item && c.lacksRoom(int64(size)) { // only the last event of a block can be large
+		return false, ErrNoRoom
+	}
 	if size > Lookahead && c.BeforeLarge != nil {
 		c.BeforeLarge(int64(size))
 	}
@@ -209,6 +228,15 @@ func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err e
 	c.body, c.firstItem, c.bodySize = o.body(this, next, data), int(this.item), int(o.blocks[len(o.blocks)-1].start)
 	return true, nil
 }
+
+// lacksRoom says whether the sink can't take an event of up to size bytes. A frame's size is not verified yet, and
+// one that damage has made huge must not be borrowed.
+func (c *Cursor) lacksRoom(size int64) bool {
+	return size > Lookahead && size <= expectedMax && c.Sink != nil && !c.Sink.Expects(int(size))
+}
+
+// expectedMax is more than an event takes with the default of limits.bulk_bytes.
+const expectedMax = 33 << 20
 
 // CRC returns the checksum of the frame that held the last event.
 func (c *Cursor) CRC() uint32 { return c.frameCRC }

@@ -144,3 +144,30 @@ func TestOutlinesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// fullSink has no room, and notes for what it was asked.
+type fullSink struct{ asked int }
+
+func (s *fullSink) Expects(bytes int) bool {
+	s.asked = bytes
+	return false
+}
+
+func TestLargeEventIsNotReadWithoutRoom(t *testing.T) {
+	const size = 2 * Lookahead
+	r, positions, _ := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "s", []int{1, 2}, []int{size, size})
+	s := outlined{Reader: r, file: &meteredFile{File: *r.file.Load()}, positions: positions}
+	r.Replace(s.file)
+	r.Outlines = NewOutlines(SizeMax)
+	if _, err := s.get(1); err != nil {
+		t.Fatal(err)
+	}
+	for i, pos := range positions {
+		sink := new(fullSink)
+		c := Cursor{Sink: sink}
+		s.file.read = 0
+		if err := c.Event(pos, new(event.Event)); err != ErrNoRoom || sink.asked < size || s.file.read > firstRead {
+			t.Errorf("event %d: room for %d bytes is asked for, and %d are read: %v", i, sink.asked, s.file.read, err)
+		}
+	}
+}
