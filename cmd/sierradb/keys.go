@@ -190,7 +190,7 @@ var keys = []key{
 
 	{name: "limits.memory", kind: size, def: "0", min: 0, max: 1 << 44,
 		about: "Memory that the process may hold, at least 256MiB; 0 is a quarter of what the machine or its cgroup " +
-			"has. Indexes, queues and connections come off first. The rest, at least 64MiB, " +
+			"has. Indexes, queues, connections and subscriptions come off first. The rest, at least 64MiB, " +
 			"is lent to clients for long commands, unread replies and long pipelines; a client that holds much waits " +
 			"for it, and is cut off if it neither sends nor reads while others wait.",
 		field: func(c *Config) any { return &c.Limits.Memory }},
@@ -205,7 +205,8 @@ var keys = []key{
 		about: "Size of one argument, and so of a payload.",
 		field: func(c *Config) any { return &c.Limits.BulkBytes }},
 	{name: "limits.command_bytes", kind: size, def: "64MiB", min: 1 << 10, max: 1 << 30,
-		about: "Size of one command with all its arguments.",
+		about: "Size of one command with all its arguments. Unless it is set, it is lowered to an eighth of " +
+			"limits.memory.",
 		field: func(c *Config) any { return &c.Limits.CommandBytes }},
 	{name: "limits.inline_bytes", kind: size, def: "64KiB", min: 1 << 10, max: 16 << 20,
 		about: "Length of a command that is typed as a line of text.",

@@ -38,3 +38,18 @@ func TestMachineMemory(t *testing.T) {
 		t.Errorf("the machine has %d bytes of memory", got)
 	}
 }
+
+func TestLargestCommandFitsTheMemory(t *testing.T) {
+	f := func(want int64, args ...string) {
+		t.Helper()
+		at(t)
+		c := mustLoad(t, nil, args...)
+		m, o := c.divideMemory(0), c.nodeOptions()
+		if m.apply(&o); int64(o.Session.Limits.Command) != want {
+			t.Errorf("%v: commands of %d bytes, want %d", args, o.Session.Limits.Command, want)
+		}
+	}
+	f(256<<20/commandShare, "--set", "limits.memory=256MiB")
+	f(64<<20, "--set", "limits.memory=512MiB")
+	f(64<<20, "--set", "limits.memory=256MiB", "--set", "limits.command_bytes=64MiB")
+}

@@ -28,7 +28,7 @@ type BucketState struct {
 	Mending    bool   // damage was found in its log, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
-	IndexBytes int64  // memory of the index, about
+	IndexBytes int64  // memory of the index and of deletions, about
 	// AppendsWait and ReadsWait are how long clients of this node have not been served: since the oldest request came
 	// that waits, or was given up lately while no later one was served.
 	AppendsWait, ReadsWait actor.Instant

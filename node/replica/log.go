@@ -65,6 +65,8 @@ type Log interface {
 	Bytes() int64
 	// IndexBytes estimates the memory that the index takes.
 	IndexBytes() int64
+	// DeletionBytes does the same for what it knows of deletions.
+	DeletionBytes() int64
 	// NextIndexJob returns work on the files of the index, nil if there is none. merges says whether some may be
 	// merged. Another actor can do it; then it is given back with IndexJobDone, done or not.
 	NextIndexJob(merges bool) *index.Job
