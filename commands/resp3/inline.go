@@ -46,7 +46,7 @@ func (r *Reader) words(line []byte) *ProtocolError {
 			return nil
 		}
 		if len(r.args) == r.lim.Args {
-			return protocolError("command of more arguments than the limit of %d", r.lim.Args)
+			return protocolError("command of more arguments than the limit of %d (limits.arguments)", r.lim.Args)
 		}
 		n := bareLength(line)
 		arg := line[:n:n]
@@ -63,7 +63,7 @@ func (r *Reader) words(line []byte) *ProtocolError {
 			arg = plain[from:len(plain):len(plain)]
 		}
 		if len(arg) > r.lim.Bulk {
-			return protocolError("argument of %d bytes exceeds the limit of %d", len(arg), r.lim.Bulk)
+			return protocolError("argument of %d bytes exceeds the limit of %d (limits.bulk_bytes)", len(arg), r.lim.Bulk)
 		}
 		r.args = append(r.args, arg)
 		line = line[n:]

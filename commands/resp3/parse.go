@@ -91,7 +91,8 @@ func (r *Reader) count() (ready bool, err *ProtocolError) {
 	case r.num.minus:
 		return false, protocolError("invalid multibulk length")
 	case r.num.value > uint64(r.lim.Args):
-		return false, protocolError("command of %s arguments exceeds the limit of %d", r.numText(), r.lim.Args)
+		return false, protocolError("command of %s arguments exceeds the limit of %d (limits.arguments)",
+			r.numText(), r.lim.Args)
 	}
 	r.left = int(r.num.value)
 	r.phase = atArg
@@ -135,7 +136,8 @@ func (r *Reader) length() (ready bool, err *ProtocolError) {
 	case r.num.minus:
 		return false, protocolError("invalid bulk length")
 	case r.num.value > uint64(r.lim.Bulk):
-		return false, protocolError("argument of %s bytes exceeds the limit of %d", r.numText(), r.lim.Bulk)
+		return false, protocolError("argument of %s bytes exceeds the limit of %d (limits.bulk_bytes)",
+			r.numText(), r.lim.Bulk)
 	}
 	r.phase = inBody
 	return true, r.fits(r.num.value + uint64(len("\r\n")))
@@ -180,7 +182,8 @@ func (r *Reader) line() (ready bool, err *ProtocolError) {
 	}
 	text := r.b[m.from:m.to]
 	if len(text) > r.lim.Bulk {
-		return false, protocolError("argument of %d bytes exceeds the limit of %d", len(text), r.lim.Bulk)
+		return false, protocolError("argument of %d bytes exceeds the limit of %d (limits.bulk_bytes)",
+			len(text), r.lim.Bulk)
 	}
 	switch r.kind {
 	case KindSimple:
@@ -234,9 +237,10 @@ func (r *Reader) lineEnd() (int, *ProtocolError) {
 		return -1, nil
 	}
 	if r.phase == inInline {
-		return -1, protocolError("too big inline request: the line exceeds the limit of %d bytes", r.lim.Inline)
+		return -1, protocolError("too big inline request: the line exceeds the limit of %d bytes (limits.inline_bytes)",
+			r.lim.Inline)
 	}
-	return -1, protocolError("argument of type %s exceeds the limit of %d bytes for a line",
+	return -1, protocolError("argument of type %s exceeds the limit of %d bytes for a line (limits.inline_bytes)",
 		printByte(r.kind), r.lim.Inline)
 }
 
@@ -244,7 +248,8 @@ func (r *Reader) lineEnd() (int, *ProtocolError) {
 // ensures that offsets fit into an int.
 func (r *Reader) fits(n uint64) *ProtocolError {
 	if room := r.lim.Command - r.pos; room < 0 || n > uint64(room) {
-		return protocolError("command of %d bytes or more exceeds the limit of %d", uint64(r.pos)+n, r.lim.Command)
+		return protocolError("command of %d bytes or more exceeds the limit of %d (limits.command_bytes)",
+			uint64(r.pos)+n, r.lim.Command)
 	}
 	return nil
 }

@@ -140,10 +140,12 @@ func TestReader_ProtocolErrors(t *testing.T) {
 	f("*1\rx", badCount)
 	f("* 1\r\n", badCount)
 	f("*000000000000000000001\r\n", badCount)
-	f(crlf("*1048577 "), "command of 1048577 arguments exceeds the limit of 1048576")
-	f(crlf("*2000000000 "), "command of 2000000000 arguments exceeds the limit of 1048576")
-	f(crlf("*9223372036854775807 "), "command of 9223372036854775807 arguments exceeds the limit of 1048576")
-	f(crlf("*18446744073709551617 "), "command of 18446744073709551617 arguments exceeds the limit of 1048576")
+	f(crlf("*1048577 "), "command of 1048577 arguments exceeds the limit of 1048576 (limits.arguments)")
+	f(crlf("*2000000000 "), "command of 2000000000 arguments exceeds the limit of 1048576 (limits.arguments)")
+	f(crlf("*9223372036854775807 "),
+		"command of 9223372036854775807 arguments exceeds the limit of 1048576 (limits.arguments)")
+	f(crlf("*18446744073709551617 "),
+		"command of 18446744073709551617 arguments exceeds the limit of 1048576 (limits.arguments)")
 	f(crlf("*-18446744073709551615 "), badCount)
 
 	f(crlf("*1 $ "), badLength)
@@ -155,12 +157,15 @@ func TestReader_ProtocolErrors(t *testing.T) {
 	f(crlf("*1 =-1 "), badLength)
 	f("*1\r\n$4\nPING\r\n", badLength)
 	f("*1\r\n$999999999999999999999", badLength)
-	f(crlf("*1 $16777217 "), "argument of 16777217 bytes exceeds the limit of 16777216")
-	f(crlf("*1 $10737418240 "), "argument of 10737418240 bytes exceeds the limit of 16777216")
-	f(crlf("*1 $9223372036854775807 ab "), "argument of 9223372036854775807 bytes exceeds the limit of 16777216")
-	f(crlf("*1 $18446744073709551620 PING "), "argument of 18446744073709551620 bytes exceeds the limit of 16777216")
-	f(crlf("*1 $99999999999999999999 "), "argument of 99999999999999999999 bytes exceeds the limit of 16777216")
-	f(crlf("*1 =10737418240 "), "argument of 10737418240 bytes exceeds the limit of 16777216")
+	f(crlf("*1 $16777217 "), "argument of 16777217 bytes exceeds the limit of 16777216 (limits.bulk_bytes)")
+	f(crlf("*1 $10737418240 "), "argument of 10737418240 bytes exceeds the limit of 16777216 (limits.bulk_bytes)")
+	f(crlf("*1 $9223372036854775807 ab "),
+		"argument of 9223372036854775807 bytes exceeds the limit of 16777216 (limits.bulk_bytes)")
+	f(crlf("*1 $18446744073709551620 PING "),
+		"argument of 18446744073709551620 bytes exceeds the limit of 16777216 (limits.bulk_bytes)")
+	f(crlf("*1 $99999999999999999999 "),
+		"argument of 99999999999999999999 bytes exceeds the limit of 16777216 (limits.bulk_bytes)")
+	f(crlf("*1 =10737418240 "), "argument of 10737418240 bytes exceeds the limit of 16777216 (limits.bulk_bytes)")
 	f("*1\r\n$4\r\nPINGxx", "invalid bulk length: an argument of 4 bytes is not followed by CRLF")
 	f("*1\r\n$4\r\nPING\n\n", "invalid bulk length: an argument of 4 bytes is not followed by CRLF")
 	f("*1\r\n$4\r\nPINGPONG\r\n", "invalid bulk length: an argument of 4 bytes is not followed by CRLF")
@@ -204,9 +209,12 @@ func TestReader_ProtocolErrors(t *testing.T) {
 	for _, quotes := range []string{`"`, `a "b`, `"a"b`, `'a'b`, `'a`, `"a\"`, `"a\`, `'a\'`, `a"b"c`, `""''`} {
 		f(quotes+"\r\n", "unbalanced quotes in request")
 	}
-	f(strings.Repeat("a", 64<<10+2), "too big inline request: the line exceeds the limit of 65536 bytes")
-	f(strings.Repeat(" ", 64<<10+1)+"\n", "too big inline request: the line exceeds the limit of 65536 bytes")
-	f("*1\r\n+"+strings.Repeat("a", 64<<10+2), "argument of type '+' exceeds the limit of 65536 bytes for a line")
+	f(strings.Repeat("a", 64<<10+2),
+		"too big inline request: the line exceeds the limit of 65536 bytes (limits.inline_bytes)")
+	f(strings.Repeat(" ", 64<<10+1)+"\n",
+		"too big inline request: the line exceeds the limit of 65536 bytes (limits.inline_bytes)")
+	f("*1\r\n+"+strings.Repeat("a", 64<<10+2),
+		"argument of type '+' exceeds the limit of 65536 bytes for a line (limits.inline_bytes)")
 }
 
 func TestReader_Limits(t *testing.T) {
@@ -224,38 +232,38 @@ func TestReader_Limits(t *testing.T) {
 		}
 	}
 	f(crlf("*3 $1 a $1 b $1 c "), "", `"a" "b" "c"`)
-	f(crlf("*4 "), "command of 4 arguments exceeds the limit of 3")
+	f(crlf("*4 "), "command of 4 arguments exceeds the limit of 3 (limits.arguments)")
 	f("a b c\r\n", "", `"a" "b" "c"`)
-	f("a b c d\r\n", "command of more arguments than the limit of 3")
+	f("a b c d\r\n", "command of more arguments than the limit of 3 (limits.arguments)")
 	f(crlf("*1 $5 abcde "), "", `"abcde"`)
-	f(crlf("*1 $6 "), "argument of 6 bytes exceeds the limit of 5")
+	f(crlf("*1 $6 "), "argument of 6 bytes exceeds the limit of 5 (limits.bulk_bytes)")
 	f(crlf("*1 +abcde "), "", `"abcde"`)
-	f(crlf("*1 +abcdef "), "argument of 6 bytes exceeds the limit of 5")
+	f(crlf("*1 +abcdef "), "argument of 6 bytes exceeds the limit of 5 (limits.bulk_bytes)")
 	f("abcde\r\n", "", `"abcde"`)
-	f("abcdef\r\n", "argument of 6 bytes exceeds the limit of 5")
-	f("aaaaa bbbbbb\r\n", "argument of 6 bytes exceeds the limit of 5")
+	f("abcdef\r\n", "argument of 6 bytes exceeds the limit of 5 (limits.bulk_bytes)")
+	f("aaaaa bbbbbb\r\n", "argument of 6 bytes exceeds the limit of 5 (limits.bulk_bytes)")
 	f("aaaaa  bbbbb\r\n", "", `"aaaaa" "bbbbb"`)
 	f("aaaaa  bbbbb\n", "", `"aaaaa" "bbbbb"`)
-	f("aaaaa   bbbbb\n", "too big inline request: the line exceeds the limit of 12 bytes")
+	f("aaaaa   bbbbb\n", "too big inline request: the line exceeds the limit of 12 bytes (limits.inline_bytes)")
 
 	// 4 bytes, then 11 a piece: 37 in all. Headers of leading zeros make more.
 	f(crlf("*3 $5 aaaaa $5 bbbbb $5 ccccc "), "", `"aaaaa" "bbbbb" "ccccc"`)
 	f(crlf("*0003 $5 aaaaa $5 bbbbb $5 ccccc "), "", `"aaaaa" "bbbbb" "ccccc"`)
-	f(crlf("*00003 $5 aaaaa $5 bbbbb $5 "), "command of 41 bytes or more exceeds the limit of 40")
+	f(crlf("*00003 $5 aaaaa $5 bbbbb $5 "), "command of 41 bytes or more exceeds the limit of 40 (limits.command_bytes)")
 
 	// A line may be longer than a command.
 	l = Limits{Command: 10}
 	f(crlf("*1 +aaa "), "", `"aaa"`)
-	f(crlf("*1 +aaaa "), "command of 11 bytes or more exceeds the limit of 10")
+	f(crlf("*1 +aaaa "), "command of 11 bytes or more exceeds the limit of 10 (limits.command_bytes)")
 	f("aaaaaaaa\r\n", "", `"aaaaaaaa"`)
-	f("aaaaaaaaa\r\n", "command of 11 bytes or more exceeds the limit of 10")
+	f("aaaaaaaaa\r\n", "command of 11 bytes or more exceeds the limit of 10 (limits.command_bytes)")
 
 	// Limits that are no limits: nothing may overflow.
 	l = Limits{Args: math.MaxInt, Bulk: math.MaxInt, Inline: math.MaxInt}
-	f(crlf("*1 $1000000000 "), "command of 1000000019 bytes or more exceeds the limit of 67108864")
+	f(crlf("*1 $1000000000 "), "command of 1000000019 bytes or more exceeds the limit of 67108864 (limits.command_bytes)")
 	l.Command = math.MaxInt
 	head := fmt.Sprintf("*%d\r\n$%d\r\n", math.MaxInt, math.MaxInt-1)
-	f(head, fmt.Sprintf("command of %d bytes or more exceeds the limit of %d",
+	f(head, fmt.Sprintf("command of %d bytes or more exceeds the limit of %d (limits.command_bytes)",
 		uint64(math.MaxInt)+uint64(len(head))+1, math.MaxInt))
 	f(crlf("*1 +a b "), "", `"a"`, `"b"`)
 }
