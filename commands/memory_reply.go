@@ -156,7 +156,8 @@ func (s *Session) recall() {
 	}
 	arriving := s.claimed > 0 && s.needsInput
 	polling := s.outstanding() > 0 && s.at(s.head).waitsForEvents()
-	if s.unsent == 0 && !arriving && !polling {
+	unread := s.unsent > len(s.env.Out.Output) // the output of this batch was not offered to the client yet
+	if !unread && !arriving && !polling {
 		s.recalledAt = s.env.Now // the client does its part: its reply is being made
 		return
 	}
@@ -164,7 +165,7 @@ func (s *Session) recall() {
 	late := waited >= patience+actor.Instant(s.lent)*actor.Second/clientRate
 	switch {
 	case waited < patience:
-	case s.unsent > 0:
+	case unread:
 		if late || s.env.Now-s.lastProgress >= patience {
 			s.env.Hooks.Sometimes("commands/reader-called-back")
 			s.calledBack = true

@@ -104,3 +104,17 @@ func TestSession_PushWaitsForItsLoan(t *testing.T) {
 		t.Error("the events are not pushed when the loan is granted")
 	}
 }
+
+// TestSession_RecalledWithFreshOutput: on a busy node, a recall may come late, and in one batch with an answer. The
+// client can't have read that reply yet.
+func TestSession_RecalledWithFreshOutput(t *testing.T) {
+	s := NewSession(Builtin(), newFakeStore(), Options{Budget: true})
+	s.env = &actor.Env{Hooks: actor.NoHooks{}}
+	s.lent = 1000
+	s.recall()
+	s.env.Now += 10 * actor.Second
+	s.pushWritten([]byte("+OK\r\n"))
+	if s.recall(); s.env.Out.Abort {
+		t.Error("the connection ends for a reply that was never sent")
+	}
+}
