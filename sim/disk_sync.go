@@ -80,7 +80,7 @@ func (m *machine) misplaceAfter(done func() error, writes []unsyncedWrite) func(
 	m.writeFaults = m.writeFaults[1:]
 	return func() error {
 		err := done()
-		if err == nil {
+		if err == nil && !m.w.healed {
 			m.misplace(f, writes)
 		}
 		return err
