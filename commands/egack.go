@@ -2,6 +2,7 @@ package commands
 
 import (
 	"errors"
+	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -132,6 +133,9 @@ func (c *egack) Parse(a *Args) error {
 	c.req.Group.Name = a.groupName("group")
 	if c.op != event.FailEvents {
 		c.req.Receipts = a.receipts()
+		if c.op == event.AckEvents && slices.ContainsFunc(c.req.Receipts, func(r event.Receipt) bool { return r.Lease == 0 }) {
+			a.Fail(Errorf(InvalidArg, "a receipt of EGROUP PARKED is for EGROUP REPLAY or EGROUP DISCARD"))
+		}
 		return a.End()
 	}
 	c.req.Receipts = []event.Receipt{a.receipt()}

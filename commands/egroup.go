@@ -56,10 +56,12 @@ var EGroup = Module{
 				"begin there. It is null while an older release leads a bucket.",
 			"PARKED returns a map with `has_more`, `next` and `events`, each with its `receipt`, its `tries`, the " +
 				"`cause` of its last failure (failed, timeout or disconnected) and the `reason` that EGFAIL has given. " +
-				"The last two may be null. A page may have fewer events than COUNT.",
+				"The last two may be null. A page may have fewer events than COUNT. `next` is no count: in format 5 it " +
+				"stays valid while events are replayed or discarded.",
 			"REPLAY has all parked events handed out again, or those of some receipts, with all their tries. DISCARD gives " +
 				"them up for good; the events themselves stay. Both return how many of them were parked. DISCARD, and REPLAY " +
-				"with receipts, get ERR until the store has [format 5](groups.md#parked-events).",
+				"with receipts, get ERR until the store has [format 5](groups.md#parked-events). ERR also says that one " +
+				"of several buckets has met a limit, while the others may have done their part.",
 		},
 		Returns: "CREATE, UPDATE and DROP: OK. The others: see above.",
 		Examples: []string{
@@ -169,10 +171,14 @@ func (c *egroup) Run(call *Call) {
 }
 
 func (c *egroup) Done(call *Call) {
+	unparks := c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked
+	if err := c.query.Err; unparks && err != nil && (c.req.Count > 0 || errors.Is(err, event.ErrTimeout)) {
+		c.log(call, fmt.Sprintf("%d events, and perhaps more: %v", c.req.Count, err))
+	}
 	switch {
 	case c.req.Op == event.ListParked:
 		c.endPage(call)
-	case errors.Is(c.query.Err, event.ErrNotUpgraded):
+	case errors.Is(c.query.Err, event.ErrNotUpgraded), errors.Is(c.query.Err, event.ErrPartly):
 		call.Fail(Errorf(Err, "%v", c.query.Err))
 	case call.Failed(c.query.Err):
 	case c.req.Op == event.ListGroups:
@@ -183,7 +189,7 @@ func (c *egroup) Done(call *Call) {
 		}
 	case c.req.Op == event.DescribeGroup:
 		call.groupState(&c.req)
-	case c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked:
+	case unparks:
 		call.Uint(c.req.Count)
 		c.log(call, fmt.Sprintf("%d events", c.req.Count))
 	case c.req.Op == event.DropGroup:

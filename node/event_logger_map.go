@@ -33,7 +33,8 @@ func (j *eventLogger) placement(fact any) {
 		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
 			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries, "cause", f.Last.Cause)
 	case *event.ReasonsDropped:
-		j.log.Info("the reasons of parked events are stored only after ECLUSTER UPGRADE", "group", f.Group)
+		j.log.Warn("reasons of parked events are dropped: send ECLUSTER UPGRADE while all nodes are up and upgraded",
+			"group", f.Group)
 	case *event.CopyFailed:
 		j.log.Error("a copy of the bucket can't be made; it is tried again", "bucket", f.Bucket, "error", f.Err)
 	case *event.CopyDropped:

@@ -85,7 +85,7 @@ func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
 	gone := connect(t, c.db)
 	gone.take("a@0 Made", "BLOCK", "0")
 	c.db.Disconnect(gone.id)
-	c.park("b", "Alice")
+	_, late := c.park("b", "Alice")
 	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "1")
 	c.do("EAPPEND", "c", "Made")
 	c.do("EAPPEND", "c", "Sent")
@@ -103,7 +103,7 @@ func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
 			t.Errorf("%s is answered %q", sub, text)
 		}
 	}
-	c.wantCount(1, "EGACK", "g", receipts["b"])
+	c.wantCount(1, "EGACK", "g", late)
 	c.wantCount(2, "EGROUP", "REPLAY", "g")
 }
 
@@ -144,7 +144,15 @@ func TestGroup_ManyParked(t *testing.T) {
 	if _, list = c.parked(); len(list) != events-100 {
 		t.Errorf("%d events are listed", len(list))
 	}
-	c.wantCount(events-100, "EGROUP", "REPLAY", "g")
+	for from, left := "0", int64(events-100); left > 0; { // each page goes on behind the events that are gone
+		page := c.do("EGROUP", "PARKED", "g", "FROM", from, "COUNT", "50")
+		some, _ := dealtIn(page)
+		if len(some) == 0 {
+			t.Fatalf("the pages end with %d events left", left)
+		}
+		next, _ := page.Get("next")
+		from, left = strconv.FormatInt(next.Int, 10), left-c.do(append(words[:3:3], some...)...).Int
+	}
 }
 
 func TestGroup_Missed(t *testing.T) {
@@ -162,5 +170,15 @@ func TestGroup_Missed(t *testing.T) {
 	c.do("EGACK", "g", c.take("a3@0 Made")[0])
 	c.do("ETRIM", "a3", "MAXLEN", "0")
 	c.wantState("missed", 4)
+	c.park("a4", "")
+	c.do("ETRIM", "a4", "MAXLEN", "0")
+	c.wantCount(1, "EGROUP", "REPLAY", "g")
+	c.do("EAPPEND", "a5", "Made")
+	c.do("EGACK", "g", c.take("a5@0 Made", "BLOCK", "0")[0])
+	for lag := int64(1); lag > 0; {
+		v, _ := c.do("EGROUP", "STATE", "g").Get("lag")
+		lag = v.Int
+	}
+	c.wantState("missed", 5)
 	c.wantState("lag", 0)
 }

@@ -19,8 +19,10 @@ import (
 type groupRead struct {
 	bucket, left int            // the one that is asked, and how many others are still to be
 	asked        *dealer.Errand // what the read waits for from that one, if anything
-	began        actor.Instant  // this round of the buckets
+	began        actor.Instant  // the last ask for which the read had no events yet
 	skip         uint64         // parked events that are still to be left out
+	number       uint64         // in the first bucket, those before it are left out, too
+	numbered     bool           // the page ends with a cursor
 	more         bool           // there are parked events behind those that were dealt
 	dealt        []event.Dealt  // those of a bucket together
 	at, taken    int            // how many of these were read, and have gone to the sink
@@ -40,10 +42,18 @@ const (
 	silenceMax = replica.RoundTripMax
 )
 
+// firstCursor is the lowest FROM of EGROUP PARKED that names a bucket and a number in its list. Lower ones count the
+// events to leave out, so they would skip some once earlier ones are discarded; but older releases know no others.
+// JavaScript has exact numbers up to twice as much.
+const firstCursor = 1 << 52
+
 func (r *router) beginRead(env *actor.Env, c *groupCall) {
 	if c.req.Op == event.ListParked {
-		c.skip, c.Next = c.From, c.From
-		r.beginRound(env, c, 0, r.node.o.Buckets)
+		first, buckets := 0, uint64(r.node.o.Buckets)
+		if c.skip, c.Next, c.numbered = c.From, c.From, c.From >= firstCursor; c.numbered {
+			c.skip, c.number, first = 0, (c.From-firstCursor)/buckets, int((c.From-firstCursor)%buckets)
+		}
+		r.beginRound(env, c, first, r.node.o.Buckets-first)
 		return
 	}
 	r.groups.turn++
@@ -52,12 +62,15 @@ func (r *router) beginRead(env *actor.Env, c *groupCall) {
 }
 
 func (r *router) beginRound(env *actor.Env, c *groupCall, first, buckets int) {
-	c.bucket, c.left, c.began, c.dealt, c.at = first, buckets-1, env.Now, c.dealt[:0], 0
+	c.bucket, c.left, c.dealt, c.at = first, buckets-1, c.dealt[:0], 0
 	r.askBucket(env, c)
 }
 
 func (r *router) askBucket(env *actor.Env, c *groupCall) {
-	ask := wire.GroupAsk{Op: wire.OpParked, Count: c.Limit - len(c.dealt), Skip: c.skip}
+	ask := wire.GroupAsk{Op: wire.OpParked, Count: c.Limit - len(c.dealt), Skip: c.skip, Call: c.number}
+	if c.number = 0; len(c.dealt) == 0 {
+		c.began = env.Now
+	}
 	if c.req.Op == event.ReadGroup {
 		ask.Op, ask.Consumer, ask.First = wire.OpDeal, c.req.Consumer, len(c.dealt) == 0
 		ask.Bytes = min(c.req.Bytes, dealBytesMax)
@@ -142,7 +155,7 @@ func (r *router) dealerAnswered(env *actor.Env, c *groupCall, e *dealer.Errand) 
 		if c.more = a.Count > c.skip+uint64(len(a.Dealt)); c.more {
 			c.left = 0
 		}
-		c.skip -= min(c.skip, a.Count)
+		c.skip, c.numbered = c.skip-min(c.skip, a.Count), c.numbered || a.Upgraded
 	} else if len(c.dealt) >= c.Limit || a.Alone || len(c.dealt) > 0 && env.Now-c.began >= roundMax {
 		c.left = 0
 	}
@@ -227,6 +240,10 @@ func (r *router) endRead(env *actor.Env, c *groupCall) {
 	}
 	if c.req.Op == event.ListParked {
 		c.Next, c.More = c.From+uint64(c.at), c.more || c.at < len(c.dealt)
+		if c.at > 0 && c.numbered && c.dealt[c.at-1].Number > 0 {
+			last := &c.dealt[c.at-1]
+			c.Next = firstCursor + last.Number*uint64(r.node.o.Buckets) + uint64(r.Bucket(last.Partition))
+		}
 	} else {
 		r.giveBack(env, c.def.ID, c.dealt[c.at:])
 	}

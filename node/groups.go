@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -307,6 +308,9 @@ func (r *router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
 	case c.req.Op == event.CreateGroup || c.req.Op == event.DropGroup: // it is done: dealers find out by themselves
 	case a.Gone:
 		c.Err = noGroup(c.def.Name)
+	case c.isUnparking() && (c.several || c.unanswered > 1) &&
+		(errors.Is(a.Err, event.ErrTooLarge) || errors.Is(a.Err, event.ErrBusy)):
+		c.Err = fmt.Errorf("%v; %w", a.Err, event.ErrPartly)
 	case a.Err != nil:
 		// Other buckets may have done their part.
 		if c.Err = a.Err; c.req.Op != event.DescribeGroup && (c.several || c.unanswered > 1) {

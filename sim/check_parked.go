@@ -91,9 +91,16 @@ func (t *team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 		return nil // another leader has gone back to the last progress
 	}
 	open := t.open(g, func(r *Record) bool { return r.Tick > asked || isAmong(listed, r) })
-	if w.counters.Add("events parked", uint64(count)); len(open) > 0 || int(next) != count {
+	unlisted := 0 // a trimmed event counts as parked, and is not shown
+	for r, fate := range g.fates {
+		if r.trimmed.happened() && fate.mayBeParked() && !isAmong(listed, r) {
+			unlisted++
+		}
+	}
+	w.counters.Add("events parked", uint64(count))
+	if len(open) > 0 || len(listed) > count || len(listed)+unlisted < count {
 		w.violate(violated("D12 nothing lost", "group %s has no lag, and lists %d of %d parked events; neither processed "+
-			"nor among them are %v", g.Name, next, count, namesOf(open)))
+			"nor among them are %v", g.Name, len(listed), count, namesOf(open)))
 	}
 	w.violate(t.checkMissed(g, asked, int(field64(&state, "missed"))))
 	return listed
@@ -127,7 +134,9 @@ func (t *team) acknowledgeParked(g *groupModel, p parkedEvent) {
 	bucket := t.w.model.bucketOf(p.Partition)
 	table, l := g.newest[bucket], t.dial()
 	g.fate(p.Record).processed = true
-	o := l.send(nil, "EGACK", g.Name, p.receipt)
+	late, _ := event.ParseReceipt([]byte(p.receipt))
+	late.Lease = 1
+	o := l.send(nil, "EGACK", g.Name, string(late.Append(nil)))
 	t.w.runUntil(t.w.sched.Now()+drainMax, func() bool { return o.done || l.lost() })
 	if l.close(); !o.succeeded() {
 		return

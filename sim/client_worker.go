@@ -204,7 +204,7 @@ func (k *worker) release(l *line, h *handed) *order {
 
 // blunder sends a command that must be refused, or one that changes nothing for the checkers.
 func (k *worker) blunder(l *line) {
-	name, stray := k.group.name, string((&event.Receipt{Group: 1}).Append(nil))
+	name, stray := k.group.name, string((&event.Receipt{Group: 1, Lease: 1}).Append(nil))
 	foreign := event.Position{Cluster: 1, Places: make([]event.Place, k.w.knobs.Buckets)}
 	huge := strings.Repeat("e", 250)
 	for i := range 20 {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 
 	"sierradb/core/event"
@@ -42,10 +43,10 @@ type debt struct {
 // deletion is a record at its place in the log.
 type deletion struct {
 	forget.Record
-	at        event.Place
-	stored    int64
-	searches  int    // for the end of a stream's events in a segment, so far
-	reasonsOf uint64 // the segment whose reasons were looked for last
+	at       event.Place
+	stored   int64
+	searches int      // for the end of a stream's events in a segment, so far
+	owed     []uint64 // the segments whose reasons were looked for, in order
 }
 
 // searchesMax is how many of them a record may take, while appends wait.
@@ -108,8 +109,8 @@ func (b *Bucket) debtOf(number uint64) *debt {
 // owe notes that a record deletes something in a segment, and so perhaps reasons in later ones. It returns nil if the
 // segment is swept already.
 func (b *Bucket) owe(r *deletion, number uint64) *debt {
-	if r.reasonsOf != number {
-		r.reasonsOf = number
+	if i, found := slices.BinarySearch(r.owed, number); !found {
+		r.owed = slices.Insert(r.owed, i, number)
 		b.oweReasons(r, number)
 	}
 	return b.oweSegment(r, number)

@@ -29,7 +29,10 @@ var ErrNoGroup = errors.New("there is no group")
 var ErrOlderLeader = errors.New("its leader runs an older release")
 
 // ErrNotUpgraded is returned for a request about a group that needs format 5. Other buckets may have done their part.
-var ErrNotUpgraded = errors.New("this needs format 5: upgrade all nodes, and then send ECLUSTER UPGRADE")
+var ErrNotUpgraded = errors.New("this needs format 5: send ECLUSTER UPGRADE while all nodes are up and upgraded")
+
+// ErrPartly is returned for a request about a group that one of several buckets has refused.
+var ErrPartly = errors.New("other buckets may have done their part")
 
 // Group says which events some consumers share, and how. A value never changes; an update makes another one.
 type Group struct {
@@ -98,6 +101,7 @@ type Dealt struct {
 	Receipt
 	Tries int // how often it was handed out, with this time
 
+	Number uint64 // counts the parked events of its bucket, from 1; 0: an older release has not said it
 	Cause  Cause  // why it was parked
 	Reason string // what its consumer has said of that; "": nothing, or it is not stored
 }

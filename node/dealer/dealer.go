@@ -67,6 +67,7 @@ type Dealer struct {
 
 	lead     event.Leadership
 	time     replica.Time // of the bucket, as old as lead
+	upgraded bool         // its store is of format 5, as far as the home has said
 	known    bool         // lead is at most a tick old
 	surveyed bool         // the home is asked for it
 	timed    bool         // the timer is set
@@ -269,7 +270,7 @@ func (d *Dealer) survey(env *actor.Env) {
 	d.surveyed = true
 	d.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
 		was := d.lead
-		d.time = s.Time
+		d.time, d.upgraded = s.Time, s.Upgraded
 		d.surveyed, d.lead, d.known = false, s.State.Leadership, d.timed || d.isBusy()
 		if was.Leader != d.lead.Leader || was.Term != d.lead.Term {
 			d.beginAnew(env)

@@ -2,6 +2,7 @@ package dealer
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"sierradb/core/actor"
@@ -17,9 +18,6 @@ import (
 const (
 	recordsMax = 1024 // that are read at a time
 	reasonsMax = 64   // in one answer
-	// lateMax is among how many of the last records a late acknowledgement looks for its event. Any repeated
-	// acknowledgement is a late one, so it must not cost a search of all.
-	lateMax = 4096
 )
 
 // readParked reads at most n records of parked events, and one at least.
@@ -38,6 +36,24 @@ func (t *table) readParked(env *actor.Env, from uint64, n int, then func(*actor.
 			l.Err = group.ErrMalformed
 		}
 		then(env, list, l.Err)
+	})
+}
+
+// remember reads the last records for a group that is being loaded. Without them, it only misses late acknowledgements.
+func (t *table) remember(env *actor.Env, g *group.Group, then func(*actor.Env)) {
+	numbers := g.Forgotten()
+	n := int(numbers.To - numbers.From)
+	if n == 0 {
+		then(env)
+		return
+	}
+	t.readParked(env, numbers.From, n, func(env *actor.Env, list []group.Parked, _ error) {
+		if len(list) == n {
+			g.Remember(list)
+		}
+		if !t.closed {
+			then(env)
+		}
 	})
 }
 
@@ -113,7 +129,8 @@ func (t *table) visitParked(
 func (t *table) listParked(env *actor.Env, e *Errand) {
 	t.searches, e.Answer = append(t.searches, e), wire.GroupAnswer{}
 	count, _, _ := t.g.Parked()
-	first := min(e.Skip, count)
+	before := t.g.ParkedBefore(e.Call)
+	first := before + min(e.Skip, count-before)
 	var dealt []event.Dealt
 	var stored []event.Ref // reasons
 	var with []int         // the index in dealt of each
@@ -123,7 +140,8 @@ func (t *table) listParked(env *actor.Env, e *Errand) {
 			if reasons == reasonsMax {
 				return
 			}
-			d := event.Dealt{Receipt: event.Receipt{Ref: p.Ref}, Tries: p.Tries, Cause: p.Cause, Reason: t.g.ReasonOf(n)}
+			d := event.Dealt{Receipt: event.Receipt{Ref: p.Ref}, Tries: p.Tries, Number: n + 1, Cause: p.Cause}
+			d.Reason = t.g.ReasonOf(n)
 			if p.Reason > 0 {
 				own := event.Ref{Partition: event.PartitionID(t.o.Partitions), Sequence: event.Sequence(p.Reason - 1)}
 				stored, with = append(stored, own), append(with, len(dealt))
@@ -134,20 +152,30 @@ func (t *table) listParked(env *actor.Env, e *Errand) {
 		}, func(env *actor.Env, _ uint64) {
 			t.recall(env, stored, func(_ *actor.Env, ev group.Event) {
 				dealt[with[0]].Reason, with = string(ev.Payload), with[1:]
-			}, func(env *actor.Env, err error) {
-				if t.goesOn(env, e, err) {
-					e.Answer.Count, e.Answer.Dealt = count, dealt
+			}, func(env *actor.Env, _ error) { // a damaged reason must not hide the list
+				if t.goesOn(env, e, nil) {
+					e.Answer.Count, e.Answer.Dealt, e.Answer.Upgraded = count-before, dealt, t.upgraded
 					t.endSearch(env, e, nil)
 				}
 			})
 		})
 }
 
-// acknowledgeParked goes on with an OpAck of which some receipts name no open event.
-func (t *table) acknowledgeParked(env *actor.Env, e *Errand, late []event.Receipt) {
+// acknowledge takes the receipts of an OpAck, and says whether it is done. Else some are of parked events.
+func (t *table) acknowledge(env *actor.Env, e *Errand) bool {
+	var late []event.Receipt
+	numbers := group.Span{From: math.MaxUint64}
+	for _, r := range e.Receipts {
+		if done := t.g.Ack(r, env.Now); done > 0 {
+			e.Answer.Count += uint64(done)
+		} else if n, found := t.g.FindRecent(r.Ref); found {
+			late, numbers = append(late, r), group.Span{From: min(numbers.From, n), To: max(numbers.To, n+1)}
+		}
+	}
+	if len(late) == 0 {
+		return true
+	}
 	t.searches, e.sentAt = append(t.searches, e), max(env.Now, 1)
-	_, numbers, _ := t.g.Parked()
-	numbers.From = max(numbers.From, numbers.To-min(numbers.To, lateMax))
 	t.findParked(env, e, late, numbers, func(env *actor.Env, numbers []uint64, _ []group.Event) {
 		for _, n := range numbers {
 			if t.g.Unpark(n) {
@@ -157,6 +185,7 @@ func (t *table) acknowledgeParked(env *actor.Env, e *Errand, late []event.Receip
 		}
 		t.endSearch(env, e, nil)
 	})
+	return false
 }
 
 // unpark begins an OpRevive or an OpDiscard. A release that does not read format 5 would take the events for parked.
@@ -168,6 +197,7 @@ func (t *table) unpark(env *actor.Env, e *Errand) {
 		e.sentAt, t.replays = max(env.Now, 1), append(t.replays, e)
 	}
 	t.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
+		t.upgraded = s.Upgraded
 		switch _, numbers, _ := t.g.Parked(); {
 		case !t.goesOn(env, e, nil):
 		case !s.Upgraded:
@@ -186,7 +216,10 @@ func (t *table) unpark(env *actor.Env, e *Errand) {
 
 // unparkFound removes or replays all of some parked events, or none.
 func (t *table) unparkFound(env *actor.Env, e *Errand, numbers []uint64, events []group.Event) error {
-	if e.Op == wire.OpRevive && len(events) > t.g.ReplayRoom() {
+	if most := t.g.ReplayMax(); e.Op == wire.OpRevive && len(events) > most {
+		return fmt.Errorf("bucket %d: %w: a group may have %d replayed events open there: name fewer, or replay all",
+			t.o.Bucket, event.ErrTooLarge, most)
+	} else if e.Op == wire.OpRevive && len(events) > t.g.ReplayRoom() {
 		return fmt.Errorf("bucket %d: %w: the group has room for %d more replayed events: wait until workers have handled "+
 			"others, or replay all", t.o.Bucket, event.ErrBusy, t.g.ReplayRoom())
 	}

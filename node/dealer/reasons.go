@@ -14,7 +14,7 @@ import (
 
 const (
 	// reasonAround is more than a reason takes in a transaction beside its text.
-	reasonAround = 320
+	reasonAround = 128 + event.StreamMax
 	// reasonTries is how often an append of reasons may fail before their events are recorded without them.
 	reasonTries = 10
 	// reasonsMin is how many bytes of reasons a dealer may keep unstored, however little memory it has.
@@ -33,7 +33,7 @@ func (t *table) fitReason(text string) string {
 func (t *table) storeReasons(env *actor.Env) {
 	t.writing = true
 	t.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
-		if t.writing = false; t.closed {
+		if t.writing, t.upgraded = false, s.Upgraded; t.closed {
 			return
 		}
 		if !s.Upgraded {
@@ -61,8 +61,8 @@ func (t *table) storeReasons(env *actor.Env) {
 		t.writing = true
 		t.appendEvents(env, t.o.Bucket, stream.ID, event.NewTransactionID(env.Rand), events,
 			func(env *actor.Env, a *event.Append) {
-				if t.written(env, a.Err); t.failed {
-					t.refused++
+				if t.writing = false; a.Err != nil {
+					t.refused, t.reasonsAt = t.refused+1, env.Now+retryAfter
 					return
 				}
 				env.Hooks.Sometimes("dealer: reason stored")

@@ -12,15 +12,16 @@ import (
 
 // saving is how a table stores its progress, and the records of parked events.
 type saving struct {
-	version  uint64          // of the next progress
-	progress *group.Progress // that is not known to be stored; it is repeated until that is known
-	eventID  uuid.UUID       // of its event
-	writing  bool            // the home has an append
-	failed   bool            // the last one was not confirmed
-	failedAt actor.Instant   // when that was said
-	savedAt  actor.Instant   // when the last progress was begun
-	reasoned bool            // reasons were stored since then
-	refused  int             // appends of reasons, in a row
+	version   uint64          // of the next progress
+	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
+	eventID   uuid.UUID       // of its event
+	writing   bool            // the home has an append
+	failed    bool            // the last one was not confirmed
+	failedAt  actor.Instant   // when that was said
+	savedAt   actor.Instant   // when the last progress was begun
+	reasoned  bool            // reasons were stored since then
+	reasonsAt actor.Instant   // before it, none are
+	refused   int             // appends of reasons, in a row
 
 	replays  []*Errand // that wait for the next progress
 	savedFor []*Errand // and for the one under way
@@ -60,9 +61,10 @@ func (t *table) save(env *actor.Env) {
 		due := changed && (since >= saveEvery || t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
 			moved && since >= passEvery || parked && since >= parkEvery || len(t.replays) > 0
 		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
-		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && since >= saveEvery) {
-			t.reasoned = true
-			t.storeReasons(env)
+		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && (since >= saveEvery || t.hurried)) {
+			if t.reasoned = true; env.Now >= t.reasonsAt {
+				t.storeReasons(env)
+			}
 			return
 		}
 		if !due {

@@ -116,8 +116,10 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 			t.fail(env, wire.GroupAnswer{Err: err})
 			return
 		}
-		t.g, t.loaded = g, env.Now
-		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next})
+		t.remember(env, g, func(env *actor.Env) {
+			t.g, t.loaded = g, env.Now
+			env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next})
+		})
 	}
 	if err != nil {
 		done(env, err)
@@ -229,8 +231,7 @@ func (t *table) carryOut(env *actor.Env, e *Errand) {
 		t.unpark(env, e)
 		return
 	case wire.OpAck:
-		if late := t.acknowledge(env, e); len(late) > 0 {
-			t.acknowledgeParked(env, e, late)
+		if !t.acknowledge(env, e) {
 			return
 		}
 	case wire.OpUnwatch:
@@ -268,17 +269,6 @@ func (t *table) end(env *actor.Env, list []*Errand, which func(*Errand) bool) []
 		}
 		return ends
 	})
-}
-
-// acknowledge takes the receipts of an OpAck, and returns those that may be of parked events.
-func (t *table) acknowledge(env *actor.Env, e *Errand) (late []event.Receipt) {
-	if parked, _, _ := t.g.Parked(); parked > 0 {
-		late = slices.DeleteFunc(slices.Clone(e.Receipts), t.g.IsOpen)
-	}
-	for _, r := range e.Receipts {
-		e.Answer.Count += uint64(t.g.Ack(r, env.Now))
-	}
-	return late
 }
 
 func (t *table) takeReceipts(env *actor.Env, e *Errand) {

@@ -102,8 +102,8 @@ func (g *Group) Head() event.Place { return g.head }
 // Ready returns how many events could be handed out now, and to how many consumers.
 func (g *Group) Ready() (events, streams int) { return g.waiting, g.ready.Len() }
 
-// Len is how many open events the group has in memory.
-func (g *Group) Len() int { return len(g.open) }
+// Len is how many open events the group has in memory, or as many as would take the same.
+func (g *Group) Len() int { return len(g.open) + len(g.parking.recent)/16 }
 
 // Room is how many more events the group takes. Delayed streams give way: else one of them could stop all others.
 func (g *Group) Room() int {

@@ -72,9 +72,6 @@ func (g *Group) find(r event.Receipt) (it *item, at int, current bool) {
 	return it, at, at < s.out && r.Lease == s.lease
 }
 
-// IsOpen says whether the event of a receipt is open.
-func (g *Group) IsOpen(r event.Receipt) bool { return g.open[r.Ref] != nil }
-
 // Extend lets the lease of an event's stream begin again. It returns false if the consumer has the event no more.
 func (g *Group) Extend(r event.Receipt, now actor.Instant) bool {
 	it, _, current := g.find(r)

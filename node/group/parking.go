@@ -20,7 +20,13 @@ type parking struct {
 	open     int      // of those that have come back
 	removed  spans    // from replayed on: those that were replayed singly, discarded or acknowledged late
 	reasons  []Reason // that are not stored yet, by number
+	// recent has the events with the last numbers. Any repeated acknowledgement looks for its event, so that must cost
+	// no read.
+	recent []event.Ref
 }
+
+// RecentMax is among how many of the last parked events a late acknowledgement finds its own.
+const RecentMax = 1024
 
 // Parked is the record of a parked event.
 type Parked struct {
@@ -65,6 +71,35 @@ func (g *Group) park(it *item, cause event.Cause, reason string) {
 		p.reasons = append(p.reasons, Reason{p.end(), subject, reason})
 	}
 	p.list = append(p.list, Parked{Ref: it.Ref, Tries: it.tries, Cause: cause})
+	p.recent = append(p.recent[max(len(p.recent)+1-RecentMax, 0):], it.Ref)
+}
+
+// Forgotten returns the numbers of the records that a resumed group wants to Remember.
+func (g *Group) Forgotten() Span {
+	p := &g.parking
+	to := p.end() - uint64(len(p.recent))
+	return Span{min(max(p.replayTo, p.end()-min(p.end(), RecentMax)), to), to}
+}
+
+// Remember takes those records.
+func (g *Group) Remember(records []Parked) {
+	refs := make([]event.Ref, len(records))
+	for i := range records {
+		refs[i] = records[i].Ref
+	}
+	g.parking.recent = append(refs, g.parking.recent...)
+}
+
+// FindRecent returns the number of an event that is parked, if it is among the last ones.
+func (g *Group) FindRecent(ref event.Ref) (number uint64, found bool) {
+	p := &g.parking
+	for i, o := range slices.Backward(p.recent) {
+		if o == ref {
+			number = p.end() - uint64(len(p.recent)-i)
+			return number, g.IsParked(number)
+		}
+	}
+	return 0, false
 }
 
 // Reasons returns those that are not stored yet, in order. Their events are not recorded until they are Settled.
@@ -125,6 +160,12 @@ func (g *Group) NthParked(n uint64) uint64 {
 	return min(p.removed.nthOther(p.replayTo, min(n, p.end())), p.end())
 }
 
+// ParkedBefore returns how many parked events have a lower number.
+func (g *Group) ParkedBefore(number uint64) uint64 {
+	p := &g.parking
+	return p.removed.others(p.replayTo, min(max(number, p.replayTo), p.end()))
+}
+
 // IsParked says whether the event that was parked with a number still is.
 func (g *Group) IsParked(number uint64) bool {
 	p := &g.parking
@@ -176,9 +217,12 @@ func (g *Group) Replay() uint64 {
 	return n
 }
 
-// ReplayRoom is how many more parked events may be open. They can't be left in the log, so they take no more than half
-// of the window: else a delay of one could stop all streams.
-func (g *Group) ReplayRoom() int { return min(g.Room(), max(g.o.Window/2-g.parking.open, 0)) }
+// ReplayMax is how many replayed events may be open. They can't be left in the log, so they take no more than half of
+// the window: else a delay of one could stop all streams.
+func (g *Group) ReplayMax() int { return g.o.Window / 2 }
+
+// ReplayRoom is how many more may be.
+func (g *Group) ReplayRoom() int { return min(g.Room(), max(g.ReplayMax()-g.parking.open, 0)) }
 
 // Replaying returns the numbers of the parked events that the group wants back now.
 func (g *Group) Replaying() (from uint64, n int) {
@@ -204,6 +248,7 @@ func (g *Group) Revive(ev Event) {
 // nobody has had.
 func (g *Group) Reopen(ev Event) {
 	if g.changed = true; ev.Fate == event.Trimmed {
+		g.missed++
 		return
 	}
 	s := g.streamOf(ev.Event)

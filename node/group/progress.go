@@ -89,6 +89,7 @@ func Resume(o Options, p *Progress) *Group {
 		removed: slices.Clone(p.Removed),
 	}
 	g.Stored(p)
+	g.Remember(p.Parking)
 	return g
 }
 

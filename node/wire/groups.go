@@ -22,7 +22,7 @@ const (
 	OpReturn                     // of Receipts: their events have not reached the consumer
 	OpLeave                      // the connection Holder is closed; it names no group
 	OpState                      // how far the group is
-	OpParked                     // Count parked events, without the first Skip
+	OpParked                     // Count parked events, from the number Call on, without the first Skip
 	OpReplay                     // hand them out again
 	OpDropped                    // the group is gone
 	OpPass                       // of Receipts: their events are trimmed
@@ -52,9 +52,9 @@ type GroupAnswer struct {
 	Err   error
 	Gone  bool // there is no such group
 	Alone bool // OpDeal: the consumer must get no other event with this one
-	// Upgraded says that an OpRevive or OpDiscard was carried out, which needs format 5.
+	// Upgraded says that an OpRevive or OpDiscard was carried out, which needs format 5; for OpParked, that the store has it.
 	Upgraded bool
-	// Count is, for OpWatch, the events that are ready; for OpParked, all that are parked; for OpExtend, the timeout in
+	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpExtend, the timeout in
 	// milliseconds, or 0 from an older node; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
@@ -152,11 +152,12 @@ func appendGroupAnswer(b []byte, a *GroupAnswer) []byte {
 	for _, c := range s.Consumers {
 		b = varint.Append(varint.AppendBytes(b, c.Name), c.Pending)
 	}
-	// Since version 6, an answer ends with the causes of its parked events, or else with more of the state.
+	// Since version 6, an answer ends with the numbers and causes of its parked events, or else with more of the state.
 	switch {
-	case slices.ContainsFunc(a.Dealt, func(d event.Dealt) bool { return d.Cause != 0 }):
+	case slices.ContainsFunc(a.Dealt, func(d event.Dealt) bool { return d.Number != 0 }):
 		for i := range a.Dealt {
-			b = varint.AppendBytes(append(b, byte(a.Dealt[i].Cause)), a.Dealt[i].Reason)
+			d := &a.Dealt[i]
+			b = varint.AppendBytes(append(varint.Append(b, d.Number), byte(d.Cause)), d.Reason)
 		}
 	case len(a.Dealt) > 0:
 	case a.Through != nil:
@@ -181,7 +182,8 @@ func (r *reader) groupAnswer() (a GroupAnswer) {
 	}
 	if len(r.Rest) > 0 && len(a.Dealt) > 0 {
 		for i := range a.Dealt {
-			a.Dealt[i].Cause, a.Dealt[i].Reason = event.Cause(r.byte()), string(r.Bytes())
+			d := &a.Dealt[i]
+			d.Number, d.Cause, d.Reason = r.Uint(), event.Cause(r.byte()), string(r.Bytes())
 		}
 		return a
 	}

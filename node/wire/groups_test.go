@@ -33,8 +33,8 @@ var talks = []struct {
 		Through: &event.Place{Segment: 1, Offset: 8, Item: 2, CRC: 3}, State: event.GroupState{Missed: 4},
 	}}}, "01050001110400000000000000000000000108020304"},
 	{Talk{Conversation: 5, IsAnswer: true, Numbers: []uint64{4}, Answers: []GroupAnswer{{
-		Dealt: []event.Dealt{{Tries: 2, Cause: event.Failed, Reason: "no"}, {Tries: 1}},
-	}}}, "010500011d04000000020000000000020000000000010000000000000102" + "6e6f0000"},
+		Dealt: []event.Dealt{{Tries: 2, Number: 7, Cause: event.Failed, Reason: "no"}, {Tries: 1, Number: 9}},
+	}}}, "010500011f04000000020000000000020000000000010000000000000701026e6f090000"},
 	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpFail, Reason: "no"}}},
 		"000502010f040500000000000000000000026e6f"},
 	{Talk{Conversation: 5, Floor: 2, Numbers: []uint64{4}, Asks: []GroupAsk{{Op: OpLeave, Orderly: true}}},
