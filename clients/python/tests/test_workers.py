@@ -1,7 +1,6 @@
 """The cases for workers that all clients share: clients/cases/README.md explains them."""
 
 import asyncio
-import contextlib
 import json
 import threading
 from collections import defaultdict
@@ -118,8 +117,7 @@ def awaiting(case, settings):
 
     async def handle(job):
         if node.begins(job):
-            with contextlib.suppress(asyncio.CancelledError):
-                await (asyncio.Event().wait() if "told" in case else asyncio.to_thread(node.heard.wait))
+            await asyncio.to_thread(wait_for, lambda: job.lease_lost if "told" in case else node.heard.is_set())
         node.ends(job)
 
     with pytest.raises(sierradb.SierraError, match="NOTFOUND"):

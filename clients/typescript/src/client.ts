@@ -207,6 +207,9 @@ export class SierraDB<E extends Events = Events> {
    * least once. If it throws, the event comes again.
    */
   async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
+    checkCallback('handle', handle);
+    checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError']);
+    checkCallback('onError', how.onError);
     const connection = new Connection(this.#nodes, Infinity); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
     const aside = new Connection(this.#nodes, Infinity); // it connects when a batch first takes long

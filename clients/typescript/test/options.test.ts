@@ -26,6 +26,8 @@ test('mistakes in options are refused', async () => {
     [() => db.follow('', { stream: 'a', partition: 3 }).next(), /a stream or a partition/],
     [() => db.follow('', { onPassed: 'store' as never }).next(), /^onPassed must be a function/],
     [() => db.follow('', { *onPassed() {} }).next(), /^onPassed would return without having run/],
+    [() => db.work('mail', function* () {}), /^handle would return without having run/],
+    [() => db.work('mail', () => {}, { max_lease: 5 } as never), /it is called maxLease$/],
     [() => db.deleted('position', true as never), /^deleted takes/],
     [() => db.createGroup('mail', { start: 'latest' } as never), /it is called from$/],
     [() => db.createGroup('mail', 'order-' as never), /^createGroup takes/],

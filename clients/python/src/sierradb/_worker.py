@@ -71,11 +71,6 @@ class Worker:
     def every(self) -> float:
         return min(RENEW_EVERY, self._timeout / 3)
 
-    @property
-    def lease_end(self) -> float:
-        """When the lease of the running job ends, by time.monotonic."""
-        return self._batch.lease.end
-
     def take(self) -> Steps:
         """Gives the next job whose lease lasts, or nothing once the client is closed."""
         with suppress(Closed):

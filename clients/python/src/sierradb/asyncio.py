@@ -16,7 +16,6 @@ from ._callbacks import refuse_deferred, refuse_unfinished
 from ._events import Appended, Event, Expected, New, Stream, Time
 from ._forget import Deletion, Erased, Rule, Trimmed
 from ._groups import GroupState, Job
-from ._lease_limit import LeaseLimit
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -177,12 +176,10 @@ class SierraDB:
         delay: float | None = None,
         max_lease: float = 600,
     ) -> None:
-        """A handler whose lease ends is canceled, as by `asyncio.timeout`."""
         refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
         worker = _worker.Worker(self._commands, group, name, count, delay, max_lease)
         own, ended, fatal = self._open(self._waiting), asyncio.Event(), False
-        limit = LeaseLimit(worker)
 
         async def run(steps: _core.Steps) -> Any:
             async with contextlib.aclosing(self._drive(steps, own)) as given:
@@ -191,7 +188,6 @@ class SierraDB:
         async def keep_alive() -> None:
             while not await _comes(ended, worker.every / 2):
                 await run(worker.keep_alive())
-                limit.update()
 
         async def leave() -> None:
             """It waits for a read that is under way: to cancel that would close the connection, and fail its events."""
@@ -209,7 +205,7 @@ class SierraDB:
                 try:
                     result, error = handle(job), None
                     if inspect.isawaitable(result):
-                        result = await limit.run(result)
+                        result = await result
                 except Exception as e:
                     result, error = None, e
                 refuse_unfinished("handle", result)
