@@ -132,7 +132,7 @@ func TestMemory_DeafReaders(t *testing.T) {
 func TestMemory_DeafSubscribers(t *testing.T) {
 	heavy.Skip(t)
 	s := startLimited(t)
-	const subscriptions, events = 8000, 2000
+	const subscriptions, events = 7000, 2000 // nearly as many subscriptions as memoryLimit admits
 	for range 10 {
 		deaf := dial(t, s.addr)
 		for range subscriptions {
