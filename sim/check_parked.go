@@ -165,15 +165,17 @@ func (t *team) unpark(g *groupModel, listed []parkedEvent) {
 
 // meddle replays or discards one of the first parked events, beside all else that goes on.
 func (k *worker) meddle(l *line) {
-	name := k.group.name
+	name, asked := k.group.name, k.w.model.tick
 	l.send(func(page resp3.Value) {
 		events := fieldList(&page, "events")
 		if len(events) == 0 || k.reliable || k.w.model.lostAny() || l.lost() {
 			return
 		}
 		text, how := fieldText(&events[k.rand.Intn(len(events))], "receipt"), choose(k.rand, "REPLAY", "DISCARD")
-		if receipt, _ := event.ParseReceipt([]byte(text)); how == "DISCARD" {
-			k.groups[receipt.Group].fate(k.w.model.recordOf(receipt.Ref)).processed = true
+		receipt, _ := event.ParseReceipt([]byte(text))
+		g := k.groups[receipt.Group]
+		if k.parkedIn(g, &page, asked, nil); how == "DISCARD" {
+			g.fate(k.w.model.recordOf(receipt.Ref)).processed = true
 		}
 		l.send(nil, "EGROUP", how, name, text)
 	}, "EGROUP", "PARKED", name, "COUNT", "4")
