@@ -164,7 +164,7 @@ func (n *Node) addActors(homes []*home.Home) {
 		host.Add(dealer.ID(id), dealer.New(dealer.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
-			Memory: (o.Memory/groupsShare + int64(o.Buckets) - 1) / int64(o.Buckets),
+			Memory: max(o.Memory/groupsShare/int64(o.Buckets), min(o.Memory, 1)),
 		}))
 		if host.Add(replica.ID(id), h); open {
 			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions})

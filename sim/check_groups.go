@@ -21,6 +21,7 @@ type groupModel struct {
 	*event.Group
 	fates    map[*Record]*groupFate
 	delayed  map[event.StreamKey]bool // a worker has asked for a delay
+	left     map[event.StreamKey]bool // a progress has said that events of it are left in the log
 	tables   map[[2]int]*groupTable   // by node and bucket: the last one
 	newest   map[int]*groupTable      // by bucket
 	leases   map[event.Receipt]*lease // by each receipt of theirs

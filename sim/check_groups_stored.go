@@ -39,6 +39,9 @@ func (t *team) checkStored(bucket int, r *Record) *Violation {
 		}
 		return undecodable(r, err)
 	}
+	if r.subject != nil {
+		return t.checkAllowed(r)
+	}
 	for _, g := range t.made {
 		switch r.Stream {
 		case stored.ProgressStream(g.Group):
@@ -78,6 +81,7 @@ func (t *team) addGroup(g *event.Group) {
 		Group: g, fates: make(map[*Record]*groupFate), delayed: make(map[event.StreamKey]bool),
 		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
 		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),
+		left: make(map[event.StreamKey]bool),
 	}
 	t.made = append(t.made, t.groups[g.ID])
 }
@@ -105,7 +109,8 @@ func (t *team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *Vio
 	kept, rests := make(map[event.Ref]bool), make(map[event.StreamKey]event.Version)
 	for _, o := range p.Open {
 		if o.Rest {
-			rests[w.model.recordOf(o.Ref).key()] = o.From
+			key := w.model.recordOf(o.Ref).key()
+			rests[key], g.left[key] = o.From, true
 		} else {
 			kept[o.Ref] = true
 		}

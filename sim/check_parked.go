@@ -39,16 +39,19 @@ func (m *Model) landReason(b *bucketLog, r *Record) *Violation {
 		r.subject.trimmed.holds() {
 		return violated("D11 swept", "entry %d has a reason for %v, which is deleted or no event", r.Index, s.Numbered)
 	}
-	if !slices.ContainsFunc(m.buckets, (*bucketLog).mayBeUpgraded) && !m.lostAny() {
-		return violated("D12 parked once", "entry %d has a reason, and no operator has allowed format 5", r.Index)
-	}
 	return nil
 }
 
-func (b *bucketLog) mayBeUpgraded() bool {
-	return slices.ContainsFunc(b.own, func(r *Record) bool {
-		return kindOf(r) == forget.Upgrade || kindOf(r) == forget.Rewind
-	})
+// checkAllowed demands that an operator has asked for the format which a reason needs. A record that was never committed
+// raises it, too.
+func (t *team) checkAllowed(r *Record) *Violation {
+	asks := func(req *Request) bool {
+		return len(req.Args) > 1 && isOption(req.Args[0], "ECLUSTER") && req.Deletion != nil
+	}
+	if t.upgradeSent || slices.ContainsFunc(t.w.history, asks) {
+		return nil
+	}
+	return violated("D12 parked once", "entry %d has a reason, and no operator has allowed format 5", r.Index)
 }
 
 // parkedIn checks a page of parked events that was asked for at a tick, and adds them to those of earlier pages.
@@ -107,7 +110,7 @@ func (t *team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 }
 
 // checkMissed checks how many events a group without lag said at a tick that it had missed. The manual promises no
-// exact count for streams that were delayed, nor that PREFIX counts if all streams expire.
+// exact count for streams that have left events in the log, nor that PREFIX counts if all streams expire.
 func (t *team) checkMissed(g *groupModel, asked uint64, missed int) *Violation {
 	least, most := 0, 0
 	for _, p := range t.w.model.partitions {
@@ -116,7 +119,7 @@ func (t *team) checkMissed(g *groupModel, asked uint64, missed int) *Violation {
 			if !r.trimmed.happened() || !all && !g.wants(r) {
 				continue
 			}
-			if most++; g.delayed[r.key()] {
+			if most++; g.left[r.key()] || g.delayed[r.key()] || all && t.w.knobs.MemoryBudget > 0 {
 				most++
 			} else if f := g.fate(r); g.wants(r) && r.trimmed.tick < asked && !f.mayBeDone() && !f.mayBeParked() {
 				least++

@@ -36,6 +36,7 @@ func (k *worker) connect() {
 	}
 	l := k.dial()
 	if k.line = l; k.upgrades {
+		k.upgradeSent = k.upgradeSent || !l.lost()
 		l.send(func(reply resp3.Value) { k.upgrades = k.upgrades && reply.IsError() }, "ECLUSTER", "UPGRADE")
 	}
 	l.send(func(reply resp3.Value) { k.goOn(l, reply.IsError()) }, k.group.create()...)

@@ -23,11 +23,12 @@ type team struct {
 	dialled map[session]bool
 	round   int // see worker.round
 
-	reliable bool // workers fail nothing but poison
-	cured    bool // nor that
-	stuck    bool // they delay stuckStream for an hour
-	upgrades bool // workers raise the store to format 5
-	ending   bool // the groups are dropped
+	reliable    bool // workers fail nothing but poison
+	cured       bool // nor that
+	stuck       bool // they delay stuckStream for an hour
+	upgrades    bool // workers raise the store to format 5
+	upgradeSent bool // one has begun to
+	ending      bool // the groups are dropped
 
 	groups map[uint32]*groupModel // by ID
 	made   []*groupModel

@@ -60,9 +60,10 @@ func (t *table) remember(env *actor.Env, g *group.Group, then func(*actor.Env)) 
 // revive reads parked events that are wished back.
 func (t *table) revive(env *actor.Env) {
 	from, n := t.g.Replaying()
-	if t.reviving || n == 0 {
+	if t.reviving || n == 0 || t.room() == 0 {
 		return
 	}
+	n = min(n, t.room())
 	t.reviving = true
 	done := func(env *actor.Env, err error) {
 		t.reviving = false

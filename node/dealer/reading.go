@@ -53,7 +53,7 @@ func (d *Dealer) countQueued() {
 		if t.g == nil {
 			continue
 		}
-		d.queued += t.g.Len()
+		d.queued += t.g.Size()
 		for _, r := range t.g.Reasons() {
 			d.unstored += len(r.Text)
 		}
@@ -72,9 +72,13 @@ func (t *table) room() int {
 		most /= 2
 	}
 	// Only ready events count for the minimum: else one stream that is delayed, or with a consumer, would stop the
-	// others.
+	// others. Once the tables have twice their memory, such streams give way, and what they keep counts.
 	ready, _ := t.g.Ready()
-	return min(room, max(most-t.queued, aheadMin-ready, 0))
+	needed, spare := aheadMin-ready, 2*int(t.o.Memory/eventBytes)-t.queued
+	if needed > 0 && spare <= 0 {
+		t.g.Shed()
+	}
+	return min(room, max(most-t.queued, min(needed, max(spare, aheadMin-t.g.Len())), 0))
 }
 
 // hasReadAhead says whether waiting would bring the group no events that it can use.
@@ -214,7 +218,7 @@ func (t *table) refill(env *actor.Env) {
 	t.refilling = true
 	s := event.Selection{
 		Kind: event.ScanStream, Partition: want.Partition, Stream: want.Stream, From: uint64(want.From),
-		To: event.NoVersion, Limit: want.Limit,
+		To: event.NoVersion, Limit: min(want.Limit, max(t.room(), 1)),
 	}
 	next, refused := uint64(0), false
 	t.scan(env, t.o.Bucket, s, func(ev group.Event) bool {

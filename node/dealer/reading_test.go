@@ -22,7 +22,8 @@ func (r *rig) appendTo(stream string) {
 func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
 	for _, delayed := range []bool{false, true} {
 		r := newRig(t)
-		r.start(ID(0), New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: 1}))
+		d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: 1})
+		r.start(ID(0), d)
 		for range 4 * aheadMin {
 			r.appendTo("s")
 		}
@@ -36,6 +37,9 @@ func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
 			r.ask(fail)
 		}
 		r.deal(3 + 4*aheadMin)
+		if d.countQueued(); d.queued > aheadMin {
+			t.Errorf("without memory, the group keeps %d events", d.queued)
+		}
 	}
 }
 

@@ -73,6 +73,7 @@ type item struct {
 	size      int
 	tries     int
 	notBefore actor.Instant
+	dealt     bool // a consumer may have a receipt for it
 	replayed  bool // it was parked: it is older than those around it
 	suspect   bool // its last consumer fell silent or went away
 	gap       bool // a later event of its stream is finished, so it can't be left in the log with all that follow
@@ -102,17 +103,30 @@ func (g *Group) Head() event.Place { return g.head }
 // Ready returns how many events could be handed out now, and to how many consumers.
 func (g *Group) Ready() (events, streams int) { return g.waiting, g.ready.Len() }
 
-// Len is how many open events the group has in memory, or as many as would take the same.
-func (g *Group) Len() int { return len(g.open) + len(g.parking.recent)/16 }
+// Len is how many open events the group has in memory.
+func (g *Group) Len() int { return len(g.open) }
+
+// Size is its memory, in open events.
+func (g *Group) Size() int { return len(g.open) + len(g.parking.recent)/16 }
 
 // Room is how many more events the group takes. Delayed streams give way: else one of them could stop all others.
 func (g *Group) Room() int {
 	if g.room() <= 0 {
-		for _, e := range g.delayed {
-			g.shed(e.stream)
-		}
+		g.shedAll(g.delayed)
 	}
 	return max(g.room(), 0)
+}
+
+// Shed leaves the events in the log that wait behind a delay or a lease, as far as that can be.
+func (g *Group) Shed() {
+	g.shedAll(g.delayed)
+	g.shedAll(g.held)
+}
+
+func (g *Group) shedAll(streams queue) {
+	for _, e := range streams {
+		g.shed(e.stream)
+	}
 }
 
 func (g *Group) room() int { return g.o.Window - len(g.open) - g.left - len(g.parking.list) }

@@ -214,6 +214,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"save":   func(t *rapid.T) { w.save(t, rapid.Bool().Draw(t, "record")) },
 		"replay": func(*rapid.T) { w.g.Replay() },
 		"unpark": w.unpark,
+		"shed":   func(*rapid.T) { w.g.Shed() },
 		"leader": w.changeLeader,
 	}
 }

@@ -35,7 +35,7 @@ func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool
 				break
 			}
 			given, w.Bytes, alone, inOrder = append(given, it), w.Bytes-size, last, inOrder && !it.replayed
-			it.tries++
+			it.tries, it.dealt = it.tries+1, true
 			s.out++
 			g.touch(it.place)
 		}

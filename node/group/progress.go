@@ -107,6 +107,7 @@ func (g *Group) Restore(o *Open, ev Event, now, ago actor.Instant) {
 		g.missed++
 	} else {
 		it := g.add(s, len(s.items), ev)
+		it.dealt = true
 		it.gap = o.Gap
 		if o.Replayed {
 			g.parking.open++

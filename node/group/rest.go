@@ -24,12 +24,12 @@ func (g *Group) leave(s *stream, anchor event.Sequence, at event.Place, from eve
 	s.rest.from, s.rest.anchor, s.rest.place = from, anchor, at
 }
 
-// shed leaves all events of a delayed stream in the log that can be found there again, but its first. The log would
-// not say that an event has a delay of its own.
+// shed leaves all events of a stream in the log that can be found there again, but its first. The log would not say
+// that an event has a delay of its own. A stream with a lease keeps those that consumers have had.
 func (g *Group) shed(s *stream) {
 	for n := len(s.items) - 1; n > 0; n-- {
 		it := s.items[n]
-		if it.replayed || it.gap || it.notBefore != 0 {
+		if it.replayed || it.gap || it.notBefore != 0 || s.out > 0 && it.dealt {
 			return
 		}
 		g.leave(s, it.Sequence, it.place, it.version)
