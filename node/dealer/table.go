@@ -116,10 +116,8 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 			t.fail(env, wire.GroupAnswer{Err: err})
 			return
 		}
-		t.remember(env, g, func(env *actor.Env) {
-			t.g, t.loaded = g, env.Now
-			env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next})
-		})
+		t.g, t.loaded = g, env.Now
+		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next})
 	}
 	if err != nil {
 		done(env, err)
@@ -129,12 +127,13 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 	for i := range open {
 		refs[i] = open[i].Ref
 	}
-	t.recall(env, refs, func(env *actor.Env, ev group.Event) {
+	restore := func(env *actor.Env, ev group.Event) {
 		env.Hooks.Sometimes("dealer: open event restored")
 		ago := actor.Instant(min(max(t.time.Later(env.Now).Earliest-p.Saved, 0), 1<<32)) * actor.Millisecond
 		g.Restore(&open[0], ev, env.Now, ago)
 		open = open[1:]
-	}, done)
+	}
+	t.remember(env, g, func(env *actor.Env) { t.recall(env, refs, restore, done) })
 }
 
 // Opened is the fact that a dealer has begun to serve a group. It knows nothing of earlier leases.
