@@ -17,7 +17,7 @@ var EGroup = Module{
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [TIMEOUT <milliseconds>] [TRIES <tries>] | " +
 			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | " +
-			"REPLAY <group> [<receipt> ...] | DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
+			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
 		Summary:   "Make a group of consumers that share events, change it, look at it, or drop it.",
 		Group:     "group",
 		Flags:     Read | Write,
@@ -94,6 +94,7 @@ var (
 	}
 	createOptions = Keywords{"PREFIX", "EVENTS", "FROM", "TIMEOUT", "TRIES"}
 	updateOptions = Keywords{"TIMEOUT", "TRIES"}
+	allParked     = Keywords{"ALL"}
 	parkedOptions = Keywords{"FROM", "COUNT"}
 )
 
@@ -112,14 +113,8 @@ func (c *egroup) Parse(a *Args) error {
 		if c.parseSettings(a, updateOptions); g.Timeout == 0 && g.Tries == 0 && !a.More() {
 			a.Choice("TIMEOUT or TRIES", updateOptions)
 		}
-	case event.ReplayParked:
-		if a.More() {
-			c.req.Receipts = a.receipts()
-		}
-	case event.DiscardParked:
-		if a.Left() == 1 && len(a.words[a.next]) != event.ReceiptLen || !a.More() {
-			a.Choice("ALL or receipts", Keywords{"ALL"})
-		} else {
+	case event.ReplayParked, event.DiscardParked:
+		if !a.Accept(allParked) && (a.More() || op == event.DiscardParked) {
 			c.req.Receipts = a.receipts()
 		}
 	}
@@ -173,7 +168,7 @@ func (c *egroup) Run(call *Call) {
 func (c *egroup) Done(call *Call) {
 	unparks := c.req.Op == event.ReplayParked || c.req.Op == event.DiscardParked
 	if err := c.query.Err; unparks && err != nil && (c.req.Count > 0 || errors.Is(err, event.ErrTimeout)) {
-		c.log(call, fmt.Sprintf("%d events, and perhaps more: %v", c.req.Count, err))
+		c.log(call, fmt.Sprintf("%s, and perhaps more: %v", c.unparked(), err))
 	}
 	switch {
 	case c.req.Op == event.ListParked:
@@ -191,7 +186,7 @@ func (c *egroup) Done(call *Call) {
 		call.groupState(&c.req)
 	case unparks:
 		call.Uint(c.req.Count)
-		c.log(call, fmt.Sprintf("%d events", c.req.Count))
+		c.log(call, c.unparked())
 	case c.req.Op == event.DropGroup:
 		call.OK()
 		c.log(call, "")
@@ -202,6 +197,16 @@ func (c *egroup) Done(call *Call) {
 		}
 	}
 	c.init(0)
+}
+
+// unparked says how many events were replayed or discarded, and the partitions and sequences of the first ones named.
+func (c *egroup) unparked() string {
+	const named = 20
+	text := fmt.Sprintf("%d events", c.req.Count)
+	for _, r := range c.req.Receipts[:min(len(c.req.Receipts), named)] {
+		text += fmt.Sprintf(" [%d:%d]", r.Partition, r.Sequence)
+	}
+	return text
 }
 
 // log lets the node's log say who has changed the group.

@@ -44,6 +44,8 @@ func ownOf(ev *event.Event) dumpedOwn {
 		own.Says = fateNames[ev.Fate]
 	} else if forget.IsRecord(ev) {
 		own.Says = describeRecord(forget.Decode(ev))
+	} else if s, ok := forget.DecodeSubject(ev.Metadata); ok && forget.IsReason(ev.Stream) {
+		own.Says = fmt.Sprintf("reason for [%d:%d]: %s", s.Partition, s.Sequence, appendPrintable(nil, ev.Payload))
 	}
 	return own
 }

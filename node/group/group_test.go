@@ -365,6 +365,29 @@ func TestGroup_DelayOfReplayedStopsNoOtherStream(t *testing.T) {
 }
 
 // TestGroup_LastTryAlone: an event that kills its consumers has no others parked.
+// TestGroup_KillingEvent: the consumer acknowledges nothing of a reply that has the last event of the stream.
+func TestGroup_KillingEvent(t *testing.T) {
+	w := offered(10, 3, "aaaa")
+	w.next(t, 9, 0, 1, 2, 3)
+	w.g.Leave(0)
+	for s := range event.Sequence(3) {
+		w.g.Ack(w.next(t, 9, s)[0].Receipt, w.now)
+	}
+	for range 3 {
+		w.next(t, 9, 3)
+		w.g.Leave(0)
+	}
+	if parked := w.g.ParkedFrom(0); len(parked) != 1 || parked[0].Sequence != 3 || parked[0].Cause != event.Disconnected {
+		t.Errorf("parked: %+v", parked)
+	}
+}
+
+func TestGroup_LastTryAloneAfterFailure(t *testing.T) {
+	w := offered(10, 2, "aa")
+	w.g.Fail(w.next(t, 9, 0, 1)[0].Receipt, 0, false, "")
+	w.next(t, 9, 0)
+}
+
 func TestGroup_LastTryAlone(t *testing.T) {
 	w := offered(10, 2, "abc")
 	w.next(t, 9, 0, 1, 2)

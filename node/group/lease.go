@@ -16,8 +16,8 @@ type Wish struct {
 	First    bool // its reply has no events of other buckets
 }
 
-// Deal hands out events, those of the oldest streams first. alone says that the consumer must not get others with them:
-// an event whose consumers fall silent has its last try by itself, or it would have all parked that come with it.
+// Deal hands out events, those of the oldest streams first. alone says that the consumer must not get others with them,
+// see isSingle.
 func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool) {
 	if g.o.Lease++; g.o.Lease == 0 {
 		g.o.Lease++
@@ -27,14 +27,14 @@ func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool
 	for !alone && g.ready.Len() > 0 {
 		s := g.ready[0].stream
 		for _, it := range s.items {
-			n, size, last := len(given), it.size, it.suspect && it.tries+1 >= g.o.Tries
+			n, size, single := len(given), it.size, g.isSingle(it)
 			if n > 0 && it.follows(given[n-1]) {
 				size = 0
 			}
-			if alone || n == w.Count || it.notBefore != 0 || (n > 0 || !w.First) && (last || size > w.Bytes) {
+			if alone || n == w.Count || it.notBefore != 0 || (n > 0 || !w.First) && (single || size > w.Bytes) {
 				break
 			}
-			given, w.Bytes, alone, inOrder = append(given, it), w.Bytes-size, last, inOrder && !it.replayed
+			given, w.Bytes, alone, inOrder = append(given, it), w.Bytes-size, single, inOrder && !it.replayed
 			it.tries, it.dealt = it.tries+1, true
 			s.out++
 			g.touch(it.place)
@@ -55,6 +55,10 @@ func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool
 	}
 	return dealt, alone
 }
+
+// isSingle says whether an event has its next try by itself. Any event of a reply may be the one that kills consumers,
+// and then all others fail with it: so that must not happen to an event twice, nor in its last try.
+func (g *Group) isSingle(it *item) bool { return it.suspect || it.tries > 0 && it.tries+1 >= g.o.Tries }
 
 // follows says whether an event comes right behind another one of its transaction, so that both are read at once.
 func (it *item) follows(o *item) bool {
@@ -180,7 +184,9 @@ func (g *Group) lose(s *stream, cause event.Cause) {
 		return
 	}
 	first := s.items[0]
-	first.suspect = true
+	for _, it := range s.items[:s.out] {
+		it.suspect = true
+	}
 	if g.takeBack(s, 0, 1); !first.done && first.tries >= g.o.Tries {
 		g.park(first, cause, "")
 	}
