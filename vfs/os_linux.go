@@ -30,6 +30,14 @@ func evict(f *os.File) error {
 func (o *osFS) syncDir(path string) error {
 	o.mu.Lock()
 	d := o.dirs[path]
+	if d != nil {
+		// An operator may have removed it, and another one may have its name by now.
+		if deleted, _ := isDeleted(d); deleted { // with an error, the sync tells more
+			d.Close()
+			delete(o.dirs, path)
+			d = nil
+		}
+	}
 	if d == nil {
 		err := o.reserve.open(func() (err error) {
 			d, err = os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY, 0)
