@@ -2,7 +2,6 @@ package sim
 
 import (
 	"errors"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -301,12 +300,12 @@ func (m *machine) repairByTool() {
 	m.disk.NoteRepair()
 }
 
-// dropReplaced deletes what a repair has replaced: the operator needs the space.
+// dropReplaced deletes what a repair has replaced: the operator needs the space. Like rm, it syncs nothing.
 func (m *machine) dropReplaced() {
 	for _, name := range m.disk.Names() {
 		if strings.HasPrefix(name, "replaced/") && !strings.HasSuffix(name, "/") ||
 			m.w.healed && m.w.knobs.Deletes() && strings.HasSuffix(name, ".misfiled") { // or it would never be done
-			if err := errors.Join(m.disk.Remove(name), m.disk.SyncDir(path.Dir(name))); err != nil {
+			if err := m.disk.Remove(name); err != nil {
 				panic("sim: " + err.Error())
 			}
 		}

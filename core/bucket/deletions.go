@@ -253,7 +253,11 @@ func (r *recovery) loadDeletions() error {
 	if err := b.readDeletions(); err != nil {
 		return err
 	}
-	d.left = Leftovers(b.fs, b.dir)
+	if b.opts.ReadOnly {
+		_, d.left = findLeftovers(b.fs, b.dir)
+	} else {
+		d.left = Leftovers(b.fs, b.dir)
+	}
 	err := b.replayRecords(own)
 	switch {
 	case errors.Is(err, event.ErrDamaged) && r.from < indexInMemory:

@@ -14,9 +14,35 @@ const ReplacedDir = "replaced"
 
 // Leftovers says which file may have deleted events of the bucket in dir although it is no part of its log, "" if
 // there is none. Such files come while the bucket is closed, outlive its copy, and go only when an operator removes
-// them.
+// them. If there is none, no power cut brings one back.
 func Leftovers(fs vfs.FS, dir string) (why string) {
-	dirs := []string{dir}
+	dirs, why := findLeftovers(fs, dir)
+	if why != "" {
+		return why
+	}
+	// Neither rm nor a repair that has failed syncs what it removes.
+	for _, dir := range append(dirs, ReplacedDir) {
+		if err := syncNearest(fs, dir); err != nil {
+			return "the removal of files that repairs have kept can't be synced: " + err.Error()
+		}
+	}
+	return ""
+}
+
+// syncNearest syncs a directory or, if that is missing, the nearest one above it.
+func syncNearest(fs vfs.FS, dir string) error {
+	for ; dir != "."; dir = path.Dir(dir) {
+		// SyncDir may have kept the directory open, and not every file system tells it of a removal.
+		if _, err := fs.List(dir); !errors.Is(err, vfs.ErrNotExist) {
+			break
+		}
+	}
+	return fs.SyncDir(dir)
+}
+
+// findLeftovers is Leftovers without syncs. If it finds nothing, it returns the directories in which it has looked.
+func findLeftovers(fs vfs.FS, dir string) (dirs []string, why string) {
+	dirs = []string{dir}
 	repairs, err := fs.List(ReplacedDir)
 	for _, name := range repairs {
 		if strings.HasSuffix(name, "/") {
@@ -28,14 +54,14 @@ func Leftovers(fs vfs.FS, dir string) (why string) {
 		names, err = fs.List(dirs[i])
 		for _, name := range names {
 			if strings.HasSuffix(name, misfiledSuffix) || i > 0 && strings.Contains(name, ".seg") {
-				return path.Join(dirs[i], name) + " may have what was deleted: remove it"
+				return nil, path.Join(dirs[i], name) + " may have what was deleted: remove it"
 			}
 		}
 	}
 	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
-		return "the files that repairs have kept can't be listed: " + err.Error()
+		return nil, "the files that repairs have kept can't be listed: " + err.Error()
 	}
-	return ""
+	return dirs, ""
 }
 
 // notLooked stands for what Leftovers says until it was asked.

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"path"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/uuid"
 
+	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/forget"
@@ -320,6 +322,37 @@ func TestSweep_NamesWhatRepairsHaveKept(t *testing.T) {
 	f.wantSwept(1000, 0)
 	f.wantGone(3, true)
 }
+
+func TestLeftovers_StayRemovedAfterPowerCut(t *testing.T) {
+	const top = bucket.ReplacedDir
+	for _, kept := range []string{top + "/1/" + firstFile, firstFile + ".misfiled"} {
+		for last := kept; last != "." && last != dir; last = path.Dir(last) { // rm -r last
+			fs := vfs.NewMem(vfs.MemOptions{})
+			must(t, errors.Join(fs.MkdirAll(dir), fs.MkdirAll(path.Dir(kept)), vfs.WriteFile(fs, kept, nil)))
+			for name := kept; name != "."; name = path.Dir(name) {
+				must(t, fs.SyncDir(path.Dir(name)))
+			}
+			for name := kept; name != path.Dir(last); name = path.Dir(name) {
+				must(t, fs.Remove(name))
+			}
+			if why := bucket.Leftovers(unsyncable{fs}, dir); !strings.Contains(why, "can't be synced") {
+				t.Errorf("without %s, and without a sync: %q", last, why)
+			}
+			if why := bucket.Leftovers(fs, dir); why != "" {
+				t.Errorf("without %s: %q", last, why)
+			}
+			fs.PowerCut(actor.NewRand(0), vfs.CutLosesAll)
+			if slices.Contains(fs.Names(), kept) {
+				t.Errorf("%s was removed, and a power cut brings %s back", last, kept)
+			}
+		}
+	}
+}
+
+// unsyncable can't sync directories.
+type unsyncable struct{ vfs.FS }
+
+func (unsyncable) SyncDir(string) error { return vfs.ErrIO }
 
 // The file spares a start the records, and it counts only with the log and the segments that it was made for.
 func TestDeletions_File(t *testing.T) {
