@@ -202,15 +202,16 @@ func (c *Cursor) load(pos Position) error {
 	}
 	c.frameOffset, c.frameSize, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, f.Size, f.CRC, c.itemOffsets[:0], true
 	c.firstItem, c.bodySize = 0, len(c.body.data)
-	pos.Segment.Outlines.add(pos.Segment.frameID(pos.Offset, b), f.CRC, &c.body)
+	pos.Segment.Outlines.add(pos.Segment.frameID(pos.Offset, b), f.CRC, b, &c.body)
 	return nil
 }
 
 // loadBlock reads the block that has the event at pos. It reports whether that is as the outline knows it.
 func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err error) {
 	this, next := o.blockOf(pos.Item)
-	size := int(next.start - this.start)
-	if uint32(pos.Item)+1 == next.item && c.lacksRoom(int64(size)) { // only the last event of a block can be large
+	lead := this.lead()
+	size := lead + int(next.start-this.start)
+	if uint32(pos.Item)+1 == next.item && c.lacksRoom(int64(size-lead)) { // only the last event of a block can be large
 		return false, ErrNoRoom
 	}
 	if size > Lookahead && c.BeforeLarge != nil {
@@ -220,12 +221,13 @@ func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err e
 		c.buf = make([]byte, 0, size+firstRead)
 	}
 	data := c.buf[:1+size]
-	n, err := c.reader.read(data[1:], pos.Offset+FrameHead+int64(this.start))
+	n, err := c.reader.read(data[1:], pos.Offset+FrameHead+int64(this.start)-int64(lead))
 	if err != nil || n < size || crc32.Checksum(data[1:], castagnoli) != this.crc {
 		return false, err
 	}
 	c.frameOffset, c.frameSize, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, id.size, o.crc, c.itemOffsets[:0], true
-	c.body, c.firstItem, c.bodySize = o.body(this, next, data), int(this.item), int(o.blocks[len(o.blocks)-1].start)
+	c.body = o.body(this, next, data[lead:])
+	c.firstItem, c.bodySize = int(this.item), int(o.blocks[len(o.blocks)-1].start)
 	return true, nil
 }
 

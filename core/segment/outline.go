@@ -47,11 +47,20 @@ type outline struct {
 	blocks []block
 }
 
-// block is a run of events. It ends where the next one starts; the last one is empty.
+// block is a run of events. It ends where the next one starts; the last one is empty. The checksum of the first one
+// covers the heads of the frame and the body, too, so that whoever reads all events finds any damage of the frame.
 type block struct {
 	item  uint32 // of its first event
 	start uint32 // offset in the body
 	crc   uint32
+}
+
+// lead returns how many bytes before its first event the checksum of a block covers.
+func (b block) lead() int {
+	if b.item > 0 {
+		return 0
+	}
+	return FrameHead + int(b.start)
 }
 
 // NewOutlines returns an empty cache for a store whose segments have a size. Small segments get small blocks, so that
@@ -79,12 +88,12 @@ func (c *Outlines) drop(id frameID) {
 	}
 }
 
-// add notes the outline of a frame that was verified and decoded. A full cache begins anew.
-func (c *Outlines) add(id frameID, crc uint32, b *Body) {
+// add notes the outline of a frame that was verified, and decoded into b. A full cache begins anew.
+func (c *Outlines) add(id frameID, crc uint32, frame []byte, b *Body) {
 	if !c.isLarge(id.size) || b.single {
 		return
 	}
-	o := newOutline(b, crc, int(c.block))
+	o := newOutline(frame, b, crc, int(c.block))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.bytes+o.bytes() > OutlinesBytes {
@@ -97,14 +106,16 @@ func (c *Outlines) add(id frameID, crc uint32, b *Body) {
 	}
 }
 
-func newOutline(b *Body, crc uint32, blockSize int) *outline {
+func newOutline(frame []byte, b *Body, crc uint32, blockSize int) *outline {
 	o := &outline{head: *b, flags: b.data[0], crc: crc, blocks: make([]block, 0, min(len(b.data)/blockSize, b.Count)+2)}
 	o.head.data = nil
 	first, start, end := 0, b.eventsStart, b.eventsStart
 	for next := 1; next <= b.Count; next++ {
 		length, off := uvarint(b.data, end) // DecodeBody has checked every event
 		if end = off + int(length); end-start >= blockSize || next == b.Count {
-			o.blocks = append(o.blocks, block{uint32(first), uint32(start), crc32.Checksum(b.data[start:end], castagnoli)})
+			this := block{item: uint32(first), start: uint32(start)}
+			this.crc = crc32.Checksum(frame[FrameHead+start-this.lead():FrameHead+end], castagnoli)
+			o.blocks = append(o.blocks, this)
 			first, start = next, end
 		}
 	}

@@ -66,6 +66,33 @@ func TestEventOfLargeTransactionCostsOneBlock(t *testing.T) {
 	}
 }
 
+// A node mends only what it finds, and the heads belong to no event.
+func TestFirstBlockCoversTheHeads(t *testing.T) {
+	s := newOutlined(t)
+	for _, o := range s.Outlines.byFrame {
+		for off := range int64(FrameHead + o.blocks[0].start) {
+			flip := func() {
+				var b [1]byte
+				_, err := s.file.ReadAt(b[:], off)
+				b[0] ^= 1
+				if _, writeErr := s.file.WriteAt(b[:], off); err != nil || writeErr != nil {
+					t.Fatal(err, writeErr)
+				}
+			}
+			flip()
+			if _, err := s.get(0); !errors.Is(err, event.ErrDamaged) {
+				t.Errorf("a flipped bit in byte %d gives %v", off, err)
+			}
+			flip()
+			if _, err := s.get(0); err != nil { // which makes the outline again
+				t.Fatal(err)
+			}
+		}
+		return
+	}
+	t.Fatal("the frame has no outline")
+}
+
 func TestBlocksReadLikeTheWholeFrame(t *testing.T) {
 	s := newOutlined(t)
 	whole := NewReader(s.file, "s", 1, s.seed)
@@ -134,7 +161,7 @@ func TestOutlinesAreBounded(t *testing.T) {
 	body, _ := DecodeBody(e.Index, e.Data)
 	c := NewOutlines(SizeMin) // with a block for each event
 	for off := range int64(50) {
-		c.add(s.frameID(off, frame), 0, &body)
+		c.add(s.frameID(off, frame), 0, frame, &body)
 		sum := 0
 		for _, o := range c.byFrame {
 			sum += o.bytes()

@@ -175,7 +175,7 @@ func (r *Reader) CRC(off int64) (uint32, error) {
 	crc := FrameCRC(frame)
 	if id := r.frameID(off, frame); e.Kind == Transaction && r.Outlines.isLarge(id.size) {
 		if body, err := DecodeBody(e.Index, e.Data); err == nil {
-			r.Outlines.add(id, crc, &body)
+			r.Outlines.add(id, crc, frame, &body)
 		}
 	}
 	return crc, nil
