@@ -3,6 +3,7 @@ package placement
 import (
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/google/uuid"
@@ -89,12 +90,16 @@ func (m *Map) With(c *Change, v *View) (*Map, error) {
 	}
 	switch c.Kind {
 	case DrainNode:
-		err := next.checkDrain(c.Nodes, v)
-		if joining := next.joining(v); err != nil && len(joining) > 0 {
-			err = fmt.Errorf("%w: node %s is still joining, and without it too few nodes or too little room would be "+
-				"left: try again when ECLUSTER no longer says joining", ErrNotYet, List(joining))
+		err, joining := next.checkDrain(c.Nodes, v), next.joining(v)
+		if err == nil || len(joining) == 0 {
+			return next, err
 		}
-		return next, err
+		later, view := next.withJoined(joining, v)
+		if err := later.checkDrain(c.Nodes, view); err != nil {
+			return next, fmt.Errorf("even when node %s has joined, %w", List(joining), err)
+		}
+		return next, fmt.Errorf("%w: node %s is still joining: try again when ECLUSTER no longer says joining; "+
+			"without it, %v", ErrNotYet, List(joining), err)
 	case Remove:
 		return next, m.checkRemove(c.Nodes, v)
 	}
@@ -133,6 +138,22 @@ func (m *Map) joining(v *View) (nodes []int) {
 		}
 	}
 	return nodes
+}
+
+// withJoined returns the map and the view for when nodes have joined. One that has not reported yet may have any room.
+func (m *Map) withJoined(nodes []int, v *View) (*Map, *View) {
+	later, view := m.Next(), *v
+	view.Nodes = slices.Clone(v.Nodes)
+	for _, node := range nodes {
+		for len(later.Nodes) <= node {
+			later.Nodes = append(later.Nodes, Node{})
+		}
+		later.Nodes[node] = Node{State: Active}
+		if !view.Nodes[node].Up {
+			view.Nodes[node] = NodeView{Up: true, Free: math.MaxInt64}
+		}
+	}
+	return later, &view
 }
 
 // checkDrain returns why the copies of nodes that have begun to drain can't go elsewhere.

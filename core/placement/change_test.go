@@ -38,6 +38,33 @@ func TestChange_Refused(t *testing.T) {
 	wantRefused(t, c, Change{Kind: DrainNode, Nodes: []int{1}}, "take 60 MiB")
 }
 
+func TestChange_DrainWaitsOnlyIfJoiningHelps(t *testing.T) {
+	f := func(c *cluster, waits bool, reason string, nodes ...int) {
+		t.Helper()
+		if err := wantRefused(t, c, Change{Kind: DrainNode, Nodes: nodes}, reason); errors.Is(err, ErrNotYet) != waits {
+			t.Errorf("%v: want a wait: %v", err, waits)
+		}
+	}
+	c := spread(t, 3)
+	c.join(1)
+	f(c, true, "without it, 3 copies need 3 nodes, and 2 would be left", 1)
+	f(c, false, "even when node 3 has joined, 3 copies need 3 nodes, and 2 would be left", 1, 2)
+
+	c = spread(t, 4)
+	c.join(1)
+	for b := range c.v.Buckets {
+		c.v.Buckets[b].Bytes = 10 << 20
+	}
+	for i := range 4 {
+		c.v.Nodes[i].Used, c.v.Nodes[i].Free = 60<<20, 30<<20
+	}
+	f(c, true, "take 60 MiB", 1)
+	c.v.Nodes[4].Free = 1 << 20
+	f(c, false, "would fill the disks", 1)
+	c.v.Nodes[4] = NodeView{} // it has not said how much room it has
+	f(c, true, "take 60 MiB", 1)
+}
+
 // TestChange_DrainWaitsForJoining: nodes serve clients before the map counts them.
 func TestChange_DrainWaitsForJoining(t *testing.T) {
 	drain := Change{Kind: DrainNode, Nodes: []int{1}}
