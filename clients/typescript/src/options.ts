@@ -18,15 +18,19 @@ const warned = new Set<string>();
 const warningsMax = 100; // names may come from data
 
 /**
- * Throws a TypeError if a known option is given under another name. Other unknown names get a warning, once: an object may
- * serve further purposes. `at` is where errors say that the object is.
+ * Throws a TypeError if a known option is given under another name, unless the value is false, null or undefined,
+ * which asks for nothing. Other unknown names get a warning, once: an object may serve further purposes. `at` is where
+ * errors say that the object is.
  */
 export function checkOptions(call: string, options: unknown, known: readonly string[], at = ''): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) throw new TypeError(`${call} takes { ${known.join(', ')} }, got ${kindOf(options)}`);
   for (const key of Object.keys(options).filter((key) => !known.includes(key))) {
     const plain = key.replaceAll('_', '').toLowerCase();
     const meant = known.find((name) => name.toLowerCase() === plain || mistakes[name]?.test(key));
-    if (meant && !(meant in options)) throw new TypeError(`${at}${key} is not known: it is called ${meant}`);
+    const value = (options as Record<string, unknown>)[key] ?? false;
+    if (meant && !(meant in options) && value !== false) {
+      throw new TypeError(`${at}${key} is not known: it is called ${meant}`);
+    }
     const warning = `${call} ignores ${key}: it takes { ${known.join(', ')} }`;
     if (warned.has(warning) || warned.size === warningsMax) continue;
     warned.add(warning);

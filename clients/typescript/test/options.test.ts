@@ -48,3 +48,15 @@ test('other names get one warning, and the call goes on', async (t) => {
     ['SierraDB ignores url', 'updateGroup ignores prefix', 'append ignores version'],
   );
 });
+
+test('a wrong name that asks for nothing gets only a warning', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const db = new SierraDB(url, { ssl: false, username: undefined, tls_ca: null } as never);
+  db.close();
+  await assert.rejects(db.read('a', undefined, { reverse: false } as never).next(), { code: 'CLOSED' });
+  await assert.rejects(db.createGroup('mail', { start: 0 } as never), /it is called from$/);
+  assert.deepEqual(
+    warn.mock.calls.map((call) => String(call.arguments[0]).split(':')[0]),
+    ['SierraDB ignores ssl', 'SierraDB ignores username', 'SierraDB ignores tls_ca', 'read ignores reverse'],
+  );
+});
