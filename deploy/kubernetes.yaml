@@ -80,6 +80,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.labels['apps.kubernetes.io/pod-index']
+            # Not SIERRADB_: an older image refuses such a variable if it does not know it.
+            - {name: SIERRA_NODE_JOIN_BEYOND_COUNT, value: "true"}
             # These come from ConfigMaps, so that the template suits every cluster at all times.
             - name: SIERRADB_BUCKET_COUNT
               valueFrom:

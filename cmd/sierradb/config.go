@@ -31,7 +31,10 @@ type Config struct {
 		Cert, Key string
 		Optional  bool
 	}
-	Node    struct{ Count, Index, Replace int }
+	Node struct {
+		Count, Index, Replace int
+		JoinBeyondCount       bool
+	}
 	Cluster struct{ Name, Join, SecretFile, TLSCert, TLSKey, TLSCA string }
 
 	Bucket struct {
@@ -181,7 +184,7 @@ func (c *Config) validate() []problem {
 	if c.Node.Index > 0 && c.joins() {
 		refuse("node.index", "node.index is %d without node.count: leave it out, and the cluster gives this node an "+
 			"index; or set node.count (--node-count) as the others do", c.Node.Index)
-	} else if c.Node.Index >= c.Node.Count && len(joinAddresses(c.Cluster.Join)) == 0 {
+	} else if c.Node.Index >= c.Node.Count && (!c.Node.JoinBeyondCount || len(joinAddresses(c.Cluster.Join)) == 0) {
 		refuse("node.index", "node.index must be below node.count (%d), got %d", c.Node.Count, c.Node.Index)
 	}
 	if c.Node.Replace >= 0 && c.Node.Count == 1 {

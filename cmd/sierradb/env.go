@@ -16,6 +16,10 @@ var kubernetesVariable = regexp.MustCompile(`^SIERRADB_(.+_)?(SERVICE_HOST=|SERV
 // clientVariables are those of clients/eventsourcing. A program and its server often share one file of variables.
 var clientVariables = []string{"SIERRADB_URL", "SIERRADB_APPLICATION"}
 
+// joinVariable sets node.join_beyond_count. It lacks envPrefix because the pods of deploy/kubernetes.yaml may run a
+// release that refuses unknown variables with that prefix.
+const joinVariable = "SIERRA_NODE_JOIN_BEYOND_COUNT"
+
 // readEnv returns the settings in the environment, sorted by name. An unknown variable with the
 // prefix is a problem: otherwise a misspelled setting would be silently ignored.
 func readEnv(environ []string) ([]entry, []problem) {
@@ -29,11 +33,12 @@ func readEnv(environ []string) ([]entry, []problem) {
 	for i := range deprecatedKeys {
 		byName[deprecatedKeys[i].env()] = &deprecatedKeys[i]
 	}
+	byName[joinVariable] = byName[envPrefix+"NODE_JOIN_BEYOND_COUNT"]
 	var entries []entry
 	var problems []problem
 	for _, v := range environ {
 		name, value, _ := strings.Cut(v, "=")
-		if !strings.HasPrefix(name, envPrefix) || kubernetesVariable.MatchString(v) ||
+		if !strings.HasPrefix(name, envPrefix) && name != joinVariable || kubernetesVariable.MatchString(v) ||
 			slices.Contains(clientVariables, name) {
 			continue
 		}

@@ -93,9 +93,13 @@ var keys = []key{
 		field: func(c *Config) any { return &c.Node.Count }},
 	{name: "node.index", kind: number, def: "0", min: 0, max: 1<<16 - 1, flag: "node-index", short: "i", metavar: "N",
 		brief: "which of those nodes this is",
-		about: "Which of the node.count nodes this is, from 0. With cluster.join it may be higher, as for further " +
-			"pods of a StatefulSet: the node then joins as one without node.count, and the cluster gives it an index.",
+		about: "Which of the node.count nodes this is, from 0.",
 		field: func(c *Config) any { return &c.Node.Index }},
+	{name: "node.join_beyond_count", kind: boolean, def: "false",
+		about: "With cluster.join, accept a node.index that is not below node.count, as further pods of a StatefulSet " +
+			"have: the node joins as a new member, and the cluster gives it an index. The variable " + joinVariable +
+			" sets it, too; releases without this setting ignore that one.",
+		field: func(c *Config) any { return &c.Node.JoinBeyondCount }},
 	{name: "node.replace", kind: number, def: "-1", min: -1, max: placement.NodesMax - 1,
 		about: "Index of a node whose data is lost, or -1. If that node has no database, it starts as with replace-node. " +
 			"Other nodes ignore it, so all may have the same settings. Remove it when the node is back.",

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -45,11 +46,15 @@ func TestKubernetes_Apply(t *testing.T) {
 	}
 }
 
-// TestKubernetes_Pods gives the arguments of the manifest to a founder and to a further pod.
+// TestKubernetes_Pods gives the arguments and variables of the manifest to a founder and to a further pod.
 func TestKubernetes_Pods(t *testing.T) {
 	args := regexp.MustCompile(`--\S+`).FindAllString(statefulSet(t), -1)
+	var env []string
+	for _, m := range regexp.MustCompile(`{name: (\w+), value: "(.*)"}`).FindAllStringSubmatch(statefulSet(t), -1) {
+		env = append(env, m[1]+"="+m[2])
+	}
 	at(t)
-	founder := mustLoad(t, []string{"SIERRADB_NODE_INDEX=2", "SIERRADB_NODE_REPLACE=2"}, args...)
+	founder := mustLoad(t, append(env, "SIERRADB_NODE_INDEX=2", "SIERRADB_NODE_REPLACE=2"), args...)
 	if o := founder.nodeOptions(); founder.joins() || o.Node != 2 || o.Nodes != 3 || !o.Replaces {
 		t.Errorf("pod 2 has %+v", founder.Node)
 	}
@@ -61,9 +66,19 @@ func TestKubernetes_Pods(t *testing.T) {
 			t.Errorf("%s is not an address for IPv4 and IPv6", address)
 		}
 	}
-	further := mustLoad(t, []string{"SIERRADB_NODE_INDEX=3", "SIERRADB_NODE_REPLACE=0"}, args...)
+	further := mustLoad(t, append(env, "SIERRADB_NODE_INDEX=3", "SIERRADB_NODE_REPLACE=0"), args...)
 	if o := further.nodeOptions(); !further.joins() || o.Node != 0 || o.Replaces || len(further.Warnings) > 0 {
 		t.Errorf("pod 3 has %+v, warnings %q", further.Node, further.Warnings)
+	}
+}
+
+// TestKubernetes_Releases wants a template that suits the images of releases, which refuse unknown settings.
+func TestKubernetes_Releases(t *testing.T) {
+	known := []string{"SIERRADB_NODE_INDEX", "SIERRADB_BUCKET_COUNT", "SIERRADB_NODE_REPLACE"}
+	for _, name := range regexp.MustCompile(envPrefix+`\w+|--set`).FindAllString(statefulSet(t), -1) {
+		if !slices.Contains(known, name) {
+			t.Errorf("the manifest has %s, which a release may refuse", name)
+		}
 	}
 }
 

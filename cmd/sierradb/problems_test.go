@@ -63,7 +63,9 @@ func TestProblem(t *testing.T) {
 	f("limits.memory = 1", "sierradb.toml:1:17: limits.memory must be 0 or at least 256MiB, got 1B")
 	f("", "--node-count: node.count must be an integer of 1 to 1024; got \"1025\"", "--node-count", "1025")
 	f("", "--node-index: node.index must be below node.count (1), got 1", "-i", "1")
-	f("", "--node-index: node.index must be below node.count (3), got 3", "-i", "3", "-n", "3")
+	f("", "--node-index: node.index must be below node.count (3), got 3", "-i", "3", "-n", "3", "--join", "db1")
+	f("node.join_beyond_count = true", "--node-index: node.index must be below node.count (3), got 3",
+		"-i", "3", "-n", "3")
 	f("[cluster]\njoin = 'db1:7100'", "--node-index: node.index is 3 without node.count: leave it out, and the cluster "+
 		"gives this node an index; or set node.count (--node-count) as the others do", "-i", "3")
 	f("replication.factor = 2", "sierradb.toml:1:22: replication.factor must be 1, 3 or 5, got 2", "-n", "3")
