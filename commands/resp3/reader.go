@@ -3,6 +3,7 @@ package resp3
 import (
 	"bytes"
 	"math"
+	"slices"
 )
 
 // Limits are the largest sizes that a command may have. A field that is not positive has its
@@ -190,6 +191,8 @@ func (r *Reader) more() bool {
 		}
 		r.b = append(make([]byte, 0, len(r.b)+room), r.b...)
 		r.gathered = true
+	} else if r.allowed < math.MaxInt && r.phase == inBody && len(r.b)+need > cap(r.b) {
+		r.b = slices.Grow(r.b, r.pos+int(r.num.value)+len("\r\n")+lookAhead-len(r.b)) // so it is for later bodies
 	}
 	// What follows the end of the line may belong to the next command.
 	if r.phase != inBody {

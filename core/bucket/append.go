@@ -41,6 +41,13 @@ func (b *Bucket) Append(entries []segment.Entry) error {
 	return nil
 }
 
+// UseBuffer takes memory for the frames of the next Append. The caller must not use it any more.
+func (b *Bucket) UseBuffer(buf []byte) {
+	if cap(buf) > cap(b.buf) {
+		b.buf = buf
+	}
+}
+
 func (b *Bucket) append(entries []segment.Entry) error {
 	commit, err := b.validate(entries)
 	if err != nil {

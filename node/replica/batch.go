@@ -27,6 +27,9 @@ type batch struct {
 // batchKeep is the most memory of a large batch that is kept for the next.
 const batchKeep = 4 << 20
 
+// frameRoom is what a batch has to spare, so that the log can put its frames into the same memory.
+const frameRoom = 4 << 10
+
 func (b *batch) reset() { b.waiters, b.data, b.ends = b.waiters[:0], b.data[:0], b.ends[:0] }
 
 // add makes an entry of what data is longer than b.data.
@@ -119,6 +122,10 @@ func (r *Replica) proposeBatch(env *actor.Env) {
 			r.dropBatch(env, nil)
 			return
 		}
+	}
+	if len(b.data) > batchKeep { // Raft has its copy, and a further one would be made before this one is collected
+		r.log.UseBuffer(b.data)
+		b.data, b.entries = nil, nil
 	}
 	r.lastIndex += uint64(len(b.ends))
 	env.Hooks.Sometimes("replica: batch proposed")

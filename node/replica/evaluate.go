@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -66,6 +67,7 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 	a.First = r.uncommitted.assignSequences(t.Partition, len(t.Events), r.log.NextSequence(t.Partition))
 	ends, data := len(b.ends), len(b.data)
 	stamp := r.stamp(env, t)
+	b.data = slices.Grow(b.data, segment.BodyMax(t)+frameRoom) // at once: growing in steps leaves copies behind
 	b.add(stamp.AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
 	// What waits to be written needs its space, too.
 	if err := r.log.Reserve(r.disk.waitingEntries+len(b.ends), r.disk.waitingBytes+int64(len(b.data))); err != nil {

@@ -58,6 +58,7 @@ var fakeSegment = segment.NewReader(nil, "", 1, 0)
 func (l *fakeLog) Bytes() int64                     { return 0 }
 func (l *fakeLog) IndexBytes() int64                { return 0 }
 func (l *fakeLog) DeletionBytes() int64             { return 0 }
+func (l *fakeLog) UseBuffer(buf []byte)             { clear(buf) }
 func (l *fakeLog) NextIndexJob(bool) *index.Job     { return nil }
 func (l *fakeLog) IndexJobDone(_ *index.Job) error  { return nil }
 func (l *fakeLog) Scrub() func(int64) (bool, error) { return nil }

@@ -52,6 +52,8 @@ type Log interface {
 	// segment when the entry does not fit. After a shortage the log is as it
 	// was before, but what was to be replaced may be gone; any other error poisons the log.
 	Append(entries []segment.Entry) error
+	// UseBuffer gives the log memory for the frames of the next Append. The caller must not use it any more.
+	UseBuffer(buf []byte)
 	// NoteSynced notes that all entries are durable, before they are confirmed to others. After a shortage it may be
 	// called again; any other error poisons the log.
 	NoteSynced() error
