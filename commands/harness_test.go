@@ -25,6 +25,8 @@ type harness struct {
 	timers   []actor.Timer // with After counted from 0, but for that of idleAt
 	idleAt   actor.Instant // when the session looks whether it is idle
 	loans    []*event.Loan // that the session asks for
+
+	withdrawals int // of loans
 }
 
 func newHarness(t testing.TB, set *Set, store *fakeStore, o Options) *harness {
@@ -64,6 +66,9 @@ func (h *harness) step(ev actor.Event) {
 	for _, tell := range out.Tells {
 		if loan, ok := tell.Ev.Body.(*event.Loan); ok {
 			h.loans = append(h.loans, loan)
+		}
+		if tell.Ev.Kind == event.LoanWithdrawal {
+			h.withdrawals++
 		}
 	}
 	h.env.Out.Reset()

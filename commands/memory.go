@@ -62,12 +62,13 @@ const (
 	forCommand                     // a command that is being received
 	forReply                       // the reply to a command
 	forPush                        // an event of a subscription
+	forPushes                      // the same, while another subscription of the connection lacks memory, too
 	forPipeline                    // more in flight
 )
 
 // leaves is [event.Loan.Leaves] for each purpose. One append makes every subscriber borrow, and those that read
 // nothing keep their loans for a second each. So pushes never get all of the budget, and neither do replies: a writer
-// finds memory at once however many clients don't read, and a reader however many subscribers don't.
+// comes first however many clients don't read, and a reader however many subscribers don't.
 var leaves = [...]int64{forCommand: 0, forReply: 1, forPush: 2, forPipeline: 2}
 
 const (
@@ -122,6 +123,7 @@ func (s *Session) borrow(why loanPurpose, least, most int) bool {
 	}
 	s.loanFor = why
 	s.loan = event.Loan{Least: int64(least), Most: int64(max(least, most)), Leaves: leaves[why]}
+	s.loan.Command = why == forCommand
 	s.env.Tell(event.MemoryBudget, actor.Event{Kind: event.LoanRequest, Body: &s.loan})
 	return true
 }
@@ -152,7 +154,7 @@ func (s *Session) lentMemory() {
 			c.reserved, c.missing, c.short = c.reserved+n, 0, got < int(s.loan.Most)
 			s.reserved += n
 		}
-	case forPush:
+	case forPush, forPushes:
 		s.setRoom()
 		s.pushGranted()
 	case forPipeline:

@@ -107,18 +107,33 @@ func (s *Session) hasMemory(c *Call) bool {
 // pushFits reports whether there is memory for a push of n bytes. If not, the subscription is blocked
 // until there is.
 func (s *Session) pushFits(u *subscription, n int) bool {
-	granted := s.pushFor == u && n <= s.pushSize && s.loanFor != forPush
-	if s.bytes+s.heldBytes+s.unsent+n <= s.room || granted {
-		s.pushFor = nil
+	granted := s.isGranted(u)
+	if s.bytes+s.heldBytes+s.unsent+n <= s.room || granted && n <= s.pushSize {
+		if granted {
+			s.pushFor = nil
+		}
 		return true
 	}
 	s.env.Hooks.Sometimes("commands/push-waits-for-memory")
 	s.subs.addBlocked(u)
-	if s.unsent == 0 && !s.recalled && s.borrow(forPush, max(1, n-s.spareMemory()), s.o.OutputMax) {
+	switch {
+	case s.unsent > 0 || s.recalled:
+	case s.loanFor == forPush:
+		s.loanFor = forPushes // or this event would be offered, and perhaps read, at each step
+	case s.borrow(forPush, max(1, n-s.spareMemory()), s.o.OutputMax):
 		s.pushFor, s.pushSize = u, n
 	}
 	return false
 }
+
+// pushWaits reports whether a loan for a push is asked for and not answered.
+func (s *Session) pushWaits() bool { return s.loanFor == forPush || s.loanFor == forPushes }
+
+// waitsForLoan reports whether that loan is for a subscription.
+func (s *Session) waitsForLoan(u *subscription) bool { return s.pushFor == u && s.pushWaits() }
+
+// isGranted reports whether a subscription has got a loan that it has not used yet.
+func (s *Session) isGranted(u *subscription) bool { return s.pushFor == u && !s.pushWaits() }
 
 // pushGranted lets the subscription go on that a loan was for.
 func (s *Session) pushGranted() {
@@ -126,7 +141,9 @@ func (s *Session) pushGranted() {
 		s.turnBytes = 0
 		s.store.Resume(s.env, &u.request)
 	}
-	s.pushFor = nil
+	if !s.pushWaits() { // or it has asked for the next event
+		s.pushFor = nil
+	}
 }
 
 // wantPushRoom borrows for more unsent pushes, if there is memory.

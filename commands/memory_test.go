@@ -118,3 +118,74 @@ func TestSession_RecalledWithFreshOutput(t *testing.T) {
 		t.Error("the connection ends for a reply that was never sent")
 	}
 }
+
+// waitingPush returns a session whose subscription has asked for the memory of the first of some large events.
+func waitingPush(t *testing.T, sizes ...int) (h *harness, id string) {
+	h = newHarness(t, Builtin(), newFakeStore(), Options{Budget: true, FreeBytes: 1500})
+	h.do("HELLO", "3")
+	id, _ = h.subscribed("ESUB", "large")
+	h.subscribed("ESUB", "other")
+	for _, n := range sizes {
+		h.elsewhere("EAPPEND", "large", "Made", "PAYLOAD", strings.Repeat("x", n))
+	}
+	if len(h.loans) != 1 {
+		t.Fatalf("%d loans are asked for, expected 1", len(h.loans))
+	}
+	return h, id
+}
+
+// lend answers the last request for a loan.
+func (h *harness) lend(n int64, recalled bool) {
+	loan := h.loans[len(h.loans)-1]
+	loan.Granted, loan.Recalled = n, recalled
+	h.step(actor.Event{Kind: event.LoanReply, Body: loan})
+}
+
+func TestSession_SmallPushPassesWaitingOne(t *testing.T) {
+	h, _ := waitingPush(t, 5000)
+	h.elsewhere("EAPPEND", "other", "Made")
+	if got := h.frames(); len(got) != 1 || !strings.Contains(got[0], "other") {
+		t.Errorf("pushed while the large event waits: %q", got)
+	}
+	if h.lend(h.loans[0].Least, true); len(h.frames()) != 1 || len(h.loans) != 1 {
+		t.Error("the large event is not pushed with its loan")
+	}
+}
+
+// TestSession_UnsubscribingWithdrawsTheLoan: the next subscription that lacks memory can then ask for it.
+func TestSession_UnsubscribingWithdrawsTheLoan(t *testing.T) {
+	h, id := waitingPush(t, 5000)
+	h.elsewhere("EAPPEND", "other", "Made", "PAYLOAD", strings.Repeat("x", 5000))
+	if h.do("EUNSUB", id); h.withdrawals != 1 {
+		t.Fatalf("%d withdrawals, expected 1", h.withdrawals)
+	}
+	if h.lend(0, true); len(h.loans) != 2 || h.take() != "" {
+		t.Fatalf("%d loans are asked for, expected a second one before any push", len(h.loans))
+	}
+	if h.lend(h.loans[1].Least, true); len(h.frames()) != 1 {
+		t.Error("the other subscription does not go on")
+	}
+}
+
+// TestSession_GrantedPushIsRead: the loan was for the size of the event, and its frame in the log is larger.
+func TestSession_GrantedPushIsRead(t *testing.T) {
+	h, _ := waitingPush(t, 5000)
+	s := h.s
+	s.env, s.loanFor, s.lent = &h.env, forNothing, int(h.loans[0].Least)
+	s.setRoom()
+	if u := s.pushFor; !u.Expects(s.pushSize) || s.loanFor != forNothing || !s.isGranted(u) {
+		t.Error("the subscription asks again for the memory that it has got")
+	}
+}
+
+// TestSession_PushAsksAgainWhenGranted: a request that is made while a loan is used remains that subscription's.
+func TestSession_PushAsksAgainWhenGranted(t *testing.T) {
+	h, _ := waitingPush(t, 5000)
+	h.s.pushSize, h.loans[0].Least = 2000, 500 // as if a smaller event had been next
+	if h.lend(500, false); len(h.loans) != 2 || h.s.pushFor == nil {
+		t.Fatalf("%d loans are asked for; for a subscription: %v", len(h.loans), h.s.pushFor != nil)
+	}
+	if h.lend(h.loans[1].Least, true); len(h.frames()) != 1 {
+		t.Error("the event is not pushed with the second loan")
+	}
+}

@@ -1,6 +1,10 @@
 package commands
 
-import "sierradb/commands/resp3"
+import (
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
 
 // The session's part in subscriptions: it shares the output of the connection fairly among them
 // and ends them.
@@ -10,9 +14,9 @@ const pushTurn = 64 << 10
 
 // pushesMustWait reports whether no subscription may push now: because the output is half full,
 // so that replies to commands always have room, or because one subscription has used up its
-// turn while others are waiting, or because one waits for the memory of a push.
+// turn while others are waiting, or because several wait for the memory of a push.
 func (s *Session) pushesMustWait() bool {
-	return s.unsent >= s.pushRoom || s.loanFor == forPush || s.turnBytes >= pushTurn && len(s.subs.blocked) > 0
+	return s.unsent >= s.pushRoom || s.loanFor == forPushes || s.turnBytes >= pushTurn && len(s.subs.blocked) > 0
 }
 
 // pushBuffer returns the output of this step with room for a push.
@@ -81,11 +85,15 @@ func (s *Session) eventsAcked(u *subscription) {
 
 // resumeBlocked resumes subscriptions that wait for room in the output, until it is half full.
 func (s *Session) resumeBlocked() {
-	for n := len(s.subs.blocked); n > 0 && s.unsent < s.pushRoom && s.loanFor != forPush; n-- {
+	for n := len(s.subs.blocked); n > 0 && s.unsent < s.pushRoom && s.loanFor != forPushes; n-- {
 		u := s.subs.blocked[0]
 		left := copy(s.subs.blocked, s.subs.blocked[1:])
 		s.subs.blocked[left] = nil
 		s.subs.blocked = s.subs.blocked[:left]
+		if s.waitsForLoan(u) {
+			s.subs.blocked = append(s.subs.blocked, u)
+			continue
+		}
 		u.blocked = false
 		s.turnBytes = 0
 		s.store.Resume(s.env, &u.request)
@@ -94,6 +102,10 @@ func (s *Session) resumeBlocked() {
 
 // unsubscribe ends a subscription without telling the client.
 func (s *Session) unsubscribe(u *subscription) {
+	if s.waitsForLoan(u) {
+		s.pushFor = nil
+		s.env.Tell(event.MemoryBudget, actor.Event{Kind: event.LoanWithdrawal})
+	}
 	s.subs.remove(u)
 	s.store.Unsubscribe(s.env, &u.request)
 }

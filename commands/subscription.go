@@ -87,7 +87,7 @@ func (u *subscription) Room() int {
 		u.windowFull = true
 		s.env.Hooks.Sometimes("commands/window-full")
 		return 0
-	case s.pushesMustWait():
+	case s.pushesMustWait() || s.waitsForLoan(u):
 		s.wantPushRoom()
 		s.env.Hooks.Sometimes("commands/pushes-wait")
 		s.subs.addBlocked(u)
@@ -133,15 +133,11 @@ func (u *subscription) Event(_ int, ev *event.Event, cache *event.EncodingCache)
 	return true
 }
 
-// Expects is asked before a large event is read, with its size in the log. It refuses as Event would.
+// Expects is asked before a large event is read, with its size in the log. It refuses as Event would. That
+// size is only an upper bound, so a loan that is granted is left for Event to judge.
 func (u *subscription) Expects(bytes int) bool {
 	s := u.s
-	granted := s.pushFor
-	if u.Room() == 0 || s.limited && !s.pushFits(u, eventOverhead+bytes+u.positionMax) {
-		return false
-	}
-	s.pushFor = granted // for Event
-	return true
+	return u.Room() > 0 && (!s.limited || s.isGranted(u) || s.pushFits(u, eventOverhead+bytes+u.positionMax))
 }
 
 // passedSize is that of the push passed, without its position.
@@ -150,7 +146,7 @@ const passedSize = 96
 // Passed implements [event.PassingSink]. It returns false if the output has no room.
 func (u *subscription) Passed() bool {
 	s := u.s
-	if s.pushesMustWait() || s.limited && !s.pushFits(u, passedSize+u.positionMax) {
+	if s.pushesMustWait() || s.waitsForLoan(u) || s.limited && !s.pushFits(u, passedSize+u.positionMax) {
 		return false
 	}
 	s.env.Hooks.Sometimes("commands/passed")

@@ -1,9 +1,9 @@
 package node
 
 import (
+	"cmp"
 	"math"
 	"slices"
-	"sort"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -14,10 +14,12 @@ import (
 // (commands.Options.FreeBytes); more it borrows here, for a long command before that is
 // received, for a long reply before it is made, and for a long pipeline.
 //
-// A request that can wait (event.Loan.Least) waits in line, the smallest first; what it has to leave
-// free (event.Loan.Leaves) counts in its size. All others are answered at once, with what there is.
+// A request that can wait (event.Loan.Least) waits in line: the most urgent first (event.Loan.Leaves),
+// and of those the smallest. All others are answered at once, with what there is.
 // That alone would let sessions wait for each other for ever, each with a part of the budget. So one
-// session at a time may borrow beyond it: the one that has waited longest. Nobody waits for ever, because
+// session at a time may borrow beyond it: the one that has waited longest. A large command, whose copies
+// would not fit into the budget, is only received in that way, so that there is one at a time; such
+// commands get every other turn. Nobody waits for ever, because
 //
 //  1. while anybody waits, all who have borrowed are told so, at once and every recallEvery;
 //  2. a session that was told takes no new command until it has given everything back. What it
@@ -27,7 +29,7 @@ import (
 //  4. so it gives everything back in bounded time, unless it has to borrow once more to finish:
 //     for the reply to its oldest command, or for an event that it has to push. The session that
 //     borrows beyond the budget gets that at once, and so is not in line;
-//  5. then the next one may, by age. Each that waits gets its turn after those before it.
+//  5. then the next one may. At least every other turn goes by age, so each that waits gets one.
 type MemoryBudget struct {
 	total int64 // what may be lent
 	lent  int64
@@ -35,9 +37,11 @@ type MemoryBudget struct {
 
 	loans []borrowed // in no particular order, but the same in each run
 	index map[actor.ID]int
-	line  []waitingLoan // smallest first
+	line  []waitingLoan // in the order of compare
 	asked uint64        // counts requests
 	extra actor.ID      // may borrow beyond the budget; zero: nobody does
+
+	passed bool // extra got its turn ahead of older requests
 
 	short   bool // somebody got less than wanted since the last recall
 	ticking bool
@@ -55,6 +59,19 @@ type waitingLoan struct {
 	session actor.ID
 	loan    *event.Loan
 	number  uint64 // in the order of arrival
+	large   bool   // for a large command
+}
+
+// compare orders the line. Large commands stand last, since it is not free memory that they wait for.
+func (w waitingLoan) compare(v waitingLoan) int {
+	switch {
+	case w.large == v.large:
+		return cmp.Or(cmp.Compare(w.loan.Leaves, v.loan.Leaves), cmp.Compare(w.loan.Least, v.loan.Least),
+			cmp.Compare(w.number, v.number))
+	case w.large:
+		return 1
+	}
+	return -1
 }
 
 // recallEvery is how often sessions are told that others wait.
@@ -82,6 +99,8 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 		m.request(env, ev.From, ev.Body.(*event.Loan))
 	case event.LoanReturn:
 		m.giveBack(ev.From, int64(ev.Token))
+	case event.LoanWithdrawal:
+		m.withdraw(env, ev.From)
 	case event.SessionEnded:
 		m.ended(ev.From)
 		m.rest.subscriptions.release(ev.From, math.MaxInt64)
@@ -119,8 +138,10 @@ func (m *MemoryBudget) free(l *event.Loan) int64 {
 	return m.total - m.lent + m.Beyond() - m.total/8*l.Leaves
 }
 
-// size returns how much of the budget has to be free for a request.
-func (m *MemoryBudget) size(l *event.Loan) int64 { return l.Least + m.total/8*l.Leaves }
+// isLarge says whether a request is for a command that would exceed the budget together with its copies.
+func (m *MemoryBudget) isLarge(from actor.ID, l *event.Loan) bool {
+	return l.Command && (m.lentTo(from)+l.Least)*(1+QueueCopies) > m.total
+}
 
 // request answers a request, or puts it in line.
 func (m *MemoryBudget) request(env *actor.Env, from actor.ID, l *event.Loan) {
@@ -136,32 +157,28 @@ func (m *MemoryBudget) request(env *actor.Env, from actor.ID, l *event.Loan) {
 		m.lend(env, from, l, l.Least)
 	default:
 		m.asked++
-		at := sort.Search(len(m.line), func(i int) bool { return m.size(m.line[i].loan) > m.size(l) })
-		m.line = slices.Insert(m.line, at, waitingLoan{from, l, m.asked})
-		if len(m.line) == 1 && l.Least > free {
+		w := waitingLoan{from, l, m.asked, m.isLarge(from, l)}
+		at, _ := slices.BinarySearchFunc(m.line, w, waitingLoan.compare)
+		m.line = slices.Insert(m.line, at, w)
+		if len(m.line) == 1 && (l.Least > free || w.large && m.extra != (actor.ID{})) {
 			m.recall(env)
 			m.report.began(env, m)
 		}
 	}
 }
 
-// serve lends to those in line: the smallest first, as far as there is memory, and to the one
-// that has waited longest beyond that.
+// serve lends to those in line: in its order as far as there is memory, and to one of them beyond that.
 func (m *MemoryBudget) serve(env *actor.Env) {
 	for len(m.line) > 0 {
 		if env.Hooks.Buggify("node/loan-waits") {
 			return // until the next event
 		}
 		next := 0
-		if first := m.line[0].loan; first.Least > m.free(first) {
+		if first := m.line[0]; first.large || first.loan.Least > m.free(first.loan) {
 			if m.extra != (actor.ID{}) {
 				return
 			}
-			for i := range m.line {
-				if m.line[i].number < m.line[next].number {
-					next = i
-				}
-			}
+			next = m.takeTurn()
 			m.extra = m.line[next].session
 			env.Hooks.Sometimes("node: a loan beyond the budget")
 		}
@@ -169,6 +186,24 @@ func (m *MemoryBudget) serve(env *actor.Env) {
 		m.line = slices.Delete(m.line, next, next+1)
 		m.lend(env, w.session, w.loan, max(w.loan.Least, min(w.loan.Most, m.free(w.loan))))
 	}
+}
+
+// takeTurn returns the place in line of the request that goes beyond the budget next: the oldest, or the oldest
+// large command unless the last one has passed others.
+func (m *MemoryBudget) takeTurn() int {
+	oldest, large := 0, -1
+	for i, w := range m.line {
+		if w.number < m.line[oldest].number {
+			oldest = i
+		}
+		if w.large && (large < 0 || w.number < m.line[large].number) {
+			large = i
+		}
+	}
+	if m.passed = !m.passed && large >= 0 && large != oldest; m.passed {
+		return large
+	}
+	return oldest
 }
 
 // lend answers a request.
@@ -185,6 +220,15 @@ func (m *MemoryBudget) lend(env *actor.Env, to actor.ID, l *event.Loan, n int64)
 	}
 	l.Granted, l.Recalled = n, len(m.line) > 0
 	env.Tell(to, actor.Event{Kind: event.LoanReply, Body: l})
+}
+
+// withdraw answers the request of a session with nothing, if it is in line.
+func (m *MemoryBudget) withdraw(env *actor.Env, from actor.ID) {
+	if i := slices.IndexFunc(m.line, func(w waitingLoan) bool { return w.session == from }); i >= 0 {
+		l := m.line[i].loan
+		m.line = slices.Delete(m.line, i, i+1)
+		m.lend(env, from, l, 0)
+	}
 }
 
 // giveBack takes memory back.
@@ -259,11 +303,14 @@ func (m *MemoryBudget) Sum() (sum int64) {
 }
 
 // Beyond returns what the session has borrowed that may go beyond the budget.
-func (m *MemoryBudget) Beyond() int64 {
-	if i, known := m.index[m.extra]; known {
-		return m.loans[i].bytes
+func (m *MemoryBudget) Beyond() int64 { return m.lentTo(m.extra) }
+
+func (m *MemoryBudget) lentTo(session actor.ID) int64 {
+	i, known := m.index[session]
+	if !known {
+		return 0
 	}
-	return 0
+	return m.loans[i].bytes
 }
 
 // shortageReport tells the operator when clients wait for memory, and when that is over.

@@ -11,6 +11,10 @@ const (
 	SessionEnded                        // From is gone, and with it all that it had borrowed
 )
 
+// LoanWithdrawal says that a session does not need what it has asked for. If the request still waits, it is answered
+// with nothing.
+const LoanWithdrawal actor.Kind = 30
+
 // MemoryBudget is the actor that lends memory.
 var MemoryBudget = actor.ID{Role: actor.Budget}
 
@@ -20,10 +24,11 @@ type Loan struct {
 	Least int64 // the answer comes when there is so much; with 0 it comes at once
 	Most  int64 // as much as is wanted
 	// Leaves is how many eighths of the budget have to stay free, for loans that are more urgent.
-	Leaves int64
+	Leaves  int64
+	Command bool // it is for a command, of which the store may make copies
 
-	Granted  int64
 	Recalled bool // others wait: give it back soon
+	Granted  int64
 }
 
 // MemoryState is how much memory is lent, in bytes.
