@@ -11,6 +11,7 @@ import (
 type indexMemory struct {
 	limit   int64 // Options.Memory
 	fixed   int64 // of that, what is needed anyway, without indexes
+	groups  int64 // the share of consumer groups
 	lentMin int64
 	indexes []int64 // in bytes, by bucket
 
@@ -31,14 +32,15 @@ const (
 func (x *indexMemory) init(n *Node) (lent int64) {
 	o := &n.o
 	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
-	x.fixed = o.MemoryReserved + o.Memory/feedsShare + QueueCopies*int64(o.Buckets)*o.QueueBytes
+	x.fixed = o.MemoryReserved + int64(o.Buckets)*(o.bucketShare(feedsShare, feedBytesMin)+QueueCopies*o.QueueBytes)
+	x.groups = o.Memory / groupsShare
 	x.indexes = make([]int64, o.Buckets)
 	return x.lent()
 }
 
 // sum returns what is not lent.
 func (x *indexMemory) sum() int64 {
-	sum := x.fixed + x.subscriptions.sum
+	sum := x.fixed + x.groups + x.subscriptions.sum
 	for _, n := range x.indexes {
 		sum += n
 	}
@@ -47,9 +49,10 @@ func (x *indexMemory) sum() int64 {
 
 func (x *indexMemory) lent() int64 { return max(x.limit-x.sum(), x.lentMin) }
 
-// observe reports how much the process may need while so much may be lent.
+// observe reports how much the process may need while so much may be lent. The share of groups is no reason to go
+// beyond the limit: many nodes have none, and would fill it with garbage.
 func (x *indexMemory) observe(env *actor.Env, lent int64) {
-	env.Hooks.Observe(&event.MemoryNeeded{Bytes: x.sum() + lent})
+	env.Hooks.Observe(&event.MemoryNeeded{Bytes: max(x.limit, x.sum()-x.groups+lent)})
 }
 
 // ask asks the replicas.

@@ -66,3 +66,88 @@ func TestMemoryBudget_WriterPassesSubscribers(t *testing.T) {
 		t.Errorf("served: reader %v, writer %v; %d wait", reader, writer, len(m.line))
 	}
 }
+
+// lender drives a budget.
+type lender struct {
+	MemoryBudget
+	env actor.Env
+}
+
+func newLender(total int64) *lender {
+	return &lender{MemoryBudget{total: total, index: make(map[actor.ID]int)}, actor.Env{Hooks: actor.NoHooks{}}}
+}
+
+func (m *lender) tell(session uint32, kind actor.Kind, body any) {
+	m.Step(&m.env, &actor.Event{From: actor.ID{Role: actor.Session, N: session}, Kind: kind, Body: body})
+}
+
+func (m *lender) ask(session uint32, mib, leaves int64) *event.Loan {
+	l := &event.Loan{Least: mib << 20, Leaves: leaves, Command: leaves == 0}
+	m.tell(session, event.LoanRequest, l)
+	return l
+}
+
+// TestMemoryBudget_WriterPassesReaders: a command that is larger than what replies leave free gets the first memory
+// that comes back, and the oldest reply still gets its turn beyond the budget.
+func TestMemoryBudget_WriterPassesReaders(t *testing.T) {
+	m := newLender(80 << 20)
+	var readers []*event.Loan
+	for n := range uint32(300) {
+		readers = append(readers, m.ask(n, 3, 1))
+	}
+	writer, extra := m.ask(1000, 16, 0), m.extra.N
+	m.tell(0, event.SessionEnded, nil)
+	m.tell(1, event.SessionEnded, nil)
+	if writer.Granted == 0 {
+		t.Error("the writer waits, although there is memory for it")
+	}
+	m.ask(1001, 16, 0)
+	if m.tell(extra, event.SessionEnded, nil); readers[extra+1].Granted == 0 {
+		t.Error("a writer has taken the turn of the oldest reader")
+	}
+}
+
+// TestMemoryBudget_OneLargeCommand: large commands come one at a time, hold up no smaller one, and take turns with the
+// oldest request.
+func TestMemoryBudget_OneLargeCommand(t *testing.T) {
+	m := newLender(80 << 20)
+	m.ask(1, 60, 0)
+	m.ask(2, 15, 0)
+	replies := []*event.Loan{m.ask(3, 75, 1), m.ask(4, 75, 1)}
+	second, third := m.ask(2, 15, 0), m.ask(5, 30, 0)
+	if m.ask(6, 1, 0).Granted == 0 {
+		t.Error("a small command waits for large ones")
+	}
+	for i, next := range []*event.Loan{second, replies[0], third, replies[1]} {
+		if next.Granted > 0 || len(m.line) != 4-i {
+			t.Fatalf("before turn %d: %d bytes are granted, and %d wait", i, next.Granted, len(m.line))
+		}
+		if m.tell(m.extra.N, event.SessionEnded, nil); next.Granted == 0 {
+			t.Fatalf("turn %d went to session %d", i, m.extra.N)
+		}
+	}
+}
+
+func TestMemoryBudget_Withdrawal(t *testing.T) {
+	m := newLender(8 << 20)
+	m.ask(1, 9, 2)
+	m.ask(2, 9, 2)
+	m.env.Out.Reset()
+	m.tell(1, event.LoanWithdrawal, nil) // it is answered already
+	m.tell(2, event.LoanWithdrawal, nil)
+	if tells := m.env.Out.Tells; len(tells) != 1 || tells[0].To.N != 2 || len(m.line) != 0 || m.lent != 9<<20 {
+		t.Errorf("%d answers, %d wait, %d bytes are lent", len(tells), len(m.line), m.lent)
+	}
+}
+
+// TestIndexMemory_Shares: groups and feeds come off what is lent, the latter with the least that each bucket gets.
+func TestIndexMemory_Shares(t *testing.T) {
+	f := func(o Options, mib int64) {
+		t.Helper()
+		if got := new(indexMemory).init(&Node{o: o}); got != mib<<20 {
+			t.Errorf("%d buckets: %d MiB are lent, want %d", o.Buckets, got>>20, mib)
+		}
+	}
+	f(Options{Memory: 1 << 30, Buckets: 4}, 1024-128-64)
+	f(Options{Memory: 1 << 30, Buckets: 256}, 1024-128-128)
+}

@@ -57,8 +57,9 @@ type Options struct {
 	ClockJump time.Duration
 
 	// Memory is what the process may hold, in bytes; 0: there is no limit. What is left after
-	// MemoryReserved, the indexes and three times the queues of appends is lent to clients, but at
-	// least MemoryLentMin. See [MemoryBudget]. Open then sets the limit of the Go runtime, too.
+	// MemoryReserved, the indexes, subscriptions, the shares of feeds and groups and three times the queues of appends
+	// is lent to clients, but at least MemoryLentMin. See [MemoryBudget]. Open then sets the limit of the Go
+	// runtime, too.
 	Memory         int64
 	MemoryReserved int64 // for anything else, such as connections
 	MemoryLentMin  int64 // 64 MiB
