@@ -209,8 +209,7 @@ var keys = []key{
 		about: "Size of one argument, and so of a payload.",
 		field: func(c *Config) any { return &c.Limits.BulkBytes }},
 	{name: "limits.command_bytes", kind: size, def: "64MiB", min: 1 << 10, max: 1 << 30,
-		about: "Size of one command with all its arguments. Unless it is set, it is lowered to an eighth of " +
-			"limits.memory.",
+		about: "Size of one command with all its arguments.",
 		field: func(c *Config) any { return &c.Limits.CommandBytes }},
 	{name: "limits.inline_bytes", kind: size, def: "64KiB", min: 1 << 10, max: 16 << 20,
 		about: "Length of a command that is typed as a line of text.",

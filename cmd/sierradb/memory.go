@@ -17,18 +17,14 @@ const (
 	// connectionBytes is the price of a connection: what each takes, whatever its client does, beside
 	// what it borrows. docs/performance.md has the measurement.
 	connectionBytes = 64 << 10
-	// commandShare is the part of limits.memory that one command may have by default. An append that is larger than
-	// its bucket's queue is in memory four times, and only one of these is lent.
-	commandShare = 8
 )
 
 // memoryShares is how limits.memory is divided.
 type memoryShares struct {
-	total        int64 // limits.memory, or its default
-	connections  int   // the most connections that a quarter of it allows
-	queueBytes   int64 // the most bytes of appends in a bucket's queue, so that all queues take a quarter
-	commandBytes int64 // of the largest command
-	reserved     int64 // for connections and the program
+	total       int64 // limits.memory, or its default
+	connections int   // the most connections that a quarter of it allows
+	queueBytes  int64 // the most bytes of appends in a bucket's queue, so that all queues take a quarter
+	reserved    int64 // for connections and the program
 }
 
 // divideMemory divides limits.memory. machine is how much memory there is, or 0.
@@ -44,9 +40,6 @@ func (c *Config) divideMemory(machine int64) memoryShares {
 	m := memoryShares{total: total, connections: int(total / 4 / connectionBytes)}
 	m.queueBytes = max(total/4/node.QueueCopies/int64(c.Bucket.Count), 64<<10)
 	m.reserved = processBytes + int64(min(m.connections, c.Limits.Connections))*connectionBytes
-	if m.commandBytes = c.Limits.CommandBytes; !c.isSet("limits.command_bytes") {
-		m.commandBytes = min(m.commandBytes, max(total/commandShare, c.Limits.BulkBytes+c.Limits.InlineBytes))
-	}
 	return m
 }
 
@@ -54,7 +47,6 @@ func (c *Config) divideMemory(machine int64) memoryShares {
 func (m *memoryShares) apply(o *node.Options) {
 	o.Memory, o.MemoryReserved = m.total, m.reserved
 	o.QueueBytes = min(o.QueueBytes, m.queueBytes)
-	o.Session.Limits.Command = int(m.commandBytes)
 }
 
 // machineMemory returns how much memory the machine has, or its cgroup if that has less; 0 if nobody

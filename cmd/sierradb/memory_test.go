@@ -39,17 +39,12 @@ func TestMachineMemory(t *testing.T) {
 	}
 }
 
-func TestLargestCommandFitsTheMemory(t *testing.T) {
-	f := func(want int64, args ...string) {
-		t.Helper()
-		at(t)
-		c := mustLoad(t, nil, args...)
-		m, o := c.divideMemory(0), c.nodeOptions()
-		if m.apply(&o); int64(o.Session.Limits.Command) != want {
-			t.Errorf("%v: commands of %d bytes, want %d", args, o.Session.Limits.Command, want)
-		}
+// TestLargestCommandIsTheSameWithLittleMemory: programs rely on the default, whatever machine the server has.
+func TestLargestCommandIsTheSameWithLittleMemory(t *testing.T) {
+	at(t)
+	c := mustLoad(t, nil)
+	m, o := c.divideMemory(512<<20), c.nodeOptions()
+	if m.apply(&o); o.Session.Limits.Command != 64<<20 {
+		t.Errorf("commands of %d bytes, want 64 MiB", o.Session.Limits.Command)
 	}
-	f(256<<20/commandShare, "--set", "limits.memory=256MiB")
-	f(64<<20, "--set", "limits.memory=512MiB")
-	f(64<<20, "--set", "limits.memory=256MiB", "--set", "limits.command_bytes=64MiB")
 }
