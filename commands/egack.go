@@ -133,7 +133,8 @@ func (c *egack) Parse(a *Args) error {
 	c.req.Group.Name = a.groupName("group")
 	if c.op != event.FailEvents {
 		c.req.Receipts = a.receipts()
-		if c.op == event.AckEvents && slices.ContainsFunc(c.req.Receipts, func(r event.Receipt) bool { return r.Lease == 0 }) {
+		isParked := func(r event.Receipt) bool { return r.Lease == 0 }
+		if c.op == event.AckEvents && slices.ContainsFunc(c.req.Receipts, isParked) {
 			a.Fail(Errorf(InvalidArg, "a receipt of EGROUP PARKED is for EGROUP REPLAY or EGROUP DISCARD"))
 		}
 		return a.End()

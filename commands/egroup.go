@@ -17,7 +17,8 @@ var EGroup = Module{
 		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [TIMEOUT <milliseconds>] [TRIES <tries>] | " +
 			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | " +
-			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
+			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | " +
+			"DISCARD <group> (ALL | <receipt> [<receipt> ...]) | DROP <group>",
 		Summary:   "Make a group of consumers that share events, change it, look at it, or drop it.",
 		Group:     "group",
 		Flags:     Read | Write,

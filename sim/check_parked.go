@@ -42,7 +42,7 @@ func (m *Model) landReason(b *bucketLog, r *Record) *Violation {
 	return nil
 }
 
-// checkAllowed demands that an operator has asked for the format which a reason needs. A record that was never committed
+// checkAllowed demands that an operator has asked for the format which a reason needs. An uncommitted record
 // raises it, too.
 func (t *team) checkAllowed(r *Record) *Violation {
 	asks := func(req *Request) bool {
@@ -95,7 +95,7 @@ func (t *team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	}
 	open := t.open(g, func(r *Record) bool { return r.Tick > asked || isAmong(listed, r) })
 	unlisted := 0 // a trimmed event counts as parked, and is not shown
-	for r, fate := range g.fates {
+	for r, fate := range g.fates { //det:ok it only counts
 		if r.trimmed.happened() && fate.mayBeParked() && !isAmong(listed, r) {
 			unlisted++
 		}

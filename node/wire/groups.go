@@ -52,10 +52,11 @@ type GroupAnswer struct {
 	Err   error
 	Gone  bool // there is no such group
 	Alone bool // OpDeal: the consumer must get no other event with this one
-	// Upgraded says that an OpRevive or OpDiscard was carried out, which needs format 5; for OpParked, that the store has it.
+	// Upgraded says that the store is of format 5, without which no OpRevive or OpDiscard is carried out. OpParked sets
+	// it, too.
 	Upgraded bool
-	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpExtend, the timeout in
-	// milliseconds, or 0 from an older node; else the events that were concerned.
+	// Count is, for OpWatch, the events that are ready; for OpParked, those from its number on; for OpExtend, the timeout
+	// in milliseconds, or 0 from an older node; else the events that were concerned.
 	Count   uint64
 	Dealt   []event.Dealt // for OpExtend: those that the consumer still has
 	State   event.GroupState
