@@ -36,6 +36,7 @@ var exempt = []exemption{
 	{"node/page_turns.go", "shares the processors among the runner's sessions; in the simulator one actor runs at a time"},
 	{"node/buffers.go", "lends the runner's sessions memory; in the simulator the heap does"},
 	{"node/caller.go", "an embedding caller waits for its answers on a channel; the simulator has no such caller"},
+	{"node/usage.go", "counts for INFO in production; the simulator's nodes have no usage"},
 	{"node/event_logger.go", "tells a logger what production observes; the simulator has hooks of its own"},
 	{"node/event_logger_loss.go", "is a part of that, and wakes the goroutine that mends buckets"},
 	{"core/event/encoding_cache.go",
