@@ -94,7 +94,7 @@ func (t *team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 		return nil // another leader has gone back to the last progress
 	}
 	open := t.open(g, func(r *Record) bool { return r.Tick > asked || isAmong(listed, r) })
-	unlisted := 0 // a trimmed event counts as parked, and is not shown
+	unlisted := 0                  // a trimmed event counts as parked, and is not shown
 	for r, fate := range g.fates { //det:ok it only counts
 		if r.trimmed.happened() && fate.mayBeParked() && !isAmong(listed, r) {
 			unlisted++
