@@ -139,6 +139,9 @@ func (w *World) awaitDone(c *Client, p proof, now bool, m *machine) bool {
 		if !w.insist(c, req) {
 			return false
 		}
+		if m != nil && !slices.Contains(w.members, m) { // it was removed, so no reply names it
+			m = w.healthy()[0]
+		}
 		if fieldBool(&req.Reply, "done") || m != nil && slices.ContainsFunc(fieldList(&req.Reply, "nodes"),
 			func(n resp3.Value) bool { return field64(&n, "node") == uint64(m.index) && fieldBool(&n, "done") }) {
 			w.peak("time until a deletion is done, % of its bound", uint64(w.sched.Now()-began), uint64(most))
