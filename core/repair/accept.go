@@ -106,7 +106,7 @@ func (p *Plan) cutSegments(b event.BucketID, d *inspect.Damage) error {
 		if n > d.Segment || n == d.Segment && d.From == 0 {
 			p.view.discard(inspect.SegmentPath(b, n))
 		} else if n == d.Segment {
-			p.view.replace(inspect.SegmentPath(b, n), piece{off: d.From}, true)
+			p.view.truncate(inspect.SegmentPath(b, n), d.From)
 		}
 	}
 	return nil

@@ -41,8 +41,19 @@ func (v *view) replace(name string, p piece, cut bool) {
 	}
 }
 
-// discard leaves out a file.
-func (v *view) discard(name string) { v.mended(name).discarded = true }
+// discard leaves out a file, with all that was replaced in it.
+func (v *view) discard(name string) { v.files[name] = &mended{discarded: true, size: -1} }
+
+// truncate ends a file at an offset, also if parts behind that were replaced.
+func (v *view) truncate(name string, end int64) {
+	m := v.mended(name)
+	m.pieces = slices.DeleteFunc(m.pieces, func(p piece) bool { return p.off >= end })
+	for i := range m.pieces {
+		p := &m.pieces[i]
+		p.size = min(p.size, end-p.off)
+	}
+	v.replace(name, piece{off: end}, true)
+}
 
 // undo takes back all changes to the files of a directory.
 func (v *view) undo(dir string) {
