@@ -250,9 +250,9 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 		return 0, fmt.Errorf("the older backup may have entries of bucket %d that the store has given up: "+
 			"repair it from there, or back up to a new directory", id), nil
 	}
-	crc, ok, err := inspect.FrameCRC(c.to, c.Identity, id, old.Commit)
-	if err != nil || !ok {
-		return 0, nil, err // the older copy is damaged there: it is replaced
+	var crc uint32
+	if old.Commit, crc, err = c.lastOlder(id, old.Commit); err != nil || old.Commit == 0 {
+		return 0, nil, err
 	}
 	now, ok, err := inspect.FrameCRC(c.from, c.Identity, id, old.Commit)
 	switch {
@@ -269,6 +269,23 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 			"repair it from there, or back up to a new directory", old.Commit, id)
 	}
 	return old.Commit, why, err
+}
+
+// lastOlder returns the entry commit of the older copy of a bucket, with the checksum of its frame. If the copy is
+// damaged there, it returns one in front of the damage, and 0 if there is none.
+func (c *Copy) lastOlder(id event.BucketID, commit uint64) (entry uint64, crc uint32, err error) {
+	for lacked, try := commit+1, commit; try > entry; try = entry + (lacked-entry)/2 {
+		sum, ok, err := inspect.FrameCRC(c.to, c.Identity, id, try)
+		switch {
+		case err != nil:
+			return 0, 0, err
+		case ok:
+			entry, crc = try, sum
+		default:
+			lacked = try
+		}
+	}
+	return entry, crc, nil
 }
 
 // step copies the next segment of the present bucket.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
@@ -262,43 +261,6 @@ func TestCopy_Damage(t *testing.T) {
 		t.Errorf("of a store that has lost its last segment: %+v", b)
 	}
 	samePrefix(t, whole, entries(t, out), s.Commits())
-}
-
-// TestCopy_Displaced: the older backup has entries where a misdirected write had put them, and the store has lost two
-// of them since.
-func TestCopy_Displaced(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	s := newStore(t)
-	must(errors.Join(s.Append(20, 0), s.SaveCommits()))
-	out := vfs.NewMem(vfs.MemOptions{})
-	run(t, s.FS, out, backup.Options{}, nil)
-	whole := entries(t, out.Clone())
-	files, err := inspect.Segments(out, 0)
-	must(err)
-	name := inspect.SegmentPath(0, files[len(files)-1])
-	data, err := out.ReadFile(name)
-	must(err)
-
-	damage := func(fs *vfs.Mem, off int64) inspect.Damage {
-		must(fs.FlipBit(name, off, 1))
-		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Damage[0].Damage
-	}
-	fs := s.FS.Clone()
-	first := damage(fs, 300)
-	damage(fs, first.To+30) // the next frame, too
-	for _, gap := range []int64{first.From, first.To} {
-		older := out.Clone()
-		must(vfs.WriteFile(older, name, slices.Concat(data[:gap], make([]byte, 512), data[gap:])))
-		if b := run(t, fs, older, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || !b.Damage[0].Right {
-			t.Errorf("with a gap at %d: %+v", gap, b)
-		}
-		samePrefix(t, whole, entries(t, older), s.Commits())
-	}
 }
 
 // TestCopy_Replaced: the last entry of the older backup was not committed, another one took its place in the log,

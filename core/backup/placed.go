@@ -84,7 +84,11 @@ func (c *Copy) leaveOut(b *Bucket) error {
 		b.Damage = []Damage{{Damage: inspect.LostCopy(b.ID)}}
 	}
 	older, err := inspect.ReadState(c.to, c.Identity, b.ID)
-	if b.Outdated = older.Exists; err != nil {
+	if err != nil {
+		return err
+	}
+	files, err := inspect.Segments(c.to, b.ID) // an interrupted backup leaves them without a raft.state
+	if b.Outdated = older.Exists || len(files) > 0; err != nil {
 		return err
 	}
 	return vfs.WriteFile(c.to, inspect.ElsewherePath(b.ID), nil)

@@ -74,6 +74,11 @@ func TestCopy_BucketsComeAndGo(t *testing.T) {
 	if b := f("moved away", n.DropCopy(1), whole(0), "outdated 30", "none 0")[1]; !b.Outdated || b.Err != nil {
 		t.Errorf("%+v", b)
 	}
+	interrupted := out.Clone()
+	must(t, interrupted.Remove(inspect.StatePath(1)))
+	if b := run(t, n.FS, interrupted, backup.Options{}, nil).Buckets[1]; !b.Outdated {
+		t.Errorf("the segments of an interrupted backup are not reported: %+v", b)
+	}
 	f("filling again", n.Fill(1, c.Logs[1][:9], 9), whole(0), "outdated 30", "none 0")
 	if b := f("back", n.Get(1, c.Logs[1], len(c.Logs[1])), whole(0), whole(1), "none 0")[1]; b.Kept == 0 {
 		t.Errorf("all was copied again: %+v", b)
