@@ -33,6 +33,7 @@ type rig struct {
 type home struct {
 	*replica.Replica
 	event.Leadership
+	lostFrom uint64 // corruption hides the versions of client streams from this one on; 0: none
 }
 
 func (h *home) Step(env *actor.Env, ev *actor.Event) {
@@ -41,6 +42,14 @@ func (h *home) Step(env *actor.Env, ev *actor.Event) {
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
 	} else {
 		h.Replica.Step(env, ev)
+	}
+}
+
+// hide makes the answer to a scan that of a log with a hole.
+func (h *home) hide(l *replica.Lookup) {
+	if h.lostFrom > 0 && l.Kind == event.ScanStream && l.Partition == 0 {
+		l.Last, l.EndLost = h.lostFrom-1, event.ErrDamaged
+		l.Positions = l.Positions[:h.lostFrom-min(l.From, h.lostFrom)]
 	}
 }
 
@@ -114,6 +123,9 @@ func (r *rig) run(mail ...actor.Tell) {
 
 func (r *rig) carryOut(id actor.ID, out *actor.Effects) {
 	for _, t := range out.Tells {
+		if l, ok := t.Ev.Body.(*replica.Lookup); ok && t.Ev.Kind == replica.LookupReply {
+			r.home.hide(l)
+		}
 		t.Ev.From = id
 		r.mail = append(r.mail, t)
 	}

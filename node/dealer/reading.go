@@ -136,6 +136,10 @@ func (t *table) subscribe(env *actor.Env) {
 			t.unsubscribe(env)
 		case errors.Is(l.Err, event.ErrWrongPosition) && atStart && !t.byTime:
 			t.byTime = true // bucket 0 was restored to a later state than this one
+		case errors.Is(l.Err, event.ErrWrongPosition): // the progress is in the same log, so no restore explains that
+			t.subscriber = nil
+			t.pause(env, fmt.Errorf("bucket %d: %w: the log lacks the place up to which group %q has read it; sierradb "+
+				"repair may bring it back", t.o.Bucket, event.ErrDamaged, t.def.Name))
 		case l.Err != nil:
 			t.subscriber = nil
 			t.pause(env, l.Err)
@@ -227,7 +231,10 @@ func (t *table) refill(env *actor.Env) {
 		return !refused
 	}, func(env *actor.Env, l *replica.Lookup) {
 		t.refilling = false
-		if t.pause(env, l.Err); l.Err == nil && !refused && (len(l.Positions) == 0 || next > l.Last) {
+		if t.pause(env, l.Err); l.Err != nil || l.EndLost != nil { // corruption may hide later events of the stream
+			return
+		}
+		if !refused && (len(l.Positions) == 0 || next > l.Last) {
 			t.g.Refilled(want.Stream, event.Version(l.Last+1))
 		}
 	})

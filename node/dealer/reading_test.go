@@ -79,3 +79,33 @@ func TestRead_GroupsShareTheMemory(t *testing.T) {
 		}
 	}
 }
+
+// TestRead_EndOfAStreamIsLost: a delayed stream has left events in the log, and corruption hides the last of them from
+// the next leader. The group must wait for the repair.
+func TestRead_EndOfAStreamIsLost(t *testing.T) {
+	r := newRig(t)
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Time = 2 * saveEvery
+	r.ask(fail)
+	r.appendTo("s")
+	r.appendTo("s")
+	r.appendTo("other")
+	r.ask(about(wire.OpAck, r.deal(5)[0]))
+	r.pass(3 * saveEvery)
+	r.home.lostFrom = 4
+	r.startDealer(ID(0))
+	r.pass(3 * saveEvery)
+	var got []event.Sequence
+	for range 8 {
+		for _, dealt := range r.ask(dealing(10)).Answer.Dealt {
+			got = append(got, dealt.Sequence)
+			r.ask(about(wire.OpAck, dealt))
+		}
+		if r.pass(saveEvery); len(got) == 4 {
+			r.home.lostFrom = 0
+		}
+	}
+	if fmt.Sprint(got) != "[0 1 2 3 4]" {
+		t.Errorf("the group has handed out the sequences %v of the stream", got)
+	}
+}
