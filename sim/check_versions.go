@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
+	stored "sierradb/node/group"
 	"sierradb/node/wire"
 )
 
@@ -35,13 +36,18 @@ func (w *World) gateMayBeClosed(req *Request) bool {
 }
 
 // checkGate checks that no leader has begun the own partition of a bucket while another node has an old program. The
-// old programs of the simulator differ in their messages only, so the leader may have one.
+// old programs of the simulator differ in their messages only, so the leader may have one. So may the one that has
+// stored the groups, for whose progress that was the gate.
 func (w *World) checkGate(bucket int) *Violation {
 	b := w.model.buckets[bucket]
-	for _, m := range w.machines {
-		if m.isOld() && len(b.own) > 0 && !slices.ContainsFunc(b.leaders, func(l leader) bool {
+	began := func(m *machine, b *bucketLog) bool {
+		return len(b.own) > 0 && slices.ContainsFunc(b.leaders, func(l leader) bool {
 			return l.node == m.index && l.term == b.entries[b.own[0].Index-1].term
-		}) {
+		})
+	}
+	for _, m := range w.machines {
+		if m.isOld() && len(b.own) > 0 && !began(m, b) &&
+			!(stored.IsProgressStream(b.own[0].Stream) && began(m, w.model.buckets[0])) {
 			return violated("versions", "bucket %d has an own event, and node %d could not read that", bucket, m.index)
 		}
 	}

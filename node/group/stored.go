@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -15,8 +16,15 @@ import (
 // CatalogStream is the stream of bucket 0 whose last event has all groups.
 const CatalogStream = "latest/groups"
 
+const progressPrefix = "latest/group/"
+
+// IsProgressStream says whether a stream of an own partition is the ProgressStream of some group.
+func IsProgressStream(id string) bool { return strings.HasPrefix(id, progressPrefix) }
+
 // ProgressStream is the stream of each bucket whose last event is the Progress of a group.
-func ProgressStream(g *event.Group) string { return fmt.Sprintf("latest/group/%s/%08x", g.Name, g.ID) }
+func ProgressStream(g *event.Group) string {
+	return fmt.Sprintf("%s%s/%08x", progressPrefix, g.Name, g.ID)
+}
 
 // ParkedStream is the stream of each bucket that has a record for each event that a group has parked.
 func ParkedStream(g *event.Group) string { return fmt.Sprintf("parked/%s/%08x", g.Name, g.ID) }

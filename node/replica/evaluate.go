@@ -21,7 +21,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
-	if err := r.gate(env, t.Partition); err != nil {
+	if err := r.gate(env, t); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}

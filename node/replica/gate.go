@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	groups "sierradb/node/group"
 	"sierradb/node/wire"
 )
 
@@ -20,12 +21,17 @@ func (r *Replica) isStamped() bool {
 		(r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0 || !r.log.IsWhole() && r.log.Stored() > 0)
 }
 
-// gate refuses that first event while some node could not read it.
-func (r *Replica) gate(env *actor.Env, p event.PartitionID) error {
-	if !event.IsOwn(p, r.o.Partitions) || r.isStamped() {
+// gate refuses that first event while some node could not read it. The progress of a group does not wait for a node
+// that is away: all nodes read format 3 when the group was created.
+func (r *Replica) gate(env *actor.Env, t *event.Transaction) error {
+	if !event.IsOwn(t.Partition, r.o.Partitions) || r.isStamped() {
 		return nil
 	}
 	for node := range r.o.Others() {
+		isAway := int(node) >= len(env.Peers) || env.Peers[node] <= 1 // see actor.Versions
+		if isAway && groups.IsProgressStream(t.Events[0].Stream) {
+			continue
+		}
 		if err := r.tooOld(env, node); err != nil {
 			return err
 		}
