@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/google/uuid"
@@ -14,6 +15,8 @@ import (
 
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
+	blocker *event.DamageError // where the corrupt entries are; no other file can be examined until they are repaired
+
 	packed  bool // so is the segment with the corrupt entries
 	stored  int64
 	state   segment.State
@@ -65,8 +68,13 @@ func (l *fakeLog) Scrub() func(int64) (bool, error) { return nil }
 func (l *fakeLog) Finish() error                    { return nil }
 func (l *fakeLog) Distrust(error)                   {}
 func (l *fakeLog) IndexDamaged() bool               { return l.badIndex }
-func (l *fakeLog) FindWound(error) (uint64, error)  { return l.firstCorrupt, nil }
-func (l *fakeLog) IsWoundPacked() bool              { return l.packed }
+func (l *fakeLog) FindWound(found error) (uint64, error) {
+	if d := new(event.DamageError); l.blocker != nil && l.corrupt > 0 && errors.As(found, &d) && d.File != l.blocker.File {
+		return 0, l.blocker
+	}
+	return l.firstCorrupt, nil
+}
+func (l *fakeLog) IsWoundPacked() bool { return l.packed }
 func (l *fakeLog) Mend(entries []segment.Entry) (int, int64, error) {
 	l.mends++
 	n := min(len(entries), max(l.corrupt, 1))

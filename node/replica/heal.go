@@ -42,12 +42,18 @@ type repairLog interface {
 
 // healing is what a replica knows of its damage.
 type healing struct {
-	found  []*event.DamageError // places; the first one is being looked after
-	entry  uint64               // from which on another node is asked, 0: none
-	asked  uint32               // that node
-	mended uint64               // entries at the first place
-	last   uint64               // the last one of them
-	end    int64                // of its frame in the file
+	found  []damagedPlace // the first one is being looked after
+	entry  uint64         // from which on another node is asked, 0: none
+	asked  uint32         // that node
+	mended uint64         // entries at the first place
+	last   uint64         // the last one of them
+	end    int64          // of its frame in the file
+}
+
+// damagedPlace is a place in a file that somebody has failed to read.
+type damagedPlace struct {
+	*event.DamageError
+	postponed bool // its repair has waited for that of another file
 }
 
 const (
@@ -61,12 +67,12 @@ const (
 func (r *Replica) damageFound(env *actor.Env, found error) {
 	r.log.Distrust(found)
 	var d *event.DamageError
-	if !errors.As(found, &d) || r.group.single() || r.halted != "" || len(r.healing.found) == repairRangesMax ||
+	if !errors.As(found, &d) || r.group.single() || r.halted != "" || len(r.healing.found) >= repairRangesMax ||
 		slices.ContainsFunc(r.healing.found,
-			func(f *event.DamageError) bool { return f.File == d.File && f.Offset == d.Offset }) {
+			func(f damagedPlace) bool { return f.File == d.File && f.Offset == d.Offset }) {
 		return
 	}
-	r.healing.found = append(r.healing.found, d)
+	r.healing.found = append(r.healing.found, damagedPlace{DamageError: d})
 	r.heal(env)
 }
 
@@ -74,11 +80,18 @@ func (r *Replica) damageFound(env *actor.Env, found error) {
 func (r *Replica) heal(env *actor.Env) {
 	h := &r.healing
 	for len(h.found) > 0 && h.entry == 0 {
-		d := *h.found[0]
+		d := *h.found[0].DamageError
 		d.Offset = max(d.Offset, h.end) // behind mended entries there may be more
 		entry, err := r.log.FindWound(&d)
 		if err != nil {
 			env.Hooks.Observe(&event.Unreadable{Err: err})
+		}
+		// The repair of a segment's header needs the end of the segment before it, which no reader may ever ask for.
+		if other := (*event.DamageError)(nil); errors.As(err, &other) && other.File != d.File && !h.found[0].postponed {
+			r.log.Distrust(other)
+			h.found[0].postponed, h.mended, h.last, h.end = true, 0, 0, 0
+			h.found = slices.Insert(h.found, 0, damagedPlace{DamageError: other})
+			continue
 		}
 		if entry > h.last {
 			h.entry = entry
@@ -87,7 +100,7 @@ func (r *Replica) heal(env *actor.Env) {
 		}
 		if entry > 0 { // who needs it asks again, and not as fast as the other nodes answer
 			env.Hooks.Observe(&event.Unreadable{
-				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, h.found[0]),
+				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, &d),
 			})
 		} else if h.mended > 0 {
 			env.Hooks.Observe(&event.Mended{

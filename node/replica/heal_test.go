@@ -99,3 +99,13 @@ func TestHeal_NodeAway(t *testing.T) {
 		t.Errorf("%d entries wait for a node that is away", n.log.corrupt)
 	}
 }
+
+// TestHeal_EarlierSegmentFirst: the repair of a header needs the end of the segment before it, which nobody reads.
+func TestHeal_EarlierSegmentFirst(t *testing.T) {
+	c, n := corrupted(t)
+	n.log.blocker = &event.DamageError{File: "1.seg"}
+	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "2.seg"}})
+	if c.settle(-1); n.log.corrupt > 0 || n.replica.State(0).Mending {
+		t.Errorf("%d entries are still damaged; to be repaired: %v", n.log.corrupt, n.replica.healing.found)
+	}
+}
