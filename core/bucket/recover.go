@@ -74,7 +74,7 @@ func (b *Bucket) recover(from indexSource) error {
 	if b.closeHoles(); len(b.holes) == 0 {
 		b.index.AllowFiles()
 	}
-	if err := b.findStamps(); err != nil {
+	if err := r.findStamps(); err != nil {
 		return err
 	}
 	return r.loadDeletions()

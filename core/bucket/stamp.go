@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"errors"
+
 	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/core/segment"
@@ -37,7 +39,8 @@ func (b *Bucket) own() (p event.PartitionID, used bool) {
 
 // findStamps ends the recovery of a log that may be of format 3. Its store may not say so yet, if the files were
 // brought from elsewhere; and its latest stamp may stand in what recovery has skipped.
-func (b *Bucket) findStamps() error {
+func (r *recovery) findStamps() error {
+	b := r.b
 	if _, used := b.own(); !used {
 		return nil
 	}
@@ -52,6 +55,9 @@ func (b *Bucket) findStamps() error {
 		if h, flaw := segment.DecodeHead(i, e.Data); err == nil && flaw == nil {
 			b.stored = h.Stored
 			break
+		}
+		if errors.Is(err, event.ErrDamaged) && b.several() && len(b.holes) == 0 && r.from < indexInMemory {
+			return errIndexUnfit // a recovery that reads all finds the hole, and the other replicas fill it before it leads
 		}
 		// Damage is reported to whoever needs the entry. An earlier stamp is better than none, and a hole may be long.
 		step = max((b.applied-i)/2, 1)

@@ -36,6 +36,19 @@ func TestStored_BehindDamage(t *testing.T) {
 	}
 }
 
+// TestStored_BehindDamageOfAReplica: a replica of several must not lead with an earlier stamp, so it finds the hole.
+func TestStored_BehindDamageOfAReplica(t *testing.T) {
+	f, at := stampedLog(t)
+	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
+	o := options
+	o.TableEvents, o.Voters = 1000, 3
+	b, err := bucket.Open(f.fs, dir, o)
+	if must(t, err); len(b.Holes()) != 1 {
+		t.Errorf("the latest stamp is %d, and the holes are %+v", b.Stored(), b.Holes())
+	}
+	must(t, b.Close())
+}
+
 func TestStored_AfterABadRead(t *testing.T) {
 	o := options
 	o.TableEvents = 1000
