@@ -84,12 +84,26 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	if p.Offset >= s.end { // the log went on there before it was lost, or in another history
 		return slices.ContainsFunc(b.holes, func(h event.Hole) bool { return h.Behind.Segment == p.Segment }), nil
 	}
-	if err := s.file.Evict(); err != nil { // the read may have returned other bytes than are stored
-		return false, err
-	}
 	entry, off, err := b.lastBefore(int(p.Segment)-1, p.Offset+1)
 	if err != nil || off > p.Offset {
 		return off >= s.start && p.Offset >= s.start, err // among lost entries
+	}
+	same, err := b.leadsTo(p, entry, off)
+	if errors.Is(err, event.ErrDamaged) { // a bad read must not let a position of another history pass
+		same, err = b.leadsTo(p, entry, off)
+	}
+	if errors.Is(err, event.ErrDamaged) {
+		return true, nil
+	}
+	return same, err
+}
+
+// leadsTo reads frames from the medium, from that of an entry at an offset on, and says whether one of them is at a
+// place and has its checksum.
+func (b *Bucket) leadsTo(p event.Place, entry uint64, off int64) (bool, error) {
+	s := b.segs[p.Segment-1]
+	if err := s.file.Evict(); err != nil {
+		return false, err
 	}
 	scan, err := segment.NewScanner(s.reader, int64(segment.FrameHead+b.DataMax()))
 	if err != nil {
@@ -97,8 +111,11 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	}
 	for ; off <= p.Offset; entry++ {
 		f, flaw, err := scan.Frame(off)
-		if err != nil || flaw != nil || f.Entry.Index != entry {
-			return err == nil, err // damaged, or the frame of another entry, which a disk has put there
+		if err != nil {
+			return false, err
+		}
+		if flaw != nil || f.Entry.Index != entry {
+			return false, damage(s.reader.Name(), off, fmt.Sprintf("entry %d can't be read", entry))
 		}
 		if off == p.Offset {
 			return f.CRC == p.CRC, nil

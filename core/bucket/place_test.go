@@ -57,6 +57,23 @@ func TestCheckPlace(t *testing.T) {
 	must(t, b.Close())
 }
 
+// TestCheckPlace_BadRead: one bad read does not let a place of another history pass for one in a damaged frame.
+func TestCheckPlace_BadRead(t *testing.T) {
+	f, at := stampedLog(t)
+	other := event.Place{Segment: at.Segment.Number(), Offset: at.Offset, CRC: 12345}
+	var opening vfs.Counter
+	b := open(t, vfs.Inject(f.fs.Clone(), &opening))
+	reads := opening.Kinds[vfs.OpRead]
+	must(t, b.Close())
+	for read := 1; read <= 3; read++ {
+		b := open(t, vfs.Inject(f.fs.Clone(), vfs.On(vfs.OpRead).Nth(reads+read, vfs.Verdict{Shift: 8})))
+		if err := b.CheckPlace(other); !errors.Is(err, event.ErrWrongPosition) {
+			t.Errorf("with bad read %d: %v", read, err)
+		}
+		must(t, b.Close())
+	}
+}
+
 // TestCheckPlace_SegmentEnded: after a restore the first segment ends earlier than it did. A place that it does not
 // reach any more is one of the other log, not of a damaged frame.
 func TestCheckPlace_SegmentEnded(t *testing.T) {
