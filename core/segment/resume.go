@@ -43,7 +43,8 @@ func (s *Scanner) Resume(
 			wentOn = found.term > f.Entry.Term
 		}
 		if found, err = s.follow(off, f, best.first); err == nil && at > 0 && !wentOn {
-			stop, err = s.hasZeros(from, best.start, found.end-found.start)
+			earliest := from + int64(found.first-want)*FrameMin // the entries before it need room, too
+			stop, err = s.hasZeros(earliest, best.start, found.end-found.start)
 		}
 		if err != nil || stop {
 			return false
