@@ -21,7 +21,8 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Dam
 	case len(left) == 0 || p.isCut[b] || !p.o.Peer:
 		return nil, nil
 	case p.o.CutEnd:
-		return lostEnd(left), nil
+		last, _, _ := log.Last()
+		return lostEnd(left, last), nil
 	case p.o.From == nil:
 		return nil, nil
 	}
@@ -37,10 +38,11 @@ func (p *Plan) placeToCut(b event.BucketID, log *inspect.Log, left []inspect.Dam
 	return &left[0], nil
 }
 
-// lostEnd returns the first damage of a log that no whole entry follows, nil if there is none.
-func lostEnd(left []inspect.Damage) (end *inspect.Damage) {
+// lostEnd returns the first damage of a log that no whole entry follows, nil if there is none. last is the last
+// entry that the log names: the header of a segment may do so, though no frame follows it.
+func lostEnd(left []inspect.Damage, last uint64) (end *inspect.Damage) {
 	for i := len(left) - 1; i >= 0; i-- {
-		if d := &left[i]; d.Next == 0 || end != nil && d.Last+1 >= end.First {
+		if d := &left[i]; d.Next == 0 || d.Missing() > 0 && d.Last >= last || end != nil && d.Last+1 >= end.First {
 			end = d
 		}
 	}
