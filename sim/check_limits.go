@@ -102,7 +102,8 @@ const (
 )
 
 // guestMailMax bounds the events between a guest and its replica: they are what the sessions of other nodes ask. While
-// the plan holds their messages back, these give up and ask again, and all of that arrives at once.
+// the plan holds their messages back, these give up and ask again, and all of that arrives at once. A replica whose
+// sync stalls holds them, too, but only until their time-out.
 func (w *World) guestMailMax() int {
 	most, held := len(w.clients)*(4*requestsInFlightMax(w.knobs)+1)+w.knobs.Workers*workerMailMax, actor.Instant(0)
 	for _, m := range w.machines {
@@ -113,6 +114,8 @@ func (w *World) guestMailMax() int {
 	for i := range w.plan.Faults {
 		if f := &w.plan.Faults[i]; f.Kind == plan.Pause || f.Kind == plan.LinkClog {
 			held = max(held, f.For)
+		} else if f.Kind == plan.SyncStall {
+			held = max(held, min(f.For, w.knobs.AppendTimeout))
 		}
 	}
 	return most * int(1+held/min(w.knobs.AppendTimeout, 2*actor.Second))

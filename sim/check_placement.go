@@ -133,6 +133,9 @@ func (w *World) checkChange(req *Request) *Violation {
 		"FACTOR": placement.SetFactor, "RECOVER": placement.Abandon,
 	}
 	c := &placement.Change{Kind: kinds[string(req.Args[1])], Nodes: []int{n}, Factor: n}
+	if c.Kind == placement.SetFactor && len(w.maps) == 0 && n == max(w.knobs.Founders, placement.DefaultFactor) {
+		return nil // without a map, each founder has all buckets
+	}
 	if !slices.ContainsFunc(w.maps, func(m *placement.Map) bool { return m.Shows(c) }) {
 		return violated("S28 map", "%s is answered %s, and no map shows that", req, req.Reply)
 	}

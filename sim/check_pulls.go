@@ -41,7 +41,10 @@ func (w *World) checkPull(req *Request) *Violation {
 	for i := range events {
 		b := w.model.bucketOf(event.PartitionID(field64(&events[i], "partition_id")))
 		r, v := req.comesNext(read[b], &events[i], at.places[b])
-		if v != nil {
+		if m := req.Conn.machine; v != nil && p.from != nil && len(m.strayBytes) > 0 && m.failuresExplainRead(req) &&
+			w.excuse("position in a damaged log") {
+			return nil // it may be that of a frame in a wrong place, which a log that is misread twice can't refuse
+		} else if v != nil {
 			return v
 		}
 		at = p.at(slices.Clone(at.places))

@@ -40,6 +40,7 @@ func (p *projection) answered(w *World, req *Request) *Violation {
 		more, _ := req.Reply.Get("has_more")
 		yes, _ := more.Bool()
 		p.at, p.done = fieldText(&req.Reply, "position"), !yes
+		p.done = p.done || w.positions.known[p.at] == nil // the page was excused, so nobody knows what its position means
 		p.pages++
 	case behind != "":
 		p.at = behind

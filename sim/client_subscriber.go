@@ -65,8 +65,11 @@ func (cn *conn) noteSubscription(req *Request) {
 }
 
 // blockedAhead is how long the requests before this one may block because their clients
-// asked for it; -1: for ever.
+// asked for it; -1: for ever. A deletion reads before it appends, so it and those behind it wait for other nodes twice.
 func (cn *conn) blockedAhead(req *Request) (sum actor.Instant) {
+	if req.Deletion != nil || slices.ContainsFunc(cn.waiting, func(o *Request) bool { return o.Deletion != nil }) {
+		sum = linksMax(cn.w.knobs)
+	}
 	for _, o := range cn.waiting {
 		if o.Blocks && o.BlockFor == 0 {
 			return -1

@@ -47,9 +47,11 @@ func (w *World) clocksAreWild() bool { return w.plan.Has(plan.ClockJump, plan.Cl
 // mayVoteAlone says whether the plan lets a bucket have a single voter.
 func (w *World) mayVoteAlone() bool { return len(w.machines) < 3 || w.isSpread() }
 
-// needsOperator says whether the plan may pause retention until an operator acts.
+// needsOperator says whether the plan may pause retention until an operator acts. After the loss of a log, its
+// first commit time may be that of a wrong clock, whose correction is a jump.
 func (w *World) needsOperator() bool {
-	return w.clocksAreWild() || w.mayVoteAlone() && w.plan.Has(plan.Suspend)
+	return w.clocksAreWild() ||
+		w.mayVoteAlone() && (w.plan.Has(plan.Suspend) || w.plan.Has(plan.WrongClock) && w.model.lostAny())
 }
 
 // watchClocks starts the operator.

@@ -262,7 +262,7 @@ func (m *machine) repairByTool() {
 	if k := &m.backups; k.disk != nil && k.running == nil && m.rand.Chance(3, 4) {
 		if _, err := k.disk.ReadFile("store.state"); err == nil {
 			disk := k.disk.Clone()
-			if m.rand.Chance(1, 2) {
+			if m.rand.Chance(1, 2) && !m.w.model.lostAny() { // the model can't get back a part of what it has given up
 				m.flipBits(disk)
 			}
 			from = disk
