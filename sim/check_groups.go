@@ -298,7 +298,7 @@ func (t *team) received(on *line, words []string, asked uint64, reply *resp3.Val
 		h := l.events[slices.IndexFunc(l.events, func(h *handed) bool { return h.ref() == receipt.Ref })]
 		w.checked("D12 in order")
 		if slices.ContainsFunc(l.events[:h.nth], func(o *handed) bool { return !o.held && !o.trimmed.happened() }) ||
-			h.held || !shows(ev, h.Record, asked) || int(field64(ev, "tries")) != h.tries {
+			h.held || !w.shows(ev, h.Record, asked) || int(field64(ev, "tries")) != h.tries {
 			return nil, violated("D12 in order", "%q is answered with %s in place of the next event that was dealt, %s",
 				words, shorten(ev.String()), h.Name)
 		}
@@ -312,9 +312,12 @@ func (t *team) received(on *line, words []string, asked uint64, reply *resp3.Val
 }
 
 // shows says whether an event of a reply is that of a record, as deletions before a tick have left it.
-func shows(ev *resp3.Value, r *Record, asked uint64) bool {
+func (w *World) shows(ev *resp3.Value, r *Record, asked uint64) bool {
 	payload, _ := ev.Get("payload")
-	name, before := fieldText(ev, "event_name"), horizon{tick: asked}
+	name, before := fieldText(ev, "event_name"), horizon{tick: asked, isLost: func(entry uint64) bool {
+		bucket := w.model.bucketOf(r.Partition)
+		return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.isLost(bucket, entry) })
+	}}
 	whole := name == r.Name && bytes.Equal(payload.Str, r.Payload) && !before.sees(r.erased)
 	erased := name == erasedName && len(payload.Str) == 0 && r.erased.happened()
 	return fieldText(ev, "event_id") == r.ID.String() && fieldText(ev, "stream_id") == r.Stream &&

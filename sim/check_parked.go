@@ -63,7 +63,7 @@ func (t *team) parkedIn(g *groupModel, page *resp3.Value, asked uint64, listed [
 			Partition: event.PartitionID(field64(&ev, "partition_id")),
 			Sequence:  event.Sequence(field64(&ev, "partition_sequence")),
 		})
-		if r == nil || !shows(&ev, r, asked) || g.fate(r).discarded || isAmong(listed, r) {
+		if r == nil || !w.shows(&ev, r, asked) || g.fate(r).discarded || isAmong(listed, r) {
 			w.violate(violated("D12 parked once", "group %s lists as parked, again or wrongly: %s", g.Name, ev.String()))
 			break
 		}
