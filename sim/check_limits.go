@@ -133,7 +133,8 @@ func (w *World) checkQueue(id actor.ID, r *replica.Replica) *Violation {
 	if queued <= w.knobs.QueueBytes {
 		return nil
 	}
-	if _, appends := r.Usage(); appends == 1 && queued <= most {
+	ownAppends := w.knobs.Workers > 0 || w.knobs.Deletes() // no client has chosen their size
+	if _, appends := r.Usage(); appends == 1 && (queued <= most || ownAppends && queued <= 2*w.knobs.SegmentSize) {
 		return nil
 	}
 	return violated("D7 limits", "%s holds %d bytes of appends, the limit is %d", id, queued, w.knobs.QueueBytes)
