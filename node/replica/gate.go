@@ -28,8 +28,7 @@ func (r *Replica) gate(env *actor.Env, t *event.Transaction) error {
 		return nil
 	}
 	for node := range r.o.Others() {
-		isAway := int(node) >= len(env.Peers) || env.Peers[node] <= 1 // see actor.Versions
-		if isAway && groups.IsProgressStream(t.Events[0].Stream) {
+		if groups.IsProgressStream(t.Events[0].Stream) && r.isUnmet(env, node) {
 			continue
 		}
 		if err := r.tooOld(env, node); err != nil {
@@ -37,6 +36,16 @@ func (r *Replica) gate(env *actor.Env, t *event.Transaction) error {
 		}
 	}
 	return nil
+}
+
+// isUnmet says whether nothing is known of a node's release. It counts as one of version 1 then, so only its answers
+// tell a node of that version apart.
+func (r *Replica) isUnmet(env *actor.Env, node uint32) bool {
+	hasAnswered := slices.ContainsFunc(r.group.nodes, func(m event.Member) bool {
+		_, answered := r.leadership.answered[m.ID]
+		return answered && m.Node == node
+	})
+	return !hasAnswered && (int(node) >= len(env.Peers) || env.Peers[node] <= 1)
 }
 
 // keepOwnFromOlder refuses the queued appends to the own partition, if the leader knows of none.
