@@ -24,6 +24,7 @@ type backups struct {
 	least   []uint64      // by bucket: entries that the last complete backup must have
 	running *backupRun    // nil: none is being taken
 	had     []restoredLog // what the last complete backup on disk has; nil: there is none
+	partial bool          // an interrupted backup has left segments, which may have later entries
 	costly  []bool        // by bucket: damage may have cost entries, so nothing is demanded any more
 	step    actor.Instant // longest time between two steps
 }
@@ -65,7 +66,7 @@ func (m *machine) beginBackup(r *actor.Rand) *backupRun {
 		return nil // the store was never complete
 	}
 	if k.disk == nil || r.Chance(1, 3) {
-		k.disk, k.least, k.had = vfs.NewMem(vfs.MemOptions{}), make([]uint64, m.w.knobs.Buckets), nil
+		k.disk, k.least, k.had, k.partial = vfs.NewMem(vfs.MemOptions{}), make([]uint64, m.w.knobs.Buckets), nil, false
 	}
 	k.step = choose(r, 0, actor.Millisecond, 100*actor.Millisecond)
 	var c *backup.Copy
@@ -89,7 +90,8 @@ func (m *machine) beginBackup(r *actor.Rand) *backupRun {
 			if log := m.disk.Log(i); len(log) > 0 {
 				stored = log[len(log)-1].Entry.Index
 			}
-			least, lacks = min(least, stored), k.had != nil && stored < k.had[i].commit
+			least = min(least, stored)
+			lacks = k.had != nil && stored < k.had[i].commit || k.partial && stored < uint64(len(m.w.model.buckets[i].entries))
 		}
 		k.running.least, k.running.lacks = append(k.running.least, least), append(k.running.lacks, lacks)
 	}
@@ -143,7 +145,7 @@ func (m *machine) interruptBackup() {
 	if m.backups.running == nil {
 		return
 	}
-	m.backups.running = nil
+	m.backups.running, m.backups.partial = nil, true
 	m.logf("the backup is interrupted")
 	m.w.counters.Add("backups interrupted", 1)
 	m.w.violate(m.checkBackup())

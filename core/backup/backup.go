@@ -234,7 +234,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 // the copy has committed entries that the bucket lacks. Copying would destroy the last copy of them.
 func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 	old, err := inspect.ReadState(c.to, c.Identity, id)
-	if err == nil && old.Exists { // it may be damaged, or older than the segments of an interrupted backup
+	if err == nil { // it may be missing, damaged, or older than the segments of an interrupted backup
 		var named uint64
 		named, err = inspect.Committed(c.to, c.Identity, id)
 		old.Commit = max(old.Commit, named)
@@ -251,7 +251,7 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 			"repair it from there, or back up to a new directory", id), nil
 	}
 	var crc uint32
-	if old.Commit, crc, err = c.lastOlder(id, old.Commit); err != nil || old.Commit == 0 {
+	if old.Commit, crc, err = inspect.LastFrame(c.to, c.Identity, id, old.Commit); err != nil || old.Commit == 0 {
 		return 0, nil, err
 	}
 	now, ok, err := inspect.FrameCRC(c.from, c.Identity, id, old.Commit)
@@ -269,23 +269,6 @@ func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 			"repair it from there, or back up to a new directory", old.Commit, id)
 	}
 	return old.Commit, why, err
-}
-
-// lastOlder returns the entry commit of the older copy of a bucket, with the checksum of its frame. If the copy is
-// damaged there, it returns one in front of the damage, and 0 if there is none.
-func (c *Copy) lastOlder(id event.BucketID, commit uint64) (entry uint64, crc uint32, err error) {
-	for lacked, try := commit+1, commit; try > entry; try = entry + (lacked-entry)/2 {
-		sum, ok, err := inspect.FrameCRC(c.to, c.Identity, id, try)
-		switch {
-		case err != nil:
-			return 0, 0, err
-		case ok:
-			entry, crc = try, sum
-		default:
-			lacked = try
-		}
-	}
-	return entry, crc, nil
 }
 
 // step copies the next segment of the present bucket.

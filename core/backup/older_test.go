@@ -38,6 +38,36 @@ func TestCopy_OlderEndDamaged(t *testing.T) {
 	}
 }
 
+// TestCopy_OlderHasMore: whatever else the older backup lacks, one whole entry that the store has lost protects it.
+func TestCopy_OlderHasMore(t *testing.T) {
+	for name, spoil := range map[string]func(out *vfs.Mem, last uint64) error{
+		"raft.state": func(out *vfs.Mem, _ uint64) error { return out.Remove(inspect.StatePath(0)) },
+		"its end and all earlier segments": func(out *vfs.Mem, last uint64) error {
+			name := inspect.SegmentPath(0, last)
+			data, err := out.ReadFile(name)
+			for n := range last - 1 {
+				err = errors.Join(err, out.Remove(inspect.SegmentPath(0, n+1)))
+			}
+			return errors.Join(err, out.Corrupt(name, int64(len(data))-16, make([]byte, 16)))
+		},
+	} {
+		s := newStore(t)
+		earlier := s.FS.Clone()
+		if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil {
+			t.Fatal(err)
+		}
+		out := vfs.NewMem(vfs.MemOptions{})
+		run(t, s.FS, out, backup.Options{}, nil)
+		files, err := inspect.Segments(out, 0)
+		if err != nil || spoil(out, files[len(files)-1]) != nil {
+			t.Fatal(err)
+		}
+		if b := run(t, earlier, out, backup.Options{}, nil).Buckets[0]; b.Err == nil {
+			t.Errorf("without %s, the only copy of entries is replaced: %+v", name, b)
+		}
+	}
+}
+
 // TestCopy_Displaced: the older backup has entries where a misdirected write had put them, and the store has lost two
 // of them since.
 func TestCopy_Displaced(t *testing.T) {

@@ -161,6 +161,26 @@ func FrameCRC(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (crc 
 	return crc, ok, err
 }
 
+// LastFrame returns the highest entry up to index whose frame is valid, and the crc of that. It is 0 if there is none.
+func LastFrame(fs vfs.FS, id core.Identity, b event.BucketID, index uint64) (entry uint64, crc uint32, err error) {
+	files, err := Segments(fs, b)
+	l := &Log{Bucket: b, fs: fs, identity: id}
+	for i := len(files) - 1; i >= 0 && entry == 0 && err == nil; i-- {
+		f, s, openErr := l.open(files[i])
+		if openErr != nil {
+			return 0, 0, openErr
+		}
+		_, err = s.scan.Search(segment.HeaderSize, func(_ int64, i uint64) bool {
+			return entry < i && i <= index
+		}, func(_ int64, f segment.Frame) bool {
+			entry, crc = f.Entry.Index, f.CRC
+			return entry < index
+		})
+		err = errors.Join(err, f.Close())
+	}
+	return entry, crc, err
+}
+
 // HighestTerm returns the highest term that a valid frame of an entry of p has, wherever it stands in the segment of p,
 // and 0 if there is none.
 func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term uint64, err error) {
