@@ -315,8 +315,7 @@ func (t *team) received(on *line, words []string, asked uint64, reply *resp3.Val
 func (w *World) shows(ev *resp3.Value, r *Record, asked uint64) bool {
 	payload, _ := ev.Get("payload")
 	name, before := fieldText(ev, "event_name"), horizon{tick: asked, isLost: func(entry uint64) bool {
-		bucket := w.model.bucketOf(r.Partition)
-		return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.isLost(bucket, entry) })
+		return len(w.machines) == 1 && w.machines[0].isLost(w.model.bucketOf(r.Partition), entry)
 	}}
 	whole := name == r.Name && bytes.Equal(payload.Str, r.Payload) && !before.sees(r.erased)
 	erased := name == erasedName && len(payload.Str) == 0 && r.erased.happened()

@@ -41,9 +41,9 @@ func (w *World) checkPull(req *Request) *Violation {
 	for i := range events {
 		b := w.model.bucketOf(event.PartitionID(field64(&events[i], "partition_id")))
 		r, v := req.comesNext(read[b], &events[i], at.places[b])
-		if m := req.Conn.machine; v != nil && p.from != nil && len(m.strayBytes) > 0 && m.failuresExplainRead(req) &&
+		if v != nil && p.from != nil && at.places[b] == p.from.places[b] && req.Conn.machine.mayTakeStalePlace(req, b) &&
 			w.excuse("position in a damaged log") {
-			return nil // it may be that of a frame in a wrong place, which a log that is misread twice can't refuse
+			return nil
 		} else if v != nil {
 			return v
 		}
@@ -84,6 +84,12 @@ func (w *World) checkPull(req *Request) *Violation {
 	}
 	w.positions.note(text, at)
 	return w.checkPullWait(req, len(events) == 0 && !more)
+}
+
+// mayTakeStalePlace says whether a position may be that of a frame which stood in a wrong place of a bucket, and the
+// log was misread twice when it should have refused that.
+func (m *machine) mayTakeStalePlace(req *Request, bucket int) bool {
+	return len(m.strayBytes) > 0 && m.disk.WasCorrupt(bucket) && m.failuresOf(bucket).priorAt >= req.CallAt
 }
 
 // checkPulledError learns from an error where the request could go on.

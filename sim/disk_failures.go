@@ -18,6 +18,7 @@ type ioFailures struct {
 	changes bool          // a change or a sync of a file failed
 	reads   bool          // a read failed or returned wrong bytes
 	readAt  actor.Instant // when the last such read was, in whichever life
+	priorAt actor.Instant // and the one before it
 	ever    bool          // there was one
 }
 
@@ -36,7 +37,7 @@ func (m *machine) noteFailure(op vfs.Op) {
 		f = m.failuresOf(-1) // no bucket may start before the journal is redone in all of them
 	}
 	if op.Kind == vfs.OpRead {
-		f.reads, f.readAt, f.ever = true, m.w.sched.Now(), true
+		f.reads, f.priorAt, f.readAt, f.ever = true, f.readAt, m.w.sched.Now(), true
 		return
 	}
 	f.changes = true
