@@ -33,7 +33,8 @@ type rig struct {
 type home struct {
 	*replica.Replica
 	event.Leadership
-	lostFrom uint64 // corruption hides the versions of client streams from this one on; 0: none
+	lostPlaces bool   // frames stand in wrong places
+	lostFrom   uint64 // corruption hides the versions of client streams from this one on; 0: none
 }
 
 func (h *home) Step(env *actor.Env, ev *actor.Event) {
@@ -45,8 +46,11 @@ func (h *home) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// hide makes the answer to a scan that of a log with a hole.
+// hide makes the answer to a lookup that of a log with a hole.
 func (h *home) hide(l *replica.Lookup) {
+	if h.lostPlaces && l.Kind == event.Subscribe {
+		l.Err = event.ErrWrongPosition
+	}
 	if h.lostFrom > 0 && l.Kind == event.ScanStream && l.Partition == 0 {
 		l.Last, l.EndLost = h.lostFrom-1, event.ErrDamaged
 		l.Positions = l.Positions[:h.lostFrom-min(l.From, h.lostFrom)]

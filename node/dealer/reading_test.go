@@ -1,6 +1,7 @@
 package dealer
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 
@@ -107,5 +108,17 @@ func TestRead_EndOfAStreamIsLost(t *testing.T) {
 	}
 	if fmt.Sprint(got) != "[0 1 2 3 4]" {
 		t.Errorf("the group has handed out the sequences %v of the stream", got)
+	}
+}
+
+// TestRead_PlaceOfTheProgressIsLost: EGREAD names no position, so it must not be told that its position is wrong.
+func TestRead_PlaceOfTheProgressIsLost(t *testing.T) {
+	r := newRig(t)
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	r.pass(2 * saveEvery)
+	r.home.lostPlaces = true
+	r.startDealer(ID(0))
+	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrDamaged) || errors.Is(err, event.ErrWrongPosition) {
+		t.Errorf("the consumer is told: %v", err)
 	}
 }
