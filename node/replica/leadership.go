@@ -164,9 +164,12 @@ func (r *Replica) isUnfit() bool {
 }
 
 // isImpaired is isUnfit for all reasons but space. A leader whose sync hangs applies nothing, and so answers no relay.
-func (r *Replica) isImpaired() bool {
+func (r *Replica) isImpaired() bool { return r.isFaulty() || !r.shouldVote(r.o.Node) }
+
+// isFaulty is isImpaired for all reasons but that the replica is being moved to another node.
+func (r *Replica) isFaulty() bool {
 	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasHole || r.log.IndexDamaged() || r.amnesia != nil ||
-		r.group.mayHaveOthers() || !r.shouldVote(r.o.Node) || r.syncHangs()
+		r.group.mayHaveOthers() || r.syncHangs()
 }
 
 func (r *Replica) syncHangs() bool { return r.disk.barrierInFlight && r.disk.syncTicks >= hangTicks }

@@ -177,6 +177,9 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 		r.askEnds(env, 0)
 	}
 	later := r.rank() * rankTicks
+	if !r.shouldVote(r.o.Node) { // it may be the only one that can be elected, but all others come first
+		later += len(r.group.conf.Voters) * rankTicks
+	}
 	deaf := r.deafVoter(deafTicks + later)
 	_, heard := t.contacts[r.leader]
 	switch {
@@ -185,7 +188,7 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 	case min(waits, r.ticks-t.stall.since) >= restingTicks && r.ticks >= t.stall.quiet && !r.isUnfit() && !r.isElectable():
 		t.stall.complained = true
 		r.complain(env)
-	case r.ticks < t.again || r.isUnfit() || !r.isElectable():
+	case r.ticks < t.again || r.disk.full || r.disk.shortage != nil || r.isFaulty() || !r.isElectable():
 	case deaf != 0:
 		r.takeOver(env, whyUnheard, deaf)
 	case heard && (waits >= unansweredTicks+later && !r.rests() || waits >= restingTicks+later):

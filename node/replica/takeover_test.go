@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/placement"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"
 )
@@ -58,14 +59,24 @@ func TestTakeover_BetweenTwo(t *testing.T) {
 
 // TestTakeover_ForLaggingFollower lets only small messages pass from the leader to a follower that lacks entries. That
 // one can't be elected, so the third node has to lead.
-func TestTakeover_ForLaggingFollower(t *testing.T) {
+func TestTakeover_ForLaggingFollower(t *testing.T) { takeOverForLagging(t, nil) }
+
+// TestTakeover_ByVoterThatMoves: the third node does so even if its replica is being moved to another node.
+func TestTakeover_ByVoterThatMoves(t *testing.T) {
+	m := placement.Everywhere(3, 1, 3)
+	m.Number, m.Buckets[0].Homes = 1, []int{0, 1, 3}
+	takeOverForLagging(t, m)
+}
+
+func takeOverForLagging(t *testing.T, m *placement.Map) {
 	c := newTestCluster(t)
 	c.elect(0)
 	c.pass(2)
+	c.nodes[2].replica.o.Map = m
 	hasEntries := func(s actor.Send) bool { return s.Bulk }
 	c.append(1, "a", event.Expected{}, false)
 	for tick := 0; c.leader() != 2; tick++ {
-		if tick > restingTicks+deafTicks+5*rankTicks {
+		if tick > restingTicks+deafTicks+8*rankTicks {
 			t.Fatalf("node %d leads after %d ticks", c.leader(), tick)
 		}
 		if c.ops[len(c.ops)-1].done {
@@ -88,6 +99,7 @@ func TestTakeover_ForLaggingFollower(t *testing.T) {
 			}
 		}
 	}
+	c.nodes[2].replica.o.Map = nil
 	c.finish()
 }
 
