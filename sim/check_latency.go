@@ -181,9 +181,9 @@ func (w *World) checkWait(req *Request) *Violation {
 	if req.Deletion != nil {
 		most += w.knobs.AppendTimeout + tick // it reads first, and then appends
 	}
-	if req.Pulled != nil && w.isSpread() {
+	if remote := w.isSpread() || len(w.servers(req)) > 1; req.Pulled != nil && remote {
 		most += conversationMax
-	} else if req.Blocks && w.isSpread() {
+	} else if req.Blocks && remote {
 		most *= 2 // its events come from another node, which may be out of reach for a while
 	}
 	if req.Workload == changeWork {
@@ -197,6 +197,7 @@ func (w *World) checkWait(req *Request) *Violation {
 	}
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
 	most += cn.machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces)*remotePieceMax
+	most += cn.machine.catchingUpSince(cn.oldest)
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
@@ -268,6 +269,18 @@ type pausePeriod struct{ from, until actor.Instant }
 func (m *machine) pausedSince(t actor.Instant) (sum actor.Instant) {
 	for _, p := range m.pauses {
 		sum += max(0, min(p.until, m.w.sched.Now())-max(p.from, t))
+	}
+	return sum
+}
+
+// catchingUpSince bounds how long the replicas have been working off, since t, the messages that other nodes had sent
+// during pauses: about one of each node for each tick.
+func (m *machine) catchingUpSince(t actor.Instant) (sum actor.Instant) {
+	k := m.w.knobs
+	event := lateFactor(k) * k.TurnMax / actor.Instant((1+k.BatchMax)/2)
+	for _, p := range m.pauses {
+		takes := (p.until - p.from) / tick * actor.Instant(len(m.w.machines)-1) * event
+		sum += max(0, min(p.until+takes, m.w.sched.Now())-max(p.until, t))
 	}
 	return sum
 }
