@@ -137,6 +137,9 @@ func (r *Replica) applyChange(env *actor.Env, e segment.Entry) error {
 	default:
 		g.conf = r.raft.ApplyConfChange(c.ConfChangeV2)
 	}
+	if e.Term > g.startTerm && r.amnesia == nil && r.log.IsWhole() {
+		g.hadOthers = false // each change that it may have lost comes before this one, and is applied
+	}
 	r.noteRegrouped(env, e.Index, before)
 	return r.saveApplied()
 }

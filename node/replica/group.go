@@ -23,6 +23,7 @@ type group struct {
 	// hadOthers says that the replica had others when this life began, and may have lost the change that
 	// added them.
 	hadOthers bool
+	startTerm uint64   // at the beginning of this life: it can have lost no entry of a later term
 	newcomers []uint32 // nodes whose answers in this life show that they have no vote
 	// restoredAt is the last term of a lost cluster that the store was restored from. Its members don't count.
 	restoredAt uint64

@@ -202,3 +202,27 @@ func TestNewcomers_LearnerGivesUp(t *testing.T) {
 		t.Error("it still knows a leader")
 	}
 }
+
+// TestNewcomers_ShrunkAfterAmnesia: a replica has got over its amnesia, and then becomes the only voter. The others may
+// never hear that they have no vote any more, so it must not wait for them to say so.
+func TestNewcomers_ShrunkAfterAmnesia(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.settle(-1)
+	d := &c.nodes[0].durable
+	d.state.Amnesia = d.state.Term
+	c.crash(0, true, false)
+	c.pass(4 * electTicks)
+	c.elect(0)
+	r := c.nodes[0].replica
+	if !r.group.hadOthers || r.amnesia != nil || !r.isLeader {
+		t.Fatalf("had others: %v, amnesia: %+v, leads: %v", r.group.hadOthers, r.amnesia, r.isLeader)
+	}
+	for i := 1; i < nodeCount; i++ {
+		c.remove(0, c.nodes[i].replica.ID())
+		c.settle(-1)
+	}
+	if !r.group.alone() {
+		t.Errorf("the voters are %v, and it may have others: %v", r.group.conf.Voters, r.group.mayHaveOthers())
+	}
+}

@@ -197,6 +197,7 @@ func New(log Log, o Options) (*Replica, error) {
 	last := log.LastIndex()
 	// Only a replica with others notes amnesia.
 	group.hadOthers = (st.Amnesia > 0 || !log.IsWhole() && (o.Nodes > 1 || o.Map != nil)) && !o.Sole
+	group.startTerm = st.Term
 	st.Commit = max(st.Commit, provenByChanges(log.Unapplied()))
 	if log.Frozen() == nil && (group.alone() || group.onlyVoter() && log.IsWhole()) {
 		if err := applyAlone(log, &group); err != nil {
