@@ -180,11 +180,12 @@ func (r *Replica) lostOnlyCopy() bool {
 	return r.amnesia != nil && r.disk.saved.Lost && r.group.onlyVoter() && r.logEnd().term <= r.disk.saved.Amnesia
 }
 
-// silentOthers returns the nodes that may have a vote of which an only voter knows nothing, and don't answer.
+// silentOthers returns the nodes that may have a vote of which this replica knows nothing, and don't answer.
 func (r *Replica) silentOthers() (nodes []uint32) {
 	for node := range r.o.Others() {
 		answers := func(x endAnswer) bool { return x.node == node && r.isRecent(x) }
-		if r.group.mayHaveOthers() && r.mayHaveVote(node) && !slices.ContainsFunc(r.amnesia.answers, answers) {
+		if (r.group.mayHaveOthers() || r.votersAreHidden()) && r.mayHaveVote(node) &&
+			!slices.ContainsFunc(r.amnesia.answers, answers) {
 			nodes = append(nodes, node)
 		}
 	}
@@ -242,24 +243,38 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 
 // longestAnswer returns where the longest log ends of those that have answered and may be elected.
 func (r *Replica) longestAnswer() (end position) {
-	voters := idsOf(slices.Concat(r.possibleVoters()...))
+	voters, anyone := idsOf(slices.Concat(r.possibleVoters()...)), r.group.onlyVoter() || r.votersAreHidden()
 	for _, x := range r.amnesia.answers {
-		if end.isBefore(x.end) && (r.group.onlyVoter() || slices.Contains(voters, x.replica)) {
+		if end.isBefore(x.end) && (anyone || slices.Contains(voters, x.replica)) {
 			end = x.end
 		}
 	}
 	return end
 }
 
-// possibleVoters returns the sets of voters whose quorums may have committed forgotten entries. The replica may have
-// forgotten changes of members, too, so the voters of the longest logs count beside those that it knows.
-func (r *Replica) possibleVoters() [][]event.Member {
+// longestLog returns where the longest log ends, of this replica and all that have answered.
+func (r *Replica) longestLog() position {
 	longest := r.logEnd()
 	for _, x := range r.amnesia.answers {
 		if longest.isBefore(x.end) {
 			longest = x.end
 		}
 	}
+	return longest
+}
+
+// votersAreHidden says whether only nodes of an earlier release have the longest log. They don't name its voters, so
+// any node may be one.
+func (r *Replica) votersAreHidden() bool {
+	longest := r.longestLog()
+	namesVoters := func(x endAnswer) bool { return x.end == longest && len(x.voters) > 0 }
+	return longest != r.logEnd() && !slices.ContainsFunc(r.amnesia.answers, namesVoters)
+}
+
+// possibleVoters returns the sets of voters whose quorums may have committed forgotten entries. The replica may have
+// forgotten changes of members, too, so the voters of the longest logs count beside those that it knows.
+func (r *Replica) possibleVoters() [][]event.Member {
+	longest := r.longestLog()
 	sets := r.group.voterSets()
 	for _, x := range r.amnesia.answers {
 		for _, set := range x.voters {
@@ -349,12 +364,12 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 // enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.
 func (r *Replica) enoughAnswers() bool {
 	g := &r.group
-	if !g.onlyVoter() {
+	if !g.onlyVoter() && !r.votersAreHidden() {
 		return !slices.ContainsFunc(r.possibleVoters(), func(set []event.Member) bool { return !r.enoughOf(idsOf(set)) })
 	}
 	for node := range r.o.Others() { // it may have lost the change that gave any of them a vote
 		answered := slices.ContainsFunc(r.amnesia.answers, func(x endAnswer) bool { return x.node == node })
-		if !answered && !slices.Contains(g.newcomers, node) {
+		if !answered && !slices.Contains(g.newcomers, node) && (g.onlyVoter() || r.mayHaveVote(node)) {
 			return false
 		}
 	}

@@ -115,6 +115,34 @@ func TestAmnesia_StaleMembers(t *testing.T) {
 	}
 }
 
+// votesBesideOlderNodes says what goes wrong in a replica that knows only one of the two other voters, if their answers
+// name no voters, like those of an earlier release.
+func votesBesideOlderNodes(t *testing.T) error {
+	c := leaveOneCopy(t)
+	r, own := c.nodes[1].replica, c.nodes[1].replica.logEnd()
+	r.group.conf = &pb.ConfState{Voters: []uint64{c.nodes[2].replica.ID()}}
+	r.amnesia.answers, r.amnesia.waited = nil, int(WaitingAfter/tickEvery)
+	answer := func(node uint32, end position) {
+		r.stepEnd(c.nodes[1].env, node, &wire.End{
+			Nonce: r.readNonce, Replica: c.nodes[node].replica.ID(), Term: end.term, Index: end.index,
+		})
+	}
+	shorter, longest := position{own.term, own.index + 1}, position{own.term, own.index + 2}
+	if answer(2, shorter); r.mayVote(shorter) || !slices.Equal(r.awaited(), []int{0}) {
+		return fmt.Errorf("after one answer, node 1 votes: %t, and waits for %v", r.mayVote(shorter), r.awaited())
+	}
+	if answer(0, longest); r.mayVote(shorter) || !r.mayVote(longest) {
+		return fmt.Errorf("after both answers, node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, longest)
+	}
+	return nil
+}
+
+func TestAmnesia_OlderNodes(t *testing.T) {
+	if err := votesBesideOlderNodes(t); err != nil {
+		t.Error(err)
+	}
+}
+
 // Each of the longest logs names voters, whichever answers last, but none that has left since.
 func TestAmnesia_PossibleVoters(t *testing.T) {
 	r := leaveOneCopy(t).nodes[1].replica
