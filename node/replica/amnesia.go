@@ -326,6 +326,9 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 		r.takeTerm(m.Replica, m.Term)
 	case r.disk.saved.Term >= m.Term && !r.disk.full: // entries that wait for space may be of an earlier term
 		end := r.logEnd()
+		if m.Term == 0 && !r.mayVote(end) { // a follower asks whether it would be elected: see tickTakeover
+			end = r.amnesia.forgotten
+		}
 		body := wire.End{Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.led, Term: end.term, Index: end.index,
 			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.group.voterSets()}.Encode()
 		env.Send(actor.Send{Node: node, To: env.Self, Body: body, Basic: wire.EndBasic})

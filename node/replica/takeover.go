@@ -173,7 +173,7 @@ func (r *Replica) tickTakeover(env *actor.Env) {
 	if t.contacts == nil {
 		t.contacts = make(map[uint64]contact)
 	}
-	if r.ticks%askEndsTicks == 0 {
+	if r.ticks%askEndsTicks == 0 && r.amnesia == nil { // with amnesia it would take the answers for promises
 		r.askEnds(env, 0)
 	}
 	later := r.rank() * rankTicks

@@ -103,6 +103,21 @@ func takeOverForLagging(t *testing.T, m *placement.Map) {
 	c.finish()
 }
 
+// TestTakeover_CountsNoWithheldVote: a replica with amnesia would not vote for a log that is only as long as its own.
+// A follower that counted on it would depose the leader in vain, and not try again for a long time.
+func TestTakeover_CountsNoWithheldVote(t *testing.T) {
+	c := leaveOneCopy(t)
+	c.pass(2)
+	asker := c.nodes[2].replica
+	asker.takeover.contacts = make(map[uint64]contact)
+	ask := wire.AskEnd{Nonce: asker.readNonce, Replica: asker.ID()}
+	c.turn(1, actor.Event{Kind: actor.Received, Token: 2, Body: ask.Encode()})
+	c.settle(-1)
+	if len(asker.takeover.contacts) != 1 || asker.isElectable() {
+		t.Errorf("node 2 has heard %v, and counts on being elected: %t", asker.takeover.contacts, asker.isElectable())
+	}
+}
+
 // TestTakeover_NotForRestarts starts a voter again and again: it asks for votes, and hears the leader soon.
 func TestTakeover_NotForRestarts(t *testing.T) {
 	c := newTestCluster(t)
