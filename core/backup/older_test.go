@@ -12,28 +12,41 @@ import (
 
 // What a backup keeps of an older one that is damaged itself.
 
-// TestCopy_OlderEndDamaged: the end of the older backup is damaged, and the store has lost more than that.
-func TestCopy_OlderEndDamaged(t *testing.T) {
+// backedUp is a store and its backup.
+type backedUp struct {
+	store   *vfs.Mem
+	commits []uint64
+	earlier *vfs.Mem // the store without its last 20 transactions
+	out     *vfs.Mem
+	last    uint64 // the number of the last segment of bucket 0
+}
+
+func newBackedUp(t *testing.T) backedUp {
 	s := newStore(t)
-	earlier := s.FS.Clone()
+	earlier, out := s.FS.Clone(), vfs.NewMem(vfs.MemOptions{})
 	if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil {
 		t.Fatal(err)
 	}
-	out := vfs.NewMem(vfs.MemOptions{})
 	run(t, s.FS, out, backup.Options{}, nil)
 	files, err := inspect.Segments(out, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := inspect.SegmentPath(0, files[len(files)-1])
+	return backedUp{store: s.FS, commits: s.Commits(), earlier: earlier, out: out, last: files[len(files)-1]}
+}
+
+// TestCopy_OlderEndDamaged: the end of the older backup is damaged, and the store has lost more than that.
+func TestCopy_OlderEndDamaged(t *testing.T) {
+	s := newBackedUp(t)
+	out, name := s.out, inspect.SegmentPath(0, s.last)
 	data, err := out.ReadFile(name)
 	if err := errors.Join(err, out.Corrupt(name, int64(len(data))-16, make([]byte, 16))); err != nil {
 		t.Fatal(err)
 	}
-	if b := run(t, earlier, out, backup.Options{}, nil).Buckets[0]; b.Err == nil {
+	if b := run(t, s.earlier, out, backup.Options{}, nil).Buckets[0]; b.Err == nil {
 		t.Errorf("the only copy of entries is replaced: %+v", b)
 	}
-	if b := run(t, s.FS, out, backup.Options{}, nil).Buckets[0]; b.Err != nil || b.Entries != s.Commits()[0] {
+	if b := run(t, s.store, out, backup.Options{}, nil).Buckets[0]; b.Err != nil || b.Entries != s.commits[0] {
 		t.Errorf("the store with all entries: %+v", b)
 	}
 }
@@ -51,18 +64,11 @@ func TestCopy_OlderHasMore(t *testing.T) {
 			return errors.Join(err, out.Corrupt(name, int64(len(data))-16, make([]byte, 16)))
 		},
 	} {
-		s := newStore(t)
-		earlier := s.FS.Clone()
-		if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil {
+		s := newBackedUp(t)
+		if err := spoil(s.out, s.last); err != nil {
 			t.Fatal(err)
 		}
-		out := vfs.NewMem(vfs.MemOptions{})
-		run(t, s.FS, out, backup.Options{}, nil)
-		files, err := inspect.Segments(out, 0)
-		if err != nil || spoil(out, files[len(files)-1]) != nil {
-			t.Fatal(err)
-		}
-		if b := run(t, earlier, out, backup.Options{}, nil).Buckets[0]; b.Err == nil {
+		if b := run(t, s.earlier, s.out, backup.Options{}, nil).Buckets[0]; b.Err == nil {
 			t.Errorf("without %s, the only copy of entries is replaced: %+v", name, b)
 		}
 	}
@@ -77,14 +83,9 @@ func TestCopy_Displaced(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s := newStore(t)
-	must(errors.Join(s.Append(20, 0), s.SaveCommits()))
-	out := vfs.NewMem(vfs.MemOptions{})
-	run(t, s.FS, out, backup.Options{}, nil)
+	s := newBackedUp(t)
+	out, name := s.out, inspect.SegmentPath(0, s.last)
 	whole := entries(t, out.Clone())
-	files, err := inspect.Segments(out, 0)
-	must(err)
-	name := inspect.SegmentPath(0, files[len(files)-1])
 	data, err := out.ReadFile(name)
 	must(err)
 
@@ -92,7 +93,7 @@ func TestCopy_Displaced(t *testing.T) {
 		must(fs.FlipBit(name, off, 1))
 		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Damage[0].Damage
 	}
-	fs := s.FS.Clone()
+	fs := s.store.Clone()
 	first := damage(fs, 300)
 	damage(fs, first.To+30) // the next frame, too
 	for _, gap := range []int64{first.From, first.To} {
@@ -101,6 +102,35 @@ func TestCopy_Displaced(t *testing.T) {
 		if b := run(t, fs, older, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || !b.Damage[0].Right {
 			t.Errorf("with a gap at %d: %+v", gap, b)
 		}
-		samePrefix(t, whole, entries(t, older), s.Commits())
+		samePrefix(t, whole, entries(t, older), s.commits)
 	}
+}
+
+// TestCopy_LaterFramesInThePlace: a misdirected write has put the end of a segment on top of earlier entries, which
+// only the older backup has now.
+func TestCopy_LaterFramesInThePlace(t *testing.T) {
+	s := newBackedUp(t)
+	name := inspect.SegmentPath(0, s.last)
+	whole := entries(t, s.out.Clone())
+	data, err := s.out.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	frameAround := func(off int64) inspect.Damage {
+		fs := s.store.Clone()
+		if err := fs.FlipBit(name, off, 1); err != nil {
+			t.Fatal(err)
+		}
+		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Damage[0].Damage
+	}
+	hit := frameAround(300)
+	misplaced := data[hit.To:]
+	if err := errors.Join(s.store.Corrupt(name, hit.To, make([]byte, len(misplaced))),
+		s.store.Corrupt(name, hit.From+16, misplaced)); err != nil {
+		t.Fatal(err)
+	}
+	if b := run(t, s.store, s.out, backup.Options{}, nil).Buckets[0]; len(b.Damage) == 0 {
+		t.Errorf("the backup reports no damage: %+v", b)
+	}
+	samePrefix(t, whole, entries(t, s.out), s.commits)
 }

@@ -25,6 +25,7 @@ type segmentWriter struct {
 	buf     []byte
 	packed  bool                // file is a whole copy of the packed segment, which will do unless that has damage
 	format  segment.StoreFormat // what its frames need
+	worse   bool                // the copy lacks committed entries that the segment of the older backup has
 }
 
 // Segment implements [inspect.Visitor].
@@ -89,6 +90,10 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 	if w.segment == nil || d.Segment != w.segment.Number {
 		return nil // the file is missing; that of the older backup stays
 	}
+	if older.unplaced {
+		w.worse = true
+		damage.Reason += "; the older backup has entries of this place, so its segment is kept, without any newer entries"
+	}
 	if w.packed && d.From < w.segment.Size {
 		if err := w.unpack(); err != nil {
 			return err
@@ -123,6 +128,9 @@ type olderFrames struct {
 	runs   []olderRun // in the segment in which the damage begins
 	goesOn bool       // later segments have more
 	whole  bool       // nothing is missing then
+	// unplaced says that it has more committed entries, for which the copy has no place. A misdirected write may have
+	// put later frames there.
+	unplaced bool
 }
 
 // olderRun is a row of frames that belongs in front of the offset to. The older backup has it displaced by some bytes.
@@ -141,11 +149,28 @@ func (w *segmentWriter) findOlder(d inspect.Damage) (o olderFrames, err error) {
 		}
 		p, displaced := parts[0], there.From-d.From
 		o.runs, o.goesOn = append(o.runs, olderRun{p.To - displaced, displaced}), len(parts) > 1
-		if o.whole || o.goesOn || p.To == p.From {
+		if o.whole || o.goesOn {
 			return o, nil
+		}
+		if p.To == p.From {
+			o.unplaced, err = w.olderHasAny(&d)
+			return o, err
 		}
 		d.From, d.First, d.PrevCRC = p.To-displaced, p.Last+1, p.LastCRC
 	}
+}
+
+// olderHasAny says whether the older backup has a committed entry that is missing at a damaged place.
+func (w *segmentWriter) olderHasAny(d *inspect.Damage) (bool, error) {
+	last := w.copy.older
+	if d.Next > 0 {
+		last = min(last, d.Last)
+	}
+	if last < d.First {
+		return false, nil
+	}
+	entry, _, err := inspect.LastFrame(w.copy.to, w.copy.Identity, w.bucket.ID, last)
+	return entry >= d.First, err
 }
 
 // olderParts returns what the older backup has of damaged entries, and the damage with the offsets in that backup.
@@ -249,7 +274,7 @@ func (w *segmentWriter) finish(err error) error {
 	}
 	name, to := w.segment.Name, w.copy.to
 	err = errors.Join(err, w.file.Close())
-	if err != nil || w.end == w.segment.Start { // without a frame it is not part of the log
+	if err != nil || w.worse || w.end == w.segment.Start { // without a frame it is not part of the log
 		return errors.Join(err, to.Remove(name+vfs.TempSuffix))
 	}
 	w.bucket.Copied++
