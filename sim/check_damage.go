@@ -20,12 +20,12 @@ func (m *machine) checkDamageReport(bucket int, err error) *Violation {
 	if m.failuresExplainStart(bucket) || m.spaceShort && errors.Is(err, vfs.ErrNoSpace) {
 		return nil
 	}
-	// A node of a cluster that has removed the damaged file and then found its disk full has not yet mended the bucket.
-	// Neither has one that has blanked a stale raft.state and waits for the others.
+	// A node of a cluster that has removed the damaged file and then found its disk full, or died, has not yet repaired
+	// the bucket. Neither has one that has blanked a stale raft.state and waits for the others.
 	state, _ := m.disk.ReadFile(inspect.StatePath(event.BucketID(bucket)))
 	isBlank := bytes.Equal(state, make([]byte, segment.StateSize))
-	if (m.spaceShort || m.halfMended[bucket] || isBlank) && len(m.w.machines) > 1 && m.disk.WasCorrupt(bucket) &&
-		!m.disk.IsCorrupt(bucket) {
+	interrupted := m.spaceShort || m.halfMended[bucket] || isBlank || m.disk.NamesRemovedFile(err)
+	if interrupted && len(m.w.machines) > 1 && m.disk.WasCorrupt(bucket) && !m.disk.IsCorrupt(bucket) {
 		m.halfMended[bucket] = true
 		return nil
 	}

@@ -86,10 +86,13 @@ func (w *World) checkPull(req *Request) *Violation {
 	return w.checkPullWait(req, len(events) == 0 && !more)
 }
 
-// mayTakeStalePlace says whether a position may be that of a frame which stood in a wrong place of a bucket, and the
-// log was misread twice when it should have refused that.
+// mayTakeStalePlace says whether a position may be that of a frame which stood in a wrong place of a bucket, and
+// can't be compared with the log: it skips a damaged frame, or the log was misread twice.
 func (m *machine) mayTakeStalePlace(req *Request, bucket int) bool {
-	return len(m.strayBytes) > 0 && m.disk.WasCorrupt(bucket) && m.failuresOf(bucket).priorAt >= req.CallAt
+	at, _ := event.ParsePosition([]byte(req.Pulled.text), m.w.knobs.Buckets, m.w.knobs.Partitions)
+	place := at.Place(event.BucketID(bucket))
+	return len(m.strayBytes) > 0 && m.disk.WasCorrupt(bucket) &&
+		(place.Segment > 0 && place.CRC == 0 || m.failuresOf(bucket).priorAt >= req.CallAt)
 }
 
 // checkPulledError learns from an error where the request could go on.

@@ -48,7 +48,7 @@ type machine struct {
 	bootID      string        // of its disk, when the node last started
 	rebootedAt  actor.Instant // when the node first started after the last power cut
 	hadHole     map[int]bool  // by bucket: some life stepped over damage
-	halfMended  map[int]bool  // by bucket: a full disk has interrupted its repair
+	halfMended  map[int]bool  // by bucket: its repair was interrupted
 	wasNew      bool          // some life had a new program
 	renews      bool          // an indexer recovers a copy anew, in this step
 	booting     bool          // is true only inside a call that recovers or mends, never between two events

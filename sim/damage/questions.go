@@ -1,10 +1,12 @@
 package damage
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/core/index"
 )
 
@@ -22,6 +24,14 @@ func (d *Disk) IsCorrupt(bucket int) bool {
 // WasCorrupt says whether a bucket has corrupted bytes, or had some.
 func (d *Disk) WasCorrupt(bucket int) bool {
 	return slices.ContainsFunc(d.corruptions, func(c corruption) bool { return c.bucket == bucket })
+}
+
+// NamesRemovedFile says whether an error reports damage in a file that was corrupt, and is gone.
+func (d *Disk) NamesRemovedFile(err error) bool {
+	var report *event.DamageError
+	return errors.As(err, &report) && slices.ContainsFunc(d.corruptions, func(c corruption) bool {
+		return c.name == report.File && c.isMissing(d.ReadFile)
+	})
 }
 
 // IsRestored says whether the node reads the right bytes of a bucket again, wherever they were wrong. The medium may
