@@ -97,10 +97,9 @@ func (w *World) nameUnfinished() string {
 func latencyMax(k *plan.Knobs, events, posted int) actor.Instant {
 	tell, turn := lateFactor(k)*k.TellMax, lateFactor(k)*k.TurnMax
 	one := 4*tell + 16*turn + 4*k.SyncMax
-	event := turn / actor.Instant((1+k.BatchMax)/2)
 	pieces := actor.Instant(events+1) / 2 * pieceMax(k)
 	bound := 100*actor.Millisecond + pieces + actor.Instant(k.Depth+2)*one +
-		(8*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*event
+		(8*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*eventMax(k)
 	return linksMax(k) + 3*bound
 }
 
@@ -249,14 +248,18 @@ func (w *World) checkCutOff(cn *conn) *Violation {
 // scan. Delays are random, so the bound is twice the sum.
 func backlogMax(k *plan.Knobs, events, posted int) actor.Instant {
 	turn := lateFactor(k) * k.TurnMax
-	event := turn / actor.Instant((1+k.BatchMax)/2)
 	own := 4*k.TellMax + 4*k.TurnMax
 	if k.LateOneIn > 0 {
 		own *= lateTimes
 	}
 	pieces := actor.Instant(events+1) / 2 * pieceMax(k)
 	return 2 * (10*actor.Millisecond + own + 16*turn + pieces +
-		(2*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*event)
+		(2*actor.Instant(k.Clients*k.Depth)+actor.Instant(posted))*eventMax(k))
+}
+
+// eventMax is the share of a turn that one event of a full mailbox takes.
+func eventMax(k *plan.Knobs) actor.Instant {
+	return lateFactor(k) * k.TurnMax / actor.Instant((1+k.BatchMax)/2)
 }
 
 // lateTimes is how much longer than usual a late delay is at most.
@@ -276,10 +279,8 @@ func (m *machine) pausedSince(t actor.Instant) (sum actor.Instant) {
 // catchingUpSince bounds how long the replicas have been working off, since t, the messages that other nodes had sent
 // during pauses: about one of each node for each tick.
 func (m *machine) catchingUpSince(t actor.Instant) (sum actor.Instant) {
-	k := m.w.knobs
-	event := lateFactor(k) * k.TurnMax / actor.Instant((1+k.BatchMax)/2)
 	for _, p := range m.pauses {
-		takes := (p.until - p.from) / tick * actor.Instant(len(m.w.machines)-1) * event
+		takes := (p.until - p.from) / tick * actor.Instant(len(m.w.machines)-1) * eventMax(m.w.knobs)
 		sum += max(0, min(p.until+takes, m.w.sched.Now())-max(p.until, t))
 	}
 	return sum

@@ -138,8 +138,8 @@ func (t *table) subscribe(env *actor.Env) {
 			t.byTime = true // bucket 0 was restored to a later state than this one
 		case errors.Is(l.Err, event.ErrWrongPosition): // the progress is in the same log, so no restore explains that
 			t.subscriber = nil
-			t.pause(env, fmt.Errorf("bucket %d: %w: the log lacks the place up to which group %q has read it; sierradb "+
-				"repair may bring it back", t.o.Bucket, event.ErrDamaged, t.def.Name))
+			t.pause(env, fmt.Errorf("bucket %d: %w: the checkpoint of group %q is not in the log; sierradb repair may "+
+				"bring back the missing events", t.o.Bucket, event.ErrDamaged, t.def.Name))
 		case l.Err != nil:
 			t.subscriber = nil
 			t.pause(env, l.Err)
