@@ -9,9 +9,6 @@ import (
 	"time"
 )
 
-// overtime is the signal for a process that used up its CPU time.
-const overtime = syscall.SIGXCPU
-
 // limitMemory lets this process map so many bytes more than it has mapped
 // already: the runtime reserves much that it never touches, more under the race
 // detector.
@@ -28,18 +25,14 @@ func limitMemory(bytesMore uint64) error {
 	return lower(syscall.RLIMIT_AS, pages*uint64(os.Getpagesize())+bytesMore)
 }
 
-// limitCPU makes the system send overtime when this process has used d more of
-// CPU time than now, rounded up to seconds.
-func limitCPU(d time.Duration) error {
+// usedCPU returns how much CPU time this process has used.
+func usedCPU() time.Duration {
 	var used syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
-		return err
-	}
-	total := time.Duration(used.Utime.Nano()+used.Stime.Nano()) + d
-	return lower(syscall.RLIMIT_CPU, uint64((total+time.Second-1)/time.Second))
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &used) // it fails only for wrong arguments
+	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
 }
 
-// lower sets a soft limit; the hard one stays, so that it can be moved again.
+// lower sets a soft limit, and keeps the hard one.
 func lower(resource int, to uint64) error {
 	var now syscall.Rlimit
 	if err := syscall.Getrlimit(resource, &now); err != nil {

@@ -2,22 +2,9 @@
 
 package main
 
-import (
-	"os"
-	"time"
-)
-
-// overtime is a signal that never comes: without a limit of CPU time only the
-// limit of real time ends a run.
-const overtime = never("overtime")
-
-type never string
-
-func (n never) Signal()        {}
-func (n never) String() string { return string(n) }
-
-var _ os.Signal = overtime
+import "time"
 
 func limitMemory(uint64) error { return nil }
 
-func limitCPU(time.Duration) error { return nil }
+// usedCPU is not measured here, so only the limit of real time ends a run.
+func usedCPU() time.Duration { return 0 }

@@ -58,10 +58,11 @@ type workerLoop struct {
 	draw func(seed uint64) *plan.Plan
 	cpu  time.Duration
 
-	mu      sync.Mutex // guards what follows
-	out     *json.Encoder
-	running bool
-	seed    uint64
+	mu         sync.Mutex // guards what follows
+	out        *json.Encoder
+	running    bool
+	seed       uint64
+	usedBefore time.Duration // CPU time of the process when the run began
 }
 
 // work serves jobs until stdin ends. draw makes the plan of a seed; cpu is how
@@ -75,9 +76,7 @@ func work(stdin io.Reader, stdout, stderr io.Writer, draw func(seed uint64) *pla
 		return exitUsage
 	}
 	w := &workerLoop{draw: draw, cpu: cpu, out: json.NewEncoder(stdout)}
-	late := make(chan os.Signal, 1)
-	signal.Notify(late, overtime)
-	go w.watch(late)
+	go w.watch()
 	in := json.NewDecoder(bufio.NewReader(stdin))
 	for {
 		var j job
@@ -96,11 +95,8 @@ func work(stdin io.Reader, stdout, stderr io.Writer, draw func(seed uint64) *pla
 }
 
 func (w *workerLoop) serve(j job) error {
-	if err := limitCPU(w.cpu); err != nil {
-		return fmt.Errorf("no limit of CPU time: %w", err)
-	}
 	w.mu.Lock()
-	w.running, w.seed = true, j.Seed
+	w.running, w.seed, w.usedBefore = true, j.Seed, usedCPU()
 	w.mu.Unlock()
 	r := w.run(j)
 	w.mu.Lock()
@@ -110,11 +106,12 @@ func (w *workerLoop) serve(j job) error {
 }
 
 // watch ends the process when a run has used up its CPU time, with a report that says
-// where it is.
-func (w *workerLoop) watch(late <-chan os.Signal) {
-	for range late {
+// where it is. RLIMIT_CPU can't do that: the kernel counts it by samples, which drift away from the true time on a
+// busy machine, so that a worker which has run for long would be stopped in a short run.
+func (w *workerLoop) watch() {
+	for range time.Tick(250 * time.Millisecond) {
 		w.mu.Lock()
-		if !w.running {
+		if !w.running || usedCPU()-w.usedBefore < w.cpu {
 			w.mu.Unlock()
 			continue
 		}
