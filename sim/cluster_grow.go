@@ -94,6 +94,9 @@ func (w *World) restoreOne() bool {
 		panic("sim: " + err.Error())
 	}
 	w.founding = &core.Founding{Cluster: id.Cluster, Salt: id.Salt, Members: id.Members(), RestoredAt: id.RestoredAt()}
+	for _, b := range w.model.buckets { // a term of which the copy knows nothing is free in the new cluster
+		b.leaders = slices.DeleteFunc(b.leaders, func(l leader) bool { return l.term > id.RestoredAt() })
+	}
 	w.alone = true
 	first.boot()
 	return true
