@@ -8,6 +8,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/core/bucket"
 	"sierradb/core/event"
 )
 
@@ -149,6 +150,11 @@ func (w *World) awaitDone(c *Client, p proof, now bool, m *machine) bool {
 			func(n resp3.Value) bool { return field64(&n, "node") == uint64(m.index) && fieldBool(&n, "done") }) {
 			w.peak("time until a deletion is done, % of its bound", uint64(w.sched.Now()-began), uint64(most))
 			return true
+		}
+		if bucket.NamesMisfiled(req.Reply.String()) { // the operator does what the reply says
+			for _, o := range w.machines {
+				o.dropReplaced()
+			}
 		}
 		if w.sched.Now() > began+most {
 			if only := w.machines[0]; !w.strict && only.anyFile(only.disk.IsBeyondRepair) &&
