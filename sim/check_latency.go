@@ -22,7 +22,7 @@ type idleTimer struct {
 	eventsShown int           // events that scans have returned, or may have passed over, so far
 	posted      int           // actor events given to the session so far
 	taken       int           // of these, events that it has taken
-	pieces      int           // of scans, from another node and not the last, while the oldest request was that
+	pieces      int           // of scans so far, from another node and not the last
 	since       actor.Instant // when the last delivery ended
 	total       actor.Instant // idle time before that
 }
@@ -62,6 +62,7 @@ func (w *World) checkLatency(req *Request) *Violation {
 	w.checked("D8 liveness")
 	waited, most := wr.at(w.sched.Now())-req.idleBefore,
 		latencyMax(w.knobs, wr.eventsShown-req.eventsBefore, wr.posted-req.takenBefore)+req.blockedAhead
+	most += actor.Instant(wr.pieces-req.piecesBefore) * 2 * hopMax(w.knobs) // each is asked for, and answered
 	w.peak("latency, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return violated("D8 liveness", "%s is answered after %s in which nothing else was to do on its connection, "+
@@ -115,6 +116,11 @@ func linksMax(k *plan.Knobs) actor.Instant {
 	if k.NodeCount() == 1 {
 		return 0
 	}
+	return 12*hopMax(k) + 2*tick
+}
+
+// hopMax bounds how long a message takes from one node to another.
+func hopMax(k *plan.Knobs) actor.Instant {
 	hop := k.LinkDelayMax + actor.Millisecond
 	if k.LinkLateOneIn > 0 {
 		hop *= lateTimes
@@ -125,7 +131,7 @@ func linksMax(k *plan.Knobs) actor.Instant {
 	if k.LinkBytes > 0 {
 		hop += netsim.QueueMax / 6 // an append waits for the link twice: to the leader, and from there
 	}
-	return 12*hop + 2*tick
+	return hop
 }
 
 // lateFactor is how much longer delays are on average because some are late.
@@ -195,7 +201,7 @@ func (w *World) checkWait(req *Request) *Violation {
 		}
 	}
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
-	most += cn.machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces)*remotePieceMax
+	most += cn.machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*remotePieceMax
 	most += cn.machine.catchingUpSince(cn.oldest)
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
@@ -223,7 +229,7 @@ func (m *machine) undecidedSince(t actor.Instant) actor.Instant {
 // noteOldest notes the time at which another request became the oldest.
 func (cn *conn) noteOldest() {
 	cn.oldest, cn.oldestIdle, cn.oldestTaken = cn.w.sched.Now(), cn.idle.at(cn.w.sched.Now()), cn.idle.taken
-	cn.idle.pieces = 0
+	cn.oldestPieces = cn.idle.pieces
 }
 
 // checkCutOff demands that a client which read nothing for longer than OutputTimeout

@@ -39,6 +39,7 @@ type conn struct {
 
 	oldest, oldestIdle actor.Instant  // when the first of waiting became the oldest, and the idle time then
 	oldestTaken        int            // events that the session had taken then
+	oldestPieces       int            // pieces of remote scans that it had taken then
 	held               commands.Usage // what the session held after its last Step
 	toldToReturn       bool           // the session was told that others wait for its memory, and has some
 	// recalledAt is when the session heard that others wait for its memory; 0: it has none, or nobody does.
@@ -90,11 +91,13 @@ func (cn *conn) send(req *Request) {
 	req.Call, req.CallAt, req.Outcome = w.sched.Steps(), w.sched.Now(), Pending
 	req.InSecondBurst = w.inSecondBurst
 	req.idleBefore, req.eventsBefore, req.takenBefore = cn.idle.at(w.sched.Now()), cn.idle.eventsShown, cn.idle.taken
+	req.piecesBefore = cn.idle.pieces
 	cn.notRequestSent = cn.notRequestSent || req.Raw != nil
 	if req.Append != nil {
 		req.Append.Attempts = append(req.Append.Attempts, req)
 		w.model.sizes.add(req.Append)
 	}
+	noteDeletion(cn, req)
 	w.sched.Note(func() string { return "-> " + req.String() }, 20, uint64(req.Client), uint64(req.N))
 	w.history = append(w.history, req)
 	if req.Raw != nil && len(req.Raw) == 0 {

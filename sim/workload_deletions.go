@@ -93,7 +93,6 @@ var etrimWork = &Workload{
 		}
 		return fmt.Errorf("ETRIM needs MAXLEN or MINVERSION")
 	},
-	Sent:  noteDeletion,
 	Check: (*World).checkTrim,
 }
 
@@ -131,7 +130,6 @@ var eeraseWork = &Workload{
 		req.Deletion = &Deletion{id: &id, writes: true}
 		return nil
 	},
-	Sent:  noteDeletion,
 	Check: (*World).checkErase,
 }
 
@@ -179,7 +177,6 @@ var ekeepWork = &Workload{
 		}
 		return err
 	},
-	Sent:  noteDeletion,
 	Check: (*World).checkKeep,
 }
 
