@@ -35,6 +35,8 @@ type eventLogger struct {
 	// accepted are the buckets for whose mending an operator has accepted a loss.
 	accepted map[event.BucketID]bool
 
+	indexesLogged int64 // the size of the indexes at the last warning about it
+
 	faults map[string]time.Time // when a fault of a module was logged, by its command
 
 	loginsSince    time.Time // when the present loginsEvery began
@@ -140,6 +142,7 @@ func (j *eventLogger) Observe(fact any) {
 		j.memoryShort(f)
 	case *event.MemoryNeeded:
 		debug.SetMemoryLimit(f.Bytes + ballastSize - min(headroom, f.Bytes/5))
+		j.memoryOutgrown(f)
 	case *event.Unreadable:
 		j.unreadable(f)
 	default:
@@ -221,6 +224,19 @@ func (j *eventLogger) memoryShort(f *event.MemoryShort) {
 		return
 	}
 	j.log.Warn("clients wait for memory", "budget", f.Budget, "lent", f.Lent, "waiting", f.Waiting)
+}
+
+// memoryOutgrown warns when the indexes take half of the limit, and again whenever they have grown by a quarter. They
+// grow with the store, and no append is refused for that, so only the operator can make room.
+func (j *eventLogger) memoryOutgrown(f *event.MemoryNeeded) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if f.Limit == 0 || f.Indexes <= max(f.Limit/2, j.indexesLogged+j.indexesLogged/4) {
+		return
+	}
+	j.indexesLogged = f.Indexes
+	j.log.Warn("indexes and deletions take more than half of limits.memory: raise the setting",
+		"bytes", f.Indexes, "limit", f.Limit)
 }
 
 // unreadable logs each damaged place at most once, and other read errors each time.

@@ -1,8 +1,12 @@
 package node
 
 import (
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
+
+	"sierradb/core/event"
 )
 
 // TestEventLogger_Damage: each read of a large hole finds another damaged place. One line is enough for all of them.
@@ -25,5 +29,20 @@ func TestEventLogger_Damage(t *testing.T) {
 	now = now.Add(damageEvery)
 	if j.isNews(damagedPlace{"1.seg", 0}, now) || !j.isNews(damagedPlace{"1.seg", 9}, now) {
 		t.Error("later, a place is logged that was, or one is not that was not")
+	}
+}
+
+func TestEventLogger_MemoryOutgrown(t *testing.T) {
+	var log strings.Builder
+	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	for _, step := range []struct {
+		indexes int64
+		warns   bool
+	}{{0, false}, {500, false}, {600, true}, {600, false}, {400, false}, {750, false}, {751, true}} {
+		log.Reset()
+		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, Indexes: step.indexes})
+		if warns := strings.Contains(log.String(), "limits.memory"); warns != step.warns {
+			t.Errorf("with indexes of %d bytes, the log has %q; a warning is due: %t", step.indexes, &log, step.warns)
+		}
 	}
 }

@@ -39,8 +39,10 @@ func (x *indexMemory) init(n *Node) (lent int64) {
 }
 
 // sum returns what is not lent.
-func (x *indexMemory) sum() int64 {
-	sum := x.fixed + x.groups + x.subscriptions.sum
+func (x *indexMemory) sum() int64 { return x.fixed + x.groups + x.subscriptions.sum + x.indexSum() }
+
+// indexSum returns what the indexes and deletions of all buckets take.
+func (x *indexMemory) indexSum() (sum int64) {
 	for _, n := range x.indexes {
 		sum += n
 	}
@@ -52,7 +54,9 @@ func (x *indexMemory) lent() int64 { return max(x.limit-x.sum(), x.lentMin) }
 // observe reports how much the process may need while so much may be lent. The share of groups is no reason to go
 // beyond the limit: many nodes have none, and would fill it with garbage.
 func (x *indexMemory) observe(env *actor.Env, lent int64) {
-	env.Hooks.Observe(&event.MemoryNeeded{Bytes: max(x.limit, x.sum()-x.groups+lent)})
+	env.Hooks.Observe(&event.MemoryNeeded{
+		Bytes: max(x.limit, x.sum()-x.groups+lent), Limit: x.limit, Indexes: x.indexSum(),
+	})
 }
 
 // ask asks the replicas.

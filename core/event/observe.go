@@ -191,7 +191,9 @@ type MemoryShort struct {
 // MemoryNeeded reports how much memory the process may need, in bytes: what it holds anyway, and
 // what it may lend to sessions.
 type MemoryNeeded struct {
-	Bytes int64
+	Bytes   int64
+	Limit   int64 // the setting; Bytes is never less
+	Indexes int64 // the part of Bytes that indexes and deletions take
 }
 
 // Unreadable reports that stored bytes could not be read or failed their checksum.
