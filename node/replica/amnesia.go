@@ -44,6 +44,10 @@ type amnesia struct {
 	starved   int         // ticks with a leader since the log has got its last entry
 	last      uint64      // the index of that
 	accepted  bool        // an operator has accepted a loss before the others could answer
+
+	// For the time in which the voters are hidden:
+	copyless   []uint32 // the nodes that have said that they have no replica
+	onlyVoters bool     // an operator has given up the logs of replicas that are not known to vote
 }
 
 // endAnswer is what another replica has said of its log.
@@ -154,6 +158,9 @@ func (r *Replica) tickAmnesia(env *actor.Env) {
 		return
 	}
 	r.askEnds(env, a.term)
+	if r.votersAreHidden() { // a node without a replica answers only this question
+		r.sendToOthers(env, wire.AskVotes{Nonce: r.readNonce}.Encode())
+	}
 	if a.accepted {
 		r.AcceptLoss(env)
 	}
@@ -184,7 +191,7 @@ func (r *Replica) lostOnlyCopy() bool {
 func (r *Replica) silentOthers() (nodes []uint32) {
 	for node := range r.o.Others() {
 		answers := func(x endAnswer) bool { return x.node == node && r.isRecent(x) }
-		if (r.group.mayHaveOthers() || r.votersAreHidden()) && r.mayHaveVote(node) &&
+		if (r.group.mayHaveOthers() && r.mayHaveVote(node) || r.mayHideVote(node)) &&
 			!slices.ContainsFunc(r.amnesia.answers, answers) {
 			nodes = append(nodes, node)
 		}
@@ -207,7 +214,7 @@ func (r *Replica) awaited() (nodes []int) {
 		}
 	}
 	for _, answer := range a.answers {
-		if !g.votes(answer.replica) && g.onlyVoter() && r.isAhead(answer) {
+		if !g.votes(answer.replica) && (g.onlyVoter() || r.votersAreHidden()) && r.isAhead(answer) {
 			nodes = append(nodes, int(answer.node))
 		}
 	}
@@ -229,6 +236,8 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 		return
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
+	// If waiting for the longest log has brought no leader, that is the log of a learner.
+	a.onlyVoters = a.onlyVoters || r.votersAreHidden() && a.forgotten == r.longestAnswer()
 	// With five voters, a majority can be found without the one that has answered with the longest log.
 	a.forgotten, a.waited = r.longestAnswer(), 0
 	switch g := &r.group; {
@@ -268,7 +277,19 @@ func (r *Replica) longestLog() position {
 func (r *Replica) votersAreHidden() bool {
 	longest := r.longestLog()
 	namesVoters := func(x endAnswer) bool { return x.end == longest && len(x.voters) > 0 }
-	return longest != r.logEnd() && !slices.ContainsFunc(r.amnesia.answers, namesVoters)
+	return longest != r.logEnd() && !slices.ContainsFunc(r.amnesia.answers, namesVoters) && !r.amnesia.onlyVoters
+}
+
+// mayHideVote says whether a node may be one of the hidden voters.
+func (r *Replica) mayHideVote(node uint32) bool {
+	return r.votersAreHidden() && r.mayHaveVote(node) && !slices.Contains(r.amnesia.copyless, node)
+}
+
+// noteCopyless takes the answer of a node that it has no replica.
+func (a *amnesia) noteCopyless(node uint32) {
+	if a != nil && !slices.Contains(a.copyless, node) {
+		a.copyless = append(a.copyless, node)
+	}
 }
 
 // possibleVoters returns the sets of voters whose quorums may have committed forgotten entries. The replica may have
@@ -367,12 +388,13 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 // enoughAnswers says whether one of those that have answered has each entry that was committed with this replica.
 func (r *Replica) enoughAnswers() bool {
 	g := &r.group
-	if !g.onlyVoter() && !r.votersAreHidden() {
-		return !slices.ContainsFunc(r.possibleVoters(), func(set []event.Member) bool { return !r.enoughOf(idsOf(set)) })
+	if !g.onlyVoter() &&
+		slices.ContainsFunc(r.possibleVoters(), func(set []event.Member) bool { return !r.enoughOf(idsOf(set)) }) {
+		return false
 	}
 	for node := range r.o.Others() { // it may have lost the change that gave any of them a vote
 		answered := slices.ContainsFunc(r.amnesia.answers, func(x endAnswer) bool { return x.node == node })
-		if !answered && !slices.Contains(g.newcomers, node) && (g.onlyVoter() || r.mayHaveVote(node)) {
+		if !answered && !slices.Contains(g.newcomers, node) && (g.onlyVoter() || r.mayHideVote(node)) {
 			return false
 		}
 	}

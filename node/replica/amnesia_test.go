@@ -115,31 +115,70 @@ func TestAmnesia_StaleMembers(t *testing.T) {
 	}
 }
 
-// votesBesideOlderNodes says what goes wrong in a replica that knows only one of the two other voters, if their answers
-// name no voters, like those of an earlier release.
-func votesBesideOlderNodes(t *testing.T) error {
+// besideOlderNodes returns a replica that has waited for long and knows some voters, and a function that gives it the
+// answer of an earlier release: the log of a replica is longer than its own by some entries.
+func besideOlderNodes(t *testing.T, voters ...int) (*cluster, *Replica, func(node uint32, id, more uint64) position) {
 	c := leaveOneCopy(t)
-	r, own := c.nodes[1].replica, c.nodes[1].replica.logEnd()
-	r.group.conf = &pb.ConfState{Voters: []uint64{c.nodes[2].replica.ID()}}
+	r := c.nodes[1].replica
+	r.group.conf = &pb.ConfState{}
+	for _, node := range voters {
+		r.group.conf.Voters = append(r.group.conf.Voters, c.nodes[node].replica.ID())
+	}
 	r.amnesia.answers, r.amnesia.waited = nil, int(WaitingAfter/tickEvery)
-	answer := func(node uint32, end position) {
-		r.stepEnd(c.nodes[1].env, node, &wire.End{
-			Nonce: r.readNonce, Replica: c.nodes[node].replica.ID(), Term: end.term, Index: end.index,
-		})
+	return c, r, func(node uint32, id, more uint64) position {
+		end := position{r.logEnd().term, r.logEnd().index + more}
+		r.stepEnd(c.nodes[1].env, node, &wire.End{Nonce: r.readNonce, Replica: id, Term: end.term, Index: end.index})
+		return end
 	}
-	shorter, longest := position{own.term, own.index + 1}, position{own.term, own.index + 2}
-	if answer(2, shorter); r.mayVote(shorter) || !slices.Equal(r.awaited(), []int{0}) {
-		return fmt.Errorf("after one answer, node 1 votes: %t, and waits for %v", r.mayVote(shorter), r.awaited())
-	}
-	if answer(0, longest); r.mayVote(shorter) || !r.mayVote(longest) {
-		return fmt.Errorf("after both answers, node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, longest)
-	}
-	return nil
 }
 
+// The replica knows only one of the two other voters.
 func TestAmnesia_OlderNodes(t *testing.T) {
-	if err := votesBesideOlderNodes(t); err != nil {
-		t.Error(err)
+	c, r, answer := besideOlderNodes(t, 2)
+	shorter := answer(2, c.nodes[2].replica.ID(), 1)
+	if r.mayVote(shorter) || !slices.Equal(r.awaited(), []int{0}) {
+		t.Fatalf("after one answer, node 1 votes: %t, and waits for %v", r.mayVote(shorter), r.awaited())
+	}
+	if longest := answer(0, c.nodes[0].replica.ID(), 2); r.mayVote(shorter) || !r.mayVote(longest) {
+		t.Errorf("after both answers, node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, longest)
+	}
+}
+
+func TestAmnesia_OlderNodeWithoutReplica(t *testing.T) {
+	c, r, answer := besideOlderNodes(t, 1, 2)
+	answer(2, c.nodes[2].replica.ID(), 1)
+	c.links = [nodeCount][nodeCount][]actor.Send{}
+	c.isolate(0, false)
+	c.tick(1, 1)
+	if !slices.ContainsFunc(c.links[1][0], func(s actor.Send) bool { return s.Body[0] == wire.KindAskVotes }) {
+		t.Error("node 0 gets no question that it would answer without a replica")
+	}
+	r.stepJoin(c.nodes[1].env, 0, &wire.Join{Nonce: r.readNonce})
+	if end := answer(2, c.nodes[2].replica.ID(), 1); !r.mayVote(end) || r.Waits() {
+		t.Errorf("all nodes have answered, but node 1 votes: %t, and waits for %v", r.mayVote(end), r.awaited())
+	}
+}
+
+// The empty replica on a new disk does not answer for the voter that the node had.
+func TestAmnesia_OlderNodeAndReplacedDisk(t *testing.T) {
+	c, r, answer := besideOlderNodes(t, 0, 1, 2)
+	answer(0, 77, 0)
+	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !slices.Equal(r.awaited(), []int{0}) {
+		t.Errorf("node 1 votes: %t, and waits for %v", r.mayVote(end), r.awaited())
+	}
+}
+
+// A learner with the longest log is never elected. The wait for it is reported, and an operator can end it.
+func TestAmnesia_OlderLearner(t *testing.T) {
+	c, r, answer := besideOlderNodes(t, 1, 2)
+	answer(0, 77, 2)
+	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !slices.Equal(r.awaited(), []int{0}) {
+		t.Fatalf("node 1 votes: %t, and waits for %v", r.mayVote(end), r.awaited())
+	}
+	r.AcceptLoss(c.nodes[1].env)
+	answer(0, 77, 2)
+	if end := answer(2, c.nodes[2].replica.ID(), 1); !r.mayVote(end) || r.mayVote(r.logEnd()) {
+		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, end)
 	}
 }
 

@@ -86,6 +86,9 @@ func (r *Replica) stepJoin(env *actor.Env, node uint32, join *wire.Join) {
 	m := event.Member{ID: join.Replica, Node: node}
 	r.noteStranger(m)
 	if join.Nonce == r.readNonce {
+		if join.Replica == 0 {
+			r.amnesia.noteCopyless(node)
+		}
 		r.noteNewcomer(env, node, join.Last)
 	}
 	r.admit(env, m)
