@@ -58,6 +58,8 @@ type Damage struct {
 	// Right says that the copy is right there: the log before it says what was there, or the older
 	// backup has it.
 	Right bool
+	// OlderKept says that a segment was not copied, since that of the older backup has entries which the store lacks.
+	OlderKept bool
 }
 
 // Copy copies a store, one segment at a time. It is not safe for concurrent use.
@@ -77,6 +79,7 @@ type Copy struct {
 	older    uint64              // its commit index in the older backup
 	last     uint64              // its last segment that the copy has
 	written  uint64              // its first segment that was copied now
+	head     damagedHead         // of one of its next segments
 	again    bool                // it is read for the second time
 	allowed  segment.StoreFormat // what store.state of the target is known to allow of frames
 	accepted segment.Accepted    // lost entries that were given up
@@ -223,7 +226,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err := c.copyIndex(id); err != nil { // now, so that the copy's log has all of their entries
 		return err
 	}
-	c.log, c.last = log, 0
+	c.log, c.last, c.head = log, 0, damagedHead{}
 	if !c.again {
 		c.written = 0
 	}

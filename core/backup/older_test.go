@@ -134,3 +134,31 @@ func TestCopy_LaterFramesInThePlace(t *testing.T) {
 	}
 	samePrefix(t, whole, entries(t, s.out), s.commits)
 }
+
+// TestCopy_DamageAcrossSegments: the damage begins in one segment, and takes the first frames of the next.
+func TestCopy_DamageAcrossSegments(t *testing.T) {
+	for _, olderIsDamaged := range []bool{false, true} {
+		s := newBackedUp(t)
+		first, second := inspect.SegmentPath(0, s.last-1), inspect.SegmentPath(0, s.last)
+		end, err := s.out.ReadFile(first)
+		if err != nil {
+			t.Fatal(err)
+		}
+		want, err := s.out.ReadFile(second)
+		err = errors.Join(err, s.store.FlipBit(first, int64(len(end))-20, 1), s.store.Corrupt(second, 0, make([]byte, 400)))
+		if olderIsDamaged {
+			err = errors.Join(err, s.out.FlipBit(first, int64(len(end))-20, 1))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		b := run(t, s.store, s.out, backup.Options{}, nil).Buckets[0]
+		if len(b.Damage) != 1 || b.Damage[0].Next != s.last || b.Damage[0].To == 0 || b.Damage[0].Right == olderIsDamaged ||
+			b.Damage[0].OlderKept != olderIsDamaged {
+			t.Fatalf("the older backup is damaged: %t; the backup reports %+v", olderIsDamaged, b)
+		}
+		if got, err := s.out.ReadFile(second); err != nil || !slices.Equal(got, want) {
+			t.Errorf("the older backup is damaged: %t; its intact segment has changed (%v)", olderIsDamaged, err)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"errors"
+	"slices"
 
 	"sierradb/core"
 	"sierradb/core/inspect"
@@ -39,6 +40,9 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 	if err := w.file.Truncate(0); err != nil {
 		return err
 	}
+	if head := w.copy.head; head.segment == s.Number {
+		return w.replaceHead(head.whole)
+	}
 	if s.Packed != nil {
 		if w.packed, err = s.Packed.CopyTo(w.file); err != nil {
 			return err
@@ -52,6 +56,21 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 		}
 	}
 	return w.copyTo(s.Start)
+}
+
+// damagedHead names a segment that begins inside the damage of an earlier one, of which the older backup has entries.
+type damagedHead struct {
+	segment uint64
+	whole   bool // the older backup has all of them
+}
+
+// replaceHead takes the damaged beginning of the segment from the older backup, or keeps that segment.
+func (w *segmentWriter) replaceHead(whole bool) error {
+	if whole {
+		return w.copyOlder(olderRun{to: w.segment.Start})
+	}
+	w.worse = true
+	return w.copyTo(w.segment.Start)
 }
 
 // unpack goes on with a plain file, into which parts of the older backup can be put.
@@ -87,12 +106,20 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 	if damage.Right = older.whole; err != nil {
 		return err
 	}
+	if d.Next > d.Segment && d.To > 0 && (older.goesOn || older.unplaced) {
+		files, err := inspect.Segments(w.copy.to, w.bucket.ID)
+		if err != nil {
+			return err
+		}
+		if slices.Contains(files, d.Next) {
+			w.copy.head, damage.OlderKept = damagedHead{d.Next, older.whole}, !older.whole
+		}
+	}
 	if w.segment == nil || d.Segment != w.segment.Number {
 		return nil // the file is missing; that of the older backup stays
 	}
 	if older.unplaced {
-		w.worse = true
-		damage.Reason += "; the older backup has entries of this place, so its segment is kept, without any newer entries"
+		w.worse, damage.OlderKept = true, true
 	}
 	if w.packed && d.From < w.segment.Size {
 		if err := w.unpack(); err != nil {

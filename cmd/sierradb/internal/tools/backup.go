@@ -163,6 +163,8 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 			line := describeDamage(&d.Damage)
 			if d.Right {
 				line += "; the copy is intact"
+			} else if d.OlderKept {
+				line += "; the older backup has entries of this place, so it keeps its segment file, and lacks newer events"
 			} else if k.Holding != inspect.CopyLost {
 				line += "; copied unchanged"
 			}
