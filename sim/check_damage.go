@@ -24,7 +24,7 @@ func (m *machine) checkDamageReport(bucket int, err error) *Violation {
 	// the bucket. Neither has one that has blanked a stale raft.state and waits for the others.
 	state, _ := m.disk.ReadFile(inspect.StatePath(event.BucketID(bucket)))
 	isBlank := bytes.Equal(state, make([]byte, segment.StateSize))
-	interrupted := m.spaceShort || m.halfMended[bucket] || isBlank || m.disk.NamesRemovedFile(err)
+	interrupted := m.spaceShort || m.halfMended[bucket] || isBlank || m.diedBooting && m.disk.NamesRemovedFile(err)
 	if interrupted && len(m.w.machines) > 1 && m.disk.WasCorrupt(bucket) && !m.disk.IsCorrupt(bucket) {
 		m.halfMended[bucket] = true
 		return nil

@@ -91,7 +91,7 @@ func (w *World) checkPull(req *Request) *Violation {
 func (m *machine) mayTakeStalePlace(req *Request, bucket int) bool {
 	at, _ := event.ParsePosition([]byte(req.Pulled.text), m.w.knobs.Buckets, m.w.knobs.Partitions)
 	place := at.Place(event.BucketID(bucket))
-	return len(m.strayBytes) > 0 && m.disk.WasCorrupt(bucket) &&
+	return slices.Contains(m.strayIn, bucket) &&
 		(place.Segment > 0 && place.CRC == 0 || m.failuresOf(bucket).priorAt >= req.CallAt)
 }
 

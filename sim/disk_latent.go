@@ -256,6 +256,7 @@ func (m *machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 	if sector >= 0 && (name != wr.name || sector != from/unit) { // not its own place
 		if m.disk.Damage(name, sector*unit+from%unit, moved, "a write lands elsewhere") {
 			m.strayBytes = append(m.strayBytes, moved...)
+			m.strayIn = append(m.strayIn, damage.BucketOf(name))
 		}
 	}
 }

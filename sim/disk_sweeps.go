@@ -24,6 +24,7 @@ type sweeps struct {
 	cannotSweep bool            // there is no room for the copy of a segment
 
 	strayBytes []byte          // that the disk has written to wrong places
+	strayIn    []int           // the buckets of those places
 	swept      []uint64        // by bucket: it was found done with the deletions up to this entry
 	refilledAt []actor.Instant // by bucket: when it last began to get entries from others that it may have swept before
 	reports    []report

@@ -52,6 +52,7 @@ type machine struct {
 	wasNew      bool          // some life had a new program
 	renews      bool          // an indexer recovers a copy anew, in this step
 	booting     bool          // is true only inside a call that recovers or mends, never between two events
+	diedBooting bool          // some life has ended inside such a call
 	redoing     bool          // the start has not removed the journal of the last life yet
 	remote      []*remoteDisk // of the other machines, to mend damage from
 	stopping    bool          // is true from the beginning of an orderly stop to the next boot; no client connects

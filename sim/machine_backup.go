@@ -304,9 +304,20 @@ func (m *machine) repairByTool() {
 
 // dropReplaced deletes what a repair has replaced: the operator needs the space. Like rm, it syncs nothing.
 func (m *machine) dropReplaced() {
+	m.removeFiles(func(name string) bool { return strings.HasPrefix(name, "replaced/") && !strings.HasSuffix(name, "/") })
+	m.dropMisfiled()
+}
+
+// dropMisfiled removes the misfiled segments, without which a deletion would never be done.
+func (m *machine) dropMisfiled() {
+	if m.w.healed && m.w.knobs.Deletes() {
+		m.removeFiles(func(name string) bool { return strings.HasSuffix(name, ".misfiled") })
+	}
+}
+
+func (m *machine) removeFiles(chosen func(name string) bool) {
 	for _, name := range m.disk.Names() {
-		if strings.HasPrefix(name, "replaced/") && !strings.HasSuffix(name, "/") ||
-			m.w.healed && m.w.knobs.Deletes() && strings.HasSuffix(name, ".misfiled") { // or it would never be done
+		if chosen(name) {
 			if err := m.disk.Remove(name); err != nil {
 				panic("sim: " + err.Error())
 			}

@@ -65,7 +65,7 @@ func (m *machine) crashed(f *plan.Fault) {
 	m.w.recorder.faultStruck(f)
 	where := "in a step"
 	if m.booting {
-		where = "in recovery"
+		where, m.diedBooting = "in recovery", true
 		m.w.counters.Add("crashes in recovery", 1)
 	}
 	m.w.counters.Add("crashes at operations", 1)

@@ -153,7 +153,7 @@ func (w *World) awaitDone(c *Client, p proof, now bool, m *machine) bool {
 		}
 		if bucket.NamesMisfiled(req.Reply.String()) { // the operator does what the reply says
 			for _, o := range w.machines {
-				o.dropReplaced()
+				o.dropMisfiled()
 			}
 		}
 		if w.sched.Now() > began+most {
