@@ -77,3 +77,7 @@ func (o *Options) Hosts() (hosts []uint32) {
 	}
 	return hosts
 }
+
+// window is how many bytes of entries a leader sends to one replica ahead of its answers. They wait in memory, and a
+// new node catches up in all buckets at once, so the window follows QueueBytes, which is the bucket's share of memory.
+func (o *Options) window() uint64 { return uint64(min(max(o.QueueBytes, 512<<10), 64<<20)) }

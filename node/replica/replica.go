@@ -229,7 +229,7 @@ func New(log Log, o Options) (*Replica, error) {
 		Storage: r.storage, Applied: log.Applied(),
 		AsyncStorageWrites: true, CheckQuorum: true, PreVote: true,
 		DisableProposalForwarding: true, StepDownOnRemoval: true,
-		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256, MaxInflightBytes: 64 << 20,
+		MaxSizePerMsg: min(o.window()/4, 1<<20), MaxInflightMsgs: 256, MaxInflightBytes: o.window(),
 		MaxUncommittedEntriesSize: uncommittedMax, MaxCommittedSizePerReady: applyBatch,
 		ReadOnlyOption: raft.ReadOnlySafe, Logger: quiet{},
 	})
