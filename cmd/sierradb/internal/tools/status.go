@@ -163,13 +163,12 @@ func all(v client.Value, list string, well func(client.Value) bool) bool {
 	return !slices.ContainsFunc(elements.Elems, func(e client.Value) bool { return !well(e) })
 }
 
-// isRecent reports whether all buckets have a leader, and all replicas have what was committed a moment ago, and are
-// where they should be. Older nodes don't say the latter, and move nothing.
+// isRecent reports whether all replicas have what was committed a moment ago, and are where they should be. Older
+// nodes don't say the latter, and move nothing.
 func isRecent(state client.Value) bool {
 	settled, said := state.Get("settled")
 	return (!said || settled.Int == 1) && all(state, "buckets", func(b client.Value) bool {
-		leader, _ := b.Get("leader") // the state of a bucket stays ok during a change of leaders
-		return !leader.IsNull() && all(b, "replicas", func(r client.Value) bool {
+		return all(b, "replicas", func(r client.Value) bool {
 			entries, _ := r.Get("entries_behind")
 			behind, _ := r.Get("behind_ms")
 			return !entries.IsNull() && (entries.Int == 0 || time.Duration(behind.Int)*time.Millisecond < behindMax)

@@ -73,14 +73,6 @@ func TestStatus_Whole(t *testing.T) {
 	}
 }
 
-func TestStatus_WaitsForLeaders(t *testing.T) {
-	for leader, want := range map[any]bool{nil: false, 0: true, 2: true} {
-		if got := isRecent(mapOf("buckets", listOf(mapOf("state", "ok", "leader", leader)))); got != want {
-			t.Errorf("with the leader %v it goes on: %t, expected %t", leader, got, want)
-		}
-	}
-}
-
 func TestStatus_WaitsForMoves(t *testing.T) {
 	if older, settled := isRecent(mapOf()), isRecent(mapOf("settled", 1)); !older || !settled {
 		t.Errorf("it goes on with an older node: %t, and when nothing moves: %t", older, settled)
