@@ -46,8 +46,8 @@ type amnesia struct {
 	accepted  bool        // an operator has accepted a loss before the others could answer
 
 	// For the time in which the voters are hidden:
-	copyless   []uint32 // the nodes that have said that they have no replica
-	onlyVoters bool     // an operator has given up the logs of replicas that are not known to vote
+	copyless []uint32 // the nodes that have said that they have no replica
+	givenUp  []uint64 // the replicas whose logs an operator has given up
 }
 
 // endAnswer is what another replica has said of its log.
@@ -237,7 +237,15 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
 	// If waiting for the longest log has brought no leader, that is the log of a learner.
-	a.onlyVoters = a.onlyVoters || r.votersAreHidden() && a.forgotten == r.longestAnswer()
+	if r.votersAreHidden() {
+		voters := idsOf(slices.Concat(r.possibleVoters()...))
+		for _, x := range a.answers {
+			if x.end == a.forgotten && !slices.Contains(voters, x.replica) {
+				a.givenUp = append(a.givenUp, x.replica)
+			}
+		}
+		a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return slices.Contains(a.givenUp, x.replica) })
+	}
 	// With five voters, a majority can be found without the one that has answered with the longest log.
 	a.forgotten, a.waited = r.longestAnswer(), 0
 	switch g := &r.group; {
@@ -277,7 +285,7 @@ func (r *Replica) longestLog() position {
 func (r *Replica) votersAreHidden() bool {
 	longest := r.longestLog()
 	namesVoters := func(x endAnswer) bool { return x.end == longest && len(x.voters) > 0 }
-	return longest != r.logEnd() && !slices.ContainsFunc(r.amnesia.answers, namesVoters) && !r.amnesia.onlyVoters
+	return longest != r.logEnd() && !slices.ContainsFunc(r.amnesia.answers, namesVoters)
 }
 
 // mayHideVote says whether a node may be one of the hidden voters.
@@ -369,9 +377,11 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 		return
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return x.node == node })
-	a.answers = append(a.answers, endAnswer{
-		replica: m.Replica, node: node, end: end, voters: m.Voters, unsure: m.Unsure, tick: r.ticks,
-	})
+	answer := endAnswer{replica: m.Replica, node: node, end: end, voters: m.Voters, unsure: m.Unsure, tick: r.ticks}
+	if slices.Contains(a.givenUp, m.Replica) {
+		answer.end = position{}
+	}
+	a.answers = append(a.answers, answer)
 	switch {
 	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
 		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before

@@ -168,6 +168,20 @@ func TestAmnesia_OlderNodeAndReplacedDisk(t *testing.T) {
 	}
 }
 
+// ACCEPT-LOSS gives up only the longest log: the next one may be that of a voter which is not known here.
+func TestAmnesia_OlderLearnerAndHiddenVoter(t *testing.T) {
+	c, r, answer := besideOlderNodes(t, 1, 2)
+	answer(0, 77, 3)
+	answer(2, c.nodes[2].replica.ID(), 1)
+	hidden := position{r.logEnd().term, r.logEnd().index + 2}
+	r.amnesia.answers = append(r.amnesia.answers, endAnswer{replica: 78, node: 3, end: hidden, tick: r.ticks})
+	r.AcceptLoss(c.nodes[1].env)
+	answer(0, 77, 3)
+	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !r.mayVote(hidden) {
+		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, hidden)
+	}
+}
+
 // A learner with the longest log is never elected. The wait for it is reported, and an operator can end it.
 func TestAmnesia_OlderLearner(t *testing.T) {
 	c, r, answer := besideOlderNodes(t, 1, 2)
