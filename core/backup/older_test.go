@@ -162,3 +162,36 @@ func TestCopy_DamageAcrossSegments(t *testing.T) {
 		}
 	}
 }
+
+// TestCopy_DamageBeyondOlder: the damage begins in one segment, and in the next takes its header, or more frames than
+// the older backup has intact. The copy gets what both have.
+func TestCopy_DamageBeyondOlder(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := newBackedUp(t)
+	first, second := inspect.SegmentPath(0, s.last-1), inspect.SegmentPath(0, s.last)
+	end, err := s.out.ReadFile(first)
+	must(err)
+	whole, err := s.out.ReadFile(second)
+	must(errors.Join(err, s.store.FlipBit(first, int64(len(end))-20, 1), s.store.FlipBit(second, 20, 1)))
+	check := func(out *vfs.Mem, right bool, lostFrom, lostTo int64) inspect.Damage {
+		t.Helper()
+		d := run(t, s.store, out, backup.Options{}, nil).Buckets[0].Damage[0]
+		got, err := out.ReadFile(second)
+		want := slices.Clone(whole)
+		if clear(want[lostFrom:lostTo]); err != nil || !slices.Equal(got, want) || d.Right != right || d.OlderKept {
+			t.Errorf("the second segment is right: %t (%v), and the backup reports %+v", slices.Equal(got, want), err, d)
+		}
+		return d.Damage
+	}
+	header := check(s.out.Clone(), true, 0, 0).To
+
+	must(s.store.Corrupt(second, 0, make([]byte, header+20)))
+	oneFrame := check(s.out.Clone(), true, 0, 0).To
+	must(errors.Join(s.store.Corrupt(second, 0, make([]byte, oneFrame+20)), s.out.FlipBit(second, oneFrame+30, 1)))
+	check(s.out, false, oneFrame, oneFrame+20)
+}

@@ -41,7 +41,10 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 		return err
 	}
 	if head := w.copy.head; head.segment == s.Number {
-		return w.replaceHead(head.whole)
+		if w.worse = head.keep; head.to > 0 {
+			err = w.copyOlder(olderRun{to: min(head.to, s.Start)})
+		}
+		return cmp.Or(err, w.copyTo(s.Start))
 	}
 	if s.Packed != nil {
 		if w.packed, err = s.Packed.CopyTo(w.file); err != nil {
@@ -58,19 +61,33 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 	return w.copyTo(s.Start)
 }
 
-// damagedHead names a segment that begins inside the damage of an earlier one, of which the older backup has entries.
+// damagedHead is what the older backup has of a segment that begins inside the damage of an earlier one.
 type damagedHead struct {
 	segment uint64
-	whole   bool // the older backup has all of them
+	to      int64 // up to here, the older segment is right
+	keep    bool  // the older backup has more of the missing entries, for which the copy has no place
 }
 
-// replaceHead takes the damaged beginning of the segment from the older backup, or keeps that segment.
-func (w *segmentWriter) replaceHead(whole bool) error {
-	if whole {
-		return w.copyOlder(olderRun{to: w.segment.Start})
+// findHead returns that for a damaged place, and the zero value if there is no such segment in the older backup.
+func (w *segmentWriter) findHead(d inspect.Damage, older olderFrames) (head damagedHead, err error) {
+	to, id := w.copy.to, w.copy.Identity
+	files, err := inspect.Segments(to, w.bucket.ID)
+	if err != nil || d.To == 0 || !slices.Contains(files, d.Next) {
+		return head, err
 	}
-	w.worse = true
-	return w.copyTo(w.segment.Start)
+	if head.segment = d.Next; older.last.Segment == d.Next {
+		head.to = older.last.To
+	} else if older.whole { // only the header is damaged
+		next := inspect.Want{Segment: d.Next, First: d.Last + 1, Last: d.Last + 1, PrevCRC: d.NextCRC}
+		run, err := inspect.ReadRun(to, id, w.bucket.ID, next)
+		head.to = min(run.To, d.To)
+		return head, err
+	}
+	if !older.whole {
+		d.First = max(d.First, older.last.Last+1)
+		head.keep, err = w.olderHasAny(&d)
+	}
+	return head, err
 }
 
 // unpack goes on with a plain file, into which parts of the older backup can be put.
@@ -106,14 +123,11 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 	if damage.Right = older.whole; err != nil {
 		return err
 	}
-	if d.Next > d.Segment && d.To > 0 && (older.goesOn || older.unplaced) {
-		files, err := inspect.Segments(w.copy.to, w.bucket.ID)
-		if err != nil {
+	if d.Next > d.Segment {
+		if w.copy.head, err = w.findHead(*d, older); err != nil {
 			return err
 		}
-		if slices.Contains(files, d.Next) {
-			w.copy.head, damage.OlderKept = damagedHead{d.Next, older.whole}, !older.whole
-		}
+		damage.OlderKept = w.copy.head.keep
 	}
 	if w.segment == nil || d.Segment != w.segment.Number {
 		return nil // the file is missing; that of the older backup stays
@@ -152,9 +166,10 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 
 // olderFrames is what the older backup has of the entries that are missing at a damaged place.
 type olderFrames struct {
-	runs   []olderRun // in the segment in which the damage begins
-	goesOn bool       // later segments have more
-	whole  bool       // nothing is missing then
+	runs   []olderRun   // in the segment in which the damage begins
+	last   inspect.Part // the last row of them
+	goesOn bool         // later segments have more
+	whole  bool         // nothing is missing then
 	// unplaced says that it has more committed entries, for which the copy has no place. A misdirected write may have
 	// put later frames there.
 	unplaced bool
@@ -176,7 +191,7 @@ func (w *segmentWriter) findOlder(d inspect.Damage) (o olderFrames, err error) {
 		}
 		p, displaced := parts[0], there.From-d.From
 		o.runs, o.goesOn = append(o.runs, olderRun{p.To - displaced, displaced}), len(parts) > 1
-		if o.whole || o.goesOn {
+		if o.last = parts[len(parts)-1]; o.whole || o.goesOn {
 			return o, nil
 		}
 		if p.To == p.From {

@@ -55,7 +55,8 @@ type copied struct {
 
 type copiedDamage struct {
 	jsonDamage
-	Right bool `json:"right_in_copy"`
+	Right     bool `json:"right_in_copy"`
+	OlderKept bool `json:"older_segment_kept,omitempty"`
 }
 
 type copiedBucket struct {
@@ -159,7 +160,8 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 			failed = append(failed, fmt.Sprintf("bucket %d was not copied: %s", k.ID, one.Error))
 		}
 		for _, d := range k.Damage {
-			result.Damage = append(result.Damage, copiedDamage{damageAsJSON([]inspect.Damage{d.Damage})[0], d.Right})
+			result.Damage = append(result.Damage,
+				copiedDamage{damageAsJSON([]inspect.Damage{d.Damage})[0], d.Right, d.OlderKept})
 			line := describeDamage(&d.Damage)
 			if d.Right {
 				line += "; the copy is intact"
