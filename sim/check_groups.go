@@ -51,7 +51,14 @@ type groupTable struct {
 	last   map[event.Ref]*handed      // the last deal of each event
 	stored map[event.Ref]storedTries  // of the events that were open in that progress
 	delays map[event.Ref]delay
+
+	term    uint64 // the highest in which a table of the bucket was opened, up to this one
+	deposed bool   // its node had been replaced as the leader, and did not know yet
 }
+
+// isInForce says whether later requests reach a table. What a former leader hands out or accepts is unknown to the
+// present one.
+func (g *groupModel) isInForce(t *groupTable) bool { return t == g.newest[t.bucket] && !t.deposed }
 
 // storedTries is the tries that an event has at least and at most when a dealer has loaded its group.
 type storedTries struct{ least, most int }
@@ -118,14 +125,14 @@ func (l *lease) overtakes(failure *order, h *handed) {
 
 // confirmed notes that an acknowledgement was answered. Only a delayed stream may have forgotten the event meanwhile.
 func (h *handed) confirmed() {
-	if t := h.lease.table; t == h.fate.g.newest[t.bucket] && !h.fate.g.delayed[h.key()] {
+	if t := h.lease.table; h.fate.g.isInForce(t) && !h.fate.g.delayed[h.key()] {
 		h.fate.doneAt = t
 	}
 }
 
 // delayConfirmed notes that an EGFAIL with a delay was answered that it has taken the event back.
 func (h *handed) delayConfirmed(d delay) {
-	if t := h.lease.table; t == h.fate.g.newest[t.bucket] {
+	if t := h.lease.table; h.fate.g.isInForce(t) {
 		t.delays[h.ref()] = d
 	}
 }
@@ -177,6 +184,9 @@ func (t *team) opened(g *groupModel, m *machine, f *dealer.Opened) {
 	table := &groupTable{
 		bucket: b, saved: int(f.Saved), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
 		stored: make(map[event.Ref]storedTries), delays: make(map[event.Ref]delay),
+	}
+	if table.term = f.Term; g.newest[b] != nil && f.Term < g.newest[b].term {
+		table.term, table.deposed = g.newest[b].term, true
 	}
 	if g.tables[[2]int{m.index, b}], g.newest[b] = table, table; f.Saved == 0 {
 		return

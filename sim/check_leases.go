@@ -28,7 +28,7 @@ func (l *lease) violation(g *groupModel) *Violation {
 // isLeased says whether the lease of an event has surely lasted until now.
 func (h *handed) isLeased(now actor.Instant) bool {
 	l := h.lease
-	return now < l.until && !l.line.lost() && l.table == h.fate.g.newest[l.table.bucket]
+	return now < l.until && !l.line.lost() && h.fate.g.isInForce(l.table)
 }
 
 // renewed notes that a leader has answered a request which renews the lease of an event, and was sent at a time.

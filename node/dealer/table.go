@@ -117,7 +117,7 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 			return
 		}
 		t.g, t.loaded = g, env.Now
-		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next})
+		env.Hooks.Observe(&Opened{Bucket: t.o.Bucket, Group: t.id, Saved: next, Term: t.lead.Term})
 	}
 	if err != nil {
 		done(env, err)
@@ -141,6 +141,7 @@ type Opened struct {
 	Bucket event.BucketID
 	Group  uint32
 	Saved  uint64 // how often its progress had been
+	Term   uint64 // in which the dealer takes its node for the leader
 }
 
 // Dealing is the fact that a dealer hands out events.
