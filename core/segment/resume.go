@@ -19,10 +19,11 @@ func (s *Scanner) Resume(
 		return f, off, err
 	}
 	var best run
-	after := 0 // frames with higher indexes behind best
+	after := 0         // frames with higher indexes behind best
+	passed := int64(0) // the end of the last run that seems misplaced
 	_, searchErr := s.Search(from, func(off int64, index uint64) bool {
 		if at > 0 {
-			return off >= best.end && index >= want && (index < best.first || index > best.last)
+			return off >= max(best.end, passed) && index >= want && (index < best.first || index > best.last)
 		}
 		return index >= want && likely(off, index)
 	}, func(off int64, f Frame) bool {
@@ -35,7 +36,7 @@ func (s *Scanner) Resume(
 			return after < runMax
 		}
 		f.Entry.Data = nil
-		found, stop, wentOn := run{}, false, false
+		found, misplaced, wentOn := run{}, false, false
 		if f.Entry.Index == want && f.PrevCRC == prev {
 			if found, err = s.follow(off, f, 0); err != nil {
 				return false
@@ -44,10 +45,11 @@ func (s *Scanner) Resume(
 		}
 		if found, err = s.follow(off, f, best.first); err == nil && at > 0 && !wentOn {
 			earliest := from + int64(found.first-want)*FrameMin // the entries before it need room, too
-			stop, err = s.hasZeros(earliest, best.start, found.end-found.start)
+			misplaced, err = s.hasZeros(earliest, best.start, found.end-found.start)
 		}
-		if err != nil || stop {
-			return false
+		if err != nil || misplaced { // a payload may have those zeros, so a later run can still show that best is wrong
+			passed = found.end
+			return err == nil
 		}
 		if next, at, best, after = f, off, found, 0; wentOn {
 			return false
