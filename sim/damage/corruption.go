@@ -40,10 +40,8 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	if err != nil || end > int64(len(data)) || bytes.Equal(data[off:end], is) {
 		return false // the file is gone or shorter, or nothing would change
 	}
-	for i := range d.corruptions {
-		if c := &d.corruptions[i]; !c.repaired && c.name == name && c.overlaps(off, end) {
-			return false // they would overlap: repairing one would bring back the other
-		}
+	if d.isNoted(name, off, end) {
+		return false // they would overlap: repairing one would bring back the other
 	}
 	if held := d.Files(BucketOf(name))[name]; held != nil && !bytes.Equal(held[off:end], data[off:end]) {
 		return false // after a failed sync the cache has bytes that the medium lacks: a repair would write them
@@ -72,6 +70,16 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	d.o.Logf("%s: %d bytes at %d of %s are not what was written", why, len(is), off, name)
 	d.Review()
 	return true
+}
+
+// isNoted says whether a corruption that is not repaired has bytes between two offsets of a file.
+func (d *Disk) isNoted(name string, from, to int64) bool {
+	for i := range d.corruptions {
+		if c := &d.corruptions[i]; !c.repaired && c.name == name && c.overlaps(from, to) {
+			return true
+		}
+	}
+	return false
 }
 
 // endsWithFrame says whether a whole frame ends where some bytes do.

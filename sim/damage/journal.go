@@ -67,11 +67,14 @@ func (d *Disk) NoteLostBatches() {
 		want, _ := right.ReadFile(name)
 		have, _ := found.ReadFile(name)
 		for from := 0; from < min(len(want), len(have)); from++ {
-			if want[from] == have[from] {
+			if want[from] == have[from] || d.isNoted(name, int64(from), int64(from)+1) {
 				continue
 			}
 			to := from + 1 // frames have zeros inside, which look right
 			for at := to; at < min(len(want), len(have), to+segment.FrameHead); at++ {
+				if d.isNoted(name, int64(at), int64(at)+1) { // the loss is noted on both sides of an earlier corruption
+					break
+				}
 				if want[at] != have[at] {
 					to = at + 1
 				}
