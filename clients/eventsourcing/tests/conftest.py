@@ -1,7 +1,7 @@
 """One server for all tests: SIERRADB names its binary. Each test takes a partition that is still empty."""
 
+import itertools
 import os
-import random
 import socket
 import subprocess
 from collections.abc import Iterator
@@ -10,11 +10,13 @@ from pathlib import Path
 
 import pytest
 
+# Neither outgoing connections nor the other test suites use these, so a port stays free while its server is down.
+PORTS = itertools.cycle(range(31400, 32768))
+
 
 def free_port() -> int:
-    """Below the ports of outgoing connections, and above those that the tests of the clients take."""
     while True:
-        port = random.randrange(20000, 25000)
+        port = next(PORTS)
         try:
             socket.create_server(("127.0.0.1", port)).close()
             return port

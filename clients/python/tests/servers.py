@@ -1,8 +1,8 @@
 """Servers for the tests: the real one, one behind a bad wire, and one that says what it is told."""
 
 import contextlib
+import itertools
 import os
-import random
 import signal
 import socket
 import subprocess
@@ -101,10 +101,13 @@ def greeting(words: list[bytes]) -> bytes:
     return b"%1\r\n+proto\r\n:3\r\n" if words[0] == b"HELLO" else b"+OK\r\n"
 
 
+# Neither outgoing connections nor the other test suites use these, so a port stays free while its server is down.
+PORTS = itertools.cycle(range(30000, 31400))
+
+
 def free_port() -> int:
-    """Below the ports of outgoing connections, so that none of them takes it while the server is down."""
     while True:
-        port = random.randrange(10000, 20000)
+        port = next(PORTS)
         try:
             socket.create_server(("127.0.0.1", port)).close()
             return port

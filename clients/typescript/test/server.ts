@@ -95,12 +95,16 @@ export async function wire(t: TestContext, { port }: Server, trouble: (request: 
   return `redis://127.0.0.1:${(wire.address() as AddressInfo).port}`;
 }
 
-/** Below the ports of outgoing connections, so that none of them takes it while the server is down. */
+/**
+ * A port that nobody takes while its server is down: outgoing connections and the tests in other languages have higher
+ * ones. Test files run side by side, so the process reserves the port by listening on the next one until it ends.
+ */
 export async function freePort(): Promise<number> {
   for (;;) {
-    const port = 10000 + Math.floor(Math.random() * 10000);
-    const free = createServer();
+    const port = 6400 + 2 * Math.floor(Math.random() * 1300);
+    const [reservation, free] = [createServer().unref(), createServer()];
     try {
+      await once(reservation.listen(port + 1, '127.0.0.1'), 'listening');
       await once(free.listen(port, '127.0.0.1'), 'listening');
     } catch {
       continue; // taken
