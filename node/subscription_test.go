@@ -127,13 +127,13 @@ func TestSubscription_Idle(t *testing.T) {
 			}
 			defer db.Close()
 			c := connect(t, db)
-			heap := func() uint64 {
+			heap := func() int64 { // signed, since it shrinks when something of an earlier test is freed
 				db.runner.Quiesce()
 				var m runtime.MemStats
 				runtime.GC()
 				runtime.GC()
 				runtime.ReadMemStats(&m)
-				return m.HeapAlloc
+				return int64(m.HeapAlloc)
 			}
 			const n = 10_000
 			before := heap()
