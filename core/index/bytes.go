@@ -5,7 +5,7 @@ import "unsafe"
 // Bytes estimates the memory that the index takes: the capacity of its slices and, for the map
 // of streams, the size of an entry with its share of free slots.
 func (x *Index) Bytes() int64 {
-	n := x.names + x.active.bytes() + int64(cap(x.sealedTo.Segments)+cap(x.sealedTo.Terms))*int64(unsafe.Sizeof(Segment{}))
+	n := x.active.bytes() + int64(cap(x.sealedTo.Segments)+cap(x.sealedTo.Terms))*int64(unsafe.Sizeof(Segment{}))
 	for _, t := range x.sealed {
 		n += t.bytes()
 	}
@@ -32,7 +32,7 @@ func (t *memtable) bytes() int64 {
 		int64(cap(t.ids))*16 +
 		int64(cap(t.slots))*8 + int64(cap(t.lists.words))*4 + int64(cap(t.marks))*int64(unsafe.Sizeof(mark{})) +
 		int64(cap(t.keyed))*4 + int64(cap(t.streams))*int64(unsafe.Sizeof(source{}))
-	n += int64(len(t.streamNumbers))*mapEntrySize + t.nameBytes
+	n += int64(len(t.streamNumbers))*mapEntrySize + t.nameBytes + int64(len(t.keyedIDs))*nameBytes
 	if t.order != nil {
 		// Nodes are two thirds full.
 		n += int64(t.order.tree.Len()+cap(t.order.unsorted)) * 3 / 2 * int64(unsafe.Sizeof(namedStream{}))
@@ -41,6 +41,10 @@ func (t *memtable) bytes() int64 {
 }
 
 func (f *file) bytes() int64 {
-	return int64(unsafe.Sizeof(*f)) + int64(len(f.filter.BitSet().Words()))*8 +
+	n := int64(unsafe.Sizeof(*f)) + int64(len(f.filter.BitSet().Words()))*8 +
 		int64(cap(f.fence.keys)+4*cap(f.fence.ends)+8*cap(f.next)+cap(f.block))
+	if f.names != nil {
+		n += int64(f.names.Cap() / 8)
+	}
+	return n
 }

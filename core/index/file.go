@@ -23,6 +23,7 @@ type file struct {
 	facts
 	fence  fence
 	filter *bloom.BloomFilter
+	names  *bloom.BloomFilter // over the ids of streams with a key of their own, see Names; nil if it lists none
 
 	damaged bool  // see Distrust
 	lost    error // why no record can be found, nil if they can

@@ -17,6 +17,7 @@ package index
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/core/event"
 	"sierradb/core/route"
@@ -65,7 +66,6 @@ type Index struct {
 	lost     map[event.PartitionID]int // the last hole that took, or may have taken, events of a partition
 	missed   map[event.PartitionID]int // the same without holes that are accepted
 
-	names    int64    // bytes that this index has added to Options.Names
 	ordinals []uint32 // reused by lookups, as are source and key
 	source   []byte
 	key      []byte
@@ -103,10 +103,11 @@ func (x *Index) Add(ev *event.Event, at Location) error {
 		if !gap {
 			next = uint64(ev.Version)
 		}
+		key.key.ID = strings.Clone(ev.Stream)
 		stream = t.beginStream(key, next)
 		if route.HomeOf(ev.Stream) != ev.Key {
-			t.keyed = append(t.keyed, uint32(len(t.streams)-1))
-			x.names += x.o.Names.add(ev.Stream, ev.Key)
+			t.keyed, t.keyedIDs = append(t.keyed, uint32(len(t.streams)-1)), append(t.keyedIDs, key.key.ID)
+			x.o.Names.add(key.key.ID, ev.Key)
 		}
 	}
 	if gap {

@@ -25,6 +25,7 @@ type Job struct {
 	facts facts
 	out   *recordWriter
 	probe *bloom.BloomFilter
+	names *bloom.BloomFilter
 	done  *file
 
 	// The run that was begun: the next records may continue it.
@@ -151,6 +152,7 @@ func (j *Job) record() (more bool, err error) {
 		err = j.out.add(key, value)
 	case keyedRecord:
 		if !bytes.Equal(key, j.out.last) { // else another file has the stream, too
+			j.names = withName(j.names, j.facts.streams, key)
 			err = j.out.add(key, value)
 		}
 	default:
@@ -234,7 +236,7 @@ func (j *Job) finish() error {
 	}
 	j.done = &file{
 		blockReader: blockReader{file: w.file, name: j.name, seed: w.seed}, facts: j.facts, fence: fence,
-		filter: j.probe, have: -1,
+		filter: j.probe, names: j.names, have: -1,
 	}
 	return nil
 }

@@ -61,20 +61,11 @@ func (x *Index) readNames() (flaws []error) {
 		return nil
 	}
 	for _, f := range x.files {
-		in := f.seek([]byte{keyedRecord})
-		more, err := in.next()
-		for ; more && err == nil && in.records.key[0] <= keyedRecord; more, err = in.next() {
-			if in.records.key[0] == keyedRecord {
-				var s streamKey
-				if s, err = decodeStreamKey(in.records.key); err == nil {
-					x.names += x.o.Names.add(s.key.ID, s.key.Key)
-				}
-			}
-		}
-		if err != nil && f.lost == nil {
+		if err := f.readNames(); err != nil && f.lost == nil {
 			f.damaged = true
 			flaws = append(flaws, err)
 		}
+		x.o.Names.addFile(f)
 	}
 	return flaws
 }
@@ -207,7 +198,9 @@ func (x *Index) Done(j *Job) error {
 	if j.done == nil {
 		return j.giveUp()
 	}
+	x.o.Names.addFile(j.done)
 	if j.table != nil {
+		x.o.Names.removeTable(j.table)
 		x.sealed = slices.Delete(x.sealed, 0, 1)
 		x.files = append(x.files, j.done)
 		return nil
@@ -217,7 +210,7 @@ func (x *Index) Done(j *Job) error {
 	var errs []error
 	for _, f := range j.files {
 		// The new file is durable. If an old one stays, the next start removes it.
-		errs = append(errs, f.file.Close(), x.o.FS.Remove(f.name))
+		errs = append(errs, x.o.Names.closeFile(f), x.o.FS.Remove(f.name))
 	}
 	return errors.Join(errs...)
 }
@@ -231,8 +224,17 @@ func (x *Index) Close() error {
 		}
 	}
 	for _, f := range x.files {
-		errs = append(errs, f.file.Close())
+		errs = append(errs, x.o.Names.closeFile(f))
 	}
+	x.removeNames()
 	x.flush, x.merge, x.files = nil, nil, nil
 	return errors.Join(errs...)
+}
+
+// removeNames takes what the tables in memory have out of Options.Names.
+func (x *Index) removeNames() {
+	x.o.Names.removeTable(x.active)
+	for _, t := range x.sealed {
+		x.o.Names.removeTable(t)
+	}
 }

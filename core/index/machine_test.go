@@ -178,7 +178,9 @@ func (m *machine) reopen(t *rapid.T) {
 		t.Fatal(err)
 	}
 	known := rapid.Uint64Range(uint64(max(0, len(m.log)-30)), uint64(len(m.log))).Draw(t, "known to be committed")
-	m.o.Names = new(Names)
+	if n := m.o.Names; len(n.recent)+len(n.files) > 0 {
+		t.Fatalf("a closed index leaves %d names and %d files behind", len(n.recent), len(n.files))
+	}
 	x, flaws := Open(m.o, names, known)
 	if len(flaws) > 0 {
 		t.Fatal(flaws)

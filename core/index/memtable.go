@@ -3,7 +3,6 @@ package index
 import (
 	"encoding/binary"
 	"sort"
-	"strings"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -33,6 +32,7 @@ type memtable struct {
 	streamNumbers map[streamKey]uint32 // index in streams. Go seeds the map's hash function anew in each process
 	nameBytes     int64                // of the ids of streams
 	keyed         []uint32             // streams, by number, that live under a key of their own
+	keyedIDs      []string             // of those, while Options.Names has them
 	order         *order               // nil until somebody asks for it, and once the table is sealed
 	gaps          []gap
 
@@ -79,10 +79,9 @@ func (t *memtable) stream(key streamKey) *source {
 	return nil
 }
 
-// beginStream adds a stream whose next event has a version. It keeps no reference to the memory of key.
+// beginStream adds a stream whose next event has a version. It keeps the id of key.
 func (t *memtable) beginStream(key streamKey, start uint64) *source {
 	n := uint32(len(t.streams))
-	key.key.ID = strings.Clone(key.key.ID)
 	t.streamNumbers[key] = n
 	t.nameBytes += int64(len(key.key.ID))
 	t.streams = append(t.streams, source{start: start})

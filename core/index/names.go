@@ -1,50 +1,146 @@
 package index
 
 import (
-	"strings"
+	"bytes"
+	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/bits-and-blooms/bloom/v3"
 	"github.com/google/uuid"
 )
 
-// Names are the streams of a store that live under a partition key which was given for them, by their ids. Who names
-// such a stream without its key can be told so. All buckets add to them before an append is answered. It is safe for
-// concurrent use.
+// Names finds the streams of a store that have an explicit partition key, by their ids, so that a client that omits the
+// key can be told so. All buckets add to it before an append is answered. It is safe for concurrent use.
+//
+// It holds only the ids that are in the tables in memory. All others are looked up in the index files, of which each
+// has a bloom filter for this purpose.
 type Names struct {
-	some atomic.Bool // most stores have none
-	mu   sync.RWMutex
-	keys map[string]uuid.UUID
+	some   atomic.Bool // most stores have none
+	mu     sync.RWMutex
+	recent map[string]recentName
+	files  []*file // those that list any such stream
 }
 
-// nameBytes is about how much memory a name takes, beside its bytes.
-const nameBytes = 64
+// recentName is a stream id that tables in memory have.
+type recentName struct {
+	key     uuid.UUID // one of those that it was used with
+	streams int       // with this id, counted in each table
+}
 
-// Find returns a key under which a stream with an id lives. It allocates nothing.
+const (
+	// nameBytes is about how much memory a recent name takes. It shares the bytes of its id with the table.
+	nameBytes = 96
+	// One lookup asks the filters of all buckets, so each has to be wrong less often than falseRate: once in 10,000.
+	nameBits, nameProbes = 20, 13
+)
+
+// Find returns a key under which a stream with an id lives. A file that cannot be read counts as one without the
+// stream: the append or read of a healthy bucket must not fail for it.
 func (n *Names) Find(id string) (key uuid.UUID, ok bool) {
 	if n == nil || !n.some.Load() {
 		return key, false
 	}
 	n.mu.RLock()
 	defer n.mu.RUnlock()
-	key, ok = n.keys[id]
+	if name, ok := n.recent[id]; ok || len(n.files) == 0 {
+		return name.key, ok
+	}
+	prefix := append(appendEscaped(append(make([]byte, 0, 64), keyedRecord), id), 0, 1)
+	probes := bloom.Locations(prefix, nameProbes)
+	for _, f := range n.files {
+		if f.names.TestLocations(probes) {
+			if key, ok = f.keyOf(prefix); ok {
+				break
+			}
+		}
+	}
 	return key, ok
 }
 
-// add notes a stream and returns how much memory that takes. Of several keys, the first one stays.
-func (n *Names) add(id string, key uuid.UUID) int64 {
+// keyOf returns the partition key in the first record that begins with prefix. Any goroutine may call it.
+func (f *file) keyOf(prefix []byte) (key uuid.UUID, ok bool) {
+	for in := f.seek(prefix); ; {
+		if more, err := in.next(); !more || err != nil {
+			return key, false
+		}
+		if record := in.records.key; bytes.Compare(record, prefix) >= 0 {
+			rest, ok := bytes.CutPrefix(record, prefix)
+			return key, ok && copy(key[:], rest) == len(key)
+		}
+	}
+}
+
+// withName adds the id in the key of a record to a filter, which is made for so many streams if it is nil.
+func withName(filter *bloom.BloomFilter, streams uint64, record []byte) *bloom.BloomFilter {
+	if filter == nil {
+		filter = bloom.New(uint(streams)*nameBits+64, nameProbes)
+	}
+	return filter.Add(record[:max(0, len(record)-len(uuid.UUID{})-2)])
+}
+
+// readNames makes the filter of a file that was opened. After an error, the filter has what came before it.
+func (f *file) readNames() error {
+	in := f.seek([]byte{keyedRecord})
+	more, err := in.next()
+	for ; more && err == nil && in.records.key[0] <= keyedRecord; more, err = in.next() {
+		if in.records.key[0] == keyedRecord {
+			f.names = withName(f.names, f.streams, in.records.key)
+		}
+	}
+	return err
+}
+
+// add notes a stream that begins in a table.
+func (n *Names) add(id string, key uuid.UUID) {
 	if n == nil {
-		return 0
+		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, known := n.keys[id]; known {
-		return 0
+	if n.recent == nil {
+		n.recent = make(map[string]recentName)
 	}
-	if n.keys == nil {
-		n.keys = make(map[string]uuid.UUID)
-	}
-	n.keys[strings.Clone(id)] = key
+	n.recent[id] = recentName{key, n.recent[id].streams + 1}
 	n.some.Store(true)
-	return nameBytes + int64(len(id))
+}
+
+// addFile makes the streams of a file known. It has to come before the removal of what the file was made from.
+func (n *Names) addFile(f *file) {
+	if n == nil || f.names == nil {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.files = append(n.files, f)
+	n.some.Store(true)
+}
+
+// removeTable forgets the streams of a table.
+func (n *Names) removeTable(t *memtable) {
+	if n == nil {
+		return
+	}
+	for ids := range slices.Chunk(t.keyedIDs, 1024) { // other buckets append in between
+		n.mu.Lock()
+		for _, id := range ids {
+			if name := n.recent[id]; name.streams > 1 {
+				n.recent[id] = recentName{name.key, name.streams - 1}
+			} else {
+				delete(n.recent, id)
+			}
+		}
+		n.mu.Unlock()
+	}
+	t.keyedIDs = nil
+}
+
+// closeFile closes a file once no lookup reads it any more.
+func (n *Names) closeFile(f *file) error {
+	if n != nil && f.names != nil {
+		n.mu.Lock()
+		n.files = slices.DeleteFunc(n.files, func(other *file) bool { return other == f })
+		n.mu.Unlock()
+	}
+	return f.file.Close()
 }

@@ -150,8 +150,9 @@ func (x *Index) remade(r *remake) error {
 		if r.job != nil {
 			errs = append(errs, r.made.Done(r.job))
 		}
+		r.made.removeNames()
 		for _, f := range r.made.files {
-			if errs = append(errs, f.file.Close()); !isNew(f) {
+			if errs = append(errs, x.o.Names.closeFile(f)); !isNew(f) {
 				errs = append(errs, x.o.FS.Remove(f.name))
 			}
 		}
@@ -159,7 +160,7 @@ func (x *Index) remade(r *remake) error {
 	}
 	at := slices.Index(x.files, r.old)
 	x.files = slices.Replace(x.files, at, at+1, r.made.files...)
-	err := r.old.file.Close()
+	err := x.o.Names.closeFile(r.old)
 	if !slices.ContainsFunc(r.made.files, isNew) {
 		err = errors.Join(err, x.o.FS.Remove(r.old.name))
 	}

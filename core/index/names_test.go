@@ -1,0 +1,74 @@
+package index
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/vfs"
+)
+
+// keyedIndex returns an index whose files have n streams with a key of their own. Their ids begin with prefix.
+func keyedIndex(t testing.TB, names *Names, prefix string, n int) *Index {
+	x := New(Options{FS: vfs.NewMem(vfs.MemOptions{}), Dir: "bucket", Partitions: 1, Names: names, TableEvents: 1000})
+	if err := x.o.FS.MkdirAll(x.o.Dir); err != nil {
+		t.Fatal(err)
+	}
+	for i := range n {
+		ev := event.Event{Stream: fmt.Sprint(prefix, i), Sequence: event.Sequence(i), ID: keyOfStream(i), Key: keyOfStream(i)}
+		if err := x.Add(&ev, Location{Offset: int64(i) * 8}); err != nil {
+			t.Fatal(err)
+		}
+		if x.IsFull(false) {
+			x.Seal(Checkpoint{Entry: uint64(i + 1)})
+		}
+		for j := x.nextJob(); j != nil; j = x.nextJob() {
+			if !healthy(j.Step(math.MaxInt)) || x.Done(j) != nil {
+				t.Fatal("a file is not written")
+			}
+		}
+	}
+	return x
+}
+
+func keyOfStream(i int) uuid.UUID { return uuid.UUID{1, byte(i), byte(i >> 8), byte(i >> 16)} }
+
+func TestNames_AreFoundInFiles(t *testing.T) {
+	const n = 19_000 // two merged files, and three that are not
+	var names Names
+	x := keyedIndex(t, &names, "order-", n)
+	if len(names.recent) > 0 || x.Bytes() > 10*n {
+		t.Errorf("%d of %d streams are in memory, and the index takes %d bytes", len(names.recent), n, x.Bytes())
+	}
+	for i := range 2 * n {
+		if key, ok := names.Find(fmt.Sprint("order-", i)); ok != (i < n) || ok && key != keyOfStream(i) {
+			t.Fatalf("order-%d has the key %s: %t", i, key, ok)
+		}
+	}
+	if _, ok := names.Find("order-"); ok {
+		t.Error("the beginning of an id is found")
+	}
+	if err := x.Close(); err != nil || len(names.files) > 0 {
+		t.Errorf("%d files are asked when the index is closed: %v", len(names.files), err)
+	}
+}
+
+// BenchmarkNames_Absent is what a new stream without a key costs in a store whose other streams have keys.
+func BenchmarkNames_Absent(b *testing.B) {
+	for _, buckets := range []int{4, 32} {
+		var names Names
+		for i := range buckets {
+			keyedIndex(b, &names, fmt.Sprint("order-", i, "-"), 45_000)
+		}
+		b.Run(fmt.Sprint(len(names.files), " files"), func(b *testing.B) {
+			for i := 0; b.Loop(); i++ {
+				if _, ok := names.Find(fmt.Sprint("invoice-", i)); ok {
+					b.Fatal("a stream is found that nobody has added")
+				}
+			}
+		})
+	}
+}
