@@ -81,7 +81,7 @@ var Codes = []CodeInfo{
 		[]error{event.ErrIDConflict}},
 	{TooLarge, NotDone, "The transaction doesn't fit into a segment.", []error{event.ErrTooLarge}},
 	{Busy, NotDone, "The bucket's append queue is full, or other clients are waiting for memory that this client " +
-		"holds. Try again later.",
+		"holds. Try again later. If the text names a [limit](limits.md), the command fails until there is room under it.",
 		[]error{event.ErrBusy}},
 	{DiskFull, NotDone, "The disk is full. Appends work again when there is space.", []error{event.ErrDiskFull}},
 	{ReadOnly, NotDone, "An earlier write or sync failed, and the bucket accepts no appends until the process is " +

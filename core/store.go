@@ -22,6 +22,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
@@ -101,6 +102,7 @@ type Store struct {
 	format       format
 	journal      *journal.Journal // if there is one, it is fs
 	names        index.Names
+	deletions    forget.Memory
 	outlines     *segment.Outlines
 	buckets      []*bucket.Bucket
 	errs         []error // by bucket: why it could not be opened, or ErrNoCopy
@@ -210,6 +212,9 @@ const tableEvents = 1 << 17
 // Names are the streams that live under a partition key of their own. They belong to the store.
 func (s *Store) Names() *index.Names { return &s.names }
 
+// DeletionMemory counts the memory that the deletions of all buckets take.
+func (s *Store) DeletionMemory() *forget.Memory { return &s.deletions }
+
 func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, error) {
 	voters := max(len(s.Members()), s.o.Nodes)
 	if s.identity.placed || !existing && s.identity.bucketsMade {
@@ -219,8 +224,8 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
-		RestoredAt: s.identity.group.since,
-		Format:     s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
+		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions,
+		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
 	})
 }
 

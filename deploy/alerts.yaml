@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "Deleted events stay in the files of {{ $labels.instance }}: EDELETED says why"
 
+      - alert: SierraDeletionsNearLimit
+        expr: sierradb_deletions_memory_bytes > 0.8 * (sierradb_deletions_memory_limit_bytes > 0)
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} will soon trim no further streams: raise limits.memory"
+
       - alert: SierraRetentionPaused
         expr: sierradb_buckets_retention_paused > 0
         for: 5m

@@ -297,6 +297,22 @@ tests:
           - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
             exp_annotations: {summary: "Deleted events stay in the files of a: EDELETED says why"}
 
+  - name: deletions near their limit, below it, and without one
+    interval: 1m
+    input_series:
+      - {series: 'sierradb_deletions_memory_bytes{job="sierradb",instance="a"}', values: 81x9}
+      - {series: 'sierradb_deletions_memory_limit_bytes{job="sierradb",instance="a"}', values: 100x9}
+      - {series: 'sierradb_deletions_memory_bytes{job="sierradb",instance="b"}', values: 79x9}
+      - {series: 'sierradb_deletions_memory_limit_bytes{job="sierradb",instance="b"}', values: 100x9}
+      - {series: 'sierradb_deletions_memory_bytes{job="sierradb",instance="c"}', values: 81x9}
+      - {series: 'sierradb_deletions_memory_limit_bytes{job="sierradb",instance="c"}', values: 0x9}
+    alert_rule_test:
+      - alertname: SierraDeletionsNearLimit
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sierradb, instance: "a"}
+            exp_annotations: {summary: "a will soon trim no further streams: raise limits.memory"}
+
   - name: one clock returns, and one does not
     interval: 1m
     input_series:

@@ -36,6 +36,7 @@ type eventLogger struct {
 	accepted map[event.BucketID]bool
 
 	indexesLogged int64 // the size of the indexes at the last warning about it
+	deletionsFull bool  // as it was last reported
 
 	faults map[string]time.Time // when a fault of a module was logged, by its command
 
@@ -227,10 +228,16 @@ func (j *eventLogger) memoryShort(f *event.MemoryShort) {
 }
 
 // memoryOutgrown warns when the indexes take half of the limit, and again whenever they have grown by a quarter. They
-// grow with the store, and no append is refused for that, so only the operator can make room.
+// grow with the store, and no append is refused for that, so only the operator can make room. It also reports
+// that deletions have reached their limit, since a retention policy has no client that could be told.
 func (j *eventLogger) memoryOutgrown(f *event.MemoryNeeded) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	if f.DeletionsFull && !j.deletionsFull {
+		j.log.Error("deletions have used up their share of memory, and no further stream is trimmed: raise limits.memory",
+			"limit", f.Limit)
+	}
+	j.deletionsFull = f.DeletionsFull
 	if f.Limit == 0 || f.Indexes <= max(f.Limit/2, j.indexesLogged+j.indexesLogged/4) {
 		return
 	}

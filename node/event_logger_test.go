@@ -32,6 +32,17 @@ func TestEventLogger_Damage(t *testing.T) {
 	}
 }
 
+func TestEventLogger_DeletionsFull(t *testing.T) {
+	var log strings.Builder
+	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	for _, full := range []bool{false, true, true, false, true} {
+		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, DeletionsFull: full})
+	}
+	if n := strings.Count(log.String(), "no further stream is trimmed"); n != 2 {
+		t.Errorf("the limit was reached twice, and the log has %q", &log)
+	}
+}
+
 func TestEventLogger_MemoryOutgrown(t *testing.T) {
 	var log strings.Builder
 	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))

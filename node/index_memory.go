@@ -3,6 +3,7 @@ package node
 import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/node/replica"
 )
 
@@ -15,6 +16,7 @@ type indexMemory struct {
 	lentMin int64
 	indexes []int64 // in bytes, by bucket
 
+	deletions     *forget.Memory // which indexes includes
 	subscriptions subscriptionMemory
 }
 
@@ -31,7 +33,7 @@ const (
 // init returns what may be lent before any index is known.
 func (x *indexMemory) init(n *Node) (lent int64) {
 	o := &n.o
-	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
+	x.limit, x.lentMin, x.deletions = o.Memory, o.MemoryLentMin, n.store.DeletionMemory()
 	x.fixed = o.MemoryReserved + int64(o.Buckets)*(o.bucketShare(feedsShare, feedBytesMin)+QueueCopies*o.QueueBytes)
 	x.groups = o.Memory / groupsShare
 	x.indexes = make([]int64, o.Buckets)
@@ -56,6 +58,7 @@ func (x *indexMemory) lent() int64 { return max(x.limit-x.sum(), x.lentMin) }
 func (x *indexMemory) observe(env *actor.Env, lent int64) {
 	env.Hooks.Observe(&event.MemoryNeeded{
 		Bytes: max(x.limit, x.sum()-x.groups+lent), Limit: x.limit, Indexes: x.indexSum(),
+		DeletionsFull: x.deletions.IsFull(forget.Trim),
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 )
@@ -286,7 +287,8 @@ func (m *MemoryBudget) tickLater(env *actor.Env) {
 
 // State returns how much is lent.
 func (m *MemoryBudget) State() event.MemoryState {
-	return event.MemoryState{Budget: m.total, Lent: m.lent, Waiting: len(m.line)}
+	return event.MemoryState{Budget: m.total, Lent: m.lent, Waiting: len(m.line),
+		Deletions: m.rest.deletions.Taken(), DeletionsMax: m.rest.deletions.Limit(forget.Trim)}
 }
 
 // Knows says whether a session has borrowed, or waits in line.

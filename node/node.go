@@ -149,6 +149,7 @@ func (o Options) bucketShare(part, least int64) int64 {
 // addActors puts all actors to work but the sessions, each before those that send it something when they start.
 func (n *Node) addActors(homes []*home.Home) {
 	host, o := n.host, &n.o
+	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
 	open := o.Joinable || n.nodes() > 1 || n.maps.Get() != nil
 	host.Add(event.Planner, planner.New(planner.Options{
 		Node: o.Node, Buckets: o.Buckets, Founders: len(n.store.Members()), Factor: o.Factor, Closed: !open,
@@ -223,7 +224,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
 		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(feedsShare, feedBytesMin),
 		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
-		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks,
+		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get()}
 }

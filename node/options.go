@@ -63,6 +63,9 @@ type Options struct {
 	Memory         int64
 	MemoryReserved int64 // for anything else, such as connections
 	MemoryLentMin  int64 // 64 MiB
+	// MemoryDeletions is the most memory that trimmed streams and erased events may take; 0: there is no limit. From
+	// three quarters of it on, only streams that were trimmed before are trimmed.
+	MemoryDeletions int64
 
 	Session  commands.Options // limits and behaviour of client sessions
 	Commands *commands.Set    // the command modules; nil is commands.Builtin()

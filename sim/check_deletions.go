@@ -115,7 +115,7 @@ func (w *World) checkDeletionError(req *Request) *Violation {
 	if v == nil || !req.Deletion.writes || req.code() == "WRONGKEY" {
 		return v
 	}
-	if isClockRefusal(req) {
+	if isClockRefusal(req) || w.isAtDeletionLimit(req) {
 		return nil
 	}
 	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.holesFor(req) {

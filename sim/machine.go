@@ -223,6 +223,9 @@ func (m *machine) options() node.Options {
 			FreeBytes: k.FreeBytes,
 			ReplyMax:  k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount,
 			Limits: resp3.Limits{Args: k.ArgsMax, Bulk: k.BulkMax}}}
+	if !m.w.healed {
+		o.MemoryDeletions = k.DeletionMemory
+	}
 	if o.Factor = m.factor; m.w.isSpread() {
 		o.Joinable, o.Factor, o.RepairAfter = true, k.Copies, time.Duration(k.RepairAfter)
 		if m.w.settled != nil {

@@ -34,9 +34,10 @@ type Model struct {
 	namesakes      map[string]bool         // ids of streams that a client gave a key of their own
 	byID           map[uuid.UUID][]*Record // in the order of the log
 	appends        []*Append               // by number
-	deletions      []*Request              // that delete something, or set a rule
-	checked        func(property string)   // counts a check of a property
-	excuse         func(name string) bool  // see World.excuse
+	deletionLimit  deletionLimit
+	deletions      []*Request             // that delete something, or set a rule
+	checked        func(property string)  // counts a check of a property
+	excuse         func(name string) bool // see World.excuse
 	sizes          sizes
 
 	now           func() actor.Instant // nil in tests without a clock

@@ -94,7 +94,9 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 		return nil
 	}
 	m.checked("D11 asked")
-	switch rec := forget.Decode(&by.Event); rec.Kind {
+	rec := forget.Decode(&by.Event)
+	m.countDeletion(bucket, by, &rec)
+	switch rec.Kind {
 	case forget.Trim:
 		for _, f := range rec.Firsts {
 			if v := m.trim(bucket, by, f); v != nil {

@@ -20,6 +20,7 @@ const serveMax = 20 * actor.Second
 func (w *World) heal(minority []*machine) {
 	w.healed, w.settledAt = true, 0
 	w.logf("the faults end")
+	w.liftDeletionLimit()
 	for _, m := range w.machines {
 		if m.faulty, m.cutAfterBoot = slices.Contains(minority, m), nil; !m.faulty {
 			m.heal()

@@ -87,6 +87,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 	w.sched = sched.New(p.Seed, options)
 	w.disableProperties(slices.Concat(o.Off, p.Off))
 	w.model = newModel(k.NodeCount(), k.Buckets, k.Partitions)
+	w.model.deletionLimit = newDeletionLimit(k.DeletionMemory)
 	w.model.checked, w.model.excuse, w.model.now = w.checked, w.excuse, w.sched.Now
 	w.model.wasDamaged = func() bool { return slices.ContainsFunc(w.machines, (*machine).wasDamaged) }
 	w.model.clockShowed = func(millis int64, since actor.Instant) bool {

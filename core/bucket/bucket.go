@@ -47,7 +47,9 @@ type Options struct {
 	TableBytes  int64        // it writes them earlier if they take so much memory; 0: it does not
 	RestoredAt  uint64       // changes of members in this term or before don't count: they are of a cluster that is lost
 	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
-	Hooks       actor.Hooks  // nil: none
+	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
+	DeletionMemory *forget.Memory
+	Hooks          actor.Hooks // nil: none
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
 
@@ -218,6 +220,7 @@ func (b *Bucket) Close() error {
 	}
 	b.segs, b.prepared, b.doomed = nil, nil, nil
 	b.noteClosed()
+	b.countDeletions(0)
 	add(b.index.Close())
 	add(b.state.close())
 	b.poison(event.ErrClosed)

@@ -16,6 +16,7 @@ import (
 type deletions struct {
 	state   *forget.State
 	current *forget.Current                      // a snapshot of state, for all who read frames
+	counted int64                                // of its bytes, in Options.DeletionMemory
 	loaded  bool                                 // records count from now on: recovery is over
 	records uint64                               // how many of them state has
 	last    event.Place                          // of the last one
@@ -64,9 +65,20 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 		if r, ev, stored, ok := b.recordOf(e); ok {
 			d.records = uint64(ev.Version) + 1
 			b.delete(&deletion{Record: r, at: b.End(), stored: stored})
-			d.current.Set(d.state.Snapshot())
+			b.publishDeletions()
 		}
 	}
+}
+
+// publishDeletions shows the state to readers, and counts its memory.
+func (b *Bucket) publishDeletions() {
+	b.deletions.current.Set(b.deletions.state.Snapshot())
+	b.countDeletions(b.deletions.state.Bytes())
+}
+
+func (b *Bucket) countDeletions(bytes int64) {
+	b.opts.DeletionMemory.Add(bytes - b.deletions.counted)
+	b.deletions.counted = bytes
 }
 
 // delete notes which segments have what a record deletes, and adds it to the state.
@@ -274,7 +286,7 @@ func (r *recovery) loadDeletions() error {
 	case errors.Is(err, event.ErrDamaged):
 		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
 	}
-	d.current.Set(d.state.Snapshot())
+	b.publishDeletions()
 	return err
 }
 

@@ -61,8 +61,8 @@ func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed er
 // Rules returns the rules by ascending prefix. Nobody may change them.
 func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 
-// DeletionBytes estimates the memory that deletions take, as if each were that of a stream.
-func (b *Bucket) DeletionBytes() int64 { return 100 * int64(b.deletions.state.Len()) }
+// DeletionBytes estimates the memory that deletions take.
+func (b *Bucket) DeletionBytes() int64 { return b.deletions.state.Bytes() }
 
 // Deletions returns what tells the fate of events, also to other goroutines.
 func (b *Bucket) Deletions() *forget.Current { return b.deletions.current }

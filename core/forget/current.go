@@ -1,6 +1,7 @@
 package forget
 
 import (
+	"slices"
 	"sync/atomic"
 
 	"sierradb/core/event"
@@ -25,4 +26,15 @@ func (c *Current) Fate(ev *event.Event, at event.Place) event.Fate {
 		return s.Fate(ev, at)
 	}
 	return event.Kept
+}
+
+// Grows says whether a record would make the state take more memory.
+func (c *Current) Grows(r *Record) bool {
+	s := c.state.Load()
+	if r.Kind == Erase {
+		return s == nil || !s.IsErased(r.Event)
+	}
+	return slices.ContainsFunc(r.Firsts, func(f First) bool {
+		return f.Version > 0 && (s == nil || s.First(f.Partition, f.Stream) == 0)
+	})
 }

@@ -12,12 +12,13 @@ import (
 	"sierradb/core/varint"
 )
 
-// State is what the records of a bucket add up to. It takes about 100 bytes for each stream that was trimmed by itself,
-// 20 for each erased event, and none for what has expired.
+// State is what the records of a bucket add up to. It takes memory for each stream that was trimmed by itself and
+// for each erased event, but none for what has expired.
 type State struct {
 	partitions int // of clients
 	firsts     *btree.BTreeG[First]
 	erased     *btree.BTreeG[Numbered]
+	idBytes    int64        // of the streams in firsts
 	expiries   []Expiry     // replaced, never changed, like rules
 	rules      []event.Rule // by prefix
 	timeline   Timeline
@@ -56,7 +57,7 @@ func (s *State) Apply(r *Record) {
 	case Trim:
 		for _, f := range r.Firsts {
 			if f.Version > s.First(f.Partition, f.Stream) {
-				s.firsts.ReplaceOrInsert(f)
+				s.setFirst(f)
 			}
 		}
 	case Erase:
@@ -75,6 +76,17 @@ func (s *State) Apply(r *Record) {
 			slices.SortFunc(s.rules, func(a, b event.Rule) int { return cmp.Compare(a.Prefix, b.Prefix) })
 		}
 	}
+}
+
+func (s *State) setFirst(f First) {
+	if _, replaced := s.firsts.ReplaceOrInsert(f); !replaced {
+		s.idBytes += int64(len(f.Stream.ID))
+	}
+}
+
+// Bytes estimates the memory that trimmed streams and erased events take.
+func (s *State) Bytes() int64 {
+	return int64(s.firsts.Len())*TrimBytes + s.idBytes + int64(s.erased.Len())*EraseBytes
 }
 
 // Correct lets the next record, which stands at a mark and has a stamp, correct the commit times.
@@ -156,7 +168,7 @@ func (s *State) Append(b []byte) []byte {
 func DecodeState(b []byte, partitions int) *State {
 	s, r := NewState(partitions), reader{varint.Reader{Rest: b}}
 	for _, one := range []func(){
-		func() { s.firsts.ReplaceOrInsert(r.first()) },
+		func() { s.setFirst(r.first()) },
 		func() { s.erased.ReplaceOrInsert(r.numbered()) },
 		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
 		func() { s.rules = append(s.rules, r.rule()) },

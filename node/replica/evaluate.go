@@ -34,7 +34,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
 		return
 	}
-	if err := cmp.Or(r.admitTime(env, t), r.admitReasons(env, t)); err != nil {
+	if err := cmp.Or(r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a)); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}

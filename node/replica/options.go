@@ -5,6 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
@@ -19,6 +20,8 @@ type Options struct {
 	Names      *index.Names     // the streams of all buckets that live under a key of their own
 	Journal    *journal.Journal // through which the buckets share syncs; may be nil
 	Timeout    actor.Instant    // after which an append or a lookup that still waits is answered with an error
+
+	DeletionMemory *forget.Memory // of all buckets of the node; nil: deletions have no limit
 
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 

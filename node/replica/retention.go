@@ -63,6 +63,7 @@ type task struct {
 	once    bool            // it has been applied
 	at      actor.Instant   // when it goes on
 	failed  bool            // something could not be read in this round
+	partial bool            // a stream was left out in this round, since deletions may take no more memory
 	waits   bool            // its age was left out in this round or the last one, since the time is in doubt
 	expired bool            // its age is applied in this round
 	after   event.StreamKey // its length is, up to this stream
@@ -204,7 +205,8 @@ func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
 		if t.failed {
 			every = min(every, failedEvery)
 		}
-		*t = task{Rule: t.Rule, own: t.own, once: t.once || !t.failed && !t.waits, waits: t.waits, at: env.Now + every}
+		once := t.once || !t.failed && !t.waits && !t.partial
+		*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every}
 	}
 	if len(firsts) == 0 {
 		return nil
@@ -223,11 +225,16 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more 
 	for _, s := range streams {
 		next := s.Last + 1
 		first := next - event.Version(min(t.MaxLength, uint64(next)))
-		if event.IsOwn(s.Partition, r.o.Partitions) == t.own && r.mayKeepBelow(s, first) {
+		switch f := (forget.First{Partition: s.Partition, Stream: s.Stream, Version: first}); {
+		case event.IsOwn(s.Partition, r.o.Partitions) != t.own || !r.mayKeepBelow(s, first):
+		case !r.hasRoomFor(t, f):
+			env.Hooks.Sometimes("keeper: stream left out for the memory limit")
+			t.partial = true
+		default:
 			if room -= forget.FirstMax + len(s.Stream.ID); room < 0 || len(firsts) == trimmedMax {
 				return firsts, true
 			}
-			firsts = append(firsts, forget.First{Partition: s.Partition, Stream: s.Stream, Version: first})
+			firsts = append(firsts, f)
 		}
 		t.after = s.Stream
 	}

@@ -52,6 +52,9 @@ func (sc *stateCollector) Collect(out chan<- prometheus.Metric) {
 	s.counter("connections_total", "Connections of clients since the start.", float64(cluster.Connections))
 	s.gauge("memory_lent_bytes", "Memory that is reserved for clients.", float64(memory.Lent))
 	s.gauge("memory_budget_bytes", "Memory that may be reserved for clients.", float64(memory.Budget))
+	s.gauge("deletions_memory_bytes", "Memory of trimmed streams and erased events.", float64(memory.Deletions))
+	s.gauge("deletions_memory_limit_bytes", "Memory of deletions from which no further stream is trimmed.",
+		float64(memory.DeletionsMax))
 	s.gauge("users_differ", "1 if a node that is up has other users than this one.", one(cluster.UsersDiffer()))
 	if digest := cluster.Nodes[cluster.Node].Users; digest != "" {
 		s.gaugeBy("digest", digest, "users_info", "Always 1, on a node with users.", 1)

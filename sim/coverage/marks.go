@@ -182,6 +182,8 @@ var marks = []Mark{
 	{Name: "replica: queued entries replaced", Meaning: "entries that waited for the disk were replaced", Rare: true},
 	{Name: "replica: reads sent elsewhere",
 		Meaning: "the disk of a node was full, and a read needed events that only the others could store"},
+	{Name: "replica: deletion beyond the memory limit", Meaning: "a trim or erasure was refused for lack of memory"},
+	{Name: "keeper: stream left out for the memory limit", Meaning: "a MAXLEN policy skipped a stream for that reason"},
 	{Name: "replica: reason meets a deletion", Meaning: "a reason was refused, since a record might delete its subject"},
 	{Name: "replica: refusal waits for commit",
 		Meaning: "a refusal rested on entries that were not committed and waited for them"},

@@ -21,6 +21,7 @@ type Knobs struct {
 	ScanCount           int           // of a scan that names none
 	SubscriptionsMax    int           // of a connection at most; 0: the default
 	MemoryBudget        int64         // lent to all sessions together; 0: there is no budget
+	DeletionMemory      int64         // what deletions may take while there are faults; 0: any amount
 	FreeBytes           int           // what a session may hold without a loan
 	SweepAfter          actor.Instant // so long deleted events may stay in files; 0: clients delete nothing
 	KeepEvery           actor.Instant // so often rules are applied; 0: the default
@@ -112,11 +113,14 @@ func seconds(t actor.Instant) string { return fmt.Sprintf("%.6fs", float64(t)/fl
 // choose returns one of the values.
 func choose[T any](r *actor.Rand, values ...T) T { return values[r.Intn(len(values))] }
 
-// drawMemory gives a third of the runs a small memory budget.
+// drawMemory gives a third of the runs a small memory budget, and a quarter little memory for deletions.
 func (k *Knobs) drawMemory(r *actor.Rand) {
 	if r.Chance(1, 3) {
 		k.MemoryBudget = choose[int64](r, 1<<10, 4<<10, 16<<10)
 		k.FreeBytes = choose(r, 600, 1500, 4000)
+	}
+	if r.Chance(1, 4) && k.Deletes() {
+		k.DeletionMemory = choose[int64](r, 40, 200, 600)
 	}
 }
 

@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"cmp"
+
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"sierradb/core/segment"
@@ -25,6 +27,7 @@ type memoryShares struct {
 	connections int   // the most connections that a quarter of it allows
 	queueBytes  int64 // the most bytes of appends in a bucket's queue, so that all queues take a quarter
 	reserved    int64 // for connections and the program
+	deletions   int64 // the most that deletions may take
 }
 
 // divideMemory divides limits.memory. machine is how much memory there is, or 0.
@@ -40,12 +43,14 @@ func (c *config) divideMemory(machine int64) memoryShares {
 	m := memoryShares{total: total, connections: int(total / 4 / connectionBytes)}
 	m.queueBytes = max(total/4/node.QueueCopies/int64(c.Bucket.Count), 64<<10)
 	m.reserved = processBytes + int64(min(m.connections, c.Limits.Connections))*connectionBytes
+	// A default that nobody has chosen must not stop deletions while the machine has plenty of memory.
+	m.deletions = cmp.Or(c.Limits.Memory, max(machine, total)) / 3
 	return m
 }
 
 // apply sets the options of the node that depend on memory.
 func (m *memoryShares) apply(o *node.Options) {
-	o.Memory, o.MemoryReserved = m.total, m.reserved
+	o.Memory, o.MemoryReserved, o.MemoryDeletions = m.total, m.reserved, m.deletions
 	o.QueueBytes = min(o.QueueBytes, m.queueBytes)
 }
 

@@ -33,6 +33,19 @@ func TestDivideMemory(t *testing.T) {
 	f(512*mib, 64<<30, 512*mib, 2048, 512*mib/48)
 }
 
+// Only a limit that the operator has set stops deletions while the machine has plenty of memory.
+func TestDivideMemory_Deletions(t *testing.T) {
+	at(t)
+	c := mustLoad(t, nil)
+	for _, row := range [][3]int64{{0, 6 << 30, 2 << 30}, {3 << 30, 6 << 30, 1 << 30}, {0, 0, memoryUnknown / 3}} {
+		c.Limits.Memory = row[0]
+		m, o := c.divideMemory(row[1]), c.nodeOptions()
+		if m.apply(&o); o.MemoryDeletions != row[2] {
+			t.Errorf("%d set, the machine has %d: deletions may take %d, want %d", row[0], row[1], o.MemoryDeletions, row[2])
+		}
+	}
+}
+
 func TestMachineMemory(t *testing.T) {
 	if got := machineMemory(); got < 64<<20 {
 		t.Errorf("the machine has %d bytes of memory", got)

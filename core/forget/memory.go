@@ -1,0 +1,41 @@
+package forget
+
+import "sync/atomic"
+
+// What a deletion takes in a [State], in bytes. A trimmed stream takes its id besides.
+const (
+	TrimBytes  = 90
+	EraseBytes = 40
+)
+
+// Memory counts what the deletions of all buckets of a store take, and says when they have reached their limit. It is
+// safe for concurrent use. A nil Memory counts nothing and has no limit.
+type Memory struct{ taken, limit atomic.Int64 }
+
+// SetLimit sets the limit in bytes; 0 is none.
+func (m *Memory) SetLimit(bytes int64) { m.limit.Store(bytes) }
+
+// Add counts bytes, which may be negative.
+func (m *Memory) Add(bytes int64) {
+	if m != nil {
+		m.taken.Add(bytes)
+	}
+}
+
+// Taken returns the bytes that are counted.
+func (m *Memory) Taken() int64 { return m.taken.Load() }
+
+// Limit returns from how many bytes on no further stream is trimmed, or no further event erased; 0 for never. Trims
+// leave a quarter to erasures, which the law may demand and which a retention policy must not crowd out.
+func (m *Memory) Limit(kind Kind) int64 {
+	limit := m.limit.Load()
+	if kind == Trim {
+		limit -= limit / 4
+	}
+	return limit
+}
+
+// IsFull says whether that limit is reached.
+func (m *Memory) IsFull(kind Kind) bool {
+	return m != nil && m.Limit(kind) > 0 && m.Taken() >= m.Limit(kind)
+}

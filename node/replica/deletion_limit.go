@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"fmt"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+)
+
+// Each trimmed stream and each erased event takes memory for good. At the limit, the leader accepts no record that
+// would take more. A follower applies what is committed, whatever its own limit is.
+
+// admitDeletion refuses such a record of a client. Retention leaves those streams out of its own records.
+func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
+	t, memory := &a.Transaction, r.o.DeletionMemory
+	kind := r.recordKind(t)
+	if kind != forget.Trim && kind != forget.Erase || !memory.IsFull(kind) || a == r.retention.sent {
+		return nil
+	}
+	record := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload})
+	if !r.log.Deletions().Grows(&record) {
+		return nil
+	}
+	env.Hooks.Sometimes("replica: deletion beyond the memory limit")
+	return fmt.Errorf("bucket %d: %w: deletions have used up their share of the memory of node %d (%d MiB): "+
+		"raise limits.memory", r.o.Bucket, event.ErrBusy, r.o.Node, memory.Limit(kind)>>20)
+}
+
+// hasRoomFor says whether a retention policy may trim a stream. The bucket's own streams are few, and always trimmed.
+func (r *Replica) hasRoomFor(t *task, f forget.First) bool {
+	return t.own || !r.o.DeletionMemory.IsFull(forget.Trim) ||
+		!r.log.Deletions().Grows(&forget.Record{Kind: forget.Trim, Firsts: []forget.First{f}})
+}
