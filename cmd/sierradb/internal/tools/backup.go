@@ -166,7 +166,7 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 			if d.Right {
 				line += "; the copy is intact"
 			} else if d.OlderKept {
-				line += "; the older backup has entries of this place, so it keeps its segment file, and lacks newer events"
+				line += "; the backup keeps its older copy of this segment, which has these entries, and lacks newer events"
 			} else if k.Holding != inspect.CopyLost {
 				line += "; copied unchanged"
 			}
