@@ -47,7 +47,7 @@ var (
 	ErrIDConflict error = &Error{Code: "IDCONFLICT"}
 	// ErrTooLarge is returned when a transaction doesn't fit into a segment.
 	ErrTooLarge error = &Error{Code: "TOOLARGE"}
-	// ErrBusy is returned when a queue of the node is full. The client retries.
+	// ErrBusy is returned when a queue of the node is full, or a memory limit is reached. The client retries.
 	ErrBusy error = &Error{Code: "BUSY"}
 	// ErrDiskFull is returned when the disk is full.
 	ErrDiskFull error = &Error{Code: "DISKFULL"}

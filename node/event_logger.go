@@ -233,11 +233,11 @@ func (j *eventLogger) memoryShort(f *event.MemoryShort) {
 func (j *eventLogger) memoryOutgrown(f *event.MemoryNeeded) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if f.DeletionsFull && !j.deletionsFull {
+	if f.DeletionsNeed > 0 && !j.deletionsFull {
 		j.log.Error("deletions have used up their share of memory, and no further stream is trimmed: raise limits.memory",
-			"limit", f.Limit)
+			"above", f.DeletionsNeed)
 	}
-	j.deletionsFull = f.DeletionsFull
+	j.deletionsFull = f.DeletionsNeed > 0
 	if f.Limit == 0 || f.Indexes <= max(f.Limit/2, j.indexesLogged+j.indexesLogged/4) {
 		return
 	}

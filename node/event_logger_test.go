@@ -35,8 +35,8 @@ func TestEventLogger_Damage(t *testing.T) {
 func TestEventLogger_DeletionsFull(t *testing.T) {
 	var log strings.Builder
 	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
-	for _, full := range []bool{false, true, true, false, true} {
-		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, DeletionsFull: full})
+	for _, need := range []int64{0, 1001, 1002, 0, 1001} {
+		j.memoryOutgrown(&event.MemoryNeeded{Limit: 1000, DeletionsNeed: need})
 	}
 	if n := strings.Count(log.String(), "no further stream is trimmed"); n != 2 {
 		t.Errorf("the limit was reached twice, and the log has %q", &log)

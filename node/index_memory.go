@@ -56,10 +56,11 @@ func (x *indexMemory) lent() int64 { return max(x.limit-x.sum(), x.lentMin) }
 // observe reports how much the process may need while so much may be lent. The share of groups is no reason to go
 // beyond the limit: many nodes have none, and would fill it with garbage.
 func (x *indexMemory) observe(env *actor.Env, lent int64) {
-	env.Hooks.Observe(&event.MemoryNeeded{
-		Bytes: max(x.limit, x.sum()-x.groups+lent), Limit: x.limit, Indexes: x.indexSum(),
-		DeletionsFull: x.deletions.IsFull(forget.Trim),
-	})
+	f := event.MemoryNeeded{Bytes: max(x.limit, x.sum()-x.groups+lent), Limit: x.limit, Indexes: x.indexSum()}
+	if x.deletions.IsFull(forget.Trim) {
+		f.DeletionsNeed = x.deletions.Needs()
+	}
+	env.Hooks.Observe(&f)
 }
 
 // ask asks the replicas.

@@ -194,8 +194,8 @@ type MemoryNeeded struct {
 	Bytes   int64
 	Limit   int64 // the setting; Bytes is never less
 	Indexes int64 // the part of Bytes that indexes and deletions take
-	// DeletionsFull says that no further stream is trimmed, since deletions take too much.
-	DeletionsFull bool
+	// DeletionsNeed is 0, unless no further stream is trimmed until the setting is above it.
+	DeletionsNeed int64
 }
 
 // Unreadable reports that stored bytes could not be read or failed their checksum.

@@ -8,6 +8,9 @@ const (
 	EraseBytes = 40
 )
 
+// MemoryShare is the part of limits.memory that deletions may take: a third.
+const MemoryShare = 3
+
 // Memory counts what the deletions of all buckets of a store take, and says when they have reached their limit. It is
 // safe for concurrent use. A nil Memory counts nothing and has no limit.
 type Memory struct{ taken, limit atomic.Int64 }
@@ -39,3 +42,7 @@ func (m *Memory) Limit(kind Kind) int64 {
 func (m *Memory) IsFull(kind Kind) bool {
 	return m != nil && m.Limit(kind) > 0 && m.Taken() >= m.Limit(kind)
 }
+
+// Needs returns the limits.memory of which the deletions so far take the whole share for trims. Advice has to name this
+// amount: if the setting is 0, the share follows the machine, and a setting of twice its default would lower the limit.
+func (m *Memory) Needs() int64 { return m.Taken() * MemoryShare * 4 / 3 }

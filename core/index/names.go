@@ -19,7 +19,10 @@ type Names struct {
 	some   atomic.Bool // most stores have none
 	mu     sync.RWMutex
 	recent map[string]recentName
-	files  []*file // those that list any such stream
+
+	// Lookups hold this lock while they read the disk, so it is not the one that appends need.
+	filesMu sync.RWMutex
+	files   []*file // those that list any such stream
 }
 
 // recentName is a stream id that tables in memory have.
@@ -42,9 +45,15 @@ func (n *Names) Find(id string) (key uuid.UUID, ok bool) {
 		return key, false
 	}
 	n.mu.RLock()
-	defer n.mu.RUnlock()
-	if name, ok := n.recent[id]; ok || len(n.files) == 0 {
-		return name.key, ok
+	name, ok := n.recent[id]
+	n.mu.RUnlock()
+	if ok {
+		return name.key, true
+	}
+	n.filesMu.RLock()
+	defer n.filesMu.RUnlock()
+	if len(n.files) == 0 {
+		return key, false
 	}
 	prefix := append(appendEscaped(append(make([]byte, 0, 64), keyedRecord), id), 0, 1)
 	probes := bloom.Locations(prefix, nameProbes)
@@ -110,8 +119,8 @@ func (n *Names) addFile(f *file) {
 	if n == nil || f.names == nil {
 		return
 	}
-	n.mu.Lock()
-	defer n.mu.Unlock()
+	n.filesMu.Lock()
+	defer n.filesMu.Unlock()
 	n.files = append(n.files, f)
 	n.some.Store(true)
 }
@@ -138,9 +147,9 @@ func (n *Names) removeTable(t *memtable) {
 // closeFile closes a file once no lookup reads it any more.
 func (n *Names) closeFile(f *file) error {
 	if n != nil && f.names != nil {
-		n.mu.Lock()
+		n.filesMu.Lock()
 		n.files = slices.DeleteFunc(n.files, func(other *file) bool { return other == f })
-		n.mu.Unlock()
+		n.filesMu.Unlock()
 	}
 	return f.file.Close()
 }
