@@ -40,6 +40,11 @@ func (w *World) checkError(req *Request) *Violation {
 		return nil
 	case req.calledBack(code):
 		return nil
+	case w.keyWasUnreadable(req):
+		if req.NoExcuse {
+			w.clients[req.Client].askAgain(req)
+		}
+		return nil
 	case code == "BUSY" && req.Sub != nil:
 		if w.subscriptionsWereFull(req.Sub) {
 			return nil

@@ -116,6 +116,17 @@ func (w *World) checkElsewhere(req *Request) *Violation {
 		req, req.Reply)
 }
 
+// keyWasUnreadable says whether a node has rightly answered that it cannot look up the key of a stream. The index file
+// may be one of any bucket.
+func (w *World) keyWasUnreadable(req *Request) bool {
+	if !strings.Contains(req.Reply.Text(), "probably has a partition key") || len(req.keyless()) == 0 {
+		return false
+	}
+	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return slices.ContainsFunc(m.failures, failed) }) ||
+		slices.ContainsFunc(w.machines, (*machine).wasDamaged) && w.excuse("namesake that can't be read")
+}
+
 // checkEmpty is called when a node has taken a stream for empty. That was wrong if no key was given and an event of a
 // namesake was visible before. Several nodes know that from each other a moment later, and damage hides it.
 func (w *World) checkEmpty(req *Request) *Violation {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"github.com/bits-and-blooms/bloom/v3"
 
@@ -27,6 +28,8 @@ type file struct {
 
 	damaged bool  // see Distrust
 	lost    error // why no record can be found, nil if they can
+
+	namesDamaged atomic.Bool // a lookup in Names has found damage, on any goroutine
 
 	// What find has read last. One goroutine may use it at a time.
 	have  int64 // number of the block, -1 for none

@@ -395,8 +395,8 @@ func (m *machine) check(t *rapid.T) {
 		}
 	}
 	for _, e := range m.log {
-		key, ok := m.o.Names.Find(e.key.ID)
-		if !ok ||
+		key, ok, err := m.o.Names.Find(e.key.ID)
+		if !ok || err != nil ||
 			!slices.ContainsFunc(m.log, func(o indexed) bool { return o.key == event.StreamKey{Key: key, ID: e.key.ID} }) {
 			t.Fatalf("stream %q lives under key %v, %v", e.key.ID, key, ok)
 		}

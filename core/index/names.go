@@ -2,12 +2,15 @@ package index
 
 import (
 	"bytes"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"github.com/bits-and-blooms/bloom/v3"
 	"github.com/google/uuid"
+
+	"sierradb/core/event"
 )
 
 // Names finds the streams of a store that have an explicit partition key, by their ids, so that a client that omits the
@@ -38,44 +41,51 @@ const (
 	nameBits, nameProbes = 20, 13
 )
 
-// Find returns a key under which a stream with an id lives. A file that cannot be read counts as one without the
-// stream: the append or read of a healthy bucket must not fail for it.
-func (n *Names) Find(id string) (key uuid.UUID, ok bool) {
+// Find returns a key under which a stream with an id lives. An error says that a file which probably lists the stream
+// cannot be read. If that file is corrupt, its index makes it anew.
+func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
 	if n == nil || !n.some.Load() {
-		return key, false
+		return key, false, nil
 	}
 	n.mu.RLock()
 	name, ok := n.recent[id]
 	n.mu.RUnlock()
 	if ok {
-		return name.key, true
+		return name.key, true, nil
 	}
 	n.filesMu.RLock()
 	defer n.filesMu.RUnlock()
 	if len(n.files) == 0 {
-		return key, false
+		return key, false, nil
 	}
 	prefix := append(appendEscaped(append(make([]byte, 0, 64), keyedRecord), id), 0, 1)
 	probes := bloom.Locations(prefix, nameProbes)
 	for _, f := range n.files {
-		if f.names.TestLocations(probes) {
-			if key, ok = f.keyOf(prefix); ok {
-				break
-			}
+		if !f.names.TestLocations(probes) {
+			continue
+		}
+		switch key, ok, err := f.keyOf(prefix); {
+		case ok:
+			return key, true, nil
+		case errors.Is(err, event.ErrDamaged):
+			f.namesDamaged.Store(true)
+			fallthrough
+		case err != nil:
+			failed = err
 		}
 	}
-	return key, ok
+	return key, false, failed
 }
 
 // keyOf returns the partition key in the first record that begins with prefix. Any goroutine may call it.
-func (f *file) keyOf(prefix []byte) (key uuid.UUID, ok bool) {
+func (f *file) keyOf(prefix []byte) (key uuid.UUID, ok bool, err error) {
 	for in := f.seek(prefix); ; {
 		if more, err := in.next(); !more || err != nil {
-			return key, false
+			return key, false, err
 		}
 		if record := in.records.key; bytes.Compare(record, prefix) >= 0 {
 			rest, ok := bytes.CutPrefix(record, prefix)
-			return key, ok && copy(key[:], rest) == len(key)
+			return key, ok && copy(key[:], rest) == len(key), nil
 		}
 	}
 }

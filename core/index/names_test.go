@@ -1,6 +1,7 @@
 package index
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"testing"
@@ -44,15 +45,34 @@ func TestNames_AreFoundInFiles(t *testing.T) {
 		t.Errorf("%d of %d streams are in memory, and the index takes %d bytes", len(names.recent), n, x.Bytes())
 	}
 	for i := range 2 * n {
-		if key, ok := names.Find(fmt.Sprint("order-", i)); ok != (i < n) || ok && key != keyOfStream(i) {
-			t.Fatalf("order-%d has the key %s: %t", i, key, ok)
+		key, ok, err := names.Find(fmt.Sprint("order-", i))
+		if err != nil || ok != (i < n) || ok && key != keyOfStream(i) {
+			t.Fatalf("order-%d has the key %s: %t, %v", i, key, ok, err)
 		}
 	}
-	if _, ok := names.Find("order-"); ok {
+	if _, ok, _ := names.Find("order-"); ok {
 		t.Error("the beginning of an id is found")
 	}
 	if err := x.Close(); err != nil || len(names.files) > 0 {
 		t.Errorf("%d files are asked when the index is closed: %v", len(names.files), err)
+	}
+}
+
+// A stream must not count as absent because its record cannot be read: an append would begin a second one.
+func TestNames_CorruptFile(t *testing.T) {
+	var names Names
+	x := keyedIndex(t, &names, "order-", 1000)
+	f := x.files[0]
+	h := healthy(x.o.FS.Open(f.name, vfs.Write))
+	healthy(h.WriteAt([]byte("wrong"), int64(f.fence.blockOf([]byte("korder-5\x00\x01")))*blockSize))
+	if _, ok, err := names.Find("order-5"); ok || !errors.Is(err, event.ErrDamaged) {
+		t.Errorf("a stream in a corrupt block is found: %t, %v", ok, err)
+	}
+	if _, ok, err := names.Find("invoice-5"); ok || err != nil {
+		t.Errorf("a stream that the file does not list is found: %t, %v", ok, err)
+	}
+	if _, found := x.Damaged(); !found {
+		t.Error("the file is not made anew")
 	}
 }
 
@@ -65,7 +85,7 @@ func BenchmarkNames_Absent(b *testing.B) {
 		}
 		b.Run(fmt.Sprint(len(names.files), " files"), func(b *testing.B) {
 			for i := 0; b.Loop(); i++ {
-				if _, ok := names.Find(fmt.Sprint("invoice-", i)); ok {
+				if _, ok, _ := names.Find(fmt.Sprint("invoice-", i)); ok {
 					b.Fatal("a stream is found that nobody has added")
 				}
 			}

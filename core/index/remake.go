@@ -50,7 +50,7 @@ func (x *Index) IsDamaged() bool {
 // first.
 func (x *Index) Damaged() (before Checkpoint, found bool) {
 	for i, f := range x.files {
-		if f.damaged && x.merge == nil {
+		if f.damaged = f.damaged || f.namesDamaged.Load(); f.damaged && x.merge == nil {
 			if i > 0 {
 				before = x.files[i-1].Checkpoint
 			}

@@ -151,8 +151,11 @@ func (r *Replica) assignVersions(a *event.Append, index uint64) (dependsOn uint6
 
 // elsewhere refuses to take a stream for empty that was named without a key, if it lives under one.
 func (r *Replica) elsewhere(stream string) error {
-	if key, ok := r.o.Names.Find(stream); ok {
+	switch key, ok, err := r.o.Names.Find(stream); {
+	case ok:
 		return &event.ElsewhereError{Stream: strings.Clone(stream), Key: key}
+	case err != nil: // not wrapped, since the file may be one of another bucket
+		return fmt.Errorf("%w: the stream probably has a partition key, which cannot be read: %v", event.ErrUnavailable, err)
 	}
 	return nil
 }
