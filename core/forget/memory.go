@@ -26,11 +26,19 @@ func (m *Memory) Add(bytes int64) {
 }
 
 // Taken returns the bytes that are counted.
-func (m *Memory) Taken() int64 { return m.taken.Load() }
+func (m *Memory) Taken() int64 {
+	if m == nil {
+		return 0
+	}
+	return m.taken.Load()
+}
 
 // Limit returns from how many bytes on no further stream is trimmed, or no further event erased; 0 for never. Trims
 // leave a quarter to erasures, which the law may demand and which a retention policy must not crowd out.
 func (m *Memory) Limit(kind Kind) int64 {
+	if m == nil {
+		return 0
+	}
 	limit := m.limit.Load()
 	if kind == Trim {
 		limit -= limit / 4
@@ -39,9 +47,7 @@ func (m *Memory) Limit(kind Kind) int64 {
 }
 
 // IsFull says whether that limit is reached.
-func (m *Memory) IsFull(kind Kind) bool {
-	return m != nil && m.Limit(kind) > 0 && m.Taken() >= m.Limit(kind)
-}
+func (m *Memory) IsFull(kind Kind) bool { return m.Limit(kind) > 0 && m.Taken() >= m.Limit(kind) }
 
 // Needs returns the limits.memory of which the deletions so far take the whole share for trims. Advice has to name this
 // amount: if the setting is 0, the share follows the machine, and a setting of twice its default would lower the limit.
