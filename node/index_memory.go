@@ -33,7 +33,7 @@ const (
 // init returns what may be lent before any index is known.
 func (x *indexMemory) init(n *Node) (lent int64) {
 	o := &n.o
-	x.limit, x.lentMin, x.deletions = o.Memory, o.MemoryLentMin, n.store.DeletionMemory()
+	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
 	x.fixed = o.MemoryReserved + int64(o.Buckets)*(o.bucketShare(feedsShare, feedBytesMin)+QueueCopies*o.QueueBytes)
 	x.groups = o.Memory / groupsShare
 	x.indexes = make([]int64, o.Buckets)

@@ -84,6 +84,7 @@ func newMemoryBudget(n *Node) *MemoryBudget {
 	m.rest.subscriptions = subscriptionMemory{
 		limit: max(n.o.Memory/subscriptionsShare, DefaultLentMin), bySession: make(map[actor.ID]int64),
 	}
+	m.rest.deletions = n.store.DeletionMemory()
 	m.total = m.rest.init(n)
 	return m
 }
