@@ -45,6 +45,8 @@ type Options struct {
 	JournalSize int64
 	// TableBytes is the most memory that the newest events take in the index of a bucket; 0: only their number counts.
 	TableBytes int64
+	// QueueBytes is the share of memory that the appends of a bucket have; 0: any amount.
+	QueueBytes int64
 	// Existing refuses to make a new store.
 	Existing bool
 	// Node is the index of this node in its cluster, from 0. It is fixed when the store is created.
@@ -224,7 +226,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Bucket: id, Partitions: s.identity.partitions, SegmentSize: s.identity.segmentSize, Salt: s.identity.salt,
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
-		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions,
+		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
 	})
 }

@@ -183,7 +183,7 @@ func (n *Node) addActors(homes []*home.Home) {
 func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
-		JournalSize: max(o.JournalSize, 0), TableBytes: o.bucketShare(tablesShare, tableBytesMin),
+		JournalSize: max(o.JournalSize, 0), TableBytes: o.bucketShare(tablesShare, tableBytesMin), QueueBytes: o.QueueBytes,
 		Rand: startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding,
 	}

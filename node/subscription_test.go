@@ -127,16 +127,8 @@ func TestSubscription_Idle(t *testing.T) {
 			}
 			defer db.Close()
 			c := connect(t, db)
-			heap := func() int64 { // signed, since it shrinks when something of an earlier test is freed
-				db.runner.Quiesce()
-				var m runtime.MemStats
-				runtime.GC()
-				runtime.GC()
-				runtime.ReadMemStats(&m)
-				return int64(m.HeapAlloc)
-			}
 			const n = 10_000
-			before := heap()
+			before := liveHeap(db)
 			for i := range n {
 				if kind == "ESUB" {
 					c.subscribe("ESUB", "stream-"+strconv.Itoa(i), "FROM", "0")
@@ -144,7 +136,7 @@ func TestSubscription_Idle(t *testing.T) {
 					c.subscribe("EPSUB", "*", "WINDOW", "100")
 				}
 			}
-			each := (heap() - before) / n
+			each := (liveHeap(db) - before) / n
 			t.Logf("%d bytes for each idle %s", each, kind)
 			if each > idleMax {
 				t.Errorf("an idle %s takes %d bytes, want at most %d", kind, each, idleMax)

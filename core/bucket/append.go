@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -175,7 +176,7 @@ func (b *Bucket) validate(entries []segment.Entry) (commit uint64, err error) {
 func (b *Bucket) write(entries []segment.Entry) error {
 	buf := b.buf[:0]
 	defer func() {
-		if b.buf = buf; cap(buf) > bufKeepMax {
+		if b.buf = buf; int64(cap(buf)) > min(cmp.Or(b.opts.QueueBytes, bufKeepMax), bufKeepMax) {
 			b.buf = nil
 		}
 	}()

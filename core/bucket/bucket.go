@@ -45,6 +45,7 @@ type Options struct {
 	// TableEvents is how many events the index keeps in memory before it writes them to a file. 0: all
 	TableEvents int
 	TableBytes  int64        // it writes them earlier if they take so much memory; 0: it does not
+	QueueBytes  int64        // its share of memory for appends, of which it keeps no more between two batches; 0: any
 	RestoredAt  uint64       // changes of members in this term or before don't count: they are of a cluster that is lost
 	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.

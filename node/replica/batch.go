@@ -96,7 +96,7 @@ func (r *Replica) propose(env *actor.Env) {
 		r.proposeBatch(env)
 	}
 	r.uncommitted.keepBatch()
-	if cap(b.data) > batchKeep {
+	if int64(cap(b.data)) > min(batchKeep, r.o.QueueBytes) { // the buckets' buffers together must fit the memory limit
 		b.data, b.entries = nil, nil
 	}
 	if r.reserveErr != nil {
