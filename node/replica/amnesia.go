@@ -95,8 +95,13 @@ func (r *Replica) startAmnesia(env *actor.Env) {
 // nothing else could tell. Without a new term, that leader would never send them again.
 func (r *Replica) remember(env *actor.Env, m *pb.Message) {
 	st := r.disk.saved
-	if m.GetTo() != r.group.self || m.GetTerm() != r.term || st.Term != r.term || m.GetCommit() <= r.lastIndex ||
-		r.disk.barrierInFlight {
+	if m.GetTo() != r.group.self || m.GetCommit() <= r.lastIndex {
+		return
+	}
+	if r.term < m.GetTerm() && m.GetTerm() <= segment.TermMax { // in an idle bucket, no other message would bring it
+		r.takeTerm(m.GetFrom(), m.GetTerm())
+	}
+	if m.GetTerm() != r.term || st.Term != r.term || r.disk.barrierInFlight {
 		return
 	}
 	env.Hooks.Sometimes("replica: a leader counts on what is lost")

@@ -328,3 +328,24 @@ func TestAmnesia_OnlyVoterHasLostSyncedEntries(t *testing.T) {
 	c.crash(0, false, false)
 	wantWayOut(t, c)
 }
+
+// A replica has lost entries, and more than one term with them. In an idle bucket it only gets heartbeats, which count
+// on those entries.
+func TestAmnesia_HeartbeatOfALaterTerm(t *testing.T) {
+	c := newTestCluster(t)
+	for _, leader := range []int{0, 2, 0, 2, 0} {
+		c.elect(leader)
+		c.pass(2)
+	}
+	st := &c.nodes[1].durable.state
+	st.Term, st.Vote, st.Commit = st.Term-3, 0, 0
+	c.forget(1, 4, false)
+	if r := c.nodes[1].replica; r.term >= c.nodes[0].replica.term || r.lastIndex >= c.nodes[0].log.Applied() {
+		t.Fatalf("node 1 still has term %d and %d entries", r.term, r.lastIndex)
+	}
+	c.pass(10 * electTicks)
+	if r := c.nodes[1].replica; r.leader == 0 || r.lastIndex != c.nodes[0].replica.lastIndex {
+		t.Fatalf("node 1 follows %d, and has %d of %d entries", r.leader, r.lastIndex, c.nodes[0].replica.lastIndex)
+	}
+	c.finish()
+}
