@@ -146,8 +146,17 @@ func (r *Replica) nextToAsk() uint32 {
 	return nodes[at%len(nodes)]
 }
 
+// rereadTicks is how often a follower reads an entry again that it could not send when it led.
+const rereadTicks = 50
+
 // tickHealing asks the next node, and looks after what another member could not be sent.
 func (r *Replica) tickHealing(env *actor.Env) {
+	if lo := r.storage.unreadable; lo > 0 && !r.isLeader && len(r.healing.found) == 0 && r.ticks%rereadTicks == 0 {
+		// Nothing else reads it here, and until a read succeeds this replica does not lead again.
+		if r.storage.unreadable = 0; lo <= r.log.Applied() {
+			_, _ = r.storage.Entries(lo, r.log.Applied()+1, readMax) // it notes a failure itself
+		}
+	}
 	if err := r.storage.failure; err != nil {
 		if r.storage.failure = nil; errors.Is(err, event.ErrDamaged) && len(r.healing.found) == 0 {
 			env.Hooks.Observe(&event.Unreadable{Err: err})

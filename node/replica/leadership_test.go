@@ -165,3 +165,19 @@ func TestLeadership_CutOffBeforeHandOver(t *testing.T) {
 		}
 	}
 }
+
+// A read error that has passed must not keep a replica from leading for the rest of its life.
+func TestLeadership_ComesBackAfterReadError(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.pass(2)
+	n := c.nodes[0]
+	n.log.entriesErr, n.replica.storage.unreadable = vfs.ErrIO, 1
+	if c.pass(20 * rereadTicks); c.leader() <= 0 {
+		t.Fatalf("node %d leads while node 0 can't read", c.leader())
+	}
+	n.log.entriesErr = nil
+	if c.pass(20 * rereadTicks); c.leader() != 0 {
+		t.Errorf("node %d leads, though node 0 reads again", c.leader())
+	}
+}
