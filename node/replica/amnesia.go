@@ -364,7 +364,7 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 			end = r.amnesia.forgotten
 		}
 		body := wire.End{Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.led, Term: end.term, Index: end.index,
-			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.group.voterSets()}.Encode()
+			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.toldVoters()}.Encode()
 		env.Send(actor.Send{Node: node, To: env.Self, Body: body, Basic: wire.EndBasic})
 	}
 }
@@ -387,9 +387,11 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 		answer.end = position{}
 	}
 	a.answers = append(a.answers, answer)
-	switch {
+	switch partner := r.partnerAnswer(); {
 	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
 		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before
+	case partner != nil:
+		a.forgotten = partner.end
 	case r.enoughAnswers():
 		a.forgotten = r.longestAnswer()
 	}

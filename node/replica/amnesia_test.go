@@ -349,3 +349,27 @@ func TestAmnesia_HeartbeatOfALaterTerm(t *testing.T) {
 	}
 	c.finish()
 }
+
+// Nodes 1 and 2 vote, and the learner on node 0 has the longest log. Node 1 waits for that only if node 2 may have a
+// change that has given the learner a vote.
+func TestAmnesia_TwoVotersAndALearner(t *testing.T) {
+	for _, pending := range []bool{false, true} {
+		c, r, _ := besideOlderNodes(t, 1, 2)
+		learner, partner := c.nodes[0].replica, c.nodes[2].replica
+		r.group.conf.Learners = []uint64{learner.ID()}
+		learner.group.conf, partner.group.conf = r.group.conf, r.group.conf
+		change := &pb.Entry{Type: pb.EntryConfChangeV2.Enum()}
+		if learner.storage.unapplied = []*pb.Entry{change}; pending {
+			partner.storage.unapplied = []*pb.Entry{change}
+		}
+		for _, other := range []*Replica{learner, partner} {
+			end := other.logEnd()
+			r.stepEnd(c.nodes[1].env, other.o.Node, &wire.End{
+				Nonce: r.readNonce, Replica: other.ID(), Term: end.term, Index: end.index, Voters: other.toldVoters(),
+			})
+		}
+		if r.mayVote(partner.logEnd()) == pending {
+			t.Errorf("node 2 has a change that is not applied: %t; node 1 votes for it: %t", pending, pending)
+		}
+	}
+}
