@@ -219,7 +219,8 @@ func (r *Replica) awaited() (nodes []int) {
 		}
 	}
 	for _, answer := range a.answers {
-		if !g.votes(answer.replica) && (g.onlyVoter() || r.votersAreHidden()) && r.isAhead(answer) {
+		if !g.votes(answer.replica) && (g.onlyVoter() || r.votersAreHidden()) && r.isAhead(answer) ||
+			r.isAwaitedLearner(answer) {
 			nodes = append(nodes, int(answer.node))
 		}
 	}
@@ -242,13 +243,13 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	}
 	a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return !r.isRecent(x) })
 	// If waiting for the longest log has brought no leader, that is the log of a learner.
-	if r.votersAreHidden() {
-		voters := idsOf(slices.Concat(r.possibleVoters()...))
-		for _, x := range a.answers {
-			if x.end == a.forgotten && !slices.Contains(voters, x.replica) {
-				a.givenUp = append(a.givenUp, x.replica)
-			}
+	hidden, voters, before := r.votersAreHidden(), idsOf(slices.Concat(r.possibleVoters()...)), len(a.givenUp)
+	for _, x := range a.answers {
+		if hidden && x.end == a.forgotten && !slices.Contains(voters, x.replica) || r.isOverdue() && r.isAwaitedLearner(x) {
+			a.givenUp = append(a.givenUp, x.replica)
 		}
+	}
+	if hidden || len(a.givenUp) > before {
 		a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return slices.Contains(a.givenUp, x.replica) })
 	}
 	// With five voters, a majority can be found without the one that has answered with the longest log.

@@ -12,15 +12,14 @@ import (
 // amnesia need not wait for the longer log of a learner, which could never be elected, if the other voter is sure that
 // it has no such change.
 
-// toldVoters returns the sets of voters that this replica names to others. One set of two voters says that its log has
-// no later change; if that is not certain, the set is named twice.
+// toldVoters returns the sets of voters that this replica names to others. One set of two voters says that it has
+// every committed entry; if that is not certain, the set is named twice.
 func (r *Replica) toldVoters() [][]event.Member {
 	sets := r.group.voterSets()
-	isChange := func(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal }
 	switch {
 	case len(sets[0]) != 2 || len(r.group.conf.VotersOutgoing) > 0:
 		return sets
-	case r.amnesia == nil && r.log.IsWhole() && !slices.ContainsFunc(r.storage.unapplied, isChange):
+	case r.group.votes(r.group.self) && r.hasAllCommitted():
 		return sets[:1]
 	case len(sets) == 1:
 		return append(sets, sets[0])
@@ -28,11 +27,27 @@ func (r *Replica) toldVoters() [][]event.Member {
 	return sets
 }
 
-// partnerAnswer returns the answer of the other one of two voters, if that says so and no longer log names other
-// voters, as it would after an operator has forced them. Otherwise it returns nil.
+// hasAllCommitted says whether nothing can have been committed without this one of two voters. The earlier voters
+// commit until a change is applied, so that is certain only once the log goes on in a later term than its last change.
+func (r *Replica) hasAllCommitted() bool {
+	changes := r.log.Changes()
+	return r.amnesia == nil && r.log.IsWhole() && (len(changes) == 0 || changes[len(changes)-1].Term < r.logEnd().term) &&
+		!slices.ContainsFunc(r.storage.unapplied, func(e *pb.Entry) bool { return e.GetType() != pb.EntryNormal })
+}
+
+// isAwaitedLearner says whether an answer is that of a learner whose log this replica waits for, and no voter has.
+func (r *Replica) isAwaitedLearner(x endAnswer) bool {
+	a := r.amnesia
+	return x.end == a.forgotten && r.isAhead(x) && slices.Contains(r.group.conf.Learners, x.replica) &&
+		!slices.ContainsFunc(a.answers, func(y endAnswer) bool { return y.end == x.end && r.group.votes(y.replica) })
+}
+
+// partnerAnswer returns the answer of the other one of two voters, if that says so. It returns nil otherwise, and
+// if this replica's term or a longer log shows that an operator has forced other voters since.
 func (r *Replica) partnerAnswer() *endAnswer {
 	g, answers := &r.group, r.amnesia.answers
-	if len(g.conf.Voters) != 2 || len(g.conf.VotersOutgoing) > 0 || !g.votes(g.self) {
+	if len(g.conf.Voters) != 2 || len(g.conf.VotersOutgoing) > 0 || !g.votes(g.self) ||
+		r.disk.saved.Amnesia >= r.logEnd().term+ForceTerms {
 		return nil
 	}
 	namesPair := func(x endAnswer) bool { return len(x.voters) > 0 && slices.Equal(x.voters[0], g.list(g.conf.Voters)) }

@@ -10,6 +10,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/node/wire"
 	"sierradb/sim/mutants"
 )
@@ -350,26 +351,36 @@ func TestAmnesia_HeartbeatOfALaterTerm(t *testing.T) {
 	c.finish()
 }
 
-// Nodes 1 and 2 vote, and the learner on node 0 has the longest log. Node 1 waits for that only if node 2 may have a
-// change that has given the learner a vote.
+// Nodes 1 and 2 vote, and the learner on node 0 has the longest log. Node 1 waits for that log only if something may
+// have been committed without node 2, and an operator can end the wait.
 func TestAmnesia_TwoVotersAndALearner(t *testing.T) {
-	for _, pending := range []bool{false, true} {
+	for name, doubt := range map[string]func(r, partner *Replica){
+		"": func(_, _ *Replica) {},
+		"a change is not applied": func(_, partner *Replica) {
+			partner.storage.unapplied = []*pb.Entry{{Type: pb.EntryConfChangeV2.Enum()}}
+		},
+		"a change is of the last term": func(_, partner *Replica) {
+			entries := partner.log.(*fakeLog).entries
+			entries[len(entries)-1].Kind = segment.ConfChange
+		},
+		"the voters were forced": func(r, _ *Replica) { r.disk.saved.Amnesia += ForceTerms },
+	} {
 		c, r, _ := besideOlderNodes(t, 1, 2)
-		learner, partner := c.nodes[0].replica, c.nodes[2].replica
+		learner, partner, env := c.nodes[0].replica, c.nodes[2].replica, c.nodes[1].env
 		r.group.conf.Learners = []uint64{learner.ID()}
 		learner.group.conf, partner.group.conf = r.group.conf, r.group.conf
-		change := &pb.Entry{Type: pb.EntryConfChangeV2.Enum()}
-		if learner.storage.unapplied = []*pb.Entry{change}; pending {
-			partner.storage.unapplied = []*pb.Entry{change}
-		}
-		for _, other := range []*Replica{learner, partner} {
+		doubt(r, partner)
+		for _, other := range []*Replica{partner, learner} {
 			end := other.logEnd()
-			r.stepEnd(c.nodes[1].env, other.o.Node, &wire.End{
+			r.stepEnd(env, other.o.Node, &wire.End{
 				Nonce: r.readNonce, Replica: other.ID(), Term: end.term, Index: end.index, Voters: other.toldVoters(),
 			})
 		}
-		if r.mayVote(partner.logEnd()) == pending {
-			t.Errorf("node 2 has a change that is not applied: %t; node 1 votes for it: %t", pending, pending)
+		if votes := r.mayVote(partner.logEnd()); votes != (name == "") || !votes && !slices.Equal(r.awaited(), []int{0}) {
+			t.Errorf("with the doubt %q, node 1 votes for node 2: %t, and waits for %v", name, votes, r.awaited())
+		}
+		if r.AcceptLoss(env); !r.mayVote(partner.logEnd()) {
+			t.Errorf("with the doubt %q, node 1 still waits after ACCEPT-LOSS", name)
 		}
 	}
 }
