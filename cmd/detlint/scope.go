@@ -38,6 +38,7 @@ var exempt = []exemption{
 		"actors share encodings of events through an atomic pointer; each would encode the same"},
 	{"core/access/policy.go", "sessions read the users of their node through an atomic pointer, which one actor writes"},
 	{"core/placement/current.go", "actors read the map of their node through an atomic pointer, which one actor writes"},
+	{"core/forget/memory.go", "buckets add up the memory of deletions in an atomic; the simulator runs them in turn"},
 	{"core/forget/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
 	{"node/replica/clocks.go", "replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},

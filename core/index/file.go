@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"sync/atomic"
 
 	"github.com/bits-and-blooms/bloom/v3"
 
@@ -24,12 +23,10 @@ type file struct {
 	facts
 	fence  fence
 	filter *bloom.BloomFilter
-	names  *bloom.BloomFilter // over the ids of streams with a key of their own, see Names; nil if it lists none
+	nameFilter
 
 	damaged bool  // see Distrust
 	lost    error // why no record can be found, nil if they can
-
-	namesDamaged atomic.Bool // a lookup in Names has found damage, on any goroutine
 
 	// What find has read last. One goroutine may use it at a time.
 	have  int64 // number of the block, -1 for none

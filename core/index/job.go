@@ -236,7 +236,7 @@ func (j *Job) finish() error {
 	}
 	j.done = &file{
 		blockReader: blockReader{file: w.file, name: j.name, seed: w.seed}, facts: j.facts, fence: fence,
-		filter: j.probe, names: j.names, have: -1,
+		filter: j.probe, nameFilter: nameFilter{names: j.names}, have: -1,
 	}
 	return nil
 }

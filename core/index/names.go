@@ -28,6 +28,12 @@ type Names struct {
 	files   []*file // those that list any such stream
 }
 
+// nameFilter is the part of a file that lookups of names use, on any goroutine.
+type nameFilter struct {
+	names        *bloom.BloomFilter // over the ids of its streams with a key of their own; nil if it lists none
+	namesDamaged atomic.Bool        // a lookup has found damage
+}
+
 // recentName is a stream id that tables in memory have.
 type recentName struct {
 	key     uuid.UUID // one of those that it was used with
