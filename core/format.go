@@ -42,6 +42,9 @@ func (s *Store) RaiseFormat(to segment.StoreFormat) error { return s.format.rais
 // Stamped says whether the store is of format 3 or 5: else none of its buckets has events of its own.
 func (s *Store) Stamped() bool { return s.format.ofLogs() >= segment.FormatStamped }
 
+// Upgraded says whether the store is of format 5.
+func (s *Store) Upgraded() bool { return s.format.ofLogs() >= segment.FormatUpgraded }
+
 func (f *format) ofLogs() segment.StoreFormat {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 
 	"github.com/google/uuid"
 )
@@ -22,6 +23,8 @@ type Founding struct {
 	// RestoredAt is of a store that was restored from one node of several, and began alone: changes of members in this
 	// term or before it were those of the lost cluster. They stand in the log and don't count. 0: all changes count.
 	RestoredAt uint64
+	// Format is that of a store which is made from this founding. Every node of the cluster must read it.
+	Format segment.StoreFormat `json:",omitempty"`
 }
 
 // MembersMax is the most members that a founding can have.
@@ -69,6 +72,8 @@ func (f *Founding) validate(node int, id uint64) error {
 	case node < 0 || node >= n && id == 0:
 		return fmt.Errorf("%w: the index of a node must be 0 to %d in a cluster of %d nodes, got %d",
 			event.ErrInvalid, n-1, n, node)
+	case f.Format != 0 && f.Format != segment.FormatUpgraded:
+		return fmt.Errorf("%w: the cluster has format %d, which this version does not know", event.ErrInvalid, f.Format)
 	case f.Cluster == uuid.Nil:
 		return fmt.Errorf("%w: a founding needs the id of the cluster", event.ErrInvalid)
 	}

@@ -279,14 +279,14 @@ func (f *identityFile) create(o Options) error {
 	}
 	id := identity{
 		seq: 1, cluster: newCluster(o.Rand), node: newUUID(o.Rand), salt: o.Rand.Uint64(),
-		buckets: o.Buckets, partitions: o.Partitions, segmentSize: o.SegmentSize,
+		buckets: o.Buckets, partitions: o.Partitions, segmentSize: o.SegmentSize, logs: o.Format,
 	}
 	if o.ID != uuid.Nil {
 		id.node = o.ID
 	}
 	if o.Founding != nil {
 		id.cluster, id.salt, id.group = o.Founding.Cluster, o.Founding.Salt, foundingGroup(o.Node, o.Founding)
-		id.group.own = o.RaftID
+		id.group.own, id.logs = o.RaftID, o.Founding.Format
 	}
 	if o.Map != nil {
 		id.placed, id.bucketsMade = true, true

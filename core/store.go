@@ -56,6 +56,8 @@ type Options struct {
 	// Founding is what the nodes of a new cluster agreed on. Without one, a new store is a node
 	// alone, and an existing store keeps its own.
 	Founding *Founding
+	// Format is that of a new store without a Founding; 0: the oldest.
+	Format segment.StoreFormat
 	// RaftID is the Raft id of a new store whose node joins a cluster that exists; else 0.
 	RaftID uint64
 	// Map is that of the cluster which a new store joins, if it has one. The store then begins without copies.
@@ -316,7 +318,11 @@ func (s *Store) Members() []event.Member { return s.identity.group.list() }
 
 // Founding returns what the nodes of the cluster agreed on.
 func (s *Store) Founding() *Founding {
-	return &Founding{Cluster: s.Cluster(), Salt: s.Salt(), Members: s.Members(), RestoredAt: s.RestoredAt()}
+	f := &Founding{Cluster: s.Cluster(), Salt: s.Salt(), Members: s.Members(), RestoredAt: s.RestoredAt()}
+	if s.Upgraded() { // a node that joins may lead a bucket before any frame has raised its store
+		f.Format = segment.FormatUpgraded
+	}
+	return f
 }
 
 // RaftID returns the Raft id of a node that joined its cluster after the founding, else 0.

@@ -18,6 +18,12 @@ type Host interface {
 	Post(to actor.ID, ev actor.Event)
 }
 
+// clockHost is a Host that gives its actors an [actor.Clock].
+type clockHost interface {
+	// ResumeClock sets that clock forward to the highest tick that the node has stored.
+	ResumeClock(tick int64)
+}
+
 // Runner is the Host of production: it gives each actor a mailbox and a goroutine, and lets event loops run actors
 // that are idle. It is safe for concurrent use.
 type Runner struct{ inner *runner.Runner }
@@ -39,6 +45,9 @@ func (r *Runner) Remove(id actor.ID) { r.inner.Remove(id) }
 
 // Post hands an event to an actor. It disappears if there is no such actor.
 func (r *Runner) Post(to actor.ID, ev actor.Event) { r.inner.Post(to, ev) }
+
+// ResumeClock sets the clock of the actors forward to the highest tick that the node has stored. [New] calls it.
+func (r *Runner) ResumeClock(tick int64) { r.inner.ResumeClock(tick) }
 
 // Quiesce waits until every actor has done what was in its mailbox.
 func (r *Runner) Quiesce() { r.inner.Quiesce() }

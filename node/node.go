@@ -21,6 +21,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/dealer"
 	"sierradb/node/feed"
 	"sierradb/node/home"
@@ -122,6 +123,9 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no directory for it: the "+
 			"replica is rebuilt from another node that has one", placement.List(missing)))
 	}
+	if h, ok := host.(clockHost); ok {
+		h.ResumeClock(lastTick(store))
+	}
 	n.routing = n.routerOptions(startup.Version)
 	n.addActors(homes)
 	startup.Phase("start the replicas", "")
@@ -174,6 +178,7 @@ func (n *Node) addActors(homes []*home.Home) {
 	if o.Memory > 0 {
 		host.Add(event.MemoryBudget, newMemoryBudget(n))
 	}
+	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
 	host.Add(departureID, &departure{node: n, router: n.router()})
@@ -185,7 +190,7 @@ func (o Options) storeOptions(startup Startup) core.Options {
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
 		JournalSize: max(o.JournalSize, 0), TableBytes: o.bucketShare(tablesShare, tableBytesMin), QueueBytes: o.QueueBytes,
 		Rand: startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
-		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding,
+		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.FormatUpgraded,
 	}
 }
 
@@ -235,7 +240,7 @@ func (n *Node) routerOptions(version string) router.Options {
 		Buckets: o.Buckets, Partitions: o.Partitions, HasBudget: o.Memory > 0,
 		Info: commands.Info{Version: version, PeerID: n.store.ID().String(), Partitions: o.Partitions,
 			Buckets: o.Buckets, Cluster: event.ClusterOf(n.store.Cluster()), Mode: "standalone", Sections: n.sections()},
-		Cluster: n.store.Cluster, HasSpares: n.hasSpares,
+		Cluster: n.store.Cluster, HasSpares: n.hasSpares, Readers: new(router.Readers),
 		RewindGate: func(peers actor.Versions) error {
 			current := n.replicaOptions(0)
 			return current.RewindGate(peers)

@@ -38,6 +38,16 @@ func recovered(store *core.Store) string {
 		buckets, events, entries, segments)
 }
 
+// lastTick returns the highest tick in the logs of a store.
+func lastTick(store *core.Store) (tick int64) {
+	for i := range store.Buckets() {
+		if b, err := store.Bucket(event.BucketID(i)); err == nil {
+			tick = max(tick, b.LastTick())
+		}
+	}
+	return tick
+}
+
 // mended lists what recovery put right and what cost nothing.
 func mended(s *core.Store) (warnings []string) {
 	cut := int64(0)

@@ -50,14 +50,20 @@ func requestsInFlightMax(k *plan.Knobs) int { return min(k.Inflight, k.Depth) }
 // A request has at most one event in the mailbox of each replica, and one answer in
 // that of its session. A read that waits has up to four: it registers, is told,
 // unregisters, and reads. A subscription has its request for events or the answer, and
-// one message when it ends. A session answers itself for buckets that are not served.
+// one message when it ends. With several buckets, each of the two may also have a check or its answer.
+// A session answers itself for buckets that are not served.
 func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	most, who, asked := 0, "", w.machineOf(p).subscriptionsAsked
+	checks := func(session actor.ID) int { // for one bucket
+		return min(w.knobs.Buckets-1, 1) * (requestsInFlightMax(w.knobs) + asked[session])
+	}
 	switch {
 	case from.Role == 0 && from.N > 0:
 		return // of another node: what does not fit is dropped
 	case from.Role == actor.Planner:
 		return // one event for each map or wish
+	case from.Role == actor.Checker && to.Role == actor.Replica || from.Role == actor.Replica && to.Role == actor.Checker:
+		most, who = 1, "between the checker and a replica"
 	case from.Role == actor.Guest || to.Role == actor.Guest && from.Role == actor.Replica:
 		most, who = w.guestMailMax(), "between a guest and its replica"
 	case from.Role != 0 && (w.hasDialled(p, from) || w.hasDialled(p, to)):
@@ -67,10 +73,12 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 	case from.Role == actor.Dealer || to.Role == actor.Dealer && from.Role == actor.Replica:
 		most, who = dealerMailMax, "of a dealer, or for it"
 	case to.Role == actor.Replica && from.Role == actor.Session:
-		most, who = 4*requestsInFlightMax(w.knobs)+1+2*asked[from], "of a session in a replica" // and one that it has ended
+		most, who = 4*requestsInFlightMax(w.knobs)+1+2*asked[from]+checks(from), "of a session in a replica"
 		w.violate(w.checkQueue(to, replicaAt(p, to)))
 	case to.Role == actor.Session && from.Role == actor.Replica:
-		most, who = 2*requestsInFlightMax(w.knobs)+asked[to], "of a replica in a session"
+		most, who = 2*requestsInFlightMax(w.knobs)+asked[to]+checks(to), "of a replica in a session"
+	case to.Role == actor.Checker && from.Role == actor.Session:
+		most, who = w.knobs.Buckets*checks(from), "of a session in the checker"
 	case to.Role == actor.Session && from == to:
 		most, who = requestsInFlightMax(w.knobs)*w.knobs.Buckets, "of a session in itself"
 	case to.Role == actor.Replica && from == to:

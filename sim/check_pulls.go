@@ -47,7 +47,14 @@ func (w *World) checkPull(req *Request) *Violation {
 		} else if v != nil {
 			return v
 		}
-		at = p.at(slices.Clone(at.places))
+		for other, place := range at.places {
+			if rest := place.hi.rest(records[other]); other != b && len(rest) > 0 {
+				if v := w.checkMerge(req, r, rest[0], place.hi.entry); v != nil {
+					return v
+				}
+			}
+		}
+		at, p.got = p.at(slices.Clone(at.places)), append(p.got, r)
 		at.places[b] = placeRange{behind(r), behind(r)}
 		text := fieldText(&events[i], "position")
 		if v := w.checkReaches(req, text, r, at.places[b].hi.rest(records[b])); v != nil {

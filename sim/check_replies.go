@@ -91,6 +91,7 @@ func wantEvent(req *Request, got *resp3.Value, r *Record) *Violation {
 	if v := wantMap(req, got, fields); v != nil {
 		return v
 	}
+	r.noteShown(req.Conn)
 	r, v := req.asShown(fieldText(got, "event_name"), r)
 	if v != nil {
 		return v

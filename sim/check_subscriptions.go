@@ -140,6 +140,9 @@ func (w *World) checkMessage(f *frame) *Violation {
 	if v := w.checkOrder(sub, records[pos]); v != nil {
 		return v
 	}
+	if v := w.checkMerged(sub, records[pos]); v != nil {
+		return v
+	}
 	if sub.at != nil {
 		text := f.value.Elems[4].Text()
 		if v := w.checkReaches(sub.request, text, records[pos], s.filter.of(records[pos+1:])); v != nil {

@@ -89,6 +89,9 @@ func (cn *conn) send(req *Request) {
 	req.Proto = cn.proto
 	cn.client.resolveSubscription(req)
 	req.Call, req.CallAt, req.Outcome = w.sched.Steps(), w.sched.Now(), Pending
+	if req.Append != nil {
+		req.lag.most, req.lag.since = cn.machine.process.ClockLag()
+	}
 	req.InSecondBurst = w.inSecondBurst
 	req.idleBefore, req.eventsBefore, req.takenBefore = cn.idle.at(w.sched.Now()), cn.idle.eventsShown, cn.idle.taken
 	req.piecesBefore = cn.idle.pieces

@@ -33,6 +33,7 @@ type Request struct {
 
 	Append       *Append         // of an append
 	WithPosition bool            // of an append: its reply has one
+	lag          clockLag        // of an append: that of its node when it was sent
 	Selection    event.Selection // of a read
 	Deletion     *Deletion
 

@@ -8,6 +8,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/netsim"
 	"sierradb/node/home"
 	"sierradb/node/replica"
@@ -27,13 +28,25 @@ func (w *World) connectMachines() {
 	if w.members = w.machines; len(w.machines) == 1 {
 		return
 	}
-	w.founding = core.NewFounding(w.rand.Fork(12), len(w.machines))
+	w.founding = w.newFounding(w.rand.Fork(12), len(w.machines))
 	w.net = netsim.New(w.rand.Fork(13), len(w.machines),
 		netsim.Options{DelayMax: k.LinkDelayMax, LateOneIn: k.LinkLateOneIn,
 			DropOneIn: k.LinkDropOneIn, CopyOneIn: k.LinkCopyOneIn, InOrder: k.LinkInOrder, BytesMilli: k.LinkBytes})
 	if !w.isSpread() {
 		w.slowLinks()
 	}
+}
+
+// isOrdered says whether the store is founded in format 5.
+func (w *World) isOrdered() bool { return w.knobs.Ordered && !w.hasOldVersions() }
+
+// newFounding returns the founding of a cluster of n nodes.
+func (w *World) newFounding(r *actor.Rand, n int) *core.Founding {
+	f := core.NewFounding(r, n)
+	if w.isOrdered() {
+		f.Format = segment.FormatUpgraded
+	}
+	return f
 }
 
 // nodes is how many nodes the first one knows of.

@@ -20,7 +20,7 @@ func (w *World) grows() bool {
 }
 
 func (w *World) grow() {
-	w.founding = core.NewFounding(w.rand.Fork(14), 1)
+	w.founding = w.newFounding(w.rand.Fork(14), 1)
 	w.founding.Members[0].ID = 1 // as that of every node that was made alone
 	first := w.machines[0]
 	w.alone = true
@@ -93,7 +93,9 @@ func (w *World) restoreOne() bool {
 	if err = errors.Join(err, err2); err != nil {
 		panic("sim: " + err.Error())
 	}
-	w.founding = &core.Founding{Cluster: id.Cluster, Salt: id.Salt, Members: id.Members(), RestoredAt: id.RestoredAt()}
+	w.founding = &core.Founding{
+		Cluster: id.Cluster, Salt: id.Salt, Members: id.Members(), RestoredAt: id.RestoredAt(), Format: w.founding.Format,
+	}
 	for _, b := range w.model.buckets { // a term of which the copy knows nothing is free in the new cluster
 		b.leaders = slices.DeleteFunc(b.leaders, func(l leader) bool { return l.term > id.RestoredAt() })
 	}

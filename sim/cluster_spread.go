@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
@@ -42,7 +41,7 @@ func (w *World) found() {
 	}
 	w.groups, w.inMove = make([]group, k.Buckets), make(map[int]*plan.Fault)
 	w.starving = make(map[int]*plan.Fault)
-	if w.founding = core.NewFounding(w.rand.Fork(14), k.Founders); k.Founders == 1 {
+	if w.founding = w.newFounding(w.rand.Fork(14), k.Founders); k.Founders == 1 {
 		w.founding.Members[0].ID = 1 // as that of every node that was made alone
 	}
 	w.members = w.members[:k.Founders:k.Founders]

@@ -166,6 +166,7 @@ func (m *machine) boot() {
 	fs := vfs.Inject(vfs.NewPool(m.disk, m.openFiles()), w.recorder.injector(m))
 	m.process.Speaks = m.speaks(m.process.Life + 1)
 	m.wasNew = m.wasNew || !m.isOld()
+	m.process.ClockSkew = int64(m.index) * w.knobs.TickSkew
 	m.process.Start()
 	w.model.beginLife(m.index)
 	w.counters.Add("boots", 1)
@@ -208,6 +209,11 @@ func (m *machine) openFiles() int { return [...]int{1, 2, 5, 1000}[m.w.plan.Seed
 func (m *machine) founding() *core.Founding {
 	if m.joined {
 		return nil
+	}
+	if exists, _ := core.Exists(m.disk); m.w.founding == nil && !exists && !m.w.isOrdered() {
+		f := m.w.newFounding(actor.NewRand(m.w.plan.Seed), 1) // by itself, the node would make a store of format 5
+		f.Members[0].ID = 1
+		return f
 	}
 	return m.w.founding
 }

@@ -64,6 +64,10 @@ func (m *machine) inject(f *plan.Fault) {
 		m.clock.drift(w.sched.Now(), m.process.Wall(), f.Arg)
 		m.logf("the wall clock gains %d ms a second", f.Arg)
 		w.counters.Add("clock drifts", 1)
+	case plan.TickDrift:
+		m.process.DriftTicks(f.Arg)
+		m.logf("the clock for ticks runs at %d thousandths of its speed", f.Arg)
+		w.counters.Add("tick drifts", 1)
 	case plan.DiskFull:
 		m.limitSpace(f)
 	case plan.NoRoom:

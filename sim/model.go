@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -26,6 +27,7 @@ import (
 type Model struct {
 	partitionCount int
 	tick           uint64
+	ordered        bool // the store was founded in format 5
 	lostOwn        bool // damage has taken events of a bucket's own partition
 	takesAny       bool // the run has a scenario, whose appends the model does not know beforehand
 	buckets        []*bucketLog
@@ -63,6 +65,7 @@ type bucketLog struct {
 	leaders []leader   // by term: one that is slow may say later that it led
 	own     []*Record  // of its own partition, by sequence
 	rules   []rule     // as they were set and ended
+	rank    int64      // of its last transaction
 	held    bool       // the commit times at its end are open
 }
 
@@ -97,6 +100,7 @@ type Record struct {
 	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
 	Append *Append       // nil in a bucket's own partition
 
+	ordering
 	subject         *Record // of a reason
 	erased, trimmed deletion
 	commit          int64  // its commit time: Stored, or what a record has made of that
@@ -308,6 +312,7 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	for body.Next(&ev) {
 		records = append(records, &Record{
 			Event: ev.Clone(), Index: f.Index, Tick: m.tick, At: m.lastVisibleAt, Stored: body.Stored,
+			ordering: ordering{rank: body.Tick},
 		})
 	}
 	if len(records) == 0 {
@@ -315,7 +320,7 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	}
 	b.landTime(records)
 	b.entries[f.Index-1].records = records
-	if v := m.checkStamp(bucket, records[0]); v != nil {
+	if v := cmp.Or(m.checkStamp(bucket, records[0]), m.checkTick(b, records[0])); v != nil {
 		return v
 	}
 	if m.isOwn(body.Partition) {

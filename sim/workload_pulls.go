@@ -20,6 +20,7 @@ type pulled struct {
 	from       *pullPosition       // nil: from the beginning, or the end
 	text       string              // that it was written as
 	goOn       string              // position that an error has named, "" for none
+	got        []*Record           // the events of its reply
 	filter     *filter
 	since      int64 // of FROM TIME, else 0
 	numbered   bool  // with a filter, of one partition from a sequence on: there are no positions

@@ -63,6 +63,7 @@ type World struct {
 	lines         []*line
 	dialled       map[session]bool
 
+	chainLeft      int // appends of the chain that are not sent yet
 	erasedInSweeps int // events, because their segment was being swept
 }
 
@@ -103,6 +104,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 	}
 	w.model.trueStamp, w.model.trueAge = w.checkTrueStamp, w.checkTrueAge
 	w.connectMachines()
+	w.model.ordered = w.isOrdered()
 	w.team, w.scenario = newTeam(w), newScenarioRun(w)
 	w.skip = make(map[plan.RequestID]bool)
 	for _, s := range p.Skip {
@@ -154,6 +156,7 @@ func (w *World) run() {
 	w.team.begin()
 	w.scenario.begin()
 	w.watchClocks()
+	w.writeChain()
 	for _, c := range w.clients {
 		c.scheduleScript()
 	}
@@ -161,7 +164,7 @@ func (w *World) run() {
 		c.wake(0)
 	}
 	w.runUntil(max(w.began+plan.WorkPhase, w.absentUntil()), func() bool {
-		return w.clientsDone() && w.scenario.done() && w.sched.Now() >= w.rivalsUntil
+		return w.clientsDone() && w.scenario.done() && w.chainLeft == 0 && w.sched.Now() >= w.rivalsUntil
 	})
 	w.team.end()
 	w.scenario.end()

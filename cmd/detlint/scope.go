@@ -7,6 +7,7 @@ import "strings"
 var deterministicRoots = []string{
 	"core/...",
 	"commands/...",
+	"internal/ticks",
 	"netsim/...",
 	"node",
 	"node/dealer/...",
@@ -41,6 +42,9 @@ var exempt = []exemption{
 	{"core/forget/memory.go", "buckets add up the memory of deletions in an atomic; the simulator runs them in turn"},
 	{"core/forget/current.go", "sessions read what is deleted through an atomic pointer, which one actor writes"},
 	{"node/replica/clocks.go", "replicas read other nodes' clocks through an atomic pointer, which one actor writes"},
+	{"internal/ticks/ticks.go", "the actors of a node share its clock through atomics; the simulator runs them in turn"},
+	{"node/feed/waiting.go", "sessions read through atomics whether a fetch waits; the simulator runs them in turn"},
+	{"node/internal/router/readers.go", "sessions borrow read buffers under a lock; the simulator runs them in turn"},
 	{"core/segment/reader.go", "readers go on with the file that takes the place of a swept one, and reads the same"},
 	{"core/segment/outline.go", "readers share the outlines of large transactions under a lock; each would make the same"},
 	{"core/journal/journal.go", "buckets put their writes into one journal under a lock; the simulator runs them in turn"},

@@ -43,11 +43,12 @@ const (
 	Dealer                   // shares the events of a bucket among the consumers of groups; N is the bucket
 	Journal                  // syncs for all buckets at once
 	Drainer                  // empties the journal
+	Checker                  // asks for read indexes on behalf of all sessions that merge buckets
 )
 
 var roleNames = [...]string{
 	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner", "dealer",
-	"journal", "drainer",
+	"journal", "drainer", "checker",
 }
 
 func (r Role) String() string {
@@ -123,6 +124,7 @@ type Env struct {
 	Wall  int64   // milliseconds since 1970; may jump forwards and backwards
 	Rand  *Rand   // this actor's own random numbers
 	Out   Effects
+	Clock Clock    // of the node; nil: nothing orders the transactions of different buckets
 	Hooks Hooks    // never nil
 	Peers Versions // what the nodes of the cluster speak; nil: the node is alone. Nobody modifies it
 

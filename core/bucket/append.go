@@ -314,7 +314,7 @@ func (b *Bucket) noteAppended(s *logFile, e segment.Entry, off int64, crc uint32
 			return fmt.Errorf("entry %d does not continue partition %d: its first sequence is %d", e.Index, h.Partition, h.First)
 		}
 		p.isTransaction, p.partition, p.first, p.stored = true, h.Partition, h.First, h.Stored
-		b.nextSequences[h.Partition] = h.First + event.Sequence(h.Count)
+		b.nextSequences[h.Partition], b.tick = h.First+event.Sequence(h.Count), max(b.tick, h.Tick)
 	}
 	b.grown = b.grown || b.isGrowth(&e)
 	s.offsets = append(s.offsets, uint32(off/segment.FrameAlign))

@@ -95,6 +95,7 @@ type Bucket struct {
 	lastTerm      uint64           // of the last entry; that of the last run in terms
 	lastCRC       uint32           // of the last frame; the next frame refers to it
 	stored        int64            // the stamp of the last applied entry that has one
+	tick          int64            // the highest tick of any entry that was appended
 	terms         []termRun        // in the order of the log; a term begins where the one before it ends
 	nextSequences []event.Sequence // by partition, counting all appended entries: never below that of index
 	unapplied     []unappliedEntry

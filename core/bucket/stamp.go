@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"errors"
 
 	"sierradb/core/event"
@@ -10,6 +11,9 @@ import (
 
 // Stored returns the stamp of the last applied transaction, 0 if it has none.
 func (b *Bucket) Stored() int64 { return b.stored }
+
+// LastTick returns a tick that no transaction of the log exceeds, unless damage hides it; 0 if none has a tick.
+func (b *Bucket) LastTick() int64 { return b.tick }
 
 // Timeline returns the commit times of the applied transactions.
 func (b *Bucket) Timeline() forget.Timeline { return b.deletions.state.Timeline() }
@@ -37,14 +41,13 @@ func (b *Bucket) own() (p event.PartitionID, used bool) {
 	return p, err == nil && b.nextSequences[p] > 0
 }
 
-// findStamps ends the recovery of a log that may be of format 3. Its store may not say so yet, if the files were
-// brought from elsewhere; and its latest stamp may stand in what recovery has skipped.
+// findStamps ends the recovery of a log that may have stamps or ticks. Its store may not say so yet, if the files were
+// brought from elsewhere; and its latest stamp and tick may stand in what recovery has skipped.
 func (r *recovery) findStamps() error {
 	b := r.b
-	if _, used := b.own(); !used {
-		return nil
-	}
-	for i, step := b.applied, uint64(1); i > 0 && b.stored == 0; i -= min(i, step) {
+	_, used := b.own()
+	lacks := used && b.stored == 0 || b.Upgraded() && b.tick == 0
+	for i, step := b.applied, uint64(1); i > 0 && lacks; i -= min(i, step) {
 		e, err := b.Entry(i)
 		if err != nil { // a bad read must not make stamps go back
 			e, err = b.Entry(i)
@@ -53,19 +56,23 @@ func (r *recovery) findStamps() error {
 			continue
 		}
 		if h, flaw := segment.DecodeHead(i, e.Data); err == nil && flaw == nil {
-			b.stored = h.Stored
+			b.stored, b.tick = cmp.Or(b.stored, h.Stored), max(b.tick, h.Tick)
 			break
 		}
 		if errors.Is(err, event.ErrDamaged) && b.several() && len(b.holes) == 0 && r.from < indexInMemory {
 			return errIndexUnfit // a recovery that reads all finds the hole, and the other replicas fill it before it leads
 		}
-		// Damage is reported to whoever needs the entry. An earlier stamp is better than none, and a hole may be long.
+		// Damage is reported to whoever needs the entry. An earlier one is better than none, and a hole may be long.
 		step = max((b.applied-i)/2, 1)
 	}
-	if b.opts.ReadOnly {
-		return nil
+	switch {
+	case b.opts.ReadOnly:
+	case b.tick > 0:
+		return b.raiseFormat(segment.FormatUpgraded)
+	case used:
+		return b.raiseFormat(segment.FormatStamped)
 	}
-	return b.raiseFormat(segment.FormatStamped)
+	return nil
 }
 
 // recordOf returns the record that an entry is, if it is one.

@@ -96,6 +96,7 @@ type Transaction struct {
 	Derived   bool      // Deprecated: use Home
 	Partition PartitionID
 	Events    []NewEvent
+	Tick      int64 // set by the node: the least tick that the transaction gets in the log; 0: the leader takes one
 }
 
 // Assigned is what the store assigned to one event of a transaction.

@@ -43,7 +43,7 @@ type Position struct {
 	Cluster    uint32        // the beginning of its id
 	Partitions []PartitionID // ascending; nil: all
 	Streams    uint32        // a digest of the streams or the filter, if not all of these partitions was read; else 0
-	Turn       BucketID      // whose events come first on the next page
+	Turn       BucketID      // has no effect; positions of earlier releases have one
 	Places     []Place       // by bucket
 }
 

@@ -25,6 +25,7 @@ type BucketState struct {
 	// Waiting says that the bucket has no leader because this node may have lost acknowledged events, and waits for the
 	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
 	Waiting    bool
+	Ordered    bool   // the replica gives new events ticks when it leads, so that readers get causes before effects
 	Mending    bool   // damage was found in its log, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk

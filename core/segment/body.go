@@ -13,11 +13,13 @@ import (
 // The body of a transaction is the data of its entry. uvarint is the unsigned LEB128 of
 // encoding/binary, in its shortest form.
 //
-//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyUpgraded
+//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyTicked | bodyUpgraded
 //	partition    u16
 //	first        uvarint  sequence of the first event
 //	distance     uvarint  index of the entry minus the leader's commit index when it was proposed
-//	stamp        u48 u32  see Stamp; only with bodyStamped
+//	stored       u48      see Stamp; only with bodyStamped
+//	noise        u32      only with bodyStamped or bodyTicked
+//	tick         u64      1 to 2^63-1; only with bodyTicked
 //	count        uvarint  of events, at least 2; absent with bodySingle
 //	key          16       partition key; absent with bodyDerived
 //	transaction  16       transaction id; absent with bodyEventID
@@ -39,15 +41,17 @@ const (
 	bodySingle               // there is one event
 	bodyStamped              // there is a stamp
 	bodySwept                // some events are shells: see shell.go
-	_                        // reserved
+	bodyTicked               // there is a tick
 	bodyUpgraded             // the store has to be of format 5
 
-	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyUpgraded
+	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyTicked | bodyUpgraded
 )
 
-// Stamp is what a transaction of format 3 has beyond one of format 1.
+// Stamp is what a transaction of format 3 or 5 has beyond one of format 1. It may have a commit time, a tick, or both.
 type Stamp struct {
 	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no stamp
+	// Tick orders the transaction among those of all buckets, and does not descend in a log; 0: there is none.
+	Tick int64
 	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
 	// which of some likely contents that had.
 	Noise uint32
@@ -56,7 +60,7 @@ type Stamp struct {
 	Upgraded bool
 }
 
-const noiseSize = 4
+const noiseSize, tickSize = 4, 8
 
 // Body is a decoded transaction. It aliases the entry's data.
 type Body struct {
@@ -67,9 +71,11 @@ type Body struct {
 	Commit      uint64 // the leader's commit index when it proposed the entry
 	Count       int
 	Stored      int64 // see Stamp
+	Tick        int64 // see Stamp
 
+	rank        Rank
 	data        []byte
-	noiseStart  int // offset of the stamp's noise in data
+	noiseStart  int // offset of the noise in data, 0 if there is none
 	eventsStart int // offset of the first event in data
 	nextOffset  int // offset of the event that Next returns next
 	nextItem    int // and its number, from 0
@@ -83,6 +89,7 @@ const (
 	flawBodyFlags  flaw = "transaction body: a flag is unknown"
 	flawBodyNumber flaw = "transaction body: a number is not in its shortest form or too large"
 	flawBodyCommit flaw = "transaction body: the commit distance is not 1 to the entry's index"
+	flawBodyTick   flaw = "transaction body: the tick is not 1 to 2^63-1"
 	flawBodyCount  flaw = "transaction body: the count of events must be 2 to 65535"
 	flawBodyID     flaw = "transaction body: the transaction id is written though it is the event id"
 	flawBodyText   flaw = "transaction body: stream id and event name must not be empty"
@@ -116,6 +123,7 @@ func DecodeBodyWith(index uint64, data []byte, keys *KeyCache) (Body, error) {
 	if off != len(data) {
 		return Body{}, flawBodyRest
 	}
+	b.findRank()
 	id := uuid.UUID(data[first.start : first.start+16])
 	switch {
 	case !explicit:
@@ -158,10 +166,23 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 		return Body{}, flawBodyCommit
 	}
 	if flags&bodyStamped != 0 {
-		if len(data)-off < 6+noiseSize {
+		if len(data)-off < 6 {
 			return Body{}, flawBodyEnd
 		}
-		b.Stored, b.noiseStart, off = int64(get48(data[off:])), off+6, off+6+noiseSize
+		b.Stored, off = int64(get48(data[off:])), off+6
+	}
+	if flags&(bodyStamped|bodyTicked) != 0 {
+		if b.noiseStart, off = off, off+noiseSize; off > len(data) {
+			return Body{}, flawBodyEnd
+		}
+	}
+	if flags&bodyTicked != 0 {
+		if len(data)-off < tickSize {
+			return Body{}, flawBodyEnd
+		}
+		if b.Tick, off = int64(binary.LittleEndian.Uint64(data[off:])), off+tickSize; b.Tick <= 0 {
+			return Body{}, flawBodyTick
+		}
 	}
 	if !b.single {
 		var count uint64
@@ -202,12 +223,15 @@ type Head struct {
 	Count     int
 	Commit    uint64 // the leader's commit index when it proposed the entry
 	Stored    int64  // see Stamp
+	Tick      int64  // see Stamp
 }
 
 // DecodeHead decodes only the head of a body.
 func DecodeHead(index uint64, data []byte) (Head, error) {
 	b, err := decodeHead(index, data)
-	return Head{Partition: b.Partition, First: b.First, Count: b.Count, Commit: b.Commit, Stored: b.Stored}, err
+	return Head{
+		Partition: b.Partition, First: b.First, Count: b.Count, Commit: b.Commit, Stored: b.Stored, Tick: b.Tick,
+	}, err
 }
 
 // eventHead says where the parts of an event are, as offsets into the body, and how long they
@@ -338,7 +362,7 @@ type StoreFormat uint8
 // The formats that have brought new frames.
 const (
 	FormatStamped  StoreFormat = 3 // stamps, shells, own partitions and packed segments
-	FormatUpgraded StoreFormat = 5 // stamps that go back, reasons, and gaps among parked events
+	FormatUpgraded StoreFormat = 5 // ticks, stamps that go back, reasons, and gaps among parked events
 )
 
 // FormatOf returns the format that some entries need.
@@ -350,7 +374,7 @@ func FormatOf(entries ...Entry) StoreFormat {
 		}
 	}
 	switch {
-	case flags&bodyUpgraded != 0:
+	case flags&(bodyUpgraded|bodyTicked) != 0:
 		return FormatUpgraded
 	case flags&(bodyStamped|bodySwept) != 0:
 		return FormatStamped

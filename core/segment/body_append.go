@@ -45,6 +45,9 @@ func (s Stamp) AppendBody(
 	if s.Stored > 0 {
 		flags |= bodyStamped
 	}
+	if s.Tick > 0 {
+		flags |= bodyTicked
+	}
 	if s.Upgraded {
 		flags |= bodyUpgraded
 	}
@@ -55,7 +58,12 @@ func (s Stamp) AppendBody(
 	if s.Stored > 0 {
 		dst = append(dst, 0, 0, 0, 0, 0, 0)
 		put48(dst[len(dst)-6:], uint64(s.Stored))
+	}
+	if s.Stored > 0 || s.Tick > 0 {
 		dst = binary.LittleEndian.AppendUint32(dst, s.Noise)
+	}
+	if s.Tick > 0 {
+		dst = binary.LittleEndian.AppendUint64(dst, uint64(s.Tick))
 	}
 	if flags&bodySingle == 0 {
 		dst = binary.AppendUvarint(dst, uint64(count))
@@ -95,7 +103,7 @@ func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, single bool)
 }
 
 // BodyMax returns an upper bound of the size in bytes of a transaction's body. No number takes all the
-// bytes that it counts, which leaves room for a stamp.
+// bytes that it counts, which leaves room for a stamp with a tick.
 func BodyMax(txn *event.Transaction) int {
 	const head = 1 + 2 + 3*binary.MaxVarintLen64 + 16 + 16
 	const each = 16 + 6 + 2 + 3*binary.MaxVarintLen64

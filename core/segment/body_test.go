@@ -59,7 +59,7 @@ func TestBody_RoundTrip(t *testing.T) {
 			t.Fatalf("decoded %+v from %+v", body, txn)
 		}
 		h, err := DecodeHead(index, data)
-		if err != nil || h != (Head{txn.Partition, first, len(placed), commit, 0}) {
+		if err != nil || h != (Head{txn.Partition, first, len(placed), commit, 0, 0}) {
 			t.Fatalf("head %+v, %v", h, err)
 		}
 		for range 2 {

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -38,6 +39,10 @@ type Cursor struct {
 	BeforeLarge func(size int64)
 	// Sink, if it is set, is asked before a single event of more than Lookahead bytes is read. See ErrNoRoom.
 	Sink Sink
+	// Span, if it is set, is the most bytes that the Cursor reads at once. See ErrLarge.
+	Span int64
+	// Keys caches derived partition keys. If it is nil, the Cursor makes a cache of its own.
+	Keys *KeyCache
 
 	plan []Position
 	next int // index in plan of the next position
@@ -45,7 +50,6 @@ type Cursor struct {
 	reader      *Reader // the segment that buf and body were read from
 	bufStart    int64   // offset of buf in the file
 	buf         []byte
-	keys        *KeyCache
 	decoded     bool // body is the transaction at frameOffset of reader, or a block of it
 	firstItem   int  // the number that the first event of body has in the transaction
 	bodySize    int  // of the transaction
@@ -162,10 +166,10 @@ func (c *Cursor) seek(item int) {
 }
 
 func (c *Cursor) keyCache() *KeyCache {
-	if c.keys == nil {
-		c.keys = NewGrowingKeyCache(64, 2048)
+	if c.Keys == nil {
+		c.Keys = NewGrowingKeyCache(64, 2048)
 	}
-	return c.keys
+	return c.Keys
 }
 
 // load reads and decodes the transaction at pos, or the block of it that has the event.
@@ -173,6 +177,11 @@ func (c *Cursor) load(pos Position) error {
 	b, err := c.begin(pos)
 	if err != nil {
 		return err
+	}
+	if size, _ := frameSizeAt(b, DataMax+FrameHead); c.Span > 0 && size > c.Span {
+		if err := c.rankOnly(pos, b); err != nil {
+			return err
+		}
 	}
 	if id, o := pos.Segment.outline(pos.Offset, b); o != nil {
 		if ok, err := c.loadBlock(pos, id, o); ok || err != nil {
@@ -316,14 +325,14 @@ func (c *Cursor) buffered(pos Position) []byte {
 // cover makes buf stand for the range of the file to read for pos. That includes the planned positions that follow at
 // most gap bytes apart, in either direction, and tail bytes behind the last of them.
 func (c *Cursor) cover(pos Position, gap, tail int64) {
-	lo, hi := pos.Offset, pos.Offset
+	lo, hi, span := pos.Offset, pos.Offset, cmp.Or(c.Span, Lookahead)
 	for i := c.next; i < len(c.plan); i++ {
 		p := c.plan[i]
 		if i == c.next && p != pos || p.Segment != pos.Segment || p.Offset < lo-gap || p.Offset > hi+gap {
 			break
 		}
 		l, h := min(lo, p.Offset), max(hi, p.Offset)
-		if h-l > Lookahead-tail {
+		if h-l > span-tail {
 			break
 		}
 		lo, hi = l, h

@@ -56,7 +56,7 @@ func Sweep(f *Frame, at event.Place, j Judge, keys *KeyCache) (swept Entry, chan
 		if !changed {
 			swept.Data, changed = bytes.Clone(swept.Data), true
 			swept.Data[0] |= bodySwept
-			if body.Stored > 0 {
+			if body.noiseStart > 0 {
 				clear(swept.Data[body.noiseStart:][:noiseSize])
 			}
 		}

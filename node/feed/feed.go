@@ -77,6 +77,9 @@ type Feed struct {
 	recent      recentEntries
 	locatable   int // how many more events may be located for subscribers; below 0 each still gets locatedMin
 
+	applied int64 // a tick of the node's clock by which all applied entries were committed
+	current currency
+
 	woken  []*Subscriber // scratch of Wake, empty outside of it
 	spares []*ahead      // for reuse
 }
@@ -124,7 +127,7 @@ func (f *Feed) Applied(e segment.Entry) {
 
 // Wake fires the watches for what was applied, and answers the fetches of their subscribers.
 func (f *Feed) Wake(env *actor.Env) {
-	if len(f.watches.marked) == 0 {
+	if f.applied = env.NextTick(); len(f.watches.marked) == 0 {
 		return
 	}
 	for _, l := range f.watches.marked {

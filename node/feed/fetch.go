@@ -15,15 +15,19 @@ type Fetch struct {
 	Subscriber *Subscriber
 	Limit      int           // at most so many events
 	Came       actor.Instant // when the session got the answer
+	BytesMax   int32         // about how many bytes another node may send; 0: it decides
 	AtOnce     bool          // comes back at once, also without events
 
 	Broken bool  // the Events end early, before one that is lost or for their size: the next Fetch says more
 	Bytes  int32 // that the Events hold in memory, if another node has sent them
+	Seen   int64 // a tick of this node's clock by which the Events were committed
 	// Events are those that come next, of each source in order. The memory is reused
 	// when the block is.
 	Events []FetchedEvent
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
+
+	at whereabouts
 }
 
 // HasAll says whether there were no more events when the Fetch was answered.
@@ -49,7 +53,7 @@ const (
 // limitOf returns how many events a Fetch gets at most. A subscriber that stops reading keeps them, so each gets only a
 // quarter of what the others have left. A page, which comes back at once, keeps nothing.
 func (f *Feed) limitOf(q *Fetch) int {
-	if q.AtOnce || q.Subscriber == nil {
+	if q.Subscriber == nil || q.AtOnce && q.Subscriber.ofPage {
 		return q.Limit
 	}
 	return min(q.Limit, max(f.locatable/4, locatedMin))
@@ -70,14 +74,19 @@ func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 // serveFetch answers the Fetch of a subscriber, if it has one and there are events.
 func (f *Feed) serveFetch(env *actor.Env, sub *Subscriber) {
 	q := sub.fetch
-	if q == nil || !f.fill(env, sub, q) && !q.AtOnce {
+	if q == nil {
 		return
 	}
-	sub.answer(env)
+	if f.fill(env, sub, q) || q.AtOnce {
+		sub.answer(env)
+	} else {
+		q.at.Store(&f.current)
+	}
 }
 
 // answer sends the Fetch of a subscriber back to its session.
 func (sub *Subscriber) answer(env *actor.Env) {
+	sub.fetch.at.Store(answered)
 	env.Tell(sub.session, actor.Event{Kind: FetchReply, Body: sub.fetch})
 	sub.fetch = nil
 }
@@ -101,7 +110,7 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 		q.Events = nil
 	}
 	clear(q.Events)
-	q.Events, q.Err, q.Behind, q.Broken = q.Events[:0], nil, event.Place{}, false
+	q.Events, q.Err, q.Behind, q.Broken, q.Seen = q.Events[:0], nil, event.Place{}, false, f.applied
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
 		if q.Broken = len(q.Events) == limit; q.Broken {
 			break

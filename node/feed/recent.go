@@ -12,6 +12,7 @@ import (
 type RecentEvent struct {
 	Event     event.Event
 	CRC       uint32 // of the frame that holds it
+	Rank      segment.Rank
 	Encodings event.EncodingCache
 }
 
@@ -86,6 +87,6 @@ func (e *recentEntry) decode() {
 	e.events = make([]RecentEvent, body.Count)
 	for i := range e.events {
 		body.Next(&e.events[i].Event)
-		e.events[i].CRC = e.crc
+		e.events[i].CRC, e.events[i].Rank = e.crc, body.Rank()
 	}
 }

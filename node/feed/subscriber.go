@@ -30,6 +30,7 @@ type Subscriber struct {
 	ready      aheadHeap    // sources that have events
 	fetch      *Fetch       // the one that waits for events, nil if there is none
 	located    int32        // events of its last answer, which count in Feed.locatable
+	ofPage     bool         // it began with a fetch, and ends with the page
 	woken      bool         // the subscriber is in Feed.woken
 	gone       bool         // the subscriber was dropped; all other fields are zero
 }
@@ -67,7 +68,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 			return nil, err
 		}
 	}
-	sub := &Subscriber{sources: make([]subscribedSource, len(want.Sources))}
+	sub := &Subscriber{sources: make([]subscribedSource, len(want.Sources)), ofPage: want.Fetch != nil}
 	for i, src := range want.Sources {
 		latest := want.Next[i] == event.Latest
 		if latest {
@@ -164,7 +165,9 @@ func (f *Feed) Unsubscribe(sub *Subscriber) {
 	if sub.next != nil {
 		sub.next.prev = sub.prev
 	}
-	sub.gone = true
+	if sub.gone = true; sub.fetch != nil {
+		sub.fetch.at.Store(answered) // it must not count as waiting at a Feed that no longer looks at it
+	}
 	f.locatable += int(sub.located)
 	for i := range sub.sources {
 		if s := &sub.sources[i]; s.watched {

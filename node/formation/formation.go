@@ -30,7 +30,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/planner"
+	"sierradb/node/wire"
 )
 
 // Settings are what all nodes of a cluster have in common.
@@ -302,7 +304,7 @@ func (f *Founder) refuse(env *actor.Env, to int, asking uint64, reason string) {
 	f.send(env, to, message{Kind: "refused", Asking: asking, Reason: reason})
 }
 
-// foundWhenComplete makes the founding once all other nodes want to join.
+// foundWhenComplete makes the founding once all other nodes want to join. It has format 5 if all read that.
 func (f *Founder) foundWhenComplete(env *actor.Env) {
 	if f.node != 0 || f.store.Founding() != nil {
 		return
@@ -311,7 +313,11 @@ func (f *Founder) foundWhenComplete(env *actor.Env) {
 		return
 	}
 	founders := min(f.settings.Nodes, cmp.Or(f.factor, placement.DefaultFactor))
-	f.found(env, Welcome{Founding: core.NewFounding(env.Rand, founders-1+founders%2)})
+	founding := core.NewFounding(env.Rand, founders-1+founders%2)
+	if len(env.Peers) >= f.settings.Nodes && env.Peers.Of(f.settings.Nodes).Read(wire.Ticking) {
+		founding.Format = segment.FormatUpgraded
+	}
+	f.found(env, Welcome{Founding: founding})
 }
 
 // found stores a founding.

@@ -65,6 +65,7 @@ func (c *conn) carriesBack() bool { return c.node.speaks >= 2 }
 // receive hands the messages of a connection to their actors until it breaks.
 func (c *conn) receive() {
 	frames := frameReader{r: bufio.NewReaderSize(c, readBuffer), seed: c.seed, bodyMax: c.t.o.MessageMax}
+	clock, _ := c.t.o.Inbox.(clockInbox)
 	for {
 		f, err := frames.next()
 		if err == nil && f.kind != kindKeepAlive && !c.inbound && !c.carriesBack() {
@@ -76,6 +77,9 @@ func (c *conn) receive() {
 		}
 		if f.kind == kindKeepAlive {
 			continue
+		}
+		if f.tick > 0 && clock != nil { // before any actor learns what the message says
+			clock.HearTick(f.tick)
 		}
 		if !c.t.actors[f.to] {
 			c.t.log.warn("message dropped", "it is for an actor that takes none from other nodes", "from_node",

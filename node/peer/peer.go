@@ -52,6 +52,12 @@ type Inbox interface {
 	Post(to actor.ID, ev actor.Event)
 }
 
+// clockInbox is an Inbox whose node has a clock for ticks. The transport keeps the clocks of the nodes together.
+type clockInbox interface {
+	ReadTick() int64
+	HearTick(tick int64)
+}
+
 // Options are the settings of a transport. Zero fields mean their defaults.
 type Options struct {
 	Self     Node

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"sierradb/core/actor"
+	"sierradb/node/wire"
 )
 
 const (
@@ -250,6 +251,7 @@ func (s *sender) write(c *conn) error {
 	alive := frame{kind: kindKeepAlive}
 	var batch []frame
 	var head []byte
+	clock, _ := s.t.o.Inbox.(clockInbox)
 	for quiet := false; ; {
 		batch = s.take(batch)
 		for i := range batch {
@@ -257,7 +259,9 @@ func (s *sender) write(c *conn) error {
 			if f.since > c.node.speaks {
 				continue
 			}
-			f.body = f.bodyFor(c.node.speaks)
+			if f.body = f.bodyFor(c.node.speaks); clock != nil && c.node.speaks >= wire.Ticking {
+				f.tick = clock.ReadTick()
+			}
 			head = f.appendHead(head[:0], c.seed)
 			w.Write(head)
 			w.Write(f.body) // a failure is returned by Flush

@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 
@@ -22,7 +23,7 @@ func (g *Guest) reply(env *actor.Env, in *inbound) {
 		for len(in.answered) > 0 && len(body) < most {
 			req := in.answered[0]
 			in.answered[0], in.answered = nil, in.answered[1:]
-			events := g.readEvents(env, req, most)
+			events := g.readEvents(env, req, min(most, cmp.Or(req.bytesMax, most)))
 			body = wire.AppendItem(body, wire.AppendReply(make([]byte, 0, len(events)+64), &req.reply, events))
 		}
 		in.send(env, body)

@@ -12,6 +12,7 @@ import (
 
 // apply makes committed entries visible and answers those who wait for them.
 func (r *Replica) apply(env *actor.Env, m *pb.Message) {
+	env.PassTick(r.log.LastTick()) // before an answer of any kind tells of these entries
 	for _, e := range m.GetEntries() {
 		entry := toLog(e)
 		err := r.log.Apply(entry)

@@ -135,6 +135,8 @@ func (l *fakeLog) Timeline() forget.Timeline { return nil }
 
 func (l *fakeLog) Stored() int64 { return l.stored }
 
+func (l *fakeLog) LastTick() int64 { return 0 }
+
 func (l *fakeLog) Upgraded() bool { return false }
 func (l *fakeLog) DataMax() int   { return 1 << 20 }
 func (l *fakeLog) Append(entries []segment.Entry) error {

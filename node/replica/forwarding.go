@@ -102,13 +102,14 @@ const forwardMax = 1 << 20
 // send sends the open appends from a number on, in messages of a kind.
 func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream, from uint64) {
 	var b []byte
+	ticks := make([]uint64, 0, 16)
 	send := func() {
-		message := actor.Send{Node: node, To: env.Self, Body: b, Bulk: true}
+		message := actor.Send{Node: node, To: env.Self, Body: wire.AppendTicks(b, ticks), Basic: len(b), Bulk: true}
 		if _, relayed := s.Relay(); relayed {
 			message.Since = wire.Placing
 		}
 		env.Send(message)
-		b = nil
+		b, ticks = nil, ticks[:0]
 	}
 	for number := max(from, f.first); number < f.first+uint64(len(f.open)); number++ {
 		q := f.get(number)
@@ -118,7 +119,8 @@ func (f *forwarding) send(env *actor.Env, node uint32, kind byte, s wire.Stream,
 		if b == nil {
 			b = wire.AppendForward([]byte{kind}, s, f.first)
 		}
-		b = wire.AppendNumbered(b, number, q.deadline-env.Now, &q.append.Transaction)
+		t := &q.append.Transaction
+		b, ticks = wire.AppendNumbered(b, number, q.deadline-env.Now, t), append(ticks, uint64(tickOf(env, t)))
 		if len(b) >= forwardMax || env.Hooks.Buggify("replica/forward-in-pieces") {
 			send()
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -42,9 +43,14 @@ type Lookup struct {
 	By      *Replica // that has answered; nil: one of another node
 }
 
+// ReadIndex is the kind of a Lookup that asks for nothing. Its answer says that the replica has applied all that was
+// committed when it was sent, and comes behind the answers to the fetches that those entries have woken.
+const ReadIndex event.QueryKind = math.MaxUint8
+
 // readBatch is a group of requests that share a read index.
 type readBatch struct {
 	attempt  uint64 // the first one to get it; the answer to any later one does as well
+	asked    int64  // the tick of the node's clock at that attempt
 	requests []request
 	known    bool   // Raft has answered
 	index    uint64 // if known: what must be applied
@@ -81,11 +87,11 @@ func (r *Replica) canReadIndex() bool {
 }
 
 // requestReadIndex asks Raft for one read index for all that wait.
-func (r *Replica) requestReadIndex() {
+func (r *Replica) requestReadIndex(env *actor.Env) {
 	if !r.canRequestReadIndex() {
 		return
 	}
-	r.readBatches = append(r.readBatches, readBatch{attempt: r.readID + 1, requests: r.pendingReads})
+	r.readBatches = append(r.readBatches, readBatch{attempt: r.readID + 1, asked: env.NextTick(), requests: r.pendingReads})
 	r.pendingReads = r.spareReads
 	r.spareReads = nil
 	r.attemptReadIndex()
@@ -176,6 +182,9 @@ func (r *Replica) serveReads(env *actor.Env) {
 			kept = append(kept, b)
 			continue
 		default:
+			if r.halted == "" {
+				r.current = max(r.current, b.asked)
+			}
 			r.serveBatch(env, b.requests)
 		}
 		clear(b.requests)
@@ -187,6 +196,15 @@ func (r *Replica) serveReads(env *actor.Env) {
 		r.serveBatch(env, r.pendingReads)
 		clear(r.pendingReads)
 		r.pendingReads = r.pendingReads[:0]
+	}
+}
+
+// publishCurrent tells sessions up to when the feed is current. Nothing is committed without a replica that is alone.
+func (r *Replica) publishCurrent() {
+	if r.group.alone() {
+		r.feed.SetCurrent(math.MaxInt64)
+	} else {
+		r.feed.SetCurrent(r.current)
 	}
 }
 
@@ -256,6 +274,8 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 	clear(l.Positions)
 	l.Positions, l.First = l.Positions[:0], 0
 	switch l.Kind {
+	case ReadIndex:
+		return
 	case event.Subscribe:
 		r.subscribe(env, from, l)
 		return

@@ -142,6 +142,7 @@ type Replica struct {
 	readID       uint64    // of the last attempt to get a read index
 	readAskedAt  int       // the tick of that attempt
 	readsAsked   uint64    // how many read indexes the last heartbeat of this leader asked to confirm
+	current      int64     // all that was committed before this tick of the node's clock is applied here
 	feed         *feed.Feed
 
 	// What is damaged or forgotten here, and whom it concerns.
@@ -151,7 +152,8 @@ type Replica struct {
 	strangers map[uint32]int // by node: up to which tick it counts that its disk was replaced
 	disks     Disks          // of the other nodes
 
-	time timekeeping
+	time  timekeeping
+	noise noise
 
 	ticks         int       // of the clock, in this life
 	marks         [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
@@ -267,6 +269,8 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Start:
 		r.storage.hooks = env.Hooks
+		env.PassTick(r.log.LastTick())
+		r.feed.Wake(env) // recovery has applied entries
 		if step := r.log.Scrub(); step != nil {
 			env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: scrubRequest, Body: scrub(step)})
 		}
@@ -349,7 +353,7 @@ func (r *Replica) Flush(env *actor.Env) {
 		r.resolveForwarded(env)
 		r.propose(env)
 		r.forward(env)
-		r.requestReadIndex()
+		r.requestReadIndex(env)
 		r.process(env)
 		r.forwarded.answerRefused(env, r)
 		if !r.canGoOn() {
@@ -357,6 +361,7 @@ func (r *Replica) Flush(env *actor.Env) {
 		}
 	}
 	r.serveReads(env)
+	r.publishCurrent()
 	r.serveListings(env)
 	r.tellRelays(env)
 	r.tellMap(env)

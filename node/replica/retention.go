@@ -13,6 +13,8 @@ import (
 type retentionLog interface {
 	// Upgraded says whether the store is of format 5.
 	Upgraded() bool
+	// LastTick is a tick that no transaction of the log exceeds, unless damage hides it.
+	LastTick() int64
 	// Timeline says when the applied transactions count as stored.
 	Timeline() forget.Timeline
 	// Rules says how much is kept, by ascending prefix. Nobody may change them.

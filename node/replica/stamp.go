@@ -21,6 +21,7 @@ import (
 // stamping is what a leader has proposed since it began to lead.
 type stamping struct {
 	last    int64 // stamp; 0: none yet
+	tick    int64 // the highest one; 0: none yet
 	holding bool  // a hold record, and none that ends it
 }
 
@@ -101,16 +102,15 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 // stamp returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go back: else
 // one event that seems old would let all before it expire.
 func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
-	if !r.isStamped() {
-		return segment.Stamp{}
+	s := segment.Stamp{Tick: r.tick(env, t)}
+	if s.Tick > 0 || r.isStamped() {
+		s.Noise = r.noise.next(env)
 	}
-	// The noise of other transactions must not tell the state of the generator.
-	var secret [16]byte
-	env.Rand.Read(secret[:])
-	noise := sha256.Sum256(secret[:])
+	if !r.isStamped() {
+		return s
+	}
 	now, last := r.batchTime(env), r.lastStamp()
-	s := segment.Stamp{Stored: max(1, last, now.Latest), Noise: binary.LittleEndian.Uint32(noise[:])}
-	s.Upgraded = r.needsUpgrade(env, t)
+	s.Stored, s.Upgraded = max(1, last, now.Latest), r.needsUpgrade(env, t)
 	switch kind := r.recordKind(t); {
 	case kind == forget.Rewind && last-now.Latest > millis(event.ClockOffMax):
 		s.Stored, s.Upgraded = max(1, now.Latest), true
@@ -122,13 +122,30 @@ func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
 	return s
 }
 
+// noise is a supply of random numbers for [segment.Stamp.Noise].
+type noise struct {
+	hash [sha256.Size]byte
+	left int // bytes of it that are not used yet
+}
+
+func (n *noise) next(env *actor.Env) uint32 {
+	if n.left == 0 {
+		// The noise of other transactions must not tell the state of the generator.
+		var secret [16]byte
+		env.Rand.Read(secret[:])
+		n.hash, n.left = sha256.Sum256(secret[:]), sha256.Size
+	}
+	n.left -= 4
+	return binary.LittleEndian.Uint32(n.hash[n.left:])
+}
+
 // ignoresHolds says whether a node would take the stamps behind a hold record for commit times if it came to lead. For
 // its sake they are too high rather than too low.
 func ignoresHolds(speaks uint8) bool { return speaks >= wire.Forgetting && speaks < wire.Rewinding }
 
 // noteStamp notes that a transaction has joined the batch.
 func (r *Replica) noteStamp(env *actor.Env, t *event.Transaction, s segment.Stamp) {
-	r.stamps.last = s.Stored
+	r.stamps.last, r.stamps.tick = s.Stored, s.Tick
 	if kind := r.recordKind(t); kind == forget.Hold {
 		r.stamps.holding = true
 	} else if kind.SetsTime() {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"encoding/binary"
+	"math"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
@@ -48,6 +49,8 @@ type Numbered struct {
 //	id           16
 //	timestamp
 //	stream id, name, metadata, payload: each with its length before it
+//
+// Since version 6, a zero and the tick of each append follow the last one.
 const (
 	eventGivenID = 1 << iota
 	eventGivenTime
@@ -87,6 +90,9 @@ func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Tran
 	return dst
 }
 
+// AppendTicks ends a Forward with the ticks of its appends.
+func AppendTicks(dst []byte, ticks []uint64) []byte { return varint.Append(append(dst, 0), ticks...) }
+
 func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	flags := byte(ev.Expected.Kind) << eventKindShift
 	if ev.GivenID {
@@ -115,6 +121,12 @@ func DecodeForward(b []byte) (Forward, error) {
 		n := Numbered{Number: r.Uint(), Left: r.left(), Append: new(event.Append)}
 		r.transaction(&n.Append.Transaction)
 		f.Appends = append(f.Appends, n)
+	}
+	if len(r.Rest) > 1 {
+		r.byte()
+		for _, n := range f.Appends {
+			n.Append.Transaction.Tick = int64(r.AtMost(math.MaxInt64))
+		}
 	}
 	return f, r.end()
 }

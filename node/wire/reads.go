@@ -79,7 +79,8 @@ const (
 
 // Ask is a question to a guest. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the order of
 // the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the place, and
-// Since unless it is 0. AskFetch and AskForget end with the fetch limit.
+// Since. AskFetch and AskForget have nothing of what follows the fetch limit. Since version 6, FetchBytes comes last.
+// Zeros at the end are left out.
 type Ask struct {
 	ID         uint64
 	Kind       AskKind
@@ -92,6 +93,7 @@ type Ask struct {
 	Next                                         []uint64
 	Behind                                       *event.Place
 	Since                                        int64
+	FetchBytes                                   int // about how large the reply to a fetch may be; 0: the guest decides
 }
 
 // LocatedMax is the most events, or streams, that an ask may want.
@@ -103,7 +105,7 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	dst = varint.Append(dst, a.ID, uint64(a.Kind), a.Subscriber)
 	dst = append(dst, flags(a.AllPartitions, a.Known, a.AtEnd, a.Fetches, a.AtOnce, s.Home, s.Reverse, a.Behind != nil))
 	if dst = varint.Append(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskForget {
-		return dst
+		return a.appendFetchBytes(dst)
 	}
 	dst = varint.Append(dst, uint64(s.Kind), uint64(s.Partition), s.From, s.To, uint64(max(0, s.Limit)))
 	dst = varint.AppendBytes(appendKey(append(dst, s.ID[:]...), s.Stream), s.Prefix)
@@ -116,10 +118,24 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	if dst = appendList(dst, a.Next); a.Behind != nil {
 		dst = appendPlace(dst, *a.Behind)
 	}
-	if a.Since != 0 {
+	if a.Since != 0 || a.FetchBytes != 0 {
 		dst = varint.Append(dst, uint64(a.Since))
 	}
-	return dst
+	return a.appendFetchBytes(dst)
+}
+
+func (a *Ask) appendFetchBytes(dst []byte) []byte {
+	if a.FetchBytes == 0 {
+		return dst
+	}
+	return varint.Append(dst, uint64(a.FetchBytes))
+}
+
+func (r *reader) fetchBytes() int {
+	if len(r.Rest) == 0 {
+		return 0
+	}
+	return int(r.AtMost(math.MaxInt32))
 }
 
 // DecodeAsk decodes an ask. Nothing in it refers to b, since a subscriber outlives the message.
@@ -129,6 +145,7 @@ func DecodeAsk(b []byte) (Ask, error) {
 	s, behind := &a.Selection, false
 	r.flags(&a.AllPartitions, &a.Known, &a.AtEnd, &a.Fetches, &a.AtOnce, &s.Home, &s.Reverse, &behind)
 	if a.FetchLimit = int(r.AtMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskForget {
+		a.FetchBytes = r.fetchBytes()
 		return a, r.end()
 	}
 	s.Kind, s.Partition = event.QueryKind(r.AtMost(math.MaxUint8)), r.partition()
@@ -151,7 +168,7 @@ func DecodeAsk(b []byte) (Ask, error) {
 	if len(r.Rest) > 0 {
 		a.Since = int64(r.AtMost(event.TimestampMax))
 	}
-	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
+	if a.FetchBytes = r.fetchBytes(); s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
 		r.Fail()
 	}
 	return a, r.end()

@@ -55,7 +55,8 @@ const ReportBucketsMax = 64
 // and a bucket as
 //
 //	code      u8   0: it takes appends, else as in an answer, with the text of the error
-//	flags     u8   1: it is served, 2: its replica is voteless, 4: it mends damage, 8: it waits (since version 6)
+//	flags     u8   1: it is served, 2: its replica is voteless, 4: it mends damage,
+//	               since version 6 also 8: it waits, 16: new events get ticks
 //	events, queued bytes, damaged partitions
 //	leader    plus 1
 //	term
@@ -70,6 +71,7 @@ const (
 	votelessFlag = 2
 	mendingFlag  = 4
 	waitingFlag  = 8
+	orderedFlag  = 16
 
 	lineMax = 200 // bytes of a text
 	nodeMax = 1 << 16
@@ -155,6 +157,9 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 	if b.Waiting {
 		flags |= waitingFlag
 	}
+	if b.Ordered {
+		flags |= orderedFlag
+	}
 	dst = append(dst, flags)
 	for _, n := range [...]uint64{b.Events, uint64(b.QueueBytes), uint64(b.Damaged), uint64(b.Leader + 1), b.Term} {
 		dst = binary.AppendUvarint(dst, n)
@@ -221,7 +226,7 @@ func (r *reader) state(b *event.BucketState) {
 	}
 	flags := r.byte()
 	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&mendingFlag != 0
-	b.Waiting = flags&waitingFlag != 0
+	b.Waiting, b.Ordered = flags&waitingFlag != 0, flags&orderedFlag != 0
 	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))
 	b.Leader, b.Term = int(r.AtMost(nodeMax))-1, r.Uint()
 	b.For, b.Reason = r.time(), r.line()

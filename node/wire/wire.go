@@ -26,7 +26,7 @@ import (
 //	3  a node need not have each bucket: see Placing
 //	4  logs may be of format 3: see Forgetting
 //	5  a store may be of format 4: see Journalling
-//	6  a store may be of format 5: see Rewinding
+//	6  a store may be of format 5: see Rewinding and Ticking
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
@@ -47,6 +47,9 @@ const Journalling = 5
 // Rewinding is the version that brought format 5, in which a record may set the commit times of a log back, and
 // groups store more about parked events.
 const Rewinding = 6
+
+// Ticking is the version that brought ticks: in frames between nodes, in forwarded appends, and in logs of format 5.
+const Ticking = 6
 
 // ErrMalformed is returned for a message that can't be decoded.
 var ErrMalformed = errors.New("malformed message")

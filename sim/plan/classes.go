@@ -17,7 +17,8 @@ type FaultClass struct {
 
 // Classes lists the classes of faults. Their order is part of what a seed means.
 func Classes() []FaultClass {
-	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses, []FaultClass{sweepClass, clockClass})
+	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses,
+		[]FaultClass{sweepClass, clockClass, tickClass})
 }
 
 // Without removes a class of faults or one of [Simplifications] from a plan. The rest of the

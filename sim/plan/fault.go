@@ -61,6 +61,7 @@ const (
 
 	ClockJump  FaultKind = "clock-jump"  // of the wall clock, by Arg milliseconds
 	ClockDrift FaultKind = "clock-drift" // the wall clock gains Arg milliseconds a second from now on
+	TickDrift  FaultKind = "tick-drift"  // the clock for ticks runs at Arg thousandths of its speed in this life
 	Pause      FaultKind = "pause"       // the process is paused for For, as by SIGSTOP
 	SlowReader FaultKind = "slow-reader" // client Arg reads nothing for For
 	// ConnectionLoss takes the connection of client Arg away: at once, or with For when its session next waits
@@ -176,7 +177,8 @@ var faultKinds = map[FaultKind]faultTraits{
 	WriteError: {}, ReadError: {}, DiskErrors: {}, ReadErrors: {},
 	SyncError: {}, SyncErrors: {}, SyncStall: {}, SyncHang: kills, SlowDisk: {}, DiskFull: {}, NoRoom: {},
 	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
-	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
+	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, TickDrift: {},
+	Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
 	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Forget: {}, Depose: {}, Rivalry: {},
 	WrongClock: {}, Suspend: {},
 	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveCopy: moves,

@@ -25,6 +25,8 @@ type Knobs struct {
 	FreeBytes           int           // what a session may hold without a loan
 	SweepAfter          actor.Instant // so long deleted events may stay in files; 0: clients delete nothing
 	KeepEvery           actor.Instant // so often rules are applied; 0: the default
+	Ordered             bool          // the store is founded in format 5, unless some nodes have old programs
+	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
 
 	// Of the scheduler.
 	TellMax, TurnMax actor.Instant
@@ -76,6 +78,7 @@ type Knobs struct {
 	ArgsMax             int           // of the node: arguments of a command; 0: the default
 
 	Workers int // consumers of groups; 0: there are none
+	Chain   int // appends of which each is sent after the reply to the one before, to any bucket and node
 
 	// Of the last phase; for [Simplifications].
 	LastCuts string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing

@@ -124,5 +124,6 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	if copies > 0 {
 		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, damaged)
 	}
+	p.drawOrder(actor.NewRand(actor.Mix(seed) + 0x71c5))
 	return p
 }

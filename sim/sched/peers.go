@@ -45,6 +45,9 @@ func senderOf(ev *actor.Event) actor.ID {
 // sender is told, as a connection with a full queue does.
 const peerMailMax = 1024
 
+// tickVersion is the version of the protocol between nodes from which messages carry ticks.
+const tickVersion = 6
+
 // send sends a message to an actor of another process.
 func (s *Sched) send(a *hostedActor, m *actor.Send) {
 	from := a.process
@@ -54,11 +57,14 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 			from.ID, from.Life, a.id, len(m.Body), m.To, m.Node, len(at))
 	}, 8, uint64(from.ID), uint64(a.id.N), uint64(m.Node), DigestBytes(0, m.Body), uint64(len(at)))
 	id, node, message, speaks, sent := a.id, from.Node(), *m, from.Speaks, s.now // m is reused
+	tick := from.readTick()
 	arrive := func() {
 		// An old program neither gets nor sends what came later.
 		if version, message := min(speaks, to.Speaks), message; version >= message.Since {
 			ev := actor.Event{From: id, Kind: actor.Received, Token: uint64(node), Body: message.BodyFor(version)}
-			s.receive(to, from, message.To, ev, sent)
+			if s.receive(to, from, message.To, ev, sent) && version >= tickVersion {
+				to.hear(from, tick, sent) // the actor's turn comes later
+			}
 		}
 	}
 	for _, t := range at {
@@ -70,19 +76,20 @@ func (s *Sched) send(a *hostedActor, m *actor.Send) {
 // sleep, but none that starts afterwards, since that has new connections.
 func (s *Sched) Suspend() { s.suspended = s.now }
 
-// receive hands a message to an actor of the life that the process has now.
-func (s *Sched) receive(to, from *Process, id actor.ID, ev actor.Event, sent actor.Instant) {
+// receive hands a message to an actor of the life that the process has now, and reports whether it has.
+func (s *Sched) receive(to, from *Process, id actor.ID, ev actor.Event, sent actor.Instant) bool {
 	a := to.actors[idKeyOf(id)]
 	if a == nil || sent < s.suspended && to.started >= s.suspended {
 		s.Note(func() string {
 			return fmt.Sprintf("n%d.%d has no %s for a message of node %d", to.ID, to.Life, id, ev.Token)
 		}, 9, uint64(to.ID), ev.Token)
-		return
+		return false
 	}
 	to.meet(from)
 	if a.senders[idKeyOf(senderOf(&ev))] >= peerMailMax {
 		from.Post(ev.From, actor.Event{Kind: actor.Undelivered, Token: uint64(to.Node())})
-		return
+		return false
 	}
 	a.arrive(ev, sent)
+	return true
 }

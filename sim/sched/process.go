@@ -16,6 +16,8 @@ type Process struct {
 	Life int // counts starts from 1; 0 before the first
 	// Speaks is the version of the protocol between nodes that the program of the next life speaks.
 	Speaks uint8
+	// ClockSkew is how many milliseconds from the wall clock the clock for ticks starts in each life.
+	ClockSkew int64
 
 	alive       bool
 	started     actor.Instant
@@ -23,6 +25,7 @@ type Process struct {
 	wall        int64         // of the wall clock, in milliseconds, at the time wallSince
 	wallGain    int64         // milliseconds that it gains in a second
 	wallSince   actor.Instant
+	clock       *tickClock     // of this life
 	rand        *actor.Rand    // of this life
 	peers       actor.Versions // nil: there is no other process
 	actors      map[idKey]*hostedActor
@@ -76,6 +79,7 @@ func (p *Process) Start() {
 	p.actors = make(map[idKey]*hostedActor)
 	p.order = nil
 	p.meetNobody()
+	p.startClock()
 	p.s.Note(func() string { return fmt.Sprintf("n%d boots, life %d", p.ID, p.Life) }, 1, uint64(p.ID), uint64(p.Life))
 	if w := p.s.o.Watcher; w != nil {
 		w.ProcessStarted(p)
@@ -139,7 +143,7 @@ func (p *Process) Add(id actor.ID, a actor.Actor) {
 		process: p, id: id, actor: a, lastArrival: make(map[idKey]actor.Instant), senders: make(map[idKey]int),
 	}
 	seed := p.s.seed ^ uint64(p.ID)<<56 ^ uint64(p.Life)<<40 ^ uint64(id.Role)<<32 ^ uint64(id.N)
-	sl.env = actor.Env{Self: id, Rand: actor.NewRand(actor.Mix(seed + 0xac7)), Hooks: hooks{p}}
+	sl.env = actor.Env{Self: id, Rand: actor.NewRand(actor.Mix(seed + 0xac7)), Hooks: hooks{p}, Clock: p.clock}
 	p.actors[idKeyOf(id)] = sl
 	p.order = append(p.order, sl)
 	sl.arrive(actor.Event{Kind: actor.Start}, p.s.now)

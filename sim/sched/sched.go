@@ -121,6 +121,9 @@ type Sched struct {
 	running   actor.ID
 	sent      actor.Instant
 	suspended actor.Instant // see Suspend
+
+	clocksMoved actor.Instant // when a clock for ticks last started, or a tick of an ended life arrived
+	drifted     bool          // some clock for ticks has changed its speed
 }
 
 // New returns a scheduler at time zero.

@@ -1,13 +1,13 @@
 package router
 
 import (
-	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
 
-// How the events that a subscription has fetched reach its sink.
+// How a merge reads the events that its subscription has fetched.
 
 // dropRecent drops the events in memory that could not be delivered at once. They are
 // read from the log later, so that a slow subscriber holds no memory.
@@ -26,68 +26,128 @@ func dropRecent(f *feed.Fetch) {
 	}
 }
 
-// sendToSink hands the events of the fetch to the sink, until that is full.
-func (r *Router) sendToSink(env *actor.Env, c *bucketCursor) (full bool, err error) {
-	events := c.fetch.Events[c.delivered:]
-	if c.sub.page == nil && events[0].Recent == nil && c.sub.Sink.Room() == 0 {
-		return true, nil // the event may be large, and would be read in vain
+// reader reads the events of one cursor during a merge.
+type reader struct {
+	segment.Cursor
+	of *bucketCursor // nil: the reader is unused
+
+	plan    []segment.Position
+	planned *feed.Fetch // the plan has its events up to the one before planEnd
+	planEnd int32
+	large   forget.Mark // of the last frame that exceeded the span
+
+	ev        *event.Event // the next event of the cursor, nil if it is not read
+	encodings *event.EncodingCache
+	crc       uint32      // of its frame
+	event     event.Event // memory for ev
+}
+
+// plannedMin is how many events a reader may fetch with one read, however many buckets there are.
+const plannedMin = 16
+
+// read reads the next event of a cursor into h, and returns its rank. A frame that exceeds the span of h is read
+// through the cursor of the session, and only if whole is set: a merge holds one such frame at a time.
+func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, error) {
+	f := &c.fetch.Events[c.delivered]
+	if f.Recent != nil {
+		m.env.Hooks.Sometimes("subscription: events from memory")
+		h.ev, h.encodings, h.crc = &f.Recent.Event, &f.Recent.Encodings, f.Recent.CRC
+		if fate := f.Position.Segment.Fate(h.ev, f.Position.Offset); fate > h.ev.Fate {
+			h.event = *h.ev
+			h.ev, h.encodings = &h.event, nil
+			h.ev.Meet(fate)
+		}
+		return f.Recent.Rank, nil
 	}
-	r.fromLog = r.fromLog[:0]
+	from, frame, err := &h.Cursor, forget.MarkOf(f.Position.Place(0)), segment.ErrLarge
+	if frame != h.large {
+		m.plan(c, h)
+		err = from.Event(f.Position, &h.event)
+	}
+	if err == segment.ErrLarge {
+		m.env.Hooks.Sometimes("subscription: large frame ranked")
+		if h.large, h.planned = frame, nil; !whole {
+			return h.Rank(), nil
+		}
+		from = &m.r.cursor
+		err = m.readLarge(f.Position, &h.event)
+	}
+	if err != nil {
+		return 0, err
+	}
+	h.ev, h.encodings, h.crc = &h.event, nil, from.CRC()
+	return from.Rank(), nil
+}
+
+// plan tells a reader which events come next, so that it reads neighbours together.
+func (m *merge) plan(c *bucketCursor, h *reader) {
+	if h.planned == c.fetch && c.delivered < h.planEnd {
+		return
+	}
+	m.env.Hooks.Sometimes("subscription: events from the log")
+	events := c.fetch.Events[c.delivered:]
+	events = events[:min(len(events), max(pieceMax/len(m.sub.cursors), plannedMin))]
+	clear(h.plan)
+	h.plan, h.planned, h.planEnd = h.plan[:0], c.fetch, c.delivered+int32(len(events))
 	for i := range events {
 		if events[i].Recent == nil {
-			r.fromLog = append(r.fromLog, events[i].Position)
+			h.plan = append(h.plan, events[i].Position)
 		}
 	}
-	if len(r.fromLog) < len(events) {
-		env.Hooks.Sometimes("subscription: events from memory")
+	h.Plan(h.plan)
+}
+
+// readLarge reads an event through the cursor of the session, unless the sink has no room for it.
+func (m *merge) readLarge(pos segment.Position, ev *event.Event) error {
+	if m.sub.Sink.Room() == 0 {
+		return segment.ErrNoRoom
 	}
-	if len(r.fromLog) > 0 {
-		env.Hooks.Sometimes("subscription: events from the log")
+	cursor := &m.r.cursor
+	if !m.readLargeFrame {
+		cursor.Plan(nil)
+		m.readLargeFrame = true
 	}
-	r.cursor.Plan(r.fromLog)
-	if c.sub.filter == nil { // else nobody knows whether the sink gets the event
-		r.cursor.Sink, _ = c.sub.Sink.(segment.Sink)
+	if m.sub.filter == nil { // else nobody knows whether the sink gets the event
+		cursor.Sink, _ = m.sub.Sink.(segment.Sink)
 	}
-	defer func() {
-		r.cursor.Sink = nil
-		r.cursor.Plan(nil)
-		r.event = event.Event{} // a large frame is not kept
-	}()
-	for i := range events {
-		f := &events[i]
-		ev, encodings, crc := &r.event, (*event.EncodingCache)(nil), uint32(0)
-		if f.Recent != nil {
-			ev, encodings, crc = &f.Recent.Event, &f.Recent.Encodings, f.Recent.CRC
-			if fate := f.Position.Segment.Fate(ev, f.Position.Offset); fate > ev.Fate {
-				r.event = *ev
-				ev, encodings = &r.event, nil
-				ev.Meet(fate)
-			}
-		} else if err := r.cursor.Event(f.Position, ev); err == segment.ErrNoRoom {
-			return true, nil
-		} else if err != nil {
-			return false, err
-		} else {
-			crc = r.cursor.CRC()
-		}
-		source := c.source(f.Source)
-		if !c.sub.Sources[source].Has(ev, c.sub.Next[source]) {
-			return false, f.Position.Misplaced()
-		}
-		var place event.Place
-		var turn event.BucketID
-		if at := c.sub.Behind; at != nil {
-			place, turn = at.Places[c.bucket], at.Turn
-			passEvent(at, c.bucket, f.Position.Place(crc))
-		}
-		if !r.offer(env, c.sub, source, ev, encodings) {
-			if at := c.sub.Behind; at != nil {
-				at.Places[c.bucket], at.Turn = place, turn
-			}
-			return true, nil
-		}
-		c.sub.Next[source]++
-		c.delivered++
+	err := cursor.Event(pos, ev)
+	cursor.Sink = nil
+	return err
+}
+
+// readerOf returns the reader of a cursor.
+func (m *merge) readerOf(c *bucketCursor) *reader {
+	if m.readers == nil {
+		m.readers = m.r.o.Readers.borrow()
 	}
-	return false, nil
+	h := m.readers.at(c.bucket)
+	if h.of != c {
+		h.reset()
+		h.of, h.BeforeLarge, h.Span = c, m.env.BeforeLarge, spanOf(len(m.sub.cursors))
+		if m.env.Hooks.Buggify("subscription/small-span") {
+			h.Span = 256
+		}
+	}
+	return h
+}
+
+// reset lets go of all that a reader refers to, except its buffers.
+func (h *reader) reset() {
+	if h.of == nil {
+		return
+	}
+	h.Plan(nil)
+	clear(h.plan)
+	h.BeforeLarge = nil
+	*h = reader{Cursor: h.Cursor, plan: h.plan[:0]}
+}
+
+// giveBack ends a merge. No frame stays in the memory of its session.
+func (m *merge) giveBack() {
+	if m.readers != nil {
+		m.r.o.Readers.giveBack(m.readers)
+	}
+	if m.readLargeFrame {
+		m.r.cursor.Plan(nil)
+	}
 }

@@ -14,4 +14,6 @@ const (
 	AdmitRequest actor.Kind = 76 // to the memory budget: a new subscription needs Token bytes
 	AdmitReply   actor.Kind = 77 // with the Body of the request, and with Err if the subscription is refused
 	AdmitEnded   actor.Kind = 78 // to the memory budget: a subscription of Token bytes has ended
+
+	checkRequest actor.Kind = 79 // to the Checker; Body is a *sharedCheck, which returns under the same kind
 )

@@ -10,8 +10,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/node/feed"
-	"sierradb/node/replica"
 )
 
 // waitOver is the event by which a router tells itself that a page has waited long enough. Body is its *subscription.
@@ -75,7 +73,7 @@ func (r *Router) startPage(env *actor.Env, q *event.Query) {
 // beginBehind lets the subscription of a page begin behind the position that the client has.
 func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 	sub.Sources, sub.Next, sub.Behind = p.Sources, make([]uint64, len(p.Sources)), &p.Next
-	p.Next = r.positionFrom(&p.At, sub)
+	p.Next = r.positionOf(sub)
 	if !p.Latest {
 		if sub.openErr = r.checkPosition(&p.At, sub); sub.openErr == nil {
 			copy(p.Next.Places, p.At.Places)
@@ -117,13 +115,17 @@ func (p *page) Event(_ int, ev *event.Event, _ *event.EncodingCache) bool {
 // Ended takes the reason why a bucket can't go on.
 func (p *page) Ended(err error) { p.err = err }
 
-// turnPage returns the query of a page that is done. If all buckets have answered and there is no event, the page may
-// wait.
+// turnPage returns the query of a subscription that is a page, if that is done. A page ends once it has all that the
+// buckets had at its beginning, or it would chase the writers. If that is no event, the page may wait.
 func (r *Router) turnPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
+	if p == nil {
+		return nil
+	}
 	if !p.full && p.err == nil {
 		for i := range sub.cursors {
-			if c := &sub.cursors[i]; !c.caughtUp || c.remaining() > 0 {
+			// A bucket that has not caught up may owe the rest of a transaction.
+			if c := &sub.cursors[i]; !c.drained || !c.caughtUp {
 				return nil
 			}
 		}
@@ -140,13 +142,14 @@ func (r *Router) turnPage(env *actor.Env, sub *subscription) *event.Query {
 func (r *Router) waitForEvent(env *actor.Env, sub *subscription) {
 	sub.page.waiting = true
 	for i := range sub.cursors {
-		c := &sub.cursors[i]
-		if c.requested {
-			continue
-		}
-		f := c.nextFetch()
-		f.Limit, f.AtOnce, c.requested = min(sub.page.Room(), pieceMax), false, true
-		env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
+		sub.cursors[i].awaitEvent(env)
+	}
+}
+
+// awaitEvent lets a fetch wait in the bucket if the cursor has no event. A page sends none unless it needs one.
+func (c *bucketCursor) awaitEvent(env *actor.Env) {
+	if !c.requested && c.remaining() == 0 {
+		c.sendFetch(env, min(c.sub.Sink.Room(), pieceMax), false)
 	}
 }
 
@@ -209,19 +212,12 @@ func (r *Router) checkPosition(p *event.Position, sub *subscription) error {
 	return p.CoversFiltered(sub.Sources, sub.filter)
 }
 
-// positionFrom returns the position of a subscription that begins at another one.
-func (r *Router) positionFrom(at *event.Position, sub *subscription) event.Position {
-	p := event.Position{
-		Cluster: event.ClusterOf(r.o.Cluster()), Turn: at.Turn, Places: make([]event.Place, r.o.Buckets),
-	}
+// positionOf returns the position before all events of a subscription.
+func (r *Router) positionOf(sub *subscription) event.Position {
+	p := event.Position{Cluster: event.ClusterOf(r.o.Cluster()), Places: make([]event.Place, r.o.Buckets)}
 	p.Select(sub.Sources, r.o.Partitions)
 	p.Narrow(sub.filter)
 	return p
-}
-
-// passEvent moves a position behind an event. The next bucket has the next turn.
-func passEvent(p *event.Position, bucket event.BucketID, at event.Place) {
-	p.Places[bucket], p.Turn = at, (bucket+1)%event.BucketID(len(p.Places))
 }
 
 // behindFrame is the place behind all events that are in one frame, which can't be read. In a cluster it is the zero

@@ -22,12 +22,17 @@ const (
 	passedDelay = 100 * actor.Millisecond
 )
 
+// wants reports whether an event is for the sink of a subscription.
+func (sub *subscription) wants(ev *event.Event) bool {
+	return ev.Fate != event.Trimmed && sub.filter.Wants(ev)
+}
+
 // offer hands an event to the sink of a subscription, or passes over it. It returns false if the subscription has to
 // stop before the event.
 func (r *Router) offer(env *actor.Env, sub *subscription, source int, ev *event.Event, c *event.EncodingCache) bool {
 	sub.passes = sub.passes || ev.Fate == event.Trimmed
 	switch {
-	case ev.Fate != event.Trimmed && sub.filter.Wants(ev):
+	case sub.wants(ev):
 		taken := sub.Sink.Event(source, ev, c)
 		sub.untold = sub.untold && !taken
 		return taken

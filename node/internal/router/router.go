@@ -31,6 +31,7 @@ type Options struct {
 	Partitions int
 	HasBudget  bool          // the node has a memory budget
 	Info       commands.Info // for HELLO and INFO
+	Readers    *Readers      // lends the buffers through which subscriptions read the logs
 
 	// Cluster returns the id of the cluster, which every position names.
 	Cluster func() uuid.UUID
@@ -47,8 +48,6 @@ type Router struct {
 	spareQueries []*activeQuery
 	awaited      []awaited // for queries of kind event.Forget
 
-	fromLog []segment.Position // scratch of deliver, with event
-	event   event.Event
 	fetched int // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
 
 	subscribed int32 // bytes of subscriptions that the memory budget does not know of
@@ -79,7 +78,7 @@ func (r *Router) Bucket(p event.PartitionID) event.BucketID {
 // Idle frees what is kept for reuse.
 func (r *Router) Idle() {
 	r.cursor = segment.Cursor{BeforeLarge: r.cursor.BeforeLarge}
-	r.spareQueries, r.fromLog, r.reached = nil, nil, reached{}
+	r.spareQueries, r.reached = nil, reached{}
 }
 
 // Info tells what HELLO and INFO show.
@@ -93,6 +92,10 @@ func (r *Router) Append(env *actor.Env, a *event.Append) {
 
 func (r *Router) appendTo(env *actor.Env, a *event.Append, b event.BucketID) {
 	t := &a.Transaction
+	// Ticks that are taken on arrival keep a pipeline in order. But a node that has heard no other may be far behind.
+	if t.Tick = 0; len(env.Peers) <= 1 || env.Clock != nil && env.Clock.HasHeard() {
+		t.Tick = env.NextTick()
+	}
 	wall := min(max(env.Wall, 0), event.TimestampMax)
 	for i := range t.Events {
 		ev := &t.Events[i]
@@ -189,6 +192,8 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	case feed.FetchReply:
 		f := ev.Body.(*feed.Fetch)
 		return f.Owner.(*bucketCursor).fetched(r, env, f)
+	case checkRequest:
+		return r.checked(env, ev.Body.(*sharedCheck))
 	case dealer.AskReply, dealer.CatalogReply, groupDone:
 		return r.deliverToGroup(env, ev)
 	case AdmitReply:

@@ -5,10 +5,10 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
-	"sierradb/vfs"
 )
 
 // subscription is what the router knows of an event.Subscription. It pulls: each bucket
@@ -23,8 +23,8 @@ type subscription struct {
 	bytes    int32        // that it was admitted with
 	openErr  error        // why a bucket could not be
 	cursors  []bucketCursor
-	turn     int  // index of the cursor that delivers first
-	charged  bool // the memory budget has admitted it; else its bytes count in router.subscribed
+	withheld int32 // events that are here, and wait for the answer of another bucket
+	charged  bool  // the memory budget has admitted it; else its bytes count in router.subscribed
 	ended    bool
 	passes   bool // it has come upon trimmed events
 	untold   bool // its position has moved since the sink got an event or was told
@@ -35,23 +35,26 @@ type subscription struct {
 // two fetches: the replica fills one while the events of the other are delivered.
 type bucketCursor struct {
 	sub        *subscription
-	bucket     event.BucketID
-	stale      bool    // its events are fetched again, and it keeps its turn
 	sources    []int32 // those of the subscription that are in the bucket; nil: all of them
 	subscriber *feed.Subscriber
 
 	// At most one fetch is with the replica or has come back from it. While events of another
 	// one are being delivered, that is how the next ones are located in time.
 	fetch     *feed.Fetch // whose events are delivered; nil while the replica has it
-	delivered int         // of these events
 	ahead     *feed.Fetch // has arrived and comes next
-	spare     *feed.Fetch // for reuse
-	requested bool        // the replica has a fetch
-	caughtUp  bool        // of a page: the bucket had no more events when it was asked last
-	reopening bool        // the bucket is subscribed to anew, see reopen.go
-	failed    bool        // that has failed, with the error of fetch
+	spare     *feed.Fetch // for reuse; while requested is set, the one that the replica has
+	delivered int32       // of the events of fetch
 	held      int32       // what it counts in router.fetched
-	limit     int         // of the last fetch
+	limit     int32       // of the last fetch
+	bucket    event.BucketID
+	requested bool // the replica has a fetch
+	caughtUp  bool // the bucket had no more events when it answered last
+	reopening bool // the bucket is subscribed to anew, see reopen.go
+	failed    bool // that has failed, with the error of fetch
+	dropped   bool // it has given up its events, and keeps the rank of the next one
+	drained   bool // of a page: it has delivered all that the bucket had when the page began, or was woken
+
+	mergeState
 }
 
 var _ lookupOwner = (*bucketCursor)(nil)
@@ -64,7 +67,7 @@ func (r *Router) subscribe(env *actor.Env, q *event.Query) {
 		if sub.openErr = r.checkPosition(at, sub); sub.openErr != nil {
 			*at = event.Position{}
 		}
-		next := r.positionFrom(at, sub)
+		next := r.positionOf(sub)
 		copy(next.Places, at.Places)
 		sub.Behind = &next
 	}
@@ -77,7 +80,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 	sub.unopened = int32(len(sub.cursors))
 	for i := range sub.cursors {
 		c := &sub.cursors[i]
-		c.fetch = &feed.Fetch{Owner: c}
+		c.fetch = c.newFetch()
 		l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
 		if sub.Behind != nil {
 			place := sub.Behind.Places[c.bucket]
@@ -85,11 +88,12 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 			l.AtEnd, l.Since = sub.beginning()
 		}
 		if p := sub.page; p != nil {
-			c.limit = min(max(p.Limit, 0)/len(sub.cursors)+1, pieceMax) // a share, and more later of the buckets that have more
-			c.fetch.Limit, l.Fetch = c.limit, c.fetch
+			c.limit = int32(min(max(p.Limit, 0)/len(sub.cursors)+1, pieceMax)) // a share; buckets with more are asked again
+			c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 		}
 		l.Sources, l.Next = c.selection()
+		c.cleared = env.NextTick() // the lookup waits for a read index
 		r.sendLookup(env, l, c.bucket)
 	}
 }
@@ -113,10 +117,6 @@ func (r *Router) cursorsOf(sub *subscription) []bucketCursor {
 		}
 	}
 	cursors := make([]bucketCursor, 0, buckets)
-	first := event.BucketID(0)
-	if sub.Behind != nil {
-		first = sub.Behind.Turn
-	}
 	for b, n := range counts {
 		if n == 0 {
 			continue
@@ -130,13 +130,7 @@ func (r *Router) cursorsOf(sub *subscription) []bucketCursor {
 				}
 			}
 		}
-		if c.bucket < first {
-			sub.turn++
-		}
 		cursors = append(cursors, c)
-	}
-	if sub.turn == len(cursors) {
-		sub.turn = 0
 	}
 	return cursors
 }
@@ -166,13 +160,16 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 			sub.Next[c.source(int32(i))] = next
 		}
 		if l.Behind != nil {
-			sub.Behind.Places[c.bucket] = *l.Behind
+			sub.Behind.Places[c.bucket], c.last = *l.Behind, forget.MarkOf(*l.Behind)
 		}
 		if sub.page != nil && sub.Sources[0].Stream != nil {
 			sub.page.First = l.First
 		}
-		c.caughtUp = sub.page != nil && c.fetch.HasAll()
-		c.limitHeld(r, env)
+		if sub.page != nil {
+			c.arrived(env, c.fetch)
+			sub.withheld += int32(c.remaining())
+			c.limitHeld(r, env)
+		}
 	}
 	if sub.unopened--; sub.unopened > 0 {
 		return nil
@@ -216,71 +213,55 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 	if c.sub.ended || f.Subscriber != c.subscriber {
 		return nil
 	}
-	c.requested, c.stale, f.Came = false, false, env.Now
-	c.ahead, c.caughtUp = f, c.sub.page != nil && f.HasAll()
+	c.requested, c.covered, c.spare, c.ahead = false, false, nil, f
+	if c.arrived(env, f); c.remaining() == 0 {
+		c.ranked = false // what it had dropped may have been trimmed since
+	}
+	if p := c.sub.page; p != nil && p.waiting {
+		c.drained = false
+	}
 	r.pump(env, c.sub)
 	c.dropRecent()
 	c.limitHeld(r, env)
-	if c.sub.page != nil {
-		return r.turnPage(env, c.sub)
-	}
-	return nil
+	return r.turnPage(env, c.sub)
 }
 
-// pump delivers the events that are here and asks for more, bucket by bucket, as far as
-// the sink takes them.
-func (r *Router) pump(env *actor.Env, sub *subscription) {
-	for range sub.cursors {
-		c := &sub.cursors[sub.turn]
-		for c.advance(); ; c.advance() {
-			c.countHeld(r)
-			if c.remaining() == 0 && c.fetch != nil && c.fetch.Err != nil {
-				if errors.Is(c.fetch.Err, event.ErrUnavailable) && !c.failed {
-					r.reopen(env, c)
-					break
-				}
-				r.end(env, c, c.fetch.Err, c.fetch.Behind)
-				return
-			}
-			if !r.fetchMore(env, c) {
-				return // it is still this bucket's turn when the sink takes events again
-			}
-			if r.refetchStale(env, c) {
-				return
-			}
-			if c.remaining() == 0 {
-				break
-			}
-			full, err := r.sendToSink(env, c)
-			if errors.Is(err, vfs.ErrClosed) {
-				r.reopen(env, c)
-				break
-			}
-			if err != nil {
-				replica.ReportUnreadable(env, c.bucket, err)
-				r.end(env, c, err, r.behindFrame(c.fetch.Events[c.delivered].Position))
-				return
-			}
-			if full {
-				return
-			}
-		}
-		sub.turn = (sub.turn + 1) % len(sub.cursors)
+// arrived notes what the answer to a fetch says beside its events.
+func (c *bucketCursor) arrived(env *actor.Env, f *feed.Fetch) {
+	if f.Came, c.caughtUp = env.Now, f.HasAll(); f.Bytes > 0 {
+		f.Seen = env.NextTick() // another node has sent it
 	}
 }
 
-// end tells the client why a bucket can't go on. behind is where it could without what is damaged.
-func (r *Router) end(env *actor.Env, c *bucketCursor, why error, behind event.Place) {
+// refill lets a cursor go on to its next fetch, and ask for more. It returns false if the subscription can't go on:
+// it has ended, or its sink is full.
+func (r *Router) refill(env *actor.Env, c *bucketCursor) bool {
+	c.advance()
+	if c.countHeld(r); c.remaining() > 0 || c.fetch == nil || c.fetch.Err == nil {
+		c.drained = c.drained || c.caughtUp && c.remaining() == 0
+		return r.fetchMore(env, c)
+	}
+	if errors.Is(c.fetch.Err, event.ErrUnavailable) && !c.failed {
+		r.reopen(env, c)
+		return true
+	}
+	return r.end(env, c, c.fetch.Err, c.fetch.Behind)
+}
+
+// end tells the client why a bucket can't go on. behind is where it could without what is damaged. It returns true
+// if the subscription waits for the bucket instead.
+func (r *Router) end(env *actor.Env, c *bucketCursor, why error, behind event.Place) (waits bool) {
 	switch {
 	case c.sub.Waits && errors.Is(r.orElsewhere(why), event.ErrUnavailable):
 		r.stall(env, c)
-		return
+		return true
 	case c.sub.Behind != nil:
 		why = skipping(why, c.sub.Behind, c.bucket, behind)
 	case c.sub.page != nil && c.remaining() > 0 && !r.o.HasSpares():
 		why = sayWhereToGoOn(why, c.sub.Sources[0].Stream != nil, c.sub.Next[0], c.unread())
 	}
 	c.sub.Sink.Ended(r.orElsewhere(why))
+	return false
 }
 
 // unread returns where the events of the fetch are that are not delivered.
@@ -296,7 +277,7 @@ func (c *bucketCursor) remaining() int {
 	if c.fetch == nil {
 		return 0
 	}
-	return len(c.fetch.Events) - c.delivered
+	return len(c.fetch.Events) - int(c.delivered)
 }
 
 // advance goes on to the fetch that came next, once all events of the one before are
@@ -318,7 +299,8 @@ const fetchMin, fetchMax = 8, 512
 // false when the sink has no room for any event.
 func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	remaining := c.remaining()
-	if c.requested || c.caughtUp || c.ahead != nil || remaining > 0 && len(c.fetch.Events) < c.fetch.Limit {
+	if c.requested || c.dropped || c.ahead != nil || c.caughtUp && (c.sub.page != nil || remaining > 0) ||
+		remaining > 0 && len(c.fetch.Events) < c.fetch.Limit && c.fetch.Bytes == 0 {
 		return true
 	}
 	room := c.sub.Sink.Room()
@@ -328,18 +310,25 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	if room -= remaining; room <= 0 {
 		return remaining > 0
 	}
-	if last := c.fetch; last != nil && len(last.Events) < last.Limit {
-		c.limit = 0 // it had caught up
+	if c.caughtUp {
+		c.limit = 0
 	}
 	c.limit = min(max(2*c.limit, fetchMin), fetchMax)
-	f := c.nextFetch()
-	f.Limit, f.AtOnce = min(room, c.limit), c.sub.page != nil || c.stale
+	limit := min(room, int(c.limit))
 	if env.Hooks.Buggify("subscription/small-fetch") {
-		f.Limit = min(f.Limit, 1+env.Rand.Intn(3))
+		limit = min(limit, 1+env.Rand.Intn(3))
 	}
-	c.requested = true
-	env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
+	// A page or a merge waits for a bucket that may have more, and so must hear if it has not.
+	c.sendFetch(env, limit, !c.caughtUp && (c.sub.page != nil || len(c.sub.cursors) > 1 || c.ranked))
 	return true
+}
+
+// sendFetch asks the bucket for up to limit events.
+func (c *bucketCursor) sendFetch(env *actor.Env, limit int, atOnce bool) {
+	f := c.nextFetch()
+	f.Renew()
+	f.Limit, f.AtOnce, c.spare, c.requested = limit, atOnce, f, true
+	env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 }
 
 // nextFetch returns a fetch that is free. One is enough for a cursor that has caught up.
@@ -350,7 +339,11 @@ func (c *bucketCursor) nextFetch() (f *feed.Fetch) {
 	case c.spare != nil:
 		f, c.spare = c.spare, nil
 	default:
-		f = &feed.Fetch{Owner: c, Subscriber: c.subscriber}
+		f = c.newFetch()
 	}
 	return f
+}
+
+func (c *bucketCursor) newFetch() *feed.Fetch {
+	return &feed.Fetch{Owner: c, Subscriber: c.subscriber, BytesMax: c.share()}
 }

@@ -26,22 +26,34 @@ func newPageTurns() pageTurns {
 	return make(pageTurns, max(1, min(cores, runtime.GOMAXPROCS(0)-1)))
 }
 
-// eventsToRead returns how many stored events some answers make a session read: all of them, and the largest.
+// A merger is a reader of several buckets. The answer of one bucket may release the events that it holds of the others.
+type merger interface {
+	// Withheld returns how many those are. Only the goroutine that may run the session calls it.
+	Withheld() int
+}
+
+// eventsToRead returns how many stored events some answers make a session read: all of them, and the most for one.
 func eventsToRead(answers []actor.Event) (all, most int) {
+	released := 0
 	for i := range answers {
-		n := 0
+		n, owner := 0, answers[i].Body
 		switch ev := &answers[i]; ev.Kind {
 		case replica.LookupReply:
 			l := ev.Body.(*replica.Lookup)
-			if n = len(l.Positions); l.Fetch != nil {
+			if n, owner = len(l.Positions), l.Owner; l.Fetch != nil {
 				n = max(n, len(l.Fetch.Events))
 			}
 		case feed.FetchReply:
-			n = len(ev.Body.(*feed.Fetch).Events)
+			f := ev.Body.(*feed.Fetch)
+			n, owner = len(f.Events), f.Owner
 		}
-		all, most = all+n, max(most, n)
+		withheld := 0
+		if m, ok := owner.(merger); ok {
+			withheld = m.Withheld()
+		}
+		all, most, released = all+n, max(most, n+withheld), max(released, withheld)
 	}
-	return all, most
+	return all + released, most
 }
 
 // largeFramesMax is how many bytes of large frames all sessions read at the same time. A session knows only from the

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"sierradb/core/actor"
+	"sierradb/internal/ticks"
 	"sierradb/node/loop"
 	"sierradb/vfs"
 )
@@ -42,6 +43,7 @@ type Meter interface{ Synced(took time.Duration) }
 type Runner struct {
 	fs      vfs.FS
 	started time.Time
+	clock   *ticks.Clock
 	fatal   func(reason string)
 	hooks   actor.Hooks
 	meter   Meter // may be nil
@@ -63,9 +65,10 @@ type Runner struct {
 // randomness from seed and tell hooks, which are called from many goroutines. fatal is
 // called when an actor asks for a fail-stop.
 func New(fs vfs.FS, seed *actor.Rand, hooks actor.Hooks, fatal func(reason string)) *Runner {
+	now := time.Now()
 	return &Runner{
-		fs: fs, started: time.Now(), fatal: fatal, hooks: hooks, pages: newPageTurns(), rand: seed,
-		frames: semaphore.NewWeighted(largeFramesMax), workers: make(map[actor.ID]*worker),
+		fs: fs, started: now, clock: ticks.New(now.UnixMilli()), fatal: fatal, hooks: hooks, rand: seed,
+		pages: newPageTurns(), frames: semaphore.NewWeighted(largeFramesMax), workers: make(map[actor.ID]*worker),
 	}
 }
 
@@ -74,6 +77,11 @@ func (r *Runner) SetMeter(m Meter) { r.meter = m }
 
 // SetNetwork connects the runner with other nodes. Call it before the first actor is added.
 func (r *Runner) SetNetwork(network Sender, peers Peers) { r.network, r.peers = network, peers }
+
+// ResumeClock sets the clock of the actors forward to the highest tick that the node has stored.
+func (r *Runner) ResumeClock(tick int64) { r.clock.Resume(r.now(), tick) }
+
+func (r *Runner) now() actor.Instant { return actor.Instant(time.Since(r.started)) }
 
 // Add starts an actor.
 func (r *Runner) Add(id actor.ID, a actor.Actor) { r.AddSession(id, a, nil) }
@@ -85,7 +93,7 @@ func (r *Runner) AddSession(id actor.ID, a actor.Actor, conn Conn) {
 	w := &worker{runner: r, actor: a, conn: conn}
 	w.idle.L = &w.mu
 	w.env = actor.Env{Self: id, Buffers: &r.buffers, Rand: r.rand.Fork(uint64(id.Role)<<32 | uint64(id.N)), Hooks: r.hooks}
-	w.frame.all, w.env.BeforeLarge = r.frames, w.beforeLarge
+	w.frame.all, w.env.BeforeLarge, w.env.Clock = r.frames, w.beforeLarge, r.clock
 	r.workers[id] = w
 	if c, ok := conn.(interface{ Socket() *loop.Socket }); ok {
 		w.socket = c.Socket()
@@ -158,6 +166,12 @@ func (r PeerInbox) Post(to actor.ID, ev actor.Event) {
 	}
 	w.post(ev)
 }
+
+// ReadTick returns the tick for a frame to another node.
+func (r PeerInbox) ReadTick() int64 { return r.clock.Read(r.now()) }
+
+// HearTick takes the tick of a frame that has arrived.
+func (r PeerInbox) HearTick(tick int64) { r.clock.Hear(r.now(), tick) }
 
 // Input hands bytes to a session. If the session is idle it runs on this goroutine,
 // which saves a switch for each request.

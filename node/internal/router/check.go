@@ -1,0 +1,105 @@
+package router
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/feed"
+	"sierradb/node/replica"
+)
+
+// How a merge finds out that the buckets which show no event have no cause of its next one. A fetch waits in each of
+// them. If it still waits when the bucket has applied all that was committed by some moment, the bucket had no event
+// then. A replica that is alone has always applied that; any other one needs a read index, which a check asks for.
+
+// othersAreClear reports whether no bucket can have an event that must come before the next one of a cursor. It sends
+// the checks that are missing for that.
+func (m *merge) othersAreClear(of *bucketCursor) bool {
+	all := true
+	var shared *sharedCheck
+	for i := range m.sub.cursors {
+		c := &m.sub.cursors[i]
+		switch {
+		case c.ranked:
+			continue
+		case !c.caughtUp: // its answer comes by itself
+			all = false
+			continue
+		case c.cleared >= of.seen || !of.rank.HasTick(): // nothing is promised of events without a tick
+			continue
+		}
+		c.awaitEvent(m.env)
+		progress, current := c.spare.Progress()
+		if progress == feed.Parked && current >= of.seen {
+			c.cleared = of.seen
+			continue
+		}
+		switch all = false; {
+		case c.asking || progress == feed.Answered:
+		case progress == feed.Parked:
+			if shared == nil {
+				shared = &sharedCheck{sub: m.sub, seen: of.seen}
+			}
+			c.asking, c.covered = true, true
+			shared.cursors, shared.buckets = append(shared.cursors, c), append(shared.buckets, c.bucket)
+		default:
+			m.r.checkDirectly(m.env, c)
+		}
+	}
+	if shared != nil {
+		m.env.Tell(CheckerID, actor.Event{Kind: checkRequest, Body: shared})
+	}
+	return all
+}
+
+// directCheck is a check of a bucket whose fetch is on another node, or not parked yet. Its answer comes behind that
+// of the fetch, if the bucket had events.
+type directCheck struct {
+	*bucketCursor
+	lookup replica.Lookup
+	asked  int64 // the tick at which it was sent
+}
+
+func (r *Router) checkDirectly(env *actor.Env, c *bucketCursor) {
+	env.Hooks.Sometimes("subscription: direct check")
+	k := &directCheck{bucketCursor: c, asked: env.NextTick()}
+	k.lookup.Owner, k.lookup.Kind = k, replica.ReadIndex
+	c.asking, c.covered = true, true
+	r.sendLookup(env, &k.lookup, c.bucket)
+}
+
+// lookedUp takes the answer to the check.
+func (k *directCheck) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
+	c := k.bucketCursor
+	if c.sub.ended {
+		return nil
+	}
+	if c.covered && l.Err == nil {
+		c.cleared = k.asked
+	}
+	r.endCheck(env, c, l.Err != nil)
+	r.pump(env, c.sub)
+	return r.turnPage(env, c.sub)
+}
+
+// checked takes the answer of the [Checker]. The feeds show by themselves how current they are now.
+func (r *Router) checked(env *actor.Env, s *sharedCheck) *event.Query {
+	if s.sub.ended {
+		return nil
+	}
+	env.Hooks.Sometimes("subscription: shared check")
+	for _, c := range s.cursors {
+		r.endCheck(env, c, slices.Contains(s.failed, c.bucket))
+	}
+	r.pump(env, s.sub)
+	return r.turnPage(env, s.sub)
+}
+
+// endCheck lets a cursor be checked again. After a failure it subscribes anew: that finds another copy of the bucket,
+// or the error for the client.
+func (r *Router) endCheck(env *actor.Env, c *bucketCursor, failed bool) {
+	if c.asking = false; failed && c.covered {
+		r.reopen(env, c)
+	}
+}

@@ -1,0 +1,198 @@
+package router
+
+import (
+	"errors"
+	"math"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/node/replica"
+	"sierradb/vfs"
+)
+
+// A subscription merges its buckets by rank: the transaction with the lowest tick comes first (contract D13). A cause
+// has a lower tick than its effect, and was committed before the effect was sent. So an event may go once each other
+// bucket either shows its next event, or has had none at some moment after this event was committed. No bucket has to
+// promise anything about the future. check.go finds out what idle buckets have.
+
+// restRank is the rank of the rest of a transaction that the reader has begun: nothing comes before it.
+const restRank segment.Rank = math.MinInt64
+
+// mergeState is what a merge knows of the next event of a cursor. Its ticks are those of this node's clock.
+type mergeState struct {
+	ranked   bool // rank and passable are those of the next event
+	passable bool // that event is a whole transaction, and not for the sink
+	asking   bool // a check is on its way
+	covered  bool // the fetch from before that check is still with the replica
+
+	rank    segment.Rank
+	last    forget.Mark // of the frame from which the last event was delivered
+	seen    int64       // a tick by which the frames up to seenTo were committed
+	seenTo  forget.Mark
+	cleared int64 // with caughtUp: the cursor has fetched all that was committed before this tick
+}
+
+// merge is one run of [Router.pump].
+type merge struct {
+	r       *Router
+	env     *actor.Env
+	sub     *subscription
+	readers *readerSet // nil until an event is read
+
+	readLargeFrame bool // through the cursor of the session
+}
+
+// pump delivers the events that are here and asks for more, as far as the sink takes them and no earlier event may be
+// missing.
+func (r *Router) pump(env *actor.Env, sub *subscription) {
+	sub.withheld = 0
+	hasEvents := false
+	for i := range sub.cursors {
+		c := &sub.cursors[i]
+		if !r.refill(env, c) {
+			return
+		}
+		hasEvents = hasEvents || c.remaining() > 0 || c.dropped
+	}
+	if !hasEvents || sub.Sink.Room() == 0 {
+		return
+	}
+	m := merge{r: r, env: env, sub: sub}
+	for m.step() {
+	}
+	m.giveBack()
+}
+
+// step delivers the next event. It returns false if the merge has to wait, or has ended.
+func (m *merge) step() bool {
+	c, allShow := m.first()
+	switch {
+	case c == nil:
+		return false
+	case !allShow && !m.mayGo(c):
+		return m.withhold()
+	case c.dropped:
+		m.r.reopen(m.env, c)
+		return m.withhold()
+	case c.remaining() == 0: // its events are being fetched again
+		return m.withhold()
+	case c.isStale(m.env.Now):
+		m.r.refetchStale(m.env, m.sub)
+		return m.withhold()
+	}
+	h := m.readerOf(c)
+	if h.ev == nil {
+		rank, passable := c.rank, c.passable
+		if err := m.look(c, true); err != nil {
+			return m.fail(c, err)
+		}
+		if c.rank != rank || passable && !c.passable { // it was deleted since, or its rank was misread
+			h.ev = nil
+			return true
+		}
+	}
+	return m.deliver(c, h) && m.r.refill(m.env, c)
+}
+
+// first returns the cursor whose next event has the lowest rank, and whether all cursors show their next event. It
+// returns nil if none does, or if one can't be read.
+func (m *merge) first() (first *bucketCursor, allShow bool) {
+	allShow = true
+	for i := range m.sub.cursors {
+		c := &m.sub.cursors[i]
+		if !c.ranked {
+			if c.remaining() == 0 {
+				allShow = false
+				continue
+			}
+			if err := m.look(c, false); err != nil {
+				return nil, m.fail(c, err)
+			}
+		}
+		if first == nil || c.rank < first.rank {
+			first = c
+		}
+	}
+	return first, allShow
+}
+
+// mayGo reports whether the next event of a cursor may go although some buckets show none. The beginning of a
+// transaction waits even if it is not for the sink, because the rest does not wait.
+func (m *merge) mayGo(c *bucketCursor) bool {
+	if p := m.sub.page; p != nil && p.Room() == 1 {
+		return true // the event only shows that there are more
+	}
+	return c.rank == restRank || c.passable || m.othersAreClear(c)
+}
+
+// withhold notes how many events wait for the answer of a bucket, and returns false.
+func (m *merge) withhold() bool {
+	for i := range m.sub.cursors {
+		c := &m.sub.cursors[i]
+		if m.sub.withheld += int32(c.remaining()); c.ahead != nil {
+			m.sub.withheld += int32(len(c.ahead.Events))
+		}
+	}
+	return false
+}
+
+// Withheld tells the runner how many events of other buckets an answer for this cursor may release.
+func (c *bucketCursor) Withheld() int { return int(c.sub.withheld) }
+
+// look reads the next event of a cursor, and notes its rank. Of a large frame it reads only the rank, unless whole is
+// set.
+func (m *merge) look(c *bucketCursor, whole bool) error {
+	h, f := m.readerOf(c), &c.fetch.Events[c.delivered]
+	frame := forget.MarkOf(f.Position.Place(0))
+	rank, err := m.read(c, h, whole)
+	if err != nil {
+		return err
+	}
+	if source := c.source(f.Source); h.ev != nil && !m.sub.Sources[source].Has(h.ev, m.sub.Next[source]) {
+		return f.Position.Misplaced()
+	}
+	if frame == c.last {
+		rank = restRank
+	}
+	if frame > c.seenTo { // else the frame was fetched before, and the checks since then count
+		c.seen, c.seenTo = c.fetch.Seen, forget.MarkOf(c.fetch.Events[len(c.fetch.Events)-1].Position.Place(0))
+	}
+	c.rank, c.ranked = rank, true
+	c.passable = h.ev != nil && !m.sub.wants(h.ev) && h.ev.ID == h.ev.Transaction
+	return nil
+}
+
+// fail deals with an event that can't be read, and returns false.
+func (m *merge) fail(c *bucketCursor, err error) bool {
+	switch {
+	case err == segment.ErrNoRoom:
+	case errors.Is(err, vfs.ErrClosed):
+		m.r.reopen(m.env, c)
+	default:
+		replica.ReportUnreadable(m.env, c.bucket, err)
+		m.r.end(m.env, c, err, m.r.behindFrame(c.fetch.Events[c.delivered].Position))
+	}
+	return false
+}
+
+// deliver offers the event that h has read for a cursor. It returns false if the sink has no room.
+func (m *merge) deliver(c *bucketCursor, h *reader) bool {
+	sub, f := m.sub, &c.fetch.Events[c.delivered]
+	source, behind := c.source(f.Source), f.Position.Place(h.crc)
+	var before event.Place
+	if at := sub.Behind; at != nil {
+		before, at.Places[c.bucket] = at.Places[c.bucket], behind
+	}
+	if !m.r.offer(m.env, sub, source, h.ev, h.encodings) {
+		if at := sub.Behind; at != nil {
+			at.Places[c.bucket] = before
+		}
+		return false
+	}
+	sub.Next[source]++
+	c.delivered++
+	c.last, c.ranked, h.ev = forget.MarkOf(behind), false, nil
+	return true
+}

@@ -1,0 +1,169 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// A reader of several buckets gets a cause before its effect, and each transaction in one piece (contract D13). Ticks
+// in this file are those of the model; the tick that a node has given to a transaction is its rank.
+
+// ordering is what the model knows of the order of an event.
+type ordering struct {
+	rank  int64     // 0: its transaction has none
+	shown []showing // the first time in each life of a node
+}
+
+// showing says that a node has sent an event to a client.
+type showing struct {
+	machine *machine
+	life    int
+	tick    uint64
+}
+
+// noteShown notes that a connection gets the event now.
+func (r *Record) noteShown(cn *conn) {
+	if cn != nil && cn.machine != nil && r.shownAt(cn) == 0 {
+		r.shown = append(r.shown, showing{cn.machine, cn.life, cn.w.sched.Steps()})
+	}
+}
+
+// shownAt returns the tick at which the node of a connection first showed the event in that life, 0 if it has not.
+func (r *Record) shownAt(cn *conn) uint64 {
+	for _, s := range r.shown {
+		if s.machine == cn.machine && s.life == cn.life {
+			return s.tick
+		}
+	}
+	return 0
+}
+
+// clockLag bounds how far the clock of a node was behind all others when it was sent an append, and since when.
+type clockLag struct{ most, since actor.Instant }
+
+// mayHaveLostOrder says whether a disk has been damaged, which may cost the order and nothing else.
+func (m *Model) mayHaveLostOrder() bool { return m.lostAny() || m.wasDamaged != nil && m.wasDamaged() }
+
+// checkTick checks the first event of a new transaction. Ranks ascend in a log, where an own event may repeat the last
+// one. A store that was founded in format 5 has them from its first event.
+func (m *Model) checkTick(b *bucketLog, r *Record) *Violation {
+	least := b.rank
+	if !m.isOwn(r.Partition) && (least > 0 || m.ordered) {
+		least++
+	}
+	if b.rank = r.rank; least == 0 || m.mayHaveLostOrder() {
+		return nil
+	}
+	if m.checked("D13 ticks"); r.rank < least {
+		return violated("D13 ticks", "entry %d has the tick %d, expected at least %d", r.Index, r.rank, least)
+	}
+	return nil
+}
+
+// checkMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
+// the last event that the reader has got of that bucket.
+func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Violation {
+	if w.model.mayHaveLostOrder() {
+		return nil
+	}
+	if w.checked("D13 whole"); next.Index == begun {
+		return violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
+	}
+	if got.rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.variant > 0 {
+		return nil
+	}
+	w.checked("D13 cause")
+	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Tick && !next.isCauseOf(sent) }
+	if len(got.Append.Attempts) > 0 && !slices.ContainsFunc(got.Append.Attempts, mayBeConcurrent) {
+		return violated("D13 cause", "%s gets %s before %s, which was acknowledged or shown before that was sent",
+			req, got.Append, next.Append)
+	}
+	return nil
+}
+
+// isCauseOf says whether an append has to come after the event. That is so if its own node had acknowledged or shown
+// the event. If another node had, it is so once the clock of its node can't be behind the rank of the event any more.
+func (r *Record) isCauseOf(sent *Request) bool {
+	cn := sent.Conn
+	if cn == nil {
+		return false
+	}
+	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most
+	knew := func(by *machine, life int, tick uint64) bool {
+		return tick < sent.Call && (caughtUp || by == cn.machine && life == cn.life)
+	}
+	return slices.ContainsFunc(r.shown, func(s showing) bool { return knew(s.machine, s.life, s.tick) }) ||
+		slices.ContainsFunc(r.Append.Attempts, func(ack *Request) bool {
+			return ack.Outcome == Done && knew(ack.Conn.machine, ack.Conn.life, ack.Return)
+		})
+}
+
+// checkMerged checks an event that is pushed against what the other buckets of its subscription have.
+func (w *World) checkMerged(sub *subscription, got *Record) *Violation {
+	for _, s := range sub.sources {
+		bucket := w.model.bucketOf(s.partition)
+		if bucket == w.model.bucketOf(got.Partition) || !s.decided() {
+			continue
+		}
+		records, n, begun := s.records(w.model), s.wantedFrom(s.next, w.model), uint64(0)
+		if last := sub.last[bucket]; last != nil {
+			begun = last.Index
+		}
+		if n < uint64(len(records)) {
+			if v := w.checkMerge(sub.request, got, records[n], begun); v != nil {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// compareReadings reads everything from 0 on two nodes with different COUNT. Events with ranks that were stored before
+// have to come in one order. It returns false when the run is over.
+func (w *World) compareReadings() bool {
+	if w.knobs.Buckets == 1 || w.plan.Script != nil || w.beyondRepair || w.model.mayHaveLostOrder() {
+		return true
+	}
+	before, node := w.model.tick, w.anyMachine().index
+	first := w.readInOrder(node, 1000, before)
+	second := w.readInOrder(w.members[w.rand.Intn(len(w.members))].index, w.rand.Range(7, 60), before)
+	places, last := make(map[*Record]int), -1
+	for i, r := range first {
+		places[r] = i
+	}
+	for _, r := range second {
+		if i, ok := places[r]; ok { // a rule may have deleted events in between
+			if w.checked("D13 same"); i < last {
+				w.violate(violated("D13 same", "one reading from 0 has %s before %s, another one after it",
+					r.Append, first[last].Append))
+			}
+			last = i
+		}
+	}
+	return !w.over()
+}
+
+// readInOrder returns the events with ranks that were stored before a tick, as pages of a node show them.
+func (w *World) readInOrder(node, count int, before uint64) (records []*Record) {
+	c := w.addClient(node)
+	for from, more := "0", true; more && !w.over(); {
+		req := c.gen.read("EPREAD", event.Selection{Kind: event.PullEvents, Limit: count},
+			argv("EPREAD", "*", "FROM", from, "COUNT", strconv.Itoa(count))...)
+		if req.Pulled, req.NoExcuse = (&pulled{}), true; from != "0" {
+			req.Pulled.from, req.Pulled.text = w.positions.best(from), from
+		}
+		if c.queue = []*Request{req}; !w.runClient(c, "D8 liveness", "a page is not answered") || !req.succeeded() {
+			break
+		}
+		records = append(records, slices.DeleteFunc(req.Pulled.got, func(r *Record) bool {
+			return r.rank == 0 || r.Tick >= before
+		})...)
+		value, _ := req.Reply.Get("has_more")
+		more, _ = value.Bool()
+		from = fieldText(&req.Reply, "position")
+	}
+	return records
+}
