@@ -32,6 +32,7 @@ type client struct {
 	node    int
 	conn    *process.Conn
 	connID  int
+	life    int              // of the node that conn leads to; 0 if it is not known
 	retries []*linear.Append // whose outcome is unknown
 	ids     []uuid.UUID      // of events that it has appended
 }
@@ -180,7 +181,7 @@ func (c *client) do(all ...*operation) bool {
 		return false
 	}
 	for _, op := range all {
-		op.Client, op.node, op.conn = c.number, c.node, c.connID
+		op.Client, op.node, op.life, op.conn = c.number, c.node, c.life, c.connID
 		c.r.history.begin(op)
 		c.conn.Add(op.args...)
 	}
@@ -242,14 +243,19 @@ func dial(address string) (*process.Conn, error) {
 }
 
 func (c *client) connect() bool {
-	conn, err := dial(c.r.cluster.servers[c.node].client)
+	s := c.r.cluster.servers[c.node]
+	life := s.lives.Load()
+	conn, err := dial(s.client)
 	if err != nil {
 		if c.number < c.r.clients {
 			c.r.history.broke("client %d can't connect to node %d: %v", c.number, c.node, err)
 		}
 		return false
 	}
-	c.conn, c.connID = conn, int(c.r.connections.Add(1))
+	if s.lives.Load() != life {
+		life = 0
+	}
+	c.conn, c.connID, c.life = conn, int(c.r.connections.Add(1)), int(life)
 	return true
 }
 

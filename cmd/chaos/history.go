@@ -34,6 +34,7 @@ type history struct {
 type operation struct {
 	linear.Request
 	node    int
+	life    int // of the node, from 1; 0 if it is not known
 	conn    int // number of the connection; 0 for none
 	args    []string
 	append  *linear.Append // nil for a read

@@ -101,6 +101,7 @@ func (r *round) judge(final contents) {
 			r.violate("%s (%d subscriptions): %v", s, s.lives, err)
 		}
 	}
+	r.judgeMerge(final)
 	parts, err := linear.Split(r.history.linear())
 	if err != nil {
 		r.violate("%v", err)

@@ -17,6 +17,10 @@
 // subscribers must have got each event once and in order; and porcupine must find an order of all
 // requests that explains all answers.
 //
+// Readers of all partitions, live and from 0, must get each cause before its effect and each transaction whole, and
+// the readings from 0 must agree. Cause and effect are two operations through one life of a node, or through any nodes
+// when the faults are over.
+//
 // Its exit status is 0 if nothing was found, 1 if something was, and 2 if it could not be tried.
 package main
 

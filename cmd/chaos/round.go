@@ -43,6 +43,10 @@ type round struct {
 	steps       []*step
 	fragile     bool // some bucket has too few votes to bear the loss of a node
 
+	calm         span      // in which the order is promised across nodes
+	liveReadings []reading // of pagers that ran beside the clients
+	lateReadings []reading // that began after the last append
+
 	mu         sync.Mutex
 	violations []string
 }
@@ -99,6 +103,9 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 		all[i] = newClient(r, i)
 		clients.Go(func() { all[i].run(working) })
 	}
+	clients.Go(func() { newChainWriter(r).run(working) })
+	live := newPager(r, "the live reader of pages")
+	r.followers.Go(func() { live.follow(following) })
 	for _, node := range r.cluster.others() {
 		r.subscribe(node)
 	}
@@ -131,6 +138,7 @@ func (r *round) run(ctx context.Context, lasts time.Duration) error {
 	r.followers.Wait()
 	r.judgeSteps()
 	if final != nil {
+		r.readAgain(ctx, live)
 		r.judge(final)
 	}
 	return ctx.Err()
@@ -151,6 +159,7 @@ func (r *round) settle(ctx context.Context) contents {
 		r.violate("after all faults: %v", err)
 		return nil
 	}
+	newChainWriter(r).crossNodes(ctx)
 	before, err := r.agree(ctx)
 	if err != nil {
 		r.violate("after all faults: %v", err)

@@ -32,6 +32,7 @@ type server struct {
 
 	member atomic.Bool  // it has joined, and clients have not been sent away
 	use    sync.RWMutex // each client holds it while it waits for the server
+	lives  atomic.Int64 // counts a life after the one before has ended, and before it begins
 
 	mu     sync.Mutex
 	life   *process.Process // the present or last one; nil before the first
@@ -44,6 +45,7 @@ func (s *server) start() error {
 	before := s.logSize()
 	cmd := exec.Command(s.command[0], s.command[1:]...)
 	cmd.Env = s.env
+	s.lives.Add(1)
 	life, err := process.Start(cmd, s.log)
 	if err != nil {
 		return fmt.Errorf("node %d: %w", s.index, err)
