@@ -2,6 +2,7 @@ package core
 
 import (
 	"sync"
+	"sync/atomic"
 
 	"sierradb/core/segment"
 )
@@ -11,6 +12,8 @@ type format struct {
 	mu   sync.Mutex
 	file *identityFile
 	logs segment.StoreFormat // the file says so, durably
+
+	upgraded atomic.Bool // logs is format 5. Leaders ask for each append, and mu is held during a sync
 }
 
 // raise changes store.state, durably.
@@ -32,6 +35,7 @@ func (f *format) raiseLogs(to segment.StoreFormat) error {
 	err := f.file.save()
 	if err == nil {
 		f.logs = f.file.id.logs
+		f.upgraded.Store(f.logs >= segment.FormatUpgraded)
 	}
 	return err
 }

@@ -229,7 +229,8 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
-		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, Journalled: s.journal != nil,
+		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, WasUpgraded: s.format.upgraded.Load,
+		Journalled: s.journal != nil,
 	})
 }
 

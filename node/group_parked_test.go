@@ -53,7 +53,6 @@ func (c *talker) wantCount(want int64, words ...string) {
 
 func TestGroup_ParkedSingly(t *testing.T) {
 	c := openFiltered(t, 2)
-	c.do("ECLUSTER", "UPGRADE")
 	c.do("EGROUP", "CREATE", "g")
 	long := strings.Repeat("x", 1023)
 	c.park("a", "no\r\nmail")
@@ -79,7 +78,7 @@ func TestGroup_ParkedSingly(t *testing.T) {
 
 // TestGroup_ParkedBeforeUpgrade: no worker and no request about a group closes the way back to the last release.
 func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
-	c := openFiltered(t, 1)
+	c := openReleased(t, 1)
 	c.do("EGROUP", "CREATE", "g", "TRIES", "1")
 	c.do("EAPPEND", "a", "Made")
 	gone := connect(t, c.db)

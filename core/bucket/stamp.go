@@ -21,8 +21,11 @@ func (b *Bucket) Timeline() forget.Timeline { return b.deletions.state.Timeline(
 // isStamped says whether the store is of format 3 or later.
 func (b *Bucket) isStamped() bool { return b.opts.Format >= segment.FormatStamped }
 
-// Upgraded says whether the store is of format 5.
-func (b *Bucket) Upgraded() bool { return b.opts.Format >= segment.FormatUpgraded }
+// Upgraded says whether the store is of format 5, also if another bucket has raised it. Events without ticks rank below
+// all others, so a bucket that went on without them would put its effects before their causes.
+func (b *Bucket) Upgraded() bool {
+	return b.opts.Format >= segment.FormatUpgraded || b.opts.WasUpgraded != nil && b.opts.WasUpgraded()
+}
 
 // raiseFormat raises the store to a format, unless it has that.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {

@@ -102,7 +102,7 @@ func TestDecodeBody_Refuses(t *testing.T) {
 	refuse("good", 10, good, nil)
 	refuse("good", 10, good2, nil)
 	refuse("nothing", 10, nil, flawBodyEnd)
-	refuse("unknown flag", 10, with(good, 0, 0x27), flawBodyFlags)
+	refuse("unknown flag", 10, with(good, 0, 0x87), flawBodyFlags)
 	refuse("event id as transaction id of several", 10, with(good2, 0, bodyEventID), flawBodyFlags)
 	refuse("distance 0", 10, with(good, 4, 0), flawBodyCommit)
 	refuse("distance above the index", 10, with(good, 4, 11), flawBodyCommit)

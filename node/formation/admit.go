@@ -13,7 +13,9 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/planner"
+	"sierradb/node/wire"
 )
 
 // How nodes come to a cluster that is formed.
@@ -96,7 +98,7 @@ func welcome(founding *core.Founding, m *placement.Map, s Settings, asking uint6
 
 // Knock returns the question of a new node. Settings that are 0 are left to the cluster.
 func Knock(id uuid.UUID, s Settings) []byte {
-	return encode(message{Kind: "join", Node: id, Settings: s})
+	return encode(message{Kind: "join", Node: id, Settings: s, Speaks: wire.Version})
 }
 
 // Answer answers a knock. change asks the planner of this node, and returns a map that shows the change.
@@ -106,6 +108,9 @@ func Answer(
 	var m message
 	if json.Unmarshal(knock, &m) != nil || m.Kind != "join" || m.Node == uuid.Nil {
 		return encode(message{Kind: "refused", Reason: "what it asks is not understood"})
+	}
+	if f.Format >= segment.FormatUpgraded && m.Speaks < wire.Ticking {
+		return encode(message{Kind: "refused", Reason: "the cluster has format 5, which its program cannot read: upgrade it"})
 	}
 	s := &m.Settings
 	s.Buckets, s.Partitions = cmp.Or(s.Buckets, own.Buckets), cmp.Or(s.Partitions, own.Partitions)

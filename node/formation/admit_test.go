@@ -13,6 +13,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 )
 
 // formedTown has a cluster whose nodes are all there.
@@ -252,4 +253,20 @@ func TestKnock_Refused(t *testing.T) {
 	f(encode(welcome(founding, nil, own, 0)), false, "no index")
 	f(encode(welcome(founding, placement.Everywhere(3, 4, 3).Next(), own, 0)), false, "no index")
 	f(encode(message{Kind: "found", Founding: founding, Map: []byte{1}}), false, "no index")
+}
+
+// A released program would get a place in the map, and could then never connect.
+func TestKnock_OlderProgram(t *testing.T) {
+	r, id := actor.NewRand(1), uuid.UUID{1}
+	founding := core.NewFounding(r, 3)
+	founding.Format = segment.FormatUpgraded
+	answer := Answer(encode(message{Kind: "join", Node: id}), founding, Settings{},
+		func(*placement.Change) (*placement.Map, error) {
+			t.Error("the knock has reached the planner")
+			return nil, event.ErrTimeout
+		})
+	_, _, err := Answered(answer, id, r)
+	if !errors.Is(err, event.ErrInvalid) || !strings.Contains(err.Error(), "format 5") {
+		t.Errorf("the answer is %v", err)
+	}
 }

@@ -127,6 +127,7 @@ type message struct {
 	Settings Settings       `json:"settings,omitzero"` // join, found
 	Node     uuid.UUID      `json:"node,omitzero"`     // join: the id of its store; older programs don't say
 	Seeded   bool           `json:"seeded,omitempty"`  // join
+	Speaks   uint8          `json:"speaks,omitempty"`  // join, in a knock: its version, since version 6
 	Map      []byte         `json:"map,omitempty"`     // found with Joins
 	Founding *core.Founding `json:"founding,omitempty"`
 	Joins    bool           `json:"joins,omitempty"`  // found: the cluster is formed, and the node joins it

@@ -107,7 +107,8 @@ func TestHostile_LyingMember(t *testing.T) {
 	}
 	f(frame{kind: kindMessage, to: actor.ID{Role: actor.Session, N: 7}, from: replica1}, nil, "to=session-7")
 	f(frame{kind: kindMessage, to: actor.ID{Role: 99}}, nil, "to=role(99)-0")
-	f(frame{kind: 3}, nil, "unknown kind 3")
+	f(frame{kind: 4}, nil, "unknown kind 4")
+	f(frame{kind: kindTicked, body: make([]byte, tickSize)}, nil, "a frame has the tick 0")
 	f(frame{kind: kindKeepAlive, body: []byte("x")}, nil, "a keep-alive frame has content")
 	f(message, func(b []byte) { binary.LittleEndian.PutUint32(b, 1<<32-1) }, "a frame announces a body")
 	f(message, func(b []byte) { binary.LittleEndian.PutUint32(b, 3) }, "a frame announces a body of -9 bytes")

@@ -91,7 +91,8 @@ func (r *Replica) requestReadIndex(env *actor.Env) {
 	if !r.canRequestReadIndex() {
 		return
 	}
-	r.readBatches = append(r.readBatches, readBatch{attempt: r.readID + 1, asked: env.NextTick(), requests: r.pendingReads})
+	batch := readBatch{attempt: r.readID + 1, asked: env.NextTick(), requests: r.pendingReads}
+	r.readBatches = append(r.readBatches, batch)
 	r.pendingReads = r.spareReads
 	r.spareReads = nil
 	r.attemptReadIndex()

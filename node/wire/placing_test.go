@@ -162,7 +162,7 @@ func TestPlacing_Golden(t *testing.T) {
 func TestPlacing_Cut(t *testing.T) {
 	for _, m := range placing {
 		b := m.encode(m.message)
-		for _, later := range []string{"", "\x00later"} {
+		for _, later := range []string{"", "\x00\x00later"} {
 			if got, err := m.decode(append(slices.Clone(b), later...)); err != nil || !reflect.DeepEqual(got, m.message) {
 				t.Errorf("%s with %q at its end is read as %+v, %v", m.name, later, got, err)
 			}

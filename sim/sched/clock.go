@@ -74,8 +74,8 @@ func (p *Process) hear(from *Process, t carriedTick, sent actor.Instant) {
 	}
 }
 
-// ClockLag bounds how far the clock of the process is behind that of any other, from an instant on until now. It follows
-// from the messages alone, and is the highest Instant if they prove nothing.
+// ClockLag bounds how far the clock of the process is behind that of any other, from an instant on until now. It
+// follows from the messages alone, and is the highest Instant if they prove nothing.
 func (p *Process) ClockLag() (lag, since actor.Instant) {
 	for _, o := range p.s.processes {
 		took, ok := p.clock.fastest[o.Node()]

@@ -15,11 +15,17 @@ const (
 	// What a subscription takes in its session and in the feeds, with fetches of the smallest size: by itself, for each
 	// bucket, and for each partition or stream without its id.
 	subscriptionBytes, cursorBytes, partitionBytes, streamBytes = 600, 900, 200, 300
+	// checkBytes is what a merge in a cluster takes besides for each bucket, while it checks that the bucket is idle.
+	checkBytes = 600
 )
 
 // sizeOf estimates the memory that a subscription takes.
-func (r *Router) sizeOf(sub *subscription) int32 {
-	n := subscriptionBytes + cursorBytes*min(len(sub.Sources), r.o.Buckets)
+func (r *Router) sizeOf(env *actor.Env, sub *subscription) int32 {
+	buckets := min(len(sub.Sources), r.o.Buckets)
+	n := subscriptionBytes + cursorBytes*buckets
+	if buckets > 1 && len(env.Peers) > 1 {
+		n += checkBytes * buckets
+	}
 	for _, src := range sub.Sources {
 		if src.Stream == nil {
 			n += partitionBytes
@@ -39,7 +45,7 @@ func (r *Router) sizeOf(sub *subscription) int32 {
 // admit opens a subscription that lasts, if there is memory for it.
 func (r *Router) admit(env *actor.Env, sub *subscription) {
 	if r.o.HasBudget {
-		sub.bytes = r.sizeOf(sub)
+		sub.bytes = r.sizeOf(env, sub)
 	}
 	if sub.charged = r.subscribed+sub.bytes > subscribedFree; sub.charged {
 		env.Tell(event.MemoryBudget, actor.Event{Kind: AdmitRequest, Token: uint64(sub.bytes), Body: sub})

@@ -29,7 +29,7 @@ func (m *merge) othersAreClear(of *bucketCursor) bool {
 		case c.cleared >= of.seen || !of.rank.HasTick(): // nothing is promised of events without a tick
 			continue
 		}
-		c.awaitEvent(m.env)
+		c.awaitEvent(m.r, m.env)
 		progress, current := c.spare.Progress()
 		if progress == feed.Parked && current >= of.seen {
 			c.cleared = of.seen

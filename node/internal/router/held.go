@@ -17,12 +17,20 @@ const (
 	firstBytes = 512 << 10
 )
 
-// share returns how many bytes a fetch of the cursor should bring, so that two of each bucket fit; 0 for any.
-func (c *bucketCursor) share() int32 {
+// share returns how many bytes a fetch of the cursor should bring; 0 for any. Two of each bucket have to fit beside
+// what the session holds for other subscriptions.
+func (c *bucketCursor) share(r *Router) int32 {
 	if len(c.sub.cursors) == 1 {
 		return 0
 	}
-	return int32((fetchedMax - 2*firstBytes) / (2 * len(c.sub.cursors)))
+	free := fetchedMax - 2*firstBytes - (r.fetched - int(c.sub.held))
+	return int32(max(free/(2*len(c.sub.cursors)), 1))
+}
+
+// mayReadAhead reports whether a cursor that has events may fetch the next ones. A fetch brings at least one frame,
+// however small its share is.
+func (c *bucketCursor) mayReadAhead(r *Router) bool {
+	return c.held == 0 || r.fetched-int(c.sub.held)+2*int(c.held)*len(c.sub.cursors) <= fetchedMax-firstBytes
 }
 
 // countHeld brings the session's count of those up to date.
@@ -36,7 +44,7 @@ func (c *bucketCursor) countHeld(r *Router) {
 	if c.ahead != nil {
 		held += c.ahead.Bytes
 	}
-	r.fetched, c.held = r.fetched+int(held-c.held), held
+	r.fetched, c.sub.held, c.held = r.fetched+int(held-c.held), c.sub.held+held-c.held, held
 }
 
 // limitHeld gives up the events of a cursor if the session keeps too many. The cursor keeps the rank of the next one,

@@ -142,14 +142,14 @@ func (r *Router) turnPage(env *actor.Env, sub *subscription) *event.Query {
 func (r *Router) waitForEvent(env *actor.Env, sub *subscription) {
 	sub.page.waiting = true
 	for i := range sub.cursors {
-		sub.cursors[i].awaitEvent(env)
+		sub.cursors[i].awaitEvent(r, env)
 	}
 }
 
 // awaitEvent lets a fetch wait in the bucket if the cursor has no event. A page sends none unless it needs one.
-func (c *bucketCursor) awaitEvent(env *actor.Env) {
+func (c *bucketCursor) awaitEvent(r *Router, env *actor.Env) {
 	if !c.requested && c.remaining() == 0 {
-		c.sendFetch(env, min(c.sub.Sink.Room(), pieceMax), false)
+		c.sendFetch(r, env, min(c.sub.Sink.Room(), pieceMax), false)
 	}
 }
 

@@ -18,6 +18,7 @@ func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 	env.Hooks.Sometimes("subscription: reopened")
 	c.release(r, env)
 	c.reopening, c.requested, c.dropped, c.cleared = true, true, false, env.NextTick()
+	c.limit = 0 // a slow reader would fetch much again, and use little of it
 	l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next = c.selection()
 	l.Sources = slices.Clone(l.Sources)

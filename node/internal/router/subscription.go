@@ -24,6 +24,7 @@ type subscription struct {
 	openErr  error        // why a bucket could not be
 	cursors  []bucketCursor
 	withheld int32 // events that are here, and wait for the answer of another bucket
+	held     int32 // what its cursors count in router.fetched
 	charged  bool  // the memory budget has admitted it; else its bytes count in router.subscribed
 	ended    bool
 	passes   bool // it has come upon trimmed events
@@ -89,7 +90,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 		}
 		if p := sub.page; p != nil {
 			c.limit = int32(min(max(p.Limit, 0)/len(sub.cursors)+1, pieceMax)) // a share; buckets with more are asked again
-			c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
+			c.fetch.Limit, c.fetch.BytesMax, l.Fetch = int(c.limit), c.share(r), c.fetch
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 		}
 		l.Sources, l.Next = c.selection()
@@ -300,7 +301,8 @@ const fetchMin, fetchMax = 8, 512
 func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 	remaining := c.remaining()
 	if c.requested || c.dropped || c.ahead != nil || c.caughtUp && (c.sub.page != nil || remaining > 0) ||
-		remaining > 0 && len(c.fetch.Events) < c.fetch.Limit && c.fetch.Bytes == 0 {
+		remaining > 0 && len(c.fetch.Events) < c.fetch.Limit && c.fetch.Bytes == 0 ||
+		remaining > 0 && !c.mayReadAhead(r) {
 		return true
 	}
 	room := c.sub.Sink.Room()
@@ -319,15 +321,15 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 		limit = min(limit, 1+env.Rand.Intn(3))
 	}
 	// A page or a merge waits for a bucket that may have more, and so must hear if it has not.
-	c.sendFetch(env, limit, !c.caughtUp && (c.sub.page != nil || len(c.sub.cursors) > 1 || c.ranked))
+	c.sendFetch(r, env, limit, !c.caughtUp && (c.sub.page != nil || len(c.sub.cursors) > 1 || c.ranked))
 	return true
 }
 
 // sendFetch asks the bucket for up to limit events.
-func (c *bucketCursor) sendFetch(env *actor.Env, limit int, atOnce bool) {
+func (c *bucketCursor) sendFetch(r *Router, env *actor.Env, limit int, atOnce bool) {
 	f := c.nextFetch()
 	f.Renew()
-	f.Limit, f.AtOnce, c.spare, c.requested = limit, atOnce, f, true
+	f.Limit, f.BytesMax, f.AtOnce, c.spare, c.requested = limit, c.share(r), atOnce, f, true
 	env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 }
 
@@ -344,6 +346,4 @@ func (c *bucketCursor) nextFetch() (f *feed.Fetch) {
 	return f
 }
 
-func (c *bucketCursor) newFetch() *feed.Fetch {
-	return &feed.Fetch{Owner: c, Subscriber: c.subscriber, BytesMax: c.share()}
-}
+func (c *bucketCursor) newFetch() *feed.Fetch { return &feed.Fetch{Owner: c, Subscriber: c.subscriber} }
