@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -8,9 +9,12 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/uuid"
+
 	"sierradb/core"
 	"sierradb/internal/heavy"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // A snapshot of the volume that is put back has not heard of a deletion, however far its log goes on.
@@ -28,6 +32,40 @@ func TestForget_PositionOfAnotherHistory(t *testing.T) {
 	tellSecret(t, c)
 	if got, err := c.Do("EDELETED", position, "NOW"); !strings.Contains(fmt.Sprint(got, err), "WRONGPOS") {
 		t.Errorf("got %v, %v", got, err)
+	}
+}
+
+// The checksum of a frame outlives an erasure. It tells nothing of the content only if it also covers random bytes that
+// go with the event, and a new store has those from its first event on, without ECLUSTER UPGRADE.
+func TestForget_FirstErasureLeavesNoChecksum(t *testing.T) {
+	t.Parallel()
+	s := start(t, "", oneBucket...)
+	c := dial(t, s.addr)
+	v, _ := c.must(t, "EAPPEND", "user-1", "Confided", "PAYLOAD", secret).Get("event_id")
+	id := uuid.MustParse(v.Text())
+	files, err := vfs.OpenOS(s.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// See docs/internals/format.md: the noise and the tick come right before the id of a single event.
+	const noiseSize, tickSize = 4, 8
+	hasNoise := func() bool {
+		data, err := vfs.ReadFile(packed.FS(files), firstSegment, 1<<30)
+		head, _, found := bytes.Cut(data, id[:])
+		if err != nil || !found {
+			t.Fatalf("the segment lacks the event: %v", err)
+		}
+		return !bytes.HasSuffix(head[:len(head)-tickSize], make([]byte, noiseSize))
+	}
+	s.stop(t)
+	if !hasNoise() {
+		t.Fatal("the first event is stored without noise")
+	}
+	c = dial(t, s.restart(t).addr)
+	position := erase(t, c, id.String())
+	awaitDeleted(t, c, position, "NOW")
+	if wantSecretIn(t, s.dir, position); hasNoise() {
+		t.Error("the noise outlives the erasure")
 	}
 }
 
