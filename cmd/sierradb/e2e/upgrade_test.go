@@ -96,6 +96,7 @@ func TestUpgrade(t *testing.T) {
 
 // TestUpgrade_LastRelease upgrades a cluster that uses all formats of the last release node by node, takes a node back
 // while the others are old, and appends all the time. Each program opens the journal that the other one has left.
+// A follower runs meanwhile, and its positions stay valid. After ECLUSTER UPGRADE, causes come before their effects.
 func TestUpgrade_LastRelease(t *testing.T) {
 	last := buildRelease(t, lastRelease)
 	c := newCluster(t)
@@ -110,7 +111,8 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	}
 	db.must(t, "ETRIM", "trimmed", "MAXLEN", "1")
 	db.must(t, "EGROUP", "CREATE", "billing", "PREFIX", "trimmed")
-	l := startAppends(t, c)
+	l, f := startAppends(t, c), startFollower(t, c)
+	underOld := f.await(t, 100)
 	kill := func(node int, next []string) {
 		t.Helper()
 		eventually(t, "the node has a journal", func() bool {
@@ -126,10 +128,18 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	change := l.changer(t, c)
 	change("node 0 gets the new program", 0, nil)
 	change("node 0 is taken back", 0, last)
+	var underMixed []client.Event
 	for i := range c.nodes {
+		underMixed = f.await(t, l.total())
 		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
 	}
+	dial(t, c.nodes[0].addr).must(t, "ECLUSTER", "UPGRADE")
+	f.await(t, l.total()+100)
 	l.stop()
+	l.wantEachOnce(t, "the follower", f.await(t, l.total()))
+	l.wantResumed(t, c.nodes[0], underOld)
+	l.wantResumed(t, c.nodes[1], underMixed)
+	wantChainInOrder(t, 100, c.nodes[2:], c.nodes[:])
 	for _, n := range c.nodes {
 		l.check(t, n)
 		if events, err := dial(t, n.addr).scanStream("trimmed", ""); err != nil || len(events) != 1 {
@@ -182,7 +192,10 @@ type appends struct {
 	counts [appenders]int
 }
 
-const appenders = 8
+const (
+	appenders     = 8
+	appendsPrefix = "upgrade-" // of their streams
+)
 
 func startAppends(t *testing.T, c *cluster) *appends {
 	t.Helper()
@@ -200,7 +213,7 @@ func startAppends(t *testing.T, c *cluster) *appends {
 				began := time.Now()
 				// The client repeats what has failed, for 30 seconds.
 				a, err := db.Append(context.Background(), client.NewEvent{
-					Stream: fmt.Sprint("upgrade-", i), Name: "Appended", Payload: fmt.Append(nil, n),
+					Stream: fmt.Sprint(appendsPrefix, i), Name: "Appended", Payload: fmt.Append(nil, n),
 				})
 				if err != nil || a.Version != uint64(n) {
 					t.Errorf("event %d of stream %d is appended as version %d: %v", n, i, a.Version, err)
@@ -240,7 +253,7 @@ func (l *appends) check(t *testing.T, s *server) {
 	defer db.Close()
 	for i, count := range l.counts {
 		n := 0
-		for ev, err := range db.ScanStream(context.Background(), fmt.Sprint("upgrade-", i), client.ScanOptions{}) {
+		for ev, err := range db.ScanStream(context.Background(), fmt.Sprint(appendsPrefix, i), client.ScanOptions{}) {
 			if err != nil || string(ev.Payload) != fmt.Sprint(n) {
 				t.Fatalf("event %d of stream %d at %s is %q, %v", n, i, s.addr, ev.Payload, err)
 			}
