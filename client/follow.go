@@ -6,9 +6,12 @@ import (
 )
 
 // Follow returns an iterator over the events behind a position, and then over each new one as it is committed, unless
-// [Selection.UntilEnd] gives it an end. The events of a
-// bucket come in the order in which they were stored, so those of a stream or partition do, without gap or repeat.
-// Only where events were trimmed, their numbers are left out.
+// [Selection.UntilEnd] gives it an end. The events of a stream or partition come in the order in which they were
+// stored, without gap or repeat. Only where events were trimmed, their numbers are left out.
+//
+// The order across streams is that of the node: an event that was appended after the reply to another one, or after
+// reading it, comes after that one, and nothing comes between the events of a transaction. Across buckets, the first
+// holds for events that were stored in format 5. So that it does, the loop pauses while a bucket is unavailable.
 //
 // Store the Position of each event together with what you make of the event, and begin there the next time: then each
 // event counts once, wherever the program ends. A position goes with what was selected, or less of it. A store that was

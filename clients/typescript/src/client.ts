@@ -129,6 +129,9 @@ export class SierraDB<E extends Events = Events> {
   /**
    * Every event behind a position, then each new one, for ever: of all streams, of one, or of a partition. With `untilEnd`
    * the loop ends when it has had all. `signal` and `close` end it, too.
+   *
+   * In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes after
+   * that one, whatever their streams.
    */
   follow(position?: string, what: Following & { signal?: AbortSignal } = {}): AsyncGenerator<Event<E>> {
     const connection = new Connection(this.#nodes, what.untilEnd ? this.#patience : Infinity); // a read that waits holds up what comes behind it

@@ -150,7 +150,10 @@ class SierraDB:
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of all streams, of one, or of a partition.
         With `until_end` the loop ends when there are no more. With `prefix` or `events`, the server passes over
-        other streams and names, and `on_passed` gets the position if that has moved without an event."""
+        other streams and names, and `on_passed` gets the position if that has moved without an event.
+
+        In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
+        after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
         only = _follow.narrowing(prefix, events)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
