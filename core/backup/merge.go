@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 
 	"sierradb/core"
 	"sierradb/core/event"
@@ -33,6 +34,15 @@ type oldFrame struct {
 	at   event.Place
 	body segment.Body
 	time int64 // its commit time, 0 if it has no stamp
+}
+
+// rank returns where readers get the transaction. Without a tick that goes by its corrected commit time, which is the
+// stamp that it gets in the new log.
+func (f *oldFrame) rank() segment.Rank {
+	if f.body.Tick == 0 && f.time > 0 {
+		return segment.RankAt(f.time)
+	}
+	return f.body.Rank()
 }
 
 // survey reads the log for the first time.
@@ -86,25 +96,24 @@ func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 	}
 }
 
-// merge calls each with the transactions of some logs in the order of their commit times, by which a bucket finds a
-// time and what has expired. Those without come first, of one log after the other.
+// merge calls each with the transactions of some logs, which are in the order of their buckets, as readers get them.
 func merge(logs []*oldLog, each func(*oldFrame) error) error {
 	type head struct {
 		next  func() (*oldFrame, error, bool)
 		frame *oldFrame // nil: the log is not open yet
-		stamp int64
+		rank  segment.Rank
 	}
 	keys := segment.NewKeyCache(4096)
 	heads := make([]head, len(logs))
 	for i, o := range logs {
 		next, stop := iter.Pull2(o.frames(keys))
 		defer stop()
-		heads[i].next = next
+		heads[i] = head{next: next, rank: math.MinInt64}
 	}
 	for len(heads) > 0 {
 		first := 0
-		for i := 1; i < len(heads) && heads[first].stamp > 0; i++ {
-			if heads[i].stamp < heads[first].stamp {
+		for i := 1; i < len(heads); i++ {
+			if heads[i].rank < heads[first].rank {
 				first = i
 			}
 		}
@@ -119,7 +128,7 @@ func merge(logs []*oldLog, each func(*oldFrame) error) error {
 		case err != nil:
 			return err
 		case ok:
-			h.frame, h.stamp = f, f.time
+			h.frame, h.rank = f, f.rank()
 		default:
 			heads = append(heads[:first], heads[first+1:]...)
 		}

@@ -35,6 +35,7 @@ type newLog struct {
 	firstStamp int64
 	isNew      bool                    // it has shells, or one of its old logs has stamps
 	stored     int64                   // the latest stamp; 0: there is none yet
+	tick       int64                   // the highest one; 0: there is none yet
 	held       bool                    // it has a hold record
 	firsts     []forget.First          // of the streams that are trimmed
 	firstOf    map[event.StreamKey]int // index in firsts

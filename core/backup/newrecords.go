@@ -49,8 +49,24 @@ func firstStamp(all, ofNewLog []*oldLog) (stamp int64) {
 	return stamp
 }
 
-// stamp returns that of the next transaction, which had a commit time in its old log. If that is still open, it stays
-// so behind a hold record.
+// stampOf returns the stamp of a transaction of an old log, with its tick. now is as in [PlanOptions].
+func (l *newLog) stampOf(f *oldFrame, now int64) segment.Stamp {
+	stored := f.time
+	if l.stored > 0 && f.log.first == 0 {
+		// Its old log never began stamps, so it may be much newer than all of them. A read from a time must still find it,
+		// but a client's timestamp in the future must not become a commit time.
+		stored = min(f.body.Latest(), now)
+	}
+	s := l.stamp(stored)
+	l.tick = max(l.tick, f.body.Tick) // ticks may descend behind damage
+	if s.Tick = l.tick; s.Tick > 0 || s.Stored > 0 {
+		s.Noise = uint32(l.rand.Uint64())
+	}
+	return s
+}
+
+// stamp returns the commit time of the next transaction, given the one in its old log. If that is still open, it stays
+// so behind a hold record. A log has no stamps until it needs one, so that imported events go by their timestamps.
 func (l *newLog) stamp(stored int64) segment.Stamp {
 	if stored == 0 && l.stored == 0 {
 		return segment.Stamp{}
@@ -66,11 +82,13 @@ func (l *newLog) stamp(stored int64) segment.Stamp {
 	if stored != forget.Unknown {
 		l.stored = max(l.stored, stored)
 	}
-	return segment.Stamp{Stored: l.stored, Noise: uint32(l.rand.Uint64())}
+	return segment.Stamp{Stored: l.stored}
 }
 
+// addRecord adds a record. It repeats the last tick, since recovery looks for that in the last transaction.
 func (l *newLog) addRecord(r *forget.Record) {
 	stamp := l.stamp(1)
+	stamp.Tick, stamp.Noise = l.tick, uint32(l.rand.Uint64())
 	txn, n := r.Transaction(l.own), l.records
 	l.records++
 	l.add(stamp, &txn, event.Sequence(n), []event.Assigned{

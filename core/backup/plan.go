@@ -25,6 +25,9 @@ type PlanOptions struct {
 	AcceptLoss bool
 	// Buckets is the number of buckets of the new store; 0: as before.
 	Buckets int
+	// Now is the time in milliseconds since 1970. Where events without a commit time join a log that has them, they get
+	// their timestamp as one, up to this time.
+	Now int64
 }
 
 // Choice says where the log of a bucket comes from.
@@ -43,7 +46,7 @@ type Choice struct {
 
 // Plan says how the backups of the nodes of one cluster become one store. Making it changes nothing.
 type Plan struct {
-	Identity core.Identity // of the first source
+	Identity core.Identity // of the first source, with the highest format of all
 	Buckets  int           // of the new store
 	Choices  []Choice      // by bucket of the sources
 	Bytes    int64         // of the logs that are chosen
@@ -51,6 +54,8 @@ type Plan struct {
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string // the prefixes of rules that not all old buckets had, in ascending order
 	LeftGroups bool     // there are groups, or were
+
+	now int64
 }
 
 // The reasons why sources can't be put together.
@@ -83,7 +88,10 @@ func NewPlan(from []Source, o PlanOptions) (*Plan, error) {
 		return nil, err
 	}
 	id := sources[0].id
-	p := &Plan{Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets)}
+	for i := range sources {
+		id.Format = max(id.Format, sources[i].id.Format) // a node may have missed the upgrade
+	}
+	p := &Plan{Identity: id, Buckets: cmp.Or(o.Buckets, id.Buckets), now: o.Now}
 	if p.Buckets != id.Buckets && (p.Buckets < 1 || p.Buckets > id.Partitions) {
 		return nil, fmt.Errorf("bucket.count must be 1 to %d, the partition.count of %s, which can't be changed; got %d",
 			id.Partitions, sources[0].Name, p.Buckets)

@@ -64,7 +64,9 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 				if err == nil {
 					err = l.finish(rules)
 				}
-				if l.stored > 0 {
+				if l.tick > 0 {
+					id.Format = segment.FormatUpgraded
+				} else if l.stored > 0 {
 					id.Format = max(id.Format, segment.FormatStamped)
 				}
 				made[b], bytes = Bucket{ID: b, Entries: l.bucket.LastIndex()}, bytes+l.bucket.Bytes()
@@ -171,7 +173,7 @@ func (d *dealer) deal(f *oldFrame) error {
 		d.fates.of = append(d.fates.of, ev.Fate)
 	}
 	txn := event.Transaction{ID: body.Transaction, Key: body.Key, Partition: body.Partition, Events: d.events}
-	if l.add(l.stamp(f.time), &txn, body.First, d.assigned); d.fates.Any() {
+	if l.add(l.stampOf(f, d.plan.now), &txn, body.First, d.assigned); d.fates.Any() {
 		if err := l.sweepLast(&d.fates); err != nil {
 			return err
 		}

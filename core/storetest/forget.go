@@ -31,11 +31,22 @@ type history struct {
 
 // stamp returns that of the next transaction of a bucket. A millisecond passes with each one.
 func (s *Store) stamp(b event.BucketID, own bool) segment.Stamp {
-	if s.now++; !own && s.histories[b].records == 0 {
-		return segment.Stamp{}
+	s.now++
+	if s.tick > 0 && !own {
+		s.tick++
 	}
-	return segment.Stamp{Stored: 1_700_000_000_000 + s.now, Noise: uint32(s.rand.Uint64())}
+	stamp := segment.Stamp{Tick: s.tick}
+	if own || s.histories[b].records > 0 {
+		stamp.Stored = 1_700_000_000_000 + s.now
+	}
+	if stamp.Tick > 0 || stamp.Stored > 0 {
+		stamp.Noise = uint32(s.rand.Uint64())
+	}
+	return stamp
 }
+
+// SetTick gives ticks to the next transactions, ascending from above a positive one. That raises the store to format 5.
+func (s *Store) SetTick(tick int64) { s.tick = tick }
 
 // MoveClock makes the next stamps later by some milliseconds, or earlier. After the latter, a rewind record has to come
 // first in each bucket.

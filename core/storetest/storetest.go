@@ -32,6 +32,7 @@ type Store struct {
 	commits    []uint64  // by bucket
 	histories  []history // by bucket
 	now        int64     // transactions so far
+	tick       int64     // the last one; 0: transactions get none
 }
 
 // SegmentSize is small, so that short logs have several segments.

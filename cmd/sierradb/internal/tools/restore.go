@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -35,8 +36,8 @@ its newest log. The result is a single node with all buckets, which other nodes
 can join.
 
 bucket.count can be from 1 to the partition.count of the backups. Changing it
-leaves all events as they are, but invalidates the positions that consumers have
-stored, and consumer groups must be created again.
+keeps all events and their order, but invalidates the positions that consumers
+have stored, and consumer groups must be created again.
 
 Events that were deleted after the backup was made reappear in the new database.
 `,
@@ -93,7 +94,9 @@ func restore(c *toolCall) (code int, err error) {
 	if err := checkNewDir(to); err != nil {
 		return 0, err
 	}
-	p, err := backup.NewPlan(sources, backup.PlanOptions{AcceptLoss: c.acceptLoss, Buckets: c.buckets})
+	p, err := backup.NewPlan(sources, backup.PlanOptions{
+		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(),
+	})
 	if err != nil {
 		return 0, restoreAdvice(err)
 	}

@@ -1,0 +1,104 @@
+package backup_test
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core"
+	"sierradb/core/backup"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
+)
+
+// ticksOf returns the tick of each transaction of clients, and whether the ticks of each log ascend.
+func ticksOf(t *testing.T, fs vfs.FS) (ticks map[uuid.UUID]int64, ascend bool) {
+	t.Helper()
+	ticks, ascend = make(map[uuid.UUID]int64), true
+	for _, log := range entries(t, fs) {
+		var all []int64
+		for _, e := range log {
+			if e.Kind != segment.Transaction {
+				continue
+			}
+			body, err := segment.DecodeBody(e.Index, e.Data)
+			must(t, err)
+			if all = append(all, body.Tick); !event.IsOwn(body.Partition, 8) {
+				ticks[body.Transaction] = body.Tick
+			}
+		}
+		ascend = ascend && slices.IsSorted(all)
+	}
+	return ticks, ascend
+}
+
+// TestRestore_RebucketKeepsTicks: the store has events without ticks, with ticks, and in one bucket with stamps too.
+func TestRestore_RebucketKeepsTicks(t *testing.T) {
+	s := newStore(t)
+	s.SetTick(1000)
+	must(t, s.Append(50, 300))
+	_, _, err := s.DeleteSome()
+	must(t, err, s.Append(50, 300), s.Sweep())
+	want, _ := ticksOf(t, s.FS.Clone())
+	for _, buckets := range []int{1, 2, 3, 8} {
+		_, to := restore(t, backup.PlanOptions{Buckets: buckets}, backup.Source{Name: "old", FS: s.FS})
+		if id := readLogs(t, to)[0].id; id.Format != segment.FormatUpgraded {
+			t.Errorf("%d buckets have format %d", buckets, id.Format)
+		}
+		if got, ascend := ticksOf(t, to); !ascend || !maps.Equal(got, want) {
+			t.Errorf("%d buckets have other ticks, or they descend", buckets)
+		}
+	}
+
+	s.SetTick(10) // as behind damage
+	must(t, s.Append(20, 10))
+	_, to := restore(t, backup.PlanOptions{Buckets: 3}, backup.Source{Name: "old", FS: s.FS})
+	if got, ascend := ticksOf(t, to); !ascend || len(got) != len(want)+20 {
+		t.Errorf("%d transactions, whose ticks ascend: %t", len(got), ascend)
+	}
+}
+
+// TestRestore_RebucketOldStore: events without ticks are merged by their times, and the store keeps its format.
+func TestRestore_RebucketOldStore(t *testing.T) {
+	s, err := storetest.New(1, 2, 8)
+	must(t, err)
+	defer s.Close()
+	for n := range 10 {
+		must(t, s.Append(n, 10)) // n is their timestamp
+	}
+	_, to := restore(t, backup.PlanOptions{Buckets: 1}, backup.Source{Name: "old", FS: s.FS})
+	var ranks []segment.Rank
+	for _, e := range entries(t, to)[0][1:] {
+		body, err := segment.DecodeBody(e.Index, e.Data)
+		must(t, err)
+		ranks = append(ranks, body.Rank())
+	}
+	if id, _, err := core.ReadIdentity(to); err != nil || id.Stamped() || !slices.IsSorted(ranks) {
+		t.Errorf("format %d, ranks %v, %v", id.Format, ranks, err)
+	}
+}
+
+// TestRestore_RebucketStampsLateEvents: a read from a time finds the events of a bucket that never had stamps, also if
+// they come long after the last stamp of another.
+func TestRestore_RebucketStampsLateEvents(t *testing.T) {
+	c := newCluster(t, []int{0}, []int{0})
+	add := func(b event.BucketID, stamp segment.Stamp, timestamp int64) {
+		txn := event.Transaction{Key: uuid.UUID{10: byte(b) << 6}, Partition: event.PartitionID(b),
+			Events: []event.NewEvent{{Stream: "s", Name: "Came"}}}
+		data := stamp.AppendBody(nil, &txn, 0, []event.Assigned{{ID: uuid.UUID{byte(b)}, Timestamp: timestamp}}, 1, 0)
+		must(t, c.Nodes[0].Get(b, []segment.Entry{{Kind: segment.Transaction, Term: 1, Index: 1, Data: data}}, 1))
+	}
+	add(0, segment.Stamp{Stored: 100, Tick: 1}, 100)
+	add(1, segment.Stamp{Tick: 2}, 500)
+	for now, want := range map[int64]int64{900: 500, 300: 300} {
+		_, to := restore(t, backup.PlanOptions{Buckets: 1, Now: now}, backUp(t, c.Nodes...)...)
+		if got := readLogs(t, to)[0].events[forget.Numbered{Partition: 1}].stored; got != want {
+			t.Errorf("at the time %d the stamp is %d, want %d", now, got, want)
+		}
+	}
+}
