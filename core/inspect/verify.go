@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -28,6 +29,9 @@ type Report struct {
 	Lost     []Lost
 	// Frail are the packed segments whose events are all there, but one of whose two tables is damaged.
 	Frail []string
+	// TicksBack counts the transactions whose tick is below that of the one before, and FirstTickBack is the entry of the
+	// first. That is no damage: a leader that can't read its last tick may give a lower one. It costs order, not events.
+	TicksBack, FirstTickBack uint64
 }
 
 // FrailDamage says what is wrong with one of [Report.Frail].
@@ -95,6 +99,7 @@ type reporter struct {
 	deletions   *Deletions
 	lastSegment uint64   // that of the frame before
 	gaps        []string // the segments around entries that are missing, also if their loss was accepted
+	tick        int64    // of the transaction before
 	reached     bool     // the log has the frame of upTo
 }
 
@@ -117,7 +122,7 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	}
 	r.Entries, r.Last, r.lastSegment = r.Entries+1, f.Entry.Index, r.segment
 	r.Bytes += f.Size
-	if p, ok := f.Entry.Partition(); ok && !event.IsOwn(p, r.deletions.partitions) {
+	if f.Entry.Kind == segment.Transaction {
 		r.count(&f.Entry)
 	}
 	if r.unstated += f.Size; r.unstated >= segment.Lookahead && r.progress != nil {
@@ -135,9 +140,15 @@ func (r *reporter) Frame(off int64, f *segment.Frame) error {
 	return r.deletions.Take(&f.Entry)
 }
 
-// count counts the events of a transaction, which the walk has checked.
+// count checks the tick of a transaction and counts its events. The walk has decoded it before.
 func (r *reporter) count(e *segment.Entry) {
 	h, _ := segment.DecodeHead(e.Index, e.Data)
+	if h.Tick < r.tick {
+		r.TicksBack, r.FirstTickBack = r.TicksBack+1, cmp.Or(r.FirstTickBack, e.Index)
+	}
+	if r.tick = h.Tick; event.IsOwn(h.Partition, r.deletions.partitions) {
+		return
+	}
 	if r.Events += uint64(h.Count); !e.HasShells() {
 		return
 	}

@@ -35,6 +35,8 @@ A segment is printed frame by frame, each with its events. Corrupt ranges are
 reported and skipped. With --json, each frame or corrupt range is one line. For
 an index file, dump prints the segment and offset of each event.
 
+A tick orders a transaction among those of all buckets. It is not a time of day.
+
 The output includes deleted events that compaction has not removed yet.
 `,
 	args: []string{"FILE"},
@@ -180,6 +182,7 @@ type dumped struct {
 	Commit uint64            `json:"commit_index,omitempty"`
 	Events []json.RawMessage `json:"events,omitempty"`
 	Stored int64             `json:"stored,omitempty"`
+	Tick   int64             `json:"tick,omitempty,string"` // too large for the numbers of JavaScript
 	Shells []dumpedShell     `json:"shells,omitempty"`
 	Own    []dumpedOwn       `json:"own,omitempty"`
 }
@@ -224,7 +227,7 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 		if err != nil {
 			return d.damage(&event.DamageError{Offset: off, Reason: err.Error()})
 		}
-		line.Commit, line.Stored = b.Commit, b.Stored
+		line.Commit, line.Stored, line.Tick = b.Commit, b.Stored, b.Tick
 		var ev event.Event
 		for b.Next(&ev) {
 			switch {
@@ -247,6 +250,9 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 		off, line.Entry, line.Term, line.Kind, line.Size, line.CRC)
 	if line.Stored > 0 {
 		fmt.Fprintf(d.w, "  stored %s", timeText(line.Stored))
+	}
+	if line.Tick > 0 {
+		fmt.Fprintf(d.w, "  tick %d", line.Tick)
 	}
 	d.w.WriteByte('\n')
 	d.printDeletions(&line)

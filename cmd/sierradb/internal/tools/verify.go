@@ -26,6 +26,10 @@ Each corrupt range is printed with its file and offset, and each lost event with
 its partition and sequence. To fix corruption, see 'sierradb repair'. On a node
 of a cluster, verify also lists the buckets of which the node has no replica.
 
+verify also reports ticks that descend in a log, as they may after corruption.
+No event is lost by that, and the exit code stays the same, but readers may get
+those events before their causes in other buckets.
+
 --deleted takes the position from a reply to ETRIM or EERASE. It lists the files
 that still contain, or may contain, events that were deleted up to that
 position, and exits with code 3 if there are any. A backup that is older than
@@ -76,6 +80,9 @@ type verifiedBucket struct {
 	Events   uint64         `json:"events"`
 	Bytes    int64          `json:"bytes"`
 	Shells   uint64         `json:"swept_events,omitempty"`
+
+	TicksBack     uint64 `json:"descending_ticks,omitempty"`
+	FirstTickBack uint64 `json:"first_descending_entry,omitempty"`
 }
 
 func verify(c *toolCall) (int, error) {
@@ -139,8 +146,9 @@ func verify(c *toolCall) (int, error) {
 			}
 		}
 		events, shells, bytes = events+r.Events, shells+r.Shells, bytes+r.Bytes
-		result.Buckets = append(result.Buckets,
-			verifiedBucket{r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Shells})
+		result.Buckets = append(result.Buckets, verifiedBucket{
+			r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Shells, r.TicksBack, r.FirstTickBack,
+		})
 	}
 	if c.deleted != "" {
 		aside, err := inspect.SetAside(fs)
@@ -165,6 +173,12 @@ func verify(c *toolCall) (int, error) {
 			c.printf("partition %d: event %d is corrupt", l.Partition, l.First)
 		} else {
 			c.printf("partition %d: events %d to %d are corrupt", l.Partition, l.First, l.Last)
+		}
+	}
+	for _, b := range result.Buckets {
+		if b.TicksBack > 0 {
+			c.printf("bucket %d: ticks descend at %s, first at entry %d: no event is lost, but readers may get some before "+
+				"their causes in other buckets", b.Bucket, cmdline.Plural(b.TicksBack, "place"), b.FirstTickBack)
 		}
 	}
 	c.printHoldings(has)
