@@ -44,7 +44,8 @@ var ECluster = Module{
 				"arguments, RECOVER restarts buckets in which a majority of the nodes was replaced at the same time.",
 			"UPGRADE raises the store format to the newest one that all nodes support, 3 or 5, and deletes nothing: see " +
 				"[upgrading.md](../operating/upgrading.md#disk-formats). Releases that do not support that format can no longer " +
-				"open the store.",
+				"open the store. Format 5 orders new events across buckets, and lets them be erased without leaving a checksum. " +
+				"New stores have it from the start; for others, the text of ECLUSTER has a note until every bucket has it.",
 			"ACCEPT-CLOCK and REWIND declare that the clock is correct. Check the clock first, because retention then " +
 				"deletes the events that are too old by it. ACCEPT-CLOCK resumes retention by age after the clock has jumped " +
 				"ahead, or after a long downtime. REWIND resets commit times that lie in the future to the current time; if " +
@@ -52,8 +53,9 @@ var ECluster = Module{
 				"of each bucket's voters agree, and both are safe to repeat: see " +
 				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
 			"STATE returns a map with `node`, the index of the node that answers; the lists `nodes` and `buckets`; " +
-				"`factor`, the target replication factor; `settled`, 1 if no replica is moving or about to move; and " +
-				"`waiting`, a text for each move that is blocked, with the reason. All times are in milliseconds.",
+				"`factor`, the target replication factor; `settled`, 1 if no replica is moving or about to move; " +
+				"`waiting`, a text for each move that is blocked, with the reason; and `ordered`, 1 if every bucket is " +
+				"ordered, 0 if one is not, and otherwise null. All times are in milliseconds.",
 			"Each of the `nodes` has `node`, its index, which need not be its place in the list because removed nodes are " +
 				"omitted. Its `state` is up, lost (unreachable), stopped (shut down gracefully) or unheard (no contact since " +
 				"the answering node started). Its `role` is joining, active, draining or drained (ready to be removed). " +
@@ -71,7 +73,8 @@ var ECluster = Module{
 				"or null. `clock` is ok, or the reason why the leader has paused retention by age: disagree, jumped or " +
 				"behind. `move` is null, or a map with `from` (null for an additional replica), `to`, `reason` (balance, " +
 				"drain, loss or factor), `bytes` and `bytes_done`. `replicas` has an entry for each node that holds a " +
-				"replica or is assigned one.",
+				"replica or is assigned one. `ordered` is 1 if its new events are ordered with those of other buckets, 0 if " +
+				"that needs UPGRADE, and null if unknown.",
 			"Each of the `replicas` has `node` and `state`. The state is that of a bucket, or one of five others: " +
 				"voteless while the replica does not count towards the quorum yet, because it is joining or may have lost " +
 				"entries that it had confirmed; mending while it repairs corruption from other nodes; filling for a learner " +

@@ -93,13 +93,13 @@ func drainingCluster() *event.Cluster {
 		n := event.NodeState{Condition: event.Up, Version: "1", Free: 1 << 40}
 		for b := range members {
 			n.Buckets = append(n.Buckets, event.BucketState{
-				Served: true, Leadership: c.Leaders[b], Members: members[b], Bytes: 4 << 20, Events: 10,
+				Served: true, Ordered: true, Leadership: c.Leaders[b], Members: members[b], Bytes: 4 << 20, Events: 10,
 			})
 		}
 		c.Nodes = append(c.Nodes, n)
 	}
 	c.Nodes[1] = event.NodeState{Gone: true}
-	c.Nodes[2].Buckets[0] = event.BucketState{Served: true, Absent: true}
+	c.Nodes[2].Buckets[0] = event.BucketState{Served: true, Ordered: true, Absent: true}
 	c.Nodes[4].Buckets[1].Bytes, c.Nodes[4].Buckets[1].Voteless = 1<<20, true
 	return c
 }

@@ -34,7 +34,30 @@ func clusterLines(c *event.Cluster) []string {
 	for _, text := range outlook.Waiting {
 		lines = append(lines, "waiting: "+text)
 	}
-	return append(lines, adviceLines(c, &outlook)...)
+	return slices.Concat(lines, formatLines(c), adviceLines(c, &outlook))
+}
+
+// formatLines say what a store from before format 5 lacks. That is no advice, since an operator may want to keep the
+// way back to an earlier release.
+func formatLines(c *event.Cluster) []string {
+	buckets, unknown := unorderedBuckets(c)
+	if len(buckets) == 0 {
+		return nil
+	}
+	what := "the store has"
+	if len(buckets)+unknown < len(c.Leaders) {
+		what = "the leaders of " + numbered("bucket", buckets) + " have"
+	}
+	lacks := "erasing an event may leave a checksum of its content"
+	if len(c.Leaders) > 1 {
+		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
+	}
+	when := ""
+	if c.Size() > 1 {
+		when = " once all nodes run this release"
+	}
+	return []string{fmt.Sprintf("note: %s a format before 5: %s. ECLUSTER UPGRADE ends that for new events%s; earlier "+
+		"releases can't open the store afterwards", what, lacks, when)}
 }
 
 func copiesLine(c *event.Cluster, outlook *event.Outlook) string {

@@ -13,7 +13,7 @@ import (
 
 func replyCluster(call *Call, c *event.Cluster) {
 	outlook := c.Outlook()
-	call.Map(6)
+	call.Map(7)
 	call.Simple("node")
 	call.Int(int64(c.Node))
 	call.Simple("nodes")
@@ -41,6 +41,9 @@ func replyCluster(call *Call, c *event.Cluster) {
 	for _, text := range outlook.Waiting {
 		call.BulkString(text)
 	}
+	call.Simple("ordered")
+	unordered, unknown := unorderedBuckets(c)
+	call.flagOrNull(len(unordered) == 0, len(unordered) > 0 || unknown == 0)
 }
 
 func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
@@ -99,7 +102,7 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 
 func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	l := &c.Leaders[bucket]
-	call.Map(9)
+	call.Map(10)
 	call.Simple("bucket")
 	call.Int(int64(bucket))
 	call.Simple("state")
@@ -147,6 +150,34 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 		call.Simple("waiting")
 		call.Int(waitingOn(c, bucket, node))
 	}
+	call.Simple("ordered")
+	call.flagOrNull(isOrdered(c, bucket))
+}
+
+// isOrdered says whether new events of a bucket get ticks, if that is known. Its leader decides. Without one, a replica
+// that would give ticks counts, but one that would not may only be behind.
+func isOrdered(c *event.Cluster, bucket int) (ordered, known bool) {
+	for i := range c.Nodes {
+		if states := c.Nodes[i].Buckets; len(states) > 0 && !states[bucket].Absent {
+			if i == c.Leaders[bucket].Leader && states[bucket].Served {
+				return states[bucket].Ordered, true
+			}
+			ordered = ordered || states[bucket].Ordered
+		}
+	}
+	return ordered, ordered
+}
+
+// unorderedBuckets returns the buckets whose new events get no ticks, and of how many others that is not known.
+func unorderedBuckets(c *event.Cluster) (buckets []int, unknown int) {
+	for b := range c.Leaders {
+		if ordered, known := isOrdered(c, b); !known {
+			unknown++
+		} else if !ordered {
+			buckets = append(buckets, b)
+		}
+	}
+	return buckets, unknown
 }
 
 func replyMove(call *Call, c *event.Cluster, bucket int) {
@@ -212,6 +243,15 @@ func (c *Call) intOrNull(n int64, known bool) {
 	} else {
 		c.Null()
 	}
+}
+
+// flagOrNull adds 1 or 0, or null if it is not known which.
+func (c *Call) flagOrNull(flag, known bool) {
+	n := int64(0)
+	if flag {
+		n = 1
+	}
+	c.intOrNull(n, known)
 }
 
 // behindOf says how far the replica on a node is behind the leader, if that is known.

@@ -2,6 +2,7 @@ package commands
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,7 +20,8 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 				Up: 65 * actor.Second, Buckets: buckets},
 		},
 	}
-	for range buckets {
+	for b := range buckets {
+		buckets[b].Ordered = true
 		c.Leaders = append(c.Leaders, event.Leadership{Term: 3, For: 64 * actor.Second, Reason: "first start"})
 	}
 	return c
@@ -27,7 +29,9 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 mends damage.
 func troubledCluster() *event.Cluster {
-	ok := []event.BucketState{{Bucket: 0, Served: true, Mending: true}, {Bucket: 1, Served: true}}
+	ok := []event.BucketState{
+		{Bucket: 0, Served: true, Ordered: true, Mending: true}, {Bucket: 1, Served: true, Ordered: true},
+	}
 	full := []event.BucketState{
 		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},
 		{Bucket: 1, Served: true, Voteless: true},
@@ -69,7 +73,8 @@ advice: make room on the disk of node 1`
 // TestECluster_Service: what clients of a node feel, and clocks that differ, are told with what to do.
 func TestECluster_Service(t *testing.T) {
 	c := &event.Cluster{Leaders: []event.Leadership{{}}, Nodes: []event.NodeState{
-		{Condition: event.Up, Version: "1", Wall: 1e9, Buckets: []event.BucketState{{Served: true, ReadsWait: actor.Second}}},
+		{Condition: event.Up, Version: "1", Wall: 1e9,
+			Buckets: []event.BucketState{{Served: true, Ordered: true, ReadsWait: actor.Second}}},
 		{Condition: event.Up, Version: "1", Wall: 1e9 + 5*3600*1000,
 			Buckets: []event.BucketState{{Served: true, AppendsWait: 7 * actor.Second}}},
 		{Condition: event.Up, Version: "1", Wall: 1e9 - 4000, Buckets: []event.BucketState{{Served: true}}},
@@ -93,6 +98,34 @@ advice: the clocks of nodes 0 and 1 differ by 5h0m0s: events get wrong timestamp
 			t.Errorf("there is no %q in %s", part, got)
 		}
 	}
+}
+
+// TestECluster_Ordered: an old store is told what it lacks, and a bucket of which nothing is known is no reason to.
+func TestECluster_Ordered(t *testing.T) {
+	f := func(wantNote, wantFlags string, buckets ...event.BucketState) {
+		t.Helper()
+		store := newFakeStore()
+		store.cluster = clusterOfOne(slices.Clone(buckets))
+		store.cluster.Nodes[0].Buckets = buckets
+		_, note, _ := strings.Cut(strings.Join(clusterLines(store.cluster), "\n"), "\nnote: ")
+		if !strings.HasPrefix(note, wantNote) || strings.Contains(note, "ECLUSTER UPGRADE") != (wantNote != "") {
+			t.Errorf("the note is %q, want %q", note, wantNote)
+		}
+		var flags []string
+		state := newHarness(t, Builtin(), store, Options{}).do("ECLUSTER", "STATE")
+		for _, rest := range strings.Split(state, "+ordered")[1:] {
+			flags = append(flags, strings.Fields(rest)[0])
+		}
+		if got := strings.Join(flags, " "); got != wantFlags {
+			t.Errorf("ordered is %s, want %s", got, wantFlags)
+		}
+	}
+	old, upgraded := event.BucketState{Served: true}, event.BucketState{Served: true, Ordered: true}
+	f("", ":1 :1 :1", upgraded, upgraded)
+	f("", ":1 $-1 $-1", upgraded, event.BucketState{Err: event.ErrDamaged})
+	f("the store has a format before 5: readers may get an effect before its cause", ":0 :0 :0", old, old)
+	f("the store has a format before 5: erasing an event may leave a checksum", ":0 :0", old)
+	f("the leaders of bucket 1 have a format before 5", ":1 :0 :0", upgraded, old)
 }
 
 // TestInfo_Replication: INFO sums up what ECLUSTER tells.

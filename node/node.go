@@ -123,6 +123,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no directory for it: the "+
 			"replica is rebuilt from another node that has one", placement.List(missing)))
 	}
+	n.warnings = append(n.warnings, formatWarnings(store)...)
 	if h, ok := host.(clockHost); ok {
 		h.ResumeClock(lastTick(store))
 	}

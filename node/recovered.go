@@ -48,6 +48,25 @@ func lastTick(store *core.Store) (tick int64) {
 	return tick
 }
 
+// formatWarnings say what a store from before format 5 lacks. A node without replicas is silent: it never sees the
+// entries that raise the format.
+func formatWarnings(store *core.Store) []string {
+	hasReplicas := false
+	for i := range store.Buckets() {
+		_, err := store.Bucket(event.BucketID(i))
+		hasReplicas = hasReplicas || err != core.ErrNoCopy
+	}
+	if store.Upgraded() || !hasReplicas {
+		return nil
+	}
+	lacks := "erasing an event may leave a checksum of its content"
+	if store.Buckets() > 1 {
+		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
+	}
+	return []string{"the store has a format before 5: " + lacks + ". ECLUSTER UPGRADE ends that for new events once " +
+		"all nodes run this release; earlier releases can't open the store afterwards"}
+}
+
 // mended lists what recovery put right and what cost nothing.
 func mended(s *core.Store) (warnings []string) {
 	cut := int64(0)
