@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -18,24 +17,22 @@ const rowsMax = 50
 
 // A row is an event in a list.
 type row struct {
-	Stream            stream
-	Version, Sequence uint64
-	Name, Preview     string
-	Time              time.Time
-	Size              int
-	IsErased          bool
+	Stream        stream
+	Version       uint64
+	Name, Preview string
+	Time          time.Time
+	Size          int
+	IsErased      bool
 }
 
 func rowOf(e *client.Event) row {
-	return row{stream{e.Stream, e.PartitionKey}, e.Version, e.Sequence, e.Name, preview(e.Payload), e.Time, len(e.Payload),
+	return row{stream{e.Stream, e.PartitionKey}, e.Version, e.Name, preview(e.Payload), e.Time, len(e.Payload),
 		e.IsErased()}
 }
 
 func (r row) Link() string { return r.Stream.EventLink(r.Version) }
 
-func compareRows(a, b row) int {
-	return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Sequence, b.Sequence))
-}
+func (r row) place() (stream, uint64) { return r.Stream, r.Version }
 
 // streamsPage finds streams by the beginning of their ids.
 type streamsPage struct {
@@ -140,21 +137,18 @@ const watchedMax = 1024
 type latestPage struct {
 	Prefix  string
 	Limits  access.Streams
-	Rows    []latestRow
+	Rows    []row
 	Cut     *source // the first one that is not watched
 	Reading bool    // the round goes on in the next turn
 
 	readAt          time.Time // when all of Rows were as they are
-	round           int
+	fresh           []row     // events that were read, and have yet to be merged into Rows
 	next            source
 	lengths, before map[source]uint64 // in this round and the last one, by sources without their Length
 }
 
-// A latestRow is ordered by its round first, since clients may give a new event any time.
-type latestRow struct {
-	row
-	round int
-}
+// freshMax is how many events a latestPage reads before it merges them into its rows.
+const freshMax = 1000
 
 func parseLatest(q *query) page {
 	return &latestPage{Prefix: q.name("prefix"), lengths: make(map[source]uint64)}
@@ -180,13 +174,15 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 		}
 		if p.lengths[p.next] = s.Length; v.spent() {
 			p.Limits, p.Reading = v.limits(), true
-			return nil
+			return p.mergeFresh(ctx, v)
 		}
+	}
+	if err := p.mergeFresh(ctx, v); err != nil {
+		return err
 	}
 	if err := p.forgetDeleted(ctx, v); err != nil {
 		return err
 	}
-	p.round++
 	p.Limits, p.Reading, p.next = v.limits(), false, source{}
 	p.before, p.lengths = p.lengths, make(map[source]uint64)
 	return nil
@@ -194,17 +190,17 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 
 // forgetDeleted reads the rows again now and then, and leaves out what was deleted since.
 func (p *latestPage) forgetDeleted(ctx context.Context, v *visit) error {
-	if p.round == 0 {
+	if p.before == nil { // the first round
 		p.readAt = time.Now()
 	}
 	if time.Since(p.readAt) < rowsFresh {
 		return nil
 	}
-	var rows []latestRow
+	var rows []row
 	for _, r := range p.Rows {
 		o := client.ScanOptions{From: r.Version, Before: r.Version + 1}
 		_, err := v.scan(ctx, source{Stream: r.Stream}, o, func(e *client.Event, _ uint64) bool {
-			rows = append(rows, latestRow{rowOf(e), r.round})
+			rows = append(rows, rowOf(e))
 			return false
 		})
 		if err != nil {
@@ -219,16 +215,28 @@ func (p *latestPage) read(ctx context.Context, v *visit, s source, from uint64) 
 	if s.Length <= from {
 		return nil
 	}
-	rows := slices.Clone(p.Rows)
 	o := client.ScanOptions{Before: s.Length, Limit: int(min(s.Length-from, rowsMax)), Backwards: true}
 	_, err := v.scan(ctx, s, o, func(e *client.Event, _ uint64) bool {
-		rows = append(rows, latestRow{rowOf(e), p.round})
+		p.fresh = append(p.fresh, rowOf(e))
 		return true
 	})
+	if err != nil || len(p.fresh) < freshMax {
+		return err
+	}
+	return p.mergeFresh(ctx, v)
+}
+
+// mergeFresh makes Rows the last of all events that were read. Those that it has are ordered again, because a round may
+// find an effect in one source after it has passed the source of the cause.
+func (p *latestPage) mergeFresh(ctx context.Context, v *visit) error {
+	if len(p.fresh) == 0 {
+		return nil
+	}
+	rows, err := inOrder(ctx, v, slices.Concat(p.fresh, p.Rows))
 	if err != nil {
 		return err
 	}
-	slices.SortStableFunc(rows, func(a, b latestRow) int { return cmp.Or(b.round-a.round, compareRows(b.row, a.row)) })
-	p.Rows = rows[:min(len(rows), rowsMax)]
+	slices.Reverse(rows)
+	p.Rows, p.fresh = slices.Clone(rows[:min(len(rows), rowsMax)]), nil
 	return nil
 }

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"slices"
 
 	"sierradb/client"
 	"sierradb/core/access"
@@ -72,8 +71,8 @@ func (p *relatedPage) load(ctx context.Context, v *visit) error {
 		p.from, begun = 0, true
 	}
 	p.Limits, p.All = v.limits(), link(self, "scope", "all")
-	slices.SortStableFunc(p.Rows, func(a, b relatedRow) int { return compareRows(a.row, b.row) })
-	return nil
+	p.Rows, err = inOrder(ctx, v, p.Rows)
+	return err
 }
 
 // search reads a source from p.from on, which it advances, and reports whether it is done with it.

@@ -98,6 +98,5 @@ func (p *searchPage) load(ctx context.Context, v *visit) error {
 			break
 		}
 	}
-	slices.SortStableFunc(p.Rows, func(a, b row) int { return a.Time.Compare(b.Time) })
 	return nil
 }

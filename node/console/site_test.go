@@ -6,6 +6,7 @@ import (
 	"errors"
 	"html"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
@@ -29,6 +30,7 @@ type site struct {
 	t         *testing.T
 	node      *node.DB
 	db        *client.Client
+	dial      func(context.Context, string, string) (net.Conn, error)
 	url, user string
 }
 
@@ -60,7 +62,7 @@ func newSite(t *testing.T, users string) site {
 		web.Close()
 		check(t, errors.Join(c.Close(), server.Shutdown(context.Background()), db.Close()))
 	})
-	return site{t, db, c, web.URL, "admin"}
+	return site{t, db, c, ln.Dial, web.URL, "admin"}
 }
 
 func (s site) as(user string) site {

@@ -1,0 +1,68 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/google/uuid"
+
+	"sierradb/client"
+)
+
+// TestListsFollowTheServer: timestamps descend, and long runs of other events lie between the related ones.
+func TestListsFollowTheServer(t *testing.T) {
+	s := newSite(t, "app # read=order-*")
+	var related, all []string
+	var id string
+	for i := range 30 {
+		stream, name := fmt.Sprint("order-", i*i%7), fmt.Sprint("Step", i)
+		e := client.NewEvent{Stream: stream, Name: name, Time: time.Unix(int64(1000-i), 0), Metadata: causedBy(id)}
+		if appended := s.append(e); i == 0 {
+			id = appended
+		}
+		related, all = append(related, name), append(all, name)
+		if i < 5 {
+			_, err := s.db.AppendAll(t.Context(),
+				slices.Repeat([]client.NewEvent{{Stream: stream, Name: "Filler"}}, 2*orderWindow)...)
+			check(t, err)
+			all = append(all, slices.Repeat([]string{"Filler"}, 2*orderWindow)...)
+		}
+	}
+	slices.Reverse(all)
+	f := func(s site, path string, want []string) {
+		t.Helper()
+		if got := found(s.get(path, 200), `(?s)<td><a href="event.*?>(Step\d+|Filler)<`); !slices.Equal(got, want) {
+			t.Errorf("%s shows %s %q, want %q", path, s.user, got, want)
+		}
+	}
+	for _, s := range []site{s, s.as("app")} {
+		f(s, "/latest", all[:rowsMax])
+		f(s, "/related?stream=order-0&version=0", related)
+		f(s, "/search?prefix=order-&events=Step5,Step6,Step7,Step8", related[5:9])
+	}
+}
+
+// TestInOrder_OddRows: streams may be named like keywords or share their id, and rows may be trimmed or come twice.
+func TestInOrder_OddRows(t *testing.T) {
+	s := newSite(t, "")
+	var rows []row
+	for _, id := range []string{"gone", "a=1", "window", "a=1", "gone too", "FROM"} {
+		e := client.Event{Stream: id, PartitionKey: uuid.New()}
+		s.append(client.NewEvent{Stream: id, Name: "E", PartitionKey: e.PartitionKey})
+		rows = append(rows, rowOf(&e))
+	}
+	for _, i := range []int{0, 4} {
+		_, err := s.db.Trim(t.Context(), client.StreamID(rows[i].Stream), 0)
+		check(t, err)
+	}
+	v := &visit{db: s.db, options: client.Options{Dial: s.dial, User: "admin", Password: "secret"}}
+	got, err := inOrder(t.Context(), v, slices.Concat(rows[1:4], rows[:5]))
+	if check(t, err); !slices.Equal(got, rows[1:4]) {
+		t.Errorf("got %v, want %v", got, rows[1:4])
+	}
+	if got, err = inOrder(t.Context(), v, []row{rows[5], rows[2], rows[1]}); err != nil || len(got) != 3 {
+		t.Errorf("with two keywords: %v, %v", got, err)
+	}
+}
