@@ -5,6 +5,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
+	"sierradb/cmd/sierradb/internal/tools"
 	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node"
@@ -42,7 +43,7 @@ func (c *config) divideMemory(machine int64) memoryShares {
 		total = memoryUnknown
 	}
 	m := memoryShares{total: total, connections: int(total / 4 / connectionBytes)}
-	m.queueBytes = max(total/4/node.QueueCopies/int64(c.Bucket.Count), 64<<10)
+	m.queueBytes = tools.QueueShare(total, c.Bucket.Count)
 	m.reserved = processBytes + int64(min(m.connections, c.Limits.Connections))*connectionBytes
 	// A default that nobody has chosen must not stop deletions while the machine has plenty of memory.
 	m.deletions = cmp.Or(c.Limits.Memory, max(machine, total)) / forget.MemoryShare

@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -15,6 +14,7 @@ import (
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/route"
+	"sierradb/node/wire"
 )
 
 var exportTool = tool{
@@ -26,10 +26,8 @@ Usage:
   sierradb export [flags] > FILE
 `,
 	notes: `
-The events of each bucket, and therefore of each stream, are printed in the
-order in which they were stored. Buckets are merged by the timestamps of their
-events. The export ends when it has caught up with the server. Trimmed and
-erased events are omitted.
+Events are printed in the order in which EPREAD * returns them. The export ends
+when it has caught up with the server. Trimmed and erased events are omitted.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		c.filter.flags(fs)
@@ -53,20 +51,21 @@ func runExport(c *toolCall) (int, error) {
 		return 0, err
 	}
 	defer db.Close()
-	buckets, err := partitionsByBucket(ctx, db)
+	state, err := db.Do(ctx, "ECLUSTER", "STATE")
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
-	var sources []iter.Seq2[client.Event, error]
-	for _, partitions := range buckets {
-		what := c.filter.narrow(client.Partitions(partitions...))
-		sources = append(sources, notBefore(since, db.Follow(ctx, what.UntilEnd(), client.Start)))
+	events := notBefore(since, db.Follow(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start))
+	if buckets, _ := state.Get("buckets"); len(buckets.Elems) > 1 && !mergesBuckets(state) {
+		fmt.Fprintln(c.stderr, "sierradb export: the server is of an earlier release, so the events of different buckets "+
+			"are in no particular order; upgrade it first to get them in time order")
+		events = wholeTransactions(events, len(buckets.Elems))
 	}
 	total := int64(0)
 	if !c.filter.isSet() && since.IsZero() {
-		total = countEvents(ctx, db, slices.Concat(buckets...))
+		total = countEvents(ctx, db)
 	}
-	return cmdline.ExitOK, withLoginAdvice(writeEvents(c.stdout, byTime(sources), c.meter, total))
+	return cmdline.ExitOK, withLoginAdvice(writeEvents(c.stdout, events, c.meter, total))
 }
 
 // notBefore leaves out older events, and erased ones, which have no time. FROM TIME would be faster, but may skip newer
@@ -81,33 +80,49 @@ func notBefore(t time.Time, events iter.Seq2[client.Event, error]) iter.Seq2[cli
 	}
 }
 
-// partitionsByBucket returns the partitions of each bucket that has any.
-func partitionsByBucket(ctx context.Context, db *client.Client) ([][]client.Partition, error) {
-	node, err := db.Hello(ctx)
-	if err != nil {
-		return nil, err
-	}
-	info, err := db.Do(ctx, "INFO", "keyspace")
-	if err != nil {
-		return nil, err
-	}
-	_, rest, _ := strings.Cut(info.Text(), "\nbuckets:")
-	count := 0
-	if _, err := fmt.Sscan(rest, &count); err != nil || count < 1 {
-		return nil, fmt.Errorf("the node does not say how many buckets it has: %.100q", info.Text())
-	}
-	buckets := make([][]client.Partition, min(count, node.Partitions))
-	for p := range node.Partitions {
-		b := route.BucketOf(route.PartitionID(p), count)
-		buckets[b] = append(buckets[b], client.PartitionID(p))
-	}
-	return buckets, nil
+// mergesBuckets reports whether all nodes in a reply to ECLUSTER STATE merge the buckets for a reader. Each of them
+// counts, because the client may continue on any.
+func mergesBuckets(state client.Value) bool {
+	return all(state, "nodes", func(n client.Value) bool {
+		protocol, said := n.Get("protocol")
+		return said && (protocol.IsNull() || protocol.Int >= wire.Ticking)
+	})
 }
 
-// countEvents returns how many events some partitions have, as far as that can be told.
-func countEvents(ctx context.Context, db *client.Client, partitions []client.Partition) (n int64) {
+// wholeTransactions keeps the events of each transaction together, as import needs them. A server that does not merge
+// may turn to another bucket at any event, so a transaction is complete only when its bucket goes on with another.
+func wholeTransactions(events iter.Seq2[client.Event, error], buckets int) iter.Seq2[client.Event, error] {
+	return func(yield func(client.Event, error) bool) {
+		open := make([][]client.Event, buckets)
+		release := func(held []client.Event) bool {
+			return !slices.ContainsFunc(held, func(e client.Event) bool { return !yield(e, nil) })
+		}
+		for e, err := range events {
+			if err != nil {
+				yield(e, err)
+				return
+			}
+			held := &open[route.BucketOf(route.PartitionID(e.Partition), buckets)]
+			if len(*held) > 0 && (*held)[0].TransactionID != e.TransactionID {
+				if !release(*held) {
+					return
+				}
+				*held = nil
+			}
+			*held = append(*held, e)
+		}
+		release(slices.Concat(open...))
+	}
+}
+
+// countEvents returns how many events the store has, as far as that can be told.
+func countEvents(ctx context.Context, db *client.Client) (n int64) {
+	node, err := db.Hello(ctx)
+	if err != nil {
+		return 0
+	}
 	var commands [][]any
-	for _, p := range partitions {
+	for p := range node.Partitions {
 		commands = append(commands, []any{"EPSEQ", p})
 	}
 	for _, r := range db.Pipeline(ctx, commands...) {
@@ -116,53 +131,6 @@ func countEvents(ctx context.Context, db *client.Client, partitions []client.Par
 		}
 	}
 	return n
-}
-
-// byTime merges the events of buckets. Those of a transaction stay together, as import needs them.
-func byTime(sources []iter.Seq2[client.Event, error]) iter.Seq2[client.Event, error] {
-	type head struct {
-		client.Event
-		next func() (client.Event, error, bool)
-	}
-	return func(yield func(client.Event, error) bool) {
-		var heads []head
-		for _, source := range sources {
-			next, stop := iter.Pull2(source)
-			defer stop()
-			if e, err, ok := next(); err != nil {
-				yield(e, err)
-				return
-			} else if ok {
-				heads = append(heads, head{e, next})
-			}
-		}
-		for first := -1; len(heads) > 0; {
-			if first < 0 {
-				first = 0
-				for i := range heads {
-					if heads[i].Time.Before(heads[first].Time) {
-						first = i
-					}
-				}
-			}
-			h := &heads[first]
-			if !yield(h.Event, nil) {
-				return
-			}
-			e, err, ok := h.next()
-			switch {
-			case err != nil:
-				yield(e, err)
-				return
-			case !ok:
-				heads, first = slices.Delete(heads, first, first+1), -1
-			case e.TransactionID != h.TransactionID:
-				h.Event, first = e, -1
-			default:
-				h.Event = e
-			}
-		}
-	}
 }
 
 // writeEvents writes a line for each event. total is how many there will be, 0 if nobody knows.

@@ -31,6 +31,10 @@ A file is validated completely before anything is appended; a pipe is validated
 as it is read. Import is idempotent: after an interruption, run the same command
 again, and no event is stored twice. No other client should append to the same
 streams during the import.
+
+Readers get the events in the order of the file. If the server refuses an append
+for a moment, or the import is interrupted, later lines of other streams may be
+stored first; the import reports that.
 `,
 	args:  []string{"FILE"},
 	piped: true,
@@ -103,6 +107,10 @@ func runImport(c *toolCall) (int, error) {
 	if im.Behind > 0 {
 		c.printf("%s had other events before, such as %q: the imported events follow them",
 			cmdline.Plural(im.Behind, "stream"), im.Example)
+	}
+	if im.Overtaken > 0 {
+		c.printf("%s stored after later lines of the file, because of a refusal or an interruption: each stream is in "+
+			"order, but for the order across streams, import into a new store", cmdline.Plural(im.Overtaken, "event"))
 	}
 	if im.Late > 0 {
 		c.printf("%s stored after newer ones: a read with FROM TIME may skip events of this store",

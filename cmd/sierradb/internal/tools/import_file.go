@@ -29,8 +29,9 @@ type lineGroup struct {
 	size   int // of all their lines
 	events []client.NewEvent
 
-	versions []uint64 // of the events, once they are known to be stored
-	refusal  error    // of the last attempt
+	versions  []uint64 // of the events, once they are known to be stored
+	refusal   error    // of the last attempt
+	overtaken bool     // a later line was stored first
 }
 
 // transactionsIn returns the transactions of a file. It ends with the first error, which names its line.

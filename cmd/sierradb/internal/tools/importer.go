@@ -15,11 +15,12 @@ import (
 	"sierradb/cmd/sierradb/internal/cmdline"
 )
 
-// An importer appends transactions in pipelines, which keep their order. Each event expects the exact version of its
-// stream, so if one fails, no later one of that stream is stored before it.
+// An importer appends transactions in pipelines on one connection, which keep their order, also across buckets. Each
+// event expects the exact version of its stream, so if one fails, no later one of that stream is stored before it.
 type importer struct {
 	db      *client.Client
 	streams map[client.StreamID]*importedStream
+	queues  queueRoom
 	repeats bool      // the file has a line twice, so any may be there
 	latest  time.Time // of the events that were appended, and of one that the store had before
 	imported
@@ -27,13 +28,14 @@ type importer struct {
 
 // imported is the result of an import.
 type imported struct {
-	Appended int    `json:"appended"`
-	Found    int    `json:"already_there"`
-	Deleted  int    `json:"already_deleted"` // of those that were found
-	Streams  int    `json:"streams"`
-	Behind   int    `json:"streams_with_other_events"`
-	Late     int    `json:"behind_newer_events"`
-	Example  string `json:"-"` // of the streams with other events
+	Appended  int    `json:"appended"`
+	Found     int    `json:"already_there"`
+	Deleted   int    `json:"already_deleted"` // of those that were found
+	Streams   int    `json:"streams"`
+	Behind    int    `json:"streams_with_other_events"`
+	Late      int    `json:"behind_newer_events"`
+	Overtaken int    `json:"behind_later_lines"`
+	Example   string `json:"-"` // of the streams with other events
 }
 
 // importedStream is what is known of a stream of the file.
@@ -67,6 +69,7 @@ func (im *importer) streamOf(e *client.NewEvent) *importedStream {
 
 // importAll appends all transactions up to the first error.
 func (im *importer) importAll(ctx context.Context, all iter.Seq2[*lineGroup, error]) error {
+	im.queues = askQueueRoom(ctx, im.db)
 	var some []*lineGroup
 	size := 0
 	for g, err := range all {
@@ -94,13 +97,19 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		im.findNewer(ctx, groups[0].events[0].Time)
 	}
 	for len(groups) > 0 && err == nil {
-		im.expect(groups)
+		pipeline, rest := im.queues.split(groups)
+		im.expect(pipeline)
 		repeats := im.repeats
-		if groups = im.send(ctx, groups); len(groups) == 0 {
-			break
+		failed := im.send(ctx, pipeline)
+		markOvertaken(pipeline)
+		if slices.ContainsFunc(failed, func(g *lineGroup) bool { return errors.Is(g.refusal, client.ErrBusy) }) {
+			im.queues.shrink(pipeline)
 		}
-		if im.repeats != repeats {
+		if groups = append(failed, rest...); im.repeats != repeats {
 			groups, err = im.withoutStored(ctx, groups)
+			continue
+		}
+		if len(failed) == 0 {
 			continue
 		}
 		g := groups[0]
@@ -113,6 +122,15 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		groups = groups[1:]
 	}
 	return err
+}
+
+// markOvertaken marks the transactions that are not stored although a later one is.
+func markOvertaken(groups []*lineGroup) {
+	stored := false
+	for _, g := range slices.Backward(groups) {
+		g.overtaken = g.overtaken || stored && g.versions == nil
+		stored = stored || g.versions != nil
+	}
 }
 
 // lateBy is from when on an event counts as older than one before it: the clocks of writers differ.
@@ -199,6 +217,9 @@ func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) ([]*
 	}
 	if err := im.checkGaps(groups); err != nil {
 		return nil, err
+	}
+	if !im.repeats { // else what is there may be an earlier line
+		markOvertaken(groups)
 	}
 	return slices.DeleteFunc(groups, func(g *lineGroup) bool { return g.versions != nil }), nil
 }
@@ -339,7 +360,9 @@ func (im *importer) note(g *lineGroup, version uint64) {
 		}
 		return
 	}
-	im.Appended++
+	if im.Appended++; g.overtaken {
+		im.Overtaken++
+	}
 	if e.Time.After(im.latest) {
 		im.latest = e.Time
 	} else if !e.Time.IsZero() && im.latest.Sub(e.Time) >= lateBy {
