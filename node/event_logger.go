@@ -82,7 +82,7 @@ func (j *eventLogger) Observe(fact any) {
 	case *commands.ModuleFault:
 		j.moduleFault(f, time.Now())
 	case *journal.Begun:
-		j.log.Info("buckets share a journal: the data directory has format 4 until the next graceful shutdown")
+		j.log.Info("buckets share a journal: the data directory has at least format 4 until the next graceful shutdown")
 	case *journal.Failed:
 		j.log.Warn("the journal has failed: each bucket syncs its own log until the next restart", "error", f.Err)
 	case *event.ClientKilled:

@@ -13,7 +13,7 @@ import (
 // names only leaders that there were, and none of a time before the last that its node knew.
 func (w *World) checkCluster(req *Request) *Violation {
 	r, asked := &req.Reply, req.Conn.machine.index
-	if v := wantMap(req, r, 6); v != nil {
+	if v := wantMap(req, r, 7); v != nil {
 		return v
 	}
 	w.checked("S26 cluster")
@@ -23,6 +23,9 @@ func (w *World) checkCluster(req *Request) *Violation {
 		field64(r, "node") != uint64(asked) || self < 0 || fieldText(&nodes[self], "state") != "up" {
 		return violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s",
 			req, asked, len(w.machines), len(w.model.buckets), r)
+	}
+	if ordered, _ := r.Get("ordered"); w.model.ordered && !ordered.IsNull() && ordered.Int != 1 {
+		return violated("S26 cluster", "%s says that a store which was founded in format 5 is not ordered: %s", req, r)
 	}
 	for b := range buckets {
 		term := field64(&buckets[b], "term")
