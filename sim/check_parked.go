@@ -49,7 +49,7 @@ func (t *team) checkAllowed(r *Record) *Violation {
 	asks := func(req *Request) bool {
 		return len(req.Args) > 1 && isOption(req.Args[0], "ECLUSTER") && req.Deletion != nil
 	}
-	if t.upgradeSent || slices.ContainsFunc(t.w.history, asks) {
+	if t.w.model.ordered || t.upgradeSent || slices.ContainsFunc(t.w.history, asks) {
 		return nil
 	}
 	return violated("D12 parked once", "entry %d has a reason, and no operator has allowed format 5", r.Index)
