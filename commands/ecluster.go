@@ -45,7 +45,8 @@ var ECluster = Module{
 			"UPGRADE raises the store format to the newest one that all nodes support, 3 or 5, and deletes nothing: see " +
 				"[upgrading.md](../operating/upgrading.md#disk-formats). Releases that do not support that format can no longer " +
 				"open the store. Format 5 orders new events across buckets, and lets them be erased without leaving a checksum. " +
-				"New stores have it from the start; for others, the text of ECLUSTER has a note until every bucket has it.",
+				"A new store has it from the start, and needs no UPGRADE. For an older store, the text of ECLUSTER has a " +
+				"note until every bucket has it.",
 			"ACCEPT-CLOCK and REWIND declare that the clock is correct. Check the clock first, because retention then " +
 				"deletes the events that are too old by it. ACCEPT-CLOCK resumes retention by age after the clock has jumped " +
 				"ahead, or after a long downtime. REWIND resets commit times that lie in the future to the current time; if " +

@@ -32,8 +32,9 @@ var EKeep = Module{
 			"A policy is applied right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. " +
 				"It trims streams as ETRIM does. Events stay readable until the policy is applied; EDELETED waits for its " +
 				"first application.",
-			"Age is measured from the commit time, not from TIMESTAMP, which clients choose. Events from before format 3 " +
-				"count as stored at the upgrade to that format. MAXAGE is paused while the clock cannot be trusted: see " +
+			"Age is measured from the commit time, not from TIMESTAMP, which clients choose. Events without one count as " +
+				"stored when their bucket began to record commit times. MAXAGE is paused while the clock cannot be " +
+				"trusted: see " +
 				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
 			"After TIMEOUT, only some buckets may have the policy: repeat the command.",
 		},

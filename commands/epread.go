@@ -29,9 +29,9 @@ var EPRead = Module{
 			"A position identifies a point in the store's history, and is valid on every node. It can be used with the " +
 				"partitions of the read that returned it, or with a subset of them. A different store rejects the position " +
 				"with WRONGPOS, and so does a store that was restored from a backup older than the position.",
-			"Events are ordered within a bucket, and therefore within each partition and stream. There is no order across " +
-				"buckets: their interleaving depends on COUNT and on where a page starts. Only a store that was created with " +
-				"bucket.count = 1 has a total order.",
+			"The events of a bucket come in the order in which they were stored. Several buckets are merged so that a cause " +
+				"comes before its effect and no other event splits a transaction: [concepts.md](../concepts.md#ordering) has " +
+				"the limits. So the read waits while one of its buckets is unavailable, and fails if that lasts.",
 			"A page ends before a corrupt event. The next read fails with READERR, whose text gives a position that skips " +
 				"the event.",
 			"A read of one partition from a sequence returns no position. Continue from the sequence after the last " +

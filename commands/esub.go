@@ -54,7 +54,8 @@ var argWindow = Arg{
 var notesSubscription = []string{
 	"Events arrive as push messages: first the existing events, starting at FROM, and then each new event as it is " +
 		"committed. The events of a bucket arrive in the order in which they were stored, without gaps or duplicates. " +
-		"So each stream and each partition is in order, and a store with one bucket has a total order.",
+		"Several buckets are merged so that a cause comes before its effect and no other event splits a transaction: " +
+		"[concepts.md](../concepts.md#ordering) has the limits.",
 	"The cursor of an event is its version if the subscription is for one stream, its sequence if it is for a " +
 		"single partition id or " +
 		"key, and otherwise a counter that starts at 0.",
@@ -64,9 +65,10 @@ var notesSubscription = []string{
 		"It also pauses for a client that reads slowly.",
 	"Send HELLO 3 first. In RESP2, events are indistinguishable from replies, so a subscribed connection accepts " +
 		"only ESUB, EPSUB, EACK, EUNSUB, PING, RESET and QUIT. redis-cli is exempt from this restriction.",
-	"If a bucket stays unavailable, the node ends the subscription. After CLIENT KEEP-SUBSCRIPTIONS ON or CLIENT " +
-		"SETINFO LIB-NAME redis-rs, the subscription waits instead, and resumes without a gap. The other buckets keep " +
-		"delivering meanwhile.",
+	"While one bucket is unavailable, the whole subscription pauses. If that lasts, the node ends the subscription. " +
+		"After CLIENT KEEP-SUBSCRIPTIONS ON or CLIENT SETINFO LIB-NAME redis-rs, the subscription waits instead, and " +
+		"resumes without a gap. To keep receiving the other buckets, subscribe to the partitions of each bucket " +
+		"separately, or use a consumer group.",
 	"A subscription ends with EUNSUB, with RESET, or when the connection closes. If the node ends a subscription, " +
 		"it sends a closed push with the id, the cursor of the next event, the reason, and the FROM value at which to " +
 		"resume. That value is a position, or the pairs for MAP if the subscription did not start at a position.",

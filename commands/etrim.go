@@ -39,7 +39,7 @@ var ETrim = Module{
 
 const noteDeleted = "Compaction removes the bytes from the files later; EDELETED with the returned position " +
 	"reports when it has. The command is safe to repeat after TIMEOUT. The first deletion needs all nodes, and " +
-	"raises the store to format 3: see [deletion-and-retention.md](../guides/deletion-and-retention.md)."
+	"raises an older store to format 3: see [deletion-and-retention.md](../guides/deletion-and-retention.md)."
 
 // recordErrors are those of a command that reads, and then appends to the own partition of a bucket.
 var recordErrors = inTableOrder([]Code{Busy, DiskFull, ReadOnly, Timeout}, readErrors)

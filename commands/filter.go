@@ -37,10 +37,10 @@ var notesFilter = []string{
 }
 
 const noteTime = "FROM TIME starts at the first event whose commit time is at or after the given time, in " +
-	"milliseconds since 1970. If there is no such event yet, it is the same as LATEST. Events from before format 3 " +
-	"have no commit time, so their timestamps are used. If clients set those timestamps out of order, the read " +
-	"starts at any one of the points where they cross the given time, and may skip newer events that were stored " +
-	"earlier."
+	"milliseconds since 1970. If there is no such event yet, it is the same as LATEST. Events without a " +
+	"[commit time](../guides/deletion-and-retention.md#commit-times), as in a new store, go by their timestamps. " +
+	"If clients set those timestamps out of order, the read starts at any one of the points where they cross the " +
+	"given time, and may skip newer events that were stored earlier."
 
 // parseFilter reads the value of PREFIX or EVENTS into a filter, which it makes if f is nil. The filter may outlive the
 // command.
