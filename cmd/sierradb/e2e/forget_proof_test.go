@@ -11,7 +11,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/core"
 	"sierradb/internal/heavy"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -69,7 +68,16 @@ func TestForget_FirstErasureLeavesNoChecksum(t *testing.T) {
 	}
 }
 
-// Asking for the proof raises no format, and what a repair has kept counts when the copy has moved away.
+// wantProofOfNothing wants the proof at once from a store in which nothing is deleted.
+func wantProofOfNothing(t *testing.T, c *conn) {
+	t.Helper()
+	end, _ := c.must(t, "EPREAD", "*", "FROM", "LATEST", "COUNT", "0").Get("position")
+	if done, reply := isDeleted(t, c, end.Text(), "NOW"); !done {
+		t.Fatalf("with nothing deleted: %s", reply)
+	}
+}
+
+// What a repair has kept counts when the copy has moved away.
 func TestForget_ProofOfACluster(t *testing.T) {
 	heavy.Skip(t)
 	t.Parallel()
@@ -80,15 +88,7 @@ func TestForget_ProofOfACluster(t *testing.T) {
 	nodes.awaitWell(t)
 	c, drained := dial(t, nodes.nodes[0].addr), nodes.nodes[2]
 	id := tellSecret(t, c)
-	end, _ := c.must(t, "EPREAD", "*", "FROM", "LATEST", "COUNT", "0").Get("position")
-	done, reply := isDeleted(t, c, end.Text(), "NOW")
-	files, err := vfs.OpenOS(nodes.nodes[0].dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if identity, _, err := core.ReadIdentity(files); err != nil || identity.Stamped() || !done {
-		t.Fatalf("with nothing deleted: %s; format 3: %v, %v", reply, identity.Stamped(), err)
-	}
+	wantProofOfNothing(t, c)
 
 	kept := filepath.Join(drained.dir, "replaced", "1", "buckets")
 	if err := os.CopyFS(kept, os.DirFS(filepath.Join(drained.dir, "buckets"))); err != nil {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"sierradb/core"
 	"sierradb/internal/heavy"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -221,6 +222,7 @@ func TestForget_NodeWasAway(t *testing.T) {
 }
 
 // forgetAfterUpgrade erases an event that an old release has stored, which then refuses the directory and its backup.
+// Asking for the proof alone raises no format.
 func forgetAfterUpgrade(t *testing.T, old []string) {
 	s := launchIn(t, old, freeAddr(t), filepath.Join(t.TempDir(), "data"), oneBucket...)
 	s.await(t)
@@ -230,6 +232,14 @@ func forgetAfterUpgrade(t *testing.T, old []string) {
 	wantTool(t, 0, "copied", "backup", "--dir", s.dir, out)
 	s = s.restart(t)
 	c := dial(t, s.addr)
+	wantProofOfNothing(t, c)
+	files, err := vfs.OpenOS(s.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if identity, _, err := core.ReadIdentity(files); err != nil || identity.Stamped() {
+		t.Fatalf("after asking for the proof, the store has format %d: %v", identity.Format, err)
+	}
 	position := erase(t, c, id)
 	awaitDeleted(t, c, position, "NOW")
 	wantTool(t, 0, "copied", "backup", "--dir", s.dir, out)
