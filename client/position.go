@@ -17,8 +17,8 @@ const (
 
 const sinceBegins = "TIME "
 
-// Since returns the position before the events that were stored at a time or later. Events from before format 3 go by
-// their timestamps: if clients set some that do not ascend, it is one of the places where they pass that time.
+// Since returns the position before the events that were stored at a time or later. Events without a commit time go
+// by their timestamps: if clients set some that do not ascend, it is one of the places where they pass that time.
 func Since(t time.Time) string { return sinceBegins + strconv.FormatInt(max(0, t.UnixMilli()), 10) }
 
 // isOpen says whether the node has yet to tell which place a position stands for.

@@ -44,9 +44,6 @@ func (r *Record) shownAt(cn *conn) uint64 {
 // clockLag bounds how far the clock of a node was behind all others when it was sent an append, and since when.
 type clockLag struct{ most, since actor.Instant }
 
-// mayHaveLostOrder says whether a disk has been damaged, which may cost the order and nothing else.
-func (m *Model) mayHaveLostOrder() bool { return m.lostAny() || m.wasDamaged != nil && m.wasDamaged() }
-
 // checkTick checks the first event of a new transaction. Ranks ascend in a log, where an own event may repeat the last
 // one. A store that was founded in format 5 has them from its first event.
 func (m *Model) checkTick(b *bucketLog, r *Record) *Violation {
@@ -54,14 +51,20 @@ func (m *Model) checkTick(b *bucketLog, r *Record) *Violation {
 	if !m.isOwn(r.Partition) && (least > 0 || m.ordered) {
 		least++
 	}
-	if b.rank = r.rank; least == 0 || m.mayHaveLostOrder() {
+	if b.rank = r.rank; least == 0 || m.orderLost {
 		return nil
 	}
-	if m.checked("D13 ticks"); r.rank < least {
-		return violated("D13 ticks", "entry %d has the tick %d, expected at least %d", r.Index, r.rank, least)
+	if m.checked("D13 ticks"); r.rank >= least {
+		return nil
 	}
-	return nil
+	if m.orderLost = m.wasDamaged != nil && m.wasDamaged() && m.excuse("tick hidden by damage"); m.orderLost {
+		return nil
+	}
+	return violated("D13 ticks", "entry %d has the tick %d, expected at least %d", r.Index, r.rank, least)
 }
+
+// mayHaveLostOrder says whether ticks have gone back, or events are lost that the model may still expect.
+func (m *Model) mayHaveLostOrder() bool { return m.orderLost || m.lostAny() }
 
 // checkMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
 // the last event that the reader has got of that bucket.

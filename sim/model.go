@@ -28,6 +28,7 @@ type Model struct {
 	partitionCount int
 	tick           uint64
 	ordered        bool // the store was founded in format 5
+	orderLost      bool // a tick has gone back, because damage hid the last one
 	lostOwn        bool // damage has taken events of a bucket's own partition
 	takesAny       bool // the run has a scenario, whose appends the model does not know beforehand
 	buckets        []*bucketLog

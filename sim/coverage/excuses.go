@@ -64,6 +64,8 @@ var excuses = []Excuse{
 		Sentence: "If `store.state` or the whole directory is lost, the node does not start"},
 	{Name: "stamp hidden by damage", Property: "D11 stamps", Budget: 1, Page: "internals/format.md",
 		Sentence: "A leader that can't read the latest stamp goes by an earlier one."},
+	{Name: "tick hidden by damage", Property: "D13 ticks", Budget: 1, Page: "concepts.md",
+		Sentence: "Events that the bucket stores next may come before their causes."},
 	{Name: "refusal lost with its leader", Property: "I15 errors", Budget: 0.5, Strict: true,
 		Page:     "operating/failures.md",
 		Sentence: "an append that the old leader would have refused, for example with `WRONGVER`, may get `UNAVAILABLE`"},

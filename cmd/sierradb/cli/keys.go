@@ -135,8 +135,8 @@ var keys = []key{
 
 	{name: "bucket.count", kind: number, def: "4", min: 1, max: 1<<16 - 1,
 		about: "Number of buckets. A bucket is the unit of replication, with its own log and one leader. The number is " +
-			"fixed when the directory is created, and a start with another number is refused. Use 1 for a total order of " +
-			"all events, or 32 for a cluster that may grow beyond four nodes.",
+			"fixed when the directory is created, and a start with another number is refused. Use 32 for a cluster that may " +
+			"grow beyond four nodes.",
 		field: func(c *config) any { return &c.Bucket.Count }},
 	{name: "bucket.queue_bytes", kind: size, def: "64MiB", min: 4 << 10, max: 512 << 20,
 		about: "Size of each bucket's queue of appends that wait for the disk; further appends fail with BUSY. A queue " +
