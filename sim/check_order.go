@@ -47,11 +47,17 @@ type clockLag struct{ most, since actor.Instant }
 // checkTick checks the first event of a new transaction. Ranks ascend in a log, where an own event may repeat the last
 // one. A store that was founded in format 5 has them from its first event.
 func (m *Model) checkTick(b *bucketLog, r *Record) *Violation {
-	least := b.rank
+	least := int64(0)
+	for _, e := range slices.Backward(b.entries[:r.Index-1]) {
+		if len(e.records) > 0 {
+			least = e.records[0].rank
+			break
+		}
+	}
 	if !m.isOwn(r.Partition) && (least > 0 || m.ordered) {
 		least++
 	}
-	if b.rank = r.rank; least == 0 || m.orderLost {
+	if least == 0 || m.orderLost {
 		return nil
 	}
 	if m.checked("D13 ticks"); r.rank >= least {
@@ -69,7 +75,7 @@ func (m *Model) mayHaveLostOrder() bool { return m.orderLost || m.lostAny() }
 // checkMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
 // the last event that the reader has got of that bucket.
 func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Violation {
-	if w.model.mayHaveLostOrder() {
+	if w.model.mayHaveLostOrder() || len(w.machines) == 1 && w.holesFor(req) { // next may be in the hole
 		return nil
 	}
 	if w.checked("D13 whole"); next.Index == begun {

@@ -66,7 +66,6 @@ type bucketLog struct {
 	leaders []leader   // by term: one that is slow may say later that it led
 	own     []*Record  // of its own partition, by sequence
 	rules   []rule     // as they were set and ended
-	rank    int64      // of its last transaction
 	held    bool       // the commit times at its end are open
 }
 
