@@ -23,6 +23,7 @@ type idleTimer struct {
 	posted      int           // actor events given to the session so far
 	taken       int           // of these, events that it has taken
 	pieces      int           // of scans so far, from another node and not the last
+	checks      int           // of idle buckets that have been answered so far, for merges
 	since       actor.Instant // when the last delivery ended
 	total       actor.Instant // idle time before that
 }
@@ -36,10 +37,13 @@ func (wr *idleTimer) add(now actor.Instant, n int) {
 	wr.since = now
 }
 
-// notePiece counts an event that the session has taken, if its scan goes on at another node after that.
+// notePiece counts an event that the session has taken, if its scan goes on at another node after that, or if it
+// answers the check of a merge.
 func (wr *idleTimer) notePiece(ev *actor.Event) {
-	if l, ok := ev.Body.(*replica.Lookup); ok && l.By == nil && len(l.Positions) > 0 &&
-		(l.Kind == event.ScanStream || l.Kind == event.ScanPartition) {
+	switch l, ok := ev.Body.(*replica.Lookup); {
+	case ev.From.Role == actor.Checker || ok && l.Kind == replica.ReadIndex:
+		wr.checks++
+	case ok && l.By == nil && len(l.Positions) > 0 && (l.Kind == event.ScanStream || l.Kind == event.ScanPartition):
 		wr.pieces++
 	}
 }
@@ -177,6 +181,10 @@ func (w *World) checkWait(req *Request) *Violation {
 	if len(w.machines) > 1 {
 		most += readIndexTicks * tick
 	}
+	rechecked := actor.Instant(0)
+	if req.Pulled != nil && len(w.machines) > 1 { // each check is a read, and one that fails is followed by another
+		rechecked = 2 * most * actor.Instant(cn.idle.checks-cn.oldestChecks)
+	}
 	if req.Append == nil {
 		most *= 2
 		if len(w.machines) > 1 && w.knobs.MemoryBudget > 0 {
@@ -202,7 +210,7 @@ func (w *World) checkWait(req *Request) *Violation {
 	}
 	most += req.BlockFor + backlogMax(w.knobs, events, cn.idle.posted-cn.oldestTaken) + cn.machine.pausedSince(cn.oldest)
 	most += cn.machine.undecidedSince(cn.oldest) + actor.Instant(cn.idle.pieces-cn.oldestPieces)*remotePieceMax
-	most += cn.machine.catchingUpSince(cn.oldest)
+	most += cn.machine.catchingUpSince(cn.oldest) + rechecked
 	w.peak("wait while faults strike, % of its bound", uint64(waited), uint64(most))
 	if waited > most {
 		return violated("D8 liveness", "%s waited for %s in which nothing was on its connection and no request was "+
@@ -229,7 +237,7 @@ func (m *machine) undecidedSince(t actor.Instant) actor.Instant {
 // noteOldest notes the time at which another request became the oldest.
 func (cn *conn) noteOldest() {
 	cn.oldest, cn.oldestIdle, cn.oldestTaken = cn.w.sched.Now(), cn.idle.at(cn.w.sched.Now()), cn.idle.taken
-	cn.oldestPieces = cn.idle.pieces
+	cn.oldestPieces, cn.oldestChecks = cn.idle.pieces, cn.idle.checks
 }
 
 // checkCutOff demands that a client which read nothing for longer than OutputTimeout

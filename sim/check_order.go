@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/segment"
 )
 
 // A reader of several buckets gets a cause before its effect, and each transaction in one piece (contract D13). Ticks
@@ -81,6 +82,10 @@ func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Viola
 	if w.checked("D13 whole"); next.Index == begun {
 		return violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
 	}
+	// This is more than D13 promises, and what the promise rests on: it holds for concurrent appends and any clocks.
+	if w.checked("D13 merge"); next.rank > 0 && next.rank < got.rank && next.Tick < got.Tick && w.model.beginsEntry(got) {
+		return violated("D13 merge", "%s gets %s before %s, which has a lower tick and was committed first", req, got, next)
+	}
 	if got.rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.variant > 0 {
 		return nil
 	}
@@ -89,6 +94,25 @@ func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Viola
 	if len(got.Append.Attempts) > 0 && !slices.ContainsFunc(got.Append.Attempts, mayBeConcurrent) {
 		return violated("D13 cause", "%s gets %s before %s, which was acknowledged or shown before that was sent",
 			req, got.Append, next.Append)
+	}
+	return nil
+}
+
+func (m *Model) beginsEntry(r *Record) bool {
+	entries := m.buckets[m.bucketOf(r.Partition)].entries
+	return r.Index <= uint64(len(entries)) && slices.Index(entries[r.Index-1].records, r) == 0
+}
+
+// checkClockPassed checks that a node which has applied an entry will give its effects higher ticks. A recovery applies
+// entries before the clock is set, and one that repairs damage runs beside the other buckets.
+func (m *machine) checkClockPassed(f *event.Applied) *Violation {
+	head, err := segment.DecodeHead(f.Index, f.Data)
+	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.node == nil || m.wasDamaged() {
+		return nil
+	}
+	if m.w.checked("D13 ticks"); m.process.ClockShows() < head.Tick {
+		return violated("D13 ticks", "node %d has applied entry %d of bucket %d with the tick %d, and its clock shows %d",
+			m.index, f.Index, f.Bucket, head.Tick, m.process.ClockShows())
 	}
 	return nil
 }

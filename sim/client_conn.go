@@ -40,6 +40,7 @@ type conn struct {
 	oldest, oldestIdle actor.Instant  // when the first of waiting became the oldest, and the idle time then
 	oldestTaken        int            // events that the session had taken then
 	oldestPieces       int            // pieces of remote scans that it had taken then
+	oldestChecks       int            // and answers to the checks of merges
 	held               commands.Usage // what the session held after its last Step
 	toldToReturn       bool           // the session was told that others wait for its memory, and has some
 	// recalledAt is when the session heard that others wait for its memory; 0: it has none, or nobody does.

@@ -166,7 +166,7 @@ func (m *machine) boot() {
 	fs := vfs.Inject(vfs.NewPool(m.disk, m.openFiles()), w.recorder.injector(m))
 	m.process.Speaks = m.speaks(m.process.Life + 1)
 	m.wasNew = m.wasNew || !m.isOld()
-	m.process.ClockSkew = int64(m.index) * w.knobs.TickSkew
+	m.process.ClockSkew, m.process.ClockStep = int64(m.index)*w.knobs.TickSkew, w.knobs.TickStep
 	m.process.Start()
 	w.model.beginLife(m.index)
 	w.counters.Add("boots", 1)

@@ -104,8 +104,8 @@ func (w *World) readBack() bool {
 		return false
 	}
 	c := w.addClient(w.anyMachine().index)
-	return (w.beyondRepair || w.demandService(w.machines[c.at:c.at+1])) && w.readEverything(c) &&
-		w.compareReadings() && w.checkFiles()
+	return (w.beyondRepair || w.demandService(w.machines[c.at:c.at+1])) && w.chainBesideSlowLink() &&
+		w.readEverything(c) && w.compareReadings() && w.checkFiles()
 }
 
 // checkFiles compares the logs of all nodes with each other, and the indexes with the logs: those of all nodes in a run

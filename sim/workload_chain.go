@@ -39,6 +39,42 @@ func (w *World) writeChain() {
 	w.sched.After(0, next)
 }
 
+// chainBesideSlowLink writes a short chain when all nodes are well, since faults leave few links of the other one. The
+// subscriber gets one bucket later than the others, and its read indexes too. Some links are a crowd of appends to one
+// bucket, which the leader takes in another order than that of their ticks. It returns false when the run is over.
+func (w *World) chainBesideSlowLink() bool {
+	lag := w.knobs.ChainLag
+	if lag == 0 || !w.model.ordered || w.plan.Script != nil || w.scenario != nil || w.beyondRepair {
+		return true
+	}
+	slow := w.leaderOf(0)
+	reader := w.addClient(w.nextMember(slow, 1).index)
+	reader.queue = []*Request{reader.gen.understood("EPSUB", "*", "FROM", "LATEST", "PREFIX", "chain-")}
+	writers := []*Client{w.addClient(w.nextMember(slow, 2).index)}
+	for len(writers) < 4 {
+		writers = append(writers, w.addClient(writers[0].at))
+	}
+	if !w.runClient(reader, "D8 liveness", "EPSUB is not answered") {
+		return false
+	}
+	for link := 0; link < 8 && !w.over(); link++ {
+		if reader.at != slow.index {
+			w.net.Slow(slow.index, reader.at, w.sched.Now()+lag, lag)
+		}
+		bucket, crowd := (1+w.rand.Intn(w.knobs.Buckets-1))*(1-link%2), writers[:choose(w.rand, 1, 1, len(writers))]
+		for _, c := range crowd {
+			c.queue = []*Request{c.gen.appendLink(bucket)}
+			c.wake(0)
+		}
+		for _, c := range crowd {
+			w.runClient(c, "D8 liveness", "an append of a chain is not answered")
+		}
+	}
+	w.pass(4 * lag)
+	reader.disconnect()
+	return !w.over()
+}
+
 // appendLink makes an append of the chain. Some begin with an event that its subscriber passes over.
 func (g *Gen) appendLink(bucket int) *Request {
 	tag := "{" + g.streamIn(bucket, "link-") + "}"

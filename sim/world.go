@@ -398,6 +398,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.recorder.applied(p, f, v)
 		w.violate(v)
 		w.violate(w.checkGate(int(f.Bucket)))
+		w.violate(m.checkClockPassed(f))
 	case *event.Served:
 		if m.counted != nil {
 			m.counted[[2]string{f.Command, f.Code}]++

@@ -27,6 +27,7 @@ type Knobs struct {
 	KeepEvery           actor.Instant // so often rules are applied; 0: the default
 	Ordered             bool          // the store is founded in format 5, unless some nodes have old programs
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
+	TickStep            actor.Instant // the resolution of those clocks; 0: a nanosecond
 
 	// Of the scheduler.
 	TellMax, TurnMax actor.Instant
@@ -77,8 +78,9 @@ type Knobs struct {
 	BulkMax             int           // of the node: bytes of an argument; 0: the default
 	ArgsMax             int           // of the node: arguments of a command; 0: the default
 
-	Workers int // consumers of groups; 0: there are none
-	Chain   int // appends of which each is sent after the reply to the one before, to any bucket and node
+	Workers  int           // consumers of groups; 0: there are none
+	Chain    int           // appends of which each is sent after the reply to the one before, to any bucket and node
+	ChainLag actor.Instant // of one link between nodes, during a second chain in the last phase; 0: there is none
 
 	// Of the last phase; for [Simplifications].
 	LastCuts string // power cuts of the world's own: "" tear, "whole" lose all or nothing, "nothing" lose nothing

@@ -20,7 +20,14 @@ func (p *Plan) drawOrder(r *actor.Rand) {
 	if k.Buckets > 1 {
 		k.Chain = choose(r, 0, 20, 40)
 	}
-	if p.Mode == "calm" || r.Chance(1, 2) {
+	if p.Mode == "calm" {
+		return
+	}
+	k.TickStep = choose(r, 0, 0, 0, 10*actor.Millisecond, actor.Second)
+	if k.Buckets > 1 {
+		k.ChainLag = choose(r, 0, 40*actor.Millisecond, 150*actor.Millisecond)
+	}
+	if r.Chance(1, 2) {
 		return
 	}
 	for _, f := range tickClass.draw(faultGen{r, k}) {

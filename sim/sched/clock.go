@@ -13,12 +13,13 @@ type tickClock struct {
 	*ticks.Clock
 	since, shown actor.Instant // at the instant since, the monotonic time was shown
 	rate         int64         // in thousandths
+	step         actor.Instant // its resolution
 	// fastest has, by node, the least time that a message with a tick has taken from there since Sched.clocksMoved.
 	fastest map[int]actor.Instant
 }
 
 func (c *tickClock) at(now actor.Instant) actor.Instant {
-	return c.shown + (now-c.since)*actor.Instant(c.rate)/1000
+	return (c.shown + (now-c.since)*actor.Instant(c.rate)/1000) / c.step * c.step
 }
 
 // Next implements [actor.Clock].
@@ -29,6 +30,7 @@ func (p *Process) uptime() actor.Instant { return p.s.now - p.started }
 // startClock gives a new life its clock.
 func (p *Process) startClock() {
 	p.clock = &tickClock{Clock: ticks.New(p.Wall() + p.ClockSkew), rate: 1000, fastest: make(map[int]actor.Instant)}
+	p.clock.step, p.s.drifted = max(p.ClockStep, 1), p.s.drifted || p.ClockStep > 0
 	p.s.moveClocks()
 }
 
@@ -59,9 +61,10 @@ type carriedTick struct {
 	life int // of the sender
 }
 
-func (p *Process) readTick() carriedTick {
-	return carriedTick{p.clock.Read(p.clock.at(p.uptime())), p.Life}
-}
+// ClockShows returns the tick below which the process gives none any more.
+func (p *Process) ClockShows() int64 { return p.clock.Read(p.clock.at(p.uptime())) }
+
+func (p *Process) readTick() carriedTick { return carriedTick{p.ClockShows(), p.Life} }
 
 // hear takes the tick of a message that another process has sent at an instant.
 func (p *Process) hear(from *Process, t carriedTick, sent actor.Instant) {

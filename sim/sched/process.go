@@ -18,6 +18,7 @@ type Process struct {
 	Speaks uint8
 	// ClockSkew is how many milliseconds from the wall clock the clock for ticks starts in each life.
 	ClockSkew int64
+	ClockStep actor.Instant // the resolution of that clock; 0: a nanosecond
 
 	alive       bool
 	started     actor.Instant
