@@ -39,8 +39,12 @@ type oldFrame struct {
 // rank returns where readers get the transaction. Without a tick that goes by its corrected commit time, which is the
 // stamp that it gets in the new log.
 func (f *oldFrame) rank() segment.Rank {
-	if f.body.Tick == 0 && f.time > 0 {
+	switch {
+	case f.body.Tick > 0:
+	case f.time > 0:
 		return segment.RankAt(f.time)
+	case f.log.first > 0: // a timestamp in the future must not hold back the stamps behind it, which would then be raised
+		return min(f.body.Rank(), segment.RankAt(f.log.first))
 	}
 	return f.body.Rank()
 }

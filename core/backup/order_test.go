@@ -102,3 +102,22 @@ func TestRestore_RebucketStampsLateEvents(t *testing.T) {
 		}
 	}
 }
+
+// An old event with a timestamp in the future must not hold back the stamped ones behind it: they would get the latest
+// stamp of another bucket, and their age would start again.
+func TestRestore_RebucketFutureTimestamp(t *testing.T) {
+	c := newCluster(t, []int{0}, []int{0})
+	entry := func(b event.BucketID, n uint64, stored, timestamp int64) segment.Entry {
+		txn := event.Transaction{Key: uuid.UUID{10: byte(b) << 6}, Partition: event.PartitionID(b),
+			Events: []event.NewEvent{{Stream: "s", Name: "Came"}}}
+		at := []event.Assigned{{ID: uuid.UUID{byte(b), byte(n)}, Version: event.Version(n), Timestamp: timestamp}}
+		data := segment.Stamp{Stored: stored}.AppendBody(nil, &txn, event.Sequence(n), at, n+1, n)
+		return segment.Entry{Kind: segment.Transaction, Term: 1, Index: n + 1, Data: data}
+	}
+	must(t, c.Nodes[0].Get(0, []segment.Entry{entry(0, 0, 800, 800)}, 1),
+		c.Nodes[0].Get(1, []segment.Entry{entry(1, 0, 0, 1<<40), entry(1, 1, 200, 200)}, 2))
+	_, to := restore(t, backup.PlanOptions{Buckets: 1, Now: 900}, backUp(t, c.Nodes...)...)
+	if got := readLogs(t, to)[0].events[forget.Numbered{Partition: 1, Sequence: 1}].stored; got != 200 {
+		t.Errorf("the stamp 200 has become %d", got)
+	}
+}
