@@ -173,7 +173,7 @@ func (n *Node) addActors(homes []*home.Home) {
 			Memory: max(o.Memory/groupsShare/int64(o.Buckets), min(o.Memory, 1)),
 		}))
 		if host.Add(replica.ID(id), h); open {
-			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions})
+			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions, Share: o.QueueBytes})
 		}
 	}
 	if o.Memory > 0 {

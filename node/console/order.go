@@ -27,6 +27,8 @@ const (
 	// orderWindow is how many events one subscription delivers. The next one begins at the rows that are left, and so
 	// skips the events between them.
 	orderWindow = 64
+	// orderBytes is how many bytes a page reads to find out the order. The rows that are left then come by stream.
+	orderBytes = 64 << 20
 	// orderQuiet is after how long without an event the rows are suspected of having been trimmed.
 	orderQuiet = 200 * time.Millisecond
 )
@@ -56,8 +58,8 @@ func inOrder[R placed](ctx context.Context, v *visit, rows []R) ([]R, error) {
 			return nil, cmp.Or(ctx.Err(), err)
 		}
 	}
-	for _, list := range o.pending { // one at most
-		o.done = append(o.done, list...)
+	for _, s := range slices.SortedFunc(maps.Keys(o.pending), compareStreams) {
+		o.done = append(o.done, o.pending[s]...)
 	}
 	return o.done, nil
 }
@@ -67,7 +69,7 @@ func versionOf(r placed) uint64 {
 	return version
 }
 
-// ask subscribes until the rows that are left belong to one stream.
+// ask subscribes until the rows that are left belong to one stream, or orderBytes are read.
 func (o *ordering[R]) ask(ctx context.Context, v *visit) error {
 	conn, err := v.options.Dial(ctx, "tcp", v.options.Addr)
 	if err != nil {
@@ -83,13 +85,13 @@ func (o *ordering[R]) ask(ctx context.Context, v *visit) error {
 	if _, err := c.do(hello...); err != nil {
 		return err
 	}
-	for len(o.pending) > 1 {
+	for len(o.pending) > 1 && c.read < orderBytes {
 		words, window := o.subscription()
 		id, err := c.do(words...)
 		if err == nil {
 			err = o.receive(ctx, v, c, window)
 		}
-		if err == nil && len(o.pending) > 1 {
+		if err == nil && len(o.pending) > 1 && c.read < orderBytes {
 			_, err = c.do("EUNSUB", id.Text())
 		}
 		if err != nil {
@@ -121,7 +123,7 @@ func (o *ordering[R]) subscription() (words []string, window int) {
 
 // receive takes the events of one subscription.
 func (o *ordering[R]) receive(ctx context.Context, v *visit, c *pushConn, window int) error {
-	for window > 0 && len(o.pending) > 1 {
+	for window > 0 && len(o.pending) > 1 && c.read < orderBytes {
 		push, err := c.next(time.Now().Add(orderQuiet))
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded):
@@ -175,6 +177,7 @@ type pushConn struct {
 	conn    net.Conn
 	decoder resp3.Decoder
 	buffer  []byte
+	read    int // bytes so far
 }
 
 // do sends a command and returns its reply. Pushes before that are discarded.
@@ -203,6 +206,7 @@ func (c *pushConn) next(deadline time.Time) (client.Value, error) {
 			return v, err
 		}
 		n, err := c.conn.Read(c.buffer)
+		c.read += n
 		if c.decoder.Feed(c.buffer[:n]); err != nil {
 			return v, err
 		}

@@ -18,6 +18,8 @@ import (
 type Guest struct {
 	Bucket     event.BucketID
 	Partitions int // of the whole store
+	// Share is the bucket's share of memory. A merge asks all buckets at once, and what is sent is kept until it arrives.
+	Share int64
 
 	inbounds []*inbound // oldest first
 	timed    bool       // the timer is set

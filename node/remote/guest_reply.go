@@ -14,7 +14,7 @@ import (
 
 // reply reads and sends what the replica has answered for a conversation, as far as its window allows.
 func (g *Guest) reply(env *actor.Env, in *inbound) {
-	most, window := packetBytes, windowBytes
+	most, window := packetBytes, int(min(max(cmp.Or(g.Share, windowBytes), packetBytes), windowBytes))
 	if len(in.answered) > 0 && env.Hooks.Buggify("guest/small-replies") {
 		most, window = 1, 1
 	}
