@@ -93,8 +93,12 @@ func runImport(c *toolCall) (int, error) {
 	}
 	im := newImporter(db)
 	if err := im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter})); err != nil {
+		summary := im.summary()
+		if im.Overtaken > 0 { // the next run will not know of them
+			summary += fmt.Sprintf(", up to %d of them after later lines,", im.Overtaken)
+		}
 		return 0, fmt.Errorf("%s: %w\n%s so far; fix that, and run the same command again to resume",
-			name, withLoginAdvice(err), im.summary())
+			name, withLoginAdvice(err), summary)
 	}
 	if c.json {
 		return cmdline.ExitOK, c.printJSON(im.imported)
@@ -109,8 +113,8 @@ func runImport(c *toolCall) (int, error) {
 			cmdline.Plural(im.Behind, "stream"), im.Example)
 	}
 	if im.Overtaken > 0 {
-		c.printf("%s stored after later lines of the file, because of a refusal or an interruption: each stream is in "+
-			"order, but for the order across streams, import into a new store", cmdline.Plural(im.Overtaken, "event"))
+		c.printf("up to %s stored after later lines of the file, because of a refusal or an interruption: each stream "+
+			"is in order, but for the order across streams, import into a new store", cmdline.Plural(im.Overtaken, "event"))
 	}
 	if im.Late > 0 {
 		c.printf("%s stored after newer ones: a read with FROM TIME may skip events of this store",

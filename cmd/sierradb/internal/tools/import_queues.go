@@ -15,6 +15,8 @@ import (
 type queueRoom struct {
 	buckets, partitions int
 	bytes               int // for each bucket
+	estimate            int // what that was at first
+	fitted              int // pipelines since bytes has changed
 }
 
 // QueueShare returns the most bytes of appends in the queue of a bucket, so that all queues take a quarter of a
@@ -37,6 +39,7 @@ func askQueueRoom(ctx context.Context, db *client.Client) queueRoom {
 	if budget := number("clients_memory_max"); budget > 0 {
 		q.bytes = int(min(QueueShare(budget, q.buckets), pipelineBytes))
 	}
+	q.estimate = q.bytes
 	return q
 }
 
@@ -61,7 +64,15 @@ func (q *queueRoom) shrink(pipeline []*lineGroup) {
 		queued[b] += g.queueBytes()
 		most = max(most, queued[b])
 	}
-	q.bytes = max(min(q.bytes, most)/2, queueBytesMin)
+	q.bytes, q.fitted = max(min(q.bytes, most)/2, queueBytesMin), 0
+}
+
+// regrow doubles the room after many pipelines without BUSY, since other clients may have filled a queue only briefly.
+func (q *queueRoom) regrow() {
+	const pipelines = 256
+	if q.fitted++; q.fitted == pipelines {
+		q.bytes, q.fitted = min(2*q.bytes, q.estimate), 0
+	}
 }
 
 // queueBytesMin is below the least bucket.queue_bytes.

@@ -104,6 +104,8 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		markOvertaken(pipeline)
 		if slices.ContainsFunc(failed, func(g *lineGroup) bool { return errors.Is(g.refusal, client.ErrBusy) }) {
 			im.queues.shrink(pipeline)
+		} else {
+			im.queues.regrow()
 		}
 		if groups = append(failed, rest...); im.repeats != repeats {
 			groups, err = im.withoutStored(ctx, groups)
@@ -124,12 +126,13 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 	return err
 }
 
-// markOvertaken marks the transactions that are not stored although a later one is.
+// markOvertaken marks the transactions that are not stored although a later one is, or may be.
 func markOvertaken(groups []*lineGroup) {
 	stored := false
 	for _, g := range slices.Backward(groups) {
 		g.overtaken = g.overtaken || stored && g.versions == nil
-		stored = stored || g.versions != nil
+		stored = stored || g.versions != nil || errors.Is(g.refusal, client.ErrConnection) ||
+			errors.Is(g.refusal, client.ErrTimeout)
 	}
 }
 

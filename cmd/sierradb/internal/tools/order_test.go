@@ -93,7 +93,7 @@ func TestImport_ReportsOvertakenEvents(t *testing.T) {
 	t.Chdir(t.TempDir())
 	addr, lines := serving(t, node.Options{}), history(4)
 	importLines(t, addr, []string{lines[0], lines[2]}, cmdline.ExitOK, "2 events appended")
-	importLines(t, addr, lines, cmdline.ExitOK, "\n1 event stored after later lines of the file")
+	importLines(t, addr, lines, cmdline.ExitOK, "\nup to 1 event stored after later lines of the file")
 }
 
 // TestExport_ServerThatDoesNotMerge: it turns to another bucket within a transaction.
@@ -214,5 +214,30 @@ func TestStatus_OldStore(t *testing.T) {
 			_, err := c.Do(t.Context(), "ECLUSTER", "UPGRADE")
 			must(t, err)
 		})
+	}
+}
+
+// The replies of a pipeline are lost with its node. Any of its transactions may be stored, and so overtake the others.
+func TestMarkOvertaken_UnknownOutcome(t *testing.T) {
+	lost := client.ErrConnection
+	groups := []*lineGroup{{versions: []uint64{0}}, {refusal: lost}, {refusal: lost}, {refusal: client.ErrBusy}}
+	markOvertaken(groups)
+	for i, want := range []bool{false, true, false, false} {
+		if groups[i].overtaken != want {
+			t.Errorf("transaction %d counts as overtaken: %t", i, !want)
+		}
+	}
+}
+
+func TestQueueRoom_Regrows(t *testing.T) {
+	q := queueRoom{buckets: 1, partitions: 1, bytes: 1 << 20, estimate: 1 << 20}
+	if q.shrink(nil); q.bytes != queueBytesMin {
+		t.Fatalf("after BUSY, there is room for %d bytes", q.bytes)
+	}
+	for range 10_000 {
+		q.regrow()
+	}
+	if q.bytes != q.estimate {
+		t.Errorf("long after BUSY, there is room for %d of %d bytes", q.bytes, q.estimate)
 	}
 }
