@@ -43,7 +43,12 @@ func (r *Record) shownAt(cn *conn) uint64 {
 }
 
 // clockLag bounds how far the clock of a node was behind all others when it was sent an append, and since when.
-type clockLag struct{ most, since actor.Instant }
+type clockLag struct {
+	most, since actor.Instant
+	// mixed says that some node had an old program, whose messages carry no ticks. A real one could not be in a cluster of
+	// format 5, but those of the simulator differ in their messages only, and may raise the format as leaders.
+	mixed bool
+}
 
 // checkTick checks the first event of a new transaction. Ranks ascend in a log, where an own event may repeat the last
 // one. A store that was founded in format 5 has them from its first event.
@@ -121,7 +126,7 @@ func (m *machine) checkClockPassed(f *event.Applied) *Violation {
 // the event. If another node had, it is so once the clock of its node can't be behind the rank of the event any more.
 func (r *Record) isCauseOf(sent *Request) bool {
 	cn := sent.Conn
-	if cn == nil {
+	if cn == nil || sent.lag.mixed {
 		return false
 	}
 	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most

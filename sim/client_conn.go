@@ -2,6 +2,7 @@ package sim
 
 import (
 	"errors"
+	"slices"
 	"sort"
 
 	"sierradb/commands"
@@ -92,6 +93,7 @@ func (cn *conn) send(req *Request) {
 	req.Call, req.CallAt, req.Outcome = w.sched.Steps(), w.sched.Now(), Pending
 	if req.Append != nil {
 		req.lag.most, req.lag.since = cn.machine.process.ClockLag()
+		req.lag.mixed = slices.ContainsFunc(w.machines, (*machine).isOld)
 	}
 	req.InSecondBurst = w.inSecondBurst
 	req.idleBefore, req.eventsBefore, req.takenBefore = cn.idle.at(w.sched.Now()), cn.idle.eventsShown, cn.idle.taken
