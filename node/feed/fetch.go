@@ -31,7 +31,7 @@ type Fetch struct {
 }
 
 // HasAll says whether there were no more events when the Fetch was answered.
-func (f *Fetch) HasAll() bool { return len(f.Events) < f.Limit && f.Err == nil && !f.Broken }
+func (q *Fetch) HasAll() bool { return len(q.Events) < q.Limit && q.Err == nil && !q.Broken }
 
 // FetchedEvent says where an event for a subscriber is.
 type FetchedEvent struct {
