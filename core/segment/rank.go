@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"errors"
 	"math"
 
@@ -51,19 +52,23 @@ var ErrLarge = errors.New("the frame is larger than the cursor's span")
 // beginning of that frame shows, for which no checksum vouches.
 func (c *Cursor) Rank() Rank { return c.body.rank }
 
+// Begins returns the partition and the first sequence of that transaction.
+func (c *Cursor) Begins() (event.PartitionID, event.Sequence) { return c.body.Partition, c.body.First }
+
 // rankOnly returns [ErrLarge] for the frame at pos, which begins with b, and notes its rank. If the beginning is
-// malformed, it returns nil: reading all of the frame finds out why.
+// malformed, or a second read returns another one, it returns nil: reading all of the frame finds out why.
 func (c *Cursor) rankOnly(pos Position, b []byte) error {
-	if len(b) < rankBytes && pos.Segment.file.Load() != nil {
-		b = make([]byte, rankBytes)
-		n, err := pos.Segment.read(b, pos.Offset)
-		if b = b[:n]; err != nil {
+	if pos.Segment.file.Load() != nil {
+		again := make([]byte, rankBytes)
+		n, err := pos.Segment.read(again, pos.Offset)
+		if err != nil || !bytes.HasPrefix(again[:n], b[:min(len(b), n)]) {
 			return err
 		}
+		b = again[:n]
 	}
 	if head, err := decodeHead(math.MaxUint64, b[min(FrameHead, len(b)):]); err == nil {
 		head.findRank()
-		c.body = Body{rank: head.rank}
+		c.body = Body{rank: head.rank, Partition: head.Partition, First: head.First}
 		return ErrLarge
 	}
 	return nil

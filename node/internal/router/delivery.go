@@ -66,7 +66,7 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 	}
 	if err == segment.ErrLarge {
 		m.env.Hooks.Sometimes("subscription: large frame ranked")
-		if h.large, h.planned = frame, nil; !whole {
+		if h.large, h.planned = frame, nil; !whole && c.beginsNext(&h.Cursor) {
 			return h.Rank(), nil
 		}
 		from = &m.r.cursor
@@ -75,8 +75,20 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 	if err != nil {
 		return 0, err
 	}
-	h.ev, h.encodings, h.crc = &h.event, nil, from.CRC()
+	if h.ev, h.encodings, h.crc = &h.event, nil, from.CRC(); !whole && from != &h.Cursor {
+		h.ev = nil // the next large frame takes its memory
+	}
 	return from.Rank(), nil
+}
+
+// beginsNext reports whether the head that a cursor has read without a checksum is that of the next event's frame. A
+// read that returns a later frame would let other buckets overtake the event.
+func (c *bucketCursor) beginsNext(read *segment.Cursor) bool {
+	f := &c.fetch.Events[c.delivered]
+	n := c.source(f.Source)
+	p, first := read.Begins()
+	source := &c.sub.Sources[n]
+	return p == source.Partition && (source.Stream != nil || uint64(first)+uint64(f.Position.Item) == c.sub.Next[n])
 }
 
 // plan tells a reader which events come next, so that it reads neighbours together.
