@@ -14,8 +14,7 @@ import (
 	"sierradb/commands/resp3"
 )
 
-// TestPage_LargeEvents: a page holds one event. Buckets take turns all the same: the event that has had no room comes
-// next.
+// TestPage_LargeEvents: a page holds one event. The event that has had no room comes next, whichever bucket has it.
 func TestPage_LargeEvents(t *testing.T) {
 	const each = 10
 	db, err := Open(t.TempDir(), Options{
@@ -26,14 +25,15 @@ func TestPage_LargeEvents(t *testing.T) {
 	}
 	defer db.Close()
 	c := connect(t, db)
-	count := make(map[string]int)
+	count, ids := make(map[string]int), []string(nil)
 	for i := 0; i < 1000 && (count["0"] < each || count["1"] < each); i++ {
 		v := c.do("EAPPEND", "s"+strings.Repeat("x", i%7), "Happened", "PAYLOAD", strings.Repeat("p", 2000))
 		p, _ := v.Get("partition_id")
 		count[p.String()]++
+		ids = append(ids, textOf(v, "event_id"))
 	}
-	from, last := "0", ""
-	for range 2 * each {
+	from := "0"
+	for i, id := range ids {
 		page := c.do("EPREAD", "*", "FROM", from, "COUNT", "2")
 		events, _ := page.Get("events")
 		position, _ := page.Get("position")
@@ -41,11 +41,9 @@ func TestPage_LargeEvents(t *testing.T) {
 		if len(events.Elems) != 1 {
 			t.Fatalf("a page has %d events", len(events.Elems))
 		}
-		p, _ := events.Elems[0].Get("partition_id")
-		if p.String() == last {
-			t.Fatalf("two events of partition %s follow each other, and the other one has more", last)
+		if got := textOf(events.Elems[0], "event_id"); got != id {
+			t.Fatalf("page %d has the event %s, want %s", i, got, id)
 		}
-		last = p.String()
 	}
 }
 
