@@ -75,9 +75,7 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 	if err != nil {
 		return 0, err
 	}
-	if h.ev, h.encodings, h.crc = &h.event, nil, from.CRC(); !whole && from != &h.Cursor {
-		h.ev = nil // the next large frame takes its memory
-	}
+	h.ev, h.encodings, h.crc = &h.event, nil, from.CRC()
 	return from.Rank(), nil
 }
 

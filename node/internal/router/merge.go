@@ -153,6 +153,9 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 	if source := c.source(f.Source); h.ev != nil && !m.sub.Sources[source].Has(h.ev, m.sub.Next[source]) {
 		return f.Position.Misplaced()
 	}
+	if !whole && frame == h.large { // it was read since its head was in doubt, and the next large frame takes its memory
+		h.ev = nil
+	}
 	if frame == c.last {
 		rank = restRank
 	}
