@@ -25,6 +25,8 @@ class Server:
     def __init__(self, dir: Path, *settings: str) -> None:
         self.dir, self.port, self.settings = dir, free_port(), settings
         self.start()
+        if "--cluster-address" not in settings:  # a client gives a server that has never answered only two seconds
+            tool("status", f"127.0.0.1:{self.port}", "--wait", "60s")
         self.wire = socket.create_server(("127.0.0.1", 0))
         self.appends = 0
         threading.Thread(target=self.accept, daemon=True).start()

@@ -35,13 +35,14 @@ export class Server {
     return server;
   }
 
-  /** Waits until it answers, so that a test's first request meets only the trouble that the test makes. */
+  /** Waits until it serves (before that it answers LOADING), so that a test's first request meets only the trouble that the test makes. */
   async ready(): Promise<void> {
     for (let answered = false; !answered; ) {
       if (this.#process.exitCode !== null) throw new Error(`the server has ended with ${this.#process.exitCode}`);
       const socket = connect(this.port, '127.0.0.1');
       socket.write('PING\r\n');
-      answered = await new Promise<boolean>((done) => socket.once('data', () => done(true)).on('error', () => {}).once('close', () => done(false)));
+      const reply = await new Promise<Buffer | boolean>((done) => socket.once('data', done).on('error', () => {}).once('close', done));
+      answered = Buffer.isBuffer(reply) && !reply.includes('LOADING');
       socket.destroy();
     }
   }
