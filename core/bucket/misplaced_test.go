@@ -199,6 +199,22 @@ func TestDamage_MisplacedIntoZeros(t *testing.T) {
 	wholeEntries(t, fs, []bool{true, false, true, true, true, false, true})
 }
 
+// TestDamage_MisplacedBesideALostWrite lets the disk lose a sector of entry 2, and put entries 3 and 5 into it. The
+// blank sector looks like the place of entry 4, but entry 6 stands where it must if 5 belongs behind 4.
+func TestDamage_MisplacedBesideALostWrite(t *testing.T) {
+	fs, at := separateWrites(t, []int{0, 4000, 0, 0, 0, 0}, nil)
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	data = bytes.Clone(data)
+	must(t, fs.Corrupt(seg1, at[1]+800, make([]byte, 512)))
+	for i, entry := range []int{4, 2} {
+		from, to := at[entry], at[entry+1]
+		must(t, errors.Join(fs.Corrupt(seg1, at[1]+2400+int64(i)*800, data[from:to]),
+			fs.Corrupt(seg1, from, make([]byte, to-from))))
+	}
+	wholeEntries(t, fs, []bool{true, false, false, true, false, true})
+}
+
 // A reader who went on at the offset where a frame belongs would get it again.
 func TestDamage_PositionOfAMisplacedFrame(t *testing.T) {
 	fs, at := separateWrites(t, []int{0, 0, 2000, 0, 0}, func(segment.Entry) {})

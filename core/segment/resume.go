@@ -45,7 +45,9 @@ func (s *Scanner) Resume(
 		}
 		if found, err = s.follow(off, f, best.first); err == nil && at > 0 && !wentOn {
 			earliest := from + int64(found.first-want)*FrameMin // the entries before it need room, too
-			misplaced, err = s.hasZeros(earliest, best.start, found.end-found.start)
+			if misplaced, err = s.hasZeros(earliest, best.start, found.end-found.start); misplaced {
+				misplaced, err = s.lacksRoomFor(found, best)
+			}
 		}
 		if err != nil || misplaced { // a payload may have those zeros, so a later run can still show that best is wrong
 			passed = found.end
@@ -102,6 +104,7 @@ type run struct {
 	first, last uint64 // indexes of its entries
 	start, end  int64  // offsets in the file
 	term        uint64 // of its last entry
+	crc         uint32 // of its last frame
 }
 
 // runMax is how far a run is followed. The longest misplaced one is that of a single write.
@@ -109,18 +112,28 @@ const runMax = 1024
 
 // follow follows the frames from f on, which is at off, up to the entry before the given one.
 func (s *Scanner) follow(off int64, f Frame, before uint64) (run, error) {
-	found := run{first: f.Entry.Index, last: f.Entry.Index, start: off, end: off + f.Size, term: f.Entry.Term}
+	found := run{first: f.Entry.Index, last: f.Entry.Index, start: off, end: off + f.Size, term: f.Entry.Term, crc: f.CRC}
 	for found.last-found.first < runMax && found.last+1 != before {
 		next, flaw, err := s.Frame(found.end)
 		if err != nil || flaw != nil || next.PrevCRC != f.CRC || next.Entry.Index != found.last+1 {
 			return found, err
 		}
 		found.last++
-		found.term = next.Entry.Term
+		found.term, found.crc = next.Entry.Term, next.CRC
 		found.end += next.Size
 		f = next
 	}
 	return found, nil
+}
+
+// lacksRoomFor returns false if the log shows that run b belongs right behind run a: the frame that continues b stands
+// as far behind a as b is long. Zeros before b are then those of a payload, or of another lost write.
+func (s *Scanner) lacksRoomFor(a, b run) (bool, error) {
+	if a.last+1 != b.first {
+		return true, nil
+	}
+	next, flaw, err := s.Frame(a.end + b.end - b.start)
+	return flaw != nil || next.Entry.Index != b.last+1 || next.PrevCRC != b.crc, err
 }
 
 // hasZeros says whether n zeros stand in a row between two offsets.
