@@ -4,6 +4,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/internal/allowance"
 	"sierradb/node/replica"
 )
 
@@ -18,6 +19,7 @@ type indexMemory struct {
 
 	deletions     *forget.Memory // which indexes includes
 	subscriptions subscriptionMemory
+	frames        allowance.Pool // that other nodes have sent
 }
 
 const (
@@ -41,7 +43,9 @@ func (x *indexMemory) init(n *Node) (lent int64) {
 }
 
 // sum returns what is not lent.
-func (x *indexMemory) sum() int64 { return x.fixed + x.groups + x.subscriptions.sum + x.indexSum() }
+func (x *indexMemory) sum() int64 {
+	return x.fixed + x.groups + x.subscriptions.sum + x.frames.Sum() + x.indexSum()
+}
 
 // indexSum returns what the indexes and deletions of all buckets take.
 func (x *indexMemory) indexSum() (sum int64) {

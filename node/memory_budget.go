@@ -8,6 +8,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/internal/allowance"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 )
@@ -84,6 +85,7 @@ func newMemoryBudget(n *Node) *MemoryBudget {
 	m.rest.subscriptions = subscriptionMemory{
 		limit: max(n.o.Memory/subscriptionsShare, DefaultLentMin), bySession: make(map[actor.ID]int64),
 	}
+	m.rest.frames.Limit = n.o.framesLimit()
 	m.rest.deletions = n.store.DeletionMemory()
 	m.total = m.rest.init(n)
 	return m
@@ -107,6 +109,12 @@ func (m *MemoryBudget) Step(env *actor.Env, ev *actor.Event) {
 	case event.SessionEnded:
 		m.ended(ev.From)
 		m.rest.subscriptions.release(ev.From, math.MaxInt64)
+		m.rest.frames.End(ev.From)
+	case router.AllowanceRequest:
+		m.rest.frames.Grant(ev.From, ev.Body.(*allowance.Request))
+		env.Tell(ev.From, actor.Event{Kind: router.AllowanceRequest, Body: ev.Body})
+	case router.AllowanceEnded:
+		m.rest.frames.End(ev.From)
 	case router.AdmitRequest:
 		m.rest.subscriptions.admit(env, ev)
 	case router.AdmitEnded:
@@ -297,6 +305,9 @@ func (m *MemoryBudget) Knows(session actor.ID) bool {
 	_, borrowed := m.index[session]
 	return borrowed || slices.ContainsFunc(m.line, func(w waitingLoan) bool { return w.session == session })
 }
+
+// HasAllowance says whether a session may keep events of other nodes. It is meant for checks.
+func (m *MemoryBudget) HasAllowance(session actor.ID) bool { return m.rest.frames.Has(session) }
 
 // Sum adds up what is lent from the loans themselves. It is meant for checks.
 func (m *MemoryBudget) Sum() (sum int64) {

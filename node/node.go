@@ -239,6 +239,7 @@ func (n *Node) routerOptions(version string) router.Options {
 	o := &n.o
 	return router.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, HasBudget: o.Memory > 0,
+		FetchedFree: int(min(framesFree, o.framesLimit()/4)),
 		Info: commands.Info{Version: version, PeerID: n.store.ID().String(), Partitions: o.Partitions,
 			Buckets: o.Buckets, Cluster: event.ClusterOf(n.store.Cluster()), Mode: "standalone", Sections: n.sections()},
 		Cluster: n.store.Cluster, HasSpares: n.hasSpares, Readers: new(router.Readers),

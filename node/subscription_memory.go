@@ -8,8 +8,17 @@ import (
 	"sierradb/node/internal/router"
 )
 
-// subscriptionsShare is the part of Options.Memory that subscriptions may take: a quarter.
-const subscriptionsShare = 4
+const (
+	// subscriptionsShare is the part of Options.Memory that subscriptions may take: a quarter.
+	subscriptionsShare = 4
+	// framesShare is the part for the events that they and pages have fetched from other nodes.
+	framesShare = 16
+	// framesFree is how many bytes of such events are in the price of a connection.
+	framesFree = 8 << 10
+)
+
+// framesLimit returns how many bytes of other nodes' events all sessions may keep.
+func (o *Options) framesLimit() int64 { return max(o.Memory/framesShare, o.MemoryLentMin/4) }
 
 // subscriptionMemory is the memory budget's account of subscriptions, in bytes.
 type subscriptionMemory struct {

@@ -4,6 +4,7 @@ import (
 	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/allowance"
 	"sierradb/node"
 )
 
@@ -19,12 +20,49 @@ func (w *World) checkLoans(b *node.MemoryBudget, ev *actor.Event) {
 	switch {
 	case ev.Kind == event.SessionEnded && b.Knows(ev.From):
 		w.violate(violated("D7 memory", "%s has ended, and still has a loan or waits for one", ev.From))
+	case ev.Kind == event.SessionEnded && b.HasAllowance(ev.From):
+		w.violate(violated("D7 memory", "%s has ended, and still has an allowance", ev.From))
 	case sum != state.Lent:
 		w.violate(violated("D7 memory", "the budget counts %d bytes as lent, and its loans are %d", state.Lent, sum))
 	case state.Lent-beyond > state.Budget:
 		w.violate(violated("D7 memory", "%d bytes are lent and %d beyond the budget, which has %d",
 			state.Lent-beyond, beyond, state.Budget))
 	}
+}
+
+// allowances is what a memory budget has allowed each session to keep of the events that other nodes have sent.
+type allowances struct {
+	budget  *node.MemoryBudget // of the present life
+	granted map[actor.ID]int64
+	sum     int64
+}
+
+// check checks a Step of the budget: it grants nothing while the others have its share, and a session holds no more
+// than it was granted.
+func (a *allowances) check(w *World, b *node.MemoryBudget, ev *actor.Event) *Violation {
+	if a.budget != b {
+		*a = allowances{budget: b, granted: make(map[actor.ID]int64)}
+	}
+	q, isRequest := ev.Body.(*allowance.Request)
+	before, had := a.granted[ev.From]
+	if isRequest || had && !b.HasAllowance(ev.From) {
+		a.sum -= before
+		delete(a.granted, ev.From)
+	}
+	if !isRequest {
+		return nil
+	}
+	w.checked("D7 memory")
+	others, share := a.sum, w.knobs.MemoryBudget/4
+	a.granted[ev.From], a.sum = q.Granted, a.sum+q.Granted
+	switch {
+	case q.Held > before:
+		return violated("D7 memory", "%s holds %d bytes of other nodes' events, and was allowed %d", ev.From, q.Held, before)
+	case q.Granted > 0 && (others >= share || q.Granted > max(share-others, q.Least)):
+		return violated("D7 memory", "%s is allowed %d bytes of other nodes' events, and the others have %d of %d",
+			ev.From, q.Granted, others, share)
+	}
+	return nil
 }
 
 // checkSettled demands that nothing is lent soon after all connections have ended.

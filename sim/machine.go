@@ -30,6 +30,7 @@ type machine struct {
 	rand    *actor.Rand // draws latencies, power cuts and delays
 	clock   wallClock   // may drift and jump, unlike the time of the scheduler
 
+	allowances         allowances
 	conns              map[actor.ID]*conn      // by session, of the present life
 	subscriptionsAsked map[actor.ID]int        // by session: subscriptions that it was asked for
 	conversations      map[uint64]conversation // of its readers, by id

@@ -303,6 +303,7 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	}
 	if b, ok := p.Actor(id).(*node.MemoryBudget); ok {
 		w.checkLoans(b, ev)
+		w.violate(w.machineOf(p).allowances.check(w, b, ev))
 		return
 	}
 	s, ok := p.Actor(id).(*commands.Session)

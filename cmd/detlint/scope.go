@@ -7,6 +7,7 @@ import "strings"
 var deterministicRoots = []string{
 	"core/...",
 	"commands/...",
+	"internal/allowance",
 	"internal/ticks",
 	"netsim/...",
 	"node",

@@ -67,9 +67,10 @@ type Cursor struct {
 func (c *Cursor) Plan(positions []Position) {
 	c.plan, c.next = positions, 0
 	c.reader, c.buf, c.decoded = nil, c.buf[:0], false
+	c.body = Body{} // it may refer to the frames that another node has sent
 	if cap(c.buf) > 2*Lookahead {
 		// Don't keep the memory of one very large frame for ever.
-		c.buf, c.body, c.itemOffsets = nil, Body{}, nil
+		c.buf, c.itemOffsets = nil, nil
 	}
 }
 

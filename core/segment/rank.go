@@ -55,6 +55,25 @@ func (c *Cursor) Rank() Rank { return c.body.rank }
 // Begins returns the partition and the first sequence of that transaction.
 func (c *Cursor) Begins() (event.PartitionID, event.Sequence) { return c.body.Partition, c.body.First }
 
+// Preview is what the beginning of a large frame says about one of its events. No checksum has verified it.
+type Preview struct {
+	Place     event.Place
+	Partition event.PartitionID
+	Sequence  event.Sequence
+	Rank      Rank
+}
+
+// Preview returns the preview of the event at pos. It returns nil unless the frame is larger than size bytes and its
+// beginning can be read.
+func (c *Cursor) Preview(pos Position, size int64) *Preview {
+	defer func(span int64) { c.Span = span }(c.Span)
+	var ev event.Event
+	if c.Span = size; c.Event(pos, &ev) != ErrLarge {
+		return nil
+	}
+	return &Preview{pos.Place(0), c.body.Partition, c.body.First + event.Sequence(pos.Item), c.body.rank}
+}
+
 // rankOnly returns [ErrLarge] for the frame at pos, which begins with b, and notes its rank. If the beginning is
 // malformed, or a second read returns another one, it returns nil: reading all of the frame finds out why.
 func (c *Cursor) rankOnly(pos Position, b []byte) error {

@@ -11,12 +11,13 @@ import (
 // Fetch asks for the next events of a subscriber. The block goes to the replica, and
 // comes back as soon as there are some: at once, or with a later commit.
 type Fetch struct {
-	Owner      any // the session's own, untouched
-	Subscriber *Subscriber
-	Limit      int           // at most so many events
-	Came       actor.Instant // when the session got the answer
-	BytesMax   int32         // about how many bytes another node may send; 0: it decides
-	AtOnce     bool          // comes back at once, also without events
+	Owner        any // the session's own, untouched
+	Subscriber   *Subscriber
+	Limit        int           // at most so many events
+	Came         actor.Instant // when the session got the answer
+	BytesMax     int32         // about how many bytes another node may send; 0: it decides
+	PreviewAbove int32         // another node sends only a Preview of a first frame with more bytes; 0: it sends the frame
+	AtOnce       bool          // comes back at once, also without events
 
 	Broken bool  // the Events end early, before one that is lost or for their size: the next Fetch says more
 	Bytes  int32 // that the Events hold in memory, if another node has sent them
@@ -26,6 +27,9 @@ type Fetch struct {
 	Events []FetchedEvent
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
+
+	Preview       *segment.Preview // of the next event, in place of Events
+	PreviewSource int32
 
 	at whereabouts
 }

@@ -52,12 +52,13 @@ type subscriber struct {
 
 // request is an ask on its way.
 type request struct {
-	inbound    *inbound
-	subscriber *subscriber
-	reply      wire.Reply
-	events     []feed.FetchedEvent
-	fetch      bool // the ask is one
-	bytesMax   int  // see wire.Ask.FetchBytes
+	inbound      *inbound
+	subscriber   *subscriber
+	reply        wire.Reply
+	events       []feed.FetchedEvent
+	fetch        bool // the ask is one
+	bytesMax     int  // see wire.Ask.FetchBytes
+	previewAbove int  // see wire.Ask.PreviewAbove
 }
 
 // inboundIdleMax is how long a reader may be silent. It speaks each second as long as it wants anything.
@@ -148,7 +149,8 @@ func (g *Guest) forget(env *actor.Env, in *inbound, id uint64) {
 
 // ask passes an ask on to the replica.
 func (g *Guest) ask(env *actor.Env, in *inbound, a *wire.Ask) {
-	req, to := &request{inbound: in, reply: wire.Reply{ID: a.ID}, bytesMax: a.FetchBytes}, replica.ID(g.Bucket)
+	req := &request{inbound: in, reply: wire.Reply{ID: a.ID}, bytesMax: a.FetchBytes, previewAbove: a.PreviewAbove}
+	to := replica.ID(g.Bucket)
 	outside := func(s event.Source) bool { return int(s.Partition) >= event.WithOwn(g.Partitions) }
 	switch {
 	case outside(event.Source{Partition: a.Selection.Partition}) || slices.ContainsFunc(a.Sources, outside):

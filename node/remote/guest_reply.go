@@ -48,6 +48,14 @@ func (g *Guest) readEvents(env *actor.Env, req *request, most int) []byte {
 	}
 	g.cursor.Plan(g.plan)
 	defer g.cursor.Plan(nil)
+	if req.previewAbove > 0 && req.subscriber != nil && len(g.plan) > 0 {
+		if p := g.cursor.Preview(g.plan[0], int64(req.previewAbove)); p != nil {
+			req.reply.Preview, req.reply.PreviewSource = p, req.events[0].Source
+			req.keep(req.events)
+			return nil
+		}
+		g.cursor.Plan(g.plan)
+	}
 	for i, p := range g.plan {
 		located := wire.Located{Segment: p.Segment.Number(), Offset: p.Offset, Item: p.Item, Source: req.events[i].Source}
 		if i == 0 || p.Segment != g.plan[i-1].Segment || p.Offset != g.plan[i-1].Offset {

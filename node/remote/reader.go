@@ -142,7 +142,7 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	case q.fetch != nil:
 		return &wire.Ask{
 			ID: id, Kind: wire.AskFetch, Subscriber: r.subscribers[q.fetch.Subscriber].id, FetchLimit: q.fetch.Limit,
-			AtOnce: q.fetch.AtOnce, FetchBytes: int(q.fetch.BytesMax),
+			AtOnce: q.fetch.AtOnce, FetchBytes: int(q.fetch.BytesMax), PreviewAbove: int(q.fetch.PreviewAbove),
 		}
 	}
 	l := q.lookup
@@ -151,7 +151,7 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since,
 	}
 	if a.Fetches = l.Fetch != nil; a.Fetches {
-		a.FetchLimit, a.FetchBytes = l.Fetch.Limit, int(l.Fetch.BytesMax)
+		a.FetchLimit, a.FetchBytes, a.PreviewAbove = l.Fetch.Limit, int(l.Fetch.BytesMax), int(l.Fetch.PreviewAbove)
 	}
 	return a
 }

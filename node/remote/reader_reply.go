@@ -96,6 +96,9 @@ func (r *Reader) fits(q *question, m *wire.Reply) bool {
 	case q.lookup.Kind == event.GetEvent && m.Found && len(m.Events) != 1:
 		return false
 	}
+	if m.Preview != nil && (int(m.PreviewSource) >= sources || len(m.Events) > 0 || !m.Broken) {
+		return false
+	}
 	return !slices.ContainsFunc(m.Events, func(e wire.Located) bool { return int(e.Source) >= sources })
 }
 
@@ -139,6 +142,7 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 
 func (r *Reader) fill(f *feed.Fetch, m *wire.Reply, size int) {
 	f.Events, f.Err, f.Behind, f.Broken, f.Bytes = f.Events[:0], m.FetchErr, m.FetchBehind, m.Broken, int32(size)
+	f.Preview, f.PreviewSource = m.Preview, m.PreviewSource
 	r.eachEvent(m, func(e *wire.Located, p segment.Position) {
 		f.Events = append(f.Events, feed.FetchedEvent{Position: p, Source: e.Source})
 	})

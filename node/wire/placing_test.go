@@ -14,6 +14,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/vfs"
 )
 
@@ -126,6 +127,11 @@ var placing = []struct {
 	{"numbers", askCodec, Ask{ID: 9, Kind: AskNumbers, AtEnd: true, Sources: []event.Source{{Partition: 1}}},
 		"09 04 00 04 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  01 01 00  00", nil},
 	{"fetch", askCodec, Ask{ID: 10, Kind: AskFetch, Subscriber: 9, AtOnce: true, FetchLimit: 64}, "0a 02 09 10 40", nil},
+	{"fetch small", askCodec, Ask{ID: 10, Kind: AskFetch, Subscriber: 9, FetchLimit: 64, FetchBytes: 5, PreviewAbove: 6},
+		"0a 02 09 00 40 05 06", []int{5, 6}},
+	{"preview", replyCodec, Reply{ID: 9, Broken: true, PreviewSource: 1, Preview: &segment.Preview{
+		Place: event.Place{Segment: 1, Offset: 72, Item: 3}, Partition: 2, Sequence: 7, Rank: -1,
+	}}, "09 02 00  00 00 00  00000000 00000000  00 00 00  0000  01 01480300 01 02 07 ffffffffffffffffff01", []int{17, 19}},
 	{"forget", askCodec, Ask{ID: 11, Kind: AskForget, Subscriber: 9}, "0b 03 09 00 00", nil},
 	{"reply", replyCodec, Reply{
 		First: 41, Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}},
@@ -162,7 +168,7 @@ func TestPlacing_Golden(t *testing.T) {
 func TestPlacing_Cut(t *testing.T) {
 	for _, m := range placing {
 		b := m.encode(m.message)
-		for _, later := range []string{"", "\x00\x00later"} {
+		for _, later := range []string{"", "\x00\x00\x00later"} {
 			if got, err := m.decode(append(slices.Clone(b), later...)); err != nil || !reflect.DeepEqual(got, m.message) {
 				t.Errorf("%s with %q at its end is read as %+v, %v", m.name, later, got, err)
 			}

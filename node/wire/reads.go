@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
 
@@ -79,8 +80,8 @@ const (
 
 // Ask is a question to a guest. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the order of
 // the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the place, and
-// Since. AskFetch and AskForget have nothing of what follows the fetch limit. Since version 6, FetchBytes comes last.
-// Zeros at the end are left out.
+// Since. AskFetch and AskForget have nothing of what follows the fetch limit. Since version 6, FetchBytes and
+// PreviewAbove come last. Zeros at the end are left out.
 type Ask struct {
 	ID         uint64
 	Kind       AskKind
@@ -94,6 +95,8 @@ type Ask struct {
 	Behind                                       *event.Place
 	Since                                        int64
 	FetchBytes                                   int // about how large the reply to a fetch may be; 0: the guest decides
+	// PreviewAbove, with FetchBytes, asks for a Reply.Preview if the first frame has more bytes; 0: the frame is wanted.
+	PreviewAbove int
 }
 
 // LocatedMax is the most events, or streams, that an ask may want.
@@ -128,7 +131,10 @@ func (a *Ask) appendFetchBytes(dst []byte) []byte {
 	if a.FetchBytes == 0 {
 		return dst
 	}
-	return varint.Append(dst, uint64(a.FetchBytes))
+	if dst = varint.Append(dst, uint64(a.FetchBytes)); a.PreviewAbove == 0 {
+		return dst
+	}
+	return varint.Append(dst, uint64(a.PreviewAbove))
 }
 
 func (r *reader) fetchBytes() int {
@@ -145,7 +151,7 @@ func DecodeAsk(b []byte) (Ask, error) {
 	s, behind := &a.Selection, false
 	r.flags(&a.AllPartitions, &a.Known, &a.AtEnd, &a.Fetches, &a.AtOnce, &s.Home, &s.Reverse, &behind)
 	if a.FetchLimit = int(r.AtMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskForget {
-		a.FetchBytes = r.fetchBytes()
+		a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes()
 		return a, r.end()
 	}
 	s.Kind, s.Partition = event.QueryKind(r.AtMost(math.MaxUint8)), r.partition()
@@ -168,7 +174,8 @@ func DecodeAsk(b []byte) (Ask, error) {
 	if len(r.Rest) > 0 {
 		a.Since = int64(r.AtMost(event.TimestampMax))
 	}
-	if a.FetchBytes = r.fetchBytes(); s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
+	a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes()
+	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
 		r.Fail()
 	}
 	return a, r.end()
@@ -176,7 +183,8 @@ func DecodeAsk(b []byte) (Ask, error) {
 
 // Reply answers an ask. It is encoded as id, a byte of flags (Found, Broken), last, the three errors, the two places,
 // next, and the streams, each as key, id, partition and last version. The events follow, up to a zero.
-// Since version 4: first, and the rules, each as prefix, age and length.
+// Since version 4: first, and the rules, each as prefix, age and length. Since version 6, if there is a preview: 1,
+// its place, source, partition, sequence and rank.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
@@ -187,6 +195,8 @@ type Reply struct {
 	Next                   []uint64
 	Streams                []event.StreamEnd
 	Events                 []Located
+	Preview                *segment.Preview // of the next event, in place of Events
+	PreviewSource          int32
 }
 
 // Located is an event of a reply. It is encoded as segment, offset, item, source, and the frame with its length before
@@ -211,6 +221,10 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	dst = varint.Append(append(append(dst, events...), 0), m.First, uint64(len(m.Rules)))
 	for _, rule := range m.Rules {
 		dst = varint.Append(varint.AppendBytes(dst, rule.Prefix), uint64(rule.MaxAge), rule.MaxLength)
+	}
+	if p := m.Preview; p != nil {
+		dst = appendPlace(append(dst, 1), p.Place)
+		dst = varint.Append(dst, uint64(m.PreviewSource), uint64(p.Partition), uint64(p.Sequence), uint64(p.Rank))
 	}
 	return dst
 }
@@ -246,6 +260,11 @@ func DecodeReply(b []byte, m *Reply) error {
 			m.Rules = append(m.Rules,
 				event.Rule{Prefix: string(r.Bytes()), MaxAge: int64(r.AtMost(event.TimestampMax)), MaxLength: r.Uint()})
 		}
+	}
+	if len(r.Rest) > 0 && r.byte() == 1 {
+		p := &segment.Preview{Place: r.place()}
+		m.Preview, m.PreviewSource = p, int32(r.AtMost(math.MaxInt32))
+		p.Partition, p.Sequence, p.Rank = r.partition(), event.Sequence(r.Uint()), segment.Rank(r.Uint())
 	}
 	return r.end()
 }

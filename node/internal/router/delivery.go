@@ -83,10 +83,14 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 // read that returns a later frame would let other buckets overtake the event.
 func (c *bucketCursor) beginsNext(read *segment.Cursor) bool {
 	f := &c.fetch.Events[c.delivered]
-	n := c.source(f.Source)
 	p, first := read.Begins()
-	source := &c.sub.Sources[n]
-	return p == source.Partition && (source.Stream != nil || uint64(first)+uint64(f.Position.Item) == c.sub.Next[n])
+	return c.isNext(f.Source, p, first+event.Sequence(f.Position.Item))
+}
+
+// isNext reports whether the event with a partition and a sequence can be the next one of a cursor's source.
+func (c *bucketCursor) isNext(source int32, p event.PartitionID, sequence event.Sequence) bool {
+	n := c.source(source)
+	return p == c.sub.Sources[n].Partition && (c.sub.Sources[n].Stream != nil || uint64(sequence) == c.sub.Next[n])
 }
 
 // plan tells a reader which events come next, so that it reads neighbours together.

@@ -4,33 +4,72 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/forget"
+	"sierradb/internal/allowance"
 	"sierradb/node/feed"
 	"sierradb/node/remote"
 )
 
 // The frames that other nodes have sent for subscriptions are in the memory of the session until they are delivered.
 
+// sharedRoom returns how many bytes of those any cursor may fill. The last eighth of the session's room is for cursors
+// whose event comes next.
+func (r *Router) sharedRoom() int { return r.fetchRoom() / 8 * 7 }
+
 const (
-	// fetchedMax is how many bytes of those a session keeps.
-	fetchedMax = 4 << 20
-	// firstBytes is the part of that which only cursors may fill whose event comes next.
-	firstBytes = 512 << 10
+	// firstRoom is what a session expects to keep before it has an allowance.
+	firstRoom = 256 << 10
+	// previewMin is the size up to which a frame costs less than the round trip after its preview.
+	previewMin = 512
 )
 
-// share returns how many bytes a fetch of the cursor should bring; 0 for any. Two of each bucket have to fit beside
-// what the session holds for other subscriptions.
-func (c *bucketCursor) share(r *Router) int32 {
-	if len(c.sub.cursors) == 1 {
-		return 0
+// setShare tells a fetch how many bytes it should bring. Two of each bucket have to fit beside what the session holds
+// for other subscriptions. A merge needs only the preview of a large event until that event comes next.
+func (c *bucketCursor) setShare(r *Router, f *feed.Fetch, mayWait bool) {
+	room, merges := r.fetchRoom(), len(c.sub.cursors) > 1
+	if f.BytesMax, f.PreviewAbove, f.Preview = 0, 0, nil; !merges && room == allowance.Max {
+		return
 	}
-	free := fetchedMax - 2*firstBytes - (r.fetched - int(c.sub.held))
-	return int32(max(free/(2*len(c.sub.cursors)), 1))
+	if r.o.HasBudget && r.allowed == nil {
+		room = firstRoom
+	}
+	f.BytesMax = int32(max((room/4*3-(r.fetched-int(c.sub.held)))/(2*len(c.sub.cursors)), 1))
+	if merges && !mayWait && !c.ranked && !c.wantsFrame && c.remaining() == 0 {
+		f.PreviewAbove = max(2*f.BytesMax, previewMin)
+	}
+}
+
+// takePreview ranks a cursor by the preview that a fetch may have brought. If that is not of its next event, the frame
+// has to show what is wrong.
+func (c *bucketCursor) takePreview(r *Router, env *actor.Env, f *feed.Fetch) {
+	p := f.Preview
+	if c.wantsFrame, f.Preview = false, nil; p == nil {
+		return
+	}
+	env.Hooks.Sometimes("subscription: preview")
+	r.useAllowance(env) // it may be large enough for such frames
+	if c.wantsFrame = !c.isNext(f.PreviewSource, p.Partition, p.Sequence); !c.wantsFrame {
+		frame := forget.MarkOf(p.Place)
+		c.noteRank(p.Rank, frame, frame, f.Seen)
+		c.passable, c.dropped = false, true
+	}
+}
+
+// fetchDropped asks again for the events that a cursor has given up, or has got a preview of. It returns false if the
+// sink has no room.
+func (r *Router) fetchDropped(env *actor.Env, c *bucketCursor) bool {
+	if c.subscriber == nil {
+		r.reopen(env, c)
+		return true
+	}
+	c.dropped = false
+	return r.fetchMore(env, c)
 }
 
 // mayReadAhead reports whether a cursor that has events may fetch the next ones. A fetch brings at least one frame,
 // however small its share is.
 func (c *bucketCursor) mayReadAhead(r *Router) bool {
-	return c.held == 0 || r.fetched-int(c.sub.held)+2*int(c.held)*len(c.sub.cursors) <= fetchedMax-firstBytes
+	return c.held == 0 || r.fetched-int(c.sub.held)+2*int(c.held)*len(c.sub.cursors) <= r.sharedRoom()
 }
 
 // countHeld brings the session's count of those up to date.
@@ -45,25 +84,43 @@ func (c *bucketCursor) countHeld(r *Router) {
 		held += c.ahead.Bytes
 	}
 	r.fetched, c.sub.held, c.held = r.fetched+int(held-c.held), c.sub.held+held-c.held, held
+	r.noteHolding(c.sub)
 }
 
-// limitHeld gives up the events of a cursor if the session keeps too many. The cursor keeps the rank of the next one,
-// and fetches them again when that is the lowest.
+// limitHeld gives up the events of a cursor if the session keeps too many.
 func (c *bucketCursor) limitHeld(r *Router, env *actor.Env) {
-	c.countHeld(r)
-	if c.held == 0 || !env.Hooks.Buggify("subscription/keep-nothing") &&
-		(r.fetched <= fetchedMax-firstBytes || r.fetched <= fetchedMax && c.isFirst()) {
+	if c.countHeld(r); c.held == 0 {
 		return
 	}
+	if env.Hooks.Buggify("subscription/keep-nothing") ||
+		r.fetched > r.sharedRoom() && (r.fetched > allowance.Max || !c.isFirst()) {
+		c.giveUp(r, env)
+	}
+	if r.fetched > r.o.FetchedFree {
+		r.useAllowance(env)
+	}
+}
+
+// giveUp drops the events of a cursor. The cursor keeps the rank of the next one, and fetches them again when that is
+// the lowest.
+func (c *bucketCursor) giveUp(r *Router, env *actor.Env) {
 	if c.advance(); !c.ranked && c.remaining() > 0 {
 		m := merge{r: r, env: env, sub: c.sub}
 		_ = m.look(c, false) // the error comes again with the frame
 		m.giveBack()
 	}
-	c.release(r, env)
-	if c.requested, c.dropped = false, c.ranked; !c.dropped {
-		c.fetch = &feed.Fetch{Err: remote.Moved(c.bucket)}
+	if !c.ranked {
+		c.reopenLater(r, env)
+		return
 	}
+	c.release(r, env)
+	c.requested, c.dropped = false, true
+}
+
+// reopenLater drops the events of a cursor. It subscribes anew as soon as its subscription continues.
+func (c *bucketCursor) reopenLater(r *Router, env *actor.Env) {
+	c.release(r, env)
+	c.requested, c.fetch = false, &feed.Fetch{Err: remote.Moved(c.bucket)}
 }
 
 // isFirst reports whether no other cursor shows an event that comes before the next one of c.

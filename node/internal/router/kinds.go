@@ -16,4 +16,7 @@ const (
 	AdmitEnded   actor.Kind = 78 // to the memory budget: a subscription of Token bytes has ended
 
 	checkRequest actor.Kind = 79 // to the Checker; Body is a *sharedCheck, which returns under the same kind
+
+	AllowanceRequest actor.Kind = 82 // to the memory budget; Body is an *allowance.Request, which returns likewise
+	AllowanceEnded   actor.Kind = 83 // to the memory budget
 )

@@ -73,9 +73,10 @@ func (m *merge) step() bool {
 		return false
 	case !allShow && !m.mayGo(c):
 		return m.withhold()
+	case c.dropped && m.sub.page.endsEarly(m.env.Now):
+		return false
 	case c.dropped:
-		m.r.reopen(m.env, c)
-		return m.withhold()
+		return m.r.fetchDropped(m.env, c) && m.withhold()
 	case c.remaining() == 0: // its events are being fetched again
 		return m.withhold()
 	case c.isStale(m.env.Now):
@@ -156,15 +157,21 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 	if !whole && frame == h.large { // it was read since its head was in doubt, and the next large frame takes its memory
 		h.ev = nil
 	}
+	c.noteRank(rank, frame, forget.MarkOf(c.fetch.Events[len(c.fetch.Events)-1].Position.Place(0)), c.fetch.Seen)
+	c.passable = h.ev != nil && !m.sub.wants(h.ev) && h.ev.ID == h.ev.Transaction
+	return nil
+}
+
+// noteRank notes the rank of the frame that has the next event. The frames up to the one named last were committed by
+// the tick seen.
+func (c *mergeState) noteRank(rank segment.Rank, frame, last forget.Mark, seen int64) {
 	if frame == c.last {
 		rank = restRank
 	}
 	if frame > c.seenTo { // else the frame was fetched before, and the checks since then count
-		c.seen, c.seenTo = c.fetch.Seen, forget.MarkOf(c.fetch.Events[len(c.fetch.Events)-1].Position.Place(0))
+		c.seen, c.seenTo = seen, last
 	}
 	c.rank, c.ranked = rank, true
-	c.passable = h.ev != nil && !m.sub.wants(h.ev) && h.ev.ID == h.ev.Transaction
-	return nil
 }
 
 // fail deals with an event that can't be read, and returns false.

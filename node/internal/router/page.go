@@ -20,6 +20,7 @@ const waitOver actor.Kind = 75
 // bucket that has one ends that.
 type page struct {
 	*event.Query
+	began       actor.Instant
 	taken       int           // events that are on the page
 	passed      int           // bytes of events that were passed over, see PassedMax
 	passesUntil actor.Instant // see passingMax
@@ -87,7 +88,7 @@ func (r *Router) beginBehind(sub *subscription, p *event.Pull) {
 // beginPage delivers what the buckets have sent with their answers.
 func (r *Router) beginPage(env *actor.Env, sub *subscription) *event.Query {
 	p := sub.page
-	if p.err = sub.openErr; p.err == nil {
+	if p.err, p.began = sub.openErr, env.Now; p.err == nil {
 		if p.Pull != nil && (p.Pull.Latest || p.Pull.Since != 0) {
 			// If the reply lacks memory, the query comes again, and must not leave out what has come meanwhile.
 			p.Pull.Latest, p.Pull.Since, p.Pull.At = false, 0, p.Pull.Next
@@ -109,6 +110,16 @@ func (p *page) Event(_ int, ev *event.Event, _ *event.EncodingCache) bool {
 	}
 	p.taken++
 	p.waiting = false
+	return true
+}
+
+// endsEarly ends a page that lacks memory for the events of other nodes, once it has some and has taken its time. Each
+// further event may cost several round trips. p may be nil.
+func (p *page) endsEarly(now actor.Instant) bool {
+	if p == nil || !p.hasMoved() || now-p.began < heldMax {
+		return false
+	}
+	p.full = true
 	return true
 }
 

@@ -27,11 +27,12 @@ import (
 // Options are what a router knows of its node. All routers of a node share them, so the functions may be called from
 // any goroutine.
 type Options struct {
-	Buckets    int
-	Partitions int
-	HasBudget  bool          // the node has a memory budget
-	Info       commands.Info // for HELLO and INFO
-	Readers    *Readers      // lends the buffers through which subscriptions read the logs
+	Buckets     int
+	Partitions  int
+	HasBudget   bool          // the node has a memory budget
+	FetchedFree int           // bytes of other nodes' frames that a session may keep without an allowance
+	Info        commands.Info // for HELLO and INFO
+	Readers     *Readers      // lends the buffers through which subscriptions read the logs
 
 	// Cluster returns the id of the cluster, which every position names.
 	Cluster func() uuid.UUID
@@ -48,7 +49,9 @@ type Router struct {
 	spareQueries []*activeQuery
 	awaited      []awaited // for queries of kind event.Forget
 
-	fetched int // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
+	fetched int             // bytes of frames that other nodes have sent for subscriptions, and that are not delivered
+	holding []*subscription // those that have some
+	allowed *frameAllowance // nil while the session has none
 
 	subscribed int32 // bytes of subscriptions that the memory budget does not know of
 
@@ -198,6 +201,8 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		return r.deliverToGroup(env, ev)
 	case AdmitReply:
 		return r.admitted(env, ev.Body.(*subscription), ev.Err)
+	case AllowanceRequest:
+		r.allowanceGranted(env)
 	case waitOver:
 		return r.endWait(env, ev.Body.(*subscription))
 	case actor.Tick:

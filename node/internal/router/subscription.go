@@ -16,20 +16,21 @@ import (
 // has some. Events of long ago and events that are committed right now come the same way.
 type subscription struct {
 	*event.Subscription
-	page     *page // of which this is the subscription; nil: it lasts
-	filter   *event.Filter
-	opening  *event.Query // answered once all buckets are subscribed to
-	unopened int32        // buckets that are not subscribed to yet
-	bytes    int32        // that it was admitted with
-	openErr  error        // why a bucket could not be
-	cursors  []bucketCursor
-	withheld int32 // events that are here, and wait for the answer of another bucket
-	held     int32 // what its cursors count in router.fetched
-	charged  bool  // the memory budget has admitted it; else its bytes count in router.subscribed
-	ended    bool
-	passes   bool // it has come upon trimmed events
-	untold   bool // its position has moved since the sink got an event or was told
-	passing  bool // it is in router.passing
+	page      *page // of which this is the subscription; nil: it lasts
+	filter    *event.Filter
+	opening   *event.Query // answered once all buckets are subscribed to
+	unopened  int32        // buckets that are not subscribed to yet
+	bytes     int32        // that it was admitted with
+	openErr   error        // why a bucket could not be
+	cursors   []bucketCursor
+	withheld  int32 // events that are here, and wait for the answer of another bucket
+	held      int32 // what its cursors count in router.fetched
+	holdingAt int32 // its place in router.holding, counted from 1; 0: it is not there
+	charged   bool  // the memory budget has admitted it; else its bytes count in router.subscribed
+	ended     bool
+	passes    bool // it has come upon trimmed events
+	untold    bool // its position has moved since the sink got an event or was told
+	passing   bool // it is in router.passing
 }
 
 // bucketCursor is how far a subscription is in one bucket. While it catches up there are
@@ -41,19 +42,20 @@ type bucketCursor struct {
 
 	// At most one fetch is with the replica or has come back from it. While events of another
 	// one are being delivered, that is how the next ones are located in time.
-	fetch     *feed.Fetch // whose events are delivered; nil while the replica has it
-	ahead     *feed.Fetch // has arrived and comes next
-	spare     *feed.Fetch // for reuse; while requested is set, the one that the replica has
-	delivered int32       // of the events of fetch
-	held      int32       // what it counts in router.fetched
-	limit     int32       // of the last fetch
-	bucket    event.BucketID
-	requested bool // the replica has a fetch
-	caughtUp  bool // the bucket had no more events when it answered last
-	reopening bool // the bucket is subscribed to anew, see reopen.go
-	failed    bool // that has failed, with the error of fetch
-	dropped   bool // it has given up its events, and keeps the rank of the next one
-	drained   bool // of a page: it has delivered all that the bucket had when the page began, or was woken
+	fetch      *feed.Fetch // whose events are delivered; nil while the replica has it
+	ahead      *feed.Fetch // has arrived and comes next
+	spare      *feed.Fetch // for reuse; while requested is set, the one that the replica has
+	delivered  int32       // of the events of fetch
+	held       int32       // what it counts in router.fetched
+	limit      int32       // of the last fetch
+	bucket     event.BucketID
+	requested  bool // the replica has a fetch
+	caughtUp   bool // the bucket had no more events when it answered last
+	reopening  bool // the bucket is subscribed to anew, see reopen.go
+	failed     bool // that has failed, with the error of fetch
+	dropped    bool // it has the rank of its next event, but has given up the event or got only a preview
+	wantsFrame bool // the last preview was not that of its next event
+	drained    bool // of a page: it has delivered all that the bucket had when the page began, or was woken
 
 	mergeState
 }
@@ -90,7 +92,8 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 		}
 		if p := sub.page; p != nil {
 			c.limit = int32(min(max(p.Limit, 0)/len(sub.cursors)+1, pieceMax)) // a share; buckets with more are asked again
-			c.fetch.Limit, c.fetch.BytesMax, l.Fetch = int(c.limit), c.share(r), c.fetch
+			c.fetch.Limit, l.Fetch = int(c.limit), c.fetch
+			c.setShare(r, c.fetch, false)
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 		}
 		l.Sources, l.Next = c.selection()
@@ -168,6 +171,7 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 		}
 		if sub.page != nil {
 			c.arrived(env, c.fetch)
+			c.takePreview(r, env, c.fetch)
 			sub.withheld += int32(c.remaining())
 			c.limitHeld(r, env)
 		}
@@ -218,6 +222,7 @@ func (c *bucketCursor) fetched(r *Router, env *actor.Env, f *feed.Fetch) *event.
 	if c.arrived(env, f); c.remaining() == 0 {
 		c.ranked = false // what it had dropped may have been trimmed since
 	}
+	c.takePreview(r, env, f)
 	if p := c.sub.page; p != nil && p.waiting {
 		c.drained = false
 	}
@@ -329,7 +334,8 @@ func (r *Router) fetchMore(env *actor.Env, c *bucketCursor) bool {
 func (c *bucketCursor) sendFetch(r *Router, env *actor.Env, limit int, atOnce bool) {
 	f := c.nextFetch()
 	f.Renew()
-	f.Limit, f.BytesMax, f.AtOnce, c.spare, c.requested = limit, c.share(r), atOnce, f, true
+	f.Limit, f.AtOnce, c.spare, c.requested = limit, atOnce, f, true
+	c.setShare(r, f, !atOnce)
 	env.Tell(replica.ID(c.bucket), actor.Event{Kind: feed.FetchRequest, Body: f})
 }
 

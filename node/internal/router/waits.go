@@ -13,7 +13,7 @@ const (
 )
 
 // setTimer sets the timer for the earliest deadline of all reads that wait, of subscribers that are to be told their
-// positions, and of those that wait for a bucket.
+// positions, of those that wait for a bucket, and of the allowance.
 func (r *Router) setTimer(env *actor.Env) {
 	at := r.tellAt
 	earlier := func(d actor.Instant) {
@@ -22,6 +22,9 @@ func (r *Router) setTimer(env *actor.Env) {
 		}
 	}
 	earlier(r.retryAt)
+	if r.allowed != nil {
+		earlier(r.allowed.renewAt)
+	}
 	for _, sub := range r.pages {
 		if !sub.page.canceled {
 			earlier(sub.page.deadline)
@@ -52,6 +55,9 @@ func (r *Router) timerFired(env *actor.Env) {
 	}
 	if r.retryAt != 0 && r.retryAt <= env.Now {
 		r.retryStalled(env)
+	}
+	if a := r.allowed; a != nil && a.renewAt != 0 && a.renewAt <= env.Now {
+		r.renewAllowance(env)
 	}
 	r.endWaitingPages(env, func(p *page) bool { return p.deadline != 0 && p.deadline <= env.Now })
 	r.endSlowRounds(env)
