@@ -171,7 +171,8 @@ func readRefusal(u *access.User, p access.Pattern) *Error {
 	case u.Read.Cover(p):
 		return nil
 	case p == access.AllStreams:
-		return Errorf(NoPerm, "what names no stream needs read=*, and user %s has read=%s", u.Name, u.Read)
+		return Errorf(NoPerm, "this request may return any stream, so it needs read=*, and user %s has read=%s; "+
+			"name a stream, or use PREFIX where the command has it", u.Name, u.Read)
 	}
 	return Errorf(NoPerm, "user %s may not read %s, but has read=%s", u.Name, p, granted(u.Read))
 }
