@@ -384,3 +384,14 @@ func TestAmnesia_TwoVotersAndALearner(t *testing.T) {
 		}
 	}
 }
+
+// A voter that restarts before it has applied the loss of its vote must not commit with only one of the two others.
+func TestAmnesia_TwoOfThreeVotersRemainByAJointChange(t *testing.T) {
+	for voters, want := range map[int]bool{2: false, 3: true, 4: false} {
+		g := group{conf: &pb.ConfState{Voters: []uint64{1, 2, 3, 4}[:voters]}}
+		leaves, joint := g.changeOfVotes([]*pb.ConfChangeSingle{noVote(1)}).EnterJoint()
+		if joint != want || leaves != want {
+			t.Errorf("one of %d voters leaves: the change is joint: %t, and ends by itself: %t", voters, joint, leaves)
+		}
+	}
+}

@@ -50,7 +50,7 @@ func (r *Replica) regroup(env *actor.Env) {
 	}
 	if changes := r.nextVotes(env); changes != nil {
 		if r.setSole(false) {
-			r.changeMembers(&pb.ConfChangeV2{Changes: changes})
+			r.changeMembers(g.changeOfVotes(changes))
 		}
 		return
 	}
@@ -64,6 +64,16 @@ func (r *Replica) regroup(env *actor.Env) {
 		env.Hooks.Sometimes("replica: silent learner removed")
 		r.changeMembers(&pb.ConfChangeV2{Changes: []*pb.ConfChangeSingle{removal(g.conf.Learners[i])}})
 	}
+}
+
+// changeOfVotes returns the entry for a change of votes. One that leaves two of three voters is joint: the third could
+// otherwise restart before it has applied the change, and commit without one of the two. See amnesia_pair.go.
+func (g *group) changeOfVotes(changes []*pb.ConfChangeSingle) *pb.ConfChangeV2 {
+	c := &pb.ConfChangeV2{Changes: changes}
+	if len(changes) == 1 && len(g.conf.Voters) == 3 {
+		c.Transition = pb.ConfChangeTransitionJointImplicit.Enum()
+	}
+	return c
 }
 
 // setSole stores whether no other replica has a vote, and reports whether that is stored now.
