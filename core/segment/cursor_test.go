@@ -275,3 +275,31 @@ func BenchmarkCursor(b *testing.B) {
 		})
 	}
 }
+
+// An idle connection keeps its cursor, and so would keep the last frame that another node has sent for it.
+func TestCursor_PlanForgetsTheLastFrame(t *testing.T) {
+	_, pos, _ := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "x", []int{1}, []int{100})
+	var c Cursor
+	if err := c.Event(pos[0], new(event.Event)); err != nil {
+		t.Fatal(err)
+	}
+	if c.Plan(nil); c.body.data != nil {
+		t.Error("the cursor still refers to the frame")
+	}
+}
+
+func TestCursor_PreviewsOnlyLargeFrames(t *testing.T) {
+	_, pos, _ := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "x", []int{1, 2}, []int{100, 5000})
+	var c, whole Cursor
+	if p := c.Preview(pos[0], 512); p != nil {
+		t.Errorf("a small frame has the preview %+v", p)
+	}
+	var ev event.Event
+	if err := whole.Event(pos[2], &ev); err != nil {
+		t.Fatal(err)
+	}
+	want := Preview{pos[2].Place(0), ev.Partition, ev.Sequence, whole.Rank()}
+	if p := c.Preview(pos[2], 512); p == nil || *p != want || c.Span != 0 {
+		t.Errorf("the preview is %+v, want %+v", p, want)
+	}
+}

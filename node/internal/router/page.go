@@ -114,9 +114,9 @@ func (p *page) Event(_ int, ev *event.Event, _ *event.EncodingCache) bool {
 }
 
 // endsEarly ends a page that lacks memory for the events of other nodes, once it has some and has taken its time. Each
-// further event may cost several round trips. p may be nil.
+// further event may cost several round trips. Only a page with BLOCK may end empty: see passingMax. p may be nil.
 func (p *page) endsEarly(now actor.Instant) bool {
-	if p == nil || !p.hasMoved() || now-p.began < heldMax {
+	if p == nil || p.taken == 0 && !(p.Wait && p.hasMoved()) || now-p.began < heldMax {
 		return false
 	}
 	p.full = true

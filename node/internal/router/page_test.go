@@ -45,3 +45,16 @@ func TestPage_EndsAfterPassingForLong(t *testing.T) {
 		}
 	}
 }
+
+// Released Go clients take an empty page with has_more for an error.
+func TestPage_EndsEarlyWithoutEventsOnlyWithBlock(t *testing.T) {
+	for _, c := range []struct {
+		taken        int
+		blocks, want bool
+	}{{0, false, false}, {0, true, true}, {1, false, true}} {
+		p := &page{Query: &event.Query{Pull: new(event.Pull), Wait: c.blocks}, taken: c.taken, passed: passedEach}
+		if p.endsEarly(heldMax-1) || p.endsEarly(heldMax) != c.want || p.full != c.want {
+			t.Errorf("%+v: the page ends: %t", c, p.full)
+		}
+	}
+}
