@@ -139,8 +139,9 @@ func TestConn_Retries(t *testing.T) {
 // An append whose fate can't be learned says so, and with which ids.
 func TestConn_OutcomeUnknown(t *testing.T) {
 	lose := func(c *fakeConn) { c.want("EAPPEND", "s", "N", "EVENT_ID", "", "EXPECTED_VERSION", "4") }
+	retryFor := patience
 	append4 := func(script ...func(*fakeConn)) error {
-		c := play(t, script...).client(func(o *client.Options) { o.Retry.For = 200 * time.Millisecond })
+		c := play(t, script...).client(func(o *client.Options) { o.Retry.For = retryFor })
 		defer c.Close()
 		_, err := c.Append(within(t), client.NewEvent{Stream: "s", Name: "N", ID: [16]byte{9}, Expected: client.Exactly(4)})
 		return err
@@ -174,8 +175,6 @@ func TestConn_OutcomeUnknown(t *testing.T) {
 		c.awaitClose()
 	}), client.ErrReply)
 	wrong := "WRONGVER current stream version is %s but expected 4 for partition key x and stream id y"
-	unknown(append4(lose, lose), client.ErrConnection)
-	known(append4(), client.ErrConnection) // HELLO was never answered
 	// "Not done" is true of the last attempt alone.
 	unknown(append4(lose, answer("DISKFULL no room")), client.ErrDiskFull)
 	known(append4(answer("DISKFULL no room")), client.ErrDiskFull)
@@ -185,6 +184,10 @@ func TestConn_OutcomeUnknown(t *testing.T) {
 	unknown(append4(lose, answer(fmt.Sprintf(wrong, "empty"))), client.ErrWrongVersion)
 	known(append4(answer(fmt.Sprintf(wrong, "3"))), client.ErrWrongVersion)
 	known(append4(lose, answer("IDCONFLICT taken")), client.ErrIDConflict)
+	// These get no answer, so they end only when the client gives up.
+	retryFor = time.Second
+	unknown(append4(lose), client.ErrConnection)
+	known(append4(), client.ErrConnection) // HELLO was never answered
 }
 
 // A caller who leaves does not disturb the others: the reply that nobody waits

@@ -6,6 +6,7 @@ import (
 	"net"
 	"testing"
 
+	"sierradb/cmd/process"
 	"sierradb/node"
 	"sierradb/node/tcp"
 )
@@ -22,7 +23,11 @@ type realNode struct {
 // serve starts a node on a directory of its own.
 func serve(t *testing.T) *realNode {
 	t.Helper()
-	n := &realNode{t: t, dir: t.TempDir(), addr: "127.0.0.1:0"}
+	free, err := process.FreeAddresses(1) // no outgoing connection takes its port while the node is stopped
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := &realNode{t: t, dir: t.TempDir(), addr: free[0]}
 	n.start()
 	t.Cleanup(n.stop)
 	return n
@@ -39,7 +44,6 @@ func (n *realNode) start() {
 	if err != nil {
 		n.t.Fatal(err)
 	}
-	n.addr = ln.Addr().String()
 	n.db, n.server = db, tcp.Serve(db, ln, tcp.Options{})
 }
 

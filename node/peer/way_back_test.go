@@ -4,13 +4,14 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/internal/porttest"
 )
 
 // TestWayBack: node 1 can't be dialed, and dials itself. Its connections take the messages for it, also after it was
 // restarted, and until it can be dialed.
 func TestWayBack(t *testing.T) {
 	a := startNode(t, 0, nil)
-	a.SetAddress(1, freeAddress(t))
+	a.SetAddress(1, porttest.Closed(t))
 	for life := uint64(1); life < 4; life++ {
 		b := startNode(t, 1, func(o *Options) { o.Self.Life = life })
 		b.SetAddress(0, a.address)
@@ -42,7 +43,7 @@ func TestWayBack_NoAddress(t *testing.T) {
 // TestWayBack_OldNode: an old node takes no messages on connections that it has made. The reporter hears that, and why.
 func TestWayBack_OldNode(t *testing.T) {
 	a := startNode(t, 0, func(o *Options) { o.Actors = append(o.Actors, actor.ID{Role: actor.Reporter}) })
-	a.SetAddress(1, freeAddress(t))
+	a.SetAddress(1, porttest.Closed(t))
 	b := startNode(t, 1, func(o *Options) { o.Self.speaks = 1 })
 	b.SetAddress(0, a.address)
 	sendUntil(t, b, a, 0, "there")
@@ -51,12 +52,4 @@ func TestWayBack_OldNode(t *testing.T) {
 		t.Errorf("node %d can't be reached, or is sent what it does not take", ev.Token)
 	}
 	a.awaitLog(t, "node not reached")
-}
-
-// freeAddress returns an address where nobody listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	n := startNode(t, 2, nil)
-	n.Close()
-	return n.address
 }

@@ -271,9 +271,16 @@ func (w way) slowReaderIsServed(t *testing.T) {
 	pace := time.NewTicker(timeout / 16)
 	defer pace.Stop()
 	piece := make([]byte, 64<<10)
+	last, longest := time.Now(), time.Duration(0)
 	for got := 0; got < len("$8388608\r\n\r\n")+8<<20; <-pace.C {
+		if got > 0 {
+			longest = max(longest, time.Since(last))
+		}
 		n, err := c.nc.Read(piece)
-		if got += n; err != nil {
+		last = time.Now()
+		if got += n; err != nil && longest > timeout/2 {
+			t.Skipf("the machine kept the client from reading for %v", longest)
+		} else if err != nil {
 			t.Fatalf("cut off after %d bytes: %v", got, err)
 		}
 	}

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer, type AddressInfo } from 'node:net';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
@@ -12,10 +12,22 @@ import { reached, SierraDB } from 'sierradb';
 import { getSierraDBEventStore, toReadEvent } from '../src/index.js';
 
 const binary = process.env.SIERRADB ?? 'sierradb';
-const free = createServer();
-await once(free.listen(0, '127.0.0.1'), 'listening');
-const address = `127.0.0.1:${(free.address() as AddressInfo).port}`;
-await once(free.close(), 'close');
+
+/** A free address whose port neither outgoing connections nor the other test suites take. */
+async function freeAddress(): Promise<string> {
+  for (;;) {
+    const [port, free] = [9100 + Math.floor(Math.random() * 800), createServer()];
+    try {
+      await once(free.listen(port, '127.0.0.1'), 'listening');
+    } catch {
+      continue; // taken
+    }
+    await once(free.close(), 'close');
+    return `127.0.0.1:${port}`;
+  }
+}
+
+const address = await freeAddress();
 const dir = mkdtempSync(join(tmpdir(), 'sierradb-'));
 const server = spawn(binary, ['--dir', dir, '--client-address', address, '--log', 'error'], { stdio: 'inherit' });
 const db = new SierraDB(address);

@@ -7,6 +7,7 @@ import socket
 import ssl
 import threading
 import time
+import uuid
 from collections.abc import Callable
 from datetime import UTC, date, datetime
 from pathlib import Path
@@ -120,9 +121,8 @@ def test_patience_is_shared(monkeypatch: pytest.MonkeyPatch, patience: float, no
 
 
 @pytest.mark.parametrize("fault", ["silent", "TIMEOUT", "UNAVAILABLE"])
-def test_next_node(server: Server, monkeypatch: pytest.MonkeyPatch, fault: str) -> None:
+def test_next_node(server: Server, fault: str) -> None:
     """The first node passes on the append and never says so. The next one is asked, and the event is there once."""
-    monkeypatch.setattr(_core, "HASTY", 0.3)
 
     def answer(words: list[bytes]) -> bytes:
         if words[0] != b"EAPPEND":
@@ -226,8 +226,9 @@ def test_options_of_the_url(client: Any, server: Server) -> None:
 
 def test_follow_goes_on(server: Server) -> None:
     """The server is away for longer than a request would wait."""
+    first, second = str(uuid.uuid4()), str(uuid.uuid4())  # an append that took too long is sent again
     with sierradb.SierraDB(f"127.0.0.1:{server.port}", patience=0.1) as db:
-        wait_for(lambda: attempt(lambda: db.append("a", "B", 1) >= 0))
+        wait_for(lambda: attempt(lambda: db.append("a", "B", 1, id=first) >= 0))
         events = db.follow(stream="a")
         assert next(events).data == 1
         server.kill()
@@ -238,7 +239,7 @@ def test_follow_goes_on(server: Server) -> None:
             db.version("a")
         wait_for(lambda: db._commands.node > 5)
         server.start()
-        wait_for(lambda: attempt(lambda: db.append("a", "B", 2)))
+        wait_for(lambda: attempt(lambda: db.append("a", "B", 2, id=second)))
         reader.join()
         assert later[0].data == 2
 
@@ -350,7 +351,7 @@ def test_close(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
             ask()
     assert node.connections == 1
     with redis.Redis(port=server.port) as other:
-        assert other.info("clients")["connected_clients"] == 1
+        wait_for(lambda: other.info("clients")["connected_clients"] == 1)
 
 
 def test_close_asyncio(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -383,7 +384,7 @@ def test_close_asyncio(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
 
     asyncio.run(main())
     with redis.Redis(port=server.port) as other:
-        assert other.info("clients")["connected_clients"] == 1
+        wait_for(lambda: other.info("clients")["connected_clients"] == 1)
 
 
 def test_many_appends_at_once(server: Server) -> None:

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { LATEST, SierraDB, SierraError } from 'sierradb';
-import { folder, list, Server, tool } from './server.js';
+import { connected, folder, list, Server, tool } from './server.js';
 
 const versions = async (events: AsyncIterable<{ version: number }>) => (await list(events)).map((e) => e.version);
 
@@ -98,7 +98,7 @@ test('until the end, without a server', async (t) => {
   const server = await Server.start(t);
   const db = new SierraDB(server.url, { patience: 1000 });
   t.after(() => db.close());
-  await db.append('a', 'Happened');
+  await connected(db);
   await server.kill();
   await assert.rejects(list(db.follow(undefined, { untilEnd: true })), { code: /^(ECONNREFUSED|ETIMEDOUT)$/ });
 });

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { TestContext } from 'node:test';
 import { promisify } from 'node:util';
+import type { SierraDB } from 'sierradb';
 
 const binary = process.env.SIERRADB ?? 'sierradb';
 
@@ -112,6 +113,18 @@ export async function freePort(): Promise<number> {
     }
     await promisify(free.close.bind(free))();
     return port;
+  }
+}
+
+/** Connects a client whose patience is shorter than a busy machine may take for that. */
+export async function connected(db: SierraDB): Promise<void> {
+  for (const end = performance.now() + 30_000; ; ) {
+    try {
+      await db.version('a');
+      return;
+    } catch (e) {
+      if (performance.now() > end) throw e;
+    }
   }
 }
 

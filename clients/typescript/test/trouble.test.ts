@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { SierraDB, SierraError, Unknown } from 'sierradb';
-import { freePort, list, Server, wire } from './server.js';
+import { connected, freePort, list, Server, wire } from './server.js';
 
 // A node hangs while more and more is asked of it: another one answers all, and each event is there once.
 test('silence', async (t) => {
@@ -28,25 +28,26 @@ test('a server that hangs', async (t) => {
   const [patient, db, late] = [new SierraDB(server.url), new SierraDB(server.url, { patience: 1500 }), new SierraDB(server.url, { patience: 1500 })];
   t.after(() => [patient, db, late].map((client) => client.close()));
   await patient.append('a', 'Happened');
-  await db.version('a');
+  await connected(db);
   server.hang();
   const id = '01920000-0000-7000-8000-000000000001';
   await assert.rejects(db.append('a', 'Happened', 1, { id }), (e) => e instanceof Unknown && e.ids[0] === id && /no reply for 1.5 s/.test(e.message));
   await assert.rejects(late.append('b', 'Happened'), { code: 'ETIMEDOUT' });
   server.goOn();
   assert.equal(await patient.append('a', 'Happened', 1, { id }), 1);
-  assert.equal(await late.version('b'), undefined);
+  await connected(late);
+  assert.equal(await patient.version('b'), undefined);
 });
 
 // What kept the program busy is no silence of the server.
 test('a busy program', async (t) => {
   const db = new SierraDB((await Server.start(t)).url, { patience: 1000 });
   t.after(() => db.close());
-  await db.version('a');
-  const append = db.append('a', 'Happened');
+  await connected(db);
+  const version = db.version('a');
   await new Promise(setImmediate);
   for (const began = performance.now(); performance.now() - began < 1500; );
-  assert.equal(await append, 0);
+  assert.equal(await version, undefined);
 });
 
 test('a time-out', async (t) => {

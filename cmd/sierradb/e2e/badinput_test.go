@@ -266,13 +266,13 @@ func (b *bystander) runFor(t *testing.T, d time.Duration) {
 // end stops the bystander and wants it to have noticed nothing.
 func (b *bystander) end(t *testing.T) time.Duration {
 	t.Helper()
+	for b.rounds.Load() < 3 { // enough to know that slowest means something
+		b.runFor(t, 10*time.Millisecond)
+	}
 	close(b.stopped)
 	<-b.done
 	if b.err != nil {
 		t.Errorf("the bystander was disturbed: %v", b.err)
-	}
-	if b.rounds.Load() < 3 { // enough to know that slowest means something
-		t.Errorf("the bystander got through %d rounds only", b.rounds.Load())
 	}
 	if b.slowest > noticeableDelay {
 		t.Errorf("the bystander waited %v, want at most %v", b.slowest, noticeableDelay)
