@@ -93,8 +93,8 @@ func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), 
 // search finds the frame of entry i behind one that is damaged.
 func (b *Bucket) search(scan *segment.Scanner, damaged place, i uint64) (*logFile, int64, error) {
 	s, off := damaged.file, int64(0)
-	_, err := scan.Search(damaged.off, func(_ int64, index uint64) bool {
-		return index == i
+	_, err := scan.Search(damaged.off, func(at int64, index uint64) bool {
+		return index == i && at < s.end // a misdirected read or write may show the frame behind the log
 	}, func(at int64, _ segment.Frame) bool {
 		off = at
 		return false

@@ -128,3 +128,22 @@ func BenchmarkEntries(b *testing.B) {
 		})
 	}
 }
+
+// The search behind a damaged frame must not take a frame that the disk has put behind the end of the log.
+func TestEntries_MisplacedBehindTheLog(t *testing.T) {
+	fs, _, log := written(t, 6, 6, 10, true)
+	b := openIndexed(t, fs)
+	var at []int64
+	for _, e := range log {
+		at = append(at, offsetOf(t, fs, e))
+	}
+	data, err := fs.ReadFile(seg1)
+	must(t, err)
+	f, err := fs.Open(seg1, vfs.Write)
+	must(t, err)
+	_, err = f.WriteAt(data[at[3]:at[4]], int64(len(data)+1024)&^7)
+	must(t, errors.Join(err, f.Sync(), f.Close(), fs.Corrupt(seg1, at[2], make([]byte, at[4]-at[2]))))
+	if got, err := b.Entries(nil, 4, 7, 1<<20); !errors.Is(err, event.ErrDamaged) {
+		t.Errorf("%d entries, %v", len(got), err)
+	}
+}
