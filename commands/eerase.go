@@ -21,6 +21,7 @@ var EErase = Module{
 			"The event keeps its ids, stream, version and sequence. After the reply, reads return it with the name " +
 				"$erased, the timestamp 0, and empty metadata and payload. If several partitions have an event with this id, " +
 				"only the one that EGET returns is erased.",
+			"A subscription on a node without a replica of the bucket may still deliver the content for up to a second.",
 			noteDeleted,
 		},
 		Returns:  "A map with stream_id, stream_version and position.",

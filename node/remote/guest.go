@@ -36,11 +36,14 @@ func GuestID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Guest, N: 
 type inbound struct {
 	line
 	subscribers map[uint64]*subscriber // by the id of the ask that made them
-	answered    []*request             // by the replica; their frames are read when the line has room
-	heard       actor.Instant
-	owesWord    bool   // the reader wants to hear how far this side is
-	nudged      uint64 // the last packet after which it was told that the window is full
-	over        bool
+	// The requests that the replica has answered; their frames are read when the line has room. Lookups take turns with
+	// the rest, so that they don't wait for the frames of hundreds of subscribers. A read index stays behind the fetches.
+	lookups, answered []*request
+	lookupsTurn       bool
+	heard             actor.Instant
+	owesWord          bool   // the reader wants to hear how far this side is
+	nudged            uint64 // the last packet after which it was told that the window is full
+	over              bool
 }
 
 // subscriber is one of the replica's, for a session of another node.
@@ -57,6 +60,7 @@ type request struct {
 	reply        wire.Reply
 	events       []feed.FetchedEvent
 	fetch        bool // the ask is one
+	overtakes    bool // see inbound.lookups
 	bytesMax     int  // see wire.Ask.FetchBytes
 	previewAbove int  // see wire.Ask.PreviewAbove
 }
@@ -135,7 +139,7 @@ func (g *Guest) end(env *actor.Env, in *inbound) {
 	for _, id := range slices.Sorted(maps.Keys(in.subscribers)) {
 		g.forget(env, in, id)
 	}
-	in.over, in.answered = true, nil
+	in.over, in.answered, in.lookups = true, nil, nil
 }
 
 func (g *Guest) forget(env *actor.Env, in *inbound, id uint64) {
@@ -150,6 +154,7 @@ func (g *Guest) forget(env *actor.Env, in *inbound, id uint64) {
 // ask passes an ask on to the replica.
 func (g *Guest) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 	req := &request{inbound: in, reply: wire.Reply{ID: a.ID}, bytesMax: a.FetchBytes, previewAbove: a.PreviewAbove}
+	req.overtakes = a.Kind != wire.AskFetch && a.Selection.Kind != replica.ReadIndex
 	to := replica.ID(g.Bucket)
 	outside := func(s event.Source) bool { return int(s.Partition) >= event.WithOwn(g.Partitions) }
 	switch {
@@ -240,9 +245,26 @@ func (req *request) takeFetch(f *feed.Fetch) *request {
 }
 
 func (req *request) done() {
-	if !req.inbound.over {
-		req.inbound.answered = append(req.inbound.answered, req)
+	switch in := req.inbound; {
+	case in.over:
+	case req.overtakes:
+		in.lookups = append(in.lookups, req)
+	default:
+		in.answered = append(in.answered, req)
 	}
+}
+
+func (in *inbound) waiting() int { return len(in.lookups) + len(in.answered) }
+
+// next takes the request whose reply is sent next.
+func (in *inbound) next() *request {
+	queue := &in.answered
+	if in.lookupsTurn = len(in.lookups) > 0 && (!in.lookupsTurn || len(in.answered) == 0); in.lookupsTurn {
+		queue = &in.lookups
+	}
+	req := (*queue)[0]
+	(*queue)[0], *queue = nil, (*queue)[1:]
+	return req
 }
 
 // Flush sends the replies that there is room for.

@@ -15,14 +15,13 @@ import (
 // reply reads and sends what the replica has answered for a conversation, as far as its window allows.
 func (g *Guest) reply(env *actor.Env, in *inbound) {
 	most, window := packetBytes, int(min(max(cmp.Or(g.Share, windowBytes), packetBytes), windowBytes))
-	if len(in.answered) > 0 && env.Hooks.Buggify("guest/small-replies") {
+	if in.waiting() > 0 && env.Hooks.Buggify("guest/small-replies") {
 		most, window = 1, 1
 	}
-	for len(in.answered) > 0 && in.unackedBytes < window {
+	for in.waiting() > 0 && in.unackedBytes < window {
 		var body []byte
-		for len(in.answered) > 0 && len(body) < most {
-			req := in.answered[0]
-			in.answered[0], in.answered = nil, in.answered[1:]
+		for in.waiting() > 0 && len(body) < most {
+			req := in.next()
 			events := g.readEvents(env, req, min(most, cmp.Or(req.bytesMax, most)))
 			body = wire.AppendItem(body, wire.AppendReply(make([]byte, 0, len(events)+64), &req.reply, events))
 		}
@@ -32,7 +31,7 @@ func (g *Guest) reply(env *actor.Env, in *inbound) {
 	if cap(g.events) > 2*packetBytes {
 		g.events = nil
 	}
-	if in.owesWord || len(in.answered) > 0 && in.nudged < in.sent {
+	if in.owesWord || in.waiting() > 0 && in.nudged < in.sent {
 		// A packet without a body makes the reader say how far it is, which opens the window.
 		in.send(env, nil)
 		in.owesWord, in.nudged = false, in.sent

@@ -256,6 +256,28 @@ func TestGuest_KeepsWhatDoesNotFitInOrder(t *testing.T) {
 	}
 }
 
+func TestGuest_LookupsDoNotWaitForAllFetches(t *testing.T) {
+	r := newRig()
+	var subscribed []*replica.Lookup
+	for range 3 {
+		subscribed = append(subscribed, r.subscribe())
+	}
+	r.roundTrip(nil)
+	r.here.Out.Tells, r.there.Hooks = nil, smallReplies{}
+	for _, l := range subscribed {
+		r.reader.Fetch(&r.here, &feed.Fetch{Subscriber: l.Subscriber, Limit: 1})
+	}
+	check := &replica.Lookup{Selection: event.Selection{Kind: replica.ReadIndex}}
+	r.reader.Lookup(&r.here, session, check)
+	lookup := r.lookUp()
+	for range 5 {
+		r.roundTrip(nil, eventsAt(8)...)
+	}
+	if got := r.here.Out.Tells; len(got) != 5 || got[1].Ev.Body != lookup || got[4].Ev.Body != check {
+		t.Errorf("the session gets %+v, want the lookup second and the read index last", got)
+	}
+}
+
 func TestGuest_ReportsADamagedFrame(t *testing.T) {
 	r := newRig()
 	l := r.subscribe()

@@ -24,7 +24,7 @@ func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 	}
 	env.Hooks.Sometimes("replica: deletion beyond the memory limit")
 	return fmt.Errorf("bucket %d: %w: deletions have used up their share of the memory of node %d: "+
-		"raise limits.memory above %d MiB", r.o.Bucket, event.ErrBusy, r.o.Node, memory.Needs()>>20+1)
+		"raise limits.memory well above %d MiB", r.o.Bucket, event.ErrBusy, r.o.Node, memory.Needs()>>20+1)
 }
 
 // hasRoomFor says whether a retention policy may trim a stream. The bucket's own streams are few, and always trimmed.
