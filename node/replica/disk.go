@@ -211,6 +211,29 @@ func firstIndexOf(appends []*pb.Message) uint64 {
 	return first
 }
 
+// repeatsWithin is how many of the last waiting messages a new one is compared with.
+const repeatsWithin = 32
+
+// repeats reports whether a message has nothing to write, and only responses that wait already. A leader asks again
+// after each heartbeat, so such messages would pile up for as long as the disk is full or hangs.
+func (d *disk) repeats(m *pb.Message) bool {
+	if len(m.GetEntries()) > 0 || m.Term != nil {
+		return false
+	}
+	last := d.appends[max(0, len(d.appends)-repeatsWithin):]
+	return !slices.ContainsFunc(m.GetResponses(), func(resp *pb.Message) bool {
+		return !slices.ContainsFunc(last, func(waiting *pb.Message) bool {
+			return slices.ContainsFunc(waiting.GetResponses(), func(o *pb.Message) bool { return sameResponse(o, resp) })
+		})
+	})
+}
+
+func sameResponse(a, b *pb.Message) bool {
+	return a.GetIndex() == b.GetIndex() && a.GetType() == b.GetType() && a.GetTo() == b.GetTo() &&
+		a.GetTerm() == b.GetTerm() && a.GetLogTerm() == b.GetLogTerm() && a.GetReject() == b.GetReject() &&
+		a.GetRejectHint() == b.GetRejectHint()
+}
+
 // noteWaiting counts what a message wants written.
 func (r *Replica) noteWaiting(m *pb.Message) {
 	for _, e := range m.GetEntries() {

@@ -65,8 +65,10 @@ func (r *Replica) handleReady(env *actor.Env, rd raft.Ready) {
 	for _, m := range rd.Messages {
 		switch m.GetTo() {
 		case raft.LocalAppendThread:
-			r.disk.appends = append(r.disk.appends, m)
-			r.noteWaiting(m)
+			if !r.disk.repeats(m) {
+				r.disk.appends = append(r.disk.appends, m)
+				r.noteWaiting(m)
+			}
 		case raft.LocalApplyThread:
 			r.disk.applies = append(r.disk.applies, m)
 		default:

@@ -164,3 +164,20 @@ func TestDisk_SyncFindsNoSpace(t *testing.T) {
 		c.finish()
 	}
 }
+
+// The leader asks a follower again after each heartbeat. The answers wait for the disk, and must not pile up.
+func TestDisk_RepeatedAnswersWaitOnce(t *testing.T) {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.nodes[2].log.appendErr = vfs.ErrNoSpace
+	c.append(0, "a", event.Expected{}, false)
+	for range 200 {
+		c.tick(0, 1)
+		c.settle(-1)
+	}
+	if n := len(c.nodes[2].replica.disk.appends); n == 0 || n > 5 {
+		t.Errorf("%d messages wait for the disk", n)
+	}
+	c.nodes[2].log.appendErr = nil
+	c.finish()
+}
