@@ -154,7 +154,7 @@ func (r *Replica) tickHealing(env *actor.Env) {
 	if lo := r.storage.unreadable; lo > 0 && !r.isLeader && len(r.healing.found) == 0 && r.ticks%rereadTicks == 0 {
 		// Nothing else reads it here, and until a read succeeds this replica does not lead again.
 		if r.storage.unreadable = 0; lo <= r.log.Applied() {
-			_, _ = r.storage.Entries(lo, r.log.Applied()+1, readMax) // it notes a failure itself
+			_, _ = r.storage.Entries(lo, r.log.Applied()+1, catchUpMessage) // it notes a failure itself
 		}
 	}
 	if err := r.storage.failure; err != nil {

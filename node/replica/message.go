@@ -89,8 +89,10 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 		if m.GetType() == pb.MsgTimeoutNow && m.GetFrom() == r.leader && m.GetTerm() == r.term {
 			r.leadership.story.handedOver(node, m.GetContext())
 		}
+		r.storage.catchUp.member = m.GetFrom()
 		// Raft returns an error for what has become void, such as a response of an old term.
 		_ = r.raft.Step(m)
+		r.storage.catchUp.member = 0
 	case wire.KindForward:
 		if f, err := wire.DecodeForward(body[1:]); err == nil {
 			r.takeForwarded(env, node, &f)

@@ -365,6 +365,7 @@ func (r *Replica) Flush(env *actor.Env) {
 	r.serveListings(env)
 	r.tellRelays(env)
 	r.tellMap(env)
+	r.storage.catchUp.endTurn()
 }
 
 // canGoOn says whether something can go on that waited for a leader, or that must be evaluated

@@ -82,6 +82,7 @@ type storage struct {
 	// unreadable is an entry that could not be read and that another member needs, 0 if there is none.
 	unreadable uint64
 	failure    error // why, until the replica has looked after it
+	catchUp    catchUp
 }
 
 var _ raft.Storage = (*storage)(nil)
@@ -164,7 +165,7 @@ func (s *storage) Term(i uint64) (uint64, error) {
 }
 
 func (s *storage) Entries(lo, hi, sizeMax uint64) ([]*pb.Entry, error) {
-	// To Raft this looks as if applyBatch, readMax or the size of a message were reached.
+	// To Raft this looks as if applyBatch or the size of a message were reached.
 	if hi-lo > 1 && s.hooks.Buggify("replica/few-entries") {
 		sizeMax = min(sizeMax, fewBytes)
 	}
@@ -176,7 +177,15 @@ func (s *storage) Entries(lo, hi, sizeMax uint64) ([]*pb.Entry, error) {
 	if len(s.unapplied) > 0 {
 		hi = min(hi, s.unapplied[0].GetIndex())
 	}
-	entries, err := s.log.Entries(nil, lo, hi, int64(min(sizeMax, readMax)))
+	message := catchUpMessage
+	if s.hooks.Buggify("replica/catch-up-slowly") {
+		message = fewBytes / 8
+	}
+	if !s.catchUp.mayRead(message) {
+		s.hooks.Sometimes("replica: catching up left for a later turn")
+		return nil, raft.ErrCompacted // Raft asks again after the member's next answer
+	}
+	entries, err := s.log.Entries(nil, lo, hi, int64(min(sizeMax, uint64(message))))
 	if err != nil {
 		s.unreadable, s.failure = lo, err
 		// Raft panics on any other error, and compares without unwrapping.
@@ -188,13 +197,10 @@ func (s *storage) Entries(lo, hi, sizeMax uint64) ([]*pb.Entry, error) {
 	out := make([]*pb.Entry, len(entries))
 	for i, e := range entries {
 		out[i] = toRaft(e)
+		s.catchUp.count(segment.FrameHead + len(e.Data))
 	}
 	return out[:fit(out, sizeMax)], nil
 }
-
-// readMax is the most bytes that are read at once for a member that lags behind: the leader must
-// not be busy with it for long.
-const readMax = 4 << 20
 
 // fewBytes takes the place of limits that the short logs of the simulator would never reach.
 const fewBytes = 512

@@ -25,3 +25,26 @@ func TestStorage_Unreadable(t *testing.T) {
 		}
 	}
 }
+
+// Raft asks for messages until the member's window is full. A member that lags does not use up what another one gets.
+func TestStorage_ReadsLittleInOneTurn(t *testing.T) {
+	log := &fakeLog{entries: make([]segment.Entry, 100)}
+	for i := range log.entries {
+		log.entries[i].Data = make([]byte, catchUpMessage)
+	}
+	s := newStorage(log, 100, nil)
+	s.unapplied = nil
+	for _, member := range []uint64{7, 8, 0, 7} {
+		s.catchUp.member = member
+		read := 0
+		for entries, err := s.Entries(1, 100, 1<<20); err == nil && read < 100; entries, err = s.Entries(1, 100, 1<<20) {
+			read += len(entries)
+		}
+		if read != catchUpMessages || s.unreadable != 0 {
+			t.Errorf("member %d gets %d entries in one turn, and entry %d is unreadable", member, read, s.unreadable)
+		}
+		if member == 0 {
+			s.catchUp.endTurn()
+		}
+	}
+}
