@@ -413,11 +413,12 @@ func (b *Bucket) PartitionPositions(
 func (b *Bucket) SortStreams(n int) bool { return b.index.SortStreams(n) }
 
 // Streams appends to dst the next streams behind one whose ids begin with prefix, in the order of ids and then
-// keys, with their last versions: at most limit. SortStreams must have returned true, with nothing applied since.
+// keys, with their last versions: at most limit. It leaves out most of those that have no event left. SortStreams must
+// have returned true, with nothing applied since.
 func (b *Bucket) Streams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
 ) ([]event.StreamEnd, error) {
-	return b.index.Streams(dst, prefix, after, limit)
+	return b.index.KeptStreams(dst, prefix, after, limit, b.gone())
 }
 
 // PositionOf returns the position of the first event of entry i, an applied transaction.

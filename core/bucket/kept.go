@@ -8,6 +8,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -22,6 +23,18 @@ func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next eve
 	}
 	first, err := b.firstBelow(p, key, next)
 	return first, b.unlessHole(err)
+}
+
+// gone returns what tells the index which streams have no event left, or nil if all have.
+func (b *Bucket) gone() index.Gone {
+	state := b.deletions.state
+	if !state.Any() || !b.IsWhole() {
+		return nil
+	}
+	return func(s *event.StreamEnd, last index.Location) bool {
+		at := forget.MarkOf(event.Place{Segment: uint64(last.Segment) + 1, Offset: last.Offset})
+		return at <= state.Expired(s.Stream.ID) || state.First(s.Partition, s.Stream) > s.Last
+	}
 }
 
 // unlessHole returns the error of a search in the index, unless a hole explains it.

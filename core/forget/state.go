@@ -19,7 +19,7 @@ type State struct {
 	firsts     *btree.BTreeG[First]
 	erased     *btree.BTreeG[Numbered]
 	idBytes    int64        // of the streams in firsts
-	expiries   []Expiry     // replaced, never changed, like rules
+	expiries   []Expiry     // by prefix; replaced, never changed, like rules
 	rules      []event.Rule // by prefix
 	timeline   Timeline
 }
@@ -67,7 +67,8 @@ func (s *State) Apply(r *Record) {
 			s.expiries = slices.DeleteFunc(slices.Clone(s.expiries), func(e Expiry) bool {
 				return strings.HasPrefix(e.Prefix, r.Expiry.Prefix) && e.Through <= r.Expiry.Through
 			})
-			s.expiries = append(s.expiries, r.Expiry)
+			at, _ := s.findExpiry(r.Expiry.Prefix)
+			s.expiries = slices.Insert(s.expiries, at, r.Expiry)
 		}
 	case Keep:
 		s.rules = slices.DeleteFunc(slices.Clone(s.rules), func(o event.Rule) bool { return o.Prefix == r.Rule.Prefix })
@@ -128,13 +129,27 @@ func (s *State) First(p event.PartitionID, stream event.StreamKey) event.Version
 func (s *State) IsErased(n Numbered) bool { return s.erased.Has(n) }
 
 // Expired returns up to which frame all streams of clients whose ids begin with prefix have lost their events.
+// An expiry is kept only while it goes further than those of shorter prefixes, so the longest prefix decides.
 func (s *State) Expired(prefix string) (through Mark) {
-	for _, e := range s.expiries {
-		if e.Through > through && strings.HasPrefix(prefix, e.Prefix) {
-			through = e.Through
+	for len(s.expiries) > 0 {
+		at, found := s.findExpiry(prefix)
+		if found {
+			return s.expiries[at].Through
+		} else if at == 0 {
+			break
 		}
+		// Every expiry that concerns prefix is also a prefix of the one that sorts right before it.
+		before, common := s.expiries[at-1].Prefix, 0
+		for common < len(before) && before[common] == prefix[common] {
+			common++
+		}
+		prefix = prefix[:common]
 	}
-	return through
+	return 0
+}
+
+func (s *State) findExpiry(prefix string) (at int, found bool) {
+	return slices.BinarySearchFunc(s.expiries, prefix, func(e Expiry, p string) int { return cmp.Compare(e.Prefix, p) })
 }
 
 // Rules returns the rules by ascending prefix. Nobody may change them.
@@ -181,5 +196,7 @@ func DecodeState(b []byte, partitions int) *State {
 	if r.Bad {
 		return nil
 	}
+	// Older releases have stored them in the order of their records.
+	slices.SortFunc(s.expiries, func(a, b Expiry) int { return cmp.Compare(a.Prefix, b.Prefix) })
 	return s
 }

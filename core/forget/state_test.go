@@ -84,3 +84,15 @@ func TestState(t *testing.T) {
 		}
 	})
 }
+
+// Older releases have stored expiries in the order of their records.
+func TestDecodeState_UnsortedExpiries(t *testing.T) {
+	old := NewState(partitions)
+	old.expiries = []Expiry{{"b", 3}, {"ab", 9}, {"abd", 11}, {"", 1}, {"a", 5}}
+	s := DecodeState(old.Append(nil), partitions)
+	for id, want := range map[string]Mark{"": 1, "a": 5, "abc": 9, "abe": 9, "abdd": 11, "ac": 5, "b": 3, "c": 1} {
+		if got := s.Expired(id); got != want {
+			t.Errorf("stream %q has expired through %d, want %d", id, got, want)
+		}
+	}
+}

@@ -318,6 +318,28 @@ func (m *machine) list(t *rapid.T) {
 	if !slices.Equal(got, want[:min(limit, len(want))]) {
 		t.Fatalf("streams with prefix %q behind %v: %v, want %d of %v", prefix, after, got, limit, want)
 	}
+	m.listKept(t, prefix, after, max(limit, 1), want)
+}
+
+// listKept lists the streams after a part of the log has expired. As far as the list goes, it has all that have a later
+// event.
+func (m *machine) listKept(t *rapid.T, prefix string, after event.StreamKey, limit int, want []event.StreamEnd) {
+	expired, live := map[Location]bool{}, map[streamKey]bool{}
+	cut := rapid.IntRange(0, len(m.log)).Draw(t, "expired")
+	for i, e := range m.log {
+		expired[e.at], live[e.streamKey] = i < cut, i >= cut
+	}
+	keyOf := func(s event.StreamEnd) streamKey { return streamKey{s.Partition, s.Stream} }
+	got := healthy(m.x.KeptStreams(nil, prefix, after, limit, func(_ *event.StreamEnd, last Location) bool {
+		return expired[last]
+	}))
+	if len(got) == limit {
+		want = slices.DeleteFunc(want, func(s event.StreamEnd) bool { return keyOf(s).compare(keyOf(got[limit-1])) > 0 })
+	}
+	isGone := func(s event.StreamEnd) bool { return !live[keyOf(s)] }
+	if got, want = slices.DeleteFunc(got, isGone), slices.DeleteFunc(want, isGone); !slices.Equal(got, want) {
+		t.Fatalf("streams with prefix %q and an event from number %d on: %v, want %v", prefix, cut, got, want)
+	}
 }
 
 // scan draws a range and compares the answer with that part of all.

@@ -64,6 +64,25 @@ type listing struct {
 	from   streamKey
 	to     *streamKey // nil: there is no end
 	limit  int
+	gone   Gone // nil: all streams are wanted
+	passed int  // streams that are gone
+}
+
+// Gone reports whether all events of a stream are deleted, up to its last one in a part of the index, which is at a
+// location.
+type Gone func(s *event.StreamEnd, last Location) bool
+
+// passEach is how many streams that are gone stand for one in a list. That one shows how far the list has come, and so
+// bounds the work for it.
+const passEach = 32
+
+// leavesOut reports whether a stream is left out of the list. A newer part of the index may still have events of it.
+func (l *listing) leavesOut(s *event.StreamEnd, last Location) bool {
+	if !l.gone(s, last) {
+		return false
+	}
+	l.passed++
+	return l.passed%passEach != 0
 }
 
 // goesTo says whether the list may have s.
@@ -83,10 +102,15 @@ func (t *memtable) listStreams(dst []event.StreamEnd, l *listing) []event.Stream
 		if limit == 0 || !strings.HasPrefix(s.key.ID, l.prefix) || !l.goesTo(s.streamKey) {
 			return false
 		}
+		stream := &t.streams[s.number]
+		dst = append(dst, event.StreamEnd{Stream: s.key, Partition: s.partition, Last: event.Version(stream.next() - 1)})
+		if l.gone != nil && stream.count > 0 {
+			if last := t.lists.last(&stream.list); last&lostBit == 0 && l.leavesOut(&dst[len(dst)-1], t.location(last)) {
+				dst = dst[:len(dst)-1]
+				return true
+			}
+		}
 		limit--
-		dst = append(dst, event.StreamEnd{
-			Stream: s.key, Partition: s.partition, Last: event.Version(t.streams[s.number].next() - 1),
-		})
 		return true
 	})
 	return dst
@@ -98,6 +122,12 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 	within := appendEscaped([]byte{streamRecord}, l.prefix)
 	in := f.seek(low)
 	var last, scratch []byte // the stream before this one
+	var run []Location       // of its last record so far; empty if all streams are wanted
+	endStream := func() {
+		if len(run) > 0 && l.leavesOut(&dst[len(dst)-1], run[len(run)-1]) {
+			dst = dst[:len(dst)-1]
+		}
+	}
 	for had := len(dst); ; {
 		more, err := in.next()
 		if err != nil {
@@ -108,6 +138,7 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 			continue // the block begins with other records
 		}
 		if !more || !bytes.HasPrefix(key, within) && bytes.Compare(key, low) >= 0 {
+			endStream()
 			return dst, nil
 		}
 		source, first, err := splitNumber(key)
@@ -132,12 +163,18 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 			if err != nil {
 				return dst, f.damage(in.from-1, err.Error())
 			}
-			if len(dst)-had == l.limit || !l.goesTo(s) {
+			if endStream(); len(dst)-had == l.limit || !l.goesTo(s) {
 				return dst, nil
 			}
 			dst, last = append(dst, event.StreamEnd{Stream: s.key, Partition: s.partition}), append(last[:0], source...)
 		}
-		dst[len(dst)-1].Last = event.Version(first + count - 1)
+		if dst[len(dst)-1].Last = event.Version(first + count - 1); l.gone != nil {
+			_, value = in.record()
+			_, size = binary.Uvarint(value)
+			if run, err = decodeLocations(run[:0], value[max(size, 0):], count); err != nil {
+				return dst, f.damage(in.from-1, err.Error())
+			}
+		}
 	}
 }
 
@@ -156,12 +193,19 @@ func (x *Index) SortStreams(n int) bool {
 // at most limit. SortStreams must have returned true, with no event added since.
 func (x *Index) Streams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+) ([]event.StreamEnd, error) {
+	return x.KeptStreams(dst, prefix, after, limit, nil)
+}
+
+// KeptStreams is Streams without most of those that are gone. The last version of one that is gone may be too low.
+func (x *Index) KeptStreams(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, gone Gone,
 ) (_ []event.StreamEnd, err error) {
 	own := func(s event.StreamEnd) bool { return event.IsOwn(s.Partition, x.o.Partitions) }
 	// Later rounds ask for two at least, since the first may be the stream that the round before ended with.
 	for had, want := len(dst), limit; ; want = max(2, limit) {
 		before := len(dst)
-		if dst, err = x.AllStreams(dst, prefix, after, want); err != nil {
+		if dst, err = x.list(dst, prefix, after, want, gone); err != nil {
 			return dst[:had], err
 		}
 		more := want > 0 && len(dst)-before == want
@@ -177,6 +221,12 @@ func (x *Index) Streams(
 // AllStreams does the same with those of the bucket's own partition.
 func (x *Index) AllStreams(
 	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int,
+) ([]event.StreamEnd, error) {
+	return x.list(dst, prefix, after, limit, nil)
+}
+
+func (x *Index) list(
+	dst []event.StreamEnd, prefix string, after event.StreamKey, limit int, gone Gone,
 ) (_ []event.StreamEnd, err error) {
 	from := streamKey{maxPartition, after}
 	if prefix > after.ID {
@@ -184,7 +234,7 @@ func (x *Index) AllStreams(
 	}
 	// Each part says what it has. The oldest ones are the largest: once one of them fills the list, the others need not go
 	// further.
-	had, l := len(dst), listing{prefix: prefix, from: from, limit: limit}
+	had, l := len(dst), listing{prefix: prefix, from: from, limit: limit, gone: gone}
 	for _, f := range x.files {
 		before := len(dst)
 		if dst, err = f.listStreams(dst, &l); err != nil {
