@@ -166,7 +166,7 @@ func (n *Node) addActors(homes []*home.Home) {
 	}
 	for i, h := range homes {
 		id := event.BucketID(i)
-		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id, Buckets: o.Buckets})
+		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id})
 		host.Add(dealer.ID(id), dealer.New(dealer.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
@@ -179,6 +179,7 @@ func (n *Node) addActors(homes []*home.Home) {
 	if o.Memory > 0 {
 		host.Add(event.MemoryBudget, newMemoryBudget(n))
 	}
+	host.Add(replica.PacerID, &replica.Pacer{Rate: o.SweepRate})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))

@@ -50,6 +50,7 @@ type Options struct {
 
 	// SweepAfter is sweep.days: for so long deleted content may stay in the files; 7 days.
 	SweepAfter time.Duration
+	SweepRate  int64         // is sweep.bytes_per_second: how fast all buckets together compact segments; 48 MiB
 	KeepEvery  time.Duration // how often the rules of EKEEP are applied at least; an hour
 	KeepPaused bool          // keep.paused: this node applies none
 	// ClockJump is keep.clock_jump_ms: after a larger jump of the clock, or a longer stop, a node that alone has a bucket
@@ -93,6 +94,7 @@ const (
 	DefaultTimeout     = 10 * time.Second
 	DefaultRepairAfter = 10 * time.Minute
 	DefaultSweepAfter  = 7 * 24 * time.Hour
+	DefaultSweepRate   = 48 << 20
 	DefaultKeepEvery   = time.Hour
 	DefaultClockJump   = 24 * time.Hour
 	DefaultLentMin     = 64 << 20
@@ -123,6 +125,7 @@ func (o Options) withDefaults() Options {
 	}
 	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultSweepAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
+	o.SweepRate = cmp.Or(o.SweepRate, DefaultSweepRate)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
 	}
@@ -155,8 +158,8 @@ func (o Options) Check() error {
 	case o.RepairAfter < RepairAfterMin:
 		return fmt.Errorf("%w: replication.repair_after_ms must be at least %d",
 			event.ErrInvalid, RepairAfterMin.Milliseconds())
-	case o.SweepAfter < 0 || o.KeepEvery < 0:
-		return fmt.Errorf("%w: sweep.days and KeepEvery must not be negative", event.ErrInvalid)
+	case o.SweepAfter < 0 || o.SweepRate < 0 || o.KeepEvery < 0:
+		return fmt.Errorf("%w: sweep.days, sweep.bytes_per_second and KeepEvery must not be negative", event.ErrInvalid)
 	case o.ClockJump < ClockJumpMin:
 		return fmt.Errorf("%w: keep.clock_jump_ms must be at least %d", event.ErrInvalid, ClockJumpMin.Milliseconds())
 	case o.Timeout < time.Millisecond:

@@ -44,11 +44,12 @@ const (
 	Journal                  // syncs for all buckets at once
 	Drainer                  // empties the journal
 	Checker                  // asks for read indexes on behalf of all sessions that merge buckets
+	Pacer                    // limits how fast the buckets of a node compact segments
 )
 
 var roleNames = [...]string{
 	"none", "replica", "session", "caller", "founder", "budget", "reporter", "indexer", "guest", "planner", "dealer",
-	"journal", "drainer", "checker",
+	"journal", "drainer", "checker", "pacer",
 }
 
 func (r Role) String() string {

@@ -7,6 +7,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -15,17 +16,20 @@ import (
 // sweptSuffix ends the name of a segment's copy until it takes its place. A start removes it.
 const sweptSuffix = ".swept" + vfs.TempSuffix
 
-// rewrite is the work of copying a segment with shells in place of the events that are deleted.
+// rewrite is the work of copying a segment with shells in place of the events that are deleted. It first reads the
+// segment up to an event that has to go: an expiry does not know which segments have events of its prefix.
 type rewrite struct {
 	fs      vfs.FS
 	temp    string
 	segment *logFile // only for the bucket
+	file    vfs.File // that the segment had at the beginning
 	seed    uint32
 	source  walked
 	state   *forget.State
 	through event.Place // of the last record in state
 	keys    *segment.KeyCache
 
+	needed bool     // the copy would differ, or be smaller
 	log    walk     // over the segment, and then over the copy
 	copy   vfs.File // as it is written, and then as it is read
 	writer *packed.Writer
@@ -36,19 +40,24 @@ type rewrite struct {
 func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	log := b.walk([]*logFile{s})
 	return &rewrite{
-		fs: b.fs, temp: s.reader.Name() + sweptSuffix, segment: s, seed: s.seed, source: log.files[0], log: log,
-		state: b.deletions.state.Snapshot(), through: b.deletions.last, keys: segment.NewKeyCache(keyCacheSize(b.opts)),
+		fs: b.fs, temp: s.reader.Name() + sweptSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
+		log: log, state: b.deletions.state.Snapshot(), through: b.deletions.last,
+		keys: segment.NewKeyCache(keyCacheSize(b.opts)),
 	}
 }
 
 // Step implements [forget.Work].
 func (w *rewrite) Step(n int64) (done bool, err error) {
-	if w.copy == nil {
-		err = w.begin()
-	}
-	if err == nil && w.writer != nil {
+	switch {
+	case !w.needed:
+		done, err = w.probe(checkFactor * n)
+	case w.copy == nil:
+		if err = w.begin(); err == nil {
+			err = w.write(n)
+		}
+	case w.writer != nil:
 		err = w.write(n)
-	} else if err == nil {
+	default:
 		done, err = w.check(checkFactor * n)
 	}
 	if err != nil {
@@ -57,8 +66,34 @@ func (w *rewrite) Step(n int64) (done bool, err error) {
 	return done, nil
 }
 
-// checkFactor is about how much faster the copy is read than written.
+// checkFactor is about how much faster a segment is read than copied.
 const checkFactor = 4
+
+// probe reads until it finds a reason for the copy. It is done if there is none. Shells that another node has sent take
+// as much space as their events until they are packed.
+func (w *rewrite) probe(n int64) (done bool, err error) {
+	for n > 0 && !w.needed {
+		f, at, err := w.log.next()
+		if err == io.EOF {
+			return true, nil
+		} else if err != nil {
+			return false, err
+		}
+		_, changed, err := segment.Sweep(&f, w.placeOf(at), w.state, w.keys)
+		if err != nil {
+			return false, err
+		}
+		w.needed, n = changed || f.Entry.HasShells() && !packed.Is(w.file), n-f.Size
+	}
+	if w.needed {
+		w.log = walk{limit: w.log.limit, files: []walked{w.source}}
+	}
+	return false, nil
+}
+
+func (w *rewrite) placeOf(at index.Location) event.Place {
+	return event.Place{Segment: w.source.reader.Number(), Offset: at.Offset}
+}
 
 // begin makes the file, and copies header and table.
 func (w *rewrite) begin() (err error) {
@@ -86,7 +121,7 @@ func (w *rewrite) write(n int64) error {
 		} else if err != nil {
 			return err
 		}
-		e, _, err := segment.Sweep(&f, event.Place{Segment: w.source.reader.Number(), Offset: at.Offset}, w.state, w.keys)
+		e, _, err := segment.Sweep(&f, w.placeOf(at), w.state, w.keys)
 		if err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 // and on another one, which does all that takes long:
 //
 //	NextWork     chooses the segment
-//	  rewrite    copies it with shells, packs it, syncs it, and reads it back
+//	  rewrite    copies it with shells, packs it, syncs it, and reads it back; or finds that it loses nothing
 //	WorkDone     gives the copy the segment's name, and has all readers go on with it
 //	  retire     syncs the directory, and closes the old file
 //	WorkDone     settles the debt
@@ -102,7 +102,7 @@ func (b *Bucket) WorkDone(w forget.Work, failed error) (next forget.Work, err er
 		}
 	case *retire:
 		if failed == nil && w.segment.file == w.file {
-			b.settle(w.segment, w.through)
+			b.settle(w.segment, w.through, w.replaced)
 		}
 	}
 	d.work, d.failed = next, failed
@@ -115,19 +115,31 @@ func (b *Bucket) replace(w *rewrite) (forget.Work, error) {
 		return nil, err
 	}
 	s := w.segment
+	next := &retire{fs: b.fs, dir: b.dir, segment: s, file: w.file, through: forget.MarkOf(w.through)}
+	if !w.needed { // the name of the file may still lack a sync, if an earlier sweep has failed after the rename
+		b.opts.Hooks.Sometimes("sweep: nothing to remove")
+		return next, nil
+	}
 	if err := b.fs.Rename(w.temp, s.reader.Name()); err != nil {
 		return nil, err
 	}
-	next := &retire{fs: b.fs, dir: b.dir, old: s.file, segment: s, file: w.copy, through: forget.MarkOf(w.through)}
+	next.old, next.file, next.replaced = s.file, w.copy, true
 	s.use(w.copy)
 	return next, nil
 }
 
-// settle notes that a segment shows the records up to a mark, durably.
-func (b *Bucket) settle(s *logFile, through forget.Mark) {
+// probesUnsaved is about how many segments a start may have to read again, which had nothing to remove.
+const probesUnsaved = 16
+
+// settle notes that a segment shows the records up to a mark, durably. Only a file that was replaced says so itself.
+func (b *Bucket) settle(s *logFile, through forget.Mark, replaced bool) {
 	b.opts.Hooks.Sometimes("sweep: done")
 	o := b.debtOf(s.number)
-	s.swept = through
+	if replaced {
+		s.swept = through
+	} else {
+		b.deletions.unsaved += unsavedMin / probesUnsaved
+	}
 	if o.restart(through); o.first > 0 {
 		o.since = b.stored // it was deleted while the segment was copied
 	}
@@ -140,6 +152,7 @@ type retire struct {
 	old, file vfs.File
 	segment   *logFile // only for the bucket
 	through   forget.Mark
+	replaced  bool
 }
 
 // Step implements [forget.Work].

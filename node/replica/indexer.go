@@ -17,7 +17,8 @@ type indexLog interface {
 	// SortStreams prepares Streams, in steps of n streams, and returns true once that is done.
 	SortStreams(n int) bool
 	// Streams appends to dst the next streams behind one whose ids begin with prefix, in order: at most
-	// limit. SortStreams must have returned true, with nothing applied since.
+	// limit. It leaves out most of those that have no event left. SortStreams must have returned true, with
+	// nothing applied since.
 	Streams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
 	// AllStreams does the same with those of the bucket's own partition.
 	AllStreams(dst []event.StreamEnd, prefix string, after event.StreamKey, limit int) ([]event.StreamEnd, error)
@@ -43,13 +44,13 @@ type indexLog interface {
 // When the node has been up for a while, it also reads what recovery has skipped. It sweeps segments. And it
 // deletes a copy that has moved away, since it knows when nothing more is written there.
 type Indexer struct {
-	Bucket  event.BucketID
-	Buckets int // of the whole store
-	jobs    []*index.Job
-	awake   bool // a resume event is on its way
-	scrub   scrub
-	work    forget.Work // see sweeper.go
-	stopped bool
+	Bucket     event.BucketID
+	jobs       []*index.Job
+	awake      bool // a resume event is on its way
+	scrub      scrub
+	work       forget.Work // see sweeper.go
+	awaitsTurn bool        // for the next step of that
+	stopped    bool
 }
 
 // scrub reads some bytes, and returns true at the end.
@@ -93,6 +94,8 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 			x.work = ev.Body.(forget.Work)
 			x.workOn(env)
 		}
+	case turnRequest:
+		env.After(actor.Instant(ev.Token), sweepToken)
 	case resume:
 		x.awake = false
 	case actor.Stop: // the next start does what is left
@@ -112,6 +115,7 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		env.After(delay, 0)
 	case actor.Tick:
 		if ev.Token == sweepToken {
+			x.awaitsTurn = false
 			x.workOn(env)
 		} else {
 			x.scrubOn(env)

@@ -183,6 +183,9 @@ func (k *retention) goOn() { k.tasks = append(k.tasks[1:], k.sentFor) }
 func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
 	if t.waits = t.MaxAge > 0 && !t.expired && now.Doubt != event.ClockTrusted; t.waits {
 		env.Hooks.Sometimes("keeper: age waits for the time")
+	} else if t.MaxAge > 0 && !t.expired && r.lacksStreams(t.Prefix) {
+		env.Hooks.Sometimes("keeper: no stream has the prefix")
+		t.expired = true
 	} else if t.MaxAge > 0 && !t.expired {
 		t.expired = true
 		before := now.Earliest - t.MaxAge
@@ -214,6 +217,16 @@ func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
 		return nil
 	}
 	return &forget.Record{Kind: forget.Trim, Firsts: firsts}
+}
+
+// lacksStreams reports whether the bucket surely has no stream with a prefix. An expiry would then only make each
+// replica read its segments in vain.
+func (r *Replica) lacksStreams(prefix string) bool {
+	if prefix == "" || !r.log.IsWhole() || !r.log.SortStreams(sortAtOnce) {
+		return false
+	}
+	streams, err := r.log.AllStreams(nil, prefix, event.StreamKey{}, 1)
+	return err == nil && len(streams) == 0
 }
 
 // tooLong returns where the next streams of a task have to begin, and whether more streams follow.

@@ -8,13 +8,11 @@ import (
 	"sierradb/core/forget"
 )
 
-// Each replica sweeps its own segments. The work is done by its indexer, with pauses.
+// Each replica sweeps its own segments. The work is done by its indexer, at the turns that the node's [Pacer] gives.
 
 const (
-	// sweepBytes are copied in one step, which takes some milliseconds. With a pause of sweepPause for each bucket that
-	// the store has, a node sweeps at most 50 MB a second.
+	// sweepBytes are copied in one step, which takes some milliseconds.
 	sweepBytes = 256 << 10
-	sweepPause = 5 * actor.Millisecond
 	sweepToken = 1 // of the indexer's timer for that
 	// sweepTicks is how often a replica looks for work, sweepRetryTicks how long it waits after a failure. Each
 	// further one doubles that up to sweepRetryMax, since a try may copy most of a segment.
@@ -66,5 +64,8 @@ func (x *Indexer) workOn(env *actor.Env) {
 		x.work = nil
 		return
 	}
-	env.After(sweepPause*actor.Instant(max(1, x.Buckets)), sweepToken)
+	if !x.awaitsTurn {
+		x.awaitsTurn = true
+		env.Tell(PacerID, actor.Event{Kind: turnRequest, Token: sweepBytes})
+	}
 }

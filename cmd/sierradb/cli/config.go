@@ -45,8 +45,11 @@ type config struct {
 	}
 	Partition struct{ Count int }
 	Segment   struct{ SizeBytes int64 }
-	Sweep     struct{ Days float64 }
-	Keep      struct {
+	Sweep     struct {
+		Days           float64
+		BytesPerSecond int64
+	}
+	Keep struct {
 		Paused    bool
 		ClockJump time.Duration
 	}
@@ -358,6 +361,7 @@ func (c *config) nodeOptions() node.Options {
 		Factor:      factor,
 		RepairAfter: c.Replication.RepairAfter,
 		SweepAfter:  max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
+		SweepRate:   c.Sweep.BytesPerSecond,
 		KeepPaused:  c.Keep.Paused,
 		ClockJump:   c.Keep.ClockJump,
 		Joinable:    c.isJoinable(),

@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+)
+
+// countedWork never ends.
+type countedWork struct{ steps int }
+
+func (w *countedWork) Step(int64) (bool, error) { w.steps++; return false, nil }
+func (*countedWork) Abandon()                   {}
+
+// compactFor runs the indexers of some buckets and their pacer for a second, and returns the steps of each.
+func compactFor(buckets int, step actor.Instant) []countedWork {
+	pacer, env := &Pacer{Rate: 100 * sweepBytes}, &actor.Env{Hooks: actor.NoHooks{}}
+	indexers, work, due := make([]Indexer, buckets), make([]countedWork, buckets), make([]actor.Instant, buckets)
+	run := func(i int, ev actor.Event) {
+		indexers[i].Step(env, &ev)
+		env.Now += step
+		for len(env.Out.Tells) > 0 {
+			told := env.Out.Tells[0]
+			if env.Out.Tells = env.Out.Tells[1:]; told.To == PacerID {
+				pacer.Step(env, &told.Ev)
+			} else {
+				due[i] = env.Now + actor.Instant(told.Ev.Token)
+			}
+		}
+	}
+	for i := range indexers {
+		indexers[i].Bucket = event.BucketID(i)
+		run(i, actor.Event{Kind: workRequest, Body: &work[i]})
+	}
+	for i := 0; due[i] < actor.Second; i = (i + 1) % buckets {
+		env.Now = max(env.Now, due[i])
+		run(i, actor.Event{Kind: actor.Tick, Token: sweepToken})
+	}
+	return work
+}
+
+func TestPacer_OneRateForAllBuckets(t *testing.T) {
+	for _, buckets := range []int{1, 4} {
+		for _, step := range []actor.Instant{0, 8 * actor.Millisecond} {
+			for i, w := range compactFor(buckets, step) {
+				if want := 100 / buckets; w.steps < want-1 || w.steps > want+1 {
+					t.Errorf("%d buckets, steps of %d ns: bucket %d takes %d steps, want %d", buckets, step, i, w.steps, want)
+				}
+			}
+		}
+	}
+}
