@@ -221,7 +221,7 @@ func copiesOn(c *event.Cluster, node int) (copies int, bytes int64) {
 	for b := range c.Leaders {
 		if c.Holds(b, node) {
 			if copies++; len(n.Buckets) > 0 {
-				bytes += n.Buckets[b].Bytes
+				bytes += n.Buckets[b].OnDisk()
 			}
 		}
 	}

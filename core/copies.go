@@ -28,6 +28,8 @@ type Copy struct {
 	Filling bool
 	// Shared says that other copies may have votes, whatever the log says: its end may be lost.
 	Shared bool
+	// Unconfirmed says that the log came from another node's files, and that no leader has confirmed it yet.
+	Unconfirmed bool
 }
 
 // ErrNoCopy is returned for a bucket that this node has no copy of.
@@ -37,7 +39,7 @@ var ErrNoCopy = errors.New("this node has no copy of the bucket")
 //
 //	 0  magic  8    "SIERRAMB"
 //	 8  id     u64
-//	16  flags  u32  1 filling, 2 shared
+//	16  flags  u32  1 filling, 2 shared, 4 unconfirmed
 //	20  crc    u32  over the 20 bytes before it, seeded: see memberSeed
 const (
 	memberName   = "member"
@@ -46,8 +48,9 @@ const (
 	memberSize   = 24
 	memberSecond = 4 << 10
 
-	memberFilling = 1 << 0
-	memberShared  = 1 << 1
+	memberFilling     = 1 << 0
+	memberShared      = 1 << 1
+	memberUnconfirmed = 1 << 2
 )
 
 // memberSeed ties the file to its node, too. Else a directory that somebody copies from another node would give two
@@ -64,6 +67,9 @@ func (c Copy) encode(seed uint32) []byte {
 	if c.Shared {
 		flags |= memberShared
 	}
+	if c.Unconfirmed {
+		flags |= memberUnconfirmed
+	}
 	b := le.AppendUint32(le.AppendUint64([]byte(memberMagic), c.ID), flags)
 	b = le.AppendUint32(b, crc32.Update(seed, castagnoli, b))
 	return slices.Concat(b, make([]byte, memberSecond-memberSize), b)
@@ -76,7 +82,8 @@ func decodeCopy(seed uint32, file []byte) (c Copy, whole bool) {
 		b := file[off:]
 		if string(b[:8]) == memberMagic && le.Uint32(b[20:]) == crc32.Update(seed, castagnoli, b[:20]) {
 			flags := le.Uint32(b[16:])
-			c = Copy{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0}
+			c = Copy{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0,
+				Unconfirmed: flags&memberUnconfirmed != 0}
 			valid++
 		}
 	}
@@ -138,7 +145,9 @@ func (s *Store) loadCopy(b event.BucketID) error {
 	switch s.copies[b] = c; {
 	case s.o.ReadOnly:
 	case errors.Is(err, ErrNoCopy):
-		_ = s.deleteCopy(b) // what is left is deleted before a new copy is made
+		if names, _ := s.fs.List(bucketDir(b)); !isTransfer(names) {
+			_ = s.deleteCopy(b) // what is left is deleted before a new copy is made
+		}
 	case err == nil && c.ID == 0:
 		s.o.Hooks.Sometimes("store: id of a copy lost")
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%s/%s is missing, corrupt or from another node: this replica does not "+
@@ -197,7 +206,8 @@ func (s *Store) MakeCopy(b event.BucketID, id uint64) error {
 
 // RenewCopy gives the copy of a bucket another id, and opens it again. After an error it may have either id.
 func (s *Store) RenewCopy(b event.BucketID, id uint64) error {
-	return s.Reopen(b, func() error { return s.SaveCopy(b, Copy{ID: id, Filling: true, Shared: true}) })
+	c := Copy{ID: id, Filling: true, Shared: true, Unconfirmed: s.copies[b].Unconfirmed}
+	return s.Reopen(b, func() error { return s.SaveCopy(b, c) })
 }
 
 // DropCopy closes a bucket and deletes its files. After an error MakeCopy goes on with that, and so does the next

@@ -135,7 +135,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		return errors.Join(err, db.network.Close(), d.close())
 	}
 	db.network.SetCluster(d.store.Cluster())
-	startup.Store, startup.FilesOf = d.store, db.filesOf
+	startup.Store, startup.FilesOf, startup.DialFiles = d.store, db.filesOf, db.dialFiles
 	return nil
 }
 
@@ -171,6 +171,15 @@ func (db *DB) filesOf(node int) vfs.FS {
 		db.others[node] = db.network.Files(uint32(node))
 	}
 	return db.others[node]
+}
+
+// dialFiles returns the files of another node on a connection of their own, as they are stored if the network can.
+func (db *DB) dialFiles(node int) vfs.FS {
+	files := db.network.Files(uint32(node))
+	if f, ok := files.(interface{ PreferStored() }); ok {
+		f.PreferStored()
+	}
+	return files
 }
 
 // directory is the data directory of a node that founds a cluster or belongs to one.

@@ -44,6 +44,9 @@ type Startup struct {
 	Store     *core.Store // if it is open already; New takes it over
 	// FilesOf returns the directory of another node, to mend damage from (see Node.Mend); nil: they are not at hand.
 	FilesOf func(node int) vfs.FS
+	// DialFiles connects to the files of another node as they are stored, for one new replica. The result is closed if it
+	// is an [io.Closer]. nil: Raft brings all entries of new replicas.
+	DialFiles func(node int) vfs.FS
 	// Others are the directories of all other nodes.
 	//
 	// Deprecated: use FilesOf, since the nodes of a cluster change.
@@ -63,23 +66,24 @@ type Startup struct {
 // Node is an open store with its actors. It is not safe for concurrent use:
 // whoever runs the host serialises the calls.
 type Node struct {
-	host     Host
-	o        Options
-	store    *core.Store
-	maps     *placement.Current
-	set      *commands.Set
-	policy   access.Current
-	clocks   replica.Clocks
-	alone    int // buckets that had no other voter at the start
-	nextConn uint32
-	routing  router.Options
-	routers  map[actor.ID]*countingStore // of the sessions
-	mender   mender
-	holes    []event.Hole               // that were there at the start
-	damaged  []error                    // by bucket: why its copy could not be opened at the start
-	warnings []string                   // what recovery has put right
-	found    func() []event.DamageError // see Startup.Found
-	usage    *usage                     // see Startup.usage
+	host      Host
+	o         Options
+	store     *core.Store
+	maps      *placement.Current
+	set       *commands.Set
+	policy    access.Current
+	clocks    replica.Clocks
+	alone     int // buckets that had no other voter at the start
+	nextConn  uint32
+	routing   router.Options
+	dialFiles func(node int) vfs.FS       // see Startup
+	routers   map[actor.ID]*countingStore // of the sessions
+	mender    mender
+	holes     []event.Hole               // that were there at the start
+	damaged   []error                    // by bucket: why its copy could not be opened at the start
+	warnings  []string                   // what recovery has put right
+	found     func() []event.DamageError // see Startup.Found
+	usage     *usage                     // see Startup.usage
 }
 
 // New recovers the store in fs and adds the actors of all buckets to host. A copy with
@@ -104,6 +108,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	n := &Node{host: host, o: o, store: store, set: o.Commands, maps: cmp.Or(startup.Maps, new(placement.Current)),
 		found: startup.Found, mender: mender{fs: fs, store: store, filesOf: startup.filesOf(o.Node), hooks: startup.Hooks}}
 	n.routers, n.usage = make(map[actor.ID]*countingStore), startup.usage
+	n.dialFiles = startup.DialFiles
 	n.maps.Set(store.Map())
 	homes, err := n.makeHomes()
 	if err != nil {
@@ -179,7 +184,8 @@ func (n *Node) addActors(homes []*home.Home) {
 	if o.Memory > 0 {
 		host.Add(event.MemoryBudget, newMemoryBudget(n))
 	}
-	host.Add(replica.PacerID, &replica.Pacer{Rate: o.SweepRate})
+	host.Add(replica.SweepPacerID, &replica.Pacer{Rate: o.SweepRate})
+	host.Add(replica.TransferPacerID, &replica.Pacer{Rate: o.TransferRate, Most: replica.TransfersMax})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
 	n.policy.Set(n.firstPolicy())
 	host.Add(event.Reporter, newReporter(n))
@@ -233,7 +239,7 @@ func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
-		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get()}
+		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles}
 }
 
 func (n *Node) routerOptions(version string) router.Options {

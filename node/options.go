@@ -48,6 +48,8 @@ type Options struct {
 	QueueBytes int64         // bucket.queue_bytes: appends waiting for a bucket's disk, 64 MiB; more are refused with BUSY
 	Timeout    time.Duration // append.timeout_ms: 10 s; then the outcome is reported as unknown
 
+	// TransferRate is replication.transfer_bytes_per_second: how fast new replicas here read the files of other nodes.
+	TransferRate int64
 	// SweepAfter is sweep.days: for so long deleted content may stay in the files; 7 days.
 	SweepAfter time.Duration
 	SweepRate  int64         // is sweep.bytes_per_second: how fast all buckets together compact segments; 48 MiB
@@ -85,19 +87,20 @@ type Meter interface {
 
 // Defaults and bounds of Options.
 const (
-	DefaultBuckets     = 4
-	DefaultPartitions  = 32
-	DefaultSegmentSize = core.DefaultSegmentSize
-	DefaultJournalSize = 8 << 20
-	DefaultOpenFiles   = 512
-	DefaultQueueBytes  = 64 << 20
-	DefaultTimeout     = 10 * time.Second
-	DefaultRepairAfter = 10 * time.Minute
-	DefaultSweepAfter  = 7 * 24 * time.Hour
-	DefaultSweepRate   = 48 << 20
-	DefaultKeepEvery   = time.Hour
-	DefaultClockJump   = 24 * time.Hour
-	DefaultLentMin     = 64 << 20
+	DefaultBuckets      = 4
+	DefaultPartitions   = 32
+	DefaultSegmentSize  = core.DefaultSegmentSize
+	DefaultJournalSize  = 8 << 20
+	DefaultOpenFiles    = 512
+	DefaultQueueBytes   = 64 << 20
+	DefaultTimeout      = 10 * time.Second
+	DefaultRepairAfter  = 10 * time.Minute
+	DefaultSweepAfter   = 7 * 24 * time.Hour
+	DefaultSweepRate    = 48 << 20
+	DefaultTransferRate = 400 << 20
+	DefaultKeepEvery    = time.Hour
+	DefaultClockJump    = 24 * time.Hour
+	DefaultLentMin      = 64 << 20
 
 	SegmentSizeMin = 4 << 10
 	SegmentSizeMax = 10 << 30
@@ -125,7 +128,7 @@ func (o Options) withDefaults() Options {
 	}
 	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
 	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultSweepAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
-	o.SweepRate = cmp.Or(o.SweepRate, DefaultSweepRate)
+	o.SweepRate, o.TransferRate = cmp.Or(o.SweepRate, DefaultSweepRate), cmp.Or(o.TransferRate, DefaultTransferRate)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
 	}
@@ -158,6 +161,8 @@ func (o Options) Check() error {
 	case o.RepairAfter < RepairAfterMin:
 		return fmt.Errorf("%w: replication.repair_after_ms must be at least %d",
 			event.ErrInvalid, RepairAfterMin.Milliseconds())
+	case o.TransferRate < 0:
+		return fmt.Errorf("%w: replication.transfer_bytes_per_second must not be negative", event.ErrInvalid)
 	case o.SweepAfter < 0 || o.SweepRate < 0 || o.KeepEvery < 0:
 		return fmt.Errorf("%w: sweep.days, sweep.bytes_per_second and KeepEvery must not be negative", event.ErrInvalid)
 	case o.ClockJump < ClockJumpMin:

@@ -109,10 +109,10 @@ func (m *Model) beginsEntry(r *Record) bool {
 }
 
 // checkClockPassed checks that a node which has applied an entry will give its effects higher ticks. A recovery applies
-// entries before the clock is set, and one that repairs damage runs beside the other buckets.
+// entries before the clock is set, and one after a repair or a transfer runs beside the other buckets.
 func (m *machine) checkClockPassed(f *event.Applied) *Violation {
 	head, err := segment.DecodeHead(f.Index, f.Data)
-	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.node == nil || m.wasDamaged() {
+	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.node == nil || m.renews || m.wasDamaged() {
 		return nil
 	}
 	if m.w.checked("D13 ticks"); m.process.ClockShows() < head.Tick {

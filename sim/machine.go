@@ -56,6 +56,7 @@ type machine struct {
 	diedBooting bool          // some life has ended inside such a call
 	redoing     bool          // the start has not removed the journal of the last life yet
 	remote      []*remoteDisk // of the other machines, to mend damage from
+	transfers   []*remoteDisk // the same for new copies
 	stopping    bool          // is true from the beginning of an orderly stop to the next boot; no client connects
 
 	// Faults wait here for the number of their operation. The keys of byOp and bySync count within one life; the others
@@ -177,7 +178,7 @@ func (m *machine) boot() {
 	ended := m.process.Guard(func() {
 		n, err = node.New(m.process, fs, m.options(), node.Startup{
 			Rand: m.process.Rand().Fork(1), LockOwner: fmt.Sprintf("life %d", m.process.Life), Hooks: m.process.Hooks(),
-			Boot: m.disk.Boot(), Version: "sim", FilesOf: m.filesOf(),
+			Boot: m.disk.Boot(), Version: "sim", FilesOf: m.filesOf(), DialFiles: m.dialFiles,
 		})
 		if err != nil {
 			return

@@ -17,7 +17,7 @@ import (
 
 // endProcess removes the process with its actors, connections and open files.
 func (m *machine) endProcess() {
-	for _, d := range m.remote {
+	for _, d := range slices.Concat(m.remote, m.transfers) {
 		d.hangUp()
 	}
 	m.process.End()

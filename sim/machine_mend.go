@@ -9,8 +9,10 @@ import (
 	"sierradb/node"
 	"sierradb/node/home"
 	"sierradb/node/replica"
+	"sierradb/node/wire"
 	"sierradb/sim/sched"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // mendAgain is how long a node waits before it tries again to mend a bucket.
@@ -75,10 +77,37 @@ func (m *machine) filesOf() func(node int) vfs.FS {
 	return func(node int) vfs.FS { return disks[node] }
 }
 
+// dialFiles returns the disk of another machine as a transfer reads it. Nodes of older releases unpack their segments.
+func (m *machine) dialFiles(node int) vfs.FS {
+	d := &remoteDisk{machine: m.w.machines[node], reader: m, rand: m.process.Rand().Fork(4)}
+	if d.dial(m); !d.silent && d.machine.process.Speaks < wire.Transferring {
+		d.FS = packed.FS(d.FS)
+	}
+	m.transfers = append(slices.DeleteFunc(m.transfers, func(o *remoteDisk) bool { return o.closed }), d)
+	return d
+}
+
+// Close ends the connection of a transfer.
+func (d *remoteDisk) Close() error {
+	d.hangUp()
+	d.closed = true
+	return nil
+}
+
+// isCut says whether nothing that m sends reaches the other machine, or nothing comes back.
+func (d *remoteDisk) isCut(m *machine) bool {
+	now, net := m.w.sched.Now(), m.w.net
+	return !net.Connected(m.index, d.machine.index, now) || !net.Connected(d.machine.index, m.index, now) ||
+		d.machine.off || !d.machine.up()
+}
+
 // remoteDisk is the disk of another machine: it can only be read, and not always.
 type remoteDisk struct {
 	vfs.FS
 	machine       *machine
+	reader        *machine // of a transfer, whose connection may break between two steps
+	life          int      // of machine, when it was dialed
+	closed        bool
 	rand          *actor.Rand
 	silent, flaky bool
 	opened        []vfs.File
@@ -94,14 +123,17 @@ func (d *remoteDisk) hangUp() {
 
 // dial draws whether the other machine answers m this time.
 func (d *remoteDisk) dial(m *machine) {
-	now, net := m.w.sched.Now(), m.w.net
-	cut := !net.Connected(m.index, d.machine.index, now) || !net.Connected(d.machine.index, m.index, now)
 	d.FS = d.machine.disk // maybe a new one
-	d.silent = cut || d.machine.off || !d.machine.up() || !m.w.healed && d.rand.Chance(1, 8)
+	if d.silent = d.isCut(m) || !m.w.healed && d.rand.Chance(1, 8); !d.silent {
+		d.life = d.machine.process.Life
+	}
 	d.flaky = !m.w.healed && d.rand.Chance(1, 4)
 }
 
 func (d *remoteDisk) fails(what, name string) error {
+	if d.reader != nil && !d.silent {
+		d.silent = d.isCut(d.reader) || d.life != d.machine.process.Life
+	}
 	if d.silent || d.flaky && d.rand.Chance(1, 20) {
 		return fmt.Errorf("%s %s: %w: the other node does not answer", what, name, vfs.ErrIO)
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -72,17 +74,41 @@ func (s *scaling) move(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	copying, err := copyTime(ctx, filepath.Join(c.dir, fmt.Sprint(to)), filepath.Join(c.dir, "copy"))
+	if err != nil {
+		return "", err
+	}
 	var text strings.Builder
+	followers := -used[b.Leader] - used[to]
+	for _, t := range used {
+		followers += t
+	}
 	mib := float64(state.Nodes[to].Bytes) / (1 << 20)
-	fmt.Fprintf(&text, "A replica of %.0f MiB moves in %.1f s, which is %.0f MiB a second. It takes %.1f s of processor "+
-		"time on the leader and %.1f s on the node that gets it. Appends of %d connections, each once in %s:\n\n"+
+	fmt.Fprintf(&text, "A replica of %.0f MiB moves in %.1f s, which is %.0f MiB a second, or %.2f of the rate of "+
+		"`cp` and `sync`. It takes %.1f s of processor time on the two followers, %.1f s on the leader and %.1f s on the "+
+		"node that gets it. Appends of %d connections, each once in %s:\n\n"+
 		"| | appends | median ms | 99 of 100 | worst |\n| --- | --- | --- | --- | --- |\n",
-		mib, took.Seconds(), mib/took.Seconds(), used[b.Leader].Seconds(), used[to].Seconds(), moveConns, movePace)
+		mib, took.Seconds(), mib/took.Seconds(), copying.Seconds()/took.Seconds(), followers.Seconds(),
+		used[b.Leader].Seconds(), used[to].Seconds(), moveConns, movePace)
 	for i, h := range []*histogram{calm, moving} {
 		fmt.Fprintf(&text, "| %s | %s | %.1f | %.1f | %.1f |\n", []string{"before", "during the move"}[i],
 			thousands(float64(h.n)), inMillis(h.quantile(0.5)), inMillis(h.quantile(0.99)), inMillis(h.max))
 	}
 	return text.String(), nil
+}
+
+// copyTime returns how long it takes to copy a directory and to sync the copy.
+func copyTime(ctx context.Context, from, to string) (time.Duration, error) {
+	var began time.Time
+	for i, words := range [][]string{{"sync"}, {"cp", "-R", from, to}, {"sync"}} {
+		if i == 1 {
+			began = time.Now()
+		}
+		if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
+			return 0, fmt.Errorf("%s: %w: %s", words[0], err, out)
+		}
+	}
+	return time.Since(began), nil
 }
 
 // latencyDuring measures appends at a node until something is done.

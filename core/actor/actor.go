@@ -44,7 +44,7 @@ const (
 	Journal                  // syncs for all buckets at once
 	Drainer                  // empties the journal
 	Checker                  // asks for read indexes on behalf of all sessions that merge buckets
-	Pacer                    // limits how fast the buckets of a node compact segments
+	Pacer                    // limits how fast the buckets of a node compact segments (N is 0) or transfer files (1)
 )
 
 var roleNames = [...]string{

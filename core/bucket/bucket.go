@@ -28,6 +28,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
+	"sierradb/vfs/packed"
 )
 
 // Options are the settings of a bucket. Partitions, SegmentSize and Salt are fixed when the
@@ -241,6 +242,19 @@ func (b *Bucket) IndexBytes() int64 { return b.index.Bytes() }
 func (b *Bucket) Bytes() (n int64) {
 	for _, s := range b.segs {
 		n += s.end
+	}
+	return n
+}
+
+// StoredBytes returns the bytes on disk of the segments and index files, without space that is only reserved.
+func (b *Bucket) StoredBytes() int64 {
+	n := b.index.StoredBytes()
+	for _, s := range b.segs {
+		if p, ok := s.file.(*packed.File); ok {
+			n += p.Stored()
+		} else {
+			n += s.end
+		}
 	}
 	return n
 }

@@ -59,6 +59,10 @@ func (c *Cluster) CountsOn(bucket, node int) bool {
 	return c.Map.Known() && slices.Contains(c.Map.Buckets[bucket].Voting(), node)
 }
 
+// transferring is the version of the protocol from which a copy arrives as it is stored. An older node sends and takes
+// deleted events at their full size.
+const transferring = 6
+
 // View returns what the next moves are planned from. It has at least so many nodes.
 func (c *Cluster) View(nodes int) *placement.View {
 	v := &placement.View{
@@ -71,15 +75,21 @@ func (c *Cluster) View(nodes int) *placement.View {
 			Free: n.Free,
 		}
 		for b := range n.Buckets {
-			v.Nodes[i].Used += n.Buckets[b].Bytes
+			v.Nodes[i].Used += n.Buckets[b].OnDisk()
 		}
 	}
+	transfers := !slices.ContainsFunc(c.Nodes, func(n NodeState) bool {
+		return n.Condition == Up && n.Speaks < transferring
+	})
 	for b := range v.Buckets {
 		l := c.Leading(b)
 		if l == nil {
 			continue
 		}
-		v.Buckets[b] = placement.BucketView{Members: l.Members, Placed: l.Placed, Bytes: l.Bytes}
+		v.Buckets[b] = placement.BucketView{Members: l.Members, Placed: l.Placed, Bytes: l.OnDisk()}
+		if !transfers {
+			v.Buckets[b].Bytes = max(l.Bytes, l.Stored)
+		}
 		v.Buckets[b].Weak = slices.ContainsFunc(l.Members, func(m placement.Member) bool {
 			if m.Role != placement.Voter {
 				return false
@@ -159,10 +169,10 @@ func (c *Cluster) Role(node int, o *Outlook) string {
 // Progress returns how many bytes of a bucket a node has, and how many the leader has.
 func (c *Cluster) Progress(bucket, node int) (has, of int64) {
 	if l := c.Leading(bucket); l != nil {
-		of = l.Bytes
+		of = l.OnDisk()
 	}
 	if node < len(c.Nodes) && c.Nodes[node].Condition == Up {
-		has = c.Nodes[node].Buckets[bucket].Bytes
+		has = c.Nodes[node].Buckets[bucket].OnDisk()
 	}
 	return min(has, of), of
 }

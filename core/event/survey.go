@@ -51,6 +51,7 @@ type BucketState struct {
 	// so are Events and IndexBytes.
 	Absent              bool
 	Bytes               int64              // of the log
+	Stored              int64              // bytes on disk, also during a transfer; see OnDisk
 	LastTerm, LastIndex uint64             // of its last entry
 	Members             []placement.Member // as the log names them
 	Placed              uint64             // number of the map that the replica goes by
@@ -204,3 +205,6 @@ func WaitingBuckets(states []BucketState) (buckets []int, reason string) {
 	}
 	return buckets, reason
 }
+
+// OnDisk returns the bytes that the copy takes on disk, or the size of its log if an older release has reported.
+func (s *BucketState) OnDisk() int64 { return cmp.Or(s.Stored, s.Bytes) }

@@ -25,6 +25,16 @@ func (x *Index) Checks() (list []*Check) {
 	return list
 }
 
+// CheckBytes is how many bytes a step of a Check reads.
+const CheckBytes = readMax * blockSize
+
+// Abandon ends a Check whose last step has neither failed nor finished it.
+func (c *Check) Abandon() {
+	if c.begun {
+		_ = c.r.file.Close() // it was only read
+	}
+}
+
 // Step reads some blocks. It returns true once the file was read, or if it is not there any more.
 func (c *Check) Step() (done bool, err error) {
 	if !c.begun {

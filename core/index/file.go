@@ -21,6 +21,7 @@ import (
 type file struct {
 	blockReader
 	facts
+	size   int64 // on disk
 	fence  fence
 	filter *bloom.BloomFilter
 	nameFilter
@@ -83,7 +84,7 @@ func (f *file) load() error {
 	if err != nil {
 		return err
 	}
-	if size < blockSize || size%blockSize != 0 {
+	if f.size = size; size < blockSize || size%blockSize != 0 {
 		return f.damage(0, "it does not consist of whole blocks")
 	}
 	footer, err := f.section(size/blockSize-1, blockRoom)

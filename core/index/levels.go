@@ -55,6 +55,30 @@ func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 	}
 }
 
+// Chain returns the names of the files that Open would use if all were whole.
+func Chain(names []string, last uint64) (chain []string) {
+	for next := uint64(1); ; {
+		furthest := uint64(0)
+		for _, name := range names {
+			if first, end, ok := parseName(name); ok && first == next && end <= last {
+				furthest = max(furthest, end)
+			}
+		}
+		if furthest == 0 {
+			return chain
+		}
+		chain, next = append(chain, fileName(next, furthest)), furthest+1
+	}
+}
+
+// StoredBytes returns the size of the files that the index uses.
+func (x *Index) StoredBytes() (n int64) {
+	for _, f := range x.files {
+		n += f.size
+	}
+	return n
+}
+
 // readNames adds to Options.Names what the files say.
 func (x *Index) readNames() (flaws []error) {
 	if x.o.Names == nil {

@@ -17,6 +17,20 @@ type choice struct {
 	cost   float64
 	silent int            // homes of the bucket that are not up: such buckets go first
 	pairs  map[[2]int]int // how many buckets two nodes have in common
+	busy   bool           // the new home is getting another copy
+}
+
+// begins reports whether the move can begin now. Moves beyond MovesMax don't settle for a worse home than the best one:
+// that would add pairs.
+func (c *choice) begins() bool { return c.move.Why != NoMove && !c.busy }
+
+func compareBool(a, b bool) int {
+	if a == b {
+		return 0
+	} else if b {
+		return -1
+	}
+	return 1
 }
 
 // consider compares the moves of a bucket to some nodes with the best one.
@@ -31,7 +45,8 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 		}
 	}
 	for _, to := range targets {
-		if slices.Contains(p.filling, to) {
+		busy := slices.Contains(p.filling, to)
+		if busy && len(p.filling) < MovesMax {
 			continue
 		}
 		// By the root, the first bucket that a pair has in common costs most, and each further one less.
@@ -47,10 +62,11 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 			}
 		}
 		order := cmp.Or(cmp.Compare(best.silent, silent), cmp.Compare(cost, best.cost),
-			cmp.Compare(p.view.Buckets[b].Bytes, p.view.Buckets[best.bucket].Bytes),
+			compareBool(busy, best.busy), cmp.Compare(p.view.Buckets[b].Bytes, p.view.Buckets[best.bucket].Bytes),
 			cmp.Compare(p.loads[to], p.loads[best.move.To]))
 		if best.move.Why == NoMove || order < 0 {
 			best.bucket, best.move, best.cost, best.silent = b, Move{From: from, To: to, Why: why}, cost, silent
+			best.busy = busy
 		}
 	}
 }
@@ -131,7 +147,7 @@ func (p *planning) balance() (busy bool) {
 		if !busy && len(targets) > 0 {
 			p.hold("node %s should get more copies, but its disk would be over %d%% full", List(targets), FullPercent)
 		}
-		if best.move.Why == NoMove {
+		if !best.begins() {
 			return busy
 		}
 		p.begin(best.bucket, best.move)

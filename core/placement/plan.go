@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// MovesMax is how many copies are made at the same time, and no two on one node: each costs its leader processor time
-// that clients could use.
+// MovesMax is how many copies are made at the same time in a cluster of up to five nodes. A larger one makes one for
+// every two nodes, since a move keeps two disks busy. No node gets two at once.
 const MovesMax = 2
 
 // planning is one look at a cluster.
@@ -155,7 +155,8 @@ func (p *planning) fills(b int) (node int, ok bool) {
 func (p *planning) mayBegin(b int) bool {
 	_, fills := p.fills(b)
 	now := &p.view.Buckets[b]
-	return !fills && len(now.Members) > 0 && now.Placed >= p.Buckets[b].Since && len(p.filling) < MovesMax
+	return !fills && len(now.Members) > 0 && now.Placed >= p.Buckets[b].Since &&
+		len(p.filling) < max(MovesMax, p.Count(Active)/2)
 }
 
 // cancel takes a move back whose new copy has no vote yet, if its reason is gone or it can't end.
@@ -261,7 +262,7 @@ func (p *planning) replace() (needed bool) {
 				}
 			}
 		}
-		if best.move.Why == NoMove {
+		if !best.begins() {
 			return needed
 		}
 		p.begin(best.bucket, best.move)
@@ -284,7 +285,7 @@ func (p *planning) addCopies() (needed bool) {
 			p.hold("buckets lack replicas: %s", p.lack(b))
 		} else if needed = true; p.mayBegin(b) {
 			var best choice
-			if p.consider(&best, b, 0, Shortage, targets); best.move.Why != NoMove {
+			if p.consider(&best, b, 0, Shortage, targets); best.begins() {
 				p.begin(b, best.move)
 			}
 		}

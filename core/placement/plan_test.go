@@ -75,7 +75,11 @@ func (c *cluster) plan() (begun [][3]int, changed bool) {
 			begun = append(begun, [3]int{b, k.Move.From, k.Move.To})
 		}
 	}
-	if len(begun) > MovesMax || len(begun) == 2 && begun[0][2] == begun[1][2] {
+	targets := map[int]bool{}
+	for _, move := range begun {
+		targets[move[2]] = true
+	}
+	if len(begun) > max(2, next.Count(Active)/2) || len(targets) < len(begun) {
 		c.t.Fatalf("moves begin together: %v", begun)
 	}
 	c.m = decoded
@@ -229,7 +233,8 @@ func TestPlan_LostNodes(t *testing.T) {
 	c.v.Nodes[4] = NodeView{Up: true, Free: roomy}
 	c.settle()
 	c.wantEven()
-	if !slices.IsSortedFunc(c.moves[:len(c.moves)/2], func(a, b [3]int) int { return a[1] - b[1] }) {
+	ofLost := slices.DeleteFunc(slices.Clone(c.moves), func(move [3]int) bool { return move[1] != 2 && move[1] != 3 })
+	if len(ofLost) < 6 || !slices.IsSortedFunc(ofLost, func(a, b [3]int) int { return a[1] - b[1] }) {
 		t.Errorf("the nodes are not given up one after the other: %v", c.moves)
 	}
 }

@@ -22,6 +22,8 @@ type copyState struct {
 	pause    int    // ticks before files are touched again
 	stopping bool   // the node is about to close its store
 	ready    bool   // the last question to the leader said that the copy is needed no more
+
+	transfer transferState
 }
 
 const (
@@ -42,6 +44,9 @@ func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) 
 	c := store.Copy(o.Bucket)
 	o.ID, o.Sole = c.ID, !c.Shared
 	o.SetSole = func(sole bool) error { return store.SaveCopy(o.Bucket, core.Copy{ID: c.ID, Shared: !sole}) }
+	if c.Unconfirmed {
+		o.Confirm = func() error { return store.SaveCopy(o.Bucket, core.Copy{ID: c.ID, Filling: true, Shared: true}) }
+	}
 	return replica.New(log, o)
 }
 
@@ -61,12 +66,18 @@ func (h *Home) tickCopy(env *actor.Env) {
 	c := &h.copy
 	switch c.pause = max(0, c.pause-1); {
 	case !h.o.Map.Known() || c.stopping || c.dropping || h.mending:
+	case c.transfer.running:
+		if !h.isHome() || h.isRemoved() {
+			h.cancelTransfer(env)
+		}
 	case h.isRemoved():
 		if h.replica != nil {
 			h.replica.Retire(env)
 		}
 	case c.removed:
 		h.drop(env)
+	case h.replica != nil && h.replica.Refuted():
+		h.dropRefuted(env)
 	case h.hasCopy():
 		h.askToLeave(env)
 		h.noteFilled()
@@ -74,8 +85,9 @@ func (h *Home) tickCopy(env *actor.Env) {
 	case c.renewed:
 		h.resume(env)
 	case h.isHome():
-		h.makeCopy(env)
+		h.beginCopy(env)
 	case c.litter:
+		c.transfer = transferState{}
 		h.drop(env)
 	case !c.clean && h.ticks%askTicks == 0:
 		c.left = h.store.Leftovers(h.o.Bucket)
@@ -85,7 +97,7 @@ func (h *Home) tickCopy(env *actor.Env) {
 
 // makeCopy begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
 func (h *Home) makeCopy(env *actor.Env) {
-	h.copy.clean = false
+	h.copy.clean, h.copy.transfer = false, transferState{}
 	err := h.store.MakeCopy(h.o.Bucket, core.NewRaftID(env.Rand))
 	if err == nil {
 		h.replica, err = NewReplica(h.store, h.o)
@@ -152,7 +164,7 @@ func (h *Home) drop(env *actor.Env) {
 		if h.replica.Syncs() {
 			return
 		}
-		if h.copy.renewed = h.isHome() && !h.replica.Halted(); h.copy.renewed {
+		if h.copy.renewed = h.isHome() && !h.replica.Halted() && !h.replica.Refuted(); h.copy.renewed {
 			id := core.NewRaftID(env.Rand)
 			work = func() error { return store.RenewCopy(b, id) }
 		}

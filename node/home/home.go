@@ -164,6 +164,12 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 	case replica.Discarded:
 		h.discarded(env, ev.Err)
 		return false
+	case replica.TransferRequest:
+		h.transferred(env, ev.Err)
+		return false
+	case replica.TransferProgress:
+		h.copy.transfer.progress(int64(ev.Token))
+		return false
 	case replica.Remap:
 		h.remap(env)
 		return false

@@ -185,10 +185,12 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
 		}
 	case h.broken == nil:
-		state.Served, state.Absent = true, true
+		state.Served, state.Absent, state.Stored = true, true, h.copy.transfer.bytes
 		if c := &h.copy; !c.clean || c.litter || c.dropping || c.renewed {
 			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
-			state.SweepOverdue = c.left != ""
+			if state.SweepOverdue = c.left != ""; c.transfer.running {
+				state.Unswept = "the replica is being transferred from another node"
+			}
 		} else {
 			state.Swept = uint64(forget.Never)
 		}

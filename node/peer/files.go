@@ -15,12 +15,16 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// A node may read the files of another one, to mend its own: see section 6 of docs/internals/peer-protocol.md.
+// A node may read the files of another one, to mend its own or to make a replica: see
+// section 6 of docs/internals/peer-protocol.md.
 
 const (
 	askNames = 1
 	askSize  = 2
 	askPart  = 3
+	// Since version 6, the same two about a file as it is stored.
+	askStoredSize = 4
+	askStoredPart = 5
 
 	answerDone   = 0
 	answerNone   = 1
@@ -86,9 +90,10 @@ func (t *Transport) serveFiles(c net.Conn) {
 
 // shelf has the files that a connection may read. It keeps the last one open.
 type shelf struct {
-	fs   vfs.FS
-	file vfs.File // nil: none is open
-	name string   // of file
+	fs     vfs.FS
+	file   vfs.File // nil: none is open
+	name   string   // of file
+	stored bool     // file is not unpacked
 }
 
 func (s *shelf) putBack() {
@@ -115,22 +120,27 @@ func (s *shelf) answer(b []byte, what byte, name string, count int, off int64) (
 		file = file[min(off, int64(len(file))):]
 		return append(b, file[:min(count, len(file))]...), err
 	}
-	if s.name != name || what == askSize { // it may be another file of that name by now
-		s.putBack()
+	stored := what == askStoredSize || what == askStoredPart
+	if s.name != name || s.stored != stored || what == askSize || what == askStoredSize {
+		s.putBack() // it may be another file of that name by now
 	}
 	if s.file == nil {
 		// A sweep may replace a segment between two questions. As a plain file, it has its frames at the same offsets.
-		f, err := packed.Open(s.fs, name, vfs.Read)
+		fs := packed.FS(s.fs)
+		if stored {
+			fs = s.fs
+		}
+		f, err := fs.Open(name, vfs.Read)
 		if err != nil {
 			return b, err
 		}
-		s.file, s.name = f, name
+		s.file, s.name, s.stored = f, name, stored
 	}
 	switch what {
-	case askSize:
+	case askSize, askStoredSize:
 		size, err := s.file.Size()
 		return binary.LittleEndian.AppendUint64(b, uint64(size)), err
-	case askPart:
+	case askPart, askStoredPart:
 		n, err := s.file.ReadAt(b[len(b):][:count], off)
 		if errors.Is(err, io.EOF) {
 			err = nil

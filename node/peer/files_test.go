@@ -76,6 +76,45 @@ func TestFiles_PackedSegmentIsPlain(t *testing.T) {
 	if got, readErr := vfs.ReadFile(fs, name, 100); err != nil || readErr != nil || string(got) != plain {
 		t.Errorf("%q, %v, %v", got, err, readErr)
 	}
+	fs.PreferStored()
+	stored, _ := vfs.ReadFile(b.o.Files, name, 1000)
+	if got, err := vfs.ReadFile(fs, name, 1000); err != nil || !bytes.Equal(got, stored) {
+		t.Errorf("as it is stored: %q, %v", got, err)
+	}
+}
+
+// A node of version 5 knows no question about stored files. It gets all questions of a read before it answers one.
+func TestFiles_OlderNodeAndOneRoundTrip(t *testing.T) {
+	here, there := net.Pipe()
+	defer here.Close()
+	go func() {
+		defer there.Close()
+		questions := make([]byte, 3*(questionSize+1))
+		for _, step := range []struct {
+			what, count byte
+			answer      string
+		}{
+			{askStoredSize, 1, "\x02\x00\x00\x00\x02\x00\x00\x00no"},
+			{askSize, 1, "\x00\x00\x00\x00\x08\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00"},
+			{askPart, 3, "\x00\x00\x00\x00\x02\x00\x00\x00ab" + strings.Repeat("\x00", 2*answerSize)},
+		} {
+			if _, err := io.ReadFull(there, questions[:step.count*(questionSize+1)]); err != nil || questions[0] != step.what {
+				return
+			}
+			io.WriteString(there, step.answer)
+		}
+	}()
+	fs := startNode(t, 0, nil).Files(1)
+	fs.PreferStored()
+	fs.conn = here
+	f, err := fs.Open("f", vfs.Read)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := make([]byte, 3*partMax)
+	if n, err := f.ReadAt(got, 0); string(got[:n]) != "ab" || err != io.EOF {
+		t.Errorf("%q, %v", got[:n], err)
+	}
 }
 
 // TestFiles_Again: after a connection broke, or was closed, the next question makes a new one.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -22,8 +23,9 @@ func (t *Transport) Files(node uint32) *RemoteFiles {
 
 // RemoteFiles asks another node about its files. It implements [vfs.FS], as far as reading goes.
 type RemoteFiles struct {
-	t    *Transport
-	node uint32
+	t      *Transport
+	node   uint32
+	stored bool // see PreferStored
 
 	mu   sync.Mutex // held while a question has no answer
 	conn net.Conn   // nil: there is none
@@ -31,38 +33,64 @@ type RemoteFiles struct {
 
 var errReadOnly = errors.New("files of another node can only be read")
 
-// ask sends a question and returns the answer.
-func (r *RemoteFiles) ask(what byte, name string, count int, off int64) ([]byte, error) {
+// errRefused is wrapped by the error of a question that the other node has answered with a failure.
+var errRefused = errors.New("the node answers")
+
+// PreferStored makes Open return packed files as they are stored, unless the other node is too old for that. It must be
+// called before the first question.
+func (r *RemoteFiles) PreferStored() { r.stored = true }
+
+// A question is one of those that [RemoteFiles.ask] sends together.
+type question struct {
+	what   byte
+	off    int64
+	into   []byte // of a part: where the answer goes
+	answer []byte
+	status byte
+}
+
+// ask sends questions about a file in one round trip. It returns the error of the first that has failed.
+func (r *RemoteFiles) ask(name string, questions []question) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	kept := r.conn != nil
-	status, answer, err := r.exchange(what, name, count, off)
+	err := r.exchange(name, questions)
 	if err != nil && kept { // it had nothing to ask for a while
-		status, answer, err = r.exchange(what, name, count, off)
+		err = r.exchange(name, questions)
 	}
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("read %s of node %d: %w: %v", name, r.node, vfs.ErrIO, err)
-	case status == answerNone:
-		return nil, fmt.Errorf("read %s of node %d: %w", name, r.node, vfs.ErrNotExist)
-	case status != answerDone:
-		return nil, fmt.Errorf("read %s of node %d: %w: %s", name, r.node, vfs.ErrIO, answer)
+	if err != nil {
+		return fmt.Errorf("read %s of node %d: %w: %v", name, r.node, vfs.ErrIO, err)
 	}
-	return answer, nil
+	for _, q := range questions {
+		if q.status == answerNone {
+			return fmt.Errorf("read %s of node %d: %w", name, r.node, vfs.ErrNotExist)
+		} else if q.status != answerDone {
+			return fmt.Errorf("read %s of node %d: %w: %w: %s", name, r.node, vfs.ErrIO, errRefused, q.answer)
+		}
+	}
+	return nil
+}
+
+func (r *RemoteFiles) askOne(what byte, name string) ([]byte, error) {
+	q := []question{{what: what}}
+	if err := r.ask(name, q); err != nil {
+		return nil, err
+	}
+	return q[0].answer, nil
 }
 
 // exchange asks, and closes the connection if that fails.
-func (r *RemoteFiles) exchange(what byte, name string, count int, off int64) (status byte, answer []byte, err error) {
+func (r *RemoteFiles) exchange(name string, questions []question) error {
 	if r.conn == nil {
 		if err := r.dial(); err != nil {
-			return 0, nil, err
+			return err
 		}
 	}
-	status, answer, err = r.talk(what, name, count, off)
+	err := r.talk(name, questions)
 	if err != nil {
 		r.hangUp()
 	}
-	return status, answer, err
+	return err
 }
 
 func (r *RemoteFiles) hangUp() {
@@ -80,28 +108,39 @@ func (r *RemoteFiles) Close() error {
 	return nil
 }
 
-func (r *RemoteFiles) talk(what byte, name string, count int, off int64) (status byte, answer []byte, err error) {
+func (r *RemoteFiles) talk(name string, questions []question) error {
 	le := binary.LittleEndian
-	q := make([]byte, questionSize, questionSize+len(name))
-	q[0] = what
-	le.PutUint16(q[2:], uint16(len(name)))
-	le.PutUint32(q[4:], uint32(count))
-	le.PutUint64(q[8:], uint64(off))
-	r.conn.SetDeadline(time.Now().Add(r.t.o.SilenceMax))
-	if _, err := r.conn.Write(append(q, name...)); err != nil {
-		return 0, nil, err
+	var b []byte
+	for _, q := range questions {
+		b = le.AppendUint16(append(b, q.what, 0), uint16(len(name)))
+		b = append(le.AppendUint64(le.AppendUint32(b, uint32(len(q.into))), uint64(q.off)), name...)
 	}
+	r.conn.SetDeadline(time.Now().Add(r.t.o.SilenceMax))
+	_, err := r.conn.Write(b)
+	for i := 0; i < len(questions) && err == nil; i++ {
+		err = r.hear(&questions[i])
+	}
+	return err
+}
+
+func (r *RemoteFiles) hear(q *question) error {
+	r.conn.SetDeadline(time.Now().Add(r.t.o.SilenceMax))
 	head := make([]byte, answerSize)
 	if _, err := io.ReadFull(r.conn, head); err != nil {
-		return 0, nil, err
+		return err
 	}
-	n := le.Uint32(head[4:])
-	if n > namesMax || what == askPart && head[0] == answerDone && n > uint32(count) {
-		return 0, nil, fmt.Errorf("an answer has %d bytes", n)
+	n := int(binary.LittleEndian.Uint32(head[4:]))
+	isPart := q.into != nil && head[0] == answerDone
+	switch q.status = head[0]; {
+	case n > namesMax || isPart && n > len(q.into):
+		return fmt.Errorf("an answer has %d bytes", n)
+	case isPart:
+		q.answer = q.into[:n]
+	default:
+		q.answer = make([]byte, n)
 	}
-	answer = make([]byte, n)
-	_, err = io.ReadFull(r.conn, answer)
-	return head[0], answer, err
+	_, err := io.ReadFull(r.conn, q.answer)
+	return err
 }
 
 // dial connects with the node, wherever it is. A node without a control connection isn't tried: it may be a machine
@@ -126,15 +165,21 @@ func (r *RemoteFiles) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	if flag != vfs.Read {
 		return nil, errReadOnly
 	}
-	f := &remoteFile{r: r, name: name}
+	f := &remoteFile{r: r, name: name, part: askStoredPart}
 	var err error
-	f.size, err = f.askSize()
+	if r.stored {
+		f.size, err = f.askSize(askStoredSize)
+	}
+	if !r.stored || errors.Is(err, errRefused) {
+		f.part = askPart
+		f.size, err = f.askSize(askSize)
+	}
 	return f, err
 }
 
 // List implements [vfs.FS].
 func (r *RemoteFiles) List(dir string) ([]string, error) {
-	b, err := r.ask(askNames, dir, 0, 0)
+	b, err := r.askOne(askNames, dir)
 	return strings.FieldsFunc(string(b), func(c rune) bool { return c == '\n' }), err
 }
 
@@ -152,10 +197,11 @@ type remoteFile struct {
 	r    *RemoteFiles
 	name string
 	size int64
+	part byte // the question for a part of it
 }
 
-func (f *remoteFile) askSize() (int64, error) {
-	b, err := f.r.ask(askSize, f.name, 0, 0)
+func (f *remoteFile) askSize(what byte) (int64, error) {
+	b, err := f.r.askOne(what, f.name)
 	if err == nil && len(b) != 8 {
 		err = fmt.Errorf("read %s of node %d: %w: the answer is malformed", f.name, f.r.node, vfs.ErrIO)
 	}
@@ -165,17 +211,24 @@ func (f *remoteFile) askSize() (int64, error) {
 	return int64(binary.LittleEndian.Uint64(b)), nil
 }
 
+// partsMax is how many parts are asked for in one round trip.
+const partsMax = 16
+
 // ReadAt implements [vfs.File].
 func (f *remoteFile) ReadAt(p []byte, off int64) (n int, err error) {
 	for n < len(p) {
-		part, err := f.r.ask(askPart, f.name, min(len(p)-n, partMax), off+int64(n))
-		if err != nil {
+		var parts []question
+		for part := range slices.Chunk(p[n:min(len(p), n+partsMax*partMax)], partMax) {
+			parts = append(parts, question{what: f.part, off: off + int64(n+len(parts)*partMax), into: part})
+		}
+		if err := f.r.ask(f.name, parts); err != nil {
 			return n, err
 		}
-		if len(part) == 0 {
-			return n, io.EOF
+		for _, q := range parts {
+			if n += len(q.answer); len(q.answer) < len(q.into) {
+				return n, io.EOF
+			}
 		}
-		n += copy(p[n:], part)
 	}
 	return n, nil
 }

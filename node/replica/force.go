@@ -37,7 +37,7 @@ func (r *Replica) stepForce(env *actor.Env, m *wire.Force) {
 		return len(voters) > 0 && len(left) <= len(voters)/2
 	}
 	if !r.o.Map.Known() || r.leader != 0 || g.forced || r.logEnd() != (position{m.LastTerm, m.LastIndex}) ||
-		!isStuck(g.conf.Voters) && !isStuck(g.conf.VotersOutgoing) || r.term+ForceTerms > segment.TermMax {
+		!isStuck(g.conf.Voters) && !isStuck(g.conf.VotersOutgoing) || r.term+ForceTerms > segment.TermMax || !r.confirm() {
 		return
 	}
 	env.Hooks.Observe(&event.Forced{Bucket: r.o.Bucket, Last: m.LastIndex})

@@ -41,8 +41,9 @@ type indexLog interface {
 
 // Indexer writes the index files of a bucket beside its replica, which would hold up appends if it did so itself. It
 // does the jobs that the replica sends, in small steps, and by turns: a table can be written while files are merged.
-// When the node has been up for a while, it also reads what recovery has skipped. It sweeps segments. And it
-// deletes a copy that has moved away, since it knows when nothing more is written there.
+// When the node has been up for a while, it also reads what recovery has skipped. It sweeps segments, and
+// transfers the files of a new copy. And it deletes a copy that has moved away, since it knows when nothing more is
+// written there.
 type Indexer struct {
 	Bucket     event.BucketID
 	jobs       []*index.Job
@@ -50,6 +51,8 @@ type Indexer struct {
 	scrub      scrub
 	work       forget.Work // see sweeper.go
 	awaitsTurn bool        // for the next step of that
+	transfer   Transfer    // see transfer.go
+	transfers  uint64      // that were begun
 	stopped    bool
 }
 
@@ -94,12 +97,19 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 			x.work = ev.Body.(forget.Work)
 			x.workOn(env)
 		}
+	case TransferRequest:
+		if t, ok := ev.Body.(Transfer); !ok {
+			x.endTransfer(env, ErrCanceled)
+		} else if !x.stopped {
+			x.beginTransfer(env, t)
+		}
 	case turnRequest:
-		env.After(actor.Instant(ev.Token), sweepToken)
+		env.After(actor.Instant(ev.Token), ev.Body.(uint64))
 	case resume:
 		x.awake = false
 	case actor.Stop: // the next start does what is left
 		x.jobs, x.work, x.stopped = nil, nil, true
+		x.endTransfer(env, ErrCanceled)
 	case Discard:
 		for _, j := range x.jobs {
 			j.Abandon()
@@ -114,11 +124,14 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		}
 		env.After(delay, 0)
 	case actor.Tick:
-		if ev.Token == sweepToken {
+		switch {
+		case ev.Token == 0:
+			x.scrubOn(env)
+		case ev.Token == sweepToken:
 			x.awaitsTurn = false
 			x.workOn(env)
-		} else {
-			x.scrubOn(env)
+		case ev.Token == x.transferToken() && x.transfer != nil:
+			x.transferOn(env)
 		}
 	}
 }

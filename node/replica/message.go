@@ -47,7 +47,11 @@ func (r *Replica) stepReceived(env *actor.Env, node uint32, body []byte) {
 	switch body[0] {
 	case wire.KindRaft:
 		m := new(pb.Message)
-		if err := proto.Unmarshal(body[1:], m); err != nil || !r.isPlausible(m, node) {
+		err := proto.Unmarshal(body[1:], m)
+		if err == nil && m.GetTo() == r.group.self && !r.confirms(env, m) {
+			return
+		}
+		if err != nil || !r.isPlausible(m, node) {
 			env.Hooks.Sometimes("replica: message refused")
 			if err == nil && m.GetType() == pb.MsgHeartbeat {
 				r.remember(env, m)

@@ -9,6 +9,7 @@ import (
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
+	"sierradb/vfs"
 )
 
 // Options are the settings of a replica, and of a relay. All fields up to Timeout are needed.
@@ -45,6 +46,11 @@ type Options struct {
 	// durably. Only a replica with a map calls that.
 	Sole    bool
 	SetSole func(bool) error
+	// Confirm is set while no leader has confirmed a transferred log. It stores durably that one has.
+	Confirm func() error
+
+	// FilesOf connects to the files of another node as they are stored, for one transfer; nil: there are no transfers.
+	FilesOf func(node int) vfs.FS
 }
 
 // patience is SweepAfter in milliseconds.

@@ -1,29 +1,60 @@
 package replica
 
-import "sierradb/core/actor"
+import (
+	"slices"
 
-// PacerID is the id of a node's [Pacer].
-var PacerID = actor.ID{Role: actor.Pacer}
+	"sierradb/core/actor"
+)
 
-// turnRequest asks the pacer when a step of Token bytes may begin. It returns with the time until then as its Token.
-const turnRequest actor.Kind = 89
+// The ids of a node's pacers.
+var (
+	SweepPacerID    = actor.ID{Role: actor.Pacer}
+	TransferPacerID = actor.ID{Role: actor.Pacer, N: 1}
+)
 
-// A Pacer divides one rate among the buckets of a node that compact segments. It counts from the beginning of one step
-// to that of the next, so the work itself is a part of the pause.
+const (
+	// turnRequest asks a pacer when a step of Token bytes may begin. It returns with the time until then as its Token,
+	// and with the same Body.
+	turnRequest actor.Kind = iota + 89
+	// turnsEnded says that the sender needs no further turn.
+	turnsEnded
+)
+
+// A Pacer divides one rate among the buckets of a node. It counts from the beginning of one step to that of the next,
+// so the work itself is a part of the pause.
 type Pacer struct {
 	Rate int64 // bytes a second
+	Most int   // only so many buckets get turns, each until it needs no more; 0: all do
 
-	next actor.Instant // when the next step may begin
+	next    actor.Instant // when the next step may begin
+	running []actor.ID
+	waiting []actor.Event
 }
 
 // Step implements [actor.Actor].
 func (p *Pacer) Step(env *actor.Env, ev *actor.Event) {
-	if ev.Kind != turnRequest {
-		return
+	switch ev.Kind {
+	case turnRequest:
+		p.waiting = append(p.waiting, *ev)
+	case turnsEnded:
+		p.running = slices.DeleteFunc(p.running, func(id actor.ID) bool { return id == ev.From })
+		p.waiting = slices.DeleteFunc(p.waiting, func(q actor.Event) bool { return q.From == ev.From })
+	}
+	p.waiting = slices.DeleteFunc(p.waiting, func(q actor.Event) bool { return p.grant(env, &q) })
+}
+
+// grant answers a request, unless too many others are running.
+func (p *Pacer) grant(env *actor.Env, q *actor.Event) bool {
+	if p.Most > 0 && !slices.Contains(p.running, q.From) {
+		if len(p.running) == p.Most {
+			return false
+		}
+		p.running = append(p.running, q.From)
 	}
 	turn := max(p.next, env.Now)
-	p.next = turn + actor.Instant(ev.Token)*actor.Second/actor.Instant(p.Rate)
-	env.Tell(ev.From, actor.Event{Kind: turnRequest, Token: uint64(turn - env.Now)})
+	p.next = turn + actor.Instant(q.Token)*actor.Second/actor.Instant(p.Rate)
+	env.Tell(q.From, actor.Event{Kind: turnRequest, Token: uint64(turn - env.Now), Body: q.Body})
+	return true
 }
 
 // Flush implements [actor.Actor].

@@ -22,7 +22,7 @@ func compactFor(buckets int, step actor.Instant) []countedWork {
 		env.Now += step
 		for len(env.Out.Tells) > 0 {
 			told := env.Out.Tells[0]
-			if env.Out.Tells = env.Out.Tells[1:]; told.To == PacerID {
+			if env.Out.Tells = env.Out.Tells[1:]; told.To == SweepPacerID {
 				pacer.Step(env, &told.Ev)
 			} else {
 				due[i] = env.Now + actor.Instant(told.Ev.Token)

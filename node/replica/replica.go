@@ -98,6 +98,7 @@ type Replica struct {
 	raft    *raft.RawNode
 	group   group
 	halted  string // why the replica has stopped for good, "" while it runs
+	refuted bool   // see Refuted
 
 	// Who leads in which term, as Raft has said last. If isLeader is set, leader is this replica.
 	term       uint64

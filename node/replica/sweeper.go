@@ -66,6 +66,6 @@ func (x *Indexer) workOn(env *actor.Env) {
 	}
 	if !x.awaitsTurn {
 		x.awaitsTurn = true
-		env.Tell(PacerID, actor.Event{Kind: turnRequest, Token: sweepBytes})
+		env.Tell(SweepPacerID, actor.Event{Kind: turnRequest, Token: sweepBytes, Body: uint64(sweepToken)})
 	}
 }

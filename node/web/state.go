@@ -89,7 +89,7 @@ func (s scrape) buckets(c *event.Cluster) {
 			states[b.Name()]++
 			copies++
 		}
-		bytes += float64(b.Bytes)
+		bytes += float64(b.OnDisk())
 		queued += float64(b.QueueBytes)
 		damaged += float64(b.Damaged)
 		leading += one(b.Leader == c.Node)
@@ -104,7 +104,7 @@ func (s scrape) buckets(c *event.Cluster) {
 		s.gaugeBy("state", state, "buckets", "Replicas on this node, by state.", n)
 	}
 	s.gauge("copies", "Replicas on this node.", copies)
-	s.gauge("copies_bytes", "Size of the logs of the replicas on this node.", bytes)
+	s.gauge("copies_bytes", "Bytes on disk of the replicas on this node.", bytes)
 	s.gauge("queue_bytes", "Appends that wait for the disk.", queued)
 	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", damaged)
 	s.gauge("holes", "Corrupt ranges that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))

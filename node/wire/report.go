@@ -51,6 +51,7 @@ const ReportBucketsMax = 64
 //	reported  since version 3: for each bucket
 //	swept     since version 4: for each bucket how far, and what is left, with its length before it
 //	clock     since version 6: for each bucket an event.ClockDoubt
+//	stored    since version 6: for each bucket its bytes on disk
 //
 // and a bucket as
 //
@@ -112,6 +113,9 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	}
 	for i := range m.Buckets {
 		dst = append(dst, byte(m.Buckets[i].Clock))
+	}
+	for i := range m.Buckets {
+		dst = varint.Append(dst, uint64(m.Buckets[i].Stored))
 	}
 	return dst, basic
 }
@@ -215,6 +219,11 @@ func DecodeReport(b []byte) (Report, error) {
 	if len(r.Rest) > 0 {
 		for i := range m.Buckets {
 			m.Buckets[i].Clock = event.ClockDoubt(r.AtMost(uint64(event.ClockBehind)))
+		}
+	}
+	if len(r.Rest) > 0 {
+		for i := range m.Buckets {
+			m.Buckets[i].Stored = int64(r.AtMost(1 << 62))
 		}
 	}
 	return m, r.end()

@@ -51,6 +51,9 @@ const Rewinding = 6
 // Ticking is the version that brought ticks: in frames between nodes, in forwarded appends, and in logs of format 5.
 const Ticking = 6
 
+// Transferring is the version that brought questions about files as they are stored, and their size in reports.
+const Transferring = 6
+
 // ErrMalformed is returned for a message that can't be decoded.
 var ErrMalformed = errors.New("malformed message")
 

@@ -121,7 +121,7 @@ var report = Report{Life: 3, Number: 1 << 40, Stopping: true, ID: uuid.UUID{9}, 
 	Buckets: []event.BucketState{
 		{Bucket: 7, Served: true, Voteless: true, Mending: true, Events: 12, QueueBytes: 3,
 			AppendsWait: 7 * actor.Second, ReadsWait: actor.Millisecond,
-			Bytes: 5000, LastTerm: 5, LastIndex: 13, Placed: 299,
+			Bytes: 5000, Stored: 300, LastTerm: 5, LastIndex: 13, Placed: 299,
 			Members: []placement.Member{{Node: 2, Role: placement.Voter}, {Node: 200, Role: placement.Learner}},
 			Clock:   event.ClockJumped,
 			Leadership: event.Leadership{Leader: 2, Term: 5, For: actor.Second, Reason: "first start",
@@ -148,7 +148,7 @@ func TestReport_Waiting(t *testing.T) {
 func TestReport_Golden(t *testing.T) {
 	const want = reportVersion1 + reportVersion2 + "ac02" + "808080808020" + "0200c801" +
 		"01" + "8827" + "05" + "0d" + "ab02" + "02" + "0202" + "c80101" + "00" + "0000" + reportVersion4 +
-		reportVersion6
+		reportVersion6 + reportStored
 	if got := hex.EncodeToString(reportOf(&report)); got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
@@ -161,6 +161,7 @@ const (
 	reportVersion2 = "8080b3c19c33d83601000000"
 	reportVersion4 = "0000" + "07046c656674"
 	reportVersion6 = "0200"
+	reportStored   = "ac0200"
 )
 
 func TestReport_RoundTrip(t *testing.T) {
@@ -169,8 +170,8 @@ func TestReport_RoundTrip(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(got, report) {
 		t.Errorf("got  %+v, %v\nwant %+v", got, err, report)
 	}
-	second, fourth := basic+len(reportVersion2)/2, len(b)-len(reportVersion6)/2
-	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth}
+	second, fourth := basic+len(reportVersion2)/2, len(b)-len(reportVersion6+reportStored)/2
+	ends := []int{basic, second, fourth - len(reportVersion4)/2, fourth, len(b) - len(reportStored)/2}
 	for n := range len(b) {
 		if _, err := DecodeReport(b[:n]); err == nil && !slices.Contains(ends, n) {
 			t.Errorf("%d of %d bytes are taken for the whole message", n, len(b))
@@ -180,7 +181,7 @@ func TestReport_RoundTrip(t *testing.T) {
 	old.Placed, old.Free, old.Hears, old.Buckets = 0, 0, nil, slices.Clone(report.Buckets)
 	first := &old.Buckets[0]
 	first.Bytes, first.LastTerm, first.LastIndex, first.Placed, first.Members = 0, 0, 0, 0, nil
-	first.Clock = event.ClockTrusted
+	first.Clock, first.Stored = event.ClockTrusted, 0
 	old.Buckets[1].Absent, old.Buckets[1].Swept, old.Buckets[1].Unswept = false, 0, ""
 	if got, err := DecodeReport(b[:second]); err != nil || !reflect.DeepEqual(got, old) {
 		t.Errorf("what a node of version 2 sends is read as %+v, %v", got, err)

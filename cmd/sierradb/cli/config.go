@@ -61,6 +61,7 @@ type config struct {
 	Replication struct {
 		Factor        int
 		RepairAfter   time.Duration
+		TransferRate  int64
 		BufferSize    int
 		BufferTimeout time.Duration
 	}
@@ -357,25 +358,26 @@ func (c *config) nodeOptions() node.Options {
 		factor = c.Replication.Factor
 	}
 	return node.Options{
-		Commands:    c.Commands,
-		Factor:      factor,
-		RepairAfter: c.Replication.RepairAfter,
-		SweepAfter:  max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
-		SweepRate:   c.Sweep.BytesPerSecond,
-		KeepPaused:  c.Keep.Paused,
-		ClockJump:   c.Keep.ClockJump,
-		Joinable:    c.isJoinable(),
-		Seeded:      len(joinAddresses(c.Cluster.Join)) > 0,
-		Buckets:     c.Bucket.Count,
-		Partitions:  c.Partition.Count,
-		Existing:    c.Existing,
-		Nodes:       c.Node.Count,
-		Node:        c.Node.Index,
-		Replaces:    c.Replaces,
-		SegmentSize: segmentSize,
-		JournalSize: cmp.Or(c.Journal.SizeBytes, -1),
-		QueueBytes:  c.Bucket.QueueBytes,
-		Timeout:     c.Append.Timeout,
+		Commands:     c.Commands,
+		Factor:       factor,
+		RepairAfter:  c.Replication.RepairAfter,
+		TransferRate: c.Replication.TransferRate,
+		SweepAfter:   max(time.Duration(c.Sweep.Days*float64(24*time.Hour)), time.Nanosecond), // 0 is the default there
+		SweepRate:    c.Sweep.BytesPerSecond,
+		KeepPaused:   c.Keep.Paused,
+		ClockJump:    c.Keep.ClockJump,
+		Joinable:     c.isJoinable(),
+		Seeded:       len(joinAddresses(c.Cluster.Join)) > 0,
+		Buckets:      c.Bucket.Count,
+		Partitions:   c.Partition.Count,
+		Existing:     c.Existing,
+		Nodes:        c.Node.Count,
+		Node:         c.Node.Index,
+		Replaces:     c.Replaces,
+		SegmentSize:  segmentSize,
+		JournalSize:  cmp.Or(c.Journal.SizeBytes, -1),
+		QueueBytes:   c.Bucket.QueueBytes,
+		Timeout:      c.Append.Timeout,
 		Session: commands.Options{
 			Strict:        c.Append.StrictVersioning,
 			Inflight:      c.Session.Inflight,

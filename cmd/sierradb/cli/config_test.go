@@ -105,7 +105,7 @@ func TestDefaults(t *testing.T) {
 	want := node.Options{
 		Buckets: node.DefaultBuckets, Partitions: node.DefaultPartitions, Nodes: 1,
 		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout, RepairAfter: node.DefaultRepairAfter,
-		SweepRate:  node.DefaultSweepRate,
+		TransferRate: node.DefaultTransferRate, SweepRate: node.DefaultSweepRate,
 		SweepAfter: node.DefaultSweepAfter, JournalSize: node.DefaultJournalSize, ClockJump: node.DefaultClockJump,
 		Session: commands.Options{
 			Inflight: 1024, InflightBytes: 8 << 20, OutputMax: 1 << 20, ReplyMax: 8 << 20,

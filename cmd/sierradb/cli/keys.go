@@ -193,6 +193,10 @@ var keys = []key{
 		about: "When a node has been unreachable for this long, its replicas are rebuilt on other nodes. Use the same " +
 			"value on all nodes.",
 		field: func(c *config) any { return &c.Replication.RepairAfter }},
+	{name: "replication.transfer_bytes_per_second", kind: size, def: "400MiB", min: 1 << 20, max: 64 << 30,
+		about: "How fast the new replicas of this node together read the files of other nodes. Lower this if a move " +
+			"slows appends down.",
+		field: func(c *config) any { return &c.Replication.TransferRate }},
 	{name: "replication.buffer_size", kind: number, def: "1000", min: 0, max: 1<<31 - 1, unused: true,
 		about: "Replicated writes that may wait for an earlier one.",
 		field: func(c *config) any { return &c.Replication.BufferSize }},

@@ -1,0 +1,182 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// A Transfer makes the copy of a bucket from the files of another node: its committed frames, which never change except
+// into shells, and its index files. Raft brings the rest. Until the end, the directory has the file removed, so a crash
+// leaves no copy. The next Transfer continues with the segments that are there.
+type Transfer struct {
+	store  *Store
+	fs     vfs.FS // without the journal
+	bucket event.BucketID
+	id     uint64
+	from   vfs.FS // nil: the copy consists of what earlier transfers have left
+
+	next  func() error // does the next piece; nil after the last one
+	spent int64        // bytes that the pieces of this step have read
+	step  int64        // bytes that this step may read
+	kept  int64        // bytes of the files that are complete
+
+	log     transferredLog
+	indexes transferredIndexes
+	out     output
+}
+
+const (
+	// transferName is an empty file which says that the segments beside the file removed are those of a Transfer.
+	transferName = "transfer"
+	// pieceCost is what a piece counts for at least, since it may wait for the other node or for a sync.
+	pieceCost = 1 << 10
+)
+
+// ErrNothingToTransfer says that neither the other node nor an earlier transfer has given a committed entry.
+var ErrNothingToTransfer = errors.New("there is no committed entry to transfer")
+
+// NewTransfer returns the work of making a copy with an id. Nobody else may use the bucket until that has ended.
+func (s *Store) NewTransfer(b event.BucketID, id uint64, from vfs.FS) *Transfer {
+	t := &Transfer{store: s, fs: s.identityFile.fs, bucket: b, id: id, from: from}
+	t.next = t.begin
+	return t
+}
+
+// Step transfers about n bytes, and returns true once the store has the copy. After an error it has none.
+func (t *Transfer) Step(n int64) (done bool, err error) {
+	for t.step, t.spent = n, 0; t.spent < n && t.next != nil && err == nil; t.spent += pieceCost {
+		err = t.next()
+	}
+	if err != nil || t.next == nil {
+		t.Abandon()
+	}
+	return err == nil && t.next == nil, err
+}
+
+// Bytes returns how many bytes the files have so far.
+func (t *Transfer) Bytes() int64 { return t.kept + t.out.size }
+
+// Abandon closes all files, and the connection to the other node.
+func (t *Transfer) Abandon() {
+	t.log.closeSource()
+	t.indexes.abandon()
+	t.out.abandon()
+	if c, ok := t.from.(io.Closer); ok {
+		_ = c.Close() // it was only read
+	}
+}
+
+func (t *Transfer) path(name string) string { return path.Join(bucketDir(t.bucket), name) }
+
+func (t *Transfer) seed(number uint64) uint32 { return segment.Seed(t.store.Salt(), t.bucket, number) }
+
+// isTransfer says whether the names in a bucket's directory are those of an unfinished transfer.
+func isTransfer(names []string) bool {
+	return slices.Contains(names, transferName) && slices.Contains(names, removedName)
+}
+
+// begin keeps the segments of an earlier transfer up to the first gap, and deletes everything else.
+func (t *Transfer) begin() error {
+	if !errors.Is(t.store.errs[t.bucket], ErrNoCopy) {
+		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, t.bucket)
+	}
+	names, err := t.fs.List(bucketDir(t.bucket))
+	if err != nil && !errors.Is(err, vfs.ErrNotExist) {
+		return err
+	}
+	if t.next = t.beginRound; !isTransfer(names) {
+		return nil
+	}
+	for slices.Contains(names, bucket.SegmentName(t.log.number+1)) {
+		t.log.number++
+	}
+	for _, name := range names {
+		switch n, isSegment := bucket.SegmentNumber(name); {
+		case isSegment && n <= t.log.number:
+			size, err := sizeOf(t.fs, t.path(name))
+			if t.kept += size; err != nil {
+				return err
+			}
+		case name != transferName && name != removedName && name[len(name)-1] != '/':
+			if err := t.fs.Remove(t.path(name)); err != nil {
+				return err
+			}
+		}
+	}
+	t.store.o.Hooks.Sometimes("transfer: continued")
+	t.log.prepared, t.next = true, t.resume
+	return t.fs.SyncDir(bucketDir(t.bucket)) // a segment behind a gap must not come back once the gap is filled
+}
+
+// prepare makes the directory of a new transfer.
+func (t *Transfer) prepare() error {
+	if t.log.prepared {
+		return nil
+	}
+	t.log.prepared = true
+	err := t.store.deleteCopy(t.bucket)
+	if err == nil {
+		t.store.o.Hooks.Observe(&event.CopyMade{Bucket: t.bucket})
+		err = t.fs.MkdirAll(bucketDir(t.bucket))
+	}
+	return inTurn(err,
+		func() error { return t.fs.SyncDir(path.Dir(bucketDir(t.bucket))) },
+		func() error { return vfs.WriteFile(t.fs, t.path(removedName), nil) },
+		func() error { return vfs.WriteFile(t.fs, t.path(transferName), nil) })
+}
+
+// finish makes the files a copy, and opens it.
+func (t *Transfer) finish() error {
+	s, b, last := t.store, t.bucket, t.log.last
+	t.next = nil
+	// The note of a sync spares the replica the questions of one that may have lost confirmed entries.
+	state := segment.State{Term: last.term, Commit: last.index, Batch: segment.Batch{First: last.index + 1},
+		Mark: s.marks().Running}
+	c := Copy{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
+	err := inTurn(t.fs.SyncDir(bucketDir(b)),
+		func() error { return t.fs.Remove(t.path(transferName)) },
+		func() error {
+			return vfs.WriteFile(t.fs, t.path(bucket.StateName), segment.EncodeState(t.seed(0), state))
+		},
+		func() error { return s.writeCopy(b, c) },
+		func() error { return t.fs.Remove(t.path(removedName)) },
+		func() error { return t.fs.SyncDir(bucketDir(b)) })
+	if err != nil {
+		return err
+	}
+	s.o.Hooks.Observe(&event.Reopened{Bucket: b, Changed: true})
+	made, err := s.openBucket(b, true)
+	if err != nil {
+		return err
+	}
+	if !made.IsWhole() || made.Frozen() != nil || made.LastIndex() != last.index {
+		return errors.Join(fmt.Errorf("%w: the transferred log does not read as it was written", vfs.ErrIO), made.Close())
+	}
+	s.buckets[b], s.errs[b], s.copies[b] = made, nil, c
+	return nil
+}
+
+// inTurn returns err, or else runs some steps up to the first that fails.
+func inTurn(err error, steps ...func() error) error {
+	for i := 0; i < len(steps) && err == nil; i++ {
+		err = steps[i]()
+	}
+	return err
+}
+
+func sizeOf(fs vfs.FS, name string) (int64, error) {
+	f, err := fs.Open(name, vfs.Read)
+	if err != nil {
+		return 0, err
+	}
+	size, err := f.Size()
+	return size, errors.Join(err, f.Close())
+}

@@ -1,0 +1,76 @@
+package core
+
+import (
+	"errors"
+	"slices"
+
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/index"
+	"sierradb/vfs"
+)
+
+// How a transfer copies index files. They only save time: recovery indexes the part of the log that they don't cover.
+
+// transferredIndexes is how far that is.
+type transferredIndexes struct {
+	names  []string // of the files that are here
+	checks []*index.Check
+}
+
+func (x *transferredIndexes) abandon() {
+	if len(x.checks) > 0 {
+		x.checks[0].Abandon()
+	}
+	x.checks = nil
+}
+
+// nextIndexFile lists the other node's files anew each time, since a merge replaces some of them.
+func (t *Transfer) nextIndexFile() error {
+	x := &t.indexes
+	if t.next = t.checkIndexFiles; t.from == nil {
+		return nil
+	}
+	names, err := t.from.List(bucketDir(t.bucket))
+	if err != nil {
+		return err
+	}
+	chain := index.Chain(slices.Concat(names, x.names), t.log.last.index)
+	i := slices.IndexFunc(chain, func(name string) bool { return !slices.Contains(x.names, name) })
+	if i < 0 {
+		return nil
+	}
+	name := t.path(chain[i])
+	return t.copyFile(name, func() error {
+		t.store.o.Hooks.Sometimes("transfer: index file")
+		x.names, t.next = append(x.names, chain[i]), t.nextIndexFile
+		return t.fs.Rename(name+vfs.TempSuffix, name)
+	})
+}
+
+// checkIndexFiles reads all of their blocks, and deletes the files if one is damaged.
+func (t *Transfer) checkIndexFiles() error {
+	s, x := t.store, &t.indexes
+	o := bucket.IndexOptions(t.fs, bucketDir(t.bucket), s.Salt(), t.bucket, s.identity.partitions)
+	opened, _ := index.Open(o, x.names, t.log.last.index) // recovery leaves out a file that can't be opened
+	x.checks = opened.Checks()
+	t.next = func() error {
+		if len(x.checks) == 0 {
+			t.next = t.finish
+			return nil
+		}
+		done, err := x.checks[0].Step()
+		if t.spent += index.CheckBytes; done || err != nil {
+			x.checks = x.checks[1:]
+		}
+		if !errors.Is(err, event.ErrDamaged) {
+			return err
+		}
+		x.checks, err = nil, nil
+		for _, name := range x.names {
+			err = errors.Join(err, t.fs.Remove(t.path(name)))
+		}
+		return err
+	}
+	return opened.Close()
+}

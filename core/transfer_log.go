@@ -1,0 +1,247 @@
+package core
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/bucket"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// How a transfer copies segments. It checks each frame, and that it continues the one before. A segment is durable
+// before the next one is made.
+
+// transferredLog is how far that is.
+type transferredLog struct {
+	prepared bool     // the directory is that of a transfer
+	number   uint64   // of the last segment here
+	last     logPlace // of its last frame
+	end      int64    // of that frame
+	isPacked bool     // that segment is, and so takes no further frames
+
+	commit uint64 // up to which entry this round copies
+	rounds int
+	began  int64 // bytes that the files had when it began
+
+	source vfs.File // the segment that is read: that of the other node, or one here that is checked
+	scan   *segment.Scanner
+}
+
+// logPlace is what the next frame has to continue.
+type logPlace struct {
+	index, term uint64
+	crc         uint32
+}
+
+const (
+	// Entries are committed while a transfer runs. Another round copies them if the last one has copied more than
+	// tailSteps steps, up to roundsMax.
+	tailSteps, roundsMax = 8, 8
+)
+
+var errOtherLog = errors.New("the segment does not continue the log")
+
+func (l *transferredLog) closeSource() {
+	if l.source != nil {
+		_ = l.source.Close() // it was only read
+	}
+	l.source, l.scan = nil, nil
+}
+
+// open begins to read a segment, and returns its header with the offset of its first frame.
+func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header, start int64, flaw, err error) {
+	l := &t.log
+	if l.closeSource(); fs == t.fs {
+		if err := evict(fs, name); err != nil { // the cache may have what a failed sync has not written
+			return h, 0, nil, err
+		}
+	} else {
+		fs = readingAhead{fs, t.step}
+	}
+	f, err := packed.Open(fs, name, vfs.Read)
+	if err != nil {
+		return h, 0, nil, err
+	}
+	l.source = f
+	limit := int64(segment.FrameHead + bucket.DataMax(t.store.SegmentSize()))
+	if l.scan, err = segment.NewScanner(segment.NewReader(f, name, number, t.seed(number)), limit); err != nil {
+		return h, 0, nil, err
+	}
+	return l.scan.Header()
+}
+
+// take passes the frames that continue the log to keep, as far as the step and the entry last allow. It returns
+// true if it has come to the end of the segment's frames.
+func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool, err error) {
+	l, format := &t.log, segment.StoreFormat(0)
+	for t.spent < t.step && l.last.index < last {
+		f, flaw, err := l.scan.Frame(l.end)
+		if err != nil {
+			return false, err
+		}
+		if e := &f.Entry; flaw != nil || e.Index != l.last.index+1 || f.PrevCRC != l.last.crc || e.Term < l.last.term {
+			return true, nil
+		}
+		if needs := segment.FormatOf(f.Entry); needs > format {
+			if format, err = needs, t.store.RaiseFormat(needs); err != nil {
+				return false, err
+			}
+		}
+		if keep != nil {
+			frame, err := l.scan.Bytes(l.end, int(f.Size)) // it is in the scanner's buffer
+			if err = inTurn(err, func() error { return keep(frame) }); err != nil {
+				return false, err
+			}
+		}
+		l.last, l.end, t.spent = logPlace{f.Entry.Index, f.Entry.Term, f.CRC}, l.end+f.Size, t.spent+f.Size
+	}
+	return false, nil
+}
+
+// resume finds out where the segments of an earlier transfer end. Only the last one may be torn.
+func (t *Transfer) resume() error {
+	l := &t.log
+	if l.number == 0 {
+		l.last, t.next = logPlace{}, t.beginRound
+		return nil
+	}
+	name := t.path(bucket.SegmentName(l.number))
+	size, err := sizeOf(t.fs, name)
+	if err != nil {
+		return err
+	}
+	h, start, flaw, err := t.open(t.fs, name, l.number)
+	t.kept -= size
+	l.last, l.end, l.isPacked = logPlace{h.Base - 1, h.PrevTerm, h.PrevCRC}, start, packed.Is(l.source)
+	t.next = func() error {
+		if flaw == nil {
+			if ended, err := t.take(^uint64(0), nil); err != nil || !ended {
+				return err
+			}
+		}
+		whole := flaw == nil && l.end > start && (!l.isPacked || l.end == l.scan.Size())
+		switch l.closeSource(); {
+		case !whole:
+			l.number, t.next = l.number-1, t.resume
+			return inTurn(t.fs.Remove(name), func() error { return t.fs.SyncDir(bucketDir(t.bucket)) })
+		case l.isPacked:
+			t.kept, t.next = t.kept+size, t.beginRound
+			return nil
+		}
+		t.next = t.beginRound
+		return t.out.open(t.fs, name, l.end)
+	}
+	return err
+}
+
+// beginRound asks the other node how far its log is committed. What is read of its frames after that is final.
+func (t *Transfer) beginRound() (err error) {
+	l := &t.log
+	if l.closeSource(); t.from == nil {
+		return t.endLog()
+	}
+	if l.commit, err = t.commitThere(); err != nil {
+		return err
+	}
+	l.rounds, l.began, t.next = l.rounds+1, t.Bytes(), t.nextSegment
+	if l.last.index >= l.commit {
+		return t.endLog()
+	}
+	if l.number > 0 && !l.isPacked {
+		_, _, _, err = t.open(t.from, t.path(bucket.SegmentName(l.number)), l.number)
+		t.next = t.copyFrames
+	}
+	return inTurn(err, t.prepare)
+}
+
+func (t *Transfer) commitThere() (commit uint64, err error) {
+	names, err := t.from.List(bucketDir(t.bucket))
+	if err == nil && slices.Contains(names, removedName) {
+		err = fmt.Errorf("%w: it has no replica of the bucket", vfs.ErrNotExist)
+	}
+	if err != nil {
+		return 0, err
+	}
+	state, err := vfs.ReadFile(t.from, t.path(bucket.StateName), segment.StateSize)
+	for off := 0; off < len(state); off += segment.SlotSize {
+		_, st, _ := segment.DecodeSlot(t.seed(0), state[off:])
+		commit = max(commit, st.Commit)
+	}
+	return commit, err
+}
+
+// nextSegment begins the segment behind the last one. A packed segment has only committed frames, and is copied as it
+// is stored.
+func (t *Transfer) nextSegment() error {
+	l := &t.log
+	name := t.path(bucket.SegmentName(l.number + 1))
+	h, start, flaw, err := t.open(t.from, name, l.number+1)
+	if err == nil && (flaw != nil || (logPlace{h.Base - 1, h.PrevTerm, h.PrevCRC}) != l.last) {
+		err = fmt.Errorf("%s after entry %d: %w", name, l.last.index, errOtherLog)
+	}
+	if err = inTurn(err, t.closeOutput, func() error { return t.fs.SyncDir(bucketDir(t.bucket)) }); err != nil {
+		return err
+	}
+	if l.number, l.end, l.isPacked = l.number+1, start, packed.Is(l.source); l.isPacked {
+		l.closeSource()
+		return t.copyFile(name, func() error { return t.checkPacked(name) })
+	}
+	t.next = t.copyFrames
+	header, err := l.scan.Bytes(0, int(start))
+	return inTurn(err, func() error { return t.out.open(t.fs, name, 0) }, func() error { return t.out.write(header) })
+}
+
+func (t *Transfer) copyFrames() error {
+	l := &t.log
+	ended, err := t.take(l.commit, t.out.write)
+	switch {
+	case err != nil:
+		return err
+	case ended:
+		t.next = t.nextSegment
+	case l.last.index >= l.commit:
+		t.next = t.endRound
+	}
+	return t.out.flush()
+}
+
+// checkPacked reads the temporary file of a packed segment, and gives it its name if all of it continues the log.
+func (t *Transfer) checkPacked(name string) error {
+	l := &t.log
+	_, start, flaw, err := t.open(t.fs, name+vfs.TempSuffix, l.number)
+	t.next = func() error {
+		if ended, err := t.take(^uint64(0), nil); err != nil || !ended {
+			return err
+		}
+		if flaw != nil || !packed.Is(l.source) || l.end == start || l.end != l.scan.Size() {
+			return fmt.Errorf("%s after entry %d: %w", name, l.last.index, errOtherLog)
+		}
+		t.store.o.Hooks.Sometimes("transfer: packed segment")
+		if l.closeSource(); l.last.index < l.commit {
+			t.next = t.nextSegment
+		} else {
+			t.next = t.endRound
+		}
+		return t.fs.Rename(name+vfs.TempSuffix, name)
+	}
+	return err
+}
+
+func (t *Transfer) endRound() error {
+	if l := &t.log; l.rounds < roundsMax && t.Bytes()-l.began > tailSteps*t.step {
+		t.next = t.beginRound
+		return nil
+	}
+	return t.endLog()
+}
+
+func (t *Transfer) endLog() error {
+	if t.log.closeSource(); t.log.last.index == 0 {
+		return ErrNothingToTransfer
+	}
+	t.next = t.nextIndexFile
+	return t.closeOutput()
+}

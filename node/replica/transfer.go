@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"errors"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"sierradb/core/actor"
+	"sierradb/core/forget"
+)
+
+// A new copy takes the files of another node. The indexer does that work. The other node may hold a history that an
+// operator has given up, so the replica acknowledges nothing until its leader has confirmed the last entry.
+
+// Transfer is the work of making a copy from the files of another node.
+type Transfer interface {
+	forget.Work
+	// Bytes returns how many bytes the files have so far.
+	Bytes() int64
+}
+
+const (
+	// TransferRequest asks an indexer to do the Transfer in Body, or to cancel its transfer if Body is nil. It returns
+	// once for each Transfer, with Err if there is no copy.
+	TransferRequest actor.Kind = iota + 91
+	// TransferProgress tells the home that the files have Token bytes so far.
+	TransferProgress
+)
+
+const (
+	// TransfersMax is how many transfers a node runs at the same time. Each takes about three steps of memory.
+	TransfersMax = 2
+	// transferBytes are read in one step, and so in one round trip.
+	transferBytes = 4 << 20
+)
+
+// ErrCanceled ends a transfer that is no longer wanted.
+var ErrCanceled = errors.New("the transfer was canceled")
+
+// transferToken identifies the timer of the indexer's present transfer.
+func (x *Indexer) transferToken() uint64 { return sweepToken + x.transfers }
+
+func (x *Indexer) beginTransfer(env *actor.Env, t Transfer) {
+	x.transfer, x.transfers = t, x.transfers+1
+	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Token: transferBytes, Body: x.transferToken()})
+}
+
+// transferOn does a step of the transfer.
+func (x *Indexer) transferOn(env *actor.Env) {
+	n := int64(transferBytes)
+	if env.Hooks.Buggify("indexer/small-steps") {
+		n = 1 + int64(env.Rand.Intn(4096))
+	}
+	done, err := x.transfer.Step(n)
+	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferProgress, Token: uint64(x.transfer.Bytes())})
+	if done || err != nil {
+		x.endTransfer(env, err)
+		return
+	}
+	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Token: uint64(n), Body: x.transferToken()})
+}
+
+func (x *Indexer) endTransfer(env *actor.Env, err error) {
+	if x.transfer == nil {
+		return
+	}
+	x.transfer.Abandon()
+	x.transfer = nil
+	env.Tell(TransferPacerID, actor.Event{Kind: turnsEnded})
+	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferRequest, Err: err})
+}
+
+// Refuted says whether the leader's log lacks the last transferred entry. Such a copy has acknowledged nothing, and has
+// to be deleted.
+func (r *Replica) Refuted() bool { return r.refuted }
+
+// confirms reports whether Raft may take a message. A leader begins behind the entry that has added this replica, and
+// goes back to the replica's last entry. It goes further back only if it has another entry there.
+func (r *Replica) confirms(env *actor.Env, m *pb.Message) bool {
+	if r.o.Confirm == nil || m.GetType() != pb.MsgApp || m.GetTerm() < r.term {
+		return true
+	}
+	switch end := r.logEnd(); {
+	case r.refuted:
+		return false
+	case m.GetIndex() > end.index:
+		return true // Raft rejects it, and names the last entry
+	case end != position{m.GetLogTerm(), m.GetIndex()}:
+		env.Hooks.Sometimes("replica: transferred log refuted")
+		r.refuted = true
+		return false
+	}
+	return r.confirm()
+}
+
+// confirm stores that the log counts as this replica's own, and reports whether that is stored now.
+func (r *Replica) confirm() bool {
+	if r.o.Confirm != nil && !r.refuted && r.o.Confirm() == nil {
+		r.o.Confirm = nil
+	}
+	return r.o.Confirm == nil
+}

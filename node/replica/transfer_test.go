@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"errors"
+	"testing"
+
+	pb "go.etcd.io/raft/v3/raftpb"
+
+	"sierradb/core/actor"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// The transferred log ends with entry 3 of term 2.
+func TestConfirms(t *testing.T) {
+	for name, c := range map[string]struct {
+		index, term               uint64 // of the entry before those that the leader sends
+		saving                    error
+		taken, confirmed, refuted bool
+	}{
+		"the leader begins behind it":    {index: 9, term: 4, taken: true},
+		"the leader has it":              {index: 3, term: 2, taken: true, confirmed: true},
+		"that can't be stored":           {index: 3, term: 2, saving: vfs.ErrNoSpace},
+		"the leader has another entry":   {index: 3, term: 4, refuted: true},
+		"the leader goes back before it": {index: 2, term: 1, refuted: true},
+	} {
+		r := &Replica{log: &fakeLog{entries: []segment.Entry{{Term: 1}, {Term: 1}, {Term: 2}}}, term: 2}
+		r.o.Confirm = func() error { return c.saving }
+		m := &pb.Message{Type: pb.MsgApp.Enum(), Term: ptr(uint64(4)), Index: ptr(c.index), LogTerm: ptr(c.term)}
+		taken := r.confirms(&actor.Env{Hooks: actor.NoHooks{}}, m)
+		if confirmed := r.o.Confirm == nil; taken != c.taken || confirmed != c.confirmed || r.Refuted() != c.refuted {
+			t.Errorf("%s: Raft gets the message: %t, confirmed: %t, refuted: %t", name, taken, confirmed, r.Refuted())
+		}
+		if c.refuted && r.confirm() {
+			t.Errorf("%s: ECLUSTER RECOVER may continue with the log", name)
+		}
+	}
+}
+
+type endlessTransfer struct{ countedWork }
+
+func (*endlessTransfer) Bytes() int64 { return 0 }
+
+// A transfer that is canceled while it waits, and one that runs, both make room for the next.
+func TestTransfers_TakeTurns(t *testing.T) {
+	pacer, env := &Pacer{Rate: transferBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
+	indexers, turns, canceled := make([]Indexer, 3), []uint32(nil), 0
+	send := func(i uint32, body any) {
+		indexers[i].Step(env, &actor.Event{Kind: TransferRequest, Body: body})
+		for len(env.Out.Tells) > 0 {
+			told := env.Out.Tells[0]
+			switch env.Out.Tells, told.Ev.From = env.Out.Tells[1:], (actor.ID{Role: actor.Indexer, N: i}); {
+			case told.To == TransferPacerID:
+				pacer.Step(env, &told.Ev)
+			case told.Ev.Kind == turnRequest:
+				turns = append(turns, told.To.N)
+			case errors.Is(told.Ev.Err, ErrCanceled):
+				canceled++
+			}
+		}
+	}
+	for i := range uint32(3) {
+		send(i, new(endlessTransfer))
+	}
+	for _, i := range []uint32{1, 0, 0} {
+		send(i, nil)
+	}
+	if len(turns) != 2 || turns[0] != 0 || turns[1] != 2 || canceled != 2 {
+		t.Errorf("the buckets %d get turns, and %d transfers are canceled", turns, canceled)
+	}
+}
