@@ -16,7 +16,8 @@ const module = "sierradb"
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
 		"internal/heavy", "internal/porttest"},
-	1: {"core/event", "internal/ticks", "internal/allowance", "core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
+	1: {"core/event", "internal/ticks", "internal/allowance", "internal/reserve",
+		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/journal", "core/index", "core/forget",
 		"sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",

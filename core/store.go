@@ -27,6 +27,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/reserve"
 	"sierradb/vfs"
 )
 
@@ -105,6 +106,7 @@ type Store struct {
 	identityFile *identityFile // open, and locked
 	format       format
 	journal      *journal.Journal // if there is one, it is fs
+	reserve      *reserve.Reserve
 	names        index.Names
 	deletions    forget.Memory
 	outlines     *segment.Outlines
@@ -133,7 +135,7 @@ func Open(fs vfs.FS, o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{fs: fs, o: o, lock: lock, identityFile: newIdentityFile(fs, o.Hooks)}
+	s := &Store{fs: fs, o: o, lock: lock, identityFile: newIdentityFile(fs, o.Hooks), reserve: reserve.New(fs)}
 	if err := s.open(fs, o); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
@@ -230,7 +232,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, WasUpgraded: s.format.upgraded.Load,
-		Journalled: s.journal != nil,
+		Journalled: s.journal != nil, Reserve: s.reserve, Buckets: s.identity.buckets,
 	})
 }
 

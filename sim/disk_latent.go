@@ -11,6 +11,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/reserve"
 	"sierradb/sim/damage"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
@@ -68,7 +69,7 @@ func (m *machine) chooseFile(r *actor.Rand) (name string, end int) {
 	var names []string
 	last := "" // last segment of the bucket, if the one before is wanted
 	for _, name := range m.disk.Names() {
-		if !strings.HasSuffix(name, want) {
+		if !strings.HasSuffix(name, want) || name == reserve.Name { // nobody reads that
 			continue
 		}
 		if n := len(names); n > 0 && damage.BucketOf(names[n-1]) == damage.BucketOf(name) {

@@ -70,8 +70,32 @@ func (w *World) forgetForGood(c *Client) bool {
 	if m.rollsSlowly = false; !w.beyondRepair && w.rand.Chance(1, 3) && !w.forgetByRule(c) {
 		return false
 	}
+	if !w.beyondRepair && w.rand.Chance(1, 3) && !w.forgetOnFullDisks(c) {
+		return false
+	}
 	m.backUpNow()
 	return !w.over()
+}
+
+// forgetOnFullDisks lets other files take all free space of all nodes. An erased event must leave the files all the
+// same.
+func (w *World) forgetOnFullDisks(c *Client) bool {
+	secret, known := c.gen.appendSecret(w.rand.Intn(w.knobs.Buckets)), len(w.proofs)
+	if !w.insist(c, secret) {
+		return false
+	}
+	w.pass(2 * actor.Second) // all replicas get the event, and their reserves grow with it
+	w.counters.Add("deletions on full disks", 1)
+	for _, m := range w.members {
+		m.fillDisk()
+	}
+	done := w.insist(c, c.gen.understood("EERASE", secret.Append.Landed[0].ID.String())) &&
+		(len(w.proofs) == known || w.awaitDone(c, w.proofs[known], true, nil))
+	for _, m := range w.machines {
+		m.emptyDisk()
+	}
+	w.awaitLeaders()
+	return done
 }
 
 // forgetByRule sets a rule, and asks at once for the proof of all deletions so far. Those of the rule count.

@@ -34,7 +34,12 @@ func (b *Bucket) Append(entries []segment.Entry) error {
 	if err := b.writable("append"); err != nil || len(entries) == 0 {
 		return err
 	}
-	if err := b.append(entries); vfs.IsShortage(err) {
+	err := b.append(entries)
+	if errors.Is(err, vfs.ErrNoSpace) && b.spendOn(entries) {
+		b.opts.Hooks.Sometimes("reserve: spent on a write")
+		err = b.append(entries)
+	}
+	if vfs.IsShortage(err) {
 		return fmt.Errorf("append to bucket %d: %w", b.opts.Bucket, err)
 	} else if err != nil {
 		return b.poison(fmt.Errorf("append to bucket %d: %w", b.opts.Bucket, err))

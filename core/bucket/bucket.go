@@ -27,6 +27,7 @@ import (
 	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
+	"sierradb/internal/reserve"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
 )
@@ -52,6 +53,10 @@ type Options struct {
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
 	DeletionMemory *forget.Memory
 	Hooks          actor.Hooks // nil: none
+
+	// Reserve is the disk space for deletions that so many Buckets share; it may be nil.
+	Reserve *reserve.Reserve
+	Buckets int
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
 
@@ -90,6 +95,7 @@ type Bucket struct {
 	doomed     []*logFile // segments that are to be deleted before anything else is written, see removeDoomed
 	replacing  bool       // entries were cut off to be replaced, and that is not synced yet
 	lowOnSpace bool       // see LowOnSpace
+	spending   bool       // space may come from the reserve
 	dirDirty   bool       // a file was created or removed since the last call of Unsynced
 	unsynced   uint64     // index of the first entry written since the last call of Unsynced, 0 for none
 
@@ -218,6 +224,7 @@ func (b *Bucket) Close() error {
 	if w := b.deletions.work; w != nil {
 		w.Abandon()
 	}
+	b.returnReserve()
 	for _, s := range slices.Concat(b.segs, b.prepared, b.doomed) {
 		if s.file != nil {
 			add(s.file.Close())

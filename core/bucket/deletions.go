@@ -30,6 +30,7 @@ type deletions struct {
 	failed  error                                // why the last work has failed, until some succeeds
 	turn    int                                  // the segment that was looked at last
 	work    forget.Work                          // that is under way
+	claims  bool                                 // it has the reserve
 }
 
 // debt says which deletions concern a segment.

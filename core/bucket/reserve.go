@@ -55,7 +55,8 @@ func (b *Bucket) reserveAhead(entries []segment.Entry) error {
 	if !transactions {
 		return nil // an idle bucket needs no space
 	}
-	if err := b.reserve(reservedFor(len(entries), data)); !vfs.IsShortage(err) {
+	if err := b.reserve(reservedFor(len(entries), data)); !vfs.IsShortage(err) ||
+		errors.Is(err, errReserved) && !b.spendOn(entries) {
 		return err
 	}
 	return nil
@@ -146,7 +147,10 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 			step = 1
 		}
 		want := min((size+step-1)/step*step, sizeMax)
-		err := s.file.Preallocate(want)
+		err := errReserved
+		if b.spending && step == 1 || b.opts.Reserve.Allows(want-s.allocated) {
+			err = s.file.Preallocate(want)
+		}
 		if err == nil {
 			s.length, s.allocated = max(s.length, want), want
 			return nil

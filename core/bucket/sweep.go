@@ -19,11 +19,13 @@ import (
 //	  retire     syncs the directory, and closes the old file
 //	WorkDone     settles the debt
 
-// isDue says whether what a segment owes has to go now. patience is how long deleted content may stay.
+// isDue says whether what a segment owes has to go now. patience is how long deleted content may stay, unless the disk
+// is short of space.
 func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 	// The sweep takes some of that time, too. If the stamp is ahead by more, nobody knows how long it has been.
 	age, slack := wall-o.since, patience/8
-	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
+	return o.first > 0 &&
+		(o.first <= b.deletions.hurry || age >= patience-slack || age < -slack || b.opts.Reserve.IsShort())
 }
 
 // Overdue says whether something deleted is in the files for longer than it may be, or stays until somebody helps.
@@ -52,15 +54,17 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 	if d.records == 0 || d.work != nil || b.failed != nil || b.opts.ReadOnly {
 		return nil
 	}
-	if d.left != "" {
+	if b.keepReserve(); d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
 	}
 	// A repair must find the files as they were.
 	if len(b.Holes()) > 0 {
 		return nil
 	}
-	if d.work = b.nextSaving(); d.work != nil {
-		return d.work
+	if !b.opts.Reserve.IsShort() { // that file only saves time, and its failure would delay compaction
+		if d.work = b.nextSaving(); d.work != nil {
+			return d.work
+		}
 	}
 	// Each segment has its turn, also if one fails again and again or always has new debts.
 	for range d.debts {
@@ -72,7 +76,9 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 		o, s := &d.debts[d.turn], b.segs[d.turn]
 		if !s.dirty && !b.touchesHole(d.turn) &&
 			(b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before) {
-			d.work = b.newRewrite(s)
+			if b.mayCompact() {
+				d.work = b.newRewrite(s)
+			}
 			return d.work
 		}
 	}
@@ -105,7 +111,9 @@ func (b *Bucket) WorkDone(w forget.Work, failed error) (next forget.Work, err er
 			b.settle(w.segment, w.through, w.replaced)
 		}
 	}
-	d.work, d.failed = next, failed
+	if d.work, d.failed = next, failed; next == nil {
+		b.returnReserve()
+	}
 	return next, failed
 }
 

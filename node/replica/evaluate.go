@@ -69,8 +69,12 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 	stamp := r.stamp(env, t)
 	b.data = slices.Grow(b.data, segment.BodyMax(t)+frameRoom) // at once: growing in steps leaves copies behind
 	b.add(stamp.AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
+	reserve := Log.Reserve
+	if r.recordKind(t) != "" {
+		reserve = Log.ReserveRecord
+	}
 	// What waits to be written needs its space, too.
-	if err := r.log.Reserve(r.disk.waitingEntries+len(b.ends), r.disk.waitingBytes+int64(len(b.data))); err != nil {
+	if err := reserve(r.log, r.disk.waitingEntries+len(b.ends), r.disk.waitingBytes+int64(len(b.data))); err != nil {
 		b.ends, b.data = b.ends[:ends], b.data[:data]
 		r.uncommitted.undoVersionsTo(mark)
 		r.uncommitted.undoSequences()

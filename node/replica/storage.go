@@ -35,6 +35,8 @@ type raftLog interface {
 	// Reserve makes sure that frames for data bytes in n entries can be written
 	// without running out of disk. After a shortage (vfs.IsShortage) everything is as it was.
 	Reserve(n int, data int64) error
+	// ReserveRecord does the same if the last entry is a record, for which the store keeps a reserve.
+	ReserveRecord(n int, data int64) error
 	// LowOnSpace says whether Reserve found less space than it likes to reserve ahead.
 	LowOnSpace() bool
 	// DataMax is the largest Data an entry may have: it must fit one segment.

@@ -1,0 +1,78 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// How a bucket with deletions uses the store's reserve, so that a full disk can free itself.
+
+const (
+	// Beside the copy of a segment, the reserve has room for records and seals: as much as a segment has, within these
+	// bounds.
+	slackMin, slackMax = 64 << 10, 1 << 20
+	// So many quarters of the reserve remain for compaction after records, and after the events that a follower has to
+	// write before it comes to a record.
+	quartersAfterRecords, quartersAfterEvents = 1, 2
+)
+
+// errReserved refuses space that the reserve lacks.
+var errReserved = fmt.Errorf("%w: the rest is reserved for compaction", vfs.ErrNoSpace)
+
+// keepReserve tells the reserve how much this bucket may need.
+func (b *Bucket) keepReserve() {
+	if state := b.deletions.state; b.opts.Reserve != nil && (state.Any() || len(state.Rules()) > 0) {
+		stored, size := b.StoredBytes(), b.opts.SegmentSize
+		b.opts.Reserve.Keep(min(stored, size)+min(max(size, slackMin), slackMax), stored*int64(b.opts.Buckets))
+	}
+}
+
+// ReserveRecord is Reserve for entries of which the last is a record. That may use the store's reserve.
+func (b *Bucket) ReserveRecord(n int, data int64) error {
+	err := b.Reserve(n, data)
+	if errors.Is(err, vfs.ErrNoSpace) && b.opts.Reserve.Spend(reservedFor(n, data), quartersAfterRecords) {
+		b.opts.Hooks.Sometimes("reserve: spent on a record")
+		b.spending = true
+		err = b.Reserve(n, data)
+		b.spending = false
+	}
+	return err
+}
+
+// spendOn releases the reserve for some entries if they may have it, and reports whether they may.
+func (b *Bucket) spendOn(entries []segment.Entry) bool {
+	var data int64
+	for i := range entries {
+		data += int64(len(entries[i].Data))
+	}
+	quarters := int64(quartersAfterRecords)
+	if slices.ContainsFunc(entries, func(e segment.Entry) bool {
+		_, _, _, isRecord := b.recordOf(&e)
+		return e.Kind == segment.Transaction && !isRecord
+	}) {
+		quarters = quartersAfterEvents
+	}
+	return b.opts.Reserve.Spend(reservedFor(len(entries), data), quarters)
+}
+
+// mayCompact reports whether a compaction may begin. On a disk that is short of space it needs the reserve.
+func (b *Bucket) mayCompact() bool {
+	if !b.opts.Reserve.IsShort() {
+		return true
+	}
+	if b.deletions.claims = b.opts.Reserve.Claim(); b.deletions.claims {
+		b.opts.Hooks.Sometimes("reserve: claimed for a compaction")
+	}
+	return b.deletions.claims
+}
+
+func (b *Bucket) returnReserve() {
+	if b.deletions.claims {
+		b.deletions.claims = false
+		b.opts.Reserve.Return()
+	}
+}
