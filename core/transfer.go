@@ -22,6 +22,7 @@ type Transfer struct {
 	bucket event.BucketID
 	id     uint64
 	from   vfs.FS // nil: the copy consists of what earlier transfers have left
+	leader vfs.FS // of the node that probably leads, to see whether the other one lags; it may be nil
 
 	next  func() error // does the next piece; nil after the last one
 	spent int64        // bytes that the pieces of this step have read
@@ -44,8 +45,8 @@ const (
 var ErrNothingToTransfer = errors.New("there is no committed entry to transfer")
 
 // NewTransfer returns the work of making a copy with an id. Nobody else may use the bucket until that has ended.
-func (s *Store) NewTransfer(b event.BucketID, id uint64, from vfs.FS) *Transfer {
-	t := &Transfer{store: s, fs: s.identityFile.fs, bucket: b, id: id, from: from}
+func (s *Store) NewTransfer(b event.BucketID, id uint64, from, leader vfs.FS) *Transfer {
+	t := &Transfer{store: s, fs: s.identityFile.fs, bucket: b, id: id, from: from, leader: leader}
 	t.next = t.begin
 	return t
 }
@@ -53,7 +54,10 @@ func (s *Store) NewTransfer(b event.BucketID, id uint64, from vfs.FS) *Transfer 
 // Step transfers about n bytes, and returns true once the store has the copy. After an error it has none.
 func (t *Transfer) Step(n int64) (done bool, err error) {
 	for t.step, t.spent = n, 0; t.spent < n && t.next != nil && err == nil; t.spent += pieceCost {
-		err = t.next()
+		if err = t.next(); err != nil && t.indexes.copying {
+			err = nil
+			t.retryIndexFiles()
+		}
 	}
 	if err != nil || t.next == nil {
 		t.Abandon()
@@ -64,12 +68,17 @@ func (t *Transfer) Step(n int64) (done bool, err error) {
 // Bytes returns how many bytes the files have so far.
 func (t *Transfer) Bytes() int64 { return t.kept + t.out.size }
 
-// Abandon closes all files, and the connection to the other node.
+// Abandon closes all files, and the connections to other nodes.
 func (t *Transfer) Abandon() {
 	t.log.closeSource()
 	t.indexes.abandon()
 	t.out.abandon()
-	if c, ok := t.from.(io.Closer); ok {
+	hangUp(t.from)
+	hangUp(t.leader)
+}
+
+func hangUp(other vfs.FS) {
+	if c, ok := other.(io.Closer); ok {
 		_ = c.Close() // it was only read
 	}
 }

@@ -14,8 +14,11 @@ import (
 
 // transferredIndexes is how far that is.
 type transferredIndexes struct {
-	names  []string // of the files that are here
-	checks []*index.Check
+	names    []string // of the files that are here
+	checks   []*index.Check
+	copying  bool // an error costs only index files
+	failures int
+	temp     string // the file that is being copied
 }
 
 func (x *transferredIndexes) abandon() {
@@ -28,7 +31,7 @@ func (x *transferredIndexes) abandon() {
 // nextIndexFile lists the other node's files anew each time, since a merge replaces some of them.
 func (t *Transfer) nextIndexFile() error {
 	x := &t.indexes
-	if t.next = t.checkIndexFiles; t.from == nil {
+	if t.next, x.copying = t.checkIndexFiles, true; t.from == nil || x.failures == indexFailuresMax {
 		return nil
 	}
 	names, err := t.from.List(bucketDir(t.bucket))
@@ -41,16 +44,34 @@ func (t *Transfer) nextIndexFile() error {
 		return nil
 	}
 	name := t.path(chain[i])
+	x.temp = name + vfs.TempSuffix
 	return t.copyFile(name, func() error {
 		t.store.o.Hooks.Sometimes("transfer: index file")
-		x.names, t.next = append(x.names, chain[i]), t.nextIndexFile
-		return t.fs.Rename(name+vfs.TempSuffix, name)
+		err := t.fs.Rename(x.temp, name)
+		if t.next = t.nextIndexFile; err == nil {
+			x.names = append(x.names, chain[i])
+		}
+		return err
 	})
+}
+
+// indexFailuresMax is after how many errors the remaining index files are left to recovery.
+const indexFailuresMax = 3
+
+// retryIndexFiles continues after an error.
+func (t *Transfer) retryIndexFiles() {
+	x := &t.indexes
+	t.log.closeSource()
+	t.out.abandon()
+	if x.failures, t.out.size, t.next = x.failures+1, 0, t.nextIndexFile; x.temp != "" {
+		_ = t.fs.Remove(x.temp) // else recovery does
+	}
 }
 
 // checkIndexFiles reads all of their blocks, and deletes the files if one is damaged.
 func (t *Transfer) checkIndexFiles() error {
 	s, x := t.store, &t.indexes
+	x.copying = false
 	o := bucket.IndexOptions(t.fs, bucketDir(t.bucket), s.Salt(), t.bucket, s.identity.partitions)
 	opened, _ := index.Open(o, x.names, t.log.last.index) // recovery leaves out a file that can't be opened
 	x.checks = opened.Checks()

@@ -40,6 +40,8 @@ const (
 	// Entries are committed while a transfer runs. Another round copies them if the last one has copied more than
 	// tailSteps steps, up to roundsMax.
 	tailSteps, roundsMax = 8, 8
+	// A node is not used that lacks more than lagMin entries and a tenth of the log: Raft would bring those unpacked.
+	lagMin, lagShare = 64, 10
 )
 
 var errOtherLog = errors.New("the segment does not continue the log")
@@ -143,8 +145,15 @@ func (t *Transfer) beginRound() (err error) {
 	if l.closeSource(); t.from == nil {
 		return t.endLog()
 	}
-	if l.commit, err = t.commitThere(); err != nil {
+	if l.commit, err = t.commitOf(t.from); err != nil {
 		return err
+	}
+	if t.leader != nil {
+		known, _ := t.commitOf(t.leader) // without an answer, nothing shows that the other node lags
+		hangUp(t.leader)
+		if t.leader = nil; l.commit+lagMin < known-known/lagShare {
+			return fmt.Errorf("the other node has only %d of %d entries", l.commit, known)
+		}
 	}
 	l.rounds, l.began, t.next = l.rounds+1, t.Bytes(), t.nextSegment
 	if l.last.index >= l.commit {
@@ -157,15 +166,15 @@ func (t *Transfer) beginRound() (err error) {
 	return inTurn(err, t.prepare)
 }
 
-func (t *Transfer) commitThere() (commit uint64, err error) {
-	names, err := t.from.List(bucketDir(t.bucket))
+func (t *Transfer) commitOf(other vfs.FS) (commit uint64, err error) {
+	names, err := other.List(bucketDir(t.bucket))
 	if err == nil && slices.Contains(names, removedName) {
 		err = fmt.Errorf("%w: it has no replica of the bucket", vfs.ErrNotExist)
 	}
 	if err != nil {
 		return 0, err
 	}
-	state, err := vfs.ReadFile(t.from, t.path(bucket.StateName), segment.StateSize)
+	state, err := vfs.ReadFile(other, t.path(bucket.StateName), segment.StateSize)
 	for off := 0; off < len(state); off += segment.SlotSize {
 		_, st, _ := segment.DecodeSlot(t.seed(0), state[off:])
 		commit = max(commit, st.Commit)

@@ -54,6 +54,7 @@ func newTransferRig(t testing.TB) *transferRig {
 		Buckets: 1, Partitions: 4, SegmentSize: storetest.SegmentSize, Rand: actor.NewRand(2), Owner: "a test",
 		Founding: there.Founding(), Node: 1, RaftID: 7, Map: m, Boot: "a boot",
 	}
+	r.options.Founding.Format = 0
 	check(t, there.Close(), r.open(t, r.empty).Close())
 	return r
 }
@@ -67,7 +68,7 @@ func (r *transferRig) open(t testing.TB, fs vfs.FS) *core.Store {
 
 // transfer runs a transfer in small steps.
 func transfer(s *core.Store, from vfs.FS) (err error) {
-	work := s.NewTransfer(0, 99, from)
+	work := s.NewTransfer(0, 99, from, nil)
 	for done := false; !done && err == nil; {
 		done, err = work.Step(3000)
 	}
@@ -176,10 +177,11 @@ func checkFormat(disk *vfs.Mem) error {
 		return err
 	}
 	defer s.Close()
-	if _, err := s.Bucket(0); err == nil && !s.Upgraded() {
+	id, _, err := core.ReadIdentity(disk)
+	if _, noCopy := s.Bucket(0); err == nil && noCopy == nil && id.Format < segment.FormatUpgraded {
 		return errors.New("the log has ticks, and the store is not of format 5")
 	}
-	return nil
+	return err
 }
 
 func TestTransfer_CrashStates(t *testing.T) { check(t, crashStates(t, heavy.Size(1, 17))) }
@@ -230,6 +232,19 @@ func TestTransfer_KeepsItsSegments(t *testing.T) {
 		t.Errorf("without another node the copy has %d of %d entries: %v, %v", n, len(r.committed), err, flaw)
 	}
 	check(t, r.source.Remove(firstSegment), r.finish(t, r.empty))
+}
+
+func TestTransfer_RefusesANodeThatLags(t *testing.T) {
+	r := newTransferRig(t)
+	s, lagging := r.open(t, r.empty), r.source.Clone()
+	state := segment.EncodeState(segment.Seed(s.Salt(), 0, 0), segment.State{Term: 1, Commit: 2})
+	check(t, vfs.WriteFile(lagging, "buckets/00000/raft.state", state))
+	if done, err := s.NewTransfer(0, 99, lagging, r.source).Step(1 << 20); done || err == nil {
+		t.Errorf("done: %t, %v", done, err)
+	}
+	if done, err := s.NewTransfer(0, 99, r.source, lagging).Step(1 << 20); !done || err != nil {
+		t.Errorf("from the node that is ahead: done: %t, %v", done, err)
+	}
 }
 
 func TestTransfer_LeavesOutDamagedIndexFiles(t *testing.T) {

@@ -155,6 +155,7 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 		}
 	case actor.Stop:
 		h.copy.stopping = true
+		h.cancelTransfer(env)
 	case Arrived:
 		h.arrived(env, ev)
 		return false

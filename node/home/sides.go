@@ -189,7 +189,7 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 		if c := &h.copy; !c.clean || c.litter || c.dropping || c.renewed {
 			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
 			if state.SweepOverdue = c.left != ""; c.transfer.running {
-				state.Unswept = "the replica is being transferred from another node"
+				state.Unswept = replica.BeingTransferred
 			}
 		} else {
 			state.Swept = uint64(forget.Never)

@@ -2,6 +2,7 @@ package home
 
 import (
 	"errors"
+	"slices"
 
 	"sierradb/core"
 	"sierradb/core/actor"
@@ -17,44 +18,55 @@ import (
 type transferState struct {
 	running  bool
 	tries    int   // so far; they go to the hosts in turn
-	failures int   // since the files have last grown
-	bytes    int64 // the most that the files have had
+	failures int   // since the files have last grown by tryEach
+	grown    int64 // their bytes then
+	bytes    int64 // the most that they have had
 	hopeless bool  // the next copy begins empty
 }
 
 const (
-	// Each host gets triesEach tries. A large transfer gets one more for each tryEach bytes that it has, up to triesMore,
-	// and pauses between them: Raft would take much longer for the rest than a host takes to restart.
-	triesEach, triesMore, tryEach = 2, 60, 64 << 20
-	tryTicks                      = 10
+	// Each host gets triesEach tries. A large transfer gets one more for each tryEach bytes that it has, up to triesMore:
+	// Raft would take much longer for the rest than a host takes to restart.
+	triesEach, triesMore, tryEach = 3, 60, 64 << 20
+	// tryTicks is the pause after a failure.
+	tryTicks = 5
 )
 
-// beginCopy tries the next way to make a copy. Followers come first, since the first home leads.
+// beginCopy tries the next way to make a copy. The first home leads, so it is asked last.
 func (h *Home) beginCopy(env *actor.Env) {
 	t, hosts := &h.copy.transfer, h.o.Hosts()
 	if h.o.FilesOf == nil || t.hopeless {
 		h.makeCopy(env)
 		return
 	}
-	var from vfs.FS
+	if i := slices.Index(hosts, uint32(h.o.Map.Buckets[h.o.Bucket].Homes[0])); i >= 0 {
+		hosts = slices.Concat(hosts[i+1:], hosts[:i+1])
+	}
+	var from, leader vfs.FS
 	if len(hosts) > 0 && t.failures < triesEach*len(hosts)+int(min(t.bytes/tryEach, triesMore)) {
-		from = h.o.FilesOf(int(hosts[len(hosts)-1-t.tries%len(hosts)]))
+		i := t.tries % len(hosts)
+		if from = h.o.FilesOf(int(hosts[i])); i < len(hosts)-1 {
+			leader = h.o.FilesOf(int(hosts[len(hosts)-1]))
+		}
 	}
 	t.tries++
 	t.running, t.hopeless, h.copy.clean = true, from == nil, false
-	work := h.store.NewTransfer(h.o.Bucket, core.NewRaftID(env.Rand), from)
+	work := h.store.NewTransfer(h.o.Bucket, core.NewRaftID(env.Rand), from, leader)
 	env.Tell(replica.IndexerID(h.o.Bucket), actor.Event{Kind: replica.TransferRequest, Body: work})
 }
 
-// cancelTransfer ends a transfer that the map does not want any more.
+// cancelTransfer ends the transfer, if one is running. Its segments stay until the copy is dropped.
 func (h *Home) cancelTransfer(env *actor.Env) {
+	if !h.copy.transfer.running {
+		return
+	}
 	env.Hooks.Sometimes("home: transfer canceled")
 	env.Tell(replica.IndexerID(h.o.Bucket), actor.Event{Kind: replica.TransferRequest})
 }
 
 func (t *transferState) progress(bytes int64) {
-	if bytes > t.bytes {
-		t.bytes, t.failures = bytes, 0
+	if t.bytes = max(t.bytes, bytes); t.bytes >= t.grown+tryEach {
+		t.grown, t.failures = t.bytes, 0
 	}
 }
 
@@ -74,9 +86,12 @@ func (h *Home) transferred(env *actor.Env, err error) {
 		}
 		h.replica.Step(env, &actor.Event{Kind: actor.Start})
 	case errors.Is(err, replica.ErrCanceled):
+	case errors.Is(err, core.ErrNothingToTransfer):
+		t.failures++
+	case h.Seeks(): // without a leader, Raft would bring nothing either
+		c.pause = tryTicks
 	default:
-		if t.failures++; t.bytes >= tryEach || vfs.IsShortage(err) {
-			c.pause = tryTicks
+		if t.failures, c.pause = t.failures+1, tryTicks; t.failures == triesEach {
 			env.Hooks.Observe(&event.CopyFailed{Bucket: h.o.Bucket, Err: err})
 		}
 	}

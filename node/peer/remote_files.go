@@ -27,8 +27,9 @@ type RemoteFiles struct {
 	node   uint32
 	stored bool // see PreferStored
 
-	mu   sync.Mutex // held while a question has no answer
-	conn net.Conn   // nil: there is none
+	mu      sync.Mutex  // held while a question has no answer
+	conn    net.Conn    // nil: there is none
+	unwatch func() bool // ends the wait to close it with the transport
 }
 
 var errReadOnly = errors.New("files of another node can only be read")
@@ -98,6 +99,9 @@ func (r *RemoteFiles) hangUp() {
 		closeNow(r.conn)
 		r.conn = nil
 	}
+	if r.unwatch != nil {
+		r.unwatch()
+	}
 }
 
 // Close ends the connection to the node. Another question makes a new one.
@@ -152,7 +156,7 @@ func (r *RemoteFiles) dial() error {
 		c, _, dialErr := r.t.dialAny(r.t.ctx, remote.address(try), r.node, files)
 		if dialErr == nil {
 			r.conn = c
-			context.AfterFunc(r.t.ctx, func() { closeNow(c) })
+			r.unwatch = context.AfterFunc(r.t.ctx, func() { closeNow(c) })
 			return nil
 		}
 		err = dialErr

@@ -62,6 +62,9 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		s.Placed = r.o.Map.Number
 	}
 	swept, left := r.log.Swept()
+	if r.o.Confirm != nil { // its places may be those of another history
+		swept, left = 0, BeingTransferred
+	}
 	s.Swept, s.Unswept, s.SweepOverdue = uint64(swept), left, r.overdue
 	s.Clock, s.CommitsAhead = r.time.shown, r.time.ahead
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)

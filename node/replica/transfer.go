@@ -34,6 +34,9 @@ const (
 	transferBytes = 4 << 20
 )
 
+// BeingTransferred is why a node may have deleted events of a new copy.
+const BeingTransferred = "the replica is being transferred from another node"
+
 // ErrCanceled ends a transfer that is no longer wanted.
 var ErrCanceled = errors.New("the transfer was canceled")
 
