@@ -15,10 +15,14 @@ const (
 type catchUp struct {
 	member uint64 // whose answer Raft is taking; 0: none
 	read   map[uint64]int
+	// A member has to get more than the leader writes, or it would never catch up.
+	written, writtenBefore int // in this turn, and about as much in the last ones
 }
 
 // mayRead reports whether the member may get another message.
-func (c *catchUp) mayRead(message int) bool { return c.read[c.member] < catchUpMessages*message }
+func (c *catchUp) mayRead(message int) bool {
+	return c.read[c.member] < catchUpMessages*message+c.writtenBefore
+}
 
 func (c *catchUp) count(bytes int) {
 	if c.read == nil {
@@ -27,4 +31,7 @@ func (c *catchUp) count(bytes int) {
 	c.read[c.member] += bytes
 }
 
-func (c *catchUp) endTurn() { clear(c.read) }
+func (c *catchUp) endTurn() {
+	clear(c.read)
+	c.written, c.writtenBefore = 0, max(c.written, c.writtenBefore/2)
+}

@@ -127,6 +127,9 @@ func (s *storage) append(entries []*pb.Entry) {
 	}
 	s.cut(entries[0].GetIndex())
 	s.unapplied = append(s.unapplied, entries...)
+	for _, e := range entries {
+		s.catchUp.written += len(e.GetData())
+	}
 }
 
 // cut drops the entries from index first on.
