@@ -232,7 +232,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
 		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, WasUpgraded: s.format.upgraded.Load,
-		Journalled: s.journal != nil, Reserve: s.reserve, Buckets: s.identity.buckets,
+		Journalled: s.journal != nil, Reserve: s.reserve,
 	})
 }
 

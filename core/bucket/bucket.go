@@ -54,9 +54,8 @@ type Options struct {
 	DeletionMemory *forget.Memory
 	Hooks          actor.Hooks // nil: none
 
-	// Reserve is the disk space for deletions that so many Buckets share; it may be nil.
+	// Reserve is the disk space for deletions that all buckets share; it may be nil.
 	Reserve *reserve.Reserve
-	Buckets int
 
 	Outlines *segment.Outlines // of the store; nil: large transactions are always read whole
 

@@ -31,6 +31,7 @@ type deletions struct {
 	turn    int                                  // the segment that was looked at last
 	work    forget.Work                          // that is under way
 	claims  bool                                 // it has the reserve
+	probed  bool                                 // a segment had nothing to remove, and that is not saved
 }
 
 // debt says which deletions concern a segment.

@@ -15,19 +15,19 @@ const (
 	// Beside the copy of a segment, the reserve has room for records and seals: as much as a segment has, within these
 	// bounds.
 	slackMin, slackMax = 64 << 10, 1 << 20
-	// So many quarters of the reserve remain for compaction after records, and after the events that a follower has to
-	// write before it comes to a record.
+	// So many quarters of the reserve remain for compaction after a batch with a record, and after one with only
+	// events, which a follower has to write before it comes to a record.
 	quartersAfterRecords, quartersAfterEvents = 1, 2
 )
 
 // errReserved refuses space that the reserve lacks.
 var errReserved = fmt.Errorf("%w: the rest is reserved for compaction", vfs.ErrNoSpace)
 
-// keepReserve tells the reserve how much this bucket may need.
-func (b *Bucket) keepReserve() {
+// wantReserve tells the reserve how much this bucket may need.
+func (b *Bucket) wantReserve() {
 	if state := b.deletions.state; b.opts.Reserve != nil && (state.Any() || len(state.Rules()) > 0) {
 		stored, size := b.StoredBytes(), b.opts.SegmentSize
-		b.opts.Reserve.Keep(min(stored, size)+min(max(size, slackMin), slackMax), stored*int64(b.opts.Buckets))
+		b.opts.Reserve.Want(min(stored, size)+min(max(size, slackMin), slackMax), int(b.opts.Bucket), stored)
 	}
 }
 
@@ -49,25 +49,34 @@ func (b *Bucket) spendOn(entries []segment.Entry) bool {
 	for i := range entries {
 		data += int64(len(entries[i].Data))
 	}
-	quarters := int64(quartersAfterRecords)
+	quarters := int64(quartersAfterEvents)
 	if slices.ContainsFunc(entries, func(e segment.Entry) bool {
 		_, _, _, isRecord := b.recordOf(&e)
-		return e.Kind == segment.Transaction && !isRecord
+		return isRecord || e.Kind != segment.Transaction // a leader begins its term before it appends a record
 	}) {
-		quarters = quartersAfterEvents
+		quarters = quartersAfterRecords
 	}
 	return b.opts.Reserve.Spend(reservedFor(len(entries), data), quarters)
 }
 
-// mayCompact reports whether a compaction may begin. On a disk that is short of space it needs the reserve.
+// mayCompact reports whether a compaction may begin. On a disk that is short of space, or was too full for the last
+// one, it needs the reserve.
 func (b *Bucket) mayCompact() bool {
-	if !b.opts.Reserve.IsShort() {
+	if b.opts.Reserve == nil || !b.opts.Reserve.IsShort() && !errors.Is(b.deletions.failed, vfs.ErrNoSpace) {
 		return true
 	}
 	if b.deletions.claims = b.opts.Reserve.Claim(); b.deletions.claims {
 		b.opts.Hooks.Sometimes("reserve: claimed for a compaction")
 	}
 	return b.deletions.claims
+}
+
+// sealMin is how many bytes the last segment must have to be sealed for space alone, unless appends are being refused.
+const sealMin = 4 << 20
+
+// sealFreesSpace reports whether a disk that is short of space gains by the compaction of the last segment.
+func (b *Bucket) sealFreesSpace() bool {
+	return b.opts.Reserve.IsShort() && (b.lowOnSpace || b.segs[len(b.segs)-1].end >= min(sealMin, b.opts.SegmentSize/2))
 }
 
 func (b *Bucket) returnReserve() {

@@ -19,13 +19,11 @@ import (
 //	  retire     syncs the directory, and closes the old file
 //	WorkDone     settles the debt
 
-// isDue says whether what a segment owes has to go now. patience is how long deleted content may stay, unless the disk
-// is short of space.
+// isDue says whether what a segment owes has to go now. patience is how long deleted content may stay.
 func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 	// The sweep takes some of that time, too. If the stamp is ahead by more, nobody knows how long it has been.
 	age, slack := wall-o.since, patience/8
-	return o.first > 0 &&
-		(o.first <= b.deletions.hurry || age >= patience-slack || age < -slack || b.opts.Reserve.IsShort())
+	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
 
 // Overdue says whether something deleted is in the files for longer than it may be, or stays until somebody helps.
@@ -40,7 +38,8 @@ func (b *Bucket) Overdue(wall, patience int64) bool {
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	d, n := &b.deletions, len(b.segs)
 	return n > 0 && len(b.Holes()) == 0 &&
-		(d.hurry.Segment() == uint64(n) || len(d.debts) == n && b.isDue(&d.debts[n-1], wall, patience))
+		(d.hurry.Segment() == uint64(n) || len(d.debts) == n &&
+			(b.isDue(&d.debts[n-1], wall, patience) || d.debts[n-1].first > 0 && b.sealFreesSpace()))
 }
 
 // NextWork returns what deletions need next, nil if there is nothing or something is under way. The work is to be given
@@ -54,7 +53,7 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 	if d.records == 0 || d.work != nil || b.failed != nil || b.opts.ReadOnly {
 		return nil
 	}
-	if b.keepReserve(); d.left != "" {
+	if b.wantReserve(); d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
 	}
 	// A repair must find the files as they were.
@@ -75,12 +74,16 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 		}
 		o, s := &d.debts[d.turn], b.segs[d.turn]
 		if !s.dirty && !b.touchesHole(d.turn) &&
-			(b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before) {
+			(b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before ||
+				o.first > 0 && b.opts.Reserve.IsShort()) {
 			if b.mayCompact() {
 				d.work = b.newRewrite(s)
 			}
 			return d.work
 		}
+	}
+	if b.opts.Reserve.Refill(); d.probed {
+		d.probed, d.unsaved = false, d.unsaved+unsavedMin // else a start would read those segments again
 	}
 	return nil
 }
@@ -136,9 +139,6 @@ func (b *Bucket) replace(w *rewrite) (forget.Work, error) {
 	return next, nil
 }
 
-// probesUnsaved is about how many segments a start may have to read again, which had nothing to remove.
-const probesUnsaved = 16
-
 // settle notes that a segment shows the records up to a mark, durably. Only a file that was replaced says so itself.
 func (b *Bucket) settle(s *logFile, through forget.Mark, replaced bool) {
 	b.opts.Hooks.Sometimes("sweep: done")
@@ -146,7 +146,7 @@ func (b *Bucket) settle(s *logFile, through forget.Mark, replaced bool) {
 	if replaced {
 		s.swept = through
 	} else {
-		b.deletions.unsaved += unsavedMin / probesUnsaved
+		b.deletions.probed = true
 	}
 	if o.restart(through); o.first > 0 {
 		o.since = b.stored // it was deleted while the segment was copied

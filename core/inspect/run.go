@@ -207,6 +207,7 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 		prevCRC, lastCRC  uint32
 		prevTerm, endTerm uint64
 		label             packed.Label
+		content           uint32
 	}
 	read := func(fs vfs.FS) (e ends, ok bool, err error) {
 		l := &Log{Bucket: bucket, fs: fs, identity: id}
@@ -224,7 +225,9 @@ func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number ui
 			}
 			if i == 0 {
 				e.size, e.base, e.prevCRC, e.prevTerm = s.Size, h.Base, h.PrevCRC, h.PrevTerm
-				e.label = packed.LabelOf(f)
+				if p, ok := f.(*packed.File); ok {
+					e.label, e.content = packed.LabelOf(f), p.Fingerprint()
+				}
 			} else {
 				e.next, e.lastCRC, e.endTerm = h.Base, h.PrevCRC, h.PrevTerm
 			}

@@ -19,44 +19,57 @@ const (
 	page = 4 << 10
 	// diskShare is the largest part of the disk that is reserved: a twentieth.
 	diskShare = 20
+	// refillMax bounds one step: on some file systems, preallocating means writing zeros.
+	refillMax = 32 << 20
 )
 
-// Reserve is that of a store. It is safe for concurrent use. A nil Reserve has no space.
+// Reserve is that of a store. It is safe for concurrent use. A nil Reserve has no space, and must not be
+// given Want or Claim.
 type Reserve struct {
 	fs vfs.FS
 
-	mu      sync.Mutex
-	size    int64 // that the file should have
-	held    int64 // that it has
-	opened  bool  // held is known
-	claimed bool  // a compaction uses the space
+	mu       sync.Mutex
+	size     int64 // that the file should have
+	held     int64 // that it has
+	opened   bool  // held is known
+	claimed  bool  // a compaction uses the space
+	stored   int64 // the sum of byBucket
+	byBucket map[int]int64
 
 	missing atomic.Int64 // size less held
 	short   atomic.Bool
 }
 
-// New returns the reserve in a data directory. It touches no file before [Reserve.Keep].
-func New(fs vfs.FS) *Reserve { return &Reserve{fs: fs} }
+// New returns the reserve in a data directory. It touches no file before [Reserve.Want].
+func New(fs vfs.FS) *Reserve { return &Reserve{fs: fs, byBucket: make(map[int]int64)} }
 
-// Keep raises the reserve to want bytes, as far as its share of the disk allows, and takes back what is free of it.
-// stored is about how many bytes the store has. Whoever has deletions calls Keep now and then.
-func (r *Reserve) Keep(want, stored int64) {
-	if r == nil {
-		return
-	}
+// Want raises the reserve to some bytes, as far as its share of the disk allows. Each bucket with deletions calls it
+// now and then, with the bytes that it has stored.
+func (r *Reserve) Want(bytes int64, bucket int, stored int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.opened {
 		r.opened = r.change(func(vfs.File) error { return nil }) == nil
 	}
-	free := r.free()
-	r.size = max(r.size, r.held, min(want, (free+r.held+stored)/diskShare)&^(page-1))
-	if grown := min(r.size, (r.held+free)&^(page-1)); grown > r.held && !r.claimed {
-		_ = r.change(func(f vfs.File) error { return f.Preallocate(grown) }) // the next call tries again
-		free = r.free()
-	}
+	r.stored += stored - r.byBucket[bucket]
+	r.byBucket[bucket] = stored
+	usable := r.free() + r.held
+	r.size = max(r.size, r.held, min(bytes, (usable+r.stored)/diskShare)&^(page-1))
 	r.missing.Store(r.size - r.held)
-	r.short.Store(free+r.held < 2*r.size)
+	r.short.Store(usable < 2*r.size)
+}
+
+// Refill takes back a part of what the file lacks, unless a compaction uses that.
+func (r *Reserve) Refill() {
+	if r == nil || r.missing.Load() <= 0 {
+		return
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if grown := min(r.size, (r.held+min(r.free(), refillMax))&^(page-1)); grown > r.held && !r.claimed {
+		_ = r.change(func(f vfs.File) error { return f.Preallocate(grown) }) // the next call tries again
+		r.missing.Store(r.size - r.held)
+	}
 }
 
 // free returns the free bytes of the disk, or very many if it does not say.

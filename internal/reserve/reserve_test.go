@@ -8,23 +8,28 @@ import (
 
 const size = 16 * page
 
+func keep(r *Reserve, bytes, stored int64) {
+	r.Want(bytes, 0, stored)
+	r.Refill()
+}
+
 // fullDisk has a reserve, and no other space.
 func fullDisk(t *testing.T) (*vfs.Mem, *Reserve) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	r := New(fs)
-	if r.Keep(size, 0); r.IsShort() || fs.Used() != size {
+	if keep(r, size, 0); r.IsShort() || fs.Used() != size {
 		t.Fatalf("%d bytes are reserved on a large disk, which is short of space: %t", fs.Used(), r.IsShort())
 	}
 	fs.SetCapacity(fs.Used())
-	if r.Keep(size, 0); !r.IsShort() {
+	if keep(r, size, 0); !r.IsShort() {
 		t.Fatal("a full disk is not short of space")
 	}
 	return fs, r
 }
 
-func TestKeep_TakesATwentiethAtMost(t *testing.T) {
+func TestWant_TakesATwentiethAtMost(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{Capacity: 10 * size})
-	if New(fs).Keep(100*size, 10*size); fs.Used() != size {
+	if keep(New(fs), 100*size, 10*size); fs.Used() != size {
 		t.Errorf("%d bytes are reserved, want %d", fs.Used(), size)
 	}
 }
@@ -37,7 +42,7 @@ func TestSpend_LeavesAPartAndIsTakenBack(t *testing.T) {
 	if err := vfs.WriteFile(fs, "record", make([]byte, page)); err != nil {
 		t.Fatal(err)
 	}
-	if r.Keep(size, 0); fs.Used() != size || r.Allows(1) {
+	if keep(r, size, 0); fs.Used() != size || r.Allows(1) {
 		t.Errorf("%d bytes are used, and a client may append: %t", fs.Used(), r.Allows(1))
 	}
 	if fs.SetCapacity(size + 3*page); !r.Allows(2*page) || r.Allows(2*page+1) {
@@ -50,11 +55,11 @@ func TestClaim_IsForOneCompaction(t *testing.T) {
 	if !r.Claim() || r.Claim() {
 		t.Fatal("not exactly one compaction gets the reserve")
 	}
-	if r.Keep(size, 0); fs.Used() != 0 {
+	if keep(r, size, 0); fs.Used() != 0 {
 		t.Error("the space is taken back from a compaction")
 	}
 	r.Return()
-	if New(fs).Keep(size, 100*size); fs.Used() != size || !r.Claim() {
+	if keep(New(fs), size, 100*size); fs.Used() != size || !r.Claim() {
 		t.Errorf("afterwards the file has %d bytes", fs.Used())
 	}
 }

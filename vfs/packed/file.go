@@ -44,6 +44,10 @@ type block struct {
 // Stored returns the length of the file on disk.
 func (p *File) Stored() int64 { return p.stored }
 
+// Fingerprint returns a checksum of the lengths of the compressed blocks. Two files with the same label may have lost
+// different content, since a replica may receive shells before the record that makes them.
+func (p *File) Fingerprint() uint32 { return p.summary.tableCRC }
+
 // Size returns the length of the plain file.
 func (p *File) Size() (int64, error) { return p.summary.size, nil }
 
