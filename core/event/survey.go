@@ -207,4 +207,4 @@ func WaitingBuckets(states []BucketState) (buckets []int, reason string) {
 }
 
 // OnDisk returns the bytes that the copy takes on disk, or the size of its log if an older release has reported.
-func (s *BucketState) OnDisk() int64 { return cmp.Or(s.Stored, s.Bytes) }
+func (b *BucketState) OnDisk() int64 { return cmp.Or(b.Stored, b.Bytes) }
