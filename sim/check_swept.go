@@ -5,11 +5,13 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
+	"sierradb/node/replica"
 	"sierradb/sim/damage"
 	"sierradb/vfs"
 )
@@ -46,6 +48,23 @@ func (w *World) checkDone(req *Request) *Violation {
 	}
 	if fieldBool(&req.Reply, "done") != all || !w.isSpread() && len(nodes) != len(w.machines) {
 		return violated("replies", "%s is answered %s in a cluster of %d nodes", req, &req.Reply, len(w.machines))
+	}
+	return nil
+}
+
+// checkAbsentIsEmpty checks a survey that a home has answered. A node without a copy may say that it is done with all
+// deletions only if it has no segment of the bucket, such as one of an unfinished transfer.
+func (m *machine) checkAbsentIsEmpty(ev *actor.Event) *Violation {
+	s, ok := ev.Body.(*replica.Survey)
+	if !ok || ev.Kind != replica.SurveyRequest || !s.State.Absent || s.State.Swept == 0 {
+		return nil
+	}
+	m.w.checked("D11 swept")
+	dir := fmt.Sprintf("buckets/%05d", s.State.Bucket)
+	names, _ := m.disk.List(dir)
+	if i := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".seg") }); i >= 0 {
+		return violated("D11 swept", "node %d says that it has no deleted event of bucket %d, and has %s/%s", m.index,
+			s.State.Bucket, dir, names[i])
 	}
 	return nil
 }

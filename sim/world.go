@@ -293,6 +293,7 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	}
 	if h, ok := p.Actor(id).(*home.Home); ok {
 		w.machineOf(p).noteReplies(ev)
+		w.violate(w.machineOf(p).checkAbsentIsEmpty(ev))
 		if w.machineOf(p).noteSide(int(id.N), h); ev.Kind == actor.Stop {
 			w.violate(w.machineOf(p).checkStopped(int(id.N), h.Replica()))
 		}
