@@ -392,9 +392,10 @@ def test_many_appends_at_once(server: Server) -> None:
         async with sierradb.asyncio.SierraDB(f"127.0.0.1:{server.port}") as db:
             assert await asyncio.gather(*[db.append(f"s{n}", "B") for n in range(5000)]) == [0] * 5000
 
-    asyncio.run(main())
     with redis.Redis(port=server.port) as other:
-        assert other.info("clients")["total_connections_received"] <= sierradb.asyncio.CONNECTIONS + 1
+        before = other.info("clients")["total_connections_received"]  # includes those that waited for the start
+        asyncio.run(main())
+        assert other.info("clients")["total_connections_received"] - before <= sierradb.asyncio.CONNECTIONS
 
 
 # Values ----------------------------------------------------------------------
