@@ -66,6 +66,29 @@ func (b *Bucket) reserveAhead(entries []segment.Entry) error {
 // it was last asked. One append that still fits does not end a shortage.
 func (b *Bucket) LowOnSpace() bool { return b.lowOnSpace }
 
+// RecheckSpace ends LowOnSpace if the disk has room for a whole step. Reserve does not ask the disk as long as the last
+// segment has space left, and nothing may be appended for as long as that flag lasts.
+func (b *Bucket) RecheckSpace() {
+	if !b.lowOnSpace || len(b.segs) == 0 || b.writable("reserve space") != nil {
+		return
+	}
+	s := b.segs[len(b.segs)-1]
+	step := b.firstStep(s)
+	want := min((s.allocated/step+1)*step, s.start-segment.HeaderSize+b.opts.SegmentSize)
+	if want <= s.allocated || b.opts.Reserve.Allows(want-s.allocated) && s.file.Preallocate(want) == nil {
+		s.length, s.allocated, b.lowOnSpace = max(s.length, want), max(s.allocated, want), false
+	}
+}
+
+// firstStep returns by how many bytes a segment likes to grow.
+func (b *Bucket) firstStep(s *logFile) int64 {
+	step := int64(reserveStepMax)
+	if s.number == 1 {
+		step = max(reserveStepMin, min(step, 1<<bits.Len64(uint64(s.allocated))))
+	}
+	return min(b.opts.SegmentSize, step)
+}
+
 func (b *Bucket) reserve(need int64) error {
 	if err := b.removeDoomed(); err != nil { // their names are needed
 		return err
@@ -136,13 +159,9 @@ func (b *Bucket) preallocate(s *logFile, size, sizeMax int64) error {
 	if size = min(size, sizeMax); size <= s.allocated {
 		return nil
 	}
-	first := int64(reserveStepMax)
-	if s.number == 1 {
-		first = max(reserveStepMin, min(first, 1<<bits.Len64(uint64(s.allocated))))
-	}
 	// Take the largest step for which the disk has room.
 	b.lowOnSpace = false
-	for step := min(b.opts.SegmentSize, first); ; step /= 8 {
+	for step := b.firstStep(s); ; step /= 8 {
 		if step < b.stepMin() {
 			step = 1
 		}

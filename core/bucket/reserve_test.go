@@ -26,3 +26,23 @@ func TestReserve_GrowsWithTheLog(t *testing.T) {
 		t.Errorf("2 MB are reserved in %d steps", steps)
 	}
 }
+
+// Two followers that are low on space keep their leader from appending, so no append would show that there is room.
+func TestRecheckSpace_EndsAShortageWithoutAnAppend(t *testing.T) {
+	fs, o := vfs.NewMem(vfs.MemOptions{}), options
+	o.SegmentSize = 1 << 20
+	b, err := bucket.Open(fs, dir, o)
+	must(t, err)
+	must(t, b.SaveState(segment.State{Term: 1}, true))
+	must(t, b.Append([]segment.Entry{{Kind: segment.Empty, Term: 1, Index: 1}}))
+	fs.SetCapacity(fs.Used() + 140<<10)
+	must(t, b.Reserve(1, 130<<10))
+	if b.RecheckSpace(); !b.LowOnSpace() {
+		t.Fatal("a full disk is not low on space")
+	}
+	fs.SetCapacity(0)
+	if b.RecheckSpace(); b.LowOnSpace() {
+		t.Error("a disk with room is low on space")
+	}
+	must(t, b.Close())
+}

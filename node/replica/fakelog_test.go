@@ -58,6 +58,8 @@ func (l *fakeLog) restart() {
 // fakeSegment is that of all positions.
 var fakeSegment = segment.NewReader(nil, "", 1, 0)
 
+func (l *fakeLog) RecheckSpace() {}
+
 func (l *fakeLog) ReserveRecord(n int, data int64) error { return l.Reserve(n, data) }
 
 func (l *fakeLog) StoredBytes() int64               { return 0 }

@@ -123,6 +123,7 @@ func (r *Replica) recheckShortage(env *actor.Env) {
 	if d.shortage == nil || d.full || r.ticks%electTicks != 0 {
 		return
 	}
+	r.log.RecheckSpace()
 	switch err := r.log.Reserve(d.waitingEntries+1, d.waitingBytes+spaceToLead); {
 	case err == nil && !r.log.LowOnSpace():
 		r.setShortage(env, nil)

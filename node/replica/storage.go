@@ -39,6 +39,8 @@ type raftLog interface {
 	ReserveRecord(n int, data int64) error
 	// LowOnSpace says whether Reserve found less space than it likes to reserve ahead.
 	LowOnSpace() bool
+	// RecheckSpace finds out whether that is still so.
+	RecheckSpace()
 	// DataMax is the largest Data an entry may have: it must fit one segment.
 	DataMax() int
 	// Append writes entries. The first continues the log, or replaces what is
