@@ -94,6 +94,10 @@ func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Viola
 	if got.rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.variant > 0 {
 		return nil
 	}
+	// A reader that skipped a hole may have begun this transaction before a repair brought next back, and must finish it.
+	if len(w.machines) == 1 && w.machines[0].wasDamaged() && !w.model.beginsEntry(got) {
+		return nil
+	}
 	w.checked("D13 cause")
 	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Tick && !next.isCauseOf(sent) }
 	if len(got.Append.Attempts) > 0 && !slices.ContainsFunc(got.Append.Attempts, mayBeConcurrent) {
