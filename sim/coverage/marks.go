@@ -68,7 +68,7 @@ var marks = []Mark{
 	{Name: "sweep: nothing to remove", Meaning: "compaction found no deleted event in a segment, and kept its file"},
 	{Name: "keeper: no stream has the prefix", Meaning: "a policy by age had nothing to expire in a bucket"},
 	{Name: "home: a copy is transferred", Meaning: "a new copy began with the files of another node"},
-	{Name: "home: transfer canceled", Meaning: "a transfer was no longer wanted, or its node stopped"},
+	{Name: "home: transfer canceled", Meaning: "a transfer was no longer wanted, or its node stopped", Rare: true},
 	{Name: "transfer: continued", Meaning: "a transfer kept the segments of an earlier one"},
 	{Name: "transfer: packed segment", Meaning: "a packed segment was transferred as it is stored"},
 	{Name: "transfer: index file", Meaning: "an index file was transferred"},
