@@ -54,8 +54,9 @@ mutants: simrun-mutants ## show that the simulator finds the planted bug MUTANT 
 fuzz: ## fuzz each target of PKG for FUZZTIME
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) JOBS=$(JOBS) .ci/fuzz $(PKG)
 
-bench: ## measure the server and rewrite docs/reference/performance.md (about 20 minutes)
+bench: ## measure the server and rewrite docs/reference/performance.md (about 30 minutes)
 	$(GO) run ./cmd/bench --out docs/reference/performance.md
+	$(GO) run ./cmd/bench scale --rows move --seconds 4 --rounds 2 --out docs/reference/performance.md
 
 microbench: ## run the benchmarks of PKG
 	$(GO) test -run '^$$' -bench . -benchmem $(PKG)

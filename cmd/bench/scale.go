@@ -41,7 +41,7 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	f.SetOutput(stderr)
 	f.StringSliceVar(&s.groups, "rows", []string{"room", "remote", "idle", "move"},
 		"which tables: room (appends with slow disks), remote (scans through another node), before (against an older "+
-			"server), idle, move (of one copy)")
+			"server), idle, move (a new node replaces a lost one)")
 	f.Float64Var(&s.seconds, "seconds", 10, "length of each measurement")
 	f.Float64Var(&s.warmup, "warmup", 2, "seconds of load before each measurement")
 	f.IntVar(&s.rounds, "rounds", 3, "measurements of each cell; the table has their median")
@@ -49,9 +49,10 @@ func runScale(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	f.IntVar(&s.buckets, "buckets", 48, "buckets, for room and idle")
 	f.IntVar(&s.diskRate, "disk-rate", 4000, "kB that the disk of a node writes in a second, for room")
 	f.IntVar(&s.events, "events", 200_000, "events of the store that is scanned, for remote and before")
-	f.Int64Var(&s.moveBytes, "move-bytes", 1<<30, "size of the copy that moves")
+	f.Int64Var(&s.moveBytes, "move-bytes", 1<<30, "size of the store, for move")
 	f.StringVar(&s.before, "before", "", "the older server binary")
-	f.StringVar(&s.binPath, "sierradb", "auto", "server binary, except for room; auto: build ./cmd/sierradb")
+	f.StringVar(&s.binPath, "sierradb", "auto",
+		"server binary, except for room and for move with a round trip; auto: build ./cmd/sierradb")
 	f.StringArrayVar(&s.settings, "set", nil, "setting key=value for all servers, repeatable")
 	f.StringVar(&s.parent, "dir", "", "existing directory on the disk to measure (default: that for temporary files)")
 	f.StringVar(&s.out, "out", "", "write the tables between their markers in this file, not to standard output")

@@ -56,7 +56,16 @@ func (s *scaling) found(ctx context.Context, binary string, founders, joiners, b
 }
 
 func (c *cluster) start(settings ...string) error {
-	n, err := beginSierra(c.binary, filepath.Join(c.dir, fmt.Sprint(len(c.nodes))), slices.Concat(c.settings, settings))
+	return c.startIn(strconv.Itoa(len(c.nodes)), settings...)
+}
+
+// joining returns the settings of a node that joins.
+func (c *cluster) joining() []string {
+	return []string{"network.cluster_address=127.0.0.1:0", "cluster.join=" + c.first}
+}
+
+func (c *cluster) startIn(dir string, settings ...string) error {
+	n, err := beginSierra(c.binary, filepath.Join(c.dir, dir), slices.Concat(c.settings, settings))
 	if err == nil {
 		c.nodes = append(c.nodes, n)
 	}
@@ -75,7 +84,7 @@ func (c *cluster) join(ctx context.Context, nodes int) error {
 		if nodes == 0 {
 			break
 		}
-		if err := c.start("network.cluster_address=127.0.0.1:0", "cluster.join="+c.first); err != nil {
+		if err := c.start(c.joining()...); err != nil {
 			return err
 		}
 	}

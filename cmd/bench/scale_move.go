@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,98 +19,155 @@ import (
 const (
 	// eventBytes is about what an event of [appends] takes in a log.
 	eventBytes = 340
-	// moveConns append at the leader while a copy moves, each once in movePace: they should feel the move, and not
-	// compete with it.
+	// moveConns append while replicas move, each once in movePace: they should feel the move, and not compete with it.
 	moveConns, movePace = 4, 10 * time.Millisecond
+	// moveBuckets is the default of bucket.count.
+	moveBuckets = 4
+	// moveRoundTrip is the distance between the nodes in the second row.
+	moveRoundTrip = 10 * time.Millisecond
+	// Of the nodes of a move, one is lost, and the last one gets its replicas.
+	lostNode, newNode = 2, 3
 )
 
-// move measures how the copy of a follower moves to an empty node, and how long appends take before and meanwhile.
+// moved is what the replacement of a node has taken.
+type moved struct {
+	bytes         int64
+	took, copying time.Duration // the second: of cp and sync
+	calm, moving  *histogram
+	memory        int64 // the most that a node has had
+}
+
+// move measures how a new node gets the replicas of a lost one, and how long appends take before and meanwhile.
 func (s *scaling) move(ctx context.Context) (string, error) {
-	c, err := s.found(ctx, s.binary, 1, 0, 1)
+	distant := filepath.Join(s.dir, "sierradb-distant")
+	overlay, err := longLinks(moveRoundTrip).Overlay(ctx, s.dir, "")
+	if err == nil {
+		err = process.Build(ctx, distant, process.Server, "-overlay", overlay)
+	}
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	text.WriteString("| round trip | MiB | seconds | MiB a second | of `cp` and `sync` | p99 of appends at rest, ms | " +
+		"p99 meanwhile | slowest | most memory of a node, MiB |\n| ---" + strings.Repeat(" | ---:", 8) + " |\n")
+	for i, binary := range []string{s.binary, distant} {
+		for range s.rounds {
+			m, err := s.replaceNode(ctx, binary)
+			if err != nil {
+				return "", err
+			}
+			mib := float64(m.bytes) / (1 << 20)
+			fmt.Fprintf(&text, "| %s | %s | %.1f | %.0f | %.2f | %.1f | %.1f | %.0f | %d |\n",
+				[]string{"loopback", moveRoundTrip.String()}[i], thousands(mib), m.took.Seconds(), mib/m.took.Seconds(),
+				m.copying.Seconds()/m.took.Seconds(), inMillis(m.calm.quantile(0.99)), inMillis(m.moving.quantile(0.99)),
+				inMillis(m.moving.max), m.memory>>20)
+		}
+	}
+	return text.String(), nil
+}
+
+// replaceNode kills one of three nodes, and drains it to a fourth.
+func (s *scaling) replaceNode(ctx context.Context, binary string) (m moved, err error) {
+	c, err := s.found(ctx, binary, 1, 0, moveBuckets)
 	defer c.stop()
 	if err == nil {
 		err = c.nodes[0].fill(ctx, int(s.moveBytes/eventBytes)+1)
 	}
 	if err == nil {
-		err = c.join(ctx, 3)
+		err = c.join(ctx, 2)
 	}
 	if err != nil {
-		return "", err
+		return m, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, settleMax)
 	defer cancel()
-	state, err := c.await(ctx, c.nodes[0], func(state *process.Cluster) error { return state.AtRest(len(c.nodes)) })
-	if err != nil {
-		return "", err
-	}
-	b := &state.Buckets[0]
-	leader, from, to := c.nodes[b.Leader], 0, 0
-	for i := range c.nodes {
-		if !b.Has(i) {
-			to = i
-		} else if i != b.Leader {
-			from = i
-		}
-	}
-	calm, err := s.latencyDuring(leader, func() error { wait(ctx, s.window()); return ctx.Err() })
-	if err != nil {
-		return "", err
-	}
-	if _, err := process.Ask(leader.addr, "ECLUSTER", "DRAIN", strconv.Itoa(from)); err != nil {
-		return "", fmt.Errorf("drain node %d: %w", from, err)
-	}
-	if _, err := c.await(ctx, leader, func(state *process.Cluster) error {
-		if !state.Buckets[0].Has(to) {
-			return errors.New("no move has begun")
-		}
-		return nil
-	}); err != nil {
-		return "", err
-	}
-	began, before := time.Now(), c.cpuTimes()
-	moving, err := s.latencyDuring(leader, func() (err error) {
-		state, err = c.await(ctx, leader, func(state *process.Cluster) error { return state.AtRest(len(c.nodes)) })
+	at := c.nodes[0]
+	c.nodes[lostNode].Kill()
+	c.nodes = c.nodes[:lostNode]
+	until := func(what string, is func(*process.Cluster) bool) (err error) {
+		_, err = c.await(ctx, at, func(state *process.Cluster) error {
+			if !is(state) {
+				return errors.New("expected that " + what)
+			}
+			m.bytes = state.Nodes[len(state.Nodes)-1].Bytes
+			return nil
+		})
 		return err
+	}
+	if err = c.startIn(strconv.Itoa(newNode), c.joining()...); err == nil {
+		err = until("the new node has joined", hasSpareNode)
+	}
+	if err == nil { // both cp and the move then read from the page cache
+		m.copying, err = copyTime(ctx, filepath.Join(c.dir, "1", "data", "buckets"), filepath.Join(c.dir, "copy"))
+	}
+	if err == nil {
+		m.calm, err = s.latencyDuring(at, func() error { wait(ctx, s.window()); return ctx.Err() })
+	}
+	if err == nil {
+		_, err = process.Ask(at.addr, "ECLUSTER", "DRAIN", strconv.Itoa(lostNode))
+	}
+	if err == nil { // the planner first waits two seconds for further commands
+		err = until("a move has begun", func(state *process.Cluster) bool {
+			return slices.ContainsFunc(state.Buckets, func(b process.Bucket) bool { return b.Has(newNode) })
+		})
+	}
+	if err != nil {
+		return m, err
+	}
+	began := time.Now()
+	m.moving, err = s.latencyDuring(at, func() error {
+		return until("the new node votes in all buckets", func(state *process.Cluster) bool {
+			for _, n := range c.nodes {
+				now, _ := n.Memory(ownMemory) // 0 where it is unknown
+				m.memory = max(m.memory, now)
+			}
+			return !slices.ContainsFunc(state.Buckets, func(b process.Bucket) bool {
+				return !slices.Contains(b.Copies, process.Copy{Node: newNode, State: "ok"})
+			})
+		})
 	})
-	took, used := time.Since(began), c.cpuSince(before)
-	if err != nil {
-		return "", err
+	if m.took = time.Since(began); err == nil {
+		err = until("the new node has reported its size", func(state *process.Cluster) bool {
+			return state.Nodes[newNode].Bytes >= state.Nodes[0].Bytes*9/10
+		})
 	}
-	copying, err := copyTime(ctx, filepath.Join(c.dir, fmt.Sprint(to)), filepath.Join(c.dir, "copy"))
-	if err != nil {
-		return "", err
-	}
-	var text strings.Builder
-	followers := -used[b.Leader] - used[to]
-	for _, t := range used {
-		followers += t
-	}
-	mib := float64(state.Nodes[to].Bytes) / (1 << 20)
-	fmt.Fprintf(&text, "A replica of %.0f MiB moves in %.1f s, which is %.0f MiB a second, or %.2f of the rate of "+
-		"`cp` and `sync`. It takes %.1f s of processor time on the two followers, %.1f s on the leader and %.1f s on the "+
-		"node that gets it. Appends of %d connections, each once in %s:\n\n"+
-		"| | appends | median ms | 99 of 100 | worst |\n| --- | --- | --- | --- | --- |\n",
-		mib, took.Seconds(), mib/took.Seconds(), copying.Seconds()/took.Seconds(), followers.Seconds(),
-		used[b.Leader].Seconds(), used[to].Seconds(), moveConns, movePace)
-	for i, h := range []*histogram{calm, moving} {
-		fmt.Fprintf(&text, "| %s | %s | %.1f | %.1f | %.1f |\n", []string{"before", "during the move"}[i],
-			thousands(float64(h.n)), inMillis(h.quantile(0.5)), inMillis(h.quantile(0.99)), inMillis(h.max))
-	}
-	return text.String(), nil
+	return m, err
 }
 
-// copyTime returns how long it takes to copy a directory and to sync the copy.
+// hasSpareNode says whether the cluster has noticed the loss of a node, has leaders again, and could use the new node.
+func hasSpareNode(state *process.Cluster) bool {
+	return len(state.Nodes) > newNode && state.Nodes[lostNode].State != "up" && state.Nodes[newNode].State == "up" &&
+		state.Nodes[newNode].Role != "joining" &&
+		!slices.ContainsFunc(state.Buckets, func(b process.Bucket) bool { return b.Leader < 0 || b.Leader == lostNode })
+}
+
+// copyTime returns how long it takes to copy a directory and to sync the copy, as the median of three times.
 func copyTime(ctx context.Context, from, to string) (time.Duration, error) {
-	var began time.Time
-	for i, words := range [][]string{{"sync"}, {"cp", "-R", from, to}, {"sync"}} {
-		if i == 1 {
-			began = time.Now()
+	var times []time.Duration
+	for range 3 {
+		var began time.Time
+		for i, words := range [][]string{{"sync"}, {"cp", "-R", from, to}, {"sync"}} {
+			if i == 1 {
+				began = time.Now()
+			}
+			if err := runProgram(ctx, words...); err != nil {
+				return 0, err
+			}
 		}
-		if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
-			return 0, fmt.Errorf("%s: %w: %s", words[0], err, out)
+		times = append(times, time.Since(began))
+		if err := os.RemoveAll(to); err != nil {
+			return 0, err
 		}
 	}
-	return time.Since(began), nil
+	slices.Sort(times)
+	return times[1], runProgram(ctx, "sync")
+}
+
+func runProgram(ctx context.Context, words ...string) error {
+	if out, err := exec.CommandContext(ctx, words[0], words[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", words[0], err, out)
+	}
+	return nil
 }
 
 // latencyDuring measures appends at a node until something is done.
