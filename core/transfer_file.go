@@ -14,7 +14,7 @@ const (
 	// outputBytes is how much is collected for one write.
 	outputBytes = 1 << 20
 	// unsyncedMax is how many bytes may be unsynced: the syncs of the node's other buckets may wait for them, too.
-	unsyncedMax = 4 << 20
+	unsyncedMax = 2 << 20
 )
 
 // output is the file that a transfer writes.
@@ -54,12 +54,19 @@ func (o *output) flush() error {
 	return o.writeEnd(b)
 }
 
+// writeEnd syncs the earlier bytes only now, so that the disk has written them while these were received and checked.
 func (o *output) writeEnd(b []byte) error {
-	_, err := o.file.WriteAt(b, o.size-int64(len(b)))
-	if o.unsynced += len(b); err == nil && o.unsynced >= unsyncedMax {
-		o.unsynced, err = 0, o.file.Sync()
+	if o.unsynced+len(b) > unsyncedMax {
+		if err := o.file.Sync(); err != nil {
+			return err
+		}
+		o.unsynced = 0
 	}
-	return err
+	if _, err := o.file.WriteAt(b, o.size-int64(len(b))); err != nil {
+		return err
+	}
+	o.unsynced += len(b)
+	return o.file.Evict() // it starts the writeback, and leaves the page cache to the buckets that serve
 }
 
 func (o *output) abandon() {
@@ -90,7 +97,8 @@ func (t *Transfer) copyFile(name string, then func() error) error {
 	t.log.source = f
 	var piece []byte
 	t.next = func() error {
-		piece = slices.Grow(piece[:0], int(t.step))[:t.step]
+		size := int(min(t.step, outputBytes))
+		piece = slices.Grow(piece[:0], size)[:size]
 		n, err := f.ReadAt(piece, t.out.size)
 		ended := errors.Is(err, io.EOF)
 		if t.spent += int64(n); err == nil || ended {
@@ -112,52 +120,4 @@ func evict(fs vfs.FS, name string) error {
 		return err
 	}
 	return errors.Join(f.Evict(), f.Close())
-}
-
-// readingAhead opens files that turn a scan into reads of so many bytes, since each read takes a round trip.
-type readingAhead struct {
-	vfs.FS
-	bytes int64
-}
-
-// Open implements [vfs.FS].
-func (r readingAhead) Open(name string, flag vfs.Flag) (vfs.File, error) {
-	f, err := r.FS.Open(name, flag)
-	if err != nil {
-		return nil, err
-	}
-	return &aheadFile{File: f, most: r.bytes}, nil
-}
-
-type aheadFile struct {
-	vfs.File
-	most  int64
-	start int64 // of buf in the file
-	buf   []byte
-}
-
-// ReadAt implements [vfs.File]. Only a read that continues the one before it reads ahead.
-func (f *aheadFile) ReadAt(p []byte, off int64) (n int, err error) {
-	end := f.start + int64(len(f.buf))
-	if f.start <= off && off < end {
-		n = copy(p, f.buf[off-f.start:])
-	}
-	rest, at := p[n:], off+int64(n)
-	if len(rest) == 0 {
-		return n, nil
-	}
-	want := len(rest)
-	if int64(want) >= f.most {
-		got, err := f.File.ReadAt(rest, at)
-		return n + got, err
-	} else if at == end && len(f.buf) >= outputBytes/16 {
-		want = int(f.most)
-	}
-	f.start, f.buf = at, slices.Grow(f.buf[:0], want)[:want]
-	got, err := f.File.ReadAt(f.buf, at)
-	f.buf = f.buf[:got]
-	if got >= len(rest) && errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return n + copy(rest, f.buf), err
 }

@@ -60,8 +60,6 @@ func (t *Transfer) open(fs vfs.FS, name string, number uint64) (h segment.Header
 		if err := evict(fs, name); err != nil { // the cache may have what a failed sync has not written
 			return h, 0, nil, err
 		}
-	} else {
-		fs = readingAhead{fs, t.step}
 	}
 	f, err := packed.Open(fs, name, vfs.Read)
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/uuid"
+	"pgregory.net/rapid"
 
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -175,5 +176,56 @@ func TestFiles_Hostile(t *testing.T) {
 			t.Errorf("% x was answered with % x", q, head)
 		}
 		c.Close()
+	}
+}
+
+// A scan reads again what it has of a frame whose end it lacked, and other questions come in between.
+func TestFiles_ReadAhead(t *testing.T) {
+	const name = "buckets/00000/1.seg"
+	content := make([]byte, 20*aheadPart+77)
+	for i := range content {
+		content[i] = byte(i + i>>8 + i>>16)
+	}
+	_, _, fs := startFiles(t, map[string][]byte{name: content}, nil)
+	fs.PreferStored()
+	rapid.Check(t, func(t *rapid.T) {
+		f, err := fs.Open(name, vfs.Read)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for off := 0; off < len(content); {
+			switch rapid.IntRange(0, 12).Draw(t, "between") {
+			case 0:
+				_, err = fs.List("buckets/00000")
+			case 1:
+				fs.conn.Close()
+			case 2:
+				off = rapid.IntRange(off/2, len(content)).Draw(t, "jump")
+			default:
+				off -= rapid.IntRange(0, min(off, 1000)).Draw(t, "overlap")
+			}
+			got := make([]byte, rapid.SampledFrom([]int{5000, aheadPart, 5 * aheadPart}).Draw(t, "size"))
+			want := content[off:min(len(content), off+len(got))]
+			n, readErr := f.ReadAt(got, int64(off))
+			if err != nil || !bytes.Equal(got[:n], want) || (readErr == io.EOF) != (n < len(got)) {
+				t.Fatalf("%d of %d bytes at %d: %v, %v", n, len(got), off, readErr, err)
+			}
+			off += n
+		}
+	})
+}
+
+func TestFiles_ReadAheadFillsItsWindow(t *testing.T) {
+	const name = "buckets/00000/1.seg"
+	_, _, fs := startFiles(t, map[string][]byte{name: make([]byte, 2*aheadMax*aheadPart)}, nil)
+	fs.PreferStored()
+	f, err := fs.Open(name, vfs.Read)
+	var pending []int
+	for part := make([]byte, aheadPart); err == nil && len(pending) < aheadMax; {
+		_, err = f.ReadAt(part, int64(len(pending))*aheadPart)
+		pending = append(pending, fs.ahead.pending)
+	}
+	if err != nil || pending[0] != 0 || pending[aheadMax-1] != aheadMax-1 {
+		t.Errorf("parts on their way after each read: %v, %v", pending, err)
 	}
 }

@@ -30,6 +30,7 @@ type RemoteFiles struct {
 	mu      sync.Mutex  // held while a question has no answer
 	conn    net.Conn    // nil: there is none
 	unwatch func() bool // ends the wait to close it with the transport
+	ahead   readAhead
 }
 
 var errReadOnly = errors.New("files of another node can only be read")
@@ -37,7 +38,8 @@ var errReadOnly = errors.New("files of another node can only be read")
 // errRefused is wrapped by the error of a question that the other node has answered with a failure.
 var errRefused = errors.New("the node answers")
 
-// PreferStored makes Open return packed files as they are stored, unless the other node is too old for that. It must be
+// PreferStored makes Open return packed files as they are stored, unless the other node is too old for that. Sequential
+// reads of a file then read ahead, so they may return bytes from any time since it was opened. PreferStored must be
 // called before the first question.
 func (r *RemoteFiles) PreferStored() { r.stored = true }
 
@@ -99,6 +101,7 @@ func (r *RemoteFiles) hangUp() {
 		closeNow(r.conn)
 		r.conn = nil
 	}
+	r.ahead.file, r.ahead.pending = nil, 0
 	if r.unwatch != nil {
 		r.unwatch()
 	}
@@ -112,15 +115,27 @@ func (r *RemoteFiles) Close() error {
 	return nil
 }
 
-func (r *RemoteFiles) talk(name string, questions []question) error {
+func appendQuestion(b []byte, what byte, name string, count int, off int64) []byte {
 	le := binary.LittleEndian
+	b = le.AppendUint16(append(b, what, 0), uint16(len(name)))
+	return append(le.AppendUint64(le.AppendUint32(b, uint32(count)), uint64(off)), name...)
+}
+
+func (r *RemoteFiles) send(questions []byte) error {
+	r.conn.SetDeadline(time.Now().Add(r.t.o.SilenceMax))
+	_, err := r.conn.Write(questions)
+	return err
+}
+
+func (r *RemoteFiles) talk(name string, questions []question) error {
 	var b []byte
 	for _, q := range questions {
-		b = le.AppendUint16(append(b, q.what, 0), uint16(len(name)))
-		b = append(le.AppendUint64(le.AppendUint32(b, uint32(len(q.into))), uint64(q.off)), name...)
+		b = appendQuestion(b, q.what, name, len(q.into), q.off)
 	}
-	r.conn.SetDeadline(time.Now().Add(r.t.o.SilenceMax))
-	_, err := r.conn.Write(b)
+	err := r.endReadAhead()
+	if err == nil {
+		err = r.send(b)
+	}
 	for i := 0; i < len(questions) && err == nil; i++ {
 		err = r.hear(&questions[i])
 	}
@@ -202,6 +217,8 @@ type remoteFile struct {
 	name string
 	size int64
 	part byte // the question for a part of it
+
+	start, end int64 // of the bytes that the last reads have covered without a gap; guarded by r.mu
 }
 
 func (f *remoteFile) askSize(what byte) (int64, error) {
@@ -220,6 +237,9 @@ const partsMax = 16
 
 // ReadAt implements [vfs.File].
 func (f *remoteFile) ReadAt(p []byte, off int64) (n int, err error) {
+	if f.r.stored {
+		n = f.readAhead(p, off)
+	}
 	for n < len(p) {
 		var parts []question
 		for part := range slices.Chunk(p[n:min(len(p), n+partsMax*partMax)], partMax) {

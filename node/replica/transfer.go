@@ -28,9 +28,9 @@ const (
 )
 
 const (
-	// TransfersMax is how many transfers a node runs at the same time. Each takes about three steps of memory.
+	// TransfersMax is how many transfers a node runs at the same time.
 	TransfersMax = 2
-	// transferBytes are read in one step, and so in one round trip.
+	// transferBytes are read in one step.
 	transferBytes = 4 << 20
 )
 
