@@ -17,7 +17,7 @@ type choice struct {
 	cost   float64
 	silent int            // homes of the bucket that are not up: such buckets go first
 	pairs  map[[2]int]int // how many buckets two nodes have in common
-	busy   bool           // the new home is getting another copy
+	busy   bool           // the new home has to finish another copy first
 }
 
 // begins reports whether the move can begin now. Moves beyond MovesMax don't settle for a worse home than the best one:
@@ -45,7 +45,7 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 		}
 	}
 	for _, to := range targets {
-		busy := slices.Contains(p.filling, to)
+		busy := p.isBusy(to, b, len(targets) == 1)
 		if busy && len(p.filling) < MovesMax {
 			continue
 		}

@@ -6,17 +6,24 @@ import (
 )
 
 // MovesMax is how many copies are made at the same time in a cluster of up to five nodes. A larger one makes one for
-// every two nodes, since a move keeps two disks busy. No node gets two at once.
+// every two nodes, since a move keeps two disks busy.
 const MovesMax = 2
+
+// fillsMax is how many copies a node gets at once. The second one keeps its disk busy while the first one joins its
+// group, and while the next move is planned.
+const fillsMax = 2
+
+// fill is a copy that a node is getting.
+type fill struct{ node, bucket int }
 
 // planning is one look at a cluster.
 type planning struct {
 	*Map        // the next one
 	view        *View
 	changed     bool
-	least, most int      // copies of a node, when all are spread evenly
-	loads       []int    // by node
-	filling     []int    // nodes that are getting a copy
+	least, most int   // copies of a node, when all are spread evenly
+	loads       []int // by node
+	filling     []fill
 	held        []string // what should move, and why it does not
 }
 
@@ -53,7 +60,7 @@ func Plan(m *Map, v *View) (next *Map, held []string) {
 		p.cancel(b)
 		p.dropSurplus(b)
 		if node, ok := p.fills(b); ok {
-			p.filling = append(p.filling, node)
+			p.filling = append(p.filling, fill{node, b})
 		}
 	}
 	needed := p.replace()
@@ -137,7 +144,7 @@ func (p *planning) begin(b int, move Move) {
 		homes = append(slices.Delete(homes, at, at+1), move.To)
 	}
 	p.setHomes(b, homes, move)
-	p.filling = append(p.filling, move.To)
+	p.filling = append(p.filling, fill{move.To, b})
 }
 
 // fills returns a home that is getting its copy of a bucket, or is about to.
@@ -149,6 +156,18 @@ func (p *planning) fills(b int) (node int, ok bool) {
 		}
 	}
 	return 0, false
+}
+
+// isBusy says whether a node has to finish other copies before it gets that of a bucket. The only node that can take
+// the bucket gets a second copy, if its disk has room for both.
+func (p *planning) isBusy(node, b int, only bool) bool {
+	fills, bytes := 0, p.view.Buckets[b].Bytes
+	for _, f := range p.filling {
+		if f.node == node {
+			fills, bytes = fills+1, bytes+p.view.Buckets[f.bucket].Bytes
+		}
+	}
+	return fills >= fillsMax || fills > 0 && (!only || !p.view.Nodes[node].hasRoom(bytes))
 }
 
 // mayBegin reports whether a bucket can move now.

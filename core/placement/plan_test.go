@@ -75,11 +75,12 @@ func (c *cluster) plan() (begun [][3]int, changed bool) {
 			begun = append(begun, [3]int{b, k.Move.From, k.Move.To})
 		}
 	}
-	targets := map[int]bool{}
+	fills, most := map[int]int{}, 0
 	for _, move := range begun {
-		targets[move[2]] = true
+		fills[move[2]]++
+		most = max(most, fills[move[2]])
 	}
-	if len(begun) > max(2, next.Count(Active)/2) || len(targets) < len(begun) {
+	if len(begun) > max(2, next.Count(Active)/2) || most > 2 {
 		c.t.Fatalf("moves begin together: %v", begun)
 	}
 	c.m = decoded
@@ -283,6 +284,28 @@ func TestPlan_Waits(t *testing.T) {
 	f("a voter is weak", func(c *cluster) { c.v.Buckets[5].Weak = true })
 	f("a node is down", func(c *cluster) { c.v.Nodes[1].Up = false })
 	f("the new disk is small", func(c *cluster) { c.v.Nodes[3].Free = 124 }).wantHeld("over 80% full")
+}
+
+func TestPlan_TwoCopiesAtOnce(t *testing.T) {
+	f := func(what string, free int64, want ...int) {
+		t.Helper()
+		c := newCluster(t, 3, 8, 3)
+		c.join(1)
+		for b := range c.v.Buckets {
+			c.v.Buckets[b].Bytes = 100
+		}
+		c.v.Nodes[3].Free = free
+		begun, _ := c.plan()
+		var got []int
+		for _, move := range begun {
+			got = append(got, move[2])
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			t.Errorf("%s: copies go to %v, expected %v", what, got, want)
+		}
+	}
+	f("room for two", 250, 3, 3)
+	f("room for one", 249, 3)
 }
 
 // TestPlan_TwoLost: the buckets that two lost nodes have in common can't move. All their others do.
