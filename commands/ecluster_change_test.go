@@ -107,10 +107,10 @@ func drainingCluster() *event.Cluster {
 func TestECluster_Moves(t *testing.T) {
 	want := `nodes up: 4 of 4, buckets with a leader: 2 of 2, as node 4 sees it
 replication factor: 3; the replicas of bucket 1 are not in place yet
-node 0: up for 0s, leads 1 of 2 buckets, has 2 replicas (8.0 MiB), version 1
-node 2: up for 0s, leads 0 of 2 buckets, has 1 replica (4.0 MiB), draining, version 1
-node 3: up for 0s, leads 1 of 2 buckets, has 2 replicas (8.0 MiB), version 1
-node 4: up for 0s, leads 0 of 2 buckets, has 2 replicas (5.0 MiB), version 1
+node 0: up for 0s, leads 1 of 2 buckets, has 2 replicas (8.0 MiB), 1.0 TiB free, version 1
+node 2: up for 0s, leads 0 of 2 buckets, has 1 replica (4.0 MiB), draining, 1.0 TiB free, version 1
+node 3: up for 0s, leads 1 of 2 buckets, has 2 replicas (8.0 MiB), 1.0 TiB free, version 1
+node 4: up for 0s, leads 0 of 2 buckets, has 2 replicas (5.0 MiB), 1.0 TiB free, version 1
 bucket 0: led by node 0 for 0s, assigned to nodes 0, 3, 4
 bucket 1: led by node 3 for 0s, assigned to nodes 0, 3, 4; node 4 takes over the replica of node 2, which is draining: 1.0 MiB of 4.0 MiB`
 	if got := strings.Join(clusterLines(drainingCluster()), "\n"); got != want {

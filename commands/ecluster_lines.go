@@ -65,9 +65,16 @@ func copiesLine(c *event.Cluster, outlook *event.Outlook) string {
 	if c.Map.Factor == 1 {
 		line = "replication factor: 1, so a lost disk loses events; "
 	}
+	var moving []int
+	for b := range c.Leaders {
+		isReplaced := func(node int) bool { return replicaState(c, b, node) == stateVoteless } // after replace-node
+		if slices.Contains(outlook.Moving, b) || slices.ContainsFunc(c.Holders(b), isReplaced) {
+			moving = append(moving, b)
+		}
+	}
 	switch {
-	case len(outlook.Moving) > 0:
-		line += "the replicas of " + numbered("bucket", outlook.Moving) + " are not in place yet"
+	case len(moving) > 0:
+		line += "the replicas of " + numbered("bucket", moving) + " are not in place yet"
 	case !outlook.Settled:
 		line += "some replicas are about to move, or are not known to be in place"
 	default:
@@ -112,7 +119,10 @@ func nodeLine(c *event.Cluster, node int, outlook *event.Outlook) string {
 	default:
 		line += fmt.Sprintf("%s, last contact %s ago", n.Condition, shortTime(n.Heard)) + inParentheses(n.Reason)
 	}
-	if line += roleText(c, node, outlook); n.Address != "" {
+	if line += roleText(c, node, outlook); n.Condition == event.Up && n.Free > 0 {
+		line += ", " + sizeText(n.Free) + " free"
+	}
+	if n.Address != "" {
 		line += ", clients connect to " + n.Address
 	}
 	if ahead := c.Ahead(node); ahead > event.ClockOffMax {
@@ -169,14 +179,16 @@ func bucketLine(c *event.Cluster, bucket int) string {
 		case stateOK, stateUnavailable:
 		case stateFilling:
 			if move := moveOf(c, bucket); move.Why == placement.NoMove || move.To != node {
-				line += fmt.Sprintf("; node %d is a learner and is catching up", node)
+				line += fmt.Sprintf("; node %d is a learner and is catching up", node) + progressText(c, bucket, node)
 			}
 		case stateStandby:
 			line += fmt.Sprintf("; node %d is a learner and has caught up", node)
 		case stateLeaving:
 			line += fmt.Sprintf("; node %d is giving up its replica", node)
 		case stateVoteless:
-			line += fmt.Sprintf("; node %d has no vote yet", node)
+			if line += fmt.Sprintf("; node %d has no vote yet", node); c.Nodes[node].Buckets[bucket].Absent {
+				line += ", and is copying files" + progressText(c, bucket, node)
+			}
 		case stateMending:
 			line += fmt.Sprintf("; node %d is repairing corruption", node)
 		default:
@@ -209,8 +221,12 @@ func placeText(c *event.Cluster, bucket int) string {
 	default:
 		text += fmt.Sprintf("; node %d takes over the replica of node %d, %s", move.To, move.From, moveReasons[move.Why])
 	}
-	done, all := c.Progress(bucket, move.To)
-	return text + fmt.Sprintf(": %s of %s", sizeText(done), sizeText(all))
+	return text + progressText(c, bucket, move.To)
+}
+
+func progressText(c *event.Cluster, bucket, node int) string {
+	done, all := c.Progress(bucket, node)
+	return fmt.Sprintf(": %s of %s", sizeText(done), sizeText(all))
 }
 
 // numbered names things by their numbers: "node 3", "nodes 3, 4".

@@ -103,7 +103,11 @@ func (j *eventLogger) Observe(fact any) {
 			j.log.Info("this node leads the bucket now", "bucket", f.Bucket, "term", f.Term, "reason", f.Reason)
 		}
 	case *event.Forming:
-		j.log.Info("waiting for the other nodes of a new cluster", "missing", f.Missing, "refused", f.Refused)
+		if f.Replacing {
+			j.log.Info("waiting for a node of the cluster to admit this replacement")
+		} else {
+			j.log.Info("waiting for the other nodes of a new cluster", "missing", f.Missing, "refused", f.Refused)
+		}
 	case *event.Mending:
 		j.log.Warn("bucket is corrupt: repairing it from other replicas", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
 	case *event.Reading:

@@ -224,6 +224,9 @@ func (d *directory) Founding() *core.Founding {
 // Map implements [formation.Store].
 func (d *directory) Map() *placement.Map { return d.maps.Get() }
 
+// Stamped implements [formation.Store].
+func (d *directory) Stamped() bool { return d.store != nil && d.store.Stamped() }
+
 // Formed implements [formation.Store].
 func (d *directory) Formed() bool { return d.store != nil && d.store.Formed() }
 

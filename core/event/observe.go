@@ -120,6 +120,8 @@ type Leading struct {
 type Forming struct {
 	Missing []int    // nodes that have not been heard
 	Refused []string // nodes that can't take part, and why
+	// Replacing says that the cluster exists, and that this node takes the place of one that has lost its disk.
+	Replacing bool
 }
 
 // Amnesia reports that a replica may have lost the last entries that it had confirmed to others, or that

@@ -20,6 +20,7 @@ const (
 	Remove                          // Nodes, which have no copies, leave for good
 	SetFactor                       // Factor copies are wished
 	Abandon                         // Nodes are gone for good, whatever they had
+	Create                          // the cluster gets a map, if it has none; since version 6 of the protocol
 )
 
 // Change is a wish. To make it again does no harm, so it is repeated until a map shows it.
@@ -47,6 +48,8 @@ func (m *Map) Shows(c *Change) bool {
 	switch {
 	case c.Kind == Abandon && !m.Known(): // only a map makes nodes pass over those that are removed
 		return false
+	case c.Kind == Create:
+		return m.Known()
 	case c.Kind == Join:
 		_, ok := m.Index(c.ID)
 		return ok
@@ -64,6 +67,8 @@ func (m *Map) Shows(c *Change) bool {
 func (m *Map) With(c *Change, v *View) (*Map, error) {
 	next := m.Next()
 	switch c.Kind {
+	case Create:
+		return next, nil
 	case Join:
 		return next, next.join(c, len(v.Nodes))
 	case SetFactor:

@@ -21,7 +21,8 @@ import (
 // How nodes come to a cluster that is formed.
 //
 // In a cluster of three or five that has no map, each node has all buckets: a node that the settings promise is given
-// the founding, and joins each of them. Any other node needs an index in the map first, and begins without copies.
+// the founding, and joins each of them. Any other node needs an index in the map first, and begins without copies. So
+// does one that has lost its disk, if the cluster can get a map.
 
 // answerLate answers for a cluster that is formed.
 func (f *Founder) answerLate(env *actor.Env, from int, m *message) {
@@ -59,6 +60,8 @@ func (f *Founder) admit(env *actor.Env, from int, m *message) {
 	switch {
 	case placed == nil && f.hasBeen(from) && m.Settings.Nodes < f.settings.Nodes: // it would not know of all that vote
 		f.refuse(env, from, m.Asking, f.settings.countDiffers(m.Settings))
+	case placed == nil && f.hasBeen(from) && f.mayCreateMap(env, from):
+		f.askPlanner(env, from, m, placement.Change{Kind: placement.Create, ID: m.Node})
 	case placed == nil && (f.hasBeen(from) || sameCount && f.staysWhole()),
 		placed.Known() && (placed.Shows(&change) || m.Kind == "replace" && state.Belongs()):
 		f.send(env, from, welcome(f.store.Founding(), placed, f.settings, m.Asking))
@@ -66,18 +69,31 @@ func (f *Founder) admit(env *actor.Env, from int, m *message) {
 		f.refuse(env, from, m.Asking, cmp.Or(f.settings.countDiffers(m.Settings),
 			"it runs an older program, with which each node has all buckets: upgrade it"))
 	case sameCount || m.Seeded:
-		f.waiting[from] = m.Asking
-		q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Change: &change}
-		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Token: uint64(from), Body: q})
+		f.askPlanner(env, from, m, change)
 	case f.settings.Nodes > 1:
 		f.refuse(env, from, m.Asking, f.settings.countDiffers(m.Settings)+"; to make that cluster larger, name one of "+
 			"its nodes with --join")
 	}
 }
 
+// mayCreateMap says whether a node that has lost its disk should wait for a map, with which it copies files. Without
+// one, Raft brings deleted events at their full size. Programs that read the store's format also read a map.
+func (f *Founder) mayCreateMap(env *actor.Env, node int) bool {
+	nodes := f.settings.Nodes
+	return f.store.Stamped() && !f.mapless[node] && len(env.Peers) >= nodes && env.Peers.Of(nodes).Read(wire.Ticking)
+}
+
+func (f *Founder) askPlanner(env *actor.Env, from int, m *message, change placement.Change) {
+	f.waiting[from] = m.Asking
+	q := &event.Query{Selection: event.Selection{Kind: event.ChangeCluster}, Change: &change}
+	env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Token: uint64(from), Body: q})
+}
+
 // decided takes the planner's answer about a node. If the map has it now, it is welcomed when it asks again.
 func (f *Founder) decided(env *actor.Env, node int, q *event.Query) {
-	if errors.Is(q.Err, event.ErrInvalid) {
+	if q.Change.Kind == placement.Create {
+		f.mapless[node] = q.Err != nil
+	} else if errors.Is(q.Err, event.ErrInvalid) {
 		f.refuse(env, node, f.waiting[node], reasonOf(q.Err))
 	}
 }

@@ -152,6 +152,16 @@ func TestFounder_Admits(t *testing.T) {
 	f("an index that was removed", three(1, active, removed, active), process{node: 1}, "no index is given twice")
 
 	f("a new disk", three(1), process{node: 1, replaces: true}, "joins all buckets")
+	deleting := func(noQuorum bool, speak ...uint8) *town {
+		w := three(1)
+		for _, p := range w.processes {
+			w.noQuorum, p.store.stamped, p.env.Peers = noQuorum, true, speak
+		}
+		return w
+	}
+	f("a new disk after deletions", deleting(false, 6, 6, 6), process{node: 1, replaces: true}, "joins by the map")
+	f("beside an older program", deleting(false, 6, 6, 5), process{node: 1, replaces: true}, "joins all buckets")
+	f("while bucket 0 has no leader", deleting(true, 6, 6, 6), process{node: 1, replaces: true}, "joins all buckets")
 	f("a new disk with an older program", three(1), process{node: 1, replaces: true, options: old(3)}, "joins all buckets")
 	f("a new disk with too low a count", three(1), process{node: 1, replaces: true, options: counting(2, true)},
 		"node-count = 2, the others with 3")

@@ -53,6 +53,8 @@ type Store interface {
 	Found(w Welcome) error
 	// Map returns the node's newest map, nil while the cluster has none.
 	Map() *placement.Map
+	// Stamped reports whether the database has format 3 or 5.
+	Stamped() bool
 	// Joined reports whether a node had joined the cluster after its founding when this process started.
 	Joined(node int) bool
 	// SetFormed records, durably, that all nodes have stored the founding.
@@ -106,6 +108,7 @@ type Founder struct {
 	others  map[int]string // why a node can't take part, by node
 	heard   map[int]bool   // by node: it has run in the cluster that is formed
 	waiting map[int]uint64 // by node: the number of its question, about which the planner was asked
+	mapless map[int]bool   // by node: the cluster could not get a map for its replacement
 	done    bool
 }
 
@@ -117,6 +120,7 @@ func New(o Options, store Store) *Founder {
 		node: o.Node, id: o.ID, settings: o.Settings, factor: o.Factor, replaces: o.Replaces, seeded: o.Seeded, store: store,
 		joined: make([]int, o.Settings.Nodes), stored: make([]uint64, o.Settings.Nodes),
 		heard: make(map[int]bool), others: make(map[int]string), waiting: make(map[int]uint64),
+		mapless: make(map[int]bool),
 	}
 }
 
@@ -379,7 +383,7 @@ func (f *Founder) finish(env *actor.Env, err error) {
 
 // report states for whom the node waits, when that changes.
 func (f *Founder) report(env *actor.Env) {
-	var now event.Forming
+	now := event.Forming{Replacing: f.replaces}
 	for i := range f.settings.Nodes {
 		waits := f.node == 0 && i > 0 && f.joined[i] == 0 && f.stored[i] == 0 || f.node != 0 && i == 0
 		if waits {

@@ -18,6 +18,7 @@ import (
 type memStore struct {
 	founding *core.Founding
 	formed   bool
+	stamped  bool
 	id       uint64 // of a node that joined
 	joined   int    // node that has joined since; 0: none
 	placed   *placement.Map
@@ -27,6 +28,7 @@ type memStore struct {
 
 func (s *memStore) Founding() *core.Founding { return s.founding }
 func (s *memStore) Formed() bool             { return s.formed }
+func (s *memStore) Stamped() bool            { return s.stamped }
 func (s *memStore) Map() *placement.Map      { return s.placed }
 func (s *memStore) Joined(node int) bool     { return node > 0 && node == s.joined }
 
@@ -69,6 +71,7 @@ type town struct {
 	settings  Settings
 	factor    int
 	placed    *placement.Map // the newest map
+	noQuorum  bool           // no map can be made
 	processes []*process
 	letters   []letter
 	voted     map[uint64]*memStore // by Raft id: the disk of the replica that may have voted
@@ -163,6 +166,9 @@ func (w *town) step(p *process, ev actor.Event) {
 
 // plan stands in for the planners. Only the node that asks hears of the new map.
 func (w *town) plan(p *process, c *placement.Change) (*placement.Map, error) {
+	if w.noQuorum {
+		return nil, event.ErrTimeout
+	}
 	if w.placed == nil {
 		w.placed = placement.Everywhere(len(p.store.founding.Members), w.settings.Buckets, placement.DefaultFactor)
 	}

@@ -203,7 +203,7 @@ func TestPlacing_Refuses(t *testing.T) {
 		"a node that no index names":   {forceCodec, Force{Absent: []int{placement.NodesMax}}},
 		"more nodes than indexes":      {forceCodec, Force{Absent: make([]int, placement.NodesMax+1)}},
 		"a wish for nothing":           {wishCodec, Wish{}},
-		"an unknown wish":              {wishCodec, Wish{Change: placement.Change{Kind: placement.Abandon + 1}}},
+		"an unknown wish":              {wishCodec, Wish{Change: placement.Change{Kind: placement.Create + 1}}},
 		"too long a scan":              {askCodec, Ask{Selection: event.Selection{Limit: LocatedMax + 1}}},
 		"too large a fetch":            {askCodec, Ask{Kind: AskFetch, FetchLimit: LocatedMax + 1}},
 		"a home without a stream":      {askCodec, Ask{Sources: []event.Source{{Home: true}}}},

@@ -43,7 +43,7 @@ func (m *Verdict) Encode() []byte {
 func DecodeWish(b []byte) (Wish, error) {
 	r := readerOf(b)
 	m := Wish{Nonce: r.Uint(), Base: r.Uint(), Change: placement.Change{
-		Kind: placement.ChangeKind(r.AtMost(uint64(placement.Abandon))), Nodes: r.nodes(), ID: r.id(),
+		Kind: placement.ChangeKind(r.AtMost(uint64(placement.Create))), Nodes: r.nodes(), ID: r.id(),
 		Factor: int(r.AtMost(255)),
 	}}
 	if m.Kind == 0 {
