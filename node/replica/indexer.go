@@ -53,6 +53,7 @@ type Indexer struct {
 	awaitsTurn bool        // for the next step of that
 	transfer   Transfer    // see transfer.go
 	transfers  uint64      // that were begun
+	slowSteps  int         // of the transfer, in the simulator
 	stopped    bool
 }
 
@@ -104,7 +105,7 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 			x.beginTransfer(env, t)
 		}
 	case turnRequest:
-		env.After(actor.Instant(ev.Token), ev.Body.(uint64))
+		x.awaitTurn(env, actor.Instant(ev.Token), ev.Body.(uint64))
 	case resume:
 		x.awake = false
 	case actor.Stop: // the next start does what is left

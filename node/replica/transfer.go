@@ -32,6 +32,9 @@ const (
 	TransfersMax = 2
 	// transferBytes are read in one step.
 	transferBytes = 4 << 20
+	// A simulated store is so small that its transfer would end before anything else happens. So the simulator makes up
+	// to slowStepsMax steps small, with a pause of slowPause before each.
+	slowStepsMax, slowPause = 48, 200 * actor.Millisecond
 )
 
 // BeingTransferred is why a node may have deleted events of a new copy.
@@ -44,14 +47,27 @@ var ErrCanceled = errors.New("the transfer was canceled")
 func (x *Indexer) transferToken() uint64 { return sweepToken + x.transfers }
 
 func (x *Indexer) beginTransfer(env *actor.Env, t Transfer) {
-	x.transfer, x.transfers = t, x.transfers+1
+	x.transfer, x.transfers, x.slowSteps = t, x.transfers+1, 0
+	for range slowStepsMax {
+		if env.Hooks.Buggify("indexer/slow-transfer") {
+			x.slowSteps++
+		}
+	}
 	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Token: transferBytes, Body: x.transferToken()})
+}
+
+// awaitTurn sets the timer for the next step of a compaction or a transfer.
+func (x *Indexer) awaitTurn(env *actor.Env, wait actor.Instant, token uint64) {
+	if token == x.transferToken() && x.slowSteps > 0 {
+		x.slowSteps, wait = x.slowSteps-1, wait+slowPause
+	}
+	env.After(wait, token)
 }
 
 // transferOn does a step of the transfer.
 func (x *Indexer) transferOn(env *actor.Env) {
 	n := int64(transferBytes)
-	if env.Hooks.Buggify("indexer/small-steps") {
+	if x.slowSteps > 0 || env.Hooks.Buggify("indexer/small-steps") {
 		n = 1 + int64(env.Rand.Intn(4096))
 	}
 	done, err := x.transfer.Step(n)
@@ -68,7 +84,7 @@ func (x *Indexer) endTransfer(env *actor.Env, err error) {
 		return
 	}
 	x.transfer.Abandon()
-	x.transfer = nil
+	x.transfer, x.slowSteps = nil, 0
 	env.Tell(TransferPacerID, actor.Event{Kind: turnsEnded})
 	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferRequest, Err: err})
 }
