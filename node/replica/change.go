@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -152,10 +153,14 @@ func (r *Replica) noteRegrouped(env *actor.Env, index uint64, before *pb.ConfSta
 		Bucket: r.o.Bucket, Index: index, Voters: g.list(g.conf.Voters), Leaving: g.list(g.conf.VotersOutgoing),
 		Others: g.list(g.conf.Learners),
 	})
+	voted := slices.Contains(before.Voters, g.self) &&
+		(len(before.VotersOutgoing) == 0 || slices.Contains(before.VotersOutgoing, g.self))
+	if r.o.Map != nil && (r.isLeader || r.Votes() && !voted) {
+		env.Tell(event.Reporter, actor.Event{Kind: Regrouped})
+	}
 	if !r.isLeader || r.o.Map == nil {
 		return
 	}
-	env.Tell(event.Reporter, actor.Event{Kind: Regrouped})
 	for _, m := range g.list(before.Learners) {
 		if g.hasLeft(m.ID) {
 			r.sendRemoved(env, m)
