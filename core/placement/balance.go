@@ -46,7 +46,7 @@ func (p *planning) consider(best *choice, b, from int, why Reason, targets []int
 	}
 	for _, to := range targets {
 		busy := p.isBusy(to, b, len(targets) == 1)
-		if busy && len(p.filling) < MovesMax {
+		if busy && p.receivers() < MovesMax {
 			continue
 		}
 		// By the root, the first bucket that a pair has in common costs most, and each further one less.

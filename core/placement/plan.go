@@ -5,13 +5,13 @@ import (
 	"slices"
 )
 
-// MovesMax is how many copies are made at the same time in a cluster of up to five nodes. A larger one makes one for
-// every two nodes, since a move keeps two disks busy.
+// MovesMax is how many nodes get copies at the same time in a cluster of up to five nodes. In a larger one, every
+// second node does, since a move keeps two disks busy.
 const MovesMax = 2
 
-// fillsMax is how many copies a node gets at once. The second one keeps its disk busy while the first one joins its
-// group, and while the next move is planned.
-const fillsMax = 2
+// fillsMax is how many copies a node is given at once. It transfers two at a time, and the third one keeps it from
+// idling while a finished copy joins its group and the next move is planned.
+const fillsMax = 3
 
 // fill is a copy that a node is getting.
 type fill struct{ node, bucket int }
@@ -159,7 +159,7 @@ func (p *planning) fills(b int) (node int, ok bool) {
 }
 
 // isBusy says whether a node has to finish other copies before it gets that of a bucket. The only node that can take
-// the bucket gets a second copy, if its disk has room for both.
+// the bucket gets several, if its disk has room for all.
 func (p *planning) isBusy(node, b int, only bool) bool {
 	fills, bytes := 0, p.view.Buckets[b].Bytes
 	for _, f := range p.filling {
@@ -170,12 +170,22 @@ func (p *planning) isBusy(node, b int, only bool) bool {
 	return fills >= fillsMax || fills > 0 && (!only || !p.view.Nodes[node].hasRoom(bytes))
 }
 
+// receivers returns how many nodes are getting copies.
+func (p *planning) receivers() (n int) {
+	for i, f := range p.filling {
+		if !slices.ContainsFunc(p.filling[:i], func(earlier fill) bool { return earlier.node == f.node }) {
+			n++
+		}
+	}
+	return n
+}
+
 // mayBegin reports whether a bucket can move now.
 func (p *planning) mayBegin(b int) bool {
 	_, fills := p.fills(b)
 	now := &p.view.Buckets[b]
 	return !fills && len(now.Members) > 0 && now.Placed >= p.Buckets[b].Since &&
-		len(p.filling) < max(MovesMax, p.Count(Active)/2)
+		p.receivers() < max(MovesMax, p.Count(Active)/2)
 }
 
 // cancel takes a move back whose new copy has no vote yet, if its reason is gone or it can't end.

@@ -80,7 +80,7 @@ func (c *cluster) plan() (begun [][3]int, changed bool) {
 		fills[move[2]]++
 		most = max(most, fills[move[2]])
 	}
-	if len(begun) > max(2, next.Count(Active)/2) || most > 2 {
+	if len(fills) > max(2, next.Count(Active)/2) || most > 3 {
 		c.t.Fatalf("moves begin together: %v", begun)
 	}
 	c.m = decoded
@@ -286,7 +286,7 @@ func TestPlan_Waits(t *testing.T) {
 	f("the new disk is small", func(c *cluster) { c.v.Nodes[3].Free = 124 }).wantHeld("over 80% full")
 }
 
-func TestPlan_TwoCopiesAtOnce(t *testing.T) {
+func TestPlan_SeveralCopiesAtOnce(t *testing.T) {
 	f := func(what string, free int64, want ...int) {
 		t.Helper()
 		c := newCluster(t, 3, 8, 3)
@@ -304,6 +304,7 @@ func TestPlan_TwoCopiesAtOnce(t *testing.T) {
 			t.Errorf("%s: copies go to %v, expected %v", what, got, want)
 		}
 	}
+	f("room for all", roomy, 3, 3, 3)
 	f("room for two", 250, 3, 3)
 	f("room for one", 249, 3)
 }

@@ -172,7 +172,9 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 		h.copy.transfer.progress(int64(ev.Token))
 		return false
 	case replica.Remap:
-		h.remap(env)
+		if h.remap(env); !h.hasCopy() && h.copy.pause == 0 {
+			h.tickCopy(env)
+		}
 		return false
 	case feed.SessionClosed:
 		if h.reader != nil {
