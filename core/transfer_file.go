@@ -12,9 +12,9 @@ import (
 
 const (
 	// outputBytes is how much is collected for one write.
-	outputBytes = 1 << 20
+	outputBytes = 512 << 10
 	// unsyncedMax is how many bytes may be unsynced: the syncs of the node's other buckets may wait for them, too.
-	unsyncedMax = 2 << 20
+	unsyncedMax = 1 << 20
 )
 
 // output is the file that a transfer writes.

@@ -23,6 +23,8 @@ const (
 	moveConns, movePace = 4, 10 * time.Millisecond
 	// moveBuckets is the default of bucket.count.
 	moveBuckets = 4
+	// moveMemory is far less than a store, so that a transfer which held its files in memory would show.
+	moveMemory = "256MiB"
 	// moveRoundTrip is the distance between the nodes in the second row.
 	moveRoundTrip = 10 * time.Millisecond
 	// Of the nodes of a move, one is lost, and the last one gets its replicas.
@@ -68,7 +70,9 @@ func (s *scaling) move(ctx context.Context) (string, error) {
 
 // replaceNode kills one of three nodes, and drains it to a fourth.
 func (s *scaling) replaceNode(ctx context.Context, binary string) (m moved, err error) {
-	c, err := s.found(ctx, binary, 1, 0, moveBuckets)
+	limited := *s
+	limited.settings = append([]string{"limits.memory=" + moveMemory}, s.settings...)
+	c, err := limited.found(ctx, binary, 1, 0, moveBuckets)
 	defer c.stop()
 	if err == nil {
 		err = c.nodes[0].fill(ctx, int(s.moveBytes/eventBytes)+1)
