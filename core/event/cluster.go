@@ -78,7 +78,7 @@ func (c *Cluster) View(nodes int) *placement.View {
 			v.Nodes[i].Used += n.Buckets[b].OnDisk()
 		}
 	}
-	transfers := !slices.ContainsFunc(c.Nodes, func(n NodeState) bool {
+	v.ByRaft = slices.ContainsFunc(c.Nodes, func(n NodeState) bool {
 		return n.Condition == Up && n.Speaks < transferring
 	})
 	for b := range v.Buckets {
@@ -87,9 +87,10 @@ func (c *Cluster) View(nodes int) *placement.View {
 			continue
 		}
 		v.Buckets[b] = placement.BucketView{Members: l.Members, Placed: l.Placed, Bytes: l.OnDisk()}
-		if !transfers {
+		if v.ByRaft {
 			v.Buckets[b].Bytes = max(l.Bytes, l.Stored)
 		}
+		c.bookReplaced(v, b)
 		v.Buckets[b].Weak = slices.ContainsFunc(l.Members, func(m placement.Member) bool {
 			if m.Role != placement.Voter {
 				return false
@@ -102,6 +103,17 @@ func (c *Cluster) View(nodes int) *placement.View {
 		})
 	}
 	return v
+}
+
+// bookReplaced counts as used what a node with a new disk has yet to get of a bucket. No move stands for that, since
+// the log still names the replica of its lost disk.
+func (c *Cluster) bookReplaced(v *placement.View, b int) {
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; n.Condition == Up && n.Buckets[b].Absent && n.Free > 0 && c.CountsOn(b, i) {
+			owed, room := max(0, v.Buckets[b].Bytes-n.Buckets[b].OnDisk()), &v.Nodes[i]
+			room.Used, room.Free = room.Used+owed, max(1, room.Free-owed)
+		}
+	}
 }
 
 // Recovery says how a bucket went on that had lost its majority.

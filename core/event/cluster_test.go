@@ -84,3 +84,13 @@ func TestCluster_View(t *testing.T) {
 		}
 	}
 }
+
+func TestCluster_ViewCountsWhatANewDiskWillGet(t *testing.T) {
+	c := fourNodes()
+	n := &c.Nodes[1]
+	n.Free, n.Buckets[0] = 5000, BucketState{Served: true, Absent: true, Stored: 100}
+	v := c.View(4)
+	if all := v.Buckets[0].Bytes; all <= 100 || v.Nodes[1].Used != all || v.Nodes[1].Free != 5100-all {
+		t.Errorf("a bucket of %d bytes, of which 100 have arrived: %+v", all, v.Nodes[1])
+	}
+}

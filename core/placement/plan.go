@@ -158,8 +158,8 @@ func (p *planning) fills(b int) (node int, ok bool) {
 	return 0, false
 }
 
-// isBusy says whether a node has to finish other copies before it gets that of a bucket. The only node that can take
-// the bucket gets several, if its disk has room for all.
+// isBusy says whether a node has to finish other copies before it gets that of a bucket. If it is the only
+// target of the bucket, it gets several, as far as its disk has room for all.
 func (p *planning) isBusy(node, b int, only bool) bool {
 	fills, bytes := 0, p.view.Buckets[b].Bytes
 	for _, f := range p.filling {
@@ -167,7 +167,7 @@ func (p *planning) isBusy(node, b int, only bool) bool {
 			fills, bytes = fills+1, bytes+p.view.Buckets[f.bucket].Bytes
 		}
 	}
-	return fills >= fillsMax || fills > 0 && (!only || !p.view.Nodes[node].hasRoom(bytes))
+	return fills >= fillsMax || fills > 0 && (!only || p.view.ByRaft || !p.view.Nodes[node].hasRoom(bytes))
 }
 
 // receivers returns how many nodes are getting copies.

@@ -287,14 +287,14 @@ func TestPlan_Waits(t *testing.T) {
 }
 
 func TestPlan_SeveralCopiesAtOnce(t *testing.T) {
-	f := func(what string, free int64, want ...int) {
+	f := func(what string, free int64, byRaft bool, want ...int) {
 		t.Helper()
 		c := newCluster(t, 3, 8, 3)
 		c.join(1)
 		for b := range c.v.Buckets {
 			c.v.Buckets[b].Bytes = 100
 		}
-		c.v.Nodes[3].Free = free
+		c.v.Nodes[3].Free, c.v.ByRaft = free, byRaft
 		begun, _ := c.plan()
 		var got []int
 		for _, move := range begun {
@@ -304,9 +304,10 @@ func TestPlan_SeveralCopiesAtOnce(t *testing.T) {
 			t.Errorf("%s: copies go to %v, expected %v", what, got, want)
 		}
 	}
-	f("room for all", roomy, 3, 3, 3)
-	f("room for two", 250, 3, 3)
-	f("room for one", 249, 3)
+	f("room for all", roomy, false, 3, 3, 3)
+	f("beside an older node", roomy, true, 3)
+	f("room for two", 250, false, 3, 3)
+	f("room for one", 249, false, 3)
 }
 
 // TestPlan_TwoLost: the buckets that two lost nodes have in common can't move. All their others do.

@@ -22,6 +22,7 @@ type Member struct {
 type View struct {
 	Nodes   []NodeView // by index; at least as many as the map has
 	Buckets []BucketView
+	ByRaft  bool // some nodes are too old to transfer files: Raft fills new copies, and no setting limits its rate
 }
 
 // NodeView is how a node is.

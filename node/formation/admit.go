@@ -60,7 +60,7 @@ func (f *Founder) admit(env *actor.Env, from int, m *message) {
 	switch {
 	case placed == nil && f.hasBeen(from) && m.Settings.Nodes < f.settings.Nodes: // it would not know of all that vote
 		f.refuse(env, from, m.Asking, f.settings.countDiffers(m.Settings))
-	case placed == nil && f.hasBeen(from) && f.mayCreateMap(env, from):
+	case placed == nil && f.hasBeen(from) && f.mayCreateMap(env, from, m):
 		f.askPlanner(env, from, m, placement.Change{Kind: placement.Create, ID: m.Node})
 	case placed == nil && (f.hasBeen(from) || sameCount && f.staysWhole()),
 		placed.Known() && (placed.Shows(&change) || m.Kind == "replace" && state.Belongs()):
@@ -78,9 +78,10 @@ func (f *Founder) admit(env *actor.Env, from int, m *message) {
 
 // mayCreateMap says whether a node that has lost its disk should wait for a map, with which it copies files. Without
 // one, Raft brings deleted events at their full size. Programs that read the store's format also read a map.
-func (f *Founder) mayCreateMap(env *actor.Env, node int) bool {
+func (f *Founder) mayCreateMap(env *actor.Env, node int, m *message) bool {
 	nodes := f.settings.Nodes
-	return f.store.Stamped() && !f.mapless[node] && len(env.Peers) >= nodes && env.Peers.Of(nodes).Read(wire.Ticking)
+	return f.store.Stamped() && f.mapless[node] != m.Asking &&
+		len(env.Peers) >= nodes && env.Peers.Of(nodes).Read(wire.Ticking)
 }
 
 func (f *Founder) askPlanner(env *actor.Env, from int, m *message, change placement.Change) {
@@ -92,7 +93,9 @@ func (f *Founder) askPlanner(env *actor.Env, from int, m *message, change placem
 // decided takes the planner's answer about a node. If the map has it now, it is welcomed when it asks again.
 func (f *Founder) decided(env *actor.Env, node int, q *event.Query) {
 	if q.Change.Kind == placement.Create {
-		f.mapless[node] = q.Err != nil
+		if q.Err != nil {
+			f.mapless[node] = f.waiting[node]
+		}
 	} else if errors.Is(q.Err, event.ErrInvalid) {
 		f.refuse(env, node, f.waiting[node], reasonOf(q.Err))
 	}

@@ -162,6 +162,11 @@ func TestFounder_Admits(t *testing.T) {
 	f("a new disk after deletions", deleting(false, 6, 6, 6), process{node: 1, replaces: true}, "joins by the map")
 	f("beside an older program", deleting(false, 6, 6, 5), process{node: 1, replaces: true}, "joins all buckets")
 	f("while bucket 0 has no leader", deleting(true, 6, 6, 6), process{node: 1, replaces: true}, "joins all buckets")
+	again := deleting(true, 6, 6, 6)
+	f("the first try", again, process{node: 1, replaces: true}, "joins all buckets")
+	again.lose(2)
+	again.noQuorum = false
+	f("a second try with a leader", again, process{node: 1, replaces: true}, "joins by the map")
 	f("a new disk with an older program", three(1), process{node: 1, replaces: true, options: old(3)}, "joins all buckets")
 	f("a new disk with too low a count", three(1), process{node: 1, replaces: true, options: counting(2, true)},
 		"node-count = 2, the others with 3")

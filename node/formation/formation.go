@@ -108,7 +108,7 @@ type Founder struct {
 	others  map[int]string // why a node can't take part, by node
 	heard   map[int]bool   // by node: it has run in the cluster that is formed
 	waiting map[int]uint64 // by node: the number of its question, about which the planner was asked
-	mapless map[int]bool   // by node: the cluster could not get a map for its replacement
+	mapless map[int]uint64 // by node: the number of its question for which the cluster could not get a map
 	done    bool
 }
 
@@ -120,7 +120,7 @@ func New(o Options, store Store) *Founder {
 		node: o.Node, id: o.ID, settings: o.Settings, factor: o.Factor, replaces: o.Replaces, seeded: o.Seeded, store: store,
 		joined: make([]int, o.Settings.Nodes), stored: make([]uint64, o.Settings.Nodes),
 		heard: make(map[int]bool), others: make(map[int]string), waiting: make(map[int]uint64),
-		mapless: make(map[int]bool),
+		mapless: make(map[int]uint64),
 	}
 }
 
