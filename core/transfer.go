@@ -51,8 +51,9 @@ func (s *Store) NewTransfer(b event.BucketID, id uint64, from, leader vfs.FS) *T
 	return t
 }
 
-// Step transfers about n bytes, and returns true once the store has the copy. After an error it has none.
+// Step transfers or checks about n bytes, and returns true once the store has the copy. After an error it has none.
 func (t *Transfer) Step(n int64) (done bool, err error) {
+	t.out.received = 0
 	for t.step, t.spent = n, 0; t.spent < n && t.next != nil && err == nil; t.spent += pieceCost {
 		if err = t.next(); err != nil && t.indexes.copying {
 			err = nil
@@ -67,6 +68,9 @@ func (t *Transfer) Step(n int64) (done bool, err error) {
 
 // Bytes returns how many bytes the files have so far.
 func (t *Transfer) Bytes() int64 { return t.kept + t.out.size }
+
+// Received returns how many bytes the last step has copied from the other node. Checking them may take further steps.
+func (t *Transfer) Received() int64 { return t.out.received }
 
 // Abandon closes all files, and the connections to other nodes.
 func (t *Transfer) Abandon() {

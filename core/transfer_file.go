@@ -23,6 +23,7 @@ type output struct {
 	size     int64 // with buf
 	buf      []byte
 	unsynced int
+	received int64 // bytes of this step, for all files
 }
 
 // open opens a file, and cuts it at an offset.
@@ -41,6 +42,7 @@ func (o *output) write(b []byte) error {
 			return err
 		}
 	}
+	o.received += int64(len(b))
 	if o.size += int64(len(b)); len(b) >= outputBytes {
 		return o.writeEnd(b)
 	}
@@ -84,7 +86,7 @@ func (t *Transfer) closeOutput() error {
 	}
 	err := inTurn(o.flush(), o.file.Sync)
 	err = errors.Join(err, o.file.Close())
-	t.kept, *o = t.kept+o.size, output{buf: o.buf}
+	t.kept, *o = t.kept+o.size, output{buf: o.buf, received: o.received}
 	return err
 }
 

@@ -24,7 +24,7 @@ type transferredLog struct {
 
 	commit uint64 // up to which entry this round copies
 	rounds int
-	began  int64 // bytes that the files had when it began
+	taken  int64 // bytes of the frames of this round, at their full size
 
 	source vfs.File // the segment that is read: that of the other node, or one here that is checked
 	scan   *segment.Scanner
@@ -38,7 +38,7 @@ type logPlace struct {
 
 const (
 	// Entries are committed while a transfer runs. Another round copies them if the last one has copied more than
-	// tailSteps steps, up to roundsMax.
+	// tailSteps steps or a segment, up to roundsMax. Raft brings the rest, which a small disk must be able to hold.
 	tailSteps, roundsMax = 8, 8
 	// A node is not used that lacks more than lagMin entries and a tenth of the log: Raft would bring those unpacked.
 	lagMin, lagShare = 64, 10
@@ -96,6 +96,7 @@ func (t *Transfer) take(last uint64, keep func(frame []byte) error) (ended bool,
 				return false, err
 			}
 		}
+		l.taken += f.Size
 		l.last, l.end, t.spent = logPlace{f.Entry.Index, f.Entry.Term, f.CRC}, l.end+f.Size, t.spent+f.Size
 	}
 	return false, nil
@@ -153,7 +154,7 @@ func (t *Transfer) beginRound() (err error) {
 			return fmt.Errorf("the other node has only %d of %d entries", l.commit, known)
 		}
 	}
-	l.rounds, l.began, t.next = l.rounds+1, t.Bytes(), t.nextSegment
+	l.rounds, l.taken, t.next = l.rounds+1, 0, t.nextSegment
 	if l.last.index >= l.commit {
 		return t.endLog()
 	}
@@ -238,7 +239,7 @@ func (t *Transfer) checkPacked(name string) error {
 }
 
 func (t *Transfer) endRound() error {
-	if l := &t.log; l.rounds < roundsMax && t.Bytes()-l.began > tailSteps*t.step {
+	if l := &t.log; l.rounds < roundsMax && l.taken > min(tailSteps*t.step, t.store.SegmentSize()) {
 		t.next = t.beginRound
 		return nil
 	}

@@ -128,6 +128,21 @@ func TestTransfer_CopiesWhatIsCommittedAsItIsStored(t *testing.T) {
 	}
 }
 
+func TestTransfer_ReceivesEachByteOnce(t *testing.T) {
+	r := newTransferRig(t)
+	s := r.open(t, r.empty)
+	defer s.Close()
+	work, received := s.NewTransfer(0, 99, r.source, nil), int64(0)
+	for done := false; !done; received += work.Received() {
+		var err error
+		done, err = work.Step(3000)
+		check(t, err)
+	}
+	if received != work.Bytes() {
+		t.Errorf("%d bytes count towards the rate, and the files have %d", received, work.Bytes())
+	}
+}
+
 type killed struct{}
 
 // isKilled runs f, and reports whether an injector has ended it.

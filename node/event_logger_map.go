@@ -66,6 +66,11 @@ func (j *eventLogger) remapped(f *event.Remapped) {
 		}
 	}
 	for b := range m.Buckets {
+		if before.Known() && before.Buckets[b].Move.Why != placement.NoMove && before.Buckets[b].Move.To == f.Node &&
+			!m.IsHome(b, f.Node) {
+			j.log.Warn("the move of a replica to this node is canceled: its disk is too full, it was unreachable, "+
+				"or the move is no longer needed", "bucket", b)
+		}
 		move := m.Buckets[b].Move
 		if move.Why == placement.NoMove || before.Known() && before.Buckets[b].Move == move {
 			continue

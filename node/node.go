@@ -125,8 +125,8 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 			"bucket on each of its %d nodes: ECLUSTER FACTOR %[1]d changes it", o.Factor, len(store.Members())))
 	}
 	if missing := missingCopies(store); len(missing) > 0 {
-		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no directory for it: the "+
-			"replica is rebuilt from another node that has one", placement.List(missing)))
+		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no complete replica of it: "+
+			"the replica is copied from another node, as is expected after replace-node", placement.List(missing)))
 	}
 	n.warnings = append(n.warnings, formatWarnings(store)...)
 	if h, ok := host.(clockHost); ok {

@@ -18,7 +18,12 @@ const (
 	turnRequest actor.Kind = iota + 89
 	// turnsEnded says that the sender needs no further turn.
 	turnsEnded
+	// turnTaken says that a step which could not know its bytes beforehand has taken Token of them.
+	turnTaken actor.Kind = 93
 )
+
+// creditMax is how long before its end a step of unknown size may count as begun.
+const creditMax = 100 * actor.Millisecond
 
 // A Pacer divides one rate among the buckets of a node. It counts from the beginning of one step to that of the next,
 // so the work itself is a part of the pause.
@@ -36,6 +41,8 @@ func (p *Pacer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case turnRequest:
 		p.waiting = append(p.waiting, *ev)
+	case turnTaken:
+		p.next = max(p.next, env.Now-creditMax) + p.timeFor(ev.Token)
 	case turnsEnded:
 		p.running = slices.DeleteFunc(p.running, func(id actor.ID) bool { return id == ev.From })
 		p.waiting = slices.DeleteFunc(p.waiting, func(q actor.Event) bool { return q.From == ev.From })
@@ -52,9 +59,15 @@ func (p *Pacer) grant(env *actor.Env, q *actor.Event) bool {
 		p.running = append(p.running, q.From)
 	}
 	turn := max(p.next, env.Now)
-	p.next = turn + actor.Instant(q.Token)*actor.Second/actor.Instant(p.Rate)
+	if q.Token > 0 {
+		p.next = turn + p.timeFor(q.Token)
+	}
 	env.Tell(q.From, actor.Event{Kind: turnRequest, Token: uint64(turn - env.Now), Body: q.Body})
 	return true
+}
+
+func (p *Pacer) timeFor(bytes uint64) actor.Instant {
+	return actor.Instant(bytes) * actor.Second / actor.Instant(p.Rate)
 }
 
 // Flush implements [actor.Actor].

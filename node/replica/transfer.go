@@ -17,6 +17,8 @@ type Transfer interface {
 	forget.Work
 	// Bytes returns how many bytes the files have so far.
 	Bytes() int64
+	// Received returns how many bytes the last step has copied. Only those count towards the rate.
+	Received() int64
 }
 
 const (
@@ -53,7 +55,7 @@ func (x *Indexer) beginTransfer(env *actor.Env, t Transfer) {
 			x.slowSteps++
 		}
 	}
-	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Token: transferBytes, Body: x.transferToken()})
+	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Body: x.transferToken()})
 }
 
 // awaitTurn sets the timer for the next step of a compaction or a transfer.
@@ -72,11 +74,12 @@ func (x *Indexer) transferOn(env *actor.Env) {
 	}
 	done, err := x.transfer.Step(n)
 	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferProgress, Token: uint64(x.transfer.Bytes())})
+	env.Tell(TransferPacerID, actor.Event{Kind: turnTaken, Token: uint64(x.transfer.Received())})
 	if done || err != nil {
 		x.endTransfer(env, err)
 		return
 	}
-	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Token: uint64(n), Body: x.transferToken()})
+	env.Tell(TransferPacerID, actor.Event{Kind: turnRequest, Body: x.transferToken()})
 }
 
 func (x *Indexer) endTransfer(env *actor.Env, err error) {

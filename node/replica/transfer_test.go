@@ -37,9 +37,35 @@ func TestConfirms(t *testing.T) {
 	}
 }
 
+// endlessTransfer copies in one of its steps, and checks that in the next nine, as with a compacted segment.
 type endlessTransfer struct{ countedWork }
 
 func (*endlessTransfer) Bytes() int64 { return 0 }
+
+func (e *endlessTransfer) Received() int64 {
+	if e.steps%10 == 1 {
+		return transferBytes
+	}
+	return 0
+}
+
+func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
+	pacer, env := &Pacer{Rate: transferBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
+	x, work := new(Indexer), new(endlessTransfer)
+	x.Step(env, &actor.Event{Kind: TransferRequest, Body: work})
+	for env.Now < 5*actor.Second-creditMax {
+		told := env.Out.Tells[0]
+		if env.Out.Tells = env.Out.Tells[1:]; told.To == TransferPacerID {
+			pacer.Step(env, &told.Ev)
+		} else if told.Ev.Kind == turnRequest {
+			env.Now += actor.Instant(told.Ev.Token)
+			x.Step(env, &actor.Event{Kind: actor.Tick, Token: x.transferToken()})
+		}
+	}
+	if work.steps != 42 {
+		t.Errorf("%d steps, expected five that copy, one a second, with their checks, and one more", work.steps)
+	}
+}
 
 // A transfer that is canceled while it waits, and one that runs, both make room for the next.
 func TestTransfers_TakeTurns(t *testing.T) {
