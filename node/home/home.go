@@ -166,10 +166,12 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 		h.discarded(env, ev.Err)
 		return false
 	case replica.TransferRequest:
+		h.copy.transfer.progress(int64(ev.Token))
 		h.transferred(env, ev.Err)
 		return false
 	case replica.TransferProgress:
 		h.copy.transfer.progress(int64(ev.Token))
+		env.Tell(ev.From, actor.Event{Kind: replica.TransferProgress})
 		return false
 	case replica.Remap:
 		if h.remap(env); !h.hasCopy() && h.copy.pause == 0 {

@@ -54,7 +54,9 @@ type Indexer struct {
 	transfer   Transfer    // see transfer.go
 	transfers  uint64      // that were begun
 	slowSteps  int         // of the transfer, in the simulator
-	stopped    bool
+	// progressTold says that the home has not returned the last TransferProgress.
+	progressTold bool
+	stopped      bool
 }
 
 // scrub reads some bytes, and returns true at the end.
@@ -104,6 +106,8 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		} else if !x.stopped {
 			x.beginTransfer(env, t)
 		}
+	case TransferProgress:
+		x.progressTold = false
 	case turnRequest:
 		x.awaitTurn(env, actor.Instant(ev.Token), ev.Body.(uint64))
 	case resume:

@@ -23,9 +23,10 @@ type Transfer interface {
 
 const (
 	// TransferRequest asks an indexer to do the Transfer in Body, or to cancel its transfer if Body is nil. It returns
-	// once for each Transfer, with Err if there is no copy.
+	// once for each Transfer, with the bytes of the files as its Token, and with Err if there is no copy.
 	TransferRequest actor.Kind = iota + 91
-	// TransferProgress tells the home that the files have Token bytes so far.
+	// TransferProgress tells the home that the files have Token bytes so far. The home sends it back, and only
+	// then gets the next one (rule S21).
 	TransferProgress
 )
 
@@ -73,7 +74,10 @@ func (x *Indexer) transferOn(env *actor.Env) {
 		n = 1 + int64(env.Rand.Intn(4096))
 	}
 	done, err := x.transfer.Step(n)
-	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferProgress, Token: uint64(x.transfer.Bytes())})
+	if !x.progressTold {
+		x.progressTold = true
+		env.Tell(ID(x.Bucket), actor.Event{Kind: TransferProgress, Token: uint64(x.transfer.Bytes())})
+	}
 	env.Tell(TransferPacerID, actor.Event{Kind: turnTaken, Token: uint64(x.transfer.Received())})
 	if done || err != nil {
 		x.endTransfer(env, err)
@@ -86,10 +90,11 @@ func (x *Indexer) endTransfer(env *actor.Env, err error) {
 	if x.transfer == nil {
 		return
 	}
+	bytes := uint64(x.transfer.Bytes())
 	x.transfer.Abandon()
 	x.transfer, x.slowSteps = nil, 0
 	env.Tell(TransferPacerID, actor.Event{Kind: turnsEnded})
-	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferRequest, Err: err})
+	env.Tell(ID(x.Bucket), actor.Event{Kind: TransferRequest, Token: bytes, Err: err})
 }
 
 // Refuted says whether the leader's log lacks the last transferred entry. Such a copy has acknowledged nothing, and has

@@ -51,7 +51,7 @@ func (e *endlessTransfer) Received() int64 {
 
 func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 	pacer, env := &Pacer{Rate: transferBytes, Most: 1}, &actor.Env{Hooks: actor.NoHooks{}}
-	x, work := new(Indexer), new(endlessTransfer)
+	x, work, reports := new(Indexer), new(endlessTransfer), 0
 	x.Step(env, &actor.Event{Kind: TransferRequest, Body: work})
 	for env.Now < 5*actor.Second-creditMax {
 		told := env.Out.Tells[0]
@@ -60,7 +60,12 @@ func TestTransfers_OnlyCopiedBytesCount(t *testing.T) {
 		} else if told.Ev.Kind == turnRequest {
 			env.Now += actor.Instant(told.Ev.Token)
 			x.Step(env, &actor.Event{Kind: actor.Tick, Token: x.transferToken()})
+		} else if told.Ev.Kind == TransferProgress {
+			reports++
 		}
+	}
+	if reports != 1 {
+		t.Errorf("%d reports of progress wait for a home that takes none", reports)
 	}
 	if work.steps != 42 {
 		t.Errorf("%d steps, expected five that copy, one a second, with their checks, and one more", work.steps)
