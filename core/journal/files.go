@@ -2,6 +2,7 @@ package journal
 
 import (
 	"bytes"
+	"cmp"
 	"math"
 	"strings"
 
@@ -23,7 +24,9 @@ func (j *Journal) Open(name string, flag vfs.Flag) (vfs.File, error) {
 			return nil, err
 		}
 	}
-	return &segmentFile{File: f, j: j, name: name, length: length, ownSync: true}, nil
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return &segmentFile{File: f, j: j, name: name, length: length, ownSync: true, told: j.failedSyncs[name]}, nil
 }
 
 // Rename implements [vfs.FS].
@@ -70,7 +73,9 @@ type segmentFile struct {
 	end     int64  // of the furthest of them
 	ownSync bool   // something that the journal can't stand in for, such as a new length
 
-	open bool // a barrier waits for it; Journal.mu guards this
+	// Journal.mu guards these.
+	open bool        // a barrier waits for it
+	told *failedSync // the last one of a drain that its owner knows of, or that came before it was opened
 }
 
 // Unwrap returns the file below, for a simulated disk that syncs it.
@@ -93,11 +98,16 @@ func (f *segmentFile) setOpen(open bool) {
 	f.open = open
 }
 
-// noteSync notes how a sync of the file has ended. The caller holds Journal.mu.
-func (f *segmentFile) noteSync(err error) {
+// noteSync notes how a sync of the file has ended. It returns that error, or that of a drain's sync since the last
+// one. The caller holds Journal.mu.
+func (f *segmentFile) noteSync(err error) error {
+	if failed := f.j.failedSyncs[f.name]; failed != f.told {
+		f.told, err = failed, cmp.Or(err, failed.error)
+	}
 	if err != nil && f.j.ends[f.name] > 0 {
 		f.j.dropped, f.j.redoDue = true, true
 	}
+	return err
 }
 
 // forget begins the time after a barrier.
@@ -164,8 +174,7 @@ func (f *segmentFile) Sync() error {
 	err := f.File.Sync()
 	f.j.mu.Lock()
 	defer f.j.mu.Unlock()
-	f.noteSync(err)
-	return err
+	return f.noteSync(err)
 }
 
 // Evict implements [vfs.File]. It leaves the page cache alone while that may have the only copy of a write, apart from

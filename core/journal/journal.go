@@ -42,6 +42,9 @@ type Journal struct {
 	batched int              // so many bytes of them are in the file
 	room    int64            // bytes of the file that no write is promised
 	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
+	// failedSyncs has the last sync of each file that has failed in a drain.
+	failedSyncs map[string]*failedSync
+
 	last    Ticket
 	asked   bool  // to begin
 	begun   bool  // it has
@@ -69,7 +72,7 @@ func CheckSize(size int64) error {
 func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, name func() error) *Journal {
 	return &Journal{
 		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks, name: name,
-		ends: make(map[string]int64),
+		ends: make(map[string]int64), failedSyncs: make(map[string]*failedSync),
 	}
 }
 
@@ -193,19 +196,20 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 	return j.last
 }
 
-// Ended is called when a barrier has ended, with its error.
+// Ended is called when a barrier has ended, with its error. It returns the error that counts: a drain whose sync has
+// failed may have dropped the barrier's writes, and not every system tells that to all handles of the file.
 //
 // A failed sync may also have dropped earlier writes to its files, which only the journal has made durable. They would
 // be read as zeros once they leave the page cache, so the journal is drained when the disk works again.
-func (j *Journal) Ended(files []vfs.File, err error) {
+func (j *Journal) Ended(files []vfs.File, err error) error {
 	if j == nil {
-		return
+		return err
 	}
 	j.mu.Lock()
 	for _, file := range files {
 		if f, ok := file.(*segmentFile); ok {
 			f.setOpen(false)
-			f.noteSync(err)
+			err = f.noteSync(err)
 		}
 	}
 	due := j.redoDue && err == nil
@@ -215,6 +219,7 @@ func (j *Journal) Ended(files []vfs.File, err error) {
 		j.hooks.Sometimes("journal: drained after a failed sync")
 		_ = j.drain(false) // a failure is observed
 	}
+	return err
 }
 
 // errBusy is why a batch is not written while the journal is drained.
@@ -330,6 +335,11 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 		err = j.endDrain(wipe)
 	} else {
 		err = redo(j.FS, j.undrained[0])
+		if failed := (*failedSync)(nil); errors.As(err, &failed) {
+			j.mu.Lock()
+			j.failedSyncs[j.undrained[0][0].name] = failed
+			j.mu.Unlock()
+		}
 		j.undrained = j.undrained[1:]
 	}
 	if err != nil {

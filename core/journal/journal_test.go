@@ -313,6 +313,38 @@ func TestDrain_WritesAgainWhatAFailedSyncDropped(t *testing.T) {
 	}
 }
 
+// droppingFS fails the syncs of the files that it opens, and drops their unsynced pages.
+type droppingFS struct{ *vfs.Mem }
+
+type droppingFile struct {
+	vfs.File
+	disk *vfs.Mem
+}
+
+func (d droppingFS) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := d.Mem.Open(name, flag)
+	return droppingFile{f, d.Mem}, err
+}
+
+func (f droppingFile) Sync() error { return f.disk.BeginSync([]vfs.File{f.File}, nil).Fail(true) }
+
+func TestDrain_FailedSyncFailsTheBarrierBesideIt(t *testing.T) {
+	r := newRig(t)
+	r.commit(0, "acknowledged")
+	r.write(0, "in flight")
+	barrier := r.disk.BeginSync(r.files[:1], nil)
+	if r.j.FS = (droppingFS{r.disk}); r.j.Drain() == nil {
+		t.Fatal("the drain succeeds")
+	}
+	if err := r.j.Ended(r.files[:1], barrier.Complete()); !errors.Is(err, vfs.ErrIO) {
+		t.Errorf("the barrier ends with %v, and the disk has %q", err, text(r.afterPowerCut(), 0))
+	}
+	r.j.FS = r.disk
+	if err := errors.Join(r.files[0].Sync(), r.files[1].Sync()); err != nil {
+		t.Errorf("the next sync, or that of another file: %v", err)
+	}
+}
+
 // readsAfterFailedSync returns what a segment has after its own sync has failed, and dropped a write that the journal
 // had made durable: when the bucket has evicted it, and when the kernel has, after a later sync has succeeded.
 func readsAfterFailedSync(t *testing.T) [2]string {

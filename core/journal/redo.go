@@ -65,10 +65,17 @@ func redoFile(fs vfs.FS, name string, writes []write) error {
 		}
 	}
 	if err == nil {
-		err = f.Sync()
+		if err = f.Sync(); err != nil {
+			err = &failedSync{err}
+		}
 	}
 	return errors.Join(err, f.Close())
 }
+
+// failedSync is the error of a sync that may have dropped any unsynced write to its file, also those of other handles.
+type failedSync struct{ error }
+
+func (e *failedSync) Unwrap() error { return e.error }
 
 // IsInPlace says whether Redo would change no byte.
 func (c *Content) IsInPlace(fs vfs.FS) (bool, error) {

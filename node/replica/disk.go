@@ -152,7 +152,7 @@ func (r *Replica) stepBarrier(env *actor.Env, ev *actor.Event) {
 		env.Out.Barriers = append(env.Out.Barriers, d.barrier())
 		return
 	}
-	r.o.Journal.Ended(d.files, ev.Err)
+	ev.Err = r.o.Journal.Ended(d.files, ev.Err)
 	if vfs.IsShortage(ev.Err) {
 		r.unwrite(env, ev.Err)
 		return
