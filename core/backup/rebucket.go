@@ -168,7 +168,7 @@ func (d *dealer) deal(f *oldFrame) error {
 			l.noteTrimmed(&ev)
 		}
 		d.events = append(d.events,
-			event.NewEvent{Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload})
+			event.NewEvent{Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags})
 		d.assigned = append(d.assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 		d.fates.of = append(d.fates.of, ev.Fate)
 	}

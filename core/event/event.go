@@ -62,6 +62,7 @@ type Event struct {
 	Metadata    []byte
 	Payload     []byte
 	Fate        Fate // other than Kept: it has no content
+	Tags        Tags
 }
 
 // Clone returns a copy that shares no memory with ev.
@@ -69,6 +70,7 @@ func (ev *Event) Clone() Event {
 	c := *ev
 	c.Stream = string(append([]byte(nil), ev.Stream...))
 	c.Name = string(append([]byte(nil), ev.Name...))
+	c.Tags = Tags(append([]byte(nil), ev.Tags...))
 	c.Metadata = append([]byte(nil), ev.Metadata...)
 	c.Payload = append([]byte(nil), ev.Payload...)
 	return c
@@ -86,6 +88,7 @@ type NewEvent struct {
 	Metadata  []byte
 	GivenID   bool // the client chose ID, so a retry can be recognised
 	GivenTime bool // the client chose Timestamp
+	Tags      Tags
 }
 
 // Transaction is a set of events that is appended as a whole or not at all.

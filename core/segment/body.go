@@ -13,7 +13,7 @@ import (
 // The body of a transaction is the data of its entry. uvarint is the unsigned LEB128 of
 // encoding/binary, in its shortest form.
 //
-//	flags        u8       bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyTicked | bodyUpgraded
+//	flags        u8       see below
 //	partition    u16
 //	first        uvarint  sequence of the first event
 //	distance     uvarint  index of the entry minus the leader's commit index when it was proposed
@@ -35,6 +35,11 @@ import (
 //	name         u8       bytes of the event name, from 1
 //	metadata     uvarint  bytes of the metadata
 //	stream id, event name, metadata, payload (all that remains)
+//
+// With bodyTagged, the metadata of each event begins with its tags:
+//
+//	length       uvarint  bytes of the tags
+//	tags                  each behind a byte with its length
 const (
 	bodyDerived  = 1 << iota // the partition key is route.KeyOf the first event's stream
 	bodyEventID              // the transaction id is the id of the only event
@@ -43,8 +48,7 @@ const (
 	bodySwept                // some events are shells: see shell.go
 	bodyTicked               // there is a tick
 	bodyUpgraded             // the store has to be of format 5
-
-	bodyFlags = bodyDerived | bodyEventID | bodySingle | bodyStamped | bodySwept | bodyTicked | bodyUpgraded
+	bodyTagged               // some events have tags
 )
 
 // Stamp is what a transaction of format 3 or 5 has beyond one of format 1. It may have a commit time, a tick, or both.
@@ -86,13 +90,14 @@ type Body struct {
 // means that whoever wrote it made a mistake.
 const (
 	flawBodyEnd    flaw = "transaction body: it ends too early"
-	flawBodyFlags  flaw = "transaction body: a flag is unknown"
+	flawBodyFlags  flaw = "transaction body: the flags contradict each other"
 	flawBodyNumber flaw = "transaction body: a number is not in its shortest form or too large"
 	flawBodyCommit flaw = "transaction body: the commit distance is not 1 to the entry's index"
 	flawBodyTick   flaw = "transaction body: the tick is not 1 to 2^63-1"
 	flawBodyCount  flaw = "transaction body: the count of events must be 2 to 65535"
 	flawBodyID     flaw = "transaction body: the transaction id is written though it is the event id"
 	flawBodyText   flaw = "transaction body: stream id and event name must not be empty"
+	flawBodyTags   flaw = "transaction body: the tags do not fit their length"
 	flawBodyRest   flaw = "transaction body: there are bytes after the last event"
 )
 
@@ -149,7 +154,7 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 		return Body{}, flawBodyEnd
 	}
 	flags := data[0]
-	if flags&^bodyFlags != 0 || flags&bodyEventID != 0 && flags&bodySingle == 0 {
+	if flags&bodyEventID != 0 && flags&bodySingle == 0 {
 		return Body{}, flawBodyFlags
 	}
 	b := Body{
@@ -241,7 +246,9 @@ type eventHead struct {
 	version     uint64
 	stream      int // bytes
 	name        int
-	metadata    int
+	metadata    int // with the tags
+	tagsStart   int // where the tags start, behind their length; 0 if the event has no such field
+	tags        int
 	streamStart int // where the stream id starts
 	end         int
 	fate        event.Fate
@@ -285,7 +292,28 @@ func (b *Body) eventAt(off int) (h eventHead, err error) {
 		return h, flawBodyText
 	}
 	h.metadata, h.streamStart = int(metadata), off
-	return h, nil
+	if data[0]&bodyTagged != 0 && h.fate == event.Kept {
+		err = h.findTags(data)
+	}
+	return h, err
+}
+
+// findTags finds the tags at the beginning of the metadata.
+func (h *eventHead) findTags(data []byte) error {
+	start := h.streamStart + h.stream + h.name
+	data = data[:start+h.metadata]
+	size, off := uvarint(data, start)
+	if off < 0 || size > uint64(len(data)-off) {
+		return flawBodyTags
+	}
+	h.tagsStart, h.tags = off, int(size)
+	for end := off + h.tags; off < end; {
+		if n := int(data[off]); n == 0 || off+n >= end {
+			return flawBodyTags
+		}
+		off += 1 + int(data[off])
+	}
+	return nil
 }
 
 // Next sets ev to the next event, or returns false if there is none. ev aliases the entry's
@@ -309,6 +337,10 @@ func (b *Body) Next(ev *event.Event) bool {
 	payload := metadata + h.metadata
 	ev.Stream = text(d[h.streamStart:name])
 	ev.Name = text(d[name:metadata])
+	if ev.Tags = ""; h.tagsStart > 0 {
+		metadata = h.tagsStart + h.tags
+		ev.Tags = event.Tags(text(d[h.tagsStart:metadata]))
+	}
 	ev.Metadata = d[metadata:payload:payload]
 	ev.Payload, ev.Fate = d[payload:h.end:h.end], event.Kept
 	ev.Meet(h.fate)
@@ -362,7 +394,7 @@ type StoreFormat uint8
 // The formats that have brought new frames.
 const (
 	FormatStamped  StoreFormat = 3 // stamps, shells, own partitions and packed segments
-	FormatUpgraded StoreFormat = 5 // ticks, stamps that go back, reasons, and gaps among parked events
+	FormatUpgraded StoreFormat = 5 // ticks, tags, stamps that go back, reasons, and gaps among parked events
 )
 
 // FormatOf returns the format that some entries need.
@@ -374,7 +406,7 @@ func FormatOf(entries ...Entry) StoreFormat {
 		}
 	}
 	switch {
-	case flags&(bodyUpgraded|bodyTicked) != 0:
+	case flags&(bodyUpgraded|bodyTicked|bodyTagged) != 0:
 		return FormatUpgraded
 	case flags&(bodyStamped|bodySwept) != 0:
 		return FormatStamped

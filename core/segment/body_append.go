@@ -51,6 +51,9 @@ func (s Stamp) AppendBody(
 	if s.Upgraded {
 		flags |= bodyUpgraded
 	}
+	if txn.HasTags() {
+		flags |= bodyTagged
+	}
 	dst = append(dst, flags)
 	dst = binary.LittleEndian.AppendUint16(dst, uint16(txn.Partition))
 	dst = binary.AppendUvarint(dst, uint64(first))
@@ -75,18 +78,22 @@ func (s Stamp) AppendBody(
 		dst = append(dst, txn.ID[:]...)
 	}
 	for i := range txn.Events {
-		dst = appendEvent(dst, &txn.Events[i], assigned[i], flags&bodySingle != 0)
+		dst = appendEvent(dst, &txn.Events[i], assigned[i], flags)
 	}
 	return dst
 }
 
-func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, single bool) []byte {
+func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, flags byte) []byte {
 	if n := len(ev.Stream); n == 0 || n > event.StreamMax || len(ev.Name) == 0 || len(ev.Name) > event.NameMax {
 		panic("segment: stream id and event name are checked before they are written")
 	}
-	if !single {
-		n := 24 + uvarintSize(uint64(at.Version)) + uvarintSize(uint64(len(ev.Metadata))) +
-			len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
+	metadata := len(ev.Metadata)
+	if flags&bodyTagged != 0 {
+		metadata += uvarintSize(uint64(len(ev.Tags))) + len(ev.Tags)
+	}
+	if flags&bodySingle == 0 {
+		n := 24 + uvarintSize(uint64(at.Version)) + uvarintSize(uint64(metadata)) +
+			len(ev.Stream) + len(ev.Name) + metadata + len(ev.Payload)
 		dst = binary.AppendUvarint(dst, uint64(n))
 	}
 	dst = append(dst, at.ID[:]...)
@@ -95,22 +102,25 @@ func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, single bool)
 	dst = append(dst, ts[:]...)
 	dst = binary.AppendUvarint(dst, uint64(at.Version))
 	dst = append(dst, byte(len(ev.Stream)), byte(len(ev.Name)))
-	dst = binary.AppendUvarint(dst, uint64(len(ev.Metadata)))
+	dst = binary.AppendUvarint(dst, uint64(metadata))
 	dst = append(dst, ev.Stream...)
 	dst = append(dst, ev.Name...)
+	if flags&bodyTagged != 0 {
+		dst = append(binary.AppendUvarint(dst, uint64(len(ev.Tags))), ev.Tags...)
+	}
 	dst = append(dst, ev.Metadata...)
 	return append(dst, ev.Payload...)
 }
 
 // BodyMax returns an upper bound of the size in bytes of a transaction's body. No number takes all the
-// bytes that it counts, which leaves room for a stamp with a tick.
+// bytes that it counts, which leaves room for a stamp with a tick, and for the length of the tags.
 func BodyMax(txn *event.Transaction) int {
 	const head = 1 + 2 + 3*binary.MaxVarintLen64 + 16 + 16
 	const each = 16 + 6 + 2 + 3*binary.MaxVarintLen64
 	n := head + each*len(txn.Events)
 	for i := range txn.Events {
 		ev := &txn.Events[i]
-		n += len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
+		n += len(ev.Stream) + len(ev.Name) + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
 	}
 	return n
 }

@@ -25,6 +25,9 @@ func txnGen(t *rapid.T) (event.Transaction, []event.Assigned) {
 			Metadata: rapid.SliceOfN(rapid.Byte(), 0, 200).Draw(t, "metadata"),
 			Payload:  rapid.SliceOfN(rapid.Byte(), 0, 400).Draw(t, "payload"),
 		})
+		if rapid.IntRange(0, 3).Draw(t, "tagged") == 0 {
+			txn.Events[len(placed)].Tags, _ = event.NewTags(rapid.SliceOfN(text, 1, event.TagsMax).Draw(t, "tags")...)
+		}
 		placed = append(placed, event.Assigned{
 			ID: id("id"), Version: event.Version(rapid.Uint64Range(0, event.NoVersion-1).Draw(t, "version")),
 			Timestamp: rapid.Int64Range(0, event.TimestampMax).Draw(t, "timestamp"),
@@ -70,7 +73,7 @@ func TestBody_RoundTrip(t *testing.T) {
 				if ev.ID != placed[n].ID || ev.Version != placed[n].Version || ev.Timestamp != placed[n].Timestamp ||
 					ev.Sequence != first+event.Sequence(n) ||
 					ev.Stream != w.Stream || ev.Name != w.Name || !bytes.Equal(ev.Metadata, w.Metadata) ||
-					!bytes.Equal(ev.Payload, w.Payload) ||
+					!bytes.Equal(ev.Payload, w.Payload) || ev.Tags != w.Tags ||
 					ev.Key != txn.Key || ev.Transaction != txn.ID || ev.Partition != txn.Partition {
 					t.Fatalf("event %d is %+v, want %+v at %+v", n, ev, w, placed[n])
 				}
@@ -102,7 +105,7 @@ func TestDecodeBody_Refuses(t *testing.T) {
 	refuse("good", 10, good, nil)
 	refuse("good", 10, good2, nil)
 	refuse("nothing", 10, nil, flawBodyEnd)
-	refuse("unknown flag", 10, with(good, 0, 0x87), flawBodyFlags)
+	refuse("flag of tags without their length", 10, with(good, 0, 0x87), flawBodyTags)
 	refuse("event id as transaction id of several", 10, with(good2, 0, bodyEventID), flawBodyFlags)
 	refuse("distance 0", 10, with(good, 4, 0), flawBodyCommit)
 	refuse("distance above the index", 10, with(good, 4, 11), flawBodyCommit)
@@ -111,6 +114,16 @@ func TestDecodeBody_Refuses(t *testing.T) {
 	refuse("bytes after", 10, append(with(good2, 0), 0), flawBodyRest)
 	refuse("stream longer than the body", 10, with(good, 29, 255), flawBodyEnd)
 	refuse("empty stream", 10, with(good, 29, 0), flawBodyText)
+	single.Events[0].Tags = "\x03tag"
+	tagged := AppendBody(nil, &single, 5, placed, 10, 9)
+	at := bytes.Index(tagged, []byte("\x04\x03tag"))
+	refuse("good", 10, tagged, nil)
+	refuse("tags longer than the metadata", 10, with(tagged, at, 127), flawBodyTags)
+	refuse("tag longer than the tags", 10, with(tagged, at+1, 4), flawBodyTags)
+	refuse("empty tag", 10, with(tagged, at+1, 0), flawBodyTags)
+	if got := FormatOf(Entry{Kind: Transaction, Data: tagged}); got != FormatUpgraded {
+		t.Errorf("tags need format %d", got)
+	}
 	for n := range good2 {
 		if _, err := DecodeBody(10, good2[:n]); err == nil {
 			t.Errorf("%d of %d bytes were accepted", n, len(good2))
@@ -135,7 +148,7 @@ func FuzzBody(f *testing.F) {
 		var ev event.Event
 		for body.Next(&ev) {
 			txn.Events = append(txn.Events, event.NewEvent{
-				Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload,
+				Stream: ev.Stream, Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags,
 			})
 			placed = append(placed, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
 		}
@@ -144,6 +157,9 @@ func FuzzBody(f *testing.F) {
 		}
 		if data[0]&bodyDerived == 0 && isDerivedKey(txn.Events[0].Stream, body.Key) {
 			return // a derived key may be written out; we just never do
+		}
+		if data[0]&bodyTagged != 0 && !txn.HasTags() {
+			return // the same holds for lists of tags that are all empty
 		}
 		if out := AppendBody(nil, &txn, body.First, placed, index, body.Commit); !bytes.Equal(out, data) {
 			t.Fatalf("%x decodes to %+v, which encodes to %x", data, body, out)
