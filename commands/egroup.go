@@ -13,7 +13,7 @@ import (
 var EGroup = Module{
 	Spec: Spec{
 		Name: "EGROUP",
-		Usage: "CREATE <group> " + usageFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
+		Usage: "CREATE <group> " + usageSimpleFilter + " [FROM 0|<position>|LATEST|TIME <timestamp>] " +
 			"[TIMEOUT <milliseconds>] [TRIES <tries>] | UPDATE <group> [TIMEOUT <milliseconds>] [TRIES <tries>] | " +
 			"LIST | STATE <group> | PARKED <group> [FROM <number>] [COUNT <count>] | " +
 			"REPLAY <group> [ALL | <receipt> [<receipt> ...]] | " +
@@ -133,7 +133,7 @@ func (c *egroup) Parse(a *Args) error {
 
 func (c *egroup) parseSettings(a *Args, options Keywords) {
 	g := &c.req.Group
-	for a.Option(options) {
+	for a.groupOption(options) {
 		switch a.Keyword {
 		case "FROM":
 			const want = "0, LATEST, TIME or a position"
@@ -144,12 +144,26 @@ func (c *egroup) parseSettings(a *Args, options Keywords) {
 			g.Timeout = actor.Instant(a.positive("milliseconds", blockMax)) * actor.Millisecond
 		case "TRIES":
 			g.Tries = a.positive("tries", event.TriesMax)
-		default:
-			if a.parseFilter(&g.Filter); strings.HasSuffix(g.Filter.Prefix, "*") { // else it would idle, and look healthy
+		case "PREFIX":
+			a.hasPrefix = true
+			if g.Filter.Prefix = a.prefix(); strings.HasSuffix(g.Filter.Prefix, "*") { // else it would idle, and look healthy
 				a.Fail(errWildcard)
 			}
+		case "EVENTS":
+			g.Filter.Names = a.names()
 		}
 	}
+}
+
+var errGroupFilter = Errorf(Syntax, "a consumer group takes one PREFIX and EVENTS, but no TAG, OR or further PREFIX: "+
+	"EPREAD and EPSUB take those")
+
+// groupOption is [Args.Option] for the settings of a group.
+func (a *Args) groupOption(k Keywords) bool {
+	if a.Word(Keywords{"TAG", "OR"}) != "" || a.hasPrefix && a.Word(Keywords{"PREFIX"}) != "" {
+		a.Fail(errGroupFilter)
+	}
+	return a.Option(k)
 }
 
 func (c *egroup) Run(call *Call) {

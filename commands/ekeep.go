@@ -59,7 +59,7 @@ func (c *ekeep) Parse(a *Args) error {
 	for a.Option(ekeepOptions) {
 		switch a.Keyword {
 		case "PREFIX":
-			c.deletion.Kind, rule.Prefix = event.SetRule, a.parseFilter(nil).Prefix
+			c.deletion.Kind, rule.Prefix = event.SetRule, a.prefix()
 		case "MAXAGE":
 			w, ok := a.nextArg("milliseconds")
 			age, _ := parseUint(w)

@@ -17,8 +17,10 @@ var EPRead = Module{
 			{Name: "from", Token: "FROM", Type: "string", About: "the position that the last page returned; " +
 				"0 for the beginning, LATEST for the end, or TIME and a timestamp; " +
 				"for a single partition also the sequence of the first event"},
-			argPrefix,
+			argPrefixes,
 			argEvents,
+			argFilterTags,
+			argOr,
 			argCount,
 			argBlock,
 		},
@@ -45,10 +47,11 @@ var EPRead = Module{
 			"EPREAD * FROM 0 COUNT 100", "EPREAD * FROM LATEST BLOCK 5000", "EPREAD 31 FROM 100 COUNT 50",
 			"EPREAD 550e8400-e29b-41d4-a716-446655440000 FROM 0 BLOCK 5000",
 			"EPREAD * FROM 0 PREFIX order- EVENTS OrderPlaced,OrderPaid", "EPREAD * FROM TIME 1767225600000",
+			"EPREAD {school} FROM 0 PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7",
 		},
 		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos}, readErrors),
-		History: []Change{{"0.2.0", "Added PREFIX, EVENTS and reads of several partitions. FROM also takes a position, " +
-			"LATEST or TIME."}},
+		History: []Change{{"0.2.0", "Added PREFIX, EVENTS, TAG, OR and reads of several partitions. FROM also takes a " +
+			"position, LATEST or TIME."}},
 	},
 	New: func() Command { return new(epread) },
 }
@@ -59,7 +62,7 @@ type epread struct {
 	partitions []event.PartitionID
 }
 
-var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS"}
+var epreadOptions = Keywords{"FROM", "COUNT", "BLOCK", "PREFIX", "EVENTS", "TAG", "OR"}
 
 func (c *epread) Parse(a *Args) error {
 	c.init(event.Selection{Kind: event.ScanPartition})
@@ -68,7 +71,7 @@ func (c *epread) Parse(a *Args) error {
 	if w, ok := a.nextArg("partition"); ok {
 		c.all, c.partitions, single = a.partitionList(w, c.partitions)
 	}
-	for a.Option(epreadOptions) {
+	for a.filteredOption(epreadOptions, &c.req.Filter) {
 		if a.Keyword != "FROM" {
 			c.option(a)
 			continue

@@ -25,8 +25,10 @@ var EPSub = Module{
 				About: "LATEST (the default), the sequence to start at, a position, TIME and a timestamp, " +
 					"or MAP and a list of <partition>=<sequence>; " +
 					"partitions that are not in the list start at DEFAULT, or else at LATEST"},
-			argPrefix,
+			argPrefixes,
 			argEvents,
+			argFilterTags,
+			argOr,
 			argWindow,
 		},
 		Notes: slices.Concat([]string{
@@ -40,7 +42,7 @@ var EPSub = Module{
 			"EPSUB 1,2,3 FROM MAP 1=100 2=200 DEFAULT 0 WINDOW 500", "EPSUB * FROM 0 PREFIX order- EVENTS OrderPaid",
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Busy}, readErrors),
-		History: []Change{{"0.2.0", "Added PREFIX and EVENTS. FROM also takes a position or TIME."}},
+		History: []Change{{"0.2.0", "Added PREFIX, EVENTS, TAG and OR. FROM also takes a position or TIME."}},
 	},
 	New: func() Command { return new(epsub) },
 }
@@ -50,7 +52,7 @@ var argPartitions = Arg{
 		"ranges of them (0-7), UUID keys and stream ids in braces, separated by commas",
 }
 
-var epsubOptions = Keywords{"FROM", "WINDOW", "PREFIX", "EVENTS"}
+var epsubOptions = Keywords{"FROM", "WINDOW", "PREFIX", "EVENTS", "TAG", "OR"}
 
 type epsub struct {
 	subscribeCommand
@@ -64,7 +66,7 @@ func (c *epsub) Parse(a *Args) error {
 	if w, ok := a.nextArg("partition"); ok {
 		c.all, c.partitions, c.single = a.partitionList(w, c.partitions)
 	}
-	for a.Option(epsubOptions) {
+	for a.filteredOption(epsubOptions, &c.filter) {
 		c.option(a, "sequence")
 	}
 	for _, p := range c.from.pairs {
@@ -77,7 +79,7 @@ func (c *epsub) Parse(a *Args) error {
 var ofStreams = map[string]string{"EPREAD": "EREAD", "EPSUB": "ESUB", "EPSCAN": "ESCAN", "EPSEQ": "ESVER"}
 
 // behindStreams are the options that may follow the name of a stream in these commands.
-var behindStreams = []string{"FROM", "COUNT", "BLOCK", "WINDOW", "PARTITION_KEY", "PREFIX", "EVENTS"}
+var behindStreams = []string{"FROM", "COUNT", "BLOCK", "WINDOW", "PARTITION_KEY", "PREFIX", "EVENTS", "TAG"}
 
 // notAStream refuses the name of a stream in place of a partition, and says which command takes one. If more such words
 // follow, a shell has put the names of files in place of a *.

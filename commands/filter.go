@@ -6,9 +6,13 @@ import (
 	"sierradb/core/event"
 )
 
-// What EPREAD and EPSUB have in common to choose events by stream and name, and all four reads to begin at a time.
+// What EPREAD and EPSUB have in common to choose events by stream, name and tag, and all four reads to begin at a time.
 
-const usageFilter = "[PREFIX <prefix>] [EVENTS <event_name>[,<event_name> ...]]"
+const (
+	usageEvents       = "[EVENTS <event_name>[,<event_name> ...]]"
+	usageSimpleFilter = "[PREFIX <prefix>] " + usageEvents
+	usageFilter       = "[PREFIX <prefix> ...] " + usageEvents + " [TAG <tag> ...] [OR ...]"
+)
 
 var (
 	argPrefix = Arg{
@@ -19,12 +23,30 @@ var (
 		Name: "event_name", Token: "EVENTS", Type: "string", Optional: true,
 		About: "only events with one of these names, separated by commas; a comma in a name is written twice",
 	}
+	argPrefixes = Arg{
+		Name: "prefix", Token: "PREFIX", Type: "string", Optional: true, Multiple: true,
+		About: "only events of streams whose ids begin with this, or with any of these if PREFIX is repeated; " +
+			"* is not a wildcard",
+	}
+	argFilterTags = Arg{
+		Name: "tag", Token: "TAG", Type: "string", Optional: true, Multiple: true,
+		About: "only events with this tag, or with all of these if TAG is repeated",
+	}
+	argOr = Arg{
+		Name: "or", Token: "OR", Type: "pure-token", Optional: true, Multiple: true,
+		About: "also the events that match the EVENTS and TAG after it",
+	}
 )
 
 var notesFilter = []string{
-	"With PREFIX or EVENTS, the node skips the events that do not match, and the position advances past them. Such " +
-		"a position is valid only with the same PREFIX and EVENTS; a read with another filter fails with INVALIDARG. A " +
-		"position from an unfiltered read is valid with any filter.",
+	"A filter has the form `[PREFIX <prefix> ...] <item> [OR <item> ...]`, and an item has the form " +
+		"`[EVENTS <event_name>,...] [TAG <tag> ...]`. Each prefix and each tag has its own keyword: `TAG a TAG b`. An " +
+		"event matches an item if it has one of the item's names and all of its tags. It matches the filter if its " +
+		"stream id begins with one of the prefixes and it matches one of the items. A filter may have 64 prefixes and " +
+		"64 items. With TAG or OR, it may have 256 names and tags in all.",
+	"The node skips the events that do not match, and the position advances past them. Such a position is valid " +
+		"only with the same filter, whose prefixes, items and tags may come in any order; a read with another filter " +
+		"fails with INVALIDARG. A position from an unfiltered read is valid with any filter.",
 	"A page of EPREAD ends after skipping about 30 MB, where a trimmed event counts as 256 bytes. With any BLOCK " +
 		"time, a page also ends after 5 seconds of skipping. So a page may be empty although has_more is true, and " +
 		"has_more may be true although no further event matches: continue until it is false. A read that starts at a " +
@@ -33,7 +55,8 @@ var notesFilter = []string{
 		"the position advances without a matching event, the node sends a passed push within a tenth of a second, with " +
 		"the id, the cursor of the next event, and the position. That push needs no EACK. While the WINDOW is full, " +
 		"the node skips nothing.",
-	"A user who may read only the streams with a certain prefix can read partitions by giving that PREFIX.",
+	"A user who may read only the streams with a certain prefix can read partitions by giving that PREFIX. " +
+		"Each prefix of a filter needs the right to read it.",
 }
 
 const noteTime = "FROM TIME starts at the first event whose commit time is at or after the given time, in " +
@@ -42,28 +65,95 @@ const noteTime = "FROM TIME starts at the first event whose commit time is at or
 	"If clients set those timestamps out of order, the read starts at any one of the points where they cross the " +
 	"given time, and may skip newer events that were stored earlier."
 
-// parseFilter reads the value of PREFIX or EVENTS into a filter, which it makes if f is nil. The filter may outlive the
-// command.
-func (a *Args) parseFilter(f *event.Filter) *event.Filter {
-	if f == nil {
-		f = new(event.Filter)
-	}
-	if a.Keyword == "PREFIX" {
-		prefix := a.Bytes("prefix")
-		if len(prefix) > event.StreamMax {
-			a.invalid("prefix", "no longer than a stream id, 255 bytes", prefix)
-			return f
+var filterWords = Keywords{"PREFIX", "EVENTS", "TAG", "OR"}
+
+// filterParts reads parts of a filter for as long as they follow each other, and adds them to *f, which it makes if
+// that is nil. Other options may stand between the parts, so it can be called again. Call endFilter after the last
+// part. The filter shares no memory with the command.
+func (a *Args) filterParts(f **event.Filter) {
+	for a.Word(filterWords) != "" {
+		if *f == nil {
+			*f = new(event.Filter)
 		}
-		f.Prefix = strings.Clone(unsafeString(prefix))
-		return f
+		a.filterPart(*f)
 	}
-	if list, ok := a.nextArg("event name"); ok {
-		var err error
-		if f.Names, err = event.ParseNames(unsafeString(list)); err != nil {
+}
+
+func (a *Args) filterPart(f *event.Filter) {
+	names, tags := &f.Names, &f.Tags
+	if n := len(f.OtherItems); n > 0 {
+		names, tags = &f.OtherItems[n-1].Names, &f.OtherItems[n-1].Tags
+	}
+	switch a.Keyword {
+	case "PREFIX":
+		if len(f.OtherItems) > 0 {
+			a.badUsage("PREFIX holds for all items of a filter, so it must come before the first OR")
+		} else if prefix := a.prefix(); a.hasPrefix {
+			f.OtherPrefixes = append(f.OtherPrefixes, prefix)
+		} else {
+			f.Prefix, a.hasPrefix = prefix, true
+		}
+	case "EVENTS":
+		if *names != nil {
+			a.badUsage("EVENTS already specified")
+		}
+		*names = a.names()
+	case "TAG":
+		*tags = append(*tags, strings.Clone(a.checked("tag", event.CheckTag)))
+	case "OR":
+		if *names == nil && *tags == nil {
+			a.badUsage("missing EVENTS or TAG before OR; for several prefixes, repeat PREFIX without OR")
+		}
+		f.OtherItems = append(f.OtherItems, event.FilterItem{})
+	}
+	if a.err == nil { // after each part, so that a long command can't make a large filter
+		if err := f.Check(); err != nil {
 			a.Fail(Coded(err))
 		}
 	}
-	return f
+}
+
+// endFilter records an error if a filter, which may be nil, ends with OR.
+func (a *Args) endFilter(f *event.Filter) {
+	if f == nil || len(f.OtherItems) == 0 {
+		return
+	}
+	if last := f.OtherItems[len(f.OtherItems)-1]; last.Names == nil && last.Tags == nil {
+		a.badUsage("missing EVENTS or TAG after OR")
+	}
+}
+
+// filteredOption is [Args.Option] for a command with a filter, whose parts it reads by itself. k includes filterWords,
+// so that an error lists them.
+func (a *Args) filteredOption(k Keywords, f **event.Filter) bool {
+	if a.filterParts(f); a.Option(k) {
+		return true
+	}
+	a.endFilter(*f)
+	return false
+}
+
+// prefix reads the value of PREFIX. It shares no memory with the command.
+func (a *Args) prefix() string {
+	prefix := a.Bytes("prefix")
+	if len(prefix) > event.StreamMax {
+		a.invalid("prefix", "no longer than a stream id, 255 bytes", prefix)
+		return ""
+	}
+	return string(prefix)
+}
+
+// names reads the value of EVENTS. They share no memory with the command.
+func (a *Args) names() []string {
+	list, ok := a.nextArg("event name")
+	if !ok {
+		return nil
+	}
+	names, err := event.ParseNames(unsafeString(list))
+	if err != nil {
+		a.Fail(Coded(err))
+	}
+	return names
 }
 
 var errWildcard = Errorf(InvalidArg, "a * is no wildcard in PREFIX: leave it out")

@@ -52,7 +52,7 @@ func (c *pullCommand) parseFrom(a *Args, unit, want string) {
 	}
 }
 
-// option reads the value of COUNT, BLOCK, PREFIX or EVENTS.
+// option reads the value of COUNT or BLOCK.
 func (c *pullCommand) option(a *Args) {
 	switch a.Keyword {
 	case "COUNT":
@@ -60,8 +60,6 @@ func (c *pullCommand) option(a *Args) {
 	case "BLOCK":
 		c.req.Timeout = actor.Instant(a.Int("milliseconds", blockMax)) * actor.Millisecond
 		c.req.Wait = true
-	default:
-		c.req.Filter = a.parseFilter(c.req.Filter)
 	}
 }
 

@@ -98,10 +98,7 @@ func (c *Call) copyRequest() {
 	q := *r.query
 	q.To, q.Limit = min(q.To, event.NoVersion), min(q.Limit, scanMax) // the store counts one beyond each
 	q.Home = q.Home && q.Kind != event.ScanPartition                  // it says something only of a stream
-	if q.Filter != nil {
-		filter := *q.Filter
-		q.Filter = &filter
-	}
+	q.Filter = q.Filter.Clone()                                       // a replica may read it after the query is done
 	if q.Pull != nil {
 		q.Pull.Sources = cloneSources(q.Pull.Sources)
 	}

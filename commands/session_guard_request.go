@@ -66,6 +66,9 @@ func wrongGroupShape(q *event.Query) string {
 	default:
 		return "has no valid Op"
 	}
+	if !q.Group.Group.Filter.IsSimple() {
+		return "has a Group whose Filter has more than Prefix and Names"
+	}
 	if needsSink(q) && (q.Limit < 1 || q.Limit > event.DealMax) {
 		return fmt.Sprintf("must have a Limit from 1 to %d", event.DealMax)
 	}
@@ -100,6 +103,9 @@ func needsPull(q *event.Query) bool {
 func (s *Session) wrongValue(r *request) error {
 	if r.append != nil {
 		return wrongEvents(r.append.Transaction.Events)
+	}
+	if err := r.query.Filter.Check(); err != nil {
+		return err
 	}
 	switch q := r.query; q.Kind {
 	case event.ScanStream, event.LastVersion:

@@ -163,7 +163,12 @@ func partitionRefusal(u *access.User, f *event.Filter) *Error {
 	if f == nil {
 		return readRefusal(u, access.AllStreams)
 	}
-	return readRefusal(u, access.Pattern{Text: f.Prefix, Prefix: true})
+	for i := range f.PrefixCount() {
+		if why := readRefusal(u, access.Pattern{Text: f.PrefixAt(i), Prefix: true}); why != nil {
+			return why
+		}
+	}
+	return nil
 }
 
 func readRefusal(u *access.User, p access.Pattern) *Error {

@@ -3,6 +3,7 @@ package commands
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -53,7 +54,7 @@ var (
 	fromKeywords     = Keywords{"LATEST", "MAP", "TIME"}
 )
 
-// option reads the value of FROM, WINDOW, PREFIX or EVENTS. unit is "version" or "sequence".
+// option reads the value of FROM or WINDOW. unit is "version" or "sequence".
 func (c *subscribeCommand) option(a *Args, unit string) {
 	switch a.Keyword {
 	case "FROM":
@@ -68,8 +69,6 @@ func (c *subscribeCommand) option(a *Args, unit string) {
 			a.invalid("window", fmt.Sprintf("a number from 1 to %d", uint64(event.NoVersion)), w)
 		}
 		c.window = n
-	default:
-		c.filter = a.parseFilter(c.filter)
 	}
 }
 
@@ -106,7 +105,8 @@ func (c *subscribeCommand) parseMap(a *Args, unit string) {
 	partitions := unit == "sequence"
 	for first := true; a.More(); first = false {
 		w := a.words[a.next]
-		if isWord(w, "WINDOW") || isWord(w, "FROM") || partitions && (isWord(w, "PREFIX") || isWord(w, "EVENTS")) {
+		is := func(word string) bool { return isWord(w, word) }
+		if is("WINDOW") || is("FROM") || partitions && slices.ContainsFunc(filterWords, is) {
 			break
 		}
 		if partitions && !first && isWord(w, "DEFAULT") {

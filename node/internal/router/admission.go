@@ -33,13 +33,7 @@ func (r *Router) sizeOf(env *actor.Env, sub *subscription) int32 {
 			n += streamBytes + len(src.Stream.ID)
 		}
 	}
-	if f := sub.filter; f != nil {
-		n += len(f.Prefix)
-		for _, name := range f.Names {
-			n += 16 + len(name)
-		}
-	}
-	return int32(n)
+	return int32(n + sub.filter.Bytes())
 }
 
 // admit opens a subscription that lasts, if there is memory for it.
