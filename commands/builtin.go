@@ -7,7 +7,7 @@ import "strings"
 func Builtin() *Set {
 	s := new(Set)
 	s.Add(
-		EAppend, EMAppend, EGet,
+		EAppend, EMAppend, ETAppend, EGet,
 		EScan, ERead, ESVer, ESub, EStreams,
 		EPScan, EPRead, EPSeq, EPSub,
 		EAck, EUnsub,

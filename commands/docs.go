@@ -86,6 +86,7 @@ var shared = []struct {
 	notes []string
 }{
 	{"Events", []string{returnsEvent}},
+	{"Tags", []string{noteTags}},
 	{"Retries", []string{noteRetry}},
 	{"Waiting for a reader", []string{noteAppended}},
 	{"Pages", []string{notePages, noteBackwards}},

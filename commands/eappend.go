@@ -15,7 +15,8 @@ var EAppend = Module{
 	Spec: Spec{
 		Name: "EAPPEND",
 		Usage: "<stream_id> <event_name> [EVENT_ID <event_id>] [PARTITION_KEY <partition_key>] " +
-			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] [WITHPOSITION]",
+			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
+			"[TAG <tag> ...] [WITHPOSITION]",
 		Summary: "Append an event to a stream.",
 		Group:   "event",
 		Flags:   Write,
@@ -26,11 +27,12 @@ var EAppend = Module{
 			{Name: "partition_key", Token: "PARTITION_KEY", Type: "string", Optional: true,
 				About: "selects the partition: a UUID, or a stream id in braces. By default the key is derived from the " +
 					"stream id"},
-			argExpected, argTimestamp, argPayload, argMetadata, argWithPosition,
+			argExpected, argTimestamp, argPayload, argMetadata, argTags, argWithPosition,
 		},
 		Notes: []string{
 			"The node replies once the event is on disk on a quorum of its bucket's replicas. Every later read sees the " +
 				"event.",
+			noteTags,
 			noteRetry,
 			noteAppended,
 			"If the stream id contains a hash tag, the text between the first { and the next }, only the tag selects the " +
@@ -43,12 +45,12 @@ var EAppend = Module{
 			`EAPPEND orders OrderPlaced EVENT_ID 550e8400-e29b-41d4-a716-446655440000 EXPECTED_VERSION empty`,
 		},
 		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongKey}, appendErrors),
-		History: []Change{{"0.2.0", "Added WITHPOSITION."}},
+		History: []Change{{"0.2.0", "Added TAG and WITHPOSITION."}},
 	},
 	New: func() Command { return new(eappend) },
 }
 
-// Arguments that EAPPEND and EMAPPEND share.
+// Arguments that the commands for appends share.
 var (
 	argName    = Arg{Name: "event_name", Type: "string", About: "name of the event, 1 to 255 bytes of UTF-8 without NUL"}
 	argEventID = Arg{
@@ -83,8 +85,8 @@ const noteAppended = "With WITHPOSITION, the reply to an append ends with the fi
 
 const noteRetry = "An append with an EVENT_ID is idempotent. If a client does not know whether the append " +
 	"succeeded, it can repeat the append with the same id: the event is stored only once, and the retry gets the " +
-	"original reply. The same id with different content fails with IDCONFLICT. Ids are checked within a partition, " +
-	"so events in different partitions can have the same id."
+	"original reply. The same id with different content or tags fails with IDCONFLICT. Ids are checked within a " +
+	"partition, so events in different partitions can have the same id."
 
 type eappend struct {
 	req          event.Append
@@ -94,14 +96,14 @@ type eappend struct {
 }
 
 var eappendOptions = Keywords{
-	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "WITHPOSITION",
+	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "TAG", "WITHPOSITION",
 }
 
 func (c *eappend) Parse(a *Args) error {
 	c.unversioned, c.withPosition = 0, false
 	c.ev[0] = event.NewEvent{Stream: a.Stream(), Name: a.Name()}
 	c.req.Transaction = event.Transaction{Key: route.HomeOf(c.ev[0].Stream), Home: true, Events: c.ev[:]}
-	for a.Option(eappendOptions) {
+	for a.eventTags(&c.ev[0]); a.Option(eappendOptions); a.eventTags(&c.ev[0]) {
 		if a.Keyword == "PARTITION_KEY" {
 			c.req.Transaction.Key, c.req.Transaction.Home = a.PartitionKey(), false
 			a.LivesThere(c.ev[0].Stream)

@@ -30,7 +30,8 @@ var EGet = Module{
 
 const returnsEvent = "An event is a map with event_id, partition_key, partition_id, " +
 	"transaction_id, partition_sequence, " +
-	"stream_version, timestamp, stream_id, event_name, metadata and payload."
+	"stream_version, timestamp, stream_id, event_name, metadata and payload. An event that has tags also has the field " +
+	"tags: an array of strings, in the order in which they were given."
 
 type eget struct {
 	req  event.Query

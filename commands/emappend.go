@@ -21,9 +21,7 @@ var EMAppend = Module{
 		Flags:   Write,
 		Right:   NeedsWrite,
 		Args: []Arg{
-			argWithPosition,
-			{Name: "partition_key", Type: "string", About: "selects the partition of all events: a UUID, or {name} for " +
-				"the partition key of that hash tag or stream id"},
+			argWithPosition, argSharedKey,
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
 				argStream, argName, argEventID, argExpected, argTimestamp, argPayload, argMetadata,
 			}},
@@ -51,7 +49,14 @@ var EMAppend = Module{
 	New: func() Command { return new(emappend) },
 }
 
+var argSharedKey = Arg{
+	Name: "partition_key", Type: "string",
+	About: "selects the partition of all events: a UUID, or {name} for the partition key of that hash tag or stream id",
+}
+
+// emappend is also the command of ETAPPEND.
 type emappend struct {
+	tagged       bool // it is ETAPPEND
 	req          event.Append
 	events       []event.NewEvent
 	unversioned  int         // index of the first event without EXPECTED_VERSION, -1 if all have one
@@ -76,7 +81,7 @@ func (c *emappend) Parse(a *Args) error {
 		ev := event.NewEvent{Stream: a.Stream(), Name: a.Name()}
 		a.LivesThere(ev.Stream)
 		hasExpected := false
-		for a.Accept(emappendOptions) {
+		for c.option(a, &ev) {
 			if a.Keyword == "PARTITION_KEY" {
 				a.badUsage("unexpected PARTITION_KEY, the first argument is the partition key of all events")
 				break
@@ -97,6 +102,14 @@ func (c *emappend) Parse(a *Args) error {
 	}
 	c.req.Transaction.Events = c.events
 	return a.End()
+}
+
+// option moves to the next option of an event, and reads the tags before it.
+func (c *emappend) option(a *Args, ev *event.NewEvent) bool {
+	if c.tagged {
+		a.eventTags(ev)
+	}
+	return a.Accept(emappendOptions)
 }
 
 // duplicateID finds an event id that was given twice.

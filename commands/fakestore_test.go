@@ -184,7 +184,7 @@ func (f *fakeStore) commit(a *event.Append) {
 		stored := event.Event{
 			ID: n.ID, Key: t.Key, Transaction: t.ID, Partition: t.Partition,
 			Sequence: a.First + event.Sequence(i), Timestamp: n.Timestamp,
-			Stream: n.Stream, Name: n.Name, Metadata: n.Metadata, Payload: n.Payload,
+			Stream: n.Stream, Name: n.Name, Metadata: n.Metadata, Payload: n.Payload, Tags: n.Tags,
 		}
 		stored = stored.Clone()
 		key := event.StreamKey{Key: t.Key, ID: stored.Stream}

@@ -57,7 +57,7 @@ func (c *groupCommand) Event(ev *event.Event) bool {
 
 // appendDealt appends an event with its receipt and its tries, and why it is parked if it is.
 func appendDealt(b []byte, p resp3.Proto, ev *event.Event, d *event.Dealt) []byte {
-	pairs := eventPairs + 2
+	pairs := eventPairs(ev) + 2
 	if d.Lease == 0 {
 		pairs += 2
 	}

@@ -110,7 +110,7 @@ func (c *Call) Event(ev *event.Event) { c.buf = appendEvent(c.buf, c.proto, ev, 
 
 // appendEvent appends an event, with the position behind it unless that is nil.
 func appendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte {
-	pairs := eventPairs
+	pairs := eventPairs(ev)
 	if behind != nil {
 		pairs++
 	}
@@ -121,7 +121,13 @@ func appendEvent(b []byte, p resp3.Proto, ev *event.Event, behind []byte) []byte
 	return appendEventPairs(b, ev)
 }
 
-const eventPairs = 11
+// eventPairs returns the number of an event's fields. Programs may count them, so tags is one only if there are any.
+func eventPairs(ev *event.Event) int {
+	if ev.Tags != "" {
+		return 12
+	}
+	return 11
+}
 
 func appendEventPairs(b []byte, ev *event.Event) []byte {
 	b = appendUUID(append(b, "+event_id\r\n+"...), ev.ID)
@@ -140,5 +146,17 @@ func appendEventPairs(b []byte, ev *event.Event) []byte {
 	b = resp3.AppendBulkString(append(b, "\r\n+stream_id\r\n"...), ev.Stream)
 	b = resp3.AppendBulkString(append(b, "+event_name\r\n"...), ev.Name)
 	b = resp3.AppendBulk(append(b, "+metadata\r\n"...), ev.Metadata)
-	return resp3.AppendBulk(append(b, "+payload\r\n"...), ev.Payload)
+	b = resp3.AppendBulk(append(b, "+payload\r\n"...), ev.Payload)
+	if ev.Tags != "" {
+		b = appendTags(b, ev.Tags)
+	}
+	return b
+}
+
+func appendTags(b []byte, tags event.Tags) []byte {
+	b = resp3.AppendArray(append(b, "+tags\r\n"...), tags.Len())
+	for tag := range tags.All() {
+		b = resp3.AppendBulkString(b, tag)
+	}
+	return b
 }

@@ -140,7 +140,7 @@ func wrongEvents(events []event.NewEvent) error {
 	}
 	for i := range events {
 		ev := &events[i]
-		switch err := cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name)); {
+		switch err := cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check()); {
 		case err != nil:
 			return err
 		case ev.GivenID && ev.ID == uuid.Nil:

@@ -14,7 +14,11 @@ const eventOverhead = 512
 
 // eventSize returns an upper bound of the size of an event in a reply.
 func eventSize(ev *event.Event) int {
-	return eventOverhead + len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
+	size := eventOverhead + len(ev.Stream) + len(ev.Name) + len(ev.Metadata) + len(ev.Payload)
+	if ev.Tags != "" {
+		size += len("+tags\r\n*32\r\n") + len(ev.Tags) + ev.Tags.Len()*len("$255\r\n\r\n")
+	}
+	return size
 }
 
 // reserve makes sure that the reply may grow to n bytes. If there is no memory for that it notes

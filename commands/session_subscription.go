@@ -166,7 +166,7 @@ func encodeShared(p resp3.Proto, ev *event.Event, cache *event.EncodingCache) []
 	}
 	b := cache.Get(n)
 	if b == nil {
-		b = appendEvent(make([]byte, 0, 512+len(ev.Payload)+len(ev.Metadata)), p, ev, nil)
+		b = appendEvent(make([]byte, 0, eventSize(ev)), p, ev, nil)
 		cache.Put(n, b)
 	}
 	return b

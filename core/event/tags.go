@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"strings"
 )
 
 // Limits of tags. They are part of the format on disk.
@@ -13,29 +14,33 @@ const (
 )
 
 // Tags is the set of an event's tags, in the order in which they were given. It holds each tag behind a byte with its
-// length, as the log does, so that reading an event allocates nothing. Make one with [NewTags] or [Tags.With]. The zero
-// value has no tags.
+// length, as the log does, so that reading an event allocates nothing. Make one with [NewTags]. The zero value has no
+// tags.
 type Tags string
 
-// NewTags returns the set of some tags. A tag that is given twice counts once.
-func NewTags(tags ...string) (t Tags, err error) {
+// NewTags returns the set of some tags. A tag that is given twice counts once. The set shares no memory with them.
+func NewTags(tags ...string) (Tags, error) {
+	size := 0
 	for _, tag := range tags {
-		if t, err = t.With(tag); err != nil {
+		size += 1 + len(tag)
+	}
+	var set strings.Builder
+	set.Grow(min(size, TagsMax*(1+TagMax)))
+	count := 0
+	for _, tag := range tags {
+		if err := CheckTag(tag); err != nil {
 			return "", err
 		}
+		if Tags(set.String()).Has(tag) {
+			continue
+		}
+		if count++; count > TagsMax {
+			return "", errManyTags
+		}
+		set.WriteByte(byte(len(tag)))
+		set.WriteString(tag)
 	}
-	return t, nil
-}
-
-// With returns the set with one more tag, unless it has that already. The result shares no memory with tag.
-func (t Tags) With(tag string) (Tags, error) {
-	if err := CheckTag(tag); err != nil || t.Has(tag) {
-		return t, err
-	}
-	if t.Len() >= TagsMax {
-		return t, errManyTags
-	}
-	return t + Tags([]byte{byte(len(tag))}) + Tags(tag), nil
+	return Tags(set.String()), nil
 }
 
 var errManyTags = fmt.Errorf("%w: an event has at most %d tags", ErrInvalid, TagsMax)

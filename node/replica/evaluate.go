@@ -21,7 +21,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
-	if err := r.gate(env, t); err != nil {
+	if err := cmp.Or(r.gate(env, t), r.tagsGate(env, t)); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}

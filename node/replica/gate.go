@@ -73,6 +73,51 @@ func (r *Replica) tooOld(env *actor.Env, node uint32) error {
 		"start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
 }
 
+// tagsGate refuses tags while some node could not read them. Once the store has format 5, no older node can return, so
+// a node that is down does not stop them.
+func (r *Replica) tagsGate(env *actor.Env, t *event.Transaction) error {
+	if r.log.Upgraded() || !needsTagging(t) {
+		return nil
+	}
+	for node := range r.o.Others() {
+		if err := r.o.lacksTagging(env, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepTagsFromOlder refuses the appends of a queue that a node could not decode, and returns the others. That node
+// would drop the whole message, with the appends of other clients.
+func (o *Options) keepTagsFromOlder(env *actor.Env, queue []request, to replier, node uint32) []request {
+	if o.speaksTagging(env, node) {
+		return queue
+	}
+	return slices.DeleteFunc(queue, func(q request) bool {
+		needs := needsTagging(&q.append.Transaction)
+		if needs {
+			to.replyAppend(env, q, o.lacksTagging(env, node))
+		}
+		return needs
+	})
+}
+
+func needsTagging(t *event.Transaction) bool { return t.HasTags() }
+
+func (o *Options) speaksTagging(env *actor.Env, node uint32) bool {
+	return node == o.Node || int(node) < len(env.Peers) && env.Peers[node] >= wire.Tagging
+}
+
+// lacksTagging returns an error unless a node has said that it knows tags and conditions.
+func (o *Options) lacksTagging(env *actor.Env, node uint32) error {
+	if o.speaksTagging(env, node) {
+		return nil
+	}
+	env.Hooks.Sometimes("replica: tags have to wait")
+	return fmt.Errorf("bucket %d: %w: tags and conditions need format 5, and node %d has not said that it reads that: "+
+		"start or upgrade it, or remove it from the cluster", o.Bucket, event.ErrUnavailable, node)
+}
+
 // needsUpgrade says whether a transaction raises each store that gets it to format 5. An operator's record does if all
 // nodes read that. From then on, groups may store what older releases would misread.
 func (r *Replica) needsUpgrade(env *actor.Env, t *event.Transaction) bool {

@@ -44,7 +44,7 @@ func sizeOf(a *event.Append) int64 {
 	n := int64(128)
 	for i := range a.Transaction.Events {
 		ev := &a.Transaction.Events[i]
-		n += int64(len(ev.Stream) + len(ev.Name) + len(ev.Payload) + len(ev.Metadata) + 64)
+		n += int64(len(ev.Stream) + len(ev.Name) + len(ev.Payload) + len(ev.Metadata) + len(ev.Tags) + 64)
 	}
 	return n
 }

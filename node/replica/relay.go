@@ -147,6 +147,8 @@ func (y *Relay) Flush(env *actor.Env) {
 		return
 	}
 	env.Hooks.Sometimes("relay: appends sent")
+	y.queue = y.o.keepTagsFromOlder(env, y.queue, y, y.finder.contact)
+	y.queue = y.o.keepTagsFromOlder(env, y.queue, y, y.finder.leader)
 	from := f.addAll(y.queue)
 	y.queue, f.quiet = y.queue[:0], 0
 	f.send(env, y.finder.contact, wire.KindForward, y.stream(), from)

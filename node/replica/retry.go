@@ -146,9 +146,11 @@ func matchesBody(a *event.Append, body *segment.Body) bool {
 		want := &t.Events[i]
 		have := event.NewEvent{
 			ID: ev.ID, Stream: ev.Stream, Name: ev.Name, Timestamp: ev.Timestamp, Payload: ev.Payload, Metadata: ev.Metadata,
+			Tags: ev.Tags,
 		}
 		if ev.Fate != event.Kept { // nothing is left to compare, and a conflict would break the promise of a retry
 			have.Name, have.Timestamp, have.Payload, have.Metadata = want.Name, want.Timestamp, want.Payload, want.Metadata
+			have.Tags = want.Tags
 		}
 		same = ev.Key == t.Key && matchesEvent(want, &have)
 		a.Assigned = append(a.Assigned, event.Assigned{ID: ev.ID, Version: ev.Version, Timestamp: ev.Timestamp})
@@ -172,7 +174,7 @@ func matchesTransaction(t, first *event.Transaction) bool {
 // matchesEvent says whether want asks for the event have. What it expects of the stream
 // does not count, and a timestamp that it leaves open matches any.
 func matchesEvent(want, have *event.NewEvent) bool {
-	return want.ID == have.ID && want.Stream == have.Stream && want.Name == have.Name &&
+	return want.ID == have.ID && want.Stream == have.Stream && want.Name == have.Name && want.Tags.Equal(have.Tags) &&
 		bytes.Equal(want.Payload, have.Payload) &&
 		bytes.Equal(want.Metadata, have.Metadata) &&
 		(!want.GivenTime || want.Timestamp == have.Timestamp)

@@ -44,16 +44,21 @@ type Numbered struct {
 //
 // and an event as
 //
-//	flags        u8       eventGivenID | eventGivenTime | kind of expectation << 2
+//	flags        u8       eventGivenID | eventGivenTime | kind of expectation << 2 | eventTagged
 //	expected     the version, absent unless the kind is event.Exact
 //	id           16
 //	timestamp
 //	stream id, name, metadata, payload: each with its length before it
+//	tags         with their length before them; only with eventTagged
+//
+// A node before version 6 takes eventTagged for an unknown kind of expectation, and refuses the message.
 //
 // Since version 6, a zero and the tick of each append follow the last one.
 const (
 	eventGivenID = 1 << iota
 	eventGivenTime
+
+	eventTagged = 1 << 4
 
 	eventKindShift = 2
 	eventMin       = 1 + 16 + 1 + 4 // fewest bytes of an event
@@ -101,6 +106,9 @@ func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	if ev.GivenTime {
 		flags |= eventGivenTime
 	}
+	if ev.Tags != "" {
+		flags |= eventTagged
+	}
 	dst = append(dst, flags)
 	if ev.Expected.Kind == event.Exact {
 		dst = binary.AppendUvarint(dst, uint64(ev.Expected.Version))
@@ -110,7 +118,11 @@ func appendEvent(dst []byte, ev *event.NewEvent) []byte {
 	dst = varint.AppendBytes(dst, ev.Stream)
 	dst = varint.AppendBytes(dst, ev.Name)
 	dst = varint.AppendBytes(dst, ev.Metadata)
-	return varint.AppendBytes(dst, ev.Payload)
+	dst = varint.AppendBytes(dst, ev.Payload)
+	if ev.Tags != "" {
+		dst = varint.AppendBytes(dst, string(ev.Tags))
+	}
+	return dst
 }
 
 // DecodeForward decodes a Forward. Its events are as valid as those of a client's command.
@@ -161,7 +173,7 @@ func (r *reader) transaction(t *event.Transaction) {
 func (r *reader) event(ev *event.NewEvent) {
 	flags := r.byte()
 	ev.GivenID, ev.GivenTime = flags&eventGivenID != 0, flags&eventGivenTime != 0
-	ev.Expected.Kind = event.ExpectedKind(flags >> eventKindShift)
+	ev.Expected.Kind = event.ExpectedKind(flags &^ eventTagged >> eventKindShift)
 	if ev.Expected.Kind == event.Exact {
 		ev.Expected.Version = event.Version(r.Uint())
 	}
@@ -170,8 +182,11 @@ func (r *reader) event(ev *event.NewEvent) {
 	ev.Timestamp = int64(timestamp)
 	ev.Stream, ev.Name = r.text(), r.text()
 	ev.Metadata, ev.Payload = r.Bytes(), r.Bytes()
+	if flags&eventTagged != 0 {
+		ev.Tags = event.Tags(r.text())
+	}
 	if ev.Expected.Kind > event.Exact || timestamp > event.TimestampMax ||
-		event.CheckStream(ev.Stream) != nil || event.CheckName(ev.Name) != nil {
+		event.CheckStream(ev.Stream) != nil || event.CheckName(ev.Name) != nil || ev.Tags.Check() != nil {
 		r.Fail()
 	}
 }

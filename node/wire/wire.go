@@ -26,7 +26,7 @@ import (
 //	3  a node need not have each bucket: see Placing
 //	4  logs may be of format 3: see Forgetting
 //	5  a store may be of format 4: see Journalling
-//	6  a store may be of format 5: see Rewinding and Ticking
+//	6  a store may be of format 5: see Rewinding, Ticking and Tagging
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
@@ -50,6 +50,9 @@ const Rewinding = 6
 
 // Ticking is the version that brought ticks: in frames between nodes, in forwarded appends, and in logs of format 5.
 const Ticking = 6
+
+// Tagging is the version that brought tags and conditions: in forwarded appends, and tags in logs of format 5.
+const Tagging = 6
 
 // Transferring is the version that brought questions about files as they are stored, and their size in reports.
 const Transferring = 6

@@ -56,7 +56,7 @@ func (p *page) pass(env *actor.Env, ev *event.Event) bool {
 		p.full = true
 		return false
 	}
-	p.passed += passedEach + len(ev.Metadata) + len(ev.Payload)
+	p.passed += passedEach + len(ev.Tags) + len(ev.Metadata) + len(ev.Payload)
 	return true
 }
 
