@@ -29,6 +29,7 @@ type NewEvent struct {
 	Time     time.Time // in whole milliseconds; zero: the node's clock
 	Payload  []byte
 	Metadata []byte
+	Tags     []string // what a [Query] finds the event by: up to 32, each 1 to 255 bytes of UTF-8 without NUL
 }
 
 // Appended describes an event that was appended.
@@ -80,7 +81,7 @@ func (c *Client) Append(ctx context.Context, e NewEvent) (Appended, error) {
 // ids have the same part in braces, as order-{9} and invoice-{9}, or are equal to that.
 func (c *Client) AppendAll(ctx context.Context, events ...NewEvent) ([]Appended, error) {
 	key, word := homeOfFirst(events)
-	placed, _, err := c.appendAll(ctx, key, newCommand("EMAPPEND", word), events)
+	placed, _, err := c.appendAll(ctx, key, newTransaction(events).word(word), events)
 	return placed, err
 }
 
@@ -100,7 +101,7 @@ func (c *Client) Commit(ctx context.Context, events ...NewEvent) (_ []Appended, 
 	if len(events) > 0 && events[0].PartitionKey != uuid.Nil {
 		key, word = events[0].PartitionKey, events[0].PartitionKey.String()
 	}
-	return c.appendAll(ctx, key, newCommand("EMAPPEND", "WITHPOSITION", word), events)
+	return c.appendAll(ctx, key, newTransaction(events).word("WITHPOSITION").word(word), events)
 }
 
 // AppendTransaction appends events to streams of the partition of key: either all of them or
@@ -114,8 +115,18 @@ func (c *Client) AppendTransaction(ctx context.Context, key uuid.UUID, events ..
 			Text: "a transaction with the nil UUID as partition key: expected one that the events' streams have in common",
 		}
 	}
-	placed, _, err := c.appendAll(ctx, key, newCommand("EMAPPEND", key.String()), events)
+	placed, _, err := c.appendAll(ctx, key, newTransaction(events).word(key.String()), events)
 	return placed, err
+}
+
+// newTransaction begins the command that appends events. Without tags it is EMAPPEND, which older nodes know too.
+func newTransaction(events []NewEvent) *command {
+	if !slices.ContainsFunc(events, func(e NewEvent) bool { return len(e.Tags) > 0 }) {
+		return newCommand("EMAPPEND")
+	}
+	cmd := newCommand("ETAPPEND")
+	cmd.takesTags = true
+	return cmd
 }
 
 // appendAll appends events under a key, which cmd ends with.
@@ -133,7 +144,7 @@ func (c *Client) appendAll(
 				Code: "INVALIDARG", Text: fmt.Sprintf("event %d has a partition key of its own, %s", i, e.PartitionKey),
 			}
 		}
-		if i > 0 && isAppendOption(e.Stream) {
+		if i > 0 && (isAppendOption(e.Stream) || cmd.takesTags && strings.EqualFold(e.Stream, "TAG")) {
 			return nil, "", &Error{
 				Code: "INVALIDARG", Text: fmt.Sprintf("stream %q can only be that of a transaction's first event", e.Stream),
 			}
@@ -205,13 +216,16 @@ func (e *NewEvent) options(cmd *command) {
 	if len(e.Metadata) > 0 {
 		cmd.word("METADATA").bytes(e.Metadata)
 	}
+	for _, tag := range e.Tags {
+		cmd.word("TAG").word(tag)
+	}
 }
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.
 func (c *Client) append(ctx context.Context, cmd *command, events []NewEvent) (Value, error) {
 	cmd.late = 0
 	v, a, err := c.run(ctx, retryAppend, cmd)
-	if err == nil || !a.uncertain || provesNotAppended(err, events) {
+	if err == nil || !a.uncertain || provesNotAppended(err, cmd, events) {
 		return v, err
 	}
 	return v, &UnknownError{IDs: idsOf(events), Attempts: a.n, Err: err}
@@ -227,11 +241,13 @@ func idsOf(events []NewEvent) []uuid.UUID {
 
 // provesNotAppended reports whether the error of the last attempt proves that the earlier
 // attempts failed too, and will not succeed later. That is so because a node checks for known
-// event ids first, and versions only grow.
-func provesNotAppended(err error, events []NewEvent) bool {
+// event ids first, versions only grow, and the event that matches a condition refuses every later attempt too.
+func provesNotAppended(err error, cmd *command, events []NewEvent) bool {
 	switch codeOf(err) {
-	case "SYNTAX", "INVALIDARG", "TOOLARGE", "IDCONFLICT":
+	case "SYNTAX", "INVALIDARG", "IDCONFLICT", "MATCHED":
 		return true
+	case "TOOLARGE":
+		return !cmd.conditional // the work of a condition depends on the state of the leader's index
 	}
 	var wrong *VersionError
 	if !errors.As(err, &wrong) || wrong.Empty {

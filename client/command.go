@@ -16,20 +16,24 @@ type command struct {
 	body []byte // the strings, encoded
 	page *Page  // takes the reply if that is a page of events: see readPage
 	late int    // of an append: how often a node was left since it had not answered; -1: of any other command
+
+	takesTags   bool // it is ETAPPEND
+	conditional bool // it has UNLESS
 }
 
-func newCommand(words ...string) *command {
-	c := &command{late: -1}
-	for _, w := range words {
-		c.word(w)
-	}
-	return c
-}
+func newCommand(words ...string) *command { return (&command{late: -1}).words(words) }
 
 func (c *command) word(s string) *command {
 	c.n++
 	c.most = max(c.most, len(s))
 	c.body = resp3.AppendBulkString(c.body, s)
+	return c
+}
+
+func (c *command) words(words []string) *command {
+	for _, w := range words {
+		c.word(w)
+	}
 	return c
 }
 

@@ -45,7 +45,9 @@ var (
 	ErrWrongPosition error = &Error{Code: "WRONGPOS"}
 	// ErrIDConflict is returned when the event id already belongs to another event.
 	ErrIDConflict error = &Error{Code: "IDCONFLICT"}
-	// ErrTooLarge is returned when a transaction doesn't fit into a segment.
+	// ErrMatched is returned when an event matches the condition of an append. The error is also a [*MatchedError].
+	ErrMatched error = &Error{Code: "MATCHED"}
+	// ErrTooLarge is returned when a transaction doesn't fit into a segment, or a condition has too many events to check.
 	ErrTooLarge error = &Error{Code: "TOOLARGE"}
 	// ErrBusy is returned when a queue of the node is full, or a memory limit is reached. The client retries.
 	ErrBusy error = &Error{Code: "BUSY"}
@@ -119,6 +121,17 @@ func (e *VersionError) Error() string { return e.Err.Error() }
 // Unwrap returns the error as the node returned it.
 func (e *VersionError) Unwrap() error { return e.Err }
 
+// MatchedError is returned when an event matches the condition of an append. errors.Is matches it with [ErrMatched].
+type MatchedError struct {
+	Sequence uint64 // of a matching event
+	Err      *Error // the error as the node returned it
+}
+
+func (e *MatchedError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error as the node returned it.
+func (e *MatchedError) Unwrap() error { return e.Err }
+
 // UnknownError is the error of an append that may have succeeded, or may still succeed. All
 // attempts used the same event ids. So it is safe to append events with these ids and the same
 // content again, and the result tells what happened. errors.Is matches it with [ErrUnknown] and with what ended the
@@ -155,6 +168,12 @@ func (e *connError) Unwrap() error        { return e.err }
 func parseError(line string) error {
 	code, text, _ := strings.Cut(line, " ")
 	e := &Error{Code: code, Text: text}
+	if code == "MATCHED" {
+		matched := &MatchedError{Err: e}
+		if _, err := fmt.Sscanf(text, "the event with sequence %d", &matched.Sequence); err == nil {
+			return matched
+		}
+	}
 	if code != "WRONGVER" {
 		return e
 	}

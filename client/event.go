@@ -21,7 +21,8 @@ type Event struct {
 	Name          string
 	Metadata      []byte
 	Payload       []byte
-	Position      string // behind the event, for [Client.Follow]; only events that it returned have one
+	Tags          []string // in the order in which they were given; nil if the event has none
+	Position      string   // behind the event, for [Client.Follow]; only events that it returned have one
 	// More says in a loop over [Client.Follow] that others follow at once, so what you store with Position can wait for
 	// them.
 	More bool
@@ -71,6 +72,10 @@ func eventFrom(v Value) (Event, error) {
 			metadata, ok = field.Str, isText(field)
 		case "payload":
 			payload, ok = field.Str, isText(field)
+		case "tags":
+			if e.Tags, ok = textsFrom(field); ok {
+				continue // only an event with tags has the field
+			}
 		case "position":
 			e.Position = field.Text()
 			continue
@@ -129,6 +134,16 @@ func uuidFrom(v *Value) (uuid.UUID, bool) {
 
 func countFrom(v *Value) (uint64, bool) {
 	return uint64(v.Int), v.Kind == resp3.KindInt && v.Int >= 0
+}
+
+func textsFrom(v *Value) (texts []string, ok bool) {
+	for i := range v.Elems {
+		if !isText(&v.Elems[i]) {
+			return nil, false
+		}
+		texts = append(texts, v.Elems[i].Text())
+	}
+	return texts, v.Kind == resp3.KindArray
 }
 
 func isText(v *Value) bool {

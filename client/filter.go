@@ -1,10 +1,5 @@
 package client
 
-import (
-	"slices"
-	"strings"
-)
-
 // Prefix returns [All] or [Partitions] with only the streams whose ids begin with prefix. The node passes over the
 // other events, and positions move on behind them. So they go with the same Prefix and Events only.
 func (s Selection) Prefix(prefix string) Selection {
@@ -15,25 +10,33 @@ func (s Selection) Prefix(prefix string) Selection {
 // Events is [Selection.Prefix] for the events that have one of some names. A selection may have both; a second
 // call of either replaces the first.
 func (s Selection) Events(names ...string) Selection {
-	if len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return name == "" || name[0] == ',' }) {
-		s.err = &Error{Code: "INVALIDARG", Text: "no name of events to follow, or one that is empty or begins with a comma"}
+	var err error
+	if s.events, err = nameList(names); err != nil {
+		s.err = err
 	}
-	escaped := make([]string, len(names))
-	for i, name := range names {
-		escaped[i] = strings.ReplaceAll(name, ",", ",,")
+	return s.narrowed()
+}
+
+// Query is [Selection.Prefix] for the events that match a query. It takes the place of Prefix and Events.
+func (s Selection) Query(q Query) Selection {
+	var err error
+	if s.query, err = q.words(); err != nil {
+		s.err = err
 	}
-	s.events = strings.Join(escaped, ",")
 	return s.narrowed()
 }
 
 func (s Selection) narrowed() Selection {
+	if len(s.query) > 0 && (s.prefix != "" || s.events != "") {
+		s.err = &Error{Code: "INVALIDARG", Text: "a Query goes with neither Prefix nor Events: put them into the query"}
+	}
 	if len(s.streams) > 0 {
-		s.err = &Error{Code: "INVALIDARG", Text: "Prefix and Events go with All and Partitions, not with streams"}
+		s.err = &Error{Code: "INVALIDARG", Text: "Prefix, Events and Query go with All and Partitions, not with streams"}
 	}
 	return s
 }
 
-// OnPassed has [Client.Follow] call store when the position has moved without an event, since Prefix or Events have
+// OnPassed has [Client.Follow] call store when the position has moved without an event, since a filter has
 // passed over some, or they were trimmed. That happens between two turns of the loop, which an error of store ends. Who
 // stores these positions too need not pass over the same events after a restart.
 func (s Selection) OnPassed(store func(position string) error) Selection {
@@ -41,9 +44,9 @@ func (s Selection) OnPassed(store func(position string) error) Selection {
 	return s
 }
 
-func (s *Selection) hasFilter() bool { return s.prefix != "" || s.events != "" }
+func (s *Selection) hasFilter() bool { return s.prefix != "" || s.events != "" || len(s.query) > 0 }
 
-// filter adds PREFIX and EVENTS to a command.
+// filter adds the filter to a command.
 func (s *Selection) filter(cmd *command) *command {
 	if s.prefix != "" {
 		cmd.word("PREFIX").word(s.prefix)
@@ -51,7 +54,7 @@ func (s *Selection) filter(cmd *command) *command {
 	if s.events != "" {
 		cmd.word("EVENTS").word(s.events)
 	}
-	return cmd
+	return cmd.words(s.query)
 }
 
 // passed tells the loop of a position without an event.

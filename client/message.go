@@ -3,6 +3,7 @@ package client
 import (
 	"bytes"
 	"encoding/hex"
+	"slices"
 	"time"
 
 	"github.com/google/uuid"
@@ -77,7 +78,8 @@ const eventMin = 256
 
 // event consumes the map of an event.
 func (r *messageReader) event(e *Event) {
-	e.ID = r.uuid("%11\r\n+event_id\r\n+")
+	fields := r.number("%")
+	e.ID = r.uuid("+event_id\r\n+")
 	e.PartitionKey = r.uuid("+partition_key\r\n+")
 	partition := r.number("+partition_id\r\n:")
 	e.TransactionID = r.uuid("+transaction_id\r\n+")
@@ -88,7 +90,10 @@ func (r *messageReader) event(e *Event) {
 	name := r.bulk("+event_name\r\n$")
 	metadata := r.bulk("+metadata\r\n$")
 	payload := r.bulk("+payload\r\n$")
-	if r.failed = r.failed || partition > 1<<16-1; r.failed {
+	if fields == 12 {
+		e.Tags = r.tags()
+	}
+	if r.failed = r.failed || fields != 11 && fields != 12 || partition > 1<<16-1; r.failed {
 		return
 	}
 	if r.stream != string(stream) {
@@ -99,6 +104,15 @@ func (r *messageReader) event(e *Event) {
 	}
 	e.Partition, e.Time, e.Stream, e.Name = PartitionID(partition), time.UnixMilli(int64(millis)).UTC(), r.stream, r.name
 	e.copyData(metadata, payload)
+}
+
+// tags consumes the field of that name.
+func (r *messageReader) tags() (tags []string) {
+	n := r.number("+tags\r\n*")
+	for tags = slices.Grow(tags, int(min(n, 32))); n > 0 && !r.failed; n-- { // no event has more
+		tags = append(tags, string(r.bulk("$")))
+	}
+	return tags
 }
 
 // skip consumes text.

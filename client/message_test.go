@@ -29,7 +29,8 @@ func drawMessage(t *rapid.T) []byte {
 
 // drawEvent draws the map of an event.
 func drawEvent(t *rapid.T) []byte {
-	b := resp3.AppendMap(nil, resp3.RESP3, 11)
+	tags := rapid.SliceOfN(someText, 0, 3).Draw(t, "tags")
+	b := resp3.AppendMap(nil, resp3.RESP3, 11+min(len(tags), 1))
 	b = resp3.AppendSimple(resp3.AppendSimple(b, "event_id"), anID.Draw(t, "event_id"))
 	b = resp3.AppendSimple(resp3.AppendSimple(b, "partition_key"), anID.Draw(t, "partition_key"))
 	b = resp3.AppendInt(resp3.AppendSimple(b, "partition_id"), rapid.Int64Range(0, 1<<16-1).Draw(t, "partition_id"))
@@ -39,6 +40,12 @@ func drawEvent(t *rapid.T) []byte {
 	}
 	for _, name := range []string{"stream_id", "event_name", "metadata", "payload"} {
 		b = resp3.AppendBulk(resp3.AppendSimple(b, name), someText.Draw(t, name))
+	}
+	if len(tags) > 0 {
+		b = resp3.AppendArray(resp3.AppendSimple(b, "tags"), len(tags))
+	}
+	for _, tag := range tags {
+		b = resp3.AppendBulk(b, tag)
 	}
 	return b
 }
@@ -94,13 +101,15 @@ func TestMessageReader(t *testing.T) {
 // would say so.
 func TestMessageReader_Takes(t *testing.T) {
 	b := rapid.Custom(drawMessage).Example(1)
+	var m message
 	allocs := testing.AllocsPerRun(100, func() {
 		var r messageReader
-		if _, n := r.read(b); n != len(b) {
+		var n int
+		if m, n = r.read(b); n != len(b) {
 			t.Fatalf("read %d of %d bytes", n, len(b))
 		}
 	})
-	if allocs > 4 { // stream, name, position, and the bytes of the event
+	if int(allocs) > 4+2*len(m.delivery.event.Tags) { // stream, name, position, the bytes of the event, and its tags
 		t.Errorf("%v allocations", allocs)
 	}
 }

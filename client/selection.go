@@ -17,7 +17,8 @@ type Selection struct {
 	partitions []Partition // nil: all, unless there are streams
 	streams    []StreamID
 	prefix     string
-	events     string // as EVENTS takes them; "": any
+	events     string   // as EVENTS takes them; "": any
+	query      []string // the words of its filter; in place of prefix and events
 	onPassed   func(position string) error
 	untilEnd   bool
 	err        error // what is wrong with it

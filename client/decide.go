@@ -1,0 +1,128 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/route"
+)
+
+// Found is the result of [Client.Find].
+type Found struct {
+	Events []Event
+	// NextSequence is where the search ended. Give it to [Client.AppendUnless], or to a further Find.
+	NextSequence uint64
+}
+
+// Find returns the events that match a query in the partition of key, from a sequence on. The key is a hash tag such as
+// "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
+func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Found, error) {
+	id, filter, err := parseScope(key, q)
+	if err != nil {
+		return Found{}, err
+	}
+	found := Found{NextSequence: from}
+	for more := true; more; {
+		cmd := newCommand("EPREAD", id.String(), "FROM").number(found.NextSequence).words(filter)
+		v, _, err := c.run(ctx, retryRead, cmd.word("COUNT").number(pageDefault))
+		if err != nil {
+			return Found{}, err
+		}
+		p, err := pageFrom(v)
+		if err != nil {
+			return Found{}, err
+		}
+		if next, ok := v.Get("next_sequence"); ok {
+			found.NextSequence = uint64(next.Int)
+		} else if n := len(p.Events); n > 0 {
+			found.NextSequence = p.Events[n-1].Sequence + 1
+		}
+		found.Events, more = append(found.Events, p.Events...), p.More
+	}
+	return found, nil
+}
+
+// AppendUnless is [Client.Commit] with a condition: it appends the events unless the partition of key has an event that
+// matches the query, at the sequence from or later. If it has one, the error is a [*MatchedError].
+//
+// The condition sees no other partition. With a key such as "{school}", each stream id must have that hash tag. With a
+// UUID, the events are appended with that partition key.
+func (c *Client) AppendUnless(
+	ctx context.Context, key string, q Query, from uint64, events ...NewEvent,
+) (_ []Appended, position string, _ error) {
+	id, filter, err := parseScope(key, q)
+	if err != nil {
+		return nil, "", err
+	}
+	cmd := newCommand("ETAPPEND", "WITHPOSITION", "UNLESS").words(filter).word("FROM").number(from).word(key)
+	cmd.takesTags, cmd.conditional = true, true
+	return c.appendAll(ctx, id, cmd, events)
+}
+
+// Decide reads the events that match a query in the partition of key, passes them to decide, and appends the events
+// that it returns, unless another matching event was stored meanwhile. In that case Decide reads the new events and
+// calls decide again with all of them, so decide should have no side effects.
+//
+// If decide returns no events or an error, nothing is appended, and Decide returns that error. If other writers win for
+// as long as [Retry] allows, the error is a [*MatchedError]. A lost reply never makes a decision count twice: its
+// events are sent again with the same ids, and the other errors are those of [Client.Append].
+func (c *Client) Decide(
+	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
+) (_ []Appended, position string, _ error) {
+	var (
+		history  Found
+		decision []NewEvent
+		attempts int // to append this decision
+		pauses   backoff
+	)
+	for round := 0; ; round++ {
+		found, err := c.Find(ctx, key, q, history.NextSequence)
+		if err != nil {
+			return nil, "", err
+		}
+		history = Found{append(history.Events, found.Events...), found.NextSequence}
+		if round == 0 || len(found.Events) > 0 {
+			if decision, err = decide(slices.Clone(history.Events)); err != nil || len(decision) == 0 {
+				return nil, "", err
+			}
+			attempts = 0
+		}
+		placed, position, err := c.AppendUnless(ctx, key, q, history.NextSequence, decision...)
+		if attempts++; attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {
+			return placed, position, err
+		}
+		if round == 0 {
+			pauses = c.o.Retry.begin()
+			continue
+		}
+		pause, ok := pauses.next()
+		if !ok {
+			return nil, "", err
+		}
+		if err := c.wait(ctx, pause); err != nil {
+			return nil, "", err
+		}
+	}
+}
+
+// decisionAttempts is how often a decision is sent although no new event matches. A condition that had too many events
+// to check succeeds from a later sequence, but a transaction that is too large gets the same error every time.
+const decisionAttempts = 3
+
+// parseScope returns the partition key that key stands for, and the filter of a query.
+func parseScope(key string, q Query) (id uuid.UUID, filter []string, err error) {
+	if name, ok := strings.CutPrefix(key, "{"); ok && len(name) > 1 && strings.HasSuffix(name, "}") {
+		id = route.HomeOf(strings.TrimSuffix(name, "}"))
+	} else if id, err = uuid.Parse(key); err != nil || id == uuid.Nil {
+		return id, nil, &Error{
+			Code: "INVALIDARG", Text: fmt.Sprintf("partition key %q: expected a name in braces, as {school}, or a UUID", key),
+		}
+	}
+	filter, err = q.words()
+	return id, filter, err
+}
