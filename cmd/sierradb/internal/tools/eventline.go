@@ -31,11 +31,12 @@ type eventLine struct {
 	DataBase64     string          `json:"data_base64"`
 	Metadata       json.RawMessage `json:"metadata"`
 	MetadataBase64 string          `json:"metadata_base64"`
+	Tags           json.RawMessage `json:"tags"`
 	Key            string          `json:"key"`
 	Transaction    json.RawMessage `json:"transaction"`
 }
 
-const lineFields = "stream, name, id, time, data, data_base64, metadata, metadata_base64, key or transaction"
+const lineFields = "stream, name, id, time, data, data_base64, metadata, metadata_base64, tags, key or transaction"
 
 // parseLine returns the event of a line, with its partition key, and what names its transaction, "" for none.
 func parseLine(text []byte) (e client.NewEvent, transaction string, err error) {
@@ -67,6 +68,9 @@ func parseLine(text []byte) (e client.NewEvent, transaction string, err error) {
 	}
 	if e.Metadata, err = lineBytes("metadata", l.Metadata, l.MetadataBase64); err != nil {
 		return e, "", err
+	}
+	if e.Tags, err = lineTags(l.Tags); err != nil {
+		return e, "", fmt.Errorf("tags: %w", err)
 	}
 	if isAbsent(l.Transaction) || string(l.Transaction) == `""` {
 		return e, "", nil
@@ -163,6 +167,25 @@ func lineTime(v json.RawMessage) (t time.Time, err error) {
 	return t, err
 }
 
+func lineTags(v json.RawMessage) (tags []string, err error) {
+	if isAbsent(v) {
+		return nil, nil
+	}
+	if json.Unmarshal(v, &tags) != nil {
+		return nil, fmt.Errorf(`expected an array of strings, such as ["course:1"], got %.60s`, v)
+	}
+	for i := 0; i < len(v); i++ {
+		if v[i] == '"' {
+			s, halfPair := stringAt(v[i:])
+			if i += len(s) - 1; halfPair {
+				return nil, fmt.Errorf("%.60s has half of a surrogate pair, which is no text", s)
+			}
+		}
+	}
+	set, err := event.NewTags(tags...)
+	return set.List(), err
+}
+
 // lineBytes returns what is stored of a value: the text of a string, and other JSON as it is written.
 func lineBytes(name string, v json.RawMessage, encoded string) ([]byte, error) {
 	switch {
@@ -196,6 +219,13 @@ func appendLine(b []byte, e *client.Event) []byte {
 		b = e.Time.UTC().AppendFormat(b, `"`+timeLayout+`"`)
 	}
 	b = appendValue(appendValue(b, "data", e.Payload), "metadata", e.Metadata)
+	if len(e.Tags) > 0 {
+		b = append(b, `,"tags":[`...)
+		for _, tag := range e.Tags {
+			b = append(appendString(b, tag), ',')
+		}
+		b[len(b)-1] = ']'
+	}
 	if e.PartitionKey != route.HomeOf(e.Stream) {
 		b = fmt.Appendf(b, `,"key":"%s"`, e.PartitionKey)
 	}

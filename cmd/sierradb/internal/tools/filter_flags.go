@@ -1,7 +1,7 @@
 package tools
 
 import (
-	"errors"
+	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -12,16 +12,15 @@ import (
 
 // filterFlags are those with which tail and export choose events.
 type filterFlags struct {
-	prefix string
-	events []string
+	prefixes []string
+	events   []string
+	tags     []string
 }
 
 func (f *filterFlags) flags(fs *pflag.FlagSet) {
-	fs.Func("prefix", "only streams whose ids begin with this `TEXT`; a * at its end is ignored", func(text string) error {
-		if f.prefix != "" {
-			return errors.New("only one prefix is expected")
-		}
-		f.prefix = strings.TrimSuffix(text, "*") // as rights are written
+	fs.Func("prefix", "only streams whose ids begin with this `TEXT`; a * at its end is ignored; "+
+		"repeat it to allow several", func(text string) error {
+		f.prefixes = append(f.prefixes, strings.TrimSuffix(text, "*")) // as rights are written
 		return nil
 	})
 	fs.Func("events", "only events with one of these comma-separated `NAMES`", func(list string) error {
@@ -29,14 +28,27 @@ func (f *filterFlags) flags(fs *pflag.FlagSet) {
 		f.events = append(f.events, names...)
 		return err
 	})
+	fs.Func("tag", "only events with this `TAG`; repeat it to require several", func(tag string) error {
+		f.tags = append(f.tags, tag)
+		return event.CheckTag(tag)
+	})
 }
 
-func (f *filterFlags) isSet() bool { return f.prefix != "" || f.events != nil }
+func (f *filterFlags) isSet() bool { return f.hasPrefixes() || f.events != nil || f.tags != nil }
+
+// hasPrefixes reports whether the prefixes exclude any stream.
+func (f *filterFlags) hasPrefixes() bool {
+	return f.prefixes != nil && !slices.Contains(f.prefixes, "")
+}
 
 // narrow returns a selection of partitions with the filter.
 func (f *filterFlags) narrow(what client.Selection) client.Selection {
-	if f.events != nil {
-		what = what.Events(f.events...)
+	var q client.Query
+	if f.hasPrefixes() {
+		q.Prefixes = f.prefixes
 	}
-	return what.Prefix(f.prefix)
+	if f.events != nil || f.tags != nil {
+		q.Items = []client.QueryItem{{Names: f.events, Tags: f.tags}}
+	}
+	return what.Query(q)
 }

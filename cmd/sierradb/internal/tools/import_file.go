@@ -28,6 +28,9 @@ type lineGroup struct {
 	line   int // of the first one
 	size   int // of all their lines
 	events []client.NewEvent
+	tagged bool // one of the events has tags
+	// tagStream is the id of a stream that ETAPPEND would read as the option TAG of the event before.
+	tagStream string
 
 	versions  []uint64 // of the events, once they are known to be stored
 	refusal   error    // of the last attempt
@@ -81,7 +84,12 @@ func transactionsIn(file io.Reader) iter.Seq2[*lineGroup, error] {
 var appendOptions = []string{"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA"}
 
 func (g *lineGroup) add(e client.NewEvent, size int) error {
-	switch g.size += size; {
+	if len(g.events) > 0 && strings.EqualFold(e.Stream, "TAG") {
+		g.tagStream = e.Stream
+	}
+	switch g.size, g.tagged = g.size+size, g.tagged || len(e.Tags) > 0; {
+	case g.tagged && g.tagStream != "":
+		return fmt.Errorf("in a transaction with tags, stream %q can only be that of the first event", g.tagStream)
 	case len(g.events) > 0 && e.PartitionKey != g.events[0].PartitionKey:
 		return fmt.Errorf("stream %q does not share a partition key with %q, which begins its transaction: "+
 			"give both the same key, or leave transaction out", e.Stream, g.events[0].Stream)
@@ -127,6 +135,7 @@ func (s *seenIDs) add(g *lineGroup) error {
 		e := &g.events[i]
 		s.hash.Reset()
 		fmt.Fprint(&s.hash, e.Stream, "\x00", e.Name, "\x00", len(e.Payload), "\x00")
+		fmt.Fprint(&s.hash, len(e.Tags), "\x00", strings.Join(e.Tags, "\x00"), "\x00")
 		s.hash.Write(e.Payload)
 		s.hash.Write(e.Metadata)
 		key, use := partitionAndID{route.PartitionOf(e.PartitionKey, s.partitions), e.ID}, firstUse{g.line, s.hash.Sum64()}

@@ -238,7 +238,7 @@ func (im *importer) findPart(ctx context.Context, g *lineGroup) {
 		}
 		if err != nil || !found || stored.PartitionKey != e.PartitionKey || !isSameEvent(e, client.NewEvent{
 			ID: stored.ID, Stream: stored.Stream, Name: stored.Name, Time: stored.Time, Payload: stored.Payload,
-			Metadata: stored.Metadata,
+			Metadata: stored.Metadata, Tags: stored.Tags,
 		}) {
 			return
 		}
@@ -312,7 +312,7 @@ func (im *importer) expect(groups []*lineGroup) {
 
 func isSameEvent(a, b client.NewEvent) bool {
 	return a.ID == b.ID && a.Stream == b.Stream && a.Name == b.Name && a.Time.Equal(b.Time) &&
-		bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata)
+		bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata) && slices.Equal(a.Tags, b.Tags)
 }
 
 // send appends transactions in one pipeline, and returns those that have failed.
@@ -376,11 +376,17 @@ func (im *importer) note(g *lineGroup, version uint64) {
 
 func (g *lineGroup) command() []any {
 	words := []any{"EMAPPEND", g.events[0].PartitionKey}
+	if g.tagged {
+		words[0] = "ETAPPEND"
+	}
 	for i := range g.events {
 		e := &g.events[i]
 		words = append(words, e.Stream, e.Name, "EVENT_ID", e.ID, "EXPECTED_VERSION", e.Expected)
 		if words = append(words, "PAYLOAD", e.Payload, "METADATA", e.Metadata); !e.Time.IsZero() {
 			words = append(words, "TIMESTAMP", e.Time.UnixMilli())
+		}
+		for _, tag := range e.Tags {
+			words = append(words, "TAG", tag)
 		}
 	}
 	return words

@@ -49,6 +49,9 @@ func appendText(b []byte, e *client.Event) []byte {
 	if len(e.Metadata) > 0 {
 		b = appendPrintable(append(b, " metadata="...), e.Metadata)
 	}
+	for _, tag := range e.Tags {
+		b = appendPrintable(append(b, " tag="...), []byte(tag))
+	}
 	b = append(b, " ["...)
 	b = strconv.AppendUint(b, uint64(e.Partition), 10)
 	b = append(b, ':')
@@ -87,6 +90,7 @@ type jsonEvent struct {
 	MetadataBase64 []byte             `json:"metadata_base64,omitempty"`
 	Payload        *string            `json:"payload,omitempty"`
 	PayloadBase64  []byte             `json:"payload_base64,omitempty"`
+	Tags           []string           `json:"tags,omitempty"`
 }
 
 // appendJSON formats an event for programs.
@@ -94,6 +98,7 @@ func appendJSON(b []byte, e *client.Event) []byte {
 	s := jsonEvent{
 		ID: e.ID, PartitionKey: e.PartitionKey, Partition: e.Partition, TransactionID: e.TransactionID,
 		Sequence: e.Sequence, Version: e.Version, Timestamp: e.Time.UnixMilli(), Stream: e.Stream, Name: e.Name,
+		Tags: e.Tags,
 	}
 	s.Metadata, s.MetadataBase64 = textOrBytes(e.Metadata)
 	s.Payload, s.PayloadBase64 = textOrBytes(e.Payload)

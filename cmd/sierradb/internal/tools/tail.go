@@ -31,8 +31,8 @@ Flags:
 `
 
 const tailTail = `
-A line shows time, stream, version, name, payload and metadata, followed by the
-partition and sequence in brackets. Bytes that are not text are shown as \x
+A line shows time, stream, version, name, payload, metadata and tags, and then
+the partition and sequence in brackets. Bytes that are not text are shown as \x
 escapes, or with --json as base64, under payload_base64 and metadata_base64.
 
 If the connection is lost, tail reconnects and continues after the last event. It
@@ -43,6 +43,7 @@ Examples:
   sierradb tail user-123
   sierradb tail --from start --count 10 user-123 user-124
   sierradb tail --prefix order- --events OrderPlaced,OrderPaid --from 2026-03-01
+  sierradb tail --tag course:1 --from start
   sierradb tail --all --json | jq .event_name
 `
 
@@ -194,7 +195,7 @@ func (f *tailOptions) selection() (what client.Selection, err error) {
 	filtered := f.filter.isSet()
 	switch {
 	case filtered && len(f.streams) > 0:
-		return what, errors.New("--prefix and --events choose among all streams: name none")
+		return what, errors.New("--prefix, --events and --tag choose among all streams: name none")
 	case !f.all && !filtered && f.partitions == "" && len(f.streams) == 0:
 		return what, errors.New("a stream, --partition or --all is expected")
 	case f.all && f.partitions != "", len(f.streams) > 0 && (f.all || f.partitions != ""):

@@ -30,6 +30,8 @@ func TestTail_Misuse(t *testing.T) {
 	f("--key is for streams", "--all", "--key", uuid.Nil.String())
 	f(`--key "x": a UUID is expected`, "--key", "x", "s")
 	f(`--from "soon": latest, start, a number or a time is expected`, "--from", "soon", "s")
+	f("choose among all streams", "--tag", "a", "s")
+	f("--tag", "--tag", "")
 	f("choose among all streams", "--prefix", "a", "s")
 	f("no spaces between them", "--events", "a, b")
 	f(`partition "1-": expected`, "--partition", "1-")
@@ -77,6 +79,9 @@ func TestPrinter(t *testing.T) {
 	e.Payload, e.Metadata = []byte{0xff}, nil
 	f(false, `2023-11-14T22:13:20.123Z user-1 4 Cre\nated \xff [21:7]`)
 	f(true, head+`"metadata":"","payload_base64":"/w=="}`)
+	e.Tags = []string{"course:1", "a\nb"}
+	f(false, `2023-11-14T22:13:20.123Z user-1 4 Cre\nated \xff tag=course:1 tag=a\nb [21:7]`)
+	f(true, head+`"metadata":"","payload_base64":"/w==","tags":["course:1","a\nb"]}`)
 }
 
 // Trying again is told once, not each time.
