@@ -39,6 +39,7 @@ var layers = [][]string{
 var layerExceptions = []struct{ from, to, why string }{
 	{"core/actor", "vfs", "a barrier names files"},
 	{"core/placement", "core/varint", "a map is encoded in uvarints"},
+	{"core/index", "core/forget", "an index file says up to which deletion it has no terms of deleted events"},
 	{"sim/shrink", "sim", "shrinking a plan is running it many times"},
 	{"sim/simtest", "sim", "it runs the simulator from a test"},
 }

@@ -75,7 +75,6 @@ func (t *Transfer) Received() int64 { return t.out.received }
 // Abandon closes all files, and the connections to other nodes.
 func (t *Transfer) Abandon() {
 	t.log.closeSource()
-	t.indexes.abandon()
 	t.out.abandon()
 	hangUp(t.from)
 	hangUp(t.leader)

@@ -21,13 +21,6 @@ type transferredIndexes struct {
 	temp     string // the file that is being copied
 }
 
-func (x *transferredIndexes) abandon() {
-	if len(x.checks) > 0 {
-		x.checks[0].Abandon()
-	}
-	x.checks = nil
-}
-
 // nextIndexFile lists the other node's files anew each time, since a merge replaces some of them.
 func (t *Transfer) nextIndexFile() error {
 	x := &t.indexes

@@ -13,8 +13,7 @@ import (
 )
 
 // copyIndex copies the index files of a bucket, so that a server that opens the copy need not read all of its log. It
-// needs no others than those of the original, and can do without any: they never change, but a server may merge them
-// meanwhile.
+// needs no others than those of the original, and can do without any: a server may merge or rebuild them meanwhile.
 func (c *Copy) copyIndex(b event.BucketID) error {
 	dir := core.BucketDir(b)
 	has := func(fs vfs.FS) ([]string, error) {
@@ -30,9 +29,17 @@ func (c *Copy) copyIndex(b event.BucketID) error {
 		return err
 	}
 	o := bucket.IndexOptions(c.to, dir, c.Identity.Salt, b, c.Identity.Partitions)
+	original := bucket.IndexOptions(c.from, dir, c.Identity.Salt, b, c.Identity.Partitions)
 	for _, name := range want {
 		if slices.Contains(have, name) {
-			continue
+			// A rebuilt file keeps its name, and the old one may have terms of deleted events.
+			theirs, err := index.Edition(original, name)
+			if ours, flaw := index.Edition(o, name); err == nil && flaw == nil && ours == theirs {
+				continue
+			}
+			if err := c.to.Remove(dir + "/" + name); err != nil {
+				return err
+			}
 		}
 		err := c.copyFile(dir + "/" + name)
 		if err == nil {

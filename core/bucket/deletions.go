@@ -9,6 +9,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/core/index"
 	"sierradb/core/segment"
 )
 
@@ -150,9 +151,12 @@ func (b *Bucket) oweReasons(r *deletion, subjects uint64) {
 
 func (b *Bucket) oweSegment(r *deletion, number uint64) *debt {
 	o, at := b.debtOf(number), forget.MarkOf(r.at)
+	b.index.Learn(r.at)
 	if o.last = at; at <= b.segs[number-1].swept {
+		b.index.Owe(number, index.Debt{First: at}, at) // a file that recovery has made is due, but not overdue
 		return nil
 	}
+	b.index.Owe(number, index.Debt{First: at, Since: r.stored}, at)
 	if o.first == 0 {
 		o.first, o.since = at, r.stored
 	}
@@ -266,6 +270,7 @@ func (r *recovery) loadDeletions() error {
 	b := r.b
 	d := &b.deletions
 	d.loaded, d.clients, d.left = true, forget.MarkOf(b.End()), notLooked
+	b.verifyIndex()
 	own, used := b.own()
 	if !used {
 		if r.setAside {
@@ -276,7 +281,7 @@ func (r *recovery) loadDeletions() error {
 	if err := b.readDeletions(); err != nil {
 		return err
 	}
-	if b.opts.ReadOnly {
+	if b.oweIndex(); b.opts.ReadOnly {
 		_, d.left = findLeftovers(b.fs, b.dir)
 	} else {
 		d.left = Leftovers(b.fs, b.dir)

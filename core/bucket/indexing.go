@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -244,15 +245,22 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	}
 	if before, found := b.index.Damaged(); found && !b.suspected {
 		b.opts.Hooks.Sometimes("index: a damaged file is made anew")
-		return b.index.Remake(b.reread(before.Entry))
+		return b.index.Remake(b.reread(before))
 	}
 	return b.index.NextMerge()
 }
 
-// reread returns what adds the entries behind one of them to an index again.
-func (b *Bucket) reread(behind uint64) index.Reread {
+// reread returns what adds the entries behind a checkpoint to an index again, as they are after all deletions so far.
+func (b *Bucket) reread(before index.Checkpoint) index.Reread {
+	behind := before.Entry
 	log := b.walk(b.segs[b.segmentOf(behind+1) : b.appliedSeg+1])
-	log.headless = true
+	if log.headless = true; log.files[0].base <= behind {
+		log.behind = &before
+	}
+	var state *forget.State
+	if b.deletions.state.Any() {
+		state = b.deletions.state.Snapshot()
+	}
 	keys := segment.NewKeyCache(keyCacheSize(b.opts))
 	return func(x *index.Index) (index.Checkpoint, error) {
 		for {
@@ -261,7 +269,7 @@ func (b *Bucket) reread(behind uint64) index.Reread {
 				continue
 			}
 			if err == nil {
-				err = indexEntry(x, f.Entry, at, keys)
+				err = indexEntry(x, f.Entry, at, keys, state)
 			}
 			return index.Checkpoint{Entry: f.Entry.Index, Offset: at.Offset, CRC: f.CRC}, err
 		}

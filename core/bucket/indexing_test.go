@@ -44,8 +44,7 @@ func doJobs(b *bucket.Bucket) (n int, errs error) {
 }
 
 // TestIndex_MadeAnew damages a block of each index file. Lookups fail with the file's name, and work again once the
-// file was made anew from the log, with more and smaller files if there is no room for all in one table. Entries
-// without events end the log.
+// file was made anew from the log, also if there is no room for all in one table. Entries without events end the log.
 func TestIndex_MadeAnew(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
 	b := open(t, fs)
@@ -82,9 +81,7 @@ func TestIndex_MadeAnew(t *testing.T) {
 			t.Fatalf("%d jobs were done: %v", n, err)
 		}
 		checkReads(t, b, log)
-		made := indexFiles(t, fs)
-		if tableEvents > len(log) && len(made) != 1 ||
-			tableEvents < len(log) && (len(made) < 2 || slices.Contains(made, files[0])) {
+		if made := indexFiles(t, fs); !slices.Equal(made, files) {
 			t.Errorf("with tables of %d events the index files are %v", tableEvents, made)
 		}
 		must(t, b.Close())
@@ -195,7 +192,7 @@ func TestIndex_MadeAnewOnFullDisk(t *testing.T) {
 	file := indexFiles(t, fs)[0]
 	data, err := fs.ReadFile(file)
 	must(t, err)
-	fs.SetCapacity(fs.Used() + uint64(len(data))*5/2)
+	fs.SetCapacity(fs.Used() + uint64(len(data))*11/4)
 	b.Distrust(&event.DamageError{File: file})
 	if _, err := doJobs(b); err != nil {
 		t.Error(err)

@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -30,6 +31,11 @@ func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
 func (b *Bucket) Overdue(wall, patience int64) bool {
 	d := &b.deletions
 	late := func(o debt) bool { return o.first > 0 && (d.failed != nil || o.since > 0 && wall-o.since > patience) }
+	for o := range b.index.Debts() {
+		if late(debt{first: o.First, since: o.Since}) {
+			return true
+		}
+	}
 	return d.state.Any() && (!b.IsWhole() || d.left != "" && d.left != notLooked || slices.ContainsFunc(d.debts, late))
 }
 
@@ -50,8 +56,12 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 	if d.records == 0 && NamesMisfiled(d.left) && !b.opts.ReadOnly {
 		d.left = Leftovers(b.fs, b.dir)
 	}
-	if d.records == 0 || d.work != nil || b.failed != nil || b.opts.ReadOnly {
+	if d.work != nil || b.failed != nil || b.opts.ReadOnly {
 		return nil
+	}
+	if d.records == 0 {
+		d.work = b.nextReindex(wall, patience)
+		return d.work
 	}
 	if b.wantReserve(); d.left != "" {
 		d.left = Leftovers(b.fs, b.dir)
@@ -65,9 +75,14 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 			return d.work
 		}
 	}
-	// Each segment has its turn, also if one fails again and again or always has new debts.
-	for range d.debts {
-		d.turn = (d.turn + 1) % len(d.debts)
+	// Each segment has its turn, also if one fails again and again or always has new debts. So has the index.
+	for range len(d.debts) + 1 {
+		if d.turn = (d.turn + 1) % (len(d.debts) + 1); d.turn == len(d.debts) {
+			if d.work = b.nextReindex(wall, patience); d.work != nil {
+				return d.work
+			}
+			continue
+		}
 		// Once the next segment has a durable entry, no barrier covers this one, and nothing cuts it.
 		if d.turn+1 == len(b.segs) || b.segs[d.turn+1].base > b.applied {
 			continue
@@ -109,6 +124,8 @@ func (b *Bucket) WorkDone(w forget.Work, failed error) (next forget.Work, err er
 		if failed != nil {
 			w.giveUp()
 		}
+	case *reindex:
+		failed = cmp.Or(failed, b.index.Done(w.job))
 	case *retire:
 		if failed == nil && w.segment.file == w.file {
 			b.settle(w.segment, w.through, w.replaced)
@@ -226,10 +243,16 @@ func (b *Bucket) Swept() (through forget.Mark, why string) {
 			through, left = min(through, o.first-1), left+1
 		}
 	}
-	if left > 0 && d.failed != nil {
+	stale := 0
+	for o := range b.index.Debts() {
+		through, stale = min(through, o.First-1), stale+1
+	}
+	if left+stale > 0 && d.failed != nil {
 		why = "a sweep has failed: " + d.failed.Error()
 	} else if left > 0 {
 		why = fmt.Sprintf("segments to sweep: %d", left)
+	} else if stale > 0 {
+		why = fmt.Sprintf("index files to rebuild: %d", stale)
 	}
 	return through, why
 }

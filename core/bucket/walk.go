@@ -18,6 +18,7 @@ type walk struct {
 	// headless lets the walk pass a damaged header. The rebuild of an index file sets it, because the repair of a header
 	// needs the index.
 	headless bool
+	behind   *index.Checkpoint // a frame of the first file, behind which the walk begins if it can be read; may be nil
 
 	scan  *segment.Scanner // of the first of files, nil until it is open
 	off   int64            // of the next frame
@@ -102,7 +103,12 @@ func (w *walk) open() error {
 	if w.entry == 0 {
 		w.entry, w.prev = h.Base, h.PrevCRC
 	}
-	w.scan = scan
+	if c := w.behind; c != nil {
+		if f, flaw, err := scan.Frame(c.Offset); err == nil && flaw == nil && f.CRC == c.CRC {
+			w.off, w.entry, w.prev = c.Offset+f.Size, c.Entry+1, c.CRC
+		}
+	}
+	w.scan, w.behind = scan, nil
 	return nil
 }
 

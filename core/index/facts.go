@@ -3,6 +3,9 @@ package index
 import (
 	"encoding/binary"
 	"slices"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
 )
 
 // Checkpoint says what part of the log an index covers: enough to compare it with the log, and to go on behind it
@@ -49,6 +52,12 @@ type facts struct {
 	events     uint64
 	streams    uint64   // at most so many
 	next       []uint64 // sequences, by partition
+
+	// Since format 2.
+	terms    uint64 // posting lists, at most so many
+	postings uint64
+	clean    forget.Mark // it has no term of an event that a record up to this one has deleted
+	learned  event.Place // of the last record that was known when it was made: it may lack terms that this has deleted
 }
 
 func appendFacts(dst []byte, f *facts) []byte {
@@ -73,10 +82,15 @@ func appendFacts(dst []byte, f *facts) []byte {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, c.Index), c.Term)
 		dst = append(binary.AppendUvarint(dst, uint64(len(c.Data))), c.Data...)
 	}
+	for _, n := range []uint64{
+		f.terms, f.postings, uint64(f.clean), uint64(forget.MarkOf(f.learned)), uint64(f.learned.CRC),
+	} {
+		dst = binary.AppendUvarint(dst, n)
+	}
 	return dst
 }
 
-func decodeFacts(b []byte) (f facts, err error) {
+func decodeFacts(b []byte, format uint32) (f facts, err error) {
 	number := func() uint64 {
 		n, size := binary.Uvarint(b)
 		if size <= 0 {
@@ -115,6 +129,10 @@ func decodeFacts(b []byte) (f facts, err error) {
 		c.Data, b = b[:n:n], b[n:]
 		f.Changes[i] = c
 	}
+	if format > 1 {
+		f.terms, f.postings, f.clean = number(), number(), forget.Mark(number())
+		f.learned = forget.Mark(number()).Place(uint32(number()))
+	}
 	return f, err
 }
 
@@ -125,6 +143,7 @@ func mergeFacts(in []*file) facts {
 	for _, x := range in {
 		f.extend(x.Checkpoint)
 		f.events, f.streams = f.events+x.events, f.streams+x.streams
+		f.terms, f.postings = f.terms+x.terms, f.postings+x.postings
 	}
 	return f
 }

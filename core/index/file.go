@@ -14,10 +14,13 @@ import (
 )
 
 // file is an index file: sorted records, which never change. Its name says which entries it covers. After the records
-// come the first key of each of their blocks, a bloom filter over event ids and streams, and facts. The last block says
-// where each of them is:
+// come the first key of each of their blocks, a bloom filter over event ids, streams and terms, and facts. The last
+// block, the footer, says where each of them is:
 //
-//	magic 8 "SIERRAIX" | format u32 1 | probes u32 | {block u64, bytes u64} of keys, their ends, filter, facts
+//	magic 8 "SIERRAIX" | format u32 2 | probes u32 | {block u64, bytes u64} of keys, their ends, filter, facts | seed u32
+//
+// The checksums of the other blocks start from that seed, which depends on the facts. A rebuilt file may have the name
+// of the old one, and a copy that mixes their blocks must not pass for whole. Format 1 has no terms and no such seed.
 type file struct {
 	blockReader
 	facts
@@ -26,8 +29,13 @@ type file struct {
 	filter *bloom.BloomFilter
 	nameFilter
 
-	damaged bool  // see Distrust
-	lost    error // why no record can be found, nil if they can
+	damaged  bool  // see Distrust
+	lost     error // why no record can be found, nil if they can
+	outdated bool  // it has format 1
+	doubted  bool  // see Verify
+	remade   bool  // a rebuild has begun at least once, so there may be terms on the disk although it is outdated
+	hopeless bool  // it could not be rebuilt, since the log is damaged
+	debt     Debt
 
 	// What find has read last. One goroutine may use it at a time.
 	have  int64 // number of the block, -1 for none
@@ -40,8 +48,8 @@ type file struct {
 
 const (
 	fileMagic  = "SIERRAIX"
-	fileFormat = 1
-	footerSize = 16 + 4*16
+	fileFormat = 2
+	seedAt     = 16 + 4*16 // in the footer
 	// falseRate is how often the filter takes an unknown id or stream for one that the file has. That costs a read.
 	falseRate = 0.001
 )
@@ -57,7 +65,7 @@ func parseName(name string) (first, last uint64, ok bool) {
 	return first, last, n == 2 && err == nil && first > 0 && first <= last && name == fileName(first, last)
 }
 
-// fileSeed returns the seed of a file's checksums. No two files of a store have the same.
+// fileSeed returns the seed of the checksum of a file's footer. No two names of a store have the same.
 func fileSeed(seed uint32, first, last uint64) uint32 {
 	return blockSum(seed, int64(first), binary.LittleEndian.AppendUint64(nil, last))
 }
@@ -79,22 +87,35 @@ func openFile(fs vfs.FS, dir string, seed uint32, first, last uint64) (_ *file, 
 	return f, nil
 }
 
+// readFooter returns the size of a file and its footer, and sets the seed to that of its other blocks.
+func (r *blockReader) readFooter() (size int64, footer []byte, err error) {
+	if size, err = r.file.Size(); err != nil {
+		return 0, nil, err
+	}
+	if size < blockSize || size%blockSize != 0 {
+		return 0, nil, r.damage(0, "it does not consist of whole blocks")
+	}
+	if footer, err = r.section(size/blockSize-1, blockRoom); err != nil {
+		return 0, nil, err
+	}
+	format := binary.LittleEndian.Uint32(footer[8:])
+	if string(footer[:8]) != fileMagic || format < 1 || format > fileFormat {
+		return 0, nil, r.damage(size/blockSize-1, "it is no index file of this version")
+	}
+	if format > 1 {
+		r.seed = binary.LittleEndian.Uint32(footer[seedAt:])
+	}
+	return size, footer, nil
+}
+
 func (f *file) load() error {
-	size, err := f.file.Size()
-	if err != nil {
-		return err
-	}
-	if f.size = size; size < blockSize || size%blockSize != 0 {
-		return f.damage(0, "it does not consist of whole blocks")
-	}
-	footer, err := f.section(size/blockSize-1, blockRoom)
+	size, footer, err := f.readFooter()
 	if err != nil {
 		return err
 	}
 	le := binary.LittleEndian
-	if string(footer[:8]) != fileMagic || le.Uint32(footer[8:]) != fileFormat {
-		return f.damage(size/blockSize-1, "it is no index file of this version")
-	}
+	format := le.Uint32(footer[8:])
+	f.size, f.outdated = size, format == 1
 	section := func(i int) ([]byte, error) {
 		at, n := le.Uint64(footer[16+16*i:]), le.Uint64(footer[24+16*i:])
 		if at > uint64(size/blockSize) || n > uint64(size) {
@@ -106,7 +127,7 @@ func (f *file) load() error {
 	if err != nil {
 		return err
 	}
-	if f.facts, err = decodeFacts(b); err != nil {
+	if f.facts, err = decodeFacts(b, format); err != nil {
 		return f.damage(size/blockSize-1, err.Error())
 	}
 	var sections [3][]byte
@@ -131,7 +152,7 @@ func (f *file) load() error {
 	return nil
 }
 
-// mayHave says whether the file may have an id or stream, by its key without a number.
+// mayHave says whether the file may have an id, a stream or a term, by its key without a number.
 func (f *file) mayHave(key []byte) bool { return f.filter.Test(key) }
 
 // floor returns the last record whose key is not above the one given, or false if there is none. It stays valid up to
@@ -144,17 +165,9 @@ func (f *file) floor(key []byte) (found bool, err error) {
 	if n < 0 {
 		return false, nil
 	}
-	if f.have != int64(n) {
-		if f.block == nil {
-			f.block = make([]byte, blockSize)
-		}
-		f.have = -1
-		if err := f.read(f.block, int64(n)); err != nil {
-			return false, err
-		}
-		f.have = int64(n)
+	if err := f.beginBlock(n); err != nil {
+		return false, err
 	}
-	f.at.begin(f.block)
 	for {
 		ok, err := f.at.next()
 		if err != nil {
@@ -165,6 +178,43 @@ func (f *file) floor(key []byte) (found bool, err error) {
 		}
 		f.key, f.value, found = append(f.key[:0], f.at.key...), f.at.value, true
 	}
+}
+
+// ceiling moves f.at to the first record whose key is not below the one given, or returns false if there is none.
+func (f *file) ceiling(key []byte) (found bool, err error) {
+	if f.lost != nil {
+		return false, f.lost
+	}
+	for n := max(0, f.fence.blockOf(key)); n < len(f.fence.ends); n++ {
+		if err := f.beginBlock(n); err != nil {
+			return false, err
+		}
+		for more := true; more; {
+			if more, err = f.at.next(); err != nil {
+				return false, f.damage(int64(n), err.Error())
+			}
+			if more && bytes.Compare(f.at.key, key) >= 0 {
+				return true, nil
+			}
+		}
+	}
+	return false, nil
+}
+
+// beginBlock moves f.at to the beginning of a block.
+func (f *file) beginBlock(n int) error {
+	if f.have != int64(n) {
+		if f.block == nil {
+			f.block = make([]byte, blockSize)
+		}
+		f.have = -1
+		if err := f.read(f.block, int64(n)); err != nil {
+			return err
+		}
+		f.have = int64(n)
+	}
+	f.at.begin(f.block)
+	return nil
 }
 
 // seek returns the records of the file from the block on that may have a key.

@@ -1,9 +1,10 @@
 // Package index finds the events of a bucket: by sequence in a partition, by version in a
-// stream, and by event id. Its answers are exact.
+// stream, and by event id. These answers are exact. For a filter it names candidates, among which are all events that
+// match.
 //
 // It is a log-structured merge tree. The newest events are in a table in memory. A full table is written to an index
 // file, and neighbouring files of one size are merged into a larger one. So each event is in one place, and the newest
-// place that has a stream knows its last version. Only committed events are added, so nothing is ever removed. The
+// place that has a stream knows its last version. Only committed events are added, so no event is ever removed. The
 // files can be lost: the log says it all again. The design follows O'Neil and others, The Log-Structured Merge-Tree,
 // 1996.
 //
@@ -56,8 +57,12 @@ type Index struct {
 	sealed []*memtable // full, oldest first
 	files  []*file     // oldest first
 
-	flush *Job // writes the oldest sealed table
-	merge *Job
+	flush   *Job // writes the oldest sealed table
+	merge   *Job // or makes a damaged file anew
+	rebuild *Job // see NextRebuild
+	turn    int  // the file that NextRebuild has looked at last
+
+	learned event.Place // see Learn
 
 	sealedTo Checkpoint // what the files and sealed tables cover
 	whole    bool       // see KeepWhole
@@ -66,9 +71,10 @@ type Index struct {
 	lost     map[event.PartitionID]int // the last hole that took, or may have taken, events of a partition
 	missed   map[event.PartitionID]int // the same without holes that are accepted
 
-	ordinals []uint32 // reused by lookups, as are source and key
+	ordinals []uint32 // reused by lookups, as are source, key and search
 	source   []byte
 	key      []byte
+	search   search
 }
 
 // New returns an empty index.
@@ -112,6 +118,9 @@ func (x *Index) Add(ev *event.Event, at Location) error {
 	}
 	if gap {
 		t.lose(stream, uint64(ev.Version), x.lost[ev.Partition])
+	}
+	if !event.IsOwn(ev.Partition, x.o.Partitions) {
+		t.addTerms(ev)
 	}
 	ordinal := t.add(ev.ID, ev.Partition, at)
 	t.lists.push(&part.list, ordinal)

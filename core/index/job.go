@@ -35,7 +35,15 @@ type Job struct {
 	key    []byte
 	value  []byte
 	added  []byte // the last stream that is in the filter
+
+	// The same for a posting list.
+	term     []byte
+	postings []uint64
+	decoded  []uint64
 }
+
+// RecordBytes is how many bytes of the log count as one record in [Job.Step].
+const RecordBytes = 32
 
 // input is where the records of a job come from.
 type input interface {
@@ -45,7 +53,8 @@ type input interface {
 	record() (key, value []byte)
 }
 
-func newJob(o Options, table *memtable, files []*file) *Job {
+func (x *Index) newJob(table *memtable, files []*file) *Job {
+	o := x.o
 	j := &Job{o: o, table: table, files: files}
 	if table != nil {
 		j.facts = table.facts()
@@ -59,10 +68,24 @@ func newJob(o Options, table *memtable, files []*file) *Job {
 			j.in = append(j.in, &fileInput{f: &f.blockReader, end: int64(len(f.fence.ends))})
 		}
 	}
+	j.facts.clean, j.facts.learned = x.cleanThrough(j.debt()), x.learned
 	j.name = o.Dir + "/" + fileName(j.facts.first, j.facts.Entry)
-	j.out = &recordWriter{blocks: blockWriter{seed: fileSeed(o.Seed, j.facts.first, j.facts.Entry)}}
+	j.out = new(recordWriter)
 	return j
 }
+
+// debt returns that of what the job is made from.
+func (j *Job) debt() (d Debt) {
+	if j.table != nil {
+		return j.table.debt
+	}
+	for _, f := range j.files {
+		d = d.and(f.debt)
+	}
+	return d
+}
+
+func (j *Job) footerSeed() uint32 { return fileSeed(j.o.Seed, j.facts.first, j.facts.Entry) }
 
 // Step does a part of the work: it takes up to n records. It returns true once the file is durable. After an error the
 // job must be given back, and is done again later.
@@ -98,7 +121,8 @@ func (j *Job) Step(n int) (done bool, err error) {
 func (j *Job) failed(err error) error { return fmt.Errorf("write %s: %w", j.name, err) }
 
 func (j *Job) begin() (err error) {
-	bits, probes := bloom.EstimateParameters(uint(max(1, j.facts.events+j.facts.streams)), falseRate)
+	j.out.blocks.seed = blockSum(j.footerSeed(), 0, appendFacts(nil, &j.facts))
+	bits, probes := bloom.EstimateParameters(uint(max(1, j.facts.events+j.facts.streams+j.facts.terms)), falseRate)
 	j.probe = bloom.From(make([]uint64, bits/64+1), probes) // as it will be read: with whole words
 	kept := j.in[:0]
 	for _, in := range j.in {
@@ -135,7 +159,7 @@ func (j *Job) checkSpace() error {
 // record takes the lowest record of all inputs. It returns false at the end.
 func (j *Job) record() (more bool, err error) {
 	if len(j.in) == 0 {
-		return false, j.endRun()
+		return false, errors.Join(j.endRun(), j.endPostings())
 	}
 	lowest := 0
 	key, value := j.in[0].record()
@@ -155,6 +179,8 @@ func (j *Job) record() (more bool, err error) {
 			j.names = withName(j.names, j.facts.streams, key)
 			err = j.out.add(key, value)
 		}
+	case termRecord:
+		err = j.extendPostings(key, value)
 	default:
 		err = j.extendRun(key, value)
 	}
@@ -222,7 +248,9 @@ func (j *Job) finish() error {
 			return err
 		}
 	}
-	if err := errors.Join(w.block(footer), w.flush()); err != nil {
+	seed := w.seed
+	w.seed = j.footerSeed()
+	if err := errors.Join(w.block(le.AppendUint32(footer, seed)), w.flush()); err != nil {
 		return err
 	}
 	if err := w.file.Sync(); err != nil {
@@ -235,7 +263,7 @@ func (j *Job) finish() error {
 		return err
 	}
 	j.done = &file{
-		blockReader: blockReader{file: w.file, name: j.name, seed: w.seed}, facts: j.facts, fence: fence,
+		blockReader: blockReader{file: w.file, name: j.name, seed: seed}, facts: j.facts, fence: fence,
 		filter: j.probe, nameFilter: nameFilter{names: j.names}, have: -1,
 	}
 	return nil

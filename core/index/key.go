@@ -18,6 +18,7 @@ import (
 //	k | stream id, escaped | key 16 | partition u16                  nothing: the stream lives under a key of its own
 //	p | partition u16 | first sequence u48                           count uvarint | locations
 //	s | stream id, escaped | key 16 | partition u16 | first u48      count uvarint | locations
+//	t | hash of a term u64 | partition u16 | last sequence u48       distances to the sequences before it, uvarints
 //
 // Numbers in keys are big endian, so that the order of the bytes is that of the numbers.
 const (
@@ -26,6 +27,7 @@ const (
 	keyedRecord     = 'k'
 	partitionRecord = 'p'
 	streamRecord    = 's'
+	termRecord      = 't'
 )
 
 const (

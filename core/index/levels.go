@@ -13,6 +13,8 @@ const (
 	// fileEventsMax is the most events of a merged file: so many are indexed anew in minutes if it is damaged. A table can
 	// have some more events than it should, since a transaction is in one.
 	fileEventsMax = 1<<26 + 1<<20
+	// postingsEach is how many postings count as one event towards that and towards Options.TableEvents, if that is more.
+	postingsEach = 4
 )
 
 // Open returns the index that the files among names make up: from the first entry of the log on always the one that
@@ -138,7 +140,7 @@ func (x *Index) IsFull(early bool) bool {
 	if early || x.o.TableBytes > 0 && x.active.bytes()-x.active.emptyBytes() >= x.o.TableBytes {
 		enough = min(enough, 1)
 	}
-	return enough > 0 && !x.whole && x.active.events() >= enough
+	return enough > 0 && !x.whole && max(x.active.events(), int(x.active.postings/postingsEach)) >= enough
 }
 
 // Waiting returns how many sealed tables are in memory.
@@ -166,7 +168,7 @@ func (x *Index) NextFlush() *Job {
 	if x.flush != nil || len(x.sealed) == 0 {
 		return nil
 	}
-	x.flush = newJob(x.o, x.sealed[0], nil)
+	x.flush = x.newJob(x.sealed[0], nil)
 	return x.flush
 }
 
@@ -176,7 +178,7 @@ func (x *Index) NextMerge() *Job {
 		return nil
 	}
 	if files := x.mergeable(); files != nil {
-		x.merge = newJob(x.o, nil, files)
+		x.merge = x.newJob(nil, files)
 	}
 	return x.merge
 }
@@ -192,15 +194,17 @@ func (x *Index) nextJob() *Job {
 func (x *Index) mergeable() []*file {
 	first, events := 0, uint64(0)
 	for i, f := range x.files {
-		if f.damaged {
+		// A merged file would lack the terms that one of its inputs lacks.
+		if f.damaged || f.outdated || f.doubted || x.remakeOf(f) != nil {
 			first, events = i+1, 0
 			continue
 		}
 		if f.level != x.files[first].level {
 			first, events = i, 0
 		}
-		if events += f.events; events > fileEventsMax {
-			first, events = i, f.events
+		size := max(f.events, f.postings/postingsEach)
+		if events += size; events > fileEventsMax {
+			first, events = i, size
 		}
 		if i-first+1 == fanIn {
 			return slices.Clone(x.files[first : i+1])
@@ -215,6 +219,8 @@ func (x *Index) Done(j *Job) error {
 		x.flush = nil
 	} else if x.merge == j {
 		x.merge = nil
+	} else if x.rebuild == j {
+		x.rebuild = nil
 	}
 	if j.remake != nil {
 		return x.remade(j.remake)
@@ -223,6 +229,7 @@ func (x *Index) Done(j *Job) error {
 		return j.giveUp()
 	}
 	x.o.Names.addFile(j.done)
+	j.done.debt = j.debt()
 	if j.table != nil {
 		x.o.Names.removeTable(j.table)
 		x.sealed = slices.Delete(x.sealed, 0, 1)
@@ -242,7 +249,7 @@ func (x *Index) Done(j *Job) error {
 // Close closes the files. No job may be running.
 func (x *Index) Close() error {
 	var errs []error
-	for _, j := range []*Job{x.flush, x.merge} {
+	for _, j := range []*Job{x.flush, x.merge, x.rebuild} {
 		if j != nil {
 			errs = append(errs, j.close())
 		}
@@ -251,7 +258,7 @@ func (x *Index) Close() error {
 		errs = append(errs, x.o.Names.closeFile(f))
 	}
 	x.removeNames()
-	x.flush, x.merge, x.files = nil, nil, nil
+	x.flush, x.merge, x.rebuild, x.files = nil, nil, nil, nil
 	return errors.Join(errs...)
 }
 

@@ -80,3 +80,13 @@ func (m *lists) last(l *list) uint32 {
 	_, i := chunkOf(uint64(l.count) - 1)
 	return m.words[l.tail+uint32(i)]
 }
+
+// at returns the n-th number of a list.
+func (m *lists) at(l *list, n uint64) uint32 {
+	k, i := chunkOf(n)
+	at := l.head
+	for j := range k {
+		at = m.words[at+2<<j]
+	}
+	return m.words[at+uint32(i)]
+}

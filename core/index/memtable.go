@@ -35,6 +35,8 @@ type memtable struct {
 	keyedIDs      []string             // of those, while Options.Names has them
 	order         *order               // nil until somebody asks for it, and once the table is sealed
 	gaps          []gap
+	termTable
+	debt Debt // belongs to the index, as order does
 
 	first uint64     // the first entry of the log that it covers
 	end   Checkpoint // of a sealed table

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"sierradb/core/event"
+	"sierradb/vfs"
 
 	"github.com/google/uuid"
 )
@@ -15,12 +16,15 @@ type Summary struct {
 	First, Last uint64 // entries of the log
 	Events      uint64
 	Streams     uint64 // at most
+	Terms       uint64 // posting lists, at most
+	Format      int
 	Level       uint64 // how often its events were merged
 	Size        int64  // in bytes
 }
 
 // Record is a record of an index file: where an entry of the log is, or the event with an id, or a run of events of a
-// partition or stream. One of a stream without places says that it lives under a partition key of its own.
+// partition or stream. One of a stream without places says that it lives under a partition key of its own. One with
+// Sequences is a part of a posting list.
 type Record struct {
 	Entry     uint64 // 0 if it is about something else, as are the following ones
 	ID        uuid.UUID
@@ -28,6 +32,8 @@ type Record struct {
 	Partition event.PartitionID // for all but entries
 	First     uint64            // the version or sequence of the first event of a run
 	At        []Location        // valid until the next record
+	Term      uint64            // its hash
+	Sequences []uint64          // of events with the term; valid until the next record
 }
 
 // ReadFile reads an index file of o.Dir from the disk, and checks every byte of it. each, if not nil, gets its records
@@ -45,7 +51,10 @@ func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err 
 	if err := f.file.Evict(); err != nil {
 		return s, err
 	}
-	s = Summary{First: f.first, Last: f.Entry, Events: f.events, Streams: f.streams, Level: f.level}
+	s = Summary{First: f.first, Last: f.Entry, Events: f.events, Streams: f.streams, Terms: f.terms, Level: f.level}
+	if s.Format = fileFormat; f.outdated {
+		s.Format = 1
+	}
 	if s.Size, err = f.file.Size(); err != nil {
 		return s, err
 	}
@@ -67,9 +76,22 @@ func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err 
 	}
 }
 
+// Edition returns a number that tells index files with one name apart: a file that is rebuilt with other terms has
+// another one.
+func Edition(o Options, name string) (uint32, error) {
+	first, last, _ := parseName(name)
+	r := blockReader{name: o.Dir + "/" + name, seed: fileSeed(o.Seed, first, last)}
+	var err error
+	if r.file, err = o.FS.Open(r.name, vfs.Read); err != nil {
+		return 0, err
+	}
+	_, _, err = r.readFooter()
+	return r.seed, errors.Join(err, r.file.Close())
+}
+
 // decode sets r to a record with a key and a value.
 func (r *Record) decode(key, value []byte) (err error) {
-	*r = Record{At: r.At[:0]}
+	*r = Record{At: r.At[:0], Sequences: r.Sequences[:0]}
 	count := uint64(1)
 	switch key[0] {
 	case entryRecord:
@@ -83,6 +105,11 @@ func (r *Record) decode(key, value []byte) (err error) {
 	case keyedRecord:
 		s, err := decodeStreamKey(key)
 		r.Stream, r.Partition = s.key, s.partition
+		return err
+	case termRecord:
+		if r.Sequences, err = decodePostings(r.Sequences, key, value); err == nil {
+			r.Term, r.Partition = binary.BigEndian.Uint64(key[1:]), event.PartitionID(binary.BigEndian.Uint16(key[9:]))
+		}
 		return err
 	case partitionRecord, streamRecord:
 		var source []byte

@@ -5,23 +5,26 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+	"strings"
 
 	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
 // Reread adds the next entry of the log to an index, with Note and Add, and returns where it is: Entry, Offset and CRC
-// are set.
+// are set. Events that are deleted, as far as the index has learned, must be added without their names and tags.
 type Reread func(*Index) (Checkpoint, error)
 
-// remake reads a part of the log again, to make files that take the place of a damaged one. There may be several of
-// them.
+// remake reads a part of the log again, to make a file that takes the place of a damaged, stale or outdated one. If
+// the disk has no room for merging, it makes several.
 type remake struct {
 	old  *file
 	read Reread
 	made *Index     // of what was read so far
 	left Checkpoint // what old says of the log that made does not have yet
 	job  *Job       // writes or merges files of made
+	at   int64      // offset of the entry that was read last
+	debt Debt       // of the new files: what was deleted since the work began. It belongs to the index
 
 	done      bool
 	hopeless  bool
@@ -50,31 +53,41 @@ func (x *Index) IsDamaged() bool {
 // first.
 func (x *Index) Damaged() (before Checkpoint, found bool) {
 	for i, f := range x.files {
-		if f.damaged = f.damaged || f.namesDamaged.Load(); f.damaged && x.merge == nil {
-			if i > 0 {
-				before = x.files[i-1].Checkpoint
-			}
-			return before, true
+		if f.damaged = f.damaged || f.namesDamaged.Load(); f.damaged && x.merge == nil && x.remakeOf(f) == nil {
+			return x.before(i), true
 		}
 	}
 	return before, false
 }
 
+// before returns what comes before a file.
+func (x *Index) before(i int) Checkpoint {
+	if i == 0 {
+		return Checkpoint{}
+	}
+	return x.files[i-1].Checkpoint
+}
+
 // Remake returns the work of making that file anew. read begins with the entry behind what Damaged returned.
 func (x *Index) Remake(read Reread) *Job {
-	i := slices.IndexFunc(x.files, func(f *file) bool { return f.damaged })
+	i := slices.IndexFunc(x.files, func(f *file) bool { return f.damaged && x.remakeOf(f) == nil })
+	x.merge = x.newRemake(i, read)
+	return x.merge
+}
+
+func (x *Index) newRemake(i int, read Reread) *Job {
 	f := x.files[i]
+	f.remade = true
 	made := New(x.o)
-	made.active.first, made.later = f.first, f.first > 1
+	made.active.first, made.later, made.learned = f.first, f.first > 1, x.learned
 	if i > 0 {
 		for p, next := range x.files[i-1].next {
 			made.active.byPartition[p].start = next
 		}
 	}
-	x.merge = &Job{
+	return &Job{
 		o: x.o, name: f.name, files: []*file{f}, remake: &remake{old: f, read: read, made: made, left: f.Checkpoint},
 	}
-	return x.merge
 }
 
 // step does a part of the work, as [Job.Step] does.
@@ -86,7 +99,7 @@ func (r *remake) step(n int) (done bool, err error) {
 	return r.done, err
 }
 
-// advance reads up to n entries, or takes up to n records to a file.
+// advance takes up to n records to a file, or reads as much of the log as counts for them.
 func (r *remake) advance(n int) (done bool, err error) {
 	if r.job != nil {
 		done, err := r.job.Step(n)
@@ -103,11 +116,12 @@ func (r *remake) advance(n int) (done bool, err error) {
 		}
 		return r.next(), nil
 	}
-	for range n {
+	for n > 0 {
 		at, err := r.read(r.made)
 		if err != nil {
 			return false, err
 		}
+		n, r.at = n-1-int(max(0, at.Offset-r.at)/RecordBytes), at.Offset
 		if at.Entry == r.old.Entry && at.CRC != r.old.CRC {
 			return false, errors.New("the log has another entry at its end")
 		}
@@ -121,10 +135,21 @@ func (r *remake) advance(n int) (done bool, err error) {
 
 // next takes up the next job. It returns true if nothing is left to do.
 func (r *remake) next() (done bool) {
-	if r.job = r.made.nextJob(); r.job != nil && r.job.IsMerge() && r.scattered {
-		r.made.merge, r.job = nil, nil
+	x := r.made
+	r.job = x.NextFlush()
+	written := x.Written() == r.old.Entry
+	switch {
+	case r.job != nil || r.scattered:
+	case !written:
+		r.job = x.NextMerge()
+	case len(x.files) > 1: // else each rebuild would leave more files
+		x.merge = x.newJob(nil, slices.Clone(x.files))
+		r.job = x.merge
 	}
-	return r.job == nil && r.made.Written() == r.old.Entry
+	if j := r.job; j != nil && j.facts.first == r.old.first && j.facts.Entry == r.old.Entry {
+		j.facts.level = r.old.level // so it is merged with the same neighbours
+	}
+	return r.job == nil && written
 }
 
 // take removes from c what begins up to an entry, and returns it with the place of that.
@@ -146,6 +171,7 @@ func takeUpTo[T any](list *[]T, entry uint64, begins func(T) uint64) []T {
 func (x *Index) remade(r *remake) error {
 	isNew := func(f *file) bool { return f.name == r.old.name } // a single new file has the name of the old one
 	if !r.done {
+		r.old.hopeless = r.hopeless
 		var errs []error
 		if r.job != nil {
 			errs = append(errs, r.made.Done(r.job))
@@ -160,9 +186,31 @@ func (x *Index) remade(r *remake) error {
 	}
 	at := slices.Index(x.files, r.old)
 	x.files = slices.Replace(x.files, at, at+1, r.made.files...)
-	err := x.o.Names.closeFile(r.old)
-	if !slices.ContainsFunc(r.made.files, isNew) {
-		err = errors.Join(err, x.o.FS.Remove(r.old.name))
+	err := errors.Join(x.o.Names.closeFile(r.old), x.removeUnused(r.old))
+	if err != nil { // some file may still have the old terms
+		r.debt = r.debt.and(r.old.debt)
+	}
+	for _, f := range r.made.files {
+		f.debt = r.debt
+	}
+	return err
+}
+
+// removeUnused durably removes the files that have entries of a former one and are not in use: that file itself, and
+// what failed jobs have left.
+func (x *Index) removeUnused(former *file) error {
+	names, err := x.o.FS.List(x.o.Dir)
+	removed := false
+	for _, name := range names {
+		first, last, ok := parseName(strings.TrimSuffix(name, vfs.TempSuffix))
+		name = x.o.Dir + "/" + name
+		if ok && first <= former.Entry && last >= former.first &&
+			!slices.ContainsFunc(x.files, func(f *file) bool { return f.name == name }) {
+			err, removed = errors.Join(err, x.o.FS.Remove(name)), true
+		}
+	}
+	if removed && err == nil {
+		return x.o.FS.SyncDir(x.o.Dir)
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package index
 
 import (
+	"encoding/binary"
 	"fmt"
 	"slices"
 
@@ -101,6 +102,9 @@ func (x *Index) run(
 		if x.source[0] == streamRecord && !f.mayHave(x.source) {
 			continue
 		}
+		if x.source[0] == partitionRecord && i > 0 && n < x.files[i-1].nextOf(x.source) {
+			continue // an older file has it
+		}
 		had := len(dst)
 		all, first, ok, err := f.run(dst, x.source, n, &x.key)
 		if err != nil {
@@ -124,4 +128,12 @@ func (x *Index) run(
 		return all[:had+min(kept, int(limit))], nil
 	}
 	return dst, nil
+}
+
+// nextOf returns the sequence that comes after a file, for the partition with a key.
+func (f *file) nextOf(partitionKey []byte) uint64 {
+	if p := int(binary.BigEndian.Uint16(partitionKey[1:])); p < len(f.next) {
+		return f.next[p]
+	}
+	return 0
 }

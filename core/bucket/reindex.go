@@ -1,0 +1,50 @@
+package bucket
+
+import (
+	"sierradb/core/forget"
+	"sierradb/core/index"
+)
+
+// Index files lose the terms of deleted events as segments lose their content: when the deletion is due, and at the
+// pace of sweeps. Files of older releases get their terms in the same way.
+
+// reindex is the work of rebuilding an index file.
+type reindex struct{ job *index.Job }
+
+// nextReindex returns that work, or nil. It seals a table whose debt is due: its file is rebuilt once it is written.
+func (b *Bucket) nextReindex(wall, patience int64) forget.Work {
+	isDue := func(d index.Debt) bool { return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) }
+	if isDue(b.index.TableDebt()) {
+		b.opts.Hooks.Sometimes("index: a stale table is sealed")
+		b.sealIndex()
+	}
+	j := b.index.NextRebuild(isDue, !b.opts.Reserve.IsShort() && !b.lowOnSpace, b.reread)
+	if j == nil {
+		return nil
+	}
+	b.opts.Hooks.Sometimes("index: a file is rebuilt for its terms")
+	return &reindex{j}
+}
+
+// Step implements [forget.Work].
+func (w *reindex) Step(n int64) (bool, error) { return w.job.Step(1 + int(n/index.RecordBytes)) }
+
+// Abandon implements [forget.Work]. The index closes the files of its jobs.
+func (*reindex) Abandon() {}
+
+// verifyIndex lets the index compare its files with the records that the log has.
+func (b *Bucket) verifyIndex() {
+	if b.index.Verify(b.hasRecord) {
+		b.opts.Hooks.Sometimes("recovery: index file knows a later deletion")
+	}
+}
+
+// oweIndex tells the index of the debts that the file DeletionsName has. That file does not say when a deletion took
+// place whose segment is swept, so the stale index files are due at once.
+func (b *Bucket) oweIndex() {
+	d := &b.deletions
+	b.index.Learn(d.last)
+	for i, o := range d.debts {
+		b.index.Owe(uint64(i)+1, index.Debt{}, o.last)
+	}
+}
