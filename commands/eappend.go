@@ -99,11 +99,19 @@ var eappendOptions = Keywords{
 	"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "TAG", "WITHPOSITION",
 }
 
+// option moves to the next option, and reads the tags before it.
+func (c *eappend) option(a *Args) bool {
+	if a.eventTags(&c.ev[0]); a.Word(unlessWord) != "" {
+		a.badUsage("unexpected UNLESS, only ETAPPEND takes a condition")
+	}
+	return a.Option(eappendOptions)
+}
+
 func (c *eappend) Parse(a *Args) error {
 	c.unversioned, c.withPosition = 0, false
 	c.ev[0] = event.NewEvent{Stream: a.Stream(), Name: a.Name()}
 	c.req.Transaction = event.Transaction{Key: route.HomeOf(c.ev[0].Stream), Home: true, Events: c.ev[:]}
-	for a.eventTags(&c.ev[0]); a.Option(eappendOptions); a.eventTags(&c.ev[0]) {
+	for c.option(a) {
 		if a.Keyword == "PARTITION_KEY" {
 			c.req.Transaction.Key, c.req.Transaction.Home = a.PartitionKey(), false
 			a.LivesThere(c.ev[0].Stream)

@@ -72,7 +72,13 @@ var withPositionWord = Keywords{"WITHPOSITION"}
 func (c *emappend) Parse(a *Args) error {
 	c.withPosition = a.Word(withPositionWord) != ""
 	c.events, c.unversioned, c.ids = c.events[:0], -1, c.ids[:0]
-	c.req.Transaction = event.Transaction{Key: a.PartitionKey()}
+	var unless *event.AppendCondition
+	if c.tagged {
+		unless = a.condition()
+		c.withPosition = c.withPosition || a.Word(withPositionWord) != ""
+		a.NextGroup()
+	}
+	c.req.Transaction = event.Transaction{Key: a.PartitionKey(), Unless: unless}
 	for first := true; first || a.More(); first = false {
 		if len(c.events) == event.EventsMax {
 			return Errorf(TooLarge, "a transaction has at most %d events", event.EventsMax)
@@ -107,7 +113,9 @@ func (c *emappend) Parse(a *Args) error {
 // option moves to the next option of an event, and reads the tags before it.
 func (c *emappend) option(a *Args, ev *event.NewEvent) bool {
 	if c.tagged {
-		a.eventTags(ev)
+		if a.eventTags(ev); a.Word(unlessWord) != "" {
+			a.badUsage("unexpected UNLESS, the condition comes before the partition key")
+		}
 	}
 	return a.Accept(emappendOptions)
 }
@@ -124,7 +132,7 @@ func (c *emappend) duplicateID() (id uuid.UUID, found bool) {
 }
 
 func (c *emappend) Run(call *Call) {
-	if call.Failed(checkStrict(call, c.events, c.unversioned)) {
+	if c.req.Transaction.Unless == nil && call.Failed(checkStrict(call, c.events, c.unversioned)) {
 		return
 	}
 	call.Append(&c.req)

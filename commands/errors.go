@@ -21,6 +21,7 @@ const (
 	WrongKey    Code = "WRONGKEY"
 	WrongPos    Code = "WRONGPOS"
 	IDConflict  Code = "IDCONFLICT"
+	Matched     Code = "MATCHED"
 	TooLarge    Code = "TOOLARGE"
 	Busy        Code = "BUSY"
 	DiskFull    Code = "DISKFULL"
@@ -76,10 +77,13 @@ var Codes = []CodeInfo{
 	{WrongKey, NotDone, "The command has no PARTITION_KEY, but the stream has events only under an explicit key. " +
 		"The text names the key.", []error{event.ErrElsewhere}},
 	{WrongPos, NotDone, "The position belongs to another store, or this store was restored from a backup older than " +
-		"the position.", []error{event.ErrWrongPosition}},
+		"the position. Or the FROM of a condition is beyond the end of its partition.", []error{event.ErrWrongPosition}},
 	{IDConflict, NotDone, "The event id already belongs to another event or another transaction.",
 		[]error{event.ErrIDConflict}},
-	{TooLarge, NotDone, "The transaction doesn't fit into a segment.", []error{event.ErrTooLarge}},
+	{Matched, NotDone, "An event matches the condition of the append. The text names its sequence.",
+		[]error{event.ErrMatched}},
+	{TooLarge, NotDone, "The transaction doesn't fit into a segment, or its condition needs too long a search.",
+		[]error{event.ErrTooLarge}},
 	{Busy, NotDone, "The bucket's append queue is full, or other clients are waiting for memory that this client " +
 		"holds. Try again later. If the text names a [limit](limits.md), the command fails until there is room under it.",
 		[]error{event.ErrBusy}},

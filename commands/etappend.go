@@ -2,31 +2,57 @@ package commands
 
 import (
 	"slices"
+	"strings"
 
 	"sierradb/core/event"
 )
 
-// ETAppend is the ETAPPEND module: EMAPPEND with tags. It needs a name of its own, since EMAPPEND reads any further
-// keyword as the id of the next stream.
+// ETAppend is the ETAPPEND module: EMAPPEND with tags and a condition. It needs a name of its own, since EMAPPEND reads
+// any further keyword as the id of the next stream.
 var ETAppend = Module{
 	Spec: Spec{
 		Name: "ETAPPEND",
-		Usage: "[WITHPOSITION] <partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
+		Usage: "[WITHPOSITION] [UNLESS " + usageFilter + " [FROM <sequence>]] " +
+			"<partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
 			"[<stream_id> <event_name> ...]",
-		Summary: "Append events with tags in one transaction.",
+		Summary: "Append events with tags in one transaction, unless an event of the partition matches a condition.",
 		Group:   "event",
 		Since:   "0.2.0",
 		Flags:   Write,
 		Right:   NeedsWrite,
 		Args: []Arg{
-			argWithPosition, argSharedKey,
+			argWithPosition,
+			{Name: "condition", Token: "UNLESS", Type: "block", Optional: true,
+				About: "append only if no event of the partition matches this [filter](#filters)", Args: []Arg{
+					argPrefixes, argEvents, argFilterTags, argOr,
+					{Name: "sequence", Token: "FROM", Type: "integer", Optional: true,
+						About: "only events from this partition_sequence on; 0 by default"},
+				}},
+			argSharedKey,
 			{Name: "event", Type: "block", Multiple: true, About: "one event", Args: []Arg{
 				argStream, argName, argTags, argEventID, argExpected, argTimestamp, argPayload, argMetadata,
 			}},
 		},
 		Notes: []string{
-			"The notes of EMAPPEND apply, and TAG is one more option of each event.",
+			"**A condition sees only one partition: that of the partition key.** Other keys share that partition, so give " +
+				"a PREFIX to leave their streams out. [concepts.md](../concepts.md#tags-and-conditions) shows how to choose keys.",
+			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with " +
+				"the same filter, and with next_sequence as FROM. If another client has appended a matching event in between, " +
+				"the command fails with MATCHED and stores nothing: read on from there, and decide again.",
+			"UNLESS without a filter matches every event. The events of the command itself don't count. Trimmed events " +
+				"match nothing, and erased events have no tags and the name $erased. **So a deletion or a retention policy " +
+				"frees what a condition protects**, such as a unique address. A FROM above the partition's next sequence " +
+				"fails with WRONGPOS.",
+			"A condition may have 256 names and tags in all. One whose search takes more than 1,024 index lookups and " +
+				"event reads, or more than 16 MiB of events, fails with TOOLARGE: read first, and give FROM.",
+			"A retry is recognized by its event ids before its condition is checked. Without EVENT_ID, a retry can get " +
+				"MATCHED because of its own first attempt.",
+			"UNLESS needs the right to read what EPREAD would read with the same filter. A user who may write any stream of " +
+				"the partition can set any tag, and so fail the conditions of others that have no PREFIX. With " +
+				"append.strict_versioning, an append with a condition needs no EXPECTED_VERSION.",
+			"The notes of EMAPPEND apply. TAG and UNLESS count as options there, so a stream with such an id can only " +
+				"belong to the first event.",
 			noteTags,
 			noteRetry,
 			noteAppended,
@@ -34,8 +60,10 @@ var ETAppend = Module{
 		Returns: "The reply of EMAPPEND.",
 		Examples: []string{
 			`ETAPPEND {school} {school}log CourseDefined TAG course:1 PAYLOAD '{"seats":20}'`,
+			`ETAPPEND UNLESS PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
+			`ETAPPEND UNLESS TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
 		},
-		Errors: inTableOrder([]Code{Syntax, InvalidArg}, appendErrors),
+		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
 	},
 	New: func() Command { return &emappend{tagged: true} },
 }
@@ -50,7 +78,29 @@ const noteTags = "An event may have 32 tags, each with its own keyword: `TAG a T
 	"5](../operating/upgrading.md#disk-formats): the first tag moves an older store to that format, and fails with " +
 	"UNAVAILABLE until all nodes are known to read it."
 
-var tagWord = Keywords{"TAG"}
+var tagWord, unlessWord, fromWord = Keywords{"TAG"}, Keywords{"UNLESS"}, Keywords{"FROM"}
+
+// condition reads a condition, or returns nil if none comes next.
+func (a *Args) condition() *event.AppendCondition {
+	if a.Word(unlessWord) == "" {
+		return nil
+	}
+	c := new(event.AppendCondition)
+	f := &c.Filter
+	for a.filterParts(&f); a.Accept(fromWord); a.filterParts(&f) {
+		c.From = event.Sequence(a.number("sequence", event.NoVersion))
+	}
+	a.endFilter(f)
+	for i := range f.PrefixCount() {
+		if strings.HasSuffix(f.PrefixAt(i), "*") { // else the condition would always hold
+			a.Fail(errWildcard)
+		}
+	}
+	if err := c.Check(); err != nil {
+		a.Fail(Coded(err))
+	}
+	return c
+}
 
 // eventTags reads the tags that come next, and adds them to those of an event.
 func (a *Args) eventTags(ev *event.NewEvent) {

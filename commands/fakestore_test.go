@@ -166,6 +166,14 @@ func (f *fakeStore) CancelWaits(_ *actor.Env, forGood bool) {
 
 func (f *fakeStore) commit(a *event.Append) {
 	t := &a.Transaction
+	if c := t.Unless; c != nil {
+		for _, ev := range f.parts[t.Partition] {
+			if ev.Sequence >= c.From && c.Filter.Wants(ev) {
+				a.Err = &event.MatchedError{Sequence: ev.Sequence}
+				return
+			}
+		}
+	}
 	added := make(map[event.StreamKey]int)
 	for i := range t.Events {
 		n := &t.Events[i]

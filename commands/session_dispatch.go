@@ -48,6 +48,10 @@ func (s *Session) dispatch(c *Call) {
 		s.refuse(c, why)
 		return
 	}
+	if c.req.append != nil {
+		n := copiedBytes(&c.req.append.Transaction)
+		c.bytes, s.bytes = c.bytes+n, s.bytes+n
+	}
 	blocked := s.requests.blocks(&c.req)
 	s.requests.count(&c.req, 1)
 	if blocked || s.awaitsPolicy(&c.req) || !s.fitsOutput(c, s.waitingHeavy > 0) {
@@ -62,6 +66,15 @@ func (s *Session) dispatch(c *Call) {
 		return
 	}
 	s.sendRequest(c)
+}
+
+// copiedBytes is the memory of those parts of a transaction that are not shared with the client's input.
+func copiedBytes(t *event.Transaction) int {
+	n := t.Unless.Bytes()
+	for i := range t.Events {
+		n += len(t.Events[i].Tags)
+	}
+	return n
 }
 
 // refuse ends a request as if the store had failed it, so that its command undoes what it has begun. The refusal is

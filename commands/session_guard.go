@@ -92,6 +92,9 @@ func (c *Call) copyRequest() {
 	if r.append != nil {
 		a := &event.Append{Transaction: r.append.Transaction}
 		a.Transaction.Events = append([]event.NewEvent(nil), a.Transaction.Events...)
+		if c := a.Transaction.Unless; c != nil {
+			a.Transaction.Unless = &event.AppendCondition{Filter: *c.Filter.Clone(), From: c.From}
+		}
 		r.ownAppend, r.append = r.append, a
 		return
 	}
@@ -127,10 +130,10 @@ const scanMax = 1<<31 - 2
 func (c *Call) copyAnswer() {
 	switch r := &c.req; {
 	case r.ownAppend != nil:
-		events := r.ownAppend.Transaction.Events
+		events, unless := r.ownAppend.Transaction.Events, r.ownAppend.Transaction.Unless
 		copy(events, r.append.Transaction.Events)
 		*r.ownAppend = *r.append
-		r.ownAppend.Transaction.Events = events
+		r.ownAppend.Transaction.Events, r.ownAppend.Transaction.Unless = events, unless
 	case r.ownQuery != nil:
 		own := *r.ownQuery
 		*r.ownQuery = *r.query

@@ -102,7 +102,7 @@ func needsPull(q *event.Query) bool {
 // wrongValue returns an error that wraps event.ErrInvalid if a value in a request of the right shape is out of range.
 func (s *Session) wrongValue(r *request) error {
 	if r.append != nil {
-		return wrongEvents(r.append.Transaction.Events)
+		return cmp.Or(wrongEvents(r.append.Transaction.Events), r.append.Transaction.Unless.Check())
 	}
 	if err := r.query.Filter.Check(); err != nil {
 		return err

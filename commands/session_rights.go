@@ -65,6 +65,11 @@ func requestRefusal(u *access.User, r *request) *Error {
 				return Errorf(NoPerm, "user %s may not write %s, but has write=%s", u.Name, p, granted(u.Write))
 			}
 		}
+		if c := r.append.Transaction.Unless; c != nil { // a refusal tells of events
+			if why := partitionRefusal(u, &c.Filter); why != nil {
+				return Errorf(NoPerm, "UNLESS needs the right to read what it searches: %s", why.Text)
+			}
+		}
 		return nil
 	}
 	switch q := r.query; q.Kind {

@@ -21,7 +21,8 @@ var (
 	// ErrIDConflict is returned when an event id is already used by an event with other
 	// content. Not done.
 	ErrIDConflict = errors.New("event id is taken")
-	// ErrTooLarge is returned when a transaction does not fit a segment. Not done.
+	// ErrTooLarge is returned when a transaction does not fit a segment, or its condition needs too long a search. Not
+	// done.
 	ErrTooLarge = errors.New("too large")
 	// ErrBusy is returned when a bucket's queue is full. Not done.
 	ErrBusy = errors.New("bucket is busy")

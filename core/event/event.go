@@ -100,6 +100,8 @@ type Transaction struct {
 	Partition PartitionID
 	Events    []NewEvent
 	Tick      int64 // set by the node: the least tick that the transaction gets in the log; 0: the leader takes one
+
+	Unless *AppendCondition // nil: the append has no condition. It is not stored
 }
 
 // Assigned is what the store assigned to one event of a transaction.

@@ -259,6 +259,9 @@ func (c *Cursor) Stored() int64 { return c.body.Stored }
 // Size returns the bytes of the transaction of the last event.
 func (c *Cursor) Size() int { return c.bodySize }
 
+// Loaded returns how many bytes of that transaction were read for the event: all, or one block.
+func (c *Cursor) Loaded() int { return len(c.body.data) }
+
 // begin returns the bytes from pos on, as far as one read brings them.
 func (c *Cursor) begin(pos Position) ([]byte, error) {
 	if pos.Segment.file.Load() == nil {

@@ -24,6 +24,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			r.halt(env, fmt.Errorf("apply entry %d: %w", entry.Index, err))
 			return
 		}
+		r.uncommitted.events.dropUpTo(entry.Index)
 		r.forgetUncommitted(entry)
 		r.completeWaiters(env, entry)
 		r.answerLanded(env, entry)

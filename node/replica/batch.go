@@ -76,7 +76,18 @@ func (r *Replica) propose(env *actor.Env) {
 			}
 			continue
 		}
-		r.evaluate(env, q)
+		if !r.isStalled() {
+			r.evaluate(env, q)
+		}
+		if r.uncommitted.stalled {
+			done--
+			break
+		}
+		if r.search.spent >= turnLookups || r.search.spent > 0 && env.Hooks.Buggify("replica/short-turn") {
+			r.transfer = true
+			r.scheduleResume(env) // heartbeats and reads come first
+			break
+		}
 		if env.Hooks.Buggify("replica/small-batch") {
 			break // the rest is the next batch
 		}
@@ -140,6 +151,7 @@ func (r *Replica) proposeBatch(env *actor.Env) {
 func (r *Replica) dropBatch(env *actor.Env, err error) {
 	b := &r.batch
 	r.uncommitted.undoBatch()
+	r.uncommitted.events.dropBehind(r.lastIndex)
 	r.stamps = b.stamps
 	var back []request
 	for _, w := range b.waiters {

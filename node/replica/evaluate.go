@@ -13,7 +13,7 @@ import (
 )
 
 // evaluate decides about one append: it joins the batch, is refused, or repeats
-// an earlier one.
+// an earlier one. If the replica is stalled afterwards, nothing is decided.
 func (r *Replica) evaluate(env *actor.Env, q request) {
 	a := q.append
 	t := &a.Transaction
@@ -38,7 +38,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
-	if !r.hold(env, q) {
+	if !r.admitCondition(env, q) || !r.hold(env, q) {
 		return
 	}
 	b := &r.batch
@@ -88,6 +88,7 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 			r.uncommitted.ids[idRef{t.Partition, t.Events[i].ID}] = index
 		}
 	}
+	r.uncommitted.events.add(a, index)
 	r.noteStamp(env, t, stamp)
 	r.noteRecord(env, a, index)
 	return nil

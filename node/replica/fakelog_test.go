@@ -225,6 +225,14 @@ func (l *fakeLog) PartitionPositions(
 ) ([]segment.Position, error) {
 	return l.StreamPositions(dst, p, event.StreamKey{}, from, to, limit, reverse)
 }
+
+// Candidates finds nothing, since a cursor can't read this log: the tests of node try conditions on real ones.
+func (l *fakeLog) Candidates(
+	dst []uint64, p event.PartitionID, _ *event.Filter, _ uint64, _ int, _ *int,
+) ([]uint64, uint64, error) {
+	return dst, uint64(l.next[p]), nil
+}
+
 func (l *fakeLog) PositionOf(index uint64) segment.Position {
 	return segment.Position{Segment: fakeSegment, Offset: int64(index)}
 }

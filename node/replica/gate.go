@@ -73,8 +73,8 @@ func (r *Replica) tooOld(env *actor.Env, node uint32) error {
 		"start or upgrade it, or remove it from the cluster", r.o.Bucket, event.ErrUnavailable, node)
 }
 
-// tagsGate refuses tags while some node could not read them. Once the store has format 5, no older node can return, so
-// a node that is down does not stop them.
+// tagsGate refuses tags and conditions while some node does not know them. Once the store has format 5, no older node
+// can return, so a node that is down does not stop them.
 func (r *Replica) tagsGate(env *actor.Env, t *event.Transaction) error {
 	if r.log.Upgraded() || !needsTagging(t) {
 		return nil
@@ -102,7 +102,7 @@ func (o *Options) keepTagsFromOlder(env *actor.Env, queue []request, to replier,
 	})
 }
 
-func needsTagging(t *event.Transaction) bool { return t.HasTags() }
+func needsTagging(t *event.Transaction) bool { return t.Unless != nil || t.HasTags() }
 
 func (o *Options) speaksTagging(env *actor.Env, node uint32) bool {
 	return node == o.Node || int(node) < len(env.Peers) && env.Peers[node] >= wire.Tagging
@@ -135,7 +135,7 @@ func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
 	if !r.hasReasons(t) {
 		return nil
 	}
-	if r.uncommitted.streams[streamRef{t.Partition, forget.Stream}].index > r.log.Applied() ||
+	if r.isDeleting() ||
 		slices.ContainsFunc(t.Events, func(ev event.NewEvent) bool {
 			subject, _ := forget.DecodeSubject(ev.Metadata)
 			return subject.IsDeletedIn(r.log.Deletions().Fate)

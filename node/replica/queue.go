@@ -41,7 +41,7 @@ func (r *Replica) enqueue(env *actor.Env, q request) {
 // sizeOf is what an append counts in the queue: its bytes, and a little for each
 // event.
 func sizeOf(a *event.Append) int64 {
-	n := int64(128)
+	n := int64(128 + a.Transaction.Unless.Bytes())
 	for i := range a.Transaction.Events {
 		ev := &a.Transaction.Events[i]
 		n += int64(len(ev.Stream) + len(ev.Name) + len(ev.Payload) + len(ev.Metadata) + len(ev.Tags) + 64)

@@ -130,7 +130,8 @@ type Replica struct {
 	followers   []*follower // who forwards appends to this replica
 	outbox      []relayed   // answers to relays that Flush has not sent yet
 	batch       batch       // scratch of propose
-	transfer    bool        // nothing can be proposed in this Flush, since leadership is being handed over
+	transfer    bool        // nothing more is proposed in this Flush, mostly since leadership is being handed over
+	search      search      // for the events that match conditions
 	reserveErr  error       // why no space can be reserved any more; the replica halts
 
 	// Lookups, and refusals of appends, need a read index. pendingReads have not asked for one; readBatches have, each
@@ -349,7 +350,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 // Flush ends a batch of events: everything they asked for is proposed, written
 // and answered together.
 func (r *Replica) Flush(env *actor.Env) {
-	r.transfer = false
+	r.transfer, r.search.spent = false, 0
 	for r.halted == "" {
 		r.resolveForwarded(env)
 		r.propose(env)
@@ -381,7 +382,7 @@ func (r *Replica) canGoOn() bool {
 	if r.forwarded.term != r.term {
 		return r.canResolve()
 	}
-	return len(r.queue) > 0 && (r.canAppend() && !r.transfer || r.followsLeader())
+	return len(r.queue) > 0 && (r.canAppend() && !r.transfer && !r.isStalled() || r.followsLeader())
 }
 
 func (r *Replica) stepTick(env *actor.Env) {

@@ -7,7 +7,7 @@ import (
 )
 
 // uncommitted is what a leader knows beyond the applied log: the sequences,
-// versions and event ids of appends that are proposed and not applied yet. It is
+// versions, ids and events of appends that are proposed and not applied yet. It is
 // empty when leadership begins, since a leader serves only once everything before
 // its term is applied, and it is dropped when leadership ends.
 //
@@ -16,6 +16,8 @@ type uncommitted struct {
 	sequences    map[event.PartitionID]event.Sequence
 	streams      map[streamRef]uncommittedVersion
 	ids          map[idRef]uint64 // index of the entry that carries the event
+	events       proposedEvents
+	stalled      bool             // see Replica.isStalled
 	versionUndo  []versionChange  // of the batch, in order
 	sequenceUndo []sequenceChange // of the batch, in order
 }
@@ -62,6 +64,7 @@ func (t *uncommitted) reset() {
 	clear(t.sequences)
 	clear(t.streams)
 	clear(t.ids)
+	t.events, t.stalled = proposedEvents{}, false
 	t.keepBatch()
 }
 

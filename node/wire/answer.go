@@ -28,6 +28,7 @@ type Answer struct {
 //	failure:  the text of the error, and of the codes below
 //	          wrong version: key 16, stream id, next version, kind of expectation u8, version
 //	          id conflict:   id 16
+//	          matched:       sequence
 
 // errorCodes are the errors that keep their meaning on the way. The order is part of the format.
 // An error may match several of them; the first one counts.
@@ -36,13 +37,14 @@ var errorCodes = [...]error{
 	event.ErrReadOnly, event.ErrNotLeader, event.ErrUnavailable, event.ErrTimeout, event.ErrDamaged, event.ErrClosed,
 	event.ErrElsewhere,
 	nil, // codeOther: those that none of these matches, and for old nodes all that come behind it
-	event.ErrWrongPosition, vfs.ErrIO,
+	event.ErrWrongPosition, vfs.ErrIO, event.ErrMatched,
 }
 
 const (
 	codeWrongVersion = 1
 	codeIDConflict   = 2
 	codeOther        = 14
+	codeMatched      = 17
 	assignedMin      = 18 // fewest bytes of an assigned event
 )
 
@@ -85,6 +87,7 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	dst = varint.AppendBytes(append(dst, code), a.Err.Error())
 	var version *event.VersionError
 	var conflict *event.IDConflictError
+	var matched *event.MatchedError
 	switch {
 	case code == codeWrongVersion && errors.As(a.Err, &version):
 		dst = append(dst, version.Stream.Key[:]...)
@@ -94,6 +97,8 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		dst = binary.AppendUvarint(dst, uint64(version.Expected.Version))
 	case code == codeIDConflict && errors.As(a.Err, &conflict):
 		dst = append(dst, conflict.ID[:]...)
+	case code == codeMatched && errors.As(a.Err, &matched):
+		dst = binary.AppendUvarint(dst, uint64(matched.Sequence))
 	}
 	return dst
 }
@@ -122,6 +127,8 @@ func DecodeAnswer(b []byte) (Answer, error) {
 		a.Err = e
 	case code == codeIDConflict && len(r.Rest) > 0:
 		a.Err = &event.IDConflictError{ID: r.id()}
+	case code == codeMatched && len(r.Rest) > 0:
+		a.Err = &event.MatchedError{Sequence: event.Sequence(r.Uint())}
 	default:
 		a.Err = errorOf(code, text)
 	}

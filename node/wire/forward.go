@@ -44,14 +44,16 @@ type Numbered struct {
 //
 // and an event as
 //
-//	flags        u8       eventGivenID | eventGivenTime | kind of expectation << 2 | eventTagged
+//	flags        u8       eventGivenID | eventGivenTime | kind of expectation << 2 | eventTagged | eventUnless
 //	expected     the version, absent unless the kind is event.Exact
 //	id           16
 //	timestamp
 //	stream id, name, metadata, payload: each with its length before it
 //	tags         with their length before them; only with eventTagged
+//	from, filter the condition of the append; only with eventUnless, which only the first event may have
 //
-// A node before version 6 takes eventTagged for an unknown kind of expectation, and refuses the message.
+// A node before version 6 takes the last two flags for an unknown kind of expectation, and refuses the message. It
+// would ignore a condition at the end.
 //
 // Since version 6, a zero and the tick of each append follow the last one.
 const (
@@ -59,6 +61,7 @@ const (
 	eventGivenTime
 
 	eventTagged = 1 << 4
+	eventUnless = 1 << 5
 
 	eventKindShift = 2
 	eventMin       = 1 + 16 + 1 + 4 // fewest bytes of an event
@@ -90,7 +93,11 @@ func AppendNumbered(dst []byte, number uint64, left actor.Instant, t *event.Tran
 	dst = append(dst, t.ID[:]...)
 	dst = binary.AppendUvarint(dst, uint64(len(t.Events)))
 	for i := range t.Events {
-		dst = appendEvent(dst, &t.Events[i])
+		flags := len(dst)
+		if dst = appendEvent(dst, &t.Events[i]); i == 0 && t.Unless != nil {
+			dst[flags] |= eventUnless
+			dst = appendFilter(varint.Append(dst, uint64(t.Unless.From)), &t.Unless.Filter)
+		}
 	}
 	return dst
 }
@@ -166,14 +173,19 @@ func (r *reader) transaction(t *event.Transaction) {
 	}
 	t.Events = make([]event.NewEvent, count)
 	for i := range t.Events {
-		r.event(&t.Events[i])
+		if flags := r.event(&t.Events[i]); flags&eventUnless != 0 {
+			t.Unless = &event.AppendCondition{From: event.Sequence(r.Uint()), Filter: *r.filter()}
+			if i > 0 || t.Unless.Check() != nil {
+				r.Fail()
+			}
+		}
 	}
 }
 
-func (r *reader) event(ev *event.NewEvent) {
-	flags := r.byte()
+func (r *reader) event(ev *event.NewEvent) (flags byte) {
+	flags = r.byte()
 	ev.GivenID, ev.GivenTime = flags&eventGivenID != 0, flags&eventGivenTime != 0
-	ev.Expected.Kind = event.ExpectedKind(flags &^ eventTagged >> eventKindShift)
+	ev.Expected.Kind = event.ExpectedKind(flags &^ (eventTagged | eventUnless) >> eventKindShift)
 	if ev.Expected.Kind == event.Exact {
 		ev.Expected.Version = event.Version(r.Uint())
 	}
@@ -189,4 +201,5 @@ func (r *reader) event(ev *event.NewEvent) {
 		event.CheckStream(ev.Stream) != nil || event.CheckName(ev.Name) != nil || ev.Tags.Check() != nil {
 		r.Fail()
 	}
+	return flags
 }

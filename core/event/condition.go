@@ -1,0 +1,50 @@
+package event
+
+import (
+	"errors"
+	"fmt"
+)
+
+// AppendCondition makes an append depend on the other events of its partition: the append is stored only if no event
+// from the sequence From on matches the filter (contract D14). Other partitions are not searched. It must not change
+// until the append has been answered.
+type AppendCondition struct {
+	Filter Filter // the zero Filter matches every event
+	From   Sequence
+}
+
+// Check returns an error that wraps ErrInvalid if the condition, which may be nil, exceeds a limit.
+func (c *AppendCondition) Check() error {
+	switch {
+	case c == nil:
+		return nil
+	case c.From > NoVersion:
+		return fmt.Errorf("%w: the sequence of a condition must be 0 to %d, got %d", ErrInvalid, int64(NoVersion), c.From)
+	case len(c.Filter.Names) > FilterTermsMax:
+		return fmt.Errorf("%w: a condition may have %d event names and tags in all", ErrInvalid, FilterTermsMax)
+	}
+	return c.Filter.Check()
+}
+
+// Bytes estimates the memory that a condition takes, which is 0 for nil.
+func (c *AppendCondition) Bytes() int {
+	if c == nil {
+		return 0
+	}
+	return 128 + c.Filter.Bytes()
+}
+
+// ErrMatched matches every *MatchedError. Not done.
+var ErrMatched = errors.New("an event matches the condition")
+
+// MatchedError reports that an event matches the condition of an append. Others may match, too.
+type MatchedError struct {
+	Sequence Sequence
+}
+
+func (e *MatchedError) Error() string {
+	return fmt.Sprintf("the event with sequence %d matches the condition", e.Sequence)
+}
+
+// Is makes errors.Is(err, ErrMatched) true.
+func (e *MatchedError) Is(target error) bool { return target == ErrMatched }

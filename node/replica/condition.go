@@ -1,0 +1,186 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+)
+
+// How a leader checks the condition of an append (contract D14). It searches the applied log, where the index names
+// candidates and the event itself decides, and then the events that are proposed and not applied (proposed.go).
+
+// The replica serves nothing else during a search, so the work is limited.
+const (
+	conditionLookups = 1024     // of one condition: lookups in the index, and events that are read
+	conditionBytes   = 16 << 20 // of one condition: bytes of those events
+	turnLookups      = 4096     // of all conditions between two Flushes; the rest of the queue waits for the next one
+	lookupBytes      = conditionBytes / conditionLookups
+)
+
+// search is the memory and the account of the leader's searches.
+type search struct {
+	cursor     segment.Cursor
+	candidates []uint64
+	lookups    int // that the present condition has left
+	spent      int // lookups in this Flush
+}
+
+// admitCondition checks the condition of an append, and reports whether it holds. If not, the append is refused or,
+// with r.uncommitted.stalled, has to be evaluated again.
+func (r *Replica) admitCondition(env *actor.Env, q request) bool {
+	t := &q.append.Transaction
+	if t.Unless == nil {
+		return true
+	}
+	dependsOn, refusal := r.checkCondition(env, t.Partition, t.Unless)
+	if r.isDeleting() && deletionMatters(t.Unless, refusal) {
+		// Another node may have acknowledged the deletion already. Later appends wait, too, to keep their order.
+		env.Hooks.Sometimes("replica: condition waits for a deletion")
+		r.uncommitted.stalled = true
+		return false
+	}
+	if refusal == nil {
+		return true
+	}
+	if errors.Is(refusal, event.ErrDamaged) {
+		r.unreadable(env, refusal)
+	}
+	r.delayRefusal(env, q, refusal, dependsOn)
+	return false
+}
+
+// isDeleting says whether a record is proposed and not applied. It may delete events.
+func (r *Replica) isDeleting() bool {
+	return r.uncommitted.streams[streamRef{event.PartitionID(r.o.Partitions), forget.Stream}].index > r.log.Applied()
+}
+
+// isStalled says whether the first append of the queue waits for such a record.
+func (r *Replica) isStalled() bool {
+	r.uncommitted.stalled = r.uncommitted.stalled && r.isDeleting()
+	return r.uncommitted.stalled
+}
+
+// deletionMatters says whether a deletion could change the verdict on a condition: the event that matches may be gone
+// then, and an event that is erased gets another name.
+func deletionMatters(c *event.AppendCondition, refusal error) bool {
+	if refusal != nil {
+		return errors.Is(refusal, event.ErrMatched)
+	}
+	for i := range c.Filter.ItemCount() {
+		if slices.Contains(c.Filter.ItemAt(i).Names, event.ErasedName) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkCondition returns nil if a condition holds behind all that is proposed. A refusal comes with the index of the
+// uncommitted entry that it depends on, 0 for none.
+func (r *Replica) checkCondition(
+	env *actor.Env, p event.PartitionID, c *event.AppendCondition,
+) (dependsOn uint64, refusal error) {
+	applied := r.log.NextSequence(p)
+	if next := max(applied, r.uncommitted.sequences[p]); c.From > next {
+		return r.uncommitted.events.lastIndex(), fmt.Errorf("%w: FROM is %d, but the next sequence of partition %d is %d",
+			event.ErrWrongPosition, c.From, p, next)
+	}
+	s := &r.search
+	if s.lookups = conditionLookups; env.Hooks.Buggify("replica/short-search") {
+		s.lookups = 3
+	}
+	budget := s.lookups
+	if refusal = r.searchLog(env, p, c, applied); refusal == nil {
+		dependsOn, refusal = r.searchProposed(env, p, c)
+	}
+	s.spent += budget - s.lookups
+	return dependsOn, refusal
+}
+
+// searchLog returns an error unless it has proved that no applied event matches a condition.
+func (r *Replica) searchLog(env *actor.Env, p event.PartitionID, c *event.AppendCondition, end event.Sequence) (err error) {
+	s := &r.search
+	tooLong := func(at uint64) error {
+		env.Hooks.Sometimes("replica: condition needs too long a search")
+		return fmt.Errorf("%w: the condition needs too long a search, which has ended at sequence %d of %d: "+
+			"read with the same filter first, and give next_sequence as FROM", event.ErrTooLarge, at, end)
+	}
+	// The first candidate mostly matches, and a search for more would be in vain.
+	for from, limit := uint64(c.From), 1; from < uint64(end); limit = min(4*limit, 64) {
+		if s.lookups <= 0 {
+			return tooLong(from)
+		}
+		if s.candidates, from, err = r.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups); err != nil {
+			return fmt.Errorf("check the condition: %w", err)
+		}
+		for i, sequence := range s.candidates {
+			if i > 0 && s.lookups <= 0 {
+				return tooLong(sequence)
+			}
+			switch matches, err := r.candidateMatches(p, &c.Filter, sequence); {
+			case err != nil:
+				return fmt.Errorf("check the condition: %w", err)
+			case matches:
+				return &event.MatchedError{Sequence: event.Sequence(sequence)}
+			}
+		}
+	}
+	return nil
+}
+
+// candidateMatches reads an applied event as a reader would get it.
+func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequence uint64) (bool, error) {
+	s := &r.search
+	s.lookups--
+	var room [1]segment.Position
+	found, err := r.log.PartitionPositions(room[:0], p, sequence, sequence, 1, false)
+	if _, lost := r.log.Behind(err, event.Place{}); lost {
+		return false, nil // its loss was accepted, or else the partition would take no appends
+	} else if err != nil {
+		return false, err
+	} else if len(found) == 0 {
+		return false, fmt.Errorf("%w: the index names sequence %d, and does not have it", event.ErrDamaged, sequence)
+	}
+	s.cursor.Plan(nil)
+	defer s.cursor.Plan(nil) // it gives up the memory of a large frame
+	var ev event.Event
+	if err := s.cursor.Event(found[0], &ev); err != nil {
+		return false, err
+	}
+	s.lookups -= s.cursor.Loaded() / lookupBytes
+	if ev.Partition != p || uint64(ev.Sequence) != sequence {
+		return false, &event.DamageError{
+			File: found[0].Segment.Name(), Offset: found[0].Offset, Reason: "another event stands here than the index says",
+		}
+	}
+	return ev.Fate != event.Trimmed && f.Wants(&ev), nil
+}
+
+// comparisonsPerLookup is about how many prefixes and items can be compared with events in the time of one lookup.
+const comparisonsPerLookup = 256
+
+// searchProposed is searchLog for the events that are proposed and not applied.
+func (r *Replica) searchProposed(
+	env *actor.Env, p event.PartitionID, c *event.AppendCondition,
+) (dependsOn uint64, refusal error) {
+	events := r.uncommitted.events.candidates(&c.Filter)
+	cost := c.Filter.PrefixCount() + c.Filter.ItemCount()
+	most := conditionLookups * comparisonsPerLookup / cost
+	i := 0
+	defer func() { r.search.lookups -= i * cost / comparisonsPerLookup }()
+	for ; i < len(events); i++ {
+		if i == most {
+			return 0, fmt.Errorf("bucket %d: %w: the condition would have to be compared with %d events that are not "+
+				"committed yet", r.o.Bucket, event.ErrBusy, len(events))
+		}
+		if ev := &events[i]; ev.partition == p && ev.sequence >= c.From && c.Filter.Matches(ev.stream, ev.name, ev.tags) {
+			env.Hooks.Sometimes("replica: condition matches an uncommitted event")
+			return ev.index, &event.MatchedError{Sequence: ev.sequence}
+		}
+	}
+	return 0, nil
+}
