@@ -101,9 +101,14 @@ func (req *Request) asShown(name string, r *Record) (*Record, *Violation) {
 	if req.Conn.w.checked("D11 kept"); !r.erased.happened() {
 		return nil, violated("D11 kept", "%s gets %s without its content, which nobody has erased", req, r)
 	}
+	return r.shell(), nil
+}
+
+// shell returns the record as it is shown once it is erased.
+func (r *Record) shell() *Record {
 	shell := *r
-	shell.Name, shell.Timestamp, shell.Metadata, shell.Payload = erasedName, 0, nil, nil
-	return &shell, nil
+	shell.Name, shell.Timestamp, shell.Metadata, shell.Payload, shell.Tags = erasedName, 0, nil, nil, ""
+	return &shell
 }
 
 // is says whether an event of a reply has the id and the partition of the record.
@@ -176,7 +181,7 @@ func (m *Model) repeated(ap *Append) *Append {
 
 func (r *Record) hasContentOf(ev *event.NewEvent) bool {
 	return r.Name == ev.Name && string(r.Payload) == string(ev.Payload) && string(r.Metadata) == string(ev.Metadata) &&
-		(!ev.GivenTime || r.Timestamp == ev.Timestamp)
+		r.Tags.Equal(ev.Tags) && (!ev.GivenTime || r.Timestamp == ev.Timestamp)
 }
 
 // takeAsRetry makes an acknowledged attempt one of the append that it is taken to repeat, if there is one.

@@ -26,14 +26,20 @@ func (w *World) checkError(req *Request) *Violation {
 		return w.checkWrongVersion(req)
 	case "IDCONFLICT":
 		return w.checkConflict(req)
+	case "MATCHED":
+		return w.checkMatched(req)
 	case "TOOLARGE":
-		if req.Append != nil && w.tooLarge(req.Append) {
+		if req.Append != nil && w.tooLarge(req.Append) || w.searchWasLong(req) {
 			return nil
 		}
 		return violated("I15 errors", "%s is answered %s, but it fits a segment of %d bytes",
 			req, req.Reply, w.knobs.SegmentSize)
 	}
 	switch {
+	case code == "WRONGPOS" && req.Unless != nil:
+		return w.checkWrongFrom(req)
+	case code == "UNAVAILABLE" && w.tagsHadToWait(req):
+		return nil
 	case req.Pulled != nil && req.Pulled.unknown && (code == "WRONGPOS" || code == "INVALIDARG") ||
 		code == "WRONGPOS" && (w.model.lostAny() || m.failuresExplainRead(req) ||
 			m.wasDamaged() && w.excuse("position in a damaged log")):

@@ -29,9 +29,13 @@ func (s *sizes) add(ap *Append) {
 	for i := range ap.Events {
 		ev := &ap.Events[i]
 		n := len(ev.Stream) + max(len(ev.Name), len(plan.EventName(ap.N, i))) + len(ev.Payload) + len(ev.Metadata)
+		n += len(ev.Tags)
 		size += int64(n) + 64
 		s.largestEvent = max(s.largestEvent, n+eventOverhead)
 		s.allEvents += n + eventOverhead
+	}
+	for _, req := range ap.Attempts {
+		s.largestAppend = max(s.largestAppend, size+req.Unless.bytes())
 	}
 	s.largestAppend = max(s.largestAppend, size)
 	reply := 256

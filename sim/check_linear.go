@@ -56,7 +56,7 @@ func (w *World) hasGap(p *partitionLog) bool {
 // plainHistory is what clients asked and were answered, without anything that the world
 // or the model knows besides, but for which of several variants landed, and the events that the read-back can't show.
 func (w *World) plainHistory() *linear.History {
-	h := &linear.History{Partitions: w.knobs.Partitions}
+	h := &linear.History{Partitions: w.knobs.Partitions, Deleted: make(map[string]bool)}
 	for _, p := range w.model.partitions {
 		h.Lost = append(h.Lost, w.hasGap(p))
 	}
@@ -89,6 +89,7 @@ func (w *World) plainHistory() *linear.History {
 	}
 	for _, p := range w.model.partitions {
 		for _, r := range p.records {
+			h.Deleted[r.Name] = r.isDeleted()
 			if r.isDeleted() || r.Tick >= w.readBackFrom {
 				h.Others = append(h.Others, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
 					Sequence: uint64(r.Sequence), Version: uint64(r.Version)})
@@ -115,6 +116,11 @@ func (m *Model) meetsDeleted(s *event.Selection) bool {
 func plainRequest(req *Request) *linear.Request {
 	reply := &req.Reply
 	out := &linear.Request{Stringer: req, Client: req.Client, Call: req.Call, Return: req.Return, Selection: req.Selection}
+	if c := req.Unless; c != nil {
+		out.Unless = &linear.Condition{From: c.from, Matches: func(ev *event.NewEvent) bool {
+			return c.filter.takes(&Record{Event: event.Event{Stream: ev.Stream, Name: ev.Name, Tags: ev.Tags}})
+		}}
+	}
 	switch {
 	case reply.IsError():
 		out.Error = reply.Text()

@@ -43,11 +43,12 @@ func (m *Model) landReason(b *bucketLog, r *Record) *Violation {
 	return nil
 }
 
-// checkAllowed demands that an operator has asked for the format which a reason needs. An uncommitted record
-// raises it, too.
+// checkAllowed demands that an operator has asked for the format which a reason needs, or a client has sent a tag. An
+// uncommitted entry raises it, too.
 func (t *team) checkAllowed(r *Record) *Violation {
 	asks := func(req *Request) bool {
-		return len(req.Args) > 1 && isOption(req.Args[0], "ECLUSTER") && req.Deletion != nil
+		return len(req.Args) > 1 && isOption(req.Args[0], "ECLUSTER") && req.Deletion != nil ||
+			req.Append != nil && req.Append.hasTags()
 	}
 	if t.w.model.ordered || t.upgradeSent || slices.ContainsFunc(t.w.history, asks) {
 		return nil

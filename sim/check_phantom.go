@@ -71,6 +71,8 @@ func (m *Model) checkEvent(ap *Append, i int, r *Record) *Violation {
 		return violated("phantom", "%s event %d has payload %q, sent was %q", ap, i, r.Payload, want.Payload)
 	case !bytes.Equal(r.Metadata, want.Metadata):
 		return violated("phantom", "%s event %d has metadata %q, sent was %q", ap, i, r.Metadata, want.Metadata)
+	case r.Tags != want.Tags:
+		return violated("phantom", "%s event %d has the tags %q, sent were %q", ap, i, r.Tags.List(), want.Tags.List())
 	case want.GivenID && r.ID != want.ID:
 		return violated("phantom", "%s event %d has id %s, sent was %s", ap, i, r.ID, want.ID)
 	case r.ID == uuid.Nil && !want.GivenID:

@@ -14,13 +14,8 @@ func (w *World) checkWrongVersion(req *Request) *Violation {
 	if ap == nil {
 		return violated("D4 expected version", "%s is answered %s, but appends nothing", req, req.Reply)
 	}
-	for i := range ap.Events {
-		for _, r := range m.byID[ap.Events[i].ID] {
-			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Tick <= req.Call {
-				return violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d",
-					req, req.Reply, r.ID, r.Index)
-			}
-		}
+	if v := w.checkNoRetry(req); v != nil {
+		return v
 	}
 	w.checked("D4 expected version")
 	records := m.partitions[ap.Partition].records
@@ -35,6 +30,20 @@ func (w *World) checkWrongVersion(req *Request) *Violation {
 		}
 	}
 	return violated("D4 expected version", "%s is answered %s, justified would be %q", req, req.Reply, seen)
+}
+
+// checkNoRetry demands that an append which is refused for the state of its partition has no event id that had landed.
+func (w *World) checkNoRetry(req *Request) *Violation {
+	ap := req.Append
+	for i := range ap.Events {
+		for _, r := range w.model.byID[ap.Events[i].ID] {
+			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Tick <= req.Call {
+				return violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d",
+					req, req.Reply, r.ID, r.Index)
+			}
+		}
+	}
+	return nil
 }
 
 // refusalTexts are the errors with which an append may be refused when its partition

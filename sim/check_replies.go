@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"slices"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
@@ -17,10 +18,14 @@ func number(n uint64) resp3.Value { return resp3.Value{Kind: resp3.KindInt, Int:
 
 // wantValue compares a reply or a part of it.
 func wantValue(req *Request, what string, got *resp3.Value, want resp3.Value) *Violation {
-	if got.Kind == want.Kind && bytes.Equal(got.Str, want.Str) && got.Int == want.Int && len(got.Elems) == 0 {
+	if isSame(*got, want) {
 		return nil
 	}
 	return violated("replies", "%s: %s is %s, expected %s", req, what, shorten(got.String()), shorten(want.String()))
+}
+
+func isSame(a, b resp3.Value) bool {
+	return a.Kind == b.Kind && bytes.Equal(a.Str, b.Str) && a.Int == b.Int && slices.EqualFunc(a.Elems, b.Elems, isSame)
 }
 
 // wantField compares one value of a map.
@@ -85,6 +90,9 @@ func (w *World) checkRefused(req *Request) *Violation {
 // wantEvent compares an event in a reply with the log.
 func wantEvent(req *Request, got *resp3.Value, r *Record) *Violation {
 	fields := 11
+	if r.Tags != "" && fieldText(got, "event_name") != erasedName {
+		fields++
+	}
 	if req.Pulled != nil && !req.Pulled.numbered {
 		fields++ // its position
 	}
@@ -101,7 +109,7 @@ func wantEvent(req *Request, got *resp3.Value, r *Record) *Violation {
 			return v
 		}
 	}
-	if !req.filter().takes(r.Stream, r.Name) {
+	if !req.filter().takes(r) {
 		return violated("replies", "%s gets %s as %s, which its filter does not want", req, r, r.Name)
 	}
 	return nil
@@ -114,7 +122,7 @@ type field struct {
 
 // eventFields are the fields of an event in a reply.
 func eventFields(r *Record) []field {
-	return []field{
+	fields := []field{
 		{"event_id", simple(r.ID.String())},
 		{"partition_key", simple(r.Key.String())},
 		{"partition_id", number(uint64(r.Partition))},
@@ -127,6 +135,14 @@ func eventFields(r *Record) []field {
 		{"metadata", bulk(string(r.Metadata))},
 		{"payload", bulk(string(r.Payload))},
 	}
+	if r.Tags != "" {
+		tags := resp3.Value{Kind: resp3.KindArray}
+		for tag := range r.Tags.All() {
+			tags.Elems = append(tags.Elems, bulk(tag))
+		}
+		fields = append(fields, field{"tags", tags})
+	}
+	return fields
 }
 
 // isInt returns an integer of a reply, and false for anything else.

@@ -45,7 +45,9 @@ func (v *visitor) checkReply(c *visit) *Violation {
 		return nil // the limit on subscriptions comes before their streams
 	case "", "UNAVAILABLE", "TIMEOUT", "NOTFOUND":
 	default:
-		return violated("I15 errors", "%s is answered %s", c, c.reply.String())
+		if code != "TOOLARGE" || c.words[0] != "ETAPPEND" { // Buggify may cut the search short
+			return violated("I15 errors", "%s is answered %s", c, c.reply.String())
+		}
 	}
 	if code != "NOPERM" && code != "" && slices.Contains(workerCommands, c.words[0]) {
 		return nil // the prefix of the group may not have been known

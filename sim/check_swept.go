@@ -203,7 +203,7 @@ func (b *bucketLog) deletedIn(e *segment.Entry, upTo uint64) *Record {
 	return nil
 }
 
-// secrets are deleted events by the first 8 bytes of their payloads and metadata, where these are random.
+// secrets are deleted events by the first 8 bytes of their payloads, metadata and tags, where these are random.
 type secrets map[uint64]*Record
 
 // secrets returns those that the entries up to some indexes have deleted, by bucket. It leaves out those that the disk
@@ -212,7 +212,7 @@ func (m *machine) secrets(upTo []uint64) secrets {
 	s := make(secrets)
 	for bucket, b := range m.w.model.buckets {
 		for r := range b.events {
-			for i, content := range [][]byte{r.Payload, r.Metadata} {
+			for i, content := range [][]byte{r.Payload, r.Metadata, r.secretTag()} {
 				if (r.Append != nil || r.subject != nil && i == 0) && r.isDeletedBy(upTo[bucket]) && len(content) >= 8 &&
 					!bytes.Contains(content[:8], []byte{0}) && !bytes.Contains(m.strayBytes, content[:8]) {
 					s[binary.LittleEndian.Uint64(content)] = r
@@ -221,6 +221,16 @@ func (m *machine) secrets(upTo []uint64) secrets {
 		}
 	}
 	return s
+}
+
+// secretTag returns the tag that only this event has, or nil.
+func (r *Record) secretTag() []byte {
+	for tag := range r.Tags.All() {
+		if len(tag) == secretTagLength {
+			return []byte(tag)
+		}
+	}
+	return nil
 }
 
 // findIn returns one that stands in a file, as it is or unpacked; nil if there is none.

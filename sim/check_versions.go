@@ -13,10 +13,10 @@ import (
 // taken back. An old one neither sends nor gets what came later than version 1 of the protocol, and must not need it.
 
 // speaks returns which version a life of the node speaks. It follows from the seed alone, but old programs have no
-// users. Where clients delete, no upgrade is taken back, and all are made when the faults end.
+// users. Where clients delete or use tags, no upgrade is taken back, and all are made when the faults end.
 func (m *machine) speaks(life int) uint8 {
 	if mixed := actor.Mix(m.w.plan.Seed + 0x5ea); !m.w.hasOldVersions() || len(m.files) > 0 ||
-		m.w.knobs.Deletes() && (m.w.healed || m.process.Speaks == wire.Version) ||
+		(m.w.knobs.Deletes() || m.w.knobs.Tags > 0) && (m.w.healed || m.process.Speaks == wire.Version) ||
 		actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
 		return wire.Version
 	}
@@ -95,8 +95,9 @@ func (w *World) checkReadable(to actor.ID, ev *actor.Event) *Violation {
 			again := wire.AppendForward(nil, f.Stream, f.Oldest)
 			for _, n := range f.Appends {
 				again = wire.AppendNumbered(again, n.Number, n.Left, &n.Append.Transaction)
+				readable = readable && n.Append.Transaction.Unless == nil && !n.Append.Transaction.HasTags()
 			}
-			readable = err == nil && len(again) == len(body)-1
+			readable = readable && err == nil && len(again) == len(body)-1
 		case 3:
 			a, err := wire.DecodeAnswer(body[1:])
 			readable = err == nil && len(wire.AppendAnswer(nil, &a)) == len(body)-1

@@ -21,6 +21,9 @@ func (g *Gen) newDialogue() dialogue {
 	if len(g.c.conn.machine.lost) > 0 && g.Chance(1, 2) {
 		return g.newProjection()
 	}
+	if g.knobs.Tags > 0 && g.Chance(1, 3) {
+		return g.newDecision()
+	}
 	switch g.Intn(5) {
 	case 0:
 		return g.newRace()

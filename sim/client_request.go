@@ -32,6 +32,7 @@ type Request struct {
 	Bad      bool // malformed on purpose: an error is the only right answer
 
 	Append       *Append         // of an append
+	Unless       *condition      // of an append; nil: it has none
 	WithPosition bool            // of an append: its reply has one
 	lag          clockLag        // of an append: that of its node when it was sent
 	Selection    event.Selection // of a read

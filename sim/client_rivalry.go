@@ -96,8 +96,11 @@ func (g *Gen) readShared(bucket int) []*Request {
 	return []*Request{g.esver(g.sharedStream(bucket), false)}
 }
 
-// appendShared appends to a shared stream, mostly if it is as the client knows it.
+// appendShared appends to a shared stream, mostly if it is as the client knows it, or claims a tag in it.
 func (g *Gen) appendShared(bucket int) []*Request {
+	if g.knobs.Tags > 0 && g.Chance(1, 2) {
+		return g.claimShared(bucket)
+	}
 	name := g.sharedStream(bucket)
 	if g.Chance(1, 3) {
 		return []*Request{g.appendTo(name.ID, event.Expected{})}

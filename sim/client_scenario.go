@@ -170,7 +170,7 @@ func (m *Model) adopt(records []*Record) *Append {
 	ap := &Append{N: -1, Key: records[0].Key, Partition: records[0].Partition}
 	for _, r := range records {
 		ap.Events = append(ap.Events, event.NewEvent{
-			ID: r.ID, Stream: r.Stream, Name: r.Name, Payload: r.Payload, Metadata: r.Metadata,
+			ID: r.ID, Stream: r.Stream, Name: r.Name, Payload: r.Payload, Metadata: r.Metadata, Tags: r.Tags,
 		})
 	}
 	m.noteNames(ap)

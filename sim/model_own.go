@@ -106,6 +106,6 @@ func (r *Record) mayBe(ev *event.Event) bool {
 		return r.trimmed.happened()
 	}
 	return r.hasContentOf(&event.NewEvent{
-		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Timestamp: ev.Timestamp, GivenTime: true,
+		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Timestamp: ev.Timestamp, GivenTime: true, Tags: ev.Tags,
 	})
 }

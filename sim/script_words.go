@@ -132,6 +132,11 @@ func readAppend(req *Request, ap *Append, words [][]byte) error {
 			last.Payload = value
 		case last != nil && key == "METADATA":
 			last.Metadata = value
+		case last != nil && key == "TAG" && !isOption(req.Args[0], "EMAPPEND"):
+			var err error
+			if last.Tags, err = event.NewTags(append(last.Tags.List(), string(value))...); err != nil {
+				return err
+			}
 		case last != nil && key == "PARTITION_KEY" && !ap.Multi:
 			ap.Key = keyIn(string(value))
 		default:

@@ -13,6 +13,7 @@ type Workload struct {
 	Weight   int    // how often it is drawn, against the others
 	Optional bool   // some seeds leave it out
 	Deletes  bool   // only runs with deletions have it
+	Tags     bool   // only runs with tags have it
 
 	// Gen makes a well-formed request; nil when the state of the run allows none.
 	Gen func(g *Gen) *Request
@@ -48,7 +49,7 @@ func NewSpreadPlan(seed uint64, nodes, copies int) *plan.Plan {
 
 func shares() (all []plan.Share) {
 	for _, wl := range workloads {
-		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional, Deletes: wl.Deletes})
+		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional, Deletes: wl.Deletes, Tags: wl.Tags})
 	}
 	return all
 }
@@ -67,7 +68,7 @@ func init() {
 		quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
 		multiWork, execWork, discardWork, watchWork, unwatchWork,
 		esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
-		etrimWork, eeraseWork, ekeepWork, edeletedWork,
+		etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork,
 	}
 }
 

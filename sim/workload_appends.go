@@ -110,7 +110,11 @@ func (g *Gen) conflict() *Request {
 // attempt makes a request of an append: the first one or a retry.
 func (g *Gen) attempt(ap *Append) *Request {
 	if ap.Multi {
-		req := &Request{Workload: workloadOf("EMAPPEND"), Append: ap, Args: g.emappendArgs(ap)}
+		name := "EMAPPEND"
+		if ap.Unless != nil || ap.hasTags() {
+			name = "ETAPPEND"
+		}
+		req := &Request{Workload: workloadOf(name), Append: ap, Unless: ap.Unless, Args: g.transactionArgs(name, ap)}
 		return g.askPosition(req, 1)
 	}
 	ev := &ap.Events[0]
@@ -151,32 +155,7 @@ var emappendWork = &Workload{
 		if req := g.variant(); req != nil {
 			return req
 		}
-		ap := &Append{Key: g.explicitKey(), Multi: true}
-		if g.Chance(1, 4) {
-			ap.Key = homeOf(g.stream()) // streams without a key of their own get transactions, too
-		}
-		seen := make(map[string]int)
-		most := choose(g.Rand, 1, 3, 3, 8)
-		if g.Chance(1, 60) {
-			most = plan.TransactionMax
-		}
-		for range 1 + g.Intn(most) {
-			stream := g.stream()
-			ev := g.event(ap.Key, stream)
-			if most == plan.TransactionMax {
-				ev.Payload, ev.Metadata, ev.Expected = nil, nil, event.Expected{}
-			}
-			if n := seen[stream]; n > 0 && ev.Expected.Kind == event.Exact && g.Chance(3, 4) {
-				ev.Expected.Version += event.Version(n) // it comes after the transaction's own events
-			}
-			seen[stream]++
-			ap.Events = append(ap.Events, ev)
-		}
-		g.w.model.register(ap)
-		for i := range ap.Events {
-			ap.Events[i].Name = plan.EventName(ap.N, i)
-		}
-		return g.attempt(ap)
+		return g.attempt(g.transaction())
 	},
 	Bad: func(g *Gen) [][]byte {
 		if g.knobs.ChunkMax == 0 && g.knobs.ArgsMax == 0 && g.Chance(1, 20) {
@@ -199,53 +178,86 @@ var emappendWork = &Workload{
 		args := req.readPosition(1)
 		return readAppend(req, &Append{Key: keyIn(string(args[1])), Multi: true}, args[2:])
 	},
-	Check: func(w *World, req *Request) *Violation {
-		r := &req.Reply
-		if v := w.checkLanded(req); v != nil {
+	Check: checkTransactionReply,
+}
+
+// transaction draws and registers an append of one or more events.
+func (g *Gen) transaction() *Append {
+	ap := &Append{Key: g.explicitKey(), Multi: true}
+	if g.Chance(1, 4) {
+		ap.Key = homeOf(g.stream()) // streams without a key of their own get transactions, too
+	}
+	seen := make(map[string]int)
+	most := choose(g.Rand, 1, 3, 3, 8)
+	if g.Chance(1, 60) {
+		most = plan.TransactionMax
+	}
+	for range 1 + g.Intn(most) {
+		stream := g.stream()
+		ev := g.event(ap.Key, stream)
+		if most == plan.TransactionMax {
+			ev.Payload, ev.Metadata, ev.Expected = nil, nil, event.Expected{}
+		}
+		if n := seen[stream]; n > 0 && ev.Expected.Kind == event.Exact && g.Chance(3, 4) {
+			ev.Expected.Version += event.Version(n) // it comes after the transaction's own events
+		}
+		seen[stream]++
+		ap.Events = append(ap.Events, ev)
+	}
+	g.w.model.register(ap)
+	for i := range ap.Events {
+		ap.Events[i].Name = plan.EventName(ap.N, i)
+	}
+	return ap
+}
+
+// checkTransactionReply is the Check of EMAPPEND and ETAPPEND.
+func checkTransactionReply(w *World, req *Request) *Violation {
+	r := &req.Reply
+	if v := w.checkLanded(req); v != nil {
+		return v
+	}
+	recs := req.Append.Landed
+	first, last := recs[0], recs[len(recs)-1]
+	want := []struct {
+		key string
+		val resp3.Value
+	}{
+		{"partition_key", simple(first.Key.String())}, {"partition_id", number(uint64(first.Partition))},
+		{"first_partition_sequence", number(uint64(first.Sequence))},
+		{"last_partition_sequence", number(uint64(last.Sequence))},
+	}
+	if v := wantMap(req, r, req.fieldsWithPosition(len(want)+1)); v != nil {
+		return v
+	}
+	for _, f := range want {
+		if v := wantField(req, r, f.key, f.val); v != nil {
 			return v
 		}
-		recs := req.Append.Landed
-		first, last := recs[0], recs[len(recs)-1]
-		want := []struct {
+	}
+	events, _ := r.Get("events")
+	if events.Kind != resp3.KindArray || len(events.Elems) != len(recs) {
+		return violated("replies", "%s is answered with %d events, expected %d", req, len(events.Elems), len(recs))
+	}
+	for i, rec := range recs {
+		el := &events.Elems[i]
+		for _, f := range []struct {
 			key string
 			val resp3.Value
 		}{
-			{"partition_key", simple(first.Key.String())}, {"partition_id", number(uint64(first.Partition))},
-			{"first_partition_sequence", number(uint64(first.Sequence))},
-			{"last_partition_sequence", number(uint64(last.Sequence))},
-		}
-		if v := wantMap(req, r, req.fieldsWithPosition(len(want)+1)); v != nil {
-			return v
-		}
-		for _, f := range want {
-			if v := wantField(req, r, f.key, f.val); v != nil {
+			{"event_id", simple(rec.ID.String())}, {"stream_id", bulk(rec.Stream)},
+			{"stream_version", number(uint64(rec.Version))}, {"timestamp", req.timestampTold(el, rec)},
+		} {
+			if v := wantField(req, el, f.key, f.val); v != nil {
 				return v
 			}
 		}
-		events, _ := r.Get("events")
-		if events.Kind != resp3.KindArray || len(events.Elems) != len(recs) {
-			return violated("replies", "%s is answered with %d events, expected %d", req, len(events.Elems), len(recs))
-		}
-		for i, rec := range recs {
-			el := &events.Elems[i]
-			for _, f := range []struct {
-				key string
-				val resp3.Value
-			}{
-				{"event_id", simple(rec.ID.String())}, {"stream_id", bulk(rec.Stream)},
-				{"stream_version", number(uint64(rec.Version))}, {"timestamp", req.timestampTold(el, rec)},
-			} {
-				if v := wantField(req, el, f.key, f.val); v != nil {
-					return v
-				}
-			}
-		}
-		return nil
-	},
+	}
+	return nil
 }
 
-func (g *Gen) emappendArgs(ap *Append) [][]byte {
-	args := argv(g.mixCase("EMAPPEND"), g.sharedKey(ap))
+func (g *Gen) transactionArgs(name string, ap *Append) [][]byte {
+	args := slices.Concat(argv(g.mixCase(name)), ap.Unless.words(g), argv(g.sharedKey(ap)))
 	for i := range ap.Events {
 		ev := &ap.Events[i]
 		args = append(args, []byte(ev.Stream), []byte(ev.Name))

@@ -10,21 +10,36 @@ import (
 	"sierradb/sim/plan"
 )
 
-// filter is what PREFIX and EVENTS ask for. A nil filter wants all events.
+// filter is what PREFIX, EVENTS, TAG and OR ask for. A nil filter wants all events.
 type filter struct {
-	prefix string
-	names  []string    // nil: any
-	opts   [][2]string // that it was written as
+	prefixes []string     // nil: any
+	items    []filterItem // at least one
+	opts     [][2]string  // that it was written as; OR has an empty value
 }
 
-// takes says whether an event of a stream with a name passes the filter.
-func (f *filter) takes(stream, name string) bool {
-	return f == nil || strings.HasPrefix(stream, f.prefix) && (f.names == nil || slices.Contains(f.names, name))
+type filterItem struct {
+	names []string // nil: any
+	tags  []string
+}
+
+func (f *filter) lastItem() *filterItem { return &f.items[len(f.items)-1] }
+
+// takes says whether an event passes the filter.
+func (f *filter) takes(r *Record) bool {
+	if f == nil {
+		return true
+	}
+	begins := func(prefix string) bool { return strings.HasPrefix(r.Stream, prefix) }
+	lacks := func(tag string) bool { return !slices.Contains(r.Tags.List(), tag) }
+	fits := func(item filterItem) bool {
+		return (item.names == nil || slices.Contains(item.names, r.Name)) && !slices.ContainsFunc(item.tags, lacks)
+	}
+	return (f.prefixes == nil || slices.ContainsFunc(f.prefixes, begins)) && slices.ContainsFunc(f.items, fits)
 }
 
 // wants says whether a reader has to get a record, whichever of the deletions so far it has seen.
 func (f *filter) wants(r *Record) bool {
-	return !r.trimmed.happened() && f.takes(r.Stream, r.Name) && (!r.erased.happened() || f.takes(r.Stream, erasedName))
+	return !r.trimmed.happened() && f.takes(r) && (!r.erased.happened() || f.takes(r.shell()))
 }
 
 // of returns the records that are wanted.
@@ -37,15 +52,19 @@ func (f *filter) of(records []*Record) []*Record {
 
 // with returns the filter with an option, and false if that is none of a filter.
 func (f *filter) with(option, value []byte) (*filter, bool) {
-	var more filter
+	more := filter{items: make([]filterItem, 1)}
 	if f != nil {
-		more = *f
+		more = filter{slices.Clip(f.prefixes), slices.Clone(f.items), f.opts}
 	}
-	switch {
+	switch last := more.lastItem(); {
 	case isOption(option, "PREFIX"):
-		more.prefix = string(value)
+		more.prefixes = append(more.prefixes, string(value))
 	case isOption(option, "EVENTS"):
-		more.names = strings.Split(string(value), ",")
+		last.names = strings.Split(string(value), ",")
+	case isOption(option, "TAG"):
+		last.tags = append(slices.Clip(last.tags), string(value))
+	case isOption(option, "OR"):
+		more.items, value = append(more.items, filterItem{}), nil
 	default:
 		return f, false
 	}
@@ -63,7 +82,9 @@ func (f *filter) options() [][2]string {
 
 func (f *filter) words() (words [][]byte) {
 	for _, o := range f.options() {
-		words = append(words, argv(o[0], o[1])...)
+		if words = append(words, []byte(o[0])); !isOption([]byte(o[0]), "OR") {
+			words = append(words, []byte(o[1]))
+		}
 	}
 	return words
 }
@@ -125,10 +146,16 @@ func indexOfTime(args [][]byte) int {
 	return -1
 }
 
-// inPairs returns the words of a read without the TIME of FROM TIME, so that each option has one value.
+// inPairs returns the words of a read without the TIME of FROM TIME and with an empty word behind OR, so that each
+// option has one value.
 func inPairs(args [][]byte) [][]byte {
 	if i := indexOfTime(args); i >= 0 {
-		return slices.Delete(slices.Clone(args), i, i+1)
+		args = slices.Delete(slices.Clone(args), i, i+1)
+	}
+	for i := 2; i < len(args); i += 2 {
+		if isOption(args[i], "OR") {
+			args = slices.Insert(slices.Clone(args), i+1, nil)
+		}
 	}
 	return args
 }

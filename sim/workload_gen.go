@@ -102,6 +102,7 @@ func (g *Gen) event(key uuid.UUID, stream string) event.NewEvent {
 	if g.Chance(1, 4) {
 		ev.Metadata = g.blob(g.knobs.PayloadMax / 4)
 	}
+	ev.Tags = g.tags()
 	if g.Chance(1, 50) {
 		// About the size of a segment: the log rolls, or the event does not fit at all.
 		ev.Payload = g.blob(int(g.knobs.SegmentSize) + 200)
@@ -173,7 +174,7 @@ func (g *Gen) options(ev *event.NewEvent) [][]byte {
 	if len(ev.Metadata) > 0 {
 		opts = append(opts, [2]string{"METADATA", string(ev.Metadata)})
 	}
-	return g.shuffled(opts)
+	return g.withTags(g.shuffled(opts), ev.Tags)
 }
 
 func (g *Gen) shuffled(opts [][2]string) [][]byte {

@@ -254,7 +254,7 @@ func (req *Request) readPull(partitions int) bool {
 			continue
 		}
 		n, err := strconv.ParseUint(string(args[i+1]), 10, 64)
-		if len(args) < len(req.Args) {
+		if indexOfTime(req.Args) >= 0 {
 			p.since = int64(n)
 			continue
 		}

@@ -40,6 +40,10 @@ func (g *Gen) vary(ap *Append, n int) bool {
 	i := g.Intn(len(ap.Events))
 	ev := &ap.Events[i]
 	last := len(ap.Events) - 1
+	if g.knobs.Tags > 0 && g.Chance(1, 4) {
+		ev.Tags = g.tags()
+		return !g.w.model.appends[n].hasVariantWith(i, ev.Tags)
+	}
 	switch g.Intn(6) {
 	case 0:
 		ev.Payload = g.changedBytes(ev.Payload)
@@ -68,6 +72,16 @@ func (g *Gen) vary(ap *Append, n int) bool {
 		}
 	}
 	return true
+}
+
+// hasVariantWith says whether an append or one of its variants has some tags at an event, perhaps in another order.
+func (ap *Append) hasVariantWith(i int, tags event.Tags) bool {
+	for known := range ap.withVariants {
+		if i < len(known.Events) && known.Events[i].Tags.Equal(tags) {
+			return true
+		}
+	}
+	return false
 }
 
 // changedBytes changes a byte, or appends one.
@@ -99,7 +113,7 @@ func (ap *Append) sameContent(other *Append) bool {
 	return ap.Key == other.Key && ap.Multi == other.Multi &&
 		slices.EqualFunc(ap.Events, other.Events, func(a, b event.NewEvent) bool {
 			return a.Stream == b.Stream && a.Name == b.Name && a.ID == b.ID && a.GivenID == b.GivenID &&
-				a.Timestamp == b.Timestamp && a.GivenTime == b.GivenTime &&
+				a.Timestamp == b.Timestamp && a.GivenTime == b.GivenTime && a.Tags == b.Tags &&
 				bytes.Equal(a.Payload, b.Payload) && bytes.Equal(a.Metadata, b.Metadata)
 		})
 }

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -32,6 +33,7 @@ type World struct {
 	clockRun
 	net         *netsim.Net
 	began       actor.Instant  // the times of the plan count from here
+	hasTags     bool           // an event with tags has landed
 	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
 	slowUntil   actor.Instant  // all links are slow before, unless they are healed
 	founding    *core.Founding // nil: the node is alone
@@ -103,6 +105,7 @@ func newWorld(p *plan.Plan, o Options) *World {
 		return millis
 	}
 	w.model.trueStamp, w.model.trueAge = w.checkTrueStamp, w.checkTrueAge
+	w.model.admits = func(ap *Append) *Violation { return cmp.Or(w.checkCondition(ap), w.checkTagsGate(ap)) }
 	w.connectMachines()
 	w.model.ordered = w.isOrdered()
 	w.team, w.scenario = newTeam(w), newScenarioRun(w)

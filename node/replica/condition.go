@@ -102,7 +102,9 @@ func (r *Replica) checkCondition(
 }
 
 // searchLog returns an error unless it has proved that no applied event matches a condition.
-func (r *Replica) searchLog(env *actor.Env, p event.PartitionID, c *event.AppendCondition, end event.Sequence) (err error) {
+func (r *Replica) searchLog(
+	env *actor.Env, p event.PartitionID, c *event.AppendCondition, end event.Sequence,
+) (err error) {
 	s := &r.search
 	tooLong := func(at uint64) error {
 		env.Hooks.Sometimes("replica: condition needs too long a search")
@@ -114,7 +116,8 @@ func (r *Replica) searchLog(env *actor.Env, p event.PartitionID, c *event.Append
 		if s.lookups <= 0 {
 			return tooLong(from)
 		}
-		if s.candidates, from, err = r.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups); err != nil {
+		s.candidates, from, err = r.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups)
+		if err != nil {
 			return fmt.Errorf("check the condition: %w", err)
 		}
 		for i, sequence := range s.candidates {

@@ -79,8 +79,12 @@ func (r *Replica) tagsGate(env *actor.Env, t *event.Transaction) error {
 	if r.log.Upgraded() || !needsTagging(t) {
 		return nil
 	}
-	for node := range r.o.Others() {
-		if err := r.o.lacksTagging(env, node); err != nil {
+	return r.o.allSpeakTagging(env)
+}
+
+func (o *Options) allSpeakTagging(env *actor.Env) error {
+	for node := range o.Others() {
+		if err := o.lacksTagging(env, node); err != nil {
 			return err
 		}
 	}

@@ -48,6 +48,9 @@ var properties = []Property{
 	{"D13 same", "Readings from the beginning agree on the order of events with ticks, on any node and with any COUNT."},
 	{"D13 ticks", "A store of format 5 has ticks that ascend in each log, and no clock is behind an applied tick."},
 	{"D13 whole", "A reader of several buckets gets no other event between those of a transaction."},
+	{"D14 condition", "An append with a condition lands only where no event from its FROM on matches it."},
+	{"D14 matched", "A condition is refused only for a committed event that matches and was not deleted before the " +
+		"request, or for a FROM that the partition had not reached."},
 	{"D2 whole", "A transaction is one entry of the log: all of its events, and no other."},
 	{"D3 cut for good", "The journal has nothing that was cut from a segment, so that no redo brings it back."},
 	{"D3 gapless", "Entries, sequences of a partition and versions of a stream are numbered without a gap."},

@@ -16,6 +16,9 @@ func (p *Partition) addOperations() error {
 		return err
 	}
 	for _, a := range p.appends {
+		if err := p.checkCondition(a); err != nil {
+			return err
+		}
 		p.addAppend(a)
 		for _, r := range a.Attempts {
 			switch r.code() {
@@ -23,6 +26,10 @@ func (p *Partition) addOperations() error {
 				p.addAnswer(r, p.wrongVersionAt(a, r)...)
 			case "IDCONFLICT":
 				p.addAnswer(r, p.conflictAt(a, r)...)
+			case "MATCHED":
+				p.addAnswer(r, p.matchedAt(r)...)
+			case "WRONGPOS":
+				p.addAnswer(r, p.wrongFromAt(r)...)
 			}
 		}
 	}

@@ -37,7 +37,8 @@ type History struct {
 	Reads  []*Request // that were answered without an error
 	// Others has the events that the read-back may not show: deleted ones, with the names and places that they had, those
 	// that only reads beside deleted ones have shown, and those that became visible after it began.
-	Others []Event
+	Others  []Event
+	Deleted map[string]bool // the names of the events that were deleted at any time
 }
 
 // Append is a transaction that a client wanted to append, with all attempts at it.
@@ -60,6 +61,7 @@ type Request struct {
 	Outcome      Outcome
 	Error        string          // that answered it; "" for none
 	Selection    event.Selection // of a read
+	Unless       *Condition      // of an append; nil: it has none
 
 	Events []Event // in the answer
 	// Count is, to an append, how many events the answer says there are; to LastVersion and LastSequence: how many it
@@ -106,6 +108,7 @@ func (a *Append) refused() bool {
 // Partition is the history of one partition.
 type Partition struct {
 	*seen
+	deleted map[string]bool
 	ops     []*operation
 	appends []*Append  // to the partition
 	reads   []*Request // that say something of the partition
@@ -116,7 +119,7 @@ type Partition struct {
 func Split(h *History) ([]*Partition, error) {
 	var parts []*Partition
 	for p := range h.Partitions {
-		parts = append(parts, &Partition{seen: newSeen(event.PartitionID(p), h.Landed, h.Lost[p])})
+		parts = append(parts, &Partition{seen: newSeen(event.PartitionID(p), h.Landed, h.Lost[p]), deleted: h.Deleted})
 	}
 	for _, e := range h.Others {
 		if err := parts[e.Partition].add(&Request{Stringer: theLog{}}, e); err != nil {

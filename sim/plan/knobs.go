@@ -58,6 +58,7 @@ type Knobs struct {
 	Depth               int // requests in flight on a connection
 	Streams             int // ids that clients write to
 	Keys                int // explicit partition keys
+	Tags                int // that events share; 0: there are no tags and no conditions
 	ThinkMax            actor.Instant
 	PayloadMax          int
 	ChunkMax            int           // most bytes of input that arrive together; 0: any number
@@ -110,7 +111,7 @@ func drawCluster(r *actor.Rand, k *Knobs, nodes int, calm bool) {
 const TransactionMax = 150
 
 // argsMax is a limit that allows the longest well-formed request: a transaction of
-// TransactionMax events, each with all options.
+// TransactionMax events, each with five options.
 const argsMax = 2 + 12*TransactionMax
 
 func seconds(t actor.Instant) string { return fmt.Sprintf("%.6fs", float64(t)/float64(actor.Second)) }

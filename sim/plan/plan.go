@@ -45,6 +45,7 @@ type Share struct {
 	Weight   int  // relative to the other commands
 	Optional bool // some seeds leave it out
 	Deletes  bool // only runs with deletions have it
+	Tags     bool // only runs with tags have it
 }
 
 // New draws the plan of a seed: a third of the seeds with all faults, half with a
@@ -81,6 +82,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	}
 	p.Knobs = drawKnobs(r.Fork(1), p.Mode == "calm", shares)
 	p.Knobs.drawDeletions(actor.NewRand(actor.Mix(seed)+0xde1), shares)
+	p.Knobs.drawTags(actor.NewRand(actor.Mix(seed)+0x7a95), shares)
 	p.Knobs.Workers = choose(actor.NewRand(actor.Mix(seed)+0x961), 0, 0, 0, 0, 0, 0, 2, 4)
 	p.Knobs.Drills = seed%DrillsEvery == 0
 	cluster := actor.NewRand(actor.Mix(seed) + 0xc1)
