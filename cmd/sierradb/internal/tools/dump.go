@@ -270,5 +270,5 @@ func clientEvent(ev *event.Event) client.Event {
 	return client.Event{ID: ev.ID, TransactionID: ev.Transaction, PartitionKey: ev.Key,
 		Partition: client.PartitionID(ev.Partition),
 		Sequence:  uint64(ev.Sequence), Stream: ev.Stream, Version: uint64(ev.Version), Time: time.UnixMilli(ev.Timestamp),
-		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload}
+		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Tags: ev.Tags.List()}
 }
