@@ -178,7 +178,7 @@ var keys = []key{
 		field: func(c *config) any { return &c.Keep.ClockJump }},
 
 	{name: "append.strict_versioning", kind: boolean, def: "false",
-		about: "Refuse appends whose EXPECTED_VERSION is absent, any or exists.",
+		about: "Refuse appends whose EXPECTED_VERSION is absent, any or exists, unless they have a condition.",
 		field: func(c *config) any { return &c.Append.StrictVersioning }},
 	{name: "append.timeout_ms", kind: millis, def: "10000", min: 1, max: 3_600_000,
 		about: "After this time, the outcome of an append is reported as unknown (TIMEOUT).",
