@@ -32,15 +32,17 @@ type client struct {
 	node    int
 	conn    *process.Conn
 	connID  int
-	life    int              // of the node that conn leads to; 0 if it is not known
-	retries []*linear.Append // whose outcome is unknown
-	ids     []uuid.UUID      // of events that it has appended
+	life    int                      // of the node that conn leads to; 0 if it is not known
+	retries []*linear.Append         // whose outcome is unknown
+	claims  map[*linear.Append]claim // of those with a condition
+	ids     []uuid.UUID              // of events that it has appended
 }
 
 func newClient(r *round, number int) *client {
 	nodes := r.cluster.others()
 	return &client{
 		r: r, number: number, rand: rand.New(rand.NewPCG(r.seed, uint64(number))), node: nodes[number%len(nodes)],
+		claims: make(map[*linear.Append]claim),
 	}
 }
 
@@ -72,9 +74,13 @@ func (c *client) step() bool {
 	}
 	s := c.r.streams[c.rand.IntN(len(c.r.streams))]
 	switch n := c.rand.IntN(100); {
-	case n < 25: // without an id: if it fails, nobody knows
+	case n < 10:
+		return c.decide(s)
+	case n < 15:
+		return c.claimSeats(s)
+	case n < 30: // without an id: if it fails, nobody knows
 		return c.do(attempt(c.r.history.newAppend(s.Key, []event.NewEvent{c.event(s.ID, false)})))
-	case n < 40:
+	case n < 43:
 		return c.do(attempt(c.r.history.newAppend(s.Key, []event.NewEvent{c.event(s.ID, true)})))
 	case n < 60:
 		return c.compareAndSet(s)
@@ -91,11 +97,19 @@ func (c *client) retry() bool {
 	a := c.retries[0]
 	c.retries = c.retries[1:]
 	tries := len(a.Attempts)
-	ok := c.do(attempt(a))
+	ok := c.do(c.again(a))
 	if len(a.Attempts) == tries {
 		c.retries = append(c.retries, a) // there was no connection
 	}
 	return ok
+}
+
+// again returns a further attempt at an append.
+func (c *client) again(a *linear.Append) *operation {
+	if unless, ok := c.claims[a]; ok {
+		return unless.attempt(a)
+	}
+	return attempt(a)
 }
 
 // event makes an event for a stream.

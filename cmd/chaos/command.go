@@ -104,7 +104,7 @@ func (op *operation) take(reply resp3.Value) error {
 			op.Outcome, op.outcome = linear.Refused, "refused"
 		}
 		return nil
-	case op.append != nil && len(op.append.Events) == 1:
+	case op.args[0] == "EAPPEND":
 		e := f.event()
 		e.Name = op.append.Events[0].Name
 		op.Events, op.Count = []linear.Event{e}, 1

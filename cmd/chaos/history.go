@@ -180,6 +180,9 @@ func (h *history) counts() map[string]int {
 		if op.append != nil {
 			what = "appends"
 		}
+		if op.Unless != nil {
+			counts["conditions "+op.outcome]++
+		}
 		counts[what+" "+op.outcome]++
 	}
 	return counts

@@ -13,6 +13,7 @@ import (
 var clusterBugs = []string{
 	"waiter-outlives-leader", "leader-knows-best", "number-taken-twice", "resent-too-early",
 	"no-dedup", "dedup-committed", "timeout-refuses", "push-before-commit", "check-committed-only",
+	"condition-skips-uncommitted",
 }
 
 // huntRounds is how many rounds a planted bug may take.

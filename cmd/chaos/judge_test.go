@@ -77,6 +77,37 @@ func TestJudge(t *testing.T) {
 	}, "no order explains")
 }
 
+func TestJudge_Conditions(t *testing.T) {
+	f := func(name string, unless claim, answer, want string) {
+		t.Helper()
+		h := newHandmade()
+		h.appends[1].append.Events[0].Tags, _ = event.NewTags("seat")
+		if op := unless.attempt(h.history.newAppend(uuid.Nil, []event.NewEvent{{Stream: "orders"}})); answer == "" {
+			h.appends[2].Unless = op.Unless
+		} else {
+			h.history.begin(op)
+			op.Error, op.Outcome = answer, linear.Refused
+			h.history.end(op)
+		}
+		h.read()
+		h.judge(h.final)
+		if got := strings.Join(h.violations, "\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
+			t.Errorf("%s: %q, want %q", name, got, want)
+		}
+	}
+	matched := func(n string) string { return "MATCHED the event with sequence " + n + " matches the condition" }
+	f("stored behind FROM", claim{"seat", 2}, "", "")
+	f("stored beside another tag", claim{"other", 0}, "", "")
+	f("stored behind a match", claim{"seat", 1}, "", "its condition does not hold")
+	f("stored below FROM", claim{"other", 3}, "", "its condition does not hold")
+	f("refused for a match", claim{"seat", 0}, matched("1"), "")
+	f("refused for an unrelated event", claim{"other", 0}, matched("1"), "no order explains")
+	f("refused for an event before FROM", claim{"seat", 2}, matched("1"), "no order explains")
+	f("refused for an event that is not there", claim{"seat", 0}, matched("3"), "no order explains")
+	f("FROM is beyond the end", claim{"seat", 4}, "WRONGPOS", "")
+	f("FROM is the end", claim{"seat", 3}, "WRONGPOS", "no order explains")
+}
+
 func TestSubscriber_Judge(t *testing.T) {
 	h := newHandmade()
 	s := &subscriber{r: h.round, sources: make([]string, partitionsMin), seen: make([][]linear.Event, partitionsMin)}

@@ -21,7 +21,7 @@ type toll struct {
 
 // served says whether the database has done its part for an operation. Another client may have been faster.
 func (op *operation) served() bool {
-	return op.Outcome == linear.Done || op.code() == string(commands.WrongVer)
+	return op.Outcome == linear.Done || op.code() == string(commands.WrongVer) || op.code() == string(commands.Matched)
 }
 
 // toll counts what began during a step. All clients must have ended.
