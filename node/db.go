@@ -243,7 +243,8 @@ type Appended struct {
 // Append appends a transaction: all of its events or none. Key is its partition
 // key; with a zero Key and one event it is derived from the stream id. It
 // returns once the events are durable and visible. After event.ErrTimeout the
-// outcome is unknown; call again with the same event ids to find out.
+// outcome is unknown; call again with the same event ids to find out. If an event
+// matches the condition Unless, the error is an *event.MatchedError.
 //
 // An event with an ID keeps it, one without gets one. t must not be changed
 // until Append returns, and not at all after an error of ctx.
@@ -271,10 +272,7 @@ func prepare(t *event.Transaction) error {
 	t.Home = false
 	for i := range t.Events {
 		ev := &t.Events[i]
-		if err := event.CheckStream(ev.Stream); err != nil {
-			return fmt.Errorf("event %d: %w", i, err)
-		}
-		if err := event.CheckName(ev.Name); err != nil {
+		if err := cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check()); err != nil {
 			return fmt.Errorf("event %d: %w", i, err)
 		}
 		ev.GivenID = ev.ID != uuid.Nil
@@ -284,7 +282,13 @@ func prepare(t *event.Transaction) error {
 				event.ErrInvalid, i, int64(event.TimestampMax), ev.Timestamp)
 		}
 	}
+	if err := t.Unless.Check(); err != nil {
+		return err
+	}
 	if t.Key == uuid.Nil {
+		if t.Unless != nil { // it would see only the partition that this stream happens to be in
+			return fmt.Errorf("%w: a transaction with a condition needs a partition key", event.ErrInvalid)
+		}
 		if len(t.Events) > 1 {
 			return fmt.Errorf("%w: a transaction of several events needs a partition key", event.ErrInvalid)
 		}

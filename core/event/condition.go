@@ -3,6 +3,7 @@ package event
 import (
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // AppendCondition makes an append depend on the other events of its partition: the append is stored only if no event
@@ -13,7 +14,8 @@ type AppendCondition struct {
 	From   Sequence
 }
 
-// Check returns an error that wraps ErrInvalid if the condition, which may be nil, exceeds a limit.
+// Check returns an error that wraps ErrInvalid if the condition, which may be nil, exceeds a limit, or has names
+// with which it could miss an event.
 func (c *AppendCondition) Check() error {
 	switch {
 	case c == nil:
@@ -22,6 +24,11 @@ func (c *AppendCondition) Check() error {
 		return fmt.Errorf("%w: the sequence of a condition must be 0 to %d, got %d", ErrInvalid, int64(NoVersion), c.From)
 	case len(c.Filter.Names) > FilterTermsMax:
 		return fmt.Errorf("%w: a condition may have %d event names and tags in all", ErrInvalid, FilterTermsMax)
+	}
+	for i := range c.Filter.ItemCount() {
+		if names := c.Filter.ItemAt(i).Names; names != nil && len(names) == 0 || !slices.IsSorted(names) {
+			return fmt.Errorf("%w: the names of a condition must be nil, or at least one in ascending order", ErrInvalid)
+		}
 	}
 	return c.Filter.Check()
 }
