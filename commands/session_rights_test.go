@@ -66,6 +66,20 @@ func TestRights_Examples(t *testing.T) {
 	}
 }
 
+func TestRights_Condition(t *testing.T) {
+	h := guarded(t, Builtin(), usersOf(t, "default read={a}* write=*\nblind # write=*"))
+	const refused = "-NOPERM UNLESS needs the right to read"
+	h.wantBegin("ETAPPEND UNLESS TAG t {a} {a}s Made", refused)
+	h.wantBegin("ETAPPEND UNLESS PREFIX {a} PREFIX {b} TAG t {a} {a}s Made", refused)
+	h.wantBegin("ETAPPEND UNLESS PREFIX {a} TAG t {a} {a}s Made", "*10")
+	h.wantBegin("AUTH blind pw", "+OK")
+	h.wantBegin("ETAPPEND UNLESS PREFIX {a} TAG t {a} {a}s Made", refused)
+	h.wantBegin("ETAPPEND {a} {a}s Made TAG t", "*10")
+	if len(h.store.started) != 2 {
+		t.Errorf("the store got %q", h.store.started)
+	}
+}
+
 func TestRights_ModuleThatNamesNone(t *testing.T) {
 	set, m := Builtin(), XLast
 	m.Spec.Right = Spec{}.Right

@@ -29,7 +29,7 @@ func newHandmade(t *testing.T) *handmade {
 	p := NewPlan(1)
 	p.Faults = nil
 	p.Knobs.Buckets, p.Knobs.Partitions, p.Knobs.SegmentSize = 1, 1, 4096
-	p.Knobs.QueueBytes, p.Knobs.Ordered = 64<<20, false
+	p.Knobs.QueueBytes, p.Knobs.Ordered, p.Knobs.Tags = 64<<20, false, 0
 	w := newWorld(p, Options{})
 	w.model.beginLife(0)
 	m := &handmade{t: t, w: w, vers: map[string]event.Version{}, wall: wallStart}

@@ -65,6 +65,7 @@ func TestVary(t *testing.T) {
 	ap := m.wants("a", "b")
 	ap.Events[0].GivenTime, ap.Events[1].GivenTime = true, true
 	g := &Gen{Rand: actor.NewRand(1), w: m.w, knobs: m.w.knobs}
+	g.knobs.Tags = 3
 	kinds := make(map[string]int)
 	for range 1000 {
 		other := &Append{Key: ap.Key, Multi: ap.Multi, Events: slices.Clone(ap.Events)}
@@ -77,12 +78,12 @@ func TestVary(t *testing.T) {
 		}
 		kinds[difference(ap, other)]++
 	}
-	for _, kind := range []string{"payload", "metadata", "timestamp", "order", "more", "fewer"} {
+	for _, kind := range []string{"payload", "metadata", "timestamp", "order", "more", "fewer", "tags"} {
 		if kinds[kind] < 30 {
 			t.Errorf("of 1,000 variants %d differ by %s: %v", kinds[kind], kind, kinds)
 		}
 	}
-	if len(kinds) != 6 {
+	if delete(kinds, "none"); len(kinds) != 7 { // the tags that are drawn may be those that the event has
 		t.Errorf("variants are of other kinds: %v", kinds)
 	}
 }
@@ -102,6 +103,8 @@ func difference(a, b *Append) string {
 			return "payload"
 		case string(x.Metadata) != string(y.Metadata):
 			return "metadata"
+		case x.Tags != y.Tags:
+			return "tags"
 		case x.Timestamp != y.Timestamp:
 			return "timestamp"
 		}

@@ -41,6 +41,7 @@ func drawStore(t *rapid.T, buckets, partitions int) *vfs.Mem {
 		for range rapid.IntRange(1, 3).Draw(t, "events") {
 			ev := event.NewEvent{Stream: stream.Draw(t, "stream"), Name: fmt.Sprint("Did", r.Intn(9)),
 				Metadata: make([]byte, r.Intn(3)*70), Payload: make([]byte, rapid.IntRange(0, 800).Draw(t, "payload"))}
+			ev.Tags, _ = event.NewTags(rapid.SliceOfN(rapid.StringMatching("[a-z]{1,9}"), 0, 2).Draw(t, "tags")...)
 			r.Read(ev.Metadata)
 			r.Read(ev.Payload)
 			txn.Events = append(txn.Events, ev)
@@ -106,7 +107,7 @@ func readAll(t *rapid.T, fs vfs.FS, buckets, partitions int) map[string]string {
 					body.Next(&ev)
 				}
 				answers[question] += fmt.Sprintln(ev.ID, ev.Key, ev.Transaction, at.Item, body.Count, ev.Partition, ev.Sequence,
-					ev.Stream, ev.Version, ev.Timestamp, ev.Name, string(ev.Metadata), string(ev.Payload))
+					ev.Stream, ev.Version, ev.Timestamp, ev.Name, string(ev.Metadata), string(ev.Payload), ev.Tags)
 				ids = append(ids, ev.ID)
 			}
 			return ids
@@ -148,6 +149,10 @@ func TestRestore_OtherBucketCount(t *testing.T) {
 			t.Fatal(err)
 		}
 		to.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
+		was, _, _ := core.ReadIdentity(from)
+		if is, _, err := core.ReadIdentity(to); err != nil || is.Format != was.Format {
+			t.Fatalf("the store had format %d, and has %d: %v", was.Format, is.Format, err)
+		}
 		before, after := readAll(t, from, counts[0], partitions), readAll(t, to, counts[1], partitions)
 		if !maps.Equal(before, after) {
 			t.Fatalf("other answers to %q", storetest.Differences(before, after))

@@ -12,8 +12,10 @@ func TestDeletedEvents(t *testing.T) {
 	s := newSite(t, "")
 	var ids []string
 	for _, payload := range []string{"first", "second", "secret", "fourth"} {
-		ids = append(ids, s.append(client.NewEvent{Stream: "s", Name: "Told", Payload: []byte(payload)}))
+		tags := []string{"all", "<b>" + payload}
+		ids = append(ids, s.append(client.NewEvent{Stream: "s", Name: "Told", Payload: []byte(payload), Tags: tags}))
 	}
+	s.get("/event?id="+ids[2], 200, "Tags", "&lt;b&gt;secret", "!<b>secret")
 	awaits := []func(string){s.live("/stream?stream=s"), s.live("/latest")}
 	for _, await := range awaits {
 		await("secret")

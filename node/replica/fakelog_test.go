@@ -35,6 +35,7 @@ type fakeLog struct {
 	mends        int    // calls of Mend
 	findErr      error  // what Find answers
 	hole         error  // behind the last event of each partition
+	searchCost   int    // lookups that Candidates takes
 	saves        int
 	synced       uint64 // the commit index that was synced last
 	badIndex     bool
@@ -228,8 +229,9 @@ func (l *fakeLog) PartitionPositions(
 
 // Candidates finds nothing, since a cursor can't read this log: the tests of node try conditions on real ones.
 func (l *fakeLog) Candidates(
-	dst []uint64, p event.PartitionID, _ *event.Filter, _ uint64, _ int, _ *int,
+	dst []uint64, p event.PartitionID, _ *event.Filter, _ uint64, _ int, lookups *int,
 ) ([]uint64, uint64, error) {
+	*lookups -= l.searchCost
 	return dst, uint64(l.next[p]), nil
 }
 

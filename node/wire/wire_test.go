@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -48,12 +49,36 @@ func TestForward_RoundTrip(t *testing.T) {
 	}
 }
 
+func TestForward_TagsAndCondition(t *testing.T) {
+	tagged := transaction
+	tagged.Events = slices.Clone(tagged.Events)
+	tagged.Events[1].Tags, _ = event.NewTags("a", "b")
+	for _, f := range []event.Filter{{}, {
+		Prefix: "p", OtherPrefixes: []string{""}, Tags: []string{"a", "b"},
+		OtherItems: []event.FilterItem{{Names: []string{"A", "B"}}, {Names: []string{"C"}, Tags: []string{"c"}}},
+	}} {
+		tagged.Unless = &event.AppendCondition{Filter: f, From: 812}
+		b := AppendNumbered(AppendForward(nil, Stream{}, 1), 1, 0, &tagged)
+		if got, err := DecodeForward(b); err != nil || !reflect.DeepEqual(got.Appends[0].Append.Transaction, tagged) {
+			t.Errorf("%+v arrives as %+v, %v", tagged, got, err)
+		}
+		// Older nodes must not ignore the condition. They read all higher bits as the kind of expectation.
+		if flags := b[bytes.Index(b, tagged.Events[0].ID[:])-2]; event.ExpectedKind(flags>>eventKindShift) <= event.Exact {
+			t.Errorf("an older node accepts the flags %#x", flags)
+		}
+	}
+}
+
 func TestForward_RefusesWhatNoClientCanAppend(t *testing.T) {
 	for what, change := range map[string]func(*event.Transaction){
-		"no events":            func(t *event.Transaction) { t.Events = nil },
-		"an empty stream id":   func(t *event.Transaction) { t.Events[0].Stream = "" },
-		"a name with NUL":      func(t *event.Transaction) { t.Events[0].Name = "a\x00" },
-		"a time out of range":  func(t *event.Transaction) { t.Events[0].Timestamp = event.TimestampMax + 1 },
+		"no events":           func(t *event.Transaction) { t.Events = nil },
+		"an empty stream id":  func(t *event.Transaction) { t.Events[0].Stream = "" },
+		"a name with NUL":     func(t *event.Transaction) { t.Events[0].Name = "a\x00" },
+		"a time out of range": func(t *event.Transaction) { t.Events[0].Timestamp = event.TimestampMax + 1 },
+		"a tag that is cut":   func(t *event.Transaction) { t.Events[0].Tags = "\x05a" },
+		"names out of order": func(t *event.Transaction) {
+			t.Unless = &event.AppendCondition{Filter: event.Filter{Names: []string{"B", "A"}}}
+		},
 		"an unknown condition": func(t *event.Transaction) { t.Events[0].Expected.Kind = 9 },
 	} {
 		bad := transaction
@@ -72,6 +97,7 @@ func TestAnswer_RoundTrip(t *testing.T) {
 		{Stream: Stream{1, 2, 3}, Number: 3, First: 9,
 			Assigned: []event.Assigned{{ID: uuid.UUID{1}, Version: 4, Timestamp: 5}}},
 		{Number: 1, Err: version},
+		{Number: 1, Err: &event.MatchedError{Sequence: 815}},
 		{Number: 1, Err: &event.IDConflictError{ID: uuid.UUID{8}}},
 	} {
 		got, err := DecodeAnswer(AppendAnswer(nil, &a))

@@ -1,0 +1,130 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/wire"
+)
+
+// claimOf returns an append of events with a tag, unless an event has that tag.
+func claimOf(tag string, events int) *event.Append {
+	tags, _ := event.NewTags(tag)
+	t := event.Transaction{
+		ID: uuid.New(), Partition: 1, Unless: &event.AppendCondition{Filter: event.Filter{Tags: []string{tag}}},
+	}
+	for range events {
+		t.Events = append(t.Events, event.NewEvent{ID: uuid.New(), Stream: "s", Name: "Made", Tags: tags})
+	}
+	return &event.Append{Transaction: t}
+}
+
+// leaderOfNew returns the leader of a cluster whose nodes know tags, and whose partition has an event.
+func leaderOfNew(t *testing.T) *testNode {
+	c := newTestCluster(t)
+	c.elect(0)
+	c.append(0, "a", event.Expected{}, false)
+	c.settle(-1)
+	c.nodes[0].env.Peers = slices.Repeat(actor.Versions{wire.Version}, nodeCount)
+	return c.nodes[0]
+}
+
+func (n *testNode) offer(appends ...*event.Append) {
+	for _, a := range appends {
+		n.replica.Step(n.env, &actor.Event{From: actor.ID{Role: actor.Session}, Kind: event.AppendRequest, Body: a})
+	}
+	n.replica.Flush(n.env)
+}
+
+func TestCondition_SearchesShareATurn(t *testing.T) {
+	n := leaderOfNew(t)
+	n.log.searchCost = conditionLookups
+	const each = turnLookups / conditionLookups
+	var appends []*event.Append
+	for i := range 3 * each {
+		appends = append(appends, claimOf(strconv.Itoa(i), 1))
+	}
+	n.offer(appends...)
+	for left := 2 * each; left > 0; left -= each {
+		if len(n.replica.queue) != left || !n.replica.resumePending {
+			t.Fatalf("%d appends wait, expected %d; another turn follows: %t",
+				len(n.replica.queue), left, n.replica.resumePending)
+		}
+		n.replica.Step(n.env, &actor.Event{Kind: resume})
+		n.replica.Flush(n.env)
+	}
+	if len(n.replica.queue) > 0 || appends[3*each-1].First != 3*each {
+		t.Errorf("%d appends wait, and the last one has sequence %d", len(n.replica.queue), appends[3*each-1].First)
+	}
+}
+
+func TestCondition_ManyUncommitted(t *testing.T) {
+	n := leaderOfNew(t)
+	const events = 5000
+	n.offer(claimOf("a", events))
+	check := func(f event.Filter) error {
+		_, err := n.replica.checkCondition(n.env, 1, &event.AppendCondition{Filter: f, From: 1})
+		return err
+	}
+	long := event.Filter{Prefix: "x", OtherPrefixes: slices.Repeat([]string{"y"}, event.FilterPrefixesMax-1)}
+	if err := check(long); !errors.Is(err, event.ErrBusy) {
+		t.Errorf("many prefixes: %v", err)
+	}
+	if long.Tags = []string{"b"}; check(long) != nil {
+		t.Errorf("many prefixes and a tag that no event has: %v", check(long))
+	}
+	if err := check(event.Filter{Tags: []string{"a"}}); !errors.Is(err, event.ErrMatched) {
+		t.Errorf("their tag: %v", err)
+	}
+}
+
+func TestProposedEvents(t *testing.T) {
+	var q proposedEvents
+	has := func(tag string) bool { return q.candidates(&event.Filter{Tags: []string{tag}}) != nil }
+	q.add(claimOf("a", 2), 7)
+	if !has("a") || has("b") {
+		t.Error("the events before the first condition are not counted")
+	}
+	q.add(claimOf("b", 1), 8)
+	q.add(claimOf("c", 2), 9)
+	q.dropUpTo(7)
+	q.dropBehind(8)
+	if has("a") || !has("b") || has("c") || q.lastIndex() != 8 {
+		t.Errorf("only entry 8 should be left: %+v", q)
+	}
+	if q.dropUpTo(8); len(q.list)+len(q.names)+len(q.tags) > 0 {
+		t.Errorf("nothing should be left: %+v", q)
+	}
+}
+
+// answers collects what a replica or a relay answers.
+type answers []error
+
+func (a *answers) replyAppend(_ *actor.Env, _ request, err error) { *a = append(*a, err) }
+
+func TestTags_OlderNode(t *testing.T) {
+	n := leaderOfNew(t)
+	r, plain, tagged, unless := n.replica, claimOf("a", 1), claimOf("a", 1), claimOf("a", 1)
+	plain.Transaction.Unless, tagged.Transaction.Unless = nil, nil
+	plain.Transaction.Events[0].Tags, unless.Transaction.Events[0].Tags = "", ""
+	n.env.Peers[2] = wire.Tagging - 1
+	for _, a := range []*event.Append{plain, tagged, unless} {
+		if err := r.tagsGate(n.env, &a.Transaction); errors.Is(err, event.ErrUnavailable) == (a == plain) {
+			t.Errorf("the leader answers %+v with %v", a.Transaction, err)
+		}
+	}
+	for node, refusals := range []int{0, 0, 2} {
+		var got answers
+		queue := []request{{append: tagged}, {append: plain}, {append: unless}}
+		left := r.o.keepTagsFromOlder(n.env, queue, &got, uint32(node))
+		if len(got) != refusals || len(left) != 3-refusals || refusals > 0 && left[0].append != plain {
+			t.Errorf("node %d gets %d appends, and the others are answered %v", node, len(left), got)
+		}
+	}
+}
