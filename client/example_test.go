@@ -49,6 +49,27 @@ func Example() {
 	// 0 UserCreated {"name":"john"}
 }
 
+func ExampleClient_Decide() {
+	db, ctx, stop := exampleClient()
+	defer stop()
+
+	const seats = 2
+	for _, student := range []string{"student:1", "student:2", "student:3"} {
+		course := client.Query{Prefixes: []string{"{school}"}, Items: []client.QueryItem{{Tags: []string{"course:1"}}}}
+		_, _, err := db.Decide(ctx, "{school}", course, func(joined []client.Event) ([]client.NewEvent, error) {
+			if len(joined) >= seats {
+				return nil, errors.New("the course is full")
+			}
+			return []client.NewEvent{{Stream: "{school}log", Name: "Joined", Tags: []string{"course:1", student}}}, nil
+		})
+		fmt.Println(student, err)
+	}
+	// Output:
+	// student:1 <nil>
+	// student:2 <nil>
+	// student:3 the course is full
+}
+
 // Two decide from the same state; one of them has to decide again.
 func ExampleClient_Append_conflict() {
 	db, ctx, stop := exampleClient()

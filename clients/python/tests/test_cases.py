@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 from collections.abc import AsyncIterator, Iterator, Sequence
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,7 @@ import redis
 import sierradb
 import sierradb.asyncio
 from servers import Server
-from sierradb import Event, New
+from sierradb import Event, New, Query, QueryItem
 
 CASES = Path(__file__).parents[2] / "cases"
 STEPS = json.loads((CASES / "cases.json").read_text("utf-8"))
@@ -61,7 +62,12 @@ def new(fields: dict[str, Any]) -> New:
         event["time"] /= 1000
     if str(event.get("expected")).isdecimal():
         event["expected"] = int(event["expected"])
+    event["tags"] = [raw(tag).decode() for tag in event.get("tags", [])]
     return New(**event)
+
+
+def query_of(fields: dict[str, Any]) -> Query:
+    return Query(**{**fields, "items": [QueryItem(**item) for item in fields.get("items", [])]})
 
 
 def check(event: Event, want: dict[str, Any]) -> None:
@@ -74,6 +80,8 @@ def check(event: Event, want: dict[str, Any]) -> None:
             assert event.raw_metadata == raw(value)
         elif key == "data":
             assert event.data == json.loads(value)
+        elif key == "tags":
+            assert event.tags == tuple(raw(tag).decode() for tag in value)
         elif key == "time":
             assert round(event.time * 1000) == value
         else:
@@ -81,16 +89,44 @@ def check(event: Event, want: dict[str, Any]) -> None:
 
 
 class Run:
-    def __init__(self, client: Any, url: str) -> None:
-        self.client, self.url, self.db = client, url, client(url)
+    def __init__(self, client: Any, server: Server) -> None:
+        self.client, self.server, self.url = client, server, f"redis://127.0.0.1:{server.port}"
+        self.db = client(self.url)
         self.kept = {"latest": sierradb.LATEST}
 
     def append(self, event: dict[str, Any]) -> Any:
         e = new(event)
-        return self.db.append(e.stream, e.name, e.data, expected=e.expected, metadata=e.metadata, id=e.id, time=e.time)
+        options = {"expected": e.expected, "metadata": e.metadata, "id": e.id, "time": e.time, "tags": e.tags}
+        return self.db.append(e.stream, e.name, e.data, **options)
 
     def append_all(self, events: list[dict[str, Any]]) -> Any:
         return self.db.append_all([new(e) for e in events])
+
+    def find(self, key: str, query: dict[str, Any], next: int = 0, **options: int) -> Any:
+        found = self.db.find(key, query_of(query), *options.values())
+        assert found.next_sequence == next
+        return found.events
+
+    def append_unless(self, key: str, query: dict[str, Any], events: list[dict[str, Any]], **options: int) -> Any:
+        return self.db.append_unless(key, query_of(query), [new(e) for e in events], *options.values()).versions
+
+    def decide(
+        self, key: str, query: dict[str, Any], events: list[Any], rivals: Sequence[Any] = (), count: float = math.inf
+    ) -> Any:
+        seen: list[int] = []
+
+        def decider(matching: list[Event]) -> list[New]:
+            if len(seen) < len(rivals):
+                with sierradb.SierraDB(self.url) as rival:
+                    rival.append_all([new(rivals[len(seen)])])
+            seen.append(len(matching))
+            return [new(e) for e in events] if len(matching) < count else []
+
+        async def decide_later(matching: list[Event]) -> list[New]:
+            return decider(matching)
+
+        appended = self.db.decide(key, query_of(query), decide_later if self.client is Awaited else decider)
+        return {"seen": seen, "versions": appended.versions if appended else []}
 
     def fill(self, stream: str, thousands: int) -> None:
         for _ in range(thousands):
@@ -123,12 +159,12 @@ class Run:
         partition: int | None = None,
         prefix: str = "",
         names: list[str] | None = None,
+        query: dict[str, Any] | None = None,
     ) -> list[Event]:
         stream = None if stream is None else raw(stream).decode()
         at = self.kept[after] if after else None
-        events = list(
-            self.db.follow(at, stream=stream, partition=partition, until_end=True, prefix=prefix, events=names)
-        )
+        only = {"prefix": prefix, "events": names, "query": None if query is None else query_of(query)}
+        events = list(self.db.follow(at, stream=stream, partition=partition, until_end=True, **only))
         if keep:
             self.kept[keep] = events[-1].position
         return events
@@ -179,12 +215,23 @@ class Run:
     def close(self) -> None:
         self.db.close()
 
-    def step(self, do: str, gives: Any = None, fails: str = "", current: Any = None, **arguments: Any) -> None:
+    def lossy_step(self, **step: Any) -> None:
+        direct, self.db = self.db, self.client(self.server.url)
+        self.server.appends = 2  # the wire loses the reply to every third
+        self.step(**step)
+        assert self.server.appends > 3
+        self.db.close()
+        self.db = direct
+
+    def step(
+        self, do: str, gives: Any = None, fails: str = "", current: Any = None, sequence: Any = None, **arguments: Any
+    ) -> None:
         if fails:
             with pytest.raises(sierradb.SierraError) as error:
                 getattr(self, do)(**arguments)
             assert error.value.code == fails
             assert getattr(error.value, "current", None) == current
+            assert getattr(error.value, "sequence", None) == sequence
             return
         got = getattr(self, do)(**arguments)
         if isinstance(got, Event):
@@ -207,9 +254,9 @@ def single(tmp_path: Path) -> Iterator[Server]:
 @pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 @pytest.mark.parametrize("case", STEPS, ids=lambda case: case["name"])
 def test_case(single: Server, case: dict[str, Any], client: Any) -> None:
-    run = Run(client, f"redis://127.0.0.1:{single.port}")
+    run = Run(client, single)
     for step in case["steps"]:
-        run.step(**step)
+        (run.lossy_step if step.get("lost") else run.step)(**{k: v for k, v in step.items() if k != "lost"})
     run.close()
 
 

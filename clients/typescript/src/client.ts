@@ -1,25 +1,20 @@
 import { Connection, Nodes } from './connection.js';
-import { SierraError } from './errors.js';
+import { appendUnless, decide, find, type Decider, type Found } from './decide.js';
 import { checkEvent, event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
-import { behind, narrowing, type Filter, type Following } from './follow.js';
+import { behind, narrowing, type Following, type Narrowed } from './follow.js';
 import * as forget from './forget.js';
 import { changes, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
 import type { Group, GroupState, Leased, Parked } from './groups.js';
 import type { Login, Word } from './link.js';
 import { checkCallback, checkOptions } from './options.js';
+import type { Query } from './query.js';
+import { transaction, type Appended } from './transaction.js';
 import { work, type Working } from './worker.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
 export type Stream = { id: string; version: number; key: string; partition: number };
 
-/**
- * Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind the last one,
- * for `reached`; it is empty if a leader of an older version has answered a retry.
- */
-export type Appended = { versions: number[]; partition: number; sequence: number; position: string };
-
 const page = 1000; // events or streams that are asked for at once
-const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 'PAYLOAD', 'METADATA']; // of the event before, where the next one could begin
 
 /**
  * A client. Of a cluster, the URL names all nodes: `redis://db1:9090,db2:9090,db3:9090`. If one does not answer, the next
@@ -61,16 +56,33 @@ export class SierraDB<E extends Events = Events> {
 
   async #commit(options: string[], events: New<E>[], more: never[]): Promise<Appended> {
     if (typeof more[0] === 'object') throw new TypeError('appendAll takes no options: each event has its own, as in { stream, name, expected }');
-    if (!Array.isArray(events)) throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
-    if (events.length === 0) throw new TypeError('appendAll needs at least one event');
-    const odd = events.findIndex(({ stream }, i) => i > 0 && keywords.includes(`${stream}`.toUpperCase()));
-    if (odd > 0) throw new SierraError(`INVALIDARG stream ${events[odd]!.stream} can only be that of the first event`);
-    events.forEach((e, i) => checkEvent('appendAll', e, ['stream', 'name', 'data'], `events[${i}].`));
-    const all = events.map((e, i) => sent(e, `events[${i}].`));
-    const words = ['EMAPPEND', ...options, `{${events[0]?.stream}}`, ...all.flatMap((one) => one.words)];
-    const reply: Committed = await this.#shared.ask(words, all);
-    const versions = reply.events.map((e) => e.stream_version);
-    return { versions, partition: reply.partition_id, sequence: reply.first_partition_sequence, position: reply.position?.toString() ?? '' };
+    return transaction(this.#shared, events, options);
+  }
+
+  /**
+   * The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag such as
+   * '{school}', or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
+   */
+  find(key: string, query: Query, start = 0): Promise<Found<E>> {
+    return find(this.#shared, key, query, start);
+  }
+
+  /**
+   * `commit` with a condition: throws `Matched` if `find(key, query, start)` would find an event. The condition sees no
+   * other partition than that of `key`, and each stream id must have its hash tag.
+   */
+  appendUnless(key: string, query: Query, events: New<E>[], start = 0): Promise<Appended> {
+    return appendUnless(this.#shared, key, query, events, start);
+  }
+
+  /**
+   * Calls `decider` with the events that `find` returns, and appends those that it returns, unless another matching event
+   * was stored meanwhile. In that case `decider` is called again with all of them, so it should have no side effects. If
+   * it returns no events, the result is undefined. If other writers win for `patience` milliseconds, `Matched` is thrown.
+   * A lost reply never makes a decision count twice: its events are sent again with the same ids.
+   */
+  decide(key: string, query: Query, decider: Decider<E>): Promise<Appended | undefined> {
+    return decide(this.#shared, this.#patience, key, query, decider);
   }
 
   /** The events of a stream, from a version on, or back from it. */
@@ -90,9 +102,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
-  async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Filter = {}): AsyncGenerator<Event<E>> {
+  async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Narrowed = {}): AsyncGenerator<Event<E>> {
     if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
-    checkOptions('readPartition', filter, ['prefix', 'events']);
+    checkOptions('readPartition', filter, ['prefix', 'events', 'query']);
     for (let more = true; more && start < stop; ) {
       const reply: Page = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
       for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
@@ -146,7 +158,7 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#follow(connection: Connection, position: string | undefined, what: Following, signal?: AbortSignal): AsyncGenerator<Event<E>> {
-    checkOptions('follow', what, ['stream', 'partition', 'prefix', 'events', 'untilEnd', 'onPassed', 'signal']);
+    checkOptions('follow', what, ['stream', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'onPassed', 'signal']);
     checkCallback('onPassed', what.onPassed);
     if (what.stream && !(Number(what.partition ?? -1) < 0)) throw new TypeError('follow takes a stream or a partition, not both');
     const stop = () => connection.close(signal?.reason);
@@ -202,6 +214,7 @@ export class SierraDB<E extends Events = Events> {
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
+    if ('query' in what || 'tags' in what) throw new TypeError('a group selects by prefix and events only');
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
   }
 
@@ -287,6 +300,5 @@ export class SierraDB<E extends Events = Events> {
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });
 
-type Committed = { events: { stream_version: number }[]; partition_id: number; first_partition_sequence: number; position?: Buffer | null };
 type Page = { events: Stored[]; has_more: boolean; next_sequence?: number; first_version?: number };
 type StreamPage = { streams: { stream_id: Buffer; stream_version: number; partition_key: string; partition_id: number }[]; has_more: boolean };

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ErrorReply } from 'redis';
 import { parseAddresses } from './addresses.js';
-import { CertificateRefused, SierraError, Unknown, WrongVersion } from './errors.js';
+import { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
 import type { Sent } from './event.js';
 import { Limit } from './limit.js';
 import { Link, Lost, type Login, type Word } from './link.js';
@@ -13,7 +13,8 @@ const refused = ['DENIED', 'CERTIFICATE']; // final once each node has had its t
 const untrusted = /CERT|CRL|LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH/; // codes of Node.js, which has no type for them
 const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still be
 const shortest = 1000; // milliseconds that a node has for a reply, however short the patience
-const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT']; // true of the tries before, too
+const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
+const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 
 /** The nodes of a cluster. All connections go to the same one, until it fails or can't serve; then all go to the next. */
 export class Nodes {
@@ -125,11 +126,16 @@ export class Connection {
       const late = performance.now() - began > (this.#nodes.met ? this.#patience : 2000) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
       if (this.closed || late || limit.over || final) {
         if (this.closed) error = this.#end.signal.reason;
-        if (events.length > 0 && landed && !sure.includes(code) && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
+        if (events.length > 0 && landed && !isSure(code, words) && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
         throw error;
       }
-      await sleep(pause, undefined, { signal: this.#end.signal }).catch(() => {});
+      await this.pause(pause);
     }
+  }
+
+  /** Waits, but not beyond `close`. */
+  async pause(milliseconds: number): Promise<void> {
+    await sleep(milliseconds, undefined, { signal: this.#end.signal }).catch(() => {});
   }
 
   async #send(words: Word[], overdue: Promise<never>): Promise<unknown> {
@@ -157,11 +163,15 @@ const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.spli
 /** An error as the caller gets it, and its code, unless the node was only out of reach. */
 function explained(e: unknown): [error: unknown, code: string] {
   const code = codeOf(e);
-  if (code) return [code === 'WRONGVER' ? new WrongVersion((e as Error).message) : new SierraError((e as Error).message), code];
+  if (code) return [new (errors[code] ?? SierraError)((e as Error).message), code];
   const why = e instanceof Lost ? e.cause : e;
   if (why instanceof Error && 'code' in why && untrusted.test(String(why.code))) return [new CertificateRefused(why), 'CERTIFICATE'];
   return [why instanceof AggregateError ? why.errors.at(-1) : why, '']; // one for each address of a name, and no text of its own
 }
+
+/** The work of a condition depends on the state of the leader's index, so an earlier try may have needed less. */
+const isSure = (code: string, words: Word[]): boolean =>
+  sure.includes(code) && !(code === 'TOOLARGE' && words[0] === 'ETAPPEND' && words[2] === 'UNLESS');
 
 /** Whether all streams have gone past what was expected, so that no earlier try can land. */
 function passed(error: unknown, events: Sent[]): boolean {

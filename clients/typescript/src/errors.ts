@@ -18,6 +18,16 @@ export class WrongVersion extends SierraError {
   }
 }
 
+/** An event matches the condition of an append. `sequence` is that of the event. */
+export class Matched extends SierraError {
+  readonly sequence?: number;
+  constructor(text: string) {
+    super(text);
+    const match = /sequence (\d+)/.exec(text);
+    if (match) this.sequence = Number(match[1]);
+  }
+}
+
 /** The client trusts the certificate of no node. */
 export class CertificateRefused extends Error {
   readonly code = 'CERTIFICATE';

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Word } from './link.js';
-import { checkOptions } from './options.js';
+import { checkOptions, texts } from './options.js';
 import { bytesOf, printable, valueOf } from './values.js';
 
 /** Names of events and what they hold: `{ ItemAdded: { sku: string }; Emptied: null }`. */
@@ -25,6 +25,8 @@ export type Event<E extends Events = Events> = {
     // eslint-disable-next-line @typescript-eslint/no-explicit-any -- as that of data without types
     metadata: any;
     rawMetadata: Buffer;
+    /** In the order in which they were given. An event without tags lacks the field. */
+    tags?: string[];
     partition: number;
     sequence: number;
     position: string;
@@ -36,8 +38,17 @@ export type Event<E extends Events = Events> = {
 /** What the stream must be at: its last version, undefined or 'empty' if it has no event, or one of the other words. */
 export type Expected = number | 'any' | 'exists' | 'empty' | undefined;
 
-/** `expected` is 'any' if it is left out. Without an `id` the event gets one, without a `time` that of the server. */
-export type Options = { expected?: Expected; metadata?: unknown; id?: string; time?: Date | number };
+/**
+ * `expected` is 'any' if it is left out. Without an `id` the event gets one, without a `time` that of the server. A query
+ * finds the event by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL.
+ */
+export type Options = {
+  expected?: Expected;
+  metadata?: unknown;
+  id?: string;
+  time?: Date | number;
+  tags?: readonly string[] | undefined;
+};
 
 /** An event for `appendAll`. */
 export type New<E extends Events = Events> = {
@@ -45,7 +56,7 @@ export type New<E extends Events = Events> = {
 }[keyof E & string];
 
 /** An event that can be sent again. */
-export type Sent = { id: string; expected: number | string; words: Word[] };
+export type Sent = { id: string; expected: number | string; words: Word[]; tagged: boolean };
 
 /** An `expected` that is there but undefined is a stream without events: that is what `version` returns for one. `at` is where errors say that the event is. */
 export function sent(e: { stream: string; name: string; data?: unknown } & Options, at = ''): Sent {
@@ -55,7 +66,9 @@ export function sent(e: { stream: string; name: string; data?: unknown } & Optio
   if (e.time !== undefined && e.time !== null) words.push('TIMESTAMP', milliseconds(e.time));
   if (e.data !== undefined) words.push('PAYLOAD', bytesOf(e.data, `${at}data`));
   if (e.metadata !== undefined) words.push('METADATA', bytesOf(e.metadata, `${at}metadata`));
-  return { id, expected, words };
+  const tags = texts(`${at}tags`, e.tags);
+  words.push(...tags.flatMap((tag) => ['TAG', tag]));
+  return { id, expected, words, tagged: tags.length > 0 };
 }
 
 const readFields: (keyof Event)[] = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more'];
@@ -63,7 +76,7 @@ const readFields: (keyof Event)[] = ['stream', 'name', 'version', 'data', 'paylo
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
 export function checkEvent(call: string, e: object, fields: string[], at = ''): void {
   const own = typeof e === 'object' && 'rawMetadata' in e ? readFields : [];
-  checkOptions(call, e, [...fields, 'expected', 'metadata', 'id', 'time', ...own], at);
+  checkOptions(call, e, [...fields, 'expected', 'metadata', 'id', 'time', 'tags', ...own], at);
 }
 
 export function milliseconds(time: Date | number): number {
@@ -81,6 +94,7 @@ export type Stored = {
   timestamp: number;
   payload: Buffer;
   metadata: Buffer;
+  tags?: Buffer[];
   partition_id: number;
   partition_sequence: number;
   position?: Buffer;
@@ -99,6 +113,7 @@ export function event<E extends Events>(e: Stored, position = '', more = false):
     payload: e.payload,
     metadata,
     rawMetadata: e.metadata,
+    ...(e.tags && { tags: e.tags.map(String) }),
     partition: e.partition_id,
     sequence: e.partition_sequence,
     position,

@@ -2,23 +2,29 @@ import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
 import type { Word } from './link.js';
 import { SINCE } from './position.js';
+import { filterOf, nameList, type Query } from './query.js';
 
 /** Of which streams, by the beginning of their ids, and with which names events are wanted. The server passes over the others. */
 export type Filter = { prefix?: string; events?: readonly string[] };
+
+/** A filter, or a query in its place. */
+export type Narrowed = Filter & { query?: Query | undefined };
 
 /**
  * What to follow, and whether the loop ends when it has had all. A partition is a number, or '{9}' for the one in which order-{9}
  * lives. `onPassed` gets the position if that has moved without an event; the loop waits for it.
  */
-export type Following = Filter & { stream?: string; partition?: number | string; untilEnd?: boolean; onPassed?: (position: string) => unknown };
+export type Following = Narrowed & { stream?: string; partition?: number | string; untilEnd?: boolean; onPassed?: (position: string) => unknown };
 
 /** The options of EPREAD for a filter. */
-export function narrowing({ prefix, events }: Filter): Word[] {
+export function narrowing({ prefix, events, query }: Narrowed): Word[] {
+  if (query !== undefined) {
+    if (prefix || events) throw new TypeError('query goes with neither prefix nor events: put them into the query');
+    return filterOf(query);
+  }
   const words = prefix ? ['PREFIX', prefix] : [];
   if (events === undefined) return words;
-  const names = [events].flat(); // without types, one name may stand alone
-  if (names.length === 0 || names.some((name) => /^(,|$)/.test(name))) throw new TypeError('events must be names that are not empty and begin with no comma');
-  return [...words, 'EVENTS', names.map((name) => name.replaceAll(',', ',,')).join(',')];
+  return [...words, 'EVENTS', nameList([events].flat())]; // without types, one name may stand alone
 }
 
 /** A position: behind all that is there. */
@@ -33,7 +39,7 @@ const page = 1000; // events that are asked for at once
 export async function* behind<E extends Events>(ask: Ask, position = '', what: Following): AsyncGenerator<Event<E>> {
   const { stream = '', partition = -1, untilEnd = false } = what;
   const only = narrowing(what);
-  if (stream && only.length > 0) throw new TypeError('prefix and events go with no stream');
+  if (stream && only.length > 0) throw new TypeError('prefix, events and query go with no stream');
   const partitions = Number(partition) < 0 ? '*' : `${partition},${partition}`; // of a list, the server returns positions
   const read = stream ? ['EREAD', stream] : ['EPREAD', partitions];
   let at = position || '0';

@@ -9,7 +9,9 @@ const mistakes: Record<string, RegExp> = {
   from: /^(start|position)$/,
   partition: /^partitions$/,
   prefix: /^prefixes$/,
+  query: /^(tags?|items)$/,
   stream: /^stream(s|_?id|_?name)$/i,
+  tags: /^tag$/,
   tls: /^(ssl|tls_?ca)$/i,
   user: /^username$/,
 };
@@ -36,6 +38,14 @@ export function checkOptions(call: string, options: unknown, known: readonly str
     warned.add(warning);
     process.emitWarning(warning, 'SierraDBWarning');
   }
+}
+
+/** Names, tags or prefixes. Without types, one string may stand alone. */
+export function texts(what: string, values: readonly string[] | undefined): string[] {
+  const list = [values ?? []].flat();
+  const odd = list.findIndex((value) => typeof value !== 'string');
+  if (odd >= 0) throw new TypeError(`${what} must be an array of strings, but has ${kindOf(list[odd])}`);
+  return list;
 }
 
 /** A generator would return without having run. */

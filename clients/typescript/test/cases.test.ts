@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { createClient } from 'redis';
-import { LATEST, SierraDB, WrongVersion, type Event, type Expected, type Options } from 'sierradb';
+import { LATEST, Matched, SierraDB, WrongVersion, type Event, type Expected, type Options, type Query } from 'sierradb';
 import { valueOf } from '../src/values.js';
-import { list, Server } from './server.js';
+import { list, Server, wire } from './server.js';
 
 type Text = string | { hex: string } | { repeat: string; times: number };
-type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; expected?: Expected; version?: number };
+type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; expected?: Expected; version?: number; tags?: Text[] };
 type Step = {
   do: string;
   gives?: unknown;
@@ -29,6 +29,12 @@ type Step = {
   count?: number;
   versions?: number[];
   receipts?: string[];
+  key?: string;
+  query?: Query;
+  rivals?: Fields[];
+  lost?: boolean;
+  next?: number;
+  sequence?: number;
 };
 
 function raw(text: Text): Buffer {
@@ -36,11 +42,12 @@ function raw(text: Text): Buffer {
   return 'hex' in text ? Buffer.from(text.hex, 'hex') : Buffer.from(text.repeat.repeat(text.times));
 }
 
-function added({ stream, name, payload, data, metadata, ...options }: Fields): { stream: string; name: string; data?: unknown } & Options {
+function added({ stream, name, payload, data, metadata, tags, ...options }: Fields): { stream: string; name: string; data?: unknown } & Options {
   return {
     ...options,
     stream: raw(stream).toString(),
     name: raw(name).toString(),
+    tags: tags?.map((tag) => raw(tag).toString()),
     ...(payload !== undefined && { data: raw(payload) }),
     ...(data !== undefined && { data: valueOf(Buffer.from(data)) }),
     ...(metadata !== undefined && { metadata: raw(metadata) }),
@@ -52,6 +59,7 @@ function same(e: Event, want: Partial<Fields>): void {
   const got = { ...e, time: e.time.getTime(), metadata: e.rawMetadata } as Record<string, unknown>;
   for (const [field, value] of Object.entries(want)) {
     if (field === 'payload' || field === 'metadata') assert.deepEqual(got[field], raw(value as Text));
+    else if (field === 'tags') assert.deepEqual(e.tags ?? [], want.tags!.map((tag) => raw(tag).toString()));
     else if (field === 'data') assert.deepEqual(got[field], valueOf(Buffer.from(value as string)));
     else if (field === 'stream' || field === 'name') assert.equal(got[field], raw(value as Text).toString());
     else assert.equal(got[field], value, field);
@@ -62,7 +70,7 @@ async function run(
   db: SierraDB, url: string, kept: Map<string, string>, { do: what, ...step }: Step,
 ): Promise<unknown> {
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
-  const filter = { prefix: step.prefix, events: step.names };
+  const filter = { prefix: step.prefix, events: step.names, query: step.query };
   switch (what) {
     case 'append': {
       const { stream, name, data, ...options } = added(step.event!);
@@ -70,6 +78,25 @@ async function run(
     }
     case 'append_all':
       return db.appendAll(step.events!.map(added));
+    case 'find': {
+      const found = await db.find(step.key!, step.query!, step.from as number | undefined);
+      assert.equal(found.nextSequence, step.next);
+      return found.events;
+    }
+    case 'append_unless': {
+      const events = step.events!.map(added);
+      return (await db.appendUnless(step.key!, step.query!, events, step.from as number | undefined)).versions;
+    }
+    case 'decide': {
+      const [seen, other] = [[] as number[], new SierraDB(url)];
+      const appended = await db.decide(step.key!, step.query!, async (matching) => {
+        const rival = step.rivals?.[seen.length];
+        if (rival) await other.appendAll([added(rival)]);
+        seen.push(matching.length);
+        return matching.length < (step.count ?? Infinity) ? step.events!.map(added) : [];
+      }).finally(() => other.close());
+      return { seen, versions: appended?.versions ?? [] };
+    }
     case 'fill':
       for (let i = 0; i < step.thousands!; i++) await db.appendAll(Array.from({ length: 1000 }, () => ({ stream: stream!, name: 'Filled' })));
       return undefined;
@@ -132,29 +159,40 @@ async function runInGroup(db: SierraDB, url: string, { do: what, ...step }: Step
 }
 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
-  'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts'];
+  'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
+  'key', 'query', 'rivals', 'lost', 'next', 'sequence'];
 const cases = JSON.parse(readFileSync('../cases/cases.json', 'utf8')) as { name: string; steps: Step[] }[];
 assert.ok(cases.length >= 10);
 
 for (const { name, steps } of cases) {
   test(name, async (t) => {
-    const { url } = await Server.start(t, '--set', 'bucket.count=1');
-    const db = new SierraDB(url);
-    t.after(() => db.close());
+    const server = await Server.start(t, '--set', 'bucket.count=1');
+    let losses = 0; // that are still to come
+    const { url } = server;
+    const lossy = await wire(t, server, (request) => {
+      if (losses === 0 || !request.includes('APPEND')) return undefined;
+      losses--;
+      return 'lost';
+    });
+    const [direct, unlucky] = [new SierraDB(url), new SierraDB(lossy)];
+    t.after(() => [direct, unlucky].forEach((db) => db.close()));
     const kept = new Map([['latest', LATEST]]);
     for (const step of steps) {
       assert.deepEqual(Object.keys(step).filter((field) => !known.includes(field)), []);
+      const db = step.lost ? unlucky : direct;
+      if (step.lost) losses++;
       if (step.fails !== undefined) {
         await assert.rejects(run(db, url, kept, step), (e) => {
           assert.equal((e as { code?: string }).code, step.fails, String(e));
           if ('current' in step) assert.equal((e as WrongVersion).current, step.current ?? undefined);
+          if ('sequence' in step) assert.equal(e instanceof Matched && e.sequence, step.sequence);
           return true;
         });
         continue;
       }
       const got = await run(db, url, kept, step);
       const events = Array.isArray(step.gives) ? step.gives : [step.gives];
-      if (['read', 'read_partition', 'follow'].includes(step.do) || (step.do === 'get' && step.gives)) {
+      if (['read', 'read_partition', 'follow', 'find'].includes(step.do) || (step.do === 'get' && step.gives)) {
         const all = (Array.isArray(got) ? got : [got]) as Event[];
         assert.equal(all.length, events.length, JSON.stringify(step));
         for (const [i, e] of all.entries()) same(e, events[i] as Partial<Fields>);
@@ -162,5 +200,6 @@ for (const { name, steps } of cases) {
         assert.deepEqual(got, step.gives, JSON.stringify(step).slice(0, 300));
       }
     }
+    assert.equal(losses, 0);
   });
 }

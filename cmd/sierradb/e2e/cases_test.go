@@ -59,28 +59,35 @@ type caseEvent struct {
 	Version                         *caseNumber
 	Time                            *int64
 	Expected                        json.RawMessage
+	Tags                            []caseText
 }
 
 type caseStep struct {
-	Do            string
-	Event         caseEvent
-	Events        []caseEvent
-	Stream        *caseText
-	Prefix        string
-	Names         []string
-	Thousands     int
-	Count         int
-	Versions      []uint64
-	Receipts      []string
-	Partition     *client.PartitionID
-	From          *caseNumber
-	Backwards     bool
-	ID            uuid.UUID
-	After, Keep   string
-	Gives         json.RawMessage
-	Fails         string
-	Current       *caseNumber
-	positionsKept map[string]string
+	Do             string
+	Event          caseEvent
+	Events         []caseEvent
+	Stream         *caseText
+	Prefix         string
+	Names          []string
+	Thousands      int
+	Count          int
+	Versions       []uint64
+	Receipts       []string
+	Partition      *client.PartitionID
+	From           *caseNumber
+	Backwards      bool
+	ID             uuid.UUID
+	After, Keep    string
+	Gives          json.RawMessage
+	Fails          string
+	Current        *caseNumber
+	Key            string
+	Query          *client.Query
+	Rivals         []caseEvent
+	Lost           bool
+	Next, Sequence uint64
+	positionsKept  map[string]string
+	address        string
 }
 
 // TestCases runs the cases that the packages for all languages share.
@@ -103,14 +110,15 @@ func TestCases(t *testing.T) {
 			if slices.ContainsFunc(c.Steps, func(s caseStep) bool { return s.Do == "fill" }) {
 				heavy.Skip(t)
 			}
-			db, err := client.New(client.Options{Addr: start(t, "", "--set", "bucket.count=1").addr})
+			address := start(t, "", "--set", "bucket.count=1").addr
+			db, err := client.New(client.Options{Addr: address})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer db.Close()
 			kept := map[string]string{"": client.Start, "latest": client.Latest}
 			for i, step := range c.Steps {
-				step.positionsKept = kept
+				step.positionsKept, step.address = kept, address
 				got, err := step.run(t, db)
 				if wrong := step.judge(got, err); wrong != "" {
 					t.Fatalf("step %d, %s: %s", i+1, step.Do, wrong)
@@ -128,16 +136,10 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		a, err := db.Append(ctx, s.Event.toAppend())
 		return a.Version, err
 	case "append_all":
-		var events []client.NewEvent
-		for _, e := range s.Events {
-			events = append(events, e.toAppend())
-		}
-		placed, err := db.AppendAll(ctx, events...)
-		versions := []uint64{}
-		for _, a := range placed {
-			versions = append(versions, a.Version)
-		}
-		return versions, err
+		placed, err := db.AppendAll(ctx, s.toAppend()...)
+		return versionsOf(placed), err
+	case "find", "append_unless", "decide":
+		return s.runWithQuery(t, db)
 	case "fill":
 		for range s.Thousands {
 			events := slices.Repeat([]client.NewEvent{{Stream: string(*s.Stream), Name: "Filled"}}, 1000)
@@ -189,6 +191,9 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		}
 		if s.Names != nil {
 			what = what.Events(s.Names...)
+		}
+		if s.Query != nil {
+			what = what.Query(*s.Query)
 		}
 		after, ok := s.positionsKept[s.After]
 		if !ok {
@@ -266,8 +271,30 @@ func list[T any](all iter.Seq2[T, error]) ([]T, error) {
 	return items, nil
 }
 
+func versionsOf(placed []client.Appended) []uint64 {
+	versions := []uint64{}
+	for _, a := range placed {
+		versions = append(versions, a.Version)
+	}
+	return versions
+}
+
+func (s *caseStep) toAppend() (events []client.NewEvent) {
+	for _, e := range s.Events {
+		events = append(events, e.toAppend())
+	}
+	return events
+}
+
+func (c *caseEvent) tags() (tags []string) {
+	for _, tag := range c.Tags {
+		tags = append(tags, string(tag))
+	}
+	return tags
+}
+
 func (c *caseEvent) toAppend() client.NewEvent {
-	e := client.NewEvent{Stream: string(*c.Stream), Name: string(*c.Name)}
+	e := client.NewEvent{Stream: string(*c.Stream), Name: string(*c.Name), Tags: c.tags()}
 	if c.Payload != nil {
 		e.Payload = *c.Payload
 	}
@@ -308,6 +335,10 @@ func (s *caseStep) judge(got any, err error) string {
 			code = "CLOSED"
 		} else if errors.As(err, &ofNode) {
 			code = ofNode.Code
+		}
+		var matched *client.MatchedError
+		if code == "MATCHED" && (!errors.As(err, &matched) || matched.Sequence != s.Sequence) {
+			return fmt.Sprintf("got %v, want a match at sequence %d", err, s.Sequence)
 		}
 		var version *client.VersionError
 		if code != s.Fails || code == "WRONGVER" && (!errors.As(err, &version) || version.Empty != (s.Current == nil) ||
@@ -375,6 +406,7 @@ func sameEvent(want caseEvent, got client.Event) bool {
 		text(want.Metadata, got.Metadata) && (want.ID == nil || *want.ID == got.ID) &&
 		(want.Version == nil || uint64(*want.Version) == got.Version) &&
 		(want.Time == nil || *want.Time == got.Time.UnixMilli()) &&
+		(want.Tags == nil || slices.Equal(want.tags(), got.Tags)) &&
 		(want.Data == nil || sameValue([]byte(*want.Data), got.Payload))
 }
 

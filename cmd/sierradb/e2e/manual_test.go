@@ -21,6 +21,8 @@ func TestTutorial(t *testing.T) { followPage(t, "../../../docs/tutorial.md") }
 
 func TestRecipes(t *testing.T) { followPage(t, "../../../docs/guides/recipes.md") }
 
+func TestTagsGuide(t *testing.T) { followPage(t, "../../../docs/guides/tags.md") }
+
 // followPage runs the sh blocks of a page in one shell, as a reader does. Each block must succeed, and print what the
 // text block after it shows, or nothing if there is none. Only the port differs from the page.
 func followPage(t *testing.T, path string) {
@@ -47,11 +49,14 @@ func followPage(t *testing.T, path string) {
 	sh := startShell(t)
 	for len(blocks) > 0 {
 		language, script, shown := blocks[0][1], blocks[0][2], ""
-		if language != "sh" {
+		if language != "sh" && language != "python" {
 			t.Fatalf("this block is neither commands nor their output:\n%s", script)
 		}
 		if blocks = blocks[1:]; len(blocks) > 0 && blocks[0][1] == "text" {
 			shown, blocks = blocks[0][2], blocks[1:]
+		}
+		if language == "python" {
+			continue // the tests of clients/python run it
 		}
 		if got := sh.run(t, script); !matches(strings.ReplaceAll(shown, "...", "<any>"), got) {
 			t.Fatalf("%s\nprints\n%s\nbut the page shows\n%s", script, got, shown)

@@ -1,5 +1,6 @@
 """Events in SierraDB: append, read, follow."""
 
+import inspect
 import threading
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -10,13 +11,15 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _core, _follow, _forget, _groups, _worker
+from . import _addresses, _core, _decide, _follow, _forget, _groups, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._core import LATEST, CertificateRefused
-from ._events import Appended, Closed, Event, Expected, New, SierraError, Stream, Time, Unknown, WrongVersion
+from ._decide import Found
+from ._events import Appended, Closed, Event, Expected, Matched, New, SierraError, Stream, Time, Unknown, WrongVersion
 from ._forget import ERASED, Deletion, Erased, Rule, Trimmed
 from ._groups import GroupState, Job, Park
 from ._positions import reached, since
+from ._query import Query, QueryItem, narrowing
 
 __all__ = [
     "ERASED",
@@ -28,10 +31,14 @@ __all__ = [
     "Erased",
     "Event",
     "Expected",
+    "Found",
     "GroupState",
     "Job",
+    "Matched",
     "New",
     "Park",
+    "Query",
+    "QueryItem",
     "Rule",
     "SierraDB",
     "SierraError",
@@ -84,9 +91,11 @@ class SierraDB:
         metadata: Any = None,
         id: str | None = None,
         time: Time | None = None,
+        tags: Sequence[str] = (),
     ) -> int:
         """Appends an event and returns its version. Bytes are stored as they are, all else as JSON."""
-        version: int = next(self._drive(self._commands.append(New(stream, name, data, expected, metadata, id, time))))
+        new = New(stream, name, data, expected, metadata, id, time, tags=tags)
+        version: int = next(self._drive(self._commands.append(new)))
         return version
 
     def append_all(self, events: Sequence[New]) -> list[int]:
@@ -98,6 +107,34 @@ class SierraDB:
     def commit(self, events: Sequence[New]) -> Appended:
         """The same as `append_all`, but says where the events stand."""
         appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION")))
+        return appended
+
+    def find(self, key: str, query: Query, start: int = 0) -> Found:
+        """The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag
+        such as "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams."""
+        found: Found = next(self._drive(_decide.find(self._commands, key, query, start)))
+        return found
+
+    def append_unless(self, key: str, query: Query, events: Sequence[New], start: int = 0) -> Appended:
+        """`commit` with a condition: raises `Matched` if `find(key, query, start)` would find an event. The condition
+        sees no other partition than that of `key`, and each stream id must have its hash tag."""
+        appended: Appended = next(self._drive(_decide.append_unless(self._commands, key, query, events, start)))
+        return appended
+
+    def decide(self, key: str, query: Query, decider: Callable[[list[Event]], Sequence[New] | None]) -> Appended | None:
+        """Calls `decider` with the events that `find` returns, and appends those that it returns, unless another
+        matching event was stored meanwhile. In that case `decider` is called again with all of them, so it should have
+        no side effects. If it returns no events, the result is None. If other writers win for `patience` seconds,
+        `Matched` is raised. A lost reply never makes a decision count twice: its events are sent again with the same
+        ids."""
+        refuse_deferred("decider", decider)
+        steps = self._drive(_decide.decide(self._commands, key, query))
+        while isinstance(step := next(steps), _decide.Decision):
+            result = decider(step.matching)
+            if inspect.iscoroutine(result):
+                refuse_unfinished("decider", result)
+            step.take(result)
+        appended: Appended | None = step
         return appended
 
     def read(self, stream: str, start: int | None = None, *, backwards: bool = False) -> Iterator[Event]:
@@ -113,9 +150,10 @@ class SierraDB:
         limit: int | None = None,
         prefix: str = "",
         events: Iterable[str] | None = None,
+        query: Query | None = None,
     ) -> Iterator[Event]:
         """The events of a partition with sequences from `start` up to, but not including, `stop`."""
-        only = _follow.narrowing(prefix, events)
+        only = narrowing(prefix, events, query)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     def sequence(self, partition: int | str) -> int | None:
@@ -146,16 +184,17 @@ class SierraDB:
         until_end: bool = False,
         prefix: str = "",
         events: Iterable[str] | None = None,
+        query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of all streams, of one, or of a partition.
-        With `until_end` the loop ends when there are no more. With `prefix` or `events`, the server passes over
-        other streams and names, and `on_passed` gets the position if that has moved without an event.
+        With `until_end` the loop ends when there are no more. With `prefix` and `events`, or a `query`, the server
+        passes over other events, and `on_passed` gets the position if that has moved without an event.
 
         In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
-        only = _follow.narrowing(prefix, events)
+        only = narrowing(prefix, events, query)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
         return self._follow(steps, until_end, on_passed)
 

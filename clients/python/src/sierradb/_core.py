@@ -19,6 +19,7 @@ import redis
 from ._events import (
     Appended,
     Closed,
+    Matched,
     New,
     SierraError,
     Stream,
@@ -58,7 +59,8 @@ LOST = (redis.ConnectionError, redis.TimeoutError)
 PASSING = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}  # worth another try
 ELSEWHERE = {"", "UNAVAILABLE", "LOADING", "TIMEOUT"}  # perhaps not at another node
 REFUSED = {"DENIED", CertificateRefused.code}  # final once each node has had its turn
-SURE = {"SYNTAX", "INVALIDARG", "TOOLARGE", "IDCONFLICT"}  # true of the tries before, too
+SURE = {"SYNTAX", "INVALIDARG", "TOOLARGE", "IDCONFLICT", "MATCHED"}  # true of the tries before, too
+ERRORS: dict[str, type[SierraError]] = {"WRONGVER": WrongVersion, "MATCHED": Matched}
 # Answers for which redis-py has types, some of them among LOST, and whose codes it leaves out.
 STRIPPED = {
     "ReadOnlyError": "READONLY", "BusyLoadingError": "LOADING", "ExecAbortError": "EXECABORT",
@@ -113,6 +115,7 @@ class Commands:
         waits: bool = False,
         endless: bool = False,
         follows: bool = False,
+        conditional: bool = False,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids."""
@@ -140,6 +143,8 @@ class Commands:
                 refusing.add(node % self.nodes)
                 if len(refusing) == self.nodes:
                     raise _outcome(error, events, landed)
+            elif conditional and landed and code == "TOOLARGE":  # the work depends on the state of the leader's index
+                raise Unknown([str(e.id) for e in events], error)
             elif code and code not in PASSING and not (code == "DBOPFAILED" and events):
                 raise _outcome(error, events, landed)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
@@ -167,13 +172,19 @@ class Commands:
         yield Give(reply[b"stream_version"])
 
     def commit(self, events: Sequence[New], *options: str) -> Steps:
-        events = listed(events)
-        check_order(events)
-        events = [named(new) for new in events]
+        yield Give((yield from self.transaction(events, options)))
+
+    def transaction(self, events: Sequence[New], options: Sequence[Any], key: str = "") -> Asked:
+        """Appends all events or none. `options` come before the key, which is that of the first stream by default."""
+        events = [named(new) for new in listed(events)]
+        conditional = "UNLESS" in options
+        takes_tags = conditional or any(new.tags for new in events)  # older servers know only EMAPPEND
+        check_order(events, takes_tags)
+        head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key or "{" + events[0].stream + "}"]
         arguments = [word for new in events for word in words(new)]
-        reply = yield from self.ask(["EMAPPEND", *options, "{" + events[0].stream + "}", *arguments], events)
+        reply = yield from self.ask([*head, *arguments], events, conditional=conditional)
         versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
-        yield Give(Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode()))
+        return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 
     def read(self, stream: str, start: int | None, backwards: bool) -> Steps:
         at: int | str = ("+" if backwards else "-") if start is None else start
@@ -229,7 +240,7 @@ def _explained(e: Exception) -> tuple[str, Exception]:
     """The code of an error, "" if the node was only out of reach, and the error as the caller gets it."""
     if _is_answer(e):
         code, text = _code(e)
-        return code, WrongVersion(text) if code == "WRONGVER" else SierraError(text)
+        return code, ERRORS.get(code, SierraError)(text)
     if isinstance(e.__context__, ssl.SSLCertVerificationError):
         return CertificateRefused.code, CertificateRefused(str(e))
     return "", e

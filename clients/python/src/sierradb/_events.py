@@ -4,7 +4,7 @@ import json
 import re
 import uuid
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime
 from functools import cached_property
 from typing import Any, TypeAlias
@@ -34,6 +34,7 @@ class Event:
     position: str = ""
     more: bool = False  # others follow at once: what you store with the position can wait for them
     raw_metadata: bytes = b""
+    tags: tuple[str, ...] = field(default=(), kw_only=True)  # in the order in which they were given
 
     @cached_property
     def data(self) -> Any:
@@ -42,7 +43,8 @@ class Event:
 
 @dataclass(frozen=True)
 class New:
-    """An event for `append_all`. Without an `id` it gets one, without a `time` that of the server's clock."""
+    """An event for `append_all`. Without an `id` it gets one, without a `time` that of the server's clock.
+    A `Query` finds it by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL."""
 
     stream: str
     name: str
@@ -51,6 +53,7 @@ class New:
     metadata: Any = None
     id: str | None = None
     time: Time | None = None
+    tags: Sequence[str] = field(default=(), kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -91,6 +94,15 @@ class WrongVersion(SierraError):
         self.current = int(last[1]) if last else None
 
 
+class Matched(SierraError):
+    """An event matches the condition of an append. `sequence` is that of the event."""
+
+    def __init__(self, text: str) -> None:
+        super().__init__(text)
+        match = re.search(r"sequence (\d+)", text)
+        self.sequence = int(match[1]) if match else None
+
+
 class Closed(SierraError):
     """The client was closed, by `close` or at the end of its `with`."""
 
@@ -119,13 +131,22 @@ def listed(events: Iterable[New]) -> list[New]:
     return events
 
 
+def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
+    """Names, tags or prefixes. A string alone is one of them, and not its letters."""
+    values = (values,) if isinstance(values, str) else tuple(values or ())
+    for i, value in enumerate(values):
+        if not isinstance(value, str):
+            raise TypeError(f"{what}[{i}] is a {type(value).__name__}, expected a str")
+    return values
+
+
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again."""
-    return replace(event, id=str(event.id or uuid.uuid4()))
+    return replace(event, id=str(event.id or uuid.uuid4()), tags=texts("tags", event.tags))
 
 
 def words(event: New) -> list[Any]:
-    """The arguments of EAPPEND and EMAPPEND for an event."""
+    """The arguments of an append for an event that `named` has returned."""
     expected = "empty" if event.expected is None else event.expected
     words: list[Any] = [event.stream, event.name, "EVENT_ID", event.id, "EXPECTED_VERSION", expected]
     if event.time is not None:
@@ -135,14 +156,14 @@ def words(event: New) -> list[Any]:
             words += [word, bytes(value)]
         elif value is not None:
             words += [word, json.dumps(value, allow_nan=False)]
-    return words
+    return words + [word for tag in event.tags for word in ("TAG", tag)]
 
 
-def check_order(events: Sequence[New]) -> None:
+def check_order(events: Sequence[New], takes_tags: bool) -> None:
     """A stream whose id is the name of an option would be read as that, unless it comes first."""
     options = {"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA"}
     for event in events[1:]:
-        if event.stream.upper() in options:
+        if event.stream.upper() in options or (takes_tags and event.stream.upper() == "TAG"):
             raise SierraError(f"INVALIDARG stream {event.stream!r} can only be that of a transaction's first event")
 
 
@@ -163,6 +184,7 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
         position,
         more,
         metadata,
+        tags=tuple(tag.decode() for tag in e.get(b"tags", ())),
     )
 
 

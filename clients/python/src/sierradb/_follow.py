@@ -1,6 +1,6 @@
 """The commands that read partitions, or go on from a position. They are generators like those of `_core`."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -13,17 +13,6 @@ class Passed(NamedTuple):
     """Is given in place of an event if the position has moved without one."""
 
     position: str
-
-
-def narrowing(prefix: str, events: Iterable[str] | None) -> list[str]:
-    """The options of EPREAD for a filter."""
-    words = ["PREFIX", prefix] if prefix else []
-    if events is None:
-        return words
-    names = [events] if isinstance(events, str) else list(events)
-    if not names or any(name[:1] in ("", ",") for name in names):
-        raise ValueError(f"events must be names that are not empty and begin with no comma, or None: got {names!r}")
-    return [*words, "EVENTS", ",".join(name.replace(",", ",,") for name in names)]
 
 
 def read_partition(
@@ -51,7 +40,7 @@ def follow(
     until_end: bool,
 ) -> Steps:
     if stream is not None and (partition is not None or only):
-        raise ValueError("follow takes a stream or a partition, not both; prefix and events go with no stream")
+        raise ValueError("follow takes a stream or a partition, not both; prefix, events and query go with no stream")
     if commands.closed:
         raise Closed
     place: Any = position or "0"

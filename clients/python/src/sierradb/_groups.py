@@ -9,7 +9,7 @@ from typing import Any
 
 from ._core import Commands, Give, Steps
 from ._events import Event, SierraError, event
-from ._follow import narrowing
+from ._query import narrowing
 
 
 @dataclass

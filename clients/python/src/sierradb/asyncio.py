@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import inspect
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Iterable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Sequence
 from datetime import timedelta
 from typing import Any, Self
 
@@ -11,11 +11,13 @@ import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _core, _follow, _forget, _groups, _worker
+from . import _addresses, _core, _decide, _follow, _forget, _groups, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
+from ._decide import Found
 from ._events import Appended, Event, Expected, New, Stream, Time
 from ._forget import Deletion, Erased, Rule, Trimmed
 from ._groups import GroupState, Job
+from ._query import Query, narrowing
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
 
@@ -59,10 +61,10 @@ class SierraDB:
         metadata: Any = None,
         id: str | None = None,
         time: Time | None = None,
+        tags: Sequence[str] = (),
     ) -> int:
-        version: int = await anext(
-            self._drive(self._commands.append(New(stream, name, data, expected, metadata, id, time)))
-        )
+        new = New(stream, name, data, expected, metadata, id, time, tags=tags)
+        version: int = await anext(self._drive(self._commands.append(new)))
         return version
 
     async def append_all(self, events: Sequence[New]) -> list[int]:
@@ -71,6 +73,28 @@ class SierraDB:
 
     async def commit(self, events: Sequence[New]) -> Appended:
         appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION")))
+        return appended
+
+    async def find(self, key: str, query: Query, start: int = 0) -> Found:
+        found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start)))
+        return found
+
+    async def append_unless(self, key: str, query: Query, events: Sequence[New], start: int = 0) -> Appended:
+        appended: Appended = await anext(self._drive(_decide.append_unless(self._commands, key, query, events, start)))
+        return appended
+
+    async def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: Callable[[list[Event]], Awaitable[Sequence[New] | None] | Sequence[New] | None],
+    ) -> Appended | None:
+        refuse_deferred("decider", decider, awaits=True)
+        steps = self._drive(_decide.decide(self._commands, key, query))
+        while isinstance(step := await anext(steps), _decide.Decision):
+            result = decider(step.matching)
+            step.take(await result if inspect.isawaitable(result) else result)
+        appended: Appended | None = step
         return appended
 
     def read(self, stream: str, start: int | None = None, *, backwards: bool = False) -> AsyncIterator[Event]:
@@ -85,8 +109,9 @@ class SierraDB:
         limit: int | None = None,
         prefix: str = "",
         events: Iterable[str] | None = None,
+        query: Query | None = None,
     ) -> AsyncIterator[Event]:
-        only = _follow.narrowing(prefix, events)
+        only = narrowing(prefix, events, query)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     async def sequence(self, partition: int | str) -> int | None:
@@ -113,10 +138,11 @@ class SierraDB:
         until_end: bool = False,
         prefix: str = "",
         events: Iterable[str] | None = None,
+        query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
-        only = _follow.narrowing(prefix, events)
+        only = narrowing(prefix, events, query)
         steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
         return self._follow(steps, until_end, on_passed)
 

@@ -1,0 +1,91 @@
+"""Conditional appends, and the reads that they follow. They are generators like those of `_core`."""
+
+import math
+import random
+import time
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from ._core import PAGE, Asked, Commands, Give, Steps
+from ._events import Event, New, SierraError, event, listed
+from ._query import Query, filter_of
+
+# How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
+# from a later sequence, but a transaction that is too large gets the same error every time.
+ATTEMPTS = 3
+
+
+@dataclass(frozen=True)
+class Found:
+    """The result of `find`. `next_sequence` is where the search ended: give it to `append_unless` as `start`."""
+
+    events: list[Event]
+    next_sequence: int
+
+
+class Decision(NamedTuple):
+    """Is given in place of a result when the caller's function has to turn `matching` into `events`."""
+
+    matching: list[Event]
+    events: list[New]
+
+    def take(self, result: Any) -> None:
+        if isinstance(result, New):
+            result = [result]
+        if result is not None and (events := list(result)):
+            self.events.extend(listed(events))
+
+
+def find(commands: Commands, key: str, query: Query, start: int) -> Steps:
+    yield Give((yield from _find(commands, _checked(key), filter_of(query), start)))
+
+
+def append_unless(commands: Commands, key: str, query: Query, events: Sequence[New], start: int) -> Steps:
+    yield Give((yield from _append(commands, _checked(key), filter_of(query), events, start)))
+
+
+def decide(commands: Commands, key: str, query: Query) -> Steps:
+    key, only = _checked(key), filter_of(query)
+    matching: list[Event] = []
+    decision, start, attempts, pause, deadline = None, 0, 0, 0.0, math.inf
+    while True:
+        found = yield from _find(commands, key, only, start)
+        matching, start = matching + found.events, found.next_sequence
+        if decision is None or found.events:
+            decision, attempts = Decision(list(matching), []), 0
+            yield Give(decision)
+        try:
+            appended = (yield from _append(commands, key, only, decision.events, start)) if decision.events else None
+        except SierraError as e:
+            attempts += 1
+            if e.code not in ("MATCHED", "TOOLARGE") or attempts == ATTEMPTS or time.monotonic() > deadline:
+                raise
+        else:
+            yield Give(appended)
+            return
+        deadline = min(deadline, time.monotonic() + commands.patience)
+        if pause:
+            yield random.uniform(pause / 2, pause)  # so that rivals don't meet again
+        pause = min(max(2 * pause, 0.01), 1.0)
+
+
+def _checked(key: str) -> str:
+    """A partition id would do for the read, and fail only after the decision."""
+    if not (key := str(key)).startswith("{") and len(key) < 32:
+        raise SierraError(f"INVALIDARG partition key {key!r}: expected a name in braces, as {{school}}, or a UUID")
+    return key
+
+
+def _find(commands: Commands, key: str, only: list[str], start: int) -> Asked:
+    events: list[Event] = []
+    while True:
+        page = yield from commands.ask(["EPREAD", key, "FROM", start, *only, "COUNT", PAGE])
+        events += map(event, page[b"events"])
+        start = page.get(b"next_sequence", events[-1].sequence + 1 if page[b"events"] else start)
+        if not page[b"has_more"]:
+            return Found(events, start)
+
+
+def _append(commands: Commands, key: str, only: list[str], events: Sequence[New], start: int) -> Asked:
+    return commands.transaction(events, ["WITHPOSITION", "UNLESS", *only, "FROM", start], key)

@@ -1,0 +1,69 @@
+"""Queries, and how they and other filters are written in commands."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from ._events import SierraError, texts
+
+
+@dataclass(frozen=True)
+class QueryItem:
+    """Matches the events that have one of the `names` and all of the `tags`. One of the two may be empty."""
+
+    names: Sequence[str] = ()
+    tags: Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "names", texts("names", self.names))
+        object.__setattr__(self, "tags", texts("tags", self.tags))
+
+
+@dataclass(frozen=True)
+class Query:
+    """Matches the events that match one of the `items`, and whose stream ids begin with one of the `prefixes`. A list
+    that is empty excludes nothing, so `Query()` matches every event."""
+
+    items: Sequence[QueryItem] = ()
+    prefixes: Sequence[str] = ()
+
+    def __post_init__(self) -> None:
+        items = (self.items,) if isinstance(self.items, QueryItem) else tuple(self.items)
+        for i, item in enumerate(items):
+            if not isinstance(item, QueryItem):
+                raise TypeError(f"items[{i}] is a {type(item).__name__}, expected QueryItem(names=[...], tags=[...])")
+        object.__setattr__(self, "items", items)
+        object.__setattr__(self, "prefixes", texts("prefixes", self.prefixes))
+
+
+def filter_of(query: Query) -> list[str]:
+    """The words of a query in EPREAD and ETAPPEND."""
+    if not isinstance(query, Query):
+        raise TypeError(f"query is a {type(query).__name__}, expected Query([QueryItem(names=[...], tags=[...])])")
+    words = [word for prefix in query.prefixes for word in ("PREFIX", prefix)]
+    for i, item in enumerate(query.items):
+        if not (item.names or item.tags):
+            raise SierraError(f"SYNTAX query item {i} has neither names nor tags")
+        if i > 0:
+            words.append("OR")
+        if item.names:
+            words += ["EVENTS", _name_list(item.names)]
+        words += [word for tag in item.tags for word in ("TAG", tag)]
+    return words
+
+
+def narrowing(prefix: str, events: Iterable[str] | None, query: Query | None = None) -> list[str]:
+    """The options of EPREAD for a filter."""
+    if query is not None:
+        if prefix or events is not None:
+            raise ValueError("query goes with neither prefix nor events: put them into the query")
+        return filter_of(query)
+    words = ["PREFIX", prefix] if prefix else []
+    if events is None:
+        return words
+    return [*words, "EVENTS", _name_list([events] if isinstance(events, str) else list(events))]
+
+
+def _name_list(names: Sequence[str]) -> str:
+    if not names or any(name[:1] in ("", ",") for name in names):
+        raise ValueError(f"events must be names that are not empty and begin with no comma, or None: got {names!r}")
+    return ",".join(name.replace(",", ",,") for name in names)

@@ -1,0 +1,94 @@
+"""`decide` under trouble that the shared cases can't make, and the Python code of docs/guides/tags.md."""
+
+import re
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from servers import Mock, Server, greeting
+from sierradb import Event, Matched, New, Query, QueryItem, SierraDB, SierraError, Unknown
+
+SEATS, TAKE = Query([QueryItem(tags=["seat"])]), [New("{s}log", "Taken", tags=["seat"])]
+TOO_LARGE = b"-TOOLARGE read first\r\n"
+
+
+def test_recipe(server: Server, capsys: pytest.CaptureFixture[str]) -> None:
+    """Its wire loses every third reply to an append."""
+    page = (Path(__file__).parents[3] / "docs" / "guides" / "tags.md").read_text()
+    ((script, shown),) = re.findall(r"```python\n(.*?)```\s*```text\n(.*?)```", page, re.DOTALL)
+    names: dict[str, Any] = {}
+    exec(script.replace("localhost:9090", server.url), names)
+    assert capsys.readouterr().out == shown
+
+    def join(course: str, student: str) -> bool:
+        try:
+            names["join"](course, student)
+        except names["Refused"]:
+            return False
+        return True
+
+    courses = [f"c{n}" for n in range(8)]
+    for course in "popular", *courses:
+        names["define"](course, 5)
+    with names["db"], ThreadPoolExecutor(8) as pool:
+        assert sum(pool.map(join, ["popular"] * 16, map(str, range(16)))) == 5
+        assert sum(pool.map(join, courses, ["eager"] * 8)) == 3
+        assert len(names["db"].find("{school}", Query([QueryItem(["Joined"], ["course:popular"])])).events) == 5
+
+
+def test_gives_up_after_its_patience(server: Server) -> None:
+    with SierraDB(f"127.0.0.1:{server.port}", patience=0) as db, pytest.raises(Matched):
+        db.decide("{s}", SEATS, lambda _: db.append_all(TAKE) and TAKE)
+
+
+def test_too_large() -> None:
+    """The decision stands as long as nothing matches, and a transaction that is too large is not sent for ever."""
+    conditions, calls = [], []
+
+    def answer(words: list[bytes]) -> bytes:
+        if words[0] == b"EPREAD":
+            return b"%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n" % (int(words[3]) + 5)
+        if words[0] == b"ETAPPEND":
+            conditions.append(int(words[words.index(b"FROM") + 1]))
+            return TOO_LARGE
+        return greeting(words)
+
+    def decider(matching: list[Event]) -> list[New]:
+        calls.append(matching)
+        return TAKE
+
+    with SierraDB(Mock(answer).address) as db, pytest.raises(SierraError, match="TOOLARGE"):
+        db.decide("{s}", SEATS, decider)
+    assert (conditions, calls) == ([5, 10, 15], [[]])
+
+
+def test_too_large_after_a_timeout() -> None:
+    replies = [b"-TIMEOUT no quorum\r\n", TOO_LARGE]
+    node = Mock(lambda words: replies.pop(0) if words[0] == b"ETAPPEND" else greeting(words))
+    with SierraDB(node.address) as db, pytest.raises(Unknown):
+        db.append_unless("{s}", SEATS, TAKE)
+
+
+def test_input_as_it_is_typed(server: Server) -> None:
+    async def later(_: list[Event]) -> list[New]:
+        return TAKE
+
+    with SierraDB(server.url) as db:
+        assert db.decide("{s}", Query(QueryItem("Taken", "seat"), "{s}"), lambda _: New("{s}log", "Taken", tags="seat"))
+        assert [e.tags for e in db.find("{s}", SEATS).events] == [("seat",)]
+        assert db.decide("{s}", SEATS, lambda _: None) is None
+        for wrong in (
+            lambda: db.decide("{s}", SEATS, later),
+            lambda: db.decide("{s}", SEATS, lambda matching: later(matching)),
+            lambda: db.decide("{s}", SEATS, lambda matching: matching),
+            lambda: db.find("{s}", QueryItem(tags=["seat"])),
+            lambda: Query(["seat"]),
+            lambda: db.append("{s}log", "Taken", tags=[7]),
+        ):
+            with pytest.raises(TypeError):
+                wrong()
+        with pytest.raises(ValueError, match="query"):
+            db.follow(prefix="{s}", query=SEATS)
+        assert db.version("{s}log") == 0

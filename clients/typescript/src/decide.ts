@@ -1,0 +1,76 @@
+import type { Connection } from './connection.js';
+import { SierraError } from './errors.js';
+import { event, type Event, type Events, type New, type Stored } from './event.js';
+import { checkCallback } from './options.js';
+import { filterOf, type Query } from './query.js';
+import { transaction, type Appended } from './transaction.js';
+
+/** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
+export type Found<E extends Events = Events> = { events: Event<E>[]; nextSequence: number };
+
+/** Turns the events that match a query into those to append. */
+export type Decider<E extends Events = Events> = (
+  matching: Event<E>[],
+) => New<E>[] | undefined | Promise<New<E>[] | undefined>;
+
+type Page = { events: Stored[]; has_more: boolean; next_sequence?: number };
+
+const page = 1000; // events that are asked for at once
+// How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
+// from a later sequence, but a transaction that is too large gets the same error every time.
+const attemptsMax = 3;
+
+export async function find<E extends Events>(
+  connection: Connection, key: string, query: Query, start: number,
+): Promise<Found<E>> {
+  checkScope(key, start);
+  const [only, events] = [filterOf(query), [] as Event<E>[]];
+  for (let more = true; more; ) {
+    const reply: Page = await connection.ask(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page]);
+    for (const e of reply.events) events.push(event(e));
+    start = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start - 1) + 1;
+    more = reply.has_more;
+  }
+  return { events, nextSequence: start };
+}
+
+export async function appendUnless<E extends Events>(
+  connection: Connection, key: string, query: Query, events: New<E>[], start: number,
+): Promise<Appended> {
+  checkScope(key, start);
+  return transaction(connection, events, ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start], key);
+}
+
+export async function decide<E extends Events>(
+  connection: Connection, patience: number, key: string, query: Query, decider: Decider<E>,
+): Promise<Appended | undefined> {
+  checkCallback('decider', decider ?? false);
+  let matching: Event<E>[] = [];
+  let decision: New<E>[] | undefined;
+  let [start, attempts, deadline] = [0, 0, Infinity];
+  for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
+    const found = await find<E>(connection, key, query, start);
+    [matching, start] = [matching.concat(found.events), found.nextSequence];
+    if (!decision || found.events.length > 0) {
+      decision = [(await decider([...matching])) ?? []].flat(); // without types, one event may stand alone
+      attempts = 0;
+    }
+    if (decision.length === 0) return undefined;
+    try {
+      return await appendUnless(connection, key, query, decision, start);
+    } catch (e) {
+      const again = e instanceof SierraError && ['MATCHED', 'TOOLARGE'].includes(e.code);
+      if (!again || ++attempts === attemptsMax || performance.now() > deadline) throw e;
+    }
+    deadline = Math.min(deadline, performance.now() + patience);
+    if (pause > 0) await connection.pause((pause * (1 + Math.random())) / 2); // so that rivals don't meet again
+  }
+}
+
+/** A partition id would do for the read, and fail only after the decision. */
+function checkScope(key: string, start: number): void {
+  if (typeof key !== 'string' || (!key.startsWith('{') && key.length < 32)) {
+    throw new SierraError(`INVALIDARG partition key ${key}: expected a name in braces, as {school}, or a UUID`);
+  }
+  if (!Number.isInteger(start)) throw new TypeError('start must be a sequence, such as the nextSequence of find');
+}

@@ -1,0 +1,44 @@
+import { SierraError } from './errors.js';
+import type { Word } from './link.js';
+import { texts } from './options.js';
+
+/** Matches the events that have one of the `names` and all of the `tags`. One of the two may be missing. */
+export type QueryItem = { names?: readonly string[] | undefined; tags?: readonly string[] | undefined };
+
+/**
+ * Matches the events that match one of the `items`, and whose stream ids begin with one of the `prefixes`. A list that
+ * is missing or empty excludes nothing, so `{}` matches every event.
+ */
+export type Query = { items?: readonly QueryItem[] | undefined; prefixes?: readonly string[] | undefined };
+
+/** The words of a query in EPREAD and ETAPPEND. */
+export function filterOf(query: Query): Word[] {
+  checkFields('query', query, ['items', 'prefixes']);
+  const words = texts('query.prefixes', query.prefixes).flatMap((prefix) => ['PREFIX', prefix]);
+  for (const [i, item] of [query.items ?? []].flat().entries()) {
+    const at = `query.items[${i}]`;
+    checkFields(at, item, ['names', 'tags']);
+    const [names, tags] = [texts(`${at}.names`, item.names), texts(`${at}.tags`, item.tags)];
+    if (names.length + tags.length === 0) throw new SierraError(`SYNTAX query item ${i} has neither names nor tags`);
+    if (i > 0) words.push('OR');
+    if (names.length > 0) words.push('EVENTS', nameList(names));
+    words.push(...tags.flatMap((tag) => ['TAG', tag]));
+  }
+  return words;
+}
+
+/** The argument of EVENTS. */
+export function nameList(names: string[]): string {
+  if (names.length === 0 || names.some((name) => /^(,|$)/.test(name))) {
+    throw new TypeError('events must be names that are not empty and begin with no comma');
+  }
+  return names.map((name) => name.replaceAll(',', ',,')).join(',');
+}
+
+/** Refuses every unknown field: without it, the query would match more events than the program means. */
+function checkFields(at: string, value: unknown, known: string[]): void {
+  const expected = `${at} must be { ${known.join(', ')} }`;
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new TypeError(expected);
+  const unknown = Object.keys(value).find((field) => !known.includes(field));
+  if (unknown !== undefined) throw new TypeError(`${expected}, but has ${unknown}`);
+}

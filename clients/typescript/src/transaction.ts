@@ -1,0 +1,45 @@
+import type { Connection } from './connection.js';
+import { SierraError } from './errors.js';
+import { checkEvent, sent, type Events, type New } from './event.js';
+import type { Word } from './link.js';
+
+/**
+ * Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind the
+ * last one, for `reached`; it is empty if a leader of an older version has answered a retry.
+ */
+export type Appended = { versions: number[]; partition: number; sequence: number; position: string };
+
+type Committed = {
+  events: { stream_version: number }[];
+  partition_id: number;
+  first_partition_sequence: number;
+  position?: Buffer | null;
+};
+
+// Where the next event could begin, the server reads these as options of the event before.
+const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 'PAYLOAD', 'METADATA'];
+
+/** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
+export async function transaction<E extends Events>(
+  connection: Connection, events: New<E>[], options: Word[], key?: string,
+): Promise<Appended> {
+  if (!Array.isArray(events)) {
+    throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
+  }
+  if (events.length === 0) throw new TypeError('appendAll needs at least one event');
+  events.forEach((e, i) => checkEvent('appendAll', e, ['stream', 'name', 'data'], `events[${i}].`));
+  const all = events.map((e, i) => sent(e, `events[${i}].`));
+  // Older servers know only EMAPPEND.
+  const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
+  const reserved = takesTags ? [...keywords, 'TAG'] : keywords;
+  const odd = events.find(({ stream }, i) => i > 0 && reserved.includes(`${stream}`.toUpperCase()));
+  if (odd) throw new SierraError(`INVALIDARG stream ${odd.stream} can only be that of the first event`);
+  const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, key ?? `{${events[0]?.stream}}`];
+  const reply: Committed = await connection.ask([...head, ...all.flatMap((one) => one.words)], all);
+  return {
+    versions: reply.events.map((e) => e.stream_version),
+    partition: reply.partition_id,
+    sequence: reply.first_partition_sequence,
+    position: reply.position?.toString() ?? '',
+  };
+}
