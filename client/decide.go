@@ -28,19 +28,10 @@ func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Fo
 	}
 	found := Found{NextSequence: from}
 	for more := true; more; {
-		cmd := newCommand("EPREAD", id.String(), "FROM").number(found.NextSequence).words(filter)
-		v, _, err := c.run(ctx, retryRead, cmd.word("COUNT").number(pageDefault))
+		var p Page
+		p, found.NextSequence, err = c.filteredPage(ctx, PartitionKey(id), filter, found.NextSequence, pageDefault)
 		if err != nil {
 			return Found{}, err
-		}
-		p, err := pageFrom(v)
-		if err != nil {
-			return Found{}, err
-		}
-		if next, ok := v.Get("next_sequence"); ok {
-			found.NextSequence = uint64(next.Int)
-		} else if n := len(p.Events); n > 0 {
-			found.NextSequence = p.Events[n-1].Sequence + 1
 		}
 		found.Events, more = append(found.Events, p.Events...), p.More
 	}

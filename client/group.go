@@ -37,6 +37,31 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	return err
 }
 
+// Groups returns the groups that the user may use. Their From is empty.
+func (c *Client) Groups(ctx context.Context) ([]Group, error) {
+	v, _, err := c.run(ctx, retryRead, newCommand("EGROUP", "LIST"))
+	if err != nil {
+		return nil, err
+	}
+	groups := make([]Group, len(v.Elems))
+	for i, elem := range v.Elems {
+		r := fieldReader{v: elem}
+		events := r.get("events")
+		groups[i] = Group{
+			Name: r.text("group"), Prefix: r.text("prefix"), Tries: int(r.count("tries")),
+			Timeout: time.Duration(r.count("timeout_ms")) * time.Millisecond,
+		}
+		var ok bool
+		if groups[i].Events, ok = textsFrom(&events); !ok && !events.IsNull() {
+			r.fail("a list of names as events")
+		}
+		if r.err != nil {
+			return nil, r.err
+		}
+	}
+	return groups, nil
+}
+
 // UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.
 func (c *Client) UpdateGroup(ctx context.Context, name string, timeout time.Duration, tries int) error {
 	_, _, err := c.run(ctx, retryRead, withSettings(newCommand("EGROUP", "UPDATE", name), timeout, tries))

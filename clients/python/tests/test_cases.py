@@ -63,6 +63,7 @@ def new(fields: dict[str, Any]) -> New:
     if str(event.get("expected")).isdecimal():
         event["expected"] = int(event["expected"])
     event["tags"] = [raw(tag).decode() for tag in event.get("tags", [])]
+    event["partition_key"] = event.pop("key", None)
     return New(**event)
 
 
@@ -97,7 +98,7 @@ class Run:
     def append(self, event: dict[str, Any]) -> Any:
         e = new(event)
         options = {"expected": e.expected, "metadata": e.metadata, "id": e.id, "time": e.time, "tags": e.tags}
-        return self.db.append(e.stream, e.name, e.data, **options)
+        return self.db.append(e.stream, e.name, e.data, partition_key=e.partition_key, **options)
 
     def append_all(self, events: list[dict[str, Any]]) -> Any:
         return self.db.append_all([new(e) for e in events])
@@ -132,30 +133,48 @@ class Run:
         for _ in range(thousands):
             self.db.append_all([New(stream, "Filled")] * 1000)
 
-    def read(self, stream: Any, backwards: bool = False, **options: Any) -> list[Event]:
+    def read(self, stream: Any, backwards: bool = False, key: str | None = None, **options: Any) -> list[Event]:
         start = int(options.pop("from")) if "from" in options else None
-        return list(self.db.read(raw(stream).decode(), start, backwards=backwards, **options))
+        return list(self.db.read(raw(stream).decode(), start, backwards=backwards, partition_key=key, **options))
 
     def get(self, id: str) -> Any:
         return self.db.get(id)
 
-    def version(self, stream: str) -> Any:
-        return self.db.version(stream)
+    def version(self, stream: str, key: str | None = None) -> Any:
+        return self.db.version(stream, partition_key=key)
+
+    def sequence(self, partition: int) -> Any:
+        return self.db.sequence(partition)
+
+    def end(self, keep: str) -> None:
+        self.kept[keep] = self.db.end()
+
+    def execute(self, words: list[str]) -> None:
+        assert self.db.execute(*words)
+
+    def groups(self) -> list[str]:
+        groups = self.db.groups()
+        return [f"{g.name}/{g.prefix}/{'+'.join(g.events or [])}/{round(1000 * g.timeout)}/{g.tries}" for g in groups]
 
     def streams(self, prefix: str = "") -> Any:
         return [{"id": s.id, "version": s.version} for s in self.db.streams(prefix)]
 
-    def read_partition(self, partition: int, prefix: str = "", names: list[str] | None = None) -> list[Event]:
-        return list(self.db.read_partition(partition, prefix=prefix, events=names))
+    def read_partition(
+        self, partition: int, prefix: str = "", names: list[str] | None = None, stop: int | None = None, **options: int
+    ) -> list[Event]:
+        return list(
+            self.db.read_partition(partition, options.pop("from", 0), stop, **options, prefix=prefix, events=names)
+        )
 
-    def trim(self, stream: str, **options: int) -> Any:
-        return self.db.trim(stream, before=options["from"]).count
+    def trim(self, stream: str, key: str | None = None, **options: int) -> Any:
+        return self.db.trim(stream, before=options["from"], partition_key=key).count
 
     def follow(
         self,
         after: str = "",
         keep: str = "",
         stream: Any = None,
+        key: str | None = None,
         partition: int | None = None,
         prefix: str = "",
         names: list[str] | None = None,
@@ -164,7 +183,7 @@ class Run:
         stream = None if stream is None else raw(stream).decode()
         at = self.kept[after] if after else None
         only = {"prefix": prefix, "events": names, "query": None if query is None else query_of(query)}
-        events = list(self.db.follow(at, stream=stream, partition=partition, until_end=True, **only))
+        events = list(self.db.follow(at, stream=stream, partition_key=key, partition=partition, until_end=True, **only))
         if keep:
             self.kept[keep] = events[-1].position
         return events
@@ -219,13 +238,17 @@ class Run:
         direct, self.db = self.db, self.client(self.server.url)
         self.server.appends = 2  # the wire loses the reply to every third
         self.step(**step)
-        assert self.server.appends > 3
+        assert self.server.appends >= 3
         self.db.close()
         self.db = direct
 
     def step(
         self, do: str, gives: Any = None, fails: str = "", current: Any = None, sequence: Any = None, **arguments: Any
     ) -> None:
+        if fails == "CONNECTION":
+            with pytest.raises(redis.ConnectionError):
+                getattr(self, do)(**arguments)
+            return
         if fails:
             with pytest.raises(sierradb.SierraError) as error:
                 getattr(self, do)(**arguments)

@@ -1,10 +1,10 @@
 import { Connection, Nodes } from './connection.js';
 import { appendUnless, decide, find, type Decider, type Found } from './decide.js';
-import { checkEvent, event, sent, type Event, type Events, type New, type Options, type Stored } from './event.js';
-import { behind, narrowing, type Following, type Narrowed } from './follow.js';
+import { checkEvent, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { behind, LATEST, narrowing, type Following, type Narrowed } from './follow.js';
 import * as forget from './forget.js';
-import { changes, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
-import type { Group, GroupState, Leased, Parked } from './groups.js';
+import { changes, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
+import type { Group, GroupState, Leased, ListedGroup, Parked } from './groups.js';
 import type { Login, Word } from './link.js';
 import { checkCallback, checkOptions } from './options.js';
 import type { Query } from './query.js';
@@ -13,6 +13,9 @@ import { work, type Working } from './worker.js';
 
 /** A stream, and the version of its last event. `key` is its partition key. */
 export type Stream = { id: string; version: number; key: string; partition: number };
+
+/** Which way a stream is read, at which version that ends without its event, and after how many events. */
+export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed;
 
 const page = 1000; // events or streams that are asked for at once
 
@@ -38,7 +41,7 @@ export class SierraDB<E extends Events = Events> {
   async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options: Options = {}): Promise<number> {
     checkEvent('append', options ?? {}, []);
     const one = sent({ ...options, stream, name, data });
-    return (await this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words], [one])).stream_version;
+    return (await this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one])).stream_version;
   }
 
   /**
@@ -86,14 +89,18 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** The events of a stream, from a version on, or back from it. */
-  async *read(stream: string, start?: number, options: { backwards?: boolean | undefined } = {}): AsyncGenerator<Event<E>> {
-    checkOptions('read', options, ['backwards']);
-    const { backwards = false } = options;
+  async *read(stream: string, start?: number, options: Reading = {}): AsyncGenerator<Event<E>> {
+    checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey']);
+    const { backwards = false, stop = backwards ? -1 : Infinity } = options;
+    let left = options.limit ?? Infinity;
     let at: Word = start ?? (backwards ? '+' : '-');
     let count = backwards ? 1 : page; // often only the last event is wanted
-    for (let more = true; more; count = Math.min(10 * count, page)) {
-      const reply: Page = await this.#shared.ask(['ESCAN', stream, at, backwards ? '-' : '+', 'COUNT', count]);
+    for (let more = true; more && left !== 0; count = Math.min(10 * count, page)) {
+      const range: Word[] = [at, backwards ? '-' : '+', 'COUNT', Math.min(count, left)];
+      const reply: Page = await this.#shared.ask(['ESCAN', stream, ...range, ...keyed(options)]);
       for (const e of reply.events) {
+        if (backwards ? e.stream_version <= stop : e.stream_version >= stop) return;
+        left--;
         at = e.stream_version + (backwards ? -1 : 1);
         yield event(e);
       }
@@ -120,8 +127,18 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** The version of the last event of a stream, undefined if it is empty. */
-  async version(stream: string): Promise<number | undefined> {
-    return (await this.#shared.ask<number | null>(['ESVER', stream])) ?? undefined;
+  async version(stream: string, options?: Keyed): Promise<number | undefined> {
+    return (await this.#shared.ask<number | null>(['ESVER', stream, ...keyOf('version', options)])) ?? undefined;
+  }
+
+  /** The sequence of the last event of a partition, undefined if it is empty. */
+  async sequence(partition: number | string): Promise<number | undefined> {
+    return (await this.#shared.ask<number | null>(['EPSEQ', partition])) ?? undefined;
+  }
+
+  /** The position behind all events that are there. `follow` gets from it what is appended from now on. */
+  async end(): Promise<string> {
+    return (await this.#shared.ask<{ position: Buffer }>(['EPREAD', '*', 'FROM', LATEST, 'COUNT', 0])).position.toString();
   }
 
   /** The streams whose ids begin with a prefix, in order. */
@@ -158,7 +175,7 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#follow(connection: Connection, position: string | undefined, what: Following, signal?: AbortSignal): AsyncGenerator<Event<E>> {
-    checkOptions('follow', what, ['stream', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'onPassed', 'signal']);
+    checkOptions('follow', what, ['stream', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'onPassed', 'signal']);
     checkCallback('onPassed', what.onPassed);
     if (what.stream && !(Number(what.partition ?? -1) < 0)) throw new TypeError('follow takes a stream or a partition, not both');
     const stop = () => connection.close(signal?.reason);
@@ -178,8 +195,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** The first version of a stream that was not trimmed: that of its next event if all were. */
-  async firstVersion(stream: string): Promise<number> {
-    return (await this.#shared.ask<Page>(['ESCAN', stream, '-', '+', 'COUNT', 1])).first_version ?? 0;
+  async firstVersion(stream: string, options?: Keyed): Promise<number> {
+    const key = keyOf('firstVersion', options);
+    return (await this.#shared.ask<Page>(['ESCAN', stream, '-', '+', 'COUNT', 1, ...key])).first_version ?? 0;
   }
 
   /** Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on. */
@@ -204,7 +222,7 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
-   * The position of a deletion is about its bucket only: ask for each.
+   * The position of a deletion is about its bucket only: `end` gives one for all buckets.
    */
   async deleted(position: string, options: { now?: boolean | undefined } = {}): Promise<forget.Deletion> {
     checkOptions('deleted', options, ['now']);
@@ -213,8 +231,8 @@ export class SierraDB<E extends Events = Events> {
 
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
+    if ('query' in Object(what) || 'tags' in Object(what)) throw new TypeError('a group selects by prefix and events only');
     checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
-    if ('query' in what || 'tags' in what) throw new TypeError('a group selects by prefix and events only');
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
   }
 
@@ -244,6 +262,11 @@ export class SierraDB<E extends Events = Events> {
         own.close(closed());
       }
     }
+  }
+
+  /** The groups that the user may use. */
+  groups(): Promise<ListedGroup[]> {
+    return groupsOf((...words) => this.#shared.ask(words));
   }
 
   /** How far a group is. */
@@ -292,10 +315,24 @@ export class SierraDB<E extends Events = Events> {
     await this.#shared.ask(['EGROUP', 'DROP', group]);
   }
 
+  /**
+   * Sends any command, and returns the reply as node-redis gives it, with a Buffer for each bulk string. Once the command may
+   * have been carried out, it is not sent again. The connection is shared, so the command must neither block nor change its state.
+   */
+  execute<Reply = unknown>(...words: Word[]): Promise<Reply> {
+    return this.#shared.ask(words, [], true);
+  }
+
   /** Ends all loops and requests. Later ones fail. */
   close(): void {
     for (const connection of [this.#shared, ...this.#following]) connection.close(closed());
   }
+}
+
+function keyOf(call: string, options: Keyed = {}): Word[] {
+  if (typeof options === 'number') return []; // the index that `map` passes
+  checkOptions(call, options, ['partitionKey']);
+  return keyed(options);
 }
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });

@@ -92,19 +92,22 @@ export class Connection {
     this.#left = [];
   }
 
-  /** Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids. */
-  async ask<Reply>(words: Word[], events: Sent[] = []): Promise<Reply> {
+  /**
+   * Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events have ids.
+   * With `once`, a command that may have been carried out is not sent again.
+   */
+  async ask<Reply>(words: Word[], events: Sent[] = [], once = false): Promise<Reply> {
     const odd = words.findIndex((w) => typeof w !== 'string' && typeof w !== 'number' && !Buffer.isBuffer(w));
     if (odd >= 0) throw new TypeError(`${String(words[0])}: argument ${odd} is ${String(words[odd])}, a string was expected`);
     const limit = new Limit(Math.max(this.#patience, shortest * this.#nodes.count));
     try {
-      return (await this.#insist(words, events, limit)) as Reply;
+      return (await this.#insist(words, events, limit, once)) as Reply;
     } finally {
       limit.stop();
     }
   }
 
-  async #insist(words: Word[], events: Sent[], limit: Limit): Promise<unknown> {
+  async #insist(words: Word[], events: Sent[], limit: Limit, once: boolean): Promise<unknown> {
     const began = performance.now();
     let landed = false; // for all we know
     const refusing = new Set<number>();
@@ -124,7 +127,7 @@ export class Connection {
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !passing.includes(code);
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > (this.#nodes.met ? this.#patience : 2000) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
-      if (this.closed || late || limit.over || final) {
+      if (this.closed || late || limit.over || final || (once && landed)) {
         if (this.closed) error = this.#end.signal.reason;
         if (events.length > 0 && landed && !isSure(code, words) && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
         throw error;

@@ -27,6 +27,9 @@ export type Event<E extends Events = Events> = {
     rawMetadata: Buffer;
     /** In the order in which they were given. An event without tags lacks the field. */
     tags?: string[];
+    /** The partition key of its stream, and the id that the events of one append share. Each event that is read has both. */
+    key?: string;
+    transaction?: string;
     partition: number;
     sequence: number;
     position: string;
@@ -48,7 +51,13 @@ export type Options = {
   id?: string;
   time?: Date | number;
   tags?: readonly string[] | undefined;
-};
+} & Keyed;
+
+/** A UUID in place of the partition key that the stream id gives. That of the first event holds for a transaction. */
+export type Keyed = { partitionKey?: string | undefined };
+
+/** The option that names the partition key of a stream. */
+export const keyed = ({ partitionKey }: Keyed): Word[] => (partitionKey ? ['PARTITION_KEY', partitionKey] : []);
 
 /** An event for `appendAll`. */
 export type New<E extends Events = Events> = {
@@ -71,12 +80,13 @@ export function sent(e: { stream: string; name: string; data?: unknown } & Optio
   return { id, expected, words, tagged: tags.length > 0 };
 }
 
-const readFields: (keyof Event)[] = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more'];
+const readFields: (keyof Event)[] = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
+  'key', 'transaction'];
 
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
 export function checkEvent(call: string, e: object, fields: string[], at = ''): void {
   const own = typeof e === 'object' && 'rawMetadata' in e ? readFields : [];
-  checkOptions(call, e, [...fields, 'expected', 'metadata', 'id', 'time', 'tags', ...own], at);
+  checkOptions(call, e, [...fields, 'expected', 'metadata', 'id', 'time', 'tags', 'partitionKey', ...own], at);
 }
 
 export function milliseconds(time: Date | number): number {
@@ -95,6 +105,8 @@ export type Stored = {
   payload: Buffer;
   metadata: Buffer;
   tags?: Buffer[];
+  partition_key: string;
+  transaction_id: string;
   partition_id: number;
   partition_sequence: number;
   position?: Buffer;
@@ -114,6 +126,8 @@ export function event<E extends Events>(e: Stored, position = '', more = false):
     metadata,
     rawMetadata: e.metadata,
     ...(e.tags && { tags: e.tags.map(String) }),
+    key: e.partition_key,
+    transaction: e.transaction_id,
     partition: e.partition_id,
     sequence: e.partition_sequence,
     position,

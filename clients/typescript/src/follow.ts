@@ -1,5 +1,5 @@
 import { SierraError } from './errors.js';
-import { event, type Event, type Events, type Stored } from './event.js';
+import { event, keyed, type Event, type Events, type Keyed, type Stored } from './event.js';
 import type { Word } from './link.js';
 import { SINCE } from './position.js';
 import { filterOf, nameList, type Query } from './query.js';
@@ -14,7 +14,7 @@ export type Narrowed = Filter & { query?: Query | undefined };
  * What to follow, and whether the loop ends when it has had all. A partition is a number, or '{9}' for the one in which order-{9}
  * lives. `onPassed` gets the position if that has moved without an event; the loop waits for it.
  */
-export type Following = Narrowed & { stream?: string; partition?: number | string; untilEnd?: boolean; onPassed?: (position: string) => unknown };
+export type Following = Narrowed & Keyed & { stream?: string; partition?: number | string; untilEnd?: boolean; onPassed?: (position: string) => unknown };
 
 /** The options of EPREAD for a filter. */
 export function narrowing({ prefix, events, query }: Narrowed): Word[] {
@@ -40,15 +40,18 @@ export async function* behind<E extends Events>(ask: Ask, position = '', what: F
   const { stream = '', partition = -1, untilEnd = false } = what;
   const only = narrowing(what);
   if (stream && only.length > 0) throw new TypeError('prefix, events and query go with no stream');
+  const key = keyed(what);
+  if (!stream && key.length > 0) throw new TypeError('partitionKey goes with a stream: to follow the partition of a key, give it as partition');
   const partitions = Number(partition) < 0 ? '*' : `${partition},${partition}`; // of a list, the server returns positions
-  const read = stream ? ['EREAD', stream] : ['EPREAD', partitions];
+  const read = stream ? ['EREAD', stream, ...key] : ['EPREAD', partitions];
   let at = position || '0';
   if (at === LATEST || `${at}`.startsWith(SINCE)) {
     at = await positionAt(ask, read, ...at.split(' ')); // a lost connection must not move it
   } else if (stream && Number(at) > 0) {
-    at = yield* behindVersion<E>(ask, stream, Number(at));
+    at = yield* behindVersion<E>(ask, stream, key, Number(at));
   } else if (stream && at === '0') {
-    at = await positionAt(ask, ['EPREAD', stream.includes(',') ? '*' : `{${stream}},{${stream}}`], '0');
+    const home = what.partitionKey || `{${stream}}`;
+    at = await positionAt(ask, ['EPREAD', home.includes(',') ? '*' : `${home},${home}`], '0');
   }
   for (let more = true; more || !untilEnd; ) {
     // With BLOCK, a node answers in time however many trimmed events it has to pass over.
@@ -70,11 +73,11 @@ const positionAt = async (ask: Ask, read: Word[], ...from: string[]): Promise<st
  * The events of a stream from a version on, which is what programs have stored that began without positions. The last event has
  * a position, which is returned, too.
  */
-async function* behindVersion<E extends Events>(ask: Ask, stream: string, next: number): AsyncGenerator<Event<E>, string> {
+async function* behindVersion<E extends Events>(ask: Ask, stream: string, key: Word[], next: number): AsyncGenerator<Event<E>, string> {
   for (;;) {
-    const { events, has_more, first_version = 0 } = await ask<Page>('EREAD', stream, 'FROM', next, 'COUNT', page);
-    const position = await positionAt(ask, ['EREAD', stream], LATEST);
-    const end = ((await ask<number | null>('ESVER', stream)) ?? -1) + 1;
+    const { events, has_more, first_version = 0 } = await ask<Page>('EREAD', stream, 'FROM', next, 'COUNT', page, ...key);
+    const position = await positionAt(ask, ['EREAD', stream, ...key], LATEST);
+    const end = ((await ask<number | null>('ESVER', stream, ...key)) ?? -1) + 1;
     if (next > end) throw new SierraError(`WRONGPOS version ${next} of stream ${stream} was not there yet, it ends before ${end}: it may have been restored`);
     next = Math.max(next, first_version, (events.at(-1)?.stream_version ?? -1) + 1);
     const caughtUp = !has_more && next === end;

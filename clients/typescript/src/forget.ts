@@ -1,4 +1,5 @@
 /** The commands that delete, and their replies. Each may be sent twice: that ends as if only the second had been carried out. */
+import { keyed, type Keyed } from './event.js';
 import type { Word } from './link.js';
 import { checkOptions } from './options.js';
 
@@ -6,7 +7,7 @@ import { checkOptions } from './options.js';
 export const ERASED = '$erased';
 
 /** How many of the last events of a stream stay, or the version before which all are deleted. */
-export type Trim = { keep: number; before?: never } | { before: number; keep?: never };
+export type Trim = ({ keep: number; before?: never } | { before: number; keep?: never }) & Keyed;
 
 /** What `trim` has left of a stream. `count` events were deleted by its last try. `position` is for `deleted`. */
 export type Trimmed = { firstVersion: number; count: number; position: string };
@@ -28,9 +29,9 @@ type Asker = { ask<Reply>(words: Word[]): Promise<Reply> };
 export async function trim(node: Asker, stream: string, what: Partial<Trim> = {}): Promise<Trimmed> {
   const { keep, before } = what;
   if ((keep === undefined) === (before === undefined)) throw new TypeError('trim takes either { keep }, how many of the last events stay, or { before }, a version');
-  checkOptions('trim', what, ['keep', 'before']);
+  checkOptions('trim', what, ['keep', 'before', 'partitionKey']);
   const limit = keep === undefined ? ['MINVERSION', before!] : ['MAXLEN', keep];
-  const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit]);
+  const reply = await node.ask<{ first_version: number; trimmed: number; position: Buffer }>(['ETRIM', stream, ...limit, ...keyed(what)]);
   return { firstVersion: reply.first_version, count: reply.trimmed, position: reply.position.toString() };
 }
 

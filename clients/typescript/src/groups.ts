@@ -40,7 +40,7 @@ export type Parked<E extends Events = Events> = Job<E> & {
 };
 
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
-export type Dealt = Stored & { partition_key: string; receipt: Buffer; tries: number };
+export type Dealt = Stored & { receipt: Buffer; tries: number };
 
 export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group): Word[] {
   return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), 'TIMEOUT', timeout, 'TRIES', tries];
@@ -48,6 +48,20 @@ export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group
 
 export function changes({ timeout, tries }: Pick<Group, 'timeout' | 'tries'>): Word[] {
   return [...(timeout === undefined ? [] : ['TIMEOUT', timeout]), ...(tries === undefined ? [] : ['TRIES', tries])];
+}
+
+/** A group and its settings, as `createGroup` takes them. */
+export type ListedGroup = { name: string; prefix: string; events?: string[]; timeout: number; tries: number };
+
+export async function groupsOf(ask: Ask): Promise<ListedGroup[]> {
+  type Reply = { group: Buffer; prefix: Buffer; events: Buffer[] | null; timeout_ms: number; tries: number };
+  return (await ask<Reply[]>('EGROUP', 'LIST')).map((g) => ({
+    name: g.group.toString(),
+    prefix: g.prefix.toString(),
+    ...(g.events && { events: g.events.map(String) }),
+    timeout: g.timeout_ms,
+    tries: g.tries,
+  }));
 }
 
 export async function positionOf(ask: Ask, group: string): Promise<string> {

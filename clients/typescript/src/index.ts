@@ -1,11 +1,11 @@
 /** Events in SierraDB: append, read, follow. */
-export { SierraDB, type Stream } from './client.js';
+export { SierraDB, type Reading, type Stream } from './client.js';
 export type { Decider, Found } from './decide.js';
 export { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
-export type { Event, Events, Expected, New, Options } from './event.js';
+export type { Event, Events, Expected, Keyed, New, Options } from './event.js';
 export { LATEST, type Filter } from './follow.js';
 export { ERASED, type Deletion, type Erased, type Limits, type Rule, type Trim, type Trimmed } from './forget.js';
-export type { Group, GroupState, Job, Leased, Parked } from './groups.js';
+export type { Group, GroupState, Job, Leased, ListedGroup, Parked } from './groups.js';
 export { Park, type Working } from './worker.js';
 export type { Login } from './link.js';
 export type { Query, QueryItem } from './query.js';

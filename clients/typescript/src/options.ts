@@ -11,7 +11,6 @@ const mistakes: Record<string, RegExp> = {
   prefix: /^prefixes$/,
   query: /^(tags?|items)$/,
   stream: /^stream(s|_?id|_?name)$/i,
-  tags: /^tag$/,
   tls: /^(ssl|tls_?ca)$/i,
   user: /^username$/,
 };

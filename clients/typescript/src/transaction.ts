@@ -34,7 +34,10 @@ export async function transaction<E extends Events>(
   const reserved = takesTags ? [...keywords, 'TAG'] : keywords;
   const odd = events.find(({ stream }, i) => i > 0 && reserved.includes(`${stream}`.toUpperCase()));
   if (odd) throw new SierraError(`INVALIDARG stream ${odd.stream} can only be that of the first event`);
-  const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, key ?? `{${events[0]?.stream}}`];
+  const common = key ?? (events[0]!.partitionKey || `{${events[0]!.stream}}`);
+  const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());
+  if (apart >= 0) throw new SierraError(`INVALIDARG event ${apart} has a partition key of its own`);
+  const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, common];
   const reply: Committed = await connection.ask([...head, ...all.flatMap((one) => one.words)], all);
   return {
     versions: reply.events.map((e) => e.stream_version),

@@ -8,7 +8,7 @@ import { valueOf } from '../src/values.js';
 import { list, Server, wire } from './server.js';
 
 type Text = string | { hex: string } | { repeat: string; times: number };
-type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; expected?: Expected; version?: number; tags?: Text[] };
+type Fields = { stream: Text; name: Text; payload?: Text; data?: string; metadata?: Text; id?: string; time?: number; expected?: Expected; version?: number; tags?: Text[]; key?: string };
 type Step = {
   do: string;
   gives?: unknown;
@@ -34,6 +34,9 @@ type Step = {
   rivals?: Fields[];
   lost?: boolean;
   next?: number;
+  stop?: number;
+  limit?: number;
+  words?: string[];
   sequence?: number;
 };
 
@@ -42,11 +45,12 @@ function raw(text: Text): Buffer {
   return 'hex' in text ? Buffer.from(text.hex, 'hex') : Buffer.from(text.repeat.repeat(text.times));
 }
 
-function added({ stream, name, payload, data, metadata, tags, ...options }: Fields): { stream: string; name: string; data?: unknown } & Options {
+function added({ stream, name, payload, data, metadata, tags, key, ...options }: Fields): { stream: string; name: string; data?: unknown } & Options {
   return {
     ...options,
     stream: raw(stream).toString(),
     name: raw(name).toString(),
+    partitionKey: key,
     tags: tags?.map((tag) => raw(tag).toString()),
     ...(payload !== undefined && { data: raw(payload) }),
     ...(data !== undefined && { data: valueOf(Buffer.from(data)) }),
@@ -71,6 +75,7 @@ async function run(
 ): Promise<unknown> {
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
   const filter = { prefix: step.prefix, events: step.names, query: step.query };
+  const keyed = { partitionKey: step.key };
   switch (what) {
     case 'append': {
       const { stream, name, data, ...options } = added(step.event!);
@@ -101,19 +106,29 @@ async function run(
       for (let i = 0; i < step.thousands!; i++) await db.appendAll(Array.from({ length: 1000 }, () => ({ stream: stream!, name: 'Filled' })));
       return undefined;
     case 'read': // a version beyond 2^53 is text, which the server reads
-      return list(db.read(stream!, step.from as number | undefined, { backwards: step.backwards }));
+      return list(db.read(stream!, step.from as number | undefined, {
+        backwards: step.backwards, stop: step.stop, limit: step.limit, ...keyed,
+      }));
     case 'get':
       return (await db.get(step.id!)) ?? null;
     case 'version':
-      return (await db.version(stream!)) ?? null;
+      return (await db.version(stream!, keyed)) ?? null;
+    case 'sequence':
+      return (await db.sequence(step.partition!)) ?? null;
+    case 'end':
+      return void kept.set(step.keep!, await db.end());
+    case 'execute':
+      return assert.ok(await db.execute(...step.words!));
+    case 'groups':
+      return (await db.groups()).map((g) => [g.name, g.prefix, g.events?.join('+'), g.timeout, g.tries].join('/'));
     case 'streams':
       return (await list(db.streams(step.prefix))).map(({ id, version }) => ({ id, version }));
     case 'read_partition':
-      return list(db.readPartition(step.partition!, 0, Infinity, filter));
+      return list(db.readPartition(step.partition!, step.from as number | undefined, step.stop, filter));
     case 'trim':
-      return (await db.trim(stream!, { before: step.from as number })).count;
+      return (await db.trim(stream!, { before: step.from as number, ...keyed })).count;
     case 'follow': {
-      const events = await list(db.follow(step.after && kept.get(step.after), { stream, partition: step.partition, untilEnd: true, ...filter }));
+      const events = await list(db.follow(step.after && kept.get(step.after), { stream, partition: step.partition, untilEnd: true, ...filter, ...keyed }));
       if (step.keep) kept.set(step.keep, events.at(-1)!.position);
       return events;
     }
@@ -160,7 +175,7 @@ async function runInGroup(db: SierraDB, url: string, { do: what, ...step }: Step
 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
-  'key', 'query', 'rivals', 'lost', 'next', 'sequence'];
+  'key', 'query', 'rivals', 'lost', 'next', 'sequence', 'stop', 'limit', 'words'];
 const cases = JSON.parse(readFileSync('../cases/cases.json', 'utf8')) as { name: string; steps: Step[] }[];
 assert.ok(cases.length >= 10);
 
@@ -183,6 +198,7 @@ for (const { name, steps } of cases) {
       if (step.lost) losses++;
       if (step.fails !== undefined) {
         await assert.rejects(run(db, url, kept, step), (e) => {
+          if (step.fails === 'CONNECTION') return /socket|ECONN/i.test(String(e));
           assert.equal((e as { code?: string }).code, step.fails, String(e));
           if ('current' in step) assert.equal((e as WrongVersion).current, step.current ?? undefined);
           if ('sequence' in step) assert.equal(e instanceof Matched && e.sequence, step.sequence);

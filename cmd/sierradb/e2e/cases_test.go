@@ -55,7 +55,7 @@ func (c *caseNumber) UnmarshalJSON(b []byte) error {
 type caseEvent struct {
 	Stream, Name, Payload, Metadata *caseText
 	Data                            *string
-	ID                              *uuid.UUID
+	ID, Key                         *uuid.UUID
 	Version                         *caseNumber
 	Time                            *int64
 	Expected                        json.RawMessage
@@ -83,6 +83,9 @@ type caseStep struct {
 	Current        *caseNumber
 	Key            string
 	Query          *client.Query
+	Stop           *uint64
+	Limit          int
+	Words          []any
 	Rivals         []caseEvent
 	Lost           bool
 	Next, Sequence uint64
@@ -131,11 +134,16 @@ func TestCases(t *testing.T) {
 // run does a step. An event that it gives is a client.Event, a number a uint64, and a list a slice of these.
 func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	ctx := t.Context()
+	key, _ := uuid.Parse(s.Key) // Nil unless the step has a stream with a key
 	switch s.Do {
 	case "append":
 		a, err := db.Append(ctx, s.Event.toAppend())
 		return a.Version, err
 	case "append_all":
+		if len(s.Events) > 0 && s.Events[0].Key != nil {
+			placed, err := db.AppendTransaction(ctx, *s.Events[0].Key, s.toAppend()...)
+			return versionsOf(placed), err
+		}
 		placed, err := db.AppendAll(ctx, s.toAppend()...)
 		return versionsOf(placed), err
 	case "find", "append_unless", "decide":
@@ -149,12 +157,8 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		}
 		return nil, nil
 	case "read":
-		o := client.ScanOptions{Backwards: s.Backwards}
-		if s.From != nil && s.Backwards {
-			o.Before = uint64(*s.From) + 1
-		} else if s.From != nil {
-			o.From = uint64(*s.From)
-		}
+		o := s.scanOptions()
+		o.PartitionKey = key
 		return list(db.ScanStream(ctx, string(*s.Stream), o))
 	case "get":
 		e, found, err := db.Get(ctx, s.ID)
@@ -163,26 +167,49 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		}
 		return e, err
 	case "version":
-		v, found, err := db.StreamVersion(ctx, string(*s.Stream))
+		v, found, err := db.KeyedStreamVersion(ctx, string(*s.Stream), key)
 		if !found {
 			return nil, err
 		}
 		return v, err
+	case "sequence":
+		v, found, err := db.PartitionSequence(ctx, *s.Partition)
+		if !found {
+			return nil, err
+		}
+		return v, err
+	case "end":
+		var err error
+		s.positionsKept[s.Keep], err = db.End(ctx)
+		return nil, err
+	case "execute":
+		if s.Lost {
+			db = losingFirstAppend(t, s.address)
+		}
+		_, err := db.Do(ctx, s.Words...)
+		return nil, err
 	case "streams":
 		streams, err := list(db.Streams(ctx, s.Prefix))
 		return streams, err
 	case "trim":
-		trimmed, err := db.TrimBefore(ctx, client.StreamID{ID: string(*s.Stream)}, uint64(*s.From))
+		trimmed, err := db.TrimBefore(ctx, client.StreamID{ID: string(*s.Stream), PartitionKey: key}, uint64(*s.From))
 		return trimmed.Count, err
 	case "read_partition":
-		if s.Prefix == "" && s.Names == nil {
-			return list(db.ScanPartition(ctx, *s.Partition, client.ScanOptions{}))
+		var q client.Query
+		if s.Prefix != "" {
+			q.Prefixes = []string{s.Prefix}
 		}
-		fallthrough
+		if s.Names != nil {
+			q.Items = []client.QueryItem{{Names: s.Names}}
+		}
+		if s.Prefix == "" && s.Names == nil {
+			return list(db.ScanPartition(ctx, *s.Partition, s.scanOptions()))
+		}
+		return list(db.ScanMatching(ctx, *s.Partition, q, s.scanOptions()))
 	case "follow":
 		what := client.All()
 		if s.Stream != nil {
-			what = client.Streams(string(*s.Stream))
+			what = client.KeyedStreams(client.StreamID{ID: string(*s.Stream), PartitionKey: key})
 		} else if s.Partition != nil {
 			what = client.Partitions(*s.Partition)
 		}
@@ -210,6 +237,21 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 	return s.runInGroup(t, db)
 }
 
+func (s *caseStep) scanOptions() client.ScanOptions {
+	o := client.ScanOptions{Backwards: s.Backwards, Limit: s.Limit}
+	if s.Stop != nil && s.Backwards {
+		o.From = *s.Stop + 1
+	} else if s.Stop != nil {
+		o.Before = *s.Stop
+	}
+	if s.From != nil && s.Backwards {
+		o.Before = uint64(*s.From) + 1
+	} else if s.From != nil {
+		o.From = uint64(*s.From)
+	}
+	return o
+}
+
 func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -219,6 +261,14 @@ func (s *caseStep) runInGroup(t *testing.T, db *client.Client) (any, error) {
 		return nil, err
 	case "create_group":
 		return nil, db.CreateGroup(ctx, client.Group{Name: "g", Tries: 1, Timeout: time.Hour})
+	case "groups":
+		groups, err := db.Groups(ctx)
+		lines := []string{}
+		for _, g := range groups {
+			lines = append(lines,
+				fmt.Sprintf("%s/%s/%s/%d/%d", g.Name, g.Prefix, strings.Join(g.Events, "+"), g.Timeout.Milliseconds(), g.Tries))
+		}
+		return lines, err
 	case "fail":
 		var versions []uint64
 		err := db.Work(ctx, client.Worker{Group: "g", Handle: func(_ context.Context, j client.Job) error {
@@ -307,6 +357,9 @@ func (c *caseEvent) toAppend() client.NewEvent {
 	if c.ID != nil {
 		e.ID = *c.ID
 	}
+	if c.Key != nil {
+		e.PartitionKey = *c.Key
+	}
 	if c.Time != nil {
 		e.Time = time.UnixMilli(*c.Time)
 	}
@@ -333,6 +386,8 @@ func (s *caseStep) judge(got any, err error) string {
 		code := fmt.Sprint(err)
 		if errors.Is(err, client.ErrClosed) {
 			code = "CLOSED"
+		} else if errors.Is(err, client.ErrConnection) {
+			code = "CONNECTION"
 		} else if errors.As(err, &ofNode) {
 			code = ofNode.Code
 		}
@@ -406,6 +461,7 @@ func sameEvent(want caseEvent, got client.Event) bool {
 		text(want.Metadata, got.Metadata) && (want.ID == nil || *want.ID == got.ID) &&
 		(want.Version == nil || uint64(*want.Version) == got.Version) &&
 		(want.Time == nil || *want.Time == got.Time.UnixMilli()) &&
+		(want.Key == nil || *want.Key == got.PartitionKey) &&
 		(want.Tags == nil || slices.Equal(want.tags(), got.Tags)) &&
 		(want.Data == nil || sameValue([]byte(*want.Data), got.Payload))
 }

@@ -15,9 +15,22 @@ from . import _addresses, _core, _decide, _follow, _forget, _groups, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._core import LATEST, CertificateRefused
 from ._decide import Found
-from ._events import Appended, Closed, Event, Expected, Matched, New, SierraError, Stream, Time, Unknown, WrongVersion
+from ._events import (
+    Appended,
+    Closed,
+    Event,
+    Expected,
+    Key,
+    Matched,
+    New,
+    SierraError,
+    Stream,
+    Time,
+    Unknown,
+    WrongVersion,
+)
 from ._forget import ERASED, Deletion, Erased, Rule, Trimmed
-from ._groups import GroupState, Job, Park
+from ._groups import Group, GroupState, Job, Park
 from ._positions import reached, since
 from ._query import Query, QueryItem, narrowing
 
@@ -32,6 +45,7 @@ __all__ = [
     "Event",
     "Expected",
     "Found",
+    "Group",
     "GroupState",
     "Job",
     "Matched",
@@ -92,9 +106,10 @@ class SierraDB:
         id: str | None = None,
         time: Time | None = None,
         tags: Sequence[str] = (),
+        partition_key: Key = None,
     ) -> int:
         """Appends an event and returns its version. Bytes are stored as they are, all else as JSON."""
-        new = New(stream, name, data, expected, metadata, id, time, tags=tags)
+        new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
         version: int = next(self._drive(self._commands.append(new)))
         return version
 
@@ -137,9 +152,18 @@ class SierraDB:
         appended: Appended | None = step
         return appended
 
-    def read(self, stream: str, start: int | None = None, *, backwards: bool = False) -> Iterator[Event]:
-        """The events of a stream, from a version on, or back from it."""
-        return self._drive(self._commands.read(stream, start, backwards))
+    def read(
+        self,
+        stream: str,
+        start: int | None = None,
+        *,
+        stop: int | None = None,
+        limit: int | None = None,
+        backwards: bool = False,
+        partition_key: Key = None,
+    ) -> Iterator[Event]:
+        """The events of a stream, from a version on or back from it, up to but not including `stop`."""
+        return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key))
 
     def read_partition(
         self,
@@ -166,9 +190,9 @@ class SierraDB:
         event: Event | None = next(self._drive(self._commands.get(id)))
         return event
 
-    def version(self, stream: str) -> int | None:
+    def version(self, stream: str, *, partition_key: Key = None) -> int | None:
         """The version of the last event of a stream, None if it is empty."""
-        last: int | None = next(self._drive(self._commands.version(stream)))
+        last: int | None = next(self._drive(self._commands.version(stream, partition_key)))
         return last
 
     def streams(self, prefix: str = "") -> Iterator[Stream]:
@@ -180,6 +204,7 @@ class SierraDB:
         position: str | None = None,
         *,
         stream: str | None = None,
+        partition_key: Key = None,
         partition: int | str | None = None,
         until_end: bool = False,
         prefix: str = "",
@@ -195,17 +220,24 @@ class SierraDB:
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
         only = narrowing(prefix, events, query)
-        steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
+        steps = _follow.follow(self._commands, position, stream, partition, only, until_end, partition_key)
         return self._follow(steps, until_end, on_passed)
 
-    def first_version(self, stream: str) -> int:
+    def end(self) -> str:
+        """The position behind all events that are there. `follow` gets from it what is appended from now on."""
+        position: str = next(self._drive(self._commands.end()))
+        return position
+
+    def first_version(self, stream: str, *, partition_key: Key = None) -> int:
         """The first version of a stream that was not trimmed: that of its next event if all were."""
-        first: int = next(self._drive(_forget.first_version(self._commands, stream)))
+        first: int = next(self._drive(_forget.first_version(self._commands, stream, partition_key)))
         return first
 
-    def trim(self, stream: str, *, keep: int | None = None, before: int | None = None) -> Trimmed:
+    def trim(
+        self, stream: str, *, keep: int | None = None, before: int | None = None, partition_key: Key = None
+    ) -> Trimmed:
         """Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on."""
-        trimmed: Trimmed = next(self._drive(_forget.trim(self._commands, stream, keep, before)))
+        trimmed: Trimmed = next(self._drive(_forget.trim(self._commands, stream, keep, before, partition_key)))
         return trimmed
 
     def erase(self, id: str) -> Erased:
@@ -224,7 +256,7 @@ class SierraDB:
 
     def deleted(self, position: str, *, now: bool = False) -> Deletion:
         """Whether the deletions up to a position have left the files. With `now`, the nodes begin that at once.
-        The position of a deletion is about its bucket only: ask for each."""
+        The position of a deletion is about its bucket only: `end` gives one for all buckets."""
         deletion: Deletion = next(self._drive(_forget.deleted(self._commands, position, now)))
         return deletion
 
@@ -300,6 +332,11 @@ class SierraDB:
                 ended.set()
                 close()
 
+    def groups(self) -> list[Group]:
+        """The groups that the user may use."""
+        groups: list[Group] = next(self._drive(_groups.groups(self._commands)))
+        return groups
+
     def group_position(self, group: str) -> str:
         """A position up to which a group has done or parked all events. Another group or `follow` with the same prefix
         and events can begin there."""
@@ -338,6 +375,11 @@ class SierraDB:
     def drop_group(self, group: str) -> None:
         """Ends a group, and forgets how far it was."""
         next(self._drive(_groups.order(self._commands, "DROP", group)))
+
+    def execute(self, *words: str | bytes | float) -> Any:
+        """Sends any command, and returns the reply as redis-py gives it. Once the command may have been carried out, it
+        is not sent again. The connection is shared, so the command must neither block nor change its state."""
+        return next(self._drive(self._commands.execute(words)))
 
     def close(self) -> None:
         """Ends `follow` and `work`. What else waits in other threads, or is called later, raises `Closed`. A worker

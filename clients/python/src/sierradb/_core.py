@@ -19,6 +19,7 @@ import redis
 from ._events import (
     Appended,
     Closed,
+    Key,
     Matched,
     New,
     SierraError,
@@ -27,6 +28,8 @@ from ._events import (
     WrongVersion,
     check_order,
     event,
+    key_of,
+    keyed,
     listed,
     named,
     words,
@@ -116,9 +119,10 @@ class Commands:
         endless: bool = False,
         follows: bool = False,
         conditional: bool = False,
+        once: bool = False,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
-        have ids."""
+        have ids. With `once`, a command that may have been carried out is not sent again."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         refusing: set[int] = set()
         since = time.monotonic()
@@ -126,7 +130,7 @@ class Commands:
             if self.closed:
                 raise _outcome(Closed(), events, landed)
             node, asked = self.node, time.monotonic()
-            hasty = self.nodes > 1 and not landed and not follows
+            hasty = self.nodes > 1 and not (landed or follows or once)
             try:
                 reply = yield Send(words, waits, hasty, math.inf if endless else since)
                 self.met, self.silent_since = True, math.inf
@@ -138,6 +142,8 @@ class Commands:
                 if _is_answer(e):
                     self.met, self.silent_since = True, math.inf
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
+            if once and landed:
+                raise error
             refusing.discard(node % self.nodes)
             if code in REFUSED:
                 refusing.add(node % self.nodes)
@@ -168,7 +174,7 @@ class Commands:
 
     def append(self, new: New) -> Steps:
         new = named(new)
-        reply = yield from self.ask(["EAPPEND", *words(new)], [new])
+        reply = yield from self.ask(["EAPPEND", *words(new), *keyed(new.partition_key)], [new])
         yield Give(reply[b"stream_version"])
 
     def commit(self, events: Sequence[New], *options: str) -> Steps:
@@ -180,20 +186,26 @@ class Commands:
         conditional = "UNLESS" in options
         takes_tags = conditional or any(new.tags for new in events)  # older servers know only EMAPPEND
         check_order(events, takes_tags)
-        head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key or "{" + events[0].stream + "}"]
+        head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key_of(events, key)]
         arguments = [word for new in events for word in words(new)]
         reply = yield from self.ask([*head, *arguments], events, conditional=conditional)
         versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
         return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 
-    def read(self, stream: str, start: int | None, backwards: bool) -> Steps:
+    def read(
+        self, stream: str, start: int | None, backwards: bool, stop: int | None, limit: int | None, key: Key
+    ) -> Steps:
         at: int | str = ("+" if backwards else "-") if start is None else start
         count = 1 if backwards else PAGE  # often only the last event is wanted
         more = True
-        while more:
-            page = yield from self.ask(["ESCAN", stream, at, "-" if backwards else "+", "COUNT", count])
+        while more and limit != 0:
+            count = min(count, limit or count)
+            page = yield from self.ask(["ESCAN", stream, at, "-" if backwards else "+", "COUNT", count, *keyed(key)])
             count = min(10 * count, PAGE)
             for e in page[b"events"]:
+                if stop is not None and (e[b"stream_version"] <= stop if backwards else e[b"stream_version"] >= stop):
+                    return
+                limit = limit and limit - 1
                 yield Give(event(e))
             if more := page[b"has_more"]:
                 at = page[b"events"][-1][b"stream_version"] + (-1 if backwards else 1)
@@ -202,8 +214,14 @@ class Commands:
         e = yield from self.ask(["EGET", str(id)])
         yield Give(None if e is None else event(e))
 
-    def version(self, stream: str) -> Steps:
-        yield Give((yield from self.ask(["ESVER", stream])))
+    def version(self, stream: str, key: Key) -> Steps:
+        yield Give((yield from self.ask(["ESVER", stream, *keyed(key)])))
+
+    def end(self) -> Steps:
+        yield Give((yield from self.ask(["EPREAD", "*", "FROM", LATEST, "COUNT", 0]))[b"position"].decode())
+
+    def execute(self, words: Sequence[Any]) -> Steps:
+        yield Give((yield from self.ask(list(words), once=True)))
 
     def streams(self, prefix: str) -> Steps:
         after: list[Any] = []

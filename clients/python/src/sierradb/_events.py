@@ -11,6 +11,7 @@ from typing import Any, TypeAlias
 
 Expected: TypeAlias = int | str | None  # the last version, None or "empty" for none, "any" or "exists"
 Time: TypeAlias = float | datetime | str  # seconds since 1970, as `time.time()` gives them, a datetime or its ISO text
+Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None for the one that its id gives
 
 
 @dataclass(frozen=True)
@@ -35,6 +36,8 @@ class Event:
     more: bool = False  # others follow at once: what you store with the position can wait for them
     raw_metadata: bytes = b""
     tags: tuple[str, ...] = field(default=(), kw_only=True)  # in the order in which they were given
+    key: str = field(default="", kw_only=True, compare=False)  # the partition key of its stream
+    transaction: str = field(default="", kw_only=True, compare=False)  # the id that the events of one append share
 
     @cached_property
     def data(self) -> Any:
@@ -44,7 +47,8 @@ class Event:
 @dataclass(frozen=True)
 class New:
     """An event for `append_all`. Without an `id` it gets one, without a `time` that of the server's clock.
-    A `Query` finds it by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL."""
+    A `Query` finds it by its `tags`: up to 32, each 1 to 255 bytes of UTF-8 without NUL. A `partition_key`, a
+    UUID, takes the place of the key that the stream id gives. That of the first event holds for a transaction."""
 
     stream: str
     name: str
@@ -54,6 +58,7 @@ class New:
     id: str | None = None
     time: Time | None = None
     tags: Sequence[str] = field(default=(), kw_only=True)
+    partition_key: Key = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -159,6 +164,20 @@ def words(event: New) -> list[Any]:
     return words + [word for tag in event.tags for word in ("TAG", tag)]
 
 
+def keyed(key: Key) -> list[str]:
+    """The option that names the partition key of a stream."""
+    return [] if key is None else ["PARTITION_KEY", str(key)]
+
+
+def key_of(events: Sequence[New], key: str) -> str:
+    """The partition key of a transaction: the given one, or that of its first event."""
+    key = key or str(events[0].partition_key or "{" + events[0].stream + "}")
+    for i, event in enumerate(events):
+        if event.partition_key is not None and str(event.partition_key).lower() != key.lower():
+            raise SierraError(f"INVALIDARG event {i} has a partition key of its own, {event.partition_key}")
+    return key
+
+
 def check_order(events: Sequence[New], takes_tags: bool) -> None:
     """A stream whose id is the name of an option would be read as that, unless it comes first."""
     options = {"EVENT_ID", "PARTITION_KEY", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA"}
@@ -185,6 +204,8 @@ def event(e: dict[bytes, Any], position: str = "", more: bool = False) -> Event:
         more,
         metadata,
         tags=tuple(tag.decode() for tag in e.get(b"tags", ())),
+        key=e[b"partition_key"].decode(),
+        transaction=e[b"transaction_id"].decode(),
     )
 
 

@@ -5,7 +5,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ._core import LATEST, PAGE, WAIT, Asked, Commands, Give, Steps
-from ._events import Closed, SierraError, event
+from ._events import Closed, Key, SierraError, event, keyed
 from ._positions import SINCE
 
 
@@ -38,22 +38,25 @@ def follow(
     partition: int | str | None,
     only: list[str],
     until_end: bool,
+    key: Key = None,
 ) -> Steps:
     if stream is not None and (partition is not None or only):
         raise ValueError("follow takes a stream or a partition, not both; prefix, events and query go with no stream")
+    if stream is None and key is not None:
+        raise ValueError("partition_key goes with a stream: to follow the partition of a key, give it as partition")
     if commands.closed:
         raise Closed
     place: Any = position or "0"
     # Only from a sequence on, a partition is named alone: of a list, the server returns positions.
     numbered = partition is not None and str(place).isdecimal() and int(place) > 0
     partitions = "*" if partition is None else partition if numbered else f"{partition},{partition}"
-    what = ["EPREAD", partitions] if stream is None else ["EREAD", stream]
+    what = ["EPREAD", partitions] if stream is None else ["EREAD", stream, *keyed(key)]
     ask = partial(commands.ask, endless=not until_end, follows=True)
     try:
         if place == LATEST or str(place).startswith(SINCE):  # a lost connection must not move it
             place = (yield from ask([*what, "FROM", *place.split(), "COUNT", 0]))[b"position"].decode()
         elif stream is not None and str(place).isdecimal():
-            place = (yield from _since(ask, stream, int(place))).decode()
+            place = (yield from _since(ask, stream, keyed(key), int(place))).decode()
         # With BLOCK, a node answers in time however many trimmed events it has to pass over.
         options = ["COUNT", PAGE, *only, "BLOCK", 1 if until_end else WAIT]
         while True:
@@ -74,23 +77,23 @@ def follow(
             raise
 
 
-def _since(ask: Callable[[list[Any]], Asked], stream: str, at: int) -> Asked:
+def _since(ask: Callable[[list[Any]], Asked], stream: str, key: list[str], at: int) -> Asked:
     """Gives the events from a version on that are there, and returns the position behind them. A version does not
     say to which history it belongs: so only who has stored one begins with it, and goes on from a position."""
-    place = (yield from ask(["EREAD", stream, "FROM", LATEST, "COUNT", 0]))[b"position"]
-    last = yield from ask(["ESVER", stream])
-    later = yield from ask(["EREAD", stream, "FROM", place, "COUNT", 1])
+    place = (yield from ask(["EREAD", stream, "FROM", LATEST, "COUNT", 0, *key]))[b"position"]
+    last = yield from ask(["ESVER", stream, *key])
+    later = yield from ask(["EREAD", stream, "FROM", place, "COUNT", 1, *key])
     for e in later[b"events"]:  # came in between: it tells its own place
         last, place = e[b"stream_version"], e[b"position"]
     end = 0 if last is None else last + 1
     if at > end:
         raise SierraError(f"WRONGPOS stream {stream!r} ends before version {at}: the store is another, or an older one")
     if at == 0 < end:  # all of them, with a position each
-        for first in (yield from ask(["ESCAN", stream, 0, last, "COUNT", 1]))[b"events"]:
+        for first in (yield from ask(["ESCAN", stream, 0, last, "COUNT", 1, *key]))[b"events"]:
             home = f"{first[b'partition_id']}-{first[b'partition_id']}"
             return (yield from ask(["EPREAD", home, "FROM", 0, "COUNT", 0]))[b"position"]
     while at < end:
-        events = (yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE]))[b"events"]
+        events = (yield from ask(["ESCAN", stream, at, last, "COUNT", PAGE, *key]))[b"events"]
         if not events:  # the rest is trimmed
             break
         for e in events:

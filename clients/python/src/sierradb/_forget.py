@@ -6,6 +6,7 @@ from datetime import timedelta
 from typing import Any
 
 from ._core import Commands, Give, Steps
+from ._events import Key, keyed
 
 ERASED = "$erased"  # the name of an event that has lost its content
 
@@ -49,10 +50,11 @@ class Deletion:
         return self.done
 
 
-def trim(commands: Commands, stream: str, keep: int | None, before: int | None) -> Steps:
+def trim(commands: Commands, stream: str, keep: int | None, before: int | None, key: Key) -> Steps:
     if (keep is None) == (before is None):
         raise ValueError("trim takes either keep, how many of the last events stay, or before, a version")
-    reply = yield from commands.ask(["ETRIM", stream, *(["MINVERSION", before] if keep is None else ["MAXLEN", keep])])
+    limit = ["MINVERSION", before] if keep is None else ["MAXLEN", keep]
+    reply = yield from commands.ask(["ETRIM", stream, *limit, *keyed(key)])
     yield Give(Trimmed(reply[b"first_version"], reply[b"trimmed"], reply[b"position"].decode()))
 
 
@@ -88,6 +90,6 @@ def deleted(commands: Commands, position: str, now: bool) -> Steps:
     yield Give(Deletion(bool(reply[b"done"]), waiting))
 
 
-def first_version(commands: Commands, stream: str) -> Steps:
-    page = yield from commands.ask(["ESCAN", stream, "-", "+", "COUNT", 1])
+def first_version(commands: Commands, stream: str, key: Key) -> Steps:
+    page = yield from commands.ask(["ESCAN", stream, "-", "+", "COUNT", 1, *keyed(key)])
     yield Give(page.get(b"first_version", 0))

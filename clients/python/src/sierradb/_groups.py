@@ -53,6 +53,17 @@ class GroupState:
     missed: int = 0
 
 
+@dataclass(frozen=True)
+class Group:
+    """A group and its settings, as `create_group` takes them."""
+
+    name: str
+    prefix: str
+    events: list[str] | None
+    timeout: float  # seconds
+    tries: int
+
+
 class Park(Exception):
     """Raised by a handler, it parks the event without further tries. Its text is the reason."""
 
@@ -75,6 +86,14 @@ def update(commands: Commands, group: str, timeout: float | None, tries: int | N
     if tries is not None:
         settings += ["TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "UPDATE", group, *settings])))
+
+
+def groups(commands: Commands) -> Steps:
+    def group(g: dict[bytes, Any]) -> Group:
+        events = g[b"events"] and [name.decode() for name in g[b"events"]]
+        return Group(g[b"group"].decode(), g[b"prefix"].decode(), events, g[b"timeout_ms"] / 1000, g[b"tries"])
+
+    yield Give([group(g) for g in (yield from commands.ask(["EGROUP", "LIST"]))])
 
 
 def position(commands: Commands, group: str) -> Steps:

@@ -14,9 +14,9 @@ from redis.backoff import NoBackoff
 from . import _addresses, _core, _decide, _follow, _forget, _groups, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._decide import Found
-from ._events import Appended, Event, Expected, New, Stream, Time
+from ._events import Appended, Event, Expected, Key, New, Stream, Time
 from ._forget import Deletion, Erased, Rule, Trimmed
-from ._groups import GroupState, Job
+from ._groups import Group, GroupState, Job
 from ._query import Query, narrowing
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
@@ -62,8 +62,9 @@ class SierraDB:
         id: str | None = None,
         time: Time | None = None,
         tags: Sequence[str] = (),
+        partition_key: Key = None,
     ) -> int:
-        new = New(stream, name, data, expected, metadata, id, time, tags=tags)
+        new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
         version: int = await anext(self._drive(self._commands.append(new)))
         return version
 
@@ -97,8 +98,17 @@ class SierraDB:
         appended: Appended | None = step
         return appended
 
-    def read(self, stream: str, start: int | None = None, *, backwards: bool = False) -> AsyncIterator[Event]:
-        return self._drive(self._commands.read(stream, start, backwards))
+    def read(
+        self,
+        stream: str,
+        start: int | None = None,
+        *,
+        stop: int | None = None,
+        limit: int | None = None,
+        backwards: bool = False,
+        partition_key: Key = None,
+    ) -> AsyncIterator[Event]:
+        return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key))
 
     def read_partition(
         self,
@@ -122,8 +132,8 @@ class SierraDB:
         event: Event | None = await anext(self._drive(self._commands.get(id)))
         return event
 
-    async def version(self, stream: str) -> int | None:
-        last: int | None = await anext(self._drive(self._commands.version(stream)))
+    async def version(self, stream: str, *, partition_key: Key = None) -> int | None:
+        last: int | None = await anext(self._drive(self._commands.version(stream, partition_key)))
         return last
 
     def streams(self, prefix: str = "") -> AsyncIterator[Stream]:
@@ -134,6 +144,7 @@ class SierraDB:
         position: str | None = None,
         *,
         stream: str | None = None,
+        partition_key: Key = None,
         partition: int | str | None = None,
         until_end: bool = False,
         prefix: str = "",
@@ -143,15 +154,21 @@ class SierraDB:
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
         only = narrowing(prefix, events, query)
-        steps = _follow.follow(self._commands, position, stream, partition, only, until_end)
+        steps = _follow.follow(self._commands, position, stream, partition, only, until_end, partition_key)
         return self._follow(steps, until_end, on_passed)
 
-    async def first_version(self, stream: str) -> int:
-        first: int = await anext(self._drive(_forget.first_version(self._commands, stream)))
+    async def end(self) -> str:
+        position: str = await anext(self._drive(self._commands.end()))
+        return position
+
+    async def first_version(self, stream: str, *, partition_key: Key = None) -> int:
+        first: int = await anext(self._drive(_forget.first_version(self._commands, stream, partition_key)))
         return first
 
-    async def trim(self, stream: str, *, keep: int | None = None, before: int | None = None) -> Trimmed:
-        trimmed: Trimmed = await anext(self._drive(_forget.trim(self._commands, stream, keep, before)))
+    async def trim(
+        self, stream: str, *, keep: int | None = None, before: int | None = None, partition_key: Key = None
+    ) -> Trimmed:
+        trimmed: Trimmed = await anext(self._drive(_forget.trim(self._commands, stream, keep, before, partition_key)))
         return trimmed
 
     async def erase(self, id: str) -> Erased:
@@ -251,6 +268,10 @@ class SierraDB:
                 for node in own:
                     await node.aclose()
 
+    async def groups(self) -> list[Group]:
+        groups: list[Group] = await anext(self._drive(_groups.groups(self._commands)))
+        return groups
+
     async def group_position(self, group: str) -> str:
         at: str = await anext(self._drive(_groups.position(self._commands, group)))
         return at
@@ -280,6 +301,9 @@ class SierraDB:
 
     async def drop_group(self, group: str) -> None:
         await anext(self._drive(_groups.order(self._commands, "DROP", group)))
+
+    async def execute(self, *words: str | bytes | float) -> Any:
+        return await anext(self._drive(self._commands.execute(words)))
 
     async def close(self) -> None:
         self._enter_loop()

@@ -1,0 +1,50 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"math"
+)
+
+// ScanMatching is [Client.ScanPartition] for the events that match a query. It does not read backwards.
+func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanOptions) iter.Seq2[Event, error] {
+	return func(yield func(Event, error) bool) {
+		filter, err := q.words()
+		if o.Backwards {
+			err = &Error{Code: "INVALIDARG", Text: "a scan with a query can't go backwards"}
+		}
+		from, before, left := o.From, cmp.Or(o.Before, math.MaxUint64), cmp.Or(max(o.Limit, 0), math.MaxInt)
+		for page := (Page{More: true}); err == nil && page.More && from < before && left > 0; {
+			page, from, err = c.filteredPage(ctx, p, filter, from, min(cmp.Or(max(o.Page, 0), pageDefault), left))
+			for _, e := range page.Events {
+				if e.Sequence >= before || !yield(e, nil) {
+					return
+				}
+			}
+			left -= len(page.Events)
+		}
+		if err != nil {
+			yield(Event{}, err)
+		}
+	}
+}
+
+// filteredPage reads a page of a partition from a sequence on. next is where the following page begins.
+func (c *Client) filteredPage(
+	ctx context.Context, p Partition, filter []string, from uint64, count int,
+) (_ Page, next uint64, _ error) {
+	cmd := newCommand("EPREAD", p.selector(), "FROM").number(from).words(filter)
+	v, _, err := c.run(ctx, retryRead, cmd.word("COUNT").number(uint64(count)))
+	if err != nil {
+		return Page{}, 0, err
+	}
+	page, err := pageFrom(v)
+	if end, ok := v.Get("next_sequence"); ok {
+		return page, uint64(end.Int), err
+	}
+	if n := len(page.Events); n > 0 {
+		return page, page.Events[n-1].Sequence + 1, nil
+	}
+	return page, from, err
+}
