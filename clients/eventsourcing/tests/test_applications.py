@@ -174,12 +174,12 @@ def test_id_beyond_the_end_is_refused(app: Any) -> None:
     assert app.recorder.select_notifications(beyond, 10) == []
 
 
-def test_decisions_notice_import(other_server: str) -> None:
-    name, decided = uuid4().hex, DCBEvent("Decided", b"", ["a"])
+def test_decisions_notice_import(app: Any, other_server: str) -> None:
+    name, decided = app.name, DCBEvent("Decided", b"", ["a"])
     old, new = (sierra.SierraDBDatastore(url, name) for url in (os.environ["SIERRADB_URL"], other_server))
     head = SierraDBDCBRecorder(old).append([decided] * 3)
     sierra.SierraDBTrackingRecorder(old).insert_tracking(Tracking(name, head))
-    old.db.trim(f"{old.partition}decisions", keep=1)
+    old.db.trim(SierraDBDCBRecorder(old).stream, keep=1)
     move(name, other_server)
     with pytest.raises(OperationalError, match="another store"):
         SierraDBDCBRecorder(new).append([decided], DCBAppendCondition(after=head))

@@ -1,11 +1,6 @@
-"""Dynamic consistency boundaries: PERSISTENCE_MODULE=eventsourcing_sierradb.dcb.
-
-The stream {application}decisions holds all events. Its versions are the positions, and an expected version makes one
-step of checking a condition and appending.
-"""
+"""Dynamic consistency boundaries: PERSISTENCE_MODULE=eventsourcing_sierradb.dcb."""
 
 from collections.abc import Iterator, Sequence
-from itertools import islice, takewhile
 from typing import Self, TypeVar
 
 from eventsourcing.dcb.api import (
@@ -18,20 +13,13 @@ from eventsourcing.dcb.api import (
     DCBSubscription,
 )
 from eventsourcing.dcb.persistence import DCBInfrastructureFactory
-from eventsourcing.persistence import IntegrityError, ProgrammingError
-
-from sierradb import Event, New, WrongVersion
+from eventsourcing.persistence import OperationalError, ProgrammingError
 
 from . import factory
+from ._dcb_tagged import TaggedLog
+from ._dcb_untagged import UntaggedLog
 from .recorders import SierraDBTrackingRecorder
-from .records import SierraDBDatastore, kept, refuse_unreached, translated
-
-
-def _matching(events: Iterator[Event], query: DCBQuery | None) -> Iterator[DCBSequencedEvent]:
-    items = query.items if query else []
-    for e in kept(events):
-        if not items or any((not i.types or e.name in i.types) and set(i.tags) <= set(e.metadata) for i in items):
-            yield DCBSequencedEvent(DCBEvent(e.name, e.payload, e.metadata), e.version + 1)
+from .records import SierraDBDatastore, translated
 
 
 class SierraDBReadResponse(DCBReadResponse):
@@ -48,44 +36,47 @@ class SierraDBReadResponse(DCBReadResponse):
 
 class SierraDBDCBRecorder(DCBRecorder):
     def __init__(self, datastore: SierraDBDatastore) -> None:
-        self.datastore, self.stream = datastore, f"{datastore.partition}decisions"
+        self.datastore = datastore
+        self._known: TaggedLog | UntaggedLog | None = None
 
-    def _head(self) -> int:
-        last = self.datastore.db.version(self.stream)
-        return 0 if last is None else last + 1
+    @property
+    def stream(self) -> str:
+        """The stream that holds the application's events."""
+        with translated():
+            return self._log().stream
 
-    def _between(self, query: DCBQuery | None, after: int | None, head: int) -> Iterator[DCBSequencedEvent]:
-        return _matching(takewhile(lambda e: e.version < head, self.datastore.db.read(self.stream, after or 0)), query)
+    def _log(self) -> TaggedLog | UntaggedLog:
+        """An application stays with the layout that it has. One without events is looked at again, because an import
+        or an older version of this module may still give it some."""
+        if self._known is None:
+            tagged, untagged = TaggedLog(self.datastore), UntaggedLog(self.datastore)
+            used = [log for log in (tagged, untagged) if self.datastore.db.version(log.stream) is not None]
+            if len(used) > 1:
+                raise OperationalError(
+                    f"both {tagged.stream} and {untagged.stream} have events, and no condition sees both: "
+                    "stop the programs with an older version of this module, and move the tags as its README describes"
+                )
+            if not used:
+                return tagged
+            self._known = used[0]
+        return self._known
 
     def read(
         self, query: DCBQuery | None = None, *, after: int | None = None, limit: int | None = None
     ) -> DCBReadResponse:
         with translated():
-            head = self._head()
-            events = list(islice(self._between(query, after, head), limit))
-        if limit is not None:
-            head = events[-1].position if events else 0
+            if limit is None:
+                events, head = self._log().read(query, after or 0)
+            else:
+                events = self._log().read_first(query, after or 0, limit)
+                head = events[-1].position if events else 0
         return SierraDBReadResponse(events, head or None)
 
     def append(self, events: Sequence[DCBEvent], condition: DCBAppendCondition | None = None) -> int:
         if not events:
             raise ProgrammingError("append needs at least one event")
-        db, after = self.datastore.db, (condition and condition.after) or 0
         with translated():
-            if condition is None:
-                return db.append_all([New(self.stream, e.type, e.data, metadata=e.tags) for e in events])[-1] + 1
-            while True:
-                head = self._head()
-                refuse_unreached(self.stream, after, head)
-                if next(self._between(condition.fail_if_events_match, after, head), None):
-                    raise IntegrityError(condition)
-                behind = enumerate(events, head - 1)
-                try:
-                    db.append_all([New(self.stream, e.type, e.data, None if v < 0 else v, e.tags) for v, e in behind])
-                except WrongVersion:
-                    after = max(after, head)  # only what others have appended meanwhile is left to check
-                else:
-                    return head + len(events)
+            return self._log().append(events, condition)
 
     def subscribe(self, query: DCBQuery | None = None, *, after: int | None = None) -> DCBSubscription[Self]:
         return SierraDBDCBSubscription(self, query, after)
@@ -98,7 +89,11 @@ class SierraDBDCBSubscription(DCBSubscription[R]):
     def __init__(self, recorder: R, query: DCBQuery | None = None, after: int | None = None) -> None:
         super().__init__(recorder, query, after)
         self._db = recorder.datastore.connect()
-        self._events = _matching(self._db.follow(str(after or 0), stream=recorder.stream), query)
+        self._events = self._follow(query, after or 0)
+
+    def _follow(self, query: DCBQuery | None, after: int) -> Iterator[DCBSequencedEvent]:
+        """A generator, so that a subscription can be made while the server is down."""
+        yield from self._recorder._log().follow(self._db, query, after)
 
     def __next__(self) -> DCBSequencedEvent:
         with translated():

@@ -24,7 +24,7 @@ from eventsourcing.persistence import (
 
 from sierradb import ERASED, Event
 
-from .records import Record, SierraDBDatastore, SierraDBRecorder, kept, refuse_unreached, translated
+from .records import TAGGED, UNTAGGED, Record, SierraDBDatastore, SierraDBRecorder, kept, refuse_unreached, translated
 
 
 class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
@@ -201,9 +201,9 @@ class SierraDBTrackingRecorder(SierraDBRecorder, TrackingRecorder):
         db, partition = self.datastore.db, f"{{{application_name}}}"
         with translated():
             for e in db.read_partition(partition, number - 1, number):
-                if e.stream.startswith(f"{partition}events-"):
+                if e.stream.startswith(f"{partition}events-") or e.stream == partition + TAGGED:
                     return e.id
-            decision = next(db.read(f"{partition}decisions", number - 1, backwards=True), None)
+            decision = next(db.read(partition + UNTAGGED, number - 1, backwards=True), None)
         return decision.id if decision and decision.version == number - 1 else ""
 
     def _tracking_stream(self, application_name: str) -> str:
@@ -228,7 +228,7 @@ class SierraDBTrackingRecorder(SierraDBRecorder, TrackingRecorder):
         if moved is None:
             now = "is deleted: find the last one that was processed, and give its id to resume_tracking"
         else:
-            new = (moved.version if moved.stream.endswith("}decisions") else moved.sequence) + 1
+            new = (moved.version if moved.stream.endswith("}" + UNTAGGED) else moved.sequence) + 1
             now = f"is {new} now: call resume_tracking(Tracking({application_name!r}, {new}))"
         raise OperationalError(f"an import has renumbered {application_name}; event {number} of {stream} {now}")
 

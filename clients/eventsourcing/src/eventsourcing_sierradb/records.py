@@ -9,6 +9,9 @@ from eventsourcing.persistence import DataError, IntegrityError, OperationalErro
 
 from sierradb import ERASED, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
 
+# The stream of dynamic consistency boundaries, after {application}, and the one that version 0.1 of this module used.
+TAGGED, UNTAGGED = "tagged", "decisions"
+
 
 class SierraDBDatastore:
     """The streams of one application. All have {application} in their ids, so they live in one partition: one append
