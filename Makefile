@@ -9,6 +9,8 @@ PKG      ?= ./...
 PORT     ?= 9090
 LONG     ?= simlong
 HOURS    ?= 8
+RELEASED ?= 1d05653
+ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,release
 
 .DEFAULT_GOAL := help
 .PHONY: help build release test test-all race sim sim-twice sim-long simrun-mutants mutants fuzz bench microbench golden e2e chaos quickstart lint check clean
@@ -54,9 +56,13 @@ mutants: simrun-mutants ## show that the simulator finds the planted bug MUTANT 
 fuzz: ## fuzz each target of PKG for FUZZTIME
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) JOBS=$(JOBS) .ci/fuzz $(PKG)
 
-bench: ## measure the server and rewrite docs/reference/performance.md (about 30 minutes)
-	$(GO) run ./cmd/bench --out docs/reference/performance.md
-	$(GO) run ./cmd/bench scale --rows move --seconds 4 --rounds 2 --out docs/reference/performance.md
+bench: ## measure the server and rewrite docs/reference/performance.md (ROWS; needs 25 GB)
+	mkdir -p bin && src=$$(mktemp -d) && git archive $(RELEASED) | tar x -C $$src && \
+		$(GO) build -C $$src -o $(CURDIR)/bin/sierradb-$(RELEASED) ./cmd/sierradb && rm -r $$src
+	$(GO) run ./cmd/bench --out docs/reference/performance.md --rows $(ROWS) \
+		$(if $(findstring release,$(ROWS)),--before bin/sierradb-$(RELEASED))
+	$(if $(filter file,$(origin ROWS)),$(GO) run ./cmd/bench scale --rows move --seconds 4 --rounds 2 \
+		--out docs/reference/performance.md)
 
 microbench: ## run the benchmarks of PKG
 	$(GO) test -run '^$$' -bench . -benchmem $(PKG)

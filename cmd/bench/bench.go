@@ -30,11 +30,12 @@ var contenderNames = [contenders]string{
 // A bench measures groups and holds what they share.
 type bench struct {
 	options
-	dir    string // contains all data; removed at the end
-	binary string // of SierraDB
-	redis  string // of redis-server; "" if there is none
-	stderr io.Writer
-	runs   int // measurements so far
+	dir      string // contains all data; removed at the end
+	binary   string // of SierraDB
+	redis    string // of redis-server; "" if there is none
+	postgres string // directory of its programs; "" if there is none
+	stderr   io.Writer
+	runs     int // measurements so far
 }
 
 // A result holds the measurements of a row: a sample for each round.

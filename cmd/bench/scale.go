@@ -142,9 +142,9 @@ func (s *scaling) tables(ctx context.Context, stdout io.Writer) (err error) {
 type series []*sample
 
 // alternate measures some cells. Each round begins with another one, so that other load affects all alike.
-func (s *scaling) alternate(cells int, measure func(cell int) (*sample, error)) ([]series, error) {
+func (b *bench) alternate(cells int, measure func(cell int) (*sample, error)) ([]series, error) {
 	all := make([]series, cells)
-	for turn := range s.rounds * cells {
+	for turn := range b.rounds * cells {
 		cell := (turn/cells + turn) % cells
 		got, err := measure(cell)
 		if err != nil {

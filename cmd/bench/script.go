@@ -43,10 +43,13 @@ type appends struct {
 }
 
 // newAppends returns the script of a connection. Each run and connection has its own streams.
-func newAppends(run, conn int) *appends {
+func newAppends(run, conn int) *appends { return newAppendsTo("", run, conn) }
+
+// newAppendsTo is newAppends for streams whose ids have a prefix.
+func newAppendsTo(prefix string, run, conn int) *appends {
 	a := &appends{tail: resp3.AppendBulk(resp3.AppendBulkString(nil, "PAYLOAD"), newPayload(uint64(conn)))}
 	for k := range a.heads {
-		stream := fmt.Sprintf("stream-%d-%d-%d", run, conn, k)
+		stream := fmt.Sprintf("%sstream-%d-%d-%d", prefix, run, conn, k)
 		head := resp3.AppendArray(nil, 7)
 		for _, arg := range []string{"EAPPEND", stream, "Bench", "EXPECTED_VERSION"} {
 			head = resp3.AppendBulkString(head, arg)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
@@ -110,6 +111,33 @@ func (s *server) stop() error {
 	}
 	s.Kill()
 	return fmt.Errorf("%s (process %d) did not end within %s and was killed", s.Cmd.Path, s.pid(), stopMax)
+}
+
+// discard ends SierraDB and deletes its data, to make room for the next rows.
+func (s *server) discard() error {
+	s.Kill()
+	return os.RemoveAll(s.Cmd.Dir)
+}
+
+// measure runs a load on SierraDB. Any unexpected reply is an error.
+func (s *server) measure(ctx context.Context, l load) (*sample, error) {
+	l.addr, l.pid, l.resp3 = s.addr, s.pid(), true
+	got, err := l.run(ctx)
+	if err == nil && got.errors > 0 {
+		err = fmt.Errorf("%d replies were not as expected, the first: %s", got.errors, got.problem)
+	}
+	return got, err
+}
+
+// awaitIdle waits until the server has finished its background work, such as merging index files, or for 5 minutes.
+func (s *server) awaitIdle(ctx context.Context) {
+	const step = 250 * time.Millisecond
+	for end := time.Now().Add(5 * time.Minute); ctx.Err() == nil && time.Now().Before(end); {
+		before := cpuTime(s.pid())
+		if wait(ctx, step); cpuBetween(before, cpuTime(s.pid())) < step/10 {
+			return
+		}
+	}
 }
 
 // buildSierra builds the server into dir, optionally with profileSource.

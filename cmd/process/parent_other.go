@@ -2,7 +2,7 @@
 
 package process
 
-import "syscall"
+import "os/exec"
 
-// endsWithParent has no counterpart here: processes outlive this program if it is killed.
-func endsWithParent() *syscall.SysProcAttr { return nil }
+// endWithParent has no counterpart here: processes outlive this program if it is killed.
+func endWithParent(*exec.Cmd) {}

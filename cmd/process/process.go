@@ -97,7 +97,7 @@ func Start(cmd *exec.Cmd, log string) (*Process, error) {
 		defer out.Close() // the process has its own handle
 		cmd.Stdout, cmd.Stderr = out, out
 	}
-	cmd.SysProcAttr = endsWithParent()
+	endWithParent(cmd)
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", cmd.Path, err)
 	}

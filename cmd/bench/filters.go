@@ -1,0 +1,242 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sierradb/commands/resp3"
+)
+
+// filterRows is the name of the rows that read few events of a large store by name and by tag.
+const filterRows = "filter"
+
+// In the store of the filter rows, every tag has matchCount events, and so has each of searchCount rare names. They are
+// spread evenly over the log. The other events have one of commonNames names.
+const (
+	matchCount  = 50
+	searchCount = 200 // names or tags that a row takes turns to search for
+	commonNames = 9
+	// filterSizeUnit is what the number of events must be a multiple of.
+	filterSizeUnit = matchCount * searchCount
+	// loadBatch is how many events a transaction has while the store is filled.
+	loadBatch = 100
+)
+
+// A haystack is the contents of a store with so many events. Its methods and its SQL describe the same events.
+type haystack int
+
+func (h haystack) name(i int) string {
+	if step := int(h) / filterSizeUnit; i%step == 0 {
+		return fmt.Sprint("Rare", i/step%searchCount)
+	}
+	return fmt.Sprint("Common", i%commonNames)
+}
+
+func (h haystack) tag(i int) string { return fmt.Sprint("customer:", i%(int(h)/matchCount)) }
+
+// keys is how many partition keys there are. Each stream gets 20 events.
+func (h haystack) keys() int { return int(h) / loadBatch / 20 }
+
+// eventTables are those of PostgreSQL. A table of tags finds the events of a tag in their order, and from a position
+// on, which a GIN index on the array does not.
+const eventTables = `
+CREATE TABLE events (position bigint NOT NULL, id uuid NOT NULL DEFAULT gen_random_uuid(), stream text NOT NULL,
+	name text NOT NULL, tags text[] NOT NULL, payload bytea NOT NULL, time timestamptz NOT NULL DEFAULT now());
+CREATE TABLE event_tags (tag text NOT NULL, position bigint NOT NULL);
+`
+
+// eventIndexes are the indexes that queries by name and tag need. SierraDB also indexes streams and event ids.
+const eventIndexes = `
+ALTER TABLE events ADD PRIMARY KEY (position);
+CREATE INDEX ON events (name, position);
+ALTER TABLE event_tags ADD PRIMARY KEY (tag, position);
+`
+
+func (h haystack) sql() string {
+	return fmt.Sprintf(`BEGIN; %s
+INSERT INTO events (position, stream, name, tags, payload)
+	SELECT i, 'order-{' || i / %[2]d %% %[3]d || '}-' || i %% %[2]d,
+		CASE WHEN i %% %[4]d = 0 THEN 'Rare' || i / %[4]d %% %[5]d ELSE 'Common' || i %% %[6]d END,
+		ARRAY['customer:' || i %% %[7]d], '\x%[8]x'
+	FROM generate_series(0::bigint, %[9]d) AS i;
+INSERT INTO event_tags SELECT 'customer:' || i %% %[7]d, i FROM generate_series(0::bigint, %[9]d) AS i;
+%[10]s COMMIT; VACUUM ANALYZE; CHECKPOINT;`, eventTables, loadBatch, h.keys(), int(h)/filterSizeUnit, searchCount,
+		commonNames, int(h)/matchCount, newPayload(0), int(h)-1, eventIndexes)
+}
+
+func (h haystack) database() string { return fmt.Sprint("events", int(h)) }
+
+// store appends the events to SierraDB.
+func (h haystack) store(ctx context.Context, s *server) error {
+	c, err := greet(s.addr)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	const depth = filterSizeUnit / loadBatch
+	payload := string(newPayload(0))
+	for first := 0; first < int(h) && ctx.Err() == nil; {
+		for range depth {
+			key := fmt.Sprintf("{%d}", first/loadBatch%h.keys())
+			words := []string{"ETAPPEND", key}
+			for i := range loadBatch {
+				words = append(words, "order-"+key+"-"+strconv.Itoa(i), h.name(first+i), "TAG", h.tag(first+i))
+				words = append(words, "PAYLOAD", payload)
+			}
+			c.Add(words...)
+			first += loadBatch
+		}
+		err := c.Flush()
+		for i := 0; i < depth && err == nil; i++ {
+			_, err = c.Result()
+		}
+		if err != nil {
+			return fmt.Errorf("store %d events: %w", h, err)
+		}
+	}
+	return ctx.Err()
+}
+
+// A search is a way to select matchCount events. Its text is followed by a number below searchCount.
+type search struct {
+	label, keyword, field, text string
+	sql                         string // with %s for the name or tag
+	// planning is its plan_cache_mode. A generic plan takes a rare name for a common one, and reads the whole table.
+	planning string
+}
+
+var searches = []search{
+	{"name", "EVENTS", "event_name", "Rare", "SELECT * FROM events WHERE name = %s ORDER BY position",
+		"force_custom_plan"},
+	{"tag", "TAG", "tags", "customer:",
+		"SELECT e.* FROM event_tags t JOIN events e USING (position) WHERE tag = %s ORDER BY position", "auto"},
+}
+
+// inSierra checks every search once, and returns how to measure them.
+func (q search) inSierra(ctx context.Context, s *server, l load) (func() (*sample, error), error) {
+	c, err := greet(s.addr)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	var commands [][]byte
+	for n := range searchCount {
+		want := fmt.Sprint(q.text, n)
+		commands = append(commands, resp3.AppendCommand(nil, "EPREAD", "*", "FROM", "0", q.keyword, want))
+		page, _, err := ask(c, commands[n])
+		if err != nil {
+			return nil, err
+		}
+		events := slices.DeleteFunc(field(page, "events").Elems, func(e resp3.Value) bool {
+			v := field(e, q.field)
+			return v.Text() != want && (len(v.Elems) != 1 || v.Elems[0].Text() != want)
+		})
+		if more, _ := field(page, "has_more").Bool(); more || len(events) != matchCount {
+			return nil, fmt.Errorf("the first page has %d events of %s and has_more %t, expected all %d",
+				len(events), want, more, matchCount)
+		}
+	}
+	l.script = func(conn int) script { return newReads(commands, matchCount, conn) }
+	return func() (*sample, error) { return s.measure(ctx, l) }, nil
+}
+
+// inPostgres is inSierra for PostgreSQL.
+func (q search) inPostgres(ctx context.Context, p *postgres, h haystack, l load) (func() (*sample, error), error) {
+	query := func(number string) string { return fmt.Sprintf(q.sql, "'"+q.text+"' || "+number) }
+	counts, err := p.sql(ctx, h.database(), fmt.Sprintf(
+		"SELECT DISTINCT (SELECT count(payload) FROM (%s) found) FROM generate_series(0, %d) n", query("n"), searchCount-1))
+	if err == nil && counts != strconv.Itoa(matchCount) {
+		err = fmt.Errorf("PostgreSQL finds %q events by %s, expected %d", counts, q.label, matchCount)
+	}
+	script := fmt.Sprintf("\\set n random(0, %d)\n%s;\n", searchCount-1, query(":n"))
+	database := fmt.Sprintf("dbname=%s options='-c plan_cache_mode=%s'", h.database(), q.planning)
+	return func() (*sample, error) { return p.load(ctx, database, script, l) }, err
+}
+
+// filters measures reads by name and by tag in stores of several sizes, and returns the table.
+func (b *bench) filters(ctx context.Context, where string) (_ string, err error) {
+	var pg *postgres
+	if b.postgres != "" {
+		pg, err = startPostgres(ctx, b.postgres, filepath.Dir(b.dir))
+		defer func() { err = errors.Join(err, pg.stop()) }()
+		if err != nil {
+			return "", err
+		}
+	}
+	servers := make([]*server, len(b.filterSizes))
+	for i, size := range b.filterSizes {
+		fmt.Fprintf(b.stderr, "%s: storing %s events\n", filterRows, thousands(float64(size)))
+		dir := filepath.Join(b.dir, fmt.Sprint(filterRows, i))
+		if servers[i], err = startSierra(ctx, b.binary, dir, b.settings); err != nil {
+			return "", err
+		}
+		defer func() { err = errors.Join(err, servers[i].discard()) }()
+		if err = haystack(size).store(ctx, servers[i]); err == nil && pg != nil {
+			err = pg.create(ctx, haystack(size).database(), haystack(size).sql())
+		}
+		if err != nil {
+			return "", err
+		}
+		servers[i].awaitIdle(ctx)
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "`%s` on %s.\n\nMilliseconds to read %d events on one connection, p50 / p99:\n\n| events |",
+		b.command, where, matchCount)
+	for _, size := range b.filterSizes {
+		fmt.Fprintf(&text, " %s |", thousands(float64(size)))
+	}
+	fmt.Fprintf(&text, " last / first |\n| --- |%s\n", strings.Repeat(" ---: |", len(b.filterSizes)+1))
+	for _, q := range searches {
+		if err := b.searchRows(ctx, &text, q, servers, pg); err != nil {
+			return "", fmt.Errorf("by %s: %w", q.label, err)
+		}
+	}
+	return text.String(), nil
+}
+
+// searchRows measures a search in all stores, and writes a row for each system.
+func (b *bench) searchRows(
+	ctx context.Context, text *strings.Builder, q search, servers []*server, pg *postgres,
+) error {
+	l := load{conns: 1, depth: 1, warm: b.warm(), window: b.window()}
+	var cells []func() (*sample, error)
+	for _, s := range servers {
+		cell, err := q.inSierra(ctx, s, l)
+		if err != nil {
+			return err
+		}
+		cells = append(cells, cell)
+	}
+	for i := 0; pg != nil && i < len(servers); i++ {
+		cell, err := q.inPostgres(ctx, pg, haystack(b.filterSizes[i]), l)
+		if err != nil {
+			return err
+		}
+		cells = append(cells, cell)
+	}
+	all, err := b.alternate(len(cells), func(i int) (*sample, error) { return cells[i]() })
+	if err != nil {
+		return err
+	}
+	for i, row := range slices.Collect(slices.Chunk(all, len(servers))) {
+		fmt.Fprintf(text, "| %s, by %s |", []string{"SierraDB", "PostgreSQL"}[i], q.label)
+		for _, cell := range row {
+			fmt.Fprintf(text, " %.2f / %.2f |", cell.millis(0.5), cell.millis(0.99))
+		}
+		fmt.Fprintf(text, " %.2f |\n", row[len(row)-1].millis(0.5)/row[0].millis(0.5))
+	}
+	return nil
+}
+
+// millis is the median of a quantile of the latencies.
+func (all series) millis(quantile float64) float64 {
+	return median(all.each(func(s *sample) float64 {
+		return float64(s.latency.quantile(quantile)) / float64(time.Millisecond)
+	}))
+}

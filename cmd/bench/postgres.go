@@ -1,0 +1,200 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"sierradb/cmd/process"
+)
+
+// postgresSettings keep commits synced, and give the server the memory and the log that an operator would.
+var postgresSettings = []string{
+	"listen_addresses=127.0.0.1", "unix_socket_directories=", "fsync=on", "synchronous_commit=on",
+	"max_connections=200", "shared_buffers=1GB", "maintenance_work_mem=1GB", "max_wal_size=8GB", "jit=off",
+	"wal_level=minimal", "max_wal_senders=0",
+}
+
+// A postgres is a PostgreSQL server that the bench has started on loopback, with a new database cluster. It is loaded
+// by pgbench, its own client.
+type postgres struct {
+	*process.Process
+	bin string   // directory of its programs
+	dir string   // of the cluster, and of scripts and logs
+	env []string // with which its clients connect
+}
+
+// findPostgres returns the directory of PostgreSQL's programs, or "" if there is none.
+func findPostgres(asked string, stderr io.Writer) (string, error) {
+	switch asked {
+	case "none":
+		return "", nil
+	case "auto":
+		found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb") // Debian keeps them out of the PATH
+		if path, err := exec.LookPath("initdb"); err == nil {
+			found = append(found, path)
+		}
+		if len(found) == 0 {
+			fmt.Fprintln(stderr, "bench: no initdb in PATH or /usr/lib/postgresql: the rows of PostgreSQL are left out")
+			return "", nil
+		}
+		asked = filepath.Dir(found[len(found)-1])
+	}
+	path, err := findBinary("postgres", filepath.Join(asked, "initdb"))
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path) // the other programs may have no links
+	}
+	return filepath.Dir(path), err
+}
+
+// postgresVersion returns the name and version of the server in a directory, which is "" if there is none.
+func postgresVersion(bin string) string {
+	if bin == "" {
+		return "no PostgreSQL"
+	}
+	out, _ := exec.Command(filepath.Join(bin, "postgres"), "--version").Output()
+	if words := strings.Fields(string(out)); len(words) > 2 {
+		return "PostgreSQL " + words[2]
+	}
+	return "PostgreSQL of an unknown version"
+}
+
+// startPostgres starts a server with its data in a new directory below parent. The caller has to stop it, also after an
+// error.
+func startPostgres(ctx context.Context, bin, parent string) (p *postgres, err error) {
+	p = &postgres{bin: bin}
+	if p.dir, err = os.MkdirTemp(parent, "sierradb-bench-postgres-"); err != nil {
+		return p, fmt.Errorf("make a directory for PostgreSQL: %w", err)
+	}
+	free, err := process.FreeAddresses(1)
+	if err != nil {
+		return p, err
+	}
+	host, port, err := net.SplitHostPort(free[0])
+	if err != nil {
+		return p, err
+	}
+	password, passwordFile, data := rand.Text(), filepath.Join(p.dir, "password"), filepath.Join(p.dir, "data")
+	p.env = []string{"PGHOST=" + host, "PGPORT=" + port, "PGUSER=bench", "PGPASSWORD=" + password, "LC_ALL=C"}
+	if err := os.WriteFile(passwordFile, []byte(password), 0o600); err != nil {
+		return p, err
+	}
+	initdb := p.command(ctx, "initdb", "--pgdata", data, "--username", "bench", "--pwfile", passwordFile,
+		"--auth", "scram-sha-256", "--locale", "C", "--encoding", "UTF8")
+	server := p.command(context.WithoutCancel(ctx), "postgres", "-D", data, "-p", port)
+	for _, setting := range postgresSettings {
+		server.Args = append(server.Args, "-c", setting)
+	}
+	if err := dropRoot([]string{p.dir, passwordFile}, initdb, server); err != nil {
+		return p, fmt.Errorf("PostgreSQL does not run as root: %w", err)
+	}
+	if _, err := outputOf(initdb); err != nil {
+		return p, err
+	}
+	if p.Process, err = process.Start(server, filepath.Join(p.dir, "output")); err != nil {
+		return p, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, startMax)
+	defer cancel()
+	return p, p.Await(ctx, func() error {
+		_, err := p.sql(ctx, "postgres", "SELECT 1")
+		return err
+	})
+}
+
+// stop ends the server, if there is one, and deletes its data.
+func (p *postgres) stop() error {
+	if p == nil {
+		return nil
+	}
+	if p.Process != nil {
+		if p.Signal(syscall.SIGQUIT); !p.Ended(stopMax) { // without the checkpoint that nobody needs
+			p.Kill()
+		}
+	}
+	return os.RemoveAll(p.dir)
+}
+
+func (p *postgres) command(ctx context.Context, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(p.bin, program), args...)
+	cmd.Dir, cmd.Env = p.dir, p.env
+	return cmd
+}
+
+func outputOf(cmd *exec.Cmd) (string, error) {
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w: %s", filepath.Base(cmd.Path), err, out)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// sql runs statements in a database and returns their rows, one on each line.
+func (p *postgres) sql(ctx context.Context, database, statements string) (string, error) {
+	cmd := p.command(ctx, "psql", "--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set", "ON_ERROR_STOP=1",
+		database)
+	cmd.Stdin = strings.NewReader(statements)
+	return outputOf(cmd)
+}
+
+// create makes a database and runs statements in it.
+func (p *postgres) create(ctx context.Context, database, statements string) error {
+	_, err := p.sql(ctx, "postgres", fmt.Sprintf("CREATE DATABASE %s;\n\\connect %[1]s\n%s", database, statements))
+	return err
+}
+
+// load runs a script of pgbench in a closed loop on each connection of l, with prepared statements.
+func (p *postgres) load(ctx context.Context, database, script string, l load) (*sample, error) {
+	dir, err := os.MkdirTemp(p.dir, "load-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)                                                   // what is left goes with the cluster
+	seconds := int(math.Ceil((l.warm + l.window).Seconds())) + 1 + l.conns/32 // the time includes logging in
+	cmd := p.command(ctx, "pgbench", "--no-vacuum", "--protocol", "prepared", "--file", "-",
+		"--client", strconv.Itoa(l.conns), "--time", strconv.Itoa(seconds), "--random-seed", "rand",
+		"--log", "--log-prefix", filepath.Join(dir, "log"), database)
+	cmd.Stdin = strings.NewReader(script)
+	if _, err := outputOf(cmd); err != nil {
+		return nil, err
+	}
+	log, err := os.ReadFile(filepath.Join(dir, fmt.Sprint("log.", cmd.Process.Pid)))
+	if err != nil {
+		return nil, err
+	}
+	return sampleOfLog(string(log), l.warm, l.window)
+}
+
+// sampleOfLog returns the sample of the transactions in a log of pgbench that have ended within a window.
+func sampleOfLog(log string, warm, window time.Duration) (*sample, error) {
+	s := &sample{elapsed: window, serverCPU: -1, clientCPU: -1}
+	var from, end time.Time
+	for line := range strings.Lines(log) {
+		var client, number, micros, script, second, micro int64
+		if _, err := fmt.Sscan(line, &client, &number, &micros, &script, &second, &micro); err != nil {
+			return nil, fmt.Errorf("pgbench has logged %q: %w", line, err)
+		}
+		if end = time.Unix(second, 1000*micro); from.IsZero() {
+			from = end.Add(warm)
+		}
+		if !end.Before(from) && end.Before(from.Add(window)) {
+			s.ops++
+			s.latency.record(time.Duration(micros) * time.Microsecond)
+		}
+	}
+	if end.Before(from.Add(window)) {
+		return nil, errors.New("pgbench has ended before the measurement")
+	}
+	return s, nil
+}
