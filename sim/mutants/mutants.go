@@ -35,7 +35,8 @@ var files embed.FS
 // groups are the files, in the order of --mutants --list.
 var groups = []string{
 	"log", "index", "recovery", "raft", "replication", "placement", "formation", "session", "subscription",
-	"position", "order", "retry", "memory", "deletion", "clock", "tools", "users", "groups", "journal", "loops", "other",
+	"position", "order", "retry", "conditions", "memory", "deletion", "clock", "tools", "users", "groups", "journal",
+	"loops", "other",
 }
 
 // Bug is a planted bug.
