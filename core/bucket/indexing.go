@@ -29,6 +29,10 @@ var errIndexUnfit = errors.New("the index does not fit the log")
 func (b *Bucket) indexOptions() index.Options {
 	o := IndexOptions(b.fs, b.dir, b.opts.Salt, b.opts.Bucket, b.opts.Partitions)
 	o.TableEvents, o.TableBytes, o.Names = b.opts.TableEvents, b.opts.TableBytes, b.opts.Names
+	o.Deletions = func() *forget.State {
+		b.opts.Hooks.Sometimes("index: a table is written without deleted terms")
+		return b.deletions.state.Snapshot()
+	}
 	return o
 }
 
@@ -241,6 +245,9 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 		return nil
 	}
 	if j := b.index.NextFlush(); j != nil || !merges {
+		if j != nil && b.opts.Hooks.Buggify("bucket/index-format-1") && j.UseFormat1() {
+			b.opts.Hooks.Sometimes("index: a file without terms")
+		}
 		return j
 	}
 	if before, found := b.index.Damaged(); found && !b.suspected {

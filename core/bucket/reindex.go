@@ -1,6 +1,8 @@
 package bucket
 
 import (
+	"slices"
+
 	"sierradb/core/forget"
 	"sierradb/core/index"
 )
@@ -11,15 +13,15 @@ import (
 // reindex is the work of rebuilding an index file.
 type reindex struct{ job *index.Job }
 
-// nextReindex returns that work, or nil. It seals a table whose debt is due: its file is rebuilt once it is written.
+// nextReindex returns that work, or nil.
 func (b *Bucket) nextReindex(wall, patience int64) forget.Work {
 	isDue := func(d index.Debt) bool { return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) }
-	if isDue(b.index.TableDebt()) {
-		b.opts.Hooks.Sometimes("index: a stale table is sealed")
-		b.sealIndex()
+	if slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) && !b.mayCompact() {
+		return nil
 	}
-	j := b.index.NextRebuild(isDue, !b.opts.Reserve.IsShort() && !b.lowOnSpace, b.reread)
+	j := b.index.NextRebuild(isDue, !b.opts.Reserve.IsShort() && !b.lowOnSpace && !b.deletions.claims, b.reread)
 	if j == nil {
+		b.returnReserve()
 		return nil
 	}
 	b.opts.Hooks.Sometimes("index: a file is rebuilt for its terms")

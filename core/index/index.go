@@ -21,6 +21,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/route"
 	"sierradb/vfs"
 
@@ -44,6 +45,8 @@ type Options struct {
 	Seed       uint32 // of the checksums in files
 	// Names gets the streams that live under a key of their own; nil: nobody wants to know
 	Names *Names
+	// Deletions returns a snapshot of all deletions that Owe was told of. It may be nil if Owe is never called.
+	Deletions func() *forget.State
 	// TableEvents is how many events a table in memory takes before it is written to a file. 0: any number
 	TableEvents int
 	// TableBytes is how much memory it takes before that at most, unless TableEvents is 0. 0: any amount

@@ -8,6 +8,7 @@ import (
 
 	"github.com/bits-and-blooms/bloom/v3"
 
+	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
@@ -22,11 +23,12 @@ type Job struct {
 	remake *remake // set if a file is made anew, and then nothing of what follows
 	in     []input
 
-	facts facts
-	out   *recordWriter
-	probe *bloom.BloomFilter
-	names *bloom.BloomFilter
-	done  *file
+	format1 bool // see UseFormat1
+	facts   facts
+	out     *recordWriter
+	probe   *bloom.BloomFilter
+	names   *bloom.BloomFilter
+	done    *file
 
 	// The run that was begun: the next records may continue it.
 	source []byte
@@ -61,7 +63,12 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 		if own := j.facts.next[o.Partitions:]; len(own) > 0 && own[0] == 0 { // older programs can use the file then
 			j.facts.next = j.facts.next[:o.Partitions]
 		}
-		j.in = []input{&tableInput{t: table}}
+		in := &tableInput{t: table}
+		if table.onDisk = true; table.stale {
+			state := o.Deletions()
+			in.purge = func() *memtable { return table.purged(state, o.Partitions) }
+		}
+		j.in = []input{in}
 	} else {
 		j.facts = mergeFacts(files)
 		for _, f := range files {
@@ -72,6 +79,15 @@ func (x *Index) newJob(table *memtable, files []*file) *Job {
 	j.name = o.Dir + "/" + fileName(j.facts.first, j.facts.Entry)
 	j.out = new(recordWriter)
 	return j
+}
+
+// UseFormat1 lets a job that has not begun write the file that an older release would, and reports whether it can: such
+// a release merges no terms and knows no tags. It is for tests and the simulator.
+func (j *Job) UseFormat1() bool {
+	if j.format1 = j.table != nil && !j.table.hasTags; j.format1 {
+		j.facts.terms, j.facts.postings, j.facts.clean, j.facts.learned = 0, 0, 0, event.Place{}
+	}
+	return j.format1
 }
 
 // debt returns that of what the job is made from.
@@ -121,7 +137,9 @@ func (j *Job) Step(n int) (done bool, err error) {
 func (j *Job) failed(err error) error { return fmt.Errorf("write %s: %w", j.name, err) }
 
 func (j *Job) begin() (err error) {
-	j.out.blocks.seed = blockSum(j.footerSeed(), 0, appendFacts(nil, &j.facts))
+	if j.out.blocks.seed = j.footerSeed(); !j.format1 {
+		j.out.blocks.seed = blockSum(j.footerSeed(), 0, appendFacts(nil, &j.facts))
+	}
 	bits, probes := bloom.EstimateParameters(uint(max(1, j.facts.events+j.facts.streams+j.facts.terms)), falseRate)
 	j.probe = bloom.From(make([]uint64, bits/64+1), probes) // as it will be read: with whole words
 	kept := j.in[:0]
@@ -180,7 +198,9 @@ func (j *Job) record() (more bool, err error) {
 			err = j.out.add(key, value)
 		}
 	case termRecord:
-		err = j.extendPostings(key, value)
+		if !j.format1 {
+			err = j.extendPostings(key, value)
+		}
 	default:
 		err = j.extendRun(key, value)
 	}
@@ -241,7 +261,11 @@ func (j *Job) finish() error {
 	for _, n := range words {
 		filter = le.AppendUint64(filter, n)
 	}
-	footer := le.AppendUint32(le.AppendUint32([]byte(fileMagic), fileFormat), uint32(j.probe.K()))
+	format := uint32(fileFormat)
+	if j.format1 {
+		format = 1
+	}
+	footer := le.AppendUint32(le.AppendUint32([]byte(fileMagic), format), uint32(j.probe.K()))
 	for _, section := range [][]byte{fence.keys, ends, filter, appendFacts(nil, &j.facts)} {
 		footer = le.AppendUint64(le.AppendUint64(footer, uint64(w.next)), uint64(len(section)))
 		if err := w.bytes(section); err != nil {
@@ -264,7 +288,7 @@ func (j *Job) finish() error {
 	}
 	j.done = &file{
 		blockReader: blockReader{file: w.file, name: j.name, seed: seed}, facts: j.facts, fence: fence,
-		filter: j.probe, nameFilter: nameFilter{names: j.names}, have: -1,
+		filter: j.probe, nameFilter: nameFilter{names: j.names}, have: -1, outdated: j.format1,
 	}
 	return nil
 }
@@ -277,10 +301,25 @@ func (j *Job) Abandon() { _ = j.close() }
 
 // giveUp removes what the job has written.
 func (j *Job) giveUp() error {
-	if j.out.blocks.file == nil {
-		return nil
+	var err error
+	if j.out.blocks.file != nil {
+		err = errors.Join(j.close(), j.o.FS.Remove(j.name+vfs.TempSuffix))
 	}
-	return errors.Join(j.close(), j.o.FS.Remove(j.name+vfs.TempSuffix))
+	// A deletion waits for a table only while some of it may be on the disk. Otherwise a full disk would hold it up.
+	if j.table != nil && j.o.Deletions != nil && j.isGone() {
+		j.table.onDisk, j.table.debt = false, Debt{}
+	}
+	return err
+}
+
+// isGone makes sure that no attempt to write the file has left anything, even after a power cut.
+func (j *Job) isGone() bool {
+	for _, name := range []string{j.name, j.name + vfs.TempSuffix} {
+		if err := j.o.FS.Remove(name); err != nil && !errors.Is(err, vfs.ErrNotExist) {
+			return false
+		}
+	}
+	return j.o.FS.SyncDir(j.o.Dir) == nil
 }
 
 // close closes the file, whole or not. What is not whole is removed at the next start, or written over.

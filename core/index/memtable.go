@@ -36,7 +36,11 @@ type memtable struct {
 	order         *order               // nil until somebody asks for it, and once the table is sealed
 	gaps          []gap
 	termTable
-	debt Debt // belongs to the index, as order does
+
+	// These belong to the index, as order does.
+	stale  bool // it may have terms of deleted events
+	onDisk bool // it is being written, or a failed attempt may have left a file
+	debt   Debt // of what is on the disk
 
 	first uint64     // the first entry of the log that it covers
 	end   Checkpoint // of a sealed table

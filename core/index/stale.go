@@ -9,8 +9,8 @@ import (
 )
 
 // The hash of a name or a tag confirms a guess, so it has to go with its event (contract D11). A table or file that may
-// have terms of deleted events is stale. A stale file is rebuilt from the log, without those terms. A stale table is
-// written to a file first.
+// have terms of deleted events is stale. A stale file is rebuilt from the log, without those terms. A stale table loses
+// them when it is written.
 
 // Debt says since when a part of the index is stale. The zero value says that it is not.
 type Debt struct {
@@ -83,13 +83,15 @@ func (x *Index) Owe(segment uint64, d Debt, last forget.Mark) {
 		}
 		f.debt = f.debt.and(more)
 	}
-	for _, t := range x.sealed {
-		t.debt = t.debt.and(owed(t.first, &t.end, 0, t.postings > 0))
+	for _, t := range append(slices.Clip(x.sealed), x.active) {
+		more := owed(t.first, &t.end, 0, t.postings > 0)
+		if t.stale = t.stale || more.First > 0; t.onDisk {
+			t.debt = t.debt.and(more)
+		}
 	}
-	x.active.debt = x.active.debt.and(owed(x.active.first, &x.active.end, 0, x.active.postings > 0))
 }
 
-// Debts yields those of the stale files, and of the stale tables that will become files.
+// Debts yields those of the stale files, including those that are being written.
 func (x *Index) Debts() iter.Seq[Debt] {
 	return func(yield func(Debt) bool) {
 		more := true
@@ -100,16 +102,7 @@ func (x *Index) Debts() iter.Seq[Debt] {
 		for _, t := range x.sealed {
 			add(t.debt)
 		}
-		add(x.TableDebt())
 	}
-}
-
-// TableDebt returns the debt of the table that takes new events, unless that will never be written.
-func (x *Index) TableDebt() Debt {
-	if x.whole || x.o.TableEvents == 0 {
-		return Debt{}
-	}
-	return x.active.debt
 }
 
 // NextRebuild returns the work of rebuilding a file whose debt is due or, if upgrades is set, one that searches can't

@@ -55,6 +55,7 @@ type termTable struct {
 	terms    []term
 	slots    []uint32 // hash table with open addressing: index in terms + 1; 0 is free
 	postings uint64
+	hasTags  bool
 }
 
 // term is a posting list in memory. Its sequences are counted from the start of the partition in that table.
@@ -62,6 +63,7 @@ type term struct {
 	hash uint64
 	list
 	partition event.PartitionID
+	kind      TermKind
 }
 
 // slot returns the slot that has a term, or the free one that would.
@@ -87,7 +89,7 @@ func (m *termTable) find(hash uint64, p event.PartitionID) *list {
 }
 
 // listOf returns the list of a term, which it adds if it is new.
-func (m *termTable) listOf(hash uint64, p event.PartitionID) *list {
+func (m *termTable) listOf(kind TermKind, hash uint64, p event.PartitionID) *list {
 	if 2*len(m.terms) >= len(m.slots) {
 		m.slots = make([]uint32, max(8, 2*len(m.slots)))
 		for i := range m.terms {
@@ -96,7 +98,7 @@ func (m *termTable) listOf(hash uint64, p event.PartitionID) *list {
 	}
 	slot := m.slot(hash, p)
 	if *slot == 0 {
-		m.terms = append(m.terms, term{hash: hash, partition: p})
+		m.terms = append(m.terms, term{hash: hash, partition: p, kind: kind})
 		*slot = uint32(len(m.terms))
 	}
 	return &m.terms[*slot-1].list
@@ -114,11 +116,12 @@ func (t *memtable) addTerms(ev *event.Event) {
 	t.post(ev, NameTerm, ev.Name)
 	for tag := range ev.Tags.All() {
 		t.post(ev, TagTerm, tag)
+		t.hasTags = true
 	}
 }
 
 func (t *memtable) post(ev *event.Event, kind TermKind, text string) {
-	l := t.listOf(TermHash(t.salt, kind, text), ev.Partition)
+	l := t.listOf(kind, TermHash(t.salt, kind, text), ev.Partition)
 	// Two terms of one event may have the same hash.
 	if n := uint32(uint64(ev.Sequence) - t.byPartition[ev.Partition].start); l.count == 0 || t.lists.last(l) != n {
 		t.lists.push(l, n)
@@ -156,7 +159,7 @@ func (in *tableInput) nextPostings() bool {
 	if len(in.terms) == 0 {
 		return false
 	}
-	t, next := in.t, &in.terms[0]
+	t, next := in.lists, &in.terms[0]
 	start := t.byPartition[next.partition].start
 	in.postings = t.postingsFrom(in.postings[:0], &next.list, start, in.posted, &in.ordinals)
 	last := in.postings[len(in.postings)-1]

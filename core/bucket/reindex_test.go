@@ -1,0 +1,139 @@
+package bucket_test
+
+import (
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/index"
+	"sierradb/core/segment"
+	"sierradb/vfs"
+)
+
+// The event with the tag "secret" has this sequence.
+const secretAt = 2 * eachStream
+
+var eraseSecret = forget.Record{Kind: forget.Erase, Event: forget.Numbered{Partition: 1, Sequence: secretAt}}
+
+// newTagged returns a bucket with index files, and some events behind the one with the tag "secret".
+func newTagged(t *testing.T, behind int) *forgetful {
+	f := newForgetful(t)
+	f.reopenIndexed()
+	for i := range 1 + behind {
+		tags, err := event.NewTags([]string{"secret", "plain"}[min(i, 1)])
+		must(t, err)
+		f.commit(event.Transaction{Key: keyOf("c").Key, Partition: 1,
+			Events: []event.NewEvent{{Stream: "c", Name: "n", Tags: tags}}}, segment.Stamp{})
+	}
+	f.settle(0)
+	return f
+}
+
+func (f *forgetful) reopenIndexed() {
+	must(f.t, f.Close())
+	o := options
+	o.TableEvents = 10
+	var err error
+	f.Bucket, err = bucket.Open(f.fs, dir, o)
+	must(f.t, err)
+}
+
+// settle does all work and all jobs that are due at a time.
+func (f *forgetful) settle(wall int64) {
+	f.t.Helper()
+	for jobs := 1; jobs > 0; {
+		_, err := f.work(wall)
+		must(f.t, err)
+		jobs, err = doJobs(f.Bucket)
+		must(f.t, err)
+	}
+}
+
+// hasSecret says whether an index file has the term of that tag.
+func (f *forgetful) hasSecret() (found bool) {
+	o := bucket.IndexOptions(f.fs, dir, options.Salt, options.Bucket, options.Partitions)
+	for _, name := range indexFiles(f.t, f.fs) {
+		_, err := index.ReadFile(o, path.Base(name), func(r *index.Record) error {
+			found = found || r.Term == index.TermHash(o.Salt, index.TagTerm, "secret")
+			return nil
+		})
+		must(f.t, err)
+	}
+	return found
+}
+
+func (f *forgetful) candidates(tag string) []uint64 {
+	lookups := 1000
+	found, _, err := f.Candidates(nil, 1, &event.Filter{Tags: []string{tag}}, 0, 1000, &lookups)
+	must(f.t, err)
+	return found
+}
+
+func TestReindex(t *testing.T) {
+	for _, behind := range []int{0, 15, 90} { // the event is in memory, in a file, and in a merged file
+		f := newTagged(t, behind)
+		f.record(eraseSecret, seal, forget.Record{Kind: forget.Applied})
+		if f.settle(2000); behind > 0 && !f.hasSecret() {
+			t.Fatal("an index file is rebuilt before that is due")
+		}
+		f.settle(week)
+		must(t, f.Finish())
+		for range 2 {
+			if through, why := f.Swept(); through != forget.MarkOf(f.End()) || f.hasSecret() {
+				t.Fatalf("with %d events behind it, the term is left: %v, %q", behind, f.hasSecret(), why)
+			}
+			if secret, plain := f.candidates("secret"), f.candidates("plain"); len(secret) > 0 || len(plain) != behind {
+				t.Fatalf("the candidates are %v and %v", secret, plain)
+			}
+			f.reopenIndexed()
+		}
+	}
+}
+
+// TestReindex_AfterRestart: the segment is swept, and the index file is not rebuilt yet.
+func TestReindex_AfterRestart(t *testing.T) {
+	f := newTagged(t, 15)
+	stale := f.fs.Clone()
+	f.record(eraseSecret, hurry, seal, forget.Record{Kind: forget.Applied})
+	f.settle(2000)
+	f.takeIndexOf(stale)
+	if through, why := f.Swept(); through == forget.MarkOf(f.End()) || !strings.HasPrefix(why, "index files to rebuild") {
+		t.Fatalf("with the old index files it says %q", why)
+	}
+	if f.settle(2000); f.hasSecret() {
+		t.Fatal("the term is left")
+	}
+}
+
+// TestReindex_LogLacksDeletion: a backup has copied the log before the erasure, and the index files after it.
+func TestReindex_LogLacksDeletion(t *testing.T) {
+	f := newTagged(t, 19)
+	backup := f.fs.Clone()
+	f.record(eraseSecret, hurry, seal, forget.Record{Kind: forget.Applied})
+	f.settle(2000)
+	later := f.fs
+	f.fs = backup
+	if f.takeIndexOf(later); f.hasSecret() || !slices.Contains(f.candidates("secret"), secretAt) {
+		t.Fatalf("the candidates are %v", f.candidates("secret"))
+	}
+	if f.settle(0); !slices.Equal(f.candidates("secret"), []uint64{secretAt}) {
+		t.Fatalf("after the rebuild the candidates are %v", f.candidates("secret"))
+	}
+}
+
+// takeIndexOf restarts the bucket with the index files of another disk.
+func (f *forgetful) takeIndexOf(other *vfs.Mem) {
+	for _, name := range indexFiles(f.t, f.fs) {
+		must(f.t, f.fs.Remove(name))
+	}
+	for _, name := range indexFiles(f.t, other) {
+		data, err := other.ReadFile(name)
+		must(f.t, err)
+		must(f.t, vfs.WriteFile(f.fs, name, data))
+	}
+	f.reopenIndexed()
+}
