@@ -47,7 +47,12 @@ var notesFilter = []string{
 	"The node skips the events that do not match, and the position advances past them. Such a position is valid " +
 		"only with the same filter, whose prefixes, items and tags may come in any order; a read with another filter " +
 		"fails with INVALIDARG. A position from an unfiltered read is valid with any filter.",
-	"A page of EPREAD ends after skipping about 30 MB, where a trimmed event counts as 256 bytes. With any BLOCK " +
+	"An index finds events by name, by tag and by category, so such a read takes about as long as its result. The " +
+		"category of a stream is its id up to and including the first `-` or `}`, and a PREFIX uses the index if it " +
+		"contains one of these characters: write `order-`, not `order`. The node has to read and skip the events that " +
+		"the index can't rule out. The index does not help with the name `$erased`, nor with a list of more than 256 names.",
+	"A page of EPREAD ends after reading and skipping about 30 MB, where a trimmed event counts as 256 bytes and a " +
+		"lookup in the index as 2 KB. With any BLOCK " +
 		"time, a page also ends after 5 seconds of skipping. So a page may be empty although has_more is true, and " +
 		"has_more may be true although no further event matches: continue until it is false. A read that starts at a " +
 		"sequence returns next_sequence instead of a position.",

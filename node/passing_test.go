@@ -83,11 +83,43 @@ func TestFilter_PageEndsAfterPassingOver(t *testing.T) {
 	for range router.PassedMax>>20 + 2 {
 		c.do("EAPPEND", "video", "Frame", "PAYLOAD", strings.Repeat("p", 1<<20))
 	}
-	c.do("EAPPEND", "video", "Ended", "PAYLOAD", "the end")
-	got, empty, _ := c.readAll(t, []string{"0"}, "EVENTS", "Ended", "BLOCK", "0")
-	if !slices.Equal(got, []string{"the end"}) || empty != 1 {
-		t.Errorf("%q came after %d empty pages, expected one", got, empty)
+	c.do("EAPPEND", "video-1", "Ended", "PAYLOAD", "the end", "TAG", "last")
+	// The index has terms for all of these filters but the first.
+	for filter, want := range map[string]int{
+		"EVENTS Ended,$erased": 1, "PREFIX video-": 0, "EVENTS Ended": 0, "TAG other OR TAG last": 0,
+	} {
+		got, empty, _ := c.readAll(t, []string{"0"}, append(strings.Fields(filter), "BLOCK", "0")...)
+		if !slices.Equal(got, []string{"the end"}) || empty != want {
+			t.Errorf("%s: %q came after %d empty pages, expected %d", filter, got, empty, want)
+		}
 	}
+}
+
+// TestFilter_OtherFilterAtTheSamePlace: a connection remembers the sequences at which its last page has ended. With a
+// filter they stand before skipped events, which a read without the filter must not get from that place on.
+func TestFilter_OtherFilterAtTheSamePlace(t *testing.T) {
+	c := openFiltered(t, 1)
+	for i, words := range []string{"a Old", "a Old", "b Wanted", "a Wanted"} {
+		c.do(slices.Concat([]string{"EAPPEND"}, strings.Fields(words), []string{"PAYLOAD", strconv.Itoa(i)})...)
+	}
+	at := textOf(c.do("EPREAD", "*", "FROM", "0", "COUNT", "3"), "position")
+	c.do("EPREAD", "*", "FROM", "0", "EVENTS", "Wanted", "COUNT", "1")
+	if got, _, _ := c.readAll(t, []string{at}); !slices.Equal(got, []string{"3"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+// TestFilter_Group: a group skips by the index, and still counts the trimmed events that it would have wanted.
+func TestFilter_Group(t *testing.T) {
+	c := openFiltered(t, 1)
+	for i := range 300 {
+		c.do("EAPPEND", "order-"+strconv.Itoa(i%3), []string{"Paid", "Seen"}[min(i%100, 1)])
+	}
+	c.do("ETRIM", "order-0", "MINVERSION", "1")
+	c.do("EGROUP", "CREATE", "g", "PREFIX", "order-", "EVENTS", "Paid")
+	c.do(append([]string{"EGACK", "g"}, c.take("order-1@33 Paid, order-2@66 Paid", "COUNT", "10")...)...)
+	c.wantState("missed", 1)
+	c.wantState("lag", 0)
 }
 
 func TestFilter_SubscriberHearsOfItsPosition(t *testing.T) {

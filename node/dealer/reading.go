@@ -125,6 +125,7 @@ func (t *table) subscribe(env *actor.Env) {
 	head := t.g.Head()
 	l := &replica.Lookup{Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next, l.Behind = t.sources, make([]uint64, len(t.sources)), &head
+	l.Filter = feed.WithDeleted(&t.def.Filter) // the group counts trimmed events as missed
 	atStart := head == t.def.Start[t.o.Bucket]
 	if t.byTime && atStart {
 		l.Since = max(t.def.Created, 1)
@@ -193,7 +194,7 @@ func (t *table) offer(env *actor.Env) {
 	for len(t.fetched) > 0 && t.room() > 0 {
 		f := &t.fetched[0]
 		ev, err := read(&t.cursor, f.Position, &stored, func() bool {
-			return t.sources[f.Source].Has(&stored, t.next[f.Source])
+			return t.sources[f.Source].Has(&stored, t.next[f.Source]+f.Skipped)
 		})
 		if err != nil {
 			if t.unsubscribe(env); !errors.Is(err, vfs.ErrClosed) { // else the events are elsewhere now
@@ -205,7 +206,7 @@ func (t *table) offer(env *actor.Env) {
 		before := t.g.Len()
 		t.g.Offer(ev)
 		t.queued += t.g.Len() - before
-		t.next[f.Source]++
+		t.next[f.Source] += f.Skipped + 1
 		*f, t.fetched = feed.FetchedEvent{}, t.fetched[1:]
 	}
 	t.cursor.Plan(nil)

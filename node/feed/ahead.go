@@ -17,6 +17,9 @@ type ahead struct {
 	lost   error              // why the next event is lost, or may be; nil if places has it
 	// at is the place of the next event; with lost, the end of the damage, or the zero Place if nobody knows that.
 	at event.Place
+
+	sequences []uint64 // of places, if they are candidates; else empty
+	lookups   uint16   // that it took to find them, until the subscriber is told
 }
 
 // aheadHeap holds the sources that have events: the one whose event comes next in the log is first.
@@ -52,6 +55,7 @@ func (f *Feed) lookAhead(sub *Subscriber, a *ahead) bool {
 	s := &sub.sources[a.source]
 	clear(a.places)
 	a.places, a.passed, a.lost, a.at = a.places[:0], 0, nil, event.Place{}
+	a.sequences, a.lookups = a.sequences[:0], 0
 	next, unknown := f.NextNumber(s.source())
 	if s.next >= next {
 		if unknown != nil && !(s.latest && f.mayHaveLost(s.partition)) {
@@ -64,7 +68,9 @@ func (f *Feed) lookAhead(sub *Subscriber, a *ahead) bool {
 	if sub.fetch != nil {
 		limit = min(1+f.limitOf(sub.fetch)/(len(sub.ready)+1), aheadMax)
 	}
-	a.places, a.lost = f.positionsOf(a.places, s.source(), s.next, next-1, limit)
+	if !f.locateCandidates(sub, a, next, limit) {
+		a.places, a.lost = f.positionsOf(a.places, s.source(), s.next, next-1, limit)
+	}
 	if len(a.places) > 0 {
 		a.lost, a.at = nil, a.places[0].Place(0) // events that come before a lost one can be read
 	} else if a.lost != nil {
@@ -117,6 +123,10 @@ func (f *Feed) goOn(sub *Subscriber) FetchedEvent {
 	ev := FetchedEvent{Position: a.places[a.passed], Source: a.source}
 	if sub.at != nil {
 		*sub.at = a.at
+	}
+	if s := &sub.sources[a.source]; len(a.sequences) > 0 {
+		ev.Skipped, ev.Lookups = a.sequences[a.passed]-s.next, a.lookups
+		s.next, a.lookups = a.sequences[a.passed], 0
 	}
 	sub.sources[a.source].next++
 	if a.passed++; a.passed < len(a.places) {

@@ -59,6 +59,11 @@ type Log interface {
 	PartitionPositions(
 		dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
 	) ([]segment.Position, error)
+	// Candidates appends to dst the sequences of p, from one on, whose events a filter may want: at most limit. All
+	// events below next that it wants are among them. The search uses up lookups, and ends early without any.
+	Candidates(
+		dst []uint64, p event.PartitionID, f *event.Filter, from uint64, limit int, lookups *int,
+	) (_ []uint64, next uint64, err error)
 	// PositionOf is where the first event of an applied transaction is.
 	PositionOf(index uint64) segment.Position
 }
@@ -80,8 +85,12 @@ type Feed struct {
 	applied int64 // a tick of the node's clock by which all applied entries were committed
 	current currency
 
-	woken  []*Subscriber // scratch of Wake, empty outside of it
-	spares []*ahead      // for reuse
+	lookups     int   // in the index, that are left for the answer which is being made
+	indexDamage error // that a search has found, until damaged is told
+
+	woken  []*Subscriber      // scratch of Wake, empty outside of it
+	span   []segment.Position // scratch of locateCandidates
+	spares []*ahead           // for reuse
 }
 
 // New returns a Feed without subscribers. Of memory, in bytes, half is for the latest events and half for those that
@@ -138,6 +147,7 @@ func (f *Feed) Wake(env *actor.Env) {
 				break
 			}
 			sub := w.subscriber
+			f.lookups = lookupsMax
 			f.enqueueSource(sub, w.source)
 			if !sub.woken {
 				sub.woken = true

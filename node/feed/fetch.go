@@ -19,7 +19,7 @@ type Fetch struct {
 	PreviewAbove int32         // another node sends only a Preview of a first frame with more bytes; 0: it sends the frame
 	AtOnce       bool          // comes back at once, also without events
 
-	Broken bool  // the Events end early, before one that is lost or for their size: the next Fetch says more
+	Broken bool  // the Events end early, before one that is lost or for their cost: the next Fetch says more
 	Bytes  int32 // that the Events hold in memory, if another node has sent them
 	Seen   int64 // a tick of this node's clock by which the Events were committed
 	// Events are those that come next, of each source in order. The memory is reused
@@ -28,8 +28,9 @@ type Fetch struct {
 	Err    error       // there are no Events: the next one of a source is lost, or may be
 	Behind event.Place // with Err: where to go on without it; the zero Place if nobody knows
 
-	Preview       *segment.Preview // of the next event, in place of Events
-	PreviewSource int32
+	Preview        *segment.Preview // of the next event, in place of Events
+	PreviewSource  int32
+	PreviewSkipped uint64
 
 	at whereabouts
 }
@@ -41,6 +42,8 @@ func (q *Fetch) HasAll() bool { return len(q.Events) < q.Limit && q.Err == nil &
 type FetchedEvent struct {
 	Position segment.Position
 	Source   int32        // index in the sources of the subscriber
+	Lookups  uint16       // in the index, that it took to find the event
+	Skipped  uint64       // events of the source right before it, which the subscriber's filter does not want
 	Recent   *RecentEvent // the event itself, if it is still in memory
 }
 
@@ -110,13 +113,14 @@ func (sub *Subscriber) end(env *actor.Env, why error) {
 func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 	f.locatable += int(sub.located)
 	limit := f.limitOf(q)
+	f.lookups = lookupsMax
 	if cap(q.Events) > waitingFetchKeep && len(sub.ready) == 0 || limit < q.Limit && cap(q.Events) > 2*limit {
 		q.Events = nil
 	}
 	clear(q.Events)
 	q.Events, q.Err, q.Behind, q.Broken, q.Seen = q.Events[:0], nil, event.Place{}, false, f.applied
 	for len(sub.ready) > 0 && len(q.Events) < q.Limit {
-		if q.Broken = len(q.Events) == limit; q.Broken {
+		if q.Broken = len(q.Events) == limit || f.lookups <= 0 && len(q.Events) > 0; q.Broken {
 			break
 		}
 		if first := sub.ready[0]; first.lost != nil {
@@ -137,6 +141,10 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 			continue
 		}
 		q.Events = append(q.Events, f.goOn(sub))
+	}
+	if err := f.indexDamage; err != nil {
+		f.indexDamage = nil
+		f.damaged(env, err)
 	}
 	sub.located = int32(len(q.Events))
 	f.locatable -= len(q.Events)

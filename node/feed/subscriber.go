@@ -26,19 +26,21 @@ type Subscriber struct {
 	session    actor.ID
 	prev, next *Subscriber // of the same session
 	sources    []subscribedSource
-	at         *event.Place // in a log with holes: where the subscriber is, or began; else nil
-	ready      aheadHeap    // sources that have events
-	fetch      *Fetch       // the one that waits for events, nil if there is none
-	located    int32        // events of its last answer, which count in Feed.locatable
-	ofPage     bool         // it began with a fetch, and ends with the page
-	woken      bool         // the subscriber is in Feed.woken
-	gone       bool         // the subscriber was dropped; all other fields are zero
+	filter     *event.Filter // see skip.go
+	at         *event.Place  // in a log with holes: where the subscriber is, or began; else nil
+	ready      aheadHeap     // sources that have events
+	fetch      *Fetch        // the one that waits for events, nil if there is none
+	located    int32         // events of its last answer, which count in Feed.locatable
+	ofPage     bool          // it began with a fetch, and ends with the page
+	woken      bool          // the subscriber is in Feed.woken
+	gone       bool          // the subscriber was dropped; all other fields are zero
 }
 
 // subscribedSource is a stream or partition, and how far a subscriber is in it.
 type subscribedSource struct {
 	stream    *event.StreamKey // nil: all of the partition
 	next      uint64           // version or sequence of the event that the subscriber gets next
+	scanTo    uint64           // the events below it are not searched for candidates
 	partition event.PartitionID
 	watched   bool // the source waits for a commit; else it is in Subscriber.ready
 	latest    bool // only new events were asked for, and damage has taken none of those
@@ -56,6 +58,7 @@ type Subscription struct {
 	Known   bool           // with Behind: Next is right for that place
 	AtEnd   bool           // with Behind: at the end, which is filled in
 	Since   int64          // with Behind, if not 0: before the events from this time on, which is filled in
+	Filter  *event.Filter  // events that it does not want may be skipped; never changed again
 	Fetch   *Fetch         // if not nil: is filled with the events that are there already
 	First   uint64         // the answer: the firstNumber of the last source
 	Skipped uint64         // the answer: how many events were asked for that stand below the firstNumber of their sources
@@ -68,7 +71,9 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 			return nil, err
 		}
 	}
-	sub := &Subscriber{sources: make([]subscribedSource, len(want.Sources)), ofPage: want.Fetch != nil}
+	sub := &Subscriber{
+		sources: make([]subscribedSource, len(want.Sources)), filter: want.Filter, ofPage: want.Fetch != nil,
+	}
 	for i, src := range want.Sources {
 		latest := want.Next[i] == event.Latest
 		if latest {
@@ -95,6 +100,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	}
 	f.register(session, sub)
 	sub.fetch = want.Fetch // lookAhead looks up as many events as its Limit says
+	f.lookups = lookupsMax
 	for i := range sub.sources {
 		f.enqueueSource(sub, int32(i))
 	}

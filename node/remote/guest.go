@@ -173,6 +173,7 @@ func (g *Guest) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 			Owner: req, Selection: a.Selection, AllPartitions: a.AllPartitions,
 			Subscription: feed.Subscription{
 				Sources: a.Sources, Next: a.Next, Behind: a.Behind, Known: a.Known, AtEnd: a.AtEnd, Since: a.Since,
+				Filter: a.Filter,
 			},
 		}
 		if a.Selection.Kind == event.Subscribe {

@@ -50,11 +50,13 @@ func (g *Guest) readEvents(env *actor.Env, req *request, most int) []byte {
 	if req.previewAbove > 0 && req.subscriber != nil && len(g.plan) > 0 {
 		if p := g.cursor.Preview(g.plan[0], int64(req.previewAbove)); p != nil {
 			req.reply.Preview, req.reply.PreviewSource = p, req.events[0].Source
+			req.noteSkips(1)
 			req.keep(req.events)
 			return nil
 		}
 		g.cursor.Plan(g.plan)
 	}
+	sent := 0
 	for i, p := range g.plan {
 		located := wire.Located{Segment: p.Segment.Number(), Offset: p.Offset, Item: p.Item, Source: req.events[i].Source}
 		if i == 0 || p.Segment != g.plan[i-1].Segment || p.Offset != g.plan[i-1].Offset {
@@ -70,9 +72,19 @@ func (g *Guest) readEvents(env *actor.Env, req *request, most int) []byte {
 				break
 			}
 		}
-		g.events = wire.AppendLocated(g.events, located)
+		g.events, sent = wire.AppendLocated(g.events, located), i+1
 	}
+	req.noteSkips(sent)
 	return g.events
+}
+
+// noteSkips adds to the reply how the first n events were found, unless all came one after another.
+func (req *request) noteSkips(n int) {
+	if slices.ContainsFunc(req.events[:n], func(e feed.FetchedEvent) bool { return e.Skipped > 0 || e.Lookups > 0 }) {
+		for _, e := range req.events[:n] {
+			req.reply.Skips = append(req.reply.Skips, wire.Skip{Events: e.Skipped, Lookups: e.Lookups})
+		}
+	}
 }
 
 // keep gives events back to the subscriber, if there is one.

@@ -148,7 +148,7 @@ func (r *Reader) askOf(id uint64, q *question) *wire.Ask {
 	l := q.lookup
 	a := &wire.Ask{
 		ID: id, Kind: wire.AskLookup, Selection: l.Selection, AllPartitions: l.AllPartitions, Sources: l.Sources,
-		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since,
+		Next: l.Next, Behind: l.Behind, Known: l.Known, AtEnd: l.AtEnd, Since: l.Since, Filter: l.Filter,
 	}
 	if a.Fetches = l.Fetch != nil; a.Fetches {
 		a.FetchLimit, a.FetchBytes, a.PreviewAbove = l.Fetch.Limit, int(l.Fetch.BytesMax), int(l.Fetch.PreviewAbove)

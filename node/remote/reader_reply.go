@@ -142,9 +142,10 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 
 func (r *Reader) fill(f *feed.Fetch, m *wire.Reply, size int) {
 	f.Events, f.Err, f.Behind, f.Broken, f.Bytes = f.Events[:0], m.FetchErr, m.FetchBehind, m.Broken, int32(size)
-	f.Preview, f.PreviewSource = m.Preview, m.PreviewSource
+	f.Preview, f.PreviewSource, f.PreviewSkipped = m.Preview, m.PreviewSource, m.SkipOf(0).Events
 	r.eachEvent(m, func(e *wire.Located, p segment.Position) {
-		f.Events = append(f.Events, feed.FetchedEvent{Position: p, Source: e.Source})
+		s := m.SkipOf(len(f.Events))
+		f.Events = append(f.Events, feed.FetchedEvent{Position: p, Source: e.Source, Skipped: s.Events, Lookups: s.Lookups})
 	})
 }
 

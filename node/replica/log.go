@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"sierradb/core/event"
 	"sierradb/node/feed"
 )
 
@@ -14,12 +13,6 @@ import (
 type Log interface {
 	// What is applied, and where: reads need the same as subscriptions.
 	feed.Log
-
-	// Candidates appends to dst the sequences of p, from one on, whose events a filter may want: at most limit. All
-	// wanted events below next are among them. The search takes its work from *lookups, and stops at 0.
-	Candidates(
-		dst []uint64, p event.PartitionID, f *event.Filter, from uint64, limit int, lookups *int,
-	) (found []uint64, next uint64, err error)
 
 	raftLog
 	indexLog

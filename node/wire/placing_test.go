@@ -132,6 +132,11 @@ var placing = []struct {
 	{"preview", replyCodec, Reply{ID: 9, Broken: true, PreviewSource: 1, Preview: &segment.Preview{
 		Place: event.Place{Segment: 1, Offset: 72, Item: 3}, Partition: 2, Sequence: 7, Rank: -1,
 	}}, "09 02 00  00 00 00  00000000 00000000  00 00 00  0000  01 01480300 01 02 07 ffffffffffffffffff01", []int{17, 19}},
+	{"filter", askCodec, Ask{ID: 9, Kind: AskLookup, Filter: &event.Filter{Prefix: "p", Tags: []string{"t"}}},
+		"09 01 00 00 00  00 00 00 00 00 " + id16("00") + id16("00") + " 00 00  00 00  00 00 00  01 0170 01 00 01 0174",
+		[]int{46, 47, 48, 49}},
+	{"skips", replyCodec, Reply{ID: 9, Events: []Located{{Segment: 2, Offset: 80}}, Skips: []Skip{{300, 4}}},
+		"09 00 00  00 00 00  00000000 00000000  00 00  02 50 00 00 00  00  0000  02 01 ac02 04", []int{22, 24}},
 	{"forget", askCodec, Ask{ID: 11, Kind: AskForget, Subscriber: 9}, "0b 03 09 00 00", nil},
 	{"reply", replyCodec, Reply{
 		First: 41, Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}},
@@ -168,7 +173,7 @@ func TestPlacing_Golden(t *testing.T) {
 func TestPlacing_Cut(t *testing.T) {
 	for _, m := range placing {
 		b := m.encode(m.message)
-		for _, later := range []string{"", "\x00\x00\x00later"} {
+		for _, later := range []string{"", "\x00\x00\x00\x00later"} {
 			if got, err := m.decode(append(slices.Clone(b), later...)); err != nil || !reflect.DeepEqual(got, m.message) {
 				t.Errorf("%s with %q at its end is read as %+v, %v", m.name, later, got, err)
 			}

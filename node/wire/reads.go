@@ -80,8 +80,8 @@ const (
 
 // Ask is a question to a guest. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the order of
 // the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the place, and
-// Since. AskFetch and AskForget have nothing of what follows the fetch limit. Since version 6, FetchBytes and
-// PreviewAbove come last. Zeros at the end are left out.
+// Since. AskFetch and AskForget have nothing of what follows the fetch limit. Since version 6, FetchBytes,
+// PreviewAbove and the filter come last. Zeros at the end are left out.
 type Ask struct {
 	ID         uint64
 	Kind       AskKind
@@ -97,6 +97,8 @@ type Ask struct {
 	FetchBytes                                   int // about how large the reply to a fetch may be; 0: the guest decides
 	// PreviewAbove, with FetchBytes, asks for a Reply.Preview if the first frame has more bytes; 0: the frame is wanted.
 	PreviewAbove int
+	// Filter lets a subscriber skip events. An older guest ignores it, and sends all.
+	Filter *event.Filter
 }
 
 // LocatedMax is the most events, or streams, that an ask may want.
@@ -120,6 +122,9 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	}
 	if dst = appendList(dst, a.Next); a.Behind != nil {
 		dst = appendPlace(dst, *a.Behind)
+	}
+	if a.Filter != nil {
+		return appendFilter(varint.Append(dst, uint64(a.Since), uint64(a.FetchBytes), uint64(a.PreviewAbove)), a.Filter)
 	}
 	if a.Since != 0 || a.FetchBytes != 0 {
 		dst = varint.Append(dst, uint64(a.Since))
@@ -174,7 +179,9 @@ func DecodeAsk(b []byte) (Ask, error) {
 	if len(r.Rest) > 0 {
 		a.Since = int64(r.AtMost(event.TimestampMax))
 	}
-	a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes()
+	if a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes(); len(r.Rest) > 0 && !r.goesOnWith(0) {
+		a.Filter = r.filter()
+	}
 	if s.Kind == event.Subscribe && len(a.Next) != len(a.Sources) {
 		r.Fail()
 	}
@@ -184,7 +191,8 @@ func DecodeAsk(b []byte) (Ask, error) {
 // Reply answers an ask. It is encoded as id, a byte of flags (Found, Broken), last, the three errors, the two places,
 // next, and the streams, each as key, id, partition and last version. The events follow, up to a zero.
 // Since version 4: first, and the rules, each as prefix, age and length. Since version 6, if there is a preview: 1,
-// its place, source, partition, sequence and rank.
+// its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two numbers of
+// each.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
@@ -197,6 +205,13 @@ type Reply struct {
 	Events                 []Located
 	Preview                *segment.Preview // of the next event, in place of Events
 	PreviewSource          int32
+	Skips                  []Skip // one for each event, or for the preview; empty if all are zero
+}
+
+// Skip says how an event was found for a subscriber with a filter.
+type Skip struct {
+	Events  uint64 // of its source, that were skipped right before it
+	Lookups uint16 // in the index
 }
 
 // Located is an event of a reply. It is encoded as segment, offset, item, source, and the frame with its length before
@@ -226,6 +241,12 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 		dst = appendPlace(append(dst, 1), p.Place)
 		dst = varint.Append(dst, uint64(m.PreviewSource), uint64(p.Partition), uint64(p.Sequence), uint64(p.Rank))
 	}
+	if len(m.Skips) > 0 {
+		dst = varint.Append(append(dst, 2), uint64(len(m.Skips)))
+		for _, s := range m.Skips {
+			dst = varint.Append(dst, s.Events, uint64(s.Lookups))
+		}
+	}
 	return dst
 }
 
@@ -234,10 +255,10 @@ func AppendLocated(dst []byte, e Located) []byte {
 	return varint.AppendBytes(varint.Append(dst, e.Segment, uint64(e.Offset), uint64(e.Item), uint64(e.Source)), e.Frame)
 }
 
-// DecodeReply decodes a reply into m, whose Events it reuses. Only their frames refer to b.
+// DecodeReply decodes a reply into m, whose Events and Skips it reuses. Only their frames refer to b.
 func DecodeReply(b []byte, m *Reply) error {
 	r := readerOf(b)
-	*m = Reply{ID: r.Uint(), Events: m.Events[:0]}
+	*m = Reply{ID: r.Uint(), Events: m.Events[:0], Skips: m.Skips[:0]}
 	r.flags(&m.Found, &m.Broken)
 	m.Last, m.Err, m.EndLost, m.FetchErr = r.Uint(), r.error(), r.error(), r.error()
 	m.Behind, m.FetchBehind, m.Next = r.place(), r.place(), r.list()
@@ -261,12 +282,31 @@ func DecodeReply(b []byte, m *Reply) error {
 				event.Rule{Prefix: string(r.Bytes()), MaxAge: int64(r.AtMost(event.TimestampMax)), MaxLength: r.Uint()})
 		}
 	}
-	if len(r.Rest) > 0 && r.byte() == 1 {
+	if r.goesOnWith(1) {
 		p := &segment.Preview{Place: r.place()}
 		m.Preview, m.PreviewSource = p, int32(r.AtMost(math.MaxInt32))
 		p.Partition, p.Sequence, p.Rank = r.partition(), event.Sequence(r.Uint()), segment.Rank(r.Uint())
 	}
+	if r.goesOnWith(2) {
+		for range r.Count(2) {
+			m.Skips = append(m.Skips, Skip{r.AtMost(event.NoVersion), uint16(r.AtMost(math.MaxUint16))})
+		}
+		if len(m.Skips) != max(len(m.Events), 1) {
+			r.Fail()
+		}
+	}
 	return r.end()
+}
+
+// goesOnWith reads the next byte if it is b.
+func (r *reader) goesOnWith(b byte) bool { return len(r.Rest) > 0 && r.Rest[0] == b && r.byte() == b }
+
+// SkipOf returns the skip of an event, or with 0 that of the preview.
+func (m *Reply) SkipOf(i int) Skip {
+	if len(m.Skips) == 0 {
+		return Skip{}
+	}
+	return m.Skips[i]
 }
 
 // An error is a byte that is 0 for none, or else its code as in an answer, and its text. After codeLost, the text is

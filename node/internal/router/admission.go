@@ -15,6 +15,8 @@ const (
 	// What a subscription takes in its session and in the feeds, with fetches of the smallest size: by itself, for each
 	// bucket, and for each partition or stream without its id.
 	subscriptionBytes, cursorBytes, partitionBytes, streamBytes = 600, 900, 200, 300
+	// candidatesBytes is what a partition takes more with a filter: its bucket keeps the next candidates.
+	candidatesBytes = 512
 	// checkBytes is what a merge in a cluster takes besides for each bucket, while it checks that the bucket is idle.
 	checkBytes = 600
 )
@@ -22,18 +24,24 @@ const (
 // sizeOf estimates the memory that a subscription takes.
 func (r *Router) sizeOf(env *actor.Env, sub *subscription) int32 {
 	buckets := min(len(sub.Sources), r.o.Buckets)
-	n := subscriptionBytes + cursorBytes*buckets
+	n := subscriptionBytes + cursorBytes*buckets + sub.filter.Bytes()
+	if len(env.Peers) > 1 { // other nodes may keep a copy of the filter for each bucket
+		n += sub.filter.Bytes() * buckets
+	}
 	if buckets > 1 && len(env.Peers) > 1 {
 		n += checkBytes * buckets
 	}
 	for _, src := range sub.Sources {
 		if src.Stream == nil {
 			n += partitionBytes
+			if sub.filter != nil {
+				n += candidatesBytes
+			}
 		} else {
 			n += streamBytes + len(src.Stream.ID)
 		}
 	}
-	return int32(n + sub.filter.Bytes())
+	return int32(n)
 }
 
 // admit opens a subscription that lasts, if there is memory for it.

@@ -84,13 +84,15 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 func (c *bucketCursor) beginsNext(read *segment.Cursor) bool {
 	f := &c.fetch.Events[c.delivered]
 	p, first := read.Begins()
-	return c.isNext(f.Source, p, first+event.Sequence(f.Position.Item))
+	return c.isNext(f.Source, f.Skipped, p, first+event.Sequence(f.Position.Item))
 }
 
-// isNext reports whether the event with a partition and a sequence can be the next one of a cursor's source.
-func (c *bucketCursor) isNext(source int32, p event.PartitionID, sequence event.Sequence) bool {
+// isNext reports whether the event with a partition and a sequence can be the next one of a cursor's source,
+// after some are skipped.
+func (c *bucketCursor) isNext(source int32, skipped uint64, p event.PartitionID, sequence event.Sequence) bool {
 	n := c.source(source)
-	return p == c.sub.Sources[n].Partition && (c.sub.Sources[n].Stream != nil || uint64(sequence) == c.sub.Next[n])
+	src := &c.sub.Sources[n]
+	return p == src.Partition && (src.Stream != nil || uint64(sequence) == c.sub.Next[n]+skipped)
 }
 
 // plan tells a reader which events come next, so that it reads neighbours together.

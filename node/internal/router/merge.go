@@ -151,7 +151,7 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 	if err != nil {
 		return err
 	}
-	if source := c.source(f.Source); h.ev != nil && !m.sub.Sources[source].Has(h.ev, m.sub.Next[source]) {
+	if source := c.source(f.Source); h.ev != nil && !m.sub.Sources[source].Has(h.ev, m.sub.Next[source]+f.Skipped) {
 		return f.Position.Misplaced()
 	}
 	if !whole && frame == h.large { // it was read since its head was in doubt, and the next large frame takes its memory
@@ -164,8 +164,9 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 
 // noteRank notes the rank of the frame that has the next event. The frames up to the one named last were committed by
 // the tick seen.
+// A frame before the last one (see deliver) must not let another bucket in before the rest of that.
 func (c *mergeState) noteRank(rank segment.Rank, frame, last forget.Mark, seen int64) {
-	if frame == c.last {
+	if frame <= c.last {
 		rank = restRank
 	}
 	if frame > c.seenTo { // else the frame was fetched before, and the checks since then count
@@ -192,8 +193,14 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 	sub, f := m.sub, &c.fetch.Events[c.delivered]
 	source, behind := c.source(f.Source), f.Position.Place(h.crc)
 	var before event.Place
+	// The number of a source stays before the events that were skipped. After a new subscription from those numbers,
+	// another copy may send such events, which stand before the position.
 	if at := sub.Behind; at != nil {
-		before, at.Places[c.bucket] = at.Places[c.bucket], behind
+		if before = at.Places[c.bucket]; sub.filter == nil || behind.Compare(before) > 0 {
+			at.Places[c.bucket] = behind
+		} else {
+			m.env.Hooks.Sometimes("subscription: skipped event comes after all")
+		}
 	}
 	if !m.r.offer(m.env, sub, source, h.ev, h.encodings) {
 		if at := sub.Behind; at != nil {
@@ -201,8 +208,13 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 		}
 		return false
 	}
-	sub.Next[source]++
+	if sub.Next[source] += f.Skipped + 1; sub.page != nil {
+		sub.page.passed += lookupBytes * int(f.Lookups)
+	}
+	if f.Skipped > 0 {
+		m.env.Hooks.Sometimes("subscription: events skipped by the index")
+	}
 	c.delivered++
-	c.last, c.ranked, h.ev = forget.MarkOf(behind), false, nil
+	c.last, c.ranked, h.ev = max(c.last, forget.MarkOf(behind)), false, nil
 	return true
 }

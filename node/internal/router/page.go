@@ -38,13 +38,16 @@ var _ event.SubscriptionSink = (*page)(nil)
 type reached struct {
 	sources []event.Source
 	places  []event.Place
-	next    []uint64 // by source
+	next    []uint64 // by source; it may stand before events that the filter has skipped
+	filter  uint32   // its digest
 }
 
-// isBefore says whether a request goes on where the last page has ended, with the same partitions.
+// isBefore says whether a request goes on where the last page has ended, with the same partitions and
+// filter. p.Next must be set.
 func (r *reached) isBefore(p *event.Pull) bool {
 	same := func(a, b event.Source) bool { return a.Partition == b.Partition && a.Stream == nil && b.Stream == nil }
-	return r.next != nil && !p.Latest && p.Since == 0 && slices.EqualFunc(r.sources, p.Sources, same)
+	return r.next != nil && !p.Latest && p.Since == 0 && r.filter == p.Next.Streams &&
+		slices.EqualFunc(r.sources, p.Sources, same)
 }
 
 // startPage opens the subscription of a page.
@@ -207,7 +210,7 @@ func (r *Router) endPage(env *actor.Env, sub *subscription) *event.Query {
 		q.Err = p.err
 	} else if q.Pull != nil {
 		q.Pull.Numbers = sub.Next
-		r.reached = reached{sources: sub.Sources, places: q.Pull.Next.Places, next: sub.Next}
+		r.reached = reached{sources: sub.Sources, places: q.Pull.Next.Places, next: sub.Next, filter: q.Pull.Next.Streams}
 	}
 	return q
 }

@@ -5,8 +5,8 @@ import (
 	"sierradb/core/event"
 )
 
-// What becomes of the events that are trimmed, or that a reader's filter does not want. They are read like all others,
-// and its numbers and its position move on behind them.
+// What becomes of the events that are trimmed, or that a reader's filter does not want although the index could not
+// skip them. They are read like all others, and the reader's numbers and position move on behind them.
 
 const (
 	// PassedMax is how many bytes of events a page passes over. It ends then, so that its client keeps what is gained,
@@ -18,6 +18,8 @@ const (
 	passingMax = 5 * actor.Second
 	// passedEach is what an event counts in that, beyond its content.
 	passedEach = 256
+	// lookupBytes is what a lookup in the index counts: it takes as long as passing over so many bytes.
+	lookupBytes = 2 << 10
 	// passedDelay is how long a subscriber may not know that its position has moved. It bounds the pushes for that, too.
 	passedDelay = 100 * actor.Millisecond
 )
@@ -48,7 +50,7 @@ func (r *Router) offer(env *actor.Env, sub *subscription, source int, ev *event.
 // pass counts an event that is not for the page. It returns false if the page ends before it. One that has all its
 // events does not search for another just to tell whether there is one.
 func (p *page) pass(env *actor.Env, ev *event.Event) bool {
-	if p.passed == 0 {
+	if p.passesUntil == 0 {
 		p.passesUntil = env.Now + passingMax
 	}
 	if p.taken == max(p.Limit, 0) || p.hasMoved() && (p.passed >= PassedMax || p.Wait && env.Now >= p.passesUntil ||

@@ -97,6 +97,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 		}
 		l.Sources, l.Next = c.selection()
+		l.Filter = sub.filter
 		c.cleared = env.NextTick() // the lookup waits for a read index
 		r.sendLookup(env, l, c.bucket)
 	}
@@ -264,7 +265,8 @@ func (r *Router) end(env *actor.Env, c *bucketCursor, why error, behind event.Pl
 	case c.sub.Behind != nil:
 		why = skipping(why, c.sub.Behind, c.bucket, behind)
 	case c.sub.page != nil && c.remaining() > 0 && !r.o.HasSpares():
-		why = sayWhereToGoOn(why, c.sub.Sources[0].Stream != nil, c.sub.Next[0], c.unread())
+		n := c.sub.Next[0] + c.fetch.Events[c.delivered].Skipped
+		why = sayWhereToGoOn(why, c.sub.Sources[0].Stream != nil, n, c.unread())
 	}
 	c.sub.Sink.Ended(r.orElsewhere(why))
 	return false

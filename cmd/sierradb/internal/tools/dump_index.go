@@ -19,7 +19,9 @@ type dumpedRecord struct {
 	Stream    string             `json:"stream_id,omitempty"`
 	Key       string             `json:"partition_key,omitempty"`
 	Partition *event.PartitionID `json:"partition_id,omitempty"`
-	First     *uint64            `json:"first,omitempty"` // version of a stream, or sequence of a partition
+	First     *uint64            `json:"first,omitempty"`     // version of a stream, or sequence of a partition
+	Term      string             `json:"term,omitempty"`      // the hash of a name, tag or category
+	Sequences []uint64           `json:"sequences,omitempty"` // of the events with that term
 	At        []dumpedPlace      `json:"at"`
 }
 
@@ -44,9 +46,9 @@ func (c *toolCall) dumpIndex(o index.Options, name string) (int, error) {
 		return 0, err
 	}
 	if !c.json {
-		c.printf("entries %d to %d, %s, at most %s, merged %s, %s",
+		c.printf("entries %d to %d, %s, at most %s and %s, merged %s, %s, format %d",
 			s.First, s.Last, cmdline.Plural(s.Events, "event"), cmdline.Plural(s.Streams, "stream"),
-			cmdline.Plural(s.Level, "time"), bytesText(s.Size))
+			cmdline.Plural(s.Terms, "term"), cmdline.Plural(s.Level, "time"), bytesText(s.Size), s.Format)
 	}
 	return cmdline.ExitOK, nil
 }
@@ -55,6 +57,11 @@ func (*toolCall) printRecord(w *bufio.Writer, r *index.Record) error {
 	switch {
 	case r.Entry > 0:
 		fmt.Fprintf(w, "entry %d", r.Entry)
+	case len(r.Sequences) > 0:
+		fmt.Fprintf(w, "term %016x  partition %d  sequences", r.Term, r.Partition)
+		for _, n := range r.Sequences {
+			fmt.Fprintf(w, " %d", n)
+		}
 	case r.ID != uuid.Nil:
 		fmt.Fprintf(w, "event %s  partition %d", r.ID, r.Partition)
 	case r.Stream.ID != "":
@@ -79,6 +86,8 @@ func (*toolCall) encodeRecord(w *bufio.Writer, r *index.Record) error {
 	d := dumpedRecord{Entry: r.Entry, Stream: r.Stream.ID}
 	switch {
 	case r.Entry > 0:
+	case len(r.Sequences) > 0:
+		d.Term, d.Partition, d.Sequences = fmt.Sprintf("%016x", r.Term), &r.Partition, r.Sequences
 	case r.ID != uuid.Nil:
 		d.Event, d.Partition = r.ID.String(), &r.Partition
 	default:

@@ -1,0 +1,79 @@
+package feed
+
+import (
+	"errors"
+	"slices"
+
+	"sierradb/core/event"
+	"sierradb/core/index"
+)
+
+// A subscriber with a filter gets only the candidates that the index names, and is told how many events were skipped
+// before each. It still has to apply the filter. The last event of a partition always counts as a candidate, because
+// passing over it moves the subscriber's position to the end.
+
+const (
+	// lookupsMax is how many lookups in the index one answer may take: some milliseconds, during which appends wait.
+	lookupsMax = 1024
+	// candidatesMin is how many candidates a search looks for at least, since each search looks up all terms again.
+	candidatesMin = 16
+	// skippedEach is how many events a lookup has to skip to be cheaper than reading them.
+	skippedEach = 4
+	// scannedEach is how many events are read without the index for each lookup of a search that did not pay. So such
+	// searches add little to the time of a scan.
+	scannedEach = 64
+	// spanMax is how far candidates may be apart to be located together.
+	spanMax = 128
+)
+
+// WithDeleted returns a filter that also lets the index name the deleted events, which have lost their names. It is for
+// a subscriber that counts them.
+func WithDeleted(f *event.Filter) *event.Filter {
+	if f = f.Clone(); f.Names != nil {
+		f.Names = slices.Insert(f.Names, 0, index.DeletedName)
+	}
+	return f
+}
+
+// locateCandidates fills a with the next candidates of a partition, which has the events below end. It returns false if
+// the next events have to be read one by one.
+func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int) bool {
+	s := &sub.sources[a.source]
+	// In a log with a hole, a subscriber has to come upon each lost event.
+	if sub.filter == nil || s.stream != nil || s.next < s.scanTo || s.next+1 == end || !f.log.IsWhole() {
+		return false
+	}
+	budget := f.lookups
+	found, next, err := f.log.Candidates(a.sequences, s.partition, sub.filter, s.next, max(limit, candidatesMin),
+		&f.lookups)
+	used := uint64(budget - f.lookups)
+	switch {
+	case used == 0 && len(found) > 0: // the index has no terms for this filter
+		s.scanTo = event.NoVersion
+	case next < end && next-s.next-uint64(len(found)) < skippedEach*used:
+		s.scanTo = next + scannedEach*used
+	}
+	// A search that has ended early goes on behind the event at which it stands.
+	if last := min(next, end-1); len(found) == 0 || next >= end && found[len(found)-1] < last {
+		found = append(found, last)
+	}
+	for rest := found; len(rest) > 0 && err == nil; {
+		first := rest[0]
+		n, _ := slices.BinarySearch(rest, first+spanMax)
+		f.span, err = f.positionsOf(f.span[:0], s.source(), first, rest[n-1], spanMax)
+		for i := 0; i < n && err == nil; i++ {
+			a.places = append(a.places, f.span[rest[i]-first])
+		}
+		rest = rest[n:]
+	}
+	if clear(f.span); err != nil { // the events may be readable all the same
+		if errors.Is(err, event.ErrDamaged) {
+			f.indexDamage = err
+		}
+		clear(a.places)
+		a.places, s.scanTo = a.places[:0], s.next+scannedEach*lookupsMax
+		return false
+	}
+	a.sequences, a.lookups = found, uint16(used)
+	return true
+}
