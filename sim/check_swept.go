@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -116,18 +117,21 @@ func (m *machine) checkSwept(req *Request) *Violation {
 		return nil
 	}
 	m.w.checked("D11 swept")
-	secrets := m.secrets(upTo)
+	secrets, terms := m.secrets(upTo), m.deletedTerms(upTo)
 	cut := m.disk.Clone()
 	cut.PowerCut(actor.NewRand(0), vfs.CutLosesAll)
-	left := m.findDeleted(m.disk.Mem, upTo, secrets)
+	left := cmp.Or(m.findDeleted(m.disk.Mem, upTo, secrets), m.findTerms(m.disk.Mem, terms))
 	if left == "" {
-		if left = m.findDeleted(cut, upTo, secrets); left != "" {
+		if left = cmp.Or(m.findDeleted(cut, upTo, secrets), m.findTerms(cut, terms)); left != "" {
 			left += " after a power cut"
 		}
 	}
 	for _, data := range m.disk.Unnamed() {
 		if r := secrets.findIn(data); r != nil && left == "" {
 			left = fmt.Sprintf("%s is in a file that is open and has no name", r)
+		}
+		if r := terms.findIn(data); r != nil && left == "" {
+			left = fmt.Sprintf("a term of %s is in a file that is open and has no name", r)
 		}
 	}
 	if left != "" {
@@ -154,7 +158,8 @@ func (m *machine) checkBackupSwept(upTo []uint64) *Violation {
 		return nil
 	}
 	m.w.checked("D11 backup")
-	if left := m.findDeleted(m.backups.disk, upTo, secrets); left != "" {
+	left := cmp.Or(m.findDeleted(m.backups.disk, upTo, secrets), m.findTerms(m.backups.disk, m.deletedTerms(upTo)))
+	if left != "" {
 		return violated("D11 backup", "node %d was done before a backup began, and there %s", m.index, left)
 	}
 	return nil

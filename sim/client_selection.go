@@ -106,11 +106,14 @@ func (sub *subscription) selectPartitions(selector string, partitions int) int {
 	return 1
 }
 
-// readOptions parses FROM, WINDOW and a filter, in any order, each at most once.
+// readOptions parses FROM, WINDOW and a filter, in any order.
 func (sub *subscription) readOptions(words [][]byte) bool {
 	from, window, atEdge := false, false, true
 	for len(words) > 0 {
 		switch {
+		case isOption(words[0], "OR") && sub.filter != nil:
+			sub.filter, _ = sub.filter.with(words[0], nil)
+			words = words[1:]
 		case isFilterOption(words[0]) && len(words) > 1 && sub.sources[0].wholePartition:
 			sub.filter, _ = sub.filter.with(words[0], words[1])
 			words = words[2:]
@@ -138,7 +141,9 @@ func (sub *subscription) readOptions(words [][]byte) bool {
 	return true
 }
 
-func isFilterOption(word []byte) bool { return isOption(word, "PREFIX") || isOption(word, "EVENTS") }
+func isFilterOption(word []byte) bool {
+	return isOption(word, "PREFIX") || isOption(word, "EVENTS") || isOption(word, "TAG")
+}
 
 func (sub *subscription) fromLatest() {
 	for _, s := range sub.sources {

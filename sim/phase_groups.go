@@ -60,7 +60,9 @@ func newTeam(w *World) *team {
 		w: w, rand: r, groups: make(map[uint32]*groupModel), places: make(map[[2]int]event.Place),
 		seen: make([]int, w.knobs.Buckets), upgrades: r.Chance(3, 4),
 	}
-	for i, prefix := range choose(r, []string{""}, []string{"s1"}, []string{"s", "s1"}) {
+	// The index has terms only for the last two prefixes.
+	prefixes := choose(r, []string{""}, []string{"s1"}, []string{"s", "s1"}, []string{"s", choose(r, "s1-", "{s0}")})
+	for i, prefix := range prefixes {
 		t.wishes = append(t.wishes, &wish{
 			name: "g" + strconv.Itoa(i), prefix: prefix, tries: choose(r, 1, 2, 3, 5, 20),
 			timeout: choose(r, 200*actor.Millisecond, actor.Second, 8*actor.Second),

@@ -90,10 +90,13 @@ func (f *filter) words() (words [][]byte) {
 }
 
 // filter draws one for a third of all readers: the beginning of a stream id, names of events that are there or about
-// to come, or both.
+// to come, or both; or a query.
 func (g *Gen) filter() (f *filter) {
 	if !g.Chance(1, 3) {
 		return nil
+	}
+	if g.Chance(1, 2) && (g.knobs.Tags > 0 || g.Chance(1, 3)) {
+		return g.query()
 	}
 	which := g.Intn(3)
 	if id := g.stream(); which != 0 {
@@ -112,10 +115,22 @@ func (g *Gen) filter() (f *filter) {
 	return f
 }
 
+// withFilter returns the words of some options in any order, with those of a filter before or behind them.
+func (g *Gen) withFilter(opts [][2]string, f *filter) [][]byte {
+	if f != nil && len(f.items) == 1 {
+		return g.shuffled(append(opts, f.opts...))
+	}
+	if g.Chance(1, 2) {
+		return append(f.words(), g.shuffled(opts)...)
+	}
+	return append(g.shuffled(opts), f.words()...)
+}
+
 // badFilters are options that EPREAD and EPSUB refuse.
 var badFilters = [][]string{
 	{"PREFIX"}, {"EVENTS"}, {"EVENTS", ""}, {"EVENTS", "a,"}, {"EVENTS", "a, b"}, {"EVENTS", "a", "EVENTS", "b"},
-	{"PREFIX", strings.Repeat("p", 256)},
+	{"PREFIX", strings.Repeat("p", 256)}, {"TAG"}, {"TAG", ""}, {"OR", "TAG", "a"}, {"TAG", "a", "OR"},
+	{"TAG", "a", "OR", "PREFIX", "p", "TAG", "b"},
 }
 
 // since draws what FROM TIME takes: about the time of some event. It is not 0.

@@ -94,11 +94,11 @@ var epreadWork = &Workload{
 		p, selector := g.partition()
 		req := g.read("EPREAD", event.Selection{Kind: event.ScanPartition, Partition: p})
 		opts := g.pollOptions(req, len(g.w.model.partitions[p].records))
-		if f := g.filter(); f != nil {
+		f := g.filter()
+		if f != nil {
 			req.Pulled = &pulled{partitions: []event.PartitionID{p}, filter: f, numbered: true}
-			opts = append(opts, f.options()...)
 		}
-		req.Args = append(argv(g.mixCase("EPREAD"), selector), g.shuffled(opts)...)
+		req.Args = append(argv(g.mixCase("EPREAD"), selector), g.withFilter(opts, f)...)
 		return req
 	},
 	Bad: func(g *Gen) [][]byte {

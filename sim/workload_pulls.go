@@ -139,8 +139,7 @@ func (g *Gen) pull() *Request {
 	opts := g.pollOptions(req, 0)
 	opts[0] = [2]string{"FROM", from}
 	req.Selection.From, req.Selection.To = 0, 0
-	opts = append(opts, p.filter.options()...)
-	req.Args = withTime(append(argv(g.mixCase("EPREAD"), selector), g.shuffled(opts)...), p.since)
+	req.Args = withTime(append(argv(g.mixCase("EPREAD"), selector), g.withFilter(opts, p.filter)...), p.since)
 	return req
 }
 

@@ -34,7 +34,7 @@ var properties = []Property{
 	{"D11 kept", "Only events that were deleted lose their content, in replies, on any replica and in backups."},
 	{"D11 liveness", "When everything has healed, rules delete what they should, and all nodes get done with a deletion."},
 	{"D11 stamps", "From a bucket's first own event on, transactions have stamps, which only a rewind sets back."},
-	{"D11 swept", "Nothing deleted is in any file of a node that says done, even after a power cut or without a name."},
+	{"D11 swept", "Nothing deleted, nor its hash, is in a file of a node that says done, even after a power cut."},
 	{"D12 counted", "A group counts each acknowledgement, also a late one, and one try for each failure of an event."},
 	{"D12 delayed", "An event is not handed out before the end of its DELAY, also by a leader that finds that stored."},
 	{"D12 extended", "EGEXTEND names the events that a consumer still has, and no others."},

@@ -1,6 +1,7 @@
 package fullscan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,9 @@ type Index interface {
 	PartitionPositions(
 		dst []segment.Position, p event.PartitionID, from, to uint64, limit int, reverse bool,
 	) ([]segment.Position, error)
+	Candidates(
+		dst []uint64, p event.PartitionID, f *event.Filter, from uint64, limit int, lookups *int,
+	) (_ []uint64, next uint64, err error)
 }
 
 // Compare says which answer of an index differs from the scan, "" for none. The ranges
@@ -54,7 +58,7 @@ func (s *Scan) Compare(x Index, rand *actor.Rand) string {
 			}
 		}
 	}
-	return s.compareIDs(x, rand)
+	return cmp.Or(s.compareIDs(x, rand), s.compareCandidates(x, rand))
 }
 
 func (s *Scan) compareStream(x Index, ask streamID, rand *actor.Rand) string {
@@ -149,6 +153,11 @@ func (s *Scan) IndexBytesMax(parts int) int64 {
 		events += len(p)
 	}
 	most := int64(events)*indexOfEvent + int64(parts)*(indexOfPart+int64(len(s.partitions))*indexOfPartition)
+	for _, p := range s.events {
+		for i := range p {
+			most += int64(2+p[i].Tags.Len()) * indexOfTerm
+		}
+	}
 	var names int64
 	for _, stream := range s.streamOrder {
 		names += indexOfStream + int64(len(stream.key.ID))
@@ -162,7 +171,8 @@ func (s *Scan) IndexBytesMax(parts int) int64 {
 // What the parts of an index take at most, in bytes.
 const (
 	indexOfEvent     = 2*(4+2+2+16) + 8*8/3 + 2*(2*3*4) + 2*2*12
-	indexOfPart      = 7 << 10 // a file keeps the last block that was read
+	indexOfTerm      = 2*24 + 4*4 + 2*3*4 // each term of an event may be a new one
+	indexOfPart      = 7 << 10            // a file keeps the last block that was read
 	indexOfPartition = 2 * 32
 	indexOfStream    = 2*64 + 2*64
 )

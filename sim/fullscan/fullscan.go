@@ -29,6 +29,7 @@ type place struct {
 // Scan is what the frames of one bucket hold up to an entry.
 type Scan struct {
 	partitions [][]place
+	events     [][]event.Event // by partition, without payload and metadata
 	streams    map[streamID][]place
 	ids        map[uuid.UUID]map[event.PartitionID]place
 
@@ -47,8 +48,9 @@ type streamID struct {
 // entry upto. salt is that of the store, partitions how many it has besides the bucket's own.
 func Read(disk vfs.FS, dir string, bucket event.BucketID, salt uint64, partitions int, upto uint64) (*Scan, error) {
 	s := &Scan{
-		partitions: make([][]place, partitions+1), streams: make(map[streamID][]place),
-		ids: make(map[uuid.UUID]map[event.PartitionID]place),
+		partitions: make([][]place, partitions+1), events: make([][]event.Event, partitions+1),
+		streams: make(map[streamID][]place),
+		ids:     make(map[uuid.UUID]map[event.PartitionID]place),
 	}
 	names, err := disk.List(dir)
 	if err != nil {
@@ -132,6 +134,8 @@ func (s *Scan) add(e segment.Entry, number uint64, off int64) error {
 		}
 		at := place{number, off, item}
 		s.partitions[ev.Partition] = append(s.partitions[ev.Partition], at)
+		ev.Metadata, ev.Payload = nil, nil
+		s.events[ev.Partition] = append(s.events[ev.Partition], ev.Clone())
 		stream := streamID{ev.Partition, event.StreamKey{Key: ev.Key, ID: strings.Clone(ev.Stream)}}
 		if _, known := s.streams[stream]; !known {
 			s.streamOrder = append(s.streamOrder, stream)
