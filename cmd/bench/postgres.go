@@ -155,13 +155,25 @@ func (p *postgres) create(ctx context.Context, database, statements string) erro
 }
 
 // load runs a script of pgbench in a closed loop on each connection of l, with prepared statements.
-func (p *postgres) load(ctx context.Context, database, script string, l load) (*sample, error) {
+func (p *postgres) load(ctx context.Context, database, script string, l load) (s *sample, err error) {
+	// The time of pgbench includes logging in, which takes long on a busy machine.
+	for spare := 1 + l.conns/32; spare <= 120; spare *= 3 {
+		seconds := int(math.Ceil((l.warm + l.window).Seconds())) + spare
+		if s, err = p.loadFor(ctx, seconds, database, script, l); !errors.Is(err, errShortLog) {
+			break
+		}
+	}
+	return s, err
+}
+
+var errShortLog = errors.New("pgbench has ended before the measurement")
+
+func (p *postgres) loadFor(ctx context.Context, seconds int, database, script string, l load) (*sample, error) {
 	dir, err := os.MkdirTemp(p.dir, "load-")
 	if err != nil {
 		return nil, err
 	}
-	defer os.RemoveAll(dir)                                                   // what is left goes with the cluster
-	seconds := int(math.Ceil((l.warm + l.window).Seconds())) + 1 + l.conns/32 // the time includes logging in
+	defer os.RemoveAll(dir) // what is left goes with the cluster
 	cmd := p.command(ctx, "pgbench", "--no-vacuum", "--protocol", "prepared", "--file", "-",
 		"--client", strconv.Itoa(l.conns), "--time", strconv.Itoa(seconds), "--random-seed", "rand",
 		"--log", "--log-prefix", filepath.Join(dir, "log"), database)
@@ -194,7 +206,7 @@ func sampleOfLog(log string, warm, window time.Duration) (*sample, error) {
 		}
 	}
 	if end.Before(from.Add(window)) {
-		return nil, errors.New("pgbench has ended before the measurement")
+		return nil, errShortLog
 	}
 	return s, nil
 }
