@@ -183,10 +183,11 @@ func (w *World) appendVisit(streams ...int) *visit {
 	if len(streams) > 1 {
 		c = command("EMAPPEND", "{u}")
 	}
-	if w.knobs.Tags > 0 && w.rand.Chance(1, 2) { // no event has the tag
+	// No event has the tag. Before a login, a command of more than ten words would end the connection.
+	if w.knobs.Tags > 0 && len(streams) == 1 && w.rand.Chance(2, 3) {
 		c = choose(w.rand, readVisit(rights.Anything, "ETAPPEND", "UNLESS", "TAG", "none", "{u}"),
 			readVisit(rights.ListA, "ETAPPEND", "UNLESS", "PREFIX", "{u}a", "TAG", "none", "{u}"),
-			readVisit(rights.ListU, "ETAPPEND", "UNLESS", "PREFIX", "{u}a", "PREFIX", "{u}", "TAG", "none", "{u}"))
+			readVisit(rights.ListU, "ETAPPEND", "UNLESS", "PREFIX", "{u}", "TAG", "none", "{u}"))
 	}
 	c.append = w.model.register(&Append{
 		Key: homeOf("{u}"), Attempts: []*Request{{CallAt: w.sched.Now(), Outcome: Pending}},
