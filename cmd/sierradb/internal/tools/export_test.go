@@ -43,7 +43,7 @@ func TestExport_EmptyPages(t *testing.T) {
 			t.Errorf("export %v gives %.200q, expected the refund", flags, got)
 		}
 	}
-	f([]any{"EVENTS", "Refunded"}, "--events", "Refunded")
+	f([]any{"EVENTS", "Refunded,$erased"}, "--events", "Refunded,$erased") // the index does not help with these filters
 	f([]any{"PREFIX", "{a}refund"}, "--prefix", "{a}refund")
 	do("ETRIM", "{a}sensor", "MAXLEN", 0)
 	f(nil)
