@@ -1,7 +1,9 @@
 package node
 
 import (
+	"bytes"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -12,7 +14,9 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
+	"sierradb/core/repair"
 	"sierradb/core/segment"
+	"sierradb/vfs"
 )
 
 // want sends a line and more words, and demands how the error begins, or no error for "".
@@ -129,5 +133,61 @@ func TestDB_Condition(t *testing.T) {
 	swapLastFrames(t, filepath.Join(dir, "buckets/00000/0000000001.seg"), segment.Seed(db.node.Store().Salt(), 0, 1))
 	if err := try(uuid.Max, a, hasA); !errors.Is(err, event.ErrDamaged) {
 		t.Errorf("a condition on a misplaced frame: %v", err)
+	}
+}
+
+// With index files, recovery does not read the corrupt frames. Without them, it steps over these.
+func TestCondition_Corruption(t *testing.T) {
+	for _, indexed := range []bool{true, false} {
+		dir := t.TempDir()
+		check := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		session := func(do func(c *talker)) {
+			db, err := Open(dir, Options{Buckets: 1, Partitions: 1})
+			check(err)
+			defer db.Close()
+			do(connect(t, db))
+		}
+		corrupt := func(tags ...string) {
+			file := filepath.Join(dir, "buckets/00000/0000000001.seg")
+			data, err := os.ReadFile(file)
+			for _, tag := range tags {
+				data = bytes.Replace(data, []byte(tag), []byte("XXXX"), 1)
+			}
+			check(errors.Join(err, os.WriteFile(file, data, 0o600)))
+		}
+		session(func(c *talker) {
+			for i := range 12 {
+				c.want("", "ETAPPEND {k} k Made TAG", "tag"+strconv.Itoa(i))
+			}
+		})
+		corrupt("tag1", "tag2", "tag4")
+		refusal := "READERR"
+		if files, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*.idx")); !indexed {
+			refusal = "READONLY"
+			check(os.Remove(files[0]))
+		}
+		session(func(c *talker) { c.want(refusal, "ETAPPEND UNLESS TAG tag2 {k} k Made") })
+
+		disk, err := vfs.OpenOS(dir)
+		check(err)
+		plan, err := repair.New(disk, repair.Options{AcceptLoss: true})
+		check(err)
+		check(plan.Apply())
+		session(func(c *talker) {
+			c.want("", "ETAPPEND UNLESS TAG tag1 OR TAG tag2 OR TAG tag4 {k} k Made")
+			c.want("", "ETAPPEND UNLESS PREFIX other {k} k Made")
+			c.want("MATCHED the event with sequence 3 ", "ETAPPEND UNLESS FROM 1 {k} k Made")
+		})
+
+		corrupt("tag5", "tag7") // nobody has given these up
+		session(func(c *talker) {
+			c.want(refusal, "ETAPPEND UNLESS TAG tag5 {k} k Made")
+			c.want(refusal, "ETAPPEND UNLESS TAG tag7 {k} k Made")
+		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"path"
+	"slices"
 
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -29,4 +30,38 @@ func ReadAccepted(fs vfs.FS, dir string, seed uint32) (segment.Accepted, error) 
 		}
 	}
 	return segment.DecodeAccepted(seed, b), errors.Join(err, f.Close())
+}
+
+// IsGivenUp says whether a frame that can't be read is among the entries that an operator has given up. Recovery does
+// not read what the index files cover, so such a frame may be in no hole. If in doubt, it returns false.
+func (b *Bucket) IsGivenUp(pos segment.Position) bool {
+	if len(b.accepted) == 0 {
+		return false
+	}
+	n := int(pos.Place(0).Segment) - 1
+	entry, at, err := b.lastBefore(n, pos.Offset+1)
+	if err != nil {
+		return false
+	}
+	scan, err := segment.NewScanner(pos.Segment, int64(segment.FrameHead+b.DataMax()))
+	for err == nil && at <= pos.Offset {
+		if f, flaw, err := scan.FrameOf(at, entry, b.termOf(entry)); err == nil && flaw == nil {
+			entry, at = entry+1, at+f.Size
+			continue
+		}
+		i := slices.IndexFunc(b.accepted, func(r segment.Run) bool { return r.First <= entry && entry <= r.Last })
+		if i < 0 {
+			return false
+		}
+		if entry = b.accepted[i].Last + 1; b.segmentOf(entry) > n {
+			return true
+		}
+		from := at
+		_, err = scan.Search(from, func(_ int64, index uint64) bool { return index == entry },
+			func(off int64, _ segment.Frame) bool { at = off; return false })
+		if at == from || at > pos.Offset {
+			return at > pos.Offset
+		}
+	}
+	return false
 }

@@ -123,12 +123,13 @@ type Bucket struct {
 	unsealed int64 // bytes of the entries whose events the table in memory has
 
 	// What is damaged. Without holes, indexHoles and suspects are nil.
-	holes       []event.Hole // entries that recovery stepped over, in the order of the log
-	indexHoles  []int        // by hole: its number in index
-	suspects    []int32      // by partition: number + 1 of the hole that may have taken its latest events, 0 for none
-	scrub       *scrub       // nil if recovery has read everything
-	suspected   bool         // see SuspectName
-	repairRange repairRange  // see FindWound
+	accepted    segment.Accepted // lost entries that an operator has given up
+	holes       []event.Hole     // entries that recovery stepped over, in the order of the log
+	indexHoles  []int            // by hole: its number in index
+	suspects    []int32          // by partition: number + 1 of the hole that may have taken its latest events, 0 for none
+	scrub       *scrub           // nil if recovery has read everything
+	suspected   bool             // see SuspectName
+	repairRange repairRange      // see FindWound
 
 	// Memory that is used again.
 	buf         []byte // of Append

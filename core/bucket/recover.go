@@ -22,9 +22,8 @@ type recovery struct {
 	unfinished     []string // names of files that are not needed once the log was read
 	indexFiles     []string // names
 	from           indexSource
-	suspect        bool             // there is a file SuspectName
-	flushFailed    bool             // no index file could be written
-	accepted       segment.Accepted // lost entries that are given up
+	suspect        bool // there is a file SuspectName
+	flushFailed    bool // no index file could be written
 	savedState     segment.State
 	stateFound     bool             // raft.state has a valid slot, savedState
 	commitIndex    uint64           // the highest commit index that raft.state or a frame names
@@ -129,7 +128,7 @@ func (r *recovery) listSegments() error {
 		}
 	}
 	slices.Sort(r.files)
-	r.accepted, err = ReadAccepted(b.fs, b.dir, segment.Seed(b.opts.Salt, b.opts.Bucket, 0))
+	b.accepted, err = ReadAccepted(b.fs, b.dir, segment.Seed(b.opts.Salt, b.opts.Bucket, 0))
 	return err
 }
 

@@ -151,7 +151,7 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 		s := b.segs[len(b.segs)-1]
 		b.addHole(event.Hole{Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset,
 			Reason: r.hole.reason.Error(), First: first, Last: last,
-			Behind: beforeFrame(s, end&^(segment.FrameAlign-1)), Accepted: r.accepted.Has(first, last)})
+			Behind: beforeFrame(s, end&^(segment.FrameAlign-1)), Accepted: b.accepted.Has(first, last)})
 		b.opts.Hooks.Observe(&event.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
 		b.opts.Hooks.Sometimes("recovery: stepped over damage")
 		for range last - b.lastIndex {

@@ -20,6 +20,7 @@ const (
 	conditionBytes   = 16 << 20 // of one condition: bytes of those events
 	turnLookups      = 4096     // of all conditions between two Flushes; the rest of the queue waits for the next one
 	lookupBytes      = conditionBytes / conditionLookups
+	givenUpLookups   = 16 // what it costs to find out that a corrupt frame was given up
 )
 
 // search is the memory and the account of the leader's searches.
@@ -151,7 +152,10 @@ func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequenc
 	s.cursor.Plan(nil)
 	defer s.cursor.Plan(nil) // it gives up the memory of a large frame
 	var ev event.Event
-	if err := s.cursor.Event(found[0], &ev); err != nil {
+	if err := s.cursor.Event(found[0], &ev); errors.Is(err, event.ErrDamaged) && r.log.IsGivenUp(found[0]) {
+		s.lookups -= givenUpLookups
+		return false, nil
+	} else if err != nil {
 		return false, err
 	}
 	s.lookups -= s.cursor.Loaded() / lookupBytes

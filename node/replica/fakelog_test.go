@@ -235,6 +235,8 @@ func (l *fakeLog) Candidates(
 	return dst, uint64(l.next[p]), nil
 }
 
+func (l *fakeLog) IsGivenUp(segment.Position) bool { return false }
+
 func (l *fakeLog) PositionOf(index uint64) segment.Position {
 	return segment.Position{Segment: fakeSegment, Offset: int64(index)}
 }

@@ -26,6 +26,8 @@ type repairLog interface {
 	// Scrub returns the work of reading what recovery has skipped, to find damage, nil if there is none. Another actor
 	// can do it: step reads about n bytes, and returns true at the end.
 	Scrub() (step func(n int64) (done bool, err error))
+	// IsGivenUp says whether a frame that can't be read is among the entries whose loss an operator has accepted.
+	IsGivenUp(pos segment.Position) bool
 	// Distrust notes that a file of the index is damaged, if found names one.
 	Distrust(found error)
 	// IndexDamaged says whether a file of the index can't be used until it is made anew.
