@@ -107,15 +107,15 @@ func (r *Replica) searchLog(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition, end event.Sequence,
 ) (err error) {
 	s := &r.search
-	tooLong := func(at uint64) error {
+	tooLong := func() error { // where it has ended would tell of events that the user may not read
 		env.Hooks.Sometimes("replica: condition needs too long a search")
-		return fmt.Errorf("%w: the condition needs too long a search, which has ended at sequence %d of %d: "+
-			"read with the same filter first, and give next_sequence as FROM", event.ErrTooLarge, at, end)
+		return fmt.Errorf("%w: the condition needs too long a search: "+
+			"read with the same filter first, and give next_sequence as FROM", event.ErrTooLarge)
 	}
 	// The first candidate mostly matches, and a search for more would be in vain.
 	for from, limit := uint64(c.From), 1; from < uint64(end); limit = min(4*limit, 64) {
 		if s.lookups <= 0 {
-			return tooLong(from)
+			return tooLong()
 		}
 		s.candidates, from, err = r.log.Candidates(s.candidates[:0], p, &c.Filter, from, limit, &s.lookups)
 		if err != nil {
@@ -123,7 +123,7 @@ func (r *Replica) searchLog(
 		}
 		for i, sequence := range s.candidates {
 			if i > 0 && s.lookups <= 0 {
-				return tooLong(sequence)
+				return tooLong()
 			}
 			switch matches, err := r.candidateMatches(p, &c.Filter, sequence); {
 			case err != nil:
@@ -158,7 +158,7 @@ func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequenc
 	} else if err != nil {
 		return false, err
 	}
-	s.lookups -= s.cursor.Loaded() / lookupBytes
+	s.lookups -= s.cursor.Loaded()/lookupBytes + costOf(f).with(ev.Tags)/comparisonsPerLookup
 	if ev.Partition != p || uint64(ev.Sequence) != sequence {
 		return false, &event.DamageError{
 			File: found[0].Segment.Name(), Offset: found[0].Offset, Reason: "another event stands here than the index says",
@@ -167,20 +167,31 @@ func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequenc
 	return ev.Fate != event.Trimmed && f.Wants(&ev), nil
 }
 
-// comparisonsPerLookup is about how many prefixes and items can be compared with events in the time of one lookup.
+// comparisonsPerLookup is about how many texts can be compared in the time of one lookup.
 const comparisonsPerLookup = 256
+
+// filterCost is how many comparisons a filter takes at most: for each event, and for each tag of an event.
+type filterCost struct{ perEvent, perTag int }
+
+func costOf(f *event.Filter) filterCost {
+	c := filterCost{perEvent: f.PrefixCount() + f.ItemCount()}
+	for i := range f.ItemCount() {
+		c.perTag += len(f.ItemAt(i).Tags)
+	}
+	return c
+}
+
+func (c filterCost) with(tags event.Tags) int { return c.perEvent + c.perTag*tags.Len() }
 
 // searchProposed is searchLog for the events that are proposed and not applied.
 func (r *Replica) searchProposed(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition,
 ) (dependsOn uint64, refusal error) {
 	events := r.uncommitted.events.candidates(&c.Filter)
-	cost := c.Filter.PrefixCount() + c.Filter.ItemCount()
-	most := conditionLookups * comparisonsPerLookup / cost
-	i := 0
-	defer func() { r.search.lookups -= i * cost / comparisonsPerLookup }()
-	for ; i < len(events); i++ {
-		if i == most {
+	cost, comparisons := costOf(&c.Filter), 0
+	defer func() { r.search.lookups -= comparisons / comparisonsPerLookup }()
+	for i := range events {
+		if comparisons += cost.with(events[i].tags); comparisons > conditionLookups*comparisonsPerLookup {
 			return 0, fmt.Errorf("bucket %d: %w: the condition would have to be compared with %d events that are not "+
 				"committed yet", r.o.Bucket, event.ErrBusy, len(events))
 		}

@@ -79,6 +79,10 @@ func TestCondition_ManyUncommitted(t *testing.T) {
 	if long.Tags = []string{"b"}; check(long) != nil {
 		t.Errorf("many prefixes and a tag that no event has: %v", check(long))
 	}
+	many := event.Filter{Prefix: "x", Tags: slices.Repeat([]string{"a"}, event.FilterTermsMax)}
+	if err := check(many); !errors.Is(err, event.ErrBusy) {
+		t.Errorf("many tags: %v", err)
+	}
 	if err := check(event.Filter{Tags: []string{"a"}}); !errors.Is(err, event.ErrMatched) {
 		t.Errorf("their tag: %v", err)
 	}
@@ -119,6 +123,10 @@ func TestTags_OlderNode(t *testing.T) {
 			t.Errorf("the leader answers %+v with %v", a.Transaction, err)
 		}
 	}
+	if n.env.Peers[1] = 1; r.o.knownOlder(n.env) != 2 {
+		t.Errorf("node %d counts as older, though node 1 was never met", r.o.knownOlder(n.env))
+	}
+	n.env.Peers[1] = wire.Tagging
 	for node, refusals := range []int{0, 0, 2} {
 		var got answers
 		queue := []request{{append: tagged}, {append: plain}, {append: unless}}

@@ -21,7 +21,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 		r.replyAppend(env, q, err)
 		return
 	}
-	if err := cmp.Or(r.gate(env, t), r.tagsGate(env, t)); err != nil {
+	if err := r.gate(env, t); err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}
@@ -34,7 +34,8 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
 		return
 	}
-	if err := cmp.Or(r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a)); err != nil {
+	err := cmp.Or(r.tagsGate(env, t), r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
+	if err != nil {
 		r.replyAppend(env, q, err)
 		return
 	}

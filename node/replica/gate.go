@@ -106,6 +106,16 @@ func (o *Options) keepTagsFromOlder(env *actor.Env, queue []request, to replier,
 	})
 }
 
+// knownOlder returns a node that has said that it does not know tags, or this node if there is none.
+func (o *Options) knownOlder(env *actor.Env) uint32 {
+	for node := range o.Others() {
+		if int(node) < len(env.Peers) && env.Peers[node] > 1 && env.Peers[node] < wire.Tagging {
+			return node
+		}
+	}
+	return o.Node
+}
+
 func needsTagging(t *event.Transaction) bool { return t.Unless != nil || t.HasTags() }
 
 func (o *Options) speaksTagging(env *actor.Env, node uint32) bool {
