@@ -33,9 +33,7 @@ func (m *lists) push(l *list, n uint32) {
 // chunk allocates the k-th chunk of a list and returns where it starts.
 func (m *lists) chunk(k int) uint32 {
 	at := len(m.words)
-	for range 2<<k + 1 {
-		m.words = append(m.words, 0)
-	}
+	m.words = append(m.words, make([]uint32, 2<<k+1)...)
 	return uint32(at)
 }
 

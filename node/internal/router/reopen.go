@@ -21,7 +21,9 @@ func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 	c.limit = 0 // a slow reader would fetch much again, and use little of it
 	l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next = c.selection()
-	l.Filter = c.sub.filter
+	if c.sub.filter != nil && !env.Hooks.Buggify("subscription/skip-nothing") {
+		l.Filter = c.sub.filter
+	}
 	l.Sources = slices.Clone(l.Sources)
 	for i := range l.Sources {
 		l.Sources[i].Home = false // it is the stream that was meant, whatever has come under its name since
