@@ -59,8 +59,8 @@ const Ext = ".idx"
 
 func fileName(first, last uint64) string { return fmt.Sprintf("%010d-%010d%s", first, last, Ext) }
 
-// parseName returns which entries the file with a name covers, or false if it is no index file.
-func parseName(name string) (first, last uint64, ok bool) {
+// ParseName returns which entries the file with a name covers, or false if it is no index file.
+func ParseName(name string) (first, last uint64, ok bool) {
 	n, err := fmt.Sscanf(name, "%d-%d"+Ext, &first, &last)
 	return first, last, n == 2 && err == nil && first > 0 && first <= last && name == fileName(first, last)
 }

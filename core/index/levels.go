@@ -25,7 +25,7 @@ func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 	for {
 		var ends []uint64 // of the files that go on
 		for _, name := range names {
-			if first, end, ok := parseName(name); ok && first == x.active.first && end <= last {
+			if first, end, ok := ParseName(name); ok && first == x.active.first && end <= last {
 				ends = append(ends, end)
 			}
 		}
@@ -62,7 +62,7 @@ func Chain(names []string, last uint64) (chain []string) {
 	for next := uint64(1); ; {
 		furthest := uint64(0)
 		for _, name := range names {
-			if first, end, ok := parseName(name); ok && first == next && end <= last {
+			if first, end, ok := ParseName(name); ok && first == next && end <= last {
 				furthest = max(furthest, end)
 			}
 		}
@@ -129,7 +129,7 @@ func (x *Index) Events() (n uint64) {
 // Unused returns those of names that are index files which this index does not use.
 func (x *Index) Unused(names []string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		_, _, ok := parseName(name)
+		_, _, ok := ParseName(name)
 		return !ok || slices.ContainsFunc(x.files, func(f *file) bool { return f.name == x.o.Dir+"/"+name })
 	})
 }

@@ -39,7 +39,7 @@ type Record struct {
 // ReadFile reads an index file of o.Dir from the disk, and checks every byte of it. each, if not nil, gets its records
 // in order.
 func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err error) {
-	first, last, ok := parseName(name)
+	first, last, ok := ParseName(name)
 	if !ok {
 		return s, fmt.Errorf("%w: %s is not the name of an index file", event.ErrInvalid, name)
 	}
@@ -79,7 +79,7 @@ func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err 
 // Edition returns a number that tells index files with one name apart: a file that is rebuilt with other terms has
 // another one.
 func Edition(o Options, name string) (uint32, error) {
-	first, last, _ := parseName(name)
+	first, last, _ := ParseName(name)
 	r := blockReader{name: o.Dir + "/" + name, seed: fileSeed(o.Seed, first, last)}
 	var err error
 	if r.file, err = o.FS.Open(r.name, vfs.Read); err != nil {

@@ -203,7 +203,7 @@ func (x *Index) removeUnused(former *file) error {
 	names, err := x.o.FS.List(x.o.Dir)
 	removed := false
 	for _, name := range names {
-		first, last, ok := parseName(strings.TrimSuffix(name, vfs.TempSuffix))
+		first, last, ok := ParseName(strings.TrimSuffix(name, vfs.TempSuffix))
 		name = x.o.Dir + "/" + name
 		if ok && first <= former.Entry && last >= former.first &&
 			!slices.ContainsFunc(x.files, func(f *file) bool { return f.name == name }) {

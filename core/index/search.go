@@ -98,7 +98,7 @@ func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint
 	}
 	hasCategories := true
 	for i := range f.PrefixCount() {
-		hasCategories = hasCategories && categoryOf(f.PrefixAt(i)) != ""
+		hasCategories = hasCategories && CategoryOf(f.PrefixAt(i)) != ""
 	}
 	for i := range f.ItemCount() {
 		item, first := f.ItemAt(i), len(s.clauses)
@@ -117,7 +117,7 @@ func (s *search) begin(x *Index, p event.PartitionID, f *event.Filter, from uint
 		if hasCategories && f.PrefixCount()*f.ItemCount() <= event.FilterTermsMax {
 			s.beginClause()
 			for j := range f.PrefixCount() {
-				s.addTerm(CategoryTerm, categoryOf(f.PrefixAt(j)))
+				s.addTerm(CategoryTerm, CategoryOf(f.PrefixAt(j)))
 			}
 		}
 		s.items = append(s.items, searchItem{first: first, count: len(s.clauses) - first, at: from})

@@ -40,8 +40,8 @@ func TermHash(salt uint64, kind TermKind, text string) uint64 {
 	return actor.Mix(h ^ binary.LittleEndian.Uint64(rest[:]))
 }
 
-// categoryOf returns a stream id or a prefix up to and including its first - or }, or "" if it has neither.
-func categoryOf(id string) string {
+// CategoryOf returns a stream id or a prefix up to and including its first - or }, or "" if it has neither.
+func CategoryOf(id string) string {
 	if dash := strings.IndexByte(id, '-'); dash >= 0 {
 		if brace := strings.IndexByte(id[:dash], '}'); brace < 0 {
 			return id[:dash+1]
@@ -106,7 +106,7 @@ func (m *termTable) listOf(kind TermKind, hash uint64, p event.PartitionID) *lis
 
 // addTerms adds an event to the posting lists of its terms. A deleted event keeps its stream id, and so its category.
 func (t *memtable) addTerms(ev *event.Event) {
-	if category := categoryOf(ev.Stream); category != "" {
+	if category := CategoryOf(ev.Stream); category != "" {
 		t.post(ev, CategoryTerm, category)
 	}
 	if ev.Fate != event.Kept {

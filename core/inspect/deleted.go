@@ -10,6 +10,7 @@ import (
 	"sierradb/core/bucket"
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -65,6 +66,7 @@ func VerifyDeleted(
 			return err
 		}
 		f := &finder{reporter: r, found: make(map[string]uint64)}
+		f.deleted = newDeletedEvents(bucket.IndexOptions(fs, core.BucketDir(b), id.Salt, b, id.Partitions))
 		if r.reached {
 			l, err := Open(fs, id, b)
 			for more := true; more && err == nil && l.NextFile() <= upTo.Segment; {
@@ -87,6 +89,7 @@ type finder struct {
 	reporter *reporter // has read the log before
 	segment  *Segment
 	found    map[string]uint64 // by file
+	deleted  *deletedEvents    // whether they are shells or not
 }
 
 // Segment implements [Visitor].
@@ -106,14 +109,17 @@ func (f *finder) Frame(off int64, frame *segment.Frame) error {
 	at := event.Place{Segment: f.segment.Number, Offset: off}
 	for ev := new(event.Event); err == nil && body.Next(ev); {
 		ofClient := !event.IsOwn(p, deletions.partitions) || forget.IsReason(ev.Stream)
-		if ofClient && ev.Fate == event.Kept && deletions.Fate(ev, at) != event.Kept {
+		if !ofClient || deletions.Fate(ev, at) == event.Kept {
+			continue
+		}
+		if f.deleted.add(frame.Entry.Index, ev); ev.Fate == event.Kept {
 			f.found[f.segment.Name]++
 		}
 	}
 	return err
 }
 
-// remnants judges each file in the directory of the bucket that is a segment, or a copy of one.
+// remnants judges each file in the directory of the bucket that is a segment or an index file, or a copy of one.
 func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 	r := f.reporter
 	damaged := make(map[string]bool)
@@ -127,6 +133,10 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 	for _, name := range names {
 		file := Remnant{File: path.Join(core.BucketDir(r.Bucket), name)}
 		switch file.Events = f.found[file.File]; {
+		case strings.Contains(name, index.Ext):
+			if file.Reason, err = f.deleted.judge(name); err != nil {
+				return nil, err
+			}
 		case !strings.Contains(name, segmentExt) || strings.HasSuffix(name, misfiledExt):
 		case !strings.HasSuffix(name, segmentExt):
 			file.Reason = "it is a copy that is being written, or was left over"

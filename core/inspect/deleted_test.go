@@ -1,11 +1,14 @@
 package inspect_test
 
 import (
+	"errors"
 	"maps"
+	"path"
 	"slices"
 	"testing"
 
 	"sierradb/core"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/storetest"
@@ -109,5 +112,38 @@ func TestKeptStreams(t *testing.T) {
 		if err != nil || damage != nil || n != uint64(len(events)) || !maps.Equal(got, want) {
 			t.Fatalf("%d events, want %d; %v, %v\n%v, want\n%v", n, len(events), damage, err, got, want)
 		}
+	}
+}
+
+// TestVerifyDeleted_Index: an index file has the names of the events that were whole when it was made.
+func TestVerifyDeleted_Index(t *testing.T) {
+	s, err := storetest.New(1, 1, 4)
+	must(t, err)
+	defer s.Close()
+	indexed := func() (fs *vfs.Mem, name string) {
+		must(t, s.SaveCommits())
+		fs = s.FS.Clone()
+		store, err := core.Open(fs, core.Options{Buckets: 1, Partitions: 4, Rand: actor.NewRand(1), Owner: "a test"})
+		must(t, err)
+		b, err := store.Bucket(0)
+		must(t, err)
+		must(t, errors.Join(b.Finish(), store.Close()))
+		return fs, fs.Names()[slices.IndexFunc(fs.Names(), func(name string) bool { return path.Ext(name) == ".idx" })]
+	}
+	must(t, s.Append(100, 300))
+	before, stale := indexed()
+	at, _, err := s.DeleteSome()
+	must(t, errors.Join(err, s.Append(30, 300), s.Sweep()))
+	fs, _ := indexed()
+	id, _, err := core.ReadIdentity(fs)
+	must(t, err)
+	if _, files, err := inspect.VerifyDeleted(fs, id, 0, at, nil); err != nil || files != nil {
+		t.Errorf("with an index from after the deletions: %v, %v", files, err)
+	}
+	data, err := before.ReadFile(stale)
+	must(t, errors.Join(err, vfs.WriteFile(fs, stale, data)))
+	_, files, err := inspect.VerifyDeleted(fs, id, 0, at, nil)
+	if err != nil || len(files) != 1 || files[0].File != stale {
+		t.Errorf("with %s from before them: %v, %v", stale, files, err)
 	}
 }

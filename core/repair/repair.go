@@ -16,6 +16,7 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/event"
+	"sierradb/core/index"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -341,6 +342,9 @@ func (p *Plan) apply(names []string) error {
 
 // keep copies a file that will be replaced. It returns false if there is none.
 func (p *Plan) keep(name string) (had bool, err error) {
+	if path.Ext(name) == index.Ext { // the log has all that it says, and nothing would remove deleted terms from the copy
+		return false, nil
+	}
 	f, err := p.fs.Open(name, vfs.Read)
 	if errors.Is(err, vfs.ErrNotExist) {
 		return false, nil

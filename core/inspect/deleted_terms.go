@@ -1,0 +1,67 @@
+package inspect
+
+import (
+	"errors"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/core/index"
+	"sierradb/vfs"
+)
+
+// deletedEvents are those of a bucket's clients, as far as it takes to find their terms in index files.
+type deletedEvents struct {
+	o           index.Options
+	words       map[sequenceWord]uint64 // a bit for each event
+	kept        map[uint64]bool         // the terms that deleted events may have
+	first, last uint64                  // the entries that they are in
+}
+
+// sequenceWord names 64 neighbouring events of a partition.
+type sequenceWord struct {
+	partition event.PartitionID
+	n         uint64
+}
+
+func newDeletedEvents(o index.Options) *deletedEvents {
+	return &deletedEvents{
+		o: o, words: make(map[sequenceWord]uint64),
+		kept: map[uint64]bool{index.TermHash(o.Salt, index.NameTerm, index.DeletedName): true},
+	}
+}
+
+func (d *deletedEvents) add(entry uint64, ev *event.Event) {
+	if d.last = entry; d.first == 0 {
+		d.first = entry
+	}
+	d.words[sequenceWord{ev.Partition, uint64(ev.Sequence / 64)}] |= 1 << (ev.Sequence % 64)
+	d.kept[index.TermHash(d.o.Salt, index.CategoryTerm, index.CategoryOf(ev.Stream))] = true
+}
+
+var errDeletedTerm = errors.New("it has hashes of the names or tags of deleted events")
+
+// judge says why an index file, finished or not, has or may have their names or tags; "" if it has none.
+func (d *deletedEvents) judge(name string) (why string, err error) {
+	finished, isTemp := strings.CutSuffix(name, vfs.TempSuffix)
+	switch first, last, ok := index.ParseName(finished); {
+	case !ok || last < d.first || first > d.last:
+		return "", nil
+	case isTemp:
+		return "it is an index file that is being written, or was left over", nil
+	}
+	_, err = index.ReadFile(d.o, name, func(r *index.Record) error {
+		for _, n := range r.Sequences {
+			if d.words[sequenceWord{r.Partition, n / 64}]&(1<<(n%64)) != 0 && !d.kept[r.Term] {
+				return errDeletedTerm
+			}
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, errDeletedTerm):
+		return errDeletedTerm.Error(), nil
+	case errors.Is(err, event.ErrDamaged):
+		return "its damaged bytes may have hashes of deleted names or tags", nil
+	}
+	return "", unlessMissing(err)
+}
