@@ -85,7 +85,7 @@ type Feed struct {
 	applied int64 // a tick of the node's clock by which all applied entries were committed
 	current currency
 
-	lookups     int   // in the index, that are left for the answer which is being made
+	lookups     int   // in the index, that are left for the request or the commit that is being served
 	indexDamage error // that a search has found, until damaged is told
 
 	woken  []*Subscriber      // scratch of Wake, empty outside of it
@@ -139,6 +139,7 @@ func (f *Feed) Wake(env *actor.Env) {
 	if f.applied = env.NextTick(); len(f.watches.marked) == 0 {
 		return
 	}
+	f.lookups = lookupsMax
 	for _, l := range f.watches.marked {
 		next, _ := f.NextNumber(l.source)
 		for {
@@ -147,7 +148,6 @@ func (f *Feed) Wake(env *actor.Env) {
 				break
 			}
 			sub := w.subscriber
-			f.lookups = lookupsMax
 			f.enqueueSource(sub, w.source)
 			if !sub.woken {
 				sub.woken = true

@@ -73,6 +73,7 @@ func (f *Feed) Fetch(env *actor.Env, q *Fetch, over error) {
 		return
 	}
 	sub.fetch = q
+	f.lookups = lookupsMax
 	if f.serveFetch(env, sub); over != nil {
 		sub.end(env, over)
 	}
@@ -113,7 +114,6 @@ func (sub *Subscriber) end(env *actor.Env, why error) {
 func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 	f.locatable += int(sub.located)
 	limit := f.limitOf(q)
-	f.lookups = lookupsMax
 	if cap(q.Events) > waitingFetchKeep && len(sub.ready) == 0 || limit < q.Limit && cap(q.Events) > 2*limit {
 		q.Events = nil
 	}

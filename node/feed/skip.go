@@ -13,7 +13,8 @@ import (
 // passing over it moves the subscriber's position to the end.
 
 const (
-	// lookupsMax is how many lookups in the index one answer may take: some milliseconds, during which appends wait.
+	// lookupsMax is how many lookups in the index one answer may take, or all answers after a commit: some
+	// milliseconds, during which appends wait.
 	lookupsMax = 1024
 	// candidatesMin is how many candidates a search looks for at least, since each search looks up all terms again.
 	candidatesMin = 16
@@ -22,6 +23,8 @@ const (
 	// scannedEach is how many events are read without the index for each lookup of a search that did not pay. So such
 	// searches add little to the time of a scan.
 	scannedEach = 64
+	// termsEach is how many terms of a filter are prepared in the time of a lookup.
+	termsEach = 8
 	// spanMax is how far candidates may be apart to be located together.
 	spanMax = 128
 )
@@ -35,14 +38,29 @@ func WithDeleted(f *event.Filter) *event.Filter {
 	return f
 }
 
+// termsOf returns about how many terms a search for a filter has.
+func termsOf(f *event.Filter) int {
+	n := len(f.OtherPrefixes) * f.ItemCount()
+	for i := range f.ItemCount() {
+		n += len(f.ItemAt(i).Names) + len(f.ItemAt(i).Tags)
+	}
+	return n
+}
+
 // locateCandidates fills a with the next candidates of a partition, which has the events below end. It returns false if
 // the next events have to be read one by one.
 func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int) bool {
 	s := &sub.sources[a.source]
 	// In a log with a hole, a subscriber has to come upon each lost event.
-	if sub.filter == nil || s.stream != nil || s.next < s.scanTo || s.next+1 == end || !f.log.IsWhole() {
+	if sub.filter == nil || s.stream != nil || s.next < s.scanTo || !f.log.IsWhole() {
 		return false
 	}
+	// A search hashes all terms first. A few new events, as after a commit, are cheaper to pass over in the session.
+	terms := termsOf(sub.filter)
+	if end-s.next <= uint64(max(1, terms)) || f.lookups <= 0 {
+		return false
+	}
+	f.lookups -= terms / termsEach
 	budget := f.lookups
 	found, next, err := f.log.Candidates(a.sequences, s.partition, sub.filter, s.next, max(limit, candidatesMin),
 		&f.lookups)

@@ -83,3 +83,24 @@ func TestSkip_DamagedIndexIsReportedAndScanned(t *testing.T) {
 		t.Errorf("%d events and %d reports", len(got), reports)
 	}
 }
+
+// TestSkip_CommitHasOneBudget: appends wait while subscribers are woken, however many there are.
+func TestSkip_CommitHasOneBudget(t *testing.T) {
+	for events, most := range map[event.Sequence]int{2: 0, 300: lookupsMax} {
+		log, env := &searchedLog{pace: 100}, &actor.Env{Hooks: actor.NoHooks{}}
+		f, filter := New(log, 0, nil), &event.Filter{Tags: []string{"a", "b"}}
+		for range 2000 {
+			want := &Subscription{Sources: make([]event.Source, 1), Next: make([]uint64, 1), Filter: filter}
+			sub, err := f.Subscribe(env, actor.ID{}, want)
+			if err != nil {
+				t.Fatal(err)
+			}
+			f.Fetch(env, &Fetch{Subscriber: sub, Limit: 8}, nil)
+		}
+		log.next = events
+		f.watches.mark(f.watches.partitions[0])
+		if f.Wake(env); log.lookups > most || len(env.Out.Tells) != 2000 {
+			t.Errorf("%d new events: %d lookups, %d answers", events, log.lookups, len(env.Out.Tells))
+		}
+	}
+}

@@ -107,6 +107,7 @@ func (f *Feed) Subscribe(env *actor.Env, session actor.ID, want *Subscription) (
 	sub.fetch = nil
 	if want.Fetch != nil {
 		want.Fetch.Subscriber = sub
+		f.lookups = lookupsMax
 		f.fill(env, sub, want.Fetch)
 	}
 	return sub, nil

@@ -284,7 +284,7 @@ var sites = []Site{
 	{"dealer/small-fetch", "a group asks for one event at a time"},
 	{"dealer/small-window", "a group keeps four open events"},
 	{"page/pass-few", "a page with a filter ends after it has passed over any number of events"},
-	{"subscription/skip-nothing", "the next copy of a bucket ignores a reader's filter, as an older node does"},
+	{"subscription/skip-nothing", "a copy of a bucket ignores a reader's filter, as an older node does"},
 	{"subscription/small-fetch", "a subscription asks for one to three events at a time"},
 	{"subscription/small-span", "a merge takes frames of more than 256 bytes for large ones"},
 	{"replica/catch-up-slowly", "a leader reads only a few entries in one turn for a member that lags"},

@@ -29,6 +29,14 @@ func (sub *subscription) wants(ev *event.Event) bool {
 	return ev.Fate != event.Trimmed && sub.filter.Wants(ev)
 }
 
+// filterForBucket returns the filter by which a bucket may skip events. It need not skip any.
+func (sub *subscription) filterForBucket(env *actor.Env) *event.Filter {
+	if sub.filter != nil && env.Hooks.Buggify("subscription/skip-nothing") {
+		return nil
+	}
+	return sub.filter
+}
+
 // offer hands an event to the sink of a subscription, or passes over it. It returns false if the subscription has to
 // stop before the event.
 func (r *Router) offer(env *actor.Env, sub *subscription, source int, ev *event.Event, c *event.EncodingCache) bool {

@@ -21,9 +21,7 @@ func (r *Router) reopen(env *actor.Env, c *bucketCursor) {
 	c.limit = 0 // a slow reader would fetch much again, and use little of it
 	l := &replica.Lookup{Owner: c, Selection: event.Selection{Kind: event.Subscribe}}
 	l.Sources, l.Next = c.selection()
-	if c.sub.filter != nil && !env.Hooks.Buggify("subscription/skip-nothing") {
-		l.Filter = c.sub.filter
-	}
+	l.Filter = c.sub.filterForBucket(env)
 	l.Sources = slices.Clone(l.Sources)
 	for i := range l.Sources {
 		l.Sources[i].Home = false // it is the stream that was meant, whatever has come under its name since

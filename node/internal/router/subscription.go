@@ -97,7 +97,7 @@ func (r *Router) open(env *actor.Env, sub *subscription) {
 			l.Known = p.Pull != nil && r.reached.isBefore(p.Pull) && r.reached.places[c.bucket] == p.Pull.At.Place(c.bucket)
 		}
 		l.Sources, l.Next = c.selection()
-		l.Filter = sub.filter
+		l.Filter = sub.filterForBucket(env)
 		c.cleared = env.NextTick() // the lookup waits for a read index
 		r.sendLookup(env, l, c.bucket)
 	}
