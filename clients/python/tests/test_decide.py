@@ -86,6 +86,8 @@ def test_input_as_it_is_typed(server: Server) -> None:
             lambda: db.find("{s}", QueryItem(tags=["seat"])),
             lambda: Query(["seat"]),
             lambda: db.append("{s}log", "Taken", tags=[7]),
+            lambda: db.append("{s}log", "Taken", tags={"seat": "7"}),
+            lambda: db.append_unless("{s}", SEATS, [New("{s}log", "Taken")], None),
         ):
             with pytest.raises(TypeError):
                 wrong()

@@ -42,6 +42,8 @@ def find(commands: Commands, key: str, query: Query, start: int) -> Steps:
 
 
 def append_unless(commands: Commands, key: str, query: Query, events: Sequence[New], start: int) -> Steps:
+    if not isinstance(start, int):
+        raise TypeError(f"start is a {type(start).__name__}, expected a sequence number")
     yield Give((yield from _append(commands, _checked(key), filter_of(query), events, start)))
 
 

@@ -138,6 +138,8 @@ def listed(events: Iterable[New]) -> list[New]:
 
 def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
     """Names, tags or prefixes. A string alone is one of them, and not its letters."""
+    if isinstance(values, dict):
+        raise TypeError(f'{what} is a dict, whose values would be lost; expected strings such as "course:1"')
     values = (values,) if isinstance(values, str) else tuple(values or ())
     for i, value in enumerate(values):
         if not isinstance(value, str):
