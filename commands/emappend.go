@@ -77,6 +77,7 @@ func (c *emappend) Parse(a *Args) error {
 		unless = a.condition()
 		c.withPosition = c.withPosition || a.Word(withPositionWord) != ""
 		a.NextGroup()
+		a.expectKey(unless != nil)
 	}
 	c.req.Transaction = event.Transaction{Key: a.PartitionKey(), Unless: unless}
 	for first := true; first || a.More(); first = false {
@@ -84,6 +85,7 @@ func (c *emappend) Parse(a *Args) error {
 			return Errorf(TooLarge, "a transaction has at most %d events", event.EventsMax)
 		}
 		a.NextGroup()
+		c.refuseKeyword(a, first)
 		ev := event.NewEvent{Stream: a.Stream(), Name: a.Name()}
 		a.LivesThere(ev.Stream)
 		hasExpected := false

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/route"
 )
 
 // ETAppend is the ETAPPEND module: EMAPPEND with tags and a condition. It needs a name of its own, since EMAPPEND reads
@@ -52,7 +53,7 @@ var ETAppend = Module{
 				"the partition can set any tag, and so fail the conditions of others that have no PREFIX. With " +
 				"append.strict_versioning, an append with a condition needs no EXPECTED_VERSION.",
 			"The notes of EMAPPEND apply. TAG and UNLESS count as options there, so a stream with such an id can only " +
-				"belong to the first event.",
+				"belong to the first event. The same holds for TAGS if the key is a UUID.",
 			noteTags,
 			noteRetry,
 			noteAppended,
@@ -100,6 +101,39 @@ func (a *Args) condition() *event.AppendCondition {
 		a.Fail(Coded(err))
 	}
 	return c
+}
+
+// expectKey explains a word that is neither a part of a condition nor the partition key.
+func (a *Args) expectKey(afterCondition bool) {
+	if !a.More() || a.err != nil {
+		return
+	}
+	w, expected := a.words[a.next], "UNLESS"
+	if afterCondition {
+		expected = "PREFIX, EVENTS, TAG, OR, FROM"
+	}
+	if _, ok := parseKey(w); !ok {
+		a.Fail(Errorf(InvalidArg, "expected %s or the partition key, which is a UUID or a stream id in braces as in "+
+			"{order-9}, got %s", expected, quote(w)))
+	}
+}
+
+// refuseKeyword explains a misplaced or mistyped keyword where an event begins. EMAPPEND with a UUID as its key takes
+// any word for the id of a stream, as it always has.
+func (c *emappend) refuseKeyword(a *Args, first bool) {
+	if !a.More() || a.err != nil {
+		return
+	}
+	w := a.words[a.next]
+	livesElsewhere := a.neighbour != nil && route.TagOf(unsafeString(w)) != string(route.TagOf(a.neighbour))
+	switch {
+	case !c.tagged && livesElsewhere && (isWord(w, "TAG") || isWord(w, "UNLESS")):
+		a.Fail(Errorf(InvalidArg, "EMAPPEND has no %s: use ETAPPEND for tags and conditions", quote(w)))
+	case c.tagged && (livesElsewhere && isWord(w, "TAGS") || !first && a.neighbour == nil && string(w) == "TAGS"):
+		a.badUsage("unexpected TAGS, each tag has its own keyword, as in TAG a TAG b")
+	case c.tagged && livesElsewhere && isWord(w, "UNLESS"):
+		a.badUsage("unexpected UNLESS, the condition comes before the partition key")
+	}
 }
 
 // eventTags reads the tags that come next, and adds them to those of an event.
