@@ -125,7 +125,10 @@ func (b *Bucket) WorkDone(w forget.Work, failed error) (next forget.Work, err er
 			w.giveUp()
 		}
 	case *reindex:
-		failed = cmp.Or(failed, b.index.Done(w.job))
+		outdated := b.index.Outdated()
+		if failed = cmp.Or(failed, b.index.Done(w.job)); b.index.Outdated() < outdated {
+			b.opts.Hooks.Observe(&event.IndexUpgraded{Bucket: b.opts.Bucket, Left: b.index.Outdated()})
+		}
 	case *retire:
 		if failed == nil && w.segment.file == w.file {
 			b.settle(w.segment, w.through, w.replaced)

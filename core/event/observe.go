@@ -24,6 +24,12 @@ type Reading struct {
 	Bytes  int64
 }
 
+// IndexUpgraded reports that an index file of an older release was rebuilt, and how many such files are left.
+type IndexUpgraded struct {
+	Bucket BucketID
+	Left   int
+}
+
 // Skipped reports that recovery begins behind an entry that the index files have: all entries up to it are visible.
 type Skipped struct {
 	Bucket BucketID

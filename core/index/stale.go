@@ -124,6 +124,16 @@ func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(be
 	return nil
 }
 
+// Outdated returns how many files an older release has written. They have no terms.
+func (x *Index) Outdated() (n int) {
+	for _, f := range x.files {
+		if f.outdated {
+			n++
+		}
+	}
+	return n
+}
+
 // remakeOf returns the work on a file that is being made anew, or nil.
 func (x *Index) remakeOf(f *file) *remake {
 	for _, j := range [...]*Job{x.merge, x.rebuild} {

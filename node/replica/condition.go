@@ -107,7 +107,8 @@ func (r *Replica) searchLog(
 	env *actor.Env, p event.PartitionID, c *event.AppendCondition, end event.Sequence,
 ) (err error) {
 	s := &r.search
-	tooLong := func() error { // where it has ended would tell of events that the user may not read
+	// The error does not say where the search has ended, which would tell of events that the user may not read.
+	tooLong := func() error {
 		env.Hooks.Sometimes("replica: condition needs too long a search")
 		return fmt.Errorf("%w: the condition needs too long a search: "+
 			"read with the same filter first, and give next_sequence as FROM", event.ErrTooLarge)
