@@ -149,10 +149,14 @@ func (q search) inSierra(ctx context.Context, s *server, l load) (func() (*sampl
 // inPostgres is inSierra for PostgreSQL.
 func (q search) inPostgres(ctx context.Context, p *postgres, h haystack, l load) (func() (*sample, error), error) {
 	query := func(number string) string { return fmt.Sprintf(q.sql, "'"+q.text+"' || "+number) }
-	counts, err := p.sql(ctx, h.database(), fmt.Sprintf(
-		"SELECT DISTINCT (SELECT count(payload) FROM (%s) found) FROM generate_series(0, %d) n", query("n"), searchCount-1))
-	if err == nil && counts != strconv.Itoa(matchCount) {
-		err = fmt.Errorf("PostgreSQL finds %q events by %s, expected %d", counts, q.label, matchCount)
+	var checks strings.Builder // each has a statement of its own, and so a plan of its own
+	for n := range searchCount {
+		fmt.Fprintf(&checks, "SELECT count(payload) FROM (%s) found;\n", query(strconv.Itoa(n)))
+	}
+	out, err := p.sql(ctx, h.database(), checks.String())
+	counts := slices.Compact(strings.Fields(out))
+	if err == nil && !slices.Equal(counts, []string{fmt.Sprint(matchCount)}) {
+		err = fmt.Errorf("PostgreSQL finds %v events by %s, expected %d", counts, q.label, matchCount)
 	}
 	script := fmt.Sprintf("\\set n random(0, %d)\n%s;\n", searchCount-1, query(":n"))
 	database := fmt.Sprintf("dbname=%s options='-c plan_cache_mode=%s'", h.database(), q.planning)
