@@ -206,6 +206,19 @@ func TestCandidates_Format1(t *testing.T) {
 	want(named, 3, 9)
 }
 
+func TestRebuild_DamagedFileWithADebt(t *testing.T) {
+	x := newTagged(t, 1)
+	x.add(0, "s", "A", "x")
+	x.files[0].debt, x.files[0].damaged = Debt{First: 1}, true
+	j := x.NextRebuild(func(Debt) bool { return true }, false, x.reread)
+	if _, again := x.Damaged(); j == nil || again {
+		t.Fatalf("the rebuild is %v; a second job would make the file anew: %t", j, again)
+	}
+	if x.do(j); x.IsDamaged() || len(slices.Collect(x.Debts())) > 0 {
+		t.Errorf("damaged: %t, debts: %v", x.IsDamaged(), slices.Collect(x.Debts()))
+	}
+}
+
 // TestEditions: nobody mistakes a rebuilt file for the old one with the same name.
 func TestEditions(t *testing.T) {
 	x := newTagged(t, 500)

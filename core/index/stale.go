@@ -115,8 +115,9 @@ func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(be
 	for range x.files {
 		x.turn = (x.turn + 1) % len(x.files)
 		f := x.files[x.turn]
-		wanted := f.debt.First > 0 && isDue(f.debt) || upgrades && (f.outdated || f.doubted) && !f.hopeless
-		if wanted && !f.damaged && (x.merge == nil || !slices.Contains(x.merge.files, f)) {
+		// A debt counts in a damaged file, too: a single server tries only once to make that anew for its damage.
+		wanted := f.debt.First > 0 && isDue(f.debt) || upgrades && (f.outdated || f.doubted) && !f.hopeless && !f.damaged
+		if wanted && (x.merge == nil || !slices.Contains(x.merge.files, f)) {
 			x.rebuild = x.newRemake(x.turn, reread(x.before(x.turn)))
 			return x.rebuild
 		}
