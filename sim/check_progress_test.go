@@ -167,7 +167,7 @@ func TestScripted_Subscriptions(t *testing.T) {
 		}
 	}
 	run, script := map[string]int{}, map[string]int{}
-	for seed := uint64(1); seed <= 15; seed++ {
+	for seed := uint64(1); seed <= 40; seed++ {
 		calm := NewPlan(seed)
 		calm.Faults = nil
 		calm.Knobs.MemoryBudget = 0 // who is cut off for want of memory depends on the moment
@@ -181,7 +181,8 @@ func TestScripted_Subscriptions(t *testing.T) {
 	}
 	for _, name := range []string{"ESUB", "EPSUB", "EACK", "EUNSUB"} {
 		t.Logf("%s: %d succeed in runs, %d in their scripts", name, run[name], script[name])
-		if run[name] < 10 || script[name] < run[name]*49/50 {
+		// A script has other timing, so a few requests meet a lost connection, a limit or another stream's key.
+		if run[name] < 20 || script[name] < run[name]-max(2, run[name]/50) {
 			t.Errorf("%s: %d succeed in runs, %d in their scripts", name, run[name], script[name])
 		}
 	}
