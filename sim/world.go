@@ -422,12 +422,16 @@ func (w *World) Observe(p *sched.Process, fact any) {
 	case *event.Reopened:
 		if !m.booting {
 			w.violate(w.checkDropped(m, int(f.Bucket)))
+		} else {
+			m.disk.NoteSkipped(int(f.Bucket), 0)
 		}
 		m.reopened(int(f.Bucket), f.Changed)
 	case *event.Unreadable:
 		w.violate(w.checkUnreadable(m, f.Err))
 	case *event.Skipped:
-		w.violate(w.model.skip(p.Node(), f))
+		if w.violate(w.model.skip(p.Node(), f)); m.booting {
+			m.disk.NoteSkipped(int(f.Bucket), f.Last)
+		}
 	case *event.EntriesLost:
 		w.violate(m.entriesLost(f))
 	case *event.Leading:

@@ -146,7 +146,7 @@ func (d *Disk) Review() {
 	for i := range d.losses {
 		if d.IsCorrupt(i) {
 			d.atStart[i], d.unredone[i] = filesOf(d.asFound(), i), filesOf(d.Clone(), i)
-			d.updateMustKeep(i)
+			d.updateMustKeep(i, 0)
 		}
 	}
 }

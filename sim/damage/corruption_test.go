@@ -27,9 +27,14 @@ type restingBucket struct {
 
 func newRestingBucket(t *testing.T) *restingBucket {
 	t.Helper()
+	return newRestingBucketOf(t, 40)
+}
+
+func newRestingBucketOf(t *testing.T, transactions int) *restingBucket {
+	t.Helper()
 	s, err := storetest.New(1, 1, 4)
 	if err == nil {
-		err = errors.Join(s.Append(40, 300), s.SaveCommits(), s.Close())
+		err = errors.Join(s.Append(transactions, 300), s.SaveCommits(), s.Close())
 	}
 	id, _, err2 := core.ReadIdentity(s.FS)
 	if err = errors.Join(err, err2); err != nil {

@@ -35,10 +35,14 @@ func (d *Disk) lossOf(c *corruption) *Loss {
 	return &d.losses[c.bucket]
 }
 
-// updateMustKeep notes which entries of a bucket must survive the next start. If a
+// NoteSkipped notes that a start reads the log of a bucket from behind an entry that the index files have, or all of
+// it if entry is 0. A frame that the disk has misplaced before that entry is not read, so it proves no commit.
+func (d *Disk) NoteSkipped(bucket int, entry uint64) { d.updateMustKeep(bucket, entry) }
+
+// updateMustKeep notes which entries of a bucket must survive a start that reads behind the entry skipped. If a
 // start dies while it cuts what it takes for a torn tail, the bytes that it destroyed
 // don't count as lost evidence: what had to survive before still has to.
-func (d *Disk) updateMustKeep(bucket int) {
+func (d *Disk) updateMustKeep(bucket int, skipped uint64) {
 	loss := &d.losses[bucket]
 	whole, costs := d.mayCostEntries(bucket)
 	if !costs || loss.Possible && loss.recoveryCuts {
@@ -53,6 +57,9 @@ func (d *Disk) updateMustKeep(bucket int) {
 		return c.bucket == bucket && !c.repaired && c.hitFirst == end.entry+1
 	}) {
 		whole = min(whole, end.entry) // when the frame was hit, the cache may have had it in a journal whose sync had failed
+	}
+	if skipped > end.entry {
+		end = d.logEndBehind(bucket, files, skipped)
 	}
 	loss.Possible, loss.intact, loss.MustKeep = true, whole, max(whole, d.commitNamed(bucket, files, end))
 }
@@ -81,19 +88,40 @@ type logEnd struct {
 }
 
 // logEnd reads the log in order.
-func (d *Disk) logEnd(files map[string][]byte) (end logEnd) {
-	for _, name := range slices.Sorted(maps.Keys(files)) {
-		number, ok := segmentNumber(name)
-		if !ok {
+func (d *Disk) logEnd(files map[string][]byte) logEnd { return d.readOn(files, logEnd{}) }
+
+// logEndBehind reads the log in order from behind an entry, whatever is corrupt before it.
+func (d *Disk) logEndBehind(bucket int, files map[string][]byte, entry uint64) logEnd {
+	for _, f := range d.Log(bucket) {
+		data, _ := Unpacked(files[f.File])
+		if f.Entry.Index != entry || f.Offset >= int64(len(data)) {
 			continue
 		}
-		seed, _ := d.seed(name)
-		data, _ := Unpacked(files[name])
-		h, off, err := segment.DecodeHeader(seed, number, data)
-		if err != nil || h.Base != end.entry+1 || h.PrevCRC != end.crc {
-			return end
+		number, seed, _ := d.Segment(f.File)
+		_, start, err := segment.DecodeHeader(seed, number, data)
+		if found, flaw := segment.DecodeFrame(seed, data[f.Offset:]); err == nil && flaw == nil {
+			return d.readOn(files, logEnd{entry: entry, crc: found.CRC, number: number, start: start, off: f.Offset + f.Size})
 		}
-		start := off
+	}
+	return d.logEnd(files)
+}
+
+// readOn reads the frames that continue a log.
+func (d *Disk) readOn(files map[string][]byte, end logEnd) logEnd {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		number, seed, ok := d.Segment(name)
+		if !ok || number < end.number {
+			continue
+		}
+		data, _ := Unpacked(files[name])
+		start, off := end.start, end.off
+		if number > end.number {
+			h, size, err := segment.DecodeHeader(seed, number, data)
+			if err != nil || h.Base != end.entry+1 || h.PrevCRC != end.crc {
+				return end
+			}
+			start, off = size, size
+		}
 		for off < int64(len(data)) {
 			f, err := segment.DecodeFrame(seed, data[off:])
 			if err != nil || f.Entry.Index != end.entry+1 || f.PrevCRC != end.crc {

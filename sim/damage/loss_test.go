@@ -3,6 +3,7 @@ package damage
 import (
 	"bytes"
 	"maps"
+	"slices"
 	"testing"
 
 	"sierradb/core/event"
@@ -68,4 +69,32 @@ func TestCommitInFrames(t *testing.T) {
 	f(2*one, 2, 0, 3)
 	f(one, 4, 0, 0)
 	f(0, 4, 9, 0)
+}
+
+// TestMustKeep_BehindIndex puts the last frame before the end of the index files, and loses the one before it. The
+// misplaced frame proves the commit of the lost one only to a start that reads the whole log.
+func TestMustKeep_BehindIndex(t *testing.T) {
+	d := newRestingBucketOf(t, 45)
+	if err := d.Remove("buckets/00000/raft.state"); err != nil {
+		t.Fatal(err)
+	}
+	log := d.Log(0)
+	first := slices.IndexFunc(log, func(f Frame) bool { return f.File == log[len(log)-1].File })
+	indexed, lost, last := log[len(log)-3], log[len(log)-2], log[len(log)-1]
+	to := log[first].Offset + 16*segment.FrameMin&^(segment.FrameAlign-1)
+	data, err := d.ReadFile(last.File)
+	if err != nil || to+last.Size > indexed.Offset {
+		t.Fatalf("the last segment has too few entries, %d: %v", len(log)-first, err)
+	}
+	if !d.Damage(last.File, lost.Offset, make([]byte, lost.Size+last.Size), "two lost writes") ||
+		!d.Damage(last.File, to, data[last.Offset:][:last.Size], "a misdirected write") {
+		t.Fatal("the corruptions overlap")
+	}
+	d.Review()
+	if d.NoteSkipped(0, indexed.Entry.Index); d.loss.MustKeep >= lost.Entry.Index {
+		t.Errorf("a start behind the index files must keep %d entries of %d", d.loss.MustKeep, d.last)
+	}
+	if d.NoteSkipped(0, 0); d.loss.MustKeep != lost.Entry.Index {
+		t.Errorf("a start that reads the whole log must keep %d entries of %d", d.loss.MustKeep, d.last)
+	}
 }
