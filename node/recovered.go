@@ -67,7 +67,7 @@ func formatWarnings(store *core.Store) []string {
 		"all nodes run this release; earlier releases can't open the store afterwards"}
 }
 
-// mended lists what recovery put right and what cost nothing.
+// mended lists what recovery put right or gave up, without leaving anything to repair.
 func mended(s *core.Store) (warnings []string) {
 	cut := int64(0)
 	for i := range s.Buckets() {
@@ -83,6 +83,10 @@ func mended(s *core.Store) (warnings []string) {
 		}
 		for _, flaw := range r.IndexFlaws {
 			warnings = append(warnings, fmt.Sprintf("an index file can't be used, and is rebuilt from the log: %v", flaw))
+		}
+		if r.IndexedTo > 0 {
+			warnings = append(warnings, fmt.Sprintf("the log of bucket %d ends with entry %d, but an index file had entries up "+
+				"to %d: the disk may have lost synced writes, and with them acknowledged events", i, r.Entries, r.IndexedTo))
 		}
 		if r.StateRebuilt {
 			warnings = append(warnings,

@@ -164,6 +164,9 @@ type Report struct {
 	Derived      []string     // segment files whose header is damaged; the log before them says the same
 	StateRebuilt bool         // raft.state was lost or damaged, and the log proved what it has to say
 	IndexFlaws   []error      // why index files could not be used: what they had was read from the log
+	// IndexedTo is the last entry of an index file that goes beyond the log of an only copy, or 0. Only committed entries
+	// are indexed, so the disk has probably lost synced writes.
+	IndexedTo uint64
 }
 
 // Open opens and recovers the bucket in a directory, which is created if it is missing. Damage

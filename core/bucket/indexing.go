@@ -65,6 +65,17 @@ func (r *recovery) openIndex() error {
 	return nil
 }
 
+// indexedBeyondLog returns Report.IndexedTo. The file is no proof of corruption, because an interrupted backup may
+// leave one of another history. One of several voters may index an entry before its own write of it is synced.
+func (r *recovery) indexedBeyondLog() (entry uint64) {
+	for _, name := range r.indexFiles {
+		if _, last, ok := index.ParseName(name); ok && last > r.b.lastIndex && !r.b.several() {
+			entry = max(entry, last)
+		}
+	}
+	return entry
+}
+
 // skipIndexed lets recovery begin behind the entries that the index files have. They say what the log has up to there;
 // its last frame and the names of the segments show that it is the same log. What is damaged there is found when it is
 // read.

@@ -200,3 +200,25 @@ func TestIndex_MadeAnewOnFullDisk(t *testing.T) {
 	checkReads(t, b, log)
 	must(t, b.Close())
 }
+
+// TestIndex_BeyondTheLog lets the disk lose the last two entries and their commit index, but not their index file.
+func TestIndex_BeyondTheLog(t *testing.T) {
+	whole, _, _ := written(t, 7, 7, 100, true)
+	b := openIndexed(t, whole)
+	if got := b.Report().IndexedTo; got != 0 {
+		t.Errorf("with the whole log, an index file is reported to go up to entry %d", got)
+	}
+	must(t, b.Close())
+
+	fs, _, _ := written(t, 5, 5, 100, true)
+	name := indexFiles(t, whole)[0]
+	data, err := whole.ReadFile(name)
+	must(t, err)
+	f, err := fs.Open(name, vfs.Write|vfs.Create)
+	must(t, err)
+	_, err = f.WriteAt(data, 0)
+	must(t, errors.Join(err, f.Close()))
+	if r := open(t, fs).Report(); r.Entries != 5 || r.IndexedTo != 7 {
+		t.Errorf("the report has %d entries and an index file up to %d, want 5 and 7", r.Entries, r.IndexedTo)
+	}
+}

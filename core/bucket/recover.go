@@ -404,7 +404,7 @@ func (r *recovery) truncate() error {
 	if n := len(b.segs); n > 0 && r.dirtyEnd > b.segs[n-1].end {
 		b.report.Cut = r.dirtyEnd - b.segs[n-1].end
 	}
-	b.report.Removed = len(rest)
+	b.report.Removed, b.report.IndexedTo = len(rest), r.indexedBeyondLog()
 	if b.opts.ReadOnly {
 		return nil
 	}
