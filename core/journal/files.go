@@ -171,13 +171,33 @@ func (f *segmentFile) Preallocate(size int64) error {
 
 // Sync implements [vfs.File].
 func (f *segmentFile) Sync() error {
-	err := f.File.Sync()
+	err := f.syncCounted()
 	f.j.mu.Lock()
 	defer f.j.mu.Unlock()
 	for f.j.redoing == f.name { // the drain's sync may have dropped what this one was to write
-		f.j.redone.Wait()
+		f.j.synced.Wait()
 	}
 	return f.noteSync(err)
+}
+
+// syncCounted syncs the file below, and lets a drain of it learn the outcome.
+func (f *segmentFile) syncCounted() (err error) {
+	j := f.j
+	j.mu.Lock()
+	j.syncing[f.name]++
+	j.mu.Unlock()
+	defer func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		if j.syncing[f.name]--; j.syncing[f.name] == 0 {
+			delete(j.syncing, f.name)
+		}
+		if j.redoing == f.name {
+			j.spoiled = j.spoiled || err != nil
+			j.synced.Broadcast()
+		}
+	}()
+	return f.File.Sync()
 }
 
 // Evict implements [vfs.File]. It leaves the page cache alone while that may have the only copy of a write, apart from

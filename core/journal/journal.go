@@ -44,8 +44,10 @@ type Journal struct {
 	ends    map[string]int64 // by file: where its writes end; 0 if they are of earlier generations
 	// failedSyncs has the last sync of each file that has failed in a drain.
 	failedSyncs map[string]*failedSync
-	redoing     string    // the file that a drain is syncing
-	redone      sync.Cond // on mu; that has ended
+	syncing     map[string]int // by file: the syncs of its owners that are in flight
+	redoing     string         // the file that a drain is syncing
+	spoiled     bool           // meanwhile a sync of one of its owners has failed
+	synced      sync.Cond      // on mu; a sync of that file has ended, the drain's or an owner's
 
 	last    Ticket
 	asked   bool  // to begin
@@ -74,9 +76,9 @@ func CheckSize(size int64) error {
 func New(fs vfs.FS, store, id uint32, size int64, hooks actor.Hooks, name func() error) *Journal {
 	j := &Journal{
 		FS: fs, store: store, id: id, seed: seedOf(store, id), size: size &^ (align - 1), hooks: hooks, name: name,
-		ends: make(map[string]int64), failedSyncs: make(map[string]*failedSync),
+		ends: make(map[string]int64), failedSyncs: make(map[string]*failedSync), syncing: make(map[string]int),
 	}
-	j.redone.L = &j.mu
+	j.synced.L = &j.mu
 	return j
 }
 
@@ -356,7 +358,7 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 // redoNoting syncs the writes of one file in their place, and notes a failure for the file's other handles.
 func (j *Journal) redoNoting(writes []write) (err error) {
 	j.mu.Lock()
-	j.redoing = writes[0].name
+	j.redoing, j.spoiled = writes[0].name, false
 	j.mu.Unlock()
 	defer func() {
 		j.mu.Lock()
@@ -365,9 +367,26 @@ func (j *Journal) redoNoting(writes []write) (err error) {
 			j.failedSyncs[j.redoing] = failed
 		}
 		j.redoing = ""
-		j.redone.Broadcast()
+		j.synced.Broadcast()
 	}()
-	return redo(j.FS, writes)
+	for { // an owner whose sync has failed waits for the end of this, so each causes one more round at most
+		if err := redo(j.FS, writes); err != nil || !j.wasSpoiled() {
+			return err
+		}
+	}
+}
+
+// wasSpoiled waits for the other syncs of the file that is redone, and reports whether one has failed. That one may
+// have dropped what the drain has written, and not every system tells that to the drain's handle, too.
+func (j *Journal) wasSpoiled() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	for j.syncing[j.redoing] > 0 {
+		j.synced.Wait()
+	}
+	spoiled := j.spoiled
+	j.spoiled = false
+	return spoiled
 }
 
 // beginDrain pauses the journal and notes what has to be synced. It returns false if the journal has nothing.

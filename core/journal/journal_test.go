@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -381,6 +382,62 @@ func TestDrain_SyncBesideItWaitsForItsOutcome(t *testing.T) {
 			t.Errorf("the drain ends with %v, and the sync with %v", drained, err)
 		}
 	})
+}
+
+// hookedFS gives the files that it opens another Sync.
+type hookedFS struct {
+	vfs.FS
+	sync func(vfs.File) error
+}
+
+type hookedFile struct {
+	vfs.File
+	sync func(vfs.File) error
+}
+
+func (h hookedFS) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	f, err := h.FS.Open(name, flag)
+	return hookedFile{f, h.sync}, err
+}
+
+func (f hookedFile) Sync() error { return f.sync(f.File) }
+
+// The bucket's sync drops what the drain has written, and alone gets the error: before the drain's sync ends, or after.
+func TestDrain_OutlastsAFailedSyncBesideIt(t *testing.T) {
+	for _, late := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newRig(t)
+			r.commit(0, "acknowledged")
+			segment := r.files[0].(*segmentFile)
+			returns, synced, drained := make(chan struct{}), make(chan error, 1), make(chan error, 1)
+			segment.File = hookedFile{segment.File, func(f vfs.File) error {
+				defer func() { <-returns }()
+				return droppingFile{f, r.disk}.Sync()
+			}}
+			written, dropped := make(chan struct{}), make(chan struct{})
+			hold := sync.OnceFunc(func() { close(written); <-dropped })
+			r.j.FS = hookedFS{r.disk, func(f vfs.File) error { hold(); return f.Sync() }}
+
+			go func() { drained <- r.j.Drain() }()
+			<-written
+			go func() { synced <- segment.Sync() }()
+			synctest.Wait()
+			order := []chan struct{}{returns, dropped}
+			if late {
+				slices.Reverse(order)
+			}
+			for _, step := range order {
+				close(step)
+				synctest.Wait()
+			}
+			if drained, err := <-drained, <-synced; drained != nil || !errors.Is(err, vfs.ErrIO) {
+				t.Errorf("late %t: the drain ends with %v, and the sync with %v", late, drained, err)
+			}
+			if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
+				t.Errorf("late %t: after the drain the segment has %q", late, got)
+			}
+		})
+	}
 }
 
 // readsAfterFailedSync returns what a segment has after its own sync has failed, and dropped a write that the journal
