@@ -128,6 +128,15 @@ def test_server_without_tags_gets_the_old_layout(
     assert recorder.stream.endswith("}decisions")
 
 
+def test_head_of_an_empty_application_holds_in_either_layout(recorder: SierraDBDCBRecorder) -> None:
+    datastore, event = recorder.datastore, DCBEvent("Claimed", b"", ["a"])
+    datastore.db.append(datastore.partition + "other", "Noted")
+    condition = DCBAppendCondition(tagged("a"), recorder.read(tagged("a")).head)
+    UntaggedLog(datastore).append([event], None)  # a rival whose node has no tags yet
+    with pytest.raises(IntegrityError):
+        recorder.append([event], condition)
+
+
 def test_erased_events_match_nothing(recorder: SierraDBDCBRecorder) -> None:
     db, event = recorder.datastore.db, DCBEvent("Claimed", b"", ["a"])
     recorder.append([event, event])

@@ -65,10 +65,13 @@ class SierraDBDCBRecorder(DCBRecorder):
         self, query: DCBQuery | None = None, *, after: int | None = None, limit: int | None = None
     ) -> DCBReadResponse:
         with translated():
+            log = self._log()
             if limit is None:
-                events, head = self._log().read(query, after or 0)
+                events, head = log.read(query, after or 0)
+                if not events and log is not self._known:
+                    head = 0  # the application was empty, and may yet get the other layout, which counts differently
             else:
-                events = self._log().read_first(query, after or 0, limit)
+                events = log.read_first(query, after or 0, limit)
                 head = events[-1].position if events else 0
         return SierraDBReadResponse(events, head or None)
 
