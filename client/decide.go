@@ -20,7 +20,8 @@ type Found struct {
 }
 
 // Find returns the events that match a query in the partition of key, from a sequence on. The key is a hash tag such as
-// "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
+// "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams. A prefix
+// that ends with * is refused, since that is no wildcard.
 func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Found, error) {
 	id, filter, err := parseScope(key, q)
 	if err != nil {
@@ -115,6 +116,13 @@ func parseScope(key string, q Query) (id uuid.UUID, filter []string, err error) 
 	} else if id, err = uuid.Parse(key); err != nil || id == uuid.Nil {
 		return id, nil, &Error{
 			Code: "INVALIDARG", Text: fmt.Sprintf("partition key %q: expected a name in braces, as {school}, or a UUID", key),
+		}
+	}
+	for _, prefix := range q.Prefixes {
+		if strings.HasSuffix(prefix, "*") { // a node refuses it in a condition, but accepts it in a read, and finds nothing
+			return id, nil, &Error{
+				Code: "INVALIDARG", Text: fmt.Sprintf("a * is no wildcard in the prefix %q: leave it out", prefix),
+			}
 		}
 	}
 	filter, err = q.words()

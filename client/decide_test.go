@@ -99,3 +99,17 @@ func TestAppendUnless_TooLargeAfterLostReply(t *testing.T) {
 		t.Errorf("got %v, want an unknown outcome", err)
 	}
 }
+
+// A node accepts such a prefix in a read, so a decision would be made on no events.
+func TestDecide_PrefixWithAStar(t *testing.T) {
+	c, ctx := clienttest.New(t), within(t)
+	_, _, err := c.Commit(ctx, takeSeat()...)
+	noError(t, err)
+	starred := client.Query{Prefixes: []string{"{s}a", "{s}*"}}
+	_, _, err = c.Decide(ctx, "{s}", starred, func(taken []client.Event) ([]client.NewEvent, error) {
+		return nil, fmt.Errorf("a decision on %d events", len(taken))
+	})
+	if refusal := (*client.Error)(nil); !errors.As(err, &refusal) || refusal.Code != "INVALIDARG" {
+		t.Errorf("got %v, want INVALIDARG", err)
+	}
+}
