@@ -13,6 +13,9 @@ import (
 // hostName is the form of a host's name. Names of containers may have underscores.
 var hostName = regexp.MustCompile(`^[\pL\pN_-]+(\.[\pL\pN_-]+)*\.?$`)
 
+// plainPort is the form of a port and a database number, which an error may quote.
+var plainPort = regexp.MustCompile(`^\d*(/\d*)?$`)
+
 // ParseAddresses reads addresses of nodes as people type them, such as "db1, db2:9191", "::1" or "redis://db1", and
 // returns each as host:port. Where there is no port, it is the given one, and behind redis:// 6379, as in all libraries
 // for Redis. clients/cases/README.md has the rule, which the clients for other languages share.
@@ -47,6 +50,11 @@ func parseAddress(typed string, port int) (string, error) {
 	host, path := rest[:end], rest[end:]
 	if i := strings.LastIndexByte(host, '@'); i >= 0 {
 		return "", fmt.Errorf("address %q has credentials before it: leave them out", host[i+1:])
+	}
+	// In a URL that lacks its host, the password stands where the port is expected.
+	user, behind, _ := strings.Cut(rest, ":")
+	if isURL && !strings.Contains(user, "[") && !plainPort.MatchString(behind) {
+		typed = scheme + "://" + user + ":***"
 	}
 	wrong := func(expected string) (string, error) {
 		return "", fmt.Errorf("address %q: expected %s", typed, expected)

@@ -19,7 +19,7 @@ export function parseAddresses(list: string): Address[] {
       port = 6379; // as in all libraries for Redis
     }
     if (login !== undefined) shared = { tls: shared.tls, ...credentials(login) };
-    addresses.push({ ...shared, ...hostAndPort(place!, port, rest.includes('@')) });
+    addresses.push({ ...shared, ...hostAndPort(place!, port, rest.includes('@'), scheme !== undefined) });
   }
   if (addresses.length === 0) throw new TypeError('no address of a node: expected host:port, or several with commas between');
   return addresses;
@@ -46,9 +46,12 @@ function credentials(typed: string): { username?: string; password?: string } {
 const unreadable = "an address with credentials can't be read: expected redis://user:password@host:port, with / ? % and blanks in the password percent-encoded";
 
 /** What is `hidden` may be a piece of a password. */
-function hostAndPort(typed: string, otherwise: number, hidden: boolean): { host: string; port: number } {
+function hostAndPort(typed: string, otherwise: number, hidden: boolean, isUrl: boolean): { host: string; port: number } {
   if (typed.includes('@')) throw new TypeError(unreadable);
-  const wrong = (expected: string) => new TypeError(hidden ? unreadable : `address ${JSON.stringify(typed.split('?', 1)[0])}: expected ${expected}`);
+  const bare = typed.split('?', 1)[0]!;
+  // In a URL that lacks its host, the password stands where the port is expected.
+  const shown = isUrl ? bare.replace(/^([^[:]*):(?!\d*(\/\d*)?$).*/, '$1:***') : bare;
+  const wrong = (expected: string) => new TypeError(hidden ? unreadable : `address ${JSON.stringify(shown)}: expected ${expected}`);
   const [, place = '', path = ''] = /^([^/?]*)\/?([^?]*)/.exec(typed)!;
   if (path !== '' && path !== '0') throw wrong('no path: there is one database, number 0');
   const [host, port] = split(place, wrong);

@@ -38,7 +38,8 @@ def nodes(
         port = 6379 if own[1] else port  # as in all libraries for Redis, also for the addresses behind it
         if "@" in re.sub(r"\?\w+=.*", "", own[3]):
             raise ValueError(UNREADABLE)
-        host, query = _read(own[3], scheme, port, hidden=any("@" in later for later in parts[i + 1 :]))
+        hidden = any("@" in later for later in parts[i + 1 :])
+        host, query = _read(own[3], scheme, port, hidden, is_url=bool(own[1] or first[1]))
         login = _login(own[2] or first[2] or "", user, password)
         urls.append(("rediss://" if tls or tls_ca else scheme) + login + host)
         options.update({k: v for k, v in parse_qsl(query) if OPTIONS.fullmatch(k)})
@@ -68,13 +69,14 @@ def _authority(file: File) -> str:
     return os.path.abspath(file)
 
 
-def _read(address: str, scheme: str, otherwise: int, hidden: bool) -> tuple[str, str]:
+def _read(address: str, scheme: str, otherwise: int, hidden: bool, is_url: bool) -> tuple[str, str]:
     """The host and port of an address, and its query. A `hidden` one may be a piece of a password."""
 
     def wrong(expected: str) -> ValueError:
-        return ValueError(
-            UNREADABLE if hidden or "@" in address else f"address {address.partition('?')[0]!r}: expected {expected}"
-        )
+        shown = address.partition("?")[0]
+        if is_url:  # if it lacks its host, the password stands where the port is expected
+            shown = re.sub(r"^([^\[:]*):(?!\d*(/\d*)?$).*", r"\1:***", shown)
+        return ValueError(UNREADABLE if hidden or "@" in address else f"address {shown!r}: expected {expected}")
 
     if scheme not in ("redis://", "rediss://"):
         raise wrong(f"host:port or redis://host:port, not {scheme}")
