@@ -169,21 +169,14 @@ func (f *segmentFile) Preallocate(size int64) error {
 	return err
 }
 
-// Sync implements [vfs.File].
-func (f *segmentFile) Sync() error {
-	err := f.syncCounted()
-	f.j.mu.Lock()
-	defer f.j.mu.Unlock()
-	for f.j.redoing == f.name { // the drain's sync may have dropped what this one was to write
-		f.j.synced.Wait()
-	}
-	return f.noteSync(err)
-}
-
-// syncCounted syncs the file below, and lets a drain of it learn the outcome.
-func (f *segmentFile) syncCounted() (err error) {
+// Sync implements [vfs.File]. It never overlaps the drain of the same file: a sync that fails may drop what the other
+// one is to write, and not every system reports that to both handles.
+func (f *segmentFile) Sync() (err error) {
 	j := f.j
 	j.mu.Lock()
+	for j.redoing == f.name {
+		j.synced.Wait()
+	}
 	j.syncing[f.name]++
 	j.mu.Unlock()
 	defer func() {
@@ -191,11 +184,9 @@ func (f *segmentFile) syncCounted() (err error) {
 		defer j.mu.Unlock()
 		if j.syncing[f.name]--; j.syncing[f.name] == 0 {
 			delete(j.syncing, f.name)
-		}
-		if j.redoing == f.name {
-			j.spoiled = j.spoiled || err != nil
 			j.synced.Broadcast()
 		}
+		err = f.noteSync(err)
 	}()
 	return f.File.Sync()
 }

@@ -46,8 +46,7 @@ type Journal struct {
 	failedSyncs map[string]*failedSync
 	syncing     map[string]int // by file: the syncs of its owners that are in flight
 	redoing     string         // the file that a drain is syncing
-	spoiled     bool           // meanwhile a sync of one of its owners has failed
-	synced      sync.Cond      // on mu; a sync of that file has ended, the drain's or an owner's
+	synced      sync.Cond      // on mu; the sync of a drain or of an owner has ended
 
 	last    Ticket
 	asked   bool  // to begin
@@ -358,7 +357,9 @@ func (j *Journal) drainStep(wipe bool) (done bool, err error) {
 // redoNoting syncs the writes of one file in their place, and notes a failure for the file's other handles.
 func (j *Journal) redoNoting(writes []write) (err error) {
 	j.mu.Lock()
-	j.redoing, j.spoiled = writes[0].name, false
+	for j.redoing = writes[0].name; j.syncing[j.redoing] > 0; {
+		j.synced.Wait()
+	}
 	j.mu.Unlock()
 	defer func() {
 		j.mu.Lock()
@@ -369,24 +370,7 @@ func (j *Journal) redoNoting(writes []write) (err error) {
 		j.redoing = ""
 		j.synced.Broadcast()
 	}()
-	for { // an owner whose sync has failed waits for the end of this, so each causes one more round at most
-		if err := redo(j.FS, writes); err != nil || !j.wasSpoiled() {
-			return err
-		}
-	}
-}
-
-// wasSpoiled waits for the other syncs of the file that is redone, and reports whether one has failed. That one may
-// have dropped what the drain has written, and not every system tells that to the drain's handle, too.
-func (j *Journal) wasSpoiled() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	for j.syncing[j.redoing] > 0 {
-		j.synced.Wait()
-	}
-	spoiled := j.spoiled
-	j.spoiled = false
-	return spoiled
+	return redo(j.FS, writes)
 }
 
 // beginDrain pauses the journal and notes what has to be synced. It returns false if the journal has nothing.

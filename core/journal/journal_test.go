@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -384,60 +383,75 @@ func TestDrain_SyncBesideItWaitsForItsOutcome(t *testing.T) {
 	})
 }
 
-// hookedFS gives the files that it opens another Sync.
-type hookedFS struct {
+// heldFS gives the files that it opens a held sync.
+type heldFS struct {
 	vfs.FS
-	sync func(vfs.File) error
+	goOn chan struct{}
 }
 
-type hookedFile struct {
-	vfs.File
-	sync func(vfs.File) error
-}
-
-func (h hookedFS) Open(name string, flag vfs.Flag) (vfs.File, error) {
+func (h heldFS) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	f, err := h.FS.Open(name, flag)
-	return hookedFile{f, h.sync}, err
+	return heldFile{f, h.goOn}, err
 }
 
-func (f hookedFile) Sync() error { return f.sync(f.File) }
+// The bucket's sync would drop what the drain has written, and alone get the error, so it must wait for the drain.
+func TestDrain_HoldsUpASyncThatWouldFail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.commit(0, "acknowledged")
+		segment := r.files[0].(*segmentFile)
+		segment.File = droppingFile{segment.File, r.disk}
+		held := heldFS{r.disk, make(chan struct{})}
+		r.j.FS = held
+		synced, drained := make(chan error, 1), make(chan error, 1)
+		go func() { drained <- r.j.Drain() }()
+		synctest.Wait()
+		go func() { synced <- segment.Sync() }()
+		synctest.Wait()
+		close(held.goOn)
+		if drained, _ := <-drained, <-synced; drained != nil {
+			t.Errorf("the drain ends with %v", drained)
+		}
+		if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
+			t.Errorf("after the drain the segment has %q", got)
+		}
+	})
+}
 
-// The bucket's sync drops what the drain has written, and alone gets the error: before the drain's sync ends, or after.
-func TestDrain_OutlastsAFailedSyncBesideIt(t *testing.T) {
-	for _, late := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
-			r := newRig(t)
-			r.commit(0, "acknowledged")
-			segment := r.files[0].(*segmentFile)
-			returns, synced, drained := make(chan struct{}), make(chan error, 1), make(chan error, 1)
-			segment.File = hookedFile{segment.File, func(f vfs.File) error {
-				defer func() { <-returns }()
-				return droppingFile{f, r.disk}.Sync()
-			}}
-			written, dropped := make(chan struct{}), make(chan struct{})
-			hold := sync.OnceFunc(func() { close(written); <-dropped })
-			r.j.FS = hookedFS{r.disk, func(f vfs.File) error { hold(); return f.Sync() }}
+// heldFile is a file whose sync waits until a test lets it go on.
+type heldFile struct {
+	vfs.File
+	goOn chan struct{}
+}
 
-			go func() { drained <- r.j.Drain() }()
-			<-written
-			go func() { synced <- segment.Sync() }()
-			synctest.Wait()
-			order := []chan struct{}{returns, dropped}
-			if late {
-				slices.Reverse(order)
-			}
-			for _, step := range order {
-				close(step)
-				synctest.Wait()
-			}
-			if drained, err := <-drained, <-synced; drained != nil || !errors.Is(err, vfs.ErrIO) {
-				t.Errorf("late %t: the drain ends with %v, and the sync with %v", late, drained, err)
-			}
-			if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
-				t.Errorf("late %t: after the drain the segment has %q", late, got)
-			}
-		})
-	}
+func (f heldFile) Sync() error {
+	<-f.goOn
+	return f.File.Sync()
+}
+
+// The bucket's sync drops the unsynced pages of its file and alone gets the error, so the drain must write after it.
+func TestDrain_WaitsForASyncInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newRig(t)
+		r.commit(0, "acknowledged")
+		segment := r.files[0].(*segmentFile)
+		held := heldFile{droppingFile{segment.File, r.disk}, make(chan struct{})}
+		segment.File = held
+		synced, drained := make(chan error, 1), make(chan error, 1)
+		go func() { synced <- segment.Sync() }()
+		synctest.Wait()
+		go func() { drained <- r.j.Drain() }()
+		if synctest.Wait(); len(drained) > 0 {
+			t.Error("the drain ends while the bucket's sync is in flight")
+		}
+		close(held.goOn)
+		if drained, err := <-drained, <-synced; drained != nil || !errors.Is(err, vfs.ErrIO) {
+			t.Errorf("the drain ends with %v, and the sync with %v", drained, err)
+		}
+		if got := text(r.afterPowerCut(), 0); got != "acknowledged" {
+			t.Errorf("after the drain the segment has %q", got)
+		}
+	})
 }
 
 // readsAfterFailedSync returns what a segment has after its own sync has failed, and dropped a write that the journal
