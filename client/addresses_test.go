@@ -66,4 +66,7 @@ func TestOptions_HidePassword(t *testing.T) {
 		}
 		c.Close()
 	}
+	if got := (Options{Addr: "redis://app:secret"}).String(); strings.Contains(got, "secret") {
+		t.Errorf("a URL without a host is printed with its password: %s", got)
+	}
 }

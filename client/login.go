@@ -61,7 +61,11 @@ func (o *Options) takeLogin() error {
 
 // String says where a client connects and as whom. It leaves the password out.
 func (o Options) String() string {
-	if o.takeLogin() != nil {
+	err := o.takeLogin()
+	if err == nil && strings.Contains(o.Addr, "://") { // a URL without a host has its password in the place of the port
+		_, err = ParseAddresses(o.Addr, 1)
+	}
+	if err != nil {
 		o.Addr = "(invalid)"
 	}
 	return fmt.Sprintf("{Addr:%s Name:%s User:%s TLS:%t}", o.Addr, o.Name, o.User, o.TLS != nil)
