@@ -60,8 +60,9 @@ func (c *Client) AppendUnless(
 }
 
 // Decide reads the events that match a query in the partition of key, passes them to decide, and appends the events
-// that it returns, unless another matching event was stored meanwhile. In that case Decide reads the new events and
-// calls decide again with all of them, so decide should have no side effects.
+// that it returns, unless another matching event was stored meanwhile. In that case Decide reads all matching events
+// again and calls decide with them, so decide should have no side effects. If the query has prefixes, the stream of at
+// least one new event must begin with one of them: a mistyped prefix would otherwise switch the condition off.
 //
 // If decide returns no events or an error, nothing is appended, and Decide returns that error. If other writers win for
 // as long as [Retry] allows, the error is a [*MatchedError]. A lost reply never makes a decision count twice: its
@@ -70,24 +71,27 @@ func (c *Client) Decide(
 	ctx context.Context, key string, q Query, decide func(matching []Event) ([]NewEvent, error),
 ) (_ []Appended, position string, _ error) {
 	var (
-		history  Found
+		from     uint64 // where the last search has ended
 		decision []NewEvent
 		attempts int // to append this decision
 		pauses   backoff
 	)
 	for round := 0; ; round++ {
-		found, err := c.Find(ctx, key, q, history.NextSequence)
+		found, err := c.Find(ctx, key, q, 0) // events of an earlier round may have been deleted
 		if err != nil {
 			return nil, "", err
 		}
-		history = Found{append(history.Events, found.Events...), found.NextSequence}
-		if round == 0 || len(found.Events) > 0 {
-			if decision, err = decide(slices.Clone(history.Events)); err != nil || len(decision) == 0 {
+		if n := len(found.Events); round == 0 || n > 0 && found.Events[n-1].Sequence >= from {
+			if decision, err = decide(found.Events); err != nil || len(decision) == 0 {
+				return nil, "", err
+			}
+			if err := checkPrefixes(q.Prefixes, decision); err != nil {
 				return nil, "", err
 			}
 			attempts = 0
 		}
-		placed, position, err := c.AppendUnless(ctx, key, q, history.NextSequence, decision...)
+		from = found.NextSequence
+		placed, position, err := c.AppendUnless(ctx, key, q, from, decision...)
 		if attempts++; attempts == decisionAttempts || !errors.Is(err, ErrMatched) && !errors.Is(err, ErrTooLarge) {
 			return placed, position, err
 		}
@@ -103,6 +107,18 @@ func (c *Client) Decide(
 			return nil, "", err
 		}
 	}
+}
+
+// checkPrefixes refuses a decision that the prefixes of its own query would hide from the next one.
+func checkPrefixes(prefixes []string, decision []NewEvent) error {
+	covers := func(prefix string) bool {
+		return slices.ContainsFunc(decision, func(e NewEvent) bool { return strings.HasPrefix(e.Stream, prefix) })
+	}
+	if len(prefixes) == 0 || slices.ContainsFunc(prefixes, covers) {
+		return nil
+	}
+	return &Error{Code: "INVALIDARG", Text: fmt.Sprintf("the stream %q begins with no prefix of the query, so the "+
+		"condition can't see it: correct the prefix, which includes the braces, or add one", decision[0].Stream)}
 }
 
 // decisionAttempts is how often a decision is sent although no new event matches. A condition that had too many events

@@ -61,8 +61,8 @@ func TestDecide_EndsWithRetry(t *testing.T) {
 }
 
 // refusesAsTooLarge answers a search that finds nothing, and the append that follows it.
-func refusesAsTooLarge(c *fakeConn, from, next int) {
-	c.want("EPREAD", "", "FROM", strconv.Itoa(from), "TAG", "seat", "COUNT", "")
+func refusesAsTooLarge(c *fakeConn, next int) {
+	c.want("EPREAD", "", "FROM", "0", "TAG", "seat", "COUNT", "")
 	c.write(fmt.Sprintf("%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n", next))
 	c.want("ETAPPEND", "WITHPOSITION", "UNLESS", "TAG", "seat", "FROM", strconv.Itoa(next), "{s}",
 		"{s}log", "Taken", "EVENT_ID", "", "TAG", "seat")
@@ -72,9 +72,9 @@ func refusesAsTooLarge(c *fakeConn, from, next int) {
 // The decision stands as long as nothing matches, and a transaction that is too large is not sent for ever.
 func TestDecide_TooLarge(t *testing.T) {
 	c := play(t, func(c *fakeConn) {
-		refusesAsTooLarge(c, 0, 5)
-		refusesAsTooLarge(c, 5, 9)
-		refusesAsTooLarge(c, 9, 12)
+		refusesAsTooLarge(c, 5)
+		refusesAsTooLarge(c, 9)
+		refusesAsTooLarge(c, 12)
 		c.awaitClose()
 	}).client()
 	calls := 0

@@ -40,7 +40,7 @@ var ETAppend = Module{
 				"a PREFIX to leave their streams out. [concepts.md](../concepts.md#tags-and-conditions) shows how to choose keys.",
 			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with " +
 				"the same filter, and with next_sequence as FROM. If another client has appended a matching event in between, " +
-				"the command fails with MATCHED and stores nothing: read on from there, and decide again.",
+				"the command fails with MATCHED and stores nothing: read and decide again.",
 			"UNLESS without a filter matches every event. The events of the command itself don't count. Trimmed events " +
 				"match nothing, and erased events have no tags and the name $erased. **So a deletion or a retention policy " +
 				"frees what a condition protects**, such as a unique address. A FROM above the partition's next sequence " +

@@ -101,11 +101,20 @@ class Run:
         return self.db.append_unless(key, query_of(query), [new(e) for e in events], *options.values()).versions
 
     def decide(
-        self, key: str, query: dict[str, Any], events: list[Any], rivals: Sequence[Any] = (), count: float = math.inf
+        self,
+        key: str,
+        query: dict[str, Any],
+        events: list[Any],
+        rivals: Sequence[Any] = (),
+        count: float = math.inf,
+        stream: str = "",
     ) -> Any:
         seen: list[int] = []
 
         def decider(matching: list[Event]) -> list[New]:
+            if stream and not seen:
+                with sierradb.SierraDB(self.url) as admin:
+                    admin.trim(stream, keep=0)
             if len(seen) < len(rivals):
                 with sierradb.SierraDB(self.url) as rival:
                     rival.append_all([new(rivals[len(seen)])])

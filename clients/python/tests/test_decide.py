@@ -49,7 +49,7 @@ def test_too_large() -> None:
 
     def answer(words: list[bytes]) -> bytes:
         if words[0] == b"EPREAD":
-            return b"%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n" % (int(words[3]) + 5)
+            return b"%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n" % (5 * len(conditions) + 5)
         if words[0] == b"ETAPPEND":
             conditions.append(int(words[words.index(b"FROM") + 1]))
             return TOO_LARGE

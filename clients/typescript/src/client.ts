@@ -84,8 +84,8 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * Calls `decider` with the events that `find` returns, and appends those that it returns, unless another matching event
-   * was stored meanwhile. In that case `decider` is called again with all of them, so it should have no side effects. If
-   * it returns no events, the result is undefined. If other writers win for `patience` milliseconds, `Matched` is thrown.
+   * was stored meanwhile. In that case `decider` is called again after a new search, so it should have no side effects.
+   * If it returns no events, the result is undefined. If other writers win for `patience` milliseconds, `Matched` is thrown.
    * A lost reply never makes a decision count twice: its events are sent again with the same ids.
    */
   decide(key: string, query: Query, decider: Decider<E>): Promise<Appended | undefined> {

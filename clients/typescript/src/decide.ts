@@ -1,7 +1,7 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type New, type Stored } from './event.js';
-import { checkCallback } from './options.js';
+import { checkCallback, texts } from './options.js';
 import { filterOf, type Query } from './query.js';
 import { transaction, type Appended } from './transaction.js';
 
@@ -47,17 +47,17 @@ export async function decide<E extends Events>(
   connection: Connection, patience: number, key: string, query: Query, decider: Decider<E>,
 ): Promise<Appended | undefined> {
   checkCallback('decider', decider ?? false);
-  let matching: Event<E>[] = [];
   let decision: New<E>[] | undefined;
   let [start, attempts, deadline] = [0, 0, Infinity];
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-    const found = await find<E>(connection, key, query, start);
-    [matching, start] = [matching.concat(found.events), found.nextSequence];
-    if (!decision || found.events.length > 0) {
-      decision = [(await decider([...matching])) ?? []].flat(); // without types, one event may stand alone
+    const found = await find<E>(connection, key, query, 0); // events of an earlier round may have been deleted
+    if (!decision || (found.events.at(-1)?.sequence ?? -1) >= start) {
+      decision = [(await decider(found.events)) ?? []].flat(); // without types, one event may stand alone
       attempts = 0;
     }
     if (decision.length === 0) return undefined;
+    checkPrefixes(texts('query.prefixes', query.prefixes), decision.map((e) => String(e.stream)));
+    start = found.nextSequence;
     try {
       return await appendUnless(connection, key, query, decision, start);
     } catch (e) {
@@ -67,6 +67,15 @@ export async function decide<E extends Events>(
     deadline = Math.min(deadline, performance.now() + patience);
     if (pause > 0) await connection.pause((pause * (1 + Math.random())) / 2); // so that rivals don't meet again
   }
+}
+
+/** Refuses a decision that the prefixes of its own query would hide from the next one. */
+function checkPrefixes(prefixes: string[], streams: string[]): void {
+  if (prefixes.length === 0 || prefixes.some((prefix) => streams.some((stream) => stream.startsWith(prefix)))) return;
+  throw new SierraError(
+    `INVALIDARG the stream "${streams[0]}" begins with no prefix of the query, so the condition can't see it: ` +
+      'correct the prefix, which includes the braces, or add one',
+  );
 }
 
 /** A partition id would do for the read, and fail only after the decision. */

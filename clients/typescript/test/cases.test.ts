@@ -115,6 +115,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     case 'decide': {
       const [seen, other] = [[] as number[], new SierraDB(url)];
       const appended = await db.decide(step.key!, step.query!, async (matching) => {
+        if (stream && seen.length === 0) await other.trim(stream, { keep: 0 });
         const rival = step.rivals?.[seen.length];
         if (rival) await other.appendAll([added(rival)]);
         seen.push(matching.length);

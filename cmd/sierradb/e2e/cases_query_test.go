@@ -29,6 +29,11 @@ func (s *caseStep) runWithQuery(t *testing.T, db *client.Client) (any, error) {
 	}
 	var seen []uint64
 	placed, _, err := db.Decide(ctx, s.Key, *s.Query, func(matching []client.Event) ([]client.NewEvent, error) {
+		if len(seen) == 0 && s.Stream != nil {
+			if _, err := s.db.Trim(ctx, client.StreamID{ID: string(*s.Stream)}, 0); err != nil {
+				return nil, err
+			}
+		}
 		if len(seen) < len(s.Rivals) {
 			if _, err := s.db.Append(ctx, s.Rivals[len(seen)].toAppend()); err != nil {
 				return nil, err

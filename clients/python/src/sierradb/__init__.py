@@ -149,8 +149,8 @@ class SierraDB:
 
     def decide(self, key: str, query: Query, decider: Callable[[list[Event]], Sequence[New] | None]) -> Appended | None:
         """Calls `decider` with the events that `find` returns, and appends those that it returns, unless another
-        matching event was stored meanwhile. In that case `decider` is called again with all of them, so it should have
-        no side effects. If it returns no events, the result is None. If other writers win for `patience` seconds,
+        matching event was stored meanwhile. In that case `decider` is called again after a new search, so it should
+        have no side effects. If it returns no events, the result is None. If other writers win for `patience` seconds,
         `Matched` is raised. A lost reply never makes a decision count twice: its events are sent again with the same
         ids."""
         refuse_deferred("decider", decider)

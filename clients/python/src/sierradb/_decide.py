@@ -49,14 +49,14 @@ def append_unless(commands: Commands, key: str, query: Query, events: Sequence[N
 
 def decide(commands: Commands, key: str, query: Query) -> Steps:
     key, only = _checked(key), filter_of(query)
-    matching: list[Event] = []
     decision, start, attempts, pause, deadline = None, 0, 0, 0.0, math.inf
     while True:
-        found = yield from _find(commands, key, only, start)
-        matching, start = matching + found.events, found.next_sequence
-        if decision is None or found.events:
-            decision, attempts = Decision(list(matching), []), 0
+        found = yield from _find(commands, key, only, 0)  # events of an earlier round may have been deleted
+        if decision is None or (found.events and found.events[-1].sequence >= start):
+            decision, attempts = Decision(found.events, []), 0
             yield Give(decision)
+            _check_prefixes(tuple(query.prefixes), decision.events)
+        start = found.next_sequence
         try:
             appended = (yield from _append(commands, key, only, decision.events, start)) if decision.events else None
         except SierraError as e:
@@ -70,6 +70,16 @@ def decide(commands: Commands, key: str, query: Query) -> Steps:
         if pause:
             yield random.uniform(pause / 2, pause)  # so that rivals don't meet again
         pause = min(max(2 * pause, 0.01), 1.0)
+
+
+def _check_prefixes(prefixes: tuple[str, ...], events: list[New]) -> None:
+    """Refuses a decision that the prefixes of its own query would hide from the next one."""
+    streams = [e.stream.decode(errors="replace") if isinstance(e.stream, bytes) else str(e.stream) for e in events]
+    if prefixes and streams and not any(stream.startswith(prefixes) for stream in streams):
+        raise SierraError(
+            f'INVALIDARG the stream "{streams[0]}" begins with no prefix of the query, so the condition can\'t see it: '
+            "correct the prefix, which includes the braces, or add one"
+        )
 
 
 def _checked(key: str) -> str:

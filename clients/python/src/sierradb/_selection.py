@@ -45,8 +45,10 @@ def select(
             raise ValueError("partition_key goes with a stream: to follow the partition of a key, give it as partition")
         # Of a list of partitions, the server returns positions.
         return Selection(["EPREAD", "*" if partition is None else f"{partition},{partition}"], only, partition)
-    if partition is not None or only:
-        raise ValueError("follow takes a stream or a partition, not both; prefix, events and query go with no stream")
+    if partition is not None:
+        raise ValueError("follow takes a stream or a partition, not both")
+    if only:
+        raise ValueError("prefix, events and query go with no stream: they filter a partition or the whole store")
     if stream is None:
         return _several([streams] if isinstance(streams, str | Stream) else streams or (), key)
     if streams is not None:

@@ -1,6 +1,5 @@
 package sierradb.client;
 
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -42,19 +41,19 @@ final class Decisions {
     }
 
     Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider) {
-        List<Event> matching = new ArrayList<>();
         List<NewEvent> decision = null;
         Deadline deadline = null;
         long from = 0;
         int attempts = 0;
         for (long pause = 0;; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-            Found found = find(from, Integer.MAX_VALUE);
-            matching.addAll(found.events());
-            from = found.nextSequence();
-            if (decision == null || !found.events().isEmpty()) {
-                decision = Objects.requireNonNull(decider.apply(List.copyOf(matching)), "the decider returned null");
+            Found found = find(0, Integer.MAX_VALUE); // events of an earlier round may have been deleted
+            List<Event> matching = found.events();
+            if (decision == null || !matching.isEmpty() && matching.get(matching.size() - 1).sequence() >= from) {
+                decision = Objects.requireNonNull(decider.apply(matching), "the decider returned null");
+                checkPrefixes(decision);
                 attempts = 0;
             }
+            from = found.nextSequence();
             try {
                 return decision.isEmpty() ? Optional.empty() : Optional.of(appendUnless(from, decision));
             } catch (SierraException e) {
@@ -65,6 +64,16 @@ final class Decisions {
                 }
             }
             pool.pause(ThreadLocalRandom.current().nextLong(pause / 2, pause + 1)); // so that rivals don't meet again
+        }
+    }
+
+    /** Refuses a decision that the prefixes of its own query would hide from the next one. */
+    private void checkPrefixes(List<NewEvent> decision) {
+        boolean hidden = decision.stream().noneMatch(e -> query.prefixes().stream().anyMatch(e.stream()::startsWith));
+        if (hidden && !decision.isEmpty() && !query.prefixes().isEmpty()) {
+            throw SierraException.invalid("the stream \"" + decision.get(0).stream() + "\" begins with no prefix of "
+                    + "the query, so the condition can't see it: correct the prefix, which includes the braces, or "
+                    + "add one");
         }
     }
 }

@@ -195,8 +195,8 @@ public final class SierraDB implements AutoCloseable {
 
     /**
      * Passes the events that {@link #find(String, Query)} returns to a function, and appends those that it returns. If
-     * another matching event was stored meanwhile, the function is called again with all of them, so it should have no
-     * side effects. An exception from it ends the call. A lost reply never makes a decision count twice.
+     * another matching event was stored meanwhile, the function is called again after a new search, so it should have
+     * no side effects. An exception from it ends the call. A lost reply never makes a decision count twice.
      *
      * @return the commit, or nothing if the function has returned no events
      * @throws MatchedException if other writers have kept winning for the whole patience

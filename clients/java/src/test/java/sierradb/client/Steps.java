@@ -183,6 +183,9 @@ final class Steps implements AutoCloseable {
         List<NewEvent> events = Arguments.events(s);
         try (SierraDB rival = servers.connect()) {
             Optional<Commit> commit = db.decide(s.text("key"), Arguments.query(s), matching -> {
+                if (seen.isEmpty() && s.has("stream")) {
+                    rival.trim(Arguments.stream(s), 0);
+                }
                 if (rivals.hasNext()) {
                     rival.append(rivals.next());
                 }
