@@ -184,7 +184,7 @@ final class Steps implements AutoCloseable {
         try (SierraDB rival = servers.connect()) {
             Optional<Commit> commit = db.decide(s.text("key"), Arguments.query(s), matching -> {
                 if (seen.isEmpty() && s.has("stream")) {
-                    rival.trim(Arguments.stream(s), 0);
+                    rival.trim(StreamId.of(s.text("stream")), 0);
                 }
                 if (rivals.hasNext()) {
                     rival.append(rivals.next());
