@@ -52,7 +52,7 @@ func (d *Disk) NoteChange(op vfs.Op, booting bool) {
 			}
 		case int64(len(data)) < end:
 			c.overwritten = true
-		case int64(len(data)) == end && op.Kind == vfs.OpTruncate:
+		case int64(len(data)) == max(end, c.frameEnd) && op.Kind == vfs.OpTruncate:
 			c.superseded = true // the log ends with a misplaced frame now
 		case op.Kind == vfs.OpWrite && !bytes.Equal(data[c.off:end], c.written):
 			c.overwritten = true
@@ -78,7 +78,8 @@ func (c *corruption) isFollowedBy(op vfs.Op) bool {
 	_, log := segmentNumber(c.name)
 	end := c.off + int64(len(c.written))
 	blank := len(bytes.Trim(c.original, "\x00")) == 0
-	return log && c.name == op.Name && !c.repaired && (blank && op.Offset >= end || c.endsWithFrame && op.Offset == end)
+	behindFrame := c.frameEnd > 0 && op.Offset == c.frameEnd
+	return log && c.name == op.Name && !c.repaired && (blank && op.Offset >= end || behindFrame)
 }
 
 // noteLogRemoved notes that a start removed the first segment of a log that may be lost

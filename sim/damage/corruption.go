@@ -29,7 +29,7 @@ type corruption struct {
 	repairedAt        actor.Instant
 	hitFirst, hitLast uint64 // the entries whose frames it hits, 0: none
 	packed            bool   // it is in a packed segment: see packed.go
-	endsWithFrame     bool   // the wrong bytes end with a whole frame, so that the log may seem to go on behind them
+	frameEnd          int64  // of a whole frame that the wrong bytes end in, or 0: the log may seem to go on there
 }
 
 // Damage changes bytes on the medium and in the cache without the node's knowledge. It returns false when it can't
@@ -54,7 +54,7 @@ func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
 	if _, log := segmentNumber(name); log && c.bucket >= 0 {
 		d.noteHit(&c, d.Log(c.bucket))
 		seed, _ := d.seed(name)
-		c.endsWithFrame = endsWithFrame(seed, c.written)
+		c.frameEnd = c.findFrameEnd(seed, data)
 		_, c.packed = Unpacked(data)
 	}
 	if err := d.Corrupt(name, off, is); err != nil {
@@ -82,14 +82,17 @@ func (d *Disk) isNoted(name string, from, to int64) bool {
 	return false
 }
 
-// endsWithFrame says whether a whole frame ends where some bytes do.
-func endsWithFrame(seed uint32, b []byte) bool {
-	for at := len(b) - segment.FrameMin; at >= 0; at -= segment.FrameAlign {
-		if f, err := segment.DecodeFrame(seed, b[at:]); err == nil && at+int(f.Size) == len(b) {
-			return true
+// findFrameEnd returns frameEnd for a file that is about to be corrupted. The frame may be longer than the wrong bytes:
+// its end may be zeros, like the space where it has landed.
+func (c *corruption) findFrameEnd(seed uint32, file []byte) int64 {
+	file = bytes.Clone(file)
+	end := c.off + int64(copy(file[c.off:], c.written))
+	for at := c.off &^ (segment.FrameAlign - 1); at < end; at += segment.FrameAlign {
+		if f, err := segment.DecodeFrame(seed, file[at:]); err == nil && at+f.Size >= end {
+			return at + f.Size
 		}
 	}
-	return false
+	return 0
 }
 
 // overlaps says whether some of its bytes stand between two offsets.

@@ -60,8 +60,7 @@ func (d *Disk) explains(c *corruption, e *event.DamageError, files map[string][]
 	case e.Offset == 0:
 		return c.off < d.headerEnd(c, data)
 	}
-	end := c.off + int64(len(c.written))
-	return c.overwritten || e.Offset < end || c.endsWithFrame && e.Offset == end
+	return c.overwritten || e.Offset < c.off+int64(len(c.written)) || e.Offset == c.frameEnd
 }
 
 // headerEnd is where header and table of a corrupted segment end. If there is no valid

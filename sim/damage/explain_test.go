@@ -35,19 +35,25 @@ func TestExplains(t *testing.T) {
 	f(nil, "0000000001.seg", 8, false)
 }
 
-// TestEndsWithFrame: a sector that lands elsewhere may begin in the middle of a frame, and still end with a whole one.
-func TestEndsWithFrame(t *testing.T) {
-	const seed = 7
+// TestFindFrameEnd: a sector that lands elsewhere may begin in the middle of a frame, and still bring a whole one, even
+// if the zeros at the end of that frame were not in the sector.
+func TestFindFrameEnd(t *testing.T) {
+	const seed, at = 7, 512
 	log, crc := segment.AppendFrame(nil, seed, 0, segment.Entry{Kind: segment.Empty, Term: 1, Index: 1})
-	log, _ = segment.AppendFrame(log, seed, crc, segment.Entry{Kind: segment.Empty, Term: 2, Index: 2})
-	f := func(from, to int, want bool) {
+	second := len(log)
+	zeros := segment.Entry{Kind: segment.Transaction, Term: 2, Index: 2, Data: make([]byte, 64)}
+	log, _ = segment.AppendFrame(log, seed, crc, zeros)
+	f := func(from, to, want int) {
 		t.Helper()
-		if got := endsWithFrame(seed, log[from:to]); got != want {
-			t.Errorf("bytes %d to %d of two frames end with a whole one: %v, expected %v", from, to, got, want)
+		c := corruption{off: int64(at + from), written: log[from:to]}
+		if got := c.findFrameEnd(seed, make([]byte, 2*at)); got != int64(want) {
+			t.Errorf("bytes %d to %d of two frames end in a whole one up to %d, expected %d", from, to, got, want)
 		}
 	}
-	f(0, len(log), true)
-	f(8, len(log), true)
-	f(0, len(log)-8, false)
-	f(len(log)-8, len(log), false)
+	f(0, len(log), at+len(log))
+	f(8, len(log), at+len(log))
+	f(8, len(log)-32, at+len(log))
+	f(0, second, at+second)
+	f(0, second+8, 0)
+	f(second+8, len(log), 0)
 }
