@@ -44,7 +44,7 @@ export function select(what: Selected): Selection {
     return { command: ['EPREAD', Number(partition) < 0 ? '*' : `${partition},${partition}`], filter, picks: undefined };
   }
   if (!(Number(partition ?? -1) < 0)) throw new TypeError('follow takes a stream or a partition, not both');
-  if (filter.length > 0) throw new TypeError('prefix, events and query go with no stream');
+  if (filter.length > 0) throw new TypeError('prefix, events and query filter a partition or the whole store, and not a stream');
   if (stream && streams) throw new TypeError('follow takes stream or streams, not both');
   return stream ? { command: ['EREAD', stream, ...key], filter, picks: undefined } : several([streams!].flat(), what.partitionKey);
 }

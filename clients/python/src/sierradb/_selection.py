@@ -48,7 +48,7 @@ def select(
     if partition is not None:
         raise ValueError("follow takes a stream or a partition, not both")
     if only:
-        raise ValueError("prefix, events and query go with no stream: they filter a partition or the whole store")
+        raise ValueError("prefix, events and query filter a partition or the whole store, and not a stream")
     if stream is None:
         return _several([streams] if isinstance(streams, str | Stream) else streams or (), key)
     if streams is not None:
