@@ -62,6 +62,7 @@ type emappend struct {
 	unversioned  int         // index of the first event without EXPECTED_VERSION, -1 if all have one
 	ids          []uuid.UUID // given by the client; used during Parse only
 	withPosition bool
+	strict       bool // the condition has STRICT
 }
 
 var emappendOptions = Keywords{"EVENT_ID", "EXPECTED_VERSION", "TIMESTAMP", "PAYLOAD", "METADATA", "PARTITION_KEY"}
@@ -74,7 +75,7 @@ func (c *emappend) Parse(a *Args) error {
 	c.events, c.unversioned, c.ids = c.events[:0], -1, c.ids[:0]
 	var unless *event.AppendCondition
 	if c.tagged {
-		unless = a.condition()
+		unless, c.strict = a.condition()
 		c.withPosition = c.withPosition || a.Word(withPositionWord) != ""
 		a.NextGroup()
 		a.expectKey(unless != nil)
@@ -135,6 +136,9 @@ func (c *emappend) duplicateID() (id uuid.UUID, found bool) {
 
 func (c *emappend) Run(call *Call) {
 	if c.req.Transaction.Unless == nil && call.Failed(checkStrict(call, c.events, c.unversioned)) {
+		return
+	}
+	if c.strict && call.Failed(call.CheckCondition(&c.req.Transaction)) {
 		return
 	}
 	call.Append(&c.req)

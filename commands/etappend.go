@@ -13,7 +13,7 @@ import (
 var ETAppend = Module{
 	Spec: Spec{
 		Name: "ETAPPEND",
-		Usage: "[WITHPOSITION] [UNLESS " + usageFilter + " [FROM <sequence>]] " +
+		Usage: "[WITHPOSITION] [UNLESS [STRICT] " + usageFilter + " [FROM <sequence>]] " +
 			"<partition_key> <stream_id> <event_name> [TAG <tag> ...] [EVENT_ID <event_id>] " +
 			"[EXPECTED_VERSION <version>] [TIMESTAMP <timestamp>] [PAYLOAD <payload>] [METADATA <metadata>] " +
 			"[<stream_id> <event_name> ...]",
@@ -26,6 +26,8 @@ var ETAppend = Module{
 			argWithPosition,
 			{Name: "condition", Token: "UNLESS", Type: "block", Optional: true,
 				About: "append only if no event of the partition matches this [filter](#filters)", Args: []Arg{
+					{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
+						About: "refuse a condition that can't see the events of its own rule"},
 					argPrefixes, argEvents, argFilterTags, argOr,
 					{Name: "sequence", Token: "FROM", Type: "integer", Optional: true,
 						About: "only events from this partition_sequence on; 0 by default"},
@@ -38,6 +40,11 @@ var ETAppend = Module{
 		Notes: []string{
 			"**A condition sees only one partition: that of the partition key.** Other keys share that partition, so give " +
 				"a PREFIX to leave their streams out. [concepts.md](../concepts.md#tags-and-conditions) shows how to choose keys.",
+			"**Use STRICT.** A condition with a wrong key, prefix, tag or name always holds, and every append succeeds. " +
+				"STRICT fails with INVALIDARG unless the partition key is the hash tag of all new events' streams, each " +
+				"PREFIX contains that hash tag in braces, and a new event matches the filter. A store with one partition " +
+				"needs no PREFIX. Leave STRICT out for a condition that is only about other events, as in \"ship unless " +
+				"cancelled\".",
 			"To decide on what you have read, read with EPREAD from a sequence until has_more is false. Then append with " +
 				"the same filter, and with next_sequence as FROM. If another client has appended a matching event in between, " +
 				"the command fails with MATCHED and stores nothing: read and decide again.",
@@ -61,10 +68,11 @@ var ETAppend = Module{
 		Returns: "The reply of EMAPPEND.",
 		Examples: []string{
 			`ETAPPEND {school} {school}log CourseDefined TAG course:1 PAYLOAD '{"seats":20}'`,
-			`ETAPPEND UNLESS PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
-			`ETAPPEND UNLESS TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
+			`ETAPPEND UNLESS STRICT PREFIX {app} TAG mail:ann@example.com {app} {app}users Registered TAG mail:ann@example.com`,
+			`ETAPPEND UNLESS STRICT PREFIX {school} TAG course:1 OR EVENTS Joined TAG student:7 FROM 1 {school} {school}log Joined TAG course:1 TAG student:7`,
 		},
-		Errors: inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
+		Errors:  inTableOrder([]Code{Syntax, InvalidArg, WrongPos, Matched}, appendErrors),
+		History: []Change{{"0.5.0", "Added STRICT."}},
 	},
 	New: func() Command { return &emappend{tagged: true} },
 }
@@ -79,17 +87,25 @@ const noteTags = "An event may have 32 tags, each with its own keyword: `TAG a T
 	"5](../operating/upgrading.md#disk-formats): the first tag moves an older store to that format, and fails with " +
 	"UNAVAILABLE until all nodes are known to read it."
 
-var tagWord, unlessWord, fromWord = Keywords{"TAG"}, Keywords{"UNLESS"}, Keywords{"FROM"}
+var (
+	tagWord        = Keywords{"TAG"}
+	unlessWord     = Keywords{"UNLESS"}
+	conditionWords = Keywords{"FROM", "STRICT"}
+)
 
 // condition reads a condition, or returns nil if none comes next.
-func (a *Args) condition() *event.AppendCondition {
+func (a *Args) condition() (c *event.AppendCondition, strict bool) {
 	if a.Word(unlessWord) == "" {
-		return nil
+		return nil, false
 	}
-	c := new(event.AppendCondition)
+	c = new(event.AppendCondition)
 	f := &c.Filter
-	for a.filterParts(&f); a.Accept(fromWord); a.filterParts(&f) {
-		c.From = event.Sequence(a.number("sequence", event.NoVersion))
+	for a.filterParts(&f); a.Accept(conditionWords); a.filterParts(&f) {
+		if a.Keyword == "STRICT" {
+			strict = true
+		} else {
+			c.From = event.Sequence(a.number("sequence", event.NoVersion))
+		}
 	}
 	a.endFilter(f)
 	for i := range f.PrefixCount() {
@@ -100,7 +116,7 @@ func (a *Args) condition() *event.AppendCondition {
 	if err := c.Check(); err != nil {
 		a.Fail(Coded(err))
 	}
-	return c
+	return c, strict
 }
 
 // expectKey explains a word that is neither a part of a condition nor the partition key.

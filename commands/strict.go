@@ -1,0 +1,112 @@
+package commands
+
+import (
+	"slices"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// CheckCondition is the check of UNLESS STRICT. It returns an INVALIDARG error if the condition of a transaction would
+// not see the events that break its rule: those of other partitions, or those of the same kind as the new ones. A
+// transaction without a condition or without events passes.
+//
+// The message begins with "STRICT: " and the cause, which has no words of the user and ends at the first semicolon.
+// Clients rely on that to log each cause once.
+func (c *Call) CheckCondition(t *event.Transaction) error {
+	if t.Unless == nil || len(t.Events) == 0 {
+		return nil
+	}
+	if err := checkKeyIsHashTag(t); err != nil {
+		return err
+	}
+	if c.Partitions() > 1 {
+		if err := checkPrefixes(&t.Unless.Filter, route.TagOf(t.Events[0].Stream)); err != nil {
+			return err
+		}
+	}
+	return checkSeesOwnEvents(&t.Unless.Filter, t.Events)
+}
+
+// checkKeyIsHashTag refuses a key that puts the events into another partition than their stream ids would.
+func checkKeyIsHashTag(t *event.Transaction) error {
+	checked := ""
+	for i := range t.Events {
+		stream := t.Events[i].Stream
+		hashTag := route.TagOf(stream)
+		if hashTag != checked && route.KeyOf(hashTag) != t.Key {
+			return Errorf(InvalidArg, "STRICT: the partition key is not the hash tag of the streams, so the condition "+
+				"misses events that are appended without this key; give the key in braces, which is %s for stream %s",
+				quote([]byte("{"+hashTag+"}")), quote([]byte(stream)))
+		}
+		checked = hashTag
+	}
+	return nil
+}
+
+// checkPrefixes refuses a filter that also matches streams of other partitions, where a condition does not search.
+func checkPrefixes(f *event.Filter, hashTag string) error {
+	const remedy = "give all streams of the rule one hash tag, as in {users}user-1, and use it in the key and in " +
+		"each PREFIX"
+	for i := range f.PrefixCount() {
+		prefix := f.PrefixAt(i)
+		if prefix == "" {
+			return Errorf(InvalidArg, "STRICT: the condition has no PREFIX, and it sees only the partition of its key; %s",
+				remedy)
+		}
+		own := route.TagOf(prefix)
+		if hasBraces := own != prefix; !hasBraces || own != hashTag {
+			return Errorf(InvalidArg, "STRICT: a PREFIX lacks the hash tag of the key, and the condition sees only the "+
+				"partition of its key; PREFIX %s does not contain %s: %s", quote([]byte(prefix)),
+				quote([]byte("{"+hashTag+"}")), remedy)
+		}
+	}
+	return nil
+}
+
+// checkSeesOwnEvents refuses a filter that no new event matches: a rival's equal append would not fail the condition.
+func checkSeesOwnEvents(f *event.Filter, events []event.NewEvent) error {
+	if slices.ContainsFunc(events, func(ev event.NewEvent) bool { return f.Matches(ev.Stream, ev.Name, ev.Tags) }) {
+		return nil
+	}
+	const unlessMeant = "or leave out STRICT if the condition is about other events"
+	prefixes := event.Filter{Prefix: f.Prefix, OtherPrefixes: f.OtherPrefixes}
+	inside := false
+	for i := range events {
+		ev := &events[i]
+		if !prefixes.Matches(ev.Stream, ev.Name, ev.Tags) {
+			continue
+		}
+		inside = true
+		if tag, found := missingTag(f, ev); found {
+			return Errorf(InvalidArg, "STRICT: no new event has the tags of the condition, so the same append would "+
+				"succeed twice; give event %s the tag %s, in the same case, %s", quote([]byte(ev.Name)), quote([]byte(tag)),
+				unlessMeant)
+		}
+	}
+	if !inside {
+		return Errorf(InvalidArg, "STRICT: no new event is in a stream with a PREFIX of the condition, so the same "+
+			"append would succeed twice; add a PREFIX with which stream %s begins, %s", quote([]byte(events[0].Stream)),
+			unlessMeant)
+	}
+	return Errorf(InvalidArg, "STRICT: no new event has a name of the condition, so the same append would succeed "+
+		"twice; compare EVENTS %s with the name %s, %s", quote([]byte(strings.Join(f.Names, ","))),
+		quote([]byte(events[0].Name)), unlessMeant)
+}
+
+// missingTag returns a tag that an event lacks, from the first item of a filter that accepts the event's name.
+func missingTag(f *event.Filter, ev *event.NewEvent) (string, bool) {
+	for i := range f.ItemCount() {
+		item := f.ItemAt(i)
+		if item.Names != nil && !slices.Contains(item.Names, ev.Name) {
+			continue
+		}
+		for _, tag := range item.Tags {
+			if !ev.Tags.Has(tag) {
+				return tag, true
+			}
+		}
+	}
+	return "", false
+}
