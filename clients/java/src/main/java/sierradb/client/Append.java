@@ -20,6 +20,7 @@ final class Append {
     private static final Set<String> CERTAIN = Set.of(SYNTAX, INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
 
     private final List<NewEvent> events;
+    private StrictCheck check;
 
     Append(List<NewEvent> events) {
         if (events.isEmpty()) {
@@ -41,9 +42,16 @@ final class Append {
         return commit(reply, List.of(reply.get("stream_version").number()), "partition_sequence");
     }
 
-    Commit runUnless(Pool pool, String key, Query query, long from) {
-        return transact(pool, new Command("ETAPPEND", "WITHPOSITION", "UNLESS", query.words(), "FROM", from), key,
-                true);
+    /** Appends with a condition. A strictness of null stands for that of the client. */
+    Commit runUnless(Pool pool, String key, Query query, long from, Strictness strictness) {
+        Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS", query.words(), "FROM", from);
+        if (strictness == Strictness.LENIENT) {
+            return transact(pool, command, key, true);
+        }
+        check = new StrictCheck(strictness == Strictness.STRICT || pool.mistakes().isStrict());
+        Commit commit = transact(pool, command, key, true);
+        check.warn(pool.mistakes());
+        return commit;
     }
 
     private Commit transact(Pool pool, Command command, String key, boolean conditional) {
@@ -72,12 +80,13 @@ final class Append {
     }
 
     private Reply send(Pool pool, Command command, boolean conditional) {
-        Call call = new Call(pool, command, Call.Kind.APPEND);
+        Call call = new Call(pool, command, Call.Kind.APPEND, check == null ? Connection::exchange : check::exchange);
         try {
             return call.run();
         } catch (SierraException e) {
             // How long the search for a condition takes depends on the leader's index, so another try may have passed.
-            boolean certain = CERTAIN.contains(e.code()) && !(conditional && e.is(TOOLARGE));
+            boolean certain = CERTAIN.contains(e.code()) && !(conditional && e.is(TOOLARGE))
+                    && !(check != null && check.wasEscaped(e));
             throw call.isUncertain() && !certain && !isOvertaken(e) ? new UnknownOutcomeException(events, e) : e;
         }
     }

@@ -5,8 +5,11 @@ import static sierradb.client.SierraException.CERTIFICATE;
 import static sierradb.client.SierraException.CONNECTION;
 import static sierradb.client.SierraException.DBOPFAILED;
 import static sierradb.client.SierraException.DENIED;
+import static sierradb.client.SierraException.ERR;
+import static sierradb.client.SierraException.INTERRUPTED;
 import static sierradb.client.SierraException.LOADING;
 import static sierradb.client.SierraException.NOTLEADER;
+import static sierradb.client.SierraException.SYNTAX;
 import static sierradb.client.SierraException.TIMEOUT;
 import static sierradb.client.SierraException.UNAVAILABLE;
 
@@ -17,6 +20,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
+import java.util.regex.Pattern;
 
 /** One command, from its first try to its reply or its final error. */
 final class Call {
@@ -36,14 +40,21 @@ final class Call {
         SINGLE_TRY
     }
 
+    /** Makes one try on a connection. */
+    interface Exchange {
+        Reply exchange(Connection connection, Command command, int timeoutMillis);
+    }
+
     private static final Set<String> TRANSIENT = Set.of(CONNECTION, BUSY, UNAVAILABLE, LOADING, NOTLEADER, TIMEOUT);
     private static final Set<String> FAIL_OVER = Set.of(CONNECTION, UNAVAILABLE, LOADING, TIMEOUT);
-    private static final Set<String> UNCERTAIN = Set.of(CONNECTION, TIMEOUT, DBOPFAILED);
+    private static final Set<String> UNCERTAIN = Set.of(CONNECTION, INTERRUPTED, TIMEOUT, DBOPFAILED);
     // These are final once every node has said so.
     private static final Set<String> REFUSALS = Set.of(CERTIFICATE, DENIED);
     // After these commands, a connection is of no use to other calls.
     private static final Set<String> STATEFUL =
             Set.of("HELLO", "AUTH", "RESET", "QUIT", "MULTI", "CLIENT", "ESUB", "EPSUB");
+    // The command needs a store format or a release that some node lacks. No other node would serve it either.
+    private static final Pattern NEEDS_UPGRADE = Pattern.compile("^UNAVAILABLE .*\\bneeds? (format|protocol) \\d");
 
     // A leader that is cut off holds an append for 10 s, so the longest timeout is above that. The first try has a
     // shorter one if another node could answer.
@@ -55,15 +66,22 @@ final class Call {
     private final Pool pool;
     private final Command command;
     private final Kind kind;
+    private final Exchange exchange;
     private final Set<Integer> refusing = new HashSet<>();
     private final Map<Integer, String> lastErrors = new TreeMap<>();
     private Deadline deadline;
     private boolean uncertain;
+    private SierraException needsUpgrade;
 
     Call(Pool pool, Command command, Kind kind) {
+        this(pool, command, kind, Connection::exchange);
+    }
+
+    Call(Pool pool, Command command, Kind kind, Exchange exchange) {
         this.pool = pool;
         this.command = command;
         this.kind = kind;
+        this.exchange = exchange;
     }
 
     Reply run() {
@@ -92,13 +110,16 @@ final class Call {
             int node = pool.node();
             try {
                 return attempt(node);
-            } catch (SierraException e) {
+            } catch (SierraException failure) {
                 pool.checkOpen();
-                note(node, e);
+                if (failure.is(INTERRUPTED)) {
+                    throw failure;
+                }
+                note(node, failure);
+                SierraException e = isFromOlderNode(failure) ? needsUpgrade : failure;
                 boolean late = deadline.passed() || (!pool.wasAnswered() && firstContact.passed());
                 if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
-                    throw e.is(CONNECTION)
-                            ? new SierraException(CONNECTION, String.join("; ", lastErrors.values()), e.getCause()) : e;
+                    throw explained(e);
                 }
                 SierraDB.LOG.log(Level.DEBUG, () -> "retrying " + command.name() + " after " + e.getMessage());
             }
@@ -118,7 +139,7 @@ final class Call {
                 connection.exchange(new Command("PING"), timeout); // an idle connection may have broken unnoticed
             }
             sent = true;
-            return connection.exchange(command, timeout);
+            return exchange.exchange(connection, command, timeout);
         } catch (SierraException e) {
             uncertain |= sent && UNCERTAIN.contains(e.code());
             throw e;
@@ -148,12 +169,33 @@ final class Call {
         } else {
             refusing.remove(node);
         }
-        if (refusing.contains(node) || FAIL_OVER.contains(e.code())) {
+        if (NEEDS_UPGRADE.matcher(e.getMessage()).find()) {
+            needsUpgrade = e;
+        } else if (refusing.contains(node) || FAIL_OVER.contains(e.code()) || isFromOlderNode(e)) {
             pool.leave(node);
         }
         if (answered) {
             pool.noteAnswer();
         }
+    }
+
+    /** Returns whether a node can't parse the command that another node has refused until the upgrade is complete. */
+    private boolean isFromOlderNode(SierraException e) {
+        return needsUpgrade != null && (e.is(SYNTAX) || e.is(ERR));
+    }
+
+    /** Names all nodes that were out of reach, and tells a program that starts during an outage how to wait. */
+    private SierraException explained(SierraException e) {
+        if (!e.is(CONNECTION) && !e.is(LOADING)) {
+            return e;
+        }
+        String text = e.is(CONNECTION) ? String.join("; ", lastErrors.values()) : e.text();
+        if (e.is(LOADING)) {
+            text += "; to wait longer for the node, set Options.patience";
+        } else if (!pool.wasAnswered()) {
+            text += "; no node has answered yet: check the addresses, or set Options.patience to wait for the cluster";
+        }
+        return new SierraException(e.code(), text, e.getCause());
     }
 
     private boolean isFinal(SierraException e) {

@@ -38,8 +38,21 @@ final class Command {
     }
 
     Command block(int millis) {
+        return takesUpTo(millis).add("BLOCK", millis);
+    }
+
+    /** Gives the node more time for its reply. */
+    Command takesUpTo(int millis) {
         blockMillis = millis;
-        return add("BLOCK", millis);
+        return this;
+    }
+
+    /** Returns a copy that has one more word. */
+    Command with(int index, String word) {
+        Command copy = new Command(words).takesUpTo(blockMillis);
+        copy.words.add(index, encode(word));
+        copy.packing = packing;
+        return copy;
     }
 
     /** Asks for a packed page from each node that offers it. */

@@ -2,8 +2,10 @@ package sierradb.client;
 
 import java.io.IOException;
 import java.lang.System.Logger.Level;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.net.SocketException;
 import java.net.UnknownHostException;
 import java.security.GeneralSecurityException;
 import java.security.cert.CertificateException;
@@ -23,28 +25,33 @@ import redis.clients.jedis.exceptions.JedisDataException;
  */
 final class Connection {
     private static final int CONNECT_MILLIS = 3000;
+    private static final int CONNECT_MIN_MILLIS = 1000;
     // A command of this size fits the socket's buffer, so writing it never blocks.
     private static final int UNBLOCKED_BYTES = 8 << 10;
     private static final int WORD_FRAMING = 16;
 
+    private final Host host;
     private final Address address;
-    private final Socket socket = new Socket();
+    private volatile Socket socket = new Socket();
+    private volatile boolean closed;
+    private InetAddress ip;
     private Wire wire;
     private boolean packs;
+    private boolean mayKnowStrict = true;
     private long argumentMax = Long.MAX_VALUE;
     private long commandMax = Long.MAX_VALUE;
 
-    Connection(Address address) {
-        this.address = address;
+    Connection(Host host) {
+        this.host = host;
+        address = host.address();
     }
 
     /** Connects and logs in. What the node offers is asked each time, since its release may have changed. */
     void open(Options options, int timeoutMillis) {
         try {
+            connect(Math.min(timeoutMillis, CONNECT_MILLIS));
             socket.setTcpNoDelay(true);
             socket.setKeepAlive(true);
-            socket.connect(new InetSocketAddress(address.host(), address.port()),
-                    Math.min(timeoutMillis, CONNECT_MILLIS));
             socket.setSoTimeout(timeoutMillis);
             Socket stream = address.tls() ? handshake(options.tls()) : socket;
             wire = new Wire(stream);
@@ -59,6 +66,43 @@ final class Connection {
         packs = node.get("packed_pages").numberOr(0) >= 1;
         argumentMax = node.get("max_argument_bytes").numberOr(Long.MAX_VALUE);
         commandMax = node.get("max_command_bytes").numberOr(Long.MAX_VALUE);
+    }
+
+    /** Connects to the first IP address of the host that accepts. The addresses share the time. */
+    private void connect(int timeoutMillis) throws IOException {
+        List<InetAddress> candidates = host.resolve();
+        int share = Math.max(timeoutMillis / candidates.size(), CONNECT_MIN_MILLIS);
+        for (int i = 0;; i++) {
+            ip = candidates.get(i);
+            if (closed) { // close may have missed the new socket
+                throw new SocketException("Socket closed");
+            }
+            try {
+                socket.connect(new InetSocketAddress(ip, address.port()), share);
+                return;
+            } catch (IOException e) {
+                if (i == candidates.size() - 1 || Thread.currentThread().isInterrupted()) {
+                    throw e;
+                }
+            }
+            noteFailure();
+            socket.close();
+            socket = new Socket();
+        }
+    }
+
+    /** Makes the next connections to the host try its other IP addresses first. */
+    void noteFailure() {
+        host.noteFailure(ip);
+    }
+
+    /** Returns false once the node has refused the word STRICT. A node that is upgraded gets new connections. */
+    boolean mayKnowStrict() {
+        return mayKnowStrict;
+    }
+
+    void noteUnknownStrict() {
+        mayKnowStrict = false;
     }
 
     private Socket handshake(SSLContext context) throws IOException {
@@ -129,6 +173,10 @@ final class Connection {
 
     private SierraException lost(Exception e) {
         Throwable cause = e instanceof JedisConnectionException && e.getCause() != null ? e.getCause() : e;
+        // An interrupt closes the socket on which a virtual thread waits, which says nothing about the node.
+        if (Thread.currentThread().isInterrupted()) {
+            return SierraException.interrupted(cause);
+        }
         String code = cause.getCause() instanceof CertificateException
                 ? SierraException.CERTIFICATE : SierraException.CONNECTION;
         String why = cause instanceof UnknownHostException ? "unknown host" : cause.getMessage();
@@ -141,6 +189,7 @@ final class Connection {
 
     /** Closes the socket below TLS, because closing TLS waits for a thread that is blocked in a write. */
     void close() {
+        closed = true;
         try {
             socket.close();
         } catch (IOException e) {

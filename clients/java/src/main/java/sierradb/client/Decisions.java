@@ -36,11 +36,11 @@ final class Decisions {
         return new Found(events, scan.next());
     }
 
-    Commit appendUnless(long from, List<NewEvent> events) {
-        return new Append(events).runUnless(pool, key, query, from);
+    Commit appendUnless(long from, List<NewEvent> events, Strictness strictness) {
+        return new Append(events).runUnless(pool, key, query, from, strictness);
     }
 
-    Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider) {
+    Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
         List<NewEvent> decision = null;
         Deadline deadline = null;
         long from = 0;
@@ -55,7 +55,7 @@ final class Decisions {
             }
             from = found.nextSequence();
             try {
-                return decision.isEmpty() ? Optional.empty() : Optional.of(appendUnless(from, decision));
+                return decision.isEmpty() ? Optional.empty() : Optional.of(appendUnless(from, decision, strictness));
             } catch (SierraException e) {
                 deadline = deadline == null ? Deadline.after(pool.patience()) : deadline;
                 boolean mayPassLater = e.is(SierraException.MATCHED) || e.is(SierraException.TOOLARGE);

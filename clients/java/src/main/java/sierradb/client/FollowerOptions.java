@@ -1,8 +1,10 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 
 /** The settings of a {@link Follower}. */
+@CheckReturnValue
 public final class FollowerOptions {
     private final int tries;
     private final Duration delay;

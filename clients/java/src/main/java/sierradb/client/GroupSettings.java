@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 import java.util.List;
 
@@ -11,6 +12,7 @@ import java.util.List;
  * @param timeout how long a lease lasts unless its worker renews it
  * @param tries the number of deliveries after which an event is parked
  */
+@CheckReturnValue
 public record GroupSettings(String prefix, List<String> names, Duration timeout, int tries) {
     /** Copies the list. */
     public GroupSettings {

@@ -2,12 +2,17 @@ package sierradb.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
 
-/** An event to append. It does not copy its byte arrays, so don't change them. */
+/**
+ * An event to append. It is immutable: a method such as {@link #expected(Expected)} returns a new event, and has no
+ * effect as a statement. It does not copy its byte arrays, so don't change them.
+ */
+@CheckReturnValue
 public final class NewEvent {
     private static final byte[] NONE = {};
 

@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
@@ -16,6 +17,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 
 /** The settings of a client. What is set here overrides the addresses. */
+@CheckReturnValue
 public final class Options {
     private String user;
     private String password;
@@ -25,6 +27,7 @@ public final class Options {
     // A wrong address should not take the whole default patience to show.
     private Duration firstContact = Duration.ofSeconds(2);
     private int maxConnections = 64;
+    private boolean strict;
 
     private Options() {
     }
@@ -112,6 +115,21 @@ public final class Options {
         return o;
     }
 
+    /**
+     * Sets whether a likely mistake fails with {@code INVALIDARG}, such as a condition that can't see the events of its
+     * own rule, or a retention policy that overrules another. New programs should be strict. By default, the call goes
+     * on, and the client or the node logs a warning. {@link Strictness} overrides this setting for one call.
+     */
+    public Options strict(boolean refuseMistakes) {
+        Options o = copy();
+        o.strict = refuseMistakes;
+        return o;
+    }
+
+    boolean isStrict() {
+        return strict;
+    }
+
     Address applyTo(Address a) {
         return new Address(a.host(), a.port(), user == null ? a.user() : user, user == null ? a.password() : password,
                 a.tls() || tls != null);
@@ -146,6 +164,7 @@ public final class Options {
         o.patience = patience;
         o.firstContact = firstContact;
         o.maxConnections = maxConnections;
+        o.strict = strict;
         return o;
     }
 }

@@ -15,8 +15,9 @@ import java.util.concurrent.atomic.AtomicInteger;
 
 /** Connections to the nodes of a cluster, and the choice of the node that gets the next request. */
 final class Pool {
-    private final List<Address> addresses;
+    private final List<Host> hosts;
     private final Options options;
+    private final Mistakes mistakes;
     private final AtomicBoolean answered;
     private final AtomicInteger current;
     private final Semaphore turns;
@@ -25,23 +26,24 @@ final class Pool {
     private final CountDownLatch stopped = new CountDownLatch(1);
     private volatile boolean closed;
 
-    Pool(List<Address> addresses, Options options) {
-        this(addresses, options, new AtomicBoolean(), 0);
+    Pool(List<Host> hosts, Options options) {
+        this(hosts, options, new Mistakes(options.isStrict()), new AtomicBoolean(), 0);
     }
 
-    private Pool(List<Address> addresses, Options options, AtomicBoolean answered, int node) {
-        this.addresses = addresses;
+    private Pool(List<Host> hosts, Options options, Mistakes mistakes, AtomicBoolean answered, int node) {
+        this.hosts = hosts;
         this.options = options;
+        this.mistakes = mistakes;
         this.answered = answered;
         current = new AtomicInteger(node);
         turns = new Semaphore(options.maxConnections(), true);
-        addresses.forEach(address -> idle.add(new ConcurrentLinkedDeque<>()));
+        hosts.forEach(host -> idle.add(new ConcurrentLinkedDeque<>()));
     }
 
     /** Returns a pool for one loop. The server ties lag and leases to a connection, and a blocking read occupies it. */
     Pool dedicated() {
         checkOpen();
-        return new Pool(addresses, options, answered, current.get());
+        return new Pool(hosts, options, mistakes, answered, current.get());
     }
 
     /** Sends a command that is safe to repeat until it is answered, or the patience is used up. */
@@ -61,6 +63,10 @@ final class Pool {
         }
     }
 
+    Mistakes mistakes() {
+        return mistakes;
+    }
+
     Duration patience() {
         return options.patience();
     }
@@ -71,11 +77,11 @@ final class Pool {
     }
 
     Address address(int node) {
-        return addresses.get(node);
+        return hosts.get(node).address();
     }
 
     int nodes() {
-        return addresses.size();
+        return hosts.size();
     }
 
     int node() {
@@ -113,7 +119,7 @@ final class Pool {
         if (connection != null) {
             return connection;
         }
-        connection = new Connection(addresses.get(node));
+        connection = new Connection(hosts.get(node));
         open.add(connection);
         try {
             checkOpen(); // close may have missed the new connection
@@ -121,20 +127,33 @@ final class Pool {
             noteAnswer();
             return connection;
         } catch (RuntimeException e) {
+            if (!isCancelled()) {
+                connection.noteFailure();
+            }
             discard(connection);
             throw e;
         }
     }
 
-    /** Takes a connection back. If it is broken, the idle ones to its node probably are, too. */
+    /** Takes a connection back. If it has broken by itself, the idle ones to its node probably have, too. */
     void giveBack(int node, Connection connection) {
         if (!connection.isClosed()) {
             idle.get(node).addFirst(connection);
             return;
         }
+        if (isCancelled()) {
+            discard(connection);
+            return;
+        }
+        connection.noteFailure();
         for (Connection c = connection; c != null; c = idle.get(node).pollFirst()) {
             discard(c);
         }
+    }
+
+    /** Returns whether the program has ended the current thread's call, so that the node is not to blame. */
+    private boolean isCancelled() {
+        return closed || Thread.currentThread().isInterrupted();
     }
 
     void discard(Connection connection) {

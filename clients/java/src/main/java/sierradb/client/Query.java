@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -18,6 +19,7 @@ import java.util.stream.Stream;
  * @param prefixes the prefixes of stream ids; {@code *} is not a wildcard, and is refused at the end of a prefix
  * @param items the alternatives
  */
+@CheckReturnValue
 public record Query(List<String> prefixes, List<Item> items) {
     private static final Query ALL = new Query(List.of(), List.of());
     private static final Item BLANK = new Item(List.of(), List.of());
@@ -66,6 +68,31 @@ public record Query(List<String> prefixes, List<Item> items) {
     /** Begins another item, which needs names or tags. */
     public Query or() {
         return new Query(prefixes, Stream.concat(items.stream(), Stream.of(BLANK)).toList());
+    }
+
+    /** Returns this query narrowed by another. Where both have prefixes, or both have names, the other's apply. */
+    Query narrowedBy(Query other) {
+        List<Item> combined = new ArrayList<>();
+        for (Item mine : items) {
+            for (Item theirs : other.items) {
+                // A blank item stays blank, so that it is refused.
+                combined.add(mine.equals(BLANK) || theirs.equals(BLANK) ? BLANK
+                        : new Item(theirs.names.isEmpty() ? mine.names : theirs.names,
+                                Stream.concat(mine.tags.stream(), theirs.tags.stream()).distinct().toList()));
+            }
+        }
+        if (combined.isEmpty()) {
+            combined = items.isEmpty() ? other.items : items;
+        }
+        return new Query(other.prefixes.isEmpty() ? prefixes : other.prefixes, combined);
+    }
+
+    /** Returns whether {@link #narrowedBy} would match events that this query excludes. */
+    boolean isWidenedBy(Query other) {
+        boolean otherStreams = !prefixes.isEmpty()
+                && other.prefixes.stream().anyMatch(theirs -> prefixes.stream().noneMatch(theirs::startsWith));
+        return otherStreams || items.stream().anyMatch(mine -> !mine.names.isEmpty()
+                && other.items.stream().anyMatch(theirs -> !mine.names.containsAll(theirs.names)));
     }
 
     private Query withLast(UnaryOperator<Item> change) {

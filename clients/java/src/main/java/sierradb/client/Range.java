@@ -1,8 +1,10 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.OptionalLong;
 
 /** The part of a stream or partition to read, by version or sequence. */
+@CheckReturnValue
 public final class Range {
     private static final Range ALL = new Range(OptionalLong.empty(), OptionalLong.empty(), Long.MAX_VALUE, false);
 
@@ -53,6 +55,11 @@ public final class Range {
 
     boolean isBackwards() {
         return backwards;
+    }
+
+    /** Returns whether the range goes backwards, but has the bounds of one that goes forwards. */
+    boolean isInverted() {
+        return backwards && stop.isPresent() && first() < stop.getAsLong();
     }
 
     /** Returns how many numbers the range has from one on. */

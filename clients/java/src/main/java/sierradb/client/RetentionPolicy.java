@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -11,7 +12,10 @@ import java.util.OptionalLong;
  * @param maxAge how long events are kept, at least a second
  * @param maxLength how many of the newest events of each stream are kept
  * @param complete in a listing, whether all buckets have the policy; if not, set it again
+ * @deprecated Use {@link Policy}, which can also be for one stream.
  */
+@Deprecated(since = "0.5.0")
+@CheckReturnValue
 public record RetentionPolicy(String prefix, Optional<Duration> maxAge, OptionalLong maxLength, boolean complete) {
     /** Returns a policy without limits. Setting it as it is removes the policy of its prefix. */
     public static RetentionPolicy of(String prefix) {
@@ -33,8 +37,7 @@ public record RetentionPolicy(String prefix, Optional<Duration> maxAge, Optional
                 r.get("max_length").optionalNumber(), r.get("complete").isTrue());
     }
 
-    Command command() {
-        return new Command("EKEEP", "PREFIX", prefix).option("MAXAGE", maxAge.map(Duration::toMillis).orElse(null))
-                .option("MAXLEN", maxLength.isPresent() ? maxLength.getAsLong() : null);
+    Policy toPolicy() {
+        return new Policy(Policy.Scope.PREFIX, prefix, maxAge, maxLength);
     }
 }

@@ -15,6 +15,10 @@ final class Scan extends Paged<Event> {
     private long pageSize;
 
     private Scan(Pool pool, Range range, ToLongFunction<Event> numberOf, Function<Object, Command> commandFrom) {
+        if (range.isInverted()) {
+            pool.mistakes().report("the range is empty, because a backward read goes down from its start; "
+                    + "give the higher number to Range.from, and the lower one to until");
+        }
         this.pool = pool;
         this.range = range;
         this.numberOf = numberOf;

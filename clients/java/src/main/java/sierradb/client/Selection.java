@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
@@ -12,6 +13,7 @@ import java.util.stream.Stream;
  * What a {@link Follower} or {@link Pages} reads. The server applies the filter. A position is valid with the selection
  * that produced it, and one without a filter also with any part of that selection.
  */
+@CheckReturnValue
 public final class Selection {
     private static final int PREFIXES_MAX = 64;
 
@@ -20,18 +22,25 @@ public final class Selection {
     private final Query query;
     private final boolean untilEnd;
     private final boolean eventPositions;
+    private final String mistake;
 
-    private Selection(Set<StreamId> streams, String partitions, Query query, boolean untilEnd, boolean eventPositions) {
+    private Selection(Set<StreamId> streams, String partitions, Query query) {
+        this(streams, partitions, query, false, false, null);
+    }
+
+    private Selection(Set<StreamId> streams, String partitions, Query query, boolean untilEnd, boolean eventPositions,
+            String mistake) {
         this.streams = streams;
         this.partitions = partitions;
         this.query = query;
         this.untilEnd = untilEnd;
         this.eventPositions = eventPositions;
+        this.mistake = mistake;
     }
 
     /** Selects the events of all streams. */
     public static Selection all() {
-        return new Selection(Set.of(), "*", Query.all(), false, false);
+        return new Selection(Set.of(), "*", Query.all());
     }
 
     /** Selects the events of some partitions. */
@@ -39,7 +48,7 @@ public final class Selection {
         if (partitions.length == 0) {
             throw SierraException.invalid("no partition to read");
         }
-        return new Selection(Set.of(), join(Stream.of(partitions)), Query.all(), false, false);
+        return new Selection(Set.of(), join(Stream.of(partitions)), Query.all());
     }
 
     /** Selects the events of one or more streams: see {@link #streams(Collection)}. */
@@ -57,45 +66,61 @@ public final class Selection {
         }
         Set<StreamId> keyed = ids.stream().map(StreamId::withKey).collect(Collectors.toUnmodifiableSet());
         if (keyed.size() == 1) {
-            return new Selection(Set.of(ids.iterator().next()), "", Query.all(), false, false);
+            return new Selection(Set.of(ids.iterator().next()), "", Query.all());
         }
         if (keyed.size() > PREFIXES_MAX) {
-            return new Selection(keyed, "*", Query.all(), false, false);
+            return new Selection(keyed, "*", Query.all());
         }
         // A stream id may end with a star, and a prefix may not.
         Query prefixes = new Query(keyed.stream().map(s -> s.id().replaceFirst("\\*+\\z", "")).distinct().toList(),
                 List.of());
-        return new Selection(keyed, join(keyed.stream().map(StreamId::partitionKey)), prefixes, false, false);
+        return new Selection(keyed, join(keyed.stream().map(StreamId::partitionKey)), prefixes);
     }
 
     /** Keeps only the streams whose ids begin with one of the prefixes. A {@code *} at the end is refused. */
     public Selection prefixes(String first, String... more) {
-        return matching(query.prefixes(first, more));
+        return filtered(query.prefixes(first, more), mistake);
     }
 
     /** Keeps only the events with one of the names. */
     public Selection names(String first, String... more) {
-        return matching(query.names(first, more));
+        return filtered(query.names(first, more), query.items().size() < 2 ? mistake
+                : "names after matching applies only to the last alternative of the query; call names first");
     }
 
-    /** Keeps only the events that match a query, which replaces any prefixes and names. */
+    /**
+     * Keeps only the events that also match a query. If the query has prefixes or names of its own, they replace the
+     * earlier ones. Where that would select more events, a {@link Options#strict strict} client refuses the selection,
+     * and any other logs a warning.
+     */
     public Selection matching(Query filter) {
+        return filtered(query.narrowedBy(filter), !query.isWidenedBy(filter) ? mistake
+                : "the query of matching replaces earlier prefixes or names, and selects events that they exclude; "
+                        + "give them in one place only");
+    }
+
+    private Selection filtered(Query filter, String likelyMistake) {
         if (!streams.isEmpty()) {
             throw SierraException.invalid("a filter applies to all streams or to partitions, not to named streams");
         }
-        return new Selection(streams, partitions, filter, untilEnd, eventPositions);
+        return new Selection(streams, partitions, filter, untilEnd, eventPositions, likelyMistake);
     }
 
     /** Ends the reading when it has caught up, instead of waiting for new events. */
     public Selection untilEnd() {
-        return new Selection(streams, partitions, query, true, eventPositions);
+        return new Selection(streams, partitions, query, true, eventPositions, mistake);
     }
 
     /**
      * Gives each event a {@link Event#position() position} of its own. That is slower, the more so with many buckets.
      */
     public Selection withEventPositions() {
-        return new Selection(streams, partitions, query, untilEnd, true);
+        return new Selection(streams, partitions, query, untilEnd, true, mistake);
+    }
+
+    /** Returns why the selection probably has other events than the program means. */
+    Optional<String> mistake() {
+        return Optional.ofNullable(mistake);
     }
 
     boolean isUntilEnd() {
@@ -120,7 +145,7 @@ public final class Selection {
     /** Returns the same selection for a release that takes only one prefix, if there is such a form. */
     Optional<Selection> withoutPrefixes() {
         return streams.size() < 2 || query.prefixes().size() < 2 ? Optional.empty()
-                : Optional.of(new Selection(streams, partitions, Query.all(), untilEnd, eventPositions));
+                : Optional.of(new Selection(streams, partitions, Query.all(), untilEnd, eventPositions, mistake));
     }
 
     private static String join(Stream<?> partitions) {

@@ -1,5 +1,6 @@
 package sierradb.client;
 
+import java.net.InetAddress;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -20,7 +21,7 @@ import java.util.stream.Stream;
  * to the {@link System.Logger} named {@code sierradb}.
  *
  * <pre>{@code
- * try (SierraDB db = SierraDB.connect("db1,db2,db3")) {
+ * try (SierraDB db = SierraDB.connect("db1,db2,db3", Options.defaults().strict(true))) {
  *     db.append(NewEvent.of("booking-7", "BookingMade", json).expected(Expected.EMPTY));
  *     db.read("booking-7").forEach(event -> System.out.println(event.text()));
  * }
@@ -53,7 +54,12 @@ public final class SierraDB implements AutoCloseable {
      * @throws IllegalArgumentException if an address is malformed
      */
     public static SierraDB connect(String addresses, Options options) {
-        return new SierraDB(new Pool(Address.parseAll(addresses).stream().map(options::applyTo).toList(), options));
+        Pool pool = new Pool(Address.parseAll(addresses).stream()
+                .map(address -> new Host(options.applyTo(address), InetAddress::getAllByName)).toList(), options);
+        if (addresses.contains("?")) {
+            pool.mistakes().report("the options after the ? of an address have no effect; use Options instead");
+        }
+        return new SierraDB(pool);
     }
 
     /** Appends one or more events: see {@link #append(List)}. */
@@ -136,6 +142,7 @@ public final class SierraDB implements AutoCloseable {
      *     all selected streams
      */
     public Pages pages(Selection selection, Position from) {
+        selection.mistake().ifPresent(pool.mistakes()::report);
         Pages pages = new Pages(pool.dedicated(), selection, from, readers::remove);
         readers.add(pages);
         try {
@@ -184,13 +191,20 @@ public final class SierraDB implements AutoCloseable {
 
     /**
      * Appends events unless an event from a sequence on matches a query. The condition sees only the partition of the
-     * key, and each stream id must have that key's hash tag.
+     * key, and each stream id must have that key's hash tag. If the condition can't see the events of its own rule, a
+     * {@link Options#strict strict} client fails with {@code INVALIDARG}, and any other logs a warning.
      *
      * @param from the {@link Found#nextSequence()} of the search on which the events depend, or 0
      * @throws MatchedException if an event matches
      */
     public Commit appendUnless(String key, Query query, long from, List<NewEvent> events) {
-        return new Decisions(pool, key, query).appendUnless(from, events);
+        return new Decisions(pool, key, query).appendUnless(from, events, null);
+    }
+
+    /** Works like {@link #appendUnless(String, Query, long, List)}, whether or not the client is strict. */
+    public Commit appendUnless(String key, Query query, long from, List<NewEvent> events, Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new Decisions(pool, key, query).appendUnless(from, events, strictness);
     }
 
     /**
@@ -202,7 +216,14 @@ public final class SierraDB implements AutoCloseable {
      * @throws MatchedException if other writers have kept winning for the whole patience
      */
     public Optional<Commit> decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider) {
-        return new Decisions(pool, key, query).decide(decider);
+        return new Decisions(pool, key, query).decide(decider, null);
+    }
+
+    /** Works like {@link #decide(String, Query, Function)}, whether or not the client is strict. */
+    public Optional<Commit> decide(String key, Query query, Function<List<Event>, List<NewEvent>> decider,
+            Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new Decisions(pool, key, query).decide(decider, strictness);
     }
 
     /** Returns the consumer group with a name, which need not exist yet. No node is asked. */
@@ -235,12 +256,47 @@ public final class SierraDB implements AutoCloseable {
         return Erased.of(pool.call(new Command("EERASE", id)));
     }
 
-    /** Sets the retention policy of a prefix, or removes it if the policy has no limit. */
-    public void keep(RetentionPolicy policy) {
-        pool.remove(policy.command());
+    /**
+     * Sets the retention policy of a prefix or a stream, or removes it if the policy has no limit.
+     *
+     * @throws SierraException {@code INVALIDARG} if the policy would overrule another or be overruled, and either the
+     *     client is {@link Options#strict strict} or the policy is for one stream
+     */
+    public void keep(Policy policy) {
+        Retention.keep(pool, policy, pool.mistakes().isStrict());
     }
 
-    /** Returns the retention policies. */
+    /** Works like {@link #keep(Policy)}, whether or not the client is strict. */
+    public void keep(Policy policy, Strictness strictness) {
+        Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness") == Strictness.STRICT);
+    }
+
+    /**
+     * Sets the retention policy of a prefix, or removes it if the policy has no limit.
+     *
+     * @deprecated Use {@link #keep(Policy)}.
+     */
+    @Deprecated(since = "0.5.0")
+    public void keep(RetentionPolicy policy) {
+        keep(policy.toPolicy());
+    }
+
+    /** Counts what a policy would delete now, which can take 5 seconds. It stores and deletes nothing. */
+    public DryRun dryRun(Policy policy) {
+        return Retention.dryRun(pool, policy);
+    }
+
+    /** Returns all retention policies. */
+    public List<PolicyState> policies() {
+        return Retention.list(pool);
+    }
+
+    /**
+     * Returns the retention policies of prefixes.
+     *
+     * @deprecated Use {@link #policies()}, which also returns the policies of single streams.
+     */
+    @Deprecated(since = "0.5.0")
     public List<RetentionPolicy> retentionPolicies() {
         return pool.call(new Command("EKEEP")).list(RetentionPolicy::decode);
     }

@@ -8,7 +8,10 @@ public class SierraException extends RuntimeException {
     public static final String CERTIFICATE = "CERTIFICATE";
     /** The code for a call on something that was closed. */
     public static final String CLOSED = "CLOSED";
-    /** The code for a thread that was interrupted while it waited. Its interrupt status stays set. */
+    /**
+     * The code for a thread that was interrupted while it waited. Its interrupt status stays set. If an append was sent
+     * already, this error is the cause of an {@link UnknownOutcomeException}.
+     */
     public static final String INTERRUPTED = "INTERRUPTED";
     /** The code for a reply that does not have the documented form. */
     public static final String PROTOCOL = "PROTOCOL";
@@ -112,7 +115,7 @@ public class SierraException extends RuntimeException {
         return new SierraException(CLOSED, "the client was closed");
     }
 
-    static SierraException interrupted(InterruptedException cause) {
+    static SierraException interrupted(Throwable cause) {
         Thread.currentThread().interrupt();
         return new SierraException(INTERRUPTED, "the thread was interrupted", cause);
     }

@@ -2,6 +2,7 @@ package sierradb.client;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import com.google.errorprone.annotations.CheckReturnValue;
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
@@ -10,6 +11,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /** The settings of a {@link Worker}. */
+@CheckReturnValue
 public final class WorkerOptions {
     private static final List<Long> DELAYS_MILLIS = List.of(1000L, 10_000L, 100_000L, 600_000L);
     private static final int DOUBLINGS_MAX = 6;

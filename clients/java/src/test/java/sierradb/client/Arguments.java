@@ -73,8 +73,13 @@ final class Arguments {
         return (step.has("partition") ? Selection.partitions(partition(step)) : Selection.all()).matching(query(step));
     }
 
-    static RetentionPolicy policy(Fields step) {
-        RetentionPolicy policy = RetentionPolicy.of(step.text("prefix"));
+    static Strictness strictness(Fields step) {
+        return step.flag("strict") ? Strictness.STRICT : Strictness.LENIENT;
+    }
+
+    static Policy policy(Fields step) {
+        Policy policy = step.has("stream") ? Policy.ofStream(step.text("stream"))
+                : Policy.ofPrefix(step.text("prefix"));
         policy = step.has("max_age") ? policy.maxAge(Duration.ofMillis(step.number("max_age"))) : policy;
         return step.has("max_length") ? policy.maxLength(step.number("max_length")) : policy;
     }

@@ -20,7 +20,7 @@ class CasesTest {
         return Fields.cases("cases.json", "name", c -> {
             List<String> flags = List.of("--set", "bucket.count=" + c.number("buckets", 1));
             try (Servers servers = new Servers(dir, (int) c.number("nodes", 1), flags, List.of());
-                    Steps steps = new Steps(servers)) {
+                    Steps steps = new Steps(servers, c.flag("strict"))) {
                 steps.run(c.list("steps", Fields::new));
             }
         });

@@ -23,7 +23,8 @@ class ReadmeTest {
                 public static void main(String[] args) throws Exception {
                     var dataSource = new org.h2.jdbcx.JdbcDataSource();
                     dataSource.setURL("jdbc:h2:mem:readme;DB_CLOSE_DELAY=-1");
-                    try (var sql = dataSource.getConnection(); var db = SierraDB.connect(args[0])) {
+                    try (var sql = dataSource.getConnection();
+                            var db = SierraDB.connect(args[0], Options.defaults().strict(true))) {
                         sql.createStatement().execute("CREATE TABLE history (stream TEXT, event TEXT)");
                         sql.createStatement().execute("CREATE TABLE checkpoint (name TEXT PRIMARY KEY, position TEXT)");
                         String saved = null;

@@ -103,9 +103,9 @@ final class Servers implements AutoCloseable {
         return IntStream.range(0, ports.size()).mapToObj(this::address).collect(Collectors.joining(","));
     }
 
-    /** Returns a client that outlasts a busy machine. */
+    /** Returns a strict client that outlasts a busy machine. */
     SierraDB connect() {
-        return SierraDB.connect(addresses(), Options.defaults().patience(LONG));
+        return SierraDB.connect(addresses(), Options.defaults().patience(LONG).strict(true));
     }
 
     void start(int node) throws IOException {

@@ -13,6 +13,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.Iterator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
@@ -30,11 +31,14 @@ final class Steps implements AutoCloseable {
     private final Servers servers;
     private final Map<String, Position> kept =
             new HashMap<>(Map.of("", Position.START, "start", Position.START, "latest", Position.LATEST));
+    private final Options options;
+    private final Warnings warnings = new Warnings();
     private SierraDB db;
 
-    Steps(Servers servers) {
+    Steps(Servers servers, boolean strict) {
         this.servers = servers;
-        db = servers.connect();
+        options = Options.defaults().patience(Servers.LONG).strict(strict);
+        db = SierraDB.connect(servers.addresses(), options);
     }
 
     void run(List<Fields> steps) throws IOException {
@@ -53,13 +57,15 @@ final class Steps implements AutoCloseable {
 
     private void runLossy(Fields step) throws IOException {
         SierraDB direct = db;
-        try (Proxy proxy = new Proxy(servers.port(0)); SierraDB lossy = SierraDB.connect(proxy.address())) {
+        int logged = warnings.texts().size();
+        try (Proxy proxy = new Proxy(servers.port(0)); SierraDB lossy = SierraDB.connect(proxy.address(), options)) {
             db = lossy;
             proxy.loseNextAppend();
             run(step);
             assertTrue(proxy.hasLost());
         } finally {
             db = direct;
+            warnings.forgetFrom(logged);
         }
     }
 
@@ -93,18 +99,18 @@ final class Steps implements AutoCloseable {
             case "follow" -> follow(s);
             case "pages" -> pages(s);
             case "find" -> find(s);
-            case "append_unless" -> db.appendUnless(s.text("key"), Arguments.query(s), s.number("from", 0),
-                    Arguments.events(s)).versions();
+            case "append_unless" -> appendUnless(s).versions();
+            case "warnings" -> warnings.texts().stream().filter(text -> text.startsWith("STRICT:")).count();
             case "decide" -> decide(s);
             case "trim" -> keep(s, s.has("count") ? db.trim(Arguments.stream(s), s.number("count"))
                     : db.trimBefore(Arguments.stream(s), s.number("from")), Trimmed::position).count();
             case "erase" -> keep(s, db.erase(s.uuid("id")), Erased::position).version();
             case "deleted" -> db.deleted(position(s, "after"), false).done();
             case "await_deleted" -> awaitDeleted(position(s, "after"));
-            case "retain" -> nothing(() -> db.keep(Arguments.policy(s)));
-            case "rules" -> db.retentionPolicies().stream()
-                    .map(p -> join(p.prefix(), p.maxAge().orElse(Duration.ZERO).toMillis(), p.maxLength().orElse(0)))
-                    .toList();
+            case "retain" -> nothing(() -> retain(s));
+            case "dry_run" -> describe(db.dryRun(Arguments.policy(s)));
+            case "policies" -> db.policies().stream().map(Steps::describe).toList();
+            case "rules" -> rules();
             case "create_group" -> nothing(() -> group.create(GroupSettings.defaults().tries(1).timeout(HOUR)));
             case "update_group" -> nothing(() -> group.update(HOUR, (int) s.number("tries")));
             case "drop_group" -> nothing(group::drop);
@@ -177,12 +183,33 @@ final class Steps implements AutoCloseable {
         return found.events();
     }
 
+    private Commit appendUnless(Fields s) {
+        String key = s.text("key");
+        Query query = Arguments.query(s);
+        long from = s.number("from", 0);
+        return s.has("strict") ? db.appendUnless(key, query, from, Arguments.events(s), Arguments.strictness(s))
+                : db.appendUnless(key, query, from, Arguments.events(s));
+    }
+
+    private void retain(Fields s) {
+        if (s.has("strict")) {
+            db.keep(Arguments.policy(s), Arguments.strictness(s));
+        } else {
+            db.keep(Arguments.policy(s));
+        }
+    }
+
+    @SuppressWarnings("deprecation")
+    private List<String> rules() {
+        return db.retentionPolicies().stream().map(p -> describe(p.toPolicy())).toList();
+    }
+
     private Object decide(Fields s) {
         List<Integer> seen = new ArrayList<>();
         Iterator<NewEvent> rivals = s.list("rivals", Arguments::event).iterator();
         List<NewEvent> events = Arguments.events(s);
         try (SierraDB rival = servers.connect()) {
-            Optional<Commit> commit = db.decide(s.text("key"), Arguments.query(s), matching -> {
+            Function<List<Event>, List<NewEvent>> decider = matching -> {
                 if (seen.isEmpty() && s.has("stream")) {
                     rival.trim(StreamId.of(s.text("stream")), 0);
                 }
@@ -191,7 +218,10 @@ final class Steps implements AutoCloseable {
                 }
                 seen.add(matching.size());
                 return matching.size() < s.number("count", Long.MAX_VALUE) ? events : List.of();
-            });
+            };
+            Optional<Commit> commit = s.has("strict")
+                    ? db.decide(s.text("key"), Arguments.query(s), decider, Arguments.strictness(s))
+                    : db.decide(s.text("key"), Arguments.query(s), decider);
             return Map.of("seen", seen, "versions", commit.map(Commit::versions).orElse(List.of()));
         }
     }
@@ -238,6 +268,19 @@ final class Steps implements AutoCloseable {
         return join(name, g.prefix(), String.join("+", g.names()), g.timeout().toMillis(), g.tries());
     }
 
+    private static String describe(Policy p) {
+        return join(p.target(), p.maxAge().orElse(Duration.ZERO).toMillis(), p.maxLength().orElse(0));
+    }
+
+    private static String describe(PolicyState state) {
+        String scope = state.policy().scope().name().toLowerCase(Locale.ROOT);
+        return join(scope + ":" + describe(state.policy()), String.join(",", state.overruledBy()));
+    }
+
+    private static Object describe(DryRun counted) {
+        return List.of(counted.streams(), counted.events());
+    }
+
     private static Object describe(GroupState state) {
         return Map.of("lag", state.lag(), "missed", state.missed(), "parked", state.parked());
     }
@@ -259,5 +302,6 @@ final class Steps implements AutoCloseable {
     @Override
     public void close() {
         db.close();
+        warnings.close();
     }
 }

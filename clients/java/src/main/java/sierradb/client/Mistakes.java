@@ -1,0 +1,40 @@
+package sierradb.client;
+
+import java.lang.System.Logger.Level;
+import java.util.HashSet;
+import java.util.Set;
+
+/** Reports what is probably a mistake of the program, but may be intended. Each client has one. */
+final class Mistakes {
+    private static final int CAUSES_MAX = 100;
+
+    private final boolean strict;
+    private final Set<String> logged = new HashSet<>();
+
+    Mistakes(boolean strict) {
+        this.strict = strict;
+    }
+
+    boolean isStrict() {
+        return strict;
+    }
+
+    /** Fails in a strict client, and otherwise {@link #warn warns}. */
+    void report(String text) {
+        if (strict) {
+            throw SierraException.invalid(text);
+        }
+        warn(text);
+    }
+
+    /** Logs a text once for each cause. The cause ends at the first semicolon, and has no data of the program. */
+    void warn(String text) {
+        if (isNew(text.split(";", 2)[0])) {
+            SierraDB.LOG.log(Level.WARNING, text);
+        }
+    }
+
+    private synchronized boolean isNew(String cause) {
+        return logged.size() < CAUSES_MAX && logged.add(cause);
+    }
+}

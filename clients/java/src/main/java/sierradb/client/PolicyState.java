@@ -1,0 +1,20 @@
+package sierradb.client;
+
+import java.util.List;
+
+/**
+ * A retention policy that the store has.
+ *
+ * @param policy the policy
+ * @param complete whether all buckets have the policy; if not, set it again
+ * @param overruledBy the prefixes of the wider policies that delete events which this one would keep
+ */
+public record PolicyState(Policy policy, boolean complete, List<String> overruledBy) {
+    static PolicyState of(Reply r) {
+        boolean ofStream = !r.get("stream").isNull();
+        Policy policy = new Policy(ofStream ? Policy.Scope.STREAM : Policy.Scope.PREFIX,
+                r.get(ofStream ? "stream" : "prefix").text(), r.get("max_age").optional(Reply::millis),
+                r.get("max_length").optionalNumber());
+        return new PolicyState(policy, r.get("complete").isTrue(), r.get("overruled_by").list(Reply::text));
+    }
+}

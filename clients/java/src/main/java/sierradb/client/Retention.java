@@ -1,0 +1,55 @@
+package sierradb.client;
+
+import java.util.List;
+
+/** The calls about retention policies. */
+final class Retention {
+    private static final int DRY_RUN_MILLIS = 5000;
+
+    private Retention() {
+    }
+
+    /** A deletion is final, so the command is not repeated without STRICT for a node that does not know the word. */
+    static void keep(Pool pool, Policy policy, boolean strict) {
+        Command command = policy.command();
+        if (strict && policy.hasLimit()) {
+            command.add("STRICT");
+        }
+        try {
+            pool.remove(command);
+        } catch (SierraException e) {
+            if (policy.scope() == Policy.Scope.STREAM) {
+                throw explained(e, "a policy for one stream", "");
+            }
+            throw strict ? explained(e, "a strict policy", ", or pass Strictness.LENIENT to keep") : e;
+        }
+    }
+
+    static DryRun dryRun(Pool pool, Policy policy) {
+        if (!policy.hasLimit()) {
+            throw SierraException.invalid("a dry run needs a policy with maxAge or maxLength");
+        }
+        try {
+            return DryRun.of(pool.call(policy.command().add("DRYRUN").takesUpTo(DRY_RUN_MILLIS)));
+        } catch (SierraException e) {
+            throw explained(e, "a dry run", "");
+        }
+    }
+
+    static List<PolicyState> list(Pool pool) {
+        try {
+            return pool.call(new Command("EKEEP", "LIST")).list(PolicyState::of);
+        } catch (SierraException e) {
+            throw explained(e, "policies()", ", or call retentionPolicies()");
+        }
+    }
+
+    /** The client builds only commands that a current node can parse, so SYNTAX comes from an older node. */
+    private static SierraException explained(SierraException e, String feature, String alternative) {
+        if (!e.is(SierraException.SYNTAX)) {
+            return e;
+        }
+        return new SierraException(e.code(), feature + " needs SierraDB 0.5.0, and the node runs an older release: "
+                + "upgrade the node" + alternative, e);
+    }
+}

@@ -1,0 +1,149 @@
+package sierradb.client;
+
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.google.errorprone.annotations.CheckReturnValue;
+import java.io.IOException;
+import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Queue;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.api.io.TempDir;
+
+/** Likely mistakes, and strict calls on nodes of an older release. The shared cases cover those on current nodes. */
+class StrictTest {
+    private static final Options STRICT = Options.defaults().patience(Servers.LONG).strict(true);
+    private static final Query SEAT = Query.all().prefixes("{s}").tags("seat");
+    private static final List<NewEvent> SOLD = List.of(NewEvent.of("{s}log", "Sold"));
+    private static final String STORED = FakeNode.encode(
+            Map.of("events", List.of(Map.of("stream_version", 0)), "partition_id", 1, "first_partition_sequence", 0));
+    private static final String UNKNOWN_WORD = FakeNode.error(
+            "INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got \"STRICT\"");
+    private static final String VERDICT = FakeNode.error("INVALIDARG STRICT: no new event matches; add the tag");
+    private static final String LOST = "";
+
+    private final List<List<String>> sent = new CopyOnWriteArrayList<>();
+
+    @Test
+    void anOlderNodeGetsTheWordOncePerConnection() throws IOException {
+        try (Warnings warnings = new Warnings();
+                Listener node = answering(UNKNOWN_WORD, STORED, STORED, LOST, STORED);
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            for (int i = 0; i < 3; i++) {
+                db.appendUnless("{s}", SEAT, 0, SOLD);
+            }
+            assertEquals(List.of(true, false, false, false, true),
+                    sent.stream().map(words -> words.get(3).equals("STRICT")).toList());
+            assertEquals(sent.get(1), sent.get(0).stream().filter(word -> !word.equals("STRICT")).toList());
+            assertEquals(List.of(), warnings.texts());
+        }
+    }
+
+    @Test
+    void aVerdictSaysNothingAboutATryWithoutTheWord() throws IOException {
+        try (Listener node = answering(UNKNOWN_WORD, LOST, VERDICT, LOST, VERDICT);
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            assertThrows(UnknownOutcomeException.class, () -> db.appendUnless("{s}", SEAT, 0, SOLD));
+            assertFails("INVALIDARG STRICT:", () -> db.appendUnless("{s}", SEAT, 0, SOLD));
+        }
+    }
+
+    @Test
+    void aStrictPolicyIsNotRepeatedOnAnOlderNode() throws IOException {
+        String syntax = FakeNode.error("SYNTAX unknown option");
+        Policy policy = Policy.ofPrefix("log-").maxLength(2);
+        try (Listener node = answering(syntax, syntax, syntax, syntax, "+OK\r\n", "+OK\r\n");
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            assertFails("upgrade the node, or pass Strictness.LENIENT", () -> db.keep(policy));
+            assertFails("upgrade the node", () -> db.keep(Policy.ofStream("log-1").maxLength(2)));
+            assertFails("upgrade the node", () -> db.dryRun(policy));
+            assertFails("upgrade the node", db::policies);
+            db.keep(policy, Strictness.LENIENT);
+            db.keep(Policy.ofPrefix("log-"));
+            assertEquals(List.of("EKEEP PREFIX log- MAXLEN 2", "EKEEP PREFIX log-"),
+                    sent.stream().skip(4).map(words -> String.join(" ", words)).toList());
+        }
+    }
+
+    @Test
+    void aQueryNarrowsASelection(@TempDir Path dir) throws IOException {
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            db.append(NewEvent.of("{a}1", "Sold").tags("seat"), NewEvent.of("{a}2", "Held").tags("seat"),
+                    NewEvent.of("{a}3", "Sold").tags("room"), NewEvent.of("{a}4", "Sold"));
+            db.append(NewEvent.of("{b}1", "Sold").tags("seat"));
+            Selection tenant = Selection.all().prefixes("{a}");
+            Query seat = Query.all().tags("seat");
+            assertEquals(List.of("{a}1", "{a}2"), streams(db, tenant.matching(seat)));
+            assertEquals(List.of("{a}1", "{a}3"), streams(db, tenant.names("Sold").matching(seat.or().tags("room"))));
+            assertEquals(List.of("{a}2"), streams(db, tenant.matching(seat).matching(Query.all().names("Held"))));
+            assertEquals(List.of("{a}2"), streams(db, tenant.matching(seat.prefixes("{a}2"))));
+        }
+    }
+
+    @Test
+    void aLikelyMistakeFailsInAStrictClientAndIsOtherwiseLoggedOnce(@TempDir Path dir) throws IOException {
+        List<Handler<SierraDB>> mistakes = List.of(
+                db -> streams(db, Selection.all().prefixes("{a}").matching(Query.all().prefixes("{b}"))),
+                db -> streams(db, Selection.all().matching(Query.all().tags("a").or().tags("b")).names("Sold")),
+                db -> assertEquals(0, db.read("s", Range.from(5).until(9).backwards()).count()));
+        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
+                SierraDB lenient = SierraDB.connect(server.addresses() + "?ssl=true", STRICT.strict(false))) {
+            assertFails("use Options", () -> SierraDB.connect(server.addresses() + "?ssl=true", STRICT));
+            assertFails("in one place", () -> streams(strict,
+                    Selection.all().names("Sold").matching(Query.all().names("Held"))));
+            for (Handler<SierraDB> mistake : mistakes) {
+                assertFails("INVALIDARG", () -> mistake.handle(strict));
+                assertDoesNotThrow(() -> mistake.handle(lenient));
+                assertDoesNotThrow(() -> mistake.handle(lenient));
+            }
+            assertEquals(1 + mistakes.size(), warnings.texts().size());
+        }
+    }
+
+    @Test
+    void everyMethodThatReturnsAChangedCopyIsMarked() throws IOException, ClassNotFoundException {
+        List<Path> sources;
+        try (Stream<Path> files = Files.list(Path.of("src/main/java/sierradb/client"))) {
+            sources = files.filter(file -> !file.endsWith("package-info.java")).toList();
+        }
+        for (Path source : sources) {
+            Class<?> type = Class.forName("sierradb.client." + source.getFileName().toString().replace(".java", ""));
+            boolean copies = Stream.of(type.getMethods())
+                    .anyMatch(m -> m.getReturnType() == type && !Modifier.isStatic(m.getModifiers()));
+            // Group.create returns the same group, and Reply.get a part of the reply.
+            if (copies && type != Group.class && type != Reply.class) {
+                assertTrue(type.isAnnotationPresent(CheckReturnValue.class), type::getName);
+            }
+        }
+    }
+
+    private Listener answering(String... replies) throws IOException {
+        Queue<String> left = new LinkedBlockingQueue<>(List.of(replies));
+        return FakeNode.start(words -> {
+            sent.add(words);
+            String reply = left.remove();
+            return reply.equals(LOST) ? null : reply;
+        });
+    }
+
+    private static List<String> streams(SierraDB db, Selection selection) {
+        try (Pages pages = db.pages(selection.untilEnd(), Position.START)) {
+            return pages.stream().flatMap(page -> page.events().stream()).map(Event::stream).toList();
+        }
+    }
+
+    private static void assertFails(String part, Executable call) {
+        String text = assertThrows(SierraException.class, call).getMessage();
+        assertTrue(text.contains(part), text);
+    }
+}
