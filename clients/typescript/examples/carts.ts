@@ -44,7 +44,7 @@ async function count(db: SierraDB<Cart>, file: string): Promise<void> {
 }
 
 async function main([url, what, argument]: [url: string, what: string, argument: string]): Promise<void> {
-  const db = new SierraDB<Cart>(url);
+  const db = new SierraDB<Cart>(url, { strict: true });
   if (what === 'count') await count(db, argument);
   else await Promise.all(Array.from({ length: writers }, () => fill(db, Math.floor(Number(argument) / writers))));
   db.close();

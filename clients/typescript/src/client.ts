@@ -1,16 +1,19 @@
 import { clusterOf, type Cluster } from './cluster.js';
-import { Connection, Nodes } from './connection.js';
+import { Connection } from './connection.js';
 import { appendUnless, decide, find, type Decider, type Found } from './decide.js';
-import { checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
+import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
 import * as forget from './forget.js';
 import { changes, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
 import type { Group, GroupState, Leased, ListedGroup, Parked } from './groups.js';
 import type { Login, Word } from './link.js';
+import { Mistakes, strictOf, type Strictness } from './mistakes.js';
+import { Nodes } from './nodes.js';
 import { checkCallback, checkOptions } from './options.js';
 import { lazy, type Page } from './page.js';
 import type { Query } from './query.js';
-import { narrowing, select, type Narrowed } from './selection.js';
+import * as retention from './retention.js';
+import { checkPrefix, narrowing, select, type Narrowed } from './selection.js';
 import { transaction, type Appended } from './transaction.js';
 import { work, type Working } from './worker.js';
 
@@ -21,29 +24,40 @@ export type Stream = { id: string; version: number; key: string; partition: numb
 export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed;
 
 const page = 1000; // events or streams that are asked for at once
+const firstContact = 2000; // milliseconds after which a wrong address shows, unless the program has set a patience
 const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal'];
 
 /**
  * A client. Of a cluster, the URL names all nodes: `redis://db1:9090,db2:9090,db3:9090`. If one does not answer, the next
- * is asked. What can pass is tried again for `patience` milliseconds.
+ * is asked. What can pass is tried again for `patience` milliseconds: by default for 30 seconds, but for 2 seconds until
+ * the client has reached a node. So a program that may start before its cluster sets `patience`.
+ *
+ * New programs should set `strict: true`. A likely mistake then throws, such as an unknown option, or a condition that
+ * can't see the events of its own rule. By default, the call goes on after one warning.
  */
 export class SierraDB<E extends Events = Events> {
   readonly #nodes: Nodes;
+  readonly #mistakes: Mistakes;
   readonly #patience: number;
   readonly #shared: Connection;
   readonly #following = new Set<Connection>();
 
-  constructor(url = 'redis://localhost:9090', options: Login & { patience?: number | undefined } = {}) {
-    checkOptions('SierraDB', options, ['patience', 'user', 'password', 'tls', 'name']);
-    const { patience = 30_000, ...login } = options;
-    this.#nodes = new Nodes(url, login);
-    this.#patience = patience;
-    this.#shared = new Connection(this.#nodes, patience);
+  constructor(url = 'redis://localhost:9090', options: Login & Strictness & { patience?: number | undefined } = {}) {
+    if (typeof url !== 'string') throw new TypeError("SierraDB takes the addresses as one string, and then the options: new SierraDB('db1,db2', { strict: true })");
+    this.#mistakes = new Mistakes(strictOf(options) ?? false);
+    this.#checkOptions('SierraDB', options, ['strict', 'patience', 'user', 'password', 'tls', 'name']);
+    const { patience, user, password, tls, name } = options;
+    if (Number.isNaN(Number(patience ?? 0))) throw new TypeError('patience must be a number of milliseconds, such as 60_000');
+    this.#nodes = new Nodes(url, { user, password, tls, name }, Math.max(patience ?? 0, firstContact));
+    if (url.includes('?')) this.#mistakes.report('the options after the ? of an address have no effect; pass them after the URL, as in { tls: true }');
+    this.#patience = patience === undefined ? 30_000 : Number(patience);
+    this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
   }
 
   /** Appends an event and returns its version. Bytes are stored as they are, all else as JSON. */
-  async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options: Options = {}): Promise<number> {
-    checkEvent('append', options ?? {}, []);
+  async append<N extends keyof E & string>(stream: string, name: N, data?: E[N], options?: Options): Promise<number> {
+    if (options === undefined) checkData(this.#mistakes, data);
+    checkEvent(this.#mistakes, 'append', options ?? {}, []);
     const one = sent({ ...options, stream, name, data });
     return (await this.#shared.ask<{ stream_version: number }>(['EAPPEND', ...one.words, ...keyed(options ?? {})], [one])).stream_version;
   }
@@ -76,26 +90,33 @@ export class SierraDB<E extends Events = Events> {
 
   /**
    * `commit` with a condition: throws `Matched` if `find(key, query, start)` would find an event. The condition sees no
-   * other partition than that of `key`, and each stream id must have its hash tag.
+   * other partition than that of `key`, and each stream id must have its hash tag. If the condition can't see the events of
+   * its own rule, a strict client throws INVALIDARG, and any other warns. Pass `{ strict: false }` for a condition that is
+   * only about other events, as in "ship unless cancelled".
    */
-  appendUnless(key: string, query: Query, events: New<E>[], start = 0): Promise<Appended> {
-    return appendUnless(this.#shared, key, query, events, start);
+  appendUnless(key: string, query: Query, events: New<E>[], start = 0, options: Strictness = {}): Promise<Appended> {
+    return appendUnless(this.#shared, key, query, events, start, options);
   }
 
   /**
    * Calls `decider` with the events that `find` returns, and appends those that it returns, unless another matching event
    * was stored meanwhile. In that case `decider` is called again after a new search, so it should have no side effects.
    * If it returns no events, the result is undefined. If other writers win for `patience` milliseconds, `Matched` is thrown.
-   * A lost reply never makes a decision count twice: its events are sent again with the same ids.
+   * A lost reply never makes a decision count twice: its events are sent again with the same ids. The options are those of
+   * `appendUnless`.
    */
-  decide(key: string, query: Query, decider: Decider<E>): Promise<Appended | undefined> {
-    return decide(this.#shared, this.#patience, key, query, decider);
+  decide(key: string, query: Query, decider: Decider<E>, options: Strictness = {}): Promise<Appended | undefined> {
+    return decide(this.#shared, this.#patience, key, query, decider, options);
   }
 
   /** The events of a stream, from a version on, or back from it. */
   async *read(stream: string, start?: number, options: Reading = {}): AsyncGenerator<Event<E>> {
-    checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey']);
+    this.#checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey']);
     const { backwards = false, stop = backwards ? -1 : Infinity } = options;
+    if (typeof start === 'object' && start !== null) throw new TypeError('the version comes before the options: read(stream, undefined, { backwards: true })');
+    if (backwards && (start ?? Infinity) < stop) {
+      this.#mistakes.report('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one');
+    }
     let left = options.limit ?? Infinity;
     let at: Word = start ?? (backwards ? '+' : '-');
     let count = backwards ? 1 : page; // often only the last event is wanted
@@ -115,7 +136,8 @@ export class SierraDB<E extends Events = Events> {
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
   async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Narrowed = {}): AsyncGenerator<Event<E>> {
     if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
-    checkOptions('readPartition', filter, ['prefix', 'events', 'query']);
+    this.#checkOptions('readPartition', filter, ['prefix', 'events', 'query']);
+    checkPrefix(this.#mistakes, filter.prefix);
     for (let more = true; more && start < stop; ) {
       const reply: Scanned = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
       for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
@@ -132,7 +154,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** The version of the last event of a stream, undefined if it is empty. */
   async version(stream: string, options?: Keyed): Promise<number | undefined> {
-    return (await this.#shared.ask<number | null>(['ESVER', stream, ...keyOf('version', options)])) ?? undefined;
+    return (await this.#shared.ask<number | null>(['ESVER', stream, ...this.#keyOf('version', options)])) ?? undefined;
   }
 
   /** The sequence of the last event of a partition, undefined if it is empty. */
@@ -147,6 +169,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** The streams whose ids begin with a prefix, in order. */
   async *streams(prefix = ''): AsyncGenerator<Stream> {
+    checkPrefix(this.#mistakes, prefix);
     let after: Word[] = [];
     for (let more = true; more; ) {
       const reply: StreamPage = await this.#shared.ask(['ESTREAMS', 'PREFIX', prefix, 'COUNT', page, ...after]);
@@ -180,7 +203,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** Gives a loop its own connection, because a read that waits holds up what comes behind it. */
   #loop<T>(what: Paging, read: (connection: Connection) => AsyncGenerator<T>): AsyncGenerator<T> {
-    const connection = new Connection(this.#nodes, what.untilEnd ? this.#patience : Infinity);
+    const connection = new Connection(this.#nodes, this.#mistakes, what.untilEnd ? this.#patience : Infinity);
     const items = read(connection);
     // Who leaves the loop does not wait for the next event.
     const leave = items.return.bind(items);
@@ -192,7 +215,7 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#follow(connection: Connection, position: string | undefined, what: Following): AsyncGenerator<Event<E>> {
-    checkOptions('follow', what, [...pagingOptions, 'onPassed']);
+    this.#checkOptions('follow', what, [...pagingOptions, 'onPassed']);
     checkCallback('onPassed', what.onPassed);
     for await (const { events, position: end, passed } of this.#batches(connection, position, what, true)) {
       // has_more does not say that a further event comes.
@@ -206,7 +229,7 @@ export class SierraDB<E extends Events = Events> {
   }
 
   async *#pages(connection: Connection, position: string | undefined, what: Paging): AsyncGenerator<Page<E>> {
-    checkOptions('pages', what, pagingOptions);
+    this.#checkOptions('pages', what, pagingOptions);
     for await (const batch of this.#batches(connection, position, what, false)) {
       yield { events: batch.events.map(lazy<E>), position: batch.position, more: batch.more };
     }
@@ -214,6 +237,7 @@ export class SierraDB<E extends Events = Events> {
 
   async *#batches(connection: Connection, position: string | undefined, what: Paging, singly: boolean): AsyncGenerator<Batch> {
     const [{ signal }, selection] = [what, select(what)];
+    checkPrefix(this.#mistakes, what.prefix);
     const stop = () => connection.close(signal?.reason);
     if (this.#shared.closed) connection.close(closed());
     if (signal?.aborted) stop();
@@ -232,7 +256,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** The first version of a stream that was not trimmed: that of its next event if all were. */
   async firstVersion(stream: string, options?: Keyed): Promise<number> {
-    const key = keyOf('firstVersion', options);
+    const key = this.#keyOf('firstVersion', options);
     return (await this.#shared.ask<Scanned>(['ESCAN', stream, '-', '+', 'COUNT', 1, ...key])).first_version ?? 0;
   }
 
@@ -246,14 +270,41 @@ export class SierraDB<E extends Events = Events> {
     return forget.erase(this.#shared, id);
   }
 
-  /** Has the server trim the streams whose ids begin with a prefix, from now on. Without limits, that ends. */
-  keep(prefix: string, limits: forget.Limits = {}): Promise<void> {
-    return forget.keep(this.#shared, prefix, limits);
+  /**
+   * Sets the retention policy of a prefix or of one stream, as in `keep({ prefix: 'sensor-' }, { maxAge: { days: 30 } })`.
+   * Without limits, it removes the policy. All policies that match a stream apply, so a policy that would overrule another
+   * or be overruled fails with INVALIDARG if the call or the client is strict, or if it is for one stream.
+   */
+  keep(target: retention.Target, limits: retention.Retention = {}): Promise<void> {
+    return retention.keep(this.#shared, target, limits);
   }
 
-  /** What `keep` has set. */
-  rules(): Promise<forget.Rule[]> {
-    return forget.rules(this.#shared);
+  /** Counts what `keep` would delete now, which can take 5 seconds. It stores and deletes nothing. */
+  async dryRun(target: retention.Target, limits: retention.Retention): Promise<retention.DryRun> {
+    if (this.#shared.closed) throw closed();
+    // A slow reply would hold up the other calls on the shared connection.
+    const connection = new Connection(this.#nodes, this.#mistakes, this.#patience, retention.dryRunTime);
+    this.#following.add(connection);
+    try {
+      return await retention.dryRun(connection, target, limits);
+    } finally {
+      this.#following.delete(connection);
+      connection.close(closed());
+    }
+  }
+
+  /** All retention policies. */
+  policies(): Promise<retention.Policy[]> {
+    return retention.policies(this.#shared);
+  }
+
+  /**
+   * The retention policies of prefixes.
+   *
+   * @deprecated Use `policies`, which also returns the policies of single streams.
+   */
+  rules(): Promise<retention.Rule[]> {
+    return retention.rules(this.#shared);
   }
 
   /**
@@ -261,14 +312,14 @@ export class SierraDB<E extends Events = Events> {
    * The position of a deletion is about its bucket only: `end` gives one for all buckets.
    */
   async deleted(position: string, options: { now?: boolean | undefined } = {}): Promise<forget.Deletion> {
-    checkOptions('deleted', options, ['now']);
+    this.#checkOptions('deleted', options, ['now']);
     return forget.deleted(this.#shared, position, options.now ?? false);
   }
 
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('query' in Object(what) || 'tags' in Object(what)) throw new TypeError('a group selects by prefix and events only');
-    checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
+    this.#checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
   }
 
@@ -278,11 +329,12 @@ export class SierraDB<E extends Events = Events> {
    */
   async work(group: string, handle: (job: Leased<E>) => unknown, how: Working<E> = {}): Promise<void> {
     checkCallback('handle', handle);
-    checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError']);
+    this.#checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError']);
     checkCallback('onError', how.onError);
-    const connection = new Connection(this.#nodes, Infinity); // the server takes the events back as soon as it closes
+    if (how.signal instanceof AbortController) this.#mistakes.report('an AbortController does not stop a worker; pass its signal');
+    const connection = new Connection(this.#nodes, this.#mistakes, Infinity); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
-    const aside = new Connection(this.#nodes, Infinity); // it connects when a batch first takes long
+    const aside = new Connection(this.#nodes, this.#mistakes, Infinity); // it connects when a batch first takes long
     const ask = <Reply>(...words: Word[]): Promise<Reply> => {
       if (words[0] === 'EGREAD') connection.keepLinks();
       return connection.ask(words);
@@ -312,7 +364,7 @@ export class SierraDB<E extends Events = Events> {
 
   /** Changes settings of a group, which keeps its progress. */
   async updateGroup(group: string, what: Pick<Group, 'timeout' | 'tries'>): Promise<void> {
-    checkOptions('updateGroup', what, ['timeout', 'tries']);
+    this.#checkOptions('updateGroup', what, ['timeout', 'tries']);
     await this.#shared.ask(['EGROUP', 'UPDATE', group, ...changes(what)]);
   }
 
@@ -368,12 +420,16 @@ export class SierraDB<E extends Events = Events> {
   close(): void {
     for (const connection of [this.#shared, ...this.#following]) connection.close(closed());
   }
-}
 
-function keyOf(call: string, options: Keyed = {}): Word[] {
-  if (typeof options === 'number') return []; // the index that `map` passes
-  checkOptions(call, options, ['partitionKey']);
-  return keyed(options);
+  #checkOptions(call: string, options: unknown, known: readonly string[]): void {
+    checkOptions(this.#mistakes.strict, call, options, known);
+  }
+
+  #keyOf(call: string, options: Keyed = {}): Word[] {
+    if (typeof options === 'number') return []; // the index that `map` passes
+    this.#checkOptions(call, options, ['partitionKey']);
+    return keyed(options);
+  }
 }
 
 const closed = () => Object.assign(new Error('the client is closed'), { code: 'CLOSED' });

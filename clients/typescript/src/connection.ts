@@ -1,77 +1,44 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ErrorReply } from 'redis';
-import { parseAddresses } from './addresses.js';
 import { CertificateRefused, Matched, SierraError, Unknown, WrongVersion } from './errors.js';
 import type { Sent } from './event.js';
 import { Limit } from './limit.js';
-import { Link, Lost, type Login, type Word } from './link.js';
+import { Lost, type Link, type Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
+import { shortest, type Nodes } from './nodes.js';
+import { checkWords } from './options.js';
+import type { StrictCheck } from './strict.js';
 
 const passing = ['BUSY', 'UNAVAILABLE', 'LOADING', 'NOTLEADER', 'TIMEOUT', 'DBOPFAILED']; // worth another try
 const elsewhere = ['UNAVAILABLE', 'LOADING', 'TIMEOUT', 'DENIED']; // perhaps not at another node
 const refused = ['DENIED', 'CERTIFICATE']; // final once each node has had its turn
 const untrusted = /CERT|CRL|LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE|PATH_LENGTH/; // codes of Node.js, which has no type for them
 const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still be
-const shortest = 1000; // milliseconds that a node has for a reply, however short the patience
 const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
+const unparsed = ['SYNTAX', 'ERR']; // what an older node answers to a newer command
+// The command needs a store format or a release that some node lacks. No other node would serve it either.
+const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|protocol) \d/;
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 
-/** The nodes of a cluster. All connections go to the same one, until it fails or can't serve; then all go to the next. */
-export class Nodes {
-  readonly #addresses;
-  readonly #login: Login;
-  #turn = 0;
-  #silent = 0; // how often a node was silent since the last reply
-  met = false; // one has answered
-
-  constructor(list: string, login: Login) {
-    this.#login = login;
-    this.#addresses = parseAddresses(list);
-  }
-
-  get count(): number {
-    return this.#addresses.length;
-  }
-
-  get turn(): number {
-    return this.#turn;
-  }
-
-  /** With others to ask, nobody waits for long. It gets longer if all are silent: they may only be slow. */
-  connect(patience: number): Link {
-    const longest = this.count > 1 ? Math.min(Math.max(patience / this.count, shortest), 5000) : Math.min(Math.max(patience, 5000), 15_000);
-    return new Link(this.#addresses[this.#turn % this.count]!, this.#login, longest * 2 ** Math.min(this.#silent, 2));
-  }
-
-  answered(): void {
-    this.met = true;
-    this.#silent = 0;
-  }
-
-  /** Goes on to the next node, unless another connection has done so since. */
-  leave(turn: number, silent: boolean): void {
-    if (turn !== this.#turn) return;
-    if (silent) this.#silent++;
-    if (this.count > 1) this.#turn++;
-  }
-}
-
-type Request = { words: Word[]; events: Sent[]; once: boolean; packed?: Word[] };
+type Request = { words: Word[]; events: Sent[]; once: boolean; packed?: Word[]; check?: StrictCheck | undefined; refusal?: ErrorReply };
 
 /** Asks one node after the other, until there is an answer. */
 export class Connection {
   readonly #nodes: Nodes;
   readonly #patience: number;
+  readonly #extra: number;
   readonly #end = new AbortController();
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
   #left?: Link[]; // see keepLinks
 
   /**
-   * What can pass is tried again for `patience` milliseconds, and for 2 seconds if no node has ever answered. A reply is
-   * waited for until then, too.
+   * What can pass is tried again for `patience` milliseconds, or for the `firstContact` of the nodes if none has ever
+   * answered. A reply is waited for until then, too, and `extra` milliseconds longer.
    */
-  constructor(nodes: Nodes, patience: number) {
+  constructor(nodes: Nodes, readonly mistakes: Mistakes, patience: number, extra = 0) {
+    this.#extra = extra;
     this.#nodes = nodes;
     this.#patience = patience;
     setMaxListeners(0, this.#end.signal); // any number of requests may wait
@@ -102,16 +69,21 @@ export class Connection {
     return this.#ask({ words, events, once });
   }
 
+  /** `ask` for an append that may have a condition to check. */
+  async askChecked<Reply>(words: Word[], events: Sent[], check: StrictCheck | undefined): Promise<Reply> {
+    const reply = await this.#ask<Reply>({ words, events, once: false, check });
+    check?.warn(this.mistakes);
+    return reply;
+  }
+
   /** `ask` for a page of events. The words of `packed` are added if the node has packed pages. */
   askPage<Reply>(words: Word[], packed: Word[]): Promise<Reply> {
     return this.#ask({ words, events: [], once: false, packed });
   }
 
   async #ask<Reply>(request: Request): Promise<Reply> {
-    const { words } = request;
-    const odd = words.findIndex((w) => typeof w !== 'string' && typeof w !== 'number' && !Buffer.isBuffer(w));
-    if (odd >= 0) throw new TypeError(`${String(words[0])}: argument ${odd} is ${String(words[odd])}, a string was expected`);
-    const limit = new Limit(Math.max(this.#patience, shortest * this.#nodes.count));
+    checkWords(request.words);
+    const limit = new Limit(Math.max(this.#patience, shortest * this.#nodes.count) + this.#extra);
     try {
       return (await this.#insist(request, limit)) as Reply;
     } finally {
@@ -120,7 +92,7 @@ export class Connection {
   }
 
   async #insist(request: Request, limit: Limit): Promise<unknown> {
-    const { words, events, once } = request;
+    const { words, events, once, check } = request;
     const began = performance.now();
     let landed = false; // for all we know
     const refusing = new Set<number>();
@@ -139,10 +111,13 @@ export class Connection {
       else refusing.delete(node);
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !passing.includes(code);
       // Time alone says nothing: the program may have been busy with other things.
-      const late = performance.now() - began > (this.#nodes.met ? this.#patience : 2000) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
+      const late = performance.now() - began > (this.#nodes.met ? this.#patience : this.#nodes.firstContact) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
       if (this.closed || late || limit.over || final || (once && landed)) {
         if (this.closed) error = this.#end.signal.reason;
-        if (events.length > 0 && landed && !isSure(code, words) && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
+        else if (code === 'LOADING') advise(error, 'to wait longer for the node, set the option patience');
+        else if (!code && !this.#nodes.met) advise(error, `no node has answered yet: check ${String(this.#nodes)}, or set the option patience to wait for the cluster`);
+        const certain = isSure(code, words) && !check?.wasEscaped(error);
+        if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
         throw error;
       }
       await this.pause(pause);
@@ -154,24 +129,42 @@ export class Connection {
     await sleep(milliseconds, undefined, { signal: this.#end.signal }).catch(() => {});
   }
 
-  async #send({ words, packed }: Request, overdue: Promise<never>): Promise<unknown> {
+  async #send(request: Request, overdue: Promise<never>): Promise<unknown> {
+    const { packed, check } = request;
     if (!this.#link || this.#link.dead || this.#turn !== this.#nodes.turn) {
       if (this.#left && this.#link && !this.#link.dead) this.#left.push(this.#link);
       else this.#link?.retire();
       this.#turn = this.#nodes.turn;
-      this.#link = this.#nodes.connect(this.#patience);
+      this.#link = this.#nodes.connect(this.#patience, this.#extra);
     }
     const [link, turn] = [this.#link, this.#turn];
     try {
-      const reply = await link.send(packed && (await link.packs(overdue)) ? [...words, ...packed] : words, overdue);
+      const words = packed && (await link.packs(overdue)) ? [...request.words, ...packed] : request.words;
+      const reply = await (check ? check.send(link, words, overdue) : link.send(words, overdue));
       this.#nodes.answered();
       return reply;
     } catch (e) {
+      if (this.closed) throw e; // the program has ended the request, which says nothing about the node
       if (e instanceof ErrorReply) this.#nodes.answered();
-      if (e instanceof Lost || elsewhere.includes(codeOf(e))) this.#nodes.leave(turn, e instanceof Lost && e.sent);
-      throw e;
+      if (e instanceof ErrorReply && needsUpgrade.test(e.message)) {
+        request.refusal = e;
+        throw e;
+      }
+      // An older node can't parse what another has refused until the upgrade, and only that refusal names the cause.
+      const error = request.refusal && unparsed.includes(codeOf(e)) ? request.refusal : e;
+      if (link.dead) link.noteFailure();
+      if (error instanceof Lost || elsewhere.includes(codeOf(error))) this.#nodes.leave(turn, error instanceof Lost && error.sent);
+      throw error;
     }
   }
+}
+
+/** Adds a remedy to an error, which keeps its type and its code. Requests that have shared a link also share its error. */
+function advise(error: unknown, remedy: string): void {
+  if (!(error instanceof Error) || error.message.endsWith(remedy)) return;
+  const message = `${error.message}; ${remedy}`;
+  error.stack = error.stack?.replace(error.message, () => message);
+  error.message = message;
 }
 
 const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');

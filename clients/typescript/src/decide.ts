@@ -1,8 +1,10 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type New, type Stored } from './event.js';
-import { checkCallback, texts } from './options.js';
+import { strictOf, type Strictness } from './mistakes.js';
+import { checkCallback, checkOptions, texts } from './options.js';
 import { filterOf, type Query } from './query.js';
+import { StrictCheck } from './strict.js';
 import { transaction, type Appended } from './transaction.js';
 
 /** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
@@ -37,16 +39,20 @@ export async function find<E extends Events>(
 }
 
 export async function appendUnless<E extends Events>(
-  connection: Connection, key: string, query: Query, events: New<E>[], start: number,
+  connection: Connection, key: string, query: Query, events: New<E>[], start: number, options: Strictness,
 ): Promise<Appended> {
   checkScope(key, start);
-  return transaction(connection, events, ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start], key);
+  checkOptions(true, 'appendUnless', options, ['strict']);
+  const strict = strictOf(options);
+  const check = strict === false ? undefined : new StrictCheck(strict ?? connection.mistakes.strict);
+  return transaction(connection, events, ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start], key, check);
 }
 
 export async function decide<E extends Events>(
-  connection: Connection, patience: number, key: string, query: Query, decider: Decider<E>,
+  connection: Connection, patience: number, key: string, query: Query, decider: Decider<E>, options: Strictness,
 ): Promise<Appended | undefined> {
   checkCallback('decider', decider ?? false);
+  checkOptions(true, 'decide', options, ['strict']);
   let decision: New<E>[] | undefined;
   let [start, attempts, deadline] = [0, 0, Infinity];
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
@@ -59,7 +65,7 @@ export async function decide<E extends Events>(
     checkPrefixes(texts('query.prefixes', query.prefixes), decision.map((e) => String(e.stream)));
     start = found.nextSequence;
     try {
-      return await appendUnless(connection, key, query, decision, start);
+      return await appendUnless(connection, key, query, decision, start, options);
     } catch (e) {
       const again = e instanceof SierraError && ['MATCHED', 'TOOLARGE'].includes(e.code);
       if (!again || ++attempts === attemptsMax || performance.now() > deadline) throw e;
@@ -83,5 +89,5 @@ function checkScope(key: string, start: number): void {
   if (typeof key !== 'string' || (!key.startsWith('{') && key.length < 32)) {
     throw new SierraError(`INVALIDARG partition key ${key}: expected a name in braces, as {school}, or a UUID`);
   }
-  if (!Number.isInteger(start)) throw new TypeError('start must be a sequence, such as the nextSequence of find');
+  if (!Number.isInteger(start)) throw new TypeError('start must be a sequence, such as the nextSequence of find, or 0');
 }

@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
 import { checkOptions, texts } from './options.js';
 import { bytesOf, printable, valueOf } from './values.js';
 
@@ -80,13 +81,27 @@ export function sent(e: { stream: string; name: string; data?: unknown } & Optio
   return { id, expected, words, tagged: tags.length > 0 };
 }
 
-const readFields: (keyof Event)[] = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
-  'key', 'transaction'];
+const eventOptions = ['expected', 'metadata', 'id', 'time', 'tags', 'partitionKey'];
+const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
+  'key', 'transaction', 'tries', 'receipt', 'cause', 'reason'];
 
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
-export function checkEvent(call: string, e: object, fields: string[], at = ''): void {
-  const own = typeof e === 'object' && 'rawMetadata' in e ? readFields : [];
-  checkOptions(call, e, [...fields, 'expected', 'metadata', 'id', 'time', 'tags', 'partitionKey', ...own], at);
+export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields: string[], at = ''): void {
+  const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
+  checkOptions(mistakes.strict, call, e, [...fields, ...eventOptions, ...own], at);
+  // As seconds, these numbers are the years 2001 to 2286.
+  if (typeof e.time === 'number' && e.time >= 1e9 && e.time < 1e10) {
+    mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date');
+  }
+}
+
+/** Reports data that looks like the options of an append, which would then be stored without the check of its version. */
+export function checkData(mistakes: Mistakes, data: unknown): void {
+  if (typeof data !== 'object' || data === null || !Object.hasOwn(data, 'expected')) return;
+  if (Object.keys(data).every((key) => eventOptions.includes(key))) {
+    mistakes.report('append stores { expected } as data, and checks no version; the options are the fourth argument, as in ' +
+      'append(stream, name, null, { expected }). If it is data, pass {} as the options');
+  }
 }
 
 export function milliseconds(time: Date | number): number {

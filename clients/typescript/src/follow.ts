@@ -29,6 +29,7 @@ const count = 1000; // events that are asked for at once
 export async function* behind(node: Node, position = '', what: Paging & Selection, singly: boolean): AsyncGenerator<Batch> {
   const { stream = '', untilEnd = false, command, filter, picks } = what;
   let at = position || '0';
+  if (typeof at === 'object' && !Buffer.isBuffer(at)) throw new TypeError('the position comes before the options: follow(undefined, { prefix }) starts at the beginning');
   if (at === LATEST || `${at}`.startsWith(SINCE)) {
     at = await positionAt(node, command, ...at.split(' ')); // a lost connection must not move it
   } else if (stream && Number(at) > 0) {

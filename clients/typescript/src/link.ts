@@ -1,4 +1,4 @@
-import { isIP } from 'node:net';
+import { isIP, type LookupFunction } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
 import { createClient, ErrorReply, RESP_TYPES } from 'redis';
 import type { Address } from './addresses.js';
@@ -25,29 +25,39 @@ export class Lost extends Error {
 const settled = () => {};
 const bytes = { typeMapping: { [RESP_TYPES.BLOB_STRING]: Buffer } }; // given with each command: some versions forget it otherwise
 
+// createClient builds a class with all commands of Redis whenever its options differ from those of the call before,
+// which blocks the event loop. A duplicate reuses the class of its original, which is never connected.
+const createOriginal = () => createClient({ RESP: 3 });
+let original: ReturnType<typeof createOriginal> | undefined;
+
 /** One connection to a node, which is never made again once it is lost. */
 export class Link {
   readonly #client;
   readonly #opened: Promise<unknown>;
   readonly #connecting = new AbortController();
   readonly #silence: number;
+  /** Makes the next link to the node begin with another IP address of its name. */
+  readonly noteFailure: () => void;
+  /** False once the node has refused the word STRICT. A node that is upgraded gets new links. */
+  mayKnowStrict = true;
   #owed = 0; // replies
   #heard = 0; // when the last one came, or the first of those that are owed was asked for
   #last: Promise<unknown> = Promise.resolve(); // settles when nothing is owed
   #packs?: boolean; // whether the node has packed pages, once it was asked
 
   /** A node that owes a reply and sends nothing for `silence` milliseconds counts as lost. */
-  constructor({ host, port, ...url }: Address, login: Login, silence: number) {
+  constructor({ host, port, ...url }: Address, login: Login, silence: number, lookup: LookupFunction, noteFailure: () => void) {
     const { user: username = url.username, password = url.password, tls, name } = login;
     const secure = { ...(isIP(host) === 0 && { servername: host }), ...(typeof tls === 'object' && tls) };
     this.#silence = silence;
-    const socket = { host, port, connectTimeout: Math.min(silence, 5000), socketTimeout: silence, reconnectStrategy: false, signal: this.#connecting.signal } as const;
-    this.#client = createClient({
-      socket: tls || url.tls ? { ...secure, ...socket, tls: true } : socket,
+    this.noteFailure = noteFailure;
+    const socket = { host, port, connectTimeout: Math.min(silence, 5000), socketTimeout: silence, autoSelectFamily: true, reconnectStrategy: false, signal: this.#connecting.signal } as const;
+    original ??= createOriginal();
+    this.#client = original.duplicate({
+      socket: tls || url.tls ? { lookup, ...secure, ...socket, tls: true } : { lookup, ...socket },
       ...(name !== undefined && { name }),
       ...(username !== undefined && { username }),
       ...(password !== undefined && { password }),
-      RESP: 3,
       disableOfflineQueue: true,
       pingInterval: silence / 3, // an idle connection is one on which nothing comes, too
     }).on('error', settled); // whoever has asked hears of it
@@ -68,7 +78,7 @@ export class Link {
       // nothing if they wait for it.
       while (this.#owed > 0 && performance.now() - this.#heard > this.#silence / 3) await Promise.race([this.#last, overdue]);
       sent = this.#client.isReady;
-      const reply = this.#client.sendCommand(words.map((w) => (typeof w === 'number' ? `${w}` : w)), bytes);
+      const reply = this.#client.sendCommand(words.map((w) => (Buffer.isBuffer(w) ? w : `${w}`)), bytes);
       if (this.#owed++ === 0) this.#heard = performance.now();
       this.#last = reply.then(settled, settled).then(() => {
         this.#owed--;

@@ -1,4 +1,5 @@
 /** Checks of what programs without types pass. An option under a wrong name would change nothing, and nobody would notice. */
+import type { Word } from './link.js';
 
 // What other libraries call some options, and slips of the pen. To go on without such an option does the wrong thing.
 const mistakes: Record<string, RegExp> = {
@@ -20,23 +21,35 @@ const warningsMax = 100; // names may come from data
 
 /**
  * Throws a TypeError if a known option is given under another name, unless the value is false, null or undefined,
- * which asks for nothing. Other unknown names get a warning, once: an object may serve further purposes. `at` is where
- * errors say that the object is.
+ * which asks for nothing. Other unknown names get a warning, once: an object may serve further purposes. If `strict`,
+ * every unknown name is an error. `at` is where errors say that the object is.
  */
-export function checkOptions(call: string, options: unknown, known: readonly string[], at = ''): void {
+export function checkOptions(strict: boolean, call: string, options: unknown, known: readonly string[], at = ''): void {
   if (typeof options !== 'object' || options === null || Array.isArray(options)) throw new TypeError(`${call} takes { ${known.join(', ')} }, got ${kindOf(options)}`);
   for (const key of Object.keys(options).filter((key) => !known.includes(key))) {
     const plain = key.replaceAll('_', '').toLowerCase();
     const meant = known.find((name) => name.toLowerCase() === plain || mistakes[name]?.test(key));
     const value = (options as Record<string, unknown>)[key] ?? false;
-    if (meant && !(meant in options) && value !== false) {
+    if (meant && !(meant in options) && (strict || value !== false)) {
       throw new TypeError(`${at}${key} is not known: it is called ${meant}`);
     }
+    if (strict) throw new TypeError(`${at}${key} is not known: ${call} takes { ${known.join(', ')} }`);
     const warning = `${call} ignores ${key}: it takes { ${known.join(', ')} }`;
     if (warned.has(warning) || warned.size === warningsMax) continue;
     warned.add(warning);
     process.emitWarning(warning, 'SierraDBWarning');
   }
+}
+
+/** Refuses an argument that is no text, number or Buffer, and names the keyword before it. */
+export function checkWords(words: Word[]): void {
+  const odd = words.findIndex((w) => !['string', 'number', 'bigint'].includes(typeof w) && !Buffer.isBuffer(w));
+  if (odd < 0) return;
+  const before = words[odd - 1];
+  const place = odd > 1 && typeof before === 'string' && /^[A-Z_]{4,20}$/.test(before) ? `the value of ${before}` : `argument ${odd}`;
+  const value: unknown = words[odd];
+  const remedy = value instanceof Promise ? 'await it' : 'check the order and the types of the arguments';
+  throw new TypeError(`${String(words[0])}: ${place} is ${kindOf(value)}, but a string or a number was expected: ${remedy}`);
 }
 
 /** Names, tags or prefixes. Without types, one string may stand alone. */
@@ -55,4 +68,8 @@ export function checkCallback(name: string, callback: unknown): void {
 }
 
 // It does not quote the value, which may be a password.
-const kindOf = (value: unknown): string => (value === null ? 'null' : Array.isArray(value) ? 'an array' : `a value of type ${typeof value}`);
+export function kindOf(value: unknown): string {
+  if (value === null || value === undefined) return String(value);
+  if (value instanceof Promise) return 'a Promise';
+  return Array.isArray(value) ? 'an array' : `a value of type ${typeof value}`;
+}

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { SierraError } from './errors.js';
 import { keyed, type Keyed } from './event.js';
 import type { Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
 import { filterOf, nameList, type Query } from './query.js';
 
 /** Of which streams, by the beginning of their ids, and with which names events are wanted. The server passes over the others. */
@@ -33,6 +34,11 @@ export function narrowing({ prefix, events, query }: Narrowed): Word[] {
   const words = prefix ? ['PREFIX', prefix] : [];
   if (events === undefined) return words;
   return [...words, 'EVENTS', nameList([events].flat())]; // without types, one name may stand alone
+}
+
+/** A node accepts such a prefix in a read, which then finds nothing and looks healthy. */
+export function checkPrefix(mistakes: Mistakes, prefix: unknown): void {
+  if (typeof prefix === 'string' && prefix.endsWith('*')) mistakes.report(`a * at the end of a prefix is no wildcard; leave it out of "${prefix}"`);
 }
 
 export function select(what: Selected): Selection {

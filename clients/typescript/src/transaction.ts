@@ -2,6 +2,7 @@ import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { checkEvent, sent, type Events, type New } from './event.js';
 import type { Word } from './link.js';
+import type { StrictCheck } from './strict.js';
 
 /**
  * Where the events of `commit` stand. `sequence` is that of the first one in their partition. `position` is behind the
@@ -21,13 +22,13 @@ const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 
 
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
 export async function transaction<E extends Events>(
-  connection: Connection, events: New<E>[], options: Word[], key?: string,
+  connection: Connection, events: New<E>[], options: Word[], key?: string, check?: StrictCheck,
 ): Promise<Appended> {
   if (!Array.isArray(events)) {
     throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
   }
   if (events.length === 0) throw new TypeError('appendAll needs at least one event');
-  events.forEach((e, i) => checkEvent('appendAll', e, ['stream', 'name', 'data'], `events[${i}].`));
+  events.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`));
   const all = events.map((e, i) => sent(e, `events[${i}].`));
   // Older servers know only EMAPPEND.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);
@@ -38,7 +39,7 @@ export async function transaction<E extends Events>(
   const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());
   if (apart >= 0) throw new SierraError(`INVALIDARG event ${apart} has a partition key of its own`);
   const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, common];
-  const reply: Committed = await connection.ask([...head, ...all.flatMap((one) => one.words)], all);
+  const reply: Committed = await connection.askChecked([...head, ...all.flatMap((one) => one.words)], all, check);
   return {
     versions: reply.events.map((e) => e.stream_version),
     partition: reply.partition_id,

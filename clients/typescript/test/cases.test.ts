@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createClient } from 'redis';
-import { LATEST, Matched, reached, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query } from 'sierradb';
+import { LATEST, Matched, reached, SierraDB, since, WrongVersion, type Event, type Expected, type Options, type Query, type Retention, type Target } from 'sierradb';
 import { valueOf } from '../src/values.js';
 import { list, Server, wire } from './server.js';
 
@@ -48,10 +48,11 @@ type Step = {
   max_length?: number;
   tries?: number;
   transactions?: number;
+  strict?: boolean;
 };
 
 /** What the steps of a case share. */
-type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; steps: (steps: Step[]) => Promise<void> };
+type Run = { url: string; nodes: Server[]; kept: Map<string | undefined, string>; warnings: number; steps: (steps: Step[]) => Promise<void> };
 
 function raw(text: Text): Buffer {
   if (typeof text === 'string') return Buffer.from(text);
@@ -110,7 +111,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
     }
     case 'append_unless': {
       const events = step.events!.map(added);
-      return (await db.appendUnless(step.key!, step.query!, events, step.from as number | undefined)).versions;
+      return (await db.appendUnless(step.key!, step.query!, events, step.from as number | undefined, { strict: step.strict })).versions;
     }
     case 'decide': {
       const [seen, other] = [[] as number[], new SierraDB(url)];
@@ -120,7 +121,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
         if (rival) await other.appendAll([added(rival)]);
         seen.push(matching.length);
         return matching.length < (step.count ?? Infinity) ? step.events!.map(added) : [];
-      }).finally(() => other.close());
+      }, { strict: step.strict }).finally(() => other.close());
       return { seen, versions: appended?.versions ?? [] };
     }
     case 'fill':
@@ -165,7 +166,17 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       while (!(await db.deleted(positionOf(shared, step.after), { now: true })).done) await sleep(10);
       return undefined;
     case 'retain':
-      return db.keep(step.prefix!, { maxAge: step.max_age, maxLength: step.max_length });
+      return db.keep(...policyOf(step));
+    case 'dry_run': {
+      const { streams, events } = await db.dryRun(...policyOf(step));
+      return [streams, events];
+    }
+    case 'policies':
+      return (await db.policies()).map((p) => [
+        p.stream === undefined ? `prefix:${p.prefix}` : `stream:${p.stream}`, p.maxAge?.milliseconds ?? 0, p.maxLength ?? 0, p.overruledBy.join(),
+      ].join('/'));
+    case 'warnings':
+      return shared.warnings;
     case 'rules':
       return (await db.rules()).map((r) => [r.prefix, r.maxAge ?? 0, r.maxLength ?? 0].join('/'));
     case 'cluster': {
@@ -198,6 +209,11 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
       return db.close();
   }
   return runInGroup(db, shared, { do: what, ...step });
+}
+
+function policyOf({ prefix, stream, max_age, max_length, strict }: Omit<Step, 'do'>): [Target, Retention] {
+  const maxAge = max_age === undefined ? undefined : { milliseconds: max_age };
+  return [stream === undefined ? { prefix: prefix! } : { stream: raw(stream).toString() }, { maxAge, maxLength: max_length, strict }];
 }
 
 const positionOf = ({ kept }: Run, name = 'start'): string => kept.get(name) ?? assert.fail(`no step has kept ${name}`);
@@ -248,7 +264,7 @@ async function runInGroup(db: SierraDB, { url, kept }: Run, { do: what, ...step 
 const known = ['do', 'gives', 'fails', 'current', 'event', 'events', 'stream', 'from', 'backwards', 'id',
   'prefix', 'names', 'thousands', 'partition', 'after', 'keep', 'count', 'versions', 'receipts',
   'key', 'query', 'rivals', 'lost', 'next', 'sequence', 'stop', 'limit', 'words',
-  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'transactions'];
+  'streams', 'since', 'meanwhile', 'reader', 'wanted', 'max_age', 'max_length', 'tries', 'transactions', 'strict'];
 
 /** Compares the outcome of a step with what the case says. */
 async function check(step: Step, outcome: Promise<unknown>): Promise<void> {
@@ -277,7 +293,9 @@ function load<Case>(file: string): Case[] {
   return cases;
 }
 
-for (const { name, steps, buckets = 1, nodes: count = 1, ...unknown } of load<{ name: string; steps: Step[]; buckets?: number; nodes?: number }>('cases.json')) {
+type Case = { name: string; steps: Step[]; buckets?: number; nodes?: number; strict?: boolean };
+
+for (const { name, steps, buckets = 1, nodes: count = 1, strict, ...unknown } of load<Case>('cases.json')) {
   test(name, async (t) => {
     assert.deepEqual(unknown, {});
     const nodes = await Server.cluster(t, count, '--set', `bucket.count=${buckets}`);
@@ -288,17 +306,21 @@ for (const { name, steps, buckets = 1, nodes: count = 1, ...unknown } of load<{ 
       losses--;
       return 'lost';
     });
-    const [direct, unlucky] = [new SierraDB(url), new SierraDB(lossy)];
+    const [direct, unlucky] = [new SierraDB(url, { strict }), new SierraDB(lossy, { strict })];
+    const warn = t.mock.method(process, 'emitWarning', () => {});
     t.after(() => [direct, unlucky].forEach((db) => db.close()));
     const shared: Run = {
       url,
       nodes,
       kept: new Map([['start', ''], ['latest', LATEST]]),
+      warnings: 0,
       async steps(steps) {
         for (const step of steps) {
           assert.deepEqual(Object.keys(step).filter((field) => !known.includes(field)), []);
           if (step.lost) losses++;
           await check(step, run(step.lost ? unlucky : direct, shared, step));
+          if (!step.lost) shared.warnings += warn.mock.calls.filter((call) => String(call.arguments[0]).startsWith('STRICT:')).length;
+          warn.mock.resetCalls();
         }
       },
     };

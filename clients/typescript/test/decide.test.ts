@@ -4,11 +4,11 @@ import { test, type TestContext } from 'node:test';
 import { Matched, SierraDB, Unknown, type Query } from 'sierradb';
 import { connected, list, Server, wire } from './server.js';
 
-const seats = { items: [{ tags: ['seat'] }] };
+const seats = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
 const take = [{ stream: '{s}log', name: 'Taken', tags: ['seat'] }];
 
 function open(t: TestContext, url: string, patience?: number): SierraDB {
-  const db = new SierraDB(url, { patience });
+  const db = new SierraDB(url, { patience, strict: true });
   t.after(() => db.close());
   return db;
 }
@@ -32,7 +32,7 @@ test('a decision stands after TOOLARGE, but is not sent for ever', async (t) => 
     return request.includes('ETAPPEND') && ++appends ? '-TOOLARGE read first\r\n' : undefined;
   }));
   const unseen = [{ stream: '{s}log', name: 'Untagged' }]; // the server behind the wire stores them
-  await assert.rejects(db.decide('{s}', seats, () => (++calls ? unseen : [])), { code: 'TOOLARGE' });
+  await assert.rejects(db.decide('{s}', seats, () => (++calls ? unseen : []), { strict: false }), { code: 'TOOLARGE' });
   assert.deepEqual([appends, calls], [3, 1]);
 });
 

@@ -1,0 +1,73 @@
+import dns from 'node:dns';
+import type { LookupFunction } from 'node:net';
+import { parseAddresses } from './addresses.js';
+import { Link, type Login } from './link.js';
+
+/** The milliseconds that a node has for a reply, however short the patience. */
+export const shortest = 1000;
+
+/** The nodes of a cluster. All connections go to the same one, until it fails or can't serve; then all go to the next. */
+export class Nodes {
+  readonly #addresses;
+  readonly #login: Login;
+  readonly #rotations: number[]; // for each node, how many IP addresses of its name are moved to the end
+  #turn = 0;
+  #silent = 0; // how often a node was silent since the last reply
+  met = false; // one has answered
+
+  /** Until a node has answered, a call keeps trying for `firstContact` milliseconds. */
+  constructor(list: string, login: Login, readonly firstContact: number) {
+    this.#login = login;
+    this.#addresses = parseAddresses(list);
+    this.#rotations = this.#addresses.map(() => 0);
+  }
+
+  get count(): number {
+    return this.#addresses.length;
+  }
+
+  get turn(): number {
+    return this.#turn;
+  }
+
+  /**
+   * With others to ask, nobody waits for long. It gets longer if all are silent: they may only be slow. A command that is
+   * known to be slow gets `extra` milliseconds.
+   */
+  connect(patience: number, extra: number): Link {
+    const node = this.#turn % this.count;
+    const rotation = this.#rotations[node]!;
+    const longest = this.count > 1 ? Math.min(Math.max(patience / this.count, shortest), 5000) : Math.min(Math.max(patience, 5000), 15_000);
+    // An IP address that accepts connections may still not serve them, so the next link begins with another one.
+    const onFailure = () => {
+      this.#rotations[node] = rotation + 1;
+    };
+    return new Link(this.#addresses[node]!, this.#login, longest * 2 ** Math.min(this.#silent, 2) + extra, rotated(rotation), onFailure);
+  }
+
+  answered(): void {
+    this.met = true;
+    this.#silent = 0;
+  }
+
+  /** Goes on to the next node, unless another connection has done so since. */
+  leave(turn: number, silent: boolean): void {
+    if (turn !== this.#turn) return;
+    if (silent) this.#silent++;
+    if (this.count > 1) this.#turn++;
+  }
+
+  /** The addresses, without credentials. */
+  toString(): string {
+    return this.#addresses.map(({ host, port }) => (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`)).join(', ');
+  }
+}
+
+/** Resolves a name, and moves its first addresses to the end. A link asks for all addresses, and tries them in order. */
+const rotated = (rotation: number): LookupFunction => (name, options, done) => {
+  dns.lookup(name, { ...options, all: true }, (error, all) => {
+    if (error) return done(error, []);
+    const first = rotation % all.length;
+    done(null, [...all.slice(first), ...all.slice(0, first)]);
+  });
+};

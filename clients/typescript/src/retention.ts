@@ -1,0 +1,148 @@
+/** Retention policies: how they are set, counted and listed. */
+import type { Connection } from './connection.js';
+import { SierraError } from './errors.js';
+import type { Word } from './link.js';
+import { strictOf, type Strictness } from './mistakes.js';
+import { kindOf } from './options.js';
+
+/** A length of time, as in `{ days: 30 }`. The fields are added up. A `Temporal.Duration` without months and years fits. */
+export type Duration = { readonly [Unit in keyof typeof units]?: number | undefined };
+
+/**
+ * The streams of a policy: all whose ids begin with a prefix, or the one with exactly an id. A string is a prefix, so
+ * 'cart-1' also matches cart-10.
+ */
+export type Target = string | { prefix: string; stream?: never } | { stream: string; prefix?: never };
+
+/** How much of a stream is kept: `maxAge` counts milliseconds since an event was stored. */
+export type Limits = { maxAge?: number | undefined; maxLength?: number | undefined };
+
+/**
+ * How much of a stream is kept: the events that were stored within `maxAge`, and at most the last `maxLength`. A number
+ * as `maxAge` counts milliseconds. It is accepted only if the target is a string and the client is not strict.
+ */
+export type Retention = { maxAge?: Duration | number | undefined; maxLength?: number | undefined } & Strictness;
+
+/** What `keep` has set for a prefix. Unless it is `complete`, only some buckets have it, and that call has to be repeated. */
+export type Rule = Limits & { prefix: string; complete: boolean };
+
+/**
+ * A policy that the store has, with either a `prefix` or a `stream`. Unless it is `complete`, only some buckets have
+ * it, and `keep` has to be repeated. `overruledBy` has the prefixes of the wider policies that delete events which this
+ * one would keep.
+ */
+export type Policy = Exclude<Target, string> & {
+  maxAge: { milliseconds: number } | undefined;
+  maxLength: number | undefined;
+  complete: boolean;
+  overruledBy: string[];
+};
+
+/**
+ * What a policy would delete now: the numbers of `streams` and `events`, and the ids of up to ten of those streams.
+ * `overrules` has the prefixes and stream ids of the narrower policies that it would overrule. Unless the count is
+ * `complete`, the server has stopped after 5 seconds, and the numbers are too low.
+ */
+export type DryRun = { streams: number; events: number; examples: string[]; overrules: string[]; complete: boolean };
+
+type Listed = { prefix: Buffer | null; max_age: number | null; max_length: number | null; complete: boolean };
+
+/** The milliseconds that the server may take for a dry run. */
+export const dryRunTime = 5000;
+
+const units = { weeks: 604_800_000, days: 86_400_000, hours: 3_600_000, minutes: 60_000, seconds: 1000, milliseconds: 1 };
+
+/** A deletion is final, so the command is not repeated without STRICT for a node that does not know the word. */
+export async function keep(node: Connection, target: Target, retention: Retention): Promise<void> {
+  const scope = scopeOf('keep', target);
+  const limits = limitsOf('keep', target, retention, node.mistakes.strict);
+  const strict = limits.length > 0 && (strictOf(retention) ?? node.mistakes.strict);
+  try {
+    await node.ask(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])]);
+  } catch (e) {
+    if (scope[0] === 'STREAM') throw explained(e, 'a policy for one stream');
+    throw strict ? explained(e, 'a strict policy', ', or pass { strict: false } to keep') : e;
+  }
+}
+
+/** It sends no STRICT, because its result names the policies that would be overruled. */
+export async function dryRun(node: Connection, target: Target, retention: Retention): Promise<DryRun> {
+  type Reply = Omit<DryRun, 'examples' | 'overrules'> & { examples: Buffer[]; overrules: Buffer[] };
+  const scope = scopeOf('dryRun', target);
+  const limits = limitsOf('dryRun', target, retention, node.mistakes.strict);
+  if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
+  try {
+    const { streams, events, examples, overrules, complete } = await node.ask<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
+    return { streams, events, examples: examples.map(String), overrules: overrules.map(String), complete };
+  } catch (e) {
+    throw explained(e, 'a dry run');
+  }
+}
+
+export async function policies(node: Connection): Promise<Policy[]> {
+  try {
+    const reply = await node.ask<(Listed & { stream: Buffer | null; overruled_by: Buffer[] })[]>(['EKEEP', 'LIST']);
+    return reply.map((p) => ({
+      ...(p.stream ? { stream: p.stream.toString() } : { prefix: String(p.prefix) }),
+      maxAge: p.max_age === null ? undefined : { milliseconds: p.max_age },
+      maxLength: p.max_length ?? undefined,
+      complete: p.complete,
+      overruledBy: p.overruled_by.map(String),
+    }));
+  } catch (e) {
+    throw explained(e, 'policies()', ', or call rules()');
+  }
+}
+
+export async function rules(node: Connection): Promise<Rule[]> {
+  const reply = await node.ask<Listed[]>(['EKEEP']);
+  return reply.map((r) => ({ prefix: String(r.prefix), maxAge: r.max_age ?? undefined, maxLength: r.max_length ?? undefined, complete: r.complete }));
+}
+
+function scopeOf(call: string, target: Target): Word[] {
+  if (typeof target === 'string' || typeof target === 'number' || Buffer.isBuffer(target)) return ['PREFIX', target];
+  // A limit beside the prefix would be missed, and the call would remove the policy.
+  const given = Object.entries(target ?? {}).filter(([, value]) => value !== undefined);
+  const [name, value] = given[0] ?? [];
+  if (given.length !== 1 || (name !== 'prefix' && name !== 'stream') || typeof value !== 'string') {
+    throw new TypeError(`${call} takes either { prefix } or { stream }, and then the limits: ${call}({ stream: 'cart-1' }, { maxLength: 100 })`);
+  }
+  return [name.toUpperCase(), value];
+}
+
+function limitsOf(call: string, target: Target, retention: Retention, strictClient: boolean): Word[] {
+  // Without types, a limit under another name would remove the policy.
+  if (typeof retention !== 'object' || retention === null || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'strict'].includes(name))) {
+    throw new TypeError(`${call} takes { maxAge, maxLength, strict }, got ${JSON.stringify(retention)}`);
+  }
+  const { maxAge, maxLength } = retention;
+  const needsUnit = strictClient || strictOf(retention) === true || (typeof target === 'object' && !Buffer.isBuffer(target));
+  const words: Word[] = [];
+  if (maxAge !== undefined) words.push('MAXAGE', typeof maxAge === 'object' || needsUnit ? millisecondsOf(maxAge) : maxAge);
+  if (maxLength !== undefined) words.push('MAXLEN', maxLength);
+  return words;
+}
+
+function millisecondsOf(age: Duration | number): number {
+  const expected = `maxAge needs a unit, as in { days: 30 }: it takes { ${Object.keys(units).join(', ')} }`;
+  if (typeof age !== 'object' || age === null) throw new TypeError(`${expected}, got ${kindOf(age)}`);
+  // The fields of a Temporal.Duration are not its own, and a part that is left out would shorten the age.
+  const fields = age as Record<string, unknown>;
+  const unknown = Object.keys(age).find((name) => !Object.hasOwn(units, name)) ?? ['years', 'months'].find((name) => fields[name]);
+  if (unknown !== undefined) throw new TypeError(`${expected}, but has ${unknown}`);
+  let total = 0;
+  for (const [unit, milliseconds] of Object.entries(units)) {
+    const count = fields[unit] ?? 0;
+    if (typeof count !== 'number' || !Number.isFinite(count) || count < 0) throw new TypeError(`maxAge.${unit} must be a number that is not negative`);
+    total += count * milliseconds;
+  }
+  if (total === 0) throw new TypeError(`${expected}, but has none above 0`);
+  return Math.round(total);
+}
+
+/** The client builds only commands that a current node can parse, so SYNTAX comes from an older node. */
+function explained(e: unknown, feature: string, alternative = ''): unknown {
+  if (!(e instanceof SierraError && e.code === 'SYNTAX')) return e;
+  const text = `SYNTAX ${feature} needs SierraDB 0.5.0, and the node runs an older release: upgrade the node${alternative}`;
+  return Object.assign(new SierraError(text), { cause: e });
+}

@@ -1,0 +1,44 @@
+import { ErrorReply } from 'redis';
+import type { Link, Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
+
+const wordIndex = 3; // STRICT follows ETAPPEND WITHPOSITION UNLESS
+
+const isVerdict = (e: unknown): boolean => e instanceof Error && e.message.startsWith('INVALIDARG STRICT:');
+const isUnknownWord = (e: Error): boolean => !isVerdict(e) && /^INVALIDARG .*got "STRICT"/.test(e.message);
+
+/** Asks the nodes to check the condition of one append, and repeats the append without the check where it must. */
+export class StrictCheck {
+  #verdict?: string;
+  #skipped = false;
+
+  constructor(readonly failsOnVerdict: boolean) {}
+
+  /** Makes one try of the append, whose words do not include STRICT. */
+  async send(link: Link, words: Word[], overdue: Promise<never>): Promise<unknown> {
+    if (this.#verdict === undefined && link.mayKnowStrict) {
+      try {
+        return await link.send([...words.slice(0, wordIndex), 'STRICT', ...words.slice(wordIndex)], overdue);
+      } catch (e) {
+        if (!(e instanceof ErrorReply)) throw e;
+        if (isUnknownWord(e)) link.mayKnowStrict = false;
+        else if (isVerdict(e) && !this.failsOnVerdict) this.#verdict = e.message.slice('INVALIDARG '.length);
+        else throw e;
+      }
+    }
+    this.#skipped = true;
+    return link.send(words, overdue);
+  }
+
+  /** Whether an error is a verdict that an earlier try has escaped, because it was sent without the word. */
+  wasEscaped(error: unknown): boolean {
+    return this.#skipped && isVerdict(error);
+  }
+
+  /** Logs the verdict, if there was one. The caller has seen the append succeed. */
+  warn(mistakes: Mistakes): void {
+    if (this.#verdict === undefined) return;
+    mistakes.warn(`${this.#verdict}. The events were appended. A client with { strict: true } refuses such appends, and ` +
+      '{ strict: false } marks a call whose condition is intended');
+  }
+}

@@ -1,0 +1,97 @@
+// Which node and which connections the client blames for a failure, and what a connection costs.
+import assert from 'node:assert/strict';
+import dns from 'node:dns';
+import { EventEmitter, once } from 'node:events';
+import { createServer } from 'node:net';
+import { test, type TestContext } from 'node:test';
+import { SierraDB } from 'sierradb';
+import { connected, list, Server, wire } from './server.js';
+
+const needsUpgrade = '-UNAVAILABLE bucket 0: tags and conditions need format 5, and node 1 has not said that it reads that\r\n';
+
+function open(t: TestContext, url: string, patience = 60_000): SierraDB {
+  const db = new SierraDB(url, { strict: true, patience });
+  t.after(() => db.close());
+  return db;
+}
+
+// Other systems have only one loopback address.
+test('all addresses of a name are tried', { skip: process.platform !== 'linux' }, async (t) => {
+  const { port } = await Server.start(t);
+  const broken = createServer((socket) => socket.destroy());
+  await once(broken.listen(port, '127.0.0.3'), 'listening');
+  t.after(() => broken.close());
+  const addresses = ['127.0.0.2', '127.0.0.3', '127.0.0.1'].map((address) => ({ address, family: 4 }));
+  t.mock.method(dns, 'lookup', (_name: string, _options: object, done: (error: null, all: object[]) => void) => setImmediate(done, null, addresses));
+  const tried = once(broken, 'connection');
+  assert.equal(await open(t, `localhost:${port}`).append('a', 'Happened'), 0);
+  await tried;
+});
+
+test('a loop that is cancelled moves no other call to another node', async (t) => {
+  const server = await Server.start(t);
+  const reads = new EventEmitter();
+  let elsewhere = 0;
+  const first = await wire(t, server, (request) => {
+    if (!request.includes('BLOCK')) return undefined;
+    reads.emit('blocked');
+    return 'silent';
+  });
+  const db = open(t, `${first},${await wire(t, server, () => void elsewhere++)}`);
+  const cancel = new AbortController();
+  const loop = list(db.follow('', { untilEnd: true, signal: cancel.signal }));
+  await once(reads, 'blocked');
+  cancel.abort();
+  await assert.rejects(loop, { name: 'AbortError' });
+  await db.version('a');
+  assert.equal(elsewhere, 0);
+});
+
+test('a patience that is set also covers the first contact', async (t) => {
+  const server = await Server.start(t);
+  await server.kill();
+  const waiting = open(t, server.url).version('a');
+  const hasty = new SierraDB(server.url);
+  t.after(() => hasty.close());
+  for (let n = 0; n < 2; n++) {
+    await assert.rejects(hasty.version('a'), { code: 'ECONNREFUSED', message: /check 127.0.0.1:\d+, or set the option patience to wait/ });
+  }
+  server.run();
+  assert.equal(await waiting, undefined);
+});
+
+test('LOADING names the remedy', async (t) => {
+  const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('EGET') ? '-LOADING the database is being opened\r\n' : undefined)), 0);
+  await connected(db);
+  await assert.rejects(db.execute('EGET', 'a'), { code: 'LOADING', message: /set the option patience/ });
+});
+
+test('the SYNTAX of an older node does not hide that an upgrade is needed', async (t) => {
+  const server = await Server.start(t);
+  const replies = [needsUpgrade, needsUpgrade, '-UNAVAILABLE the node is closing\r\n', '-READONLY the test ends here\r\n'] as const;
+  const asked: string[] = [];
+  let tries = 0;
+  const newer = await wire(t, server, (request) => {
+    if (!request.includes('EAPPEND')) return undefined;
+    asked.push('newer');
+    return replies[tries++];
+  });
+  const older = await wire(t, server, (request) => {
+    if (!request.includes('EAPPEND')) return undefined;
+    asked.push('older');
+    return '-SYNTAX unknown option TAG\r\n';
+  });
+  await assert.rejects(open(t, `${newer},${older}`).append('a', 'Sold', 1, { tags: ['seat'] }), { code: 'READONLY' });
+  assert.deepEqual(asked, ['newer', 'newer', 'newer', 'older', 'newer']);
+});
+
+// node-redis serializes its options to look for a class with its commands, and builds a new class if they differ.
+test('a connection with other options builds no new class', async (t) => {
+  const { url } = await Server.start(t);
+  await open(t, url).version('a');
+  const stringify = t.mock.method(JSON, 'stringify');
+  const db = new SierraDB(url, { name: 'tenant-2' });
+  t.after(() => db.close());
+  assert.match(String(await db.execute('CLIENT', 'GETNAME')), /tenant-2/);
+  assert.deepEqual(stringify.mock.calls.filter((call) => call.result?.includes('"name":"tenant-2"')).length, 0);
+});

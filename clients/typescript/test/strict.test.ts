@@ -1,0 +1,107 @@
+// Likely mistakes, and strict calls on nodes of an older release. The shared cases cover those on current nodes.
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { SierraDB, Unknown } from 'sierradb';
+import { list, Server, wire } from './server.js';
+
+const seat = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
+const blind = [{ stream: '{s}log', name: 'Sold' }]; // the server behind a wire refuses it, too, if it has STRICT
+const unknownWord = '-INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got "STRICT"\r\n';
+
+function open(t: TestContext, url: string, strict = true): SierraDB {
+  const db = new SierraDB(url, { strict, patience: 60_000 });
+  t.after(() => db.close());
+  return db;
+}
+
+test('an older node gets the word once per connection', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const withWord: boolean[] = [];
+  const db = open(t, await wire(t, await Server.start(t), (request) => {
+    if (!request.includes('ETAPPEND')) return undefined;
+    withWord.push(request.includes('STRICT'));
+    if (request.includes('STRICT')) return unknownWord;
+    return withWord.length === 4 ? 'lost' : undefined;
+  }));
+  for (let version = 0; version < 3; version++) assert.deepEqual((await db.appendUnless('{s}', seat, blind)).versions, [version]);
+  assert.deepEqual(withWord, [true, false, false, false, true, false]);
+  assert.equal(warn.mock.callCount(), 0);
+});
+
+test('a verdict says nothing about a try without the word', async (t) => {
+  const replies = [unknownWord, 'lost', undefined, 'lost'] as const;
+  let appends = 0;
+  const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('ETAPPEND') ? replies[appends++] : undefined)));
+  await assert.rejects(db.appendUnless('{s}', seat, blind), Unknown);
+  await assert.rejects(db.appendUnless('{s}', seat, blind), { message: /^INVALIDARG STRICT:/ });
+  assert.equal(await db.version('{s}log'), 0);
+});
+
+test('a strict policy is not repeated on an older node', async (t) => {
+  let commands = 0;
+  const db = open(t, await wire(t, await Server.start(t), (request) => {
+    if (request.includes('EKEEP')) commands++;
+    return /STRICT|STREAM|DRYRUN|LIST/.test(request.toString()) ? '-SYNTAX unknown option\r\n' : undefined;
+  }));
+  await assert.rejects(db.keep('log-', { maxLength: 2 }), /upgrade the node, or pass \{ strict: false \}/);
+  await assert.rejects(db.keep({ stream: 'log-1' }, { maxLength: 2 }), /upgrade the node/);
+  await assert.rejects(db.dryRun('log-', { maxLength: 2 }), /upgrade the node/);
+  await assert.rejects(db.policies(), /upgrade the node/);
+  await db.keep('log-', { maxLength: 2, strict: false });
+  await db.keep('log-');
+  assert.equal(commands, 6);
+});
+
+test('an age needs its unit', async (t) => {
+  const { url } = await Server.start(t);
+  const strict = open(t, url);
+  const lenient = open(t, url, false);
+  const likeTemporal = Object.create({ months: 1, days: 2 }) as object;
+  for (const maxAge of [86_400, '30d', { day: 30 }, { months: 1 }, likeTemporal, {}, new Date(), null]) {
+    await assert.rejects(strict.keep('a-', { maxAge } as never), /maxAge needs a unit/);
+  }
+  await assert.rejects(strict.keep('a-', { maxAge: { days: NaN, hours: 1 } }), /maxAge.days must be a number/);
+  await assert.rejects(lenient.keep({ stream: 'a-1' }, { maxAge: 86_400 }), /maxAge needs a unit/);
+  await strict.keep({ prefix: 'a-' }, { maxAge: { days: 1, hours: 0.5 }, strict: false });
+  await lenient.keep('b-', { maxAge: 5000 });
+  for (const target of [{ prefix: 'a-', maxLength: 1 }, { prefix: 'a-', stream: 'a-1' }, { stream: undefined }, undefined]) {
+    await assert.rejects(lenient.keep(target as never), /either \{ prefix \} or \{ stream \}/);
+  }
+  assert.deepEqual((await strict.rules()).map((rule) => rule.maxAge), [88_200_000, 5000]);
+});
+
+test('a likely mistake throws in a strict client, and otherwise gets one warning', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const { url } = await Server.start(t);
+  const strict = open(t, url);
+  const lenient = open(t, url, false);
+  const mistakes: [(db: SierraDB) => Promise<unknown>, RegExp][] = [
+    [(db) => db.append('a', 'Sold', 1, { unless: seat } as never), /unless is not known: append takes|append ignores unless/],
+    [(db) => db.appendAll([{ stream: 'a', name: 'Sold', version: 3 } as never]), /events\[0\].version is not known|appendAll ignores version/],
+    [(db) => list(db.readPartition(0, 0, 9, { stream: 'a' } as never)), /stream is not known|readPartition ignores stream/],
+    [(db) => db.append('a', 'Sold', { expected: 3 }), /the options are the fourth argument/],
+    [(db) => db.append('a', 'Sold', 1, { time: 1_790_000_000 }), /pass a Date/],
+    [(db) => list(db.follow('', { prefix: 'order-*', untilEnd: true })), /no wildcard/],
+    [(db) => list(db.read('a', 5, { stop: 9, backwards: true })), /a backward read goes down/],
+  ];
+  for (const [mistake, message] of mistakes) await assert.rejects(mistake(strict), message);
+  await assert.rejects(strict.work('g', () => {}, { signal: new AbortController() as never }), /pass its signal/);
+  await assert.rejects(list(strict.readPartition(0, 0, 9, { prefix: 'a*' })), /no wildcard/);
+  await assert.rejects(list(strict.streams('a*')), /no wildcard/);
+  assert.throws(() => open(t, `${url}?tls=true`), /pass them after the URL/);
+  assert.equal(await strict.version('a'), undefined);
+  for (const [i, [mistake, message]] of mistakes.entries()) {
+    await mistake(lenient);
+    await mistake(lenient);
+    assert.equal(warn.mock.callCount(), i + 1);
+    assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
+  }
+  await strict.append('a', 'Counted', { expected: 3 }, {});
+});
+
+test('a version may be a bigint', async (t) => {
+  const db = open(t, (await Server.start(t)).url);
+  await db.append('a', 'Sold');
+  assert.equal(await db.append('a', 'Sold', 1, { expected: 0n as never }), 1);
+  await assert.rejects(db.append('a', 'Sold', 1, { expected: 7n as never }), { code: 'WRONGVER', current: 1 });
+});
