@@ -246,8 +246,10 @@ func (e *NewEvent) options(cmd *command) {
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.
 func (c *Client) append(ctx context.Context, cmd *command, events []NewEvent) (Value, error) {
 	cmd.late = 0
+	cmd.seeksNewer = true
 	v, a, err := c.run(ctx, retryAppend, cmd)
-	if err == nil || !a.uncertain || provesNotAppended(err, cmd, events) {
+	mayBeOlder := len(c.nodes.addrs) > 1 && isUnknownToNode(err) // than the node that may have stored the events
+	if err == nil || !a.uncertain || !mayBeOlder && provesNotAppended(err, cmd, events) {
 		return v, err
 	}
 	return v, &UnknownError{IDs: idsOf(events), Attempts: a.n, Err: err}
@@ -266,8 +268,10 @@ func idsOf(events []NewEvent) []uuid.UUID {
 // event ids first, versions only grow, and the event that matches a condition refuses every later attempt too.
 func provesNotAppended(err error, cmd *command, events []NewEvent) bool {
 	switch codeOf(err) {
-	case "SYNTAX", "INVALIDARG", "IDCONFLICT", "MATCHED":
+	case "SYNTAX", "IDCONFLICT", "MATCHED":
 		return true
+	case "INVALIDARG":
+		return !cmd.check.refusedLate()
 	case "TOOLARGE":
 		return !cmd.conditional // the work of a condition depends on the state of the leader's index
 	}

@@ -1,6 +1,6 @@
 // Package client is the Go client of SierraDB.
 //
-//	db, err := client.New(client.Options{Addr: "127.0.0.1:9090"})
+//	db, err := client.New(client.Options{Addr: "127.0.0.1:9090", Strict: true})
 //	...
 //	defer db.Close()
 //	placed, err := db.Append(ctx, client.NewEvent{Stream: "user-123", Name: "UserCreated", Payload: payload})
@@ -33,21 +33,32 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // A Client talks to a node, and to another one of the same cluster if that fails.
 type Client struct {
+	*shared
+	strictness strictness
+}
+
+// shared is what a client has in common with those that [Client.WithStrict] derives from it.
+type shared struct {
 	o     Options
 	nodes nodes
 	pool  pool
 
-	reached atomic.Bool // a node has answered HELLO once
-	retries retries
-	workLog *slog.Logger // Options.Logger as it was given
+	reached      atomic.Bool   // a node has answered HELLO once
+	firstContact time.Duration // how long a command is retried until then
+	retries      retries
+	givenLog     *slog.Logger // Options.Logger as it was given
+	warned       sync.Map     // the causes of the mistakes that were logged
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc
@@ -59,19 +70,31 @@ type Client struct {
 // New returns a client of the nodes at o.Addr. It returns an error if o is invalid, but does not
 // connect yet: network errors are returned by the first command.
 func New(o Options) (*Client, error) {
+	given := o
 	addrs, err := nodesOf(&o)
 	if err != nil {
 		return nil, err
 	}
-	workLog := o.Logger
 	if o, err = o.withDefaults(); err != nil {
 		return nil, err
 	}
-	c := &Client{o: o, workLog: workLog, nodes: nodes{addrs: addrs}, conns: make(map[*conn]struct{})}
+	c := &Client{shared: &shared{
+		o: o, givenLog: given.Logger, firstContact: given.Retry.firstContact(), nodes: nodes{addrs: addrs},
+		conns: make(map[*conn]struct{}),
+	}}
+	if o.Strict {
+		c.strictness = refuseMistakes
+	}
+	if err := c.suspect(given.mistake()); err != nil {
+		return nil, fmt.Errorf("client: %w", err)
+	}
 	c.life, c.end = context.WithCancel(context.Background())
 	c.pool = newPool(c, o.Connections)
 	return c, nil
 }
+
+// log returns the logger for what a program must not miss.
+func (c *Client) log() *slog.Logger { return cmp.Or(c.givenLog, slog.Default()) }
 
 // Close closes all connections, including those of subscriptions, and waits for their
 // goroutines to end. Pending commands fail with [ErrClosed]; for an append, the outcome is then

@@ -22,6 +22,9 @@ type command struct {
 
 	takesTags   bool // it is ETAPPEND
 	conditional bool // it has UNLESS
+	seeksNewer  bool // if a node does not know it, the other nodes are asked
+
+	check *conditionCheck // nil: the command has no condition, or that is not checked
 }
 
 // A replyReader parses a reply in the exact form in which nodes write it, which is faster than making a [Value] first.

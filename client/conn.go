@@ -33,6 +33,8 @@ type conn struct {
 	load    atomic.Int64  // number of commands without a reply
 	retired atomic.Bool   // no more commands come: see retire
 
+	lacksStrict atomic.Bool // the node does not know UNLESS STRICT
+
 	mu          sync.Mutex // guards the fields below
 	out         []byte     // commands to be written
 	queued      uint64     // total size of all commands so far

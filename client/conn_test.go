@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http/httptest"
 	"slices"
@@ -385,9 +384,11 @@ func TestConn_NeverReached(t *testing.T) {
 	t.Parallel()
 	addr := porttest.Closed(t)
 	var log strings.Builder
-	c := open(t, addr, func(o *client.Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	c := open(t, addr, loggingTo(&log), func(o *client.Options) { o.Retry.For = 0 })
 	began := time.Now()
-	if err := c.Ping(within(t)); !errors.Is(err, client.ErrConnection) || time.Since(began) > patience/2 {
+	err := c.Ping(within(t))
+	if !errors.Is(err, client.ErrConnection) || !strings.Contains(err.Error(), "raise Options.Retry.For") ||
+		time.Since(began) > patience/2 {
 		t.Errorf("after %v: %v", time.Since(began), err)
 	}
 	if !strings.Contains(log.String(), "commands are retried") || !strings.Contains(log.String(), addr) {

@@ -47,6 +47,9 @@ func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Fo
 //
 // The condition sees no other partition. With a key such as "{school}", each stream id must have that hash tag. With a
 // UUID, the events are appended with that partition key.
+//
+// The node checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with that hash
+// tag, and at least one of the events matches the query. [Options.Strict] says what happens if it can't.
 func (c *Client) AppendUnless(
 	ctx context.Context, key string, q Query, from uint64, events ...NewEvent,
 ) (_ []Appended, position string, _ error) {
@@ -54,9 +57,25 @@ func (c *Client) AppendUnless(
 	if err != nil {
 		return nil, "", err
 	}
-	cmd := newCommand("ETAPPEND", "WITHPOSITION", "UNLESS").words(filter).word("FROM").number(from).word(key)
-	cmd.takesTags, cmd.conditional = true, true
-	return c.appendAll(ctx, id, cmd, events)
+	begin := func(unless ...string) *command {
+		cmd := newCommand("ETAPPEND", "WITHPOSITION").words(unless).words(filter).word("FROM").number(from).word(key)
+		cmd.takesTags, cmd.conditional = true, true
+		return cmd
+	}
+	cmd := begin("UNLESS")
+	if c.strictness == ignoreMistakes {
+		return c.appendAll(ctx, id, cmd, events)
+	}
+	cmd.check = &conditionCheck{strict: begin("UNLESS", "STRICT"), refuses: c.strictness == refuseMistakes}
+	events, err = addEvents(cmd.check.strict, id, events) // both forms get the same ids
+	if err != nil {
+		return nil, "", err
+	}
+	placed, position, err := c.appendAll(ctx, id, cmd, events)
+	if err == nil && cmd.check.verdict != "" {
+		c.warnOnce(cmd.check.verdict)
+	}
+	return placed, position, err
 }
 
 // Decide reads the events that match a query in the partition of key, passes them to decide, and appends the events

@@ -64,7 +64,7 @@ func TestDecide_EndsWithRetry(t *testing.T) {
 func refusesAsTooLarge(c *fakeConn, next int) {
 	c.want("EPREAD", "", "FROM", "0", "TAG", "seat", "COUNT", "")
 	c.write(fmt.Sprintf("%%3\r\n+has_more\r\n#f\r\n+next_sequence\r\n:%d\r\n+events\r\n*0\r\n", next))
-	c.want("ETAPPEND", "WITHPOSITION", "UNLESS", "TAG", "seat", "FROM", strconv.Itoa(next), "{s}",
+	c.want("ETAPPEND", "WITHPOSITION", "UNLESS", "STRICT", "TAG", "seat", "FROM", strconv.Itoa(next), "{s}",
 		"{s}log", "Taken", "EVENT_ID", "", "TAG", "seat")
 	c.write("-TOOLARGE read first\r\n")
 }

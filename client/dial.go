@@ -94,6 +94,10 @@ func (c *Client) dialNode(
 // dialError returns the error of a failed dial: that of a context that has ended, or that of
 // the node or the network.
 func (c *Client) dialError(ctx context.Context, addr string, err error) error {
+	// The network may see the deadline before the context does. The caller's deadline says nothing about the node.
+	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
+		<-ctx.Done()
+	}
 	switch code := codeOf(err); {
 	case c.life.Err() != nil:
 		return ErrClosed

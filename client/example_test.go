@@ -20,7 +20,7 @@ func Example() {
 	addr, stop := exampleNode()
 	defer stop()
 
-	db, err := client.New(client.Options{Addr: addr})
+	db, err := client.New(client.Options{Addr: addr, Strict: true})
 	if err != nil {
 		log.Fatal(err)
 	}
@@ -288,7 +288,7 @@ func exampleNode() (addr string, stop func()) {
 // exampleClient is a client of an exampleNode.
 func exampleClient() (*client.Client, context.Context, func()) {
 	addr, stop := exampleNode()
-	db, err := client.New(client.Options{Addr: addr})
+	db, err := client.New(client.Options{Addr: addr, Strict: true})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -210,8 +210,11 @@ func (f *feed) backOff(ctx context.Context, err error) error {
 	if f.began.IsZero() {
 		f.began = time.Now()
 	}
-	if !retryRead.allows(err, true) || f.numbered == nil && !f.c.reached.Load() && time.Since(f.began) > unreachedFor {
+	if !retryRead.allows(err, true) {
 		return err
+	}
+	if f.numbered == nil && !f.c.reached.Load() && time.Since(f.began) > f.c.firstContact {
+		return f.c.giveUp(err)
 	}
 	if f.numbered != nil && !f.numbered.retries(err, f.began) {
 		return err

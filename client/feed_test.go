@@ -275,10 +275,10 @@ func TestFollow_Ends(t *testing.T) {
 // TestFollow_NobodyThere: as long as no node was ever reached, the address may be wrong.
 func TestFollow_NobodyThere(t *testing.T) {
 	t.Parallel()
-	c := open(t, porttest.Closed(t))
+	c := open(t, porttest.Closed(t), func(o *client.Options) { o.Retry.For = 0 })
 	began := time.Now()
 	for _, err := range c.Follow(within(t), client.All(), client.Start) {
-		if !errors.Is(err, client.ErrConnection) {
+		if !errors.Is(err, client.ErrConnection) || !strings.Contains(err.Error(), "raise Options.Retry.For") {
 			t.Errorf("got %v", err)
 		}
 	}

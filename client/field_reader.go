@@ -55,6 +55,15 @@ func (r *fieldReader) text(name string) string {
 	return v.Text()
 }
 
+func (r *fieldReader) texts(name string) []string {
+	v := r.get(name)
+	texts, ok := textsFrom(&v)
+	if !ok {
+		r.fail("a list of texts as " + name)
+	}
+	return texts
+}
+
 // textIfAny reads a field that may be null, and that an older release lacks.
 func (r *fieldReader) textIfAny(name string) string {
 	if v, has := r.v.Get(name); !has || v.IsNull() {

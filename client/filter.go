@@ -1,15 +1,31 @@
 package client
 
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
 // Prefix returns [All] or [Partitions] with only the streams whose ids begin with prefix. The node passes over the
 // other events, and positions move on behind them. So they go with the same Prefix and Events only.
 func (s Selection) Prefix(prefix string) Selection {
+	if s.prefix != "" && s.prefix != prefix {
+		s.mistake = "a second call of Prefix replaces the first; for several prefixes, use a Query"
+	}
+	s.mistake = cmp.Or(s.mistake, wildcardIn(prefix))
 	s.prefix = prefix
 	return s.narrowed()
 }
 
 // Events is [Selection.Prefix] for the events that have one of some names. A selection may have both; a second
-// call of either replaces the first.
+// call of either replaces the first, which a strict client refuses.
 func (s Selection) Events(names ...string) Selection {
+	if s.events != "" {
+		s.mistake = "a second call of Events replaces the first; give all names in one call"
+	}
+	if len(names) == 1 && strings.Contains(names[0], ",") {
+		s.mistake = fmt.Sprintf("a comma does not separate event names; %q is one name: give each name by itself", names[0])
+	}
 	var err error
 	if s.events, err = nameList(names); err != nil {
 		s.err = err
@@ -19,6 +35,10 @@ func (s Selection) Events(names ...string) Selection {
 
 // Query is [Selection.Prefix] for the events that match a query. It takes the place of Prefix and Events.
 func (s Selection) Query(q Query) Selection {
+	if len(s.query) > 0 {
+		s.mistake = "a second call of Query replaces the first; put all prefixes and items into one query"
+	}
+	s.mistake = cmp.Or(s.mistake, wildcardIn(q.Prefixes...))
 	var err error
 	if s.query, err = q.words(); err != nil {
 		s.err = err

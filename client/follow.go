@@ -22,8 +22,8 @@ import (
 // of them; with UntilEnd, the rest of the current page and the next one.
 func (c *Client) Follow(ctx context.Context, what Selection, position string) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
-		if what.err != nil {
-			yield(Event{}, what.err)
+		if err := what.check(c); err != nil {
+			yield(Event{}, err)
 			return
 		}
 		if what.untilEnd {
@@ -57,7 +57,7 @@ func (c *Client) consumer() (ask asker, done func()) { return c.askerOf(newPool(
 // askerOf returns what asks on a pool of one connection, and what closes that.
 func (c *Client) askerOf(own pool) (ask asker, done func()) {
 	ask = func(ctx context.Context, cmd *command) (Value, error) {
-		v, _, err := c.runBy(ctx, retryRead, func() (Value, bool, error) { return own.do(ctx, cmd) })
+		v, _, err := own.run(ctx, retryRead, cmd)
 		return v, err
 	}
 	return ask, func() {

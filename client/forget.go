@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"time"
 
 	"github.com/google/uuid"
 
-	"sierradb/commands/resp3"
 	"sierradb/core/event"
 )
 
@@ -65,57 +63,6 @@ func (c *Client) Erase(ctx context.Context, id uuid.UUID) (Erased, error) {
 	r := fieldReader{v: v}
 	e := Erased{r.text("stream_id"), r.count("stream_version"), r.text("position")}
 	return e, r.err
-}
-
-// A Rule says how much is kept of each stream whose id begins with Prefix.
-type Rule struct {
-	Prefix    string
-	MaxAge    time.Duration // since an event was stored; 0: any
-	MaxLength uint64        // of the newest events; 0: all
-}
-
-// Keep sets the rule of a prefix, which the nodes apply from then on. One without limits ends that of its prefix, and
-// gives [ErrNotFound] if there is none, which may be the work of an attempt whose reply was lost.
-func (c *Client) Keep(ctx context.Context, r Rule) error {
-	cmd := newCommand("EKEEP", "PREFIX", r.Prefix)
-	if r.MaxAge != 0 {
-		if r.MaxAge < time.Millisecond {
-			return &Error{Code: "INVALIDARG", Text: "MaxAge must be 0, or a millisecond at least: got " + r.MaxAge.String()}
-		}
-		cmd.word("MAXAGE").number(uint64(r.MaxAge.Milliseconds()))
-	}
-	if r.MaxLength > 0 {
-		cmd.word("MAXLEN").number(r.MaxLength)
-	}
-	_, _, err := c.run(ctx, retryRead, cmd)
-	return err
-}
-
-// A ListedRule is a rule that is set.
-type ListedRule struct {
-	Rule
-	Complete bool // all buckets have it; if not, a call of Keep has failed, and has to be repeated
-}
-
-// Rules returns the rules that are set.
-func (c *Client) Rules(ctx context.Context) (rules []ListedRule, err error) {
-	v, _, err := c.run(ctx, retryRead, newCommand("EKEEP"))
-	if err != nil {
-		return nil, err
-	}
-	if v.Kind != resp3.KindArray {
-		return nil, unexpected("a list of rules", v)
-	}
-	for _, elem := range v.Elems {
-		r := fieldReader{v: elem}
-		const longest = uint64(1<<63-1) / uint64(time.Millisecond)
-		age := time.Duration(min(r.countOrNull("max_age"), longest)) * time.Millisecond
-		rules = append(rules, ListedRule{Rule{r.text("prefix"), age, r.countOrNull("max_length")}, r.flag("complete")})
-		if r.err != nil {
-			return nil, r.err
-		}
-	}
-	return rules, nil
 }
 
 // Deletion says whether what was deleted up to a position has left the files of all nodes.

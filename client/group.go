@@ -24,8 +24,8 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	if g.Events != nil {
 		what = what.Events(g.Events...)
 	}
-	if what.err != nil {
-		return what.err
+	if err := what.check(c); err != nil {
+		return err
 	}
 	cmd := what.filter(newCommand("EGROUP", "CREATE", g.Name))
 	if millis, ok := strings.CutPrefix(g.From, sinceBegins); ok {

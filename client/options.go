@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
 	"net"
+	"strings"
 	"time"
 )
 
@@ -40,11 +42,25 @@ type Options struct {
 	Retry Retry
 
 	// Logger, if not nil, is told when commands are retried, at most once a second. It also gets the failures of
-	// a [Worker], which go to slog.Default without it.
+	// a [Worker] and the warnings of a client that is not Strict, which go to slog.Default without it.
 	Logger *slog.Logger
 
 	// Dial replaces net.Dialer for opening connections.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+
+	// Strict refuses calls that are valid but probably mistakes, with [ErrInvalidArg]: a condition that can't see its
+	// own rule, a retention policy that overrules another, a duration without a unit. New programs should set it.
+	// Without it, such a call is carried out with a warning. [Client.WithStrict] makes an exception for one call.
+	Strict bool
+}
+
+// mistake describes a setting that is valid but probably not meant, or returns "".
+func (o *Options) mistake() string {
+	if strings.Contains(o.Addr, "?") {
+		return "the client ignores what follows a ? in Options.Addr; leave it out, and set the fields of Options"
+	}
+	return cmp.Or(missingUnit("Options.DialTimeout", o.DialTimeout), missingUnit("Options.ReplyTimeout", o.ReplyTimeout),
+		missingUnit("Retry.For", o.Retry.For), missingUnit("Retry.Max", o.Retry.Max))
 }
 
 func (o Options) withDefaults() (Options, error) {

@@ -20,7 +20,7 @@ import (
 func (c *Client) Pages(ctx context.Context, what Selection, position string) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
 		b := pageBuilder{yield: yield, at: position}
-		err := what.err
+		err := what.check(c)
 		if err == nil {
 			err = c.readPages(ctx, what, &b)
 		}

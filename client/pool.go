@@ -36,28 +36,59 @@ func newPool(c *Client, n int) pool {
 	return p
 }
 
-// do sends a command on the least busy connection and returns its reply. If there is an error,
-// sent says whether the node may have received the command.
-func (p *pool) do(ctx context.Context, cmd *command) (v Value, sent bool, err error) {
+// An attempt is the result of sending a command once.
+type attempt struct {
+	result
+	turn uint64 // of the node that got the command
+}
+
+// do sends a command on the least busy connection and returns its reply.
+func (p *pool) do(ctx context.Context, cmd *command) attempt {
 	n, err := p.pickSlot().get(ctx, p.c)
 	if err != nil {
-		return Value{}, false, err
+		return attempt{result: result{err: err}}
 	}
 	if cmd.late >= 0 && len(p.c.nodes.addrs) > 1 {
 		limited, cancel := context.WithTimeoutCause(ctx, 2*p.c.o.quiet()<<cmd.late, errLate)
 		defer cancel()
 		ctx = limited
 	}
-	v, sent, err = n.do(ctx, cmd)
-	if errors.Is(err, errLate) {
+	a := attempt{turn: n.turn}
+	if cmd.check != nil {
+		a.v, a.sent, a.err = cmd.check.do(ctx, n, cmd)
+	} else {
+		a.v, a.sent, a.err = n.do(ctx, cmd)
+	}
+	if errors.Is(a.err, errLate) {
 		cmd.late++
 	}
-	if err == nil && v.IsError() {
-		p.c.nodes.leaveAfter(parseError(v.Text()), n)
-	} else if err != nil {
-		p.c.nodes.leaveAfter(err, n)
+	if a.err == nil && a.v.IsError() {
+		p.c.nodes.leaveAfter(parseError(a.v.Text()), n)
+	} else if a.err != nil {
+		p.c.nodes.leaveAfter(a.err, n)
 	}
-	return v, sent, err
+	return a
+}
+
+// run sends a command on the pool, and retries it until it succeeds or fails for good.
+func (p *pool) run(ctx context.Context, k retryMode, cmd *command) (Value, attempts, error) {
+	older := olderNodes{}
+	return p.c.runBy(ctx, k, func() (Value, bool, error) {
+		for {
+			a := p.do(ctx, cmd)
+			if a.err != nil || !a.v.IsError() {
+				return a.v, a.sent, a.err
+			}
+			refusal := parseError(a.v.Text())
+			if !older.passesOver(refusal, cmd, len(p.c.nodes.addrs)) {
+				return a.v, a.sent, nil
+			}
+			p.c.nodes.leave(a.turn)
+			if older.waiting != nil {
+				return Value{}, false, older.waiting
+			}
+		}
+	})
 }
 
 // errLate is the error of an append that goes on at another node. A leader that is cut off from the others keeps it for

@@ -16,8 +16,8 @@ import (
 // final.
 type Retry struct {
 	// For is how long a command is retried, counted from the first attempt, 30 s. If it is
-	// negative, each command is tried once. The context of a command may end it sooner. As long as no node was ever
-	// reached, it is 2 s at most: the address may be wrong.
+	// negative, each command is tried once. The context of a command may end it sooner. Until a node was reached, the
+	// default is 2 s, because the address may be wrong. Set For to wait for a cluster that is not up yet.
 	For time.Duration
 	// Min and Max limit the pauses between attempts, 10 ms and 1 s. Each pause is up to twice
 	// as long as the one before, shortened by a random part of up to one half.
@@ -31,8 +31,28 @@ func (r Retry) withDefaults() Retry {
 	return r
 }
 
-// unreachedFor is how long a command is retried if no node was ever reached.
+// unreachedFor is how long a command is retried by default if no node was ever reached.
 const unreachedFor = 2 * time.Second
+
+// firstContact returns how long a command is retried if no node was ever reached. r has no defaults yet.
+func (r Retry) firstContact() time.Duration { return max(r.For, unreachedFor) }
+
+// notUpError is the error of a client that has stopped waiting for a node to be up.
+type notUpError struct{ err error }
+
+func (e *notUpError) Error() string {
+	return e.err.Error() + "; to wait longer for a server that is not up yet, raise Options.Retry.For"
+}
+
+func (e *notUpError) Unwrap() error { return e.err }
+
+// giveUp adds the remedy to the error of the last attempt, if the program may have started before its server.
+func (c *Client) giveUp(err error) error {
+	if c.o.Retry.For < 0 || c.reached.Load() && codeOf(err) != "LOADING" {
+		return err
+	}
+	return &notUpError{err}
+}
 
 // A backoff computes the pauses between attempts.
 type backoff struct {
@@ -136,7 +156,7 @@ type attempts struct {
 
 // run sends a command and retries it until it succeeds or fails for good.
 func (c *Client) run(ctx context.Context, k retryMode, cmd *command) (Value, attempts, error) {
-	return c.runBy(ctx, k, func() (Value, bool, error) { return c.pool.do(ctx, cmd) })
+	return c.pool.run(ctx, k, cmd)
 }
 
 func (c *Client) runBy(
@@ -159,8 +179,8 @@ func (c *Client) runBy(
 			return Value{}, a, err
 		}
 		pause, ok := b.next()
-		if !ok || !c.reached.Load() && time.Since(began)+pause > unreachedFor {
-			return Value{}, a, err
+		if !ok || !c.reached.Load() && time.Since(began)+pause > c.firstContact {
+			return Value{}, a, c.giveUp(err)
 		}
 		c.retries.note(c.o.Logger, err)
 		if ended := c.wait(ctx, pause); ended != nil {

@@ -11,6 +11,9 @@ import (
 func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanOptions) iter.Seq2[Event, error] {
 	return func(yield func(Event, error) bool) {
 		filter, err := q.words()
+		if err == nil {
+			err = c.suspect(wildcardIn(q.Prefixes...))
+		}
 		if o.Backwards {
 			err = &Error{Code: "INVALIDARG", Text: "a scan with a query can't go backwards"}
 		}
@@ -35,6 +38,7 @@ func (c *Client) filteredPage(
 	ctx context.Context, p Partition, filter []string, from uint64, count int,
 ) (_ Page, next uint64, _ error) {
 	cmd := newCommand("EPREAD", p.selector(), "FROM").number(from).words(filter)
+	cmd.seeksNewer = true
 	v, _, err := c.run(ctx, retryRead, cmd.word("COUNT").number(uint64(count)))
 	if err != nil {
 		return Page{}, 0, err

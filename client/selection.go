@@ -21,7 +21,16 @@ type Selection struct {
 	query      []string // the words of its filter; in place of prefix and events
 	onPassed   func(position string) error
 	untilEnd   bool
-	err        error // what is wrong with it
+	err        error  // what is wrong with it
+	mistake    string // what is valid, but probably not meant
+}
+
+// check returns the error that a client has for the selection.
+func (s *Selection) check(c *Client) error {
+	if s.err != nil {
+		return s.err
+	}
+	return c.suspect(s.mistake)
 }
 
 // All selects the events of all streams.

@@ -26,6 +26,10 @@ type ListedStream struct {
 // requests one page at a time and stops after an error.
 func (c *Client) Streams(ctx context.Context, prefix string) iter.Seq2[ListedStream, error] {
 	return func(yield func(ListedStream, error) bool) {
+		if err := c.suspect(wildcardIn(prefix)); err != nil {
+			yield(ListedStream{}, err)
+			return
+		}
 		var last *ListedStream
 		for more := true; more; {
 			cmd := newCommand("ESTREAMS").word("PREFIX").word(prefix).word("COUNT").number(pageDefault)

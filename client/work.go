@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"strconv"
 	"time"
@@ -53,6 +52,13 @@ const workWait = 1000
 // When ctx ends, the events that the worker has taken are still handled: the context of Handle does not end with it.
 // That stop costs no event a try, while [Client.Close] counts as a failure of the events that the worker has.
 func (c *Client) Work(ctx context.Context, w Worker) error {
+	if w.Handle == nil {
+		return &Error{Code: "INVALIDARG", Text: "the Worker has no Handle: set the function that handles an event"}
+	}
+	mistake := cmp.Or(missingUnit("Worker.Delay", w.Delay), missingUnit("Worker.MaxLease", w.MaxLease))
+	if err := c.suspect(mistake); err != nil {
+		return err
+	}
 	if w.Name == "" {
 		host, _ := os.Hostname() // it only helps people to tell workers apart
 		w.Name = fmt.Sprintf("%.100s-%d", host, os.Getpid())
@@ -68,8 +74,7 @@ func (c *Client) Work(ctx context.Context, w Worker) error {
 	reading, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(2*workWait*time.Millisecond, cancel) })()
-	log := cmp.Or(c.workLog, slog.Default())
-	at := &working{Worker: &w, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside, log: log}
+	at := &working{Worker: &w, ctx: context.WithoutCancel(ctx), ask: ask, aside: aside, log: c.log()}
 	for ctx.Err() == nil {
 		own.slots[0].closeLeft()
 		v, err := ask(reading, read)

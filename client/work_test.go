@@ -90,7 +90,8 @@ func TestWork(t *testing.T) {
 		t.Errorf("handled after the replay: %v", seen)
 	}
 	must(db.DropGroup(t.Context(), "billing"))
-	if err := db.Work(t.Context(), client.Worker{Group: "billing"}); !errors.Is(err, client.ErrNotFound) {
+	dropped := client.Worker{Group: "billing", Handle: func(context.Context, client.Job) error { return nil }}
+	if err := db.Work(t.Context(), dropped); !errors.Is(err, client.ErrNotFound) {
 		t.Errorf("a worker of a group that is dropped ends with %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // New returns a client of a new, empty database. That is the real one, but in memory and without a port, and it ends
-// with the test.
+// with the test. To test with a strict client, as new programs should, call New(t).WithStrict(true).
 func New(t testing.TB) *client.Client {
 	t.Helper()
 	return NewWith(t, node.Options{})

@@ -80,7 +80,7 @@ func main() {
 	if err != nil || flag.NArg() != 2 {
 		log.Fatal("usage: account [-address host:port] STREAM AMOUNT")
 	}
-	db, err := client.New(client.Options{Addr: *address})
+	db, err := client.New(client.Options{Addr: *address, Strict: true})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -33,20 +34,43 @@ func (s *caseStep) runDeletion(t *testing.T, db *client.Client) (any, error) {
 	case "deleted":
 		deletion, err := db.Deleted(ctx, s.position(t, s.After), false)
 		return deletion.Done, err
-	case "await_deleted":
-		var err error
-		eventually(t, "the deletion is done", func() bool {
-			var deletion client.Deletion
-			deletion, err = db.Deleted(ctx, s.position(t, s.After), true)
-			return deletion.Done || err != nil
-		})
-		return nil, err
+	}
+	var err error
+	eventually(t, "the deletion is done", func() bool {
+		var deletion client.Deletion
+		deletion, err = db.Deleted(ctx, s.position(t, s.After), true)
+		return deletion.Done || err != nil
+	})
+	return nil, err
+}
+
+// runRetention does a step of the shared cases that is about retention policies.
+func (s *caseStep) runRetention(t *testing.T, db *client.Client) (any, error) {
+	ctx := t.Context()
+	policy := client.Policy{Prefix: s.Prefix, MaxAge: time.Duration(s.MaxAge) * time.Millisecond, MaxLength: s.MaxLength}
+	if s.Stream != nil {
+		policy.Stream = string(*s.Stream)
+	}
+	lines := []string{}
+	switch s.Do {
 	case "retain":
-		age := time.Duration(s.MaxAge) * time.Millisecond
-		return nil, db.Keep(ctx, client.Rule{Prefix: s.Prefix, MaxAge: age, MaxLength: s.MaxLength})
+		return nil, db.SetPolicy(ctx, policy)
+	case "dry_run":
+		effect, err := db.DryRun(ctx, policy)
+		return []uint64{effect.Streams, effect.Events}, err
+	case "policies":
+		policies, err := db.Policies(ctx)
+		for _, p := range policies {
+			streams := "prefix:" + p.Prefix
+			if p.Stream != "" {
+				streams = "stream:" + p.Stream
+			}
+			overruledBy := strings.Join(p.OverruledBy, ",")
+			lines = append(lines, fmt.Sprintf("%s/%d/%d/%s", streams, p.MaxAge.Milliseconds(), p.MaxLength, overruledBy))
+		}
+		return lines, err
 	}
 	rules, err := db.Rules(ctx)
-	lines := []string{}
 	for _, r := range rules {
 		lines = append(lines, fmt.Sprintf("%s/%d/%d", r.Prefix, r.MaxAge.Milliseconds(), r.MaxLength))
 	}

@@ -48,10 +48,10 @@ func (s *caseStep) runWithQuery(t *testing.T, db *client.Client) (any, error) {
 }
 
 // losingFirstAppend returns a client whose connection breaks when the node answers its first append.
-func losingFirstAppend(t *testing.T, address string) *client.Client {
+func losingFirstAppend(t *testing.T, address string, strict bool) *client.Client {
 	var used atomic.Bool
 	db, err := client.New(client.Options{
-		Addr: address,
+		Addr: address, Strict: strict,
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			c, err := new(net.Dialer).DialContext(ctx, network, addr)
 			return &losingConn{Conn: c, used: &used}, err

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"iter"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -96,14 +97,17 @@ type caseStep struct {
 	MaxLength      uint64 `json:"max_length"`
 	Tries          int
 	Transactions   int
+	Strict         *bool
 	*caseRun       `json:"-"`
 }
 
 // A caseRun is what the steps of a case share.
 type caseRun struct {
-	db    *client.Client
-	nodes []*server         // by index
-	kept  map[string]string // positions by name
+	db     *client.Client
+	nodes  []*server         // by index
+	kept   map[string]string // positions by name
+	strict bool
+	log    strings.Builder // of db
 }
 
 // readCases decodes a file of clients/cases.
@@ -125,6 +129,7 @@ func TestCases(t *testing.T) {
 	type sharedCase struct {
 		Name           string
 		Buckets, Nodes int
+		Strict         bool
 		Steps          []caseStep
 	}
 	for _, c := range readCases[sharedCase](t, "cases.json") {
@@ -132,13 +137,13 @@ func TestCases(t *testing.T) {
 			if c.Nodes > 1 || slices.ContainsFunc(c.Steps, func(s caseStep) bool { return s.Do == "fill" }) {
 				heavy.Skip(t)
 			}
-			newCaseRun(t, max(c.Nodes, 1), max(c.Buckets, 1)).steps(t, c.Steps)
+			newCaseRun(t, max(c.Nodes, 1), max(c.Buckets, 1), c.Strict).steps(t, c.Steps)
 		})
 	}
 }
 
-func newCaseRun(t *testing.T, nodes, buckets int) *caseRun {
-	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}}
+func newCaseRun(t *testing.T, nodes, buckets int, strict bool) *caseRun {
+	r := &caseRun{kept: map[string]string{"start": client.Start, "latest": client.Latest}, strict: strict}
 	settings := []string{"--set", fmt.Sprint("bucket.count=", buckets)}
 	if nodes == 1 {
 		r.nodes = []*server{start(t, "", settings...)}
@@ -154,8 +159,10 @@ func newCaseRun(t *testing.T, nodes, buckets int) *caseRun {
 	for _, n := range r.nodes {
 		addresses = append(addresses, n.addr)
 	}
+	log := slog.New(slog.NewTextHandler(&r.log, nil))
+	o := client.Options{Addr: strings.Join(addresses, ","), Strict: strict, Logger: log}
 	var err error
-	if r.db, err = client.New(client.Options{Addr: strings.Join(addresses, ",")}); err != nil {
+	if r.db, err = client.New(o); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { r.db.Close() })
@@ -167,7 +174,10 @@ func (r *caseRun) steps(t *testing.T, steps []caseStep) {
 		step.caseRun = r
 		db := r.db
 		if step.Lost {
-			db = losingFirstAppend(t, r.nodes[0].addr)
+			db = losingFirstAppend(t, r.nodes[0].addr, r.strict)
+		}
+		if step.Strict != nil {
+			db = db.WithStrict(*step.Strict)
 		}
 		if wrong := step.judge(step.run(t, db)); wrong != "" {
 			t.Fatalf("step %d, %s: %s", i+1, step.Do, wrong)
@@ -211,8 +221,12 @@ func (s *caseStep) run(t *testing.T, db *client.Client) (any, error) {
 		return s.pages(t, db)
 	case "find", "append_unless", "decide":
 		return s.runWithQuery(t, db)
-	case "first_version", "trim", "erase", "deleted", "await_deleted", "retain", "rules":
+	case "first_version", "trim", "erase", "deleted", "await_deleted":
 		return s.runDeletion(t, db)
+	case "retain", "dry_run", "policies", "rules":
+		return s.runRetention(t, db)
+	case "warnings":
+		return strings.Count(s.log.String(), "a strict client would refuse"), nil
 	case "fill":
 		for range s.Thousands {
 			events := slices.Repeat([]client.NewEvent{{Stream: string(*s.Stream), Name: "Filled"}}, 1000)

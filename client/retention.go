@@ -1,0 +1,154 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"sierradb/commands/resp3"
+)
+
+// A Policy says how much is kept of some streams. Exactly one of Prefix, Stream and AllStreams is set.
+type Policy struct {
+	Prefix     string // the streams whose ids begin with this: "cart-1" includes cart-10
+	Stream     string // the streams with exactly this id, under any partition key
+	AllStreams bool
+
+	MaxAge    time.Duration // since an event was stored, in whole seconds; 0: any age
+	MaxLength uint64        // how many of the newest events are kept; 0: all
+}
+
+// SetPolicy sets a retention policy, which the nodes apply from then on. It replaces the policy for the same streams.
+// A policy without limits removes that one, and gives [ErrNotFound] if there is none, which may be the work of an
+// attempt whose reply was lost.
+//
+// All policies that match a stream apply to it. A strict client therefore refuses a policy that overrules a narrower
+// one, or that a wider one overrules. Every client does so if the policy has a Stream.
+func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
+	cmd, err := c.policyCommand(p)
+	if err != nil {
+		return err
+	}
+	remedy := ""
+	if p.Stream != "" {
+		remedy = "a policy for one stream needs release 0.5.0: upgrade the node"
+	} else if c.strictness == refuseMistakes && (p.MaxAge != 0 || p.MaxLength != 0) {
+		cmd.word("STRICT")
+		remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or use WithStrict(false)"
+	}
+	_, err = c.runKeep(ctx, cmd, remedy)
+	return err
+}
+
+// PolicyEffect is what a retention policy would delete now.
+type PolicyEffect struct {
+	Streams, Events uint64
+	Examples        []string // the ids of up to ten of the streams
+	Overrules       []string // the prefixes and stream ids of the narrower policies that it would overrule
+	Complete        bool     // false if the node has stopped counting after 5 s
+}
+
+// DryRun counts what [Client.SetPolicy] would delete, and changes nothing. The policy must have a limit.
+func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
+	cmd, err := c.policyCommand(p)
+	if err != nil {
+		return PolicyEffect{}, err
+	}
+	if p.MaxAge == 0 && p.MaxLength == 0 {
+		return PolicyEffect{}, &Error{Code: "INVALIDARG", Text: "a dry run needs a limit: set MaxAge or MaxLength"}
+	}
+	v, err := c.runKeep(ctx, cmd.word("DRYRUN"), "a dry run needs release 0.5.0: upgrade the node")
+	if err != nil {
+		return PolicyEffect{}, err
+	}
+	r := fieldReader{v: v}
+	effect := PolicyEffect{
+		Streams: r.count("streams"), Events: r.count("events"), Examples: r.texts("examples"),
+		Overrules: r.texts("overrules"), Complete: r.flag("complete"),
+	}
+	return effect, r.err
+}
+
+// A ListedPolicy is a retention policy that is set.
+type ListedPolicy struct {
+	Policy
+	Complete    bool     // all buckets have it; if not, a call of SetPolicy has failed, and has to be repeated
+	OverruledBy []string // the prefixes of wider policies that keep less
+}
+
+// Policies returns the retention policies.
+func (c *Client) Policies(ctx context.Context) ([]ListedPolicy, error) {
+	const remedy = "the list of all policies needs release 0.5.0: upgrade the node, or call Rules"
+	v, err := c.runKeep(ctx, newCommand("EKEEP", "LIST"), remedy)
+	if err != nil {
+		return nil, err
+	}
+	return policiesFrom(v)
+}
+
+// policiesFrom parses the reply to EKEEP LIST, or that to EKEEP alone, which has neither stream nor overruled_by.
+func policiesFrom(v Value) ([]ListedPolicy, error) {
+	if v.Kind != resp3.KindArray {
+		return nil, unexpected("a list of policies", v)
+	}
+	const longest = math.MaxInt64 / uint64(time.Millisecond)
+	var policies []ListedPolicy
+	for _, elem := range v.Elems {
+		r := fieldReader{v: elem}
+		p := ListedPolicy{Complete: r.flag("complete")}
+		p.Prefix = r.textIfAny("prefix")
+		p.Stream = r.textIfAny("stream")
+		p.AllStreams = p.Prefix == "" && p.Stream == ""
+		p.MaxAge = time.Duration(min(r.countOrNull("max_age"), longest)) * time.Millisecond
+		p.MaxLength = r.countOrNull("max_length")
+		if _, has := elem.Get("overruled_by"); has {
+			p.OverruledBy = r.texts("overruled_by")
+		}
+		if r.err != nil {
+			return nil, r.err
+		}
+		policies = append(policies, p)
+	}
+	return policies, nil
+}
+
+// policyCommand returns EKEEP with the streams and the limits of a policy.
+func (c *Client) policyCommand(p Policy) (*command, error) {
+	cmd := newCommand("EKEEP")
+	switch {
+	case p.Stream != "" && p.Prefix == "" && !p.AllStreams:
+		cmd.word("STREAM").word(p.Stream)
+	case p.Stream == "" && (p.Prefix == "") == p.AllStreams:
+		cmd.word("PREFIX").word(p.Prefix)
+	default:
+		return nil, &Error{Code: "INVALIDARG", Text: "a policy needs exactly one of Prefix, Stream and AllStreams"}
+	}
+	if p.MaxAge != 0 {
+		if p.MaxAge < time.Millisecond {
+			return nil, &Error{Code: "INVALIDARG", Text: "MaxAge must be 0, or a second at least: got " + p.MaxAge.String()}
+		}
+		// 30 days as a number of milliseconds are 2.592 s as a Duration, and a century is less than an hour.
+		if p.MaxAge < time.Hour && p.MaxAge%time.Second != 0 {
+			if err := c.suspect(unitAdvice("MaxAge", p.MaxAge) + ", or round it to whole seconds"); err != nil {
+				return nil, err
+			}
+		}
+		cmd.word("MAXAGE").number(uint64(p.MaxAge.Milliseconds()))
+	}
+	if p.MaxLength > 0 {
+		cmd.word("MAXLEN").number(p.MaxLength)
+	}
+	return cmd, nil
+}
+
+// runKeep sends EKEEP. If the command has words that older nodes don't know, remedy is added to their error.
+func (c *Client) runKeep(ctx context.Context, cmd *command, remedy string) (Value, error) {
+	cmd.seeksNewer = true
+	v, _, err := c.run(ctx, retryRead, cmd)
+	if remedy != "" && errors.Is(err, ErrSyntax) {
+		err = fmt.Errorf("%w; %s", err, remedy)
+	}
+	return v, err
+}

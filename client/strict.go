@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// strictness says what a client does about a call that is valid, but probably a mistake.
+type strictness uint8
+
+const (
+	warnOfMistakes strictness = iota
+	refuseMistakes
+	ignoreMistakes
+)
+
+// WithStrict returns a client that overrides [Options.Strict]. With false, it neither refuses nor logs what looks like
+// a mistake, such as a condition that is meant to match none of the new events:
+//
+//	db.WithStrict(false).AppendUnless(ctx, key, cancelled, 0, shipped)
+//
+// The two clients share their connections, so the call is cheap, and closing one of them closes both.
+func (c *Client) WithStrict(strict bool) *Client {
+	if strict {
+		return &Client{shared: c.shared, strictness: refuseMistakes}
+	}
+	return &Client{shared: c.shared, strictness: ignoreMistakes}
+}
+
+// verdictMark begins the text of an INVALIDARG that only a strict call gets.
+const verdictMark = "STRICT: "
+
+// suspect reports a probable mistake: a strict client returns an error, and another one logs a warning. The text has
+// the form of a node's verdict: a cause without user data, a semicolon, and the remedy.
+func (c *Client) suspect(text string) error {
+	switch {
+	case text == "":
+	case c.strictness == refuseMistakes:
+		return &Error{Code: "INVALIDARG", Text: verdictMark + text}
+	case c.strictness == warnOfMistakes:
+		c.warnOnce(text)
+	}
+	return nil
+}
+
+// warnOnce logs a probable mistake, unless the client has logged one with the same cause.
+func (c *Client) warnOnce(text string) {
+	cause, _, _ := strings.Cut(text, ";")
+	if _, logged := c.warned.LoadOrStore(cause, true); !logged {
+		c.log().Warn("a strict client would refuse this call", "reason", text)
+	}
+}
+
+// wildcardIn describes the mistake of a prefix that ends with *, or returns "".
+func wildcardIn(prefixes ...string) string {
+	for _, prefix := range prefixes {
+		if strings.HasSuffix(prefix, "*") {
+			return fmt.Sprintf("a * is no wildcard in a prefix; leave it out of %q", prefix)
+		}
+	}
+	return ""
+}
+
+// missingUnit describes the mistake of a duration that was written as a number of seconds or milliseconds, or returns
+// "".
+func missingUnit(name string, d time.Duration) string {
+	if d <= 0 || d >= time.Millisecond {
+		return ""
+	}
+	return unitAdvice(name, d)
+}
+
+func unitAdvice(name string, d time.Duration) string {
+	return fmt.Sprintf("%s seems to lack its unit; %d is %s: multiply it by a unit such as time.Second", name, d, d)
+}
+
+// A conditionCheck has the node check the condition of an append, with UNLESS STRICT.
+type conditionCheck struct {
+	strict  *command // the append with STRICT
+	refuses bool     // a verdict is the result of the append
+	verdict string   // of a node, if it has refused the condition
+	skipped bool     // an attempt was sent without STRICT
+}
+
+// do is [conn.do] for the append plain. It sends the strict form first, unless the node does not know that.
+func (k *conditionCheck) do(ctx context.Context, n *conn, plain *command) (v Value, sent bool, err error) {
+	if !n.lacksStrict.Load() {
+		v, sent, err = n.do(ctx, k.strict)
+		if err != nil || !v.IsError() {
+			return v, sent, err
+		}
+		verdict, isVerdict := strings.CutPrefix(v.Text(), "INVALIDARG "+verdictMark)
+		switch {
+		case isVerdict:
+			k.verdict = verdict
+			if k.refuses {
+				return v, sent, nil
+			}
+		case strings.HasPrefix(v.Text(), "INVALIDARG ") && strings.Contains(v.Text(), `got "STRICT"`):
+			n.lacksStrict.Store(true)
+		default:
+			return v, sent, nil
+		}
+	}
+	k.skipped = true
+	return n.do(ctx, plain)
+}
+
+// refusedLate reports whether a node has refused an append that an older node may have stored before.
+func (k *conditionCheck) refusedLate() bool {
+	return k != nil && k.refuses && k.skipped && k.verdict != ""
+}

@@ -1,0 +1,182 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sierradb/client"
+	"sierradb/client/clienttest"
+)
+
+const (
+	unknownStrict = "-INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got \"STRICT\"\r\n"
+	matched       = "-MATCHED the event with sequence 0 matches the condition\r\n"
+)
+
+func strict(o *client.Options) { o.Strict = true }
+
+func loggingTo(log *strings.Builder) func(*client.Options) {
+	return func(o *client.Options) { o.Logger = slog.New(slog.NewTextHandler(log, nil)) }
+}
+
+// wantCondition reads an append with or without STRICT, and returns the id of its event.
+func (c *fakeConn) wantCondition(strict bool) string {
+	cmd, _ := c.next()
+	if !slices.Contains(cmd, "UNLESS") || slices.Contains(cmd, "STRICT") != strict {
+		c.t.Errorf("the client sent %q, want a condition with STRICT: %t", cmd, strict)
+	}
+	return option(cmd, "EVENT_ID")
+}
+
+func TestAppendUnless_OmitsStrictOnTheConnectionToAnOlderNode(t *testing.T) {
+	c := play(t, func(c *fakeConn) {
+		id := c.wantCondition(true)
+		c.write(unknownStrict)
+		if again := c.wantCondition(false); again != id {
+			t.Errorf("the append is repeated with the id %s, want %s", again, id)
+		}
+		c.write(matched)
+		c.wantCondition(false)
+	}, func(c *fakeConn) {
+		c.wantCondition(true)
+		c.write(matched)
+		c.awaitClose()
+	}).client(strict)
+	for range 2 {
+		if _, _, err := c.AppendUnless(within(t), "{s}", seats, 0, takeSeat()...); !errors.Is(err, client.ErrMatched) {
+			t.Errorf("got %v, want MATCHED", err)
+		}
+	}
+}
+
+func TestAppendUnless_VerdictAfterAnOlderNodeMayHaveStored(t *testing.T) {
+	c := play(t, func(c *fakeConn) {
+		c.wantCondition(true)
+		c.write(unknownStrict)
+		c.wantCondition(false)
+	}, func(c *fakeConn) {
+		c.wantCondition(true)
+		c.write("-INVALIDARG STRICT: the condition has no prefix; add one\r\n")
+		c.awaitClose()
+	}).client(strict)
+	if _, _, err := c.AppendUnless(within(t), "{s}", seats, 0, takeSeat()...); !errors.Is(err, client.ErrUnknown) {
+		t.Errorf("got %v, want an unknown outcome", err)
+	}
+}
+
+func TestSetPolicy_StaysStrictOnAnOlderNode(t *testing.T) {
+	c := play(t, func(c *fakeConn) {
+		c.want("EKEEP", "PREFIX", "log-", "MAXLEN", "2", "STRICT")
+		c.write("-SYNTAX unexpected \"STRICT\"\r\n")
+		c.want("EKEEP", "PREFIX", "log-")
+		c.write("+OK\r\n")
+		c.awaitClose()
+	}).client(strict)
+	err := c.SetPolicy(within(t), client.Policy{Prefix: "log-", MaxLength: 2})
+	if !errors.Is(err, client.ErrSyntax) || !strings.Contains(err.Error(), "upgrade the node, or use WithStrict(false)") {
+		t.Errorf("got %v, want the remedy", err)
+	}
+	noError(t, c.SetPolicy(within(t), client.Policy{Prefix: "log-"}))
+}
+
+func TestSetPolicy_NeedsItsStreams(t *testing.T) {
+	db := clienttest.New(t)
+	for _, p := range []client.Policy{{}, {Prefix: "a", Stream: "a"}, {Prefix: "a", AllStreams: true}} {
+		p.MaxLength = 1
+		if err := db.SetPolicy(within(t), p); !errors.Is(err, client.ErrInvalidArg) {
+			t.Errorf("%+v: got %v, want INVALIDARG", p, err)
+		}
+	}
+}
+
+func firstError[T any](all func(func(T, error) bool)) error {
+	for _, err := range all {
+		return err
+	}
+	return nil
+}
+
+func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
+	type call func(ctx context.Context, db *client.Client) error
+	follow := func(what client.Selection) call {
+		return func(ctx context.Context, db *client.Client) error {
+			return errors.Join(firstError(db.Follow(ctx, what.UntilEnd(), client.Start)),
+				firstError(db.Pages(ctx, what.UntilEnd(), client.Start)))
+		}
+	}
+	starred := client.Query{Prefixes: []string{"order-*"}}
+	mistakes := []struct {
+		cause string
+		call  call
+	}{
+		{"no wildcard", follow(client.All().Prefix("order-*"))},
+		{"no wildcard", follow(client.All().Query(starred))},
+		{"second call of Prefix", follow(client.All().Prefix("a").Prefix("b"))},
+		{"second call of Events", follow(client.All().Events("A").Events("B"))},
+		{"second call of Query", follow(client.All().Query(seats).Query(seats))},
+		{"does not separate", follow(client.All().Events("A,B"))},
+		{"no wildcard", func(ctx context.Context, db *client.Client) error { return firstError(db.Streams(ctx, "*")) }},
+		{"no wildcard", func(ctx context.Context, db *client.Client) error {
+			return firstError(db.ScanMatching(ctx, client.PartitionID(0), starred, client.ScanOptions{}))
+		}},
+		{"does not separate", func(ctx context.Context, db *client.Client) error {
+			return db.CreateGroup(ctx, client.Group{Name: "g", Events: []string{"A,B"}})
+		}},
+		{"lack its unit", func(ctx context.Context, db *client.Client) error {
+			return db.SetPolicy(ctx, client.Policy{Prefix: "log-", MaxAge: 30 * 86_400_000})
+		}},
+		{"trims all streams", func(ctx context.Context, db *client.Client) error {
+			return db.Keep(ctx, client.Rule{MaxAge: time.Hour})
+		}},
+	}
+	addr := serve(t).addr
+	for i, m := range mistakes {
+		t.Run(fmt.Sprint(i, " ", m.cause), func(t *testing.T) {
+			var log strings.Builder
+			db := open(t, addr, loggingTo(&log))
+			err := m.call(within(t), db.WithStrict(true))
+			if !errors.Is(err, client.ErrInvalidArg) || !strings.Contains(err.Error(), m.cause) {
+				t.Errorf("a strict client gives %v", err)
+			}
+			noError(t, m.call(within(t), db.WithStrict(false)))
+			if log.Len() > 0 {
+				t.Errorf("an exception for one call logs %q", log.String())
+			}
+			noError(t, m.call(within(t), db))
+			noError(t, m.call(within(t), db))
+			if strings.Count(log.String(), m.cause) != 1 {
+				t.Errorf("the log says %q, want one warning", log.String())
+			}
+		})
+	}
+}
+
+func TestMistakes_InSettings(t *testing.T) {
+	for cause, o := range map[string]client.Options{
+		"what follows a ?":     {Addr: "redis://localhost:9090?strict=true"},
+		"Retry.For":            {Addr: "localhost", Retry: client.Retry{For: 60}},
+		"Options.ReplyTimeout": {Addr: "localhost", ReplyTimeout: 30_000},
+	} {
+		o.Strict = true
+		if _, err := client.New(o); err == nil || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: got %v", cause, err)
+		}
+	}
+	db := clienttest.New(t).WithStrict(true)
+	handle := func(context.Context, client.Job) error { return nil }
+	for cause, w := range map[string]client.Worker{
+		"no Handle":       {Group: "g"},
+		"Worker.Delay":    {Group: "g", Handle: handle, Delay: 5},
+		"Worker.MaxLease": {Group: "g", Handle: handle, MaxLease: 600},
+	} {
+		if err := db.Work(within(t), w); !errors.Is(err, client.ErrInvalidArg) || !strings.Contains(err.Error(), cause) {
+			t.Errorf("%s: got %v", cause, err)
+		}
+	}
+}
