@@ -10,12 +10,12 @@ import sierradb.asyncio
 class Awaited:
     """The client for asyncio, with functions that wait."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, **options: Any) -> None:
         self.loop = asyncio.new_event_loop()
-        self.db = self.loop.run_until_complete(self.open(url))
+        self.db = self.loop.run_until_complete(self.open(url, options))
 
-    async def open(self, url: str) -> sierradb.asyncio.SierraDB:
-        return sierradb.asyncio.SierraDB(url)
+    async def open(self, url: str, options: dict[str, Any]) -> sierradb.asyncio.SierraDB:
+        return sierradb.asyncio.SierraDB(url, **options)
 
     def __getattr__(self, name: str) -> Any:
         def call(*arguments: Any, **options: Any) -> Any:

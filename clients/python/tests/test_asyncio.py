@@ -1,6 +1,7 @@
 """What only the client for asyncio has: event loops, and calls that wait their turn."""
 
 import asyncio
+import socket
 from typing import Any
 
 import pytest
@@ -41,3 +42,37 @@ def test_patience_of_those_that_wait() -> None:
     assert all(isinstance(e, sierradb.Unknown | redis.TimeoutError) for e in errors)
     assert sum(isinstance(e, sierradb.Unknown) for e in errors) >= len({words[4] for words in appends})
     assert len(appends) < 160
+
+
+def test_silent_address_of_a_name(monkeypatch: pytest.MonkeyPatch) -> None:
+    """A listener whose queue is full drops further attempts to connect, as a host that is switched off does."""
+    node = Mock(lambda words: b":7\r\n" if words[0] == b"ESVER" else greeting(words))
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+        found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", s.getsockname()) for s in (full, node.listener)]
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_: found)
+        assert asyncio.run(sierradb.asyncio.SierraDB("localhost").version("a")) == 7
+
+
+def test_canceled_call_costs_only_its_connection() -> None:
+    async def main() -> None:
+        loop = asyncio.get_running_loop()
+        asked = asyncio.Event()
+
+        def answer(words: list[bytes]) -> bytes:
+            if words[0] == b"ETAPPEND":
+                loop.call_soon_threadsafe(asked.set)
+                return b""
+            return b":7\r\n" if words[0] == b"ESVER" else greeting(words)
+
+        first, second = Mock(answer), Mock(answer)
+        async with sierradb.asyncio.SierraDB(f"{first.address},{second.address}") as db:
+            call = asyncio.create_task(db.append_unless("{s}", sierradb.Query(), [sierradb.New("{s}log", "Sold")]))
+            await asked.wait()
+            assert await db.version("a") == 7
+            call.cancel()
+            with pytest.raises(asyncio.CancelledError):
+                await call
+            assert await asyncio.gather(db.version("a"), db.version("a")) == [7, 7]
+        assert (first.connections, second.connections) == (3, 0)
+
+    asyncio.run(main())

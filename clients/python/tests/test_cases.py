@@ -5,6 +5,7 @@ import json
 import math
 from collections.abc import Sequence
 from contextlib import closing
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
@@ -70,10 +71,12 @@ def check(event: Event, want: dict[str, Any]) -> None:
 
 
 class Run:
-    def __init__(self, client: Any, nodes: list[Server]) -> None:
+    def __init__(self, client: Any, nodes: list[Server], strict: bool, log: pytest.LogCaptureFixture) -> None:
         self.client, self.nodes, self.server = client, nodes, nodes[0]
         self.url = "redis://" + ",".join(f"127.0.0.1:{node.port}" for node in nodes)
-        self.db = client(self.url)
+        self.strict = strict
+        self.log = log
+        self.db = client(self.url, strict=strict)
         self.kept = {"start": None, "latest": sierradb.LATEST}
 
     def append(self, event: dict[str, Any]) -> Any:
@@ -97,8 +100,12 @@ class Run:
         assert found.next_sequence == next
         return found.events
 
-    def append_unless(self, key: str, query: dict[str, Any], events: list[dict[str, Any]], **options: int) -> Any:
-        return self.db.append_unless(key, query_of(query), [new(e) for e in events], *options.values()).versions
+    def append_unless(
+        self, key: str, query: dict[str, Any], events: list[dict[str, Any]], strict: bool | None = None, **options: int
+    ) -> Any:
+        return self.db.append_unless(
+            key, query_of(query), [new(e) for e in events], *options.values(), strict=strict
+        ).versions
 
     def decide(
         self,
@@ -108,6 +115,7 @@ class Run:
         rivals: Sequence[Any] = (),
         count: float = math.inf,
         stream: str = "",
+        strict: bool | None = None,
     ) -> Any:
         seen: list[int] = []
 
@@ -124,7 +132,9 @@ class Run:
         async def decide_later(matching: list[Event]) -> list[New]:
             return decider(matching)
 
-        appended = self.db.decide(key, query_of(query), decide_later if self.client is Awaited else decider)
+        appended = self.db.decide(
+            key, query_of(query), decide_later if self.client is Awaited else decider, strict=strict
+        )
         return {"seen": seen, "versions": appended.versions if appended else []}
 
     def fill(self, stream: str, thousands: int) -> None:
@@ -183,8 +193,23 @@ class Run:
     def await_deleted(self, after: str) -> None:
         wait_for(lambda: self.db.deleted(self.kept[after], now=True))
 
-    def retain(self, prefix: str, max_age: int | None = None, max_length: int | None = None) -> None:
-        self.db.keep(prefix, max_age=max_age and max_age / 1000, max_length=max_length)
+    def warnings(self) -> int:
+        return sum("a strict client would refuse" in record.message for record in self.log.records)
+
+    def retain(self, max_age: int | None = None, **policy: Any) -> None:
+        self.db.keep(max_age=max_age and timedelta(milliseconds=max_age), **policy)
+
+    def dry_run(self, max_age: int | None = None, **policy: Any) -> list[int]:
+        effect = self.db.dry_run(max_age=max_age and timedelta(milliseconds=max_age), **policy)
+        return [effect.streams, effect.events]
+
+    def policies(self) -> list[str]:
+        def line(p: sierradb.Policy) -> str:
+            streams = f"prefix:{p.prefix}" if p.stream is None else f"stream:{p.stream}"
+            age = p.max_age // timedelta(milliseconds=1) if p.max_age else 0
+            return f"{streams}/{age}/{p.max_length or 0}/{','.join(p.overruled_by)}"
+
+        return [line(p) for p in self.db.policies()]
 
     def rules(self) -> list[str]:
         return [f"{r.prefix}/{round(1000 * (r.max_age or 0))}/{r.max_length or 0}" for r in self.db.rules()]
@@ -315,12 +340,14 @@ class Run:
             (self.lossy_step if step.get("lost") else self.step)(**{k: v for k, v in step.items() if k != "lost"})
 
     def lossy_step(self, **step: Any) -> None:
-        direct, self.db = self.db, self.client(self.server.url)
+        direct, self.db = self.db, self.client(self.server.url, strict=self.strict)
+        logged = len(self.log.records)
         self.server.appends = 2  # the wire loses the reply to every third
         self.step(**step)
         assert self.server.appends >= 3
         self.db.close()
         self.db = direct
+        del self.log.records[logged:]
 
     def step(
         self, do: str, gives: Any = None, fails: str = "", current: Any = None, sequence: Any = None, **arguments: Any
@@ -351,10 +378,10 @@ class Run:
 
 @pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 @pytest.mark.parametrize("case", STEPS, ids=lambda case: case["name"])
-def test_case(tmp_path: Path, case: dict[str, Any], client: Any) -> None:
-    assert set(case) <= {"name", "buckets", "nodes", "steps"}
+def test_case(tmp_path: Path, case: dict[str, Any], client: Any, caplog: pytest.LogCaptureFixture) -> None:
+    assert set(case) <= {"name", "buckets", "nodes", "strict", "steps"}
     with cluster(tmp_path, case.get("nodes", 1), "--set", f"bucket.count={case.get('buckets', 1)}") as nodes:
-        run = Run(client, nodes)
+        run = Run(client, nodes, case.get("strict", False), caplog)
         run.steps(case["steps"])
         run.close()
 

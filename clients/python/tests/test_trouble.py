@@ -138,6 +138,19 @@ def test_next_node(server: Server, fault: str) -> None:
     assert first.connections == 1
 
 
+@pytest.mark.parametrize(("patience", "waits"), [(None, 2), (60, 60)])
+def test_first_contact(monkeypatch: pytest.MonkeyPatch, patience: float | None, waits: float) -> None:
+    """Only a patience that the program has chosen applies to a server that has never answered."""
+    clock = 1.0
+    monkeypatch.setattr(time, "monotonic", lambda: clock)
+    steps = _core.Commands(patience, nodes=1).version("a", None)
+    with pytest.raises(redis.ConnectionError, match=r"refused; .* with a higher patience"):
+        while True:
+            next(steps)
+            clock += steps.throw(redis.ConnectionError("Error 111 connecting to db1:9090. Connection refused."))
+    assert waits < clock - 1 < waits + 2
+
+
 def test_busy_program(monkeypatch: pytest.MonkeyPatch) -> None:
     """The first try took a minute since the program did something else: that is no reason to give up, on any node."""
     clock = 0.0

@@ -12,7 +12,7 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
-from . import _addresses, _cluster, _core, _decide, _follow, _forget, _groups, _worker
+from . import _addresses, _cluster, _core, _decide, _follow, _forget, _groups, _retention, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cluster import Cluster, ClusterBucket, ClusterMove, ClusterNode, ClusterReplica
 from ._core import LATEST, CertificateRefused
@@ -20,6 +20,7 @@ from ._decide import Found
 from ._events import (
     Appended,
     Closed,
+    Duration,
     Event,
     Expected,
     Key,
@@ -31,11 +32,12 @@ from ._events import (
     Unknown,
     WrongVersion,
 )
-from ._forget import ERASED, Deletion, Erased, Rule, Trimmed
+from ._forget import ERASED, Deletion, Erased, Trimmed
 from ._groups import Group, GroupState, Job, Park
 from ._pages import Page, offers_packed
 from ._positions import reached, since
 from ._query import Query, QueryItem, narrowing
+from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
 
 __all__ = [
@@ -50,6 +52,7 @@ __all__ = [
     "ClusterNode",
     "ClusterReplica",
     "Deletion",
+    "Duration",
     "Erased",
     "Event",
     "Expected",
@@ -61,6 +64,8 @@ __all__ = [
     "New",
     "Page",
     "Park",
+    "Policy",
+    "PolicyEffect",
     "Query",
     "QueryItem",
     "Rule",
@@ -79,14 +84,18 @@ __all__ = [
 class SierraDB:
     """A client for any number of threads. `sierradb.asyncio` has the same with await. Of a cluster, `url` names all
     nodes: `db1:9090, db2:9090, db3:9090`. If one does not answer, the next is asked. What can pass is tried again for
-    `patience` seconds. `user`, `password` and `tls` win over the URL, `tls_ca` is the file of an authority to trust,
-    and `name` is what CLIENT LIST shows."""
+    `patience`: by default 30 seconds, but 2 until a server has answered. `user`, `password` and `tls` win over the URL,
+    `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows.
+
+    A `strict` client refuses calls that are valid but probably mistakes, such as a condition that can't see its own
+    rule. New programs should set it. Another client carries such a call out, and logs a warning."""
 
     def __init__(
         self,
         url: str = "redis://localhost:9090",
         *,
-        patience: float = 30,
+        strict: bool = False,
+        patience: Duration | None = None,
         user: str | None = None,
         password: str | None = None,
         tls: bool = False,
@@ -96,7 +105,8 @@ class SierraDB:
         # Its own retries are off: they know nothing of ids, and their number depends on its version.
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
         urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = _core.Commands(patience, len(urls))
+        self._commands = _core.Commands(patience, len(urls), strict)
+        self._commands.check_options(_addresses.ignored_options(url))
         self._packs: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()  # by connection: whether it has packed pages
         self._usual, hasty, self._waiting = self._commands.options()
         self._open: Callable[[dict[str, Any]], list[redis.Redis]] = lambda options: [
@@ -141,20 +151,33 @@ class SierraDB:
         found: Found = next(self._drive(_decide.find(self._commands, key, query, start)))
         return found
 
-    def append_unless(self, key: str, query: Query, events: Sequence[New], start: int = 0) -> Appended:
+    def append_unless(
+        self, key: str, query: Query, events: Sequence[New], start: int = 0, *, strict: bool | None = None
+    ) -> Appended:
         """`commit` with a condition: raises `Matched` if `find(key, query, start)` would find an event. The condition
-        sees no other partition than that of `key`, and each stream id must have its hash tag."""
-        appended: Appended = next(self._drive(_decide.append_unless(self._commands, key, query, events, start)))
+        sees no other partition than that of `key`, and each stream id must have its hash tag.
+
+        The server checks that the condition can see its own rule: the key is a hash tag, the query has prefixes with
+        that hash tag, and one of the events matches the query. `strict` overrides the option of the client, and False
+        switches the check off."""
+        appended: Appended = next(self._drive(_decide.append_unless(self._commands, key, query, events, start, strict)))
         return appended
 
-    def decide(self, key: str, query: Query, decider: Callable[[list[Event]], Sequence[New] | None]) -> Appended | None:
+    def decide(
+        self,
+        key: str,
+        query: Query,
+        decider: Callable[[list[Event]], Sequence[New] | None],
+        *,
+        strict: bool | None = None,
+    ) -> Appended | None:
         """Calls `decider` with the events that `find` returns, and appends those that it returns, unless another
         matching event was stored meanwhile. In that case `decider` is called again after a new search, so it should
         have no side effects. If it returns no events, the result is None. If other writers win for `patience` seconds,
         `Matched` is raised. A lost reply never makes a decision count twice: its events are sent again with the same
-        ids."""
+        ids. `strict` is that of `append_unless`."""
         refuse_deferred("decider", decider)
-        steps = self._drive(_decide.decide(self._commands, key, query))
+        steps = self._drive(_decide.decide(self._commands, key, query, strict))
         while isinstance(step := next(steps), _decide.Decision):
             result = decider(step.matching)
             if inspect.iscoroutine(result):
@@ -188,7 +211,7 @@ class SierraDB:
         query: Query | None = None,
     ) -> Iterator[Event]:
         """The events of a partition with sequences from `start` up to, but not including, `stop`."""
-        only = narrowing(prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     def sequence(self, partition: int | str) -> int | None:
@@ -232,7 +255,8 @@ class SierraDB:
         In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
-        what = select(stream, streams, partition_key, partition, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query)
+        what = select(stream, streams, partition_key, partition, only)
         steps = _follow.pages(self._commands, position, what, until_end, positions=True)
         return self._follow(steps, until_end, on_passed)
 
@@ -251,7 +275,8 @@ class SierraDB:
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
         The events have no positions of their own. A page without events takes the place of `on_passed`."""
-        what = select(stream, streams, partition_key, partition, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query)
+        what = select(stream, streams, partition_key, partition, only)
         return self._pages(_follow.pages(self._commands, position, what, until_end, positions=False), until_end)
 
     def end(self) -> str:
@@ -276,13 +301,42 @@ class SierraDB:
         erased: Erased = next(self._drive(_forget.erase(self._commands, id)))
         return erased
 
-    def keep(self, prefix: str, *, max_age: float | timedelta | None = None, max_length: int | None = None) -> None:
-        """Has the server trim the streams whose ids begin with a prefix, from now on. Without limits, that ends."""
-        next(self._drive(_forget.keep(self._commands, prefix, max_age, max_length)))
+    def keep(
+        self,
+        prefix: str | None = None,
+        *,
+        stream: str | None = None,
+        max_age: Duration | None = None,
+        max_length: int | None = None,
+        strict: bool | None = None,
+    ) -> None:
+        """Sets the retention policy of the streams whose ids begin with a prefix, or of one `stream`. Without limits,
+        it removes that policy. All policies that match a stream apply, so a strict call refuses a policy that
+        overrules a narrower one, or that a wider one overrules. A call with `stream` always does so."""
+        next(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
+
+    def dry_run(
+        self,
+        prefix: str | None = None,
+        *,
+        stream: str | None = None,
+        max_age: timedelta | None = None,
+        max_length: int | None = None,
+    ) -> PolicyEffect:
+        """Counts what `keep` would delete, and changes nothing."""
+        effect: PolicyEffect = next(
+            self._drive(_retention.dry_run(self._commands, prefix, stream, max_age, max_length))
+        )
+        return effect
+
+    def policies(self) -> list[Policy]:
+        """The retention policies."""
+        policies: list[Policy] = next(self._drive(_retention.policies(self._commands)))
+        return policies
 
     def rules(self) -> list[Rule]:
-        """What `keep` has set."""
-        rules: list[Rule] = next(self._drive(_forget.rules(self._commands)))
+        """Deprecated: use `policies`, which also returns the policies for single streams."""
+        rules: list[Rule] = next(self._drive(_retention.rules(self._commands)))
         return rules
 
     def deleted(self, position: str, *, now: bool = False) -> Deletion:
@@ -298,14 +352,14 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         start: str | None = None,
-        timeout: float = 30,
+        timeout: Duration = 30,
         tries: int = 5,
     ) -> None:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
         worker may be silent about its events for `timeout` seconds. After `tries` an event is parked."""
         next(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
 
-    def update_group(self, group: str, *, timeout: float | None = None, tries: int | None = None) -> None:
+    def update_group(self, group: str, *, timeout: Duration | None = None, tries: int | None = None) -> None:
         """Changes settings of a group, which keeps its progress."""
         next(self._drive(_groups.update(self._commands, group, timeout, tries)))
 
@@ -316,8 +370,8 @@ class SierraDB:
         *,
         name: str | None = None,
         count: int = 10,
-        delay: float | None = None,
-        max_lease: float = 600,
+        delay: Duration | None = None,
+        max_lease: Duration = 600,
     ) -> None:
         """Calls `handle` with events of a group until `close`: those of a stream in order, and each at least once. If
         it raises an exception, the event comes again after 1, 10, 100 and then 600 seconds; or after `delay` seconds,
@@ -437,6 +491,7 @@ class SierraDB:
             if self._commands.closed:
                 raise redis.ConnectionError("closed")
             self._packs.pop(connection, None)  # the node may now be of another release
+            self._commands.strictness.older.discard(connection)
             connection.on_connect()
         except _core.LOST as e:
             raise _core.unmet(e) from e
@@ -492,14 +547,30 @@ class SierraDB:
                     fault = redis.ConnectionError(e)  # redis-py trips over a connection that is closed while it reads
 
     def _execute(self, node: redis.Redis, step: _core.Send) -> Any:
-        if not step.packed:
+        if not (step.packed or step.check):
             return node.execute_command(*step.words)
         connection = node.connection_pool.get_connection(*_core.FROM_POOL)
         try:
+            if step.check:
+                try:
+                    return _exchange(connection, step.check.words(step.words, connection))
+                except redis.ResponseError as e:
+                    if not step.check.repeats(e, connection):
+                        raise
+                return _exchange(connection, step.words)
             if connection not in self._packs:
-                connection.send_command("HELLO")
-                self._packs[connection] = offers_packed(connection.read_response())
-            connection.send_command(*step.words, *(step.packed if self._packs[connection] else ()))
-            return connection.read_response()
+                self._packs[connection] = offers_packed(_exchange(connection, ["HELLO"]))
+            return _exchange(connection, [*step.words, *(step.packed if self._packs[connection] else ())])
         finally:
             node.connection_pool.release(connection)
+
+
+def _exchange(connection: Any, words: list[Any]) -> Any:
+    """Sends a command, and returns its reply."""
+    try:
+        connection.send_command(*words)
+        return connection.read_response()
+    except BaseException as e:
+        if not isinstance(e, redis.RedisError):  # after an interrupt, the next command would get this reply
+            connection.disconnect()
+        raise

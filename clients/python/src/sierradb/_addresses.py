@@ -53,6 +53,11 @@ def nodes(
     return [f"{url}?{urlencode(secure if url.startswith('rediss') else options)}" for url in urls]
 
 
+def ignored_options(typed: str) -> list[str]:
+    """The names of the options behind the addresses that `nodes` leaves out."""
+    return [name for name in re.findall(r"[?&](\w+)=", typed) if not OPTIONS.fullmatch(name)]
+
+
 def _login(typed: str, user: str | None, password: str | None) -> str:
     """What stands before the host, encoded in full: the errors of urllib quote what it can't read."""
     own_user, _, own_password = typed.removesuffix("@").partition(":")

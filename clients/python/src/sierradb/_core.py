@@ -5,7 +5,6 @@ reply; what is meant for the caller it yields as `Give`. A client only drives it
 not, so that both clients are the same.
 """
 
-import logging
 import math
 import re
 import socket
@@ -19,6 +18,7 @@ import redis
 from ._events import (
     Appended,
     Closed,
+    Duration,
     Key,
     Matched,
     New,
@@ -32,9 +32,12 @@ from ._events import (
     keyed,
     listed,
     named,
+    seconds,
     words,
 )
 from ._pages import PACKED, events_of
+from ._query import check_prefix
+from ._strict import ConditionCheck, Strictness, log
 
 LATEST = "latest"  # a position: behind all that is there
 
@@ -52,6 +55,7 @@ class Send(NamedTuple):
     since: float = 0.0  # when its first try began to wait
     parting: bool = False  # it is sent after `close`, too, if its connection is still there
     packed: Sequence[str] = ()  # further words if the connection has packed pages
+    check: ConditionCheck | None = None  # of the condition that `words` have
 
 
 class Give(NamedTuple):
@@ -75,6 +79,8 @@ STRIPPED = {
     "ReadOnlyError": "READONLY", "BusyLoadingError": "LOADING", "ExecAbortError": "EXECABORT",
     "AuthenticationError": "WRONGPASS", "NoPermissionError": "NOPERM",
 }  # fmt: skip
+PATIENCE = 30.0  # seconds, by default
+FIRST_CONTACT = 2.0  # the same until a server has answered, because the address may be wrong
 PAGE = 1000  # events or streams that are asked for at once
 WAIT = 2000  # milliseconds that a read waits for events before it is asked again
 # Seconds without a word after which a node is given up. The longest has to be longer than a node takes for an answer,
@@ -91,24 +97,53 @@ OPTIONS: dict[str, Any] = {
 }  # fmt: skip
 # Before redis-py 5.3, a pool wants the name of a command for a connection. Later versions warn of one.
 FROM_POOL = ("EPREAD",) if redis.VERSION < (5, 3) else ()
-log = logging.getLogger("sierradb")
+_NOT_UP = "to wait longer for a server that is not up yet, create the client with a higher patience"
 
 
 class Overdue(redis.TimeoutError):
     """A command has waited for its turn while no server answered those before it."""
 
 
+class _OlderNodes:
+    """Follows the tries of one command in a cluster that is being upgraded. An upgraded node either carries the command
+    out or says which node it waits for, so the refusal of an older node is not the last word."""
+
+    def __init__(self, chances: int) -> None:
+        self._chances = chances  # how many nodes are asked
+        self._refusing: set[int] = set()
+        self.waiting: Exception | None = None  # the UNAVAILABLE of a node that waits for the upgrade of another
+
+    def passes_over(self, code: str, error: Exception, node: int) -> bool:
+        """Takes the error of a try, and says whether the client should leave the node as too old."""
+        if code == "UNAVAILABLE" and "upgrade" in str(error).lower():
+            self.waiting = error
+        if not _is_unknown(code, error):
+            return False
+        self._refusing.add(node)
+        return self.waiting is not None or len(self._refusing) < self._chances
+
+
 class Commands:
-    def __init__(self, patience: float, nodes: int) -> None:
+    def __init__(self, patience: Duration | None, nodes: int, strict: bool = False) -> None:
+        self.strictness = Strictness(strict)
+        self.first_contact = FIRST_CONTACT if patience is None else seconds(patience)
+        patience = PATIENCE if patience is None else seconds(patience)
         self.patience = patience
         self.nodes = nodes
         self.node = 0  # counts on when one does not answer
-        self.met = False  # a server that never answered is not waited for
+        self.met = False  # a server has answered
         self.silent_since = math.inf  # when the first try began that none has answered since
         self.closed = False
         parts = max(math.ceil(min(patience, 1e6) / LONGEST), min(nodes, 2))
         self.limit = min(LONGEST, max(SHORTEST, patience / parts))
         self.hasty = min(HASTY, max(SHORTEST, patience / nodes))
+
+    def check_options(self, ignored: list[str]) -> None:
+        """Takes the options of the URL that have no effect."""
+        if ignored:
+            self.strictness.suspect(
+                f"the client ignores an option of the URL; leave out {ignored[0]}, and use the arguments of SierraDB"
+            )
 
     def options(self) -> list[dict[str, Any]]:
         """What redis-py is told for usual commands, for hasty ones, and for those that wait for events."""
@@ -129,11 +164,15 @@ class Commands:
         conditional: bool = False,
         once: bool = False,
         packed: Sequence[str] = (),
+        check: ConditionCheck | None = None,
+        seeks_newer: bool = False,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
-        have ids. With `once`, a command that may have been carried out is not sent again."""
+        have ids. With `once`, a command that may have been carried out is not sent again. With
+        `seeks_newer`, a command that a node does not know is sent to the other nodes, and so is every append."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         refusing: set[int] = set()
+        older = _OlderNodes(self.nodes if seeks_newer or events else 1)
         since = time.monotonic()
         while True:
             if self.closed:
@@ -141,7 +180,7 @@ class Commands:
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
-                reply = yield Send(words, waits, hasty, math.inf if endless else since, packed=packed)
+                reply = yield Send(words, waits, hasty, math.inf if endless else since, packed=packed, check=check)
                 self.met, self.silent_since = True, math.inf
                 return reply
             except Overdue as e:
@@ -153,6 +192,10 @@ class Commands:
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
             if once and landed:
                 raise error
+            if older.passes_over(code, error, node % self.nodes):
+                code, error = "UNAVAILABLE", older.waiting or error
+            elif landed and events and self._may_differ(code, error, check):
+                raise Unknown([str(e.id) for e in events], error)
             refusing.discard(node % self.nodes)
             if code in REFUSED:
                 refusing.add(node % self.nodes)
@@ -167,12 +210,14 @@ class Commands:
             if 0.9 * limit < took < 2 * limit:  # else the node has refused, or the program was busy
                 silence += took
                 self.silent_since = min(self.silent_since, asked)
-            patience = self.patience if self.met else min(self.patience, 2)
+            patience = self.patience if self.met else self.first_contact
             # Each node gets its chance, however long the one before took to fail.
             if (tries > self.nodes and time.monotonic() - began > patience) or (
                 tries >= self.nodes and silence > 0.9 * patience
             ):
                 if not (endless and self.met):
+                    if code == "LOADING" or not self.met:
+                        error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
                     raise _outcome(error, events, landed)
                 log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
@@ -181,7 +226,12 @@ class Commands:
             yield pause
             pause = min(2 * pause, 1.0)
 
+    def _may_differ(self, code: str, error: Exception, check: ConditionCheck | None) -> bool:
+        """Whether a node of another release may have stored an append that this node refuses."""
+        return (self.nodes > 1 and _is_unknown(code, error)) or (check is not None and check.refused_late)
+
     def append(self, new: New) -> Steps:
+        self.strictness.check_list("tags", new.tags)
         new = named(new)
         reply = yield from self.ask(["EAPPEND", *words(new), *keyed(new.partition_key)], [new])
         yield Give(reply[b"stream_version"])
@@ -189,15 +239,20 @@ class Commands:
     def commit(self, events: Sequence[New], *options: str) -> Steps:
         yield Give((yield from self.transaction(events, options)))
 
-    def transaction(self, events: Sequence[New], options: Sequence[Any], key: str = "") -> Asked:
+    def transaction(
+        self, events: Sequence[New], options: Sequence[Any], key: str = "", check: ConditionCheck | None = None
+    ) -> Asked:
         """Appends all events or none. `options` come before the key, which is that of the first stream by default."""
-        events = [named(new) for new in listed(events)]
+        events = listed(events)
+        for new in events:
+            self.strictness.check_list("tags", new.tags)
+        events = [named(new) for new in events]
         conditional = "UNLESS" in options
         takes_tags = conditional or any(new.tags for new in events)  # older servers know only EMAPPEND
         check_order(events, takes_tags)
         head = ["ETAPPEND" if takes_tags else "EMAPPEND", *options, key_of(events, key)]
         arguments = [word for new in events for word in words(new)]
-        reply = yield from self.ask([*head, *arguments], events, conditional=conditional)
+        reply = yield from self.ask([*head, *arguments], events, conditional=conditional, check=check)
         versions, position = [e[b"stream_version"] for e in reply[b"events"]], reply.get(b"position") or b""
         return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 
@@ -235,6 +290,8 @@ class Commands:
         yield Give((yield from self.ask(list(words), once=True)))
 
     def streams(self, prefix: str) -> Steps:
+        check_prefix(prefix)
+        self.strictness.check_prefixes([prefix])
         after: list[Any] = []
         more = True
         while more:
@@ -259,6 +316,11 @@ def unsent(e: Exception) -> bool:
 def unmet(e: Exception) -> Exception:
     """The error of a connection on which nobody answered the first words, so that no command was sent."""
     return e if _is_answer(e) else redis.ConnectionError(f"Error connecting to the server. {e}")
+
+
+def _is_unknown(code: str, error: Exception) -> bool:
+    """Whether a node has refused a command, or one of its words, that it does not know."""
+    return code == "SYNTAX" or str(error).startswith("ERR unknown command")
 
 
 def _is_answer(e: Exception) -> bool:

@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 from ._core import PAGE, Asked, Commands, Give, Steps
 from ._events import Event, New, SierraError, event, listed
 from ._query import Query, filter_of
+from ._strict import ConditionCheck
 
 # How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
 # from a later sequence, but a transaction that is too large gets the same error every time.
@@ -41,13 +42,15 @@ def find(commands: Commands, key: str, query: Query, start: int) -> Steps:
     yield Give((yield from _find(commands, _checked(key), filter_of(query), start)))
 
 
-def append_unless(commands: Commands, key: str, query: Query, events: Sequence[New], start: int) -> Steps:
+def append_unless(
+    commands: Commands, key: str, query: Query, events: Sequence[New], start: int, strict: bool | None
+) -> Steps:
     if not isinstance(start, int):
         raise TypeError(f"start is a {type(start).__name__}, expected a sequence number")
-    yield Give((yield from _append(commands, _checked(key), filter_of(query), events, start)))
+    yield Give((yield from _append(commands, _checked(key), filter_of(query), events, start, strict)))
 
 
-def decide(commands: Commands, key: str, query: Query) -> Steps:
+def decide(commands: Commands, key: str, query: Query, strict: bool | None) -> Steps:
     key, only = _checked(key), filter_of(query)
     decision, start, attempts, pause, deadline = None, 0, 0, 0.0, math.inf
     while True:
@@ -58,7 +61,9 @@ def decide(commands: Commands, key: str, query: Query) -> Steps:
             _check_prefixes(tuple(query.prefixes), decision.events)
         start = found.next_sequence
         try:
-            appended = (yield from _append(commands, key, only, decision.events, start)) if decision.events else None
+            appended = None
+            if decision.events:
+                appended = yield from _append(commands, key, only, decision.events, start, strict)
         except SierraError as e:
             attempts += 1
             if e.code not in ("MATCHED", "TOOLARGE") or attempts == ATTEMPTS or time.monotonic() > deadline:
@@ -93,12 +98,18 @@ def _find(commands: Commands, key: str, only: list[str], start: int) -> Asked:
     events: list[Event] = []
     only = only or ["PREFIX", ""]  # only a filtered page has next_sequence, which lies behind trimmed events, too
     while True:
-        page = yield from commands.ask(["EPREAD", key, "FROM", start, *only, "COUNT", PAGE])
+        page = yield from commands.ask(["EPREAD", key, "FROM", start, *only, "COUNT", PAGE], seeks_newer=True)
         events += map(event, page[b"events"])
         start = page.get(b"next_sequence", events[-1].sequence + 1 if page[b"events"] else start)
         if not page[b"has_more"]:
             return Found(events, start)
 
 
-def _append(commands: Commands, key: str, only: list[str], events: Sequence[New], start: int) -> Asked:
-    return commands.transaction(events, ["WITHPOSITION", "UNLESS", *only, "FROM", start], key)
+def _append(
+    commands: Commands, key: str, only: list[str], events: Sequence[New], start: int, strict: bool | None
+) -> Asked:
+    check = ConditionCheck(commands.strictness, strict) if strict is None or strict else None
+    appended = yield from commands.transaction(events, ["WITHPOSITION", "UNLESS", *only, "FROM", start], key, check)
+    if check and check.verdict:
+        commands.strictness.warn_once(check.verdict)
+    return appended

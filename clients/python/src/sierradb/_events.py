@@ -5,12 +5,13 @@ import re
 import uuid
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime
+from datetime import datetime, timedelta
 from functools import cached_property
 from typing import Any, TypeAlias
 
 Expected: TypeAlias = int | str | None  # the last version, None or "empty" for none, "any" or "exists"
 Time: TypeAlias = float | datetime | str  # seconds since 1970, as `time.time()` gives them, a datetime or its ISO text
+Duration: TypeAlias = float | timedelta  # a number counts seconds
 Key: TypeAlias = str | uuid.UUID | None  # the partition key of a stream, None for the one that its id gives
 
 
@@ -149,6 +150,9 @@ def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
 
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again."""
+    for what, value in ("stream", event.stream), ("name", event.name):
+        if value is None or isinstance(value, dict | list | tuple | uuid.UUID):
+            raise TypeError(f"the event's {what} is a {type(value).__name__}, expected a str: (stream, name, data)")
     return replace(event, id=str(event.id or uuid.uuid4()), tags=texts("tags", event.tags))
 
 
@@ -216,6 +220,12 @@ def event_with(fields: dict[str, Any]) -> Event:
     made = object.__new__(Event)
     object.__setattr__(made, "__dict__", fields)
     return made
+
+
+def seconds(duration: Duration) -> float:
+    if isinstance(duration, str | bytes):
+        raise ValueError(f"a duration must be a timedelta or a number of seconds: got the text {duration!r}")
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
 
 
 def milliseconds(time: Time) -> int:

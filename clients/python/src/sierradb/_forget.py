@@ -2,8 +2,6 @@
 only the second had been carried out."""
 
 from dataclasses import dataclass
-from datetime import timedelta
-from typing import Any
 
 from ._core import Commands, Give, Steps
 from ._events import Key, keyed
@@ -30,16 +28,6 @@ class Erased:
 
 
 @dataclass(frozen=True)
-class Rule:
-    """What `keep` has set. Unless it is `complete`, only some buckets have it, and that call has to be repeated."""
-
-    prefix: str
-    max_age: float | None  # seconds
-    max_length: int | None
-    complete: bool
-
-
-@dataclass(frozen=True)
 class Deletion:
     """Whether what was deleted has left the files of all nodes. `waiting` says why not, by node."""
 
@@ -61,27 +49,6 @@ def trim(commands: Commands, stream: str, keep: int | None, before: int | None, 
 def erase(commands: Commands, id: str) -> Steps:
     reply = yield from commands.ask(["EERASE", str(id)])
     yield Give(Erased(reply[b"stream_id"].decode(), reply[b"stream_version"], reply[b"position"].decode()))
-
-
-def keep(commands: Commands, prefix: str, max_age: float | timedelta | None, max_length: int | None) -> Steps:
-    words: list[Any] = ["EKEEP", "PREFIX", prefix]
-    if max_age is not None:
-        seconds = max_age.total_seconds() if isinstance(max_age, timedelta) else max_age
-        if not isinstance(seconds, int | float) or not 0.001 <= seconds < 1 << 48:
-            raise ValueError(f"max_age must be a timedelta or seconds, a millisecond at least: got {max_age!r}")
-        words += ["MAXAGE", round(1000 * seconds)]
-    if max_length is not None:
-        words += ["MAXLEN", max_length]
-    yield from commands.ask(words)
-    yield Give(None)
-
-
-def rules(commands: Commands) -> Steps:
-    def rule(r: dict[bytes, Any]) -> Rule:
-        age = r[b"max_age"]
-        return Rule(r[b"prefix"].decode(), age and age / 1000, r[b"max_length"], bool(r[b"complete"]))
-
-    yield Give([rule(r) for r in (yield from commands.ask(["EKEEP"]))])
 
 
 def deleted(commands: Commands, position: str, now: bool) -> Steps:

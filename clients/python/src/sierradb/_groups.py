@@ -8,7 +8,7 @@ from functools import cached_property
 from typing import Any
 
 from ._core import Commands, Give, Steps
-from ._events import Event, SierraError, event
+from ._events import Duration, Event, SierraError, event, seconds
 from ._query import narrowing
 
 
@@ -74,15 +74,16 @@ def create(
     prefix: str,
     events: Iterable[str] | None,
     start: str | None,
-    timeout: float,
+    timeout: Duration,
     tries: int,
 ) -> Steps:
-    settings = ["FROM", *(start or "0").split(), "TIMEOUT", round(timeout * 1000), "TRIES", tries]
-    yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *narrowing(prefix, events), *settings])))
+    only = narrowing(commands.strictness, prefix, events)
+    settings = ["FROM", *(start or "0").split(), "TIMEOUT", round(seconds(timeout) * 1000), "TRIES", tries]
+    yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])))
 
 
-def update(commands: Commands, group: str, timeout: float | None, tries: int | None) -> Steps:
-    settings: list[Any] = [] if timeout is None else ["TIMEOUT", round(timeout * 1000)]
+def update(commands: Commands, group: str, timeout: Duration | None, tries: int | None) -> Steps:
+    settings: list[Any] = [] if timeout is None else ["TIMEOUT", round(seconds(timeout) * 1000)]
     if tries is not None:
         settings += ["TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "UPDATE", group, *settings])))

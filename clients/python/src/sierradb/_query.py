@@ -4,6 +4,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from ._events import SierraError, texts
+from ._strict import Strictness
 
 
 @dataclass(frozen=True)
@@ -54,8 +55,21 @@ def filter_of(query: Query) -> list[str]:
     return words
 
 
-def narrowing(prefix: str, events: Iterable[str] | None, query: Query | None = None) -> list[str]:
+def check_prefix(prefix: object) -> None:
+    if isinstance(prefix, list | tuple | set | frozenset):
+        raise TypeError(
+            f"prefix is a {type(prefix).__name__}, expected one str: "
+            "make a call for each prefix, or read the events of all with query=Query(prefixes=[...])"
+        )
+
+
+def narrowing(
+    strictness: Strictness, prefix: str, events: Iterable[str] | None, query: Query | None = None
+) -> list[str]:
     """The options of EPREAD for a filter."""
+    check_prefix(prefix)
+    strictness.check_prefixes([prefix])
+    strictness.check_list("event names", events)
     if query is not None:
         if prefix or events is not None:
             raise ValueError("query goes with neither prefix nor events: put them into the query")

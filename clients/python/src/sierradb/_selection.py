@@ -6,7 +6,6 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 from ._events import Event, Key, SierraError, Stream, keyed
-from ._query import Query, narrowing
 
 Streams = Iterable[str | Stream]
 
@@ -31,15 +30,11 @@ class Selection:
 
 
 def select(
-    stream: str | None,
-    streams: Streams | None,
-    key: Key,
-    partition: int | str | None,
-    prefix: str,
-    events: Iterable[str] | None,
-    query: Query | None,
+    stream: str | None, streams: Streams | None, key: Key, partition: int | str | None, only: list[str]
 ) -> Selection:
-    only = narrowing(prefix, events, query)
+    """`only` is the filter, as `narrowing` returns it."""
+    if isinstance(stream, list | tuple | set | frozenset):
+        raise TypeError(f"stream is a {type(stream).__name__}, expected one id: give several as streams=[...]")
     if stream is None and streams is None:
         if key is not None:
             raise ValueError("partition_key goes with a stream: to follow the partition of a key, give it as partition")

@@ -15,9 +15,10 @@ from typing import Any
 
 import redis
 
-from ._core import Asked, Commands, Give, Send, Steps, log
-from ._events import Closed, SierraError
+from ._core import Asked, Commands, Give, Send, Steps
+from ._events import Closed, Duration, SierraError, seconds
 from ._groups import Job, Lease, Park, job
+from ._strict import log
 
 WAIT = 1000  # milliseconds that a read waits for events, and so how long a worker may take to see `close`
 ACK_EVERY = 0.1  # seconds for which acknowledgements are gathered while a worker has further events
@@ -54,12 +55,15 @@ class _Batch:
 
 class Worker:
     def __init__(
-        self, commands: Commands, group: str, name: str | None, count: int, delay: float | None, max_lease: float
+        self, commands: Commands, group: str, name: str | None, count: int, delay: Duration | None, max_lease: Duration
     ) -> None:
         if commands.closed:
             raise Closed
         name = name or f"{socket.gethostname()[:100]}-{os.getpid()}"
-        self._commands, self._group, self._delay, self._max_lease = commands, group, delay, max_lease
+        self._commands = commands
+        self._group = group
+        self._delay = None if delay is None else seconds(delay)
+        self._max_lease = seconds(max_lease)
         self._read = ["EGREAD", group, name, "COUNT", count, "BLOCK", WAIT]
         self._batch = _Batch([], kept=False)
         self._timeout = 0.0  # of the group; 0 until a node has told it

@@ -3,7 +3,7 @@
 import asyncio
 import contextlib
 import inspect
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine, Iterable, Mapping, Sequence
 from datetime import timedelta
 from typing import Any, Self
 from weakref import WeakKeyDictionary
@@ -12,15 +12,16 @@ import redis.asyncio
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
 
-from . import _addresses, _cluster, _core, _decide, _follow, _forget, _groups, _worker
+from . import _addresses, _cluster, _core, _decide, _follow, _forget, _groups, _retention, _worker
 from ._callbacks import refuse_deferred, refuse_unfinished
 from ._cluster import Cluster
 from ._decide import Found
-from ._events import Appended, Closed, Event, Expected, Key, New, Stream, Time
-from ._forget import Deletion, Erased, Rule, Trimmed
+from ._events import Appended, Closed, Duration, Event, Expected, Key, New, Stream, Time
+from ._forget import Deletion, Erased, Trimmed
 from ._groups import Group, GroupState, Job
 from ._pages import Page, offers_packed
 from ._query import Query, narrowing
+from ._retention import Policy, PolicyEffect, Rule
 from ._selection import select
 
 CONNECTIONS = 32  # for all that is asked at the same time; a loop of `follow` has one of its own
@@ -31,7 +32,8 @@ class SierraDB:
         self,
         url: str = "redis://localhost:9090",
         *,
-        patience: float = 30,
+        strict: bool = False,
+        patience: Duration | None = None,
         user: str | None = None,
         password: str | None = None,
         tls: bool = False,
@@ -40,11 +42,12 @@ class SierraDB:
     ) -> None:
         more: dict[str, Any] = {"retry": Retry(NoBackoff(), 0), "redis_connect_func": self._greet}
         urls = _addresses.nodes(url, user, password, tls, tls_ca, name)
-        self._commands = _core.Commands(patience, len(urls))
+        self._commands = _core.Commands(patience, len(urls), strict)
+        self._commands.check_options(_addresses.ignored_options(url))
         self._packs: WeakKeyDictionary[Any, bool] = WeakKeyDictionary()  # by connection: whether it has packed pages
         self._usual, self._hasty_options, self._waiting = self._commands.options()
         self._open: Callable[[dict[str, Any]], list[redis.asyncio.Redis]] = lambda options: [
-            redis.asyncio.Redis.from_url(node, **options, **more) for node in urls
+            _node(node, options | more) for node in urls
         ]
         self._loop: asyncio.AbstractEventLoop | None = None
         self._begin()
@@ -85,8 +88,12 @@ class SierraDB:
         found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start)))
         return found
 
-    async def append_unless(self, key: str, query: Query, events: Sequence[New], start: int = 0) -> Appended:
-        appended: Appended = await anext(self._drive(_decide.append_unless(self._commands, key, query, events, start)))
+    async def append_unless(
+        self, key: str, query: Query, events: Sequence[New], start: int = 0, *, strict: bool | None = None
+    ) -> Appended:
+        appended: Appended = await anext(
+            self._drive(_decide.append_unless(self._commands, key, query, events, start, strict))
+        )
         return appended
 
     async def decide(
@@ -94,9 +101,11 @@ class SierraDB:
         key: str,
         query: Query,
         decider: Callable[[list[Event]], Awaitable[Sequence[New] | None] | Sequence[New] | None],
+        *,
+        strict: bool | None = None,
     ) -> Appended | None:
         refuse_deferred("decider", decider, awaits=True)
-        steps = self._drive(_decide.decide(self._commands, key, query))
+        steps = self._drive(_decide.decide(self._commands, key, query, strict))
         while isinstance(step := await anext(steps), _decide.Decision):
             result = decider(step.matching)
             step.take(await result if inspect.isawaitable(result) else result)
@@ -126,7 +135,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
     ) -> AsyncIterator[Event]:
-        only = narrowing(prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     async def sequence(self, partition: int | str) -> int | None:
@@ -159,7 +168,8 @@ class SierraDB:
         on_passed: Callable[[str], object] | None = None,
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
-        what = select(stream, streams, partition_key, partition, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query)
+        what = select(stream, streams, partition_key, partition, only)
         steps = _follow.pages(self._commands, position, what, until_end, positions=True)
         return self._follow(steps, until_end, on_passed)
 
@@ -176,7 +186,8 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
     ) -> AsyncIterator[Page]:
-        what = select(stream, streams, partition_key, partition, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query)
+        what = select(stream, streams, partition_key, partition, only)
         return self._pages(_follow.pages(self._commands, position, what, until_end, positions=False), until_end)
 
     async def end(self) -> str:
@@ -198,12 +209,35 @@ class SierraDB:
         return erased
 
     async def keep(
-        self, prefix: str, *, max_age: float | timedelta | None = None, max_length: int | None = None
+        self,
+        prefix: str | None = None,
+        *,
+        stream: str | None = None,
+        max_age: Duration | None = None,
+        max_length: int | None = None,
+        strict: bool | None = None,
     ) -> None:
-        await anext(self._drive(_forget.keep(self._commands, prefix, max_age, max_length)))
+        await anext(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
+
+    async def dry_run(
+        self,
+        prefix: str | None = None,
+        *,
+        stream: str | None = None,
+        max_age: timedelta | None = None,
+        max_length: int | None = None,
+    ) -> PolicyEffect:
+        effect: PolicyEffect = await anext(
+            self._drive(_retention.dry_run(self._commands, prefix, stream, max_age, max_length))
+        )
+        return effect
+
+    async def policies(self) -> list[Policy]:
+        policies: list[Policy] = await anext(self._drive(_retention.policies(self._commands)))
+        return policies
 
     async def rules(self) -> list[Rule]:
-        rules: list[Rule] = await anext(self._drive(_forget.rules(self._commands)))
+        rules: list[Rule] = await anext(self._drive(_retention.rules(self._commands)))
         return rules
 
     async def deleted(self, position: str, *, now: bool = False) -> Deletion:
@@ -217,7 +251,7 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         start: str | None = None,
-        timeout: float = 30,  # noqa: ASYNC109 (it is that of the group, not of this call)
+        timeout: Duration = 30,  # noqa: ASYNC109 (it is that of the group, not of this call)
         tries: int = 5,
     ) -> None:
         await anext(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
@@ -226,7 +260,7 @@ class SierraDB:
         self,
         group: str,
         *,
-        timeout: float | None = None,  # noqa: ASYNC109 (it is that of the group, not of this call)
+        timeout: Duration | None = None,  # noqa: ASYNC109 (it is that of the group, not of this call)
         tries: int | None = None,
     ) -> None:
         await anext(self._drive(_groups.update(self._commands, group, timeout, tries)))
@@ -238,8 +272,8 @@ class SierraDB:
         *,
         name: str | None = None,
         count: int = 10,
-        delay: float | None = None,
-        max_lease: float = 600,
+        delay: Duration | None = None,
+        max_lease: Duration = 600,
     ) -> None:
         refuse_deferred("handle", handle, awaits=True)
         self._enter_loop()
@@ -358,6 +392,7 @@ class SierraDB:
             if self._commands.closed:
                 raise redis.ConnectionError("closed")
             self._packs.pop(connection, None)  # the node may now be of another release
+            self._commands.strictness.older.discard(connection)
             await connection.on_connect()
         except _core.LOST as e:
             raise _core.unmet(e) from e
@@ -437,17 +472,48 @@ class SierraDB:
         return reply, fault
 
     async def _execute(self, node: redis.asyncio.Redis, step: _core.Send) -> Any:
-        if not step.packed:
+        if not (step.packed or step.check):
             return await node.execute_command(*step.words)
         connection = await node.connection_pool.get_connection(*_core.FROM_POOL)
         try:
+            if step.check:
+                try:
+                    return await _exchange(connection, step.check.words(step.words, connection))
+                except redis.ResponseError as e:
+                    if not step.check.repeats(e, connection):
+                        raise
+                return await _exchange(connection, step.words)
             if connection not in self._packs:
-                await connection.send_command("HELLO")
-                self._packs[connection] = offers_packed(await connection.read_response())
-            await connection.send_command(*step.words, *(step.packed if self._packs[connection] else ()))
-            return await connection.read_response()
+                self._packs[connection] = offers_packed(await _exchange(connection, ["HELLO"]))
+            return await _exchange(connection, [*step.words, *(step.packed if self._packs[connection] else ())])
         finally:
             await node.connection_pool.release(connection)
+
+
+async def _exchange(connection: Any, words: list[Any]) -> Any:
+    """Sends a command, and returns its reply. redis-py closes the connection if the task is canceled meanwhile."""
+    await connection.send_command(*words)
+    return await connection.read_response()
+
+
+def _node(url: str, options: dict[str, Any]) -> redis.asyncio.Redis:
+    node: redis.asyncio.Redis = redis.asyncio.Redis.from_url(url, **options)
+    node.connection_pool.connection_class = _SecureConnection if url.startswith("rediss:") else _Connection
+    return node
+
+
+class _Connection(redis.asyncio.Connection):
+    """Tries the addresses of a host name side by side. By default, one that is silent uses up the time for all."""
+
+    def _connection_arguments(self) -> Mapping[str, Any]:
+        arguments = dict(super()._connection_arguments())
+        if isinstance(asyncio.get_running_loop(), asyncio.BaseEventLoop):  # uvloop does not take the argument
+            arguments["happy_eyeballs_delay"] = 0.25
+        return arguments
+
+
+class _SecureConnection(redis.asyncio.SSLConnection, _Connection):
+    pass
 
 
 async def _comes(event: asyncio.Event, seconds: float) -> bool:

@@ -1,0 +1,134 @@
+"""The commands of retention policies. They are generators like those of `_core`."""
+
+from dataclasses import dataclass
+from datetime import timedelta
+from typing import Any
+
+from ._core import Asked, Commands, Give, Steps
+from ._events import Duration, SierraError
+from ._query import check_prefix
+
+_LONGEST = timedelta.max // timedelta(milliseconds=1)
+
+
+@dataclass(frozen=True)
+class Policy:
+    """A retention policy, for either a `prefix` or a `stream`. Unless it is `complete`, only some buckets have it, and
+    the call of `keep` has to be repeated. `overruled_by` has the prefixes of wider policies that keep less."""
+
+    prefix: str | None
+    stream: str | None
+    max_age: timedelta | None
+    max_length: int | None
+    complete: bool
+    overruled_by: list[str]
+
+
+@dataclass(frozen=True)
+class PolicyEffect:
+    """What a policy would delete now. `examples` has the ids of up to ten of the streams, and `overrules` the prefixes
+    and stream ids of the policies that it would overrule. `complete` is false if the server has stopped counting."""
+
+    streams: int
+    events: int
+    examples: list[str]
+    overrules: list[str]
+    complete: bool
+
+
+@dataclass(frozen=True)
+class Rule:
+    """Deprecated: what `rules` returns in place of a `Policy`."""
+
+    prefix: str
+    max_age: float | None  # seconds
+    max_length: int | None
+    complete: bool
+
+
+def keep(
+    commands: Commands,
+    prefix: str | None,
+    stream: str | None,
+    max_age: Duration | None,
+    max_length: int | None,
+    strict: bool | None,
+) -> Steps:
+    words = _streams(prefix, stream)
+    limits = _limits(commands, max_age, max_length, strict)
+    remedy = ""
+    if stream is not None:
+        remedy = "a policy for one stream needs release 0.5.0: upgrade the node"
+    elif commands.strictness.refuses(strict) and limits:
+        limits.append("STRICT")
+        remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or call keep with strict=False"
+    yield from _ask(commands, [*words, *limits], remedy)
+    yield Give(None)
+
+
+def dry_run(
+    commands: Commands, prefix: str | None, stream: str | None, max_age: Duration | None, max_length: int | None
+) -> Steps:
+    words = _streams(prefix, stream)
+    limits = _limits(commands, max_age, max_length, None)
+    if not limits:
+        raise ValueError("dry_run needs a limit: give max_age or max_length")
+    r = yield from _ask(commands, [*words, *limits, "DRYRUN"], "a dry run needs release 0.5.0: upgrade the node")
+    examples, overrules = _texts(r[b"examples"]), _texts(r[b"overrules"])
+    yield Give(PolicyEffect(r[b"streams"], r[b"events"], examples, overrules, bool(r[b"complete"])))
+
+
+def policies(commands: Commands) -> Steps:
+    def policy(p: dict[bytes, Any]) -> Policy:
+        prefix, stream = (None if p[key] is None else p[key].decode() for key in (b"prefix", b"stream"))
+        age = p[b"max_age"] and timedelta(milliseconds=min(p[b"max_age"], _LONGEST))
+        return Policy(prefix, stream, age, p[b"max_length"], bool(p[b"complete"]), _texts(p[b"overruled_by"]))
+
+    remedy = "the list of all policies needs release 0.5.0: upgrade the node, or call rules"
+    listed = yield from _ask(commands, ["LIST"], remedy)
+    yield Give([policy(p) for p in listed])
+
+
+def rules(commands: Commands) -> Steps:
+    def rule(r: dict[bytes, Any]) -> Rule:
+        age = r[b"max_age"]
+        return Rule(r[b"prefix"].decode(), age and age / 1000, r[b"max_length"], bool(r[b"complete"]))
+
+    listed = yield from _ask(commands, [], "")
+    yield Give([rule(r) for r in listed])
+
+
+def _streams(prefix: str | None, stream: str | None) -> list[Any]:
+    if (prefix is None) == (stream is None):
+        raise ValueError('a policy takes either a prefix, which is "" for all streams, or stream, the id of one stream')
+    check_prefix(prefix)
+    return ["STREAM", stream] if prefix is None else ["PREFIX", prefix]
+
+
+def _limits(commands: Commands, max_age: Duration | None, max_length: int | None, strict: bool | None) -> list[Any]:
+    words: list[Any] = []
+    if max_age is not None:
+        age = max_age.total_seconds() if isinstance(max_age, timedelta) else max_age
+        if isinstance(age, bool) or not isinstance(age, int | float) or not 0.001 <= age < 1 << 48:
+            raise ValueError(f"max_age must be a timedelta of a second at least: got {max_age!r}")
+        if not isinstance(max_age, timedelta):
+            mistake = f"max_age has no unit; {max_age} counts as seconds: give a timedelta, such as timedelta(days=30)"
+            commands.strictness.suspect(mistake, strict)
+        words += ["MAXAGE", round(1000 * age)]
+    if max_length is not None:
+        words += ["MAXLEN", max_length]
+    return words
+
+
+def _ask(commands: Commands, words: list[Any], remedy: str) -> Asked:
+    """Sends EKEEP. If it has words that older nodes don't know, `remedy` is added to their error."""
+    try:
+        return (yield from commands.ask(["EKEEP", *words], seeks_newer=True))
+    except SierraError as e:
+        if remedy and e.code == "SYNTAX":
+            raise SierraError(f"{e}; {remedy}") from None
+        raise
+
+
+def _texts(values: list[bytes]) -> list[str]:
+    return [value.decode() for value in values]

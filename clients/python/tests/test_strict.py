@@ -1,0 +1,147 @@
+"""Strict clients, nodes of older releases, and calls that are probably mistakes."""
+
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+
+import pytest
+
+import sierradb
+from awaited import Awaited
+from servers import Mock, Server, greeting
+from sierradb import New, Query, QueryItem
+
+both = pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
+SEATS = Query([QueryItem(tags=["seat"])], ["{s}"])
+SOLD = [New("{s}log", "Sold", tags=["seat"])]
+UNKNOWN_STRICT = b'-INVALIDARG expected PREFIX, EVENTS, TAG, OR, FROM or the partition key, got "STRICT"\r\n'
+MATCHED = b"-MATCHED the event with sequence 0 matches the condition\r\n"
+WAITING = b"-UNAVAILABLE tags need format 5, and node 1 has not said that it reads that: start or upgrade it\r\n"
+SYNTAX = b'-SYNTAX unexpected "TAG"\r\n'
+
+
+def scripted(*replies: bytes | None) -> tuple[str, list[list[bytes]]]:
+    """The address of a node that gives these replies and then repeats the last, and the commands that it has got. For
+    None, it closes the connection."""
+    got: list[list[bytes]] = []
+
+    def answer(words: list[bytes]) -> bytes:
+        if not words[0].startswith(b"E"):
+            return greeting(words)
+        got.append(words)
+        reply = replies[min(len(got), len(replies)) - 1]
+        if reply is None:
+            raise OSError
+        return reply
+
+    return Mock(answer).address, got
+
+
+@both
+def test_strict_is_omitted_on_the_connection_to_an_older_node(client: Any, caplog: pytest.LogCaptureFixture) -> None:
+    address, got = scripted(UNKNOWN_STRICT, MATCHED, None, MATCHED)
+    db = client(address, strict=True)
+    for _ in range(2):
+        with pytest.raises(sierradb.Matched):
+            db.append_unless("{s}", SEATS, SOLD)
+    assert [b"STRICT" in words for words in got] == [True, False, False, True]
+    assert [word for word in got[0] if word != b"STRICT"] == got[1]
+    assert not caplog.records
+
+
+@both
+def test_verdict_after_an_older_node_may_have_stored(client: Any) -> None:
+    address, _ = scripted(UNKNOWN_STRICT, None, b"-INVALIDARG STRICT: the condition has no prefix; add one\r\n")
+    with pytest.raises(sierradb.Unknown):
+        client(address, strict=True).append_unless("{s}", SEATS, SOLD)
+
+
+@both
+def test_keep_stays_strict_on_an_older_node(client: Any) -> None:
+    address, got = scripted(SYNTAX, b"+OK\r\n")
+    db = client(address, strict=True)
+    with pytest.raises(sierradb.SierraError, match="upgrade the node, or call keep with strict=False"):
+        db.keep("log-", max_length=2)
+    db.keep("log-")
+    assert [b" ".join(words) for words in got] == [b"EKEEP PREFIX log- MAXLEN 2 STRICT", b"EKEEP PREFIX log-"]
+
+
+@both
+@pytest.mark.parametrize(
+    ("first", "second", "code"),
+    [
+        (WAITING, SYNTAX, "UNAVAILABLE"),
+        (SYNTAX, WAITING, "UNAVAILABLE"),
+        (WAITING, b"-ERR unknown command 'ETAPPEND'\r\n", "UNAVAILABLE"),
+        (SYNTAX, SYNTAX, "SYNTAX"),
+    ],
+)
+def test_older_node_does_not_hide_who_waits_for_it(client: Any, first: bytes, second: bytes, code: str) -> None:
+    db = client(f"{scripted(first)[0]},{scripted(second)[0]}", patience=0.05)
+    with pytest.raises(sierradb.SierraError, match=f"^{code} "):
+        db.append_all(SOLD)
+
+
+@both
+def test_older_node_proves_nothing_about_a_lost_try(client: Any) -> None:
+    db = client(f"{scripted(None, SYNTAX)[0]},{scripted(SYNTAX)[0]}")
+    with pytest.raises(sierradb.Unknown):
+        db.commit(SOLD)
+
+
+MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
+    ("no wildcard", lambda db: list(db.follow(prefix="order-*", until_end=True))),
+    ("no wildcard", lambda db: list(db.streams("*"))),
+    ("does not separate event names", lambda db: db.create_group("g", events="A,B")),
+    ("does not separate event names", lambda db: list(db.pages(events="A,B", until_end=True))),
+    ("does not separate tags", lambda db: db.append("a", "B", tags="course:1,student:7")),
+    ("does not separate tags", lambda db: db.append_all([New("a", "B", tags="course:1,student:7")])),
+    ("max_age has no unit", lambda db: db.keep("log-", max_age=30)),
+]
+
+
+@both
+def test_mistakes_are_refused_or_logged_once(client: Any, server: Server, caplog: pytest.LogCaptureFixture) -> None:
+    for cause, call in MISTAKES:
+        with pytest.raises(sierradb.SierraError, match=f"^INVALIDARG STRICT: .*{cause}"):
+            call(client(server.url, strict=True))
+        caplog.clear()
+        db = client(server.url)
+        call(db)
+        call(db)
+        db.close()
+        assert [cause in record.message for record in caplog.records] == [True]
+
+
+@both
+def test_wrong_types_name_the_remedy(client: Any) -> None:
+    address, got = scripted(b"+OK\r\n")
+    db = client(address)
+    calls: list[tuple[str, Callable[[], object]]] = [
+        (r"Query\(prefixes=", lambda: db.follow(prefix=["a", "b"])),
+        (r"streams=\[", lambda: db.follow(stream=["a", "b"])),
+        ("name is a dict", lambda: db.append("a", {"sku": "tea"})),
+        ("either a prefix", lambda: db.keep(max_length=1)),
+        ("either a prefix", lambda: db.keep("a", stream="a", max_length=1)),
+        ("must be a timedelta", lambda: db.keep("a", max_age=True)),
+        ("must be a timedelta", lambda: db.keep("a", max_age="30d")),
+        ("needs a limit", lambda: db.dry_run("a")),
+        ("expected True or False", lambda: client(address, strict="false")),
+        ("must be a timedelta", lambda: client(address, patience="30")),
+    ]
+    for remedy, call in calls:
+        with pytest.raises((TypeError, ValueError), match=remedy):
+            call()
+    with pytest.raises(sierradb.SierraError, match="leave out socket_timeout"):
+        client(f"redis://{address}?socket_timeout=5", strict=True)
+    assert not got
+
+
+@both
+def test_durations(client: Any) -> None:
+    address, got = scripted(b"+OK\r\n")
+    db = client(address, strict=True, patience=timedelta(minutes=1))
+    db.create_group("g", timeout=timedelta(minutes=2))
+    db.update_group("g", timeout=timedelta(minutes=3))
+    db.keep(stream="a", max_age=timedelta(days=1))
+    assert [got[0][-3], got[1][-1], got[2][-1]] == [b"120000", b"180000", b"86400000"]
