@@ -9,7 +9,7 @@ PKG      ?= ./...
 PORT     ?= 9090
 LONG     ?= simlong
 HOURS    ?= 8
-RELEASED ?= 1d05653
+RELEASED ?= 64b30dc
 ROWS     ?= append,scan,get,subscribe,fairness,filter,condition,release,rebuild
 
 .DEFAULT_GOAL := help

@@ -76,7 +76,7 @@ func TestGroup_ParkedSingly(t *testing.T) {
 	c.wantState("lag", 0)
 }
 
-// TestGroup_ParkedBeforeUpgrade: no worker and no request about a group closes the way back to the last release.
+// TestGroup_ParkedBeforeUpgrade: no worker and no request about a group closes the way back to release 1d05653.
 func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
 	c := openReleased(t, 1)
 	c.do("EGROUP", "CREATE", "g", "TRIES", "1")

@@ -11,7 +11,7 @@ import (
 	"sierradb/core/segment"
 )
 
-// openReleased opens a new store in the format in which the last release made one.
+// openReleased opens a new store in the format in which release 1d05653 made one.
 func openReleased(t *testing.T, buckets int) *talker {
 	founding := core.NewFounding(actor.NewRand(1), 1)
 	founding.Members[0].ID = 1

@@ -197,8 +197,8 @@ func (b *bench) release(ctx context.Context, where string) (_ string, err error)
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "`%s` on %s.\n\nDurable appends a second of %d connections, and µs of the server's processor "+
-		"time for one:\n\n| pipeline | before | now | now / before | µs: before, now |\n"+
-		"| ---: | ---: | ---: | ---: | ---: |\n", b.command, where, writers)
+		"time for one. Before is %s.\n\n| pipeline | before | now | now / before | µs: before, now |\n"+
+		"| ---: | ---: | ---: | ---: | ---: |\n", b.command, where, writers, olderName(b.beforePath))
 	for _, depth := range b.depths {
 		all, err := b.alternate(len(servers), func(i int) (*sample, error) {
 			defer servers[i].awaitIdle(ctx) // its work on the index must not slow the other one

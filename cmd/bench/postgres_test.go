@@ -46,7 +46,7 @@ func TestRun_BesidePostgres(t *testing.T) {
 	}
 	want := []string{
 		"| SierraDB, by name |", "| SierraDB, by tag |", "| SierraDB, conditional |", "| now / before |",
-		"| SierraDB, last release |", "| Go, `Pages` | 32 |",
+		"| SierraDB, older release |", "| Go, `Pages` | 32 |",
 	}
 	if !strings.Contains(stdout, "no PostgreSQL") {
 		want = append(want, "| PostgreSQL, by tag |", "| PostgreSQL, conditional |", "| PostgreSQL, `COPY` |")

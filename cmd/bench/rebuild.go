@@ -72,7 +72,7 @@ func (r *rebuild) tools(ctx context.Context) (*server, error) {
 		if err != nil {
 			return nil, fmt.Errorf("--before: %w", err)
 		}
-		systems = append(systems, system{"SierraDB, last release", in, out})
+		systems = append(systems, system{olderName(r.beforePath), in, out})
 	}
 	if r.postgres != "" {
 		in, out, err := r.copies(ctx)
@@ -89,6 +89,15 @@ func (r *rebuild) tools(ctx context.Context) (*server, error) {
 			in.rate(true)/s.in.rate(true), thousands(s.out.rate(true)), out.rate(true)/s.out.rate(true))
 	}
 	return s, nil
+}
+
+// olderName returns the name of an older server for a table, which may outlive the next release. "make bench" calls
+// the binary sierradb-COMMIT.
+func olderName(path string) string {
+	if commit, ok := strings.CutPrefix(filepath.Base(path), "sierradb-"); ok {
+		return "SierraDB " + commit
+	}
+	return "SierraDB, older release"
 }
 
 func (r *rebuild) olderTools(ctx context.Context) (in, out *sample, err error) {

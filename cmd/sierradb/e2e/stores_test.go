@@ -12,7 +12,10 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"testing"
+
+	"github.com/google/uuid"
 
 	"sierradb/client"
 )
@@ -23,6 +26,7 @@ type storeContents struct {
 	Streams []client.ListedStream
 	First   map[string]uint64 // the first version that is kept, by stream
 	Rules   []client.ListedRule
+	Tagged  map[string][]uuid.UUID // the events that a filter finds, by tag
 	Group   *groupContents
 	// Position is one that the release gave to a consumer of all events, and Behind the number of events after it.
 	Position string
@@ -30,8 +34,9 @@ type storeContents struct {
 }
 
 type groupContents struct {
-	Lag    uint64
-	Parked []client.Event
+	Lag     uint64
+	Parked  []client.Event
+	Reasons []string // of the parked events that have one, each after its cause
 }
 
 const (
@@ -41,7 +46,7 @@ const (
 
 // TestStores opens the stores that a release has written, and wants all that the release itself read of them.
 func TestStores(t *testing.T) {
-	for _, name := range []string{"format2", "format3", "format4"} {
+	for _, name := range []string{"format2", "format3", "format4", "format5"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, want := unpackStore(t, name)
@@ -53,7 +58,18 @@ func TestStores(t *testing.T) {
 		eraseUnsynced(t, dir, want)
 		wantWhole(t, dir, want)
 	})
+	t.Run("format5 from its backup", func(t *testing.T) {
+		t.Parallel()
+		dir, want := unpackStore(t, "format5")
+		backup, restored := backupOf(dir), filepath.Join(t.TempDir(), "data")
+		wantTool(t, 0, "no corruption", "verify", "--dir", backup)
+		wantTool(t, 0, "copied", "restore", backup, restored)
+		wantWhole(t, restored, want)
+	})
 }
+
+// backupOf returns where an archive has the backup of its data directory.
+func backupOf(dir string) string { return filepath.Join(filepath.Dir(dir), "backup") }
 
 func unpackStore(t *testing.T, name string) (dir string, want storeContents) {
 	t.Helper()
@@ -165,6 +181,7 @@ func readStore(t *testing.T, db *client.Client, position string, hasGroup bool) 
 		}
 		got.Events = append(got.Events, events)
 	}
+	got.Tagged = findByTags(t, db, slices.Concat(got.Events...))
 	for _, s := range got.Streams {
 		page, err := db.StreamPage(ctx, s.ID, client.ScanOptions{PartitionKey: s.PartitionKey})
 		if err != nil || !reflect.DeepEqual(page.Events, byStream[s.ID]) {
@@ -185,6 +202,9 @@ func readStore(t *testing.T, db *client.Client, position string, hasGroup bool) 
 		got.Group = &groupContents{Lag: state.Lag}
 		for _, job := range collect(t, db.Parked(ctx, storedGroup)) {
 			got.Group.Parked = append(got.Group.Parked, job.Event)
+			if job.Reason != "" {
+				got.Group.Reasons = append(got.Group.Reasons, job.Cause+": "+job.Reason)
+			}
 		}
 	}
 	// The stored contents went through JSON, too.
@@ -192,6 +212,29 @@ func readStore(t *testing.T, db *client.Client, position string, hasGroup bool) 
 		t.Fatal(err)
 	}
 	return c
+}
+
+// findByTags asks the index of each partition for each tag that the events have. Without tags it returns nil.
+func findByTags(t *testing.T, db *client.Client, events []client.Event) map[string][]uuid.UUID {
+	t.Helper()
+	found := map[string][]uuid.UUID{}
+	for _, e := range events {
+		for _, tag := range e.Tags {
+			found[tag] = nil
+		}
+	}
+	if len(found) == 0 {
+		return nil
+	}
+	for tag := range found {
+		query := client.Query{Items: []client.QueryItem{{Tags: []string{tag}}}}
+		for p := range client.PartitionID(storedPartitions) {
+			for _, e := range collect(t, db.ScanMatching(t.Context(), p, query, client.ScanOptions{})) {
+				found[tag] = append(found[tag], e.ID)
+			}
+		}
+	}
+	return found
 }
 
 func collect[T any](t *testing.T, all iter.Seq2[T, error]) []T {

@@ -66,6 +66,18 @@ func TestStores_Write(t *testing.T) {
 		}
 		w.s.Kill()
 	})
+	write(5, func(w *storeWriter) {
+		w.withTags = true
+		w.reason = "no such customer: Zoë"
+		w.begin()
+		w.moveToAnotherNode()
+		w.ok(nil, w.db.Keep(w.Context(), client.Rule{Prefix: "ticks", MaxLength: 5000})) // for the file of deletions
+		w.saveDeletions()
+		w.deleteAndDeal()
+		w.keepNewest("keyed", 5)
+		w.s.stop(t)
+		wantTool(t, 0, "copied", "backup", "--dir", w.s.dir, backupOf(w.s.dir))
+	})
 }
 
 type storeWriter struct {
@@ -75,6 +87,8 @@ type storeWriter struct {
 	position string
 	hasGroup bool
 	appended int
+	withTags bool   // two of three events get tags
+	reason   string // for which the group parks an event, if any
 }
 
 func (w *storeWriter) ok(_ any, err error) {
@@ -86,7 +100,7 @@ func (w *storeWriter) ok(_ any, err error) {
 
 func (w *storeWriter) use(s *server) { w.s, w.db = s, connect(w.T, s) }
 
-// begin makes a store of format 1, and notes the position behind its events.
+// begin makes a new store, and notes the position behind its events.
 func (w *storeWriter) begin(args ...string) {
 	w.use(start(w.T, "", append(storeSettings(w.T), args...)...))
 	w.appendEvents()
@@ -98,10 +112,14 @@ func (w *storeWriter) begin(args ...string) {
 func (w *storeWriter) appendEvents() {
 	event := func(stream string) client.NewEvent {
 		w.appended++
-		return client.NewEvent{
+		e := client.NewEvent{
 			Stream: stream, Name: fmt.Sprint("Step", w.appended%3), Metadata: []byte{0, 255, byte(w.appended)},
 			Payload: fmt.Appendf(nil, "[event %d%s]", w.appended, strings.Repeat(" and more", w.appended%60)),
 		}
+		if w.withTags {
+			e.Tags = []string{fmt.Sprint("seat:", w.appended%5), fmt.Sprint("hall:", w.appended%2)}[:w.appended%3]
+		}
+		return e
 	}
 	for i := range 48 {
 		w.ok(w.db.Append(w.Context(), event(fmt.Sprint("user-", i%6))))
@@ -169,13 +187,26 @@ func (w *storeWriter) deleteAndDeal() {
 	for i := range 5 {
 		events, _ := c.must(w.T, "EGREAD", storedGroup, "worker", "COUNT", "1", "BLOCK", "0").Get("events")
 		receipt, _ := events.Elems[0].Get("receipt")
-		if i < 4 {
+		switch {
+		case i < 4:
 			c.must(w.T, "EGACK", storedGroup, receipt.Text())
-		} else {
+		case w.reason == "":
 			c.must(w.T, "EGFAIL", storedGroup, receipt.Text(), "PARK")
+		default:
+			c.must(w.T, "EGFAIL", storedGroup, receipt.Text(), "PARK", "REASON", w.reason)
 		}
 	}
 	w.hasGroup = true
+}
+
+// keepNewest sets a retention policy, and waits until that has trimmed the only stream with the prefix.
+func (w *storeWriter) keepNewest(prefix string, length int) {
+	w.ok(nil, w.db.Keep(w.Context(), client.Rule{Prefix: prefix, MaxLength: uint64(length)}))
+	stream := collect(w.T, w.db.Streams(w.Context(), prefix))[0]
+	options := client.ScanOptions{PartitionKey: stream.PartitionKey}
+	eventually(w.T, "the policy is applied", func() bool {
+		return len(collect(w.T, w.db.ScanStream(w.Context(), stream.ID, options))) == length
+	})
 }
 
 func (w *storeWriter) journalHasEvents() bool {

@@ -19,8 +19,11 @@ import (
 // directories that every later one must open.
 const oldRelease = "4894c51"
 
-// lastRelease is the latest commit whose program is in use. It writes formats 1 to 4.
-const lastRelease = "1d05653"
+// format4Release is the last commit with the version 0.1.0. It writes formats 1 to 4.
+const format4Release = "1d05653"
+
+// lastRelease is the latest commit whose program is in use: version 0.2.0, whose new stores have format 5.
+const lastRelease = "64b30dc"
 
 // TestUpgrade upgrades a cluster of an old release node by node, takes nodes back before and after all are new, but
 // not once the cluster was changed, and appends and reads all the time.
@@ -94,11 +97,11 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-// TestUpgrade_LastRelease upgrades a cluster that uses all formats of the last release node by node, takes a node back
+// TestUpgrade_Format4Release upgrades a cluster that uses all formats of that release node by node, takes a node back
 // while the others are old, and appends all the time. Each program opens the journal that the other one has left.
 // A follower runs meanwhile, and its positions stay valid. After ECLUSTER UPGRADE, causes come before their effects.
-func TestUpgrade_LastRelease(t *testing.T) {
-	last := buildRelease(t, lastRelease)
+func TestUpgrade_Format4Release(t *testing.T) {
+	last := buildRelease(t, format4Release)
 	c := newCluster(t)
 	for i := range c.nodes {
 		c.launchBy(t, last, i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
@@ -149,6 +152,44 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	dealt, _ := dial(t, c.nodes[1].addr).must(t, "EGREAD", "billing", "worker", "BLOCK", "0").Get("events")
 	if len(dealt.Elems) != 1 {
 		t.Errorf("the group hands out %v, want the event that is not trimmed", dealt)
+	}
+}
+
+// TestUpgrade_LastRelease upgrades a cluster of the last release node by node, takes a node back after all were new,
+// and appends all the time. Tags and conditions work across the releases.
+func TestUpgrade_LastRelease(t *testing.T) {
+	last := buildRelease(t, lastRelease)
+	c := newCluster(t)
+	for i := range c.nodes {
+		c.launchBy(t, last, i, freeAddr(t), filepath.Join(t.TempDir(), "data"))
+	}
+	c.awaitWell(t)
+	claim := strings.Fields("ETAPPEND UNLESS TAG seat:1 {hall} {hall}seats Sold TAG seat:1")
+	dial(t, c.nodes[0].addr).must(t, claim...)
+	l := startAppends(t, c)
+	change := l.changer(t, c)
+	for i := range c.nodes {
+		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
+		for _, n := range c.nodes {
+			n.wantError(t, claim, "MATCHED")
+		}
+	}
+	change("node 2 is taken back though all were new", 2, last)
+	change("node 2 gets the new program again", 2, nil)
+	l.stop()
+	for _, n := range c.nodes {
+		l.check(t, n)
+	}
+}
+
+// wantError sends a command, and wants an error that contains some texts.
+func (s *server) wantError(t *testing.T, command []string, parts ...string) {
+	t.Helper()
+	reply, err := dial(t, s.addr).Do(command...)
+	for _, part := range parts {
+		if err != nil || !reply.IsError() || !strings.Contains(reply.Text(), part) {
+			t.Fatalf("%q at %s is answered %v, want an error with %q: %v", command, s.addr, reply, part, err)
+		}
 	}
 }
 
