@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -75,7 +76,10 @@ func isLoner(dir string) bool {
 // knock asks the nodes of cluster.join until one has made this node a member.
 func (s *serverRun) knock(ctx context.Context) error {
 	c := s.c
-	d := &doors{addresses: joinAddresses(c.Cluster.Join), security: peer.Options{Name: c.Cluster.Name}}
+	d := &doors{
+		addresses: joinAddresses(c.Cluster.Join), lookUp: net.DefaultResolver.LookupNetIP,
+		security: peer.Options{Name: c.Cluster.Name},
+	}
 	d.security.Logger = slog.New(slog.DiscardHandler) // it is all said again when the node connects
 	if err := secure(c, &d.security); err != nil {
 		return err
@@ -120,8 +124,30 @@ func tryDir(dir string) error {
 // doors are the nodes that a new one can ask.
 type doors struct {
 	addresses []string
+	lookUp    func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	security  peer.Options
-	next      int // index of the address that is tried first
+	next      int // counts the tries, so that each round continues after the last one
+}
+
+// resolve returns the addresses of all nodes. A host name may stand for several, and a dialer would stop at the first
+// one that accepts the connection, even if that node can't admit another.
+func (d *doors) resolve(ctx context.Context) (addresses []string) {
+	for _, address := range d.addresses {
+		host, port, _ := net.SplitHostPort(address)
+		ips, err := d.lookUp(ctx, "ip", host)
+		if err != nil || len(ips) < 2 { // the dialer reports the error, and the log keeps the name
+			addresses = append(addresses, address)
+			continue
+		}
+		for i := range ips {
+			ips[i] = ips[i].Unmap()
+		}
+		slices.SortFunc(ips, netip.Addr.Compare) // a name server may rotate them
+		for _, ip := range ips {
+			addresses = append(addresses, net.JoinHostPort(ip.String(), port))
+		}
+	}
+	return addresses
 }
 
 // knock is a [node.Knock]. It begins behind the node that answered last, which may be cut off from the others.
@@ -129,9 +155,10 @@ func (d *doors) knock(ctx context.Context, id uuid.UUID, question []byte) ([]byt
 	d.security.Self.ID = id
 	var failures []string
 	advice := ""
-	for range d.addresses {
-		address := d.addresses[d.next]
-		d.next = (d.next + 1) % len(d.addresses)
+	addresses := d.resolve(ctx)
+	for range addresses {
+		address := addresses[d.next%len(addresses)]
+		d.next++
 		answer, err := peer.Knock(ctx, d.security, address, question)
 		if err == nil || errors.Is(err, event.ErrInvalid) {
 			return answer, err

@@ -109,9 +109,10 @@ var keys = []key{
 
 	{name: "cluster.join", kind: peers, optional: true, flag: "join", metavar: "HOST:PORT,...",
 		brief: "join the cluster of these nodes",
-		about: "Cluster addresses of some other nodes, separated by commas. The default port is 7100. A node without a " +
-			"database and without node.count joins their cluster, which assigns it an index. Nodes with node.count do not " +
-			"need this setting if they are on one machine, or on one local network with network.mdns.",
+		about: "Cluster addresses of some other nodes, separated by commas. The default port is 7100, and all " +
+			"addresses of a host name are tried. A node without a database and without node.count joins their cluster, " +
+			"which assigns it an index. Nodes with node.count do not need this setting if they are on one machine, or on " +
+			"one local network with network.mdns.",
 		field: func(c *config) any { return &c.Cluster.Join }},
 	{name: "cluster.name", kind: text, def: "sierradb",
 		about: "Name of the cluster, the same on all of its nodes. New nodes look for others with that name; give " +
