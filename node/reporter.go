@@ -51,7 +51,7 @@ type heard struct {
 	joins  bool          // the map has given it its index, and it has not reported yet
 	lost   bool          // its connection broke since then
 	why    error         // it can't be reached
-	off    bool          // its clock differs, and the operator was told
+	clock  heardClock    // what its reports show of its clock
 	silent bool          // it can, but it has said nothing since
 }
 
@@ -287,7 +287,7 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 		h.former = h.report.ID
 		env.Hooks.Observe(&event.NodeReplaced{Node: int(from)})
 	}
-	*h = heard{report: m, at: env.Now, seen: env.Now, why: h.why, off: h.off, former: h.former}
+	*h = heard{report: m, at: env.Now, seen: env.Now, why: h.why, clock: h.clock, former: h.former}
 	r.node.clocks.Note(int(from), m.Wall, env.Now)
 	r.noteHears(env, m.Hears)
 	if r.isBusy() {
@@ -297,11 +297,7 @@ func (r *reporter) receive(env *actor.Env, from uint64, body []byte) {
 	if !sameLife {
 		r.reportSoon(env) // what was sent when the connection was made may have come before that node listened
 	}
-	ahead := actor.Instant(m.Wall-env.Wall) * actor.Millisecond
-	if m.Wall > 0 && h.off != (max(ahead, -ahead) > event.ClockOffMax) {
-		h.off = !h.off
-		env.Hooks.Observe(&event.ClockOff{Node: int(from), Ahead: ahead, Over: !h.off})
-	}
+	h.compareClocks(env, int(from))
 }
 
 // tellDisks tells the replicas of this node whose disks are full, as long as some are. It follows their answers to a

@@ -85,7 +85,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		n.ID, n.Version, n.Address, n.Buckets = h.report.ID, h.report.Version, h.report.Address, h.report.Buckets
 		n.Up, n.Heard, n.Users = h.report.Up, now-h.at, h.report.Users
 		n.Free, n.Placed = h.report.Free, h.report.Placed
-		if h.report.Wall > 0 {
+		if h.report.Wall > 0 && !h.clock.suspected {
 			n.Wall = h.report.Wall + int64(n.Heard/actor.Millisecond)
 		}
 	}

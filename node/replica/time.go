@@ -44,16 +44,17 @@ type timekeeping struct {
 	own      int64         // offset of this node's clock when it was last read, 0 before
 	steadyAt actor.Instant // reports count from then on
 
-	agreedAt actor.Instant    // when the voters last agreed, or this replica did not lead
-	shown    event.ClockDoubt // what the operator was told
-	ahead    int64            // see event.BucketState.CommitsAhead
+	disagreeTicks int              // for which this replica has led while the voters did not agree
+	shown         event.ClockDoubt // what the operator was told
+	ahead         int64            // see event.BucketState.CommitsAhead
 }
 
 const (
 	// clockHeardMax is for how long the clock in a report counts. Some reports may be lost in a row.
 	clockHeardMax = 10 * actor.Second
-	// disagreeMax is how long clocks may be unheard or disagree before the operator is told. A start takes less.
-	disagreeMax = 5 * actor.Second
+	// disagreeTicksMax is how long clocks may be unheard or disagree before the operator is told. A start takes less. It
+	// counts ticks, since a pause of this process lets the reports grow old although all clocks are right.
+	disagreeTicksMax = int(5 * actor.Second / tickEvery)
 )
 
 // Time returns the time of the bucket.
@@ -128,18 +129,19 @@ func (r *Replica) askVoters(env *actor.Env, own int64) (earliest, latest int64, 
 func (r *Replica) tickTime(env *actor.Env) {
 	k := &r.time
 	if r.log.Stored() == 0 {
-		k.agreedAt = env.Now
+		k.disagreeTicks = 0
 		return
 	}
 	t := r.Time(env)
+	k.disagreeTicks++
 	if t.Doubt != event.ClocksDisagree || !r.isLeader {
-		k.agreedAt = env.Now
+		k.disagreeTicks = 0
 	}
 	if !r.isLeader && !r.group.alone() {
 		k.shown, k.ahead = event.ClockTrusted, 0
 		return
 	}
-	if t.Doubt == event.ClocksDisagree && env.Now-k.agreedAt < disagreeMax {
+	if t.Doubt == event.ClocksDisagree && k.disagreeTicks < disagreeTicksMax {
 		return
 	}
 	if k.ahead = max(r.lastStamp()-t.Latest, 0); t.Doubt != k.shown {

@@ -56,6 +56,39 @@ func TestTime_OfSeveralVoters(t *testing.T) {
 	f(today-year, today-year, event.ClockBehind, today-year, today-year, today)
 }
 
+// TestTime_PauseIsNoDisagreement: a leader that was paused has only old reports, until the next ones arrive.
+func TestTime_PauseIsNoDisagreement(t *testing.T) {
+	o := Options{Partitions: 4, Nodes: 3, Clocks: new(Clocks), ClockJump: day * actor.Millisecond}
+	for node := range 3 {
+		o.Members = append(o.Members, event.Member{ID: uint64(node + 1), Node: uint32(node)})
+		o.Clocks.Note(node, today, actor.Second)
+	}
+	log := newFakeLog()
+	log.stored = today
+	r, err := New(log, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.isLeader = true
+	env := &actor.Env{Now: actor.Second, Wall: today, Hooks: actor.NoHooks{}}
+	tickAfter := func(d actor.Instant) event.ClockDoubt {
+		env.Now += d
+		env.Wall += millis(d)
+		r.tickTime(env)
+		return r.time.shown
+	}
+	tickAfter(tickEvery)
+	if shown := tickAfter(12 * actor.Second); shown != event.ClockTrusted {
+		t.Errorf("after the pause, the operator is told %s", shown)
+	}
+	for range disagreeTicksMax {
+		tickAfter(tickEvery)
+	}
+	if r.time.shown != event.ClocksDisagree {
+		t.Errorf("without further reports, the operator is told %s", r.time.shown)
+	}
+}
+
 // clockBench is a single voter with a real log and a rule of 30 days, whose clocks the test moves.
 type clockBench struct {
 	bench
