@@ -10,6 +10,9 @@ import (
 // amnesia logs the beginning and the end of a replica's doubt about the end of its log.
 func (j *eventLogger) amnesia(f *event.Amnesia) {
 	switch {
+	case !f.Over && f.Precaution && f.Unmarked:
+		j.log.Info("the bucket's files don't record how this node was stopped, which is normal after an upgrade from "+
+			"0.1.0: it asks the other nodes for the end of the bucket's log before it votes", "bucket", f.Bucket)
 	case !f.Over && f.Precaution:
 		j.log.Info("this node may have lost power: it asks the other nodes for the end of the bucket's log before it votes",
 			"bucket", f.Bucket)

@@ -58,6 +58,7 @@ func (r *recovery) noteAmnesia() error {
 		return nil
 	}
 	f, marks, evidence := &b.state, b.opts.Marks, NoEvidence
+	b.unmarked = saved.Mark == 0
 	if r.cutsBytes() || saved.Batch.First+uint64(saved.Batch.Count) > b.lastIndex+1 || f.lacksNote() {
 		evidence = Torn
 	}
@@ -86,6 +87,10 @@ func (r *recovery) noteAmnesia() error {
 	f.state.Commit = found
 	return err
 }
+
+// WasUnmarked says whether raft.state had no mark at all when the bucket was opened. Releases before 0.2.0 write none,
+// so that their orderly stop looks like a loss of power.
+func (b *Bucket) WasUnmarked() bool { return b.unmarked }
 
 // NoteAmnesia notes what the journal of a store shows of a loss in the raft.state of a bucket that is not open.
 //

@@ -115,6 +115,28 @@ func TestAmnesia_WhatAStartConcludes(t *testing.T) {
 	})
 }
 
+// TestAmnesia_AfterReleaseWithoutMarks: the precaution is the same as after a loss of power, and the reason is not.
+func TestAmnesia_AfterReleaseWithoutMarks(t *testing.T) {
+	fs := vfs.NewMem(vfs.MemOptions{})
+	b, _ := follower(t, fs, 1, 4, 4)
+	must(t, b.NoteSynced())
+	must(t, b.Close())
+	withoutMarks := ofThree()
+	withoutMarks.Marks = bucket.Marks{}
+	for _, last := range []bucket.Options{ofThree(), withoutMarks} {
+		b, err := bucket.Open(fs, dir, last)
+		must(t, err)
+		must(t, b.NoteSynced())
+		fs.PowerCut(actor.NewRand(1), vfs.CutKeepsAll)
+		b, err = bucket.Open(fs, dir, rebooted())
+		must(t, err)
+		if want := last.Marks.Running == 0; verdictOf(b) != "precaution" || b.WasUnmarked() != want {
+			t.Errorf("after the marks %+v: %s, and unmarked is %t", last.Marks, verdictOf(b), b.WasUnmarked())
+		}
+		must(t, b.Close())
+	}
+}
+
 // TestAmnesia_ShowsUnnotedSync plants a bug that a seed shows only if a node dies before it hears of a commit.
 func TestAmnesia_ShowsUnnotedSync(t *testing.T) {
 	e := &ending{t: t, fs: vfs.NewMem(vfs.MemOptions{})}

@@ -85,6 +85,8 @@ type Bucket struct {
 	frozen error // why nothing may be written until the files are repaired
 	report Report
 
+	unmarked bool // see WasUnmarked
+
 	// The files of the log. segs[i] has number i+1, and prepared goes on behind the last one. Each segment but the last
 	// ends with its last frame; only the last one is written.
 	segs       []*logFile // in order

@@ -137,6 +137,7 @@ type Amnesia struct {
 	Precaution bool // nothing shows a loss: the machine has restarted without an orderly stop
 	Over       bool
 	Known      bool // if Over: the replica has all entries that were committed. Else nobody could tell
+	Unmarked   bool // with Precaution: the files don't say how the node has stopped, as after a release before 0.2.0
 }
 
 // Waiting reports that buckets have no leader because this node may have lost acknowledged events of them, and waits

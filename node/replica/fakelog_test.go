@@ -100,6 +100,8 @@ func (l *fakeLog) CheckPlace(event.Place) error                  { return nil }
 func (l *fakeLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }
 
 func (l *fakeLog) HardState() segment.State { return l.state }
+
+func (l *fakeLog) WasUnmarked() bool { return false }
 func (l *fakeLog) SaveState(st segment.State, sync bool) error {
 	l.state = st
 	if l.saves++; sync {

@@ -16,6 +16,8 @@ type raftLog interface {
 	// HardState is what raft.state holds: the last term and vote, and a commit
 	// index at or below the last index. All zero for a new log.
 	HardState() segment.State
+	// WasUnmarked says whether raft.state could not tell, when it was opened, how the last run had ended.
+	WasUnmarked() bool
 	// SaveState writes term, vote and commit to raft.state, and syncs it when
 	// sync is set. commit must not name an entry that is not synced here.
 	SaveState(st segment.State, sync bool) error

@@ -135,6 +135,10 @@ func TestUpgrade_Format4Release(t *testing.T) {
 	for i := range c.nodes {
 		underMixed = f.await(t, l.total())
 		change(fmt.Sprintf("node %d gets the new program", i), i, nil)
+		c.nodes[i].awaitLog(t, "which is normal after an upgrade")
+		if strings.Contains(c.nodes[i].log.String(), "lost power") {
+			t.Errorf("node %d takes a graceful shutdown of the release for a loss of power", i)
+		}
 	}
 	dial(t, c.nodes[0].addr).must(t, "ECLUSTER", "UPGRADE")
 	f.await(t, l.total()+100)
