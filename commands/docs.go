@@ -18,6 +18,10 @@ func Markdown(set *Set) string {
 			"A UUID may be written with hyphens, as 32 digits, in braces or as a URN. Numbers are decimal, "+
 			"with or without a leading +. In a usage line, brackets mark what is optional, and ... what may be repeated.") +
 		"\n\n" +
+		wrap("**Since** names the first version of which every release has a command or an option. Three releases "+
+			"report 0.1.0, and the last of them, 1d05653, already has much of what is marked \"Since 0.2.0\": "+
+			"see [Versions](../operating/upgrading.md#versions).") +
+		"\n\n" +
 		markdownReplies)
 	b.WriteString("## What several commands share\n\n")
 	for _, part := range shared {
