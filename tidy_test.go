@@ -18,7 +18,7 @@ var layers = [][]string{
 		"internal/heavy", "internal/porttest"},
 	1: {"core/event", "internal/ticks", "internal/allowance", "internal/reserve",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
-	2: {"core/segment", "core/journal", "core/index", "core/forget",
+	2: {"core/segment", "core/journal", "core/index", "core/forget", "internal/guard",
 		"sim/sched", "sim/plan", "sim/rights", "client"},
 	3: {"sim/timeline", "sim/damage", "sim/fullscan", "sim/linear", "core/bucket", "node/feed", "node/wire",
 		"node/group", "client/examples/...", "node/console"},

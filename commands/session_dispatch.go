@@ -2,6 +2,8 @@ package commands
 
 import (
 	"cmp"
+	"errors"
+	"fmt"
 
 	"sierradb/core/event"
 )
@@ -29,6 +31,9 @@ func (s *Session) proceed(c *Call) {
 		c.copyRequest()
 	}
 	s.prepare(c)
+	if c.guarded && streamWithoutKey(c.req.query) != "" {
+		c.req.bucket = allBuckets // checkKey reads another bucket, too
+	}
 	s.dispatch(c)
 }
 
@@ -39,6 +44,7 @@ func (s *Session) dispatch(c *Call) {
 			s.refuse(c, why)
 			return
 		}
+		c.warnOfMistakes()
 	}
 	if why := requestRefusal(c.user, &c.req); why != nil {
 		s.refuse(c, why)
@@ -182,6 +188,10 @@ func (s *Session) sendRequest(c *Call) {
 	s.store.Query(s.env, c.req.query)
 }
 
+// adviceWithoutReserve is for whoever deletes in order to free a full disk, and is refused because it is full.
+const adviceWithoutReserve = "A deletion needs some space, too, and the node reserves that only from its first " +
+	"deletion or retention policy on. Enlarge the disk or delete files outside the data directory, then repeat the command"
+
 // requestDone continues the command whose request the store has completed.
 func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	var seq uint64
@@ -194,13 +204,21 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 		panic("commands: the store answered a request of no open command")
 	}
 	c := s.at(seq)
+	if q != nil && q == c.req.keyLookup {
+		q = c.req.query
+	}
 	if c.state != callSent || c.req.append != a || c.req.query != q {
 		panic("commands: the store answered a request that it was not asked")
+	}
+	if c.guarded && c.missing == 0 && s.checkKey(c) {
+		return
 	}
 	switch {
 	case q == nil:
 	case s.revoked && c.req.heavy():
 		q.Err = errRevoked // it may have found events that came after its right had gone
+	case q.Kind == event.Forget && errors.Is(q.Err, event.ErrDiskFull):
+		q.Err = fmt.Errorf("%w. %s", q.Err, adviceWithoutReserve)
 	case q.Kind == event.ListClients:
 		c.reserve(max(c.reserved, clientListSize(q.Clients)))
 	}

@@ -2,7 +2,6 @@ package commands
 
 import (
 	"fmt"
-	"slices"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/event"
@@ -84,72 +83,6 @@ func (s *Session) checkReply(c *Call) {
 func (c *Call) subscribes() bool {
 	is := func(q *event.Query) bool { return q != nil && q.Kind == event.Subscribe && isSessions(q.Subscription) }
 	return c.subscription != nil || is(c.req.query) || is(c.next.query)
-}
-
-// copyRequest puts a copy in the place of the module's request, so that the module can't change what was checked.
-func (c *Call) copyRequest() {
-	r := &c.req
-	if r.append != nil {
-		a := &event.Append{Transaction: r.append.Transaction}
-		a.Transaction.Events = append([]event.NewEvent(nil), a.Transaction.Events...)
-		if c := a.Transaction.Unless; c != nil {
-			a.Transaction.Unless = &event.AppendCondition{Filter: *c.Filter.Clone(), From: c.From}
-		}
-		r.ownAppend, r.append = r.append, a
-		return
-	}
-	q := *r.query
-	q.To, q.Limit = min(q.To, event.NoVersion), min(q.Limit, scanMax) // the store counts one beyond each
-	q.Home = q.Home && q.Kind != event.ScanPartition                  // it says something only of a stream
-	q.Filter = q.Filter.Clone()                                       // a replica may read it after the query is done
-	if q.Pull != nil {
-		q.Pull.Sources = cloneSources(q.Pull.Sources)
-	}
-	if q.Sink != nil {
-		q.Sink = &guardedSink{c, q.Sink}
-	}
-	r.ownQuery, r.query = r.query, &q
-}
-
-// cloneSources returns a deep copy: a replica may still read the sources of a query that is done.
-func cloneSources(sources []event.Source) []event.Source {
-	sources = slices.Clone(sources)
-	for i := range sources {
-		s := &sources[i]
-		if s.Home = s.Home && s.Stream != nil; s.Stream != nil {
-			s.Stream = &event.StreamKey{Key: s.Stream.Key, ID: s.Stream.ID}
-		}
-	}
-	return sources
-}
-
-// scanMax is the highest Limit that the store gets from a module.
-const scanMax = 1<<31 - 2
-
-// copyAnswer hands the module the answer to the copy of its request.
-func (c *Call) copyAnswer() {
-	switch r := &c.req; {
-	case r.ownAppend != nil:
-		events, unless := r.ownAppend.Transaction.Events, r.ownAppend.Transaction.Unless
-		copy(events, r.append.Transaction.Events)
-		*r.ownAppend = *r.append
-		r.ownAppend.Transaction.Events, r.ownAppend.Transaction.Unless = events, unless
-	case r.ownQuery != nil:
-		own := *r.ownQuery
-		*r.ownQuery = *r.query
-		r.ownQuery.Sink, r.ownQuery.Filter, r.ownQuery.To, r.ownQuery.Limit = own.Sink, own.Filter, own.To, own.Limit
-	}
-}
-
-// guardedSink passes events to the sink of a module. It ends the query once the module has failed.
-type guardedSink struct {
-	c    *Call
-	sink event.Sink
-}
-
-func (g *guardedSink) Event(ev *event.Event) (taken bool) {
-	defer g.c.contain()
-	return g.c.fault == nil && g.sink.Event(ev)
 }
 
 // askOwnRefusal calls the Refusal that a module has set in its group request.

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/google/uuid"
-
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/guard"
 )
 
 // The store trusts its requests, since the built-in commands check all that clients send. These are the same checks for
@@ -102,68 +102,66 @@ func needsPull(q *event.Query) bool {
 // wrongValue returns an error that wraps event.ErrInvalid if a value in a request of the right shape is out of range.
 func (s *Session) wrongValue(r *request) error {
 	if r.append != nil {
-		return cmp.Or(wrongEvents(r.append.Transaction.Events), r.append.Transaction.Unless.Check())
+		return guard.CheckTransaction(&r.append.Transaction)
 	}
-	if err := r.query.Filter.Check(); err != nil {
+	q := r.query
+	if err := cmp.Or(guard.CheckFilter(q.Filter), guard.CheckSelection(&q.Selection, s.partitions)); err != nil {
 		return err
 	}
-	switch q := r.query; q.Kind {
-	case event.ScanStream, event.LastVersion:
-		return event.CheckStream(q.Stream.ID)
-	case event.ScanPartition, event.LastSequence:
-		return s.wrongPartition(q.Partition)
+	switch q.Kind {
 	case event.PullEvents:
 		return s.wrongPull(q.Pull)
 	case event.Forget:
-		if q.Deletion.Kind == event.TrimToLength || q.Deletion.Kind == event.TrimToVersion {
-			return event.CheckStream(q.Stream.ID)
-		}
-		return s.wrongPosition(&q.Deletion.Position)
+		return s.wrongDeletion(q)
 	case event.UseGroup:
 		return s.wrongGroup(q)
 	}
 	return nil
 }
 
-// missingKey refuses an append whose partition key is not set, since no other command would find its events. Only
-// Sequential commands are checked: modules of earlier releases may rely on the zero key.
-func missingKey(c *Call) error {
-	if a := c.req.append; a != nil && c.req.sequential && a.Transaction.Key == uuid.Nil {
-		return invalidf("the transaction has no partition key: set Transaction.Key, for example with route.HomeOf")
+// warnOfMistakes reports what is probably wrong with a module's append, and can't be refused.
+func (c *Call) warnOfMistakes() {
+	if c.req.append == nil {
+		return
 	}
-	return nil
+	for _, cause := range guard.LikelyMistakes(&c.req.append.Transaction) {
+		c.s.env.Hooks.Observe(&guard.Warning{Caller: c.spec().Name, Cause: cause})
+	}
 }
 
-func wrongEvents(events []event.NewEvent) error {
-	if n := len(events); n == 0 || n > event.EventsMax {
-		return invalidf("a transaction has 1 to %d events, got %d", event.EventsMax, n)
+func (s *Session) wrongDeletion(q *event.Query) error {
+	switch d := q.Deletion; {
+	case trims(d):
+		return event.CheckStream(q.Stream.ID)
+	case d.Kind == event.SetRule:
+		return wrongRule(d.Rule)
+	case d.Kind != event.ProveSwept:
+		return nil
+	case d.Position.Places == nil: // every node would seem to be done
+		return guard.Invalidf("ProveSwept needs the Position of a deletion, or one of PullEvents with Latest")
+	case d.Position.Cluster != s.store.Info().Cluster:
+		return fmt.Errorf("%w: it is one of another store, or of this one before it was restored: "+
+			"delete again, which returns a new one", event.ErrWrongPosition)
 	}
-	for i := range events {
-		ev := &events[i]
-		switch err := cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check()); {
-		case err != nil:
-			return err
-		case ev.GivenID && ev.ID == uuid.Nil:
-			return invalidf("event id must not be the nil UUID")
-		case ev.GivenTime && (ev.Timestamp < 0 || ev.Timestamp > event.TimestampMax):
-			return invalidf("timestamp must be 0 to %d, got %d", int64(event.TimestampMax), ev.Timestamp)
-		case ev.Expected.Kind > event.Exact:
-			return invalidf("an expected version has no valid kind")
-		}
-	}
-	return nil
+	return s.wrongPosition(&q.Deletion.Position)
 }
 
-func (s *Session) wrongPartition(p event.PartitionID) error {
-	if int(p) >= s.partitions {
-		return invalidf("partition must be 0 to %d, got %d", s.partitions-1, p)
+func wrongRule(rule event.Rule) error {
+	switch {
+	case rule.MaxAge != 0 && (rule.MaxAge < ageMin || rule.MaxAge > event.TimestampMax):
+		return guard.Invalidf("MaxAge must be 0, or %d to %d milliseconds, got %d: a day has 86400000",
+			ageMin, int64(event.TimestampMax), rule.MaxAge)
+	case rule.MaxLength > event.NoVersion:
+		return guard.Invalidf("MaxLength must be 0 to %d, got %d", int64(event.NoVersion), rule.MaxLength)
+	case !rule.Limits(): // any policy that is stored can be removed
+		return nil
 	}
-	return nil
+	return guard.CheckPrefix(rule.Prefix)
 }
 
 func (s *Session) wrongPosition(p *event.Position) error {
 	if n := len(p.Places); p.Places != nil && n != s.store.Info().Buckets || int(p.Turn) >= max(n, 1) {
-		return invalidf("the position is that of a store with another number of buckets")
+		return guard.Invalidf("the position is that of a store with another number of buckets")
 	}
 	return nil
 }
@@ -172,15 +170,18 @@ func (s *Session) wrongPull(p *event.Pull) error {
 	if err := s.wrongPosition(&p.At); err != nil {
 		return err
 	}
+	if p.Since < 0 || p.Since > event.TimestampMax {
+		return guard.Invalidf("Since must be 0 to %d milliseconds since 1970, got %d", int64(event.TimestampMax), p.Since)
+	}
 	for i, source := range p.Sources {
-		switch err := s.wrongPartition(source.Partition); {
+		switch err := guard.CheckPartition(source.Partition, s.partitions); {
 		case err != nil:
 			return err
 		case i > 0 && (source.Stream != nil || p.Sources[0].Stream != nil || source.Partition <= p.Sources[i-1].Partition):
-			return invalidf("the sources must be one stream, or partitions in ascending order")
+			return guard.Invalidf("the sources must be one stream, or partitions in ascending order")
 		case source.Stream == nil:
 		case source.Partition != route.PartitionOf(source.Stream.Key, s.partitions):
-			return invalidf("stream %q is not in partition %d", source.Stream.ID, source.Partition)
+			return guard.Invalidf("stream %q is not in partition %d", source.Stream.ID, source.Partition)
 		case event.CheckStream(source.Stream.ID) != nil:
 			return event.CheckStream(source.Stream.ID)
 		}
@@ -190,31 +191,57 @@ func (s *Session) wrongPull(p *event.Pull) error {
 
 func (s *Session) wrongGroup(q *event.Query) error {
 	g := q.Group
-	least := 0 // of the settings; UpdateGroup leaves those as they are that are 0
-	if g.Op == event.CreateGroup {
-		least = 1
-	}
-	switch {
-	case g.Op == event.ListGroups:
+	if g.Op == event.ListGroups {
 		return nil
-	case len(g.Receipts) > event.ReceiptsMax:
-		return invalidf("a request may have %d receipts, got %d", event.ReceiptsMax, len(g.Receipts))
-	case g.Group.Tries < least || g.Group.Tries > event.TriesMax || int64(g.Group.Timeout) < int64(least) || g.Delay < 0:
-		return invalidf("a group needs a positive timeout and 1 to %d tries, and a delay must not be negative",
-			event.TriesMax)
-	case g.Op == event.CreateGroup:
-		return cmp.Or(event.CheckGroupName("group", g.Group.Name), s.wrongPull(q.Pull))
-	case g.Op == event.ReadGroup:
-		return cmp.Or(event.CheckGroupName("group", g.Group.Name), event.CheckGroupName("consumer", g.Consumer))
+	}
+	if err := event.CheckGroupName("group", g.Group.Name); err != nil {
+		return err
+	}
+	switch g.Op {
+	case event.CreateGroup:
+		if len(q.Pull.Sources) != s.partitions || q.Pull.Sources[0].Stream != nil {
+			return guard.Invalidf("a group reads all partitions, so its Pull needs all %d as Sources", s.partitions)
+		}
+		return cmp.Or(wrongSettings(&g.Group, false), guard.CheckRuleFilter(&g.Group.Filter), s.wrongPull(q.Pull))
+	case event.UpdateGroup:
+		return wrongSettings(&g.Group, true)
+	case event.ReadGroup:
+		return event.CheckGroupName("consumer", g.Consumer)
+	case event.FailEvents:
+		if g.Delay < 0 || g.Delay > waitMax {
+			return guard.Invalidf("Delay must be 0 to %d times actor.Millisecond, got %d", blockMax, g.Delay)
+		}
+	}
+	return s.wrongReceipts(g)
+}
+
+// wrongSettings checks the timeout and the tries of a group. An update leaves a setting as it is if that is 0.
+func wrongSettings(g *event.Group, update bool) error {
+	keepsTimeout := update && g.Timeout == 0
+	keepsTries := update && g.Tries == 0
+	switch {
+	case !keepsTimeout && (g.Timeout < actor.Millisecond || g.Timeout > waitMax):
+		return guard.Invalidf("the Timeout of a group must be 1 to %d times actor.Millisecond, got %d", blockMax, g.Timeout)
+	case !keepsTries && (g.Tries < 1 || g.Tries > event.TriesMax):
+		return guard.Invalidf("the Tries of a group must be 1 to %d, got %d", event.TriesMax, g.Tries)
+	}
+	return nil
+}
+
+func (s *Session) wrongReceipts(g *event.GroupRequest) error {
+	if len(g.Receipts) > event.ReceiptsMax {
+		return guard.Invalidf("a request may have %d receipts, got %d", event.ReceiptsMax, len(g.Receipts))
+	}
+	if g.Op == event.DiscardParked && g.Receipts != nil && len(g.Receipts) == 0 {
+		return guard.Invalidf("the list of receipts is empty: give at least one, or nil to discard all parked events")
 	}
 	for _, r := range g.Receipts {
-		if err := s.wrongPartition(r.Partition); err != nil {
+		if g.Op == event.AckEvents && r.Lease == 0 {
+			return guard.Invalidf("a receipt of a parked event is for ReplayParked or DiscardParked")
+		}
+		if err := guard.CheckPartition(r.Partition, s.partitions); err != nil {
 			return err
 		}
 	}
-	return event.CheckGroupName("group", g.Group.Name)
-}
-
-func invalidf(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", event.ErrInvalid, fmt.Sprintf(format, args...))
+	return nil
 }

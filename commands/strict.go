@@ -6,6 +6,7 @@ import (
 
 	"sierradb/core/event"
 	"sierradb/core/route"
+	"sierradb/internal/guard"
 )
 
 // CheckCondition is the check of UNLESS STRICT. It returns an INVALIDARG error if the condition of a transaction would
@@ -17,6 +18,10 @@ import (
 func (c *Call) CheckCondition(t *event.Transaction) error {
 	if t.Unless == nil || len(t.Events) == 0 {
 		return nil
+	}
+	if c.guarded { // the check must see what the store gets, such as names in order
+		copied := guard.CopyTransaction(*t)
+		t = &copied
 	}
 	if err := checkKeyIsHashTag(t); err != nil {
 		return err

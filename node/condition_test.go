@@ -118,11 +118,16 @@ func TestDB_Condition(t *testing.T) {
 	if m, ok := errors.AsType[*event.MatchedError](try(uuid.Max, b, hasB)); !ok || m.Sequence != 1 {
 		t.Errorf("the second claim gets %v", m)
 	}
+	names := []string{"Z", "Y", "Made"}
+	if err := try(uuid.Max, a, event.Filter{Names: names}); !errors.Is(err, event.ErrMatched) || names[0] != "Z" {
+		t.Errorf("names out of order get %v, and are now %q", err, names)
+	}
 	for what, err := range map[string]error{
-		"no key":             try(uuid.Nil, a, hasA),
-		"tags made by hand":  try(uuid.Max, "course:1", hasA),
-		"names out of order": try(uuid.Max, a, event.Filter{Names: []string{"Z", "Y", "Made"}}),
-		"an empty list":      try(uuid.Max, a, event.Filter{Names: []string{}}),
+		"no key":            try(uuid.Nil, a, hasA),
+		"tags made by hand": try(uuid.Max, "course:1", hasA),
+		"an empty list":     try(uuid.Max, a, event.Filter{Names: []string{}}),
+		"an empty name":     try(uuid.Max, a, event.Filter{Names: []string{""}}),
+		"a wildcard":        try(uuid.Max, a, event.Filter{Prefix: "s*"}),
 	} {
 		if !errors.Is(err, event.ErrInvalid) {
 			t.Errorf("%s: %v", what, err)

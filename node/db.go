@@ -23,6 +23,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/internal/guard"
 	"sierradb/node/internal/runner"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -249,9 +250,13 @@ type Appended struct {
 // An event with an ID keeps it, one without gets one. t must not be changed
 // until Append returns, and not at all after an error of ctx.
 func (db *DB) Append(ctx context.Context, t event.Transaction) (Appended, error) {
-	a := &event.Append{Transaction: t}
+	t.Home = false
+	a := &event.Append{Transaction: guard.CopyTransaction(t)}
 	if err := prepare(&a.Transaction); err != nil {
 		return Appended{}, err
+	}
+	for _, cause := range guard.LikelyMistakes(&a.Transaction) {
+		db.hooks.Observe(&guard.Warning{Caller: "DB.Append", Cause: cause})
 	}
 	a.Transaction.Partition = route.PartitionOf(a.Transaction.Key, db.report.Partitions)
 	if err := db.do(ctx, &call{append: a}); err != nil {
@@ -263,26 +268,14 @@ func (db *DB) Append(ctx context.Context, t event.Transaction) (Appended, error)
 	return Appended{Partition: a.Transaction.Partition, First: a.First, Events: a.Assigned, Repeated: a.Repeated}, nil
 }
 
-// prepare checks a program's transaction as commands check a client's.
+// prepare fills in the defaults that [DB.Append] promises, and checks the copy of a program's transaction.
 func prepare(t *event.Transaction) error {
-	if len(t.Events) == 0 {
-		return fmt.Errorf("%w: a transaction needs at least one event", event.ErrInvalid)
-	}
-	t.Events = append([]event.NewEvent(nil), t.Events...)
-	t.Home = false
 	for i := range t.Events {
 		ev := &t.Events[i]
-		if err := cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check()); err != nil {
-			return fmt.Errorf("event %d: %w", i, err)
-		}
 		ev.GivenID = ev.ID != uuid.Nil
 		ev.GivenTime = ev.GivenTime || ev.Timestamp != 0
-		if ev.Timestamp < 0 || ev.Timestamp > event.TimestampMax {
-			return fmt.Errorf("%w: event %d: timestamp must be 0 to %d ms, got %d",
-				event.ErrInvalid, i, int64(event.TimestampMax), ev.Timestamp)
-		}
 	}
-	if err := t.Unless.Check(); err != nil {
+	if err := guard.CheckTransaction(t); err != nil {
 		return err
 	}
 	if t.Key == uuid.Nil {
@@ -331,16 +324,16 @@ func (db *DB) ScanStream(ctx context.Context, stream event.StreamKey, r Range) (
 // ScanPartition returns a page of a partition's events by sequence, and whether
 // more lie in the range.
 func (db *DB) ScanPartition(ctx context.Context, p event.PartitionID, r Range) ([]event.Event, bool, error) {
-	if int(p) >= db.report.Partitions {
-		return nil, false, fmt.Errorf("%w: partition %d is out of range 0..%d", event.ErrInvalid, p, db.report.Partitions-1)
-	}
 	return db.scan(ctx, event.Selection{Kind: event.ScanPartition, Partition: p}, r)
 }
 
 func (db *DB) scan(ctx context.Context, s event.Selection, r Range) ([]event.Event, bool, error) {
 	got := &collected{}
 	s.From, s.To, s.Limit, s.Reverse = r.From, r.To, r.Limit, r.Reverse
-	q := &event.Query{Selection: s, Sink: got}
+	if err := guard.CheckSelection(&s, db.report.Partitions); err != nil {
+		return nil, false, err
+	}
+	q := &event.Query{Selection: guard.CopySelection(s), Sink: got}
 	if err := db.ask(ctx, q); err != nil {
 		return nil, false, err
 	}

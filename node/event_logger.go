@@ -15,6 +15,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/index"
 	"sierradb/core/journal"
+	"sierradb/internal/guard"
 	"sierradb/vfs"
 )
 
@@ -28,6 +29,8 @@ type eventLogger struct {
 	removed chan struct{} // closed when a map says that this node is
 	remove  sync.Once
 	accepts chan struct{} // has a value once a bucket is added to accepted
+
+	mistakes sync.Map // has each guard.Warning that was logged
 
 	mu      sync.Mutex // guards the fields below
 	damaged map[damagedPlace]bool
@@ -81,6 +84,8 @@ func (j *eventLogger) Observe(fact any) {
 		j.loginRefused(f, time.Now())
 	case *commands.ModuleFault:
 		j.moduleFault(f, time.Now())
+	case *guard.Warning:
+		j.likelyMistake(*f)
 	case *journal.Begun:
 		j.log.Info("buckets share a journal: the data directory has at least format 4 until the next graceful shutdown")
 	case *journal.Failed:
@@ -222,6 +227,13 @@ func (j *eventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
 	}
 	j.faults[f.Command] = now
 	j.log.Error("a command module has failed", "command", f.Command, "cause", f.Cause, "stack", string(debug.Stack()))
+}
+
+// likelyMistake logs each warning once, since a correct program may cause it with every append.
+func (j *eventLogger) likelyMistake(w guard.Warning) {
+	if _, logged := j.mistakes.LoadOrStore(w, true); !logged {
+		j.log.Warn("an append probably has a mistake", "caller", w.Caller, "cause", w.Cause)
+	}
 }
 
 // memoryShort logs the beginning and the end of a time in which clients wait for memory.

@@ -8,6 +8,7 @@ var deterministicRoots = []string{
 	"core/...",
 	"commands/...",
 	"internal/allowance",
+	"internal/guard",
 	"internal/reserve",
 	"internal/ticks",
 	"netsim/...",

@@ -12,7 +12,7 @@ import (
 // item consists of Names and Tags. A nil Filter wants all.
 type Filter struct {
 	Prefix string   // of the stream id
-	Names  []string // of events, ascending and each once; nil: any
+	Names  []string // of events; nil: any. The node sorts a copy, but Matches and Wants need them in ascending order
 	Tags   []string // that an event must all have
 
 	OtherPrefixes []string     // alternatives to Prefix
@@ -21,7 +21,7 @@ type Filter struct {
 
 // FilterItem matches the events that have one of its names and all of its tags.
 type FilterItem struct {
-	Names []string // ascending and each once; nil: any
+	Names []string // as Filter.Names
 	Tags  []string
 }
 
@@ -197,7 +197,8 @@ func (p *Position) CoversFiltered(sources []Source, f *Filter) error {
 }
 
 var errNarrower = fmt.Errorf("%w: the position is one of other streams, or of another PREFIX, EVENTS or TAG: "+
-	"it says nothing of the rest", ErrInvalid)
+	"it says nothing of the rest. Continue with the streams and the filter that it came from, or keep a separate "+
+	"position for this selection, beginning with FROM 0, FROM TIME or FROM LATEST", ErrInvalid)
 
 // NamesMax is the most bytes that the names of a filter take as a list.
 const NamesMax = 16 << 10

@@ -42,6 +42,8 @@ func TestCoversFiltered(t *testing.T) {
 			want := f == was || was == nil || was.Prefix == "" && was.Names == nil
 			if err := p.CoversFiltered(sources, f); (err == nil) != want {
 				t.Errorf("%+v goes on from a position of %+v: %v", f, was, err)
+			} else if err != nil && !strings.Contains(err.Error(), "FROM 0") {
+				t.Errorf("the error names no remedy: %v", err)
 			}
 		}
 		if p.CoversFiltered([]Source{{Partition: 2}}, was) == nil {

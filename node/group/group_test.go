@@ -474,6 +474,10 @@ func TestDecode(t *testing.T) {
 			t.Errorf("%d of %d bytes of a progress: %+v, %v", n, len(progress), got, err)
 		}
 	}
+	unsorted := group.EncodeCatalog([]*event.Group{{Filter: event.Filter{Names: []string{"B", "A"}}}})
+	if got, err := group.DecodeCatalog(unsorted); err != nil || !got[0].Filter.Matches("s", "A", "") {
+		t.Errorf("a group whose names were stored out of order: %+v, %v", got, err)
+	}
 	// Older releases store no more than this of a parked event.
 	if got, err := group.DecodeParked([]byte{1, 2, 3}); err != nil || got.Tries != 3 || got.Cause != 0 || got.Reason != 0 {
 		t.Errorf("the record of an older release: %+v, %v", got, err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 
 	"sierradb/core/actor"
@@ -171,6 +172,7 @@ func DecodeCatalog(b []byte) (groups []*event.Group, err error) {
 		for range d.Count(1) {
 			g.Filter.Names = append(g.Filter.Names, d.text())
 		}
+		slices.Sort(g.Filter.Names) // release 0.2.0 stored the names of a module's group in any order
 		for range d.Count(1) {
 			g.Start = append(g.Start, d.place())
 		}

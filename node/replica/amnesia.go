@@ -81,7 +81,9 @@ func (r *Replica) startAmnesia(env *actor.Env) {
 	if r.amnesia == nil {
 		return
 	}
-	env.Hooks.Observe(&event.Amnesia{Bucket: r.o.Bucket, Precaution: r.disk.saved.Precaution, Unmarked: r.log.WasUnmarked()})
+	env.Hooks.Observe(&event.Amnesia{
+		Bucket: r.o.Bucket, Precaution: r.disk.saved.Precaution, Unmarked: r.log.WasUnmarked(),
+	})
 	for _, id := range r.group.conf.Voters {
 		if id != r.group.self {
 			r.takeTerm(id, r.amnesia.term)

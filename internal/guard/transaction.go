@@ -1,0 +1,87 @@
+package guard
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// CopyTransaction returns a copy whose events the store may fill in, and whose condition is in order.
+//
+// The log omits the key of a transaction with Home, and derives it from the stream. So Home supplies the key if that is
+// missing, and is cleared if the key is another one.
+func CopyTransaction(t event.Transaction) event.Transaction {
+	t.Events = slices.Clone(t.Events)
+	if t.Unless != nil {
+		t.Unless = &event.AppendCondition{Filter: *CopyFilter(&t.Unless.Filter), From: t.Unless.From}
+	}
+	if t.Home && len(t.Events) > 0 {
+		home := route.HomeOf(t.Events[0].Stream)
+		t.Key = cmp.Or(t.Key, home)
+		t.Home = t.Key == home && len(t.Events) == 1
+	}
+	return t
+}
+
+// CheckTransaction checks the events and the condition of a copy.
+func CheckTransaction(t *event.Transaction) error {
+	if n := len(t.Events); n == 0 || n > event.EventsMax {
+		return Invalidf("a transaction has 1 to %d events, got %d", event.EventsMax, n)
+	}
+	for i := range t.Events {
+		if err := checkEvent(&t.Events[i]); err != nil {
+			return fmt.Errorf("%w, in event %d", err, i)
+		}
+	}
+	if t.Unless == nil {
+		return nil
+	}
+	return cmp.Or(CheckRuleFilter(&t.Unless.Filter), t.Unless.Check())
+}
+
+func checkEvent(ev *event.NewEvent) error {
+	switch {
+	case ev.GivenID && ev.ID == uuid.Nil:
+		return Invalidf("event id must not be the nil UUID")
+	case ev.GivenTime && (ev.Timestamp < 0 || ev.Timestamp > event.TimestampMax):
+		return Invalidf("timestamp must be 0 to %d ms, got %d", int64(event.TimestampMax), ev.Timestamp)
+	case ev.Expected.Kind > event.Exact:
+		return Invalidf("an expected version has no valid kind")
+	}
+	return cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check())
+}
+
+// Warning is the fact that a transaction probably has a mistake. It is not refused, since a correct program can make
+// the same transaction.
+type Warning struct {
+	Caller string // the name of a command, or of a method
+	Cause  string // one of a few constant texts, with the remedy
+}
+
+// LikelyMistakes returns the Cause of each [Warning] about a transaction.
+func LikelyMistakes(t *event.Transaction) (causes []string) {
+	// A transaction with an ID has been appended before, and still has the ids and timestamps that the node filled in.
+	isNew := t.ID == uuid.Nil
+	note := func(found bool, cause string) {
+		if found && !slices.Contains(causes, cause) {
+			causes = append(causes, cause)
+		}
+	}
+	note(t.Key == uuid.Nil, "Transaction.Key is not set, so other commands don't find the events: set it, "+
+		"for example with route.HomeOf")
+	for i := range t.Events {
+		ev := &t.Events[i]
+		note(ev.Expected.Kind == event.Any && ev.Expected.Version != 0,
+			"Expected has a Version but no Kind, so the version is not checked: use event.At")
+		note(isNew && ev.ID != uuid.Nil && !ev.GivenID,
+			"an event has an ID without GivenID, so the node replaces the id and a retry appends again: set GivenID")
+		note(isNew && ev.Timestamp != 0 && !ev.GivenTime,
+			"an event has a Timestamp without GivenTime, so the node replaces the timestamp: set GivenTime")
+	}
+	return causes
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"bytes"
+	"errors"
+	"log/slog"
+	"math"
+	"strings"
+	"testing"
+
+	"sierradb/core/event"
+)
+
+func TestDB_ChecksRequestsAsCommandsDo(t *testing.T) {
+	var log bytes.Buffer
+	db, err := OpenMemory(Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	write := func(expected event.Expected) error {
+		events := []event.NewEvent{{Stream: "s", Name: "Made", Expected: expected}}
+		_, err := db.Append(t.Context(), event.Transaction{Events: events})
+		return err
+	}
+	read := func(stream string, r Range) error {
+		_, _, err := db.ScanStream(t.Context(), event.StreamKey{ID: stream}, r)
+		return err
+	}
+	withoutKind := event.Expected{Version: 7}
+	if err := errors.Join(write(event.Expected{}), write(withoutKind), write(withoutKind)); err != nil {
+		t.Fatal(err)
+	}
+	for what, err := range map[string]error{
+		"an unknown kind of expectation": write(event.Expected{Kind: event.Exact + 1}),
+		"an empty stream id":             read("", All(10)),
+		"a negative limit":               read("s", All(-1)),
+	} {
+		if !errors.Is(err, event.ErrInvalid) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+	widest := Range{To: math.MaxUint64, Limit: math.MaxInt, Reverse: true}
+	events, more, err := db.ScanStream(t.Context(), event.StreamKey{ID: "s"}, widest)
+	if len(events) != 3 || more || err != nil {
+		t.Errorf("the widest range has %d events, more: %t, %v", len(events), more, err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(log.String(), `caller=DB.Append cause="Expected has a Version but no Kind`); n != 1 {
+		t.Errorf("the log has %d warnings of a version without a kind, want 1:\n%s", n, &log)
+	}
+}
