@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"iter"
 	"slices"
 
@@ -16,6 +17,15 @@ type ScanOptions struct {
 	Limit        int       // maximum number of events; 0: no limit
 	Page         int       // maximum number of events per request; 0: 1,000
 	Backwards    bool      // the last event first; with Limit 1 there is no other
+}
+
+// mistake describes a range that is valid but probably not meant, or returns "".
+func (o *ScanOptions) mistake() string {
+	if o.Before == 0 || o.From <= o.Before {
+		return ""
+	}
+	return fmt.Sprintf("the range is empty, because From is above Before; From is the lower end, also with Backwards: "+
+		"got %d and %d", o.From, o.Before)
 }
 
 // pageDefault is how many events a scan requests at a time. A node returns fewer if they are
@@ -64,6 +74,9 @@ func sequenceOf(e *Event) uint64 { return e.Sequence }
 func (c *Client) page(
 	ctx context.Context, cmd *command, o ScanOptions, key uuid.UUID, position func(*Event) uint64,
 ) (Page, error) {
+	if err := c.suspect(o.mistake()); err != nil {
+		return Page{}, err
+	}
 	if !o.Backwards {
 		cmd.number(o.From)
 	}

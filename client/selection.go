@@ -60,6 +60,11 @@ func KeyedStreams(streams ...StreamID) Selection {
 		s.err = &Error{Code: "INVALIDARG", Text: "no stream to follow, or one without an id"}
 		return s
 	}
+	for _, stream := range streams {
+		if strings.HasSuffix(stream.ID, "*") {
+			s.mistake = fmt.Sprintf("a * is no wildcard in a stream id; in place of %q, use All().Prefix", stream.ID)
+		}
+	}
 	// A stream whose id is a keyword of ESUB can only come first.
 	isKeyword := func(id StreamID) bool {
 		return slices.Contains([]string{"FROM", "WINDOW", "PARTITION_KEY"}, strings.ToUpper(id.ID))

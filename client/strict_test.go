@@ -117,6 +117,10 @@ func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
 	}{
 		{"no wildcard", follow(client.All().Prefix("order-*"))},
 		{"no wildcard", follow(client.All().Query(starred))},
+		{"no wildcard in a stream id", follow(client.Streams("order-*"))},
+		{"range is empty", func(ctx context.Context, db *client.Client) error {
+			return firstError(db.ScanStream(ctx, "a", client.ScanOptions{From: 9, Before: 3, Backwards: true}))
+		}},
 		{"second call of Prefix", follow(client.All().Prefix("a").Prefix("b"))},
 		{"second call of Events", follow(client.All().Events("A").Events("B"))},
 		{"second call of Query", follow(client.All().Query(seats).Query(seats))},

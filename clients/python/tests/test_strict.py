@@ -1,10 +1,11 @@
 """Strict clients, nodes of older releases, and calls that are probably mistakes."""
 
 from collections.abc import Callable
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 import pytest
+import redis
 
 import sierradb
 from awaited import Awaited
@@ -96,6 +97,11 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("does not separate event names", lambda db: list(db.pages(events="A,B", until_end=True))),
     ("does not separate tags", lambda db: db.append("a", "B", tags="course:1,student:7")),
     ("does not separate tags", lambda db: db.append_all([New("a", "B", tags="course:1,student:7")])),
+    ("no wildcard in a stream id", lambda db: list(db.follow(stream="order-*", until_end=True))),
+    ("no wildcard in a stream id", lambda db: list(db.pages(streams=["order-*"], until_end=True))),
+    ("range is empty", lambda db: list(db.read("a", stop=-1))),
+    ("range is empty", lambda db: list(db.read("a", 1, stop=3, backwards=True))),
+    ("range is empty", lambda db: list(db.read_partition(0, 3, 1))),
     ("max_age has no unit", lambda db: db.keep("log-", max_age=30)),
 ]
 
@@ -120,7 +126,13 @@ def test_wrong_types_name_the_remedy(client: Any) -> None:
     calls: list[tuple[str, Callable[[], object]]] = [
         (r"Query\(prefixes=", lambda: db.follow(prefix=["a", "b"])),
         (r"streams=\[", lambda: db.follow(stream=["a", "b"])),
-        ("name is a dict", lambda: db.append("a", {"sku": "tea"})),
+        ("after 'a' in EAPPEND is a dict", lambda: db.append("a", {"sku": "tea"})),
+        (
+            "after 'EXPECTED_VERSION' in ETAPPEND is a bool",
+            lambda: db.append_unless("{s}", SEATS, [New("a", "B", 1, True)]),
+        ),
+        (r"events\[0\] is a type", lambda: db.follow(events=[New])),
+        (r"since\(time\)", lambda: db.create_group("g", start=datetime.now())),
         ("either a prefix", lambda: db.keep(max_length=1)),
         ("either a prefix", lambda: db.keep("a", stream="a", max_length=1)),
         ("must be a timedelta", lambda: db.keep("a", max_age=True)),
@@ -130,7 +142,7 @@ def test_wrong_types_name_the_remedy(client: Any) -> None:
         ("must be a timedelta", lambda: client(address, patience="30")),
     ]
     for remedy, call in calls:
-        with pytest.raises((TypeError, ValueError), match=remedy):
+        with pytest.raises((TypeError, ValueError, redis.DataError), match=remedy):
             call()
     with pytest.raises(sierradb.SierraError, match="leave out socket_timeout"):
         client(f"redis://{address}?socket_timeout=5", strict=True)

@@ -5,6 +5,7 @@ reply; what is meant for the caller it yields as `Give`. A client only drives it
 not, so that both clients are the same.
 """
 
+import itertools
 import math
 import re
 import socket
@@ -185,6 +186,8 @@ class Commands:
                 return reply
             except Overdue as e:
                 raise _outcome(e, events, landed) from None
+            except redis.DataError as e:
+                raise _wrong_type(words) or e from None
             except (redis.ResponseError, *LOST) as e:
                 code, error = _explained(e)
                 if _is_answer(e):
@@ -259,6 +262,7 @@ class Commands:
     def read(
         self, stream: str, start: int | None, backwards: bool, stop: int | None, limit: int | None, key: Key
     ) -> Steps:
+        self.strictness.check_range(start, stop, backwards)
         at: int | str = ("+" if backwards else "-") if start is None else start
         count = 1 if backwards else PAGE  # often only the last event is wanted
         more = True
@@ -316,6 +320,17 @@ def unsent(e: Exception) -> bool:
 def unmet(e: Exception) -> Exception:
     """The error of a connection on which nobody answered the first words, so that no command was sent."""
     return e if _is_answer(e) else redis.ConnectionError(f"Error connecting to the server. {e}")
+
+
+def _wrong_type(words: list[Any]) -> Exception | None:
+    """The error for a word that redis-py can't send. Its own error does not say which word that is."""
+    for before, word in itertools.pairwise(words):
+        if isinstance(word, bool) or not isinstance(word, str | bytes | memoryview | int | float):
+            return redis.DataError(
+                f"the argument after {before!r:.60} in {words[0]} is a {type(word).__name__}, expected a text or a "
+                "number: check the order and the types of the arguments"
+            )
+    return None
 
 
 def _is_unknown(code: str, error: Exception) -> bool:

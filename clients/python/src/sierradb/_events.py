@@ -150,9 +150,6 @@ def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
 
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again."""
-    for what, value in ("stream", event.stream), ("name", event.name):
-        if value is None or isinstance(value, dict | list | tuple | uuid.UUID):
-            raise TypeError(f"the event's {what} is a {type(value).__name__}, expected a str: (stream, name, data)")
     return replace(event, id=str(event.id or uuid.uuid4()), tags=texts("tags", event.tags))
 
 

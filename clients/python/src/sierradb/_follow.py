@@ -15,6 +15,7 @@ from ._selection import Selection
 def read_partition(
     commands: Commands, partition: int | str, start: int, stop: int | None, limit: int | None, only: list[str]
 ) -> Steps:
+    commands.strictness.check_range(start, stop, backwards=False)
     more = True
     while more and limit != 0 and (stop is None or start < stop):
         count = min(PAGE, limit or PAGE, PAGE if stop is None else stop - start)
@@ -29,6 +30,8 @@ def pages(commands: Commands, position: str | None, what: Selection, until_end: 
     """Gives the pages after a position. With `positions`, each of their events has its own position."""
     if commands.closed:
         raise Closed
+    followed = what.command[1:2] if what.command[0] == "EREAD" else [id for id, _ in what.streams]
+    commands.strictness.check_stream_ids(followed)
     place, command, only = _text(position or "0"), what.command, what.filter
     # Only from a sequence on, a partition is named alone: of a list, the server returns positions.
     numbered = what.partition is not None and place.isdecimal() and int(place) > 0

@@ -77,6 +77,8 @@ def create(
     timeout: Duration,
     tries: int,
 ) -> Steps:
+    if start and not isinstance(start, str | bytes):
+        raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
     only = narrowing(commands.strictness, prefix, events)
     settings = ["FROM", *(start or "0").split(), "TIMEOUT", round(seconds(timeout) * 1000), "TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])))

@@ -77,7 +77,7 @@ def narrowing(
     words = ["PREFIX", prefix] if prefix else []
     if events is None:
         return words
-    return [*words, "EVENTS", _name_list([events] if isinstance(events, str) else list(events))]
+    return [*words, "EVENTS", _name_list(texts("events", events if isinstance(events, str) else list(events)))]
 
 
 def _name_list(names: Sequence[str]) -> str:

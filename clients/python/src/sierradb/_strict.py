@@ -40,6 +40,16 @@ class Strictness:
             if isinstance(prefix, str) and prefix.endswith("*"):
                 self.suspect(f"a * is no wildcard in a prefix; leave it out of {prefix!r}")
 
+    def check_stream_ids(self, ids: Iterable[object]) -> None:
+        for id in ids:
+            if isinstance(id, str) and id.endswith("*"):
+                self.suspect(f"a * is no wildcard in a stream id; in place of {id!r}, follow a prefix")
+
+    def check_range(self, start: object, stop: int | None, backwards: bool) -> None:
+        first = 0 if start is None and not backwards else start
+        if isinstance(first, int) and isinstance(stop, int) and (stop > first if backwards else stop < first):
+            self.suspect(f"the range is empty, because it stops before it starts; check start={start} and stop={stop}")
+
     def check_list(self, what: str, values: object) -> None:
         """A string in place of a list is one value, whatever it contains."""
         if isinstance(values, str) and "," in values:
