@@ -101,7 +101,6 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("no wildcard in a stream id", lambda db: list(db.pages(streams=["order-*"], until_end=True))),
     ("range is empty", lambda db: list(db.read("a", stop=-1))),
     ("range is empty", lambda db: list(db.read("a", 1, stop=3, backwards=True))),
-    ("range is empty", lambda db: list(db.read_partition(0, 3, 1))),
     ("max_age has no unit", lambda db: db.keep("log-", max_age=30)),
 ]
 

@@ -15,7 +15,6 @@ from ._selection import Selection
 def read_partition(
     commands: Commands, partition: int | str, start: int, stop: int | None, limit: int | None, only: list[str]
 ) -> Steps:
-    commands.strictness.check_range(start, stop, backwards=False)
     more = True
     while more and limit != 0 and (stop is None or start < stop):
         count = min(PAGE, limit or PAGE, PAGE if stop is None else stop - start)
