@@ -42,11 +42,11 @@ var ECluster = Module{
 				"quorum resumes from its most complete surviving replica, so acknowledged events may be lost and " +
 				"acknowledged deletions undone. The reply names those buckets. All other nodes must be up. Without " +
 				"arguments, RECOVER restarts buckets in which a majority of the nodes was replaced at the same time.",
-			"UPGRADE raises the store format to the newest one that all nodes support, 3 or 5, and deletes nothing: see " +
+			"UPGRADE raises the store format to the newest one that all nodes support, 3, 5 or 6, and deletes nothing: see " +
 				"[upgrading.md](../operating/upgrading.md#disk-formats). Releases that do not support that format can no longer " +
 				"open the store. Format 5 orders new events across buckets, and lets them be erased without leaving a checksum. " +
-				"A new store has it from the start, and needs no UPGRADE. For an older store, the text of ECLUSTER has a " +
-				"note until every bucket has it.",
+				"Format 6 has retention policies for single streams. A new store has it from the start, and needs no UPGRADE. " +
+				"For an older store, the text of ECLUSTER has a note until every bucket has it.",
 			"ACCEPT-CLOCK and REWIND declare that the clock is correct. Check the clock first, because retention then " +
 				"deletes the events that are too old by it. ACCEPT-CLOCK resumes retention by age after the clock has jumped " +
 				"ahead, or after a long downtime. REWIND resets commit times that lie in the future to the current time; if " +

@@ -16,6 +16,9 @@ import (
 func clusterLines(c *event.Cluster) []string {
 	lines := []string{fmt.Sprintf("nodes up: %d of %d, buckets with a leader: %d of %d, as node %d sees it",
 		nodesUp(c), c.Size(), len(c.Leaders)-ledBy(c, -1), len(c.Leaders), c.Node)}
+	if older, unknown := bucketsWithout(c, hasFormat6); len(older)+unknown == 0 {
+		lines[0] += "; store format 6"
+	}
 	if slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool { return isOlder(c, &n) }) {
 		lines[0] += "; an upgrade is in progress"
 	}
@@ -37,10 +40,20 @@ func clusterLines(c *event.Cluster) []string {
 	return slices.Concat(lines, formatLines(c), adviceLines(c, &outlook))
 }
 
-// formatLines say what a store from before format 5 lacks. That is no advice, since an operator may want to keep the
+// formatLines say what a store from before format 6 lacks. That is no advice, since an operator may want to keep the
 // way back to an earlier release.
 func formatLines(c *event.Cluster) []string {
-	buckets, unknown := unorderedBuckets(c)
+	format, ends := "a format before 5", "ends that for new events"
+	lacks := "erasing an event may leave a checksum of its content"
+	if len(c.Leaders) > 1 {
+		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
+	}
+	buckets, unknown := bucketsWithout(c, isOrdered)
+	if len(buckets) == 0 {
+		format, ends = "format 5", "moves it to format 6"
+		lacks = "a retention policy can't be set for a single stream"
+		buckets, unknown = bucketsWithout(c, hasFormat6)
+	}
 	if len(buckets) == 0 {
 		return nil
 	}
@@ -48,16 +61,11 @@ func formatLines(c *event.Cluster) []string {
 	if len(buckets)+unknown < len(c.Leaders) {
 		what = "the leaders of " + numbered("bucket", buckets) + " have"
 	}
-	lacks := "erasing an event may leave a checksum of its content"
-	if len(c.Leaders) > 1 {
-		lacks = "readers may get an effect before its cause in another bucket, and " + lacks
-	}
-	when := ""
 	if c.Size() > 1 {
-		when = " once all nodes run this release"
+		ends += " once all nodes run this release"
 	}
-	return []string{fmt.Sprintf("note: %s a format before 5: %s. ECLUSTER UPGRADE ends that for new events%s; earlier "+
-		"releases can't open the store afterwards", what, lacks, when)}
+	return []string{fmt.Sprintf("note: %s %s: %s. ECLUSTER UPGRADE %s; earlier releases can't open the store afterwards",
+		what, format, lacks, ends)}
 }
 
 func copiesLine(c *event.Cluster, outlook *event.Outlook) string {

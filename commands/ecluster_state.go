@@ -42,7 +42,7 @@ func replyCluster(call *Call, c *event.Cluster) {
 		call.BulkString(text)
 	}
 	call.Simple("ordered")
-	unordered, unknown := unorderedBuckets(c)
+	unordered, unknown := bucketsWithout(c, isOrdered)
 	call.flagOrNull(len(unordered) == 0, len(unordered) > 0 || unknown == 0)
 }
 
@@ -151,29 +151,34 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 		call.Int(waitingOn(c, bucket, node))
 	}
 	call.Simple("ordered")
-	call.flagOrNull(isOrdered(c, bucket))
+	call.flagOrNull(bucketHas(c, bucket, isOrdered))
 }
 
-// isOrdered says whether new events of a bucket get ticks, if that is known. Its leader decides. Without one, a replica
-// that would give ticks counts, but one that would not may only be behind.
-func isOrdered(c *event.Cluster, bucket int) (ordered, known bool) {
+// isOrdered says whether a replica gives new events ticks when it leads.
+func isOrdered(s *event.BucketState) bool { return s.Ordered }
+
+func hasFormat6(s *event.BucketState) bool { return s.Format6 }
+
+// bucketHas says whether a bucket has what a store format brings, if that is known. Its leader decides. Without one, a
+// replica that has it counts, but one that lacks it may only be behind.
+func bucketHas(c *event.Cluster, bucket int, feature func(*event.BucketState) bool) (has, known bool) {
 	for i := range c.Nodes {
 		if states := c.Nodes[i].Buckets; len(states) > 0 && !states[bucket].Absent {
 			if i == c.Leaders[bucket].Leader && states[bucket].Served {
-				return states[bucket].Ordered, true
+				return feature(&states[bucket]), true
 			}
-			ordered = ordered || states[bucket].Ordered
+			has = has || feature(&states[bucket])
 		}
 	}
-	return ordered, ordered
+	return has, has
 }
 
-// unorderedBuckets returns the buckets whose new events get no ticks, and of how many others that is not known.
-func unorderedBuckets(c *event.Cluster) (buckets []int, unknown int) {
+// bucketsWithout returns the buckets that lack what a store format brings, and of how many others that is not known.
+func bucketsWithout(c *event.Cluster, feature func(*event.BucketState) bool) (buckets []int, unknown int) {
 	for b := range c.Leaders {
-		if ordered, known := isOrdered(c, b); !known {
+		if has, known := bucketHas(c, b, feature); !known {
 			unknown++
-		} else if !ordered {
+		} else if !has {
 			buckets = append(buckets, b)
 		}
 	}

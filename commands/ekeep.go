@@ -7,28 +7,42 @@ import (
 	"sierradb/core/event"
 )
 
-// EKeep is the EKEEP module: it sets, ends and lists the rules by which old events are deleted.
+// EKeep is the EKEEP module: it sets, tries, removes and lists retention policies.
 var EKeep = Module{
 	Spec: Spec{
-		Name:    "EKEEP",
-		Usage:   "[PREFIX <prefix> [MAXAGE <milliseconds>] [MAXLEN <count>]]",
-		Summary: "Set, remove or list retention policies.",
+		Name: "EKEEP",
+		Usage: "[LIST | (PREFIX <prefix> | STREAM <stream_id>) [MAXAGE <milliseconds>] [MAXLEN <count>] [STRICT] " +
+			"[DRYRUN]]",
+		Summary: "Set, try, remove or list retention policies.",
 		Group:   "deletion",
 		Since:   "0.2.0",
 		Flags:   Write,
 		Right:   NeedsAdmin,
 		Args: []Arg{
+			{Name: "list", Token: "LIST", Type: "pure-token", Optional: true, About: "list all policies"},
 			{Name: "prefix", Token: "PREFIX", Type: "string", Optional: true,
 				About: "the policy applies to streams whose ids begin with this; * is not a wildcard, and \"\" means all " +
 					"streams"},
+			{Name: "stream_id", Token: "STREAM", Type: "string", Optional: true,
+				About: "the policy applies to exactly this stream id, under any partition key"},
 			{Name: "milliseconds", Token: "MAXAGE", Type: "integer", Optional: true,
 				About: "delete events that were stored longer ago than this; at least 1000. A day is 86400000"},
 			{Name: "count", Token: "MAXLEN", Type: "integer", Optional: true,
 				About: "keep this many of the newest events of each stream; at least 1"},
+			{Name: "strict", Token: "STRICT", Type: "pure-token", Optional: true,
+				About: "refuse a policy that overrules another one or is overruled, or whose prefix is the id of a stream"},
+			{Name: "dryrun", Token: "DRYRUN", Type: "pure-token", Optional: true,
+				About: "count what the policy would delete now, and store nothing"},
 		},
 		Notes: []string{
-			"A policy replaces the existing policy with the same prefix. PREFIX without MAXAGE and MAXLEN removes that " +
-				"policy. If several policies match a stream, all of them apply. Without arguments, EKEEP lists the policies.",
+			"A policy replaces the existing policy with the same PREFIX or STREAM. Without MAXAGE and MAXLEN, the command " +
+				"removes that policy, which STRICT never refuses.",
+			"**If several policies match a stream, all of them apply.** So a policy overrules a narrower one that lacks " +
+				"one of its limits or has a higher one. The node then logs a warning, and STRICT fails with INVALIDARG. " +
+				"STREAM implies STRICT. STRICT does not see a policy that another client sets at the same moment.",
+			"STREAM needs [store format 6](../operating/upgrading.md#disk-formats), and DRYRUN version 0.5.0 on all nodes. " +
+				"Until then they fail with UNAVAILABLE.",
+			"EKEEP without arguments is deprecated in favour of LIST, because it leaves out the policies for single streams.",
 			"A policy is applied right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. " +
 				"It trims streams as ETRIM does. Events stay readable until the policy is applied; EDELETED waits for its " +
 				"first application.",
@@ -38,81 +52,133 @@ var EKeep = Module{
 				"[deletion-and-retention.md](../guides/deletion-and-retention.md#wrong-clocks).",
 			"After TIMEOUT, only some buckets may have the policy: repeat the command.",
 		},
-		Returns: "OK. The list has a map for each policy, with prefix, max_age and max_length (null if not set), and " +
-			"complete, which says whether all buckets have the policy.",
-		Examples: []string{"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000", "EKEEP", "EKEEP PREFIX sensor-"},
-		Errors:   inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
+		Returns: "OK. LIST returns a map for each policy, with prefix and stream (one of them is null), max_age and " +
+			"max_length (null if not set), complete, which says whether all buckets have the policy, and overruled_by, the " +
+			"prefixes of up to ten policies. Without arguments, the maps have only prefix, max_age, max_length and " +
+			"complete. DRYRUN returns a map with streams and events, which count what would be deleted; matched, the " +
+			"number of streams to which the policy applies; examples, up to ten of their ids, first those that would lose " +
+			"events; overrules, the prefixes and stream ids of the policies that it would overrule; and complete, which is " +
+			"false if the count has stopped after 5 seconds.",
+		Examples: []string{
+			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
+			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",
+			"EKEEP PREFIX sensor-",
+		},
+		Errors:  inTableOrder([]Code{Syntax, InvalidArg, NotFound}, recordErrors),
+		History: []Change{{"0.5.0", "Added LIST, STREAM, STRICT and DRYRUN."}},
 	},
 	New: func() Command { return new(ekeep) },
 }
 
 type ekeep struct{ deleting }
 
-var ekeepOptions = Keywords{"PREFIX", "MAXAGE", "MAXLEN"}
+var ekeepOptions = Keywords{"PREFIX", "STREAM", "MAXAGE", "MAXLEN", "STRICT", "DRYRUN", "LIST"}
 
 // ageMin keeps some of those who think in days or seconds from losing everything.
 const ageMin = 1000
 
 func (c *ekeep) Parse(a *Args) error {
 	c.init(event.ShowRules)
-	rule := &c.deletion.Rule
-	for a.Option(ekeepOptions) {
+	d := &c.deletion
+	var options, scopes int
+	var list, dryRun bool
+	for ; a.Option(ekeepOptions); options++ {
 		switch a.Keyword {
 		case "PREFIX":
-			c.deletion.Kind, rule.Prefix = event.SetRule, a.prefix()
+			d.Rule.Prefix = a.prefix()
+			scopes++
+		case "STREAM":
+			d.Rule.Prefix = strings.Clone(a.Stream())
+			d.Rule.Exact = true
+			scopes++
 		case "MAXAGE":
-			w, ok := a.nextArg("milliseconds")
-			age, _ := parseUint(w)
-			if rule.MaxAge = int64(age); ok && (age < ageMin || age > event.TimestampMax) {
-				a.invalid("MAXAGE", "milliseconds, at least 1000: a day has 86400000", w)
-			}
+			d.Rule.MaxAge = parseMaxAge(a)
 		case "MAXLEN":
-			if rule.MaxLength = a.number("count", event.NoVersion); rule.MaxLength == 0 {
+			d.Rule.MaxLength = a.number("count", event.NoVersion)
+			if d.Rule.MaxLength == 0 {
 				a.Fail(Errorf(InvalidArg, "MAXLEN of a rule must be at least 1: ETRIM deletes a stream"))
 			}
+		case "STRICT":
+			d.Strict = true
+		case "DRYRUN":
+			dryRun = true
+		case "LIST":
+			list = true
 		}
 	}
-	if rule.Limits() && c.deletion.Kind != event.SetRule && a.err == nil && !a.More() {
-		a.Keyword = ""
-		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams`)
+	a.Keyword = ""
+	switch {
+	case options == 0 || a.err != nil:
+	case list && options > 1:
+		a.badUsage("LIST takes no other option")
+	case list:
+		d.Kind = event.ListRules
+	case scopes == 0:
+		a.badUsage(`missing PREFIX <prefix>, which is "" for all streams, or STREAM <stream_id>`)
+	case scopes > 1:
+		a.badUsage("a policy has PREFIX or STREAM, not both")
+	case dryRun && !d.Rule.Limits(): // else the command would remove the policy
+		a.badUsage("DRYRUN needs MAXAGE or MAXLEN")
+	case dryRun:
+		d.Kind = event.TryRule
+	default:
+		d.Kind = event.SetRule
 	}
-	if rule.Limits() && strings.HasSuffix(rule.Prefix, "*") { // else somebody believes that events expire
+	refuseWildcard(a, d.Rule)
+	return a.End()
+}
+
+func parseMaxAge(a *Args) int64 {
+	w, ok := a.nextArg("milliseconds")
+	age, _ := parseUint(w)
+	if ok && (age < ageMin || age > event.TimestampMax) {
+		a.invalid("MAXAGE", "milliseconds, at least 1000: a day has 86400000", w)
+	}
+	return int64(age)
+}
+
+// refuseWildcard refuses a policy that ends with a star, whose user would believe that events expire.
+func refuseWildcard(a *Args, rule event.Rule) {
+	switch {
+	case !rule.Limits() || !strings.HasSuffix(rule.Prefix, "*"):
+	case rule.Exact:
+		a.Fail(Errorf(InvalidArg, "a * is no wildcard in STREAM: for several streams, use PREFIX without the *"))
+	default:
 		a.Fail(errWildcard)
 	}
-	return a.End()
 }
 
 func (c *ekeep) Done(call *Call) {
 	switch d := &c.deletion; {
 	case call.Failed(c.req.Err):
-	case d.Kind == event.ShowRules:
-		call.Array(len(d.Rules))
-		for _, rule := range d.Rules {
-			replyRule(call, rule)
-		}
+	case d.Kind == event.ShowRules || d.Kind == event.ListRules:
+		replyRules(call, d.Rules, d.Kind == event.ListRules)
+	case d.Kind == event.TryRule:
+		replyDryRun(call, d)
+	case !c.req.Found && d.Rule.Exact:
+		call.Fail(Errorf(NotFound, "there is no policy for the stream %q to remove: a new one needs MAXAGE or MAXLEN",
+			d.Rule.Prefix))
 	case !c.req.Found:
 		call.Fail(Errorf(NotFound, "there is no rule for the prefix %q to end: a new one needs MAXAGE or MAXLEN",
 			d.Rule.Prefix))
 	default:
-		tell(call, "EKEEP", d.Rule.Prefix, fmt.Sprintf("MAXAGE %d MAXLEN %d", d.Rule.MaxAge, d.Rule.MaxLength))
+		logRule(call, d)
 		call.OK()
 	}
 	c.deleting = deleting{}
 }
 
-func replyRule(call *Call, rule event.ShownRule) {
-	limit := func(name string, n uint64) {
-		if call.Simple(name); n == 0 {
-			call.Null()
-		} else {
-			call.Uint(n)
-		}
+// logRule lets the node's log say which policy was set, and which policies are overruled now.
+func logRule(call *Call, d *event.Deletion) {
+	what := fmt.Sprintf("MAXAGE %d MAXLEN %d", d.Rule.MaxAge, d.Rule.MaxLength)
+	if d.Rule.Exact {
+		what = "STREAM " + what
 	}
-	call.Map(4)
-	call.Simple("prefix")
-	call.BulkString(rule.Prefix)
-	limit("max_age", uint64(rule.MaxAge))
-	limit("max_length", rule.MaxLength)
-	call.Simple("complete")
-	call.Bool(rule.Complete)
+	tell(call, "EKEEP", d.Rule.Prefix, what)
+	if narrower := overruledRules(d.Rule, d.Rules); len(narrower) > 0 {
+		call.Env().Hooks.Observe(&event.Overruled{Rule: d.Rule, Narrower: narrower})
+	}
+	for _, wider := range overrulingRules(d.Rule, d.Rules) {
+		call.Env().Hooks.Observe(&event.Overruled{Rule: wider, Narrower: []event.Rule{d.Rule}})
+	}
 }

@@ -280,12 +280,19 @@ func (f *fakeStore) forget(q *event.Query) {
 			}
 		}
 	case event.SetRule:
-		others := slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool { return r.Prefix == d.Rule.Prefix })
+		others := slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool {
+			return r.CompareScope(d.Rule) == 0
+		})
 		if q.Found, f.rules = d.Rule.Limits() || len(others) < len(f.rules), others; d.Rule.Limits() {
 			f.rules = append(f.rules, event.ShownRule{Rule: d.Rule, Complete: true})
 		}
 	case event.ShowRules:
+		d.Rules = slices.DeleteFunc(slices.Clone(f.rules), func(r event.ShownRule) bool { return r.Exact })
+	case event.ListRules:
 		d.Rules = f.rules
+	case event.TryRule:
+		d.Rules = f.rules
+		d.DryRun = event.DryRun{Matched: 3, Streams: 2, Events: 9, Examples: []string{"a", "b", "c"}, Complete: true}
 	case event.ProveSwept:
 		if d.Nodes = []event.SweptNode{{Node: 0}, {Node: 1}}; !d.Hurry {
 			d.Nodes[1].Left = "bucket 2: segments to sweep: 1"

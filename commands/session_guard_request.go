@@ -43,7 +43,7 @@ func wrongShape(q *event.Query) string {
 	case q.Kind == event.ChangeCluster && q.Change == nil:
 		return "has no Change"
 	case q.Kind == event.Forget &&
-		(q.Deletion == nil || q.Deletion.Kind < event.TrimToLength || q.Deletion.Kind > event.RewindTimes):
+		(q.Deletion == nil || q.Deletion.Kind < event.TrimToLength || q.Deletion.Kind > event.TryRule):
 		return "has no Deletion with a valid Kind"
 	case q.Kind == event.UseGroup:
 		return wrongGroupShape(q)

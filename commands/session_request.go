@@ -72,7 +72,8 @@ func (r *request) writes() bool {
 	case event.KillClients, event.ChangeCluster, event.AcceptLoss:
 		return true
 	case event.Forget:
-		return q.Deletion.Kind != event.ShowRules && q.Deletion.Kind != event.ProveSwept
+		kind := q.Deletion.Kind
+		return kind != event.ShowRules && kind != event.ListRules && kind != event.TryRule && kind != event.ProveSwept
 	case event.UseGroup:
 		op := q.Group.Op
 		return op != event.ReadGroup && op != event.ListGroups && op != event.DescribeGroup && op != event.ListParked

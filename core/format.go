@@ -4,6 +4,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"sierradb/core/event"
 	"sierradb/core/segment"
 )
 
@@ -11,9 +12,9 @@ import (
 type format struct {
 	mu   sync.Mutex
 	file *identityFile
-	logs segment.StoreFormat // the file says so, durably
-
-	upgraded atomic.Bool // logs is format 5. Leaders ask for each append, and mu is held during a sync
+	// logs is the segment.StoreFormat that the file has, durably. It is atomic because leaders ask for each append, and
+	// mu is held during a sync.
+	logs atomic.Uint32
 }
 
 // raise changes store.state, durably.
@@ -28,29 +29,25 @@ func (f *format) raise(change func(*identity)) error {
 func (f *format) raiseLogs(to segment.StoreFormat) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.logs >= to {
+	if f.ofLogs() >= to {
 		return nil
 	}
 	f.file.id.logs = max(f.file.id.logs, to)
-	err := f.file.save()
-	if err == nil {
-		f.logs = f.file.id.logs
-		f.upgraded.Store(f.logs >= segment.FormatUpgraded)
+	if err := f.file.save(); err != nil {
+		return err
 	}
-	return err
+	f.logs.Store(uint32(f.file.id.logs))
+	f.file.hooks.Observe(&event.FormatRaised{Format: int(f.file.id.logs)})
+	return nil
 }
 
 // RaiseFormat raises the store to a format, for whoever brings frames of that format into its files.
 func (s *Store) RaiseFormat(to segment.StoreFormat) error { return s.format.raiseLogs(to) }
 
-// Stamped says whether the store is of format 3 or 5: else none of its buckets has events of its own.
+// Stamped says whether the store is of format 3 or later: else none of its buckets has events of its own.
 func (s *Store) Stamped() bool { return s.format.ofLogs() >= segment.FormatStamped }
 
-// Upgraded says whether the store is of format 5.
+// Upgraded says whether the store is of format 5 or later.
 func (s *Store) Upgraded() bool { return s.format.ofLogs() >= segment.FormatUpgraded }
 
-func (f *format) ofLogs() segment.StoreFormat {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return f.logs
-}
+func (f *format) ofLogs() segment.StoreFormat { return segment.StoreFormat(f.logs.Load()) }

@@ -91,6 +91,8 @@ func TestFormat_Number(t *testing.T) {
 	f(segment.FormatStamped, 7, false, 4)
 	f(segment.FormatUpgraded, 0, false, 5)
 	f(segment.FormatUpgraded, journalMax, true, 5)
+	f(segment.Format6, 0, false, 6)
+	f(segment.Format6, journalMax, true, 6)
 }
 
 func TestFormat_Member(t *testing.T) {

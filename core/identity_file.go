@@ -21,7 +21,7 @@ import (
 // 96 bytes, little endian:
 //
 //	 0  magic       8   "SIERRADB"
-//	 8  format      u32 formatWhole, formatPlaced, formatStamped, formatJournal or formatUpgraded
+//	 8  format      u32 formatWhole to formatNewest
 //	12  complete    u32 1 once all buckets were created, 0 before
 //	16  seq         u64 number of the write, from 1; the valid slot with the higher one counts
 //	24  cluster     16  uuid
@@ -63,6 +63,7 @@ const (
 	formatStamped  = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
 	formatJournal  = 4 // any of them, with a journal
 	formatUpgraded = 5 // formatStamped with or without a journal, and frames that need segment.FormatUpgraded
+	formatNewest   = 6 // the same with segment.Format6
 
 	journalMax = 1<<30 - 1 // the highest id
 )
@@ -124,14 +125,14 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 		return id, false, nil
 	}
 	format := le.Uint32(b[8:])
-	if format < formatWhole || format > formatUpgraded {
-		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatUpgraded)
+	if format < formatWhole || format > formatNewest {
+		return id, false, fmt.Errorf("%w: it is %d, expected %d to %d", errFormat, format, formatWhole, formatNewest)
 	}
 	g, ok := decodeGroup(b[slotHead:], le.Uint32(b[80:]), le.Uint32(b[84:]))
 	has := le.Uint32(b[88:])
 	var logs segment.StoreFormat
-	if format == formatUpgraded {
-		logs = segment.FormatUpgraded
+	if format >= formatUpgraded {
+		logs = segment.StoreFormat(format)
 	} else if format == formatStamped || has&2 != 0 {
 		logs = segment.FormatStamped
 	}

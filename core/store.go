@@ -171,7 +171,9 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 	if err := lockState(f.file); err != nil {
 		return err
 	}
-	s.identity, s.series, s.format.file, s.format.logs = f.id, f.id.series, f, f.id.logs
+	s.identity, s.series = f.id, f.id.series
+	s.format.file = f
+	s.format.logs.Store(uint32(f.id.logs))
 	s.outlines = segment.NewOutlines(s.identity.segmentSize)
 	s.Warnings = append(s.Warnings, f.warnings...)
 	if err := s.checkFixed(o); err != nil {
@@ -231,7 +233,7 @@ func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, er
 		Voters: voters, Marks: s.marks(), Hooks: s.o.Hooks, Existing: existing, ReadOnly: s.o.ReadOnly,
 		TableEvents: tableEvents, TableBytes: s.o.TableBytes, Names: &s.names, Outlines: s.outlines,
 		RestoredAt: s.identity.group.since, DeletionMemory: &s.deletions, QueueBytes: s.o.QueueBytes,
-		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, WasUpgraded: s.format.upgraded.Load,
+		Format: s.format.ofLogs(), RaiseFormat: s.format.raiseLogs, CurrentFormat: s.format.ofLogs,
 		Journalled: s.journal != nil, Reserve: s.reserve,
 	})
 }
@@ -323,7 +325,7 @@ func (s *Store) Members() []event.Member { return s.identity.group.list() }
 func (s *Store) Founding() *Founding {
 	f := &Founding{Cluster: s.Cluster(), Salt: s.Salt(), Members: s.Members(), RestoredAt: s.RestoredAt()}
 	if s.Upgraded() { // a node that joins may lead a bucket before any frame has raised its store
-		f.Format = segment.FormatUpgraded
+		f.Format = s.format.ofLogs()
 	}
 	return f
 }

@@ -88,6 +88,9 @@ func (j *eventLogger) Observe(fact any) {
 		j.likelyMistake(*f)
 	case *journal.Begun:
 		j.log.Info("buckets share a journal: the data directory has at least format 4 until the next graceful shutdown")
+	case *event.FormatRaised:
+		j.log.Warn("the data directory has a newer format now: releases that don't read it can no longer open the store",
+			"format", f.Format)
 	case *journal.Failed:
 		j.log.Warn("the journal has failed: each bucket syncs its own log until the next restart", "error", f.Err)
 	case *event.ClientKilled:

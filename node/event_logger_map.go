@@ -1,8 +1,6 @@
 package node
 
 import (
-	"time"
-
 	"sierradb/core/event"
 	"sierradb/core/placement"
 )
@@ -14,21 +12,6 @@ func (j *eventLogger) placement(fact any) {
 		j.remapped(f)
 	case *event.MapUnsaved:
 		j.log.Error("the new placement map can't be stored; retrying", "error", f.Err)
-	case *event.SweepFailed:
-		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
-	case *event.ClockDoubted:
-		if f.Doubt == event.ClockTrusted {
-			j.log.Info("retention by age resumes: the clock is trusted again", "bucket", f.Bucket)
-		} else {
-			j.log.Warn("retention by age is paused: "+f.Doubt.Explain(), "bucket", f.Bucket,
-				"clock", time.UnixMilli(f.Clock).UTC(), "expected", time.UnixMilli(f.Expected).UTC())
-		}
-	case *event.Expired:
-		j.log.Info("events expire", "bucket", f.Bucket, "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge,
-			"stored_before", time.UnixMilli(f.Before).UTC())
-		if m, ok := j.meter.(interface{ Expired() }); ok {
-			m.Expired()
-		}
 	case *event.Parked:
 		j.log.Warn("events are parked: EGROUP PARKED shows them", "group", f.Group, "events", f.Events,
 			"partition", f.Last.Partition, "sequence", f.Last.Sequence, "tries", f.Last.Tries, "cause", f.Last.Cause)
@@ -47,6 +30,8 @@ func (j *eventLogger) placement(fact any) {
 	case *event.Forced:
 		j.log.Warn("the bucket resumes from this node's replica alone: events that only the lost nodes had are discarded",
 			"bucket", f.Bucket, "last_entry", f.Last, "note", "later events are lost, and later deletions are undone")
+	default:
+		j.retention(fact)
 	}
 }
 

@@ -198,7 +198,7 @@ func (o Options) storeOptions(startup Startup) core.Options {
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
 		JournalSize: max(o.JournalSize, 0), TableBytes: o.bucketShare(tablesShare, tableBytesMin), QueueBytes: o.QueueBytes,
 		Rand: startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
-		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.FormatUpgraded,
+		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.Format6,
 	}
 }
 
@@ -250,9 +250,9 @@ func (n *Node) routerOptions(version string) router.Options {
 		Info: commands.Info{Version: version, PeerID: n.store.ID().String(), Partitions: o.Partitions,
 			Buckets: o.Buckets, Cluster: event.ClusterOf(n.store.Cluster()), Mode: "standalone", Sections: n.sections()},
 		Cluster: n.store.Cluster, HasSpares: n.hasSpares, Readers: new(router.Readers),
-		RewindGate: func(peers actor.Versions) error {
+		OldestNode: func(peers actor.Versions) replica.OldestNode {
 			current := n.replicaOptions(0)
-			return current.RewindGate(peers)
+			return current.OldestNode(peers)
 		},
 	}
 }

@@ -37,14 +37,14 @@ func (w *World) connectMachines() {
 	}
 }
 
-// isOrdered says whether the store is founded in format 5.
+// isOrdered says whether the store is founded in format 6.
 func (w *World) isOrdered() bool { return w.knobs.Ordered && !w.hasOldVersions() }
 
 // newFounding returns the founding of a cluster of n nodes.
 func (w *World) newFounding(r *actor.Rand, n int) *core.Founding {
 	f := core.NewFounding(r, n)
 	if w.isOrdered() {
-		f.Format = segment.FormatUpgraded
+		f.Format = segment.Format6
 	}
 	return f
 }

@@ -152,7 +152,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		_, _, err = p.Restore(to, actor.NewRand(1), nil)
 		noError(t, err)
 		wantGone(t, to, deleted)
-		if !slices.Equal(p.LeftRules, []string{half.Prefix}) || p.LeftGroups || p.Choices[1].Stored == 0 {
+		if !slices.Equal(p.LeftRules, []string{half.Scope()}) || p.LeftGroups || p.Choices[1].Stored == 0 {
 			t.Errorf("plan: %+v", p)
 		}
 		logs, got := readLogs(t, to), make(map[forget.Numbered]stamped)

@@ -13,13 +13,13 @@ import (
 // The own partitions of the old buckets speak of places in their logs, so no new log can take them over. It gets shells
 // for all that is deleted, and records of its own for what shells don't say: where streams begin, and the rules.
 
-// carriedRules returns the rules that all old logs have, and the prefixes of the others. Such a rule was set or ended
+// carriedRules returns the rules that all old logs have, and the scopes of the others. Such a rule was set or ended
 // by a command that failed halfway, and must not delete what it may be meant to leave.
 func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 	for _, o := range logs {
 		for _, r := range o.deletions.Rules() {
 			if slices.ContainsFunc(logs, func(other *oldLog) bool { return !slices.Contains(other.deletions.Rules(), r) }) {
-				left = append(left, r.Prefix)
+				left = append(left, r.Scope())
 			} else if o == logs[0] {
 				rules = append(rules, r)
 			}
@@ -89,6 +89,9 @@ func (l *newLog) stamp(stored int64) segment.Stamp {
 func (l *newLog) addRecord(r *forget.Record) {
 	stamp := l.stamp(1)
 	stamp.Tick, stamp.Noise = l.tick, uint32(l.rand.Uint64())
+	if r.Kind == forget.KeepStream {
+		stamp.Format = segment.Format6
+	}
 	txn, n := r.Transaction(l.own), l.records
 	l.records++
 	l.add(stamp, &txn, event.Sequence(n), []event.Assigned{
@@ -143,7 +146,7 @@ func (l *newLog) addRecords(rules []event.Rule) error {
 		}
 	}
 	for _, r := range rules {
-		l.addRecord(&forget.Record{Kind: forget.Keep, Rule: r})
+		l.addRecord(forget.RuleRecord(r))
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ type Plan struct {
 	Bytes    int64         // of the logs that are chosen
 
 	// What a restore to another number of buckets has left out.
-	LeftRules  []string // the prefixes of rules that not all old buckets had, in ascending order
+	LeftRules  []string // the scopes of rules that not all old buckets had, in ascending order
 	LeftGroups bool     // there are groups, or were
 
 	now int64

@@ -65,7 +65,7 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 					err = l.finish(rules)
 				}
 				if l.tick > 0 {
-					id.Format = segment.FormatUpgraded
+					id.Format = max(id.Format, segment.FormatUpgraded)
 				} else if l.stored > 0 {
 					id.Format = max(id.Format, segment.FormatStamped)
 				}

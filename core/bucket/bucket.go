@@ -61,8 +61,8 @@ type Options struct {
 	// needs more; nil: there is no store.
 	Format      segment.StoreFormat
 	RaiseFormat func(segment.StoreFormat) error
-	// WasUpgraded says whether any bucket has raised the store to format 5 since it was opened; it may be nil.
-	WasUpgraded func() bool
+	// CurrentFormat returns the format of the store, which any bucket may have raised since; it may be nil.
+	CurrentFormat func() segment.StoreFormat
 
 	// Existing says that the bucket was completely created before. A missing raft.state is
 	// then damage, not a new bucket.

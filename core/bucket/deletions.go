@@ -102,7 +102,7 @@ func (b *Bucket) delete(r *deletion) {
 				o.expired = true
 			}
 		}
-	case forget.Keep, forget.Applied:
+	case forget.Keep, forget.KeepStream, forget.Applied:
 		d.noteRound(r)
 	case forget.Hurry:
 		d.hurry = forget.MarkOf(r.at)
@@ -294,6 +294,9 @@ func (r *recovery) loadDeletions() error {
 		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
 	}
 	b.publishDeletions()
+	if _, exact := forget.SplitRules(d.state.Rules()); err == nil && len(exact) > 0 && !b.opts.ReadOnly {
+		return b.raiseFormat(segment.Format6) // the files may have been brought from another store
+	}
 	return err
 }
 

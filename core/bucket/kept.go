@@ -25,6 +25,15 @@ func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next eve
 	return first, b.unlessHole(err)
 }
 
+// FirstBehind returns the first version of a stream from first on that stands behind a mark, or next, which is that of
+// its next event. Like FirstVersion, it may be lower with an error, and beside a hole.
+func (b *Bucket) FirstBehind(
+	p event.PartitionID, key event.StreamKey, first, next event.Version, mark forget.Mark,
+) (event.Version, error) {
+	first, err := b.firstBehind(p, key, first, next, mark)
+	return first, b.unlessHole(err)
+}
+
 // gone returns what tells the index which streams have no event left, or nil if all have.
 func (b *Bucket) gone() index.Gone {
 	state := b.deletions.state
@@ -71,7 +80,7 @@ func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed er
 	return first, failed
 }
 
-// Rules returns the rules by ascending prefix. Nobody may change them.
+// Rules returns the rules in the order of [event.Rule.CompareScope]. Nobody may change them.
 func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 
 // DeletionBytes estimates the memory that deletions take.

@@ -20,7 +20,7 @@ func (f *forgetful) giveReason(sequence uint64, id string) {
 	stream := forget.ReasonStream(s.At.Segment())
 	f.commit(event.Transaction{Key: stream.Key, Partition: partitions, Events: []event.NewEvent{
 		{Stream: stream.ID, Name: "reason", Metadata: s.Append(nil), Payload: contentOf("why"+id, 0)},
-	}}, segment.Stamp{Stored: 1000, Upgraded: true})
+	}}, segment.Stamp{Stored: 1000, Format: segment.FormatUpgraded})
 }
 
 // keepsReason deletes the first event of "a", and says whether its reason, in a later segment, outlasts the sweeps.

@@ -35,13 +35,30 @@ type rewrite struct {
 	writer *packed.Writer
 	crc    uint32 // of the last frame that was copied
 	frame  []byte
+	judge  countingJudge // of the frames that are copied
+}
+
+// countingJudge counts the events of clients whose content a compaction removes.
+type countingJudge struct {
+	*forget.State
+	partitions int
+	removed    uint64
+}
+
+func (j *countingJudge) Fate(ev *event.Event, at event.Place) event.Fate {
+	fate := j.State.Fate(ev, at)
+	if ev.Fate == event.Kept && fate != event.Kept && !event.IsOwn(ev.Partition, j.partitions) {
+		j.removed++
+	}
+	return fate
 }
 
 func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	log := b.walk([]*logFile{s})
+	state := b.deletions.state.Snapshot()
 	return &rewrite{
 		fs: b.fs, temp: s.reader.Name() + sweptSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
-		log: log, state: b.deletions.state.Snapshot(), through: b.deletions.last,
+		log: log, state: state, through: b.deletions.last, judge: countingJudge{State: state, partitions: b.opts.Partitions},
 		keys: segment.NewKeyCache(keyCacheSize(b.opts)),
 	}
 }
@@ -121,7 +138,7 @@ func (w *rewrite) write(n int64) error {
 		} else if err != nil {
 			return err
 		}
-		e, _, err := segment.Sweep(&f, w.placeOf(at), w.state, w.keys)
+		e, _, err := segment.Sweep(&f, w.placeOf(at), &w.judge, w.keys)
 		if err != nil {
 			return err
 		}

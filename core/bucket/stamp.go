@@ -21,11 +21,17 @@ func (b *Bucket) Timeline() forget.Timeline { return b.deletions.state.Timeline(
 // isStamped says whether the store is of format 3 or later.
 func (b *Bucket) isStamped() bool { return b.opts.Format >= segment.FormatStamped }
 
-// Upgraded says whether the store is of format 5, also if another bucket has raised it. Events without ticks rank below
-// all others, so a bucket that went on without them would put its effects before their causes.
-func (b *Bucket) Upgraded() bool {
-	return b.opts.Format >= segment.FormatUpgraded || b.opts.WasUpgraded != nil && b.opts.WasUpgraded()
+// Format returns the format of the store, also if another bucket has raised it.
+func (b *Bucket) Format() segment.StoreFormat {
+	if b.opts.CurrentFormat == nil {
+		return b.opts.Format
+	}
+	return max(b.opts.Format, b.opts.CurrentFormat())
 }
+
+// Upgraded says whether the store is of format 5 or later. Events without ticks rank below all others, so a bucket that
+// went on without them after another bucket has begun them would put its effects before their causes.
+func (b *Bucket) Upgraded() bool { return b.Format() >= segment.FormatUpgraded }
 
 // raiseFormat raises the store to a format, unless it has that.
 func (b *Bucket) raiseFormat(to segment.StoreFormat) error {

@@ -156,6 +156,9 @@ func (b *Bucket) replace(w *rewrite) (forget.Work, error) {
 	}
 	next.old, next.file, next.replaced = s.file, w.copy, true
 	s.use(w.copy)
+	if w.judge.removed > 0 {
+		b.opts.Hooks.Observe(&event.Compacted{Bucket: b.opts.Bucket, Segment: s.number, Events: w.judge.removed})
+	}
 	return next, nil
 }
 

@@ -8,12 +8,14 @@ const (
 	TrimToLength  DeletionKind = iota + 1 // the query's Stream keeps its newest Number events
 	TrimToVersion                         // it keeps those from version Number on
 	EraseEvent                            // the event with the query's ID loses its content
-	SetRule                               // Rule takes the place of that with its prefix
-	ShowRules                             // which rules are there?
+	SetRule                               // Rule takes the place of that with its scope
+	ShowRules                             // which rules for prefixes are there?
 	ProveSwept                            // which nodes have the deletions up to Position out of their files?
-	RaiseFormat                           // all buckets go on in format 3
+	RaiseFormat                           // all buckets go on in the newest format that all nodes read
 	AcceptClock                           // a clock that has jumped ahead is right
 	RewindTimes                           // the clock is right, and commit times that are ahead of it are not
+	ListRules                             // which rules are there, exact ones included?
+	TryRule                               // what would SetRule delete now? Nothing is stored
 )
 
 // RulesMax is how many rules a store may have: each read event is compared with their prefixes.
@@ -27,6 +29,9 @@ type Deletion struct {
 	Rule     Rule
 	Position Position
 	Hurry    bool // ProveSwept: nodes that have not are to begin now
+	// Strict lets SetRule and TryRule refuse a rule that overrules another one or is overruled, or whose prefix is the id
+	// of a stream. An exact rule is always strict.
+	Strict bool
 
 	Stream    string  // of the event that is erased
 	Version   Version // of that event, or the first one that the stream keeps
@@ -35,7 +40,20 @@ type Deletion struct {
 	Place     Place // behind the deletion, in the log of that partition
 	Rules     []ShownRule
 	Nodes     []SweptNode
+	DryRun    DryRun // of TryRule
 }
+
+// DryRun says what a rule would delete now, without the events that are deleted already.
+type DryRun struct {
+	Matched  uint64   // streams with events to which the rule applies
+	Streams  uint64   // those of them that would lose events
+	Events   uint64   // that they would lose
+	Examples []string // the ids of up to ExamplesMax matched streams; those that would lose events come first
+	Complete bool     // false if the count has stopped at its time limit
+}
+
+// ExamplesMax is how many streams a [DryRun] names.
+const ExamplesMax = 10
 
 // ShownRule is a rule, and whether all buckets have it.
 type ShownRule struct {

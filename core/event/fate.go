@@ -41,13 +41,3 @@ func OwnPartition(partitions int) (PartitionID, error) {
 
 // LatestPrefix begins the ids of streams in the own partition of which only the last event is kept.
 const LatestPrefix = "latest/"
-
-// Rule says how much is kept of each stream whose id begins with Prefix. Where several rules apply, each one deletes.
-type Rule struct {
-	Prefix    string
-	MaxAge    int64  // milliseconds since an event was stored; 0: any
-	MaxLength uint64 // newest events; 0: all
-}
-
-// Limits says whether the rule deletes anything.
-func (r Rule) Limits() bool { return r.MaxAge > 0 || r.MaxLength > 0 }

@@ -238,3 +238,27 @@ type Forgotten struct {
 	Stream        string // or the prefix of a rule
 	What          string
 }
+
+// Overruled reports that a user has set a rule, after which a wide rule deletes events that narrower ones would keep.
+type Overruled struct {
+	Rule     Rule
+	Narrower []Rule
+}
+
+// RuleApplied reports what a rule has trimmed in a bucket in one round, or until it was changed or the leader was.
+// Events that expire by a prefix are not counted here: see [Expired] and [Compacted].
+type RuleApplied struct {
+	Bucket          BucketID
+	Rule            Rule
+	Streams, Events uint64
+}
+
+// Compacted reports that the content of deleted events of clients has left a segment of this node.
+type Compacted struct {
+	Bucket  BucketID
+	Segment uint64
+	Events  uint64
+}
+
+// FormatRaised reports that the data directory has got a format which older releases can't open.
+type FormatRaised struct{ Format int }

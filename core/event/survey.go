@@ -26,6 +26,7 @@ type BucketState struct {
 	// nodes that Reason names. ECLUSTER ACCEPT-LOSS ends that.
 	Waiting    bool
 	Ordered    bool   // the replica gives new events ticks when it leads, so that readers get causes before effects
+	Format6    bool   // the store of the node has format 6
 	Mending    bool   // damage was found in its log, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk

@@ -33,6 +33,8 @@ const (
 	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be swept
 	Upgrade Kind = "upgrade" // nothing but that the bucket's transactions are stamped from here on
 
+	KeepStream Kind = "keepstream" // as Keep, for a Rule that is exact; it needs format 6
+
 	// The records about time have no payload: their stamp is what they say. See [Timeline].
 
 	Hold   Kind = "hold"   // the leader does not know the time: commit times from here on are decided later
@@ -40,6 +42,9 @@ const (
 	Accept Kind = "accept" // the same, because an operator has said that the clock is right
 	Rewind Kind = "rewind" // the same, and no earlier transaction counts as stored later than now
 )
+
+// SetsRule says whether a record of the kind has a Rule.
+func (k Kind) SetsRule() bool { return k == Keep || k == KeepStream }
 
 // SetsTime says whether a record of the kind ends a [Hold].
 func (k Kind) SetsTime() bool { return k == Clock || k == Accept || k == Rewind }
@@ -51,6 +56,14 @@ type Record struct {
 	Event  Numbered
 	Expiry Expiry
 	Rule   event.Rule
+}
+
+// RuleRecord returns the record that sets a rule, or ends it.
+func RuleRecord(rule event.Rule) *Record {
+	if rule.Exact {
+		return &Record{Kind: KeepStream, Rule: rule}
+	}
+	return &Record{Kind: Keep, Rule: rule}
 }
 
 // First is the first version of a stream that is kept. It may be that of its next event.
@@ -101,7 +114,7 @@ func (r *Record) Transaction(own event.PartitionID) event.Transaction {
 //	trim    for each stream: partition | key 16 | stream id | version
 //	erase   partition | sequence
 //	expire  prefix | mark
-//	keep    prefix | age in milliseconds | length
+//	keep    prefix | age in milliseconds | length; keepstream has a stream id for the prefix
 func (r *Record) appendTo(b []byte) []byte {
 	switch r.Kind {
 	case Trim:
@@ -112,7 +125,7 @@ func (r *Record) appendTo(b []byte) []byte {
 		b = varint.Append(b, uint64(r.Event.Partition), uint64(r.Event.Sequence))
 	case Expire:
 		b = varint.Append(varint.AppendBytes(b, r.Expiry.Prefix), uint64(r.Expiry.Through))
-	case Keep:
+	case Keep, KeepStream:
 		b = appendRule(b, r.Rule)
 	}
 	return b
@@ -137,8 +150,8 @@ func Decode(ev *event.Event) Record {
 		rec.Event = r.numbered()
 	case Expire:
 		rec.Expiry = Expiry{r.text(), Mark(r.Uint())}
-	case Keep:
-		rec.Rule = r.rule()
+	case Keep, KeepStream:
+		rec.Rule = r.rule(rec.Kind == KeepStream)
 	}
 	if r.Bad {
 		return Record{}
@@ -171,6 +184,6 @@ func (r *reader) numbered() Numbered {
 	return Numbered{event.PartitionID(r.Uint()), event.Sequence(r.Uint())}
 }
 
-func (r *reader) rule() event.Rule {
-	return event.Rule{Prefix: r.text(), MaxAge: int64(r.Uint()), MaxLength: r.Uint()}
+func (r *reader) rule(exact bool) event.Rule {
+	return event.Rule{Prefix: r.text(), MaxAge: int64(r.Uint()), MaxLength: r.Uint(), Exact: exact}
 }

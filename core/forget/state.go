@@ -20,7 +20,7 @@ type State struct {
 	erased     *btree.BTreeG[Numbered]
 	idBytes    int64        // of the streams in firsts
 	expiries   []Expiry     // by prefix; replaced, never changed, like rules
-	rules      []event.Rule // by prefix
+	rules      []event.Rule // by scope
 	timeline   Timeline
 }
 
@@ -70,11 +70,11 @@ func (s *State) Apply(r *Record) {
 			at, _ := s.findExpiry(r.Expiry.Prefix)
 			s.expiries = slices.Insert(s.expiries, at, r.Expiry)
 		}
-	case Keep:
-		s.rules = slices.DeleteFunc(slices.Clone(s.rules), func(o event.Rule) bool { return o.Prefix == r.Rule.Prefix })
+	case Keep, KeepStream:
+		s.rules = slices.DeleteFunc(slices.Clone(s.rules), func(o event.Rule) bool { return o.CompareScope(r.Rule) == 0 })
 		if r.Rule.Limits() {
 			s.rules = append(s.rules, r.Rule)
-			slices.SortFunc(s.rules, func(a, b event.Rule) int { return cmp.Compare(a.Prefix, b.Prefix) })
+			slices.SortFunc(s.rules, event.Rule.CompareScope)
 		}
 	}
 }
@@ -152,11 +152,24 @@ func (s *State) findExpiry(prefix string) (at int, found bool) {
 	return slices.BinarySearchFunc(s.expiries, prefix, func(e Expiry, p string) int { return cmp.Compare(e.Prefix, p) })
 }
 
-// Rules returns the rules by ascending prefix. Nobody may change them.
+// Rules returns the rules in the order of [event.Rule.CompareScope]. Nobody may change them.
 func (s *State) Rules() []event.Rule { return s.rules }
 
-// Append appends the state to b: its firsts, erased events, expiries and rules as in records, and then the
-// corrections of its timeline. Each list has its count before it.
+// SplitRules returns the rules for prefixes and the exact ones. Encodings keep them apart, so that an older release
+// never takes an exact rule for a prefix.
+func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
+	for _, r := range rules {
+		if r.Exact {
+			exact = append(exact, r)
+		} else {
+			prefixes = append(prefixes, r)
+		}
+	}
+	return prefixes, exact
+}
+
+// Append appends the state to b: its firsts, erased events, expiries and rules for prefixes as in records, the
+// corrections of its timeline, and the exact rules if there are any. Each list has its count before it.
 func (s *State) Append(b []byte) []byte {
 	b = varint.Append(b, uint64(s.firsts.Len()))
 	s.firsts.Ascend(func(f First) bool {
@@ -172,11 +185,20 @@ func (s *State) Append(b []byte) []byte {
 	for _, e := range s.expiries {
 		b = varint.Append(varint.AppendBytes(b, e.Prefix), uint64(e.Through))
 	}
-	b = varint.Append(b, uint64(len(s.rules)))
-	for _, r := range s.rules {
+	prefixes, exact := SplitRules(s.rules)
+	b = s.timeline.appendTo(appendRules(b, prefixes))
+	if len(exact) > 0 {
+		b = appendRules(b, exact)
+	}
+	return b
+}
+
+func appendRules(b []byte, rules []event.Rule) []byte {
+	b = varint.Append(b, uint64(len(rules)))
+	for _, r := range rules {
 		b = appendRule(b, r)
 	}
-	return s.timeline.appendTo(b)
+	return b
 }
 
 // DecodeState reads what Append has written. It returns nil if that is cut short.
@@ -186,12 +208,18 @@ func DecodeState(b []byte, partitions int) *State {
 		func() { s.setFirst(r.first()) },
 		func() { s.erased.ReplaceOrInsert(r.numbered()) },
 		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
-		func() { s.rules = append(s.rules, r.rule()) },
+		func() { s.rules = append(s.rules, r.rule(false)) },
 		func() { s.timeline = append(s.timeline, r.correction()) },
 	} {
 		for n := r.Uint(); n > 0 && !r.Bad; n-- {
 			one()
 		}
+	}
+	if len(r.Rest) > 0 {
+		for range r.Count(3) {
+			s.rules = append(s.rules, r.rule(true))
+		}
+		slices.SortFunc(s.rules, event.Rule.CompareScope)
 	}
 	if r.Bad {
 		return nil

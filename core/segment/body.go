@@ -49,9 +49,13 @@ const (
 	bodyTicked               // there is a tick
 	bodyUpgraded             // the store has to be of format 5
 	bodyTagged               // some events have tags
+
+	// bodyFormat6 says that the store has to be of format 6. No bit is left for that, but format 5 never combines these
+	// two: it sets bodyUpgraded only in own partitions, whose events have no tags.
+	bodyFormat6 = bodyUpgraded | bodyTagged
 )
 
-// Stamp is what a transaction of format 3 or 5 has beyond one of format 1. It may have a commit time, a tick, or both.
+// Stamp is what a transaction of format 3 or later has beyond one of format 1. It may have a commit time, a tick, or both.
 type Stamp struct {
 	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no stamp
 	// Tick orders the transaction among those of all buckets, and does not descend in a log; 0: there is none.
@@ -59,9 +63,9 @@ type Stamp struct {
 	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
 	// which of some likely contents that had.
 	Noise uint32
-	// Upgraded says that the transaction needs format 5, or begins it. Only then may Stored be lower than in earlier
-	// entries.
-	Upgraded bool
+	// Format is the format that a transaction of an own partition needs, or begins. Only from format 5 on may Stored be
+	// lower than in earlier entries.
+	Format StoreFormat
 }
 
 const noiseSize, tickSize = 4, 8
@@ -395,6 +399,7 @@ type StoreFormat uint8
 const (
 	FormatStamped  StoreFormat = 3 // stamps, shells, own partitions and packed segments
 	FormatUpgraded StoreFormat = 5 // ticks, tags, stamps that go back, reasons, and gaps among parked events
+	Format6        StoreFormat = 6 // retention policies for one stream
 )
 
 // FormatOf returns the format that some entries need.
@@ -402,6 +407,9 @@ func FormatOf(entries ...Entry) StoreFormat {
 	var flags byte
 	for i := range entries {
 		if e := &entries[i]; e.Kind == Transaction && len(e.Data) > 0 {
+			if e.Data[0]&bodyFormat6 == bodyFormat6 {
+				return Format6
+			}
 			flags |= e.Data[0]
 		}
 	}

@@ -48,8 +48,11 @@ func (s Stamp) AppendBody(
 	if s.Tick > 0 {
 		flags |= bodyTicked
 	}
-	if s.Upgraded {
+	if s.Format >= FormatUpgraded {
 		flags |= bodyUpgraded
+	}
+	if s.Format >= Format6 {
+		flags |= bodyFormat6
 	}
 	if txn.HasTags() {
 		flags |= bodyTagged

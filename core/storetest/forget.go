@@ -59,7 +59,12 @@ func (s *Store) Delete(id event.BucketID, r forget.Record) (at event.Place, err 
 		h.state = forget.NewState(s.partitions)
 	}
 	txn, stamp := r.Transaction(event.PartitionID(s.partitions)), s.stamp(id, true)
-	stamp.Upgraded = r.Kind == forget.Rewind
+	switch r.Kind {
+	case forget.Rewind:
+		stamp.Format = segment.FormatUpgraded
+	case forget.KeepStream:
+		stamp.Format = segment.Format6
+	}
 	placed := []event.Assigned{{ID: event.NewID(s.rand, stamp.Stored, txn.Key), Version: event.Version(h.records)}}
 	err = s.commit(id, stamp, &txn, event.Sequence(h.records), placed)
 	h.records++

@@ -13,7 +13,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/node/planner"
 	"sierradb/node/wire"
 )
@@ -128,8 +127,9 @@ func Answer(
 	if json.Unmarshal(knock, &m) != nil || m.Kind != "join" || m.Node == uuid.Nil {
 		return encode(message{Kind: "refused", Reason: "what it asks is not understood"})
 	}
-	if f.Format >= segment.FormatUpgraded && m.Speaks < wire.Ticking {
-		return encode(message{Kind: "refused", Reason: "the cluster has format 5, which its program cannot read: upgrade it"})
+	if f.Format > wire.NewestFormat(m.Speaks) {
+		reason := fmt.Sprintf("the cluster has format %d, which its program cannot read: upgrade it", f.Format)
+		return encode(message{Kind: "refused", Reason: reason})
 	}
 	s := &m.Settings
 	s.Buckets, s.Partitions = cmp.Or(s.Buckets, own.Buckets), cmp.Or(s.Partitions, own.Partitions)

@@ -30,7 +30,6 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/core/segment"
 	"sierradb/node/planner"
 	"sierradb/node/wire"
 )
@@ -53,7 +52,7 @@ type Store interface {
 	Found(w Welcome) error
 	// Map returns the node's newest map, nil while the cluster has none.
 	Map() *placement.Map
-	// Stamped reports whether the database has format 3 or 5.
+	// Stamped reports whether the database has format 3 or later.
 	Stamped() bool
 	// Joined reports whether a node had joined the cluster after its founding when this process started.
 	Joined(node int) bool
@@ -309,7 +308,8 @@ func (f *Founder) refuse(env *actor.Env, to int, asking uint64, reason string) {
 	f.send(env, to, message{Kind: "refused", Asking: asking, Reason: reason})
 }
 
-// foundWhenComplete makes the founding once all other nodes want to join. It has format 5 if all read that.
+// foundWhenComplete makes the founding once all other nodes want to join. It has the newest format that all
+// read, from format 5 on.
 func (f *Founder) foundWhenComplete(env *actor.Env) {
 	if f.node != 0 || f.store.Founding() != nil {
 		return
@@ -320,7 +320,7 @@ func (f *Founder) foundWhenComplete(env *actor.Env) {
 	founders := min(f.settings.Nodes, cmp.Or(f.factor, placement.DefaultFactor))
 	founding := core.NewFounding(env.Rand, founders-1+founders%2)
 	if len(env.Peers) >= f.settings.Nodes && env.Peers.Of(f.settings.Nodes).Read(wire.Ticking) {
-		founding.Format = segment.FormatUpgraded
+		founding.Format = wire.NewestFormat(slices.Min(env.Peers.Of(f.settings.Nodes)))
 	}
 	f.found(env, Welcome{Founding: founding})
 }

@@ -112,13 +112,13 @@ func readSized(r io.Reader, most uint32) ([]byte, error) {
 
 // tooOld returns why a node is refused that can't read the logs or the map of the cluster, or "".
 func (t *Transport) tooOld(n Node) refusal {
-	if n.speaks < wire.Rewinding && t.o.Files != nil {
+	if n.speaks < wire.Version && t.o.Files != nil {
 		switch id, _, err := core.ReadIdentity(t.o.Files); {
-		case err != nil:
+		case err != nil || id.Format <= wire.NewestFormat(n.speaks):
 		case id.Format >= segment.FormatUpgraded:
-			return refusal(fmt.Sprintf("node %d runs an older program, which can't read format 5, and this cluster has "+
-				"that format: upgrade it", n.Index))
-		case id.Stamped() && n.speaks < wire.Forgetting:
+			return refusal(fmt.Sprintf("node %d runs an older program, which can't read format %d, and this cluster has "+
+				"that format: upgrade it", n.Index, id.Format))
+		default:
 			return refusal(fmt.Sprintf("node %d runs an older program, which can't read format 3, and this cluster has "+
 				"deletions or groups: upgrade it", n.Index))
 		}

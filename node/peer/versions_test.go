@@ -83,6 +83,8 @@ func TestVersions_Format(t *testing.T) {
 	f(segment.FormatStamped, wire.Journalling, "")
 	f(segment.FormatUpgraded, wire.Journalling, "format 5")
 	f(segment.FormatUpgraded, wire.Rewinding, "")
+	f(segment.Format6, wire.Rewinding, "format 6")
+	f(segment.Format6, wire.Format6, "")
 }
 
 func TestVersions_Read(t *testing.T) {

@@ -225,6 +225,7 @@ func (g *Guest) lookedUp(env *actor.Env, l *replica.Lookup) {
 	m := &req.reply
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
 	m.First, m.Rules = l.First, l.Rules
+	m.Format6 = l.Format6
 	if l.Behind != nil {
 		m.Behind = *l.Behind
 	}

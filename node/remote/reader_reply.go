@@ -120,9 +120,12 @@ func (r *Reader) answer(env *actor.Env, q *question, m *wire.Reply, size int) {
 	l := q.lookup
 	l.Err, l.EndLost, l.Found, l.Last, l.Streams, l.By = m.Err, m.EndLost, m.Found, m.Last, m.Streams, nil
 	l.First, l.Rules = m.First, m.Rules
+	l.Format6 = m.Format6
 	clear(l.Positions)
 	l.Positions = l.Positions[:0]
 	switch {
+	case l.Kind == replica.CountExcess:
+		l.Next = m.Next
 	case l.Kind != event.Subscribe:
 		r.eachEvent(m, func(_ *wire.Located, p segment.Position) { l.Positions = append(l.Positions, p) })
 	case l.Err == nil:

@@ -34,7 +34,8 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
 		return
 	}
-	err := cmp.Or(r.tagsGate(env, t), r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
+	err := cmp.Or(r.tagsGate(env, t), r.format6Gate(env, t),
+		r.admitTime(env, t), r.admitReasons(env, t), r.admitDeletion(env, a))
 	if err != nil {
 		r.replyAppend(env, q, err)
 		return

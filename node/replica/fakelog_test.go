@@ -145,6 +145,8 @@ func (l *fakeLog) Stored() int64 { return l.stored }
 
 func (l *fakeLog) LastTick() int64 { return 0 }
 
+func (l *fakeLog) Format() segment.StoreFormat { return 0 }
+
 func (l *fakeLog) Upgraded() bool { return false }
 func (l *fakeLog) DataMax() int   { return 1 << 20 }
 func (l *fakeLog) Append(entries []segment.Entry) error {
@@ -255,6 +257,15 @@ func (l *fakeLog) Deletions() *forget.Current { return nil }
 func (l *fakeLog) Expiry(string, int64) (forget.Expiry, bool, error) {
 	return forget.Expiry{}, false, nil
 }
+
+func (l *fakeLog) StoredBefore(int64) (event.Place, error) { return event.Place{}, nil }
+
+func (l *fakeLog) FirstBehind(
+	_ event.PartitionID, _ event.StreamKey, first, _ event.Version, _ forget.Mark,
+) (event.Version, error) {
+	return first, nil
+}
+
 func (l *fakeLog) NeedsSeal(int64, int64) bool                      { return false }
 func (l *fakeLog) NextWork(int64, int64) forget.Work                { return nil }
 func (l *fakeLog) WorkDone(forget.Work, error) (forget.Work, error) { return nil, nil }

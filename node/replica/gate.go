@@ -7,6 +7,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/core/segment"
 	groups "sierradb/node/group"
 	"sierradb/node/wire"
 )
@@ -132,11 +133,27 @@ func (o *Options) lacksTagging(env *actor.Env, node uint32) error {
 		"start or upgrade it, or remove it from the cluster", o.Bucket, event.ErrUnavailable, node)
 }
 
-// needsUpgrade says whether a transaction raises each store that gets it to format 5. An operator's record does if all
-// nodes read that. From then on, groups may store what older releases would misread.
-func (r *Replica) needsUpgrade(env *actor.Env, t *event.Transaction) bool {
-	return event.IsOwn(t.Partition, r.o.Partitions) && r.log.Upgraded() || r.hasReasons(t) ||
-		r.recordKind(t) == forget.Upgrade && r.o.RewindGate(env.Peers) == nil
+// neededFormat returns the format to which a transaction raises each store that gets it. An operator's record raises
+// them to the newest one that all nodes read. From then on, own partitions may have what older releases would misread.
+func (r *Replica) neededFormat(env *actor.Env, t *event.Transaction) segment.StoreFormat {
+	switch {
+	case !event.IsOwn(t.Partition, r.o.Partitions):
+		return 0
+	case r.hasReasons(t):
+		return max(r.log.Format(), segment.FormatUpgraded)
+	case r.recordKind(t) == forget.Upgrade:
+		return max(r.log.Format(), wire.NewestFormat(r.o.OldestNode(env.Peers).Version))
+	}
+	return r.log.Format()
+}
+
+// format6Gate refuses a transaction that needs format 6 until the store has that format. Only ECLUSTER UPGRADE begins
+// it, because an older release would pass over such a transaction in silence.
+func (r *Replica) format6Gate(env *actor.Env, t *event.Transaction) error {
+	if r.recordKind(t) != forget.KeepStream || r.log.Format() >= segment.Format6 {
+		return nil
+	}
+	return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
 }
 
 func (r *Replica) hasReasons(t *event.Transaction) bool {
@@ -156,17 +173,6 @@ func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
 		}) {
 		env.Hooks.Sometimes("replica: reason meets a deletion")
 		return fmt.Errorf("bucket %d: %w: events are being deleted", r.o.Bucket, event.ErrBusy)
-	}
-	return nil
-}
-
-// RewindGate returns an error unless all nodes have said that they read format 5.
-func (o *Options) RewindGate(peers actor.Versions) error {
-	for node := range o.Others() {
-		if int(node) >= len(peers) || peers[node] < wire.Rewinding {
-			return fmt.Errorf("%w: REWIND needs format 5, and node %d has not said that it reads that: "+
-				"start or upgrade it, or remove it from the cluster", event.ErrUnavailable, node)
-		}
 	}
 	return nil
 }

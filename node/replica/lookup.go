@@ -36,7 +36,8 @@ type Lookup struct {
 
 	// Rules answer AskDeletions, and never change. Its Found says that the log has records, Last where the last hurry is,
 	// and First up to where deletions count for Behind.
-	Rules []event.Rule
+	Rules   []event.Rule
+	Format6 bool // AskDeletions: the store has that format
 	// EndLost is why events may follow the last one of a stream or partition that can't be
 	// found, nil if Last is the last. Err says so where the answer itself depends on it.
 	EndLost error
@@ -245,7 +246,7 @@ func (r *Replica) serveBatch(env *actor.Env, requests []request) {
 			continue
 		}
 		r.unservedReads.Served()
-		if q.lookup.Kind == event.ListStreams {
+		if q.lookup.Kind == event.ListStreams || q.lookup.Kind == CountExcess {
 			r.listings = append(r.listings, q)
 			continue
 		}
@@ -289,7 +290,11 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 			}
 		}
 		return
+	case CountExcess:
+		l.Err = r.countExcess(l)
+		return
 	case event.AskDeletions:
+		l.Format6 = r.log.Format() >= segment.Format6
 		_, left := r.log.Swept() // damage may hide all of its records
 		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0 || left != "", uint64(r.log.Hurried())
 		if l.Behind != nil {

@@ -1,23 +1,25 @@
 package replica
 
 import (
-	"cmp"
 	"slices"
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/forget"
+	"sierradb/core/segment"
 )
 
 // retentionLog is the part of a [Log] that knows commit times, retention policies and deletions, and compacts segments.
 type retentionLog interface {
-	// Upgraded says whether the store is of format 5.
+	// Format is that of the store.
+	Format() segment.StoreFormat
+	// Upgraded says whether the store is of format 5 or later.
 	Upgraded() bool
 	// LastTick is a tick that no transaction of the log exceeds, unless damage hides it.
 	LastTick() int64
 	// Timeline says when the applied transactions count as stored.
 	Timeline() forget.Timeline
-	// Rules says how much is kept, by ascending prefix. Nobody may change them.
+	// Rules says how much is kept, in the order of the scopes. Nobody may change them.
 	Rules() []event.Rule
 	// Deletions tells the fate of events.
 	Deletions() *forget.Current
@@ -25,6 +27,12 @@ type retentionLog interface {
 	DeletionBytes() int64
 	// Expiry is what a prefix loses if all goes that was stored before a time; false if that is nothing new.
 	Expiry(prefix string, millis int64) (forget.Expiry, bool, error)
+	// StoredBefore is the place behind all that was stored before a time.
+	StoredBefore(millis int64) (event.Place, error)
+	// FirstBehind is the first version of a stream, from first up to next, that stands behind a mark.
+	FirstBehind(
+		p event.PartitionID, key event.StreamKey, first, next event.Version, mark forget.Mark,
+	) (event.Version, error)
 	// EndOfRound is where the rules that were set up to a mark have been applied once: not before the mark, and
 	// forget.Never if they have not yet.
 	EndOfRound(at forget.Mark) forget.Mark
@@ -50,12 +58,14 @@ type retention struct {
 	rules     []event.Rule // of the log, as tasks has them
 	tasks     []task       // the one for the bucket's own streams, and one for each rule
 	sent      *event.Append
-	sentFor   task           // the first task as it is once sent is done
-	ruleEntry uint64         // the last one that this leader has proposed and that sets a rule
-	sealAt    actor.Instant  // before it, no seal is appended
-	appliedAt actor.Instant  // the same for the record that ends a round
-	clockAt   actor.Instant  // and for a record of the time
-	expiry    *event.Expired // what sent does, if it lets events expire
+	sentFor   task                // the first task as it is once sent is done
+	ruleEntry uint64              // the last one that this leader has proposed and that sets a rule
+	sealAt    actor.Instant       // before it, no seal is appended
+	appliedAt actor.Instant       // the same for the record that ends a round
+	clockAt   actor.Instant       // and for a record of the time
+	expiry    *event.Expired      // what sent does, if it lets events expire
+	trimming  event.RuleApplied   // what sent does, if it trims for a rule
+	trimmed   []event.RuleApplied // by the rules whose rounds are not reported yet
 }
 
 // task is how far a rule is applied.
@@ -68,7 +78,8 @@ type task struct {
 	partial bool            // a stream was left out in this round, since deletions may take no more memory
 	waits   bool            // its age was left out in this round or the last one, since the time is in doubt
 	expired bool            // its age is applied in this round
-	after   event.StreamKey // its length is, up to this stream
+	through forget.Mark     // of an exact rule: the frames up to it are too old in this round
+	after   event.StreamKey // trims are, up to this stream
 }
 
 const (
@@ -86,6 +97,7 @@ const (
 // tickRetention appends the next record, if one is due.
 func (r *Replica) tickRetention(env *actor.Env) {
 	k := r.retention.enter(r.term)
+	k.reportRounds(env, r.isLeader)
 	if !r.canAppend() || r.log.Stored() == 0 || k.sent != nil || k.ruleEntry > r.log.Applied() {
 		return
 	}
@@ -140,14 +152,14 @@ func (r *Replica) timeRecord(now *Time) forget.Kind {
 // enter forgets what is of an earlier term.
 func (k *retention) enter(term uint64) *retention {
 	if k.term != term {
-		*k = retention{term: term}
+		*k = retention{term: term, trimmed: k.trimmed}
 	}
 	return k
 }
 
-// restart makes the task of a prefix due: a rule that is set again is applied at once, too.
-func (t *task) restart(prefix string) {
-	if !t.own && t.Prefix == prefix {
+// restart makes the task of a rule's scope due: a rule that is set again is applied at once, too.
+func (t *task) restart(rule event.Rule) {
+	if !t.own && t.CompareScope(rule) == 0 {
 		*t = task{Rule: t.Rule}
 	}
 }
@@ -169,99 +181,14 @@ func (k *retention) follow(rules []event.Rule) {
 	k.rules = rules
 }
 
-// hasRule looks for a rule among some that ascend by their prefixes.
+// hasRule looks for a rule among some that ascend by their scopes.
 func hasRule(rules []event.Rule, rule event.Rule) bool {
-	i, found := slices.BinarySearchFunc(rules, rule, func(a, b event.Rule) int { return cmp.Compare(a.Prefix, b.Prefix) })
+	i, found := slices.BinarySearchFunc(rules, rule, event.Rule.CompareScope)
 	return found && rules[i] == rule
 }
 
 // goOn ends a step of the first task, and lets the others have their turn.
 func (k *retention) goOn() { k.tasks = append(k.tasks[1:], k.sentFor) }
-
-// enforce does the next step of a task, and returns what that deletes, nil for nothing. What can't be read is left for
-// the next round.
-func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
-	if t.waits = t.MaxAge > 0 && !t.expired && now.Doubt != event.ClockTrusted; t.waits {
-		env.Hooks.Sometimes("keeper: age waits for the time")
-	} else if t.MaxAge > 0 && !t.expired && r.lacksStreams(t.Prefix) {
-		env.Hooks.Sometimes("keeper: no stream has the prefix")
-		t.expired = true
-	} else if t.MaxAge > 0 && !t.expired {
-		t.expired = true
-		before := now.Earliest - t.MaxAge
-		expiry, deletes, err := r.log.Expiry(t.Prefix, before)
-		if t.failed = err != nil; t.failed {
-			r.unreadable(env, err)
-		} else if deletes {
-			r.retention.expiry = &event.Expired{Bucket: r.o.Bucket, Rule: t.Rule, Before: before}
-			return &forget.Record{Kind: forget.Expire, Expiry: expiry}
-		}
-	}
-	var firsts []forget.First
-	more := t.MaxLength > 0
-	if more && r.log.SortStreams(sortAtOnce) {
-		firsts, more = r.tooLong(env, t)
-	}
-	if !more {
-		every := r.o.KeepEvery
-		if t.MaxAge > 0 {
-			every = min(every, max(actor.Instant(min(t.MaxAge/10, 1<<32))*actor.Millisecond, actor.Second))
-		}
-		if t.failed {
-			every = min(every, failedEvery)
-		}
-		once := t.once || !t.failed && !t.waits && !t.partial
-		*t = task{Rule: t.Rule, own: t.own, once: once, waits: t.waits, at: env.Now + every}
-	}
-	if len(firsts) == 0 {
-		return nil
-	}
-	return &forget.Record{Kind: forget.Trim, Firsts: firsts}
-}
-
-// lacksStreams reports whether the bucket surely has no stream with a prefix. An expiry would then only make each
-// replica read its segments in vain.
-func (r *Replica) lacksStreams(prefix string) bool {
-	if prefix == "" || !r.log.IsWhole() || !r.log.SortStreams(sortAtOnce) {
-		return false
-	}
-	streams, err := r.log.AllStreams(nil, prefix, event.StreamKey{}, 1)
-	return err == nil && len(streams) == 0
-}
-
-// tooLong returns where the next streams of a task have to begin, and whether more streams follow.
-func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more bool) {
-	streams, err := r.log.AllStreams(nil, t.Prefix, t.after, listedMax)
-	if err != nil {
-		t.failed = true
-		r.unreadable(env, err)
-	}
-	room := r.log.DataMax() / 2
-	for _, s := range streams {
-		next := s.Last + 1
-		first := next - event.Version(min(t.MaxLength, uint64(next)))
-		switch f := (forget.First{Partition: s.Partition, Stream: s.Stream, Version: first}); {
-		case event.IsOwn(s.Partition, r.o.Partitions) != t.own || !r.mayKeepBelow(s, first):
-		case !r.hasRoomFor(t, f):
-			env.Hooks.Sometimes("keeper: stream left out for the memory limit")
-			t.partial = true
-		default:
-			if room -= forget.FirstMax + len(s.Stream.ID); room < 0 || len(firsts) == trimmedMax {
-				return firsts, true
-			}
-			firsts = append(firsts, f)
-		}
-		t.after = s.Stream
-	}
-	return firsts, len(streams) == listedMax
-}
-
-// mayKeepBelow says whether a stream may still have versions below first. After an error it does, since a trim of what
-// is gone does no harm.
-func (r *Replica) mayKeepBelow(s event.StreamEnd, first event.Version) bool {
-	kept, _ := r.log.FirstVersion(s.Partition, s.Stream, first)
-	return kept < first
-}
 
 // appendRecord appends a record, unless another one comes first: that may end the rule that it follows from.
 func (r *Replica) appendRecord(env *actor.Env, record *forget.Record) {
@@ -293,7 +220,10 @@ func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
 	if k.sent = nil; a.Err != nil {
 		k.sentFor = k.tasks[0]
 		k.sentFor.at = max(k.sentFor.at, env.Now+retryEvery)
+	} else {
+		k.countTrims()
 	}
+	k.trimming = event.RuleApplied{}
 	k.goOn()
 }
 
@@ -305,13 +235,13 @@ func (r *Replica) noteRecord(env *actor.Env, a *event.Append, index uint64) {
 		if a == r.retention.sent {
 			env.Hooks.Observe(r.retention.expiry)
 		}
-	case forget.Keep:
+	case forget.Keep, forget.KeepStream:
 		k := r.retention.enter(r.term)
 		k.ruleEntry = index
-		prefix := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload}).Rule.Prefix
+		rule := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload}).Rule
 		for i := range k.tasks {
-			k.tasks[i].restart(prefix)
+			k.tasks[i].restart(rule)
 		}
-		k.sentFor.restart(prefix)
+		k.sentFor.restart(rule)
 	}
 }

@@ -59,7 +59,7 @@ func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
 		return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrUnavailable, doubt.Explain())
 	}
 	if kind == forget.Rewind {
-		return r.o.RewindGate(env.Peers)
+		return r.o.OldestNode(env.Peers).RewindGate()
 	}
 	return nil
 }
@@ -110,10 +110,12 @@ func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
 		return s
 	}
 	now, last := r.batchTime(env), r.lastStamp()
-	s.Stored, s.Upgraded = max(1, last, now.Latest), r.needsUpgrade(env, t)
+	s.Stored = max(1, last, now.Latest)
+	s.Format = r.neededFormat(env, t)
 	switch kind := r.recordKind(t); {
 	case kind == forget.Rewind && last-now.Latest > millis(event.ClockOffMax):
-		s.Stored, s.Upgraded = max(1, now.Latest), true
+		s.Stored = max(1, now.Latest)
+		s.Format = max(s.Format, segment.FormatUpgraded)
 	case now.Doubt == event.ClockTrusted || kind.SetsTime():
 	case r.group.onlyVoter(), // it goes by its last stamp, so a high one would end its doubt
 		(r.stamps.holding || kind == forget.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):

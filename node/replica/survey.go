@@ -8,6 +8,7 @@ import (
 	"sierradb/core/forget"
 	"sierradb/core/placement"
 	"sierradb/core/route"
+	"sierradb/core/segment"
 )
 
 // Survey asks the home of a bucket for its state, which answers at once, whatever state that is. Only the numbers
@@ -56,7 +57,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.healing.found) > 0 && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
-		Ordered: r.log.Upgraded(), Stored: r.log.StoredBytes(),
+		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
 	}
 	if r.o.Map != nil {
 		s.Placed = r.o.Map.Number

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
@@ -192,12 +193,13 @@ func DecodeAsk(b []byte) (Ask, error) {
 // next, and the streams, each as key, id, partition and last version. The events follow, up to a zero.
 // Since version 4: first, and the rules, each as prefix, age and length. Since version 6, if there is a preview: 1,
 // its place, source, partition, sequence and rank. Then, if there are skips: 2, their count, and the two numbers of
-// each.
+// each. Since version 7, if the store has format 6: 3, and the exact rules, which the first list leaves out.
 type Reply struct {
 	ID                     uint64
 	Found, Broken          bool
 	First, Last            uint64
 	Rules                  []event.Rule
+	Format6                bool // the store of the node has it; set only beside Rules
 	Err, EndLost, FetchErr error
 	Behind, FetchBehind    event.Place
 	Next                   []uint64
@@ -233,10 +235,8 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	for _, s := range m.Streams {
 		dst = varint.Append(appendKey(dst, s.Stream), uint64(s.Partition), uint64(s.Last))
 	}
-	dst = varint.Append(append(append(dst, events...), 0), m.First, uint64(len(m.Rules)))
-	for _, rule := range m.Rules {
-		dst = varint.Append(varint.AppendBytes(dst, rule.Prefix), uint64(rule.MaxAge), rule.MaxLength)
-	}
+	prefixes, exact := forget.SplitRules(m.Rules)
+	dst = appendRules(varint.Append(append(append(dst, events...), 0), m.First), prefixes)
 	if p := m.Preview; p != nil {
 		dst = appendPlace(append(dst, 1), p.Place)
 		dst = varint.Append(dst, uint64(m.PreviewSource), uint64(p.Partition), uint64(p.Sequence), uint64(p.Rank))
@@ -247,7 +247,28 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 			dst = varint.Append(dst, s.Events, uint64(s.Lookups))
 		}
 	}
+	if m.Format6 {
+		dst = appendRules(append(dst, 3), exact)
+	}
 	return dst
+}
+
+func appendRules(dst []byte, rules []event.Rule) []byte {
+	dst = varint.Append(dst, uint64(len(rules)))
+	for _, rule := range rules {
+		dst = varint.Append(varint.AppendBytes(dst, rule.Prefix), uint64(rule.MaxAge), rule.MaxLength)
+	}
+	return dst
+}
+
+// rules adds a list of rules to those that were read before.
+func (r *reader) rules(rules []event.Rule, exact bool) []event.Rule {
+	for range r.Count(3) {
+		rules = append(rules, event.Rule{
+			Prefix: string(r.Bytes()), MaxAge: int64(r.AtMost(event.TimestampMax)), MaxLength: r.Uint(), Exact: exact,
+		})
+	}
+	return rules
 }
 
 // AppendLocated appends an event of a reply to dst.
@@ -277,10 +298,7 @@ func DecodeReply(b []byte, m *Reply) error {
 	}
 	if len(r.Rest) > 0 {
 		m.First = r.Uint()
-		for range r.Count(3) {
-			m.Rules = append(m.Rules,
-				event.Rule{Prefix: string(r.Bytes()), MaxAge: int64(r.AtMost(event.TimestampMax)), MaxLength: r.Uint()})
-		}
+		m.Rules = r.rules(nil, false)
 	}
 	if r.goesOnWith(1) {
 		p := &segment.Preview{Place: r.place()}
@@ -294,6 +312,10 @@ func DecodeReply(b []byte, m *Reply) error {
 		if len(m.Skips) != max(len(m.Events), 1) {
 			r.Fail()
 		}
+	}
+	if r.goesOnWith(3) {
+		m.Format6 = true
+		m.Rules = r.rules(m.Rules, true)
 	}
 	return r.end()
 }

@@ -73,6 +73,7 @@ const (
 	mendingFlag  = 4
 	waitingFlag  = 8
 	orderedFlag  = 16
+	format6Flag  = 32
 
 	lineMax = 200 // bytes of a text
 	nodeMax = 1 << 16
@@ -164,6 +165,9 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 	if b.Ordered {
 		flags |= orderedFlag
 	}
+	if b.Format6 {
+		flags |= format6Flag
+	}
 	dst = append(dst, flags)
 	for _, n := range [...]uint64{b.Events, uint64(b.QueueBytes), uint64(b.Damaged), uint64(b.Leader + 1), b.Term} {
 		dst = binary.AppendUvarint(dst, n)
@@ -236,6 +240,7 @@ func (r *reader) state(b *event.BucketState) {
 	flags := r.byte()
 	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&mendingFlag != 0
 	b.Waiting, b.Ordered = flags&waitingFlag != 0, flags&orderedFlag != 0
+	b.Format6 = flags&format6Flag != 0
 	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))
 	b.Leader, b.Term = int(r.AtMost(nodeMax))-1, r.Uint()
 	b.For, b.Reason = r.time(), r.line()

@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
 
@@ -27,12 +28,13 @@ import (
 //	4  logs may be of format 3: see Forgetting
 //	5  a store may be of format 4: see Journalling
 //	6  a store may be of format 5: see Rewinding, Ticking and Tagging
+//	7  a store may be of format 6: see Format6
 //
 // So a later version adds a field at the end of a message, behind all others, and names in actor.Send.Basic how much of
 // it was there in version 1. If the message ends with a list of unknown length, a zero comes first, where the next item
 // would begin. Before a new kind of message is sent, or one whose old fields mean something else, ask
 // actor.Versions.Read.
-const Version = 6
+const Version = 7
 
 // Placing is the version that brought maps, and all that a node needs to serve a bucket without a copy of it.
 const Placing = 3
@@ -56,6 +58,22 @@ const Tagging = 6
 
 // Transferring is the version that brought questions about files as they are stored, and their size in reports.
 const Transferring = 6
+
+// Format6 is the version that brought format 6, and the lookup that counts what a retention policy would delete.
+const Format6 = 7
+
+// NewestFormat returns the newest format of logs that a node reads which speaks a version.
+func NewestFormat(version uint8) segment.StoreFormat {
+	switch {
+	case version >= Format6:
+		return segment.Format6
+	case version >= Ticking:
+		return segment.FormatUpgraded
+	case version >= Forgetting:
+		return segment.FormatStamped
+	}
+	return 0
+}
 
 // ErrMalformed is returned for a message that can't be decoded.
 var ErrMalformed = errors.New("malformed message")

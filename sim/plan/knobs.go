@@ -25,7 +25,7 @@ type Knobs struct {
 	FreeBytes           int           // what a session may hold without a loan
 	SweepAfter          actor.Instant // so long deleted events may stay in files; 0: clients delete nothing
 	KeepEvery           actor.Instant // so often rules are applied; 0: the default
-	Ordered             bool          // the store is founded in format 5, unless some nodes have old programs
+	Ordered             bool          // the store is founded in format 6, unless some nodes have old programs
 	TickSkew            int64         // milliseconds by which the clocks for ticks of neighbouring nodes start apart
 	TickStep            actor.Instant // the resolution of those clocks; 0: a nanosecond
 

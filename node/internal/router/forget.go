@@ -17,13 +17,15 @@ import (
 // then appends a record that says so in absolute numbers: see package forget.
 type forgetting struct {
 	*event.Query
-	read       event.Query     // of an event, or of the cluster
-	found      forget.Numbered // the event
-	rules      [][]event.Rule  // by bucket
-	proofs     []proof         // by bucket
-	unanswered int             // lookups or appends
-	appended   int
-	stamped    bool // some bucket has commit times
+	read         event.Query     // of an event, or of the cluster
+	found        forget.Numbered // the event
+	rules        [][]event.Rule  // by bucket
+	proofs       []proof         // by bucket
+	unanswered   int             // lookups or appends
+	appended     int
+	stamped      bool // some bucket has commit times
+	lacksFormat6 bool // some bucket does
+	isStream     bool // the prefix of the rule is the id of a stream
 }
 
 // startForgetting begins such a query.
@@ -39,13 +41,22 @@ func (r *Router) startForgetting(env *actor.Env, q *event.Query) {
 		r.startRead(env, f)
 	case event.ProveSwept:
 		r.askPlaces(env, f)
-	case event.SetRule, event.ShowRules, event.AcceptClock, event.RewindTimes:
-		f.unanswered = r.o.Buckets
-		for b := range f.unanswered {
-			r.sendLookup(env, &replica.Lookup{Owner: f, Selection: event.Selection{Kind: event.AskDeletions}}, event.BucketID(b))
+	case event.ShowRules, event.ListRules, event.AcceptClock, event.RewindTimes:
+		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
+	case event.SetRule, event.TryRule:
+		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
+		if d := q.Deletion; d.Strict && d.Rule.Limits() && !d.Rule.Exact && d.Rule.Prefix != "" {
+			r.askEverywhere(env, f, event.Selection{Kind: event.ListStreams, Prefix: d.Rule.Prefix, Limit: 1})
 		}
 	case event.RaiseFormat:
 		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Upgrade})
+	}
+}
+
+func (r *Router) askEverywhere(env *actor.Env, f *forgetting, s event.Selection) {
+	for b := range r.o.Buckets {
+		f.unanswered++
+		r.sendLookup(env, &replica.Lookup{Owner: f, Selection: s}, event.BucketID(b))
 	}
 }
 
@@ -103,12 +114,12 @@ func (f *forgetting) Event(ev *event.Event) bool {
 	return true
 }
 
-// lookedUp takes the ends of a stream, or the rules of a bucket.
+// lookedUp takes the ends of a stream, or what a bucket says of rules.
 func (f *forgetting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
-	if l.Kind == event.AskDeletions {
-		f.rules, f.stamped = append(f.rules, l.Rules), f.stamped || l.Found
-		switch f.unanswered--; {
+	if l.Kind != event.LastVersion {
+		f.noteBucket(l)
+		switch {
 		case f.unanswered > 0 || f.Err != nil:
 		case f.Deletion.Kind == event.AcceptClock || f.Deletion.Kind == event.RewindTimes:
 			r.setTime(env, f)
@@ -135,27 +146,16 @@ func (f *forgetting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *eve
 	return f.ifDone()
 }
 
-// listedRules goes on with the rules of all buckets.
-func (r *Router) listedRules(env *actor.Env, f *forgetting) {
-	d, all := f.Deletion, slices.Concat(f.rules...)
-	slices.SortFunc(all, func(a, b event.Rule) int {
-		return cmp.Or(cmp.Compare(a.Prefix, b.Prefix), cmp.Compare(a.MaxAge, b.MaxAge), cmp.Compare(a.MaxLength, b.MaxLength))
-	})
-	for i, last := 0, 0; i < len(all); i = last {
-		for last < len(all) && all[last] == all[i] {
-			last++
-		}
-		d.Rules = append(d.Rules, event.ShownRule{Rule: all[i], Complete: last-i == len(f.rules)})
+// noteBucket takes one answer to askEverywhere.
+func (f *forgetting) noteBucket(l *replica.Lookup) {
+	f.unanswered--
+	if l.Kind == event.ListStreams {
+		f.isStream = f.isStream || len(l.Streams) > 0 && l.Streams[0].Stream.ID == l.Prefix
+		return
 	}
-	known := slices.ContainsFunc(all, func(o event.Rule) bool { return o.Prefix == d.Rule.Prefix })
-	switch f.Found = known || d.Rule.Limits(); {
-	case d.Kind == event.ShowRules || !f.Found:
-	case !known && len(d.Rules) >= event.RulesMax:
-		f.Err = fmt.Errorf("%w: a store has at most %d rules: end one, or give streams a common prefix",
-			event.ErrInvalid, event.RulesMax)
-	default:
-		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Keep, Rule: d.Rule})
-	}
+	f.rules = append(f.rules, l.Rules)
+	f.stamped = f.stamped || l.Found
+	f.lacksFormat6 = f.lacksFormat6 || !l.Format6
 }
 
 // setTime tells all buckets that the clock is right. A store without commit times has nothing to correct, and keeps its
@@ -167,7 +167,8 @@ func (r *Router) setTime(env *actor.Env, f *forgetting) {
 		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Accept})
 	default:
 		// The leaders ask this, too, but an older one would append the record and change nothing.
-		if f.Err = r.o.RewindGate(env.Peers); f.Err == nil {
+		f.Err = r.o.OldestNode(env.Peers).RewindGate()
+		if f.Err == nil {
 			r.appendEverywhere(env, f, &forget.Record{Kind: forget.Rewind})
 		}
 	}

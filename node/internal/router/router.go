@@ -38,8 +38,8 @@ type Options struct {
 	Cluster func() uuid.UUID
 	// HasSpares reports whether other nodes have replicas from which corrupt data can be repaired.
 	HasSpares func() bool
-	// RewindGate returns an error unless all other nodes can read a record that rewinds commit times.
-	RewindGate func(peers actor.Versions) error
+	// OldestNode returns the node of the cluster with the oldest release.
+	OldestNode func(peers actor.Versions) replica.OldestNode
 }
 
 // Router is the [commands.Store] of one session. It is not safe for concurrent use.

@@ -67,6 +67,8 @@ func describeRecord(r forget.Record) string {
 			8*uint64(uint32(through)))
 	case forget.Keep:
 		return fmt.Sprintf("keep prefix %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
+	case forget.KeepStream:
+		return fmt.Sprintf("keep stream %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
 	}
 	return string(r.Kind)
 }

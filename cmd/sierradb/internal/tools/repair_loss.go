@@ -82,7 +82,7 @@ func (g *givenUp) print(c *toolCall) {
 		}
 	}
 	c.printf("deletions among the lost entries are undone: repeat the trims and erasures, and check the " +
-		"retention policies (EKEEP)")
+		"retention policies (EKEEP LIST)")
 }
 
 func rangeText[T ~uint64](first, last T, one, several string) string {

@@ -243,12 +243,12 @@ func undoneDeletions(p *backup.Plan) (notes []string) {
 		notes = append(notes, fmt.Sprintf("deletions that were made after %s may be undone: repeat them", timeText(since)))
 	}
 	if since > 0 {
-		notes = append(notes, "the retention policies (EKEEP) of the backup apply as soon as the server starts: "+
+		notes = append(notes, "the retention policies (EKEEP LIST) of the backup apply as soon as the server starts: "+
 			"start it with --set keep.paused=true to review them first")
 	}
-	for _, prefix := range p.LeftRules {
-		notes = append(notes, fmt.Sprintf("the retention policy for the prefix %q is not restored, since only some "+
-			"buckets had it: set it again with EKEEP", prefix))
+	for _, scope := range p.LeftRules {
+		notes = append(notes, fmt.Sprintf("the retention policy for %s is not restored, since only some "+
+			"buckets had it: set it again with EKEEP", scope))
 	}
 	if p.LeftGroups {
 		notes = append(notes, "consumer groups are not restored, since their progress and parked events refer to "+

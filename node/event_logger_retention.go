@@ -1,0 +1,48 @@
+package node
+
+import (
+	"time"
+
+	"sierradb/core/event"
+)
+
+// overruledMax is how many narrower policies a warning names.
+const overruledMax = 10
+
+// retention logs what retention policies and compaction delete, and why they don't.
+func (j *eventLogger) retention(fact any) {
+	switch f := fact.(type) {
+	case *event.SweepFailed:
+		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
+	case *event.Compacted:
+		j.log.Info("compaction has removed deleted events", "bucket", f.Bucket, "segment", f.Segment, "events", f.Events)
+	case *event.ClockDoubted:
+		if f.Doubt == event.ClockTrusted {
+			j.log.Info("retention by age resumes: the clock is trusted again", "bucket", f.Bucket)
+		} else {
+			j.log.Warn("retention by age is paused: "+f.Doubt.Explain(), "bucket", f.Bucket,
+				"clock", time.UnixMilli(f.Clock).UTC(), "expected", time.UnixMilli(f.Expected).UTC())
+		}
+	case *event.Expired:
+		j.log.Info("events expire", "bucket", f.Bucket, "prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge,
+			"stored_before", time.UnixMilli(f.Before).UTC())
+		if m, ok := j.meter.(interface{ Expired() }); ok {
+			m.Expired()
+		}
+	case *event.RuleApplied:
+		scope := "prefix"
+		if f.Rule.Exact {
+			scope = "stream"
+		}
+		j.log.Info("a retention policy has trimmed events", "bucket", f.Bucket, scope, f.Rule.Prefix,
+			"max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength, "streams", f.Streams, "events", f.Events)
+	case *event.Overruled:
+		var narrower []string
+		for _, rule := range f.Narrower[:min(len(f.Narrower), overruledMax)] {
+			narrower = append(narrower, rule.Prefix)
+		}
+		j.log.Warn("a retention policy deletes events that narrower policies would keep: all policies apply",
+			"prefix", f.Rule.Prefix, "max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength,
+			"overrules", narrower, "policies", len(f.Narrower))
+	}
+}

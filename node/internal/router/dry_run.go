@@ -1,0 +1,112 @@
+package router
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+)
+
+// dryRun counts what a rule would delete. It has one lookup under way at a time, which bounds its memory.
+type dryRun struct {
+	*forgetting
+	bucket   event.BucketID
+	before   int64 // events that were stored before this time are too old; 0: none are
+	deadline actor.Instant
+	spared   []string // examples of matched streams that lose nothing
+}
+
+const (
+	dryRunStreams = 1024 // of one lookup: no more than appends can wait for
+	dryRunTime    = 5 * actor.Second
+)
+
+func (r *Router) startDryRun(env *actor.Env, f *forgetting) {
+	run := &dryRun{forgetting: f, deadline: env.Now + dryRunTime}
+	f.Deletion.DryRun = event.DryRun{}
+	if age := f.Deletion.Rule.MaxAge; age > 0 {
+		run.before = min(max(0, env.Wall-age), event.TimestampMax)
+	}
+	f.unanswered++
+	run.ask(r, env, event.StreamKey{})
+}
+
+// ask asks the present bucket for the streams behind one.
+func (run *dryRun) ask(r *Router, env *actor.Env, after event.StreamKey) {
+	rule := run.Deletion.Rule
+	l := &replica.Lookup{Owner: run, Selection: event.Selection{
+		Kind: replica.CountExcess, Prefix: rule.Prefix, Stream: after, To: rule.MaxLength, Limit: dryRunStreams,
+	}}
+	if env.Hooks.Buggify("router/dry-run-few-streams") {
+		l.Limit = 1
+	}
+	l.Since = run.before
+	r.sendLookup(env, l, run.bucket)
+}
+
+// lookedUp takes the next streams of a bucket.
+func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
+	if errors.Is(l.Err, event.ErrInvalid) || l.Err == nil && len(l.Next) != len(l.Streams) {
+		l.Err = fmt.Errorf("%w: DRYRUN needs version 0.5.0 on all nodes, and bucket %d was read on an older one: upgrade it",
+			event.ErrUnavailable, run.bucket)
+	}
+	if l.Err != nil {
+		run.Err = l.Err
+		return run.Query
+	}
+	var after event.StreamKey
+	if run.count(l) && len(l.Streams) == l.Limit {
+		after = l.Streams[l.Limit-1].Stream
+	} else if int(run.bucket) == r.o.Buckets-1 {
+		return run.finish(true)
+	} else {
+		run.bucket++
+	}
+	if env.Now >= run.deadline {
+		env.Hooks.Sometimes("router: dry run stops at its time limit")
+		return run.finish(false)
+	}
+	run.ask(r, env, after)
+	return nil
+}
+
+// count adds the streams of an answer. It reports whether the rule may apply to later streams of the bucket.
+func (run *dryRun) count(l *replica.Lookup) bool {
+	result := &run.Deletion.DryRun
+	for i, s := range l.Streams {
+		if !run.Deletion.Rule.AppliesTo(s.Stream.ID) {
+			return false // longer ids sort behind the exact one
+		}
+		if s.Last == event.NoVersion {
+			continue
+		}
+		result.Matched++
+		if l.Next[i] == 0 {
+			run.spared = addExample(run.spared, s.Stream.ID)
+			continue
+		}
+		result.Streams++
+		result.Events += l.Next[i]
+		result.Examples = addExample(result.Examples, s.Stream.ID)
+	}
+	return true
+}
+
+func (run *dryRun) finish(complete bool) *event.Query {
+	result := &run.Deletion.DryRun
+	result.Complete = complete
+	for _, id := range run.spared {
+		result.Examples = addExample(result.Examples, id)
+	}
+	return run.Query
+}
+
+func addExample(examples []string, id string) []string {
+	if len(examples) == event.ExamplesMax || slices.Contains(examples, id) {
+		return examples
+	}
+	return append(examples, id)
+}

@@ -1,0 +1,95 @@
+package router
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+)
+
+// listedRules goes on with the rules of all buckets: it lists them, or checks a new one and stores or tries it.
+func (r *Router) listedRules(env *actor.Env, f *forgetting) {
+	d := f.Deletion
+	d.Rules = mergeRules(f.rules)
+	if d.Kind == event.ShowRules { // a program that knows no exact rules would take them for prefixes
+		d.Rules = slices.DeleteFunc(d.Rules, func(o event.ShownRule) bool { return o.Exact })
+	}
+	known := slices.ContainsFunc(d.Rules, func(o event.ShownRule) bool { return o.CompareScope(d.Rule) == 0 })
+	f.Found = known || d.Rule.Limits()
+	if d.Kind == event.ShowRules || d.Kind == event.ListRules || !f.Found {
+		return
+	}
+	if d.Rule.Limits() { // removing a rule is never refused
+		f.Err = r.checkRule(env, f, known)
+	}
+	switch {
+	case f.Err != nil:
+	case d.Kind == event.TryRule:
+		r.startDryRun(env, f)
+	default:
+		r.appendEverywhere(env, f, forget.RuleRecord(d.Rule))
+	}
+}
+
+// mergeRules returns each rule that some bucket has once.
+func mergeRules(byBucket [][]event.Rule) (rules []event.ShownRule) {
+	all := slices.Concat(byBucket...)
+	slices.SortFunc(all, func(a, b event.Rule) int {
+		return cmp.Or(a.CompareScope(b), cmp.Compare(a.MaxAge, b.MaxAge), cmp.Compare(a.MaxLength, b.MaxLength))
+	})
+	for i, last := 0, 0; i < len(all); i = last {
+		for last < len(all) && all[last] == all[i] {
+			last++
+		}
+		rules = append(rules, event.ShownRule{Rule: all[i], Complete: last-i == len(byBucket)})
+	}
+	return rules
+}
+
+// checkRule returns why a rule with a limit can't be set or tried. known says that it replaces another one.
+func (r *Router) checkRule(env *actor.Env, f *forgetting, known bool) error {
+	d := f.Deletion
+	if !known && len(d.Rules) >= event.RulesMax {
+		return fmt.Errorf("%w: a store has at most %d rules: end one, or give streams a common prefix",
+			event.ErrInvalid, event.RulesMax)
+	}
+	if d.Strict || d.Rule.Exact {
+		if err := f.checkStrict(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case !f.lacksFormat6: // no older node can be in the cluster, so a node that is down stops nothing
+	case d.Kind == event.TryRule:
+		return r.o.OldestNode(env.Peers).DryRunGate()
+	case d.Rule.Exact:
+		// The leaders ask this, too, but an older one would append the record and never apply it.
+		return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
+	}
+	return nil
+}
+
+// checkStrict refuses a rule that deletes more than it seems to, or keeps less.
+func (f *forgetting) checkStrict() error {
+	rule := f.Deletion.Rule
+	for _, other := range f.Deletion.Rules {
+		if rule.Overrules(other.Rule) {
+			return fmt.Errorf("%w: STRICT: the policy would delete events that a narrower policy keeps; that policy is %s: "+
+				"choose a prefix that leaves its streams out, or change or remove it first", event.ErrInvalid, other.Words())
+		}
+		if other.Overrules(rule) {
+			return fmt.Errorf("%w: STRICT: a wider policy deletes events that this policy would keep; that policy is %s: "+
+				"repeat its limits or lower ones, or replace it by policies that leave these streams out", event.ErrInvalid,
+				other.Words())
+		}
+	}
+	if f.isStream {
+		return fmt.Errorf("%w: STRICT: the prefix is the id of a stream, and also applies to all longer ids; %q would also "+
+			"limit %q: use STREAM for that stream alone, or end the prefix with a separator", event.ErrInvalid, rule.Prefix,
+			rule.Prefix+"0")
+	}
+	return nil
+}
