@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"sierradb/core/event"
 )
 
 // An append with a condition lands only where no event matches it, and is refused only for an event that does (contract
@@ -29,6 +31,9 @@ func (w *World) checkConditionOf(req *Request) *Violation {
 	}
 	c, part := req.Unless, w.model.partitions[req.Append.Partition]
 	w.checked("D14 condition")
+	if c.strict && w.isBlind(req) {
+		return violated("D14 strict", "%s lands, though its condition is blind to its own rule", req)
+	}
 	if c.from > uint64(len(part.records)) {
 		return violated("D14 condition", "%s lands at sequence %d, which is below its FROM", req, len(part.records))
 	}
@@ -42,6 +47,30 @@ func (w *World) checkConditionOf(req *Request) *Violation {
 			return violated("D14 condition", "%s lands at sequence %d, though %s with the tags %q matches its condition",
 				req, len(part.records), r, shown.Tags.List())
 		}
+	}
+	return nil
+}
+
+// isBlind says whether STRICT has to refuse the condition of a request.
+func (w *World) isBlind(req *Request) bool {
+	w.checked("D14 strict")
+	ap, f := req.Append, req.Unless.filter
+	if slices.ContainsFunc(ap.Events, func(ev event.NewEvent) bool { return homeOf(ev.Stream) != ap.Key }) {
+		return true
+	}
+	leavesPartition := func(prefix string) bool { return !tagPattern.MatchString(prefix) || homeOf(prefix) != ap.Key }
+	if w.model.partitionCount > 1 && (f == nil || f.prefixes == nil || slices.ContainsFunc(f.prefixes, leavesPartition)) {
+		return true
+	}
+	return !slices.ContainsFunc(ap.Events, func(ev event.NewEvent) bool {
+		return f.takes(&Record{Event: event.Event{Stream: ev.Stream, Name: ev.Name, Tags: ev.Tags}})
+	})
+}
+
+// checkBlind checks the refusal of a condition by STRICT.
+func (w *World) checkBlind(req *Request) *Violation {
+	if !req.Unless.strict || !w.isBlind(req) {
+		return violated("D14 strict", "%s is answered %s, though it is not strict, or sees its own rule", req, req.Reply)
 	}
 	return nil
 }

@@ -111,6 +111,12 @@ func (w *World) checkDeletionError(req *Request) *Violation {
 		d.number > uint64(lengthsIn(w.model.recordsOf(&req.Selection), req.tickRange(w.model))[0]) {
 		return nil
 	}
+	if req.errorBegins("INVALIDARG STRICT:") {
+		return w.checkStrictRefusal(req)
+	}
+	if w.format6MayLack(req) {
+		return nil
+	}
 	v := w.checkError(req)
 	if v == nil || !req.Deletion.writes || req.code() == "WRONGKEY" {
 		return v
@@ -145,72 +151,6 @@ func (w *World) holesFor(req *Request) bool {
 	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.hasHolesFor(req) })
 }
 
-// checkKeep checks the reply to EKEEP.
-func (w *World) checkKeep(req *Request) *Violation {
-	w.checked("D11 acknowledged")
-	want := req.Deletion.rule
-	if want == nil {
-		return w.checkRules(req)
-	}
-	for i, b := range w.model.buckets {
-		if !b.hadRule(*want, req.Call) {
-			return violated("D11 acknowledged", "%s is answered %s, and bucket %d has the rules %+v",
-				req, &req.Reply, i, b.rulesNow())
-		}
-	}
-	return wantOK(w, req)
-}
-
-// checkRules checks a list of rules: it has those that a bucket had all the time, and none that none had.
-func (w *World) checkRules(req *Request) *Violation {
-	if req.Reply.Kind != resp3.KindArray || req.Reply.IsNull() {
-		return violated("replies", "%s is answered %s, expected an array", req, shorten(req.Reply.String()))
-	}
-	if w.holesFor(req) {
-		return nil
-	}
-	var listed []event.Rule
-	for i := range req.Reply.Elems {
-		e := &req.Reply.Elems[i]
-		if v := wantMap(req, e, 4); v != nil {
-			return v
-		}
-		age, _ := e.Get("max_age")
-		length, _ := e.Get("max_length")
-		r := event.Rule{Prefix: fieldText(e, "prefix"), MaxAge: max(0, age.Int), MaxLength: uint64(max(0, length.Int))}
-		had, kept := 0, 0
-		for _, b := range w.model.buckets {
-			if b.hadRule(r, req.Call) {
-				had++
-			}
-			if b.keptRule(r, req.Call) {
-				kept++
-			}
-		}
-		all, complete := len(w.model.buckets), fieldBool(e, "complete")
-		if !r.Limits() || had == 0 || complete && had < all || !complete && kept == all {
-			return violated("D11 acknowledged", "%s lists %s, which %d of %d buckets had, and %d all the time",
-				req, e, had, all, kept)
-		}
-		listed = append(listed, r)
-	}
-	for i, b := range w.model.buckets {
-		for _, r := range b.rulesNow() {
-			if b.keptRule(r, req.Call) && !slices.Contains(listed, r) {
-				return violated("D11 acknowledged", "%s lacks the rule %+v of bucket %d: %s", req, r, i, &req.Reply)
-			}
-		}
-	}
-	return nil
-}
-
-// keptRule says whether a bucket has had a rule all the time since a tick.
-func (b *bucketLog) keptRule(want event.Rule, since uint64) bool {
-	return b.ruleAt(want.Prefix, since) == want && !slices.ContainsFunc(b.rules, func(r rule) bool {
-		return r.Prefix == want.Prefix && r.Rule != want && r.by.Tick > since
-	})
-}
-
 // checkUpgrade checks the reply to ECLUSTER UPGRADE, ACCEPT-CLOCK or REWIND.
 func (w *World) checkUpgrade(req *Request) *Violation {
 	w.checked("D11 stamps")
@@ -218,6 +158,10 @@ func (w *World) checkUpgrade(req *Request) *Violation {
 		if len(b.own) == 0 && !req.Deletion.setsTime {
 			return violated("D11 stamps", "%s is answered %s, and bucket %d has no own event", req, &req.Reply, i)
 		}
+	}
+	allAreNew := !w.hasVersion6() && !w.hasOldVersions() && w.settledSince(req.CallAt-heardWithin)
+	if !req.Deletion.setsTime && allAreNew && w.upgradedAt == 0 {
+		w.upgradedAt = req.Return
 	}
 	return wantOK(w, req)
 }

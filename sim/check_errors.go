@@ -36,6 +36,8 @@ func (w *World) checkError(req *Request) *Violation {
 			req, req.Reply, w.knobs.SegmentSize)
 	}
 	switch {
+	case req.Unless != nil && req.errorBegins("INVALIDARG STRICT:"):
+		return w.checkBlind(req)
 	case code == "WRONGPOS" && req.Unless != nil:
 		return w.checkWrongFrom(req)
 	case code == "UNAVAILABLE" && w.tagsHadToWait(req):

@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
 	stored "sierradb/node/group"
 	"sierradb/node/wire"
 )
@@ -15,6 +17,9 @@ import (
 // speaks returns which version a life of the node speaks. It follows from the seed alone, but old programs have no
 // users. Where clients delete or use tags, no upgrade is taken back, and all are made when the faults end.
 func (m *machine) speaks(life int) uint8 {
+	if m.w.hasVersion6() && m.index > 0 && !m.w.healed && life <= 1+int(actor.Mix(m.w.plan.Seed+uint64(m.index))%3) {
+		return wire.Format6 - 1
+	}
 	if mixed := actor.Mix(m.w.plan.Seed + 0x5ea); !m.w.hasOldVersions() || len(m.files) > 0 ||
 		(m.w.knobs.Deletes() || m.w.knobs.Tags > 0) && (m.w.healed || m.process.Speaks == wire.Version) ||
 		actor.Mix(mixed+uint64(m.index)<<32+uint64(life))%2 > 0 {
@@ -67,6 +72,47 @@ func (w *World) checkJournalGate(node int) *Violation {
 // hasOldVersions says whether some lives of the nodes may have an old program.
 func (w *World) hasOldVersions() bool {
 	return len(w.machines) > 1 && !w.isSpread() && actor.Mix(w.plan.Seed+0x5ea)%3 == 0
+}
+
+// hasVersion6 says whether the first lives of all nodes but one have the release before format 6.
+func (w *World) hasVersion6() bool {
+	return len(w.machines) > 1 && !w.isSpread() && !w.knobs.Ordered && actor.Mix(w.plan.Seed+0x5ea)%3 == 1
+}
+
+// checkFormat6 checks that an entry which needs format 6 says so, and that no leader has begun that format while another
+// node had an older release. As in checkGate, the leader itself may have one.
+func (w *World) checkFormat6(f *event.Applied) *Violation {
+	entry := segment.Entry{Kind: segment.EntryKind(f.Kind), Index: f.Index, Data: f.Data}
+	if segment.FormatOf(entry) < segment.Format6 {
+		rules := w.model.buckets[f.Bucket].rules
+		if n := len(rules); n > 0 && rules[n-1].Exact && rules[n-1].by.Index == f.Index {
+			return violated("versions", "entry %d of bucket %d has a rule for one stream, but not format 6", f.Index, f.Bucket)
+		}
+		return nil
+	}
+	if w.hasFormat6 {
+		return nil
+	}
+	w.hasFormat6 = true
+	older := slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.process.Speaks >= wire.Format6 })
+	if w.hasVersion6() && !w.alone && len(older) > 1 {
+		return violated("versions", "bucket %d begins format 6, and nodes %d and %d could not read that",
+			f.Bucket, older[0].index, older[1].index)
+	}
+	return nil
+}
+
+// format6MayLack says whether a request is refused for a format or a release that the store may not have had.
+func (w *World) format6MayLack(req *Request) bool {
+	switch text := req.Reply.Text(); {
+	case w.isOrdered() || req.Deletion.policy() == nil:
+		return false
+	case strings.Contains(text, "needs format 6"):
+		return req.Deletion.policy().Exact && !(w.upgradedAt > 0 && w.upgradedAt < req.Call)
+	case strings.Contains(text, "DRYRUN needs version"):
+		return w.hasVersion6() || w.hasOldVersions() || !w.settledSince(req.CallAt-heardWithin)
+	}
+	return false
 }
 
 // The messages between replicas that version 1 has, by their first byte, and how long those are whose length is fixed.

@@ -35,7 +35,7 @@ func (d *decision) next(g *Gen) *Request {
 		return nil
 	}
 	if d.atEnd {
-		return g.appendUnless(d.name, d.tags, &condition{d.filter, d.from})
+		return g.appendUnless(d.name, d.tags, &condition{filter: d.filter, from: d.from})
 	}
 	req := g.read("EPREAD", event.Selection{
 		Kind: event.ScanPartition, Partition: d.partition, From: d.from, To: event.NoVersion, Limit: 1000,

@@ -62,6 +62,9 @@ func (w *World) watchClocks() {
 	c := w.addClient(0)
 	var rule *Request
 	keep := func() *Request { return c.gen.understood("EKEEP", "PREFIX", "aged-", "MAXAGE", strconv.Itoa(plan.Day)) }
+	keepOne := func() *Request {
+		return c.gen.understood("EKEEP", "STREAM", c.gen.streamIn(0, "aged-"), "MAXAGE", strconv.Itoa(plan.Day))
+	}
 	var next func()
 	next = func() {
 		if w.healed {
@@ -82,6 +85,8 @@ func (w *World) watchClocks() {
 			c.queue = []*Request{c.gen.understood("ECLUSTER", choose(c.rand, "ACCEPT-CLOCK", "REWIND"))}
 		case c.rand.Chance(1, 5):
 			c.queue = []*Request{keep()} // a rule that is set again is applied at once
+		case c.rand.Chance(1, 5):
+			c.queue = []*Request{keepOne()}
 		default:
 			c.queue = []*Request{c.gen.appendAged(c.rand.Intn(w.knobs.Buckets))}
 		}

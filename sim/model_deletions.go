@@ -51,26 +51,37 @@ type rule struct {
 	by *Record
 }
 
-// ruleAt returns the rule for a prefix that a bucket had at a tick. It has no limits if there was none.
-func (b *bucketLog) ruleAt(prefix string, tick uint64) event.Rule {
+// sameScope says whether one of two rules replaces the other.
+func sameScope(a, b event.Rule) bool { return a.Prefix == b.Prefix && a.Exact == b.Exact }
+
+// limitsStream says whether a rule is for the streams with an id.
+func limitsStream(r event.Rule, id string) bool {
+	if r.Exact {
+		return id == r.Prefix
+	}
+	return strings.HasPrefix(id, r.Prefix)
+}
+
+// ruleAt returns the rule with the scope of another that a bucket had at a tick. It has no limits if there was none.
+func (b *bucketLog) ruleAt(scope event.Rule, tick uint64) event.Rule {
 	for _, r := range slices.Backward(b.rules) {
-		if r.Prefix == prefix && r.by.Tick <= tick {
+		if sameScope(r.Rule, scope) && r.by.Tick <= tick {
 			return r.Rule
 		}
 	}
-	return event.Rule{Prefix: prefix}
+	return event.Rule{Prefix: scope.Prefix, Exact: scope.Exact}
 }
 
 // hadRule says whether a bucket had a rule at some time since a tick.
 func (b *bucketLog) hadRule(want event.Rule, since uint64) bool {
-	return b.ruleAt(want.Prefix, since) == want ||
+	return b.ruleAt(want, since) == want ||
 		slices.ContainsFunc(b.rules, func(r rule) bool { return r.Rule == want && r.by.Tick > since })
 }
 
 // rulesNow returns the rules that a bucket has.
 func (b *bucketLog) rulesNow() (rules []event.Rule) {
 	for i, r := range b.rules {
-		if r.Limits() && !slices.ContainsFunc(b.rules[i+1:], func(o rule) bool { return o.Prefix == r.Prefix }) {
+		if r.Limits() && !slices.ContainsFunc(b.rules[i+1:], func(o rule) bool { return sameScope(o.Rule, r.Rule) }) {
 			rules = append(rules, r.Rule)
 		}
 	}
@@ -107,7 +118,7 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 		return m.erase(bucket, by, rec.Event)
 	case forget.Expire:
 		return m.expire(bucket, by, rec.Expiry)
-	case forget.Keep:
+	case forget.Keep, forget.KeepStream:
 		m.buckets[bucket].rules = append(m.buckets[bucket].rules, rule{rec.Rule, by})
 		if !m.isAsked(func(d *Deletion) bool { return d.rule != nil && *d.rule == rec.Rule }) {
 			return violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
@@ -135,7 +146,13 @@ func (m *Model) trim(bucket int, by *Record, f forget.First) *Violation {
 		records = s.records
 	}
 	first, length := uint64(f.Version), uint64(len(records))
-	if first > length || first > 0 && !records[first-1].trimmed.holds() && !m.mayTrim(bucket, f, length) {
+	isAsked := first <= length && (first == 0 || records[first-1].trimmed.holds() || m.mayTrim(bucket, f, length))
+	if !isAsked && first <= length && m.hasExactAge(bucket, f) {
+		// The events are in the order of their ages, and the last one is beyond the lengths of all rules.
+		if v := m.checkExpired(bucket, by, records[first-1]); v != nil {
+			return v
+		}
+	} else if !isAsked {
 		return violated("D11 asked", "entry %d of bucket %d lets stream %q begin at version %d of %d, and no request and "+
 			"none of the rules %+v asks for that", by.Index, bucket, f.Stream.ID, first, length, m.buckets[bucket].rulesNow())
 	}
@@ -153,8 +170,15 @@ func (m *Model) mayTrim(bucket int, f forget.First, length uint64) bool {
 	}
 	return m.isAsked(func(d *Deletion) bool { return d.stream == f.Stream && first <= d.firstOf(length) }) ||
 		slices.ContainsFunc(m.buckets[bucket].rulesNow(), func(r event.Rule) bool {
-			return r.MaxLength > 0 && strings.HasPrefix(f.Stream.ID, r.Prefix) && length-first >= r.MaxLength
+			return r.MaxLength > 0 && limitsStream(r, f.Stream.ID) && length-first >= r.MaxLength
 		})
+}
+
+// hasExactAge says whether a stream of a client has a rule of age of its own, which is applied by trims.
+func (m *Model) hasExactAge(bucket int, f forget.First) bool {
+	return !m.isOwn(f.Partition) && slices.ContainsFunc(m.buckets[bucket].rulesNow(), func(r event.Rule) bool {
+		return r.Exact && r.MaxAge > 0 && limitsStream(r, f.Stream.ID)
+	})
 }
 
 // erase takes the content of an event.
@@ -180,22 +204,28 @@ func (m *Model) expire(bucket int, by *Record, e forget.Expiry) *Violation {
 		if r.Index > last || r.Append == nil || r.trimmed.holds() || !strings.HasPrefix(r.Stream, e.Prefix) {
 			continue
 		}
-		age, maxAge := m.latestWall()-b.storedAt(r), int64(math.MaxInt64)
-		for _, rule := range b.rulesNow() {
-			if rule.MaxAge > 0 && strings.HasPrefix(r.Stream, rule.Prefix) {
-				maxAge = min(maxAge, rule.MaxAge)
-			}
-		}
-		if age < maxAge {
-			return violated("D11 asked", "entry %d of bucket %d lets %s expire, which is %d ms old at most; the rules are %+v",
-				by.Index, bucket, r, age, b.rulesNow())
-		}
-		if v := m.trueAge(r, maxAge); v != nil {
+		if v := m.checkExpired(bucket, by, r); v != nil {
 			return v
 		}
 		r.trimmed.note(by)
 	}
 	return nil
+}
+
+// checkExpired checks that an event which a record deletes for its age is too old for one of its rules.
+func (m *Model) checkExpired(bucket int, by, r *Record) *Violation {
+	b := m.buckets[bucket]
+	age, maxAge := m.latestWall()-b.storedAt(r), int64(math.MaxInt64)
+	for _, rule := range b.rulesNow() {
+		if rule.MaxAge > 0 && limitsStream(rule, r.Stream) {
+			maxAge = min(maxAge, rule.MaxAge)
+		}
+	}
+	if age < maxAge {
+		return violated("D11 asked", "entry %d of bucket %d lets %s expire, which is %d ms old at most; the rules are %+v",
+			by.Index, bucket, r, age, b.rulesNow())
+	}
+	return m.trueAge(r, maxAge)
 }
 
 // storedAt is when the age of an event begins, in a bucket that has own events.

@@ -223,7 +223,7 @@ func (w *World) overdue() (due []*Record) {
 			later := uint64(len(w.model.stream(r.Key, r.Stream).records)) - 1 - uint64(r.Version)
 			stored := min(b.storedAt(r), cmp.Or(w.correctedAt, wall))
 			if slices.ContainsFunc(rules, func(rule event.Rule) bool {
-				return strings.HasPrefix(r.Stream, rule.Prefix) &&
+				return limitsStream(rule, r.Stream) &&
 					(rule.MaxLength > 0 && later >= rule.MaxLength || rule.MaxAge > 0 && wall-stored > rule.MaxAge)
 			}) {
 				due = append(due, r)
@@ -237,7 +237,11 @@ func (w *World) overdue() (due []*Record) {
 func (w *World) endRules(c *Client) bool {
 	for _, b := range w.model.buckets {
 		for _, r := range b.rulesNow() {
-			if !w.insist(c, c.gen.understood("EKEEP", "PREFIX", r.Prefix)) {
+			scope := "PREFIX"
+			if r.Exact {
+				scope = "STREAM"
+			}
+			if !w.insist(c, c.gen.understood("EKEEP", scope, r.Prefix)) {
 				return false
 			}
 		}

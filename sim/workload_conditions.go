@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"sierradb/core/event"
+	"sierradb/core/route"
 	"sierradb/sim/plan"
 )
 
@@ -14,11 +15,15 @@ import (
 type condition struct {
 	filter *filter
 	from   uint64
+	strict bool
 }
 
 var etappendWork = &Workload{
 	Name: "ETAPPEND", Weight: 20, Tags: true,
 	Gen: func(g *Gen) *Request {
+		if g.Chance(1, 8) {
+			return g.strictClaim()
+		}
 		ap := g.transaction()
 		ap.Unless = g.condition(ap)
 		return g.attempt(ap)
@@ -50,7 +55,7 @@ var (
 	badTags       = [][]string{{"TAG"}, {"TAG", ""}, {"TAG", "\xff"}, {"TAG", strings.Repeat("t", 256)}, {"UNLESS"}}
 	badConditions = [][]string{
 		{"OR"}, {"TAG", "a", "OR"}, {"TAG", ""}, {"EVENTS", "a,"}, {"PREFIX", "s*"}, {"FROM"}, {"FROM", "-1"},
-		{"FROM", "1", "FROM", "1"},
+		{"FROM", "1", "FROM", "1"}, {"STRICT", "STRICT"},
 	}
 )
 
@@ -62,6 +67,8 @@ func readCondition(words [][]byte) (*condition, [][]byte) {
 		switch {
 		case isOption(words[0], "OR"):
 			c.filter, words = more, words[1:]
+		case isOption(words[0], "STRICT"):
+			c.strict, words = true, words[1:]
 		case isPart:
 			c.filter, words = more, words[2:]
 		case isOption(words[0], "FROM"):
@@ -79,7 +86,11 @@ func (c *condition) words(g *Gen) [][]byte {
 	if c == nil {
 		return nil
 	}
-	words := append(argv(g.mixCase("UNLESS")), c.filter.words()...)
+	words := argv(g.mixCase("UNLESS"))
+	if c.strict {
+		words = append(words, []byte(g.mixCase("STRICT")))
+	}
+	words = append(words, c.filter.words()...)
 	if c.from > 0 || g.Chance(1, 2) {
 		words = append(words, argv(g.mixCase("FROM"), strconv.FormatUint(c.from, 10))...)
 	}
@@ -115,6 +126,7 @@ func (g *Gen) condition(ap *Append) *condition {
 	if g.Chance(1, 15) {
 		c.filter = nil
 	}
+	c.strict = g.Chance(1, 20)
 	return c
 }
 
@@ -199,7 +211,28 @@ func (g *Gen) recentNames() string {
 // claim makes an append with a tag, on the condition that no event from a sequence on has that tag.
 func (g *Gen) claim(name event.StreamKey, tag string, from uint64) *Request {
 	f, _ := (*filter)(nil).with([]byte("TAG"), []byte(tag))
-	return g.appendUnless(name, tagsOf(tag), &condition{f, from})
+	return g.appendUnless(name, tagsOf(tag), &condition{filter: f, from: from})
+}
+
+// strictClaim makes a strict append to a stream with a hash tag. Half of them have one of the usual mistakes.
+func (g *Gen) strictClaim() *Request {
+	name := event.StreamKey{Key: homeOf("s0"), ID: streamID(1)}
+	tag := g.tag()
+	prefix, tags := "{s0}", tagsOf(tag)
+	switch g.Intn(8) {
+	case 0:
+		name.Key = g.explicitKey()
+	case 1:
+		prefix = choose(g.Rand, "", "{s0", "{s1}")
+	case 2:
+		prefix = "{s0}other"
+	case 3:
+		tags = tagsOf(strings.ToUpper(tag))
+	}
+	f, _ := (*filter)(nil).with([]byte("PREFIX"), []byte(prefix))
+	f, _ = f.with([]byte("TAG"), []byte(tag))
+	length := len(g.w.model.partitions[route.PartitionOf(name.Key, g.w.model.partitionCount)].records)
+	return g.appendUnless(name, tags, &condition{filter: f, from: uint64(length - min(length, g.Intn(3))), strict: true})
 }
 
 func (g *Gen) appendUnless(name event.StreamKey, tags event.Tags, c *condition) *Request {

@@ -20,6 +20,9 @@ type Deletion struct {
 	number uint64
 	id     *uuid.UUID  // of EERASE
 	rule   *event.Rule // of an EKEEP that sets one
+	tried  *event.Rule // of an EKEEP with DRYRUN
+	strict bool        // EKEEP has STRICT, or STREAM
+	lists  bool        // it is EKEEP LIST
 	upTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
 
 	writes   bool // it may append to the log
@@ -133,53 +136,6 @@ var eeraseWork = &Workload{
 	Check: (*World).checkErase,
 }
 
-var ekeepWork = &Workload{
-	Name: "EKEEP", Weight: 1, Optional: true, Deletes: true,
-	Gen: func(g *Gen) *Request {
-		if g.Chance(1, 3) {
-			return g.understood("EKEEP")
-		}
-		id := []rune(g.stream())
-		opts := [][2]string{{"PREFIX", string(id[:min(len(id), choose(g.Rand, 0, 1, 2, len(id), len(id), len(id)))])}}
-		if g.Chance(1, 3) {
-			opts = append(opts, [2]string{"MAXAGE", choose(g.Rand, "1000", "1001", "2500", "12000", "86400000")})
-		}
-		if g.Chance(1, 3) {
-			opts = append(opts, [2]string{"MAXLEN", choose(g.Rand, "1", "2", "5", "20")})
-		}
-		var words []string
-		for _, word := range g.shuffled(opts) {
-			words = append(words, string(word))
-		}
-		return g.understood("EKEEP", words...)
-	},
-	Bad: func(g *Gen) [][]byte {
-		return append(argv("EKEEP"), choose(g.Rand, argv("s"), argv("PREFIX"), argv("MAXLEN", "1"), argv("MAXAGE", "1000"),
-			argv("PREFIX", "s", "MAXLEN"), argv("PREFIX", "s", "MAXLEN", "-1"), argv("PREFIX", "s", "MAXLEN", "0"),
-			argv("PREFIX", "s", "MAXAGE", "999"), argv("PREFIX", "s", "MAXAGE", "soon"), argv("PREFIX", "s", "PREFIX", "a"),
-			argv("PREFIX", streamID(5)+"longer", "MAXLEN", "1"), argv("PREFIX", "s", "MINVERSION", "1"))...)
-	},
-	Read: func(req *Request, _ *plan.Knobs) (err error) {
-		if req.Deletion = new(Deletion); len(req.Args) == 1 {
-			return nil
-		}
-		r := new(event.Rule)
-		req.Deletion.rule, req.Deletion.writes = r, true
-		for i := 1; i+1 < len(req.Args) && err == nil; i += 2 {
-			switch value := string(req.Args[i+1]); {
-			case isOption(req.Args[i], "PREFIX"):
-				r.Prefix = value
-			case isOption(req.Args[i], "MAXAGE"):
-				r.MaxAge, err = strconv.ParseInt(value, 10, 64)
-			default:
-				r.MaxLength, err = strconv.ParseUint(value, 10, 64)
-			}
-		}
-		return err
-	},
-	Check: (*World).checkKeep,
-}
-
 // lastProof stands in a script for the position of the last deletion, which differs from run to run.
 const lastProof = "last"
 
@@ -242,31 +198,4 @@ func (w *World) stir(r *actor.Rand, name string, words ...string) *Client {
 		c.wake(0)
 	}
 	return c
-}
-
-// ageStreams sets two rules of which the one with the longer prefix has the shorter age, and appends to the streams of
-// both and reads them while they expire. These streams are few, so that the others keep their events.
-func (w *World) ageStreams() {
-	r := actor.NewRand(actor.Mix(w.plan.Seed) + 0xa9e)
-	if w.plan.Script != nil || r.Chance(1, 3) {
-		return
-	}
-	rules := [][]string{{"PREFIX", "aged", "MAXAGE", choose(r, "1500", "2000")}, {"PREFIX", "aged-1", "MAXAGE", "1000"}}
-	const every = 250 * actor.Millisecond
-	for i := range int(plan.SweepPhase / every) {
-		w.sched.At(w.began+actor.Instant(i)*every, func() {
-			stream := choose(r, "aged-0", "aged-1", "aged-1")
-			switch {
-			case w.healed:
-			case i < 2*len(rules): // twice, since the first try may come before all nodes are heard
-				w.stir(r, "EKEEP", rules[i%len(rules)]...)
-			case i >= 8:
-				w.stir(r, "ESCAN", "aged-1", "-", "+")
-			}
-			if c := choose(r, w.clients[:w.knobs.Clients]...); !w.healed && i < 10 {
-				c.queue = append(c.queue, c.gen.appendSecretTo(stream))
-				c.wake(0)
-			}
-		})
-	}
 }

@@ -34,6 +34,8 @@ type World struct {
 	net         *netsim.Net
 	began       actor.Instant  // the times of the plan count from here
 	hasTags     bool           // an event with tags has landed
+	hasFormat6  bool           // some log has begun format 6
+	upgradedAt  uint64         // the tick from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
 	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
 	slowUntil   actor.Instant  // all links are slow before, unless they are healed
 	founding    *core.Founding // nil: the node is alone
@@ -403,6 +405,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.recorder.applied(p, f, v)
 		w.violate(v)
 		w.violate(w.checkGate(int(f.Bucket)))
+		w.violate(w.checkFormat6(f))
 		w.violate(m.checkClockPassed(f))
 		w.noteRemovals(m, f)
 	case *event.Served:

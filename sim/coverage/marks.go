@@ -37,6 +37,8 @@ var marks = []Mark{
 	{Name: "router: dealt events given back", Meaning: "a reply had no room for all events that a group had handed out"},
 	{Name: "router: others watched beside a silent dealer",
 		Meaning: "an EGREAD without events had waited a second for the leader of a bucket"},
+	{Name: "router: dry run stops at its time limit", Meaning: "EKEEP DRYRUN answered with an incomplete count",
+		Test: "TestDryRun_StopsAtItsTimeLimit"},
 	{Name: "router: slow dealer left out", Meaning: "a consumer got its events without waiting for a further bucket"},
 	{Name: "commands/login-revoked", Meaning: "a session ended because its password or a right was gone"},
 	{Name: "commands/out-of-credit", Meaning: "a session left input unread because too much was unanswered"},
@@ -310,5 +312,6 @@ var sites = []Site{
 	{"replica/short-turn", "the appends behind one with a condition wait for the next turn of the replica"},
 	{"replica/small-batch", "what was queued together is proposed in several batches"},
 	{"replica/sort-few-streams", "one stream is sorted at a time for a list"},
+	{"router/dry-run-few-streams", "a dry run counts one stream at a time"},
 	{"router/small-pieces", "a scan locates two events at a time"},
 }
