@@ -93,7 +93,8 @@ func drainingCluster() *event.Cluster {
 		n := event.NodeState{Condition: event.Up, Version: "1", Free: 1 << 40}
 		for b := range members {
 			n.Buckets = append(n.Buckets, event.BucketState{
-				Served: true, Ordered: true, Format6: true, Leadership: c.Leaders[b], Members: members[b], Bytes: 4 << 20, Events: 10,
+				Served: true, Ordered: true, Format6: true, Leadership: c.Leaders[b], Members: members[b],
+				Bytes: 4 << 20, Events: 10,
 			})
 		}
 		c.Nodes = append(c.Nodes, n)

@@ -31,7 +31,8 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 // troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 mends damage.
 func troubledCluster() *event.Cluster {
 	ok := []event.BucketState{
-		{Bucket: 0, Served: true, Ordered: true, Format6: true, Mending: true}, {Bucket: 1, Served: true, Ordered: true, Format6: true},
+		{Bucket: 0, Served: true, Ordered: true, Format6: true, Mending: true},
+		{Bucket: 1, Served: true, Ordered: true, Format6: true},
 	}
 	full := []event.BucketState{
 		{Bucket: 0, Served: true, Err: fmt.Errorf("bucket 0: %w", event.ErrDiskFull)},

@@ -133,7 +133,9 @@ func (s *Session) wrongDeletion(q *event.Query) error {
 	switch d := q.Deletion; {
 	case trims(d):
 		return event.CheckStream(q.Stream.ID)
-	case d.Kind == event.SetRule:
+	case d.Kind == event.TryRule && !d.Rule.Limits():
+		return guard.Invalidf("TryRule needs a Rule with MaxAge or MaxLength")
+	case d.Kind == event.SetRule || d.Kind == event.TryRule:
 		return wrongRule(d.Rule)
 	case d.Kind != event.ProveSwept:
 		return nil
@@ -155,6 +157,8 @@ func wrongRule(rule event.Rule) error {
 		return guard.Invalidf("MaxLength must be 0 to %d, got %d", int64(event.NoVersion), rule.MaxLength)
 	case !rule.Limits(): // any policy that is stored can be removed
 		return nil
+	case rule.Exact:
+		return cmp.Or(event.CheckStream(rule.Prefix), guard.CheckPrefix(rule.Prefix))
 	}
 	return guard.CheckPrefix(rule.Prefix)
 }

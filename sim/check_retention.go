@@ -128,7 +128,8 @@ func (w *World) checkStrictRefusal(req *Request) *Violation {
 		return nil // the node may not know that the other policy was removed
 	}
 	for _, b := range w.model.buckets {
-		if slices.ContainsFunc(b.rules, func(r rule) bool { return conflicts(*want, r.Rule) && b.hadRule(r.Rule, req.Call) }) {
+		stoodAgainst := func(r rule) bool { return conflicts(*want, r.Rule) && b.hadRule(r.Rule, req.Call) }
+		if slices.ContainsFunc(b.rules, stoodAgainst) {
 			return nil
 		}
 		for r := range b.events {

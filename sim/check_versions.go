@@ -79,8 +79,8 @@ func (w *World) hasVersion6() bool {
 	return len(w.machines) > 1 && !w.isSpread() && !w.knobs.Ordered && actor.Mix(w.plan.Seed+0x5ea)%3 == 1
 }
 
-// checkFormat6 checks that an entry which needs format 6 says so, and that no leader has begun that format while another
-// node had an older release. As in checkGate, the leader itself may have one.
+// checkFormat6 checks that an entry which needs format 6 says so, and that no leader has begun that format while
+// another node had an older release. As in checkGate, the leader itself may have one.
 func (w *World) checkFormat6(f *event.Applied) *Violation {
 	entry := segment.Entry{Kind: segment.EntryKind(f.Kind), Index: f.Index, Data: f.Data}
 	if segment.FormatOf(entry) < segment.Format6 {

@@ -55,7 +55,7 @@ const (
 	bodyFormat6 = bodyUpgraded | bodyTagged
 )
 
-// Stamp is what a transaction of format 3 or later has beyond one of format 1. It may have a commit time, a tick, or both.
+// Stamp is what a transaction of a later format has beyond one of format 1. It may have a commit time, a tick, or both.
 type Stamp struct {
 	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no stamp
 	// Tick orders the transaction among those of all buckets, and does not descend in a log; 0: there is none.

@@ -96,7 +96,7 @@ func (r *Replica) lacksStreams(prefix string) bool {
 	return err == nil && len(streams) == 0
 }
 
-// exactListedMax is how many streams a step of an exact rule looks at. Few keys share an id, and all others are in vain.
+// exactListedMax is how many streams a step of an exact rule looks at. It is small because few keys share an id.
 const exactListedMax = 8
 
 // tooLong returns where the next streams of a task have to begin, and whether more streams follow.

@@ -50,8 +50,8 @@ type kept struct {
 	behind forget.Mark // the events behind this frame; 0: all
 }
 
-// firstToKeep returns the version, from first on, at which a stream has to begin. With an error it may be too low, which
-// deletes nothing that should stay.
+// firstToKeep returns the version, from first on, at which a stream has to begin. With an error it may be too low,
+// which deletes nothing that should stay.
 func (r *Replica) firstToKeep(s event.StreamEnd, first event.Version, keep kept) (event.Version, error) {
 	next := s.Last + 1
 	if keep.length > 0 {
