@@ -4,16 +4,17 @@ import { appendUnless, decide, find, type Decider, type Found } from './decide.j
 import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { changes, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
+import { changes, checkLease, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
 import type { Group, GroupState, Leased, ListedGroup, Parked } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
 import { Nodes } from './nodes.js';
 import { checkCallback, checkOptions } from './options.js';
 import { lazy, type Page } from './page.js';
+import { checkStart } from './position.js';
 import type { Query } from './query.js';
 import * as retention from './retention.js';
-import { checkPrefix, narrowing, select, type Narrowed } from './selection.js';
+import { checkPrefix, checkSelection, narrowing, select, type Narrowed } from './selection.js';
 import { transaction, type Appended } from './transaction.js';
 import { work, type Working } from './worker.js';
 
@@ -114,10 +115,11 @@ export class SierraDB<E extends Events = Events> {
     this.#checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey']);
     const { backwards = false, stop = backwards ? -1 : Infinity } = options;
     if (typeof start === 'object' && start !== null) throw new TypeError('the version comes before the options: read(stream, undefined, { backwards: true })');
+    if (Number.isNaN(Number(stop))) this.#mistakes.report('stop is no number, so the read does not stop; pass a version');
     if (backwards && (start ?? Infinity) < stop) {
       this.#mistakes.report('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one');
     }
-    let left = options.limit ?? Infinity;
+    let left = Number(options.limit ?? Infinity);
     let at: Word = start ?? (backwards ? '+' : '-');
     let count = backwards ? 1 : page; // often only the last event is wanted
     for (let more = true; more && left !== 0; count = Math.min(10 * count, page)) {
@@ -237,7 +239,9 @@ export class SierraDB<E extends Events = Events> {
 
   async *#batches(connection: Connection, position: string | undefined, what: Paging, singly: boolean): AsyncGenerator<Batch> {
     const [{ signal }, selection] = [what, select(what)];
-    checkPrefix(this.#mistakes, what.prefix);
+    checkSelection(this.#mistakes, what);
+    checkStart(this.#mistakes, position);
+    if (signal instanceof AbortController) throw new TypeError('an AbortController does not stop a loop: pass its signal');
     const stop = () => connection.close(signal?.reason);
     if (this.#shared.closed) connection.close(closed());
     if (signal?.aborted) stop();
@@ -320,6 +324,8 @@ export class SierraDB<E extends Events = Events> {
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('query' in Object(what) || 'tags' in Object(what)) throw new TypeError('a group selects by prefix and events only');
     this.#checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
+    checkStart(this.#mistakes, what.from);
+    checkLease(this.#mistakes, 'timeout', what.timeout);
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
   }
 
@@ -331,6 +337,7 @@ export class SierraDB<E extends Events = Events> {
     checkCallback('handle', handle);
     this.#checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError']);
     checkCallback('onError', how.onError);
+    checkLease(this.#mistakes, 'maxLease', how.maxLease);
     if (how.signal instanceof AbortController) this.#mistakes.report('an AbortController does not stop a worker; pass its signal');
     const connection = new Connection(this.#nodes, this.#mistakes, Infinity); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
@@ -365,6 +372,7 @@ export class SierraDB<E extends Events = Events> {
   /** Changes settings of a group, which keeps its progress. */
   async updateGroup(group: string, what: Pick<Group, 'timeout' | 'tries'>): Promise<void> {
     this.#checkOptions('updateGroup', what, ['timeout', 'tries']);
+    checkLease(this.#mistakes, 'timeout', what.timeout);
     await this.#shared.ask(['EGROUP', 'UPDATE', group, ...changes(what)]);
   }
 

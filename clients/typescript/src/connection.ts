@@ -18,7 +18,7 @@ const unsure = ['TIMEOUT', 'DBOPFAILED']; // it may have been done, or may still
 const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // true of the tries before, too
 const unparsed = ['SYNTAX', 'ERR']; // what an older node answers to a newer command
 // The command needs a store format or a release that some node lacks. No other node would serve it either.
-const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|protocol) \d/;
+const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 
 type Request = { words: Word[]; events: Sent[]; once: boolean; packed?: Word[]; check?: StrictCheck | undefined; refusal?: ErrorReply };

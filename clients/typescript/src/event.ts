@@ -89,11 +89,13 @@ const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata
 export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields: string[], at = ''): void {
   const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
   checkOptions(mistakes.strict, call, e, [...fields, ...eventOptions, ...own], at);
-  // As seconds, these numbers are the years 2001 to 2286.
-  if (typeof e.time === 'number' && e.time >= 1e9 && e.time < 1e10) {
+  if (typeof e.time === 'number' && looksLikeSeconds(e.time)) {
     mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date');
   }
 }
+
+/** Whether a time would lie in the years 2001 to 2286 if it counted seconds. */
+export const looksLikeSeconds = (time: number): boolean => time >= 1e9 && time < 1e10;
 
 /** Reports data that looks like the options of an append, which would then be stored without the check of its version. */
 export function checkData(mistakes: Mistakes, data: unknown): void {

@@ -2,6 +2,7 @@ import { SierraError } from './errors.js';
 import { event, type Event, type Events, type Stored } from './event.js';
 import { narrowing, type Filter } from './selection.js';
 import type { Word } from './link.js';
+import type { Mistakes } from './mistakes.js';
 
 /**
  * Which events a group wants, from which position on. A worker may be silent about its events for `timeout` milliseconds,
@@ -41,6 +42,13 @@ export type Parked<E extends Events = Events> = Job<E> & {
 
 export type Ask = <Reply>(...words: Word[]) => Promise<Reply>;
 export type Dealt = Stored & { receipt: Buffer; tries: number };
+
+/** Only warns, even in a strict client, because a test may want such a short lease. */
+export function checkLease(mistakes: Mistakes, option: string, milliseconds: number | undefined): void {
+  if (milliseconds !== undefined && milliseconds > 0 && milliseconds < 1000) {
+    mistakes.warn(`${option} is less than a second, so events may be handled twice; it counts milliseconds, and is ${milliseconds}`);
+  }
+}
 
 export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group): Word[] {
   return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), 'TIMEOUT', timeout, 'TRIES', tries];

@@ -1,11 +1,20 @@
 /** Positions that stand for a time, and which of two positions is further. */
 import { SierraError } from './errors.js';
-import { milliseconds } from './event.js';
+import { looksLikeSeconds, milliseconds } from './event.js';
+import type { Mistakes } from './mistakes.js';
 
 export const SINCE = 'time '; // before the milliseconds
 
 /** The position before the events that were stored at a time or later. It goes by their `time`. */
 export const since = (time: Date | number): string => SINCE + Math.max(0, milliseconds(time));
+
+/** Checks the position at which a loop or a group starts. */
+export function checkStart(mistakes: Mistakes, position: unknown): void {
+  if (position instanceof Date) throw new TypeError('a Date is no position: pass since(date)');
+  if (typeof position === 'string' && position.startsWith(SINCE) && looksLikeSeconds(Number(position.slice(SINCE.length)))) {
+    mistakes.report('the time given to since lies in 1970, because a number counts milliseconds and not seconds; pass a Date');
+  }
+}
 
 /**
  * Whether a reader has come as far as an append or another event. `reader` is the position that a read model has stored,

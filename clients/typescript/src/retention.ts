@@ -111,8 +111,9 @@ function scopeOf(call: string, target: Target): Word[] {
 }
 
 function limitsOf(call: string, target: Target, retention: Retention, strictClient: boolean): Word[] {
-  // Without types, a limit under another name would remove the policy.
-  if (typeof retention !== 'object' || retention === null || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'strict'].includes(name))) {
+  // Without types, a limit under another name, or a Date in place of the limits, would remove the policy.
+  const plain = Object.prototype.toString.call(retention) === '[object Object]';
+  if (!plain || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'strict'].includes(name))) {
     throw new TypeError(`${call} takes { maxAge, maxLength, strict }, got ${JSON.stringify(retention)}`);
   }
   const { maxAge, maxLength } = retention;

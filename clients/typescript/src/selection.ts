@@ -41,6 +41,15 @@ export function checkPrefix(mistakes: Mistakes, prefix: unknown): void {
   if (typeof prefix === 'string' && prefix.endsWith('*')) mistakes.report(`a * at the end of a prefix is no wildcard; leave it out of "${prefix}"`);
 }
 
+/** Reports a selection that is wider or narrower than it looks. */
+export function checkSelection(mistakes: Mistakes, what: Selected): void {
+  checkPrefix(mistakes, what.prefix);
+  const narrowed = what.stream || what.streams || what.prefix || what.events || what.query || what.partition !== undefined;
+  if (!narrowed && ('stream' in what || 'streams' in what)) {
+    mistakes.report('a stream that is empty or undefined selects all streams; pass an id, or leave the option out');
+  }
+}
+
 export function select(what: Selected): Selection {
   const { stream, streams, partition = -1 } = what;
   const [filter, key] = [narrowing(what), keyed(what)];

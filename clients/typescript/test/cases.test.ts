@@ -89,7 +89,7 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
   const filter = { prefix: step.prefix, events: step.names, query: step.query };
   const keyed = { partitionKey: step.key };
-  const selection = { stream, streams: step.streams, partition: step.partition, untilEnd: !step.limit, ...filter, ...keyed };
+  const selection = { ...(stream !== undefined && { stream }), ...(step.streams && { streams: step.streams }), partition: step.partition, untilEnd: !step.limit, ...filter, ...keyed };
   switch (what) {
     case 'append': {
       const { stream, name, data, ...options } = added(step.event!);

@@ -1,7 +1,7 @@
 // Likely mistakes, and strict calls on nodes of an older release. The shared cases cover those on current nodes.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { SierraDB, Unknown } from 'sierradb';
+import { SierraDB, since, Unknown } from 'sierradb';
 import { list, Server, wire } from './server.js';
 
 const seat = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
@@ -67,6 +67,7 @@ test('an age needs its unit', async (t) => {
   for (const target of [{ prefix: 'a-', maxLength: 1 }, { prefix: 'a-', stream: 'a-1' }, { stream: undefined }, undefined]) {
     await assert.rejects(lenient.keep(target as never), /either \{ prefix \} or \{ stream \}/);
   }
+  await assert.rejects(lenient.keep('a-', new Date() as never), /keep takes/);
   assert.deepEqual((await strict.rules()).map((rule) => rule.maxAge), [88_200_000, 5000]);
 });
 
@@ -82,6 +83,9 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
     [(db) => db.append('a', 'Sold', { expected: 3 }), /the options are the fourth argument/],
     [(db) => db.append('a', 'Sold', 1, { time: 1_790_000_000 }), /pass a Date/],
     [(db) => list(db.follow('', { prefix: 'order-*', untilEnd: true })), /no wildcard/],
+    [(db) => list(db.follow('', { stream: undefined, untilEnd: true })), /selects all streams/],
+    [(db) => list(db.pages(since(1_790_000_000), { untilEnd: true })), /the time given to since/],
+    [(db) => list(db.read('a', 0, { stop: NaN })), /stop is no number/],
     [(db) => list(db.read('a', 5, { stop: 9, backwards: true })), /a backward read goes down/],
   ];
   for (const [mistake, message] of mistakes) await assert.rejects(mistake(strict), message);
@@ -97,6 +101,8 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
     assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
   }
   await strict.append('a', 'Counted', { expected: 3 }, {});
+  await strict.createGroup('g', { timeout: 30 });
+  assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^timeout is less than a second/);
 });
 
 test('a version may be a bigint', async (t) => {
@@ -104,4 +110,5 @@ test('a version may be a bigint', async (t) => {
   await db.append('a', 'Sold');
   assert.equal(await db.append('a', 'Sold', 1, { expected: 0n as never }), 1);
   await assert.rejects(db.append('a', 'Sold', 1, { expected: 7n as never }), { code: 'WRONGVER', current: 1 });
+  assert.deepEqual((await list(db.read('a', 1n as never, { limit: 1n as never }))).map((e) => e.version), [1]);
 });

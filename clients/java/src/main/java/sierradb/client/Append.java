@@ -80,6 +80,7 @@ final class Append {
     }
 
     private Reply send(Pool pool, Command command, boolean conditional) {
+        events.forEach(event -> event.check(pool.mistakes()));
         Call call = new Call(pool, command, Call.Kind.APPEND, check == null ? Connection::exchange : check::exchange);
         try {
             return call.run();

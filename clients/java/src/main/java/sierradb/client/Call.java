@@ -54,7 +54,7 @@ final class Call {
     private static final Set<String> STATEFUL =
             Set.of("HELLO", "AUTH", "RESET", "QUIT", "MULTI", "CLIENT", "ESUB", "EPSUB");
     // The command needs a store format or a release that some node lacks. No other node would serve it either.
-    private static final Pattern NEEDS_UPGRADE = Pattern.compile("^UNAVAILABLE .*\\bneeds? (format|protocol) \\d");
+    private static final Pattern NEEDS_UPGRADE = Pattern.compile("^UNAVAILABLE .*\\bneeds? (format|version) \\d");
 
     // A leader that is cut off holds an append for 10 s, so the longest timeout is above that. The first try has a
     // shorter one if another node could answer.

@@ -44,6 +44,7 @@ public final class Group {
      * @throws SierraException {@code INVALIDARG} if the group exists with other settings
      */
     public Group create(GroupSettings settings, Position from) {
+        from.check(pool.mistakes());
         pool.call(command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
                 .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()))
                 .add("FROM", from.words(), "TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));

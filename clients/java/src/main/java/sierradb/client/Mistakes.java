@@ -27,6 +27,13 @@ final class Mistakes {
         warn(text);
     }
 
+    /** Reports milliseconds that would lie in the years 2001 to 2286 if they were seconds. */
+    void checkTime(String what, long millis) {
+        if (millis >= 1_000_000_000L && millis < 10_000_000_000L) {
+            report(what + " lies in 1970, as if seconds were taken for milliseconds; use Instant.ofEpochSecond");
+        }
+    }
+
     /** Logs a text once for each cause. The cause ends at the first semicolon, and has no data of the program. */
     void warn(String text) {
         if (isNew(text.split(";", 2)[0])) {

@@ -134,6 +134,12 @@ public final class NewEvent {
         return partitionKey;
     }
 
+    void check(Mistakes mistakes) {
+        if (time != null) {
+            mistakes.checkTime("the time of an event", time.toEpochMilli());
+        }
+    }
+
     boolean hasTags() {
         return !tags.isEmpty();
     }

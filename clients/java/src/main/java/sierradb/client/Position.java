@@ -69,6 +69,12 @@ public final class Position {
         return text.startsWith("A");
     }
 
+    void check(Mistakes mistakes) {
+        if (text.matches("time \\d{1,18}")) {
+            mistakes.checkTime("the time of Position.since", Long.parseLong(words().get(1)));
+        }
+    }
+
     /** Returns the value of FROM. */
     List<String> words() {
         return List.of(text.split(" "));

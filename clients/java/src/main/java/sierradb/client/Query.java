@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.CheckReturnValue;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Objects;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -135,6 +136,7 @@ public record Query(List<String> prefixes, List<Item> items) {
     }
 
     static List<String> concat(List<String> list, String... more) {
-        return Stream.concat(list.stream(), List.of(more).stream()).toList();
+        Stream<String> added = Stream.of(more).map(s -> Objects.requireNonNull(s, "a tag, name or prefix is null"));
+        return Stream.concat(list.stream(), added).toList();
     }
 }

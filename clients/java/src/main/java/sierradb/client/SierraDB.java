@@ -143,6 +143,7 @@ public final class SierraDB implements AutoCloseable {
      */
     public Pages pages(Selection selection, Position from) {
         selection.mistake().ifPresent(pool.mistakes()::report);
+        from.check(pool.mistakes());
         Pages pages = new Pages(pool.dedicated(), selection, from, readers::remove);
         readers.add(pages);
         try {

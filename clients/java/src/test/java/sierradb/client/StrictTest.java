@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.lang.reflect.Modifier;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
@@ -95,6 +96,8 @@ class StrictTest {
         List<Handler<SierraDB>> mistakes = List.of(
                 db -> streams(db, Selection.all().prefixes("{a}").matching(Query.all().prefixes("{b}"))),
                 db -> streams(db, Selection.all().matching(Query.all().tags("a").or().tags("b")).names("Sold")),
+                db -> db.append(NewEvent.of("t", "Sold").time(Instant.ofEpochMilli(1_790_000_000))),
+                db -> db.pages(Selection.all(), Position.since(Instant.ofEpochMilli(1_790_000_000))).close(),
                 db -> assertEquals(0, db.read("s", Range.from(5).until(9).backwards()).count()));
         try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
                 SierraDB lenient = SierraDB.connect(server.addresses() + "?ssl=true", STRICT.strict(false))) {
@@ -108,6 +111,12 @@ class StrictTest {
             }
             assertEquals(1 + mistakes.size(), warnings.texts().size());
         }
+    }
+
+    @Test
+    void aNullTagIsNamed() {
+        assertEquals("a tag, name or prefix is null",
+                assertThrows(NullPointerException.class, () -> SEAT.tags("room", (String) null)).getMessage());
     }
 
     @Test
