@@ -17,7 +17,7 @@ export class Mistakes {
 
   /** Throws in a strict client, and otherwise warns. */
   report(text: string): void {
-    if (this.strict) throw new SierraError(`INVALIDARG ${text}`);
+    if (this.strict) throw new SierraError(`INVALIDARG STRICT: ${text}`);
     this.warn(text);
   }
 

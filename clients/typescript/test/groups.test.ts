@@ -5,7 +5,7 @@ import { Park, SierraDB } from 'sierradb';
 import { list, Server, wire } from './server.js';
 
 test('groups', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url);
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
   t.after(() => db.close());
   for (const name of ['Placed', 'Placed', 'Placed', 'Sent', 'Placed']) await db.append('order-1', name, { n: 1 });
   await db.append('cart-1', 'Placed');
@@ -36,7 +36,7 @@ test('groups', async (t) => {
 test('leases outlast a change of nodes', async (t) => {
   const server = await Server.start(t);
   const refusing = await wire(t, server, (request) => (request.includes('invoice') ? '-UNAVAILABLE no leader is known\r\n' : undefined));
-  const [db, direct] = [new SierraDB(`${refusing},${server.url}`), new SierraDB(server.url)];
+  const [db, direct] = [new SierraDB(`${refusing},${server.url}`), new SierraDB(server.url, { strict: true })];
   t.after(() => [db, direct].forEach((client) => client.close()));
   for (const i of [1, 2, 3]) await direct.append(`order-${i}`, 'Placed');
   await direct.createGroup('billing', { prefix: 'order-', tries: 1 });

@@ -6,7 +6,7 @@ import { bytesOf, valueOf } from '../src/values.js';
 import { list, Server } from './server.js';
 
 test('data', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url);
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
   t.after(() => db.close());
   for (const data of [Buffer.from('17'), new Uint8Array([1, 255]), 'text', null, 2n ** 64n]) await db.append('a', 'Stored', data);
   const events = await list(db.read('a'));
@@ -34,7 +34,7 @@ test('numbers', () => {
 
 // JSON.stringify makes null or {} of all this.
 test('what JSON has no place for', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url);
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
   t.after(() => db.close());
   const shared = { sum: -Infinity };
   for (const [data, fault] of [
@@ -68,7 +68,7 @@ test('what is no JSON', () => {
 
 // Programs without types have these habits from other clients.
 test('names that are not known', async (t) => {
-  const db = new SierraDB((await Server.start(t)).url);
+  const db = new SierraDB((await Server.start(t)).url, { strict: true });
   t.after(() => db.close());
   await assert.rejects(db.append('a', 'Stored', 1, { expectedVersion: 7 } as never), { message: 'expectedVersion is not known: it is called expected' });
   await assert.rejects(db.appendAll([{ stream: 'a', name: 'Stored', payload: 1 } as never]), { message: 'events[0].payload is not known: it is called data' });

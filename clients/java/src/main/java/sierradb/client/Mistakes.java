@@ -22,7 +22,7 @@ final class Mistakes {
     /** Fails in a strict client, and otherwise {@link #warn warns}. */
     void report(String text) {
         if (strict) {
-            throw SierraException.invalid(text);
+            throw SierraException.invalid("STRICT: " + text);
         }
         warn(text);
     }
