@@ -135,8 +135,9 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 	rule, half := event.Rule{Prefix: "stream-2", MaxAge: 5}, event.Rule{Prefix: "stream-3", MaxLength: 1}
 	_, _, err := s.DeleteSome()
 	noError(t, errors.Join(err, s.Append(30, 300), s.Sweep()))
-	for b, r := range []event.Rule{rule, rule, half} {
-		_, err = s.Delete(event.BucketID(b%2), forget.Record{Kind: forget.Keep, Rule: r})
+	exact := event.Rule{Prefix: rule.Prefix, MaxLength: 9, Exact: true}
+	for b, r := range []event.Rule{exact, exact, rule, rule, half} {
+		_, err = s.Delete(event.BucketID(b%2), *forget.RuleRecord(r))
 		noError(t, errors.Join(err, s.Append(30, 300)))
 	}
 	_, deleted, err := s.DeleteSome()
@@ -157,8 +158,11 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		}
 		logs, got := readLogs(t, to), make(map[forget.Numbered]stamped)
 		for _, l := range logs {
-			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule}) {
+			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
 				t.Errorf("rules: %v", l.Rules())
+			}
+			if l.id.Format != segment.Format6 {
+				t.Errorf("the store has format %d", l.id.Format)
 			}
 		}
 		for _, e := range want {

@@ -37,6 +37,35 @@ func TestSweep_WhenItIsDue(t *testing.T) {
 	f.wantGone(eachStream, true)
 }
 
+// removalHooks sum up what compactions report.
+type removalHooks struct {
+	actor.NoHooks
+	events uint64
+}
+
+func (h *removalHooks) Observe(fact any) {
+	if c, ok := fact.(*event.Compacted); ok {
+		h.events += c.Events
+	}
+}
+
+func TestSweep_ReportsEachEventOnce(t *testing.T) {
+	f, hooks := newForgetful(t), new(removalHooks)
+	must(t, f.Close())
+	o := options
+	o.Hooks = hooks
+	var err error
+	f.Bucket, err = bucket.Open(f.fs, dir, o)
+	must(t, err)
+	for _, first := range []event.Version{3, 5} {
+		f.record(trim("a", first))
+		f.wantSwept(week, 1)
+		if hooks.events != uint64(first) {
+			t.Errorf("%d events are reported, want %d", hooks.events, first)
+		}
+	}
+}
+
 func TestSweep_ForSpace(t *testing.T) {
 	f := newForgetful(t)
 	f.record(trim("a", 14), trim("b", 3))

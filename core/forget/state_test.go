@@ -2,6 +2,7 @@ package forget
 
 import (
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -94,5 +95,16 @@ func TestDecodeState_UnsortedExpiries(t *testing.T) {
 		if got := s.Expired(id); got != want {
 			t.Errorf("stream %q has expired through %d, want %d", id, got, want)
 		}
+	}
+}
+
+func TestDecodeState_ExactRules(t *testing.T) {
+	s := NewState(4)
+	want := []event.Rule{{Prefix: "a", MaxLength: 1}, {Prefix: "a", MaxAge: 2, Exact: true}, {Prefix: "b", MaxAge: 3}}
+	for _, rule := range slices.Backward(want) {
+		s.Apply(RuleRecord(rule))
+	}
+	if got := DecodeState(s.Append(nil), 4).Rules(); !slices.Equal(got, want) {
+		t.Errorf("the rules are %+v, want %+v", got, want)
 	}
 }

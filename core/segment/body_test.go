@@ -124,6 +124,14 @@ func TestDecodeBody_Refuses(t *testing.T) {
 	if got := FormatOf(Entry{Kind: Transaction, Data: tagged}); got != FormatUpgraded {
 		t.Errorf("tags need format %d", got)
 	}
+	for _, format := range []StoreFormat{FormatUpgraded, Format6} {
+		own := event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "n"}}}
+		marked := Entry{Kind: Transaction, Data: Stamp{Stored: 1, Format: format}.AppendBody(nil, &own, 5, placed, 10, 9)}
+		refuse("marked with a format", 10, marked.Data, nil)
+		if got := FormatOf(Entry{Kind: Transaction, Data: tagged}, marked); got != format {
+			t.Errorf("tags and a transaction of format %d need format %d", format, got)
+		}
+	}
 	for n := range good2 {
 		if _, err := DecodeBody(10, good2[:n]); err == nil {
 			t.Errorf("%d of %d bytes were accepted", n, len(good2))

@@ -1,0 +1,133 @@
+package replica
+
+import (
+	"errors"
+	"slices"
+	"strconv"
+	"testing"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/node/wire"
+)
+
+// roundHooks collect the reports of rounds.
+type roundHooks struct {
+	actor.NoHooks
+	rounds []event.RuleApplied
+}
+
+func (h *roundHooks) Observe(fact any) {
+	if round, ok := fact.(*event.RuleApplied); ok {
+		h.rounds = append(h.rounds, *round)
+	}
+}
+
+// storeIn appends an event to each of some streams, which all have one key.
+func (b *clockBench) storeIn(streams ...string) {
+	a := appendTo("s", event.Expected{})
+	first := a.Transaction.Events[0]
+	a.Transaction.Events = nil
+	for _, stream := range streams {
+		first.Stream = stream
+		first.ID = event.NewTransactionID(b.env.Rand)
+		a.Transaction.Events = append(a.Transaction.Events, first)
+	}
+	b.must(b.do(a))
+}
+
+// wantExcess checks how many events each stream with a prefix has beyond a length, or from before a time.
+func (b *clockBench) wantExcess(prefix string, length uint64, before int64, want ...uint64) {
+	b.t.Helper()
+	l := &Lookup{Selection: event.Selection{Kind: CountExcess, Prefix: prefix, To: length, Limit: 10}}
+	l.Since = before
+	b.bucket.SortStreams(sortAtOnce)
+	b.r.lookUp(b.env, b.env.Self, l)
+	if l.Err != nil || !slices.Equal(l.Next, want) {
+		b.t.Fatalf("the streams would lose %v events, want %v: %v", l.Next, want, l.Err)
+	}
+}
+
+// wantKept checks how many events each stream with a prefix has left.
+func (b *clockBench) wantKept(prefix string, want ...uint64) {
+	b.t.Helper()
+	b.wantExcess(prefix, 0, event.TimestampMax, want...)
+}
+
+func TestEnforce_ExactAge(t *testing.T) {
+	b := newClockBench(t)
+	b.must(b.record(forget.Record{Kind: forget.Upgrade}))
+	b.storeIn("cart-1", "cart-1", "cart-10")
+	b.pass(2 * day)
+	b.storeIn("cart-1", "cart-10")
+	b.wantExcess("cart-1", 0, b.env.Wall-day, 2, 1)
+	b.wantExcess("cart-1", 2, 0, 1, 0)
+
+	b.must(b.record(*forget.RuleRecord(event.Rule{Prefix: "cart-1", MaxAge: day, Exact: true})))
+	b.wantKept("cart-1", 1, 2)
+
+	b.storeIn("cart-1")
+	b.start(b.env.Wall + 5*day)
+	b.want(0, event.ClockJumped)
+	b.wantKept("cart-1", 2, 2)
+
+	b.must(b.record(forget.Record{Kind: forget.Accept}))
+	b.wantKept("cart-10", 2)
+	b.wantKept("cart-1", 2)
+}
+
+func TestEnforce_ReportsEachRoundOnce(t *testing.T) {
+	b := newClockBench(t)
+	hooks := new(roundHooks)
+	b.env.Hooks = hooks
+	var streams []string // they need several records
+	for i := range 3 * trimmedMax {
+		streams = append(streams, slices.Repeat([]string{"s-" + strconv.Itoa(i)}, 3)...)
+	}
+	b.storeIn(streams...)
+	rule := event.Rule{Prefix: "s-", MaxLength: 1}
+	b.must(b.record(*forget.RuleRecord(rule)))
+	b.storeIn("s-7")
+	want := []event.RuleApplied{
+		{Rule: rule, Streams: 3 * trimmedMax, Events: 6 * trimmedMax}, {Rule: rule, Streams: 1, Events: 1},
+	}
+	if !slices.Equal(hooks.rounds, want) {
+		t.Errorf("the rounds are %+v, want %+v", hooks.rounds, want)
+	}
+}
+
+func TestEnforce_ReportsARoundWhoseRuleIsRemoved(t *testing.T) {
+	rule, hooks := event.Rule{Prefix: "s-", MaxLength: 1}, new(roundHooks)
+	k := retention{trimmed: []event.RuleApplied{{Rule: rule, Streams: 1, Events: 9}}}
+	k.follow([]event.Rule{rule})
+	k.tasks[1].after.ID = "s-7"
+	k.reportRounds(&actor.Env{Hooks: hooks}, true)
+	if len(hooks.rounds) > 0 {
+		t.Fatalf("a round that goes on is reported: %+v", hooks.rounds)
+	}
+	k.follow(nil)
+	k.reportRounds(&actor.Env{Hooks: hooks}, true)
+	if len(hooks.rounds) != 1 || hooks.rounds[0].Events != 9 {
+		t.Errorf("the rounds are %+v", hooks.rounds)
+	}
+}
+
+func TestFormat6Gate(t *testing.T) {
+	b := newClockBench(t)
+	b.r.o.Nodes = 2
+	exact := *forget.RuleRecord(event.Rule{Prefix: "s", MaxLength: 1, Exact: true})
+	b.env.Peers = actor.Versions{wire.Version, wire.Format6 - 1}
+	b.must(b.record(forget.Record{Kind: forget.Upgrade}))
+	b.env.Peers[1] = wire.Format6
+	if err := b.record(exact); !errors.Is(err, event.ErrUnavailable) {
+		t.Errorf("a store of format %d answers %v", b.bucket.Format(), err)
+	}
+	b.must(b.record(forget.Record{Kind: forget.Upgrade}))
+	b.env.Peers[1] = 1 // a node that is down stops nothing now
+	b.must(b.record(exact))
+	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.Format6 {
+		t.Errorf("the last entry needs format %d: %v", segment.FormatOf(e), err)
+	}
+}

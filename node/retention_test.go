@@ -1,0 +1,127 @@
+package node
+
+import (
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/event"
+)
+
+func textsOf(v resp3.Value, name string) (texts []string) {
+	list, _ := v.Get(name)
+	for _, e := range list.Elems {
+		texts = append(texts, e.Text())
+	}
+	return texts
+}
+
+// dryRun sends the words of a policy with DRYRUN, and demands its counts of matched streams, streams and events.
+func (c *talker) dryRun(policy string, want ...int64) resp3.Value {
+	c.t.Helper()
+	reply := c.want("", "EKEEP "+policy+" DRYRUN")
+	var got []int64
+	for _, name := range []string{"matched", "streams", "events"} {
+		n, _ := reply.Get(name)
+		got = append(got, n.Int)
+	}
+	if !slices.Equal(got, want) {
+		c.t.Errorf("%s counts %v, want %v", policy, got, want)
+	}
+	return reply
+}
+
+func TestKeep_DryRun(t *testing.T) {
+	c := openFiltered(t, 2)
+	var many []string // more than one lookup lists
+	for i := range 1500 {
+		many = append(many, "many-{k}"+strconv.Itoa(i), "E", "many-{k}"+strconv.Itoa(i), "E")
+	}
+	c.want("", "EMAPPEND {k}", many...)
+	c.want("", "EMAPPEND {cart-1} cart-1 E cart-1 E cart-1 E")
+	c.want("", "EMAPPEND {cart-10} cart-10 E cart-10 E cart-10 E cart-10 E")
+	c.want("", "EAPPEND cart-0 E")
+
+	c.dryRun("PREFIX many- MAXLEN 1", 1500, 1500, 1500)
+	c.dryRun("STREAM cart-1 MAXLEN 1", 1, 1, 2)
+	c.dryRun("PREFIX cart- MAXAGE 86400000", 3, 0, 0)
+	examples := textsOf(c.dryRun("PREFIX cart- MAXLEN 3", 3, 1, 1), "examples")
+	if len(examples) != 3 || examples[0] != "cart-10" {
+		t.Errorf("the examples are %q", examples)
+	}
+	for b := range 2 {
+		if bucket, _ := c.db.node.Store().Bucket(event.BucketID(b)); bucket.Stored() != 0 {
+			t.Errorf("the dry runs have begun commit times in bucket %d", b)
+		}
+	}
+
+	c.want("", "ETRIM cart-10 MAXLEN 2")
+	c.want("", "ETRIM cart-0 MAXLEN 0")
+	c.dryRun("PREFIX cart- MAXLEN 1", 2, 2, 3)
+	if policies := c.want("", "EKEEP LIST"); len(policies.Elems) > 0 {
+		t.Errorf("the dry runs have stored %s", &policies)
+	}
+}
+
+func TestKeep_Strict(t *testing.T) {
+	c := openFiltered(t, 2)
+	c.want("", "EKEEP PREFIX log-audit- MAXAGE 86400000")
+	c.want("INVALIDARG STRICT: the policy would delete", "EKEEP PREFIX log- MAXAGE 86399999 STRICT")
+	c.want("INVALIDARG STRICT: the policy would delete", "EKEEP PREFIX log- MAXLEN 1000 STRICT DRYRUN")
+	c.want("", "EKEEP PREFIX log- MAXAGE 86400000 STRICT")
+	c.want("INVALIDARG STRICT: a wider policy", "EKEEP PREFIX log-debug- MAXLEN 5 STRICT")
+	c.want("INVALIDARG STRICT: a wider policy", "EKEEP STREAM log- MAXLEN 5")
+	c.want("", "EKEEP STREAM log- MAXLEN 5 MAXAGE 1000")
+
+	c.want("", "EKEEP PREFIX cart-1 MAXLEN 5 STRICT")
+	c.want("", "EAPPEND cart-1 E")
+	c.want("INVALIDARG STRICT: the prefix is the id of a stream", "EKEEP PREFIX cart-1 MAXLEN 5 STRICT")
+	c.want("", "EKEEP PREFIX cart-1 STRICT")
+
+	c.want("", "EKEEP PREFIX l MAXLEN 1")
+	var overruled []string
+	for _, policy := range c.want("", "EKEEP LIST").Elems {
+		scope := textOf(policy, "prefix") + "/" + textOf(policy, "stream")
+		overruled = append(overruled, scope+":"+strings.Join(textsOf(policy, "overruled_by"), ","))
+	}
+	if want := []string{"l/:", "log-/:l", "/log-:l", "log-audit-/:l"}; !slices.Equal(overruled, want) {
+		t.Errorf("the policies are %q, want %q", overruled, want)
+	}
+	if plain := c.want("", "EKEEP"); len(plain.Elems) != 3 {
+		t.Errorf("the plain list is %s", &plain)
+	}
+	c.want("", "EKEEP STREAM log-")
+	c.want("NOTFOUND", "EKEEP STREAM log-")
+}
+
+func TestKeep_StreamNeedsFormat6(t *testing.T) {
+	c := openReleased(t, 2)
+	c.want("", "EAPPEND s E TAG a")
+	c.want("", "EKEEP PREFIX other- MAXLEN 1 STRICT")
+	c.dryRun("STREAM s MAXLEN 1", 1, 0, 0)
+	c.want("UNAVAILABLE", "EKEEP STREAM s MAXLEN 1")
+	c.want("NOTFOUND", "EKEEP STREAM s")
+	c.want("", "ECLUSTER UPGRADE")
+	c.want("", "EKEEP STREAM s MAXLEN 1")
+}
+
+func TestEventLogger_Retention(t *testing.T) {
+	var log strings.Builder
+	j := newEventLogger(slog.New(slog.NewTextHandler(&log, nil)))
+	f := func(want string, fact any) {
+		t.Helper()
+		log.Reset()
+		j.Observe(fact)
+		if !strings.Contains(log.String(), want) {
+			t.Errorf("the log has %q, want %q", &log, want)
+		}
+	}
+	one := event.Rule{Prefix: "cart-1", MaxLength: 2, Exact: true}
+	f("stream=cart-1 max_age_ms=0 max_length=2 streams=1 events=5", &event.RuleApplied{Rule: one, Streams: 1, Events: 5})
+	f("overrules=[cart-1]", &event.Overruled{Rule: event.Rule{Prefix: "cart-", MaxLength: 1}, Narrower: []event.Rule{one}})
+	f("segment=3 events=7", &event.Compacted{Segment: 3, Events: 7})
+	f("format=5", &event.FormatRaised{Format: 5})
+}
