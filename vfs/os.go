@@ -23,7 +23,7 @@ type osFS struct {
 	dirs map[string]*os.File // open handles of directories that were synced, by path
 }
 
-// OpenOS returns the files below root, which is created if it is missing. Directories are
+// OpenOS returns the files below root, which is created durably if it is missing. Directories are
 // created with mode 0700, files with 0600. What the user root creates belongs to the owner of the
 // directory that it is in. On Linux it keeps all promises of this package, as far as kernel and
 // device keep theirs; for other systems see os_other.go.
@@ -35,7 +35,7 @@ func OpenOS(root string) (FS, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open root %s: %w", root, err)
 	}
-	if err := makeDirs(abs); err != nil {
+	if err := makeRoot(abs, SyncOSDir); err != nil {
 		return nil, fail("open root", root, err)
 	}
 	return &osFS{root: abs, dirs: make(map[string]*os.File)}, nil

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/cmd/sierradb/internal/textfile"
 	"sierradb/core/access"
+	"sierradb/vfs"
 )
 
 var passwordTool = tool{
@@ -60,7 +62,7 @@ func createPassword(name string) error {
 		return err
 	}
 	_, err = f.WriteString(rand.Text())
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	if err = errors.Join(err, f.Sync(), f.Close(), vfs.SyncOSDir(filepath.Dir(name))); err != nil {
 		return errors.Join(err, os.Remove(name))
 	}
 	return nil
