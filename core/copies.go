@@ -142,6 +142,9 @@ func (s *Store) loadCopy(b event.BucketID) error {
 		return nil
 	}
 	c, whole, err := readCopy(s.fs, memberSeed(s.Salt(), s.ID(), b), b)
+	if err == nil && !s.o.ReadOnly {
+		s.unmarkAwaited(b)
+	}
 	switch s.copies[b] = c; {
 	case s.o.ReadOnly:
 	case errors.Is(err, ErrNoCopy):
@@ -201,6 +204,7 @@ func (s *Store) MakeCopy(b event.BucketID, id uint64) error {
 		return errors.Join(err, made.Close())
 	}
 	s.buckets[b], s.errs[b] = made, nil
+	s.unmarkAwaited(b)
 	return nil
 }
 

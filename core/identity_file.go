@@ -291,6 +291,9 @@ func (f *identityFile) create(o Options) error {
 	}
 	if o.Map != nil {
 		id.placed, id.bucketsMade = true, true
+		if err := markAwaited(f.fs, o.Map, int(o.Node)); err != nil {
+			return err
+		}
 		if err := writeMap(f.fs, id.salt, o.Map); err != nil {
 			return err
 		}

@@ -173,6 +173,7 @@ func (t *Transfer) finish() error {
 		return errors.Join(fmt.Errorf("%w: the transferred log does not read as it was written", vfs.ErrIO), made.Close())
 	}
 	s.buckets[b], s.errs[b], s.copies[b] = made, nil, c
+	s.unmarkAwaited(b)
 	return nil
 }
 

@@ -62,6 +62,10 @@ func LookAt(fs vfs.FS, id core.Identity, b event.BucketID) (Look, error) {
 			return Look{}, err
 		}
 	}
+	awaited, err := core.IsAwaited(fs, b) // first, because the node removes that mark after it has made the copy
+	if err != nil {
+		return Look{}, err
+	}
 	c, err := core.ReadCopy(fs, id, b)
 	none := errors.Is(err, core.ErrNoCopy) || errors.Is(err, vfs.ErrNotExist) // it may go while it is read
 	switch {
@@ -84,7 +88,7 @@ func LookAt(fs vfs.FS, id core.Identity, b event.BucketID) (Look, error) {
 		return Look{Holding: CopyWhole}, nil
 	}
 	m, err := core.ReadMap(fs, id)
-	if err == nil && isSettledOn(m, b, id.Index()) {
+	if err == nil && !awaited && isSettledOn(m, b, id.Index()) {
 		return Look{Holding: CopyLost}, nil
 	}
 	return Look{Holding: CopyAbsent}, err

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/core"
+	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
 	"sierradb/core/placement"
@@ -50,6 +51,43 @@ func TestVerify_Holdings(t *testing.T) {
 	m = m.Next()
 	m.Buckets[1] = placement.Bucket{Homes: []int{0, 1}, Move: placement.Move{To: 1, Why: placement.Shortage}}
 	f("gone while another node gets it", n.SaveMap(m), 1, inspect.CopyLost, 0)
+}
+
+// TestVerify_Replacement: a new store is assigned its buckets before it has them.
+func TestVerify_Replacement(t *testing.T) {
+	c, err := storetest.NewCluster(1, []int{0, 1}, []int{0, 1}, []int{0})
+	if err != nil {
+		t.Fatal(err)
+	}
+	fs, rand := vfs.NewMem(vfs.MemOptions{}), actor.NewRand(2)
+	s, err := core.Open(fs, core.Options{
+		Buckets: 3, Partitions: 8, SegmentSize: storetest.SegmentSize, Rand: rand, Owner: "a test",
+		Founding: c.Nodes[0].Founding(), RaftID: core.NewRaftID(rand), Map: c.Map,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	f := func(what string, change error, b event.BucketID, want inspect.Holding) {
+		t.Helper()
+		id, _, idErr := core.ReadIdentity(fs)
+		r, err := inspect.Verify(fs, id, b, nil)
+		if err = errors.Join(change, idErr, err); err != nil || r.Holding != want ||
+			(len(r.Damage) > 0) != (want == inspect.CopyLost) {
+			t.Fatalf("%s: %+v, %v; want %v", what, r, err, want)
+		}
+	}
+	f("no other node has it", nil, 2, inspect.CopyLost)
+	transfer := s.NewTransfer(0, core.NewRaftID(rand), c.Nodes[1].FS, nil)
+	for done := false; !done; {
+		f("being transferred", err, 0, inspect.CopyAbsent)
+		done, err = transfer.Step(1 << 10)
+	}
+	f("transferred", err, 0, inspect.CopyFilling)
+	f("lost after the transfer", s.DropCopy(0), 0, inspect.CopyLost)
+	f("waiting for its turn", nil, 1, inspect.CopyAbsent)
+	f("made empty", s.MakeCopy(1, core.NewRaftID(rand)), 1, inspect.CopyFilling)
+	f("lost after that", s.DropCopy(1), 1, inspect.CopyLost)
 }
 
 // TestVerify_CopyMoves: at any moment of a reading, the node deletes its copy, and perhaps begins the next one.
