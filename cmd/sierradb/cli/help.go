@@ -17,7 +17,7 @@ Usage:
   sierradb [flags]                   run the server
   sierradb tail STREAM...            print events as they are appended
   sierradb import FILE               append events from JSON Lines
-  sierradb export                    print all events as JSON Lines
+  sierradb export --framed           print all events as JSON Lines
   sierradb status                    print the state of a cluster
   sierradb password FILE             generate a password, and print its hash
   sierradb verify --dir DIR          check a database for corruption

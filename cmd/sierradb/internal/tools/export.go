@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/google/uuid"
 	"github.com/spf13/pflag"
 
 	"sierradb/client"
@@ -22,13 +23,18 @@ var exportTool = tool{
 reads.
 
 Usage:
-  sierradb export [flags] > FILE
+  sierradb export --framed [flags] > FILE
 `,
 	notes: `
 Events are printed in the order in which EPREAD * returns them. The export ends
 when it has caught up with the server. Trimmed and erased events are omitted.
+
+Without --framed, every line is an event, and nothing in the file shows whether
+the export was interrupted.
 `,
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
+		fs.BoolVar(&c.framed, "framed", false,
+			"add a header line and an end line, with which import detects an incomplete file")
 		c.filter.flags(fs)
 		fs.StringVar(&c.since, "since", "", "only events with this `TIME` or a later one, such as 2026-03-01T14:30:00Z")
 		serverFlags(c, fs)
@@ -60,11 +66,40 @@ func runExport(c *toolCall) (int, error) {
 			"are in no particular order; upgrade it first to get them in time order")
 		events = wholeTransactions(events, len(buckets.Elems))
 	}
-	total := int64(0)
-	if !c.filter.isSet() && since.IsZero() {
-		total = countEvents(ctx, db)
+	filtered := c.filter.isSet() || !since.IsZero()
+	out := exportWriter{to: c.stdout, meter: c.meter}
+	if !filtered {
+		out.total = countEvents(ctx, db)
 	}
-	return cmdline.ExitOK, withLoginAdvice(writeEvents(c.stdout, events, c.meter, total))
+	if c.framed { // at once, so that no interruption leaves a file that looks like that of an empty store
+		if err := encodeLine(c.stdout, headerLine(time.Now(), filtered)); err != nil {
+			return 0, err
+		}
+	}
+	unused := c.filter.unused()
+	if err := out.writeEvents(events, unused.remove); err != nil {
+		return 0, withLoginAdvice(err)
+	}
+	if c.framed {
+		if err := encodeLine(c.stdout, endLine(out.count)); err != nil {
+			return 0, err
+		}
+	}
+	c.warnOfUnused(unused, out.count, filtered)
+	return cmdline.ExitOK, nil
+}
+
+// warnOfUnused says which parts of a filter have matched no event, since they are likely to be mistyped.
+func (c *toolCall) warnOfUnused(unused *unusedFilter, events int64, filtered bool) {
+	switch {
+	case events == 0 && filtered:
+		c.warnf("no event matches the filter")
+	case events == 0:
+		c.warnf("the server at %s has no events", c.address)
+	}
+	for _, warning := range unused.warnings() {
+		c.warnf("%s", warning)
+	}
 }
 
 // exportedEvents returns the events of some pages, without those before a time, and without erased ones, which have no
@@ -138,31 +173,46 @@ func countEvents(ctx context.Context, db *client.Client) (n int64) {
 	return n
 }
 
-// writeEvents writes a line for each event. total is how many there will be, 0 if nobody knows.
-func writeEvents(w io.Writer, events iter.Seq2[*client.Event, error], m *meter, total int64) error {
+// An exportWriter writes the lines of events.
+type exportWriter struct {
+	to    io.Writer
+	meter *meter
+	total int64 // how many events there will be, 0 if nobody knows
+
+	lines       []byte // that are not written yet
+	count, size int64
+}
+
+// writeEvents writes a line for each event, and passes the event to seen. Each write ends with a whole transaction, so
+// an export that fails, or is killed between two writes, leaves no part of one.
+func (w *exportWriter) writeEvents(events iter.Seq2[*client.Event, error], seen func(*client.Event)) error {
 	const writeBytes = 256 << 10
-	var lines []byte
-	var count, size int64
-	write := func() error {
-		size += int64(len(lines))
-		m.estimate(size / count * total)
-		m.add(int64(len(lines)))
-		_, err := w.Write(lines)
-		lines = lines[:0]
-		return err
-	}
+	var transaction uuid.UUID
 	for e, err := range events {
 		if err != nil {
 			return fmt.Errorf("the export is not complete: %w", err)
 		}
-		if lines, count = appendLine(lines, e), count+1; len(lines) >= writeBytes {
-			if err := write(); err != nil {
+		if len(w.lines) >= writeBytes && e.TransactionID != transaction {
+			if err := w.flush(); err != nil {
 				return err
 			}
 		}
+		transaction = e.TransactionID
+		w.lines = appendLine(w.lines, e)
+		w.count++
+		seen(e)
 	}
-	if len(lines) == 0 {
+	return w.flush()
+}
+
+func (w *exportWriter) flush() error {
+	if len(w.lines) == 0 {
 		return nil
 	}
-	return write()
+	w.size += int64(len(w.lines))
+	w.meter.estimate(w.size / w.count * w.total)
+	w.meter.add(int64(len(w.lines)))
+	_, err := w.to.Write(w.lines)
+	w.lines = w.lines[:0]
+	return err
 }

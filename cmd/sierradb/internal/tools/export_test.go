@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/node"
 )
 
@@ -47,4 +48,29 @@ func TestExport_EmptyPages(t *testing.T) {
 	f([]any{"PREFIX", "{a}refund"}, "--prefix", "{a}refund")
 	do("ETRIM", "{a}sensor", "MAXLEN", 0)
 	f(nil)
+}
+
+func TestExport_FilterThatMatchesNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	addr := serving(t, node.Options{Buckets: 1})
+	f := func(code, events int, want string, flags ...string) {
+		t.Helper()
+		got := runTool(append([]string{"export", "-a", addr}, flags...)...)
+		if got.code != code || strings.Count(got.stdout, "\n") != events || !strings.Contains(got.stderr, want) ||
+			want == "" && got.stderr != "" {
+			t.Errorf("%q: %+v, expected %d events and %q", flags, got, events, want)
+		}
+	}
+	f(cmdline.ExitOK, 0, "has no events")
+	do(t, addr, "EAPPEND", "order-1", "Shop.Placed, Shop")
+	do(t, addr, "EAPPEND", "order-1", "Paid,Late")
+	do(t, addr, "EAPPEND", "cart-1", "Filled")
+	f(cmdline.ExitUsage, 0, `"Shop.Placed,, Shop" is one name`, "--events", "Shop.Placed, Shop")
+	f(cmdline.ExitOK, 1, "", "--events", "Shop.Placed,, Shop")
+	f(cmdline.ExitOK, 3, "", "--events", "Shop.Placed,, Shop", "--events", "Paid,,Late,Filled")
+	f(cmdline.ExitOK, 0, commaAdvice, "--events", "Paid,Late")
+	f(cmdline.ExitOK, 1, `no exported event has a name in ["paid"]`, "--events", "Filled,paid")
+	f(cmdline.ExitOK, 0, "repeat --prefix", "--prefix", "order-,cart-")
+	f(cmdline.ExitOK, 2, `no exported stream begins with "Cart-"`, "--prefix", "order-", "--prefix", "Cart-")
+	f(cmdline.ExitOK, 0, "no event matches the filter", "--tag", "a")
 }

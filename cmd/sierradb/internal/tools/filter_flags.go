@@ -1,6 +1,7 @@
 package tools
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -23,15 +24,23 @@ func (f *filterFlags) flags(fs *pflag.FlagSet) {
 		f.prefixes = append(f.prefixes, strings.TrimSuffix(text, "*")) // as rights are written
 		return nil
 	})
-	fs.Func("events", "only events with one of these comma-separated `NAMES`", func(list string) error {
-		names, err := event.ParseNames(list)
-		f.events = append(f.events, names...)
-		return err
-	})
+	fs.Func("events", "only events with one of these comma-separated `NAMES`; "+commaAdvice, f.addNames)
 	fs.Func("tag", "only events with this `TAG`; repeat it to require several", func(tag string) error {
 		f.tags = append(f.tags, tag)
 		return event.CheckTag(tag)
 	})
+}
+
+const commaAdvice = "write a comma that belongs to a name twice"
+
+func (f *filterFlags) addNames(list string) error {
+	names, err := event.ParseNames(list)
+	if err != nil && strings.Contains(list, ", ") {
+		return fmt.Errorf("separate names by commas without spaces, and %s: %q is a list, and %q is one name", commaAdvice,
+			strings.ReplaceAll(list, ", ", ","), strings.ReplaceAll(list, ",", ",,"))
+	}
+	f.events = append(f.events, names...)
+	return err
 }
 
 func (f *filterFlags) isSet() bool { return f.hasPrefixes() || f.events != nil || f.tags != nil }
@@ -51,4 +60,38 @@ func (f *filterFlags) narrow(what client.Selection) client.Selection {
 		q.Items = []client.QueryItem{{Names: f.events, Tags: f.tags}}
 	}
 	return what.Query(q)
+}
+
+// An unusedFilter has the prefixes and names of a filter that no event has matched yet.
+type unusedFilter struct {
+	prefixes, names []string
+	several         bool // the filter has several names
+}
+
+func (f *filterFlags) unused() *unusedFilter {
+	return &unusedFilter{slices.Clone(f.prefixes), slices.Clone(f.events), len(f.events) > 1}
+}
+
+// remove takes out what an event matches.
+func (u *unusedFilter) remove(e *client.Event) {
+	u.prefixes = slices.DeleteFunc(u.prefixes, func(prefix string) bool { return strings.HasPrefix(e.Stream, prefix) })
+	u.names = slices.DeleteFunc(u.names, func(name string) bool { return name == e.Name })
+}
+
+func (u *unusedFilter) warnings() (warnings []string) {
+	for _, prefix := range u.prefixes {
+		text := fmt.Sprintf("--prefix: no exported stream begins with %q", prefix)
+		if strings.ContainsAny(prefix, ",*?") {
+			text += "; a prefix is neither a list nor a pattern, so repeat --prefix for several"
+		}
+		warnings = append(warnings, text)
+	}
+	if len(u.names) > 0 {
+		text := fmt.Sprintf("--events: no exported event has a name in %q; names are case-sensitive", u.names)
+		if u.several {
+			text += ", and commas separate them: " + commaAdvice
+		}
+		warnings = append(warnings, text)
+	}
+	return warnings
 }

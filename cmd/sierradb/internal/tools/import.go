@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"log/slog"
 	"os"
 
@@ -23,8 +24,8 @@ Usage:
   sierradb import [flags] FILE     FILE may be compressed by gzip; - is standard input
 
 Each line is a JSON object with the fields stream, name and id (a UUID). The
-optional fields are time, data or data_base64, metadata or metadata_base64, key
-and transaction.
+optional fields are time, data or data_base64, metadata or metadata_base64, tags,
+key and transaction.
 `,
 	notes: `
 A file is validated completely before anything is appended; a pipe is validated
@@ -32,14 +33,21 @@ as it is read. Import is idempotent: after an interruption, run the same command
 again, and no event is stored twice. No other client should append to the same
 streams during the import.
 
+The output of 'sierradb export --framed' is refused unless it is complete. An
+import deletes nothing, but it counts the events that the file lacks in streams
+that were imported before.
+
 Readers get the events in the order of the file. If the server refuses an append
 for a moment, or the import is interrupted, later lines of other streams may be
 stored first; the import reports that.
 `,
 	args:  []string{"FILE"},
 	piped: true,
-	flags: serverFlags,
-	run:   withBallast(runImport),
+	flags: func(c *toolCall, fs *pflag.FlagSet) {
+		fs.BoolVar(&c.framed, "framed", false, "accept only the output of 'export --framed', and so no empty input")
+		serverFlags(c, fs)
+	},
+	run: withBallast(runImport),
 }
 
 // serverFlags adds the flags of a tool that reads or appends events.
@@ -89,11 +97,13 @@ func runImport(c *toolCall) (int, error) {
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
-	if err := c.checkImport(file, node.Partitions); err != nil {
+	reread, err := c.checkImport(file, node.Partitions)
+	if err != nil {
 		return 0, fmt.Errorf("%s: %w; nothing was appended", name, err)
 	}
 	im := newImporter(db)
-	if err := im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter})); err != nil {
+	im.reread = reread
+	if err := im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, c.framed)); err != nil {
 		summary := im.summary()
 		if im.Overtaken > 0 { // the next run will not know of them
 			summary += fmt.Sprintf(", up to %d of them after later lines,", im.Overtaken)
@@ -101,10 +111,23 @@ func runImport(c *toolCall) (int, error) {
 		return 0, fmt.Errorf("%s: %w\n%s so far; fix that, and run the same command again to resume",
 			name, withLoginAdvice(err), summary)
 	}
+	if im.Streams == 0 {
+		c.warnf("%s has no events", name)
+	}
 	if c.json {
 		return cmdline.ExitOK, c.printJSON(im.imported)
 	}
+	c.printImported(im)
+	return cmdline.ExitOK, nil
+}
+
+// printImported prints the result of an import for people.
+func (c *toolCall) printImported(im *importer) {
 	c.printf("%s", im.summary())
+	if im.Completed > 0 {
+		c.printf("%s completed: the store had only the beginning, as after the import of a truncated file, and the rest "+
+			"is now a transaction of its own", cmdline.Plural(im.Completed, "transaction"))
+	}
 	if im.Deleted > 0 {
 		c.printf("%d of those already there have been deleted in this store, and stay so: import into a new store to "+
 			"get them back", im.Deleted)
@@ -121,36 +144,55 @@ func runImport(c *toolCall) (int, error) {
 		c.printf("%s stored after newer ones: a read with FROM TIME may skip events of this store",
 			cmdline.Plural(im.Late, "event"))
 	}
-	return cmdline.ExitOK, nil
+	if im.NotInFile > 0 {
+		c.printUnmatched(im)
+	}
 }
 
-// checkImport reads a file that can be read twice, and goes back to where it began.
-func (c *toolCall) checkImport(file *os.File, partitions int) error {
+// printUnmatched names the first streams that have events which the file lacks.
+func (c *toolCall) printUnmatched(im *importer) {
+	const examples = 10
+	c.printf("the store has %s that the file lacks, in %s imported before:",
+		cmdline.Plural(im.NotInFile, "event"), cmdline.Plural(len(im.unmatched), "stream"))
+	for _, u := range im.unmatched[:min(len(im.unmatched), examples)] {
+		c.printf("  %q: %d, the first at version %d with id %s", u.stream.ID, u.count, u.version, u.id)
+	}
+	if more := len(im.unmatched) - examples; more > 0 {
+		c.printf("  and %d more", more)
+	}
+	c.printf("if the source has deleted them, delete them here too; the count includes events that a filter left out of " +
+		"the file, and omits streams that the source has deleted entirely")
+}
+
+// checkImport reads a file that can be read twice, and returns its transactions for one more reading. It returns nil
+// for a pipe.
+func (c *toolCall) checkImport(file *os.File, partitions int) (iter.Seq2[*lineGroup, error], error) {
 	st, err := file.Stat()
 	if err != nil || !st.Mode().IsRegular() {
-		return err
+		return nil, err
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	size := st.Size() - start
 	c.meter.name = "check"
-	c.meter.expect(st.Size() - start)
+	c.meter.expect(size)
 	ids := newSeenIDs(partitions)
-	for groups, err := range inBatches(transactionsIn(&meteredReader{file, c.meter})) {
+	checked := &meteredReader{io.NewSectionReader(file, start, size), c.meter}
+	for groups, err := range inBatches(transactionsIn(checked, c.framed)) {
 		for _, g := range groups {
 			if err := ids.add(g); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		if err != nil {
-			return err
+			return nil, err
 		}
 	}
 	c.meter.name = c.name
-	c.meter.expect(st.Size() - start)
-	_, err = file.Seek(start, io.SeekStart)
-	return err
+	c.meter.expect(size)
+	return transactionsIn(io.NewSectionReader(file, start, size), c.framed), nil
 }
 
 // meteredReader shows how much was read.

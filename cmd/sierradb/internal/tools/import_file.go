@@ -36,49 +36,92 @@ type lineGroup struct {
 	versions  []uint64          // of the events, once they are known to be stored
 	refusal   error             // of the last attempt
 	overtaken bool              // a later line was stored first
+	isRest    bool              // the store had the beginning of the transaction, which is left out
 }
 
-// transactionsIn returns the transactions of a file. It ends with the first error, which names its line.
-func transactionsIn(file io.Reader) iter.Seq2[*lineGroup, error] {
+// transactionsIn returns the transactions of a file. It ends with the first error, which names its line, and then
+// withholds the transaction that may be incomplete. With framed, all events must be in framed exports.
+func transactionsIn(file io.Reader, framed bool) iter.Seq2[*lineGroup, error] {
 	return func(yield func(*lineGroup, error) bool) {
 		in, err := textReader(file)
 		if err != nil {
 			yield(nil, err)
 			return
 		}
-		var open *lineGroup
-		var name string
-		for line := 1; ; line++ {
-			text, err := readLine(in)
-			if errors.Is(err, io.EOF) {
-				if open != nil {
-					yield(open, nil)
-				}
+		r := transactionReader{in: in, frames: frameCheck{required: framed}}
+		for {
+			complete, err := r.next()
+			if complete != nil && !yield(complete, nil) {
 				return
 			}
-			if err == nil && len(text) == 0 {
-				continue
-			}
-			var e client.NewEvent
-			var transaction string
-			if err == nil {
-				e, transaction, err = parseLine(text)
-			}
-			if err == nil && (transaction == "" || transaction != name) {
-				if open != nil && !yield(open, nil) {
-					return
-				}
-				open, name = &lineGroup{line: line}, transaction
-			}
-			if err == nil {
-				err = open.add(e, len(text))
-			}
 			if err != nil {
-				yield(nil, fmt.Errorf("line %d: %w", line, err))
+				if err != io.EOF {
+					yield(nil, err)
+				}
 				return
 			}
 		}
 	}
+}
+
+// A transactionReader groups the lines of a file.
+type transactionReader struct {
+	in     *bufio.Reader
+	line   int
+	frames frameCheck
+	open   *lineGroup // the next line may continue it
+	name   string     // of the open transaction
+}
+
+// next reads a line, and returns the transaction that has ended before it, if any. The last one comes with io.EOF.
+func (r *transactionReader) next() (complete *lineGroup, err error) {
+	r.line++
+	text, isLast, err := readLine(r.in)
+	switch {
+	case errors.Is(err, io.EOF):
+		if err := r.frames.finish(); err != nil {
+			return nil, err
+		}
+		return r.open, io.EOF
+	case errors.Is(err, io.ErrUnexpectedEOF): // within a block of gzip, or a character of UTF-16
+		err = errors.New("the file is truncated: " + exportAgain)
+	case err == nil && len(text) > 0:
+		complete, err = r.take(text, isLast)
+	}
+	if err != nil {
+		err = fmt.Errorf("line %d: %w", r.line, err)
+	}
+	return complete, err
+}
+
+// take takes a line that is not empty.
+func (r *transactionReader) take(text []byte, isLast bool) (complete *lineGroup, err error) {
+	e, name, err := parseLine(text)
+	if err != nil {
+		l, ok := parseFrameLine(text)
+		if !ok {
+			return nil, r.frames.explain(err, text, isLast)
+		}
+		return r.takeFrameLine(l)
+	}
+	if err := r.frames.takeEvent(); err != nil {
+		return nil, err
+	}
+	if r.open == nil || name == "" || name != r.name {
+		complete = r.open
+		r.open, r.name = &lineGroup{line: r.line}, name
+	}
+	return complete, r.open.add(e, len(text))
+}
+
+// takeFrameLine takes a header or an end line, either of which ends a transaction.
+func (r *transactionReader) takeFrameLine(l frameLine) (complete *lineGroup, err error) {
+	if err := r.frames.takeFrameLine(l, r.line); err != nil {
+		return nil, err
+	}
+	complete = r.open
+	r.open = nil
+	return complete, nil
 }
 
 // inBatches returns the transactions of a file in batches that end at pipelineTransactions or pipelineBytes. A
@@ -214,21 +257,22 @@ func textReader(file io.Reader) (*bufio.Reader, error) {
 }
 
 // readLine returns the next line without the blanks around it, valid until the next call, or io.EOF. Files that were
-// joined may have a byte order mark on any line.
-func readLine(in *bufio.Reader) ([]byte, error) {
+// joined may have a byte order mark on any line. isLast says that the file ends without a line feed after this line.
+func readLine(in *bufio.Reader) (text []byte, isLast bool, err error) {
 	var long []byte
 	line, err := in.ReadSlice('\n')
 	for ; errors.Is(err, bufio.ErrBufferFull); line, err = in.ReadSlice('\n') {
 		if len(long)+len(line) > lineMax {
-			return nil, fmt.Errorf("expected one event a line, and no line longer than %s", bytesText(lineMax))
+			return nil, false, fmt.Errorf("expected one event a line, and no line longer than %s", bytesText(lineMax))
 		}
 		long = append(long, line...)
 	}
 	if long != nil {
 		line = append(long, line...)
 	}
-	if errors.Is(err, io.EOF) && len(line) > 0 {
+	isLast = errors.Is(err, io.EOF)
+	if isLast && len(line) > 0 {
 		err = nil
 	}
-	return bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))), err
+	return bytes.TrimSpace(bytes.TrimPrefix(line, []byte("\ufeff"))), isLast, err
 }

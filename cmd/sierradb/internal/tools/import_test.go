@@ -48,12 +48,12 @@ func history(n int) (lines []string) {
 	return lines
 }
 
-func importLines(t *testing.T, addr string, lines []string, code int, want string) {
+func importLines(t *testing.T, addr string, lines []string, code int, want string, flags ...string) {
 	t.Helper()
 	if err := os.WriteFile("events.jsonl", []byte(strings.Join(lines, "")), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	got := runTool("import", "-a", addr, "events.jsonl")
+	got := runTool(append([]string{"import", "-a", addr, "events.jsonl"}, flags...)...)
 	if got.code != code || !strings.Contains(got.stdout+got.stderr, want) {
 		t.Fatalf("%+v, expected %q", got, want)
 	}
@@ -123,7 +123,7 @@ func TestImport_IDForTwoEvents(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	err = newImporter(db).importAll(t.Context(), transactionsIn(strings.NewReader(strings.Join(wrong, ""))))
+	err = newImporter(db).importAll(t.Context(), transactionsIn(strings.NewReader(strings.Join(wrong, "")), false))
 	if !errors.Is(err, client.ErrIDConflict) || !strings.HasPrefix(err.Error(), "line 2: ") {
 		t.Fatalf("got %v, expected IDCONFLICT in line 2", err)
 	}
@@ -192,7 +192,7 @@ func TestExport_Transactions(t *testing.T) {
 	}
 	importLines(t, addr, all, cmdline.ExitOK, "3000 events appended")
 	var sizes []int
-	for g, err := range transactionsIn(strings.NewReader(strings.Join(exported(t, addr), ""))) {
+	for g, err := range transactionsIn(strings.NewReader(strings.Join(exported(t, addr), "")), false) {
 		if err != nil {
 			t.Fatal(err)
 		}

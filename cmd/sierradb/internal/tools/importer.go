@@ -2,6 +2,7 @@ package tools
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,12 @@ type importer struct {
 	queues  queueRoom
 	repeats bool      // the file has a line twice, so any may be there
 	latest  time.Time // of the events that were appended, and of one that the store had before
+
+	reread      iter.Seq2[*lineGroup, error] // the file once more; nil for a pipe
+	lastLine    int                          // of the last transaction that store was given
+	lookedAhead bool
+	misplaced   error // a pipe has brought a stored event after a new one of its stream
+	unmatched   []unmatchedEvents
 	imported
 }
 
@@ -35,6 +42,8 @@ type imported struct {
 	Behind    int    `json:"streams_with_other_events"`
 	Late      int    `json:"behind_newer_events"`
 	Overtaken int    `json:"behind_later_lines"`
+	Completed int    `json:"completed_transactions"` // of which only the beginning was stored
+	NotInFile int    `json:"not_in_file"`
 	Example   string `json:"-"` // of the streams with other events
 }
 
@@ -46,6 +55,9 @@ type importedStream struct {
 	older   bool   // it had events, and none was appended yet: the next ones of the file may be there
 	found   uint64 // while it is older: behind the last event of the file that is there
 	met     bool   // one of its events in the file is stored
+
+	firstNew  int        // the line of its first event that is not stored, or 0
+	unmatched versionSet // the versions that it had before the import, without those of the file
 }
 
 // A pipeline ends with one of these.
@@ -71,12 +83,16 @@ func (im *importer) importAll(ctx context.Context, all iter.Seq2[*lineGroup, err
 			return err
 		}
 	}
-	return nil
+	return im.countUnmatched(ctx)
 }
 
 // store appends the transactions that are not there. The first one that fails in a pipeline is sent alone, with all the
 // patience of a client, so that either there is progress or its error is final.
 func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
+	if len(groups) == 0 {
+		return nil
+	}
+	im.lastLine = groups[len(groups)-1].line
 	if err := im.learnLengths(ctx, groups); err != nil {
 		return err
 	}
@@ -84,7 +100,7 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 	if len(groups) > 0 && im.Appended == 0 {
 		im.findNewer(ctx, groups[0].events[0].Time)
 	}
-	for len(groups) > 0 && err == nil {
+	for len(groups) > 0 && err == nil && im.misplaced == nil {
 		pipeline, rest := im.queues.split(groups)
 		im.expect(pipeline)
 		repeats := im.repeats
@@ -111,7 +127,7 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		}
 		groups = groups[1:]
 	}
-	return err
+	return cmp.Or(im.misplaced, err)
 }
 
 // markOvertaken marks the transactions that are not stored although a later one is, or may be.
@@ -182,91 +198,13 @@ func (im *importer) learnTrimmed(ctx context.Context, ids []client.StreamID) err
 			}
 		}
 		first, _ := r.Value.Get("first_version")
-		im.streams[ids[i]].first = uint64(first.Int)
-	}
-	return nil
-}
-
-// withoutStored returns the transactions that an earlier import has not stored. Those that may be there are sent with a
-// version that no stream has: a node looks for the ids first, and refuses only what it does not know.
-func (im *importer) withoutStored(ctx context.Context, groups []*lineGroup) ([]*lineGroup, error) {
-	var doubtful []*lineGroup
-	for _, g := range groups {
-		if im.repeats || g.streams[0].older {
-			g.events[0].Expected = impossible
-			doubtful = append(doubtful, g)
-		}
-	}
-	for _, g := range im.send(ctx, doubtful) {
-		if !errors.Is(g.refusal, client.ErrWrongVersion) {
-			im.sendAlone(ctx, g)
-		}
-		if errors.Is(g.refusal, client.ErrIDConflict) {
-			im.findPart(ctx, g)
-		}
-		if g.refusal != nil && !errors.Is(g.refusal, client.ErrWrongVersion) {
-			return nil, fmt.Errorf("line %d: %w", g.line, g.refusal)
-		}
-	}
-	if err := im.checkGaps(groups); err != nil {
-		return nil, err
-	}
-	if !im.repeats { // else what is there may be an earlier line
-		markOvertaken(groups)
-	}
-	return slices.DeleteFunc(groups, func(g *lineGroup) bool { return g.versions != nil }), nil
-}
-
-// findPart takes back the refusal of a transaction whose events are all stored, as a part of a larger one. An export
-// has such parts where its store has deleted the rest, or a filter has left it out.
-func (im *importer) findPart(ctx context.Context, g *lineGroup) {
-	var versions []uint64
-	for _, e := range g.events {
-		stored, found, err := im.db.Get(ctx, e.ID)
-		if e.Time = e.Time.Truncate(time.Millisecond); e.Time.IsZero() {
-			e.Time = stored.Time
-		}
-		if err != nil || !found || stored.PartitionKey != e.PartitionKey || !isSameEvent(e, client.NewEvent{
-			ID: stored.ID, Stream: stored.Stream, Name: stored.Name, Time: stored.Time, Payload: stored.Payload,
-			Metadata: stored.Metadata, Tags: stored.Tags,
-		}) {
-			return
-		}
-		versions = append(versions, stored.Version)
-	}
-	g.refusal = nil
-	for _, version := range versions {
-		im.note(g, version)
-	}
-}
-
-var impossible = client.Exactly(1 << 62)
-
-// checkGaps refuses a new event that belongs before the end of its stream: the stream has earlier or later events of
-// the file, and does not end with the one before it.
-func (im *importer) checkGaps(groups []*lineGroup) error {
-	missing := make(map[*importedStream]*lineGroup)
-	for _, g := range groups {
-		for i, s := range g.streams {
-			switch {
-			case !s.older:
-			case g.versions == nil && missing[s] == nil:
-				if missing[s] = g; s.found > 0 && s.found < s.length {
-					return errGap(g, g.events[i].Stream)
-				}
-			case g.versions != nil && g.versions[i] >= s.found:
-				if s.found = g.versions[i] + 1; missing[s] != nil {
-					return errGap(missing[s], g.events[i].Stream)
-				}
-			}
+		s := im.streams[ids[i]]
+		s.first = uint64(first.Int)
+		if s.first < s.length {
+			s.unmatched = versionSet{{s.first, s.length}}
 		}
 	}
 	return nil
-}
-
-func errGap(g *lineGroup, stream string) error {
-	return fmt.Errorf("line %d: stream %q has other events where this one belongs, so it can't get the order of the "+
-		"file: import into a new store", g.line, stream)
 }
 
 // expect gives the events of some transactions the versions that they come behind, if all are appended. A
@@ -334,19 +272,22 @@ func (im *importer) note(g *lineGroup, version uint64) {
 	g.versions = append(g.versions, version)
 	if !s.met {
 		s.met = true
-		if im.Streams++; s.older && version >= s.length {
-			im.Behind, im.Example = im.Behind+1, e.Stream
-		}
+		im.Streams++
 	}
 	if version < s.length {
-		im.Found, im.repeats = im.Found+1, im.repeats || !s.older
-		if version < s.first {
-			im.Deleted++
-		}
+		im.noteFound(g.line, e.Stream, s, version)
 		return
 	}
-	if im.Appended++; g.overtaken {
+	im.Appended++
+	if s.older && s.found < s.length {
+		im.Behind++
+		im.Example = e.Stream
+	}
+	if g.overtaken {
 		im.Overtaken++
+	}
+	if g.isRest && len(g.versions) == 1 {
+		im.Completed++
 	}
 	if e.Time.After(im.latest) {
 		im.latest = e.Time
@@ -354,4 +295,18 @@ func (im *importer) note(g *lineGroup, version uint64) {
 		im.Late++
 	}
 	s.length, s.older = version+1, false
+}
+
+// noteFound takes the version of an event that was stored before.
+func (im *importer) noteFound(line int, stream string, s *importedStream, version uint64) {
+	im.Found++
+	im.repeats = im.repeats || !s.older
+	if version < s.first {
+		im.Deleted++
+	}
+	isFirstMatch := s.unmatched.remove(version)
+	if isFirstMatch && !s.older && version >= s.found && im.misplaced == nil {
+		im.misplaced = fmt.Errorf("line %d: stream %q had this event already, so that of line %d is now stored after it: "+
+			"for the order of the file, import into a new store", line, stream, s.firstNew)
+	}
 }

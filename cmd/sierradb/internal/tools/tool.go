@@ -55,6 +55,7 @@ type toolCall struct {
 	users         string        // --users
 	alive         bool          // --alive
 	since         string        // --since
+	framed        bool          // --framed
 	deleted       string        // --deleted
 	filter        filterFlags
 	login         login
@@ -214,6 +215,12 @@ func encodeLine(w io.Writer, v any) error {
 func (c *toolCall) printf(format string, args ...any) {
 	c.meter.clear()
 	fmt.Fprintf(c.stdout, format+"\n", args...)
+}
+
+// warnf prints a warning, which is no part of the result and does not change the exit code.
+func (c *toolCall) warnf(format string, args ...any) {
+	c.meter.clear()
+	fmt.Fprintf(c.stderr, "sierradb %s: warning: %s\n", c.name, fmt.Sprintf(format, args...))
 }
 
 // openDir returns the files in a directory, which must exist.
