@@ -37,6 +37,9 @@ var variable = regexp.MustCompile(`\$(\w+|\{[^}]*\}|\([^)]*\))|%[A-Z_]{3,}%|` + 
 // drive is how a path of Windows begins.
 var drive = regexp.MustCompile(`^[A-Za-z]:\\`)
 
+// remote is how scp and rsync write a path of another machine.
+var remote = regexp.MustCompile(`^([\w.-]+@)?[\w.-]{2,}:[/~]`)
+
 func isInvisible(r rune) bool { return unicode.Is(unicode.Cf, r) }
 
 // MeantPath returns the path that somebody means who writes s. Otherwise quotes, blanks or a ~ that no shell has
@@ -76,6 +79,9 @@ func MeantPath(s string) (string, error) {
 		return "", errors.New("it has an invisible character at one end: type the path again")
 	case strings.Contains(s, "://"):
 		return "", errors.New("a path is expected, not a URL")
+	case remote.MatchString(s):
+		return "", errors.New("a path of this machine is expected, not HOST:PATH: mount the other machine's disk, or " +
+			"copy the files afterwards")
 	case strings.ContainsFunc(s, unicode.IsControl):
 		return "", errors.New(`it contains a control character; in TOML, a path with backslashes has single quotes: 'C:\new'`)
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +20,26 @@ func HasStore(dir string) bool {
 func HasBuckets(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, "buckets"))
 	return err == nil
+}
+
+// IsDatabase reports whether a directory has a store that a server has used last, or that a restore has made.
+func IsDatabase(dir string) bool {
+	owner, _ := os.ReadFile(filepath.Join(dir, "LOCK"))
+	return HasStore(dir) && (strings.HasPrefix(string(owner), "process ") || LockedLastBy(dir) == "restore")
+}
+
+// Nearby returns a store that lies directly in a directory, or up to two levels above it, or "".
+func Nearby(dir string) string {
+	var candidates []string
+	entries, _ := os.ReadDir(dir)
+	for _, e := range entries {
+		candidates = append(candidates, filepath.Join(dir, e.Name()))
+	}
+	candidates = append(candidates, filepath.Join(dir, ".."), filepath.Join(dir, "..", ".."))
+	if i := slices.IndexFunc(candidates, HasStore); i >= 0 {
+		return candidates[i]
+	}
+	return ""
 }
 
 // AmongBuckets says that a new database would lie where another one keeps its events.

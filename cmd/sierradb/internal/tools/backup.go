@@ -78,7 +78,7 @@ func backUp(c *toolCall) (int, error) {
 	if total, err := inspect.Size(source, id); err == nil {
 		c.meter.expect(total)
 	}
-	if err := checkOutside(to, c.dir); err != nil {
+	if err := c.checkTarget(to, source, id); err != nil {
 		return 0, err
 	}
 	target, err := c.makeTarget(to, c.dir)

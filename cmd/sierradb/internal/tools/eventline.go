@@ -100,6 +100,8 @@ func decodeAnyLine(text []byte) (l eventLine, err error) {
 		return l, fmt.Errorf("%s: expected a string, got %s", wrong.Field, wrong.Value)
 	}
 	switch field, unknown := strings.CutPrefix(fmt.Sprint(err), "json: unknown field "); {
+	case bytes.HasPrefix(text[in.InputOffset():], []byte("\r{")):
+		return l, errors.New(`expected a line feed after each object, got a carriage return: tr '\r' '\n' converts them`)
 	case unknown:
 		return l, fmt.Errorf("unknown field %.60s, expected %s", field, lineFields)
 	case err != nil:

@@ -32,6 +32,7 @@ when it has caught up with the server. Trimmed and erased events are omitted.
 Without --framed, every line is an event, and nothing in the file shows whether
 the export was interrupted.
 `,
+	extraAdvice: ": export prints to standard output, so write > before the name of a file",
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		fs.BoolVar(&c.framed, "framed", false,
 			"add a header line and an end line, with which import detects an incomplete file")

@@ -38,13 +38,16 @@ func headerLine(began time.Time, filtered bool) frameLine {
 
 func endLine(events int64) frameLine { return frameLine{End: &frameEnd{events}} }
 
-// parseFrameLine returns false for any line that is neither a header nor an end line.
-func parseFrameLine(text []byte) (l frameLine, ok bool) {
+// parseFrameLine reads a line that is invalid as an event. If it is no header or end line either, that error stands.
+func parseFrameLine(text []byte, invalid error) (l frameLine, err error) {
 	var fields map[string]json.RawMessage
-	if json.Unmarshal(text, &fields) != nil || len(fields) != 1 || json.Unmarshal(text, &l) != nil {
-		return l, false
+	if json.Unmarshal(text, &fields) != nil || len(fields) != 1 || isAbsent(fields["export"]) && isAbsent(fields["end"]) {
+		return l, invalid
 	}
-	return l, l.Export != nil || l.End != nil
+	if json.Unmarshal(text, &l) != nil {
+		return l, fmt.Errorf("expected the header or end line as export has written it, got %.100s", text)
+	}
+	return l, nil
 }
 
 // A frameCheck follows the framed exports in a file. There may be several, with plain lines between them.

@@ -56,7 +56,7 @@ func TestImport_IncompleteFramedFile(t *testing.T) {
 	f("line 6: the export that begins in line 1 is truncated", framed[:5], []string{framed[5][:30]}, framed)
 	f("begins in line 15 is truncated after 3 events", framed, framed[:4])
 	f("was written with 12 events, but has 11", framed[:5], framed[6:])
-	f("was written with 12 events, but has 13", framed[:5], framed[4:])
+	f("was written with 12 events, but has 13", framed[:4], history(1), framed[4:])
 	f("line 10: an export ends here, but its header line is missing", framed[4:])
 	f("line 3: expected a complete JSON object", framed[:2], []string{"{\n"}, framed[2:])
 	f("has version 2", []string{strings.Replace(framed[0], ":1,", ":2,", 1)}, framed[1:])

@@ -55,10 +55,9 @@ func TestExport_FilterThatMatchesNothing(t *testing.T) {
 	addr := serving(t, node.Options{Buckets: 1})
 	f := func(code, events int, want string, flags ...string) {
 		t.Helper()
-		got := runTool(append([]string{"export", "-a", addr}, flags...)...)
-		if got.code != code || strings.Count(got.stdout, "\n") != events || !strings.Contains(got.stderr, want) ||
-			want == "" && got.stderr != "" {
-			t.Errorf("%q: %+v, expected %d events and %q", flags, got, events, want)
+		args := append([]string{"export", "-a", addr}, flags...)
+		if got := wantStderr(t, code, want, args...); strings.Count(got, "\n") != events {
+			t.Errorf("%q gives %q, expected %d events", flags, got, events)
 		}
 	}
 	f(cmdline.ExitOK, 0, "has no events")

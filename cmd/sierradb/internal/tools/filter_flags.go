@@ -16,11 +16,14 @@ type filterFlags struct {
 	prefixes []string
 	events   []string
 	tags     []string
+
+	hasEmptyPrefix bool // as it was typed
 }
 
 func (f *filterFlags) flags(fs *pflag.FlagSet) {
 	fs.Func("prefix", "only streams whose ids begin with this `TEXT`; a * at its end is ignored; "+
 		"repeat it to allow several", func(text string) error {
+		f.hasEmptyPrefix = f.hasEmptyPrefix || text == ""
 		f.prefixes = append(f.prefixes, strings.TrimSuffix(text, "*")) // as rights are written
 		return nil
 	})
@@ -36,8 +39,8 @@ const commaAdvice = "write a comma that belongs to a name twice"
 func (f *filterFlags) addNames(list string) error {
 	names, err := event.ParseNames(list)
 	if err != nil && strings.Contains(list, ", ") {
-		return fmt.Errorf("separate names by commas without spaces, and %s: %q is a list, and %q is one name", commaAdvice,
-			strings.ReplaceAll(list, ", ", ","), strings.ReplaceAll(list, ",", ",,"))
+		return fmt.Errorf("expected names with commas and no spaces between them; %s: %q is a list, and %q is one name",
+			commaAdvice, strings.ReplaceAll(list, ", ", ","), strings.ReplaceAll(list, ",", ",,"))
 	}
 	f.events = append(f.events, names...)
 	return err

@@ -41,8 +41,9 @@ Readers get the events in the order of the file. If the server refuses an append
 for a moment, or the import is interrupted, later lines of other streams may be
 stored first; the import reports that.
 `,
-	args:  []string{"FILE"},
-	piped: true,
+	args:        []string{"FILE"},
+	piped:       true,
+	extraAdvice: ": import the files one after another, or concatenate them",
 	flags: func(c *toolCall, fs *pflag.FlagSet) {
 		fs.BoolVar(&c.framed, "framed", false, "accept only the output of 'export --framed', and so no empty input")
 		serverFlags(c, fs)
@@ -74,6 +75,9 @@ func (c *toolCall) connect(ctx context.Context) (*client.Client, error) {
 	if err := checkReachable(ctx, o); err != nil {
 		return nil, errors.Join(withLoginAdvice(err), db.Close())
 	}
+	brief, cancel := context.WithTimeout(ctx, compareMax)
+	defer cancel()
+	c.warnOfOtherDatabase(brief, o)
 	return db, nil
 }
 
@@ -103,7 +107,11 @@ func runImport(c *toolCall) (int, error) {
 	}
 	im := newImporter(db)
 	im.reread = reread
-	if err := im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, c.framed)); err != nil {
+	err = im.importAll(ctx, transactionsIn(&meteredReader{file, c.meter}, c.framed))
+	for _, warning := range im.doubts.warnings() {
+		c.warnf("%s: %s", name, warning)
+	}
+	if err != nil {
 		summary := im.summary()
 		if im.Overtaken > 0 { // the next run will not know of them
 			summary += fmt.Sprintf(", up to %d of them after later lines,", im.Overtaken)
@@ -168,8 +176,13 @@ func (c *toolCall) printUnmatched(im *importer) {
 // for a pipe.
 func (c *toolCall) checkImport(file *os.File, partitions int) (iter.Seq2[*lineGroup, error], error) {
 	st, err := file.Stat()
-	if err != nil || !st.Mode().IsRegular() {
+	switch {
+	case err != nil:
 		return nil, err
+	case st.IsDir():
+		return nil, errors.New("expected a file, got a directory: 'sierradb restore' reads a backup")
+	case !st.Mode().IsRegular():
+		return nil, nil
 	}
 	start, err := file.Seek(0, io.SeekCurrent)
 	if err != nil {

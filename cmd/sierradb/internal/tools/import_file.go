@@ -25,8 +25,9 @@ const lineMax = 256 << 20
 
 // A lineGroup is the events of neighbouring lines that are appended as one transaction.
 type lineGroup struct {
-	line   int // of the first one
-	size   int // of all their lines
+	line   int    // of the first one
+	name   string // the value of their field transaction, or ""
+	size   int    // of all their lines
 	events []client.NewEvent
 	tagged bool // one of the events has tags
 	// tagStream is the id of a stream that ETAPPEND would read as the option TAG of the event before.
@@ -70,7 +71,6 @@ type transactionReader struct {
 	line   int
 	frames frameCheck
 	open   *lineGroup // the next line may continue it
-	name   string     // of the open transaction
 }
 
 // next reads a line, and returns the transaction that has ended before it, if any. The last one comes with io.EOF.
@@ -98,8 +98,8 @@ func (r *transactionReader) next() (complete *lineGroup, err error) {
 func (r *transactionReader) take(text []byte, isLast bool) (complete *lineGroup, err error) {
 	e, name, err := parseLine(text)
 	if err != nil {
-		l, ok := parseFrameLine(text)
-		if !ok {
+		l, err := parseFrameLine(text, err)
+		if err != nil {
 			return nil, r.frames.explain(err, text, isLast)
 		}
 		return r.takeFrameLine(l)
@@ -107,9 +107,9 @@ func (r *transactionReader) take(text []byte, isLast bool) (complete *lineGroup,
 	if err := r.frames.takeEvent(); err != nil {
 		return nil, err
 	}
-	if r.open == nil || name == "" || name != r.name {
+	if r.open == nil || name == "" || name != r.open.name {
 		complete = r.open
-		r.open, r.name = &lineGroup{line: r.line}, name
+		r.open = &lineGroup{line: r.line, name: name}
 	}
 	return complete, r.open.add(e, len(text))
 }
@@ -233,6 +233,8 @@ func (s *seenIDs) add(g *lineGroup) error {
 		} else if first.content != use.content {
 			return fmt.Errorf("line %d: the id %s is that of another event, from line %d on: give each its own",
 				g.line, e.ID, first.line)
+		} else if first.line == g.line {
+			return fmt.Errorf("line %d: its transaction has the event %s twice: remove the repeated lines", g.line, e.ID)
 		}
 	}
 	return nil
@@ -250,10 +252,30 @@ func textReader(file io.Reader) (*bufio.Reader, error) {
 		in = bufio.NewReaderSize(unpacked, 1<<20)
 		head, _ = in.Peek(2)
 	}
+	if format := archiveFormat(in); format != "" {
+		return nil, fmt.Errorf("expected JSON Lines, plain or compressed by gzip, got a %s file: unpack it first", format)
+	}
 	if order := textfile.UTF16Order(head); order != nil {
 		in = bufio.NewReaderSize(textfile.NewUTF16Reader(in, order), 1<<20)
 	}
 	return in, nil
+}
+
+// archiveFormat names the archive or compression with which the input begins, or returns "".
+func archiveFormat(in *bufio.Reader) string {
+	head, _ := in.Peek(in.Buffered())
+	for _, f := range []struct {
+		name, magic string
+		offset      int
+	}{
+		{"zip", "PK\x03\x04", 0}, {"xz", "\xfd7zXZ", 0}, {"zstd", "\x28\xb5\x2f\xfd", 0}, {"bzip2", "BZh", 0},
+		{"tar", "ustar\x00", 257}, {"tar", "ustar  \x00", 257},
+	} {
+		if len(head) > f.offset && bytes.HasPrefix(head[f.offset:], []byte(f.magic)) {
+			return f.name
+		}
+	}
+	return ""
 }
 
 // readLine returns the next line without the blanks around it, valid until the next call, or io.EOF. Files that were

@@ -29,6 +29,7 @@ type importer struct {
 	lastLine    int                          // of the last transaction that store was given
 	lookedAhead bool
 	misplaced   error // a pipe has brought a stored event after a new one of its stream
+	doubts      *doubtfulLines
 	unmatched   []unmatchedEvents
 	imported
 }
@@ -67,7 +68,7 @@ const (
 )
 
 func newImporter(db *client.Client) *importer {
-	return &importer{db: db, streams: make(map[client.StreamID]*importedStream)}
+	return &importer{db: db, streams: make(map[client.StreamID]*importedStream), doubts: newDoubtfulLines(time.Now())}
 }
 
 func (im *importer) summary() string {
@@ -93,6 +94,9 @@ func (im *importer) store(ctx context.Context, groups []*lineGroup) error {
 		return nil
 	}
 	im.lastLine = groups[len(groups)-1].line
+	for _, g := range groups {
+		im.doubts.take(g)
+	}
 	if err := im.learnLengths(ctx, groups); err != nil {
 		return err
 	}

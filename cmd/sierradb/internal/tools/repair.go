@@ -3,6 +3,7 @@ package tools
 import (
 	"errors"
 	"fmt"
+	"os"
 
 	"github.com/spf13/pflag"
 
@@ -79,6 +80,22 @@ func (c *toolCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, erro
 	return left.Files, actions, nil
 }
 
+// checkFrom refuses a --from that has nothing to give. With --accept-loss, repair would give up what the intended
+// backup has.
+func (c *toolCall) checkFrom() error {
+	dir, dirErr := os.Stat(c.dir)
+	from, fromErr := os.Stat(c.from)
+	switch err := errors.Join(dirErr, fromErr); {
+	case err != nil:
+		return err
+	case os.SameFile(dir, from):
+		return fmt.Errorf("--from %s is the database itself: name a backup or another replica, or leave --from out", c.from)
+	case !datadir.HasStore(c.from):
+		return fmt.Errorf("--from: there is no store in %s%s", c.from, nearbyAdvice(c.from))
+	}
+	return nil
+}
+
 func runRepair(c *toolCall) (int, error) {
 	fs, err := openDir(c.dir)
 	if err != nil {
@@ -89,6 +106,9 @@ func runRepair(c *toolCall) (int, error) {
 		if from, err = openDir(c.from); err != nil {
 			return 0, err
 		}
+		if err := c.checkFrom(); err != nil {
+			return 0, err
+		}
 		left, err := core.ReadJournal(from, nil)
 		if err != nil {
 			return 0, storeError(c.from, err)
@@ -96,6 +116,9 @@ func runRepair(c *toolCall) (int, error) {
 		from = left.Files
 	} else if text := datadir.Unfinished(c.dir); text != "" {
 		return 0, errors.New(text)
+	}
+	if !datadir.HasStore(c.dir) && !datadir.HasBuckets(c.dir) && c.from == "" {
+		return 0, fmt.Errorf("there is no store in %s%s", c.dir, nearbyAdvice(c.dir))
 	}
 	lock, err := lockStore(c.dir, fs, c.name)
 	if err != nil {
@@ -107,6 +130,9 @@ func runRepair(c *toolCall) (int, error) {
 		return 0, storeError(c.dir, err)
 	}
 	p, err := repair.New(fs, repair.Options{From: from, AcceptLoss: c.acceptLoss, Progress: c.meter.add})
+	if errors.Is(err, repair.ErrOtherStore) {
+		return 0, fmt.Errorf("--from %s: %w: name a backup or a replica of %s", c.from, err, c.dir)
+	}
 	if err != nil {
 		return 0, storeError(c.dir, err)
 	}

@@ -35,6 +35,9 @@ type tool struct {
 	addressed bool
 	// piped says that standardStream may stand for a file.
 	piped bool
+	// extraAdvice ends the error for an argument too many.
+	extraAdvice string
+
 	flags func(c *toolCall, fs *pflag.FlagSet)
 	run   func(c *toolCall) (code int, err error)
 }
@@ -124,6 +127,7 @@ func (t *tool) writeHelp(w io.Writer) {
 func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	c := &toolCall{name: t.name, stdout: &cmdline.Output{To: stdout}, stderr: stderr}
 	fs, help := t.flagSet(c)
+	warnOfFlags := c.watchFlags(fs)
 	if err := cmdline.ParseFlags(fs, args); err != nil {
 		return t.badUsage(stderr, err)
 	}
@@ -153,9 +157,10 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	case len(c.args) < len(t.args):
 		return t.badUsage(stderr, fmt.Errorf("%s is expected", strings.Join(t.args[len(c.args):], " and ")))
 	case len(c.args) > len(t.args) && !t.repeats:
-		return t.badUsage(stderr, fmt.Errorf("unexpected argument %q", c.args[len(t.args)]))
+		return t.badUsage(stderr, fmt.Errorf("unexpected argument %q%s", c.args[len(t.args)], t.extraAdvice))
 	}
 	c.meter = newMeter(stderr, t.name)
+	warnOfFlags()
 	code, err := t.run(c)
 	c.meter.clear()
 	if err = cmp.Or(err, c.stdout.Err); err != nil {
@@ -278,9 +283,17 @@ func storeError(dir string, err error) error {
 	case errors.As(err, &locked):
 		return fmt.Errorf("%s is in use by %s: stop it first", dir, locked.Owner)
 	case errors.Is(err, vfs.ErrNotExist):
-		return fmt.Errorf("there is no store in %s: %w", dir, err)
+		return fmt.Errorf("there is no store in %s: %w%s", dir, err, nearbyAdvice(dir))
 	}
 	return fmt.Errorf("%s: %w", dir, err)
+}
+
+// nearbyAdvice names a store that may be meant in place of a directory without one.
+func nearbyAdvice(dir string) string {
+	if datadir.HasStore(dir) {
+		return ""
+	}
+	return cmdline.DidYouMean(datadir.Nearby(dir))
 }
 
 // lockStore takes the lock of a store that a tool is going to change.
