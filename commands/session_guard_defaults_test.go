@@ -172,6 +172,32 @@ func TestGuard_NamesInAnyOrder(t *testing.T) {
 	}
 }
 
+// TestGuard_DecideOnFilter follows "Filters, tags and conditions" in docs/guides/write-a-command.md.
+func TestGuard_DecideOnFilter(t *testing.T) {
+	n := newModuleNode(t, nil)
+	filter := event.Filter{
+		Prefix: "{k}", Names: []string{"Sold", "Returned"}, Tags: []string{"seat:7"},
+		OtherItems: []event.FilterItem{{Names: []string{"Closed"}}},
+	}
+	read := scanLog(&filter)
+	n.wantNames(read, "Closed Closed")
+	tags, err := event.NewTags("seat:7")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []error{nil, event.ErrMatched} {
+		a := n.run(&asking{write: &event.Append{Transaction: event.Transaction{
+			Key: route.HomeOf("{k}"), Events: []event.NewEvent{{Stream: "{k}sales", Name: "Sold", Tags: tags}},
+			Unless: &event.AppendCondition{Filter: filter, From: event.Sequence(read.Next)},
+		}}})
+		if !errors.Is(a.write.Err, want) || a.verdict != nil {
+			t.Errorf("the append gets %v, want %v; its strict check gets %v", a.write.Err, want, a.verdict)
+		}
+	}
+	read.From = read.Next
+	n.wantNames(read, "Sold")
+}
+
 func TestGuard_FilteredScanEndsAtTo(t *testing.T) {
 	n := newModuleNode(t, nil)
 	f := func(from, to uint64, want string, next uint64) {

@@ -160,7 +160,8 @@ func TestUpgrade_Format4Release(t *testing.T) {
 }
 
 // TestUpgrade_LastRelease upgrades a cluster of the last release node by node, takes a node back after all were new,
-// and appends all the time. Tags and conditions work across the releases.
+// and appends all the time. Tags and conditions work across the releases. Only ECLUSTER UPGRADE, once all nodes are
+// new, brings format 6 with its features and closes the way back.
 func TestUpgrade_LastRelease(t *testing.T) {
 	last := buildRelease(t, lastRelease)
 	c := newCluster(t)
@@ -169,7 +170,9 @@ func TestUpgrade_LastRelease(t *testing.T) {
 	}
 	c.awaitWell(t)
 	claim := strings.Fields("ETAPPEND UNLESS TAG seat:1 {hall} {hall}seats Sold TAG seat:1")
+	keep := strings.Fields("EKEEP STREAM story MAXLEN 1")
 	dial(t, c.nodes[0].addr).must(t, claim...)
+	c.wantEvents(t, 0)
 	l := startAppends(t, c)
 	change := l.changer(t, c)
 	for i := range c.nodes {
@@ -177,9 +180,34 @@ func TestUpgrade_LastRelease(t *testing.T) {
 		for _, n := range c.nodes {
 			n.wantError(t, claim, "MATCHED")
 		}
+		if i < len(c.nodes)-1 { // too early: a node is still old
+			c.nodes[i].wantReply(t, "UPGRADE", "OK")
+			c.nodes[i].wantError(t, keep, "UNAVAILABLE", "needs format 6", fmt.Sprint("node ", i+1))
+		}
 	}
+	for _, n := range c.nodes {
+		n.wantError(t, keep, "UNAVAILABLE", "needs format 6", "ECLUSTER UPGRADE")
+	}
+	wantTool(t, 0, "ECLUSTER UPGRADE moves it to format 6", "status", "--address", c.nodes[0].addr)
 	change("node 2 is taken back though all were new", 2, last)
 	change("node 2 gets the new program again", 2, nil)
+
+	eventually(t, "the store has format 6", func() bool {
+		c.nodes[0].ecluster(t, "UPGRADE") // a leader may not have heard from node 2 yet
+		return strings.Contains(c.nodes[0].ecluster(t, ""), "store format 6")
+	})
+	c.nodes[2].awaitLine(t, "store format 6")
+	db := dial(t, c.nodes[2].addr)
+	db.must(t, keep...)
+	eventually(t, "the policy has trimmed the stream", func() bool {
+		events, err := db.scanStream("story", "")
+		return err == nil && len(events) == 1
+	})
+	c.nodes[2].stop(t)
+	c.launchBy(t, last, 2, c.nodes[2].addr, c.nodes[2].dir)
+	c.nodes[2].wantEnd(t, 1, "the format is not known to this version: it is 6, expected 1 to 5")
+	c.launchBy(t, nil, 2, c.nodes[2].addr, c.nodes[2].dir)
+	c.awaitWell(t)
 	l.stop()
 	for _, n := range c.nodes {
 		l.check(t, n)
