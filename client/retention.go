@@ -45,6 +45,7 @@ func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
 // PolicyEffect is what a retention policy would delete now.
 type PolicyEffect struct {
 	Streams, Events uint64
+	Matched         uint64   // the streams that it applies to, also those that lose nothing now
 	Examples        []string // the ids of up to ten of the streams
 	Overrules       []string // the prefixes and stream ids of the narrower policies that it would overrule
 	Complete        bool     // false if the node has stopped counting after 5 s
@@ -65,8 +66,8 @@ func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
 	}
 	r := fieldReader{v: v}
 	effect := PolicyEffect{
-		Streams: r.count("streams"), Events: r.count("events"), Examples: r.texts("examples"),
-		Overrules: r.texts("overrules"), Complete: r.flag("complete"),
+		Streams: r.count("streams"), Events: r.count("events"), Matched: r.count("matched"),
+		Examples: r.texts("examples"), Overrules: r.texts("overrules"), Complete: r.flag("complete"),
 	}
 	return effect, r.err
 }

@@ -18,7 +18,7 @@ func TestDryRun_NamesStreamsAndPolicies(t *testing.T) {
 	noError(t, db.SetPolicy(ctx, client.Policy{Stream: "cart-1", MaxLength: 100}))
 	got, err := db.DryRun(ctx, client.Policy{AllStreams: true, MaxLength: 1})
 	want := client.PolicyEffect{
-		Streams: 1, Events: 2, Examples: []string{"cart-10"}, Overrules: []string{"cart-1"}, Complete: true,
+		Streams: 1, Events: 2, Matched: 1, Examples: []string{"cart-10"}, Overrules: []string{"cart-1"}, Complete: true,
 	}
 	if err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, %v; want %+v", got, err, want)

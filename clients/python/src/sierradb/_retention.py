@@ -26,11 +26,13 @@ class Policy:
 
 @dataclass(frozen=True)
 class PolicyEffect:
-    """What a policy would delete now. `examples` has the ids of up to ten of the streams, and `overrules` the prefixes
-    and stream ids of the policies that it would overrule. `complete` is false if the server has stopped counting."""
+    """What a policy would delete now. `matched` counts the streams that it applies to, also those that lose nothing
+    now. `examples` has the ids of up to ten of the streams, and `overrules` the prefixes and stream ids of the policies
+    that it would overrule. `complete` is false if the server has stopped counting."""
 
     streams: int
     events: int
+    matched: int
     examples: list[str]
     overrules: list[str]
     complete: bool
@@ -75,7 +77,7 @@ def dry_run(
         raise ValueError("dry_run needs a limit: give max_age or max_length")
     r = yield from _ask(commands, [*words, *limits, "DRYRUN"], "a dry run needs release 0.5.0: upgrade the node")
     examples, overrules = _texts(r[b"examples"]), _texts(r[b"overrules"])
-    yield Give(PolicyEffect(r[b"streams"], r[b"events"], examples, overrules, bool(r[b"complete"])))
+    yield Give(PolicyEffect(r[b"streams"], r[b"events"], r[b"matched"], examples, overrules, bool(r[b"complete"])))
 
 
 def policies(commands: Commands) -> Steps:
