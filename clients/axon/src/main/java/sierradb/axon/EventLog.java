@@ -6,18 +6,23 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.axonframework.eventsourcing.eventstore.AppendCondition;
 import org.axonframework.eventsourcing.eventstore.AppendEventsTransactionRejectedException;
 import org.axonframework.eventsourcing.eventstore.ConsistencyMarker;
+import org.axonframework.eventsourcing.eventstore.EventStoreException;
 import org.axonframework.eventsourcing.eventstore.GlobalIndexConsistencyMarker;
 import org.axonframework.messaging.eventstreaming.EventCriteria;
 import sierradb.client.Event;
 import sierradb.client.Found;
 import sierradb.client.MatchedException;
 import sierradb.client.NewEvent;
+import sierradb.client.Query;
 import sierradb.client.Range;
 import sierradb.client.SierraDB;
 import sierradb.client.SierraException;
+import sierradb.client.Strictness;
 
 /**
  * The events of one bounded context. They are one stream in one partition, and their sequences are Axon's positions.
@@ -29,6 +34,7 @@ final class EventLog {
     private final SierraDB db;
     private final String key;
     private final String stream;
+    private final Set<Long> refusedTokens = ConcurrentHashMap.newKeySet();
 
     EventLog(SierraDB db, String context) {
         if (!context.matches("[^{}\\x00]+") || context.getBytes(UTF_8).length > 200) {
@@ -60,6 +66,10 @@ final class EventLog {
         }
     }
 
+    Cursor cursor(EventCriteria criteria, long token) {
+        return new Cursor(filter(criteria), token);
+    }
+
     /** Appends events if the condition holds, and returns the sequence after them. */
     long append(AppendCondition condition, List<NewEvent> events) {
         ConsistencyMarker marker = condition.consistencyMarker();
@@ -70,7 +80,9 @@ final class EventLog {
         long from = Math.max(0, GlobalIndexConsistencyMarker.position(marker));
         for (int attempt = 1;; attempt++) {
             try {
-                return db.appendUnless(key, filter.query(), from, events).sequence() + events.size();
+                // Axon derives the condition from the entities that were read, so it need not match the new events.
+                return db.appendUnless(key, filter.query(), from, events, Strictness.LENIENT).sequence()
+                        + events.size();
             } catch (SierraException e) {
                 if (!(e instanceof MatchedException) && !e.code().equals(SierraException.TOOLARGE)) {
                     throw e;
@@ -103,7 +115,48 @@ final class EventLog {
         // An event has whole milliseconds, and its message the exact time.
         return db.read(stream).takeWhile(e -> e.sequence() < end)
                 .filter(e -> !e.isErased() && e.time().plusMillis(1).isAfter(time)
-                        && !Messages.decode(e).timestamp().isBefore(time))
+                        && !Envelope.of(e).time().isBefore(time))
                 .mapToLong(Event::sequence).findFirst().orElse(end);
+    }
+
+    /** Reads on from a token, and refuses one beyond the end, which would skip all new events up to it. */
+    final class Cursor {
+        private final Filter filter;
+        private final long token;
+        private long next;
+
+        private Cursor(Filter filter, long token) {
+            this.filter = filter;
+            this.token = token;
+            next = token;
+        }
+
+        /** Returns the next events, or none at the end. It moves past other events, so each is searched only once. */
+        List<Event> read() {
+            // A processor retries its token, and must not get through once new events have made up the difference.
+            if (next == token && refusedTokens.contains(token)) {
+                throw beyondTheEnd();
+            }
+            Found found = EventLog.this.read(filter, next, 1);
+            if (found.nextSequence() <= next && !hasReached(next)) {
+                refusedTokens.add(next);
+                throw beyondTheEnd();
+            }
+            next = Math.max(next, found.nextSequence());
+            return found.events();
+        }
+
+        /** Asking for the partition's end would need the right to read all streams, so this searches for nothing. */
+        private boolean hasReached(long sequence) {
+            Query nothing = new Query(List.of(stream), List.of(new Query.Item(List.of(Terms.UNUSED), List.of())));
+            return sequence == 0 || db.find(key, nothing, sequence - 1, 1).nextSequence() >= sequence;
+        }
+
+        private EventStoreException beyondTheEnd() {
+            return new EventStoreException("the token " + next + " was found beyond the end of " + stream
+                    + ", so the store was restored or replaced, and the processor would skip new events: stop the "
+                    + "application, delete the processor's rows from the token store, empty its read model, and start "
+                    + "the application again");
+        }
     }
 }

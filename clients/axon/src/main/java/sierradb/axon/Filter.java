@@ -54,7 +54,7 @@ final class Filter {
     }
 
     private static Query.Item item(EventCriterion criterion) {
-        return new Query.Item(criterion.types().stream().map(Terms::name).toList(),
+        return new Query.Item(criterion.types().stream().map(QualifiedName::name).map(Terms::name).toList(),
                 criterion.tags().stream().map(Terms::tag).toList());
     }
 }

@@ -1,16 +1,14 @@
 package sierradb.axon;
 
+import static sierradb.axon.Futures.completed;
+
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.Supplier;
 import org.axonframework.common.infra.ComponentDescriptor;
 import org.axonframework.eventsourcing.eventstore.AppendCondition;
 import org.axonframework.eventsourcing.eventstore.ConsistencyMarker;
-import org.axonframework.eventsourcing.eventstore.ContinuousMessageStream;
 import org.axonframework.eventsourcing.eventstore.EmptyAppendTransaction;
 import org.axonframework.eventsourcing.eventstore.EventStorageEngine;
 import org.axonframework.eventsourcing.eventstore.GlobalIndexConsistencyMarker;
@@ -22,14 +20,12 @@ import org.axonframework.messaging.core.MessageStream;
 import org.axonframework.messaging.core.SimpleEntry;
 import org.axonframework.messaging.core.unitofwork.ProcessingContext;
 import org.axonframework.messaging.eventhandling.EventMessage;
-import org.axonframework.messaging.eventhandling.TerminalEventMessage;
 import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.GlobalSequenceTrackingToken;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.TrackingToken;
 import org.axonframework.messaging.eventstreaming.StreamingCondition;
 import sierradb.client.Event;
 import sierradb.client.Found;
-import sierradb.client.NewEvent;
 import sierradb.client.SierraDB;
 import sierradb.client.SierraException;
 
@@ -39,6 +35,8 @@ import sierradb.client.SierraException;
  *
  * <p>Calls block their thread while they wait for the server, and return completed futures. The engine holds nothing
  * that needs closing: close the client after Axon has shut down.
+ *
+ * <p>Axon's releases differ in which methods take a {@link ProcessingContext}, so the engine has both forms.
  */
 public final class SierraDBEventStorageEngine implements EventStorageEngine {
     private final EventLog log;
@@ -58,16 +56,20 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
         wakeups = new Wakeups(db, log.stream());
     }
 
-    /** Prepares an append. Nothing is sent, and so no conflict is reported, before its commit. */
+    /**
+     * Prepares an append. In a unit of work, the events are sent just before the commit phase, so a failure rolls back
+     * the database transaction and the processor's token. Without one, they are sent by the commit, which throws if an
+     * append without a condition fails.
+     */
     @Override
     public CompletableFuture<AppendTransaction<?>> appendEvents(AppendCondition condition, ProcessingContext context,
             List<TaggedEventMessage<?>> events) {
         return completed(() -> events.isEmpty() ? EmptyAppendTransaction.INSTANCE
-                : new Transaction(log, condition, events.stream().map(messages::encode).toList()));
+                : new Transaction(log, messages, condition, events, context));
     }
 
-    @Override
-    public MessageStream<EventMessage> source(SourcingCondition condition, ProcessingContext context) {
+    /** Returns the events that match a condition, followed by an entry with the consistency marker. */
+    public MessageStream<EventMessage> source(SourcingCondition condition) {
         Found found;
         try {
             long from = Math.max(0, GlobalIndexPosition.toIndex(condition.start()));
@@ -77,39 +79,59 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
         }
         Context marker = ConsistencyMarker.addToContext(Context.empty(),
                 new GlobalIndexConsistencyMarker(found.nextSequence()));
-        return MessageStream.fromStream(found.events().stream(), Messages::decode,
+        return MessageStream.fromStream(found.events().stream(), messages::decode,
                 SierraDBEventStorageEngine::tokenAfter)
-                .concatWith(MessageStream.<EventMessage>just(TerminalEventMessage.INSTANCE, terminal -> marker));
+                .concatWith(MessageStream.<EventMessage>just(messages.terminal(), terminal -> marker));
     }
 
-    @Override
-    public MessageStream<EventMessage> stream(StreamingCondition condition, ProcessingContext context) {
-        Filter filter = log.filter(condition.criteria());
+    /** Calls {@link #source(SourcingCondition)}. */
+    public MessageStream<EventMessage> source(SourcingCondition condition, ProcessingContext context) {
+        return source(condition);
+    }
+
+    /**
+     * Returns the present and future events that match a condition. The stream fails if its token is beyond the end of
+     * the partition, as it can be after a restore.
+     */
+    public MessageStream<EventMessage> stream(StreamingCondition condition) {
         TrackingToken token = condition.position();
-        // This also moves past events that don't match, so that they are not searched again.
-        AtomicLong next = new AtomicLong(token == null ? 0 : Math.max(0, token.position().orElse(0)));
-        return new ContinuousMessageStream<MessageStream.Entry<EventMessage>>(last -> {
-            wakeups.ensureFollowing();
-            Found found = log.read(filter, next.get(), 1);
-            next.accumulateAndGet(found.nextSequence(), Math::max);
-            return found.events().stream().map(SierraDBEventStorageEngine::entry).toList();
-        }, entry -> entry, (stream, wake) -> wakeups.add(wake));
+        long from = token == null ? 0 : Math.max(0, token.position().orElse(0));
+        return new EventStream(log.cursor(condition.criteria(), from), wakeups, this::entry);
     }
 
-    @Override
-    public CompletableFuture<TrackingToken> firstToken(ProcessingContext context) {
+    /** Calls {@link #stream(StreamingCondition)}. */
+    public MessageStream<EventMessage> stream(StreamingCondition condition, ProcessingContext context) {
+        return stream(condition);
+    }
+
+    /** Returns the token before all events. */
+    public CompletableFuture<TrackingToken> firstToken() {
         return CompletableFuture.completedFuture(new GlobalSequenceTrackingToken(0));
     }
 
-    @Override
-    public CompletableFuture<TrackingToken> latestToken(ProcessingContext context) {
+    /** Calls {@link #firstToken()}. */
+    public CompletableFuture<TrackingToken> firstToken(ProcessingContext context) {
+        return firstToken();
+    }
+
+    /** Returns the token after the last event. */
+    public CompletableFuture<TrackingToken> latestToken() {
         return completed(() -> new GlobalSequenceTrackingToken(log.end()));
     }
 
+    /** Calls {@link #latestToken()}. */
+    public CompletableFuture<TrackingToken> latestToken(ProcessingContext context) {
+        return latestToken();
+    }
+
     /** Returns the token before the first event with a timestamp at or after a time. It reads all earlier events. */
-    @Override
-    public CompletableFuture<TrackingToken> tokenAt(Instant at, ProcessingContext context) {
+    public CompletableFuture<TrackingToken> tokenAt(Instant at) {
         return completed(() -> new GlobalSequenceTrackingToken(log.firstAt(at)));
+    }
+
+    /** Calls {@link #tokenAt(Instant)}. */
+    public CompletableFuture<TrackingToken> tokenAt(Instant at, ProcessingContext context) {
+        return tokenAt(at);
     }
 
     @Override
@@ -117,51 +139,11 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
         descriptor.describeProperty("stream", log.stream());
     }
 
-    private static MessageStream.Entry<EventMessage> entry(Event event) {
-        return new SimpleEntry<>(Messages.decode(event), tokenAfter(event));
+    private MessageStream.Entry<EventMessage> entry(Event event) {
+        return new SimpleEntry<>(messages.decode(event), tokenAfter(event));
     }
 
     private static Context tokenAfter(Event event) {
         return TrackingToken.addToContext(Context.empty(), new GlobalSequenceTrackingToken(event.sequence() + 1));
-    }
-
-    private static <T> CompletableFuture<T> completed(Supplier<T> call) {
-        try {
-            return CompletableFuture.completedFuture(call.get());
-        } catch (RuntimeException e) {
-            return CompletableFuture.failedFuture(e);
-        }
-    }
-
-    /** Events that are appended when Axon commits. Its result is the sequence after them. */
-    private static final class Transaction implements AppendTransaction<Long> {
-        private final EventLog log;
-        private final AppendCondition condition;
-        private final List<NewEvent> events;
-        private final AtomicBoolean finished = new AtomicBoolean();
-
-        Transaction(EventLog log, AppendCondition condition, List<NewEvent> events) {
-            this.log = log;
-            this.condition = condition;
-            this.events = events;
-        }
-
-        @Override
-        public CompletableFuture<Long> commit(ProcessingContext context) {
-            if (finished.getAndSet(true)) {
-                return CompletableFuture.failedFuture(new IllegalStateException("already committed or rolled back"));
-            }
-            return completed(() -> log.append(condition, events));
-        }
-
-        @Override
-        public void rollback(ProcessingContext context) {
-            finished.set(true);
-        }
-
-        @Override
-        public CompletableFuture<ConsistencyMarker> afterCommit(Long next, ProcessingContext context) {
-            return CompletableFuture.completedFuture(new GlobalIndexConsistencyMarker(next));
-        }
     }
 }

@@ -5,7 +5,6 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
-import org.axonframework.messaging.core.QualifiedName;
 import org.axonframework.messaging.eventstreaming.Tag;
 
 /**
@@ -13,14 +12,16 @@ import org.axonframework.messaging.eventstreaming.Tag;
  * without NUL. Different strings give different results. Stored events depend on this mapping, so it must not change.
  */
 final class Terms {
+    /** A term that no type and no tag gives. */
+    static final String UNUSED = "%%";
+
     private static final int BYTES_MAX = 255;
 
     private Terms() {
     }
 
     /** A name in a filter can't begin with a comma, and that of an erased event begins with a dollar sign. */
-    static String name(QualifiedName type) {
-        String name = type.name();
+    static String name(String name) {
         int second = name.offsetByCodePoints(0, 1);
         return fit(escape(name.substring(0, second), ",$") + escape(name.substring(second), ""));
     }
@@ -29,7 +30,7 @@ final class Terms {
         return fit(escape(tag.key(), "=") + "=" + escape(tag.value(), ""));
     }
 
-    private static String escape(String text, String reserved) {
+    static String escape(String text, String reserved) {
         StringBuilder escaped = new StringBuilder();
         text.codePoints().forEach(c -> {
             if (c == 0 || c == '%' || reserved.indexOf(c) >= 0) {

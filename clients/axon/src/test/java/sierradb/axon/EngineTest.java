@@ -20,6 +20,7 @@ import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.CyclicBarrier;
@@ -45,6 +46,7 @@ import org.axonframework.messaging.eventhandling.EventMessage;
 import org.axonframework.messaging.eventhandling.GenericEventMessage;
 import org.axonframework.messaging.eventhandling.annotation.EventHandler;
 import org.axonframework.messaging.eventhandling.configuration.EventProcessorModule;
+import org.axonframework.messaging.eventhandling.processing.streaming.token.GlobalSequenceTrackingToken;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.TrackingToken;
 import org.axonframework.messaging.eventstreaming.EventCriteria;
 import org.axonframework.messaging.eventstreaming.StreamingCondition;
@@ -55,6 +57,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import sierradb.client.NewEvent;
+import sierradb.client.Options;
 import sierradb.client.SierraDB;
 import sierradb.client.SierraException;
 
@@ -65,7 +68,7 @@ class EngineTest {
     private static Server server;
 
     private final String context = UUID.randomUUID().toString();
-    private final SierraDB db = SierraDB.connect(server.address());
+    private final SierraDB db = SierraDB.connect(server.address(), Options.defaults().strict(true));
     private final EventStorageEngine engine = new SierraDBEventStorageEngine(db, context, Server.CONVERTER);
 
     @BeforeAll
@@ -268,12 +271,53 @@ class EngineTest {
     }
 
     @Test
+    void aConditionNeedNotMatchItsEventsAlthoughTheClientIsStrict() {
+        assertTrue(tryAppend(AppendCondition.withCriteria(EventCriteria.havingTags(SEAT)), event("Untagged")));
+    }
+
+    @Test
     void aRollbackStoresNothing() {
         EventStorageEngine.AppendTransaction<?> transaction =
                 engine.appendEvents(AppendCondition.none(), null, event("Undone")).join();
         transaction.rollback(null);
         assertThrows(CompletionException.class, transaction.commit(null)::join);
         assertEquals(List.of(), source(ANY));
+    }
+
+    @Test
+    void theMethodsThatLaterReleasesOfAxonCallExist() throws ReflectiveOperationException {
+        SierraDBEventStorageEngine later = new SierraDBEventStorageEngine(db, context, Server.CONVERTER);
+        Object undone = later.appendEvents(AppendCondition.none(), null, event("Undone")).join();
+        Transaction.class.getMethod("rollback").invoke(undone);
+        Transaction kept = (Transaction) later.appendEvents(AppendCondition.none(), null, event("Kept")).join();
+        Object result = kept.commit().join();
+        Object marker = Transaction.class.getMethod("afterCommit", Object.class).invoke(kept, result);
+        assertEquals(marker(ANY), ((CompletableFuture<?>) marker).join());
+        assertEquals("Kept", later.source(SourcingCondition.conditionFor(ANY)).next().orElseThrow().message().type()
+                .name());
+        MessageStream.Entry<EventMessage> entry =
+                later.stream(StreamingCondition.startingFrom(later.firstToken().join())).next().orElseThrow();
+        assertEquals(later.latestToken().join(), TrackingToken.fromContext(entry).orElseThrow());
+        assertEquals(later.latestToken().join(), later.tokenAt(Instant.MAX).join());
+    }
+
+    @Test
+    void aTokenBeyondTheEndStaysRefusedWhenNewEventsPassIt() {
+        append(engine, AppendCondition.none(), event("First"));
+        GlobalSequenceTrackingToken end = (GlobalSequenceTrackingToken) engine.latestToken(null).join();
+        assertEquals(Optional.empty(), errorOfStreamFrom(end));
+        assertTrue(errorOfStreamFrom(end.next()).orElseThrow().getMessage().contains("delete the processor's rows"));
+        append(engine, AppendCondition.none(), event("Skipped"), event("Third"));
+        assertInstanceOf(EventStoreException.class, errorOfStreamFrom(end.next()).orElseThrow());
+        assertEquals(Optional.empty(), errorOfStreamFrom(end));
+    }
+
+    @Test
+    void aTokenAfterDeletedEventsIsValid() {
+        append(engine, AppendCondition.none(), event("First"), event("Second"));
+        TrackingToken end = engine.latestToken(null).join();
+        db.delete("{" + context + "}axon");
+        assertEquals(Optional.empty(), errorOfStreamFrom(end));
     }
 
     @Test
@@ -302,6 +346,12 @@ class EngineTest {
             assertInstanceOf(AppendEventsTransactionRejectedException.class, e.getCause());
             return false;
         }
+    }
+
+    private Optional<Throwable> errorOfStreamFrom(TrackingToken token) {
+        MessageStream<EventMessage> stream = engine.stream(StreamingCondition.startingFrom(token), null);
+        stream.peek();
+        return stream.error();
     }
 
     private List<MessageStream.Entry<EventMessage>> entries(EventCriteria criteria) {

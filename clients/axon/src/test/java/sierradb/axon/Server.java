@@ -15,18 +15,20 @@ import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 /** A real node on a loopback port. The program is the one that SIERRADB names, or sierradb. */
 final class Server implements AutoCloseable {
     static final EventConverter CONVERTER = new DelegatingEventConverter(new JacksonConverter());
+    static final String PROGRAM = System.getenv().getOrDefault("SIERRADB", "sierradb");
 
-    private static final String PROGRAM = System.getenv().getOrDefault("SIERRADB", "sierradb");
     // Neither outgoing connections nor the other test suites use these, so a port stays free while its node is down.
     private static final AtomicInteger NEXT_PORT = new AtomicInteger(29_900);
 
     private final Path dir;
     private final String address = "127.0.0.1:" + freePort();
     private final Thread cleanup = new Thread(this::kill);
+    private Path data;
     private volatile Process process;
 
     Server(Path dir) throws IOException {
         this.dir = dir;
+        data = dir.resolve("data");
         Runtime.getRuntime().addShutdownHook(cleanup);
         start();
     }
@@ -47,13 +49,28 @@ final class Server implements AutoCloseable {
         start();
     }
 
-    private void start() throws IOException {
-        process = new ProcessBuilder(PROGRAM, "--dir", dir.resolve("data").toString(), "--client-address", address)
+    /** Takes a backup, and returns its folder. */
+    Path backup() throws IOException {
+        Path backup = dir.resolve("backup");
+        run(PROGRAM, "backup", "--dir", data.toString(), backup.toString());
+        return backup;
+    }
+
+    /** Replaces the store with a backup, at the same address. */
+    void restore(Path backup) throws IOException {
+        kill();
+        data = dir.resolve("restored");
+        run(PROGRAM, "restore", backup.toString(), data.toString());
+        start();
+    }
+
+    void start() throws IOException {
+        process = new ProcessBuilder(PROGRAM, "--dir", data.toString(), "--client-address", address)
                 .redirectErrorStream(true).redirectOutput(dir.resolve("log").toFile()).start();
         run(PROGRAM, "status", address, "--wait", "2m");
     }
 
-    private void kill() {
+    void kill() {
         process.destroyForcibly().onExit().join();
     }
 
