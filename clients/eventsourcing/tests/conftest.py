@@ -25,8 +25,8 @@ def free_port() -> int:
 
 
 @contextmanager
-def serving(folder: Path) -> Iterator[str]:
-    address = f"127.0.0.1:{free_port()}"
+def serving(folder: Path, address: str = "") -> Iterator[str]:
+    address = address or f"127.0.0.1:{free_port()}"
     flags = ["--client-address", address, "--log", "error", "--set", "partition.count=1024"]
     binary = os.environ.get("SIERRADB", "sierradb")
     with subprocess.Popen([binary, "--dir", folder, *flags]) as process:

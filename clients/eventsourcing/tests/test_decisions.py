@@ -158,16 +158,23 @@ def test_condition_with_too_much_work(recorder: SierraDBDCBRecorder, monkeypatch
     db, event = recorder.datastore.db, DCBEvent("Claimed", b"", ["a"])
     append_unless = db.append_unless
 
-    def only_from_the_end(key: str, query: Any, events: Any, start: int) -> Any:
+    def only_from_the_end(key: str, query: Any, events: Any, start: int, **options: Any) -> Any:
         if start == 0:
             raise SierraError("TOOLARGE read first")
-        return append_unless(key, query, events, start)
+        return append_unless(key, query, events, start, **options)
 
     recorder.append([DCBEvent("Opened", b"")])
     monkeypatch.setattr(db, "append_unless", only_from_the_end)
     recorder.append([event], DCBAppendCondition(tagged("a")))
     with pytest.raises(IntegrityError):
         recorder.append([event], DCBAppendCondition(tagged("a")))
+
+
+@pytest.mark.parametrize("strict", [False, True])
+def test_condition_need_not_match_its_events(strict: bool, caplog: pytest.LogCaptureFixture) -> None:
+    recorder = SierraDBDCBRecorder(SierraDBDatastore(os.environ["SIERRADB_URL"], uuid4().hex, strict=strict))
+    recorder.append([DCBEvent("Shipped", b"", ["shipment:1"])], DCBAppendCondition(tagged("cancelled:1")))
+    assert caplog.messages == []
 
 
 def test_bad_tags(recorder: SierraDBDCBRecorder) -> None:

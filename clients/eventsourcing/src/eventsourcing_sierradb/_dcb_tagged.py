@@ -10,7 +10,7 @@ from eventsourcing.persistence import IntegrityError
 
 from sierradb import Event, New, Query, QueryItem, SierraDB, SierraError
 
-from .records import TAGGED, SierraDBDatastore, kept, refuse_unreached
+from .records import TAGGED, SierraDBDatastore, follow, kept, refuse_unreached
 
 # A transaction that is too large gets the same error as a condition with too many events to check, but every time.
 ATTEMPTS = 3
@@ -39,14 +39,10 @@ class TaggedLog:
         items = [QueryItem(item.types, item.tags) for item in query.items] if query else []
         return Query([] if QueryItem() in items else items, [self.stream])  # an empty item matches every event
 
-    def _head(self) -> int:
-        last = self.datastore.db.sequence(self.key)
-        return 0 if last is None else last + 1
-
     def read(self, query: DCBQuery | None, after: int) -> tuple[list[DCBSequencedEvent], int]:
         found = self.datastore.db.find(self.key, self._query(query), after)
         # The head must not cover an event that was stored since the search, or a condition would pass over it.
-        head = found.next_sequence if found.next_sequence > after else min(after, self._head())
+        head = found.next_sequence if found.next_sequence > after else min(after, self.datastore.head())
         return list(_sequenced(found.events)), head
 
     def read_first(self, query: DCBQuery | None, after: int, limit: int) -> list[DCBSequencedEvent]:
@@ -66,21 +62,21 @@ class TaggedLog:
         query, after, too_large = self._query(condition.fail_if_events_match), condition.after or 0, 0
         while True:
             try:
-                return db.append_unless(self.key, query, new, after).sequence + len(new)
+                # The library lets a condition be about other events than those that are appended.
+                return db.append_unless(self.key, query, new, after, strict=False).sequence + len(new)
             except SierraError as e:
                 too_large += e.code == "TOOLARGE"
                 if e.code == "MATCHED" and query.items:
                     raise IntegrityError(condition) from e
                 if e.code == "WRONGPOS":
-                    refuse_unreached(self.stream, after, self._head())
+                    refuse_unreached(self.stream, after, self.datastore.head())
                 if e.code not in ("MATCHED", "TOOLARGE") or too_large == ATTEMPTS:
                     raise
             # The server had too many events to check, or it matched one that may be erased: read in its place.
-            head = self._head()
+            head = self.datastore.head()
             if self.read_first(condition.fail_if_events_match, after, 1):
                 raise IntegrityError(condition)
             after = head
 
     def follow(self, db: SierraDB, query: DCBQuery | None, after: int) -> Iterator[DCBSequencedEvent]:
-        refuse_unreached(self.stream, after, self._head())
-        return _sequenced(db.follow(str(after), partition=self.key, query=self._query(query)))
+        return _sequenced(follow(db, self.key, after, query=self._query(query)))

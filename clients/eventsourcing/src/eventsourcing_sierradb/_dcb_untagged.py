@@ -18,8 +18,10 @@ from .records import UNTAGGED, SierraDBDatastore, kept, refuse_unreached
 def _matching(events: Iterator[Event], query: DCBQuery | None) -> Iterator[DCBSequencedEvent]:
     items = query.items if query else []
     for e in kept(events):
-        if not items or any((not i.types or e.name in i.types) and set(i.tags) <= set(e.metadata) for i in items):
-            yield DCBSequencedEvent(DCBEvent(e.name, e.payload, e.metadata), e.version + 1)
+        listed = isinstance(e.metadata, list) and all(isinstance(tag, str) for tag in e.metadata)
+        tags = e.metadata if listed else list(e.tags)  # another program may have written the event
+        if not items or any((not i.types or e.name in i.types) and set(i.tags) <= set(tags) for i in items):
+            yield DCBSequencedEvent(DCBEvent(e.name, e.payload, tags), e.version + 1)
 
 
 class UntaggedLog:

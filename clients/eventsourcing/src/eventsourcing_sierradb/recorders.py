@@ -24,7 +24,18 @@ from eventsourcing.persistence import (
 
 from sierradb import ERASED, Event
 
-from .records import TAGGED, UNTAGGED, Record, SierraDBDatastore, SierraDBRecorder, kept, refuse_unreached, translated
+from .records import (
+    TAGGED,
+    UNTAGGED,
+    Record,
+    SierraDBDatastore,
+    SierraDBRecorder,
+    follow,
+    kept,
+    number_of,
+    refuse_unreached,
+    translated,
+)
 
 
 class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
@@ -62,18 +73,33 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
         found: Iterable[Event]
         with translated():
             if desc:
-                found = (e for e in kept(self._back(stream, gt, lte)) if lte is None or e.metadata <= lte)
-                found = takewhile(lambda e: gt is None or e.metadata > gt, found)
+                found = (e for e in kept(self._back(stream, gt, lte)) if lte is None or number_of(e) <= lte)
+                found = takewhile(lambda e: gt is None or number_of(e) > gt, found)
             else:  # what comes behind a snapshot is near the end
                 events = db.read(stream) if gt is None else reversed(list(self._back(stream, gt, lte)))
                 found = self._up_to_end(stream, events, gt, lte)
-            return [StoredEvent(originator_id, e.metadata, e.name, e.payload) for e in islice(found, limit)]
+            selected = list(islice(found, limit))
+        for e in selected:
+            self.datastore.note(e.sequence)
+        return [StoredEvent(originator_id, number_of(e), e.name, e.payload) for e in selected]
+
+    def _check_gap(self, stream: str, number: int) -> None:
+        """The library accepts a gap between versions when it saves, but can never load the aggregate again."""
+        if self._snapshots or not stream.startswith(self.prefix):
+            return
+        with translated():
+            lost = self.datastore.has_lost_events()
+        if lost:
+            raise OperationalError(
+                f"{stream} lacks version {number - 1}, and the store has lost events that this program has seen: "
+                "it was restored or replaced. Restart the program, so that it loads its aggregates again"
+            )
 
     def _back(self, stream: str, gt: int | None, lte: int | None) -> Iterator[Event]:
         """Includes the first event that is too old, since it tells the numbers of erased ones behind it."""
         for e in self.datastore.db.read(stream, None if lte is None else max(lte, 0), backwards=True):
             yield e
-            if gt is not None and e.name != ERASED and e.metadata <= gt:
+            if gt is not None and e.name != ERASED and number_of(e) <= gt:
                 return
 
     def _up_to_end(self, stream: str, events: Iterable[Event], gt: int | None, lte: int | None) -> Iterator[Event]:
@@ -82,7 +108,7 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
         reached, end, offset = gt, None, 0  # without an event that tells, the lowest that the first version can be
         for e in events:
             if e.name != ERASED:
-                offset = e.metadata - e.version
+                offset = number_of(e) - e.version
             if lte is not None and e.version + offset > lte:
                 break
             end = e.version + offset
@@ -106,8 +132,11 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
 
     def notification(self, e: Event) -> Notification:
         text = e.stream.removeprefix(self.prefix)
-        originator_id = text if self.datastore.text_ids else UUID(text)
-        return Notification(originator_id, e.metadata, e.name, e.payload, e.sequence + 1)
+        originator_id: UUID | str = text
+        if not self.datastore.text_ids:
+            with suppress(ValueError):  # another program has written it, and must not stop followers of other topics
+                originator_id = UUID(text)
+        return Notification(originator_id, number_of(e), e.name, e.payload, e.sequence + 1)
 
     def select_notifications(
         self,
@@ -135,14 +164,14 @@ class SierraDBApplicationRecorder(SierraDBAggregateRecorder, ApplicationRecorder
     def _refuse_unreached(self, seen: int | None) -> None:
         if seen:
             with translated():
-                last = self.datastore.db.sequence(self.datastore.partition)
-            refuse_unreached(self.datastore.partition, seen, 0 if last is None else last + 1)
+                head = self.datastore.head()
+            refuse_unreached(self.datastore.partition, seen, head)
 
     def max_notification_id(self) -> int | None:
         db, partition = self.datastore.db, self.datastore.partition
         with translated():
-            last = db.sequence(partition)
-            stop, count = 0 if last is None else last + 1, 4
+            stop = self.datastore.head()
+            count = 4
             while stop > 0:
                 start = max(stop - count, 0)
                 for e in deque(kept(db.read_partition(partition, start, stop, prefix=self.prefix)), maxlen=1):
@@ -165,8 +194,8 @@ class SierraDBSubscription(Subscription[SierraDBApplicationRecorder]):
     ) -> None:
         super().__init__(recorder, gt, topics)
         self._db = recorder.datastore.connect()
-        self._events = self._db.follow(
-            str(gt or 0), partition=recorder.datastore.partition, prefix=recorder.prefix, events=topics or None
+        self._events = follow(
+            self._db, recorder.datastore.partition, gt or 0, prefix=recorder.prefix, events=topics or None
         )
 
     def __next__(self) -> Notification:

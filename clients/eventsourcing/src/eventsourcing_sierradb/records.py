@@ -1,16 +1,22 @@
 """What all recorders share: where an application lives, and streams whose records have numbers that only grow."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple
 
 import redis
 from eventsourcing.persistence import DataError, IntegrityError, OperationalError
 
-from sierradb import ERASED, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
+from sierradb import ERASED, Closed, Event, Expected, New, SierraDB, SierraError, Unknown, WrongVersion
 
 # The stream of dynamic consistency boundaries, after {application}, and the one that version 0.1 of this module used.
 TAGGED, UNTAGGED = "tagged", "decisions"
+
+
+def head_of(db: SierraDB, partition: str) -> int:
+    """The number of events that a partition has had."""
+    last = db.sequence(partition)
+    return 0 if last is None else last + 1
 
 
 class SierraDBDatastore:
@@ -23,10 +29,22 @@ class SierraDBDatastore:
         self.partition, self.text_ids = f"{{{application}}}", text_ids
         self._url, self._options = url, options
         self.db = self.connect()
+        self._seen = 0  # how many events the partition is known to have had
 
     def connect(self) -> SierraDB:
         """Another client, which can be closed alone."""
         return SierraDB(self._url, **self._options)
+
+    def head(self) -> int:
+        return head_of(self.db, self.partition)
+
+    def note(self, sequence: int) -> None:
+        """Remembers an event that this program has read or written."""
+        self._seen = max(self._seen, sequence + 1)
+
+    def has_lost_events(self) -> bool:
+        """Whether the partition now ends before an event that was noted, as it can after a restore."""
+        return self._seen > self.head()
 
     def close(self) -> None:
         self.db.close()
@@ -48,12 +66,34 @@ def kept(events: Iterable[Event]) -> Iterator[Event]:
     return (e for e in events if e.name != ERASED)
 
 
+def number_of(e: Event) -> int:
+    """An event of another program may lack its number. Aggregates count from 1 unless they say otherwise."""
+    return e.metadata if type(e.metadata) is int else e.version + 1
+
+
 def refuse_unreached(where: str, seen: int, end: int) -> None:
     """To go on behind a number that was never given would skip all events up to it."""
     if seen > end:
         raise OperationalError(
-            f"{where} ends at {end}, so {seen} is a number of another store: this one was imported or restored"
+            f"{where} ends at {end}, so {seen} is a number of another store: this one was imported or restored. "
+            "Rebuild the follower's state from the start, or set its position to the last event that both stores have"
         )
+
+
+def follow(db: SierraDB, partition: str, after: int, **only: Any) -> Iterator[Event]:
+    """The events of a partition from a sequence on, until `db` is closed. It catches up by sequence, and then goes on
+    from a position, because the server refuses only a position after a restore."""
+    with suppress(Closed):
+        position = "0"
+        if after:
+            position = db.execute("EPREAD", f"{partition},{partition}", "FROM", "LATEST", "COUNT", 0)[b"position"]
+            head = head_of(db, partition)
+            refuse_unreached(partition, after, head)
+            pages = db.pages(str(after), partition=partition, **only)
+            while after < head and (page := next(pages, None)) is not None:
+                yield from page.events
+                after = int(page.position)
+        yield from (e for e in db.follow(position, partition=partition, **only) if e.sequence >= after)
 
 
 class Record(NamedTuple):
@@ -73,7 +113,7 @@ class SierraDBRecorder:
     def last_number(self, stream: str) -> int | None:
         """That of the last record of a stream that was not deleted."""
         with translated():
-            return next((e.metadata for e in kept(self.datastore.db.read(stream, backwards=True))), None)
+            return next((number_of(e) for e in kept(self.datastore.db.read(stream, backwards=True))), None)
 
     def _end(self, stream: str, again: bool) -> tuple[int | None, Expected]:
         """The number and the version of the last record. If that is deleted, the number is the lowest that it can have
@@ -83,7 +123,7 @@ class SierraDBRecorder:
             for e in self.datastore.db.read(stream, backwards=True):
                 version = e.version if version is None else version
                 if e.name != ERASED:
-                    return e.metadata + version - e.version, version
+                    return number_of(e) + version - e.version, version
             if version is None and again and (first := self.datastore.db.first_version(stream)):
                 version = first - 1
         return version, version
@@ -98,8 +138,12 @@ class SierraDBRecorder:
                     first = self.datastore.db.commit(events).sequence + 1
                 except WrongVersion:
                     continue  # what was appended meanwhile may have lower numbers
+            self.datastore.note(first + len(records) - 2)
             return list(range(first, first + len(records)))
         return []
+
+    def _check_gap(self, stream: str, number: int) -> None:
+        """Is called before a record that leaves numbers out."""
 
     def _checked(self, records: Sequence[Record], again: bool) -> list[New]:
         """The events for records, which expect their streams to stay as they are now."""
@@ -112,6 +156,8 @@ class SierraDBRecorder:
             last = numbers[stream]
             if number < 0 or (last is not None and number <= last):
                 raise IntegrityError(f"{stream} is at {last}, and {number} does not come after that")
+            if number > (last or 0) + 1:
+                self._check_gap(stream, number)
             numbers[stream] = number
             events.append(New(stream, name, data, expected, metadata=number))
         return events
