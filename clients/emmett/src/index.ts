@@ -2,6 +2,7 @@
 import {
   assertExpectedVersionMatchesCurrent,
   downcastRecordedMessages,
+  EmmettError,
   ExpectedVersionConflictError,
   JSONParser,
   NO_CONCURRENCY_CHECK,
@@ -38,7 +39,7 @@ export const getSierraDBEventStore = (db: SierraDB, options: SierraDBEventStoreO
 /** An event of the client, such as one of `follow`, as Emmett's handlers take it. */
 export function toReadEvent<E extends Event = Event>(e: Stored): SierraDBReadEvent<E> {
   const metadata = parsed(e.rawMetadata, e.metadata);
-  return recorded<E>({ type: e.name, data: parsed(e.payload, e.data) ?? {}, metadata: Buffer.isBuffer(metadata) ? {} : metadata }, e.stream, e.id, e.version);
+  return recorded<E>({ type: e.name, data: parsed(e.payload, e.data) ?? {}, metadata: Buffer.isBuffer(metadata) || Array.isArray(metadata) ? {} : metadata }, e.stream, e.id, e.version);
 }
 
 export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata> {
@@ -71,6 +72,7 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     { evolve, initialState, read }: AggregateStreamOptions<State, E, SierraDBReadEventMetadata, P>,
   ): Promise<AggregateStreamResult<State>> {
     const { events, ...stream } = await this.readStream<E, P>(streamName, read);
+    if (events.length === 0 && read?.from !== undefined) await this.checkReached(streamName, BigInt(read.from) - 1n);
     return { ...stream, state: events.reduce((state, e) => evolve(state, e), initialState()) };
   }
 
@@ -102,6 +104,16 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
 
   async streamExists(streamName: string): Promise<boolean> {
     return (await this.length(streamName)) > 0;
+  }
+
+  /** A state that is built on from a later position than the stream has, such as a snapshot, would skip new events. */
+  private async checkReached(streamName: string, position: bigint): Promise<void> {
+    const length = await this.length(streamName);
+    if (position <= length) return;
+    throw new EmmettError(
+      `stream ${streamName} ends at position ${length}, so a state at position ${position} is from another store, or from before a restore: ` +
+        'discard the snapshot, and aggregate the stream from its start',
+    );
   }
 
   /** Who reads from behind the last event, as after a snapshot, or finds all events trimmed, still has to append at the right version. */

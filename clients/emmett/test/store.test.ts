@@ -1,43 +1,20 @@
-// Against a real server: SIERRADB names its binary. Emmett's own suites are not part of its package.
+// Against a real server. Emmett's own suites are not part of its package.
 import { CommandHandler, ExpectedVersionConflictError, STREAM_DOES_NOT_EXIST, STREAM_EXISTS, type Event } from '@event-driven-io/emmett';
 import assert from 'node:assert/strict';
-import { execFileSync, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { reached, SierraDB } from 'sierradb';
 import { getSierraDBEventStore, toReadEvent } from '../src/index.js';
+import { Server } from './server.js';
 
-const binary = process.env.SIERRADB ?? 'sierradb';
-
-/** A free address whose port neither outgoing connections nor the other test suites take. */
-async function freeAddress(): Promise<string> {
-  for (;;) {
-    const [port, free] = [9100 + Math.floor(Math.random() * 800), createServer()];
-    try {
-      await once(free.listen(port, '127.0.0.1'), 'listening');
-    } catch {
-      continue; // taken
-    }
-    await once(free.close(), 'close');
-    return `127.0.0.1:${port}`;
-  }
-}
-
-const address = await freeAddress();
-const dir = mkdtempSync(join(tmpdir(), 'sierradb-'));
-const server = spawn(binary, ['--dir', dir, '--client-address', address, '--log', 'error'], { stdio: 'inherit' });
-const db = new SierraDB(address);
+const server = await Server.start();
+const { address } = server;
+const db = new SierraDB(address, { strict: true });
 after(async () => {
   db.close();
-  server.kill('SIGKILL');
-  await once(server, 'exit');
-  rmSync(dir, { recursive: true });
+  await server.close();
 });
-execFileSync(binary, ['status', address, '--wait', '60s']);
 
 type Added = Event<'Added', { n: number }>;
 const added = (...numbers: number[]): Added[] => numbers.map((n) => ({ type: 'Added', data: { n } }));
@@ -111,4 +88,58 @@ test('options that would be ignored are refused', async () => {
     await assert.rejects(store.readStream('unchecked', options as never), /expectedStreamVersion/);
   }
   assert.equal(await store.streamExists('unchecked'), false);
+});
+
+test('a follower whose command meets a conflict loses no event', async () => {
+  await store.appendToStream('orders', added(1, 2, 4));
+  const handle = CommandHandler({ ...sum, retry: { onVersionConflict: { retries: 1, minTimeout: 1 } } });
+  const rivals = added(100);
+  for await (const e of db.follow('', { prefix: 'orders', untilEnd: true })) {
+    await handle(store, 'invoices', async () => {
+      await store.appendToStream('invoices', rivals.splice(0));
+      return added(toReadEvent<Added>(e).data.n);
+    });
+  }
+  assert.deepEqual((await store.readStream<Added>('invoices')).events.map((e) => e.data.n), [100, 1, 2, 4]);
+});
+
+test('events of another program can be read and appended to', async () => {
+  const bytes = Buffer.from([0xff, 0]);
+  await db.commit([
+    { stream: 'foreign', name: 'Bare' },
+    { stream: 'foreign', name: 'Binary', data: bytes, metadata: bytes },
+    { stream: 'foreign', name: 'Listed', data: { n: 1 }, metadata: ['a'] },
+    { stream: 'foreign', name: 'Copied', data: { n: 2 }, metadata: { streamPosition: '9' } },
+  ]);
+  const { events, currentStreamVersion } = await store.readStream('foreign');
+  assert.deepEqual(events.map((e) => e.data), [{}, bytes, { n: 1 }, { n: 2 }]);
+  for (const e of events) assert.deepEqual(Object.keys(e.metadata).sort(), ['messageId', 'streamName', 'streamPosition']);
+  const appended = await store.appendToStream('foreign', added(1), { expectedStreamVersion: currentStreamVersion });
+  assert.equal(appended.nextExpectedStreamVersion, 5n);
+});
+
+test('an outage and a restore are errors', async (t) => {
+  const own = await Server.start();
+  const client = new SierraDB(own.address);
+  const impatient = new SierraDB(own.address, { patience: 0 });
+  t.after(async () => {
+    client.close();
+    impatient.close();
+    await own.close();
+  });
+  const restored = getSierraDBEventStore(client);
+  await restored.appendToStream('cart', added(1));
+  own.backup();
+  await restored.appendToStream('cart', added(2, 4));
+  const position = await client.end();
+  await own.kill();
+  const hooks = { onAfterCommit: t.mock.fn() };
+  await assert.rejects(getSierraDBEventStore(impatient, { hooks }).appendToStream('cart', added(8)));
+  assert.equal(hooks.onAfterCommit.mock.callCount(), 0);
+
+  own.restore();
+  await assert.rejects(restored.aggregateStream('cart', { ...sum, read: { from: 4n } }), /discard the snapshot/);
+  await assert.rejects(restored.appendToStream('cart', added(8), { expectedStreamVersion: 3n }), ExpectedVersionConflictError);
+  await assert.rejects(client.follow(position, { untilEnd: true }).next(), { code: 'WRONGPOS' });
+  assert.equal((await restored.aggregateStream('cart', sum)).state, 1);
 });
