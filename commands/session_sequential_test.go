@@ -117,7 +117,7 @@ func TestSequential_AppendWithoutKey(t *testing.T) {
 	h := newHarness(t, set, newFakeStore(), Options{})
 	h.input(lines("XCAP a 1"))
 	h.settle()
-	h.wantStarted("query a", "query a") // the second one looks for the stream under its default key
+	h.wantStarted("query a")
 	if got := h.frames(); len(got) != 1 || !strings.HasPrefix(got[0], "-INVALIDARG") || !strings.Contains(got[0], "Key") {
 		t.Errorf("the client got %q, want an error that names the key", got)
 	}

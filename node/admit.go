@@ -12,6 +12,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/event"
 	"sierradb/core/placement"
+	"sierradb/core/segment"
 	"sierradb/node/formation"
 	"sierradb/vfs"
 )
@@ -75,6 +76,22 @@ func Join(ctx context.Context, dir string, o Options, knock Knock) (index int, e
 // knockEvery is the pause before a node asks again.
 const knockEvery = 500 * time.Millisecond
 
+// reportedFormat returns the newest format that some node reports, from format 5 on. The store of a node without
+// replicas is no guide: it never gets the entries that raise the format.
+func reportedFormat(c *event.Cluster) (format segment.StoreFormat) {
+	for i := range c.Nodes {
+		for _, state := range c.Nodes[i].Buckets {
+			if state.Format6 {
+				return segment.Format6
+			}
+			if state.Ordered {
+				format = segment.FormatUpgraded
+			}
+		}
+	}
+	return format
+}
+
 // admit answers a node that knocks.
 func (db *DB) admit(ctx context.Context, knock []byte) []byte {
 	select {
@@ -84,7 +101,13 @@ func (db *DB) admit(ctx context.Context, knock []byte) []byte {
 	}
 	s := db.node.store
 	own := formation.Settings{Buckets: s.Buckets(), Partitions: s.Partitions(), SegmentSize: s.SegmentSize()}
-	return formation.Answer(knock, s.Founding(), own, func(c *placement.Change) (*placement.Map, error) {
+	founding := s.Founding()
+	survey := &event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
+	if db.ask(ctx, survey) != nil {
+		return nil // the node knocks again
+	}
+	founding.Format = max(founding.Format, reportedFormat(survey.Cluster))
+	return formation.Answer(knock, founding, own, func(c *placement.Change) (*placement.Map, error) {
 		if len(db.node.holes) > 0 && !db.node.hasSpares() {
 			return nil, fmt.Errorf("%w: bucket %d has lost events, and a log with a corrupt range can't be replicated to "+
 				"other nodes: repair the database from a backup first", event.ErrInvalid, db.node.holes[0].Bucket)

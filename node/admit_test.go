@@ -1,0 +1,30 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+func TestReportedFormat(t *testing.T) {
+	c := &event.Cluster{Nodes: []event.NodeState{
+		{Buckets: []event.BucketState{{Absent: true}}}, {Buckets: []event.BucketState{{}}}, {},
+	}}
+	other := &c.Nodes[1].Buckets[0]
+	for _, want := range []segment.StoreFormat{0, segment.FormatUpgraded, segment.Format6} {
+		other.Ordered = want >= segment.FormatUpgraded
+		other.Format6 = want >= segment.Format6
+		if got := reportedFormat(c); got != want {
+			t.Errorf("the format is %d, want %d", got, want)
+		}
+	}
+}
+
+func TestAdmit_RefusesTheLastRelease(t *testing.T) {
+	const knock = `{"Kind":"join","Node":"550e8400-e29b-41d4-a716-446655440000","Speaks":6}`
+	if answer := openFiltered(t, 1).db.admit(t.Context(), []byte(knock)); !strings.Contains(string(answer), "format 6") {
+		t.Errorf("the answer is %s", answer)
+	}
+}
