@@ -41,7 +41,7 @@ var EKeep = Module{
 				"one of its limits or has a higher one. The node then logs a warning, and STRICT fails with INVALIDARG. " +
 				"STREAM implies STRICT. STRICT does not see a policy that another client sets at the same moment.",
 			"STREAM needs [store format 6](../operating/upgrading.md#disk-formats), and DRYRUN version 0.5.0 on all nodes. " +
-				"Until then they fail with UNAVAILABLE.",
+				"Until then they fail with UNAVAILABLE. DRYRUN also needs the right to read the streams of the policy.",
 			"EKEEP without arguments is deprecated in favour of LIST, because it leaves out the policies for single streams.",
 			"A policy is applied right after the reply, and then every hour, or every tenth of MAXAGE if that is shorter. " +
 				"It trims streams as ETRIM does. Events stay readable until the policy is applied; EDELETED waits for its " +
@@ -58,7 +58,7 @@ var EKeep = Module{
 			"complete. DRYRUN returns a map with streams and events, which count what would be deleted; matched, the " +
 			"number of streams to which the policy applies; examples, up to ten of their ids, first those that would lose " +
 			"events; overrules, the prefixes and stream ids of the policies that it would overrule; and complete, which is " +
-			"false if the count has stopped after 5 seconds.",
+			"false if the count has stopped after 5 seconds, or if a bucket has lost events to corruption.",
 		Examples: []string{
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 DRYRUN",
 			"EKEEP PREFIX sensor- MAXAGE 2592000000 MAXLEN 1000 STRICT", "EKEEP STREAM cart-1 MAXLEN 100", "EKEEP LIST",

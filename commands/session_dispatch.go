@@ -31,9 +31,6 @@ func (s *Session) proceed(c *Call) {
 		c.copyRequest()
 	}
 	s.prepare(c)
-	if c.guarded && streamWithoutKey(c.req.query) != "" {
-		c.req.bucket = allBuckets // checkKey reads another bucket, too
-	}
 	s.dispatch(c)
 }
 
@@ -204,14 +201,8 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 		panic("commands: the store answered a request of no open command")
 	}
 	c := s.at(seq)
-	if q != nil && q == c.req.keyLookup {
-		q = c.req.query
-	}
 	if c.state != callSent || c.req.append != a || c.req.query != q {
 		panic("commands: the store answered a request that it was not asked")
-	}
-	if c.guarded && c.missing == 0 && s.checkKey(c) {
-		return
 	}
 	switch {
 	case q == nil:

@@ -220,30 +220,16 @@ func TestGuard_FilteredScanEndsAtTo(t *testing.T) {
 func TestGuard_StreamWithoutKey(t *testing.T) {
 	n := newModuleNode(t, nil)
 	lacking := event.StreamKey{ID: logStream}
-	filtered := scanStream(lacking)
-	filtered.Filter = &event.Filter{Names: []string{"Opened"}}
-	trim := forget(event.Deletion{Kind: event.TrimToLength})
-	trim.Stream = lacking
-	pull := &event.Query{Selection: event.Selection{Kind: event.PullEvents, Limit: 1}, Pull: &event.Pull{
-		Sources: []event.Source{{Stream: &lacking}},
-	}}
-	last := &event.Query{Selection: event.Selection{Kind: event.LastVersion, Stream: lacking}}
-	for i, q := range []*event.Query{scanStream(lacking), filtered, trim, pull, last} {
-		if err := n.ask(q); !errors.Is(err, event.ErrInvalid) || !strings.Contains(err.Error(), "route.HomeOf") {
-			t.Errorf("query %d gets %v", i, err)
-		}
-	}
 	atHome := scanStream(lacking)
 	atHome.Home = true
 	n.wantNames(atHome, "Opened Closed Opened Closed")
 
 	// A module may keep its streams under the key of all zeros.
-	n.wantNames(scanStream(event.StreamKey{ID: "other"}), "")
+	n.wantNames(scanStream(lacking), "")
 	if err := n.write(event.Transaction{Events: []event.NewEvent{{Stream: logStream, Name: "Opened"}}}); err != nil {
 		t.Fatal(err)
 	}
 	n.wantNames(scanStream(lacking), "Opened")
-	n.wantNames(filtered, "Opened")
 }
 
 func TestGuard_HomeFitsKey(t *testing.T) {
@@ -275,7 +261,6 @@ func TestGuard_WrongValues(t *testing.T) {
 	f(n.write(appendUnless(event.Filter{Prefix: strings.Repeat("x", 256)})), "no longer than a stream id")
 
 	keep := func(rule event.Rule) error { return n.ask(forget(event.Deletion{Kind: event.SetRule, Rule: rule})) }
-	f(keep(event.Rule{MaxAge: 30}), "MaxAge must be")
 	f(keep(event.Rule{MaxAge: -1, MaxLength: 5}), "MaxAge must be")
 	f(keep(event.Rule{MaxAge: int64(30 * 24 * time.Hour)}), "MaxAge must be")
 	f(keep(event.Rule{MaxLength: math.MaxUint64}), "MaxLength must be")
@@ -288,7 +273,10 @@ func TestGuard_WrongValues(t *testing.T) {
 	f(n.ask(createGroup(actor.Second, event.Filter{Prefix: "log-*"})), "no wildcard")
 	partial := createGroup(actor.Second, event.Filter{})
 	partial.Pull.Sources = partial.Pull.Sources[:1]
+	partial.Pull.Latest = true
 	f(n.ask(partial), "a group reads all partitions")
+	partial.Pull.Latest = false
+	n.wantNames(partial, "")
 	early := createGroup(actor.Second, event.Filter{})
 	early.Pull.Since = -1
 	f(n.ask(early), "Since must be")
@@ -324,9 +312,14 @@ func TestGuard_LikelyMistakesAreLoggedOnce(t *testing.T) {
 			if err := n.write(event.Transaction{Events: []event.NewEvent{careless}}); err != nil {
 				t.Fatal(err)
 			}
+			n.wantNames(scanStream(event.StreamKey{ID: logStream}), "")
+			n.wantNames(forget(event.Deletion{Kind: event.SetRule, Rule: event.Rule{Prefix: "x", MaxAge: 30}}), "")
 		}
 	})
-	for _, want := range []string{"Transaction.Key is not set", "without GivenID", "without GivenTime", "but no Kind"} {
+	for _, want := range []string{
+		"Transaction.Key is not set", "without GivenID", "without GivenTime", "but no Kind", "StreamKey.Key is not set",
+		"MaxAge counts milliseconds",
+	} {
 		if got := strings.Count(log.String(), want); got != 1 {
 			t.Errorf("the log has %q %d times:\n%s", want, got, &log)
 		}

@@ -119,14 +119,25 @@ func (s *Session) wrongValue(r *request) error {
 	return nil
 }
 
-// warnOfMistakes reports what is probably wrong with a module's append, and can't be refused.
+// warnOfMistakes reports what is probably wrong with a module's request, and can't be refused.
 func (c *Call) warnOfMistakes() {
-	if c.req.append == nil {
-		return
-	}
-	for _, cause := range guard.LikelyMistakes(&c.req.append.Transaction) {
+	for _, cause := range likelyMistakes(&c.req) {
 		c.s.env.Hooks.Observe(&guard.Warning{Caller: c.spec().Name, Cause: cause})
 	}
+}
+
+func likelyMistakes(r *request) []string {
+	switch q := r.query; {
+	case r.append != nil:
+		return guard.LikelyMistakes(&r.append.Transaction)
+	case lacksKey(q):
+		return []string{"StreamKey.Key is not set, so the query misses the stream of that id that other commands use: " +
+			"set it, for example with route.HomeOf"}
+	case q.Kind == event.Forget && q.Deletion.Rule.MaxAge > 0 && q.Deletion.Rule.MaxAge < ageMin:
+		return []string{"a retention policy deletes events after less than a second: MaxAge counts milliseconds, " +
+			"and a day has 86400000"}
+	}
+	return nil
 }
 
 func (s *Session) wrongDeletion(q *event.Query) error {
@@ -150,9 +161,9 @@ func (s *Session) wrongDeletion(q *event.Query) error {
 
 func wrongRule(rule event.Rule) error {
 	switch {
-	case rule.MaxAge != 0 && (rule.MaxAge < ageMin || rule.MaxAge > event.TimestampMax):
-		return guard.Invalidf("MaxAge must be 0, or %d to %d milliseconds, got %d: a day has 86400000",
-			ageMin, int64(event.TimestampMax), rule.MaxAge)
+	case rule.MaxAge < 0 || rule.MaxAge > event.TimestampMax:
+		return guard.Invalidf("MaxAge must be 0 to %d milliseconds, got %d: a day has 86400000",
+			int64(event.TimestampMax), rule.MaxAge)
 	case rule.MaxLength > event.NoVersion:
 		return guard.Invalidf("MaxLength must be 0 to %d, got %d", int64(event.NoVersion), rule.MaxLength)
 	case !rule.Limits(): // any policy that is stored can be removed
@@ -203,7 +214,9 @@ func (s *Session) wrongGroup(q *event.Query) error {
 	}
 	switch g.Op {
 	case event.CreateGroup:
-		if len(q.Pull.Sources) != s.partitions || q.Pull.Sources[0].Stream != nil {
+		fromBeginning := !q.Pull.Latest && q.Pull.Since == 0 && q.Pull.At.Places == nil // of all buckets, whatever Sources
+		hasAll := len(q.Pull.Sources) == s.partitions && q.Pull.Sources[0].Stream == nil
+		if !fromBeginning && !hasAll {
 			return guard.Invalidf("a group reads all partitions, so its Pull needs all %d as Sources", s.partitions)
 		}
 		return cmp.Or(wrongSettings(&g.Group, false), guard.CheckRuleFilter(&g.Group.Filter), s.wrongPull(q.Pull))

@@ -19,8 +19,6 @@ type request struct {
 	ownAppend  *event.Append
 	ownQuery   *event.Query
 	ownRefusal func(prefix string) error
-
-	keyLookup *event.Query // the store is working on it in place of query: see checkKey
 }
 
 // allBuckets is the bucket of a request that concerns more than one.

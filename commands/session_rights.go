@@ -80,6 +80,10 @@ func requestRefusal(u *access.User, r *request) *Error {
 	case event.ChangeCluster, event.AcceptLoss:
 		return adminRefusal(u, "change the cluster")
 	case event.Forget:
+		if d := q.Deletion; d.Kind == event.TryRule { // its answer names streams
+			streams := access.Pattern{Text: d.Rule.Prefix, Prefix: !d.Rule.Exact}
+			return cmp.Or(adminRefusal(u, "delete"), readRefusal(u, streams))
+		}
 		return adminRefusal(u, "delete")
 	case event.ScanStream, event.LastVersion:
 		return readRefusal(u, access.Pattern{Text: q.Stream.ID})

@@ -235,7 +235,7 @@ func (j *eventLogger) moduleFault(f *commands.ModuleFault, now time.Time) {
 // likelyMistake logs each warning once, since a correct program may cause it with every append.
 func (j *eventLogger) likelyMistake(w guard.Warning) {
 	if _, logged := j.mistakes.LoadOrStore(w, true); !logged {
-		j.log.Warn("an append probably has a mistake", "caller", w.Caller, "cause", w.Cause)
+		j.log.Warn("a request probably has a mistake", "caller", w.Caller, "cause", w.Cause)
 	}
 }
 

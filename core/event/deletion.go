@@ -49,7 +49,7 @@ type DryRun struct {
 	Streams  uint64   // those of them that would lose events
 	Events   uint64   // that they would lose
 	Examples []string // the ids of up to ExamplesMax matched streams; those that would lose events come first
-	Complete bool     // false if the count has stopped at its time limit
+	Complete bool     // false if the count has stopped at its time limit, or if a log has a corrupt range
 }
 
 // ExamplesMax is how many streams a [DryRun] names.

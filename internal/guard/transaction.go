@@ -56,8 +56,8 @@ func checkEvent(ev *event.NewEvent) error {
 	return cmp.Or(event.CheckStream(ev.Stream), event.CheckName(ev.Name), ev.Tags.Check())
 }
 
-// Warning is the fact that a transaction probably has a mistake. It is not refused, since a correct program can make
-// the same transaction.
+// Warning is the fact that a request probably has a mistake. It is not refused, since a correct program can make the
+// same request.
 type Warning struct {
 	Caller string // the name of a command, or of a method
 	Cause  string // one of a few constant texts, with the remedy

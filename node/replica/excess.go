@@ -9,10 +9,12 @@ import (
 
 // CountExcess is the kind of a Lookup for the dry run of a retention policy. It lists streams as ListStreams does, and
 // Next has for each one how many events it would lose: those before the newest To, and those that were stored before
-// Since. Zero is no limit. Since is a time, because each replica then needs no opinion on the clock.
+// Since. Zero is no limit. Since is a time, because each replica then needs no opinion on the clock. Found says
+// that the log has no corrupt range, beside which the numbers may be too low.
 const CountExcess event.QueryKind = math.MaxUint8 - 1
 
 func (r *Replica) countExcess(l *Lookup) (err error) {
+	l.Found = r.log.IsWhole()
 	keep := kept{length: l.To}
 	if l.Since > 0 {
 		through, err := r.log.StoredBefore(l.Since)

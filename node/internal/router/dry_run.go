@@ -16,6 +16,7 @@ type dryRun struct {
 	bucket   event.BucketID
 	before   int64 // events that were stored before this time are too old; 0: none are
 	deadline actor.Instant
+	hasHoles bool     // some log has a corrupt range
 	spared   []string // examples of matched streams that lose nothing
 }
 
@@ -57,11 +58,12 @@ func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 		run.Err = l.Err
 		return run.Query
 	}
+	run.hasHoles = run.hasHoles || !l.Found
 	var after event.StreamKey
 	if run.count(l) && len(l.Streams) == l.Limit {
 		after = l.Streams[l.Limit-1].Stream
 	} else if int(run.bucket) == r.o.Buckets-1 {
-		return run.finish(true)
+		return run.finish(!run.hasHoles)
 	} else {
 		run.bucket++
 	}

@@ -32,3 +32,13 @@ func TestDryRun_OnAnOlderNode(t *testing.T) {
 		t.Errorf("the error is %v", q.Err)
 	}
 }
+
+func TestDryRun_IsIncompleteBesideCorruption(t *testing.T) {
+	for _, isWhole := range []bool{true, false} {
+		l := &replica.Lookup{Found: isWhole, Selection: event.Selection{Limit: 1}}
+		q := newDryRun().lookedUp(&Router{o: &Options{Buckets: 1}}, new(actor.Env), l)
+		if q.Deletion.DryRun.Complete != isWhole {
+			t.Errorf("the log is whole: %t, and the answer is %+v", isWhole, q.Deletion.DryRun)
+		}
+	}
+}
