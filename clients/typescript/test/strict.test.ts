@@ -52,6 +52,14 @@ test('a strict policy is not repeated on an older node', async (t) => {
   assert.equal(commands, 6);
 });
 
+test('a dry run names streams and policies', async (t) => {
+  const db = open(t, (await Server.start(t)).url);
+  await db.appendAll([0, 1, 2].map(() => ({ stream: 'cart-10', name: 'Added' })));
+  await db.keep({ stream: 'cart-1' }, { maxAge: { days: 1 } });
+  assert.deepEqual(await db.policies(), [{ stream: 'cart-1', maxAge: { milliseconds: 86_400_000 }, maxLength: undefined, complete: true, overruledBy: [] }]);
+  assert.deepEqual(await db.dryRun({ prefix: 'cart-' }, { maxLength: 1 }), { streams: 1, events: 2, examples: ['cart-10'], overrules: ['cart-1'], complete: true });
+});
+
 test('an age needs its unit', async (t) => {
   const { url } = await Server.start(t);
   const strict = open(t, url);
@@ -62,7 +70,7 @@ test('an age needs its unit', async (t) => {
   }
   await assert.rejects(strict.keep('a-', { maxAge: { days: NaN, hours: 1 } }), /maxAge.days must be a number/);
   await assert.rejects(lenient.keep({ stream: 'a-1' }, { maxAge: 86_400 }), /maxAge needs a unit/);
-  await strict.keep({ prefix: 'a-' }, { maxAge: { days: 1, hours: 0.5 }, strict: false });
+  await strict.keep({ prefix: 'a-' }, { maxAge: { days: 1, hours: 0.5 } });
   await lenient.keep('b-', { maxAge: 5000 });
   for (const target of [{ prefix: 'a-', maxLength: 1 }, { prefix: 'a-', stream: 'a-1' }, { stream: undefined }, undefined]) {
     await assert.rejects(lenient.keep(target as never), /either \{ prefix \} or \{ stream \}/);

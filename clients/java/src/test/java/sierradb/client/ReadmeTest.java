@@ -70,7 +70,7 @@ class ReadmeTest {
             List<String> output = run(dir, snippets, server);
             assertTrue(output.containsAll(List.of("visible: true", "registered: true", "deleted: true",
                     "first row: BookingMade", "delivery 1: 0 failed, 1 issued", "delivery 2: 0 failed, 1 issued",
-                    "stored: true", "updated by a retry: 0")), output::toString);
+                    "stored: true", "updated by a retry: 0", "would delete: 0")), output::toString);
         }
     }
 

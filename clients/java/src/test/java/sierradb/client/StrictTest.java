@@ -10,7 +10,9 @@ import java.io.IOException;
 import java.lang.reflect.Modifier;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
@@ -73,6 +75,18 @@ class StrictTest {
             db.keep(Policy.ofPrefix("log-"));
             assertEquals(List.of("EKEEP PREFIX log- MAXLEN 2", "EKEEP PREFIX log-"),
                     sent.stream().skip(4).map(words -> String.join(" ", words)).toList());
+        }
+    }
+
+    @Test
+    void aDryRunNamesStreamsAndPolicies(@TempDir Path dir) throws IOException {
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            db.append(Collections.nCopies(3, NewEvent.of("cart-10", "Added")));
+            Policy single = Policy.ofStream("cart-1").maxAge(Duration.ofDays(1));
+            db.keep(single);
+            assertEquals(List.of(new PolicyState(single, true, List.of())), db.policies());
+            assertEquals(new DryRun(1, 2, List.of("cart-10"), List.of("cart-1"), true),
+                    db.dryRun(Policy.ofPrefix("cart-").maxLength(1)));
         }
     }
 
