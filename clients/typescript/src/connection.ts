@@ -95,32 +95,34 @@ export class Connection {
     const { words, events, once, check } = request;
     const began = performance.now();
     let landed = false; // for all we know
+    let error: unknown;
+    let code = '';
     const refusing = new Set<number>();
     for (let tries = 1, pause = 10; ; tries++, pause = Math.min(2 * pause, 1000)) {
       const node = this.#nodes.turn % this.#nodes.count;
-      let error: unknown;
-      let code: string;
       try {
         this.#end.signal.throwIfAborted();
         return await this.#send(request, limit.reached);
       } catch (e) {
-        [error, code] = explained(e);
-        landed ||= e instanceof Lost ? e.sent : unsure.includes(code);
+        // If the patience has cut a try short, the reply to the try before says more about the cause.
+        if (!(e instanceof Lost && limit.over && code)) [error, code] = explained(e);
+        landed ||= e instanceof Lost ? e.sent : unsure.includes(codeOf(e));
       }
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !passing.includes(code);
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > (this.#nodes.met ? this.#patience : this.#nodes.firstContact) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
-      if (this.closed || late || limit.over || final || (once && landed)) {
-        if (this.closed) error = this.#end.signal.reason;
-        else if (code === 'LOADING') advise(error, 'to wait longer for the node, set the option patience');
-        else if (!code && !this.#nodes.met) advise(error, `no node has answered yet: check ${String(this.#nodes)}, or set the option patience to wait for the cluster`);
-        const certain = isSure(code, words) && !check?.wasEscaped(error);
-        if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
-        throw error;
+      if (!(this.closed || late || limit.over || final || (once && landed))) {
+        await this.pause(pause);
+        if (!limit.over) continue; // a later try would get no time for its reply
       }
-      await this.pause(pause);
+      if (this.closed) error = this.#end.signal.reason;
+      else if (code === 'LOADING') advise(error, 'to wait longer for the node, set the option patience');
+      else if (!code && !this.#nodes.met) advise(error, `no node has answered yet: check ${String(this.#nodes)}, or set the option patience to wait for the cluster`);
+      const certain = isSure(code, words) && !check?.wasEscaped(error);
+      if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
+      throw error;
     }
   }
 

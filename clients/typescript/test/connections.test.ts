@@ -66,6 +66,12 @@ test('LOADING names the remedy', async (t) => {
   await assert.rejects(db.execute('EGET', 'a'), { code: 'LOADING', message: /set the option patience/ });
 });
 
+test('the end of the patience does not hide why the node has refused', async (t) => {
+  const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('EKEEP') ? needsUpgrade : undefined)), 2500);
+  await connected(db);
+  await assert.rejects(db.keep('a', { maxLength: 1 }), { code: 'UNAVAILABLE', message: /need format 5/ });
+});
+
 test('the SYNTAX of an older node does not hide that an upgrade is needed', async (t) => {
   const server = await Server.start(t);
   const replies = [needsUpgrade, needsUpgrade, '-UNAVAILABLE the node is closing\r\n', '-READONLY the test ends here\r\n'] as const;
