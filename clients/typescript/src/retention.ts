@@ -39,11 +39,12 @@ export type Policy = Exclude<Target, string> & {
 };
 
 /**
- * What a policy would delete now: the numbers of `streams` and `events`, and the ids of up to ten of those streams.
+ * What a policy would delete now: the numbers of `streams` and `events`. `matched` counts all streams that it applies to,
+ * and `examples` has the ids of up to ten of them, first those that would lose events.
  * `overrules` has the prefixes and stream ids of the narrower policies that it would overrule. Unless the count is
- * `complete`, the server has stopped after 5 seconds, and the numbers are too low.
+ * `complete`, the server has stopped after 5 seconds or has met corruption, and the numbers are too low.
  */
-export type DryRun = { streams: number; events: number; examples: string[]; overrules: string[]; complete: boolean };
+export type DryRun = { streams: number; events: number; matched: number; examples: string[]; overrules: string[]; complete: boolean };
 
 type Listed = { prefix: Buffer | null; max_age: number | null; max_length: number | null; complete: boolean };
 
@@ -72,8 +73,8 @@ export async function dryRun(node: Connection, target: Target, retention: Retent
   const limits = limitsOf('dryRun', target, retention, node.mistakes.strict);
   if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
   try {
-    const { streams, events, examples, overrules, complete } = await node.ask<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
-    return { streams, events, examples: examples.map(String), overrules: overrules.map(String), complete };
+    const { streams, events, matched, examples, overrules, complete } = await node.ask<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
+    return { streams, events, matched, examples: examples.map(String), overrules: overrules.map(String), complete };
   } catch (e) {
     throw explained(e, 'a dry run');
   }

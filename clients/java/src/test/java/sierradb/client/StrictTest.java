@@ -85,7 +85,7 @@ class StrictTest {
             Policy single = Policy.ofStream("cart-1").maxAge(Duration.ofDays(1));
             db.keep(single);
             assertEquals(List.of(new PolicyState(single, true, List.of())), db.policies());
-            assertEquals(new DryRun(1, 2, List.of("cart-10"), List.of("cart-1"), true),
+            assertEquals(new DryRun(1, 2, 1, List.of("cart-10"), List.of("cart-1"), true),
                     db.dryRun(Policy.ofPrefix("cart-").maxLength(1)));
         }
     }
