@@ -2,6 +2,7 @@ package commands
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"sierradb/core/event"
@@ -155,12 +156,8 @@ func (c *ekeep) Done(call *Call) {
 		replyRules(call, d.Rules, d.Kind == event.ListRules)
 	case d.Kind == event.TryRule:
 		replyDryRun(call, d)
-	case !c.req.Found && d.Rule.Exact:
-		call.Fail(Errorf(NotFound, "there is no policy for the stream %q to remove: a new one needs MAXAGE or MAXLEN",
-			d.Rule.Prefix))
 	case !c.req.Found:
-		call.Fail(Errorf(NotFound, "there is no rule for the prefix %q to end: a new one needs MAXAGE or MAXLEN",
-			d.Rule.Prefix))
+		call.Fail(noSuchRule(d))
 	default:
 		logRule(call, d)
 		call.OK()
@@ -168,13 +165,31 @@ func (c *ekeep) Done(call *Call) {
 	c.deleting = deleting{}
 }
 
-// logRule lets the node's log say which policy was set, and which policies are overruled now.
+// noSuchRule returns the error for the removal of a policy that does not exist.
+func noSuchRule(d *event.Deletion) error {
+	remedy := "a new one needs MAXAGE or MAXLEN"
+	if i := slices.IndexFunc(d.Rules, func(o event.ShownRule) bool { return o.Prefix == d.Rule.Prefix }); i >= 0 {
+		remedy = "there is one for " + d.Rules[i].Scope()
+	}
+	if d.Rule.Exact {
+		return Errorf(NotFound, "there is no policy for the stream %q to remove: %s", d.Rule.Prefix, remedy)
+	}
+	return Errorf(NotFound, "there is no rule for the prefix %q to end: %s", d.Rule.Prefix, remedy)
+}
+
+// logRule lets the node's log say which policy was set, and what STRICT would have refused.
 func logRule(call *Call, d *event.Deletion) {
 	what := fmt.Sprintf("MAXAGE %d MAXLEN %d", d.Rule.MaxAge, d.Rule.MaxLength)
+	if !d.Rule.Limits() {
+		what += ", which removes the policy"
+	}
 	if d.Rule.Exact {
 		what = "STREAM " + what
 	}
 	tell(call, "EKEEP", d.Rule.Prefix, what)
+	if d.PrefixIsStream {
+		call.Env().Hooks.Observe(&event.PrefixIsStream{Rule: d.Rule})
+	}
 	if narrower := overruledRules(d.Rule, d.Rules); len(narrower) > 0 {
 		call.Env().Hooks.Observe(&event.Overruled{Rule: d.Rule, Narrower: narrower})
 	}

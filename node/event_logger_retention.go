@@ -36,6 +36,9 @@ func (j *eventLogger) retention(fact any) {
 		}
 		j.log.Info("a retention policy has trimmed events", "bucket", f.Bucket, scope, f.Rule.Prefix,
 			"max_age_ms", f.Rule.MaxAge, "max_length", f.Rule.MaxLength, "streams", f.Streams, "events", f.Events)
+	case *event.PrefixIsStream:
+		j.log.Warn("the prefix of a retention policy is the id of a stream, and also limits all longer ids: "+
+			"for that stream alone, remove the policy and use EKEEP STREAM", "prefix", f.Rule.Prefix)
 	case *event.Overruled:
 		var narrower []string
 		for _, rule := range f.Narrower[:min(len(f.Narrower), overruledMax)] {

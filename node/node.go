@@ -128,6 +128,10 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no complete replica of it: "+
 			"the replica is copied from another node, as is expected after replace-node", placement.List(missing)))
 	}
+	if o.KeepPaused {
+		n.warnings = append(n.warnings, "keep.paused is set, so retention policies delete nothing in the buckets that "+
+			"this node leads: review them with EKEEP LIST, then restart without the setting")
+	}
 	n.warnings = append(n.warnings, formatWarnings(store)...)
 	if h, ok := host.(clockHost); ok {
 		h.ResumeClock(lastTick(store))

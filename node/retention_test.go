@@ -93,8 +93,40 @@ func TestKeep_Strict(t *testing.T) {
 	if plain := c.want("", "EKEEP"); len(plain.Elems) != 3 {
 		t.Errorf("the plain list is %s", &plain)
 	}
+	c.want(`NOTFOUND there is no policy for the stream "l" to remove: there is one for PREFIX "l"`, "EKEEP STREAM l")
 	c.want("", "EKEEP STREAM log-")
 	c.want("NOTFOUND", "EKEEP STREAM log-")
+}
+
+func TestKeep_WarnsWithoutStrict(t *testing.T) {
+	var log strings.Builder
+	db, err := Open(t.TempDir(), Options{Buckets: 2, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := connect(t, db)
+	c.want("", "EAPPEND cart-1 E")
+	c.want("", "EKEEP PREFIX cart- MAXLEN 5")
+	c.want("", "EKEEP PREFIX cart-1 MAXLEN 9")
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"EKEEP STREAM\" prefix=cart-1\n", "overrules=[cart-1]", "is the id of a stream"} {
+		if strings.Count(log.String(), want) != 1 {
+			t.Errorf("the log does not have %q once:\n%s", want, &log)
+		}
+	}
+}
+
+func TestKeep_PausedIsReported(t *testing.T) {
+	db, err := Open(t.TempDir(), Options{Buckets: 1, KeepPaused: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if warnings := strings.Join(db.Report().Warnings, "\n"); !strings.Contains(warnings, "keep.paused is set") {
+		t.Errorf("the warnings are %q", warnings)
+	}
 }
 
 func TestKeep_StreamNeedsFormat6(t *testing.T) {

@@ -41,6 +41,8 @@ type Deletion struct {
 	Rules     []ShownRule
 	Nodes     []SweptNode
 	DryRun    DryRun // of TryRule
+	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact rule was probably meant.
+	PrefixIsStream bool
 }
 
 // DryRun says what a rule would delete now, without the events that are deleted already.

@@ -245,6 +245,9 @@ type Overruled struct {
 	Narrower []Rule
 }
 
+// PrefixIsStream reports that a user has set a rule whose prefix is the id of a stream.
+type PrefixIsStream struct{ Rule Rule }
+
 // RuleApplied reports what a rule has trimmed in a bucket in one round, or until it was changed or the leader was.
 // Events that expire by a prefix are not counted here: see [Expired] and [Compacted].
 type RuleApplied struct {

@@ -25,7 +25,6 @@ type forgetting struct {
 	appended     int
 	stamped      bool // some bucket has commit times
 	lacksFormat6 bool // some bucket does
-	isStream     bool // the prefix of the rule is the id of a stream
 }
 
 // startForgetting begins such a query.
@@ -44,8 +43,9 @@ func (r *Router) startForgetting(env *actor.Env, q *event.Query) {
 	case event.ShowRules, event.ListRules, event.AcceptClock, event.RewindTimes:
 		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
 	case event.SetRule, event.TryRule:
+		q.Deletion.PrefixIsStream = false
 		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
-		if d := q.Deletion; d.Strict && d.Rule.Limits() && !d.Rule.Exact && d.Rule.Prefix != "" {
+		if d := q.Deletion; d.Rule.Limits() && !d.Rule.Exact && d.Rule.Prefix != "" {
 			r.askEverywhere(env, f, event.Selection{Kind: event.ListStreams, Prefix: d.Rule.Prefix, Limit: 1})
 		}
 	case event.RaiseFormat:
@@ -116,7 +116,9 @@ func (f *forgetting) Event(ev *event.Event) bool {
 
 // lookedUp takes the ends of a stream, or what a bucket says of rules.
 func (f *forgetting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
+	if onlyWarns := l.Kind == event.ListStreams && !f.Deletion.Strict; !onlyWarns {
+		f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
+	}
 	if l.Kind != event.LastVersion {
 		f.noteBucket(l)
 		switch {
@@ -150,7 +152,9 @@ func (f *forgetting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *eve
 func (f *forgetting) noteBucket(l *replica.Lookup) {
 	f.unanswered--
 	if l.Kind == event.ListStreams {
-		f.isStream = f.isStream || len(l.Streams) > 0 && l.Streams[0].Stream.ID == l.Prefix
+		if len(l.Streams) > 0 && l.Streams[0].Stream.ID == l.Prefix {
+			f.Deletion.PrefixIsStream = true
+		}
 		return
 	}
 	f.rules = append(f.rules, l.Rules)

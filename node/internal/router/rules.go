@@ -86,7 +86,7 @@ func (f *forgetting) checkStrict() error {
 				other.Words())
 		}
 	}
-	if f.isStream {
+	if f.Deletion.PrefixIsStream {
 		return fmt.Errorf("%w: STRICT: the prefix is the id of a stream, and also applies to all longer ids; %q would also "+
 			"limit %q: use STREAM for that stream alone, or end the prefix with a separator", event.ErrInvalid, rule.Prefix,
 			rule.Prefix+"0")
