@@ -39,7 +39,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 )
 
 // A Client talks to a node, and to another one of the same cluster if that fails.
@@ -54,11 +53,10 @@ type shared struct {
 	nodes nodes
 	pool  pool
 
-	reached      atomic.Bool   // a node has answered HELLO once
-	firstContact time.Duration // how long a command is retried until then
-	retries      retries
-	givenLog     *slog.Logger // Options.Logger as it was given
-	warned       sync.Map     // the causes of the mistakes that were logged
+	reached  atomic.Bool // a node has answered HELLO once
+	retries  retries
+	givenLog *slog.Logger // Options.Logger as it was given
+	warned   sync.Map     // the causes of the mistakes that were logged
 
 	life   context.Context // canceled by Close
 	end    context.CancelFunc
@@ -78,10 +76,7 @@ func New(o Options) (*Client, error) {
 	if o, err = o.withDefaults(); err != nil {
 		return nil, err
 	}
-	c := &Client{shared: &shared{
-		o: o, givenLog: given.Logger, firstContact: given.Retry.firstContact(), nodes: nodes{addrs: addrs},
-		conns: make(map[*conn]struct{}),
-	}}
+	c := &Client{shared: &shared{o: o, givenLog: given.Logger, nodes: nodes{addrs: addrs}, conns: map[*conn]struct{}{}}}
 	if o.Strict {
 		c.strictness = refuseMistakes
 	}

@@ -387,7 +387,7 @@ func TestConn_NeverReached(t *testing.T) {
 	c := open(t, addr, loggingTo(&log), func(o *client.Options) { o.Retry.For = 0 })
 	began := time.Now()
 	err := c.Ping(within(t))
-	if !errors.Is(err, client.ErrConnection) || !strings.Contains(err.Error(), "raise Options.Retry.For") ||
+	if !errors.Is(err, client.ErrConnection) || !strings.Contains(err.Error(), "call WaitForCluster") ||
 		time.Since(began) > patience/2 {
 		t.Errorf("after %v: %v", time.Since(began), err)
 	}

@@ -213,7 +213,7 @@ func (f *feed) backOff(ctx context.Context, err error) error {
 	if !retryRead.allows(err, true) {
 		return err
 	}
-	if f.numbered == nil && !f.c.reached.Load() && time.Since(f.began) > f.c.firstContact {
+	if f.numbered == nil && !f.c.reached.Load() && time.Since(f.began) > unreachedFor {
 		return f.c.giveUp(err)
 	}
 	if f.numbered != nil && !f.numbered.retries(err, f.began) {

@@ -278,7 +278,7 @@ func TestFollow_NobodyThere(t *testing.T) {
 	c := open(t, porttest.Closed(t), func(o *client.Options) { o.Retry.For = 0 })
 	began := time.Now()
 	for _, err := range c.Follow(within(t), client.All(), client.Start) {
-		if !errors.Is(err, client.ErrConnection) || !strings.Contains(err.Error(), "raise Options.Retry.For") {
+		if !errors.Is(err, client.ErrConnection) || !strings.Contains(err.Error(), "call WaitForCluster") {
 			t.Errorf("got %v", err)
 		}
 	}

@@ -16,8 +16,8 @@ import (
 // final.
 type Retry struct {
 	// For is how long a command is retried, counted from the first attempt, 30 s. If it is
-	// negative, each command is tried once. The context of a command may end it sooner. Until a node was reached, the
-	// default is 2 s, because the address may be wrong. Set For to wait for a cluster that is not up yet.
+	// negative, each command is tried once. The context of a command may end it sooner. As long as no node was ever
+	// reached, it is 2 s at most, because the address may be wrong. [Client.WaitForCluster] waits longer.
 	For time.Duration
 	// Min and Max limit the pauses between attempts, 10 ms and 1 s. Each pause is up to twice
 	// as long as the one before, shortened by a random part of up to one half.
@@ -31,17 +31,14 @@ func (r Retry) withDefaults() Retry {
 	return r
 }
 
-// unreachedFor is how long a command is retried by default if no node was ever reached.
+// unreachedFor is how long a command is retried if no node was ever reached.
 const unreachedFor = 2 * time.Second
-
-// firstContact returns how long a command is retried if no node was ever reached. r has no defaults yet.
-func (r Retry) firstContact() time.Duration { return max(r.For, unreachedFor) }
 
 // notUpError is the error of a client that has stopped waiting for a node to be up.
 type notUpError struct{ err error }
 
 func (e *notUpError) Error() string {
-	return e.err.Error() + "; to wait longer for a server that is not up yet, raise Options.Retry.For"
+	return e.err.Error() + "; to wait longer for a server that is not up yet, call WaitForCluster first"
 }
 
 func (e *notUpError) Unwrap() error { return e.err }
@@ -52,6 +49,28 @@ func (c *Client) giveUp(err error) error {
 		return err
 	}
 	return &notUpError{err}
+}
+
+// WaitForCluster waits until a node answers and has opened its database, or until ctx ends. A program that may start
+// before its cluster calls it first, because other calls give up after 2 s if no node was ever reached. An error that
+// waiting does not cure, such as a wrong password, ends the call at once.
+func (c *Client) WaitForCluster(ctx context.Context) error {
+	pauses := c.o.Retry.forever()
+	for {
+		a := c.pool.do(ctx, newCommand("PING"))
+		err := a.err
+		if err == nil && a.v.IsError() {
+			err = parseError(a.v.Text())
+		}
+		if err == nil || !retryRead.allows(err, a.sent) {
+			return err
+		}
+		c.retries.note(c.o.Logger, err)
+		pause, _ := pauses.next()
+		if ended := c.wait(ctx, pause); ended != nil {
+			return fmt.Errorf("%w (the last attempt: %w)", ended, err)
+		}
+	}
 }
 
 // A backoff computes the pauses between attempts.
@@ -179,7 +198,7 @@ func (c *Client) runBy(
 			return Value{}, a, err
 		}
 		pause, ok := b.next()
-		if !ok || !c.reached.Load() && time.Since(began)+pause > c.firstContact {
+		if !ok || !c.reached.Load() && time.Since(began)+pause > unreachedFor {
 			return Value{}, a, c.giveUp(err)
 		}
 		c.retries.note(c.o.Logger, err)

@@ -10,7 +10,7 @@ import redis
 import sierradb
 from awaited import Awaited
 from servers import Mock, Server, greeting
-from sierradb import New, Query, QueryItem
+from sierradb import New, Query, QueryItem, _core
 
 both = pytest.mark.parametrize("client", [sierradb.SierraDB, Awaited])
 SEATS = Query([QueryItem(tags=["seat"])], ["{s}"])
@@ -27,7 +27,7 @@ def scripted(*replies: bytes | None) -> tuple[str, list[list[bytes]]]:
     got: list[list[bytes]] = []
 
     def answer(words: list[bytes]) -> bytes:
-        if not words[0].startswith(b"E"):
+        if not words[0].startswith((b"E", b"PING")):
             return greeting(words)
         got.append(words)
         reply = replies[min(len(got), len(replies)) - 1]
@@ -81,6 +81,27 @@ def test_older_node_does_not_hide_who_waits_for_it(client: Any, first: bytes, se
     db = client(f"{scripted(first)[0]},{scripted(second)[0]}", patience=0.05)
     with pytest.raises(sierradb.SierraError, match=f"^{code} "):
         db.append_all(SOLD)
+
+
+def test_node_that_is_down_does_not_prolong_the_search_for_a_newer_one() -> None:
+    steps = _core.Commands(3600, nodes=2).commit(SOLD)
+    older = redis.ResponseError("SYNTAX unknown option")
+    for error in older, redis.ConnectionError("Error 111 connecting to db2:9090. Connection refused."):
+        next(steps)
+        steps.throw(error)
+    next(steps)
+    with pytest.raises(sierradb.SierraError, match=r"^SYNTAX "):
+        steps.throw(older)
+
+
+@both
+def test_wait_for_cluster_outwaits_loading(client: Any) -> None:
+    address, got = scripted(*[b"-LOADING the database is being opened\r\n"] * 3, b"+PONG\r\n")
+    db = client(address, patience=0)
+    with pytest.raises(ValueError, match="patience must be"):
+        db.wait_for_cluster(None)
+    db.wait_for_cluster(60)
+    assert got == [[b"PING"]] * 4
 
 
 @both

@@ -138,13 +138,19 @@ def test_next_node(server: Server, fault: str) -> None:
     assert first.connections == 1
 
 
-@pytest.mark.parametrize(("patience", "waits"), [(None, 2), (60, 60)])
-def test_first_contact(monkeypatch: pytest.MonkeyPatch, patience: float | None, waits: float) -> None:
-    """Only a patience that the program has chosen applies to a server that has never answered."""
+@pytest.mark.parametrize(
+    ("call", "waits", "ending"),
+    [
+        (lambda commands: commands.version("a", None), 2, "refused; .* call wait_for_cluster first$"),
+        (lambda commands: commands.wait_for_cluster(7200), 7200, r"refused\.$"),
+    ],
+)
+def test_first_contact(monkeypatch: pytest.MonkeyPatch, call: Any, waits: float, ending: str) -> None:
+    """The patience does not apply to a server that has never answered."""
     clock = 1.0
     monkeypatch.setattr(time, "monotonic", lambda: clock)
-    steps = _core.Commands(patience, nodes=1).version("a", None)
-    with pytest.raises(redis.ConnectionError, match=r"refused; .* with a higher patience"):
+    steps = call(_core.Commands(3600, nodes=1))
+    with pytest.raises(redis.ConnectionError, match=ending):
         while True:
             next(steps)
             clock += steps.throw(redis.ConnectionError("Error 111 connecting to db1:9090. Connection refused."))

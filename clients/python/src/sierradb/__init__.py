@@ -84,7 +84,7 @@ __all__ = [
 class SierraDB:
     """A client for any number of threads. `sierradb.asyncio` has the same with await. Of a cluster, `url` names all
     nodes: `db1:9090, db2:9090, db3:9090`. If one does not answer, the next is asked. What can pass is tried again for
-    `patience`: by default 30 seconds, but 2 until a server has answered. `user`, `password` and `tls` win over the URL,
+    `patience`, but for 2 seconds at most until a server has answered. `user`, `password` and `tls` win over the URL,
     `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows.
 
     A `strict` client refuses calls that are valid but probably mistakes, such as a condition that can't see its own
@@ -95,7 +95,7 @@ class SierraDB:
         url: str = "redis://localhost:9090",
         *,
         strict: bool = False,
-        patience: Duration | None = None,
+        patience: Duration = 30,
         user: str | None = None,
         password: str | None = None,
         tls: bool = False,
@@ -278,6 +278,11 @@ class SierraDB:
         only = narrowing(self._commands.strictness, prefix, events, query)
         what = select(stream, streams, partition_key, partition, only)
         return self._pages(_follow.pages(self._commands, position, what, until_end, positions=False), until_end)
+
+    def wait_for_cluster(self, patience: Duration) -> None:
+        """Waits until a node answers and has opened its database. After `patience`, it raises the last error.
+        A program that may start before its cluster calls it first, because other calls give up after 2 seconds."""
+        next(self._drive(self._commands.wait_for_cluster(patience)))
 
     def end(self) -> str:
         """The position behind all events that are there. `follow` gets from it what is appended from now on."""

@@ -80,8 +80,7 @@ STRIPPED = {
     "ReadOnlyError": "READONLY", "BusyLoadingError": "LOADING", "ExecAbortError": "EXECABORT",
     "AuthenticationError": "WRONGPASS", "NoPermissionError": "NOPERM",
 }  # fmt: skip
-PATIENCE = 30.0  # seconds, by default
-FIRST_CONTACT = 2.0  # the same until a server has answered, because the address may be wrong
+FIRST_CONTACT = 2.0  # seconds of patience at most until a server has answered, because the address may be wrong
 PAGE = 1000  # events or streams that are asked for at once
 WAIT = 2000  # milliseconds that a read waits for events before it is asked again
 # Seconds without a word after which a node is given up. The longest has to be longer than a node takes for an answer,
@@ -98,7 +97,7 @@ OPTIONS: dict[str, Any] = {
 }  # fmt: skip
 # Before redis-py 5.3, a pool wants the name of a command for a connection. Later versions warn of one.
 FROM_POOL = ("EPREAD",) if redis.VERSION < (5, 3) else ()
-_NOT_UP = "to wait longer for a server that is not up yet, create the client with a higher patience"
+_NOT_UP = "to wait longer for a server that is not up yet, call wait_for_cluster first"
 
 
 class Overdue(redis.TimeoutError):
@@ -110,25 +109,24 @@ class _OlderNodes:
     out or says which node it waits for, so the refusal of an older node is not the last word."""
 
     def __init__(self, chances: int) -> None:
-        self._chances = chances  # how many nodes are asked
-        self._refusing: set[int] = set()
+        self._chances = chances  # how often the command may be refused; a node that is down must not prolong that
+        self._refusals = 0
         self.waiting: Exception | None = None  # the UNAVAILABLE of a node that waits for the upgrade of another
 
-    def passes_over(self, code: str, error: Exception, node: int) -> bool:
+    def passes_over(self, code: str, error: Exception) -> bool:
         """Takes the error of a try, and says whether the client should leave the node as too old."""
         if code == "UNAVAILABLE" and "upgrade" in str(error).lower():
             self.waiting = error
         if not _is_unknown(code, error):
             return False
-        self._refusing.add(node)
-        return self.waiting is not None or len(self._refusing) < self._chances
+        self._refusals += 1
+        return self.waiting is not None or self._refusals < self._chances
 
 
 class Commands:
-    def __init__(self, patience: Duration | None, nodes: int, strict: bool = False) -> None:
+    def __init__(self, patience: Duration, nodes: int, strict: bool = False) -> None:
         self.strictness = Strictness(strict)
-        self.first_contact = FIRST_CONTACT if patience is None else seconds(patience)
-        patience = PATIENCE if patience is None else seconds(patience)
+        patience = seconds(patience)
         self.patience = patience
         self.nodes = nodes
         self.node = 0  # counts on when one does not answer
@@ -167,21 +165,23 @@ class Commands:
         packed: Sequence[str] = (),
         check: ConditionCheck | None = None,
         seeks_newer: bool = False,
+        timeout: float | None = None,
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids. With `once`, a command that may have been carried out is not sent again. With
-        `seeks_newer`, a command that a node does not know is sent to the other nodes, and so is every append."""
+        `seeks_newer`, a command that a node does not know is sent to the other nodes, and so is every append.
+        A `timeout` replaces the patience, also before a server has answered."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         refusing: set[int] = set()
         older = _OlderNodes(self.nodes if seeks_newer or events else 1)
-        since = time.monotonic()
+        since = time.monotonic() if timeout is None and not endless else math.inf
         while True:
             if self.closed:
                 raise _outcome(Closed(), events, landed)
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
-                reply = yield Send(words, waits, hasty, math.inf if endless else since, packed=packed, check=check)
+                reply = yield Send(words, waits, hasty, since, packed=packed, check=check)
                 self.met, self.silent_since = True, math.inf
                 return reply
             except Overdue as e:
@@ -195,7 +195,7 @@ class Commands:
                 landed = landed or code in ("TIMEOUT", "DBOPFAILED") or not (code or unsent(e))
             if once and landed:
                 raise error
-            if older.passes_over(code, error, node % self.nodes):
+            if older.passes_over(code, error):
                 code, error = "UNAVAILABLE", older.waiting or error
             elif landed and events and self._may_differ(code, error, check):
                 raise Unknown([str(e.id) for e in events], error)
@@ -213,13 +213,13 @@ class Commands:
             if 0.9 * limit < took < 2 * limit:  # else the node has refused, or the program was busy
                 silence += took
                 self.silent_since = min(self.silent_since, asked)
-            patience = self.patience if self.met else self.first_contact
+            patience = self._patience_now() if timeout is None else timeout
             # Each node gets its chance, however long the one before took to fail.
             if (tries > self.nodes and time.monotonic() - began > patience) or (
                 tries >= self.nodes and silence > 0.9 * patience
             ):
                 if not (endless and self.met):
-                    if code == "LOADING" or not self.met:
+                    if timeout is None and (code == "LOADING" or not self.met):
                         error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
                     raise _outcome(error, events, landed)
                 log.warning("still waiting for a server that answers: %s", error)
@@ -228,6 +228,9 @@ class Commands:
                 self.node += 1
             yield pause
             pause = min(2 * pause, 1.0)
+
+    def _patience_now(self) -> float:
+        return self.patience if self.met else min(self.patience, FIRST_CONTACT)
 
     def _may_differ(self, code: str, error: Exception, check: ConditionCheck | None) -> bool:
         """Whether a node of another release may have stored an append that this node refuses."""
@@ -286,6 +289,12 @@ class Commands:
 
     def version(self, stream: str, key: Key) -> Steps:
         yield Give((yield from self.ask(["ESVER", stream, *keyed(key)])))
+
+    def wait_for_cluster(self, patience: Duration) -> Steps:
+        limit = seconds(patience)
+        if not isinstance(limit, int | float) or not limit >= 0:
+            raise ValueError(f"patience must be a timedelta, a number of seconds or math.inf: got {patience!r}")
+        yield Give((yield from self.ask(["PING"], timeout=limit)))
 
     def end(self) -> Steps:
         yield Give((yield from self.ask(["EPREAD", "*", "FROM", LATEST, "COUNT", 0]))[b"position"].decode())

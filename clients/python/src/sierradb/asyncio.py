@@ -33,7 +33,7 @@ class SierraDB:
         url: str = "redis://localhost:9090",
         *,
         strict: bool = False,
-        patience: Duration | None = None,
+        patience: Duration = 30,
         user: str | None = None,
         password: str | None = None,
         tls: bool = False,
@@ -189,6 +189,9 @@ class SierraDB:
         only = narrowing(self._commands.strictness, prefix, events, query)
         what = select(stream, streams, partition_key, partition, only)
         return self._pages(_follow.pages(self._commands, position, what, until_end, positions=False), until_end)
+
+    async def wait_for_cluster(self, patience: Duration) -> None:
+        await anext(self._drive(self._commands.wait_for_cluster(patience)))
 
     async def end(self) -> str:
         position: str = await anext(self._drive(self._commands.end()))
