@@ -25,13 +25,12 @@ export type Stream = { id: string; version: number; key: string; partition: numb
 export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed;
 
 const page = 1000; // events or streams that are asked for at once
-const firstContact = 2000; // milliseconds after which a wrong address shows, unless the program has set a patience
 const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal'];
 
 /**
  * A client. Of a cluster, the URL names all nodes: `redis://db1:9090,db2:9090,db3:9090`. If one does not answer, the next
- * is asked. What can pass is tried again for `patience` milliseconds: by default for 30 seconds, but for 2 seconds until
- * the client has reached a node. So a program that may start before its cluster sets `patience`.
+ * is asked. What can pass is tried again for `patience` milliseconds, 30 seconds by default, but for 2 seconds until
+ * the client has reached a node. So a program that may start before its cluster calls `waitForCluster` first.
  *
  * New programs should set `strict: true`. A likely mistake then throws, such as an unknown option, or a condition that
  * can't see the events of its own rule. By default, the call goes on after one warning.
@@ -49,10 +48,19 @@ export class SierraDB<E extends Events = Events> {
     this.#checkOptions('SierraDB', options, ['strict', 'patience', 'user', 'password', 'tls', 'name']);
     const { patience, user, password, tls, name } = options;
     if (Number.isNaN(Number(patience ?? 0))) throw new TypeError('patience must be a number of milliseconds, such as 60_000');
-    this.#nodes = new Nodes(url, { user, password, tls, name }, Math.max(patience ?? 0, firstContact));
+    this.#nodes = new Nodes(url, { user, password, tls, name });
     if (url.includes('?')) this.#mistakes.report('the options after the ? of an address have no effect; pass them after the URL, as in { tls: true }');
     this.#patience = patience === undefined ? 30_000 : Number(patience);
     this.#shared = new Connection(this.#nodes, this.#mistakes, this.#patience);
+  }
+
+  /**
+   * Waits until a node answers and has opened its database. After `patience` milliseconds, it throws the error of the last
+   * try. A program that may start before its cluster calls it first, because other calls give up after 2 seconds.
+   */
+  async waitForCluster(patience: number): Promise<void> {
+    if (typeof patience !== 'number' || !(patience >= 0)) throw new TypeError('waitForCluster takes a number of milliseconds, such as 60_000, or Infinity');
+    await this.#aside(patience, 0, (connection) => connection.awaitNode());
   }
 
   /** Appends an event and returns its version. Bytes are stored as they are, all else as JSON. */
@@ -284,17 +292,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** Counts what `keep` would delete now, which can take 5 seconds. It stores and deletes nothing. */
-  async dryRun(target: retention.Target, limits: retention.Retention): Promise<retention.DryRun> {
-    if (this.#shared.closed) throw closed();
+  dryRun(target: retention.Target, limits: retention.Retention): Promise<retention.DryRun> {
     // A slow reply would hold up the other calls on the shared connection.
-    const connection = new Connection(this.#nodes, this.#mistakes, this.#patience, retention.dryRunTime);
-    this.#following.add(connection);
-    try {
-      return await retention.dryRun(connection, target, limits);
-    } finally {
-      this.#following.delete(connection);
-      connection.close(closed());
-    }
+    return this.#aside(this.#patience, retention.dryRunTime, (connection) => retention.dryRun(connection, target, limits));
   }
 
   /** All retention policies. */
@@ -427,6 +427,19 @@ export class SierraDB<E extends Events = Events> {
   /** Ends all loops and requests. Later ones fail. */
   close(): void {
     for (const connection of [this.#shared, ...this.#following]) connection.close(closed());
+  }
+
+  /** Runs a call on a connection of its own. The numbers are those of `Connection`. */
+  async #aside<T>(patience: number, extra: number, call: (connection: Connection) => Promise<T>): Promise<T> {
+    if (this.#shared.closed) throw closed();
+    const connection = new Connection(this.#nodes, this.#mistakes, patience, extra);
+    this.#following.add(connection);
+    try {
+      return await call(connection);
+    } finally {
+      this.#following.delete(connection);
+      connection.close(closed());
+    }
   }
 
   #checkOptions(call: string, options: unknown, known: readonly string[]): void {

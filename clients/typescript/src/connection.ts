@@ -8,6 +8,7 @@ import { Lost, type Link, type Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
 import { shortest, type Nodes } from './nodes.js';
 import { checkWords } from './options.js';
+import { Order, keyIn } from './order.js';
 import type { StrictCheck } from './strict.js';
 
 const passing = ['BUSY', 'UNAVAILABLE', 'LOADING', 'NOTLEADER', 'TIMEOUT', 'DBOPFAILED']; // worth another try
@@ -20,8 +21,19 @@ const unparsed = ['SYNTAX', 'ERR']; // what an older node answers to a newer com
 // The command needs a store format or a release that some node lacks. No other node would serve it either.
 const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
+const firstContact = 2000; // milliseconds after which a wrong address shows
 
-type Request = { words: Word[]; events: Sent[]; once: boolean; packed?: Word[]; check?: StrictCheck | undefined; refusal?: ErrorReply };
+type Request = {
+  words: Word[];
+  events: Sent[];
+  once?: boolean;
+  packed?: Word[];
+  check?: StrictCheck | undefined;
+  key?: string; // of a transaction
+  seeksNewer?: boolean; // if a node does not know the command, the other nodes are asked
+  awaitsNode?: boolean; // the patience applies even if no node has ever answered
+  refusal?: ErrorReply;
+};
 
 /** Asks one node after the other, until there is an answer. */
 export class Connection {
@@ -29,12 +41,13 @@ export class Connection {
   readonly #patience: number;
   readonly #extra: number;
   readonly #end = new AbortController();
+  readonly #order = new Order();
   #link?: Link;
   #turn = 0; // of the nodes, when the link was made
   #left?: Link[]; // see keepLinks
 
   /**
-   * What can pass is tried again for `patience` milliseconds, or for the `firstContact` of the nodes if none has ever
+   * What can pass is tried again for `patience` milliseconds, or for `firstContact` if no node has ever
    * answered. A reply is waited for until then, too, and `extra` milliseconds longer.
    */
   constructor(nodes: Nodes, readonly mistakes: Mistakes, patience: number, extra = 0) {
@@ -66,19 +79,29 @@ export class Connection {
    * With `once`, a command that may have been carried out is not sent again.
    */
   ask<Reply>(words: Word[], events: Sent[] = [], once = false): Promise<Reply> {
-    return this.#ask({ words, events, once });
+    return this.#ask({ words, events, once, seeksNewer: events.length > 0 });
   }
 
-  /** `ask` for an append that may have a condition to check. */
-  async askChecked<Reply>(words: Word[], events: Sent[], check: StrictCheck | undefined): Promise<Reply> {
-    const reply = await this.#ask<Reply>({ words, events, once: false, check });
+  /** `ask` for a command that an older node may not know, while another node of the cluster does. */
+  askNewer<Reply>(words: Word[]): Promise<Reply> {
+    return this.#ask({ words, events: [], seeksNewer: true });
+  }
+
+  /** Waits with all the patience until a node serves commands. */
+  async awaitNode(): Promise<void> {
+    await this.#ask({ words: ['PING'], events: [], awaitsNode: true });
+  }
+
+  /** `ask` for a transaction under a partition key, which may have a condition to check. */
+  async askChecked<Reply>(words: Word[], events: Sent[], key: string, check: StrictCheck | undefined): Promise<Reply> {
+    const reply = await this.#ask<Reply>({ words, events, key, check, seeksNewer: true });
     check?.warn(this.mistakes);
     return reply;
   }
 
   /** `ask` for a page of events. The words of `packed` are added if the node has packed pages. */
   askPage<Reply>(words: Word[], packed: Word[]): Promise<Reply> {
-    return this.#ask({ words, events: [], once: false, packed });
+    return this.#ask({ words, events: [], packed });
   }
 
   async #ask<Reply>(request: Request): Promise<Reply> {
@@ -92,14 +115,16 @@ export class Connection {
   }
 
   async #insist(request: Request, limit: Limit): Promise<unknown> {
-    const { words, events, once, check } = request;
+    const { words, events, once, check, seeksNewer, awaitsNode } = request;
     const began = performance.now();
     let landed = false; // for all we know
     let error: unknown;
     let code = '';
+    let olderNodes = 0; // refusals by nodes that don't know the command
     const refusing = new Set<number>();
     for (let tries = 1, pause = 10; ; tries++, pause = Math.min(2 * pause, 1000)) {
-      const node = this.#nodes.turn % this.#nodes.count;
+      const turn = this.#nodes.turn;
+      const node = turn % this.#nodes.count;
       try {
         this.#end.signal.throwIfAborted();
         return await this.#send(request, limit.reached);
@@ -110,20 +135,29 @@ export class Connection {
       }
       if (refused.includes(code)) refusing.add(node);
       else refusing.delete(node);
+      if (isUnknownToNode(error)) olderNodes++;
+      const passesOver = seeksNewer && isUnknownToNode(error) && olderNodes < this.#nodes.count;
+      if (passesOver) this.#nodes.leave(turn, false);
       const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !passing.includes(code);
+      const patience = this.#nodes.met || awaitsNode ? this.#patience : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
-      const late = performance.now() - began > (this.#nodes.met ? this.#patience : this.#nodes.firstContact) && tries > (this.#nodes.met ? 1 : this.#nodes.count);
-      if (!(this.closed || late || limit.over || final || (once && landed))) {
+      const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.count);
+      if (!(this.closed || limit.over || (once && landed)) && (passesOver || !(late || final))) {
         await this.pause(pause);
         if (!limit.over) continue; // a later try would get no time for its reply
       }
       if (this.closed) error = this.#end.signal.reason;
-      else if (code === 'LOADING') advise(error, 'to wait longer for the node, set the option patience');
-      else if (!code && !this.#nodes.met) advise(error, `no node has answered yet: check ${String(this.#nodes)}, or set the option patience to wait for the cluster`);
-      const certain = isSure(code, words) && !check?.wasEscaped(error);
+      else if (!awaitsNode) this.#adviseWaiting(error, code);
+      const mayBeOlder = this.#nodes.count > 1 && isUnknownToNode(error); // than the node that may have stored the events
+      const certain = isSure(code, words) && !mayBeOlder && !check?.wasEscaped(error);
       if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
       throw error;
     }
+  }
+
+  #adviseWaiting(error: unknown, code: string): void {
+    if (code === 'LOADING') advise(error, 'to wait longer for the node, call waitForCluster first');
+    else if (!code && !this.#nodes.met) advise(error, `no node has answered yet: check ${String(this.#nodes)}, or call waitForCluster first`);
   }
 
   /** Waits, but not beyond `close`. */
@@ -142,7 +176,8 @@ export class Connection {
     const [link, turn] = [this.#link, this.#turn];
     try {
       const words = packed && (await link.packs(overdue)) ? [...request.words, ...packed] : request.words;
-      const reply = await (check ? check.send(link, words, overdue) : link.send(words, overdue));
+      const key = () => request.key ?? keyIn(words);
+      const reply = await this.#order.send(link, words, overdue, key, check);
       this.#nodes.answered();
       return reply;
     } catch (e) {
@@ -170,6 +205,10 @@ function advise(error: unknown, remedy: string): void {
 }
 
 const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');
+
+/** Whether a node has refused a command, or one of its words, that it does not know. */
+const isUnknownToNode = (error: unknown): boolean =>
+  error instanceof SierraError && (error.code === 'SYNTAX' || error.message.startsWith('ERR unknown command'));
 
 /** An error as the caller gets it, and its code, unless the node was only out of reach. */
 function explained(e: unknown): [error: unknown, code: string] {

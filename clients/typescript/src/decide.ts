@@ -30,7 +30,7 @@ export async function find<E extends Events>(
   // Only a filtered page has next_sequence, which lies behind trimmed events, too.
   if (only.length === 0) only.push('PREFIX', '');
   for (let more = true; more; ) {
-    const reply: Page = await connection.ask(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page]);
+    const reply: Page = await connection.askNewer(['EPREAD', key, 'FROM', start, ...only, 'COUNT', page]);
     for (const e of reply.events) events.push(event(e));
     start = reply.next_sequence ?? (reply.events.at(-1)?.partition_sequence ?? start - 1) + 1;
     more = reply.has_more;

@@ -15,8 +15,7 @@ export class Nodes {
   #silent = 0; // how often a node was silent since the last reply
   met = false; // one has answered
 
-  /** Until a node has answered, a call keeps trying for `firstContact` milliseconds. */
-  constructor(list: string, login: Login, readonly firstContact: number) {
+  constructor(list: string, login: Login) {
     this.#login = login;
     this.#addresses = parseAddresses(list);
     this.#rotations = this.#addresses.map(() => 0);

@@ -2,7 +2,7 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import type { Word } from './link.js';
-import { strictOf, type Strictness } from './mistakes.js';
+import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
 import { kindOf } from './options.js';
 
 /** A length of time, as in `{ days: 30 }`. The fields are added up. A `Temporal.Duration` without months and years fits. */
@@ -19,7 +19,7 @@ export type Limits = { maxAge?: number | undefined; maxLength?: number | undefin
 
 /**
  * How much of a stream is kept: the events that were stored within `maxAge`, and at most the last `maxLength`. A number
- * as `maxAge` counts milliseconds. It is accepted only if the target is a string and the client is not strict.
+ * as `maxAge` counts milliseconds. It is accepted, with a warning, only if the target is a string and the client is not strict.
  */
 export type Retention = { maxAge?: Duration | number | undefined; maxLength?: number | undefined } & Strictness;
 
@@ -56,10 +56,10 @@ const units = { weeks: 604_800_000, days: 86_400_000, hours: 3_600_000, minutes:
 /** A deletion is final, so the command is not repeated without STRICT for a node that does not know the word. */
 export async function keep(node: Connection, target: Target, retention: Retention): Promise<void> {
   const scope = scopeOf('keep', target);
-  const limits = limitsOf('keep', target, retention, node.mistakes.strict);
+  const limits = limitsOf('keep', target, retention, node.mistakes);
   const strict = limits.length > 0 && (strictOf(retention) ?? node.mistakes.strict);
   try {
-    await node.ask(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])]);
+    await node.askNewer(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])]);
   } catch (e) {
     if (scope[0] === 'STREAM') throw explained(e, 'a policy for one stream');
     throw strict ? explained(e, 'a strict policy', ', or pass { strict: false } to keep') : e;
@@ -70,10 +70,10 @@ export async function keep(node: Connection, target: Target, retention: Retentio
 export async function dryRun(node: Connection, target: Target, retention: Retention): Promise<DryRun> {
   type Reply = Omit<DryRun, 'examples' | 'overrules'> & { examples: Buffer[]; overrules: Buffer[] };
   const scope = scopeOf('dryRun', target);
-  const limits = limitsOf('dryRun', target, retention, node.mistakes.strict);
+  const limits = limitsOf('dryRun', target, retention, node.mistakes);
   if (limits.length === 0) throw new SierraError('INVALIDARG a dry run needs a policy with maxAge or maxLength');
   try {
-    const { streams, events, matched, examples, overrules, complete } = await node.ask<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
+    const { streams, events, matched, examples, overrules, complete } = await node.askNewer<Reply>(['EKEEP', ...scope, ...limits, 'DRYRUN']);
     return { streams, events, matched, examples: examples.map(String), overrules: overrules.map(String), complete };
   } catch (e) {
     throw explained(e, 'a dry run');
@@ -82,7 +82,7 @@ export async function dryRun(node: Connection, target: Target, retention: Retent
 
 export async function policies(node: Connection): Promise<Policy[]> {
   try {
-    const reply = await node.ask<(Listed & { stream: Buffer | null; overruled_by: Buffer[] })[]>(['EKEEP', 'LIST']);
+    const reply = await node.askNewer<(Listed & { stream: Buffer | null; overruled_by: Buffer[] })[]>(['EKEEP', 'LIST']);
     return reply.map((p) => ({
       ...(p.stream ? { stream: p.stream.toString() } : { prefix: String(p.prefix) }),
       maxAge: p.max_age === null ? undefined : { milliseconds: p.max_age },
@@ -111,14 +111,17 @@ function scopeOf(call: string, target: Target): Word[] {
   return [name.toUpperCase(), value];
 }
 
-function limitsOf(call: string, target: Target, retention: Retention, strictClient: boolean): Word[] {
+function limitsOf(call: string, target: Target, retention: Retention, mistakes: Mistakes): Word[] {
   // Without types, a limit under another name, or a Date in place of the limits, would remove the policy.
   const plain = Object.prototype.toString.call(retention) === '[object Object]';
   if (!plain || Object.keys(retention).some((name) => !['maxAge', 'maxLength', 'strict'].includes(name))) {
     throw new TypeError(`${call} takes { maxAge, maxLength, strict }, got ${JSON.stringify(retention)}`);
   }
   const { maxAge, maxLength } = retention;
-  const needsUnit = strictClient || strictOf(retention) === true || (typeof target === 'object' && !Buffer.isBuffer(target));
+  const needsUnit = mistakes.strict || strictOf(retention) === true || (typeof target === 'object' && !Buffer.isBuffer(target));
+  if (maxAge !== undefined && typeof maxAge !== 'object' && !needsUnit && strictOf(retention) === undefined) {
+    mistakes.warn(`maxAge has no unit; ${maxAge} counts as milliseconds: give a duration, such as { days: 30 }`);
+  }
   const words: Word[] = [];
   if (maxAge !== undefined) words.push('MAXAGE', typeof maxAge === 'object' || needsUnit ? millisecondsOf(maxAge) : maxAge);
   if (maxLength !== undefined) words.push('MAXLEN', maxLength);

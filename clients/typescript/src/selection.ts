@@ -84,7 +84,7 @@ function several(streams: NonNullable<Selected['streams']>, commonKey: string | 
 const namespace = Buffer.from('219bd637e27953e99e2beabe5d9120cc', 'hex');
 
 /** The partition key that a stream id gives: the version 5 UUID of its hash tag, or of the whole id. */
-function keyOf(stream: string): string {
+export function keyOf(stream: string): string {
   const b = createHash('sha1').update(namespace).update(/\{([^}]*)\}/.exec(stream)?.[1] || stream).digest();
   b[6] = (b[6]! & 0x0f) | 0x50;
   b[8] = (b[8]! & 0x3f) | 0x80;
@@ -92,7 +92,7 @@ function keyOf(stream: string): string {
 }
 
 /** A partition key as events have it. The server takes what stands in braces for a name, even if it looks like a UUID. */
-function canonical(key: string): string {
+export function canonical(key: string): string {
   if (/^\{.+\}$/s.test(key)) return keyOf(key.slice(1, -1));
   const parts = /^(\w{8})(\w{4})(\w{4})(\w{4})(\w{12})$/.exec(key.toLowerCase().replace(/^urn:uuid:|-/g, ''));
   if (!parts || /[^\da-f]/.test(parts[0])) throw new SierraError(`INVALIDARG a partition key must be a UUID or a name in braces, got ${JSON.stringify(key)}`);

@@ -14,8 +14,16 @@ export class StrictCheck {
 
   constructor(readonly failsOnVerdict: boolean) {}
 
-  /** Makes one try of the append, whose words do not include STRICT. */
-  async send(link: Link, words: Word[], overdue: Promise<never>): Promise<unknown> {
+  /** Whether a try on a link may be refused and then repeated without STRICT, although the client is not strict. */
+  mayRepeat(link: Link): boolean {
+    return !this.failsOnVerdict && this.#verdict === undefined && link.mayKnowStrict;
+  }
+
+  /**
+   * Makes one try of the append, whose words do not include STRICT. It calls `onRepeat` when it has handed the append
+   * without the word to the link.
+   */
+  async send(link: Link, words: Word[], overdue: Promise<never>, onRepeat?: () => void): Promise<unknown> {
     if (this.#verdict === undefined && link.mayKnowStrict) {
       try {
         return await link.send([...words.slice(0, wordIndex), 'STRICT', ...words.slice(wordIndex)], overdue);
@@ -27,7 +35,9 @@ export class StrictCheck {
       }
     }
     this.#skipped = true;
-    return link.send(words, overdue);
+    const reply = link.send(words, overdue);
+    onRepeat?.();
+    return reply;
   }
 
   /** Whether an error is a verdict that an earlier try has escaped, because it was sent without the word. */

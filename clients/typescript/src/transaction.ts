@@ -39,7 +39,7 @@ export async function transaction<E extends Events>(
   const apart = events.findIndex((e) => e.partitionKey && e.partitionKey.toLowerCase() !== common.toLowerCase());
   if (apart >= 0) throw new SierraError(`INVALIDARG event ${apart} has a partition key of its own`);
   const head = [takesTags ? 'ETAPPEND' : 'EMAPPEND', ...options, common];
-  const reply: Committed = await connection.askChecked([...head, ...all.flatMap((one) => one.words)], all, check);
+  const reply: Committed = await connection.askChecked([...head, ...all.flatMap((one) => one.words)], all, common, check);
   return {
     versions: reply.events.map((e) => e.stream_version),
     partition: reply.partition_id,

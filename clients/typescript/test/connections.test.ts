@@ -4,7 +4,7 @@ import dns from 'node:dns';
 import { EventEmitter, once } from 'node:events';
 import { createServer } from 'node:net';
 import { test, type TestContext } from 'node:test';
-import { SierraDB } from 'sierradb';
+import { SierraDB, Unknown } from 'sierradb';
 import { connected, list, Server, wire } from './server.js';
 
 const needsUpgrade = '-UNAVAILABLE bucket 0: tags and conditions need format 5, and node 1 has not said that it reads that\r\n';
@@ -47,23 +47,25 @@ test('a loop that is cancelled moves no other call to another node', async (t) =
   assert.equal(elsewhere, 0);
 });
 
-test('a patience that is set also covers the first contact', async (t) => {
+test('only waitForCluster waits for a node that has never answered', async (t) => {
   const server = await Server.start(t);
   await server.kill();
-  const waiting = open(t, server.url).version('a');
-  const hasty = new SierraDB(server.url);
-  t.after(() => hasty.close());
+  const waiting = open(t, server.url, 0).waitForCluster(60_000);
+  const probe = open(t, server.url, Infinity);
   for (let n = 0; n < 2; n++) {
-    await assert.rejects(hasty.version('a'), { code: 'ECONNREFUSED', message: /check 127.0.0.1:\d+, or set the option patience to wait/ });
+    await assert.rejects(probe.version('a'), { code: 'ECONNREFUSED', message: /check 127.0.0.1:\d+, or call waitForCluster first$/ });
   }
+  await assert.rejects(probe.waitForCluster(0), (e: Error) => !e.message.includes('waitForCluster'));
+  await assert.rejects(probe.waitForCluster(undefined as never), /takes a number of milliseconds/);
   server.run();
-  assert.equal(await waiting, undefined);
+  await waiting;
+  assert.equal(await probe.version('a'), undefined);
 });
 
 test('LOADING names the remedy', async (t) => {
   const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('EGET') ? '-LOADING the database is being opened\r\n' : undefined)), 0);
   await connected(db);
-  await assert.rejects(db.execute('EGET', 'a'), { code: 'LOADING', message: /set the option patience/ });
+  await assert.rejects(db.execute('EGET', 'a'), { code: 'LOADING', message: /call waitForCluster/ });
 });
 
 test('the end of the patience does not hide why the node has refused', async (t) => {
@@ -89,6 +91,30 @@ test('the SYNTAX of an older node does not hide that an upgrade is needed', asyn
   });
   await assert.rejects(open(t, `${newer},${older}`).append('a', 'Sold', 1, { tags: ['seat'] }), { code: 'READONLY' });
   assert.deepEqual(asked, ['newer', 'newer', 'newer', 'older', 'newer']);
+});
+
+test('the SYNTAX of an older node proves nothing about a lost try', async (t) => {
+  const server = await Server.start(t);
+  let tries = 0;
+  const node = () => wire(t, server, (request) => {
+    if (!request.includes('EAPPEND')) return undefined;
+    tries++;
+    return tries === 1 ? 'lost' : '-SYNTAX unknown option TAG\r\n';
+  });
+  const db = open(t, `${await node()},${await node()}`);
+  await assert.rejects(db.append('a', 'Sold', 1, { tags: ['seat'] }), Unknown);
+  await assert.rejects(db.append('a', 'Sold', 1, { tags: ['seat'] }), { code: 'SYNTAX' });
+  assert.equal(tries, 5);
+});
+
+test('a command that the first node does not know goes to the next', async (t) => {
+  const server = await Server.start(t);
+  const older = await wire(t, server, (request) => (/EKEEP|TAG/.test(request.toString()) ? '-SYNTAX unknown option\r\n' : undefined));
+  const db = () => open(t, `${older},${server.url}`);
+  await db().keep('log-', { maxLength: 2 });
+  assert.equal((await db().policies()).length, 1);
+  assert.equal(await db().append('{s}a', 'Sold', 1, { tags: ['seat'] }), 0);
+  assert.equal((await db().find('{s}', { items: [{ tags: ['seat'] }] })).events.length, 1);
 });
 
 // node-redis serializes its options to look for a class with its commands, and builds a new class if they differ.

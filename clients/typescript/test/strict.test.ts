@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { SierraDB, since, Unknown } from 'sierradb';
+import { Link } from '../src/link.js';
 import { list, Server, wire } from './server.js';
 
 const seat = { prefixes: ['{s}'], items: [{ tags: ['seat'] }] };
@@ -37,6 +38,39 @@ test('a verdict says nothing about a try without the word', async (t) => {
   assert.equal(await db.version('{s}log'), 0);
 });
 
+test('later calls with the same key do not overtake a repeat without the word', async (t) => {
+  t.mock.method(process, 'emitWarning', () => {});
+  const server = await Server.start(t);
+  const older = await wire(t, server, (request) => (request.includes('STRICT') ? unknownWord : undefined));
+  for (const [stream, url] of [['{s}current', server.url], ['{s}older', older]] as const) {
+    const db = open(t, url, false);
+    await db.append('{s}key', 'Opened');
+    const { key } = (await list(db.streams('{s}key')))[0]!;
+    const results = await Promise.all([
+      db.appendUnless('{s}', seat, [{ stream, name: 'Shipped', expected: 'empty' }]),
+      db.append(stream, 'Billed', null, { expected: 0 }),
+      db.appendUnless(key.toUpperCase(), seat, [{ stream, name: 'Paid', expected: 1 }]),
+      db.appendAll([{ stream, name: 'Rated', expected: 2 }]),
+      db.append(stream, 'Closed', null, { expected: 3, partitionKey: key }),
+      db.version(stream),
+    ]);
+    assert.equal(results.at(-1), 4);
+  }
+});
+
+test('other keys and strict clients do not wait for a checked append', async (t) => {
+  const server = await Server.start(t);
+  for (const [strict, stream] of [[false, '{other}log'], [true, '{s}log']] as const) {
+    const db = open(t, server.url, strict);
+    const link = t.mock.method(Link.prototype, 'send');
+    const calls = Promise.allSettled([db.appendUnless('{s}', seat, blind), db.append(stream, 'Billed')]);
+    assert.equal(link.mock.callCount(), 2);
+    link.mock.restore();
+    db.close();
+    await calls;
+  }
+});
+
 test('a strict policy is not repeated on an older node', async (t) => {
   let commands = 0;
   const db = open(t, await wire(t, await Server.start(t), (request) => {
@@ -61,6 +95,7 @@ test('a dry run names streams and policies', async (t) => {
 });
 
 test('an age needs its unit', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
   const { url } = await Server.start(t);
   const strict = open(t, url);
   const lenient = open(t, url, false);
@@ -71,7 +106,11 @@ test('an age needs its unit', async (t) => {
   await assert.rejects(strict.keep('a-', { maxAge: { days: NaN, hours: 1 } }), /maxAge.days must be a number/);
   await assert.rejects(lenient.keep({ stream: 'a-1' }, { maxAge: 86_400 }), /maxAge needs a unit/);
   await strict.keep({ prefix: 'a-' }, { maxAge: { days: 1, hours: 0.5 } });
-  await lenient.keep('b-', { maxAge: 5000 });
+  await lenient.keep('b-', { maxAge: 3000, strict: false });
+  assert.equal(warn.mock.callCount(), 0);
+  for (const maxAge of [4000, 5000]) await lenient.keep('b-', { maxAge });
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(String(warn.mock.calls[0]!.arguments[0]), /^maxAge has no unit; 4000 counts as milliseconds/);
   for (const target of [{ prefix: 'a-', maxLength: 1 }, { prefix: 'a-', stream: 'a-1' }, { stream: undefined }, undefined]) {
     await assert.rejects(lenient.keep(target as never), /either \{ prefix \} or \{ stream \}/);
   }
