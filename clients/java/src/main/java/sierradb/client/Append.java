@@ -81,12 +81,16 @@ final class Append {
 
     private Reply send(Pool pool, Command command, boolean conditional) {
         events.forEach(event -> event.check(pool.mistakes()));
-        Call call = new Call(pool, command, Call.Kind.APPEND, check == null ? Connection::exchange : check::exchange);
+        Call call = new Call(pool, command.seekNewer(), Call.Kind.APPEND,
+                check == null ? Connection::exchange : check::exchange);
         try {
             return call.run();
         } catch (SierraException e) {
             // How long the search for a condition takes depends on the leader's index, so another try may have passed.
-            boolean certain = CERTAIN.contains(e.code()) && !(conditional && e.is(TOOLARGE))
+            boolean mayVary = conditional && e.is(TOOLARGE);
+            // A node that does not know the command may be older than the one that has stored the events.
+            boolean mayBeOlder = pool.nodes() > 1 && Call.isUnknownToNode(e);
+            boolean certain = CERTAIN.contains(e.code()) && !mayVary && !mayBeOlder
                     && !(check != null && check.wasEscaped(e));
             throw call.isUncertain() && !certain && !isOvertaken(e) ? new UnknownOutcomeException(events, e) : e;
         }

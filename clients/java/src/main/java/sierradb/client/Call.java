@@ -72,6 +72,7 @@ final class Call {
     private Deadline deadline;
     private boolean uncertain;
     private SierraException needsUpgrade;
+    private int olderRefusals;
 
     Call(Pool pool, Command command, Kind kind) {
         this(pool, command, kind, Connection::exchange);
@@ -118,7 +119,9 @@ final class Call {
                 note(node, failure);
                 SierraException e = isFromOlderNode(failure) ? needsUpgrade : failure;
                 boolean late = deadline.passed() || (!pool.wasAnswered() && firstContact.passed());
-                if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
+                if (seeksNewerAfter(e)) {
+                    pool.leave(node);
+                } else if (isFinal(e) || (late && tries > pool.nodes() && !keepsWaiting(e))) {
                     throw explained(e);
                 }
                 SierraDB.LOG.log(Level.DEBUG, () -> "retrying " + command.name() + " after " + e.getMessage());
@@ -169,6 +172,9 @@ final class Call {
         } else {
             refusing.remove(node);
         }
+        if (isUnknownToNode(e)) {
+            olderRefusals++;
+        }
         if (NEEDS_UPGRADE.matcher(e.getMessage()).find()) {
             needsUpgrade = e;
         } else if (refusing.contains(node) || FAIL_OVER.contains(e.code()) || isFromOlderNode(e)) {
@@ -177,6 +183,16 @@ final class Call {
         if (answered) {
             pool.noteAnswer();
         }
+    }
+
+    /** Returns whether a node has refused a command, or one of its words, that it does not know. */
+    static boolean isUnknownToNode(SierraException e) {
+        return e.is(SYNTAX) || (e.is(ERR) && e.text().startsWith("unknown command"));
+    }
+
+    /** Returns whether another node of a cluster that is being upgraded may know the command. */
+    private boolean seeksNewerAfter(SierraException e) {
+        return command.seeksNewer() && isUnknownToNode(e) && olderRefusals < pool.nodes();
     }
 
     /** Returns whether a node can't parse the command that another node has refused until the upgrade is complete. */

@@ -13,6 +13,7 @@ final class Command {
     private final List<byte[]> words = new ArrayList<>();
     private List<byte[]> packing = List.of();
     private int blockMillis;
+    private boolean seeksNewer;
 
     Command(Object... first) {
         add(first);
@@ -59,6 +60,16 @@ final class Command {
     Command packed(boolean withPositions) {
         packing = (withPositions ? new Command("PACKED", "WITHPOSITIONS") : new Command("PACKED")).words;
         return this;
+    }
+
+    /** Lets the other nodes of the cluster be asked if one does not know the command. */
+    Command seekNewer() {
+        seeksNewer = true;
+        return this;
+    }
+
+    boolean seeksNewer() {
+        return seeksNewer;
     }
 
     int blockMillis() {

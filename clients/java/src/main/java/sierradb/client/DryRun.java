@@ -10,7 +10,7 @@ import java.util.List;
  * @param matched the number of streams that the policy applies to, also those that lose nothing now
  * @param examples the ids of up to ten of the matched streams, first those that would lose events
  * @param overrules the prefixes and stream ids of the narrower policies that it would overrule
- * @param complete false if the server has stopped after 5 seconds or has met corruption, so that the numbers are too low
+ * @param complete false if the server has stopped after 5 seconds or has met corruption, so the numbers are too low
  */
 public record DryRun(long streams, long events, long matched, List<String> examples, List<String> overrules,
         boolean complete) {

@@ -71,31 +71,6 @@ public record Query(List<String> prefixes, List<Item> items) {
         return new Query(prefixes, Stream.concat(items.stream(), Stream.of(BLANK)).toList());
     }
 
-    /** Returns this query narrowed by another. Where both have prefixes, or both have names, the other's apply. */
-    Query narrowedBy(Query other) {
-        List<Item> combined = new ArrayList<>();
-        for (Item mine : items) {
-            for (Item theirs : other.items) {
-                // A blank item stays blank, so that it is refused.
-                combined.add(mine.equals(BLANK) || theirs.equals(BLANK) ? BLANK
-                        : new Item(theirs.names.isEmpty() ? mine.names : theirs.names,
-                                Stream.concat(mine.tags.stream(), theirs.tags.stream()).distinct().toList()));
-            }
-        }
-        if (combined.isEmpty()) {
-            combined = items.isEmpty() ? other.items : items;
-        }
-        return new Query(other.prefixes.isEmpty() ? prefixes : other.prefixes, combined);
-    }
-
-    /** Returns whether {@link #narrowedBy} would match events that this query excludes. */
-    boolean isWidenedBy(Query other) {
-        boolean otherStreams = !prefixes.isEmpty()
-                && other.prefixes.stream().anyMatch(theirs -> prefixes.stream().noneMatch(theirs::startsWith));
-        return otherStreams || items.stream().anyMatch(mine -> !mine.names.isEmpty()
-                && other.items.stream().anyMatch(theirs -> !mine.names.containsAll(theirs.names)));
-    }
-
     private Query withLast(UnaryOperator<Item> change) {
         List<Item> changed = new ArrayList<>(items);
         changed.add(change.apply(changed.isEmpty() ? BLANK : changed.remove(changed.size() - 1)));

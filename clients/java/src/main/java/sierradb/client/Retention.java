@@ -16,7 +16,7 @@ final class Retention {
             command.add("STRICT");
         }
         try {
-            pool.remove(command);
+            pool.remove(command.seekNewer());
         } catch (SierraException e) {
             if (policy.scope() == Policy.Scope.STREAM) {
                 throw explained(e, "a policy for one stream", "");
@@ -30,7 +30,7 @@ final class Retention {
             throw SierraException.invalid("a dry run needs a policy with maxAge or maxLength");
         }
         try {
-            return DryRun.of(pool.call(policy.command().add("DRYRUN").takesUpTo(DRY_RUN_MILLIS)));
+            return DryRun.of(pool.call(policy.command().add("DRYRUN").takesUpTo(DRY_RUN_MILLIS).seekNewer()));
         } catch (SierraException e) {
             throw explained(e, "a dry run", "");
         }
@@ -38,7 +38,7 @@ final class Retention {
 
     static List<PolicyState> list(Pool pool) {
         try {
-            return pool.call(new Command("EKEEP", "LIST")).list(PolicyState::of);
+            return pool.call(new Command("EKEEP", "LIST").seekNewer()).list(PolicyState::of);
         } catch (SierraException e) {
             throw explained(e, "policies()", ", or call retentionPolicies()");
         }

@@ -40,7 +40,7 @@ final class Scan extends Paged<Event> {
         }
         return new Scan(pool, range, Event::sequence, from -> range.isBackwards()
                 ? new Command("EPSCAN", partition, from, "-")
-                : new Command("EPREAD", partition, "FROM", from, filter).packed(false));
+                : new Command("EPREAD", partition, "FROM", from, filter).packed(false).seekNewer());
     }
 
     /** Returns the first number that has not been read or skipped. */

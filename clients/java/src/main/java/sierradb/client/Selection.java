@@ -85,18 +85,19 @@ public final class Selection {
     /** Keeps only the events with one of the names. */
     public Selection names(String first, String... more) {
         return filtered(query.names(first, more), query.items().size() < 2 ? mistake
-                : "names after matching applies only to the last alternative of the query; call names first");
+                : "names after matching applies only to the last alternative of the query; "
+                        + "give the names to each alternative");
     }
 
     /**
-     * Keeps only the events that also match a query. If the query has prefixes or names of its own, they replace the
-     * earlier ones. Where that would select more events, a {@link Options#strict strict} client refuses the selection,
-     * and any other logs a warning.
+     * Keeps only the events that match a query, which replaces any prefixes and names. If that drops some, a
+     * {@link Options#strict strict} client refuses the selection, and any other logs a warning.
      */
     public Selection matching(Query filter) {
-        return filtered(query.narrowedBy(filter), !query.isWidenedBy(filter) ? mistake
-                : "the query of matching replaces earlier prefixes or names, and selects events that they exclude; "
-                        + "give them in one place only");
+        boolean keepsAll = filter.prefixes().containsAll(query.prefixes()) && filter.items().containsAll(query.items());
+        return filtered(filter, keepsAll ? mistake
+                : "matching replaces the earlier prefixes, names and query of a selection; put them all into one "
+                        + "query, as in matching(query.prefixes(\"a\")), or leave the earlier calls out");
     }
 
     private Selection filtered(Query filter, String likelyMistake) {

@@ -18,6 +18,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledForJreRange;
@@ -120,6 +121,37 @@ class ConnectionsTest {
                         Options.defaults().patience(Duration.ZERO))) {
             assertEquals(SierraException.UNAVAILABLE,
                     assertThrows(SierraException.class, () -> db.append(NewEvent.of("s", "N").tags("t"))).code());
+        }
+    }
+
+    @Test
+    void theSyntaxErrorOfAnOlderNodeProvesNothingAboutALostTry() throws IOException {
+        AtomicInteger tries = new AtomicInteger();
+        String syntax = FakeNode.error("SYNTAX unknown option TAG");
+        NewEvent event = NewEvent.of("s", "N").tags("t");
+        try (Listener first = FakeNode.start(words -> tries.incrementAndGet() == 1 ? null : syntax);
+                Listener second = FakeNode.start(words -> syntax);
+                SierraDB db = SierraDB.connect(first.address() + "," + second.address(), PATIENT)) {
+            assertThrows(UnknownOutcomeException.class, () -> db.append(event));
+            assertEquals(SierraException.SYNTAX, assertThrows(SierraException.class, () -> db.append(event)).code());
+        }
+    }
+
+    @Test
+    void aCommandThatTheFirstNodeDoesNotKnowGoesToTheNext() throws IOException {
+        List<Consumer<SierraDB>> calls = List.of(SierraDB::policies,
+                db -> db.keep(Policy.ofPrefix("log-").maxLength(2), Strictness.STRICT),
+                db -> db.dryRun(Policy.ofPrefix("log-").maxLength(2)),
+                db -> db.append(NewEvent.of("s", "N").tags("t")),
+                db -> db.find("{s}", Query.all().tags("t")));
+        try (Listener older = FakeNode.start(words -> FakeNode.error("SYNTAX unknown option"));
+                Listener newer = FakeNode.start(words -> FakeNode.error("NOPERM the newer node was asked"))) {
+            for (Consumer<SierraDB> call : calls) {
+                try (SierraDB db = SierraDB.connect(older.address() + "," + newer.address(), PATIENT)) {
+                    assertEquals(SierraException.NOPERM,
+                            assertThrows(SierraException.class, () -> call.accept(db)).code());
+                }
+            }
         }
     }
 

@@ -91,17 +91,20 @@ class StrictTest {
     }
 
     @Test
-    void aQueryNarrowsASelection(@TempDir Path dir) throws IOException {
-        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
-            db.append(NewEvent.of("{a}1", "Sold").tags("seat"), NewEvent.of("{a}2", "Held").tags("seat"),
-                    NewEvent.of("{a}3", "Sold").tags("room"), NewEvent.of("{a}4", "Sold"));
-            db.append(NewEvent.of("{b}1", "Sold").tags("seat"));
+    void aQueryReplacesTheFilterOfASelection(@TempDir Path dir) throws IOException {
+        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
+                SierraDB lenient = SierraDB.connect(server.addresses(), STRICT.strict(false))) {
+            strict.append(NewEvent.of("{a}1", "Sold").tags("seat"), NewEvent.of("{a}2", "Held"));
+            strict.append(NewEvent.of("{b}1", "Held").tags("seat"));
             Selection tenant = Selection.all().prefixes("{a}");
             Query seat = Query.all().tags("seat");
-            assertEquals(List.of("{a}1", "{a}2"), streams(db, tenant.matching(seat)));
-            assertEquals(List.of("{a}1", "{a}3"), streams(db, tenant.names("Sold").matching(seat.or().tags("room"))));
-            assertEquals(List.of("{a}2"), streams(db, tenant.matching(seat).matching(Query.all().names("Held"))));
-            assertEquals(List.of("{a}2"), streams(db, tenant.matching(seat.prefixes("{a}2"))));
+            assertEquals(List.of("{a}1"), streams(strict, tenant.matching(seat.prefixes("{a}"))));
+            assertEquals(List.of("{a}1"), streams(strict, Selection.all().matching(seat).prefixes("{a}")));
+            for (Selection earlier : List.of(tenant, Selection.all().names("Sold"))) {
+                assertEquals(List.of("{a}1", "{b}1"), streams(lenient, earlier.matching(seat)));
+                assertFails("into one query", () -> streams(strict, earlier.matching(seat)));
+            }
+            assertEquals(1, warnings.texts().size());
         }
     }
 
@@ -116,8 +119,6 @@ class StrictTest {
         try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
                 SierraDB lenient = SierraDB.connect(server.addresses() + "?ssl=true", STRICT.strict(false))) {
             assertFails("use Options", () -> SierraDB.connect(server.addresses() + "?ssl=true", STRICT));
-            assertFails("in one place", () -> streams(strict,
-                    Selection.all().names("Sold").matching(Query.all().names("Held"))));
             for (Handler<SierraDB> mistake : mistakes) {
                 assertFails("INVALIDARG", () -> mistake.handle(strict));
                 assertDoesNotThrow(() -> mistake.handle(lenient));
