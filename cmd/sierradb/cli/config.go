@@ -293,6 +293,9 @@ func (c *config) adjust() {
 		c.Warnings = append(c.Warnings, fmt.Sprintf("cluster.name has blanks or quotes around it, "+
 			"which belong to the name: %q (%s)", name, c.originOf("cluster.name")))
 	}
+	if warning := cmdline.RemoteWarning(c.Dir); warning != "" { // the server creates no other path
+		c.Warnings = append(c.Warnings, fmt.Sprintf("dir: %s (%s)", warning, c.originOf("dir")))
+	}
 	if len(idle) > 0 {
 		c.Warnings = append(c.Warnings, "settings that do nothing in this version: "+strings.Join(idle, ", "))
 	}

@@ -196,3 +196,20 @@ func TestSecretDoubt(t *testing.T) {
 	f("\ufeffcorrect horse battery staple\r\n", "byte order mark")
 	f("\n", "is empty")
 }
+
+func TestDir_LooksRemote(t *testing.T) {
+	at(t)
+	f := func(dir string, wantWarning bool) {
+		t.Helper()
+		c := mustLoad(t, nil, "--dir", dir)
+		if c.Dir != dir || strings.Contains(strings.Join(c.Warnings, "\n"), "not HOST:PATH") != wantWarning {
+			t.Errorf("--dir %s means %q, with the warnings %q", dir, c.Dir, c.Warnings)
+		}
+	}
+	f("bk1:/x", true)
+	f("./bk1:/x", false)
+	if err := os.MkdirAll("bk1:/x", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	f("bk1:/x", false)
+}

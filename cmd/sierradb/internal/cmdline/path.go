@@ -40,6 +40,15 @@ var drive = regexp.MustCompile(`^[A-Za-z]:\\`)
 // remote is how scp and rsync write a path of another machine.
 var remote = regexp.MustCompile(`^([\w.-]+@)?[\w.-]{2,}:[/~]`)
 
+// RemoteWarning returns a warning for a new path that looks like one of another machine, and "" for any other path.
+func RemoteWarning(path string) string {
+	if _, err := os.Lstat(path); err == nil || !remote.MatchString(path) {
+		return ""
+	}
+	return fmt.Sprintf("%s is a path on this machine, not HOST:PATH: mount the other machine's disk, or write ./ "+
+		"before a local path", path)
+}
+
 func isInvisible(r rune) bool { return unicode.Is(unicode.Cf, r) }
 
 // MeantPath returns the path that somebody means who writes s. Otherwise quotes, blanks or a ~ that no shell has
@@ -79,9 +88,6 @@ func MeantPath(s string) (string, error) {
 		return "", errors.New("it has an invisible character at one end: type the path again")
 	case strings.Contains(s, "://"):
 		return "", errors.New("a path is expected, not a URL")
-	case remote.MatchString(s):
-		return "", errors.New("a path of this machine is expected, not HOST:PATH: mount the other machine's disk, or " +
-			"copy the files afterwards")
 	case strings.ContainsFunc(s, unicode.IsControl):
 		return "", errors.New(`it contains a control character; in TOML, a path with backslashes has single quotes: 'C:\new'`)
 	}

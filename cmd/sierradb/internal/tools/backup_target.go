@@ -16,14 +16,14 @@ import (
 
 var archiveExtensions = []string{".tar", ".tgz", ".gz", ".zip", ".zst", ".xz", ".bz2", ".jsonl"}
 
-// checkTarget refuses a directory that can't be meant for a backup, and warns of one that probably is not.
+// checkTarget refuses a directory that a backup would harm, and warns of one that is probably not meant.
 func (c *toolCall) checkTarget(to string, source vfs.FS, id core.Identity) error {
 	if err := checkOutside(to, c.dir); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(to); err != nil {
 		if datadir.AmongBuckets(to) != "" {
-			return fmt.Errorf("%s lies among the buckets of another database: name a place outside of it", to)
+			c.warnf("%s lies among the buckets of another database: name a place outside of it", to)
 		}
 		if slices.Contains(archiveExtensions, strings.ToLower(filepath.Ext(to))) {
 			c.warnf("%s will be a directory: a backup is neither one file nor an archive", to)

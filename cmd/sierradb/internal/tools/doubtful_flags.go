@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"sierradb/client"
+	"sierradb/cmd/sierradb/internal/cmdline"
 	"sierradb/core/event"
 )
 
@@ -47,6 +48,14 @@ func (c *toolCall) watchFlags(fs *pflag.FlagSet) (warn func()) {
 		})
 		if c.filter.hasEmptyPrefix {
 			c.warnf("a --prefix is empty, and so selects all streams: is a variable not set? Write '*' for all")
+		}
+	}
+}
+
+func (c *toolCall) warnOfRemotePaths() {
+	for _, name := range c.paths() {
+		if warning := cmdline.RemoteWarning(*name); warning != "" {
+			c.warnf("%s", warning)
 		}
 	}
 }

@@ -55,6 +55,7 @@ type frameCheck struct {
 	required bool  // plain lines are refused
 	seen     bool  // the file has had a header
 	header   int   // the line of the header whose end line is still to come, or 0
+	filtered bool  // as that header says
 	events   int64 // since that header
 }
 
@@ -72,7 +73,7 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 		return fmt.Errorf("the export has version %d, and this release reads version %d: import it with the release "+
 			"that wrote it", l.Export.Version, frameVersion)
 	case l.Export != nil:
-		*f = frameCheck{required: f.required, seen: true, header: line}
+		*f = frameCheck{required: f.required, seen: true, header: line, filtered: l.Export.Filtered}
 	case f.header == 0:
 		return errors.New("an export ends here, but its header line is missing, and events may be missing too: " +
 			"import the whole file")
@@ -82,6 +83,7 @@ func (f *frameCheck) takeFrameLine(l frameLine, line int) error {
 			f.header, cmdline.Plural(int(l.End.Events), "event"), f.events, exportAgain)
 	default:
 		f.header = 0
+		f.filtered = false
 	}
 	return nil
 }

@@ -84,7 +84,7 @@ func (u *unusedFilter) remove(e *client.Event) {
 func (u *unusedFilter) warnings() (warnings []string) {
 	for _, prefix := range u.prefixes {
 		text := fmt.Sprintf("--prefix: no exported stream begins with %q", prefix)
-		if strings.ContainsAny(prefix, ",*?") {
+		if strings.ContainsAny(strings.TrimRight(prefix, "*"), ",*?") { // the client warns of a * at the end
 			text += "; a prefix is neither a list nor a pattern, so repeat --prefix for several"
 		}
 		warnings = append(warnings, text)

@@ -63,7 +63,7 @@ func (c *toolCall) connect(ctx context.Context) (*client.Client, error) {
 	o := client.Options{
 		Addr: c.address, Name: "sierradb-" + c.name, Connections: 1,
 		Inflight: pipelineTransactions, // the server then finds the next commands in its socket
-		Logger:   slog.New(&interruptions{w: c.stderr, tool: c.name}),
+		Logger:   slog.New(&clientLog{w: c.stderr, tool: c.name}),
 	}
 	if err := c.login.apply(&o); err != nil {
 		return nil, err
@@ -205,7 +205,10 @@ func (c *toolCall) checkImport(file *os.File, partitions int) (iter.Seq2[*lineGr
 	}
 	c.meter.name = c.name
 	c.meter.expect(size)
-	return transactionsIn(io.NewSectionReader(file, start, size), c.framed), nil
+	return func(yield func(*lineGroup, error) bool) {
+		c.meter.estimate(2 * size)
+		transactionsIn(&meteredReader{io.NewSectionReader(file, start, size), c.meter}, c.framed)(yield)
+	}, nil
 }
 
 // meteredReader shows how much was read.

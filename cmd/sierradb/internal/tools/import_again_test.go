@@ -104,7 +104,54 @@ func TestImport_PipeContinuesAfterDeletedEvent(t *testing.T) {
 	must(t, importPipe(t, addr, strings.NewReader(moved(0, 0)+moved(3, 0))))
 }
 
-// The stored event comes a whole pipeline after the new one, and the timestamps give nothing away.
+// Two exports with different filters look like a deletion at the source.
+func TestImport_NewEventBeforeStoredOne(t *testing.T) {
+	t.Chdir(t.TempDir())
+	addr := serving(t, node.Options{})
+	stored := []string{moved(0, 1), moved(1, 40)}
+	importLines(t, addr, stored, cmdline.ExitOK, "2 events appended")
+	justBefore := strings.Replace(moved(2, 39), ".000Z", ".999Z", 1)
+	importLines(t, addr, []string{stored[0], justBefore}, cmdline.ExitError, "since it ends with a newer one")
+	framed := func(filtered bool, lines ...string) []string {
+		header := fmt.Sprintf(`{"export":{"version":1,"filtered":%t}}`+"\n", filtered)
+		return slices.Concat([]string{header}, lines, []string{fmt.Sprintf(`{"end":{"events":%d}}`+"\n", len(lines))})
+	}
+	importLines(t, addr, framed(true, stored[0], moved(2, 41)), cmdline.ExitError, "the filter of the export")
+	inTransaction := strings.NewReplacer(`{"stream"`, `{"transaction":1,"stream"`).Replace
+	importLines(t, addr, framed(true, inTransaction(stored[0]), inTransaction(moved(2, 41))), cmdline.ExitError,
+		"the filter of the export")
+	if got := exported(t, addr); !slices.Equal(got, stored) {
+		t.Fatalf("the store has %q", got)
+	}
+	importLines(t, addr, framed(true, stored[1], moved(2, 41)), cmdline.ExitOK, "1 event appended")
+	importLines(t, addr, framed(true, moved(3, 42)), cmdline.ExitOK, "1 event appended")
+	importLines(t, addr, framed(false, stored[0], moved(4, 43)), cmdline.ExitOK, "1 event appended")
+	importLines(t, addr, append(framed(true), stored[0], moved(5, 44)), cmdline.ExitOK, "1 event appended")
+}
+
+func TestImport_IncrementalFileIsNotReread(t *testing.T) {
+	t.Chdir(t.TempDir())
+	addr := serving(t, node.Options{})
+	importLines(t, addr, []string{moved(0, 1), moved(1, 2)}, cmdline.ExitOK, "2 events appended")
+	db, err := client.New(client.Options{Addr: addr})
+	must(t, err)
+	defer db.Close()
+	f := func(line string, wantReread bool) {
+		t.Helper()
+		im := newImporter(db)
+		im.reread = transactionsIn(strings.NewReader(line), false)
+		must(t, im.importAll(t.Context(), transactionsIn(strings.NewReader(line), false)))
+		if im.Appended != 1 || im.lookedAhead != wantReread {
+			t.Errorf("%s: %d appended, reread: %t", line, im.Appended, im.lookedAhead)
+		}
+	}
+	f(moved(2, 3), false)
+	f(moved(3, 3), false)
+	f(moved(4, 2), true)
+	f(fmt.Sprintf(`{"stream":"customer","name":"Moved","id":"%s"}`, movedID(5)), false)
+}
+
+// The stored event comes a whole pipeline after the new one, and the timestamps alone are no reason to refuse that.
 func TestImport_StoredEventComesMuchLater(t *testing.T) {
 	t.Chdir(t.TempDir())
 	a, b, c := moved(0, 0), moved(1, 2), moved(2, 1)
@@ -123,5 +170,5 @@ func TestImport_StoredEventComesMuchLater(t *testing.T) {
 		}
 	}
 	f([]string{a, c}, lines)
-	f([]string{c}, lines[1:])
+	f([]string{c}, slices.Concat([]string{a}, lines[2:]))
 }

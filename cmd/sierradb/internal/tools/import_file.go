@@ -25,11 +25,12 @@ const lineMax = 256 << 20
 
 // A lineGroup is the events of neighbouring lines that are appended as one transaction.
 type lineGroup struct {
-	line   int    // of the first one
-	name   string // the value of their field transaction, or ""
-	size   int    // of all their lines
-	events []client.NewEvent
-	tagged bool // one of the events has tags
+	line     int    // of the first one
+	name     string // the value of their field transaction, or ""
+	size     int    // of all their lines
+	events   []client.NewEvent
+	filtered bool // it is part of a framed export with a filter
+	tagged   bool // one of the events has tags
 	// tagStream is the id of a stream that ETAPPEND would read as the option TAG of the event before.
 	tagStream string
 
@@ -109,7 +110,7 @@ func (r *transactionReader) take(text []byte, isLast bool) (complete *lineGroup,
 	}
 	if r.open == nil || name == "" || name != r.open.name {
 		complete = r.open
-		r.open = &lineGroup{line: r.line, name: name}
+		r.open = &lineGroup{line: r.line, name: name, filtered: r.frames.filtered}
 	}
 	return complete, r.open.add(e, len(text))
 }

@@ -3,15 +3,17 @@ package tools
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"sierradb/client"
 )
 
 // An import only appends, so a new event can't get its place if the store has a later event of the file. But if the
 // stream only ends with events that the file lacks, such as those that the source has deleted since an earlier
-// import, the new event may follow them.
+// import, the new event may follow them, unless it is older or the file is filtered.
 
-// A gap is the first new event of a stream that does not end with the previous event of the file.
+// A gap is the first new event of a stream that does not end with the previous event of the file. If the file has no
+// previous event, as in an incremental import, only an event that is older than the stream's last one is a gap.
 type gap struct {
 	line   int
 	event  *client.NewEvent
@@ -36,27 +38,37 @@ func (im *importer) checkGaps(ctx context.Context, groups []*lineGroup) error {
 }
 
 // findGaps follows the streams through some transactions of which it is known whether they are stored. It fails if a
-// stored event comes after a new one.
+// stored event comes after a new one, and at a gap that a filter may have made.
 func findGaps(groups []*lineGroup) (gaps []gap, err error) {
 	for _, g := range groups {
 		for i, s := range g.streams {
-			switch {
+			switch e := &g.events[i]; {
 			case !s.older:
 			case g.versions == nil && s.firstNew == 0:
 				s.firstNew = g.line
-				if s.found < s.length {
-					gaps = append(gaps, gap{g.line, &g.events[i], s})
+				hasOtherEnd := s.found > 0 && s.found < s.length
+				if hasOtherEnd && g.filtered {
+					return nil, fmt.Errorf("%w, which the filter of the export may have left out: import an export "+
+						"without a filter, or into a new store", errGap(g.line, e.Stream))
+				}
+				if hasOtherEnd || s.found == 0 && isOlder(e, s.lastTime) {
+					gaps = append(gaps, gap{g.line, e, s})
 				}
 			case g.versions != nil && g.versions[i] >= s.found:
 				if s.firstNew > 0 {
 					return nil, fmt.Errorf("%w, since it has the event of line %d: import into a new store",
-						errGap(s.firstNew, g.events[i].Stream), g.line)
+						errGap(s.firstNew, e.Stream), g.line)
 				}
 				s.found = g.versions[i] + 1
 			}
 		}
 	}
 	return gaps, nil
+}
+
+// isOlder is false for an event without a time, which gets the current one.
+func isOlder(e *client.NewEvent, than time.Time) bool {
+	return !e.Time.IsZero() && e.Time.Before(than)
 }
 
 func errGap(line int, stream string) error {
@@ -95,8 +107,8 @@ func (im *importer) lookAhead(ctx context.Context) error {
 	return nil
 }
 
-// checkTime refuses a new event that is clearly older than the last event of a stream that was imported before. In a
-// pipe, that last event may still come, so there the new event must be newer.
+// checkTime refuses a new event that is older than the last event of a stream that was imported before. In a pipe,
+// that last event may still come, so there the new event must be newer.
 func (im *importer) checkTime(ctx context.Context, g gap) error {
 	if g.stream.found == 0 {
 		return nil
@@ -110,7 +122,7 @@ func (im *importer) checkTime(ctx context.Context, g gap) error {
 			return fmt.Errorf("line %d: the end of stream %q: %w", g.line, g.event.Stream, err)
 		case last.IsErased():
 			continue
-		case !g.event.Time.IsZero() && last.Time.Sub(g.event.Time) >= lateBy:
+		case isOlder(g.event, last.Time):
 			return fmt.Errorf("%w, since it ends with a newer one: %s import into a new store",
 				errGap(g.line, g.event.Stream), remedy)
 		case im.reread == nil && !g.event.Time.After(last.Time):

@@ -83,7 +83,10 @@ func (im *importer) findPart(ctx context.Context, g *lineGroup) (rest *lineGroup
 			return nil, fmt.Errorf("the store lacks event %s, but has its id or a later one of its transaction: "+
 				"import into a new store", g.events[stored].ID)
 		}
-		rest = &lineGroup{line: g.line, size: g.size, events: g.events[stored:], streams: g.streams[stored:], isRest: true}
+		rest = &lineGroup{
+			line: g.line, size: g.size, events: g.events[stored:], streams: g.streams[stored:], filtered: g.filtered,
+			isRest: true,
+		}
 		g.events, g.streams = g.events[:stored], g.streams[:stored]
 	}
 	for _, version := range versions {

@@ -57,6 +57,7 @@ type importedStream struct {
 	found   uint64 // while it is older: behind the last event of the file that is there
 	met     bool   // one of its events in the file is stored
 
+	lastTime  time.Time  // of the event that it ended with before the import, unless that is deleted
 	firstNew  int        // the line of its first event that is not stored, or 0
 	unmatched versionSet // the versions that it had before the import, without those of the file
 }
@@ -186,19 +187,27 @@ func (im *importer) learnLengths(ctx context.Context, groups []*lineGroup) error
 			*im.streams[ids[i]], older = importedStream{length: last + 1, older: true}, append(older, ids[i])
 		}
 	}
-	return im.learnTrimmed(ctx, older)
+	for some := range slices.Chunk(older, endsAtOnce) {
+		if err := im.learnEnds(ctx, some); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// learnTrimmed asks where some streams begin.
-func (im *importer) learnTrimmed(ctx context.Context, ids []client.StreamID) error {
+// endsAtOnce limits the memory for the replies of learnEnds, each of which has a whole event.
+const endsAtOnce = 256
+
+// learnEnds asks at which version some streams begin, and at which time they end.
+func (im *importer) learnEnds(ctx context.Context, ids []client.StreamID) error {
 	commands := make([][]any, len(ids))
 	for i, id := range ids {
-		commands[i] = []any{"ESCAN", id.ID, "-", "+", "PARTITION_KEY", id.PartitionKey, "COUNT", 0}
+		commands[i] = []any{"ESCAN", id.ID, im.streams[id].length - 1, "+", "PARTITION_KEY", id.PartitionKey, "COUNT", 1}
 	}
 	for i, r := range im.db.Pipeline(ctx, commands...) {
 		if r.Err != nil {
 			if r.Value, r.Err = im.db.Do(ctx, commands[i]...); r.Err != nil {
-				return fmt.Errorf("the first version of stream %q: %w", ids[i].ID, r.Err)
+				return fmt.Errorf("the end of stream %q: %w", ids[i].ID, r.Err)
 			}
 		}
 		first, _ := r.Value.Get("first_version")
@@ -206,6 +215,10 @@ func (im *importer) learnTrimmed(ctx context.Context, ids []client.StreamID) err
 		s.first = uint64(first.Int)
 		if s.first < s.length {
 			s.unmatched = versionSet{{s.first, s.length}}
+		}
+		if events, _ := r.Value.Get("events"); len(events.Elems) > 0 {
+			timestamp, _ := events.Elems[0].Get("timestamp")
+			s.lastTime = time.UnixMilli(timestamp.Int)
 		}
 	}
 	return nil

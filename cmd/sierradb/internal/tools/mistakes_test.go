@@ -51,6 +51,22 @@ func TestTools_DoubtfulFlags(t *testing.T) {
 	}
 }
 
+func TestTools_WarningsOfClient(t *testing.T) {
+	addr := serving(t, node.Options{Buckets: 1})
+	do(t, addr, "EAPPEND", "order-1", "Placed")
+	f := func(want string, flags ...string) {
+		t.Helper()
+		for _, tool := range [][]string{{"export"}, {"tail", "--from", "start", "--count", "1"}} {
+			got := runTool(slices.Concat(tool, flags)...)
+			if got.code != cmdline.ExitOK || strings.Count(got.stderr, want) != 1 || strings.Contains(got.stderr, "pattern") {
+				t.Errorf("%s %q: %+v, expected %q once", tool[0], flags, got, want)
+			}
+		}
+	}
+	f("warning: a * is no wildcard", "-a", addr, "--prefix", "order-", "--prefix", "user-**")
+	f("warning: the client ignores what follows a ?", "-a", "redis://"+addr+"?timeout=1", "--prefix", "order-")
+}
+
 func TestImport_DoubtfulLines(t *testing.T) {
 	t.Chdir(t.TempDir())
 	lines := transactions(2)
@@ -99,8 +115,9 @@ func TestTools_WrongDirectories(t *testing.T) {
 	f(cmdline.ExitOK, "", "backup --dir db all/saved")
 	f(cmdline.ExitOK, "", "backup --dir all/saved at-10:00/copy")
 	f(cmdline.ExitOK, "will be a directory", "backup --dir db saved.tar.gz")
-	f(cmdline.ExitUsage, "not HOST:PATH", "backup --dir db me@nas:/backups")
-	f(cmdline.ExitError, "among the buckets", "backup --dir db other/buckets/saved")
+	f(cmdline.ExitOK, "not HOST:PATH", "backup --dir db me@nas:/backups")
+	f(cmdline.ExitOK, "", "verify --dir me@nas:/backups")
+	f(cmdline.ExitOK, "among the buckets", "backup --dir db other/buckets/saved")
 	f(cmdline.ExitOK, "", "restore all/saved restored")
 	f(cmdline.ExitOK, "restored was last used as a database", "backup --dir db restored")
 	grow("db")
@@ -110,6 +127,7 @@ func TestTools_WrongDirectories(t *testing.T) {
 	}
 	f(cmdline.ExitError, "did you mean db?", "verify --dir db/buckets")
 	f(cmdline.ExitError, "did you mean all/saved?", "restore all new")
+	f(cmdline.ExitOK, "warning: --from db is the database itself", "repair --dir db --from db --yes")
 	f(cmdline.ExitError, "is the database itself", "repair --dir db --from ./db/ --accept-loss --yes")
 	f(cmdline.ExitError, "--from: there is no store in all; did you mean all/saved?", "repair --dir db --from all")
 	f(cmdline.ExitError, "--from other: it holds a copy of another store", "repair --dir db --from other")

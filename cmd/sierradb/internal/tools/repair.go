@@ -80,19 +80,24 @@ func (c *toolCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, erro
 	return left.Files, actions, nil
 }
 
-// checkFrom refuses a --from that has nothing to give. With --accept-loss, repair would give up what the intended
-// backup has.
+// checkFrom checks that --from has something to give. The database itself is refused only with --accept-loss, with
+// which repair would give up what the intended backup has.
 func (c *toolCall) checkFrom() error {
 	dir, dirErr := os.Stat(c.dir)
 	from, fromErr := os.Stat(c.from)
 	switch err := errors.Join(dirErr, fromErr); {
 	case err != nil:
 		return err
-	case os.SameFile(dir, from):
-		return fmt.Errorf("--from %s is the database itself: name a backup or another replica, or leave --from out", c.from)
 	case !datadir.HasStore(c.from):
 		return fmt.Errorf("--from: there is no store in %s%s", c.from, nearbyAdvice(c.from))
+	case !os.SameFile(dir, from):
+		return nil
 	}
+	text := fmt.Sprintf("--from %s is the database itself: name a backup or another replica, or leave --from out", c.from)
+	if c.acceptLoss {
+		return errors.New(text)
+	}
+	c.warnf("%s", text)
 	return nil
 }
 

@@ -102,7 +102,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if err := f.login.check(f.address); err != nil {
 		return badTailUsage(stderr, err)
 	}
-	o := client.Options{Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&interruptions{w: stderr, tool: "tail"})}
+	o := client.Options{Addr: f.address, Name: "sierradb-tail", Logger: slog.New(&clientLog{w: stderr, tool: "tail"})}
 	if err := f.login.apply(&o); err != nil {
 		return tailFailed(stderr, err)
 	}
@@ -248,43 +248,5 @@ func tailUntilSignal(args []string, stdout, stderr io.Writer) int {
 		return c
 	case <-time.After(lastEventsMax): // nobody reads its output
 		return cmdline.ExitOK
-	}
-}
-
-// interruptions tells the user of the errors that the client logs when it tries again. The same one is shown only once
-// in repeatAfter, however often the connection is retried.
-type interruptions struct {
-	w    io.Writer
-	tool string
-	last string
-	when time.Time
-}
-
-const repeatAfter = 30 * time.Second
-
-// Enabled is a method of [slog.Handler].
-func (n *interruptions) Enabled(context.Context, slog.Level) bool { return true }
-
-// WithAttrs is a method of [slog.Handler]. The client does not use it.
-func (n *interruptions) WithAttrs([]slog.Attr) slog.Handler { return n }
-
-// WithGroup is a method of [slog.Handler]. The client does not use it.
-func (n *interruptions) WithGroup(string) slog.Handler { return n }
-
-// Handle is a method of [slog.Handler].
-func (n *interruptions) Handle(_ context.Context, r slog.Record) error {
-	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "error" {
-			n.report(a.Value.String())
-		}
-		return true
-	})
-	return nil
-}
-
-func (n *interruptions) report(text string) {
-	if text != n.last || time.Since(n.when) > repeatAfter {
-		fmt.Fprintf(n.w, "sierradb %s: %s; trying again\n", n.tool, text)
-		n.last, n.when = text, time.Now()
 	}
 }

@@ -87,9 +87,9 @@ func TestPrinter(t *testing.T) {
 // Trying again is told once, not each time.
 func TestNotices(t *testing.T) {
 	var b strings.Builder
-	n := interruptions{w: &b, tool: "tail"}
+	n := clientLog{w: &b, tool: "tail"}
 	for _, text := range []string{"gone", "gone", "gone", "back and gone", "gone"} {
-		n.report(text)
+		n.showRetry(text)
 	}
 	want := "sierradb tail: gone; trying again\nsierradb tail: back and gone; trying again\n" +
 		"sierradb tail: gone; trying again\n"

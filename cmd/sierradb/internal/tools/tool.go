@@ -161,6 +161,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	}
 	c.meter = newMeter(stderr, t.name)
 	warnOfFlags()
+	c.warnOfRemotePaths()
 	code, err := t.run(c)
 	c.meter.clear()
 	if err = cmp.Or(err, c.stdout.Err); err != nil {
