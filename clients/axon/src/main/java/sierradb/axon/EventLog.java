@@ -8,9 +8,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import org.axonframework.eventsourcing.eventstore.AppendCondition;
 import org.axonframework.eventsourcing.eventstore.AppendEventsTransactionRejectedException;
-import org.axonframework.eventsourcing.eventstore.ConsistencyMarker;
 import org.axonframework.eventsourcing.eventstore.EventStoreException;
 import org.axonframework.eventsourcing.eventstore.GlobalIndexConsistencyMarker;
 import org.axonframework.messaging.eventstreaming.EventCriteria;
@@ -34,7 +32,7 @@ final class EventLog {
     private final SierraDB db;
     private final String key;
     private final String stream;
-    private final Set<Long> refusedTokens = ConcurrentHashMap.newKeySet();
+    private final Set<Refusal> refusals = ConcurrentHashMap.newKeySet();
 
     EventLog(SierraDB db, String context) {
         if (!context.matches("[^{}\\x00]+") || context.getBytes(UTF_8).length > 200) {
@@ -70,14 +68,13 @@ final class EventLog {
         return new Cursor(filter(criteria), token);
     }
 
-    /** Appends events if the condition holds, and returns the sequence after them. */
-    long append(AppendCondition condition, List<NewEvent> events) {
-        ConsistencyMarker marker = condition.consistencyMarker();
-        if (marker == ConsistencyMarker.INFINITY) {
+    /** Appends events if all conditions hold, and returns the sequence after them. */
+    long append(List<Condition> conditions, List<NewEvent> events) {
+        if (conditions.isEmpty()) {
             return db.append(events).sequence() + events.size();
         }
-        Filter filter = filter(condition.criteria());
-        long from = Math.max(0, GlobalIndexConsistencyMarker.position(marker));
+        Filter filter = filter(conditions.stream().map(Condition::criteria).reduce(EventCriteria::or).orElseThrow());
+        long from = conditions.stream().mapToLong(Condition::from).min().orElseThrow();
         for (int attempt = 1;; attempt++) {
             try {
                 // Axon derives the condition from the entities that were read, so it need not match the new events.
@@ -87,18 +84,29 @@ final class EventLog {
                 if (!(e instanceof MatchedException) && !e.code().equals(SierraException.TOOLARGE)) {
                     throw e;
                 }
-                // The query may match more than the criteria, or its search was too long for a condition. A read finds
-                // out whether there is a conflict, and leaves less for the next condition to search.
-                Found since = read(filter, from, 1);
-                if (!since.events().isEmpty()) {
-                    throw AppendEventsTransactionRejectedException.conflictingEventsDetected(marker);
-                }
-                if (since.nextSequence() == from || attempt == ATTEMPTS) {
+                // The query may match more than the conditions, or its search was too long for a condition. Reads find
+                // out whether there is a conflict, and leave less for the next attempt to search.
+                long checked = checkByReading(conditions, from);
+                if (checked == from || attempt == ATTEMPTS) {
                     throw e;
                 }
-                from = since.nextSequence();
+                from = checked;
             }
         }
+    }
+
+    /** Throws if an event from a sequence on breaks a condition. Returns the sequence before which none does. */
+    private long checkByReading(List<Condition> conditions, long from) {
+        long checked = Long.MAX_VALUE;
+        for (Condition condition : conditions) {
+            Found since = read(filter(condition.criteria()), Math.max(from, condition.from()), 1);
+            if (!since.events().isEmpty()) {
+                throw AppendEventsTransactionRejectedException
+                        .conflictingEventsDetected(new GlobalIndexConsistencyMarker(condition.from()));
+            }
+            checked = Math.min(checked, since.nextSequence());
+        }
+        return checked;
     }
 
     /** Returns the sequence after the last event. */
@@ -119,6 +127,10 @@ final class EventLog {
                 .mapToLong(Event::sequence).findFirst().orElse(end);
     }
 
+    /** Axon does not say which processor opens a stream, so only the terms of their criteria tell processors apart. */
+    private record Refusal(long token, Set<String> terms) {
+    }
+
     /** Reads on from a token, and refuses one beyond the end, which would skip all new events up to it. */
     final class Cursor {
         private final Filter filter;
@@ -134,12 +146,12 @@ final class EventLog {
         /** Returns the next events, or none at the end. It moves past other events, so each is searched only once. */
         List<Event> read() {
             // A processor retries its token, and must not get through once new events have made up the difference.
-            if (next == token && refusedTokens.contains(token)) {
-                throw beyondTheEnd();
+            if (next == token && refusals.contains(new Refusal(token, filter.terms()))) {
+                throw hasReached(token) ? refusedBefore() : beyondTheEnd();
             }
             Found found = EventLog.this.read(filter, next, 1);
             if (found.nextSequence() <= next && !hasReached(next)) {
-                refusedTokens.add(next);
+                refusals.add(new Refusal(next, filter.terms()));
                 throw beyondTheEnd();
             }
             next = Math.max(next, found.nextSequence());
@@ -157,6 +169,14 @@ final class EventLog {
                     + ", so the store was restored or replaced, and the processor would skip new events: stop the "
                     + "application, delete the processor's rows from the token store, empty its read model, and start "
                     + "the application again");
+        }
+
+        private EventStoreException refusedBefore() {
+            return new EventStoreException("the token " + token + " of " + stream + " is refused, because a stream "
+                    + "with the same token and criteria was beyond the end earlier. If the log has that earlier error "
+                    + "for this processor, stop the application, delete the processor's rows from the token store, and "
+                    + "empty its read model. If only another processor had it, repair that one, and keep the token and "
+                    + "the read model of this one. Then start the application again");
         }
     }
 }

@@ -5,6 +5,8 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.axonframework.messaging.core.QualifiedName;
 import org.axonframework.messaging.eventstreaming.EventCriteria;
 import org.axonframework.messaging.eventstreaming.EventCriterion;
@@ -37,6 +39,12 @@ final class Filter {
     /** Returns a query that matches at least the events that the criteria match. */
     Query query() {
         return new Query(List.of(stream), exact ? items : List.of());
+    }
+
+    /** Returns all names and tags of the criteria. */
+    Set<String> terms() {
+        return items.stream().flatMap(item -> Stream.concat(item.names().stream(), item.tags().stream()))
+                .collect(Collectors.toSet());
     }
 
     boolean matches(Event e) {

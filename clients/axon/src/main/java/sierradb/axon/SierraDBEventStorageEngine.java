@@ -42,6 +42,7 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
     private final EventLog log;
     private final Messages messages;
     private final Wakeups wakeups;
+    private final Context.ResourceKey<LateReads> lateReadsKey = Context.ResourceKey.withLabel("lateReads");
 
     /**
      * Creates an engine, without contacting a node.
@@ -64,12 +65,29 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
     @Override
     public CompletableFuture<AppendTransaction<?>> appendEvents(AppendCondition condition, ProcessingContext context,
             List<TaggedEventMessage<?>> events) {
-        return completed(() -> events.isEmpty() ? EmptyAppendTransaction.INSTANCE
-                : new Transaction(log, messages, condition, events, context));
+        return completed(() -> {
+            if (events.isEmpty()) {
+                return EmptyAppendTransaction.INSTANCE;
+            }
+            Transaction transaction = new Transaction(log, messages, condition, events);
+            if (context != null) {
+                transaction.appendBeforeCommit(context,
+                        context.computeResourceIfAbsent(lateReadsKey, () -> new LateReads(context, condition)));
+            }
+            return transaction;
+        });
     }
 
-    /** Returns the events that match a condition, followed by an entry with the consistency marker. */
+    /** Calls {@link #source(SourcingCondition, ProcessingContext)} without a context. */
     public MessageStream<EventMessage> source(SourcingCondition condition) {
+        return source(condition, null);
+    }
+
+    /**
+     * Returns the events that match a condition, followed by an entry with the consistency marker. If the context has
+     * already prepared its append, the read becomes a condition for the events that are added to that append.
+     */
+    public MessageStream<EventMessage> source(SourcingCondition condition, ProcessingContext context) {
         Found found;
         try {
             long from = Math.max(0, GlobalIndexPosition.toIndex(condition.start()));
@@ -77,16 +95,15 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
         } catch (SierraException e) {
             return MessageStream.failed(e);
         }
+        LateReads lateReads = context == null ? null : context.getResource(lateReadsKey);
+        if (lateReads != null) {
+            lateReads.add(new Condition(condition.criteria(), found.nextSequence()));
+        }
         Context marker = ConsistencyMarker.addToContext(Context.empty(),
                 new GlobalIndexConsistencyMarker(found.nextSequence()));
         return MessageStream.fromStream(found.events().stream(), messages::decode,
                 SierraDBEventStorageEngine::tokenAfter)
                 .concatWith(MessageStream.<EventMessage>just(messages.terminal(), terminal -> marker));
-    }
-
-    /** Calls {@link #source(SourcingCondition)}. */
-    public MessageStream<EventMessage> source(SourcingCondition condition, ProcessingContext context) {
-        return source(condition);
     }
 
     /**

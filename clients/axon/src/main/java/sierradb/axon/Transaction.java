@@ -7,6 +7,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.axonframework.eventsourcing.eventstore.AppendCondition;
 import org.axonframework.eventsourcing.eventstore.ConsistencyMarker;
 import org.axonframework.eventsourcing.eventstore.EventStorageEngine.AppendTransaction;
+import org.axonframework.eventsourcing.eventstore.EventStoreException;
 import org.axonframework.eventsourcing.eventstore.GlobalIndexConsistencyMarker;
 import org.axonframework.eventsourcing.eventstore.TaggedEventMessage;
 import org.axonframework.messaging.core.unitofwork.ProcessingContext;
@@ -27,33 +28,33 @@ final class Transaction implements AppendTransaction<Object> {
 
     private final EventLog log;
     private final Messages messages;
-    private final AppendCondition condition;
+    private final List<Condition> conditions;
+    private final List<TaggedEventMessage<?>> queue;
     private final List<NewEvent> events = new ArrayList<>();
     private final AtomicBoolean finished = new AtomicBoolean();
-    private final boolean standalone;
+    private volatile LateReads lateReads; // null outside a unit of work
     private volatile CompletableFuture<Object> result;
 
-    /** Prepares an append, which is part of a unit of work unless the context is null. */
-    Transaction(EventLog log, Messages messages, AppendCondition condition, List<TaggedEventMessage<?>> queue,
-            ProcessingContext context) {
+    Transaction(EventLog log, Messages messages, AppendCondition condition, List<TaggedEventMessage<?>> queue) {
         this.log = log;
         this.messages = messages;
-        this.condition = condition;
-        standalone = context == null;
-        encodeRest(queue);
-        if (!standalone) {
-            appendBeforeCommit(context, queue);
-        }
+        this.queue = queue;
+        conditions = new ArrayList<>(Condition.of(condition));
+        encodeRest();
     }
 
-    private void appendBeforeCommit(ProcessingContext context, List<TaggedEventMessage<?>> queue) {
+    /** Makes the append part of a unit of work. */
+    void appendBeforeCommit(ProcessingContext context, LateReads reads) {
+        lateReads = reads;
         try {
             context.on(BEFORE_COMMIT, c -> {
                 if (finished.get()) {
                     return CompletableFuture.completedFuture(null);
                 }
-                // The handlers of subscribing processors add to Axon's queue after the engine has received it.
-                encodeRest(queue);
+                if (hasLateEvents()) {
+                    conditions.addAll(reads.conditions(c));
+                    encodeRest();
+                }
                 return append();
             });
         } catch (IllegalStateException alreadyCommitting) {
@@ -61,13 +62,18 @@ final class Transaction implements AppendTransaction<Object> {
         }
     }
 
-    private void encodeRest(List<TaggedEventMessage<?>> queue) {
+    /** The handlers of subscribing processors add to Axon's queue after the engine has received it. */
+    private boolean hasLateEvents() {
+        return lateReads != null && queue.size() > events.size();
+    }
+
+    private void encodeRest() {
         queue.stream().skip(events.size()).map(messages::encode).toList().forEach(events::add);
     }
 
     private CompletableFuture<Object> append() {
         if (result == null) {
-            result = Futures.completed(() -> log.append(condition, events));
+            result = Futures.completed(() -> log.append(conditions, events));
         }
         return result;
     }
@@ -78,11 +84,17 @@ final class Transaction implements AppendTransaction<Object> {
             return CompletableFuture.failedFuture(new IllegalStateException("already committed or rolled back"));
         }
         CompletableFuture<Object> appended = append();
-        if (standalone && condition.consistencyMarker() == ConsistencyMarker.INFINITY) {
+        if (lateReads == null && conditions.isEmpty()) {
             // This is how EventGateway.publish appends. Before 5.0.4 it ignores the future, but not an exception.
             appended.join();
         }
-        return appended;
+        return appended.thenApply(next -> {
+            if (hasLateEvents()) {
+                throw new EventStoreException("the events that were appended in the commit phase are not stored, but "
+                        + "the earlier events of the unit of work are: append all events before that phase");
+            }
+            return next;
+        });
     }
 
     public CompletableFuture<Object> commit(ProcessingContext context) {

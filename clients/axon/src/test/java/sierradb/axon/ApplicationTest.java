@@ -6,6 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -29,7 +31,9 @@ import org.axonframework.eventsourcing.annotation.reflection.EntityCreator;
 import org.axonframework.eventsourcing.configuration.EventSourcedEntityModule;
 import org.axonframework.eventsourcing.configuration.EventSourcingConfigurer;
 import org.axonframework.eventsourcing.eventstore.AppendEventsTransactionRejectedException;
+import org.axonframework.eventsourcing.eventstore.EventStorageEngine;
 import org.axonframework.eventsourcing.eventstore.EventStoreException;
+import org.axonframework.eventsourcing.eventstore.SourcingCondition;
 import org.axonframework.messaging.core.MessageStream;
 import org.axonframework.messaging.core.MessageType;
 import org.axonframework.messaging.core.unitofwork.ProcessingContext;
@@ -43,6 +47,7 @@ import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.messaging.eventhandling.gateway.EventGateway;
 import org.axonframework.messaging.eventstreaming.StreamingCondition;
+import org.axonframework.modelling.StateManager;
 import org.axonframework.modelling.annotation.InjectEntity;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -112,14 +117,59 @@ class ApplicationTest {
     @Test
     void eventsThatASubscribingHandlerAppendsAreStored() {
         publisher(db).publish(List.of(new Renamed("pottery"))).join();
-        var processor = EventProcessorModule.subscribing("billing")
-                .eventHandlingComponents(components -> components.autodetected(c -> billing)).notCustomized();
-        AxonConfiguration axon = started(application(db)
-                .messaging(m -> m.eventProcessing(all -> all.subscribing(each -> each.processor(processor)))));
-        UnitOfWork work = axon.getComponent(UnitOfWorkFactory.class).create();
-        work.runOnInvocation(context -> EventAppender.forContext(context).append(new Joined("pottery", "ann")));
+        joining(application(db), billing).execute().join();
+        assertEquals(List.of("ann"), invoiced());
+    }
+
+    @Test
+    void aConflictWithTheEntityOfASubscribingHandlerStoresNothing() {
+        EventGateway rival = publisher(db);
+        billing.afterLoading = () -> rival.publish(List.of(new Invoiced("pottery", "rival"))).join();
+        assertInstanceOf(AppendEventsTransactionRejectedException.class, failureOf(joining(application(db), billing)));
+        assertEquals(List.of("rival"), invoiced());
+        assertEquals(1, db.read("{school}axon").count());
+    }
+
+    @Test
+    void anEventThatASubscribingHandlerHasSeenIsNoConflict() {
+        EventGateway rival = publisher(db);
+        UnitOfWork work = joining(application(db), billing);
+        work.runOnPreInvocation(context -> load(context, "weaving"));
+        work.runOnPostInvocation(context -> rival.publish(List.of(new Invoiced("pottery", "rival"))).join());
+        work.execute().join();
+        assertEquals(List.of("rival", "ann"), invoiced());
+    }
+
+    @Test
+    void theConditionOfTheCommandStillHoldsWhenASubscribingHandlerAppends() {
+        EventGateway rival = publisher(db);
+        UnitOfWork work = joining(application(db), billing);
+        work.runOnPreInvocation(context -> load(context, "weaving"));
+        work.runOnPostInvocation(context -> rival.publish(List.of(new Renamed("weaving"))).join());
+        assertInstanceOf(AppendEventsTransactionRejectedException.class, failureOf(work));
+        assertEquals(List.of(), invoiced());
+    }
+
+    @Test
+    void whereAxonSourcesWithoutTheContextASubscribingHandlerWithAnEntityIsRefused() {
+        Throwable failure = failureOf(joining(applicationThatSourcesWithoutContext(), billing));
+        assertTrue(failure.getMessage().contains("pooled streaming processor"), failure.toString());
+        assertEquals(0, db.read("{school}axon").count());
+    }
+
+    @Test
+    void whereAxonSourcesWithoutTheContextASubscribingHandlerWithoutAnEntityAppends() {
+        UnitOfWork work = joining(applicationThatSourcesWithoutContext(), new BlindBilling());
+        work.runOnPreInvocation(context -> load(context, "pottery"));
         work.execute().join();
         assertEquals(List.of("ann"), invoiced());
+    }
+
+    @Test
+    void anEventThatIsAppendedInTheCommitPhaseIsReported() {
+        UnitOfWork work = joining(application(db), new BlindBilling());
+        work.runOnCommit(context -> EventAppender.forContext(context).append(new Renamed("pottery")));
+        assertTrue(failureOf(work).getMessage().contains("append all events before that phase"));
     }
 
     @Test
@@ -178,6 +228,34 @@ class ApplicationTest {
                 .registerEntity(EventSourcedEntityModule.autodetected(String.class, Course.class));
     }
 
+    /** Calls the engine as Axon 5.0.2 to 5.2 do. */
+    private EventSourcingConfigurer applicationThatSourcesWithoutContext() {
+        var engine = new SierraDBEventStorageEngine(db, "school", Server.CONVERTER);
+        InvocationHandler calls = (proxy, method, arguments) -> method.getName().equals("source")
+                ? engine.source((SourcingCondition) arguments[0]) : method.invoke(engine, arguments);
+        return application(db).registerEventStorageEngine(c -> (EventStorageEngine) Proxy
+                .newProxyInstance(getClass().getClassLoader(), new Class<?>[] {EventStorageEngine.class}, calls));
+    }
+
+    /** Starts an application with a subscribing handler, and returns a unit of work in which Ann joins a course. */
+    private UnitOfWork joining(EventSourcingConfigurer application, Object handler) {
+        var processor = EventProcessorModule.subscribing("billing")
+                .eventHandlingComponents(components -> components.autodetected(c -> handler)).notCustomized();
+        AxonConfiguration axon = started(application
+                .messaging(m -> m.eventProcessing(all -> all.subscribing(each -> each.processor(processor)))));
+        UnitOfWork work = axon.getComponent(UnitOfWorkFactory.class).create();
+        work.runOnInvocation(context -> EventAppender.forContext(context).append(new Joined("pottery", "ann")));
+        return work;
+    }
+
+    private static void load(ProcessingContext context, String course) {
+        context.component(StateManager.class).loadEntity(Course.class, course, context).join();
+    }
+
+    private static Throwable failureOf(UnitOfWork work) {
+        return assertThrows(CompletionException.class, () -> work.execute().join()).getCause();
+    }
+
     private AxonConfiguration started(EventSourcingConfigurer application) {
         running.add(application.start());
         return running.getLast();
@@ -217,14 +295,24 @@ class ApplicationTest {
         }
     }
 
+    /** Invoices without loading an entity. */
+    private static final class BlindBilling {
+        @EventHandler
+        void on(Joined event, ProcessingContext context) {
+            EventAppender.forContext(context).append(new Invoiced(event.course(), event.student()));
+        }
+    }
+
     /** Invoices each student once. A student's fault strikes once, between the handler's decision and its append. */
     private static final class Billing {
         private final Map<String, Runnable> faults = new ConcurrentHashMap<>();
         private final BlockingQueue<Throwable> failures = new LinkedBlockingQueue<>();
         private final BlockingQueue<String> announcements = new LinkedBlockingQueue<>();
+        private Runnable afterLoading = () -> { };
 
         @EventHandler
         void on(Joined event, @InjectEntity(idProperty = "course") Course course, ProcessingContext context) {
+            afterLoading.run();
             if (!course.invoiced.contains(event.student())) {
                 EventAppender.forContext(context).append(new Invoiced(event.course(), event.student()));
             }

@@ -46,7 +46,6 @@ import org.axonframework.messaging.eventhandling.EventMessage;
 import org.axonframework.messaging.eventhandling.GenericEventMessage;
 import org.axonframework.messaging.eventhandling.annotation.EventHandler;
 import org.axonframework.messaging.eventhandling.configuration.EventProcessorModule;
-import org.axonframework.messaging.eventhandling.processing.streaming.token.GlobalSequenceTrackingToken;
 import org.axonframework.messaging.eventhandling.processing.streaming.token.TrackingToken;
 import org.axonframework.messaging.eventstreaming.EventCriteria;
 import org.axonframework.messaging.eventstreaming.StreamingCondition;
@@ -302,25 +301,6 @@ class EngineTest {
     }
 
     @Test
-    void aTokenBeyondTheEndStaysRefusedWhenNewEventsPassIt() {
-        append(engine, AppendCondition.none(), event("First"));
-        GlobalSequenceTrackingToken end = (GlobalSequenceTrackingToken) engine.latestToken(null).join();
-        assertEquals(Optional.empty(), errorOfStreamFrom(end));
-        assertTrue(errorOfStreamFrom(end.next()).orElseThrow().getMessage().contains("delete the processor's rows"));
-        append(engine, AppendCondition.none(), event("Skipped"), event("Third"));
-        assertInstanceOf(EventStoreException.class, errorOfStreamFrom(end.next()).orElseThrow());
-        assertEquals(Optional.empty(), errorOfStreamFrom(end));
-    }
-
-    @Test
-    void aTokenAfterDeletedEventsIsValid() {
-        append(engine, AppendCondition.none(), event("First"), event("Second"));
-        TrackingToken end = engine.latestToken(null).join();
-        db.delete("{" + context + "}axon");
-        assertEquals(Optional.empty(), errorOfStreamFrom(end));
-    }
-
-    @Test
     void theExampleInTheReadmeRuns(@TempDir Path dir) throws IOException {
         String classPath = System.getProperty("java.class.path");
         String program = Files.readString(Path.of("README.md")).split("```java\n")[1].split("```")[0];
@@ -330,11 +310,11 @@ class EngineTest {
         assertTrue(output.endsWith("a has joined\nb has joined\nc is too late\n"), output);
     }
 
-    private static TaggedEventMessage<?> event(String type, Tag... tags) {
+    static TaggedEventMessage<?> event(String type, Tag... tags) {
         return new GenericTaggedEventMessage<>(new GenericEventMessage(new MessageType(type), "payload"), Set.of(tags));
     }
 
-    private static void append(EventStorageEngine to, AppendCondition condition, TaggedEventMessage<?>... events) {
+    static void append(EventStorageEngine to, AppendCondition condition, TaggedEventMessage<?>... events) {
         to.appendEvents(condition, null, events).join().commit(null).join();
     }
 
@@ -346,12 +326,6 @@ class EngineTest {
             assertInstanceOf(AppendEventsTransactionRejectedException.class, e.getCause());
             return false;
         }
-    }
-
-    private Optional<Throwable> errorOfStreamFrom(TrackingToken token) {
-        MessageStream<EventMessage> stream = engine.stream(StreamingCondition.startingFrom(token), null);
-        stream.peek();
-        return stream.error();
     }
 
     private List<MessageStream.Entry<EventMessage>> entries(EventCriteria criteria) {
