@@ -7,6 +7,7 @@ from typing import Any
 from uuid import UUID, uuid4
 
 import pytest
+import redis
 from conftest import free_port, serving
 from eventsourcing.application import Application
 from eventsourcing.dcb.api import DCBEvent
@@ -15,7 +16,7 @@ from eventsourcing.system import Follower
 from school import tagged
 from test_applications import Audit, Tally, client, tally_at
 
-from eventsourcing_sierradb import SierraDBDatastore
+from eventsourcing_sierradb import SierraDBApplicationRecorder, SierraDBDatastore
 from eventsourcing_sierradb._dcb_untagged import UntaggedLog
 from eventsourcing_sierradb.dcb import SierraDBDCBRecorder
 
@@ -105,6 +106,51 @@ def test_subscription_gives_each_event_once_when_it_has_caught_up() -> None:
         tally_at(app, 5, tally)
         versions += [next(subscription).originator_version for _ in range(3)]
     assert versions == [2, 3, 4, 5]
+
+
+def fail(monkeypatch: pytest.MonkeyPatch, command: str, errors: list[Exception]) -> None:
+    """Makes the next tries of a command fail. The errors are taken from the list."""
+    send = redis.Redis.execute_command
+
+    def failing(node: redis.Redis, *words: Any) -> Any:
+        if errors and words[0] == command:
+            raise errors.pop()
+        return send(node, *words)  # type: ignore[no-untyped-call]
+
+    monkeypatch.setattr(redis.Redis, "execute_command", failing)
+
+
+def impatient_subscription() -> Any:
+    """It begins after the first of two events of an aggregate."""
+    app = application()
+    tally_at(app, 2)
+    app.recorder.datastore = SierraDBDatastore(os.environ["SIERRADB_URL"], app.name, patience=0)
+    return app.recorder.subscribe(gt=app.recorder.max_notification_id() - 1)
+
+
+@pytest.mark.parametrize("command", ["EPREAD", "EPSEQ"])
+@pytest.mark.parametrize("error", [redis.ConnectionError("lost"), redis.BusyLoadingError("starting")])
+def test_subscription_waits_beyond_its_patience(
+    command: str, error: Exception, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with impatient_subscription() as subscription:
+        errors = [error] * 5
+        fail(monkeypatch, command, errors)
+        assert next(subscription).originator_version == 2
+    assert not errors
+
+
+def test_subscription_does_not_wait_after_a_refusal(monkeypatch: pytest.MonkeyPatch) -> None:
+    with impatient_subscription() as subscription:
+        fail(monkeypatch, "EPSEQ", [redis.ResponseError("NOPERM no right to read")])
+        with pytest.raises(OperationalError, match="NOPERM"):
+            next(subscription)
+
+
+def test_subscription_reports_an_address_that_has_never_answered() -> None:
+    recorder = SierraDBApplicationRecorder(SierraDBDatastore(f"127.0.0.1:{free_port()}", "Down", patience=0))
+    with recorder.subscribe(gt=1) as subscription, pytest.raises(OperationalError, match="not up yet"):
+        next(subscription)
 
 
 @pytest.mark.parametrize("metadata", [None, {"by": "ann"}, "2", True])

@@ -11,6 +11,8 @@ from sierradb import ERASED, Closed, Event, Expected, New, SierraDB, SierraError
 
 # The stream of dynamic consistency boundaries, after {application}, and the one that version 0.1 of this module used.
 TAGGED, UNTAGGED = "tagged", "decisions"
+# The codes of the errors that a subscription waits out.
+TEMPORARY = {"BUSY", "UNAVAILABLE", "LOADING", "NOTLEADER", "TIMEOUT"}
 
 
 def head_of(db: SierraDB, partition: str) -> int:
@@ -80,14 +82,26 @@ def refuse_unreached(where: str, seen: int, end: int) -> None:
         )
 
 
+def end_of(db: SierraDB, partition: str) -> tuple[str, int]:
+    """The position at the end of a partition, and then its head. It waits for a server as long as `db.follow` does."""
+    while True:
+        try:
+            reply = db.execute("EPREAD", f"{partition},{partition}", "FROM", "LATEST", "COUNT", 0)
+            return reply[b"position"], head_of(db, partition)
+        except (SierraError, redis.ConnectionError, redis.TimeoutError) as e:
+            if isinstance(e, SierraError) and e.code not in TEMPORARY:
+                raise
+        # Only a follower outwaits the client's patience. From the start it gets a page even if there are no events.
+        next(db.pages(partition=partition), None)
+
+
 def follow(db: SierraDB, partition: str, after: int, **only: Any) -> Iterator[Event]:
     """The events of a partition from a sequence on, until `db` is closed. It catches up by sequence, and then goes on
     from a position, because the server refuses only a position after a restore."""
     with suppress(Closed):
         position = "0"
         if after:
-            position = db.execute("EPREAD", f"{partition},{partition}", "FROM", "LATEST", "COUNT", 0)[b"position"]
-            head = head_of(db, partition)
+            position, head = end_of(db, partition)
             refuse_unreached(partition, after, head)
             pages = db.pages(str(after), partition=partition, **only)
             while after < head and (page := next(pages, None)) is not None:
