@@ -28,7 +28,10 @@ import type { Event as Stored, Expected, SierraDB } from 'sierradb';
 
 export type SierraDBReadEventMetadata = ReadEventMetadataWithoutGlobalPosition;
 export type SierraDBReadEvent<E extends Event = Event> = ReadEvent<E, SierraDBReadEventMetadata>;
-export type SierraDBEventStoreOptions = DefaultEventStoreOptions<EventStore<SierraDBReadEventMetadata>>;
+export type SierraDBEventStoreOptions = DefaultEventStoreOptions<EventStore<SierraDBReadEventMetadata>> & {
+  /** Makes `aggregateStream` throw, and not only warn, if it seems to go on from a snapshot that a restore has undone. */
+  strict?: boolean | undefined;
+};
 
 /** `position` is behind the last event, for `reached` of the client. It is empty if there was none to append. */
 export type SierraDBAppendResult = AppendToStreamResult & { position: string };
@@ -43,6 +46,8 @@ export function toReadEvent<E extends Event = Event>(e: Stored): SierraDBReadEve
 }
 
 export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata> {
+  private hasWarned = false;
+
   constructor(
     private readonly db: SierraDB,
     private readonly options: SierraDBEventStoreOptions,
@@ -72,7 +77,9 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
     { evolve, initialState, read }: AggregateStreamOptions<State, E, SierraDBReadEventMetadata, P>,
   ): Promise<AggregateStreamResult<State>> {
     const { events, ...stream } = await this.readStream<E, P>(streamName, read);
-    if (events.length === 0 && read?.from !== undefined) await this.checkReached(streamName, BigInt(read.from) - 1n);
+    // A read with an end is a window, which may well lie beyond the stream.
+    const isOpenEnded = read?.to === undefined && read?.maxCount === undefined;
+    if (events.length === 0 && read?.from !== undefined && isOpenEnded) await this.checkReached(streamName, BigInt(read.from) - 1n);
     return { ...stream, state: events.reduce((state, e) => evolve(state, e), initialState()) };
   }
 
@@ -110,10 +117,13 @@ export class SierraDBEventStore implements EventStore<SierraDBReadEventMetadata>
   private async checkReached(streamName: string, position: bigint): Promise<void> {
     const length = await this.length(streamName);
     if (position <= length) return;
-    throw new EmmettError(
-      `stream ${streamName} ends at position ${length}, so a state at position ${position} is from another store, or from before a restore: ` +
-        'discard the snapshot, and aggregate the stream from its start',
-    );
+    const text =
+      `stream ${streamName} ends at position ${length}, but is aggregated from ${position + 1n}. A snapshot at position ${position} is from ` +
+      'another store, or from before a restore: discard the snapshot, and aggregate the stream from its start. If the read is intended, give it a `to`';
+    if (this.options?.strict) throw new EmmettError(text);
+    if (this.hasWarned) return;
+    this.hasWarned = true;
+    process.emitWarning(text, 'SierraDBWarning');
   }
 
   /** Who reads from behind the last event, as after a snapshot, or finds all events trimmed, still has to append at the right version. */

@@ -32,6 +32,26 @@ test('versions count from 1', async () => {
   assert.deepEqual([await store.streamExists('a'), await store.streamExists('none')], [true, false]);
 });
 
+test('a window beyond the end gives the initial state', async () => {
+  await store.appendToStream('short', added(1));
+  const strict = getSierraDBEventStore(db, { strict: true });
+  for (const stream of ['short', 'missing']) {
+    for (const read of [{ from: 101n, to: 200n }, { from: 101n, maxCount: 100n }]) {
+      assert.equal((await strict.aggregateStream(stream, { ...sum, read })).state, 0);
+    }
+  }
+});
+
+test('an open-ended read beyond the end gets one warning', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const lenient = getSierraDBEventStore(db);
+  await lenient.aggregateStream('missing', { ...sum, read: { from: 1n } });
+  assert.equal(warn.mock.callCount(), 0);
+  for (const from of [2n, 101n]) assert.equal((await lenient.aggregateStream('missing', { ...sum, read: { from } })).state, 0);
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /discard the snapshot/);
+});
+
 test('conflicts', async () => {
   await assert.rejects(store.appendToStream('b', added(1), { expectedStreamVersion: STREAM_EXISTS }), ExpectedVersionConflictError);
   await store.appendToStream('b', added(1), { expectedStreamVersion: 0n });
@@ -127,7 +147,7 @@ test('an outage and a restore are errors', async (t) => {
     impatient.close();
     await own.close();
   });
-  const restored = getSierraDBEventStore(client);
+  const restored = getSierraDBEventStore(client, { strict: true });
   await restored.appendToStream('cart', added(1));
   own.backup();
   await restored.appendToStream('cart', added(2, 4));
