@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 )
 
 // HasStore reports whether a directory holds a database or a backup.
@@ -57,11 +58,30 @@ func AmongBuckets(dir string) string {
 func Unfinished(dir string) string {
 	tool := LockedLastBy(dir)
 	again := map[string]string{"backup": "run it again", "restore": "run it again with an empty directory"}[tool]
-	if again == "" || HasStore(dir) || !HasBuckets(dir) {
+	if again == "" || HasStore(dir) || tool == "backup" && !HasBuckets(dir) {
 		return ""
 	}
 	return fmt.Sprintf("%s has no store.state, which 'sierradb %s' writes last: if that was interrupted, %s; "+
 		"if the file was lost later, 'sierradb repair --from' takes it from a backup", dir, tool, again)
+}
+
+// sinceMark precedes the time in the text of a tool's lock.
+const sinceMark = ", since "
+
+// ToolOwner returns the text with which a tool of this process locks a directory. It stays in the file afterwards.
+func ToolOwner(tool string, now time.Time) string {
+	return fmt.Sprintf("sierradb %s, pid %d%s%s", tool, os.Getpid(), sinceMark, now.UTC().Format(time.RFC3339))
+}
+
+// BackupTime returns when the last backup to a directory began, or the zero time if the directory does not say.
+func BackupTime(dir string) time.Time {
+	owner, _ := os.ReadFile(filepath.Join(dir, "LOCK"))
+	_, text, _ := strings.Cut(string(owner), sinceMark)
+	began, err := time.Parse(time.RFC3339, strings.TrimSpace(text))
+	if err != nil || LockedLastBy(dir) != "backup" {
+		return time.Time{}
+	}
+	return began
 }
 
 // LockedLastBy returns "backup" or "restore" if that tool was the last to lock a directory, and else "".

@@ -3,6 +3,7 @@ package tools
 import (
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strings"
 	"time"
 
@@ -43,13 +44,15 @@ func (d *doubt) add(line int) {
 	d.count++
 }
 
+func isPadded(text string) bool { return strings.TrimSpace(text) != text }
+
 func (d *doubtfulLines) take(g *lineGroup) {
 	for i := range g.events {
 		e := &g.events[i]
 		if e.Time.Sub(d.now) > futureBy {
 			d.future.add(g.line)
 		}
-		if strings.TrimSpace(e.Stream) != e.Stream || strings.TrimSpace(e.Name) != e.Name {
+		if isPadded(e.Stream) || isPadded(e.Name) || slices.ContainsFunc(e.Tags, isPadded) {
 			d.padded.add(g.line)
 		}
 	}
@@ -75,7 +78,7 @@ func (d *doubtfulLines) warnings() (warnings []string) {
 		}
 	}
 	add(d.future, "event", "the time is more than a day in the future: check its year and its unit")
-	add(d.padded, "event", "the stream or the name begins or ends with white space, which is stored as a part of it")
+	add(d.padded, "event", "the stream, the name or a tag begins or ends with white space, which is stored with it")
 	add(d.split, "transaction", "earlier lines have the same value of transaction, but only consecutive lines are "+
 		"appended atomically: was the file sorted?")
 	return warnings

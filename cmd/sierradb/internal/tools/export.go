@@ -61,7 +61,17 @@ func runExport(c *toolCall) (int, error) {
 	if err != nil {
 		return 0, withLoginAdvice(err)
 	}
-	events := exportedEvents(db.Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start), since)
+	unused := c.filter.unused()
+	tooOld := 0
+	pages := db.Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
+	events := exportedEvents(pages, func(e *client.Event) bool {
+		unused.remove(e)
+		if e.Time.Before(since) { // FROM TIME would be faster, but may skip newer events in front of imported ones
+			tooOld++
+			return false
+		}
+		return true
+	})
 	if buckets, _ := state.Get("buckets"); len(buckets.Elems) > 1 && !mergesBuckets(state) {
 		fmt.Fprintln(c.stderr, "sierradb export: the server is of an earlier release, so the events of different buckets "+
 			"are in no particular order; upgrade it first to get them in time order")
@@ -77,8 +87,7 @@ func runExport(c *toolCall) (int, error) {
 			return 0, err
 		}
 	}
-	unused := c.filter.unused()
-	if err := out.writeEvents(events, unused.remove); err != nil {
+	if err := out.writeEvents(events); err != nil {
 		return 0, withLoginAdvice(err)
 	}
 	if c.framed {
@@ -86,13 +95,15 @@ func runExport(c *toolCall) (int, error) {
 			return 0, err
 		}
 	}
-	c.warnOfUnused(unused, out.count, filtered)
+	c.warnOfUnused(unused, out.count, tooOld, filtered)
 	return cmdline.ExitOK, nil
 }
 
 // warnOfUnused says which parts of a filter have matched no event, since they are likely to be mistyped.
-func (c *toolCall) warnOfUnused(unused *unusedFilter, events int64, filtered bool) {
+func (c *toolCall) warnOfUnused(unused *unusedFilter, events int64, tooOld int, filtered bool) {
 	switch {
+	case events == 0 && tooOld > 0:
+		c.warnf("no event matches the filter: --since %s excludes %s", c.since, cmdline.Plural(tooOld, "older event"))
 	case events == 0 && filtered:
 		c.warnf("no event matches the filter")
 	case events == 0:
@@ -103,9 +114,10 @@ func (c *toolCall) warnOfUnused(unused *unusedFilter, events int64, filtered boo
 	}
 }
 
-// exportedEvents returns the events of some pages, without those before a time, and without erased ones, which have no
-// time. FROM TIME would be faster, but may skip newer events where old ones were imported behind them.
-func exportedEvents(pages iter.Seq2[client.Page, error], since time.Time) iter.Seq2[*client.Event, error] {
+// exportedEvents returns the wanted events of some pages, without erased ones.
+func exportedEvents(
+	pages iter.Seq2[client.Page, error], wanted func(*client.Event) bool,
+) iter.Seq2[*client.Event, error] {
 	return func(yield func(*client.Event, error) bool) {
 		for page, err := range pages {
 			if err != nil {
@@ -113,7 +125,7 @@ func exportedEvents(pages iter.Seq2[client.Page, error], since time.Time) iter.S
 				return
 			}
 			for i := range page.Events {
-				if e := &page.Events[i]; !e.Time.Before(since) && !e.IsErased() && !yield(e, nil) {
+				if e := &page.Events[i]; !e.IsErased() && wanted(e) && !yield(e, nil) {
 					return
 				}
 			}
@@ -156,7 +168,7 @@ func wholeTransactions(events iter.Seq2[*client.Event, error], buckets int) iter
 	}
 }
 
-// countEvents returns how many events the store has, as far as that can be told.
+// countEvents returns how many events the store has, with deleted ones, as far as that can be told.
 func countEvents(ctx context.Context, db *client.Client) (n int64) {
 	node, err := db.Hello(ctx)
 	if err != nil {
@@ -178,15 +190,15 @@ func countEvents(ctx context.Context, db *client.Client) (n int64) {
 type exportWriter struct {
 	to    io.Writer
 	meter *meter
-	total int64 // how many events there will be, 0 if nobody knows
+	total int64 // how many events there were at the start, with deleted ones; 0 if nobody knows
 
-	lines       []byte // that are not written yet
-	count, size int64
+	lines []byte // that are not written yet
+	count int64
 }
 
-// writeEvents writes a line for each event, and passes the event to seen. Each write ends with a whole transaction, so
-// an export that fails, or is killed between two writes, leaves no part of one.
-func (w *exportWriter) writeEvents(events iter.Seq2[*client.Event, error], seen func(*client.Event)) error {
+// writeEvents writes a line for each event. Each write ends with a whole transaction, so an export that fails, or is
+// killed between two writes, leaves no part of one.
+func (w *exportWriter) writeEvents(events iter.Seq2[*client.Event, error]) error {
 	const writeBytes = 256 << 10
 	var transaction uuid.UUID
 	for e, err := range events {
@@ -201,7 +213,6 @@ func (w *exportWriter) writeEvents(events iter.Seq2[*client.Event, error], seen 
 		transaction = e.TransactionID
 		w.lines = appendLine(w.lines, e)
 		w.count++
-		seen(e)
 	}
 	return w.flush()
 }
@@ -210,8 +221,11 @@ func (w *exportWriter) flush() error {
 	if len(w.lines) == 0 {
 		return nil
 	}
-	w.size += int64(len(w.lines))
-	w.meter.estimate(w.size / w.count * w.total)
+	if w.total >= w.count { // events differ too much in size for an estimate of the bytes or the time that remain
+		w.meter.describe(fmt.Sprintf("%d of at most %d events", w.count, w.total))
+	} else {
+		w.meter.describe(cmdline.Plural(int(w.count), "event"))
+	}
 	w.meter.add(int64(len(w.lines)))
 	_, err := w.to.Write(w.lines)
 	w.lines = w.lines[:0]

@@ -116,7 +116,7 @@ func TestExport_FailsBetweenTransactions(t *testing.T) {
 			yield(&e, nil)
 		}
 		yield(nil, lost)
-	}, func(*client.Event) {})
+	})
 	if lines := strings.Count(out.String(), "\n"); !errors.Is(err, lost) || lines != 2*each {
 		t.Errorf("got %v after %d lines, expected two transactions of %d", err, lines, each)
 	}

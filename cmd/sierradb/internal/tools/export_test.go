@@ -1,9 +1,11 @@
 package tools
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"sierradb/client"
 	"sierradb/cmd/sierradb/internal/cmdline"
@@ -72,4 +74,27 @@ func TestExport_FilterThatMatchesNothing(t *testing.T) {
 	f(cmdline.ExitOK, 0, "repeat --prefix", "--prefix", "order-,cart-")
 	f(cmdline.ExitOK, 2, `no exported stream begins with "Cart-"`, "--prefix", "order-", "--prefix", "Cart-")
 	f(cmdline.ExitOK, 0, "no event matches the filter", "--tag", "a")
+	f(cmdline.ExitOK, 0, "another one of these flags", "--prefix", "order-", "--events", "Filled")
+
+	got := runTool("export", "-a", addr, "--prefix", "cart-", "--events", "Filled", "--since", "2200-12-01")
+	if strings.Count(got.stderr, "\n") != 1 || !strings.Contains(got.stderr, "--since 2200-12-01 excludes 1 older event") {
+		t.Errorf("%+v, expected a warning about the time alone", got)
+	}
+}
+
+// TestExport_Progress: large events at the start say nothing about the size of the others.
+func TestExport_Progress(t *testing.T) {
+	w := exportWriter{to: io.Discard, meter: newMeter(io.Discard, "export"), total: 1000}
+	f := func(want string) {
+		t.Helper()
+		must(t, w.writeEvents(func(yield func(*client.Event, error) bool) {
+			yield(&client.Event{Payload: []byte(strings.Repeat("x", 1<<20))}, nil)
+		}))
+		if line := w.meter.line(w.meter.began.Add(time.Second)); line != want {
+			t.Errorf("got %q, expected %q", line, want)
+		}
+	}
+	f("export: 1.0 MiB, 1.0 MiB/s, 1 of at most 1000 events")
+	w.total = 1 // writers have appended more since the start
+	f("export: 2.0 MiB, 2.0 MiB/s, 2 events")
 }

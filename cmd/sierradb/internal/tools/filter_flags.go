@@ -69,10 +69,12 @@ func (f *filterFlags) narrow(what client.Selection) client.Selection {
 type unusedFilter struct {
 	prefixes, names []string
 	several         bool // the filter has several names
+	combined        bool // another flag may exclude the events of a prefix or a name
 }
 
 func (f *filterFlags) unused() *unusedFilter {
-	return &unusedFilter{slices.Clone(f.prefixes), slices.Clone(f.events), len(f.events) > 1}
+	combined := f.hasPrefixes() && f.events != nil || f.tags != nil
+	return &unusedFilter{slices.Clone(f.prefixes), slices.Clone(f.events), len(f.events) > 1, combined}
 }
 
 // remove takes out what an event matches.
@@ -95,6 +97,10 @@ func (u *unusedFilter) warnings() (warnings []string) {
 			text += ", and commas separate them: " + commaAdvice
 		}
 		warnings = append(warnings, text)
+	}
+	if u.combined && len(warnings) > 0 {
+		warnings = append(warnings, "an event must match each of --prefix, --events and --tag, so another one of these "+
+			"flags may be the cause")
 	}
 	return warnings
 }

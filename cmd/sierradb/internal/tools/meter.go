@@ -20,7 +20,8 @@ type meter struct {
 	shownAt  time.Time
 	shown    bool // there is a line on the terminal
 	done     int64
-	total    int64 // 0: not known
+	total    int64  // 0: not known
+	detail   string // what is shown beside the bytes if their total is not known
 }
 
 // How often progress is shown.
@@ -54,6 +55,13 @@ func (m *meter) estimate(total int64) {
 	m.total = total
 }
 
+// describe sets what is shown beside the bytes.
+func (m *meter) describe(detail string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.detail = ", " + detail
+}
+
 // add counts n more bytes.
 func (m *meter) add(n int64) {
 	m.mu.Lock()
@@ -80,7 +88,7 @@ func (m *meter) add(n int64) {
 func (m *meter) line(now time.Time) string {
 	rate := float64(m.done) / max(now.Sub(m.began).Seconds(), 0.001)
 	if m.total <= 0 || rate <= 0 {
-		return fmt.Sprintf("%s: %s, %s/s", m.name, bytesText(m.done), bytesText(int64(rate)))
+		return fmt.Sprintf("%s: %s, %s/s%s", m.name, bytesText(m.done), bytesText(int64(rate)), m.detail)
 	}
 	done := min(m.done, m.total)
 	left := time.Duration(float64(m.total-done) / rate * float64(time.Second)).Round(time.Second)

@@ -79,6 +79,7 @@ func TestImport_DoubtfulLines(t *testing.T) {
 	f("1 transaction, from line 3 on: earlier lines have the same value", lines[0], lines[3], lines[1])
 	f("1 event, from line 2 on: the time is more than a day", lines[0], strings.Replace(lines[3], "2024", "2924", 1))
 	f("white space", strings.Replace(lines[0], `"t-0"`, `"t-0 "`, 1))
+	f("a tag begins or ends with white space", taggedLine(0, "s", `,"tags":["b","a "]`))
 }
 
 func TestImport_OtherFiles(t *testing.T) {

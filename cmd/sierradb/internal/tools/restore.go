@@ -1,7 +1,6 @@
 package tools
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -20,6 +19,7 @@ import (
 	"sierradb/core/backup"
 	"sierradb/core/event"
 	"sierradb/core/inspect"
+	"sierradb/vfs"
 )
 
 var restoreTool = tool{
@@ -75,53 +75,87 @@ func (bucketsFlag) NearestKey(name string) string {
 	return cmdline.Nearest(name, []string{bucketCount})
 }
 
-func restore(c *toolCall) (code int, err error) {
+func restore(c *toolCall) (int, error) {
 	from, to := c.args[:len(c.args)-1], c.args[len(c.args)-1]
-	var sources []backup.Source
 	for _, dir := range from {
-		fs, _, err := c.openStore(dir)
-		if err != nil {
+		if _, err := openDir(dir); err != nil {
 			return 0, err
 		}
-		sources = append(sources, backup.Source{Name: dir, FS: fs})
 		if err := checkOutside(to, dir); err != nil {
 			return 0, err
 		}
 	}
-	if c.journalDamage != nil && !c.acceptLoss {
-		return 0, errors.New("a journal is damaged: --accept-loss restores what can be read")
-	}
 	if err := checkNewDir(to); err != nil {
 		return 0, err
+	}
+	var p *backup.Plan
+	var buckets []backup.Bucket
+	var bytes int64
+	err := c.withTarget(to, from[0], func(target vfs.FS) (err error) {
+		if p, err = c.planRestore(from); err != nil {
+			return err
+		}
+		c.meter.expect(p.Bytes)
+		if buckets, bytes, err = p.Restore(target, actor.NewRand(rand.Uint64()), c.meter.add); err != nil {
+			return fmt.Errorf("%s was not made: %w", to, restoreAdvice(err))
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, err
+	}
+	return reportRestore(c, p, buckets, bytes, to)
+}
+
+// planRestore reads the sources, and chooses the log of each bucket.
+func (c *toolCall) planRestore(from []string) (*backup.Plan, error) {
+	var sources []backup.Source
+	for _, dir := range from {
+		fs, _, err := c.openStore(dir)
+		if err != nil {
+			return nil, err
+		}
+		sources = append(sources, backup.Source{Name: dir, FS: fs})
+	}
+	if c.journalDamage != nil && !c.acceptLoss {
+		return nil, errors.New("a journal is damaged: --accept-loss restores what can be read")
 	}
 	p, err := backup.NewPlan(sources, backup.PlanOptions{
 		AcceptLoss: c.acceptLoss, Buckets: c.buckets, Now: time.Now().UnixMilli(),
 	})
 	if err != nil {
-		return 0, restoreAdvice(err)
+		return nil, restoreAdvice(err)
 	}
-	c.meter.expect(p.Bytes)
+	c.warnOfOlderSources(sources, p)
+	return p, nil
+}
+
+// withTarget makes and locks the directory of a restore, and calls fill. If the process is killed meanwhile, the file
+// of the lock keeps a server from making an empty database there. If fill fails, that file is removed.
+func (c *toolCall) withTarget(to, from string, fill func(vfs.FS) error) error {
 	made := missingDirs(to)
-	target, err := c.makeTarget(to, from[0])
+	target, err := c.makeTarget(to, from)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	lock, err := lockStore(to, target, c.name)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	buckets, bytes, err := p.Restore(target, actor.NewRand(rand.Uint64()), c.meter.add)
+	err = fill(target)
 	lock.Close()
 	if err != nil {
 		removeTarget(to, made)
-		return 0, fmt.Errorf("%s was not made: %w", to, restoreAdvice(err))
 	}
-	return reportRestore(c, p, buckets, bytes, to)
+	return err
 }
 
 // checkNewDir returns an error unless a directory is missing or empty.
 func checkNewDir(dir string) error {
-	if text := cmp.Or(datadir.Unfinished(dir), datadir.AmongBuckets(dir)); text != "" {
+	if text := datadir.Unfinished(dir); text != "" && datadir.HasBuckets(dir) {
+		return errors.New(text)
+	}
+	if text := datadir.AmongBuckets(dir); text != "" {
 		return errors.New(text)
 	}
 	if _, err := os.Lstat(dir); errors.Is(err, os.ErrNotExist) {
@@ -137,9 +171,9 @@ func checkNewDir(dir string) error {
 	return storeError(dir, err)
 }
 
-// removeTarget removes the directories that were made for a restore which has failed. Whatever else is in them stays.
+// removeTarget removes the lock of a failed restore and the directories that it has made. All else stays.
 func removeTarget(dir string, made []string) {
-	if len(made) > 0 {
+	if !datadir.HasBuckets(dir) {
 		_ = os.Remove(filepath.Join(dir, "LOCK"))
 	}
 	for _, dir := range slices.Backward(made) {

@@ -299,7 +299,7 @@ func nearbyAdvice(dir string) string {
 
 // lockStore takes the lock of a store that a tool is going to change.
 func lockStore(dir string, fs vfs.FS, tool string) (io.Closer, error) {
-	lock, err := core.Lock(fs, fmt.Sprintf("sierradb %s, pid %d", tool, os.Getpid()))
+	lock, err := core.Lock(fs, datadir.ToolOwner(tool, time.Now()))
 	return lock, storeError(dir, err)
 }
 
