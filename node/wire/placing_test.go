@@ -139,9 +139,8 @@ var placing = []struct {
 		"09 00 00  00 00 00  00000000 00000000  00 00  02 50 00 00 00  00  0000  02 01 ac02 04", []int{22, 24}},
 	{"forget", askCodec, Ask{ID: 11, Kind: AskForget, Subscriber: 9}, "0b 03 09 00 00", nil},
 	{"reply", replyCodec, Reply{
-		First: 41, Format6: true,
-		Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}, {Prefix: "p", MaxLength: 1, Exact: true}},
-		ID:    9, Found: true, Last: 300, Behind: event.Place{Segment: 1, Offset: 72, Item: 3, CRC: 4},
+		First: 41, Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}},
+		ID: 9, Found: true, Last: 300, Behind: event.Place{Segment: 1, Offset: 72, Item: 3, CRC: 4},
 		FetchBehind: event.Place{Segment: 2, Offset: 80, Item: 5, CRC: 6}, Next: []uint64{7},
 		Streams: []event.StreamEnd{{Stream: key, Partition: 2, Last: 3}},
 		Events: []Located{
@@ -288,4 +287,19 @@ func FuzzDecodePlacing(f *testing.F) {
 			t.Errorf("%+v is encoded as %+v, %v", m, again, err)
 		}
 	})
+}
+
+// Exact rules come last, where a node before version 7 does not look.
+func TestReply_ExactRules(t *testing.T) {
+	prefix, exact := event.Rule{Prefix: "p", MaxAge: 1000}, event.Rule{Prefix: "p", MaxLength: 1, Exact: true}
+	older := AppendReply(nil, &Reply{Rules: []event.Rule{prefix}}, nil)
+	encoded := AppendReply(nil, &Reply{Rules: []event.Rule{exact, prefix}, Format6: true}, nil)
+	if want := string(older) + "\x03\x01\x01p\x00\x01"; string(encoded) != want {
+		t.Errorf("the reply is %x, want %x", encoded, want)
+	}
+	var got Reply
+	err := DecodeReply(encoded, &got)
+	if err != nil || !got.Format6 || len(got.Rules) != 2 || got.Rules[0] != prefix || got.Rules[1] != exact {
+		t.Errorf("the reply is decoded as %+v: %v", got, err)
+	}
 }
