@@ -245,6 +245,9 @@ func (e *NewEvent) options(cmd *command) {
 
 // append sends an append. It returns an [*UnknownError] if the outcome is unknown.
 func (c *Client) append(ctx context.Context, cmd *command, events []NewEvent) (Value, error) {
+	if err := c.suspect(mistakeInEvents(events)); err != nil {
+		return Value{}, err
+	}
 	cmd.late = 0
 	cmd.seeksNewer = true
 	v, a, err := c.run(ctx, retryAppend, cmd)

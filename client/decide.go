@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,10 +22,14 @@ type Found struct {
 
 // Find returns the events that match a query in the partition of key, from a sequence on. The key is a hash tag such as
 // "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams. A prefix
-// that ends with * is refused, since that is no wildcard.
+// that ends with * is refused, since that is no wildcard. A strict client also refuses a prefix that has another hash
+// tag than the key, or lacks its braces.
 func (c *Client) Find(ctx context.Context, key string, q Query, from uint64) (Found, error) {
 	id, filter, err := parseScope(key, q)
 	if err != nil {
+		return Found{}, err
+	}
+	if err := c.suspect(cmp.Or(mistakeInScope(key, q.Prefixes), q.mistake())); err != nil {
 		return Found{}, err
 	}
 	if len(filter) == 0 { // only a filtered page has next_sequence, which lies behind trimmed events, too
@@ -57,6 +62,9 @@ func (c *Client) AppendUnless(
 	if err != nil {
 		return nil, "", err
 	}
+	if err := c.suspect(q.mistake()); err != nil { // the node compares the key with the prefixes
+		return nil, "", err
+	}
 	begin := func(unless ...string) *command {
 		cmd := newCommand("ETAPPEND", "WITHPOSITION").words(unless).words(filter).word("FROM").number(from).word(key)
 		cmd.takesTags, cmd.conditional = true, true
@@ -74,6 +82,10 @@ func (c *Client) AppendUnless(
 	placed, position, err := c.appendAll(ctx, id, cmd, events)
 	if err == nil && cmd.check.verdict != "" {
 		c.warnOnce(cmd.check.verdict)
+	}
+	if cmd.check.refuses && cmd.check.skipped {
+		c.logOnce("a strict client has sent a condition unchecked",
+			"a node before 0.5.0 can't check conditions; upgrade the node")
 	}
 	return placed, position, err
 }

@@ -1,10 +1,6 @@
 package client
 
-import (
-	"cmp"
-	"fmt"
-	"strings"
-)
+import "cmp"
 
 // Prefix returns [All] or [Partitions] with only the streams whose ids begin with prefix. The node passes over the
 // other events, and positions move on behind them. So they go with the same Prefix and Events only.
@@ -23,9 +19,7 @@ func (s Selection) Events(names ...string) Selection {
 	if s.events != "" {
 		s.mistake = "a second call of Events replaces the first; give all names in one call"
 	}
-	if len(names) == 1 && strings.Contains(names[0], ",") {
-		s.mistake = fmt.Sprintf("a comma does not separate event names; %q is one name: give each name by itself", names[0])
-	}
+	s.mistake = cmp.Or(s.mistake, mistakeInNames(names))
 	var err error
 	if s.events, err = nameList(names); err != nil {
 		s.err = err
@@ -38,7 +32,7 @@ func (s Selection) Query(q Query) Selection {
 	if len(s.query) > 0 {
 		s.mistake = "a second call of Query replaces the first; put all prefixes and items into one query"
 	}
-	s.mistake = cmp.Or(s.mistake, wildcardIn(q.Prefixes...))
+	s.mistake = cmp.Or(s.mistake, q.mistake())
 	var err error
 	if s.query, err = q.words(); err != nil {
 		s.err = err

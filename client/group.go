@@ -33,8 +33,7 @@ func (c *Client) CreateGroup(ctx context.Context, g Group) error {
 	} else if g.From != Start {
 		cmd.word("FROM").word(g.From)
 	}
-	_, _, err := c.run(ctx, retryRead, withSettings(cmd, g.Timeout, g.Tries))
-	return err
+	return c.runWithSettings(ctx, cmd, g.Timeout, g.Tries)
 }
 
 // Groups returns the groups that the user may use. Their From is empty.
@@ -64,18 +63,21 @@ func (c *Client) Groups(ctx context.Context) ([]Group, error) {
 
 // UpdateGroup changes the Timeout and the Tries of a group, each unless it is 0. The group keeps its progress.
 func (c *Client) UpdateGroup(ctx context.Context, name string, timeout time.Duration, tries int) error {
-	_, _, err := c.run(ctx, retryRead, withSettings(newCommand("EGROUP", "UPDATE", name), timeout, tries))
-	return err
+	return c.runWithSettings(ctx, newCommand("EGROUP", "UPDATE", name), timeout, tries)
 }
 
-func withSettings(cmd *command, timeout time.Duration, tries int) *command {
+func (c *Client) runWithSettings(ctx context.Context, cmd *command, timeout time.Duration, tries int) error {
+	if mistake := missingUnit("Group.Timeout", timeout); mistake != "" { // no node accepts 0 ms
+		return &Error{Code: "INVALIDARG", Text: mistake}
+	}
 	if timeout != 0 {
 		cmd.word("TIMEOUT").word(millisOf(timeout))
 	}
 	if tries != 0 {
 		cmd.word("TRIES").word(strconv.Itoa(tries))
 	}
-	return cmd
+	_, _, err := c.run(ctx, retryRead, cmd)
+	return err
 }
 
 func millisOf(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }

@@ -57,7 +57,7 @@ type Options struct {
 // mistake describes a setting that is valid but probably not meant, or returns "".
 func (o *Options) mistake() string {
 	if strings.Contains(o.Addr, "?") {
-		return "the client ignores what follows a ? in Options.Addr; leave it out, and set the fields of Options"
+		return "the client ignores what follows a ? in an address; leave it out, and give each setting as an option"
 	}
 	return cmp.Or(missingUnit("Options.DialTimeout", o.DialTimeout), missingUnit("Options.ReplyTimeout", o.ReplyTimeout),
 		missingUnit("Retry.For", o.Retry.For), missingUnit("Retry.Max", o.Retry.Max))

@@ -39,6 +39,9 @@ func (c *Client) PipelineAppends(ctx context.Context, transactions ...[]NewEvent
 	var room []byte // sending copies a command, so the next one can have its memory
 	encode := func(i int) (*command, error) {
 		events := transactions[i]
+		if err := c.suspect(mistakeInEvents(events)); err != nil {
+			return nil, err
+		}
 		key, word := keyOfFirst(events)
 		cmd := beginTransaction(room[:0], events).word(word)
 		_, err := addEvents(cmd, key, events)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 )
@@ -13,7 +14,7 @@ import (
 // Retry says how long a command is retried. These are retried: any command that did not reach
 // the node; reads and appends whose connection was lost; commands that failed with BUSY,
 // UNAVAILABLE, NOTLEADER or TIMEOUT; appends that failed with DBOPFAILED. All other errors are
-// final.
+// final, and so is the UNAVAILABLE of a command that needs ECLUSTER UPGRADE for store format 6.
 type Retry struct {
 	// For is how long a command is retried, counted from the first attempt, 30 s. If it is
 	// negative, each command is tried once. The context of a command may end it sooner. As long as no node was ever
@@ -141,7 +142,7 @@ const (
 // the node.
 func (k retryMode) allows(err error, sent bool) bool {
 	switch code := codeOf(err); {
-	case isRefusal(err):
+	case isRefusal(err), awaitsOperator(err):
 		return false
 	case code == "" && !errors.Is(err, ErrConnection):
 		return false // the context has ended, the client is closed, or the reply is invalid
@@ -156,6 +157,11 @@ func (k retryMode) allows(err error, sent bool) bool {
 	default:
 		return transient(code)
 	}
+}
+
+// awaitsOperator reports whether err is an UNAVAILABLE that lasts until an operator upgrades the store's format.
+func awaitsOperator(err error) bool {
+	return codeOf(err) == "UNAVAILABLE" && strings.Contains(err.Error(), "needs format 6: send ECLUSTER UPGRADE")
 }
 
 // transient reports whether an error of a node may disappear after a while.

@@ -60,6 +60,9 @@ func (c *Client) ScanPartition(ctx context.Context, p Partition, o ScanOptions) 
 
 // StreamPage returns the first page of the range that o selects of a stream.
 func (c *Client) StreamPage(ctx context.Context, stream string, o ScanOptions) (Page, error) {
+	if err := c.suspect(mistakeInStream(stream)); err != nil {
+		return Page{}, err
+	}
 	return c.page(ctx, newCommand("ESCAN", stream), o, o.PartitionKey, versionOf)
 }
 

@@ -61,9 +61,7 @@ func KeyedStreams(streams ...StreamID) Selection {
 		return s
 	}
 	for _, stream := range streams {
-		if strings.HasSuffix(stream.ID, "*") {
-			s.mistake = fmt.Sprintf("a * is no wildcard in a stream id; in place of %q, use All().Prefix", stream.ID)
-		}
+		s.mistake = cmp.Or(s.mistake, mistakeInStream(stream.ID))
 	}
 	// A stream whose id is a keyword of ESUB can only come first.
 	isKeyword := func(id StreamID) bool {

@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"strings"
-	"time"
 )
 
 // strictness says what a client does about a call that is valid, but probably a mistake.
@@ -46,34 +44,13 @@ func (c *Client) suspect(text string) error {
 }
 
 // warnOnce logs a probable mistake, unless the client has logged one with the same cause.
-func (c *Client) warnOnce(text string) {
+func (c *Client) warnOnce(text string) { c.logOnce("a strict client would refuse this call", text) }
+
+func (c *Client) logOnce(message, text string) {
 	cause, _, _ := strings.Cut(text, ";")
 	if _, logged := c.warned.LoadOrStore(cause, true); !logged {
-		c.log().Warn("a strict client would refuse this call", "reason", text)
+		c.log().Warn(message, "reason", text)
 	}
-}
-
-// wildcardIn describes the mistake of a prefix that ends with *, or returns "".
-func wildcardIn(prefixes ...string) string {
-	for _, prefix := range prefixes {
-		if strings.HasSuffix(prefix, "*") {
-			return fmt.Sprintf("a * is no wildcard in a prefix; leave it out of %q", prefix)
-		}
-	}
-	return ""
-}
-
-// missingUnit describes the mistake of a duration that was written as a number of seconds or milliseconds, or returns
-// "".
-func missingUnit(name string, d time.Duration) string {
-	if d <= 0 || d >= time.Millisecond {
-		return ""
-	}
-	return unitAdvice(name, d)
-}
-
-func unitAdvice(name string, d time.Duration) string {
-	return fmt.Sprintf("%s seems to lack its unit; %d is %s: multiply it by a unit such as time.Second", name, d, d)
 }
 
 // A conditionCheck has the node check the condition of an append, with UNLESS STRICT.

@@ -35,6 +35,7 @@ func (c *fakeConn) wantCondition(strict bool) string {
 }
 
 func TestAppendUnless_OmitsStrictOnTheConnectionToAnOlderNode(t *testing.T) {
+	var log strings.Builder
 	c := play(t, func(c *fakeConn) {
 		id := c.wantCondition(true)
 		c.write(unknownStrict)
@@ -47,11 +48,14 @@ func TestAppendUnless_OmitsStrictOnTheConnectionToAnOlderNode(t *testing.T) {
 		c.wantCondition(true)
 		c.write(matched)
 		c.awaitClose()
-	}).client(strict)
+	}).client(strict, loggingTo(&log))
 	for range 2 {
 		if _, _, err := c.AppendUnless(within(t), "{s}", seats, 0, takeSeat()...); !errors.Is(err, client.ErrMatched) {
 			t.Errorf("got %v, want MATCHED", err)
 		}
+	}
+	if strings.Count(log.String(), "can't check conditions") != 1 {
+		t.Errorf("the log says %q, want one warning", log.String())
 	}
 }
 
@@ -85,6 +89,35 @@ func TestSetPolicy_StaysStrictOnAnOlderNode(t *testing.T) {
 	noError(t, c.SetPolicy(within(t), client.Policy{Prefix: "log-"}))
 }
 
+func TestSetPolicy_DoesNotWaitForAnOperator(t *testing.T) {
+	c := play(t, func(c *fakeConn) {
+		c.next()
+		c.write("-UNAVAILABLE STREAM needs format 6, and node 2 has not said that it reads that\r\n")
+		c.next()
+		c.write("-UNAVAILABLE STREAM needs format 6: send ECLUSTER UPGRADE\r\n")
+		c.awaitClose()
+	}).client()
+	err := c.SetPolicy(within(t), client.Policy{Stream: "a", MaxLength: 2})
+	if !errors.Is(err, client.ErrUnavailable) || !strings.HasSuffix(err.Error(), "ECLUSTER UPGRADE") {
+		t.Errorf("got %v, want the second reply", err)
+	}
+}
+
+func TestGroup_NamesATimeoutWithoutUnit(t *testing.T) {
+	err := clienttest.New(t).CreateGroup(within(t), client.Group{Name: "g", Timeout: 30})
+	if !errors.Is(err, client.ErrInvalidArg) || !strings.Contains(err.Error(), "Group.Timeout seems to lack its unit") {
+		t.Errorf("got %v, want the field and the remedy", err)
+	}
+}
+
+func TestFind_AcceptsPrefixesThatGoWithItsKey(t *testing.T) {
+	db := clienttest.New(t).WithStrict(true)
+	for _, key := range []string{"{s}", "{order-{s}}"} {
+		_, err := db.Find(within(t), key, client.Query{Prefixes: []string{"{s}", "order-{s}", "order-", "{", ""}}, 0)
+		noError(t, err)
+	}
+}
+
 func TestSetPolicy_NeedsItsStreams(t *testing.T) {
 	db := clienttest.New(t)
 	for _, p := range []client.Policy{{}, {Prefix: "a", Stream: "a"}, {Prefix: "a", AllStreams: true}} {
@@ -110,6 +143,18 @@ func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
 				firstError(db.Pages(ctx, what.UntilEnd(), client.Start)))
 		}
 	}
+	find := func(q client.Query) call {
+		return func(ctx context.Context, db *client.Client) error {
+			_, err := db.Find(ctx, "{school}", q, 0)
+			return err
+		}
+	}
+	store := func(e client.NewEvent) call {
+		return func(ctx context.Context, db *client.Client) error {
+			_, err := db.Append(ctx, e)
+			return err
+		}
+	}
 	starred := client.Query{Prefixes: []string{"order-*"}}
 	mistakes := []struct {
 		cause string
@@ -118,6 +163,27 @@ func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
 		{"no wildcard", follow(client.All().Prefix("order-*"))},
 		{"no wildcard", follow(client.All().Query(starred))},
 		{"no wildcard in a stream id", follow(client.Streams("order-*"))},
+		{"no wildcard in a stream id", func(ctx context.Context, db *client.Client) error {
+			return firstError(db.ScanStream(ctx, "cart-*", client.ScanOptions{}))
+		}},
+		{"line break", func(ctx context.Context, db *client.Client) error {
+			_, _, err := db.StreamVersion(ctx, "cart-1\r")
+			return err
+		}},
+		{"line break", store(client.NewEvent{Stream: "cart-1\n", Name: "A"})},
+		{"line break", func(ctx context.Context, db *client.Client) error {
+			return db.PipelineAppends(ctx, []client.NewEvent{{Stream: "cart-1\n", Name: "A"}})[0].Err
+		}},
+		{"in 1970", store(client.NewEvent{Stream: "a", Name: "A", Time: time.UnixMilli(1_700_000_000)})},
+		{"another hash tag", find(client.Query{Prefixes: []string{"{school}", "log-{schools}"}})},
+		{"lacks the braces", func(ctx context.Context, db *client.Client) error {
+			nothing := func([]client.Event) ([]client.NewEvent, error) { return nil, nil }
+			_, _, err := db.Decide(ctx, "{school}", client.Query{Prefixes: []string{"school"}}, nothing)
+			return err
+		}},
+		{"no wildcard for event names", follow(client.All().Events("*"))},
+		{"no wildcard in a tag", find(client.Query{Items: []client.QueryItem{{Tags: []string{"course:*"}}}})},
+		{"does not separate", find(client.Query{Items: []client.QueryItem{{Names: []string{"A,B"}}}})},
 		{"range is empty", func(ctx context.Context, db *client.Client) error {
 			return firstError(db.ScanStream(ctx, "a", client.ScanOptions{From: 9, Before: 3, Backwards: true}))
 		}},

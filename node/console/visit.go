@@ -44,6 +44,7 @@ func (v *visit) turn(ctx context.Context, p page) (err error) {
 		if v.db, err = client.New(v.options); err != nil {
 			return err
 		}
+		v.db = v.db.WithStrict(false) // what a visitor types does not belong in the log of the node
 	}
 	v.began, v.events, v.size = time.Now(), 0, 0
 	if err = p.load(ctx, v); err != nil || v.size > keptMax {

@@ -63,7 +63,7 @@ func runExport(c *toolCall) (int, error) {
 	}
 	unused := c.filter.unused()
 	tooOld := 0
-	pages := db.Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
+	pages := c.filter.reader(db).Pages(ctx, c.filter.narrow(client.All()).UntilEnd(), client.Start)
 	events := exportedEvents(pages, func(e *client.Event) bool {
 		unused.remove(e)
 		if e.Time.Before(since) { // FROM TIME would be faster, but may skip newer events in front of imported ones

@@ -65,6 +65,14 @@ func (f *filterFlags) narrow(what client.Selection) client.Selection {
 	return what.Query(q)
 }
 
+// reader returns the client to read with. A comma that was written twice is meant, so the client must not warn of it.
+func (f *filterFlags) reader(db *client.Client) *client.Client {
+	if len(f.events) == 1 && strings.Contains(f.events[0], ",") {
+		return db.WithStrict(false)
+	}
+	return db
+}
+
 // An unusedFilter has the prefixes and names of a filter that no event has matched yet.
 type unusedFilter struct {
 	prefixes, names []string

@@ -65,6 +65,16 @@ func TestTools_WarningsOfClient(t *testing.T) {
 	}
 	f("warning: a * is no wildcard", "-a", addr, "--prefix", "order-", "--prefix", "user-**")
 	f("warning: the client ignores what follows a ?", "-a", "redis://"+addr+"?timeout=1", "--prefix", "order-")
+
+	do(t, addr, "EAPPEND", "odd\n", "A,B", "TIMESTAMP", "1700000000")
+	lines := wantStderr(t, cmdline.ExitOK, "", "export", "-a", addr, "--events", "A,,B")
+	wantStderr(t, cmdline.ExitOK, "", "tail", "-a", addr, "--events", "A,,B", "--from", "start", "--count", "1")
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("f", []byte(lines), 0o600))
+	got := runTool("import", "-a", serving(t, node.Options{Buckets: 1}), "f")
+	if got.code != cmdline.ExitOK || strings.Contains(got.stderr, "time.Unix") {
+		t.Errorf("import gives %+v, expected no warning of the client", got)
+	}
 }
 
 func TestImport_DoubtfulLines(t *testing.T) {

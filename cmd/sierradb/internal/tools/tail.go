@@ -126,7 +126,7 @@ func tail(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return tailFailed(stderr, err)
 	}
 	n := uint64(0)
-	for e, err := range c.Follow(ctx, what, position) {
+	for e, err := range f.filter.reader(c).Follow(ctx, what, position) {
 		if err == nil {
 			if f.number(&e) < first {
 				continue
