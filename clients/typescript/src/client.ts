@@ -4,17 +4,17 @@ import { appendUnless, decide, find, type Decider, type Found } from './decide.j
 import { checkData, checkEvent, decoded, event, keyed, sent, type Event, type Events, type Keyed, type New, type Options, type Stored } from './event.js';
 import { behind, LATEST, type Batch, type Following, type Paging } from './follow.js';
 import * as forget from './forget.js';
-import { changes, checkLease, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
+import { changes, checkDelay, checkLease, groupsOf, parkedOf, positionOf, settings, stateOf, unpark } from './groups.js';
 import type { Group, GroupState, Leased, ListedGroup, Parked } from './groups.js';
 import type { Login, Word } from './link.js';
 import { Mistakes, strictOf, type Strictness } from './mistakes.js';
 import { Nodes } from './nodes.js';
-import { checkCallback, checkOptions } from './options.js';
+import { checkCallback, checkNoMore, checkOptions } from './options.js';
 import { lazy, type Page } from './page.js';
 import { checkStart } from './position.js';
 import type { Query } from './query.js';
 import * as retention from './retention.js';
-import { checkPrefix, checkSelection, narrowing, select, type Narrowed } from './selection.js';
+import { checkFilter, checkPrefix, checkSelection, checkStream, narrowing, select, type Narrowed } from './selection.js';
 import { transaction, type Appended } from './transaction.js';
 import { work, type Working } from './worker.js';
 
@@ -22,10 +22,10 @@ import { work, type Working } from './worker.js';
 export type Stream = { id: string; version: number; key: string; partition: number };
 
 /** Which way a stream is read, at which version that ends without its event, and after how many events. */
-export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed;
+export type Reading = { backwards?: boolean | undefined; stop?: number | undefined; limit?: number | undefined } & Keyed & Strictness;
 
 const page = 1000; // events or streams that are asked for at once
-const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal'];
+const pagingOptions = ['stream', 'streams', 'partitionKey', 'partition', 'prefix', 'events', 'query', 'untilEnd', 'signal', 'strict'];
 
 /**
  * A client. Of a cluster, the URL names all nodes: `redis://db1:9090,db2:9090,db3:9090`. If one does not answer, the next
@@ -93,8 +93,8 @@ export class SierraDB<E extends Events = Events> {
    * The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag such as
    * '{school}', or a UUID. Other keys share the partition: a prefix in the query excludes their streams.
    */
-  find(key: string, query: Query, start = 0): Promise<Found<E>> {
-    return find(this.#shared, key, query, start);
+  find(key: string, query: Query, start = 0, options: Strictness = {}): Promise<Found<E>> {
+    return find(this.#shared, key, query, start, options);
   }
 
   /**
@@ -120,12 +120,13 @@ export class SierraDB<E extends Events = Events> {
 
   /** The events of a stream, from a version on, or back from it. */
   async *read(stream: string, start?: number, options: Reading = {}): AsyncGenerator<Event<E>> {
-    this.#checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey']);
+    this.#checkOptions('read', options, ['backwards', 'stop', 'limit', 'partitionKey', 'strict']);
+    checkStream(this.#mistakes, stream, options);
     const { backwards = false, stop = backwards ? -1 : Infinity } = options;
     if (typeof start === 'object' && start !== null) throw new TypeError('the version comes before the options: read(stream, undefined, { backwards: true })');
-    if (Number.isNaN(Number(stop))) this.#mistakes.report('stop is no number, so the read does not stop; pass a version');
+    if (Number.isNaN(Number(stop))) this.#mistakes.report('stop is no number, so the read does not stop; pass a version', options);
     if (backwards && (start ?? Infinity) < stop) {
-      this.#mistakes.report('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one');
+      this.#mistakes.report('the range is empty, because a backward read goes down from its start; start at the higher version, and stop at the lower one', options);
     }
     let left = Number(options.limit ?? Infinity);
     let at: Word = start ?? (backwards ? '+' : '-');
@@ -146,8 +147,8 @@ export class SierraDB<E extends Events = Events> {
   /** The events of a partition with sequences from `start` up to, but not including, `stop`. */
   async *readPartition(partition: number | string, start = 0, stop = Infinity, filter: Narrowed = {}): AsyncGenerator<Event<E>> {
     if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
-    this.#checkOptions('readPartition', filter, ['prefix', 'events', 'query']);
-    checkPrefix(this.#mistakes, filter.prefix);
+    this.#checkOptions('readPartition', filter, ['prefix', 'events', 'query', 'strict']);
+    checkFilter(this.#mistakes, filter, filter);
     for (let more = true; more && start < stop; ) {
       const reply: Scanned = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
       for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
@@ -273,12 +274,16 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** Deletes the events of a stream but for the last `keep`, or those `before` a version. Versions go on. */
-  trim(stream: string, what: forget.Trim): Promise<forget.Trimmed> {
+  trim(stream: string, what: forget.Trim): Promise<forget.Trimmed>;
+  async trim(stream: string, what: forget.Trim, ...more: unknown[]): Promise<forget.Trimmed> {
+    checkNoMore(more, 'trim takes a stream and one object, as in { keep, partitionKey }, and has no dry run');
     return forget.trim(this.#shared, stream, what);
   }
 
   /** Deletes the content of an event. Readers get one with the name `ERASED` in its place. */
-  erase(id: string): Promise<forget.Erased> {
+  erase(id: string): Promise<forget.Erased>;
+  async erase(id: string, ...more: unknown[]): Promise<forget.Erased> {
+    checkNoMore(more, 'erase takes one event id, and has no options');
     return forget.erase(this.#shared, id);
   }
 
@@ -287,7 +292,9 @@ export class SierraDB<E extends Events = Events> {
    * Without limits, it removes the policy. All policies that match a stream apply, so a policy that would overrule another
    * or be overruled fails with INVALIDARG if the call or the client is strict, or if it is for one stream.
    */
-  keep(target: retention.Target, limits: retention.Retention = {}): Promise<void> {
+  keep(target: retention.Target, limits?: retention.Retention): Promise<void>;
+  async keep(target: retention.Target, limits: retention.Retention = {}, ...more: unknown[]): Promise<void> {
+    checkNoMore(more, 'keep takes a target and one object with the limits and strict: for a dry run, call dryRun');
     return retention.keep(this.#shared, target, limits);
   }
 
@@ -323,7 +330,8 @@ export class SierraDB<E extends Events = Events> {
   /** Makes a group, unless it exists with the same settings: each worker may call it when it starts. */
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('query' in Object(what) || 'tags' in Object(what)) throw new TypeError('a group selects by prefix and events only');
-    this.#checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries']);
+    this.#checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries', 'strict']);
+    checkFilter(this.#mistakes, { events: what.events ?? [] }, what);
     checkStart(this.#mistakes, what.from);
     checkLease(this.#mistakes, 'timeout', what.timeout);
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);
@@ -338,17 +346,14 @@ export class SierraDB<E extends Events = Events> {
     this.#checkOptions('work', how, ['name', 'count', 'delay', 'maxLease', 'signal', 'onError']);
     checkCallback('onError', how.onError);
     checkLease(this.#mistakes, 'maxLease', how.maxLease);
+    checkDelay(this.#mistakes, how.delay);
     if (how.signal instanceof AbortController) this.#mistakes.report('an AbortController does not stop a worker; pass its signal');
     const connection = new Connection(this.#nodes, this.#mistakes, Infinity); // the server takes the events back as soon as it closes
     if (this.#shared.closed) throw closed();
     const aside = new Connection(this.#nodes, this.#mistakes, Infinity); // it connects when a batch first takes long
-    const ask = <Reply>(...words: Word[]): Promise<Reply> => {
-      if (words[0] === 'EGREAD') connection.keepLinks();
-      return connection.ask(words);
-    };
     this.#following.add(connection).add(aside);
     try {
-      await work<E>(ask, (...words) => aside.ask(words), group, handle, how);
+      await work<E>((...words) => connection.askAsWorker(words, how.signal), (...words) => aside.ask(words), group, handle, how);
     } catch (e) {
       if (!connection.closed) throw e;
     } finally {
@@ -387,7 +392,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** Has all parked events of a group handed out again, and returns how many they are. */
-  replay(group: string): Promise<number> {
+  replay(group: string): Promise<number>;
+  async replay(group: string, ...more: unknown[]): Promise<number> {
+    checkNoMore(more, 'replay takes only a group, and replays all parked events: pass receipts to replayEvents');
     return this.#shared.ask(['EGROUP', 'REPLAY', group]);
   }
 
@@ -397,7 +404,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** Gives up all parked events of a group for good, and returns how many they are. They stay in their streams. */
-  discardAll(group: string): Promise<number> {
+  discardAll(group: string): Promise<number>;
+  async discardAll(group: string, ...more: unknown[]): Promise<number> {
+    checkNoMore(more, 'discardAll takes only a group, and discards all parked events: pass receipts to discardEvents');
     return this.#shared.ask(['EGROUP', 'DISCARD', group, 'ALL']);
   }
 
@@ -407,7 +416,9 @@ export class SierraDB<E extends Events = Events> {
   }
 
   /** Ends a group, and forgets how far it was. */
-  async dropGroup(group: string): Promise<void> {
+  dropGroup(group: string): Promise<void>;
+  async dropGroup(group: string, ...more: unknown[]): Promise<void> {
+    checkNoMore(more, 'dropGroup takes one group, and has no options');
     await this.#shared.ask(['EGROUP', 'DROP', group]);
   }
 

@@ -20,8 +20,10 @@ const sure = ['SYNTAX', 'INVALIDARG', 'TOOLARGE', 'IDCONFLICT', 'MATCHED']; // t
 const unparsed = ['SYNTAX', 'ERR']; // what an older node answers to a newer command
 // The command needs a store format or a release that some node lacks. No other node would serve it either.
 const needsUpgrade = /^UNAVAILABLE .*\bneeds? (format|version) \d/;
+const needsOperator = /^UNAVAILABLE .*\bneeds format \d+: send ECLUSTER UPGRADE/; // no retry can end it
 const errors: Record<string, typeof SierraError> = { WRONGVER: WrongVersion, MATCHED: Matched };
 const firstContact = 2000; // milliseconds after which a wrong address shows
+const stopSeconds = 5; // for which a worker that was told to stop waits for a reply
 
 type Request = {
   words: Word[];
@@ -32,6 +34,8 @@ type Request = {
   key?: string; // of a transaction
   seeksNewer?: boolean; // if a node does not know the command, the other nodes are asked
   awaitsNode?: boolean; // the patience applies even if no node has ever answered
+  stop?: AbortSignal | undefined; // after it, a failed try closes the connection
+  effect?: string | undefined; // what the error says if the command may have been carried out
   refusal?: ErrorReply;
 };
 
@@ -69,7 +73,7 @@ export class Connection {
   }
 
   /** From now on, a link that is replaced stays open until the next call: the leases of a worker end with its link. */
-  keepLinks(): void {
+  #keepLinks(): void {
     this.#left?.forEach((link) => link.retire());
     this.#left = [];
   }
@@ -82,9 +86,32 @@ export class Connection {
     return this.#ask({ words, events, once, seeksNewer: events.length > 0 });
   }
 
-  /** `ask` for a command that an older node may not know, while another node of the cluster does. */
-  askNewer<Reply>(words: Word[]): Promise<Reply> {
-    return this.#ask({ words, events: [], seeksNewer: true });
+  /**
+   * `ask` for a command that an older node may not know, while another node of the cluster does. `effect` is added to
+   * the error if the command may have been carried out.
+   */
+  askNewer<Reply>(words: Word[], effect?: string): Promise<Reply> {
+    return this.#ask({ words, events: [], seeksNewer: true, effect });
+  }
+
+  /**
+   * `ask` for a worker. After `stop`, the connection closes if a read of further events fails, or if any command has
+   * no reply for `stopSeconds`. To close it at once would cost the events in a reply that is on its way a try.
+   */
+  async askAsWorker<Reply>(words: Word[], stop: AbortSignal | undefined): Promise<Reply> {
+    const reads = words[0] === 'EGREAD';
+    if (reads) this.#keepLinks();
+    let waited = 0;
+    // Node.js would warn of a leak if each of many workers listened to one signal.
+    const timer = setInterval(() => {
+      if (stop?.aborted) waited++;
+      if (waited > stopSeconds) this.close(stop?.reason);
+    }, 1000);
+    try {
+      return await this.#ask({ words, events: [], stop: reads ? stop : undefined });
+    } finally {
+      clearInterval(timer);
+    }
   }
 
   /** Waits with all the patience until a node serves commands. */
@@ -115,7 +142,7 @@ export class Connection {
   }
 
   async #insist(request: Request, limit: Limit): Promise<unknown> {
-    const { words, events, once, check, seeksNewer, awaitsNode } = request;
+    const { words, events, once, check, seeksNewer, awaitsNode, stop, effect } = request;
     const began = performance.now();
     let landed = false; // for all we know
     let error: unknown;
@@ -138,12 +165,13 @@ export class Connection {
       if (isUnknownToNode(error)) olderNodes++;
       const passesOver = seeksNewer && isUnknownToNode(error) && olderNodes < this.#nodes.count;
       if (passesOver) this.#nodes.leave(turn, false);
-      const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !passing.includes(code);
+      const final = refusing.has(node) ? refusing.size === this.#nodes.count : code && !isTransient(error, code);
       const patience = this.#nodes.met || awaitsNode ? this.#patience : firstContact;
       // Time alone says nothing: the program may have been busy with other things.
       const late = performance.now() - began > patience && tries > (this.#nodes.met ? 1 : this.#nodes.count);
       if (!(this.closed || limit.over || (once && landed)) && (passesOver || !(late || final))) {
-        await this.pause(pause);
+        if (!stop?.aborted) await this.pause(pause);
+        if (stop?.aborted) this.close(stop.reason);
         if (!limit.over) continue; // a later try would get no time for its reply
       }
       if (this.closed) error = this.#end.signal.reason;
@@ -151,7 +179,7 @@ export class Connection {
       const mayBeOlder = this.#nodes.count > 1 && isUnknownToNode(error); // than the node that may have stored the events
       const certain = isSure(code, words) && !mayBeOlder && !check?.wasEscaped(error);
       if (events.length > 0 && landed && !certain && !passed(error, events)) throw new Unknown(events.map((e) => e.id), error);
-      throw error;
+      throw effect && landed && !certain ? withEffect(error, effect) : error;
     }
   }
 
@@ -203,6 +231,15 @@ function advise(error: unknown, remedy: string): void {
   error.stack = error.stack?.replace(error.message, () => message);
   error.message = message;
 }
+
+/** Returns a copy of the error, because other requests may share it. */
+function withEffect(error: unknown, effect: string): unknown {
+  if (!(error instanceof Error)) return error;
+  const copy = Object.assign(new Error(`${error.message}; ${effect}`, { cause: error }), error);
+  return Object.setPrototypeOf(copy, Object.getPrototypeOf(error) as object);
+}
+
+const isTransient = (error: unknown, code: string): boolean => passing.includes(code) && !needsOperator.test((error as Error).message);
 
 const codeOf = (e: unknown): string => (e instanceof ErrorReply ? e.message.split(' ', 1)[0]! : '');
 

@@ -1,16 +1,17 @@
 import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { event, type Event, type Events, type New, type Stored } from './event.js';
-import { strictOf, type Strictness } from './mistakes.js';
+import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
 import { checkCallback, checkOptions, texts } from './options.js';
 import { filterOf, type Query } from './query.js';
+import { canonical, checkFilter, keyOf } from './selection.js';
 import { StrictCheck } from './strict.js';
 import { transaction, type Appended } from './transaction.js';
 
 /** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
 export type Found<E extends Events = Events> = { events: Event<E>[]; nextSequence: number };
 
-/** Turns the events that match a query into those to append. */
+/** Turns the events that match a query into those to append. An empty array appends nothing. */
 export type Decider<E extends Events = Events> = (
   matching: Event<E>[],
 ) => New<E>[] | undefined | Promise<New<E>[] | undefined>;
@@ -23,10 +24,12 @@ const page = 1000; // events that are asked for at once
 const attemptsMax = 3;
 
 export async function find<E extends Events>(
-  connection: Connection, key: string, query: Query, start: number,
+  connection: Connection, key: string, query: Query, start: number, options: Strictness,
 ): Promise<Found<E>> {
   checkScope(key, start);
+  checkOptions(connection.mistakes.strict, 'find', options, ['strict']);
   const [only, events] = [filterOf(query), [] as Event<E>[]];
+  checkSearch(connection.mistakes, key, query, options);
   // Only a filtered page has next_sequence, which lies behind trimmed events, too.
   if (only.length === 0) only.push('PREFIX', '');
   for (let more = true; more; ) {
@@ -56,9 +59,11 @@ export async function decide<E extends Events>(
   let decision: New<E>[] | undefined;
   let [start, attempts, deadline] = [0, 0, Infinity];
   for (let pause = 0; ; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-    const found = await find<E>(connection, key, query, 0); // events of an earlier round may have been deleted
+    const found = await find<E>(connection, key, query, 0, options); // events of an earlier round may have been deleted
     if (!decision || (found.events.at(-1)?.sequence ?? -1) >= start) {
-      decision = [(await decider(found.events)) ?? []].flat(); // without types, one event may stand alone
+      const returned = await decider(found.events);
+      if (returned === undefined) connection.mistakes.report('the decider has returned undefined, so nothing is appended; return its events, or return [] for none', options);
+      decision = [returned ?? []].flat(); // without types, one event may stand alone
       attempts = 0;
     }
     if (decision.length === 0) return undefined;
@@ -72,6 +77,19 @@ export async function decide<E extends Events>(
     }
     deadline = Math.min(deadline, performance.now() + patience);
     if (pause > 0) await connection.pause((pause * (1 + Math.random())) / 2); // so that rivals don't meet again
+  }
+}
+
+/** Reports a query that can't find what it looks for. */
+function checkSearch(mistakes: Mistakes, key: string, query: Query, options: Strictness): void {
+  checkFilter(mistakes, { query }, options);
+  if (!/^\{.+\}$/s.test(key)) return;
+  for (const prefix of texts('query.prefixes', query.prefixes)) {
+    if (`{${prefix}}` === key && !prefix.includes('{')) {
+      mistakes.report(`a prefix lacks the braces of the key, which are part of the stream ids; in place of "${prefix}", pass "${key}"`, options);
+    } else if (/^[^{]*\{[^}]+\}/.test(prefix) && keyOf(prefix) !== canonical(key)) {
+      mistakes.report(`a prefix has another hash tag than the key, and a search sees only the partition of its key; compare "${prefix}" with "${key}"`, options);
+    }
   }
 }
 

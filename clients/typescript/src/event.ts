@@ -89,20 +89,21 @@ const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata
 export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields: string[], at = ''): void {
   const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
   checkOptions(mistakes.strict, call, e, [...fields, ...eventOptions, ...own], at);
-  if (typeof e.time === 'number' && looksLikeSeconds(e.time)) {
-    mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date');
+  if (own.length === 0 && looksLikeSeconds(Number(e.time))) {
+    mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)');
   }
 }
 
 /** Whether a time would lie in the years 2001 to 2286 if it counted seconds. */
 export const looksLikeSeconds = (time: number): boolean => time >= 1e9 && time < 1e10;
 
-/** Reports data that looks like the options of an append, which would then be stored without the check of its version. */
+/** Reports data that looks like the options of an append, which would then be stored without its tags or the check of its version. */
 export function checkData(mistakes: Mistakes, data: unknown): void {
-  if (typeof data !== 'object' || data === null || !Object.hasOwn(data, 'expected')) return;
-  if (Object.keys(data).every((key) => eventOptions.includes(key))) {
-    mistakes.report('append stores { expected } as data, and checks no version; the options are the fourth argument, as in ' +
-      'append(stream, name, null, { expected }). If it is data, pass {} as the options');
+  if (typeof data !== 'object' || data === null) return;
+  const option = ['expected', 'tags'].find((name) => Object.hasOwn(data, name));
+  if (option && Object.keys(data).every((key) => eventOptions.includes(key))) {
+    mistakes.report(`append stores { ${option} } as data, where it has no effect; the options are the fourth argument, as in ` +
+      `append(stream, name, null, { ${option} }). If it is data, pass {} as the options`);
   }
 }
 

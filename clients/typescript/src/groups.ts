@@ -50,6 +50,13 @@ export function checkLease(mistakes: Mistakes, option: string, milliseconds: num
   }
 }
 
+/** Only warns, like `checkLease`. */
+export function checkDelay(mistakes: Mistakes, milliseconds: number | undefined): void {
+  if (milliseconds !== undefined && milliseconds > 0 && milliseconds < 50) {
+    mistakes.warn(`delay is so short that a failing event is parked almost at once; it counts milliseconds, and is ${milliseconds}`);
+  }
+}
+
 export function settings({ from, timeout = 30_000, tries = 5, ...filter }: Group): Word[] {
   return [...narrowing(filter), 'FROM', ...(from || '0').split(' '), 'TIMEOUT', timeout, 'TRIES', tries];
 }

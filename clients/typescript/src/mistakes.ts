@@ -2,8 +2,7 @@ import { SierraError } from './errors.js';
 import { kindOf } from './options.js';
 
 /**
- * Overrides the client's option `strict` for one conditional append or one retention policy. With `false`, the server
- * does not look for mistakes, and nothing is logged.
+ * Overrides the client's option `strict` for one call. With `false`, the call is taken as intended, and nothing is logged.
  */
 export type Strictness = { strict?: boolean | undefined };
 
@@ -15,9 +14,11 @@ export class Mistakes {
 
   constructor(readonly strict: boolean) {}
 
-  /** Throws in a strict client, and otherwise warns. */
-  report(text: string): void {
-    if (this.strict) throw new SierraError(`INVALIDARG STRICT: ${text}`);
+  /** Throws in a strict client, and otherwise warns. The options of the call may override that. */
+  report(text: string, call: Strictness = {}): void {
+    const strict = strictOf(call);
+    if (strict === false) return;
+    if (strict ?? this.strict) throw new SierraError(`INVALIDARG STRICT: ${text}`);
     this.warn(text);
   }
 

@@ -41,6 +41,15 @@ export function checkOptions(strict: boolean, call: string, options: unknown, kn
   }
 }
 
+/**
+ * Refuses the arguments after those that a call takes, because it would delete or replay more than they ask for. A call
+ * that serves as the callback of `map` or `forEach` gets an index and a collection, which ask for nothing.
+ */
+export function checkNoMore(more: unknown[], text: string): void {
+  const isCallback = typeof more[0] === 'number' || more[1] instanceof Set || more[1] instanceof Map;
+  if (!isCallback && more.some((argument) => argument !== undefined && argument !== null)) throw new TypeError(text);
+}
+
 /** Refuses an argument that is no text, number or Buffer, and names the keyword before it. */
 export function checkWords(words: Word[]): void {
   const odd = words.findIndex((w) => !['string', 'number', 'bigint'].includes(typeof w) && !Buffer.isBuffer(w));

@@ -10,9 +10,11 @@ export type Duration = { readonly [Unit in keyof typeof units]?: number | undefi
 
 /**
  * The streams of a policy: all whose ids begin with a prefix, or the one with exactly an id. A string is a prefix, so
- * 'cart-1' also matches cart-10.
+ * 'cart-1' also matches cart-10. `{ allStreams: true }` stands for the empty prefix, under which `policies` lists it.
  */
-export type Target = string | { prefix: string; stream?: never } | { stream: string; prefix?: never };
+export type Target = string | Scope | { allStreams: true };
+
+type Scope = { prefix: string; stream?: never } | { stream: string; prefix?: never };
 
 /** How much of a stream is kept: `maxAge` counts milliseconds since an event was stored. */
 export type Limits = { maxAge?: number | undefined; maxLength?: number | undefined };
@@ -31,7 +33,7 @@ export type Rule = Limits & { prefix: string; complete: boolean };
  * it, and `keep` has to be repeated. `overruledBy` has the prefixes of the wider policies that delete events which this
  * one would keep.
  */
-export type Policy = Exclude<Target, string> & {
+export type Policy = Scope & {
   maxAge: { milliseconds: number } | undefined;
   maxLength: number | undefined;
   complete: boolean;
@@ -57,9 +59,16 @@ const units = { weeks: 604_800_000, days: 86_400_000, hours: 3_600_000, minutes:
 export async function keep(node: Connection, target: Target, retention: Retention): Promise<void> {
   const scope = scopeOf('keep', target);
   const limits = limitsOf('keep', target, retention, node.mistakes);
+  if (limits.length === 0 && ('maxAge' in retention || 'maxLength' in retention)) {
+    node.mistakes.report('keep removes the policy, because its limits are undefined; if that is meant, leave the limits out', retention);
+  }
+  if (limits.length > 0 && scope[0] === 'PREFIX' && String(scope[1]) === '' && !isAllStreams(target)) {
+    node.mistakes.report('a policy with an empty prefix trims all streams; if that is meant, pass { allStreams: true }', retention);
+  }
+  const effect = `the policy may have been ${limits.length > 0 ? 'set' : 'removed'}: repeat the call, or look at policies()`;
   const strict = limits.length > 0 && (strictOf(retention) ?? node.mistakes.strict);
   try {
-    await node.askNewer(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])]);
+    await node.askNewer(['EKEEP', ...scope, ...limits, ...(strict ? ['STRICT'] : [])], effect);
   } catch (e) {
     if (scope[0] === 'STREAM') throw explained(e, 'a policy for one stream');
     throw strict ? explained(e, 'a strict policy', ', or pass { strict: false } to keep') : e;
@@ -100,10 +109,13 @@ export async function rules(node: Connection): Promise<Rule[]> {
   return reply.map((r) => ({ prefix: String(r.prefix), maxAge: r.max_age ?? undefined, maxLength: r.max_length ?? undefined, complete: r.complete }));
 }
 
+const isAllStreams = (target: Target): boolean => (target as { allStreams?: unknown } | undefined)?.allStreams === true;
+
 function scopeOf(call: string, target: Target): Word[] {
   if (typeof target === 'string' || typeof target === 'number' || Buffer.isBuffer(target)) return ['PREFIX', target];
   // A limit beside the prefix would be missed, and the call would remove the policy.
   const given = Object.entries(target ?? {}).filter(([, value]) => value !== undefined);
+  if (given.length === 1 && isAllStreams(target)) return ['PREFIX', ''];
   const [name, value] = given[0] ?? [];
   if (given.length !== 1 || (name !== 'prefix' && name !== 'stream') || typeof value !== 'string') {
     throw new TypeError(`${call} takes either { prefix } or { stream }, and then the limits: ${call}({ stream: 'cart-1' }, { maxLength: 100 })`);

@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto';
 import { SierraError } from './errors.js';
 import { keyed, type Keyed } from './event.js';
 import type { Word } from './link.js';
-import type { Mistakes } from './mistakes.js';
+import type { Mistakes, Strictness } from './mistakes.js';
 import { filterOf, nameList, type Query } from './query.js';
 
 /** Of which streams, by the beginning of their ids, and with which names events are wanted. The server passes over the others. */
-export type Filter = { prefix?: string; events?: readonly string[] };
+export type Filter = { prefix?: string; events?: readonly string[] } & Strictness;
 
 /** A filter, or a query in its place. */
 export type Narrowed = Filter & { query?: Query | undefined };
@@ -37,16 +37,38 @@ export function narrowing({ prefix, events, query }: Narrowed): Word[] {
 }
 
 /** A node accepts such a prefix in a read, which then finds nothing and looks healthy. */
-export function checkPrefix(mistakes: Mistakes, prefix: unknown): void {
-  if (typeof prefix === 'string' && prefix.endsWith('*')) mistakes.report(`a * at the end of a prefix is no wildcard; leave it out of "${prefix}"`);
+export function checkPrefix(mistakes: Mistakes, prefix: unknown, call?: Strictness): void {
+  if (isStarred(prefix)) mistakes.report(`a * at the end of a prefix is no wildcard; leave it out of "${prefix}"`, call);
+}
+
+const isStarred = (text: unknown): text is string => typeof text === 'string' && text.endsWith('*');
+const ifMeant = 'If it is meant, pass { strict: false }';
+
+/** Reports a stream id that looks like a pattern. */
+export function checkStream(mistakes: Mistakes, id: unknown, call: Strictness): void {
+  if (isStarred(id)) mistakes.report(`a * at the end of a stream id is no wildcard; in place of "${id}", follow a prefix. ${ifMeant}`, call);
+}
+
+/** Reports a prefix or an event name that looks like a pattern or a list. */
+export function checkFilter(mistakes: Mistakes, { prefix, events, query }: Narrowed, call: Strictness): void {
+  checkPrefix(mistakes, prefix, call);
+  const lists = [events, ...[query?.items ?? []].flat().map((item) => item?.names)];
+  for (const names of lists.map((list) => [list ?? []].flat())) {
+    const starred = names.find(isStarred);
+    if (starred) mistakes.report(`a * at the end of an event name is no wildcard; in place of "${starred}", list the names. ${ifMeant}`, call);
+    if (names.length === 1 && String(names[0]).includes(',')) {
+      mistakes.report(`a comma does not separate event names; "${names[0]}" is one name: give each name by itself. ${ifMeant}`, call);
+    }
+  }
 }
 
 /** Reports a selection that is wider or narrower than it looks. */
 export function checkSelection(mistakes: Mistakes, what: Selected): void {
-  checkPrefix(mistakes, what.prefix);
+  checkFilter(mistakes, what, what);
+  for (const id of [what.stream, what.streams].flat()) checkStream(mistakes, id, what);
   const narrowed = what.stream || what.streams || what.prefix || what.events || what.query || what.partition !== undefined;
   if (!narrowed && ('stream' in what || 'streams' in what)) {
-    mistakes.report('a stream that is empty or undefined selects all streams; pass an id, or leave the option out');
+    mistakes.report('a stream that is empty or undefined selects all streams; pass an id, or leave the option out', what);
   }
 }
 

@@ -45,8 +45,11 @@ export class StrictCheck {
     return this.#skipped && isVerdict(error);
   }
 
-  /** Logs the verdict, if there was one. The caller has seen the append succeed. */
+  /** Logs the verdict, or that a strict append went unchecked. The caller has seen the append succeed. */
   warn(mistakes: Mistakes): void {
+    if (this.failsOnVerdict && this.#skipped) {
+      mistakes.warn("a node before 0.5.0 can't check the condition of a strict append; the events were appended without the check: upgrade the node");
+    }
     if (this.#verdict === undefined) return;
     mistakes.warn(`${this.#verdict}. The events were appended. A client with { strict: true } refuses such appends, and ` +
       '{ strict: false } marks a call whose condition is intended');

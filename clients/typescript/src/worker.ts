@@ -8,7 +8,8 @@ import { jobOf, type Ask, type Dealt, type Job, type Leased } from './groups.js'
  * A worker takes `count` events at once, 10, and keeps them while the handler takes up to `maxLease` milliseconds for one, 600,000.
  * What fails comes again after 1, 10, 100 and then 600 seconds; or after `delay` milliseconds, which double with each try up to 64
  * times as many. `onError` is told; without it, that is `console.error`. After `signal` it ends, once it is through with what it
- * has taken. That stop costs no event a try, while `close` counts as a failure of the events that the worker has.
+ * has taken, and also if no node answers. That stop costs no event a try, while `close` counts as a failure of the events that the
+ * worker has.
  */
 export type Working<E extends Events = Events> = {
   name?: string;
@@ -19,7 +20,7 @@ export type Working<E extends Events = Events> = {
   signal?: AbortSignal;
 };
 
-/** Thrown by a handler, it parks the event without further tries. Its message is the reason. */
+/** Thrown or returned by a handler, it parks the event without further tries. Its message is the reason. */
 export class Park extends Error {
   override name = 'Park';
 }
@@ -57,7 +58,8 @@ export async function work<E extends Events>(
         // The signal is not enumerable, so that the job can be copied and stored.
         const job = Object.defineProperty(jobOf<E>(e), 'signal', { value: batch.begin(e) }) as Leased<E>;
         try {
-          await handle(job);
+          const result = await handle(job);
+          if (result instanceof Park) throw result;
         } catch (error) {
           onError(error, job);
           const then = error instanceof Park ? ['PARK'] : ['DELAY', pauseAfter(job.tries, delay)];

@@ -212,8 +212,10 @@ async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Prom
 }
 
 function policyOf({ prefix, stream, max_age, max_length, strict }: Omit<Step, 'do'>): [Target, Retention] {
-  const maxAge = max_age === undefined ? undefined : { milliseconds: max_age };
-  return [stream === undefined ? { prefix: prefix! } : { stream: raw(stream).toString() }, { maxAge, maxLength: max_length, strict }];
+  const limits: Retention = { strict };
+  if (max_age !== undefined) limits.maxAge = { milliseconds: max_age };
+  if (max_length !== undefined) limits.maxLength = max_length;
+  return [stream === undefined ? { prefix: prefix! } : { stream: raw(stream).toString() }, limits];
 }
 
 const positionOf = ({ kept }: Run, name = 'start'): string => kept.get(name) ?? assert.fail(`no step has kept ${name}`);

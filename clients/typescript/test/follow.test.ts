@@ -27,7 +27,7 @@ test('streams with odd names', async (t) => {
   for (const stream of ['a}b', '{', '{}', '{x', 'a,b', 'x y', 'a{b}c', '{a}}', '*', '0', 'LATEST']) {
     await db.append(stream, 'Begun');
     await db.appendAll([{ stream, name: 'Ended' }]);
-    const events = await list(db.follow('', { stream, untilEnd: true }));
+    const events = await list(db.follow('', { stream, untilEnd: true, strict: false }));
     assert.deepEqual(events.map((e) => [e.stream, e.version]), [[stream, 0], [stream, 1]]);
     assert.match(events[0]!.position, /^A/);
   }

@@ -50,3 +50,30 @@ test('leases outlast a change of nodes', async (t) => {
   }, { signal: enough.signal, onError: () => {} });
   assert.deepEqual(parked, [0, 1, 2]);
 });
+
+test('a worker ends on its signal while no node answers', async (t) => {
+  for (const trouble of ['lost', 'silent'] as const) {
+    const stop = new AbortController();
+    const db = new SierraDB(await wire(t, await Server.start(t), (request) => {
+      if (request.includes('EGREAD')) stop.abort();
+      return stop.signal.aborted ? trouble : undefined;
+    }));
+    t.after(() => db.close());
+    await db.createGroup('g');
+    await db.work('g', () => assert.fail('there is no event'), { signal: stop.signal });
+    assert.ok(stop.signal.aborted);
+  }
+});
+
+test('a Park that the handler returns parks the event', async (t) => {
+  const db = new SierraDB((await Server.start(t)).url);
+  t.after(() => db.close());
+  await db.append('a', 'Placed');
+  await db.createGroup('g');
+  const stop = new AbortController();
+  await db.work('g', () => {
+    stop.abort();
+    return new Park('no address');
+  }, { signal: stop.signal, onError: () => {} });
+  assert.deepEqual((await list(db.parked('g'))).map((job) => job.reason), ['Park: no address']);
+});

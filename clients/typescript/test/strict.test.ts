@@ -1,7 +1,7 @@
 // Likely mistakes, and strict calls on nodes of an older release. The shared cases cover those on current nodes.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { SierraDB, since, Unknown } from 'sierradb';
+import { SierraDB, since, Unknown, type Strictness } from 'sierradb';
 import { Link } from '../src/link.js';
 import { list, Server, wire } from './server.js';
 
@@ -26,7 +26,8 @@ test('an older node gets the word once per connection', async (t) => {
   }));
   for (let version = 0; version < 3; version++) assert.deepEqual((await db.appendUnless('{s}', seat, blind)).versions, [version]);
   assert.deepEqual(withWord, [true, false, false, false, true, false]);
-  assert.equal(warn.mock.callCount(), 0);
+  assert.equal(warn.mock.callCount(), 1);
+  assert.match(String(warn.mock.calls[0]!.arguments[0]), /can't check the condition/);
 });
 
 test('a verdict says nothing about a try without the word', async (t) => {
@@ -134,11 +135,13 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
     [(db) => list(db.pages(since(1_790_000_000), { untilEnd: true })), /the time given to since/],
     [(db) => list(db.read('a', 0, { stop: NaN })), /stop is no number/],
     [(db) => list(db.read('a', 5, { stop: 9, backwards: true })), /a backward read goes down/],
+    [(db) => db.append('a', 'Sold', { tags: ['seat'] }), /stores \{ tags \} as data/],
   ];
   for (const [mistake, message] of mistakes) await assert.rejects(mistake(strict), message);
   await assert.rejects(strict.work('g', () => {}, { signal: new AbortController() as never }), /pass its signal/);
   await assert.rejects(list(strict.readPartition(0, 0, 9, { prefix: 'a*' })), /no wildcard/);
   await assert.rejects(list(strict.streams('a*')), /no wildcard/);
+  await assert.rejects(strict.append('a', 'Sold', 1, { time: new Date(1.79e9) }), /lies in 1970/);
   assert.throws(() => open(t, `${url}?tls=true`), /pass them after the URL/);
   assert.equal(await strict.version('a'), undefined);
   for (const [i, [mistake, message]] of mistakes.entries()) {
@@ -150,6 +153,57 @@ test('a likely mistake throws in a strict client, and otherwise gets one warning
   await strict.append('a', 'Counted', { expected: 3 }, {});
   await strict.createGroup('g', { timeout: 30 });
   assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^timeout is less than a second/);
+  await strict.work('g', () => {}, { delay: 5, signal: AbortSignal.abort() });
+  assert.match(String(warn.mock.calls.at(-1)!.arguments[0]), /^delay is so short/);
+});
+
+test('a call can say that a likely mistake is intended', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const { url } = await Server.start(t);
+  const strict = open(t, url);
+  const lenient = open(t, url, false);
+  const mistakes: [(db: SierraDB, how: Strictness) => Promise<unknown>, RegExp][] = [
+    [(db, how) => db.keep('a-', { maxLength: 9 }).then(() => db.keep('a-', { maxLength: undefined, ...how })), /its limits are undefined/],
+    [(db, how) => db.keep({ prefix: '' }, { maxLength: 9, ...how }), /trims all streams/],
+    [(db, how) => db.find('{s}', { prefixes: ['log-{t}'] }, 0, how), /another hash tag/],
+    [(db, how) => db.decide('{s}', { prefixes: ['s'] }, () => [], how), /lacks the braces/],
+    [(db, how) => db.decide('{s}', seat, () => undefined, how), /return \[\]/],
+    [(db, how) => list(db.follow('', { events: ['A,B'], untilEnd: true, ...how })), /a comma does not separate/],
+    [(db, how) => db.find('{s}', { items: [{ names: ['A', 'Order*'] }] }, 0, how), /event name is no wildcard/],
+    [(db, how) => list(db.read('order-*', 0, how)), /stream id is no wildcard/],
+  ];
+  for (const [i, [mistake, message]] of mistakes.entries()) {
+    await assert.rejects(mistake(strict, {}), message);
+    await mistake(strict, { strict: false });
+    await mistake(lenient, {});
+    assert.equal(warn.mock.callCount(), i + 1);
+    assert.match(String(warn.mock.calls[i]!.arguments[0]), message);
+  }
+  await assert.rejects(list(strict.pages('', { streams: ['a', 'order-*'], untilEnd: true })), /stream id is no wildcard/);
+  await assert.rejects(strict.createGroup('g', { events: ['A,B'] }), /a comma does not separate/);
+  await strict.find('{order-{9}}', { prefixes: ['invoice-{9}', 'order-', '{'] });
+  await strict.keep({ allStreams: true }, { maxLength: 5, maxAge: undefined });
+  assert.deepEqual((await strict.policies()).map((p) => [p.prefix, p.maxLength]), [['', 5]]);
+  await strict.keep({ prefix: '' });
+});
+
+test('a destructive call refuses further arguments', async (t) => {
+  const db = open(t, (await Server.start(t)).url, false);
+  await db.createGroup('g');
+  const untyped = db as unknown as Record<string, (...values: unknown[]) => Promise<unknown>>;
+  const dry = { dryRun: true };
+  const calls = { keep: ['a', { maxLength: 1 }, dry], trim: ['a', { keep: 0 }, dry], erase: ['id', dry], replay: ['g', 'r'], discardAll: ['g', ['r']], dropGroup: ['g', 'h'] };
+  for (const [name, values] of Object.entries(calls)) await assert.rejects(untyped[name]!(...values), new RegExp(`^TypeError: ${name} takes`));
+  assert.deepEqual(await Promise.all(['g'].map(db.replay.bind(db))), [0]);
+});
+
+test('a policy says when its reply was lost, and does not wait for an operator', async (t) => {
+  const needsOperator = '-UNAVAILABLE bucket 0: a policy for one stream needs format 6: send ECLUSTER UPGRADE\r\n';
+  const replies = [needsOperator, 'lost', needsOperator] as const;
+  let tries = 0;
+  const db = open(t, await wire(t, await Server.start(t), (request) => (request.includes('EKEEP') ? replies[tries++] : undefined)));
+  await assert.rejects(db.keep({ stream: 'a' }, { maxLength: 1 }), { code: 'UNAVAILABLE', message: /UPGRADE$/ });
+  await assert.rejects(db.keep({ stream: 'a' }, { maxLength: 1 }), { name: 'SierraError', code: 'UNAVAILABLE', message: /may have been set/ });
 });
 
 test('a version may be a bigint', async (t) => {
