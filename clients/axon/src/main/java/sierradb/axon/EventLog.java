@@ -55,7 +55,7 @@ final class EventLog {
     Found read(Filter filter, long from, int enough) {
         List<Event> events = new ArrayList<>();
         for (long next = from;;) {
-            Found page = db.find(key, filter.query(), next, PAGE);
+            Found page = db.find(key, filter.query(), next, PAGE, Strictness.LENIENT); // Axon's names are exact
             page.events().stream().filter(filter::matches).forEach(events::add);
             next = page.nextSequence();
             if (page.events().size() < PAGE || events.size() >= enough) {

@@ -48,7 +48,7 @@ final class Append {
         if (strictness == Strictness.LENIENT) {
             return transact(pool, command, key, true);
         }
-        check = new StrictCheck(strictness == Strictness.STRICT || pool.mistakes().isStrict());
+        check = new StrictCheck(pool.mistakes().isStrict(strictness));
         Commit commit = transact(pool, command, key, true);
         check.warn(pool.mistakes());
         return commit;

@@ -55,6 +55,9 @@ final class Call {
             Set.of("HELLO", "AUTH", "RESET", "QUIT", "MULTI", "CLIENT", "ESUB", "EPSUB");
     // The command needs a store format or a release that some node lacks. No other node would serve it either.
     private static final Pattern NEEDS_UPGRADE = Pattern.compile("^UNAVAILABLE .*\\bneeds? (format|version) \\d");
+    // No retry can end this refusal.
+    private static final Pattern NEEDS_OPERATOR =
+            Pattern.compile("^UNAVAILABLE .*\\bneeds format \\d+: send ECLUSTER UPGRADE");
 
     // A leader that is cut off holds an append for 10 s, so the longest timeout is above that. The first try has a
     // shorter one if another node could answer.
@@ -216,6 +219,9 @@ final class Call {
 
     private boolean isFinal(SierraException e) {
         if (kind == Kind.SINGLE_TRY || (kind == Kind.AT_MOST_ONCE && uncertain)) {
+            return true;
+        }
+        if (NEEDS_OPERATOR.matcher(e.getMessage()).find()) {
             return true;
         }
         if (REFUSALS.contains(e.code())) {

@@ -3,8 +3,10 @@ package sierradb.client;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
+import java.util.regex.Pattern;
 
 /** Searches in one partition, and the appends that depend on them. */
 final class Decisions {
@@ -12,6 +14,7 @@ final class Decisions {
     // succeeds from a later sequence, but a transaction that is too large gets the same error every time.
     private static final int ATTEMPTS = 3;
     private static final int UUID_DIGITS = 32;
+    private static final Pattern HASH_TAG = Pattern.compile("^[^{]*\\{[^}]+}");
 
     private final Pool pool;
     private final String key;
@@ -28,7 +31,8 @@ final class Decisions {
         this.query = query;
     }
 
-    Found find(long from, int limit) {
+    Found find(long from, int limit, Strictness strictness) {
+        query.mistake().or(this::prefixMistake).ifPresent(text -> pool.mistakes().report(text, strictness));
         // Only a filtered page says where the search has ended, which may be far behind its last event.
         Query filter = query.equals(Query.all()) ? query.prefixes("") : query;
         Scan scan = Scan.ofPartition(pool, key, Range.from(from).limit(limit), filter);
@@ -46,7 +50,7 @@ final class Decisions {
         long from = 0;
         int attempts = 0;
         for (long pause = 0;; pause = Math.min(Math.max(2 * pause, 10), 1000)) {
-            Found found = find(0, Integer.MAX_VALUE); // events of an earlier round may have been deleted
+            Found found = find(0, Integer.MAX_VALUE, strictness); // events of an earlier round may have been deleted
             List<Event> matching = found.events();
             if (decision == null || !matching.isEmpty() && matching.get(matching.size() - 1).sequence() >= from) {
                 decision = Objects.requireNonNull(decider.apply(matching), "the decider returned null");
@@ -65,6 +69,29 @@ final class Decisions {
             }
             pool.pause(ThreadLocalRandom.current().nextLong(pause / 2, pause + 1)); // so that rivals don't meet again
         }
+    }
+
+    /** Returns why a prefix can't match the streams of the key. */
+    private Optional<String> prefixMistake() {
+        if (!key.startsWith("{") || !key.endsWith("}")) {
+            return Optional.empty();
+        }
+        String name = key.substring(1, key.length() - 1);
+        for (String prefix : query.prefixes()) {
+            if (prefix.equals(name) && !prefix.contains("{")) {
+                return Optional.of("a prefix lacks the braces of the key, which are part of the stream ids; "
+                        + "in place of \"" + prefix + "\", pass \"" + key + "\"");
+            }
+            if (HASH_TAG.matcher(prefix).find() && !keyOf(prefix).equals(keyOf(name))) {
+                return Optional.of("a prefix has another hash tag than the key, and a search sees only the partition "
+                        + "of its key; compare \"" + prefix + "\" with \"" + key + "\"");
+            }
+        }
+        return Optional.empty();
+    }
+
+    private static UUID keyOf(String id) {
+        return StreamId.of(id).withKey().partitionKey();
     }
 
     /** Refuses a decision that the prefixes of its own query would hide from the next one. */

@@ -45,6 +45,8 @@ public final class Group {
      */
     public Group create(GroupSettings settings, Position from) {
         from.check(pool.mistakes());
+        pool.mistakes().checkLease("timeout", settings.timeout());
+        Query.mistakeIn(settings.names()).ifPresent(pool.mistakes()::warn); // the call has no way to say it is meant
         pool.call(command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
                 .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()))
                 .add("FROM", from.words(), "TIMEOUT", settings.timeout().toMillis(), "TRIES", settings.tries()));
@@ -53,6 +55,7 @@ public final class Group {
 
     /** Changes the timeout and the number of tries. The group keeps its progress. */
     public void update(Duration timeout, int tries) {
+        pool.mistakes().checkLease("timeout", timeout);
         pool.call(command("UPDATE").add("TIMEOUT", timeout.toMillis(), "TRIES", tries));
     }
 
@@ -70,6 +73,7 @@ public final class Group {
      */
     public Worker work(WorkerOptions options, Handler<Job> handler) {
         Objects.requireNonNull(handler, "handler");
+        pool.mistakes().checkLease("maxLease", options.maxLease());
         if (!list(pool).containsKey(name)) {
             state(); // the node says why the group is not listed
         }

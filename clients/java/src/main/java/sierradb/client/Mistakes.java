@@ -1,6 +1,7 @@
 package sierradb.client;
 
 import java.lang.System.Logger.Level;
+import java.time.Duration;
 import java.util.HashSet;
 import java.util.Set;
 
@@ -15,16 +16,30 @@ final class Mistakes {
         this.strict = strict;
     }
 
-    boolean isStrict() {
-        return strict;
+    boolean isStrict(Strictness strictness) {
+        return strictness == null ? strict : strictness == Strictness.STRICT;
     }
 
     /** Fails in a strict client, and otherwise {@link #warn warns}. */
     void report(String text) {
-        if (strict) {
+        report(text, null);
+    }
+
+    /** Reports with the strictness of a call. Null stands for that of the client. */
+    void report(String text, Strictness strictness) {
+        if (isStrict(strictness)) {
             throw SierraException.invalid("STRICT: " + text);
         }
-        warn(text);
+        if (strictness == null) {
+            warn(text);
+        }
+    }
+
+    /** Only warns, even in a strict client, because a test may want such a short lease. */
+    void checkLease(String option, Duration time) {
+        if (time.compareTo(Duration.ofSeconds(1)) < 0) {
+            warn(option + " is less than a second, so events may be handled twice; it is " + time.toMillis() + " ms");
+        }
     }
 
     /** Reports milliseconds that would lie in the years 2001 to 2286 if they were seconds. */

@@ -22,7 +22,9 @@ public record Policy(Scope scope, String target, Optional<Duration> maxAge, Opti
         /** The beginning of stream ids: {@code cart-1} also matches {@code cart-10}. */
         PREFIX,
         /** Exactly one stream id, under any partition key. */
-        STREAM
+        STREAM,
+        /** The whole store. The target is empty. */
+        ALL_STREAMS
     }
 
     /** Requires all components. */
@@ -31,11 +33,19 @@ public record Policy(Scope scope, String target, Optional<Duration> maxAge, Opti
         Objects.requireNonNull(target, "target");
         Objects.requireNonNull(maxAge, "maxAge");
         Objects.requireNonNull(maxLength, "maxLength");
+        if (scope == Scope.ALL_STREAMS && !target.isEmpty()) {
+            throw SierraException.invalid("a policy for all streams has no target, got \"" + target + "\"");
+        }
     }
 
-    /** Returns a policy without limits for a prefix. The empty prefix matches all streams. */
+    /** Returns a policy without limits for a prefix. For the empty prefix, use {@link #ofAllStreams()}. */
     public static Policy ofPrefix(String prefix) {
         return new Policy(Scope.PREFIX, prefix, Optional.empty(), OptionalLong.empty());
+    }
+
+    /** Returns a policy without limits for the whole store. */
+    public static Policy ofAllStreams() {
+        return new Policy(Scope.ALL_STREAMS, "", Optional.empty(), OptionalLong.empty());
     }
 
     /** Returns a policy without limits for one stream. */
@@ -58,7 +68,8 @@ public record Policy(Scope scope, String target, Optional<Duration> maxAge, Opti
     }
 
     Command command() {
-        return new Command("EKEEP", scope, target).option("MAXAGE", maxAge.map(Duration::toMillis).orElse(null))
+        return new Command("EKEEP", scope == Scope.STREAM ? "STREAM" : "PREFIX", target)
+                .option("MAXAGE", maxAge.map(Duration::toMillis).orElse(null))
                 .option("MAXLEN", maxLength.isPresent() ? maxLength.getAsLong() : null);
     }
 }

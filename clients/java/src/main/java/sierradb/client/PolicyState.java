@@ -12,9 +12,10 @@ import java.util.List;
 public record PolicyState(Policy policy, boolean complete, List<String> overruledBy) {
     static PolicyState of(Reply r) {
         boolean ofStream = !r.get("stream").isNull();
-        Policy policy = new Policy(ofStream ? Policy.Scope.STREAM : Policy.Scope.PREFIX,
-                r.get(ofStream ? "stream" : "prefix").text(), r.get("max_age").optional(Reply::millis),
-                r.get("max_length").optionalNumber());
+        String target = r.get(ofStream ? "stream" : "prefix").text();
+        Policy.Scope scope = ofStream ? Policy.Scope.STREAM : Policy.Scope.PREFIX;
+        Policy policy = new Policy(target.isEmpty() ? Policy.Scope.ALL_STREAMS : scope, target,
+                r.get("max_age").optional(Reply::millis), r.get("max_length").optionalNumber());
         return new PolicyState(policy, r.get("complete").isTrue(), r.get("overruled_by").list(Reply::text));
     }
 }

@@ -5,6 +5,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -94,6 +95,20 @@ public record Query(List<String> prefixes, List<Item> items) {
             item.tags.forEach(tag -> Collections.addAll(words, "TAG", tag));
         }
         return words;
+    }
+
+    /** Returns why the query probably has other names than the program means. */
+    Optional<String> mistake() {
+        return items.stream().flatMap(item -> mistakeIn(item.names).stream()).findFirst();
+    }
+
+    static Optional<String> mistakeIn(List<String> names) {
+        if (names.size() == 1 && names.get(0).contains(",")) {
+            return Optional.of("a comma does not separate event names; \"" + names.get(0)
+                    + "\" is one name: give each name by itself");
+        }
+        return names.stream().filter(name -> name.endsWith("*")).findFirst().map(name ->
+                "a * at the end of an event name is no wildcard; in place of \"" + name + "\", list the names");
     }
 
     /** A node accepts such a prefix in a read, which then finds nothing and looks healthy. */

@@ -57,9 +57,12 @@ public final class Range {
         return backwards;
     }
 
-    /** Returns whether the range goes backwards, but has the bounds of one that goes forwards. */
+    /** Returns whether the range has the bounds of one that goes in the other direction. */
     boolean isInverted() {
-        return backwards && stop.isPresent() && first() < stop.getAsLong();
+        if (stop.isEmpty()) {
+            return false;
+        }
+        return backwards ? first() < stop.getAsLong() : first.isPresent() && first() > stop.getAsLong();
     }
 
     /** Returns how many numbers the range has from one on. */

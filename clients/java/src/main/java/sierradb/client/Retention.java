@@ -10,7 +10,12 @@ final class Retention {
     }
 
     /** A deletion is final, so the command is not repeated without STRICT for a node that does not know the word. */
-    static void keep(Pool pool, Policy policy, boolean strict) {
+    static void keep(Pool pool, Policy policy, Strictness strictness) {
+        if (policy.scope() == Policy.Scope.PREFIX && policy.target().isEmpty() && policy.hasLimit()) {
+            pool.mistakes().report("a policy with an empty prefix trims all streams; if that is meant, use "
+                    + "Policy.ofAllStreams", strictness);
+        }
+        boolean strict = pool.mistakes().isStrict(strictness);
         Command command = policy.command();
         if (strict && policy.hasLimit()) {
             command.add("STRICT");

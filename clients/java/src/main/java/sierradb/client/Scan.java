@@ -16,8 +16,10 @@ final class Scan extends Paged<Event> {
 
     private Scan(Pool pool, Range range, ToLongFunction<Event> numberOf, Function<Object, Command> commandFrom) {
         if (range.isInverted()) {
-            pool.mistakes().report("the range is empty, because a backward read goes down from its start; "
-                    + "give the higher number to Range.from, and the lower one to until");
+            pool.mistakes().report(range.isBackwards()
+                    ? "the range is empty, because a backward read goes down from its start; "
+                            + "give the higher number to Range.from, and the lower one to until"
+                    : "the range is empty, because it ends before its start; to read downwards, add backwards()");
         }
         this.pool = pool;
         this.range = range;

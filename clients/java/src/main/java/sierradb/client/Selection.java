@@ -53,7 +53,9 @@ public final class Selection {
 
     /** Selects the events of one or more streams: see {@link #streams(Collection)}. */
     public static Selection streams(String... ids) {
-        return streams(Stream.of(ids).map(StreamId::of).toList());
+        Selection exact = streams(Stream.of(ids).map(StreamId::of).toList());
+        return exact.withMistake(
+                Stream.of(ids).flatMap(id -> StreamId.mistakeIn(id).stream()).findFirst().orElse(null));
     }
 
     /**
@@ -104,7 +106,9 @@ public final class Selection {
         if (!streams.isEmpty()) {
             throw SierraException.invalid("a filter applies to all streams or to partitions, not to named streams");
         }
-        return new Selection(streams, partitions, filter, untilEnd, eventPositions, likelyMistake);
+        boolean sameNames = filter.items().equals(query.items()); // they were checked when they were given
+        return new Selection(streams, partitions, filter, untilEnd, eventPositions,
+                sameNames ? likelyMistake : filter.mistake().orElse(likelyMistake));
     }
 
     /** Ends the reading when it has caught up, instead of waiting for new events. */
@@ -117,6 +121,15 @@ public final class Selection {
      */
     public Selection withEventPositions() {
         return new Selection(streams, partitions, query, untilEnd, true, mistake);
+    }
+
+    /** Says that the selection is intended as it is so far, although it may look like a mistake. */
+    public Selection lenient() {
+        return withMistake(null);
+    }
+
+    private Selection withMistake(String likelyMistake) {
+        return new Selection(streams, partitions, query, untilEnd, eventPositions, likelyMistake);
     }
 
     /** Returns why the selection probably has other events than the program means. */

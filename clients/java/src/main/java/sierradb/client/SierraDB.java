@@ -85,6 +85,7 @@ public final class SierraDB implements AutoCloseable {
 
     /** Returns a range of the events of a stream. */
     public Stream<Event> read(String stream, Range versions) {
+        StreamId.mistakeIn(stream).ifPresent(pool.mistakes()::report);
         return read(StreamId.of(stream), versions);
     }
 
@@ -95,6 +96,7 @@ public final class SierraDB implements AutoCloseable {
 
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */
     public Stream<Event> readPartition(Partition partition, Range sequences, Query query) {
+        query.mistake().ifPresent(pool.mistakes()::warn); // the call has no way to say that it is meant
         return Scan.ofPartition(pool, partition.toString(), sequences, query).stream();
     }
 
@@ -187,7 +189,13 @@ public final class SierraDB implements AutoCloseable {
      * @param limit the most events to return; with fewer, the search has reached the end of the partition
      */
     public Found find(String key, Query query, long from, int limit) {
-        return new Decisions(pool, key, query).find(from, limit);
+        return new Decisions(pool, key, query).find(from, limit, null);
+    }
+
+    /** Works like {@link #find(String, Query, long, int)}, whether or not the client is strict. */
+    public Found find(String key, Query query, long from, int limit, Strictness strictness) {
+        Objects.requireNonNull(strictness, "strictness");
+        return new Decisions(pool, key, query).find(from, limit, strictness);
     }
 
     /**
@@ -264,12 +272,12 @@ public final class SierraDB implements AutoCloseable {
      *     client is {@link Options#strict strict} or the policy is for one stream
      */
     public void keep(Policy policy) {
-        Retention.keep(pool, policy, pool.mistakes().isStrict());
+        Retention.keep(pool, policy, null);
     }
 
     /** Works like {@link #keep(Policy)}, whether or not the client is strict. */
     public void keep(Policy policy, Strictness strictness) {
-        Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness") == Strictness.STRICT);
+        Retention.keep(pool, policy, Objects.requireNonNull(strictness, "strictness"));
     }
 
     /**

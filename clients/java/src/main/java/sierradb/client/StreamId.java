@@ -6,6 +6,7 @@ import java.nio.ByteBuffer;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.UUID;
 
 /**
@@ -25,6 +26,13 @@ public record StreamId(String id, UUID partitionKey) {
     /** Returns a stream that has no explicit partition key. */
     public static StreamId of(String id) {
         return new StreamId(id, null);
+    }
+
+    /** Returns why an id that was given as a string is probably meant as a pattern. */
+    static Optional<String> mistakeIn(String id) {
+        return !id.endsWith("*") ? Optional.empty()
+                : Optional.of("a * at the end of a stream id is no wildcard; in place of \"" + id
+                        + "\", select a prefix. If the id is meant, pass it as a StreamId");
     }
 
     Command command(String name, Object... arguments) {

@@ -38,8 +38,12 @@ final class StrictCheck {
         return skipped && isVerdict(e);
     }
 
-    /** Logs the verdict, if there was one. The caller has seen the append succeed. */
+    /** Logs the verdict, or that a strict append went unchecked. The caller has seen the append succeed. */
     void warn(Mistakes mistakes) {
+        if (failsOnVerdict && skipped) {
+            mistakes.warn("a node before 0.5.0 can't check the condition of a strict append; the events were appended "
+                    + "without the check: upgrade the node");
+        }
         if (verdict != null) {
             mistakes.warn(verdict + ". The events were appended. Options.strict(true) refuses such appends, and "
                     + "Strictness.LENIENT marks a call whose condition is intended");

@@ -264,7 +264,7 @@ class SierraDBTest {
                     assertThrows(SierraException.class, call).getMessage());
         }
         db.append(NewEvent.of("{star}a*", "A"), NewEvent.of("{star}ab", "Other"), NewEvent.of("{star}b", "B"));
-        assertEquals(List.of("A", "B"), names(db.pages(Selection.streams("{star}a*", "{star}b").untilEnd(),
+        assertEquals(List.of("A", "B"), names(db.pages(Selection.streams("{star}a*", "{star}b").lenient().untilEnd(),
                 Position.START).stream().flatMap(page -> page.events().stream())));
     }
 

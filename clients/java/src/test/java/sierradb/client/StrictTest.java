@@ -48,7 +48,8 @@ class StrictTest {
             assertEquals(List.of(true, false, false, false, true),
                     sent.stream().map(words -> words.get(3).equals("STRICT")).toList());
             assertEquals(sent.get(1), sent.get(0).stream().filter(word -> !word.equals("STRICT")).toList());
-            assertEquals(List.of(), warnings.texts());
+            assertEquals(1, warnings.texts().size());
+            assertTrue(warnings.texts().get(0).contains("can't check the condition"));
         }
     }
 
@@ -115,6 +116,13 @@ class StrictTest {
                 db -> streams(db, Selection.all().matching(Query.all().tags("a").or().tags("b")).names("Sold")),
                 db -> db.append(NewEvent.of("t", "Sold").time(Instant.ofEpochMilli(1_790_000_000))),
                 db -> db.pages(Selection.all(), Position.since(Instant.ofEpochMilli(1_790_000_000))).close(),
+                db -> db.keep(Policy.ofPrefix("").maxLength(9)),
+                db -> db.find("{s}", Query.all().prefixes("log-{t}")),
+                db -> db.decide("{s}", Query.all().prefixes("s"), events -> List.of()),
+                db -> streams(db, Selection.all().names("A,B").prefixes("a")),
+                db -> db.find("{s}", Query.all().names("A", "Order*")),
+                db -> db.read("order-*").close(),
+                db -> db.read("s", Range.from(2).until(0)).close(),
                 db -> assertEquals(0, db.read("s", Range.from(5).until(9).backwards()).count()));
         try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB strict = server.connect();
                 SierraDB lenient = SierraDB.connect(server.addresses() + "?ssl=true", STRICT.strict(false))) {
@@ -125,6 +133,42 @@ class StrictTest {
                 assertDoesNotThrow(() -> mistake.handle(lenient));
             }
             assertEquals(1 + mistakes.size(), warnings.texts().size());
+        }
+    }
+
+    @Test
+    void aCallCanSayThatALikelyMistakeIsIntended(@TempDir Path dir) throws IOException {
+        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            db.append(NewEvent.of("{s}*", "A,B"));
+            assertFails("no wildcard", () -> streams(db, Selection.streams("a", "{s}*")));
+            assertEquals(1, db.read(StreamId.of("{s}*"), Range.all()).count());
+            assertEquals(List.of("{s}*"), streams(db, Selection.all().names("A,B").lenient().prefixes("{s}")));
+            assertEquals(1, db.find("{s}", Query.all().names("A,B"), 0, 9, Strictness.LENIENT).events().size());
+            assertEquals(1, db.find("{log-{s}}", Query.all().prefixes("{s}", "{")).events().size());
+            Policy all = Policy.ofAllStreams().maxLength(9);
+            db.keep(all);
+            assertEquals(List.of(new PolicyState(all, true, List.of())), db.policies());
+            assertEquals(List.of(), warnings.texts());
+        }
+    }
+
+    @Test
+    void doubtfulSettingsOfAGroupAreLogged(@TempDir Path dir) throws IOException {
+        try (Warnings warnings = new Warnings(); Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            Duration brief = Duration.ofMillis(300);
+            GroupSettings settings = GroupSettings.defaults().prefix("a-").prefix("b-").names("A,B").timeout(brief);
+            db.group("g").create(settings).work(WorkerOptions.defaults().maxLease(brief), job -> { }).close();
+            assertEquals(List.of("a second", "timeout ", "a comma ", "maxLease"),
+                    warnings.texts().stream().map(text -> text.substring(0, 8)).toList());
+        }
+    }
+
+    @Test
+    void aRefusalThatOnlyAnOperatorCanEndIsNotRetried() throws IOException {
+        String refusal = FakeNode.error("UNAVAILABLE the policy needs format 6: send ECLUSTER UPGRADE");
+        try (Listener node = answering(refusal, "+OK\r\n");
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            assertFails("ECLUSTER UPGRADE", () -> db.keep(Policy.ofStream("log-1").maxLength(2)));
         }
     }
 
