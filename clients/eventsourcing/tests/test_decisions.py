@@ -35,6 +35,15 @@ def recorder() -> SierraDBDCBRecorder:
     return recorder_of(uuid4().hex)
 
 
+def test_strict_client_takes_any_type_and_tag() -> None:
+    recorder = SierraDBDCBRecorder(SierraDBDatastore(os.environ["SIERRADB_URL"], uuid4().hex, strict=True))
+    query = DCBQuery([DCBQueryItem(["A,B"], ["a*"])])
+    recorder.append([DCBEvent("A,B", b"", ["a*"])], DCBAppendCondition(query))
+    assert len(list(recorder.read(query))) == len(list(recorder.read(query, limit=1))) == 1
+    with recorder.subscribe(query) as subscription:
+        assert next(subscription).event.tags == ["a*"]
+
+
 @pytest.fixture
 def old_store(tmp_path: Path) -> Iterator[str]:
     """Its partition has another event first, so that sequences and versions differ."""
@@ -107,8 +116,8 @@ def test_head_covers_no_event_that_was_not_read(
     db, event = recorder.datastore.db, DCBEvent("Claimed", b"", ["a"])
     after, find = recorder.append([DCBEvent("Opened", b"")]) if earlier else None, db.find
 
-    def then_a_rival(*args: Any) -> Any:
-        found = find(*args)
+    def then_a_rival(*args: Any, **options: Any) -> Any:
+        found = find(*args, **options)
         recorder.append([event])
         return found
 

@@ -34,6 +34,14 @@ def test_notifications_among_other_streams():
     assert [e.originator_version for e in snapshots.select_events("cart", lte=199, desc=True, limit=1)] == [149]
 
 
+def test_strict_client_takes_any_id():
+    datastore = sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], f"{uuid4()}", text_ids=True, strict=True)
+    recorder = sierra.SierraDBApplicationRecorder(datastore)
+    for id in "cart-*", "cart\n":
+        recorder.insert_events([StoredEvent(id, 1, "Shop:Cart.E", b"")])
+        assert len(recorder.select_events(id)) == len(recorder.select_events(id, desc=True)) == 1
+
+
 def test_deleted_events_are_left_out():
     datastore = sierra.SierraDBDatastore(os.environ["SIERRADB_URL"], f"{uuid4()}", text_ids=True)
     recorder, db = sierra.SierraDBApplicationRecorder(datastore), datastore.db

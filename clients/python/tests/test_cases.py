@@ -197,7 +197,9 @@ class Run:
         return sum("a strict client would refuse" in record.message for record in self.log.records)
 
     def retain(self, max_age: int | None = None, **policy: Any) -> None:
-        self.db.keep(max_age=max_age and timedelta(milliseconds=max_age), **policy)
+        if max_age is not None:
+            policy["max_age"] = timedelta(milliseconds=max_age)
+        self.db.keep(**policy)
 
     def dry_run(self, max_age: int | None = None, **policy: Any) -> list[int]:
         effect = self.db.dry_run(max_age=max_age and timedelta(milliseconds=max_age), **policy)

@@ -38,6 +38,11 @@ def scripted(*replies: bytes | None) -> tuple[str, list[list[bytes]]]:
     return Mock(answer).address, got
 
 
+def logged(caplog: pytest.LogCaptureFixture) -> list[str]:
+    """The client's messages only: asyncio logs whenever the garbage of another test is collected."""
+    return [record.message for record in caplog.records if record.name == "sierradb"]
+
+
 @both
 def test_strict_is_omitted_on_the_connection_to_an_older_node(client: Any, caplog: pytest.LogCaptureFixture) -> None:
     address, got = scripted(UNKNOWN_STRICT, MATCHED, None, MATCHED)
@@ -47,7 +52,7 @@ def test_strict_is_omitted_on_the_connection_to_an_older_node(client: Any, caplo
             db.append_unless("{s}", SEATS, SOLD)
     assert [b"STRICT" in words for words in got] == [True, False, False, True]
     assert [word for word in got[0] if word != b"STRICT"] == got[1]
-    assert not caplog.records
+    assert ["can't check conditions" in text for text in logged(caplog)] == [True]
 
 
 @both
@@ -55,6 +60,14 @@ def test_verdict_after_an_older_node_may_have_stored(client: Any) -> None:
     address, _ = scripted(UNKNOWN_STRICT, None, b"-INVALIDARG STRICT: the condition has no prefix; add one\r\n")
     with pytest.raises(sierradb.Unknown):
         client(address, strict=True).append_unless("{s}", SEATS, SOLD)
+
+
+@both
+def test_keep_does_not_wait_for_an_operator(client: Any) -> None:
+    address, got = scripted(WAITING, b"-UNAVAILABLE STREAM needs format 6: send ECLUSTER UPGRADE\r\n", b"+OK\r\n")
+    with pytest.raises(sierradb.SierraError, match="ECLUSTER UPGRADE"):
+        client(address).keep(stream="a", max_length=2)
+    assert len(got) == 2
 
 
 @both
@@ -123,6 +136,19 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("range is empty", lambda db: list(db.read("a", stop=-1))),
     ("range is empty", lambda db: list(db.read("a", 1, stop=3, backwards=True))),
     ("max_age has no unit", lambda db: db.keep("log-", max_age=30)),
+    ("another hash tag", lambda db: db.find("{schools}", Query(prefixes=["{school}"]))),
+    ("lacks the braces", lambda db: db.decide("{school}", Query(prefixes=["school"]), lambda _: None)),
+    ("no wildcard in a stream id", lambda db: list(db.read("cart-*"))),
+    ("no wildcard for event names", lambda db: list(db.follow(events=["*"], until_end=True))),
+    ("no wildcard in a tag", lambda db: db.find("{s}", Query([QueryItem(tags=["course:*"])]))),
+    ("does not separate event names", lambda db: list(db.read_partition(0, events=["A,B"]))),
+    ("does not separate event names", lambda db: db.find("{s}", Query([QueryItem(["A,B"])]))),
+    ("line break", lambda db: db.append("cart-1\n", "A")),
+    ("line break", lambda db: db.version("cart-1\r")),
+    ("in 1970", lambda db: list(db.follow(sierradb.since(3600), until_end=True))),
+    ("in 1970", lambda db: db.create_group("recent", start=sierradb.since(3600))),
+    ("in milliseconds", lambda db: db.create_group("slow", timeout=30000)),
+    ("removes the policy", lambda db: (db.keep("tmp-", max_length=1), db.keep("tmp-", max_age=None))),
 ]
 
 
@@ -136,7 +162,22 @@ def test_mistakes_are_refused_or_logged_once(client: Any, server: Server, caplog
         call(db)
         call(db)
         db.close()
-        assert [cause in record.message for record in caplog.records] == [True]
+        assert [cause in text for text in logged(caplog)] == [True]
+
+
+@both
+def test_what_is_meant_is_not_reported(client: Any, server: Server, caplog: pytest.LogCaptureFixture) -> None:
+    db = client(server.url, strict=True)
+    db.commit([New("{s}*", "A,B", tags=["*"]), New("{s}\n", "C")], strict=False)
+    odd = Query([QueryItem(["A,B"], ["*"])], ["s", "{s}"])
+    assert len(db.find("{s}", odd, strict=False).events) == 1
+    assert len(list(db.follow(sierradb.since(3600), query=odd, until_end=True, strict=False))) == 1
+    assert len(list(db.read("{s}*", strict=False))) == 1
+    assert len(db.find("{order-{s}}", Query(prefixes=["{s}", "order-{s}", "order-", "{"])).events) == 2
+    db.create_group("g", start=sierradb.since(0), timeout=timedelta(hours=8))
+    db.keep("log-", max_age=None, max_length=1)
+    db.keep("log-")
+    assert not logged(caplog)
 
 
 @both

@@ -40,7 +40,7 @@ class TaggedLog:
         return Query([] if QueryItem() in items else items, [self.stream])  # an empty item matches every event
 
     def read(self, query: DCBQuery | None, after: int) -> tuple[list[DCBSequencedEvent], int]:
-        found = self.datastore.db.find(self.key, self._query(query), after)
+        found = self.datastore.db.find(self.key, self._query(query), after, strict=False)  # a tag may be any text
         # The head must not cover an event that was stored since the search, or a condition would pass over it.
         head = found.next_sequence if found.next_sequence > after else min(after, self.datastore.head())
         return list(_sequenced(found.events)), head
@@ -48,7 +48,8 @@ class TaggedLog:
     def read_first(self, query: DCBQuery | None, after: int, limit: int) -> list[DCBSequencedEvent]:
         events: list[DCBSequencedEvent] = []
         while (wanted := limit - len(events)) > 0:
-            page = list(self.datastore.db.read_partition(self.key, after, limit=wanted, query=self._query(query)))
+            read = self.datastore.db.read_partition
+            page = list(read(self.key, after, limit=wanted, query=self._query(query), strict=False))
             events += _sequenced(page)
             if len(page) < wanted:
                 break
@@ -79,4 +80,4 @@ class TaggedLog:
             after = head
 
     def follow(self, db: SierraDB, query: DCBQuery | None, after: int) -> Iterator[DCBSequencedEvent]:
-        return _sequenced(follow(db, self.key, after, query=self._query(query)))
+        return _sequenced(follow(db, self.key, after, query=self._query(query), strict=False))

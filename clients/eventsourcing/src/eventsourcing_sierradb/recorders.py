@@ -76,7 +76,7 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
                 found = (e for e in kept(self._back(stream, gt, lte)) if lte is None or number_of(e) <= lte)
                 found = takewhile(lambda e: gt is None or number_of(e) > gt, found)
             else:  # what comes behind a snapshot is near the end
-                events = db.read(stream) if gt is None else reversed(list(self._back(stream, gt, lte)))
+                events = db.read(stream, strict=False) if gt is None else reversed(list(self._back(stream, gt, lte)))
                 found = self._up_to_end(stream, events, gt, lte)
             selected = list(islice(found, limit))
         for e in selected:
@@ -97,7 +97,7 @@ class SierraDBAggregateRecorder(SierraDBRecorder, AggregateRecorder):
 
     def _back(self, stream: str, gt: int | None, lte: int | None) -> Iterator[Event]:
         """Includes the first event that is too old, since it tells the numbers of erased ones behind it."""
-        for e in self.datastore.db.read(stream, None if lte is None else max(lte, 0), backwards=True):
+        for e in self.datastore.db.read(stream, None if lte is None else max(lte, 0), backwards=True, strict=False):
             yield e
             if gt is not None and e.name != ERASED and number_of(e) <= gt:
                 return

@@ -127,14 +127,16 @@ class SierraDBRecorder:
     def last_number(self, stream: str) -> int | None:
         """That of the last record of a stream that was not deleted."""
         with translated():
-            return next((number_of(e) for e in kept(self.datastore.db.read(stream, backwards=True))), None)
+            return next(
+                (number_of(e) for e in kept(self.datastore.db.read(stream, backwards=True, strict=False))), None
+            )
 
     def _end(self, stream: str, again: bool) -> tuple[int | None, Expected]:
         """The number and the version of the last record. If that is deleted, the number is the lowest that it can have
         had. Most streams without records are new, so only a try that is made `again` asks whether all are trimmed."""
         version = None
         with translated():
-            for e in self.datastore.db.read(stream, backwards=True):
+            for e in self.datastore.db.read(stream, backwards=True, strict=False):
                 version = e.version if version is None else version
                 if e.name != ERASED:
                     return number_of(e) + version - e.version, version
@@ -149,7 +151,7 @@ class SierraDBRecorder:
             events, again = self._checked(records, again), True
             with translated():
                 try:
-                    first = self.datastore.db.commit(events).sequence + 1
+                    first = self.datastore.db.commit(events, strict=False).sequence + 1
                 except WrongVersion:
                     continue  # what was appended meanwhile may have lower numbers
             self.datastore.note(first + len(records) - 2)

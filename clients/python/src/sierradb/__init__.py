@@ -88,7 +88,8 @@ class SierraDB:
     `tls_ca` is the file of an authority to trust, and `name` is what CLIENT LIST shows.
 
     A `strict` client refuses calls that are valid but probably mistakes, such as a condition that can't see its own
-    rule. New programs should set it. Another client carries such a call out, and logs a warning."""
+    rule. New programs should set it. Another client carries such a call out, and logs a warning. The `strict` of a call
+    overrides that of the client, and False switches the checks off."""
 
     def __init__(
         self,
@@ -128,27 +129,28 @@ class SierraDB:
         time: Time | None = None,
         tags: Sequence[str] = (),
         partition_key: Key = None,
+        strict: bool | None = None,
     ) -> int:
         """Appends an event and returns its version. Bytes are stored as they are, all else as JSON."""
         new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
-        version: int = next(self._drive(self._commands.append(new)))
+        version: int = next(self._drive(self._commands.append(new, strict)))
         return version
 
-    def append_all(self, events: Sequence[New]) -> list[int]:
+    def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
         """Appends all events or none, and returns their versions. The streams have to live
         together: `order-{9}` and `invoice-{9}` do."""
-        appended: Appended = next(self._drive(self._commands.commit(events)))
+        appended: Appended = next(self._drive(self._commands.commit(events, strict=strict)))
         return appended.versions
 
-    def commit(self, events: Sequence[New]) -> Appended:
+    def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Appended:
         """The same as `append_all`, but says where the events stand."""
-        appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION")))
+        appended: Appended = next(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
-    def find(self, key: str, query: Query, start: int = 0) -> Found:
+    def find(self, key: str, query: Query, start: int = 0, *, strict: bool | None = None) -> Found:
         """The events that match a query in the partition of `key`, from the sequence `start` on. The key is a hash tag
         such as "{school}", or a UUID. Other keys share the partition: a prefix in the query excludes their streams."""
-        found: Found = next(self._drive(_decide.find(self._commands, key, query, start)))
+        found: Found = next(self._drive(_decide.find(self._commands, key, query, start, strict)))
         return found
 
     def append_unless(
@@ -195,9 +197,10 @@ class SierraDB:
         limit: int | None = None,
         backwards: bool = False,
         partition_key: Key = None,
+        strict: bool | None = None,
     ) -> Iterator[Event]:
         """The events of a stream, from a version on or back from it, up to but not including `stop`."""
-        return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key))
+        return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
 
     def read_partition(
         self,
@@ -209,9 +212,10 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        strict: bool | None = None,
     ) -> Iterator[Event]:
         """The events of a partition with sequences from `start` up to, but not including, `stop`."""
-        only = narrowing(self._commands.strictness, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query, strict)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     def sequence(self, partition: int | str) -> int | None:
@@ -224,9 +228,9 @@ class SierraDB:
         event: Event | None = next(self._drive(self._commands.get(id)))
         return event
 
-    def version(self, stream: str, *, partition_key: Key = None) -> int | None:
+    def version(self, stream: str, *, partition_key: Key = None, strict: bool | None = None) -> int | None:
         """The version of the last event of a stream, None if it is empty."""
-        last: int | None = next(self._drive(self._commands.version(stream, partition_key)))
+        last: int | None = next(self._drive(self._commands.version(stream, partition_key, strict)))
         return last
 
     def streams(self, prefix: str = "") -> Iterator[Stream]:
@@ -246,6 +250,7 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
+        strict: bool | None = None,
     ) -> Iterator[Event]:
         """Every event behind a position, then each new one, until `close`: of the whole store, a `stream`, several
         `streams` or a `partition`. With `until_end` the loop ends when there are no more. With `prefix` and `events`,
@@ -255,9 +260,9 @@ class SierraDB:
         In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
-        only = narrowing(self._commands.strictness, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, positions=True)
+        steps = _follow.pages(self._commands, position, what, until_end, positions=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -272,12 +277,15 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        strict: bool | None = None,
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
         The events have no positions of their own. A page without events takes the place of `on_passed`."""
-        only = narrowing(self._commands.strictness, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        return self._pages(_follow.pages(self._commands, position, what, until_end, positions=False), until_end)
+        return self._pages(
+            _follow.pages(self._commands, position, what, until_end, positions=False, strict=strict), until_end
+        )
 
     def wait_for_cluster(self, patience: Duration) -> None:
         """Waits until a node answers and has opened its database. After `patience`, it raises the last error.
@@ -311,13 +319,14 @@ class SierraDB:
         prefix: str | None = None,
         *,
         stream: str | None = None,
-        max_age: Duration | None = None,
-        max_length: int | None = None,
+        max_age: Duration | None = _retention.OMITTED,
+        max_length: int | None = _retention.OMITTED,
         strict: bool | None = None,
     ) -> None:
-        """Sets the retention policy of the streams whose ids begin with a prefix, or of one `stream`. Without limits,
-        it removes that policy. All policies that match a stream apply, so a strict call refuses a policy that
-        overrules a narrower one, or that a wider one overrules. A call with `stream` always does so."""
+        """Sets the retention policy of the streams whose ids begin with a prefix, or of one `stream`. It replaces both
+        limits, and without limits it removes that policy. All policies that match a stream apply, so a strict call
+        refuses a policy that overrules a narrower one, or that a wider one overrules. A call with `stream` always
+        does so."""
         next(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
 
     def dry_run(
@@ -359,10 +368,11 @@ class SierraDB:
         start: str | None = None,
         timeout: Duration = 30,
         tries: int = 5,
+        strict: bool | None = None,
     ) -> None:
         """Makes a group that wants the events behind the position `start`, unless it exists with the same settings. A
         worker may be silent about its events for `timeout` seconds. After `tries` an event is parked."""
-        next(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
+        next(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries, strict)))
 
     def update_group(self, group: str, *, timeout: Duration | None = None, tries: int | None = None) -> None:
         """Changes settings of a group, which keeps its progress."""

@@ -206,7 +206,7 @@ class Commands:
                     raise _outcome(error, events, landed)
             elif conditional and landed and code == "TOOLARGE":  # the work depends on the state of the leader's index
                 raise Unknown([str(e.id) for e in events], error)
-            elif code and code not in PASSING and not (code == "DBOPFAILED" and events):
+            elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and events):
                 raise _outcome(error, events, landed)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
             took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
@@ -236,22 +236,31 @@ class Commands:
         """Whether a node of another release may have stored an append that this node refuses."""
         return (self.nodes > 1 and _is_unknown(code, error)) or (check is not None and check.refused_late)
 
-    def append(self, new: New) -> Steps:
-        self.strictness.check_list("tags", new.tags)
+    def _check_new(self, new: New, strict: bool | None) -> None:
+        self.strictness.check_list("tags", new.tags, strict)
+        self.strictness.check_line_break(new.stream, strict)
+
+    def append(self, new: New, strict: bool | None = None) -> Steps:
+        self._check_new(new, strict)
         new = named(new)
         reply = yield from self.ask(["EAPPEND", *words(new), *keyed(new.partition_key)], [new])
         yield Give(reply[b"stream_version"])
 
-    def commit(self, events: Sequence[New], *options: str) -> Steps:
-        yield Give((yield from self.transaction(events, options)))
+    def commit(self, events: Sequence[New], *options: str, strict: bool | None = None) -> Steps:
+        yield Give((yield from self.transaction(events, options, strict)))
 
     def transaction(
-        self, events: Sequence[New], options: Sequence[Any], key: str = "", check: ConditionCheck | None = None
+        self,
+        events: Sequence[New],
+        options: Sequence[Any],
+        strict: bool | None,
+        key: str = "",
+        check: ConditionCheck | None = None,
     ) -> Asked:
         """Appends all events or none. `options` come before the key, which is that of the first stream by default."""
         events = listed(events)
         for new in events:
-            self.strictness.check_list("tags", new.tags)
+            self._check_new(new, strict)
         events = [named(new) for new in events]
         conditional = "UNLESS" in options
         takes_tags = conditional or any(new.tags for new in events)  # older servers know only EMAPPEND
@@ -263,9 +272,17 @@ class Commands:
         return Appended(versions, reply[b"partition_id"], reply[b"first_partition_sequence"], position.decode())
 
     def read(
-        self, stream: str, start: int | None, backwards: bool, stop: int | None, limit: int | None, key: Key
+        self,
+        stream: str,
+        start: int | None,
+        backwards: bool,
+        stop: int | None,
+        limit: int | None,
+        key: Key,
+        strict: bool | None,
     ) -> Steps:
-        self.strictness.check_range(start, stop, backwards)
+        self.strictness.check_stream_ids([stream], strict)
+        self.strictness.check_range(start, stop, backwards, strict)
         at: int | str = ("+" if backwards else "-") if start is None else start
         count = 1 if backwards else PAGE  # often only the last event is wanted
         more = True
@@ -287,7 +304,8 @@ class Commands:
         e = yield from self.ask(["EGET", str(id)])
         yield Give(None if e is None else event(e))
 
-    def version(self, stream: str, key: Key) -> Steps:
+    def version(self, stream: str, key: Key, strict: bool | None = None) -> Steps:
+        self.strictness.check_stream_ids([stream], strict)
         yield Give((yield from self.ask(["ESVER", stream, *keyed(key)])))
 
     def wait_for_cluster(self, patience: Duration) -> Steps:
@@ -340,6 +358,11 @@ def _wrong_type(words: list[Any]) -> Exception | None:
                 "number: check the order and the types of the arguments"
             )
     return None
+
+
+def _may_pass(code: str, error: Exception) -> bool:
+    """Whether another try may succeed. Only an operator can upgrade the format of a store."""
+    return code in PASSING and "needs format 6: send ECLUSTER UPGRADE" not in str(error)
 
 
 def _is_unknown(code: str, error: Exception) -> bool:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from ._core import PAGE, Asked, Commands, Give, Steps
 from ._events import Event, New, SierraError, event, listed
-from ._query import Query, filter_of
+from ._query import Query, checked_filter
 from ._strict import ConditionCheck
 
 # How often a decision is sent although no new event matches. A condition that had too many events to check succeeds
@@ -38,8 +38,9 @@ class Decision(NamedTuple):
             self.events.extend(listed(events))
 
 
-def find(commands: Commands, key: str, query: Query, start: int) -> Steps:
-    yield Give((yield from _find(commands, _checked(key), filter_of(query), start)))
+def find(commands: Commands, key: str, query: Query, start: int, strict: bool | None) -> Steps:
+    key, only = _scope(commands, key, query, strict)
+    yield Give((yield from _find(commands, key, only, start)))
 
 
 def append_unless(
@@ -47,11 +48,12 @@ def append_unless(
 ) -> Steps:
     if not isinstance(start, int):
         raise TypeError(f"start is a {type(start).__name__}, expected a sequence number")
-    yield Give((yield from _append(commands, _checked(key), filter_of(query), events, start, strict)))
+    only = checked_filter(commands.strictness, query, strict)  # the server compares the key with the prefixes
+    yield Give((yield from _append(commands, _checked(key), only, events, start, strict)))
 
 
 def decide(commands: Commands, key: str, query: Query, strict: bool | None) -> Steps:
-    key, only = _checked(key), filter_of(query)
+    key, only = _scope(commands, key, query, strict)
     decision, start, attempts, pause, deadline = None, 0, 0, 0.0, math.inf
     while True:
         found = yield from _find(commands, key, only, 0)  # events of an earlier round may have been deleted
@@ -75,6 +77,14 @@ def decide(commands: Commands, key: str, query: Query, strict: bool | None) -> S
         if pause:
             yield random.uniform(pause / 2, pause)  # so that rivals don't meet again
         pause = min(max(2 * pause, 0.01), 1.0)
+
+
+def _scope(commands: Commands, key: str, query: Query, strict: bool | None) -> tuple[str, list[str]]:
+    """The key and the filter of a search."""
+    key = _checked(key)
+    only = checked_filter(commands.strictness, query, strict)
+    commands.strictness.check_scope(key, query.prefixes, strict)
+    return key, only
 
 
 def _check_prefixes(prefixes: tuple[str, ...], events: list[New]) -> None:
@@ -109,7 +119,8 @@ def _append(
     commands: Commands, key: str, only: list[str], events: Sequence[New], start: int, strict: bool | None
 ) -> Asked:
     check = ConditionCheck(commands.strictness, strict) if strict is None or strict else None
-    appended = yield from commands.transaction(events, ["WITHPOSITION", "UNLESS", *only, "FROM", start], key, check)
+    options = ["WITHPOSITION", "UNLESS", *only, "FROM", start]
+    appended = yield from commands.transaction(events, options, strict, key, check)
     if check and check.verdict:
         commands.strictness.warn_once(check.verdict)
     return appended

@@ -148,6 +148,12 @@ def texts(what: str, values: Iterable[str] | None) -> tuple[str, ...]:
     return values
 
 
+def hash_tag(stream: str) -> str:
+    """The part of a stream id that decides its partition: what stands in its first braces, or else the whole id."""
+    tag = re.search(r"\{([^}]*)\}", stream)
+    return (tag and tag[1]) or stream
+
+
 def named(event: New) -> New:
     """The event with an id, so that it can be sent again."""
     return replace(event, id=str(event.id or uuid.uuid4()), tags=texts("tags", event.tags))

@@ -8,7 +8,7 @@ from typing import Any
 from ._core import LATEST, PAGE, WAIT, Asked, Commands, Give, GiveEach, Steps
 from ._events import Closed, SierraError, event
 from ._pages import PACKED, PACKED_WITH_POSITIONS, Page, events_of
-from ._positions import SINCE, unfiltered
+from ._positions import SINCE, check_since, unfiltered
 from ._selection import Selection
 
 
@@ -25,12 +25,20 @@ def read_partition(
         start, more = page.get(b"next_sequence", events[-1].sequence + 1 if events else start), page[b"has_more"]
 
 
-def pages(commands: Commands, position: str | None, what: Selection, until_end: bool, positions: bool) -> Steps:
+def pages(
+    commands: Commands,
+    position: str | None,
+    what: Selection,
+    until_end: bool,
+    positions: bool,
+    strict: bool | None = None,
+) -> Steps:
     """Gives the pages after a position. With `positions`, each of their events has its own position."""
     if commands.closed:
         raise Closed
     followed = what.command[1:2] if what.command[0] == "EREAD" else [id for id, _ in what.streams]
-    commands.strictness.check_stream_ids(followed)
+    commands.strictness.check_stream_ids(followed, strict)
+    check_since(commands.strictness, position, strict)
     place, command, only = _text(position or "0"), what.command, what.filter
     # Only from a sequence on, a partition is named alone: of a list, the server returns positions.
     numbered = what.partition is not None and place.isdecimal() and int(place) > 0

@@ -9,6 +9,7 @@ from typing import Any
 
 from ._core import Commands, Give, Steps
 from ._events import Duration, Event, SierraError, event, seconds
+from ._positions import check_since
 from ._query import narrowing
 
 
@@ -76,19 +77,28 @@ def create(
     start: str | None,
     timeout: Duration,
     tries: int,
+    strict: bool | None,
 ) -> Steps:
     if start and not isinstance(start, str | bytes):
         raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
-    only = narrowing(commands.strictness, prefix, events)
-    settings = ["FROM", *(start or "0").split(), "TIMEOUT", round(seconds(timeout) * 1000), "TRIES", tries]
+    only = narrowing(commands.strictness, prefix, events, None, strict)
+    check_since(commands.strictness, start, strict)
+    settings = ["FROM", *(start or "0").split(), *_timeout(commands, timeout, strict), "TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])))
 
 
 def update(commands: Commands, group: str, timeout: Duration | None, tries: int | None) -> Steps:
-    settings: list[Any] = [] if timeout is None else ["TIMEOUT", round(seconds(timeout) * 1000)]
+    settings: list[Any] = [] if timeout is None else _timeout(commands, timeout, None)
     if tries is not None:
         settings += ["TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "UPDATE", group, *settings])))
+
+
+def _timeout(commands: Commands, timeout: Duration, strict: bool | None) -> list[Any]:
+    if isinstance(timeout, int | float) and timeout > 3600:
+        remedy = f"{timeout} counts as seconds: give a timedelta, such as timedelta(seconds=30)"
+        commands.strictness.suspect(f"the timeout of a group seems to be in milliseconds; {remedy}", strict)
+    return ["TIMEOUT", round(seconds(timeout) * 1000)]
 
 
 def groups(commands: Commands) -> Steps:

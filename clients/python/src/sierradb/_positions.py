@@ -5,6 +5,7 @@ from collections import deque
 from typing import NamedTuple
 
 from ._events import SierraError, Time, milliseconds
+from ._strict import Strictness
 
 SINCE = "time "  # before the milliseconds
 _APPENDED = 2  # the first byte of the position of an append; 1 is that of a reader
@@ -13,6 +14,16 @@ _APPENDED = 2  # the first byte of the position of an append; 1 is that of a rea
 def since(time: Time) -> str:
     """The position before the events that were stored at a time or later. It goes by their `time`."""
     return f"{SINCE}{milliseconds(time)}"
+
+
+def check_since(strictness: Strictness, position: object, strict: bool | None) -> None:
+    """Reports a duration that `since` has taken for a time. Tests count from 0, so the first seconds are no mistake."""
+    if not (isinstance(position, str) and position.startswith(SINCE)):
+        return
+    count = position.removeprefix(SINCE)
+    if count.isdecimal() and 10 <= int(count) / 1000 < 365 * 86400:
+        remedy = "for the last hour, give since(time.time() - 3600)"
+        strictness.suspect(f"since takes a time and no duration, and this time is in 1970; {remedy}", strict)
 
 
 def reached(reader: str | bytes | None, wanted: str | bytes) -> bool:

@@ -55,6 +55,18 @@ def filter_of(query: Query) -> list[str]:
     return words
 
 
+def checked_filter(strictness: Strictness, query: Query, strict: bool | None) -> list[str]:
+    """`filter_of`, which also reports probable mistakes."""
+    words = filter_of(query)
+    for item in query.items:
+        strictness.check_names(item.names, strict)
+        for tag in item.tags:
+            if tag.endswith("*"):
+                remedy = f"in place of {tag!r}, give the events a tag that they share"
+                strictness.suspect(f"a * is no wildcard in a tag; {remedy}", strict)
+    return words
+
+
 def check_prefix(prefix: object) -> None:
     if isinstance(prefix, list | tuple | set | frozenset):
         raise TypeError(
@@ -64,20 +76,21 @@ def check_prefix(prefix: object) -> None:
 
 
 def narrowing(
-    strictness: Strictness, prefix: str, events: Iterable[str] | None, query: Query | None = None
+    strictness: Strictness, prefix: str, events: Iterable[str] | None, query: Query | None, strict: bool | None
 ) -> list[str]:
     """The options of EPREAD for a filter."""
     check_prefix(prefix)
-    strictness.check_prefixes([prefix])
-    strictness.check_list("event names", events)
+    strictness.check_prefixes([prefix], strict)
     if query is not None:
         if prefix or events is not None:
             raise ValueError("query goes with neither prefix nor events: put them into the query")
-        return filter_of(query)
+        return checked_filter(strictness, query, strict)
     words = ["PREFIX", prefix] if prefix else []
     if events is None:
         return words
-    return [*words, "EVENTS", _name_list(texts("events", events if isinstance(events, str) else list(events)))]
+    names = texts("events", events if isinstance(events, str) else list(events))
+    strictness.check_names(names, strict)
+    return [*words, "EVENTS", _name_list(names)]
 
 
 def _name_list(names: Sequence[str]) -> str:

@@ -9,6 +9,7 @@ from ._events import Duration, SierraError
 from ._query import check_prefix
 
 _LONGEST = timedelta.max // timedelta(milliseconds=1)
+OMITTED: Any = object()  # the default of a limit in `keep`: None may be a setting that is missing
 
 
 @dataclass(frozen=True)
@@ -57,7 +58,12 @@ def keep(
     strict: bool | None,
 ) -> Steps:
     words = _streams(prefix, stream)
-    limits = _limits(commands, max_age, max_length, strict)
+    age = None if max_age is OMITTED else max_age
+    length = None if max_length is OMITTED else max_length
+    limits = _limits(commands, age, length, strict)
+    if not limits and None in (max_age, max_length):
+        mistake = "a limit of None removes the policy; check that the setting exists, or leave out the limits"
+        commands.strictness.suspect(mistake, strict)
     remedy = ""
     if stream is not None:
         remedy = "a policy for one stream needs release 0.5.0: upgrade the node"

@@ -5,7 +5,7 @@ import uuid
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from ._events import Event, Key, SierraError, Stream, keyed
+from ._events import Event, Key, SierraError, Stream, hash_tag, keyed
 
 Streams = Iterable[str | Stream]
 
@@ -81,5 +81,4 @@ def _identity(stream: str | Stream, key: Key) -> tuple[str, str]:
 
 def _key_of(stream: str) -> str:
     """The partition key that a stream id gives: the version 5 UUID of its hash tag, or of the whole id."""
-    tag = re.search(r"\{([^}]*)\}", stream)
-    return str(uuid.uuid5(_NAMESPACE, (tag and tag[1]) or stream))
+    return str(uuid.uuid5(_NAMESPACE, hash_tag(stream)))

@@ -1,11 +1,11 @@
 """Calls that are valid, but probably mistakes. A strict client refuses them, and another one logs a warning."""
 
 import logging
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 from weakref import WeakSet
 
-from ._events import SierraError
+from ._events import SierraError, hash_tag
 
 VERDICT = "INVALIDARG STRICT: "  # then a cause without user data, a semicolon, and the remedy
 log = logging.getLogger("sierradb")
@@ -29,37 +29,66 @@ class Strictness:
         if strict is None:
             self.warn_once(text)
 
-    def warn_once(self, text: str) -> None:
+    def warn_once(self, text: str, headline: str = "a strict client would refuse this call") -> None:
         """Logs rather than warns, because test suites turn Python's warnings into errors."""
         mine = object()
         if self._warned.setdefault(text.partition(";")[0], mine) is mine:  # atomic among threads
-            log.warning("a strict client would refuse this call: %s", text)
+            log.warning("%s: %s", headline, text)
 
-    def check_prefixes(self, prefixes: Iterable[object]) -> None:
+    def check_prefixes(self, prefixes: Iterable[object], strict: bool | None = None) -> None:
         for prefix in prefixes:
             if isinstance(prefix, str) and prefix.endswith("*"):
-                self.suspect(f"a * is no wildcard in a prefix; leave it out of {prefix!r}")
+                self.suspect(f"a * is no wildcard in a prefix; leave it out of {prefix!r}", strict)
 
-    def check_stream_ids(self, ids: Iterable[object]) -> None:
+    def check_scope(self, key: str, prefixes: Iterable[str], strict: bool | None) -> None:
+        """A search finds nothing under a prefix that does not go with its key."""
+        if not key.startswith("{"):
+            return
+        home = hash_tag(key[1:].removesuffix("}"))
+        for prefix in prefixes:
+            if prefix == home:
+                self.suspect(f"a prefix lacks the braces of the key's hash tag; write {{{home}}} for {home}", strict)
+            elif hash_tag(prefix) not in (prefix, home):
+                cause = "a prefix has another hash tag than the key, and only the partition of the key is read"
+                self.suspect(f"{cause}; correct the key {key!r} or the prefix {prefix!r}", strict)
+
+    def check_stream_ids(self, ids: Iterable[object], strict: bool | None) -> None:
+        """Takes the ids of streams to read."""
         for id in ids:
             if isinstance(id, str) and id.endswith("*"):
-                self.suspect(f"a * is no wildcard in a stream id; in place of {id!r}, follow a prefix")
+                self.suspect(f"a * is no wildcard in a stream id; in place of {id!r}, follow a prefix", strict)
+            self.check_line_break(id, strict)
 
-    def check_range(self, start: object, stop: int | None, backwards: bool) -> None:
+    def check_line_break(self, id: object, strict: bool | None) -> None:
+        """Accepts CR LF, because an id in clients/cases ends with that, and no client may warn of it."""
+        if isinstance(id, str) and id.endswith(("\n", "\r")) and not id.endswith("\r\n"):
+            self.suspect(f"a stream id ends with a line break; remove it from {id!r}", strict)
+
+    def check_range(self, start: object, stop: int | None, backwards: bool, strict: bool | None) -> None:
         first = 0 if start is None and not backwards else start
         if isinstance(first, int) and isinstance(stop, int) and (stop > first if backwards else stop < first):
-            self.suspect(f"the range is empty, because it stops before it starts; check start={start} and stop={stop}")
+            mistake = f"the range is empty, because it stops before it starts; check start={start} and stop={stop}"
+            self.suspect(mistake, strict)
 
-    def check_list(self, what: str, values: object) -> None:
+    def check_list(self, what: str, values: object, strict: bool | None) -> None:
         """A string in place of a list is one value, whatever it contains."""
         if isinstance(values, str) and "," in values:
-            self.suspect(f"a comma does not separate {what}; {values!r} is only one of them: give a list")
+            mistake = f"a comma does not separate {what}; {values!r} is only one of them: give each by itself in a list"
+            self.suspect(mistake, strict)
+
+    def check_names(self, names: Sequence[str], strict: bool | None) -> None:
+        """Takes the event names to select."""
+        if "*" in names:
+            self.suspect("a * is no wildcard for event names; to select all names, give none", strict)
+        if len(names) == 1:
+            self.check_list("event names", names[0], strict)
 
 
 class ConditionCheck:
     """Has the server check the condition of one append, with UNLESS STRICT."""
 
     def __init__(self, strictness: Strictness, strict: bool | None) -> None:
+        self._strictness = strictness
         self._older = strictness.older
         self._refuses = strictness.refuses(strict)
         self._skipped = False  # a try was sent without STRICT
@@ -68,7 +97,7 @@ class ConditionCheck:
     def words(self, plain: list[Any], connection: Any) -> list[Any]:
         """The command to send first on a connection."""
         if connection in self._older:
-            self._skipped = True
+            self._skip()
             return plain
         at = plain.index("UNLESS") + 1
         return [*plain[:at], "STRICT", *plain[at:]]
@@ -84,8 +113,14 @@ class ConditionCheck:
             self._older.add(connection)
         else:
             return False
-        self._skipped = True
+        self._skip()
         return True
+
+    def _skip(self) -> None:
+        self._skipped = True
+        if self._refuses:  # then only an older node is the reason
+            reason = "a node before 0.5.0 can't check conditions; upgrade the node"
+            self._strictness.warn_once(reason, "a strict client has sent a condition unchecked")
 
     @property
     def refused_late(self) -> bool:

@@ -71,21 +71,22 @@ class SierraDB:
         time: Time | None = None,
         tags: Sequence[str] = (),
         partition_key: Key = None,
+        strict: bool | None = None,
     ) -> int:
         new = New(stream, name, data, expected, metadata, id, time, tags=tags, partition_key=partition_key)
-        version: int = await anext(self._drive(self._commands.append(new)))
+        version: int = await anext(self._drive(self._commands.append(new, strict)))
         return version
 
-    async def append_all(self, events: Sequence[New]) -> list[int]:
-        appended: Appended = await anext(self._drive(self._commands.commit(events)))
+    async def append_all(self, events: Sequence[New], *, strict: bool | None = None) -> list[int]:
+        appended: Appended = await anext(self._drive(self._commands.commit(events, strict=strict)))
         return appended.versions
 
-    async def commit(self, events: Sequence[New]) -> Appended:
-        appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION")))
+    async def commit(self, events: Sequence[New], *, strict: bool | None = None) -> Appended:
+        appended: Appended = await anext(self._drive(self._commands.commit(events, "WITHPOSITION", strict=strict)))
         return appended
 
-    async def find(self, key: str, query: Query, start: int = 0) -> Found:
-        found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start)))
+    async def find(self, key: str, query: Query, start: int = 0, *, strict: bool | None = None) -> Found:
+        found: Found = await anext(self._drive(_decide.find(self._commands, key, query, start, strict)))
         return found
 
     async def append_unless(
@@ -121,8 +122,9 @@ class SierraDB:
         limit: int | None = None,
         backwards: bool = False,
         partition_key: Key = None,
+        strict: bool | None = None,
     ) -> AsyncIterator[Event]:
-        return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key))
+        return self._drive(self._commands.read(stream, start, backwards, stop, limit, partition_key, strict))
 
     def read_partition(
         self,
@@ -134,8 +136,9 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        strict: bool | None = None,
     ) -> AsyncIterator[Event]:
-        only = narrowing(self._commands.strictness, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query, strict)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     async def sequence(self, partition: int | str) -> int | None:
@@ -146,8 +149,8 @@ class SierraDB:
         event: Event | None = await anext(self._drive(self._commands.get(id)))
         return event
 
-    async def version(self, stream: str, *, partition_key: Key = None) -> int | None:
-        last: int | None = await anext(self._drive(self._commands.version(stream, partition_key)))
+    async def version(self, stream: str, *, partition_key: Key = None, strict: bool | None = None) -> int | None:
+        last: int | None = await anext(self._drive(self._commands.version(stream, partition_key, strict)))
         return last
 
     def streams(self, prefix: str = "") -> AsyncIterator[Stream]:
@@ -166,11 +169,12 @@ class SierraDB:
         events: Iterable[str] | None = None,
         query: Query | None = None,
         on_passed: Callable[[str], object] | None = None,
+        strict: bool | None = None,
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
-        only = narrowing(self._commands.strictness, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        steps = _follow.pages(self._commands, position, what, until_end, positions=True)
+        steps = _follow.pages(self._commands, position, what, until_end, positions=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
 
     def pages(
@@ -185,10 +189,13 @@ class SierraDB:
         prefix: str = "",
         events: Iterable[str] | None = None,
         query: Query | None = None,
+        strict: bool | None = None,
     ) -> AsyncIterator[Page]:
-        only = narrowing(self._commands.strictness, prefix, events, query)
+        only = narrowing(self._commands.strictness, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
-        return self._pages(_follow.pages(self._commands, position, what, until_end, positions=False), until_end)
+        return self._pages(
+            _follow.pages(self._commands, position, what, until_end, positions=False, strict=strict), until_end
+        )
 
     async def wait_for_cluster(self, patience: Duration) -> None:
         await anext(self._drive(self._commands.wait_for_cluster(patience)))
@@ -216,8 +223,8 @@ class SierraDB:
         prefix: str | None = None,
         *,
         stream: str | None = None,
-        max_age: Duration | None = None,
-        max_length: int | None = None,
+        max_age: Duration | None = _retention.OMITTED,
+        max_length: int | None = _retention.OMITTED,
         strict: bool | None = None,
     ) -> None:
         await anext(self._drive(_retention.keep(self._commands, prefix, stream, max_age, max_length, strict)))
@@ -256,8 +263,9 @@ class SierraDB:
         start: str | None = None,
         timeout: Duration = 30,  # noqa: ASYNC109 (it is that of the group, not of this call)
         tries: int = 5,
+        strict: bool | None = None,
     ) -> None:
-        await anext(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries)))
+        await anext(self._drive(_groups.create(self._commands, group, prefix, events, start, timeout, tries, strict)))
 
     async def update_group(
         self,
