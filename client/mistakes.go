@@ -42,9 +42,8 @@ func mistakeInStream(id string) string {
 	return lineBreakIn(id)
 }
 
-// lineBreakIn accepts CR LF, because an id in clients/cases ends with that, and no client may warn of it.
 func lineBreakIn(id string) string {
-	if strings.HasSuffix(id, "\r") || strings.HasSuffix(id, "\n") && !strings.HasSuffix(id, "\r\n") {
+	if strings.HasSuffix(id, "\r") || strings.HasSuffix(id, "\n") {
 		return fmt.Sprintf("a stream id ends with a line break; remove it from %q", id)
 	}
 	return ""

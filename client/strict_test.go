@@ -170,7 +170,7 @@ func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
 			_, _, err := db.StreamVersion(ctx, "cart-1\r")
 			return err
 		}},
-		{"line break", store(client.NewEvent{Stream: "cart-1\n", Name: "A"})},
+		{"line break", store(client.NewEvent{Stream: "cart-1\r\n", Name: "A"})},
 		{"line break", func(ctx context.Context, db *client.Client) error {
 			return db.PipelineAppends(ctx, []client.NewEvent{{Stream: "cart-1\n", Name: "A"}})[0].Err
 		}},

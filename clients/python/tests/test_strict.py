@@ -143,7 +143,7 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("no wildcard in a tag", lambda db: db.find("{s}", Query([QueryItem(tags=["course:*"])]))),
     ("does not separate event names", lambda db: list(db.read_partition(0, events=["A,B"]))),
     ("does not separate event names", lambda db: db.find("{s}", Query([QueryItem(["A,B"])]))),
-    ("line break", lambda db: db.append("cart-1\n", "A")),
+    ("line break", lambda db: db.append("cart-1\r\n", "A")),
     ("line break", lambda db: db.version("cart-1\r")),
     ("in 1970", lambda db: list(db.follow(sierradb.since(3600), until_end=True))),
     ("in 1970", lambda db: db.create_group("recent", start=sierradb.since(3600))),

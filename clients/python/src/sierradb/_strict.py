@@ -60,8 +60,7 @@ class Strictness:
             self.check_line_break(id, strict)
 
     def check_line_break(self, id: object, strict: bool | None) -> None:
-        """Accepts CR LF, because an id in clients/cases ends with that, and no client may warn of it."""
-        if isinstance(id, str) and id.endswith(("\n", "\r")) and not id.endswith("\r\n"):
+        if isinstance(id, str) and id.endswith(("\n", "\r")):
             self.suspect(f"a stream id ends with a line break; remove it from {id!r}", strict)
 
     def check_range(self, start: object, stop: int | None, backwards: bool, strict: bool | None) -> None:
