@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"sierradb/core/index"
+	"sierradb/core/journal"
 	"sierradb/vfs"
 )
 
@@ -42,6 +43,9 @@ func (d *Disk) NoteChange(op vfs.Op, booting bool) {
 			continue
 		}
 		data, err := d.ReadFile(c.name)
+		if err == nil && c.name == journal.Name && op.Kind == vfs.OpWrite {
+			c.endAtBatch(data, op.Offset)
+		}
 		end := c.off + int64(len(c.written))
 		switch {
 		case err != nil || int64(len(data)) <= c.off:

@@ -8,6 +8,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/core/journal"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/vfs"
@@ -247,5 +248,33 @@ func TestCorruption_InsideRepairedFrame(t *testing.T) {
 	d.Repair("a test")
 	if got, _ := d.ReadFile(d.name); !bytes.Equal(got, repaired) || !d.IsBeyondRepair(0) {
 		t.Error("the old bytes were put into the frame, or their loss is forgotten")
+	}
+}
+
+func TestCorruption_JournalGoesOnInsideIt(t *testing.T) {
+	d := newRestingBucket(t)
+	d.o.Replicated = true
+	if err := vfs.WriteFile(d.Mem, journal.Name, []byte("earlier batch, end")); err != nil {
+		t.Fatal(err)
+	}
+	d.corruptions = append(d.corruptions, corruption{
+		name: journal.Name, bucket: -1, off: 8, original: []byte("batch, end"), written: make([]byte, 10),
+	})
+	if err := d.Corrupt(journal.Name, 8, make([]byte, 10)); err != nil {
+		t.Fatal(err)
+	}
+	write := func(offset int64, text string) {
+		d.change(vfs.Op{Kind: vfs.OpWrite, Name: journal.Name, Offset: offset, Size: len(text)}, func(f vfs.File) error {
+			_, err := f.WriteAt([]byte(text), offset)
+			return err
+		})
+	}
+	write(15, "new")
+	if !d.IsJournalCorrupt() {
+		t.Error("the batch before the new one no longer counts as corrupt")
+	}
+	write(0, "another generation")
+	if d.IsJournalCorrupt() {
+		t.Error("a journal that is overwritten counts as corrupt")
 	}
 }

@@ -1,6 +1,7 @@
 package damage
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"path"
@@ -48,6 +49,19 @@ func (d *Disk) IsJournalCorrupt() bool {
 	return slices.ContainsFunc(d.corruptions, func(c corruption) bool {
 		return c.name == journal.Name && !c.repaired && c.present(d.ReadFile)
 	})
+}
+
+// endAtBatch shortens a corruption of the journal whose end a new batch has overwritten from an offset on. The batches
+// before that offset stay corrupt.
+func (c *corruption) endAtBatch(data []byte, offset int64) {
+	n := offset - c.off
+	if n <= 0 || n >= int64(len(c.written)) || offset > int64(len(data)) {
+		return
+	}
+	if bytes.Equal(data[c.off:offset], c.written[:n]) && !bytes.Equal(c.original[:n], c.written[:n]) {
+		c.original, c.written = c.original[:n], c.written[:n]
+		c.surroundings = surroundings(data, c.off, int(n))
+	}
 }
 
 // NoteLostBatches is called before a start. If that goes on with a damaged journal, the segments lack what the lost
