@@ -6,6 +6,7 @@
 //	simrun --seed 17 --html run.html       the same run as a page to look at
 //	simrun --seeds 1..2000 --jobs 2        many runs, with counts at the end
 //	simrun --seeds 1..20 --twice           each seed in two processes that differ
+//	simrun --seeds 1..200 --hashes         each seed's hashes, to compare two builds
 //	simrun --long DIR --hours 8            fresh seeds for hours, with their sums
 //	simrun --crash-states                  every crash state of short scripts
 //	go run -overlay $(go run ./cmd/mutants) ./cmd/simrun --mutants --seeds 1..100
@@ -56,6 +57,7 @@ type flags struct {
 	requireAll  bool
 	expectFound bool
 	twice       bool
+	hashes      bool
 	cpuLimit    time.Duration
 	long        string
 	hours       float64
@@ -111,6 +113,8 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 		return huntAll(f, stdout, stderr)
 	case f.mutant != "" && f.seeds != "":
 		return huntOne(f, stdout, stderr)
+	case f.hashes:
+		return printHashes(f, stdout, stderr)
 	case f.seeds != "":
 		return sweep(f, stdout, stderr)
 	}
@@ -145,6 +149,8 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 	s.IntVar(&f.copies, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")
 	s.BoolVar(&f.twice, "twice", false,
 		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")
+	s.BoolVar(&f.hashes, "hashes", false, "with --seeds: print only the hashes of each seed's trace and counters, "+
+		"which a change that keeps all behaviour leaves as they are")
 	s.StringVar(&f.long, "long", "", "run fresh seeds until --hours have passed or a signal comes; "+
 		"this folder keeps the sums and the findings, and the next run goes on from there")
 	s.Float64Var(&f.hours, "hours", 0, "with --long: how long; 0: until a signal")
@@ -213,6 +219,8 @@ func (f *flags) check() error {
 		return fmt.Errorf("--starts must be at least 1, got %d", f.starts)
 	case f.requireAll && (f.seeds == "" || f.mutants || f.mutant != ""):
 		return errors.New("--require-all goes with --seeds, without planted bugs")
+	case f.hashes && (f.seeds == "" || f.mutants || f.mutant != "" || f.requireAll):
+		return errors.New("--hashes goes with --seeds, without planted bugs and without --require-all")
 	case f.list && !f.mutants:
 		return errors.New("--list goes with --mutants")
 	case f.list, f.without == "list":
