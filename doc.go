@@ -1,5 +1,5 @@
 // Package sierradb is the root of an event store that speaks the Redis protocol. It contains no
-// code, only tests of the repository's structure (tidy_test.go).
+// code.
 //
 // Start with cmd/sierradb to run a server, with package node to embed the store into a program,
 // with package commands to add a command, and with cmd/simrun to see how the store is tested.

@@ -1,4 +1,4 @@
-package sierradb_test
+package tidy_test
 
 import (
 	"fmt"

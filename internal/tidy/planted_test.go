@@ -1,4 +1,4 @@
-package sierradb_test
+package tidy_test
 
 import (
 	"strings"
@@ -110,6 +110,6 @@ func TestGoFaults(t *testing.T) {
 	f("p/sleep.go", sleepy)
 	f("p/comment_test.go", "package p\n// no time.Sleep here\n")
 	f("p/fits.go", "package p\n"+strings.Repeat("// x\n", linesMax-1))
-	f("p/long.go", "package p\n"+strings.Repeat("// x\n", linesMax), "p/long.go: 501 lines")
+	f("p/long.go", "package p\n"+strings.Repeat("// x\n", linesMax), "p/long.go: 701 lines")
 	f("p/broken.go", "package", "p/broken.go")
 }

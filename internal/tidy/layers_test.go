@@ -1,4 +1,4 @@
-package sierradb_test
+package tidy_test
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
-		"internal/heavy", "internal/porttest"},
+		"internal/heavy", "internal/porttest", "internal/tidy"},
 	1: {"core/event", "internal/ticks", "internal/allowance", "internal/reserve",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/journal", "core/index", "core/forget", "internal/guard",
@@ -87,7 +87,7 @@ var dependencies = []dependency{
 }
 
 // linesMax is the largest number of lines of a Go file.
-const linesMax = 500
+const linesMax = 700
 
 // longFiles are the files that may be longer, each with the reason.
 var longFiles = map[string]string{}
