@@ -56,13 +56,14 @@ mutants: simrun-mutants ## show that the simulator finds the planted bug MUTANT 
 fuzz: ## fuzz each target of PKG for FUZZTIME
 	@GO=$(GO) FUZZTIME=$(FUZZTIME) JOBS=$(JOBS) .ci/fuzz $(PKG)
 
-bench: ## measure the server and rewrite docs/reference/performance.md (ROWS; needs 25 GB)
+bench: ## measure the server and rewrite the tables of performance.md and README.md (ROWS; needs 25 GB)
 	mkdir -p bin && src=$$(mktemp -d) && git archive $(RELEASED) | tar x -C $$src && \
 		$(GO) build -C $$src -o $(CURDIR)/bin/sierradb-$(RELEASED) ./cmd/sierradb && rm -r $$src
 	$(GO) run ./cmd/bench --out docs/reference/performance.md --rows $(ROWS) \
 		$(if $(findstring release,$(ROWS))$(findstring rebuild,$(ROWS)),--before bin/sierradb-$(RELEASED))
 	$(if $(filter file,$(origin ROWS)),$(GO) run ./cmd/bench scale --rows move --seconds 4 --rounds 5 \
 		--set replication.transfer_bytes_per_second=2GiB --out docs/reference/performance.md)
+	$(GO) run ./cmd/bench readme
 
 microbench: ## run the benchmarks of PKG
 	$(GO) test -run '^$$' -bench . -benchmem $(PKG)

@@ -105,6 +105,7 @@ func TestRun_ErrFlags(t *testing.T) {
 	one("--pipeline 9999", "--pipeline", "9999")
 	one(`unexpected argument "append"`, "append")
 	one("unknown flag", "--nope")
+	one(`unexpected argument "README.md"`, "readme", "README.md")
 	one("--rows all: expected before, idle, move, remote, room", "scale", "--rows", "all")
 	one("--nodes 3: expected 4 to 64", "scale", "--nodes", "3")
 	one("--rows before and --before BINARY need each other", "scale", "--rows", "before")

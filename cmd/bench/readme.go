@@ -1,0 +1,135 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+)
+
+const (
+	readmeCommand = "readme"
+	readmeSection = "summary" // the name in the README's markers
+)
+
+// A headline is a row of the README's table. It quotes one cell of performance.md, so the two pages can't show
+// different measurements.
+type headline struct {
+	workload string
+	heading  string   // of the section whose first table has the cell
+	labels   []string // the first cells of the row
+	column   string
+	unit     string
+}
+
+// headlines are the rows of the README's table. Four buckets are the server's default.
+var headlines = []headline{
+	{"durable appends, one client that waits for each reply",
+		"Append", []string{"1", "1"}, contenderNames[fourBuckets], "events/s"},
+	{"durable appends, 256 pipelining clients",
+		"Append", []string{"256", "16"}, contenderNames[fourBuckets], "events/s"},
+	{"the same, replicated to three nodes",
+		"Three nodes", []string{"256", "16"}, "SierraDB", "events/s"},
+	{"one subscriber catching up",
+		"Subscribe", []string{"4"}, "events a second", "events/s"},
+	{"failover after `kill -9` of a node, median",
+		"Failover", []string{"a process dies (`kill -9`)"}, "median", "ms"},
+}
+
+// figurePattern matches a cell that holds a valid measurement: a number, then its range, its latencies or its unit.
+var figurePattern = regexp.MustCompile(`^(\d[\d,.]*)(?: \[[\d,.]+\]|/s, .*| (m?s))?$`)
+
+// runReadme copies the headline figures from performance.md to the README, and returns the exit status.
+func runReadme(args []string, stderr io.Writer) int {
+	flags := pflag.NewFlagSet("bench readme", pflag.ContinueOnError)
+	flags.SetOutput(stderr)
+	from := flags.String("from", "docs/reference/performance.md", "document with the measured tables")
+	out := flags.String("out", "README.md", "document whose table is replaced")
+	err := flags.Parse(args)
+	if errors.Is(err, pflag.ErrHelp) {
+		return 0
+	}
+	if err == nil && flags.NArg() > 0 {
+		err = fmt.Errorf("unexpected argument %q: all settings are flags", flags.Arg(0))
+	}
+	if err != nil {
+		fmt.Fprintf(stderr, "bench: %v\n", err)
+		return 2
+	}
+	if err := writeReadme(*from, *out); err != nil {
+		fmt.Fprintf(stderr, "bench: %v\n", err)
+		return 1
+	}
+	return 0
+}
+
+// writeReadme replaces the table in the file out. It leaves the file as it is if a figure is missing.
+func writeReadme(from, out string) error {
+	page, err := os.ReadFile(from)
+	if err != nil {
+		return fmt.Errorf("--from: %w", err)
+	}
+	var b strings.Builder
+	b.WriteString("| workload | result |\n| --- | ---: |\n")
+	for _, h := range headlines {
+		figure, err := h.figure(string(page))
+		if err != nil {
+			return fmt.Errorf("%s, section %q: %w; measure that table again with its default rows", from, h.heading, err)
+		}
+		fmt.Fprintf(&b, "| %s | %s |\n", h.workload, figure)
+	}
+	return writeSection(out, readmeSection, b.String())
+}
+
+// figure returns the headline's number in the page, with its unit.
+func (h headline) figure(page string) (string, error) {
+	rows := firstTable(page, h.heading)
+	if len(rows) == 0 {
+		return "", errors.New("no table")
+	}
+	column := slices.Index(rows[0], h.column)
+	if column < 0 {
+		return "", fmt.Errorf("no column %q", h.column)
+	}
+	name := strings.Join(h.labels, " | ")
+	for _, cells := range rows[1:] {
+		if len(cells) != len(rows[0]) || len(cells) < len(h.labels) || !slices.Equal(cells[:len(h.labels)], h.labels) {
+			continue
+		}
+		match := figurePattern.FindStringSubmatch(cells[column])
+		if match == nil {
+			return "", fmt.Errorf("the row %q has %q in place of a figure", name, cells[column])
+		}
+		if ownUnit := match[2]; ownUnit != "" {
+			return match[1] + " " + ownUnit, nil
+		}
+		return match[1] + " " + h.unit, nil
+	}
+	return "", fmt.Errorf("no row %q", name)
+}
+
+// firstTable returns the cells of the first table in a section of a Markdown page, with the header as the first row.
+func firstTable(page, heading string) [][]string {
+	_, text, _ := strings.Cut(page, "\n## "+heading+"\n")
+	text, _, _ = strings.Cut(text, "\n#")
+	var rows [][]string
+	for line := range strings.Lines(text) {
+		if !strings.HasPrefix(line, "|") {
+			if len(rows) > 0 {
+				break
+			}
+			continue
+		}
+		cells := strings.Split(strings.Trim(line, "|\n"), "|")
+		for i, cell := range cells {
+			cells[i] = strings.TrimSpace(cell)
+		}
+		rows = append(rows, cells)
+	}
+	return rows
+}
