@@ -18,9 +18,9 @@ func wrongShape(q *event.Query) string {
 	scans := q.Kind == event.ScanStream || q.Kind == event.ScanPartition
 	follows := scans && !q.Reverse || q.Kind == event.PullEvents
 	switch {
-	case q.Kind < event.GetEvent || q.Kind > event.AcceptLoss:
+	case !isValidKind(q.Kind):
 		return "has no valid Kind"
-	case q.Kind == event.AskDeletions || q.Kind == event.RecallEvents:
+	case kindOf(q).nodeOnly:
 		return "is of a Kind that only the node itself may use"
 	case q.Kind == event.Subscribe && !isSessions(q.Subscription):
 		return "opens a subscription, which only ESUB and EPSUB can"
@@ -83,17 +83,7 @@ func isSessions(f *event.Subscription) bool {
 	return is
 }
 
-func needsSink(q *event.Query) bool {
-	switch q.Kind {
-	case event.GetEvent:
-		return true
-	case event.ScanStream, event.ScanPartition, event.PullEvents, event.ListStreams:
-		return q.Limit > 0
-	case event.UseGroup:
-		return q.Group != nil && (q.Group.Op == event.ReadGroup || q.Group.Op == event.ListParked)
-	}
-	return false
-}
+func needsSink(q *event.Query) bool { return kindOf(q).needsSink.holds(q) }
 
 func needsPull(q *event.Query) bool {
 	return q.Kind == event.PullEvents || q.Kind == event.UseGroup && q.Group.Op == event.CreateGroup

@@ -31,9 +31,6 @@ func (r *request) heavy() bool {
 	return r.query != nil && (r.query.Sink != nil || r.query.Kind == event.ListClients)
 }
 
-// forgets reports whether the request deletes, or is about that.
-func (r *request) forgets() bool { return r.query != nil && r.query.Kind == event.Forget }
-
 // usesGroup reports whether the request is about a consumer group.
 func (r *request) usesGroup() bool { return r.query != nil && r.query.Kind == event.UseGroup }
 
@@ -42,42 +39,14 @@ func (r *request) goesAlone() bool {
 	if r.sequential {
 		return true
 	}
-	if !r.usesGroup() {
-		return r.forgets()
-	}
-	op := r.query.Group.Op
-	return op == event.CreateGroup || op == event.DropGroup || op == event.ReplayParked
+	return r.query != nil && kindOf(r.query).goesAlone.holds(r.query)
 }
 
 // concernsEvents reports whether the request reads or writes events, and is not about the node.
-func (r *request) concernsEvents() bool {
-	if r.query == nil {
-		return true
-	}
-	switch r.query.Kind {
-	case event.SurveyBuckets, event.SurveyCluster, event.ListClients, event.KillClients, event.ChangeCluster:
-		return false
-	}
-	return true
-}
+func (r *request) concernsEvents() bool { return r.query == nil || !kindOf(r.query).aboutNode }
 
-// writes reports whether the request changes something for good. Reading from a group does not: its leases expire.
-func (r *request) writes() bool {
-	if r.query == nil {
-		return true
-	}
-	switch q := r.query; q.Kind {
-	case event.KillClients, event.ChangeCluster, event.AcceptLoss:
-		return true
-	case event.Forget:
-		kind := q.Deletion.Kind
-		return kind != event.ShowRules && kind != event.ListRules && kind != event.TryRule && kind != event.ProveSwept
-	case event.UseGroup:
-		op := q.Group.Op
-		return op != event.ReadGroup && op != event.ListGroups && op != event.DescribeGroup && op != event.ListParked
-	}
-	return false
-}
+// writes reports whether the request makes a lasting change.
+func (r *request) writes() bool { return r.query == nil || kindOf(r.query).writes.holds(r.query) }
 
 // err returns the field for the error of the request.
 func (r *request) err() *error {
@@ -100,20 +69,19 @@ func (s *Session) prepare(c *Call) {
 	}
 	q := r.query
 	q.Token, q.Err, q.Found, q.First, q.Last, q.More = c.seq, nil, false, 0, 0, false
-	r.bucket = allBuckets
-	switch q.Kind {
-	case event.GetEvent, event.ListStreams, event.PullEvents, event.SurveyBuckets, event.SurveyCluster,
-		event.ListClients, event.KillClients, event.ChangeCluster:
-	case event.UseGroup:
-		c.restrictGroup()
-	case event.Forget:
+	kind := kindOf(q)
+	if kind.hasStream {
 		q.Partition = route.PartitionOf(q.Stream.Key, s.partitions)
-	case event.Subscribe:
-		r.bucket = s.bucketOf(q.Subscription)
-	case event.ScanStream, event.LastVersion:
-		q.Partition = route.PartitionOf(q.Stream.Key, s.partitions)
-		fallthrough
-	default:
+	}
+	switch kind.buckets {
+	case everyBucket:
+		r.bucket = allBuckets
+	case partitionBucket:
 		r.bucket = int(s.store.Bucket(q.Partition))
+	case subscriptionBuckets:
+		r.bucket = s.bucketOf(q.Subscription)
+	}
+	if r.usesGroup() {
+		c.restrictGroup()
 	}
 }

@@ -53,8 +53,7 @@ func commandRefusal(u *access.User, spec *Spec, args [][]byte) *Error {
 	return Errorf(NoPerm, "user %s may not run %s, which needs %s", u.Name, name, right)
 }
 
-// requestRefusal returns the error for a user who may not make a request, or nil. What names no stream may return any,
-// so it needs the right to read all.
+// requestRefusal returns the error for a user who may not make a request, or nil.
 func requestRefusal(u *access.User, r *request) *Error {
 	if u == nil {
 		return errNoAuth
@@ -72,36 +71,53 @@ func requestRefusal(u *access.User, r *request) *Error {
 		}
 		return nil
 	}
-	switch q := r.query; q.Kind {
-	case event.SurveyBuckets, event.SurveyCluster:
-		return nil
-	case event.ListClients, event.KillClients:
-		return adminRefusal(u, "list or close connections")
-	case event.ChangeCluster, event.AcceptLoss:
-		return adminRefusal(u, "change the cluster")
-	case event.Forget:
-		if d := q.Deletion; d.Kind == event.TryRule { // its answer names streams
-			streams := access.Pattern{Text: d.Rule.Prefix, Prefix: !d.Rule.Exact}
-			return cmp.Or(adminRefusal(u, "delete"), readRefusal(u, streams))
-		}
-		return adminRefusal(u, "delete")
-	case event.ScanStream, event.LastVersion:
-		return readRefusal(u, access.Pattern{Text: q.Stream.ID})
-	case event.ListStreams:
-		return readRefusal(u, access.Pattern{Text: q.Prefix, Prefix: true})
-	case event.Subscribe:
-		return sourcesRefusal(u, q.Subscription.Sources, q.Filter)
-	case event.PullEvents:
-		if q.Limit == 0 && q.Pull.Sources[0].Stream == nil {
-			return nil // a position and no event, which a reader of some streams needs to begin
-		}
-		return sourcesRefusal(u, q.Pull.Sources, q.Filter)
-	case event.UseGroup:
-		return groupRefusal(u, q.Group)
-	case event.ScanPartition:
-		return partitionRefusal(u, q.Filter)
-	}
+	return kindOf(r.query).refusal(u, r.query)
+}
+
+func noRefusal(*access.User, *event.Query) *Error { return nil }
+
+// allStreamsRefusal is for queries that name no stream, and so may return any.
+func allStreamsRefusal(u *access.User, _ *event.Query) *Error {
 	return readRefusal(u, access.AllStreams)
+}
+
+func streamRefusal(u *access.User, q *event.Query) *Error {
+	return readRefusal(u, access.Pattern{Text: q.Stream.ID})
+}
+
+func prefixRefusal(u *access.User, q *event.Query) *Error {
+	return readRefusal(u, access.Pattern{Text: q.Prefix, Prefix: true})
+}
+
+func partitionScanRefusal(u *access.User, q *event.Query) *Error {
+	return partitionRefusal(u, q.Filter)
+}
+
+func subscriptionRefusal(u *access.User, q *event.Query) *Error {
+	return sourcesRefusal(u, q.Subscription.Sources, q.Filter)
+}
+
+func pullRefusal(u *access.User, q *event.Query) *Error {
+	if q.Limit == 0 && q.Pull.Sources[0].Stream == nil {
+		return nil // a position and no event, which a reader of some streams needs to begin
+	}
+	return sourcesRefusal(u, q.Pull.Sources, q.Filter)
+}
+
+func clientsRefusal(u *access.User, _ *event.Query) *Error {
+	return adminRefusal(u, "list or close connections")
+}
+
+func clusterRefusal(u *access.User, _ *event.Query) *Error {
+	return adminRefusal(u, "change the cluster")
+}
+
+func deletionRefusal(u *access.User, q *event.Query) *Error {
+	if d := q.Deletion; d.Kind == event.TryRule { // its answer names streams
+		streams := access.Pattern{Text: d.Rule.Prefix, Prefix: !d.Rule.Exact}
+		return cmp.Or(adminRefusal(u, "delete"), readRefusal(u, streams))
+	}
+	return adminRefusal(u, "delete")
 }
 
 func adminRefusal(u *access.User, action string) *Error {
@@ -112,8 +128,8 @@ func adminRefusal(u *access.User, action string) *Error {
 }
 
 // groupRefusal checks what is known of a group request before the store has found the group.
-func groupRefusal(u *access.User, g *event.GroupRequest) *Error {
-	switch {
+func groupRefusal(u *access.User, q *event.Query) *Error {
+	switch g := q.Group; {
 	case g.Op == event.DropGroup && !u.Admin:
 		return adminRefusal(u, "drop a group")
 	case g.Op != event.ListGroups && !u.MayUseGroup(g.Group.Name):
