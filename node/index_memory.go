@@ -5,6 +5,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/internal/allowance"
+	"sierradb/internal/shares"
 	"sierradb/node/replica"
 )
 
@@ -27,17 +28,17 @@ const (
 	surveyEvery = 10 * actor.Second
 	// surveyToken identifies the timer for it.
 	surveyToken = 1
-	// QueueCopies is how often an append is in memory while a replica has it: in the batch, in
-	// Raft's copy and in the buffer for the disk. What the client sent is lent to its session.
-	QueueCopies = 3
+	// QueueCopies is how often an append is in memory while a replica has it.
+	QueueCopies = shares.QueueCopies
 )
 
 // init returns what may be lent before any index is known.
 func (x *indexMemory) init(n *Node) (lent int64) {
 	o := &n.o
 	x.limit, x.lentMin = o.Memory, o.MemoryLentMin
-	x.fixed = o.MemoryReserved + int64(o.Buckets)*(o.bucketShare(feedsShare, feedBytesMin)+QueueCopies*o.QueueBytes)
-	x.groups = o.Memory / groupsShare
+	perBucket := o.bucketShare(shares.Feeds, shares.FeedBytesMin) + shares.QueueCopies*o.QueueBytes
+	x.fixed = o.MemoryReserved + int64(o.Buckets)*perBucket
+	x.groups = o.Memory / shares.Groups
 	x.indexes = make([]int64, o.Buckets)
 	return x.lent()
 }

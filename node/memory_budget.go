@@ -9,6 +9,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/forget"
 	"sierradb/internal/allowance"
+	"sierradb/internal/shares"
 	"sierradb/node/internal/router"
 	"sierradb/node/replica"
 )
@@ -83,7 +84,7 @@ const recallEvery = 500 * actor.Millisecond
 func newMemoryBudget(n *Node) *MemoryBudget {
 	m := &MemoryBudget{index: make(map[actor.ID]int)}
 	m.rest.subscriptions = subscriptionMemory{
-		limit: max(n.o.Memory/subscriptionsShare, DefaultLentMin), bySession: make(map[actor.ID]int64),
+		limit: max(n.o.Memory/shares.Subscriptions, DefaultLentMin), bySession: make(map[actor.ID]int64),
 	}
 	m.rest.frames.Limit = n.o.framesLimit()
 	m.rest.deletions = n.store.DeletionMemory()

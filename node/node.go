@@ -22,6 +22,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/core/placement"
 	"sierradb/core/segment"
+	"sierradb/internal/shares"
 	"sierradb/node/dealer"
 	"sierradb/node/feed"
 	"sierradb/node/home"
@@ -142,22 +143,12 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	return n, nil
 }
 
-// groupsShare is the part of Options.Memory that groups may fill with events that they read ahead: an eighth.
-const groupsShare = 8
-
-// tablesShare is the part that the indexes may fill with the newest events. While those are written to files, the next
-// ones take as much again. Tables below tableBytesMin would make too many files.
-const tablesShare, tableBytesMin = 16, 1 << 20
-
-// feedsShare is the part that feeds may fill with the latest events, and with those that are located for subscribers.
-const feedsShare, feedBytesMin = 16, 512 << 10
-
-// bucketShare returns what each bucket gets of a part of Memory, or 0 if that is not limited.
-func (o Options) bucketShare(part, least int64) int64 {
+// bucketShare returns what each bucket gets of a share of Memory, or 0 if that is not limited.
+func (o Options) bucketShare(share, least int64) int64 {
 	if o.Memory == 0 {
 		return 0
 	}
-	return max(o.Memory/part/int64(o.Buckets), least)
+	return shares.PerBucket(o.Memory, share, o.Buckets, least)
 }
 
 // addActors puts all actors to work but the sessions, each before those that send it something when they start.
@@ -179,7 +170,7 @@ func (n *Node) addActors(homes []*home.Home) {
 		host.Add(dealer.ID(id), dealer.New(dealer.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
-			Memory: max(o.Memory/groupsShare/int64(o.Buckets), min(o.Memory, 1)),
+			Memory: shares.PerBucket(o.Memory, shares.Groups, o.Buckets, min(o.Memory, 1)),
 		}))
 		if host.Add(replica.ID(id), h); open {
 			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions, Share: o.QueueBytes})
@@ -200,8 +191,9 @@ func (n *Node) addActors(homes []*home.Home) {
 func (o Options) storeOptions(startup Startup) core.Options {
 	return core.Options{
 		Buckets: o.Buckets, Partitions: o.Partitions, SegmentSize: o.SegmentSize, Existing: o.Existing,
-		JournalSize: max(o.JournalSize, 0), TableBytes: o.bucketShare(tablesShare, tableBytesMin), QueueBytes: o.QueueBytes,
-		Rand: startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
+		JournalSize: max(o.JournalSize, 0), QueueBytes: o.QueueBytes,
+		TableBytes: o.bucketShare(shares.IndexTables, shares.IndexTableBytesMin),
+		Rand:       startup.Rand, Owner: startup.LockOwner, Boot: startup.Boot, Hooks: startup.Hooks,
 		Nodes: o.Nodes, Node: o.Node, Founding: o.Founding, Format: segment.Format6,
 	}
 }
@@ -239,7 +231,7 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
-		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(feedsShare, feedBytesMin),
+		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(shares.Feeds, shares.FeedBytesMin),
 		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),

@@ -11,6 +11,7 @@ import (
 	"sierradb/core/access"
 	"sierradb/core/event"
 	"sierradb/core/journal"
+	"sierradb/internal/shares"
 )
 
 // Options are the settings of a node. The zero value of each field means its
@@ -100,7 +101,7 @@ const (
 	DefaultTransferRate = 400 << 20
 	DefaultKeepEvery    = time.Hour
 	DefaultClockJump    = 24 * time.Hour
-	DefaultLentMin      = 64 << 20
+	DefaultLentMin      = shares.BudgetMin
 
 	SegmentSizeMin = 4 << 10
 	SegmentSizeMax = 10 << 30

@@ -5,20 +5,15 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
+	"sierradb/internal/shares"
 	"sierradb/node/internal/router"
 )
 
-const (
-	// subscriptionsShare is the part of Options.Memory that subscriptions may take: a quarter.
-	subscriptionsShare = 4
-	// framesShare is the part for the events that they and pages have fetched from other nodes.
-	framesShare = 16
-	// framesFree is how many bytes of such events are in the price of a connection.
-	framesFree = 8 << 10
-)
+// framesFree is how many bytes of events from other nodes are in the price of a connection.
+const framesFree = 8 << 10
 
 // framesLimit returns how many bytes of other nodes' events all sessions may keep.
-func (o *Options) framesLimit() int64 { return max(o.Memory/framesShare, o.MemoryLentMin/4) }
+func (o *Options) framesLimit() int64 { return max(o.Memory/shares.Fetched, o.MemoryLentMin/4) }
 
 // subscriptionMemory is the memory budget's account of subscriptions, in bytes.
 type subscriptionMemory struct {

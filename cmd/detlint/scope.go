@@ -10,6 +10,7 @@ var deterministicRoots = []string{
 	"internal/allowance",
 	"internal/guard",
 	"internal/reserve",
+	"internal/shares",
 	"internal/ticks",
 	"netsim/...",
 	"node",

@@ -1,15 +1,16 @@
 package forget
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"sierradb/internal/shares"
+)
 
 // What a deletion takes in a [State], in bytes. A trimmed stream takes its id besides.
 const (
 	TrimBytes  = 90
 	EraseBytes = 40
 )
-
-// MemoryShare is the part of limits.memory that deletions may take: a third.
-const MemoryShare = 3
 
 // Memory counts what the deletions of all buckets of a store take, and says when they have reached their limit. It is
 // safe for concurrent use. A nil Memory counts nothing and has no limit.
@@ -34,14 +35,14 @@ func (m *Memory) Taken() int64 {
 }
 
 // Limit returns from how many bytes on no further stream is trimmed, or no further event erased; 0 for never. Trims
-// leave a quarter to erasures, which the law may demand and which a retention policy must not crowd out.
+// leave [shares.ErasureReserve] to erasures.
 func (m *Memory) Limit(kind Kind) int64 {
 	if m == nil {
 		return 0
 	}
 	limit := m.limit.Load()
 	if kind == Trim {
-		limit -= limit / 4
+		limit -= limit / shares.ErasureReserve
 	}
 	return limit
 }
@@ -51,4 +52,6 @@ func (m *Memory) IsFull(kind Kind) bool { return m.Limit(kind) > 0 && m.Taken() 
 
 // Needs returns the limits.memory of which the deletions so far take the whole share for trims. Advice has to name this
 // amount: if the setting is 0, the share follows the machine, and a setting of twice its default would lower the limit.
-func (m *Memory) Needs() int64 { return m.Taken() * MemoryShare * 4 / 3 }
+func (m *Memory) Needs() int64 {
+	return m.Taken() * shares.Deletions * shares.ErasureReserve / (shares.ErasureReserve - 1)
+}

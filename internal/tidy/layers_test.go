@@ -15,7 +15,7 @@ const module = "sierradb"
 // that ends in "/..." stands for all packages below.
 var layers = [][]string{
 	0: {"vfs", "core/actor", "core/route", "core/access", "core/placement", "core/varint", "commands/resp3", "node/loop",
-		"internal/heavy", "internal/porttest", "internal/tidy"},
+		"internal/heavy", "internal/porttest", "internal/shares", "internal/tidy"},
 	1: {"core/event", "internal/ticks", "internal/allowance", "internal/reserve",
 		"core/machinetest", "netsim", "vfs/vfstest", "vfs/packed"},
 	2: {"core/segment", "core/journal", "core/index", "core/forget", "internal/guard",

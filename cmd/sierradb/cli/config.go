@@ -13,6 +13,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/journal"
+	"sierradb/internal/shares"
 	"sierradb/node"
 )
 
@@ -221,9 +222,9 @@ func (c *config) validate() []problem {
 		refuse(c.firstSet("partition.count", "bucket.count"),
 			"partition.count (%d) must be at least bucket.count (%d)", c.Partition.Count, c.Bucket.Count)
 	}
-	if c.Limits.Memory != 0 && c.Limits.Memory < memoryMin {
+	if c.Limits.Memory != 0 && c.Limits.Memory < shares.MemoryMin {
 		refuse("limits.memory", "limits.memory must be 0 or at least %s, got %s",
-			sizeText(memoryMin), sizeText(c.Limits.Memory))
+			sizeText(shares.MemoryMin), sizeText(c.Limits.Memory))
 	}
 	if c.Limits.BulkBytes > c.Limits.CommandBytes {
 		refuse(c.firstSet("limits.bulk_bytes", "limits.command_bytes"),

@@ -5,29 +5,23 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"sierradb/cmd/sierradb/internal/tools"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
+	"sierradb/internal/shares"
 	"sierradb/node"
 )
 
 const (
-	// memoryMin is the least that limits.memory can be set to.
-	memoryMin = 256 << 20
 	// memoryUnknown is the default of limits.memory if nobody knows how much the machine has.
 	memoryUnknown = 1 << 30
 	// processBytes is what the program takes without events and clients, and its cache of outlines.
-	processBytes = 30<<20 + segment.OutlinesBytes
-	// connectionBytes is the price of a connection: what each takes, whatever its client does, beside
-	// what it borrows. docs/reference/performance.md has the measurement.
-	connectionBytes = 64 << 10
+	processBytes = shares.ProgramBytes + segment.OutlinesBytes
 )
 
 // memoryShares is how limits.memory is divided.
 type memoryShares struct {
 	total       int64 // limits.memory, or its default
-	connections int   // the most connections that a quarter of it allows
-	queueBytes  int64 // the most bytes of appends in a bucket's queue, so that all queues take a quarter
+	connections int   // the most connections that their share allows
+	queueBytes  int64 // the most bytes of appends in a bucket's queue, so that all queues keep to their share
 	reserved    int64 // for connections and the program
 	deletions   int64 // the most that deletions may take
 }
@@ -38,15 +32,15 @@ func (c *config) divideMemory(machine int64) memoryShares {
 	switch {
 	case total > 0:
 	case machine > 0:
-		total = max(machine/4, memoryMin)
+		total = max(machine/4, shares.MemoryMin)
 	default:
 		total = memoryUnknown
 	}
-	m := memoryShares{total: total, connections: int(total / 4 / connectionBytes)}
-	m.queueBytes = tools.QueueShare(total, c.Bucket.Count)
-	m.reserved = processBytes + int64(min(m.connections, c.Limits.Connections))*connectionBytes
+	m := memoryShares{total: total, connections: int(total / shares.Connections / shares.ConnectionBytes)}
+	m.queueBytes = shares.QueueBytes(total, c.Bucket.Count)
+	m.reserved = processBytes + int64(min(m.connections, c.Limits.Connections))*shares.ConnectionBytes
 	// A default that nobody has chosen must not stop deletions while the machine has plenty of memory.
-	m.deletions = cmp.Or(c.Limits.Memory, max(machine, total)) / forget.MemoryShare
+	m.deletions = cmp.Or(c.Limits.Memory, max(machine, total)) / shares.Deletions
 	return m
 }
 

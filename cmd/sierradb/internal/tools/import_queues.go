@@ -7,7 +7,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/core/route"
-	"sierradb/node"
+	"sierradb/internal/shares"
 )
 
 // A queueRoom keeps a pipeline within the queue of each bucket. An append beyond that is refused with BUSY while later
@@ -17,12 +17,6 @@ type queueRoom struct {
 	bytes               int // for each bucket
 	estimate            int // what that was at first
 	fitted              int // pipelines since bytes has changed
-}
-
-// QueueShare returns the most bytes of appends in the queue of a bucket, so that all queues take a quarter of a
-// server's limits.memory.
-func QueueShare(memory int64, buckets int) int64 {
-	return max(memory/4/node.QueueCopies/int64(buckets), 64<<10)
 }
 
 // askQueueRoom estimates the queues of a server. It does not tell limits.memory, but its budget for clients, which is a
@@ -37,7 +31,7 @@ func askQueueRoom(ctx context.Context, db *client.Client) queueRoom {
 	}
 	q := queueRoom{buckets: int(max(number("buckets"), 1)), partitions: max(hello.Partitions, 1), bytes: pipelineBytes}
 	if budget := number("clients_memory_max"); budget > 0 {
-		q.bytes = int(min(QueueShare(budget, q.buckets), pipelineBytes))
+		q.bytes = int(min(shares.QueueBytes(budget, q.buckets), pipelineBytes))
 	}
 	q.estimate = q.bytes
 	return q

@@ -20,6 +20,7 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/storetest"
+	"sierradb/internal/shares"
 	"sierradb/node"
 	"sierradb/node/tcp"
 	"sierradb/vfs"
@@ -76,7 +77,7 @@ func TestImport_KeepsOrderAcrossBuckets(t *testing.T) {
 func TestImport_FitsTheQueues(t *testing.T) {
 	t.Chdir(t.TempDir())
 	const memory, buckets = 256 << 20, 32
-	addr := serving(t, node.Options{Buckets: buckets, Memory: memory, QueueBytes: QueueShare(memory, buckets)})
+	addr := serving(t, node.Options{Buckets: buckets, Memory: memory, QueueBytes: shares.QueueBytes(memory, buckets)})
 	all := history(97 * 12)
 	var lines []string
 	for i := 0; i < len(all); i += 97 {

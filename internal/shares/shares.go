@@ -1,0 +1,60 @@
+// Package shares says how a node divides limits.memory. Each share is a maximum of its own, and their sum exceeds the
+// whole. docs/reference/limits.md explains the shares to operators, and a test compares that page with this file.
+package shares
+
+// The shares, as divisors of limits.memory: 4 is a quarter.
+const (
+	// Connections is for the connections of clients, at [ConnectionBytes] each.
+	Connections = 4
+	// Queues is for the appends that wait for the disk, of which each is in memory [QueueCopies] times.
+	Queues = 4
+	// Subscriptions is for the state of all subscriptions.
+	Subscriptions = 4
+	// Feeds is for the latest events, and for the file locations of the next events of subscribers that lag.
+	Feeds = 16
+	// Fetched is for the events that subscriptions and pages have fetched from other nodes.
+	Fetched = 16
+	// IndexTables is for the index entries of the newest events. While those are written to files, the next entries take
+	// as much again.
+	IndexTables = 16
+	// Groups is for the events that consumer groups read ahead.
+	Groups = 8
+	// Deletions is for trimmed streams and erased events.
+	Deletions = 3
+)
+
+// ErasureReserve is the part of the share of deletions that trims must leave to erasures, as a divisor. The law may
+// demand an erasure, so a retention policy must not crowd it out.
+const ErasureReserve = 4
+
+// The least that each bucket gets of a share, in bytes.
+const (
+	QueueBytesMin      = 64 << 10
+	FeedBytesMin       = 512 << 10
+	IndexTableBytesMin = 1 << 20 // smaller tables would make too many files
+)
+
+const (
+	// MemoryMin is the least that limits.memory can be set to.
+	MemoryMin = 256 << 20
+	// BudgetMin is the least memory budget, however much the shares take.
+	BudgetMin = 64 << 20
+	// ProgramBytes is what the program takes without events, clients and the checksums of large transactions.
+	ProgramBytes = 30 << 20
+	// ConnectionBytes is what each connection takes, whatever its client does, beside what it borrows from the memory
+	// budget. docs/reference/performance.md has the measurement.
+	ConnectionBytes = 64 << 10
+	// QueueCopies is how often an append is in memory while a replica has it: in the batch, in Raft's copy and in the
+	// buffer for the disk. What the client sent is lent to its session.
+	QueueCopies = 3
+)
+
+// PerBucket returns what each bucket gets of a share of memory, and no less than least.
+func PerBucket(memory, share int64, buckets int, least int64) int64 {
+	return max(memory/share/int64(buckets), least)
+}
+
+// QueueBytes returns the most bytes of appends in the queue of one bucket.
+func QueueBytes(memory int64, buckets int) int64 {
+	return PerBucket(memory, Queues*QueueCopies, buckets, QueueBytesMin)
+}
