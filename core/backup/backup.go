@@ -77,6 +77,7 @@ type Copy struct {
 	restored bool                // a restore lies between the store and the older backup: their clusters differ
 	log      *inspect.Log        // of the last of Buckets; nil: it is complete
 	older    uint64              // its commit index in the older backup
+	tail     olderTail           // its entries beyond that index in the older backup
 	last     uint64              // its last segment that the copy has
 	written  uint64              // its first segment that was copied now
 	head     damagedHead         // of one of its next segments
@@ -222,6 +223,12 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if b.Err = why; err != nil || why != nil {
 		return err
 	}
+	if !c.again { // the first reading may have added segments to the backup
+		c.tail, err = c.readTail(id)
+		if err != nil {
+			return err
+		}
+	}
 	log.Commit = max(log.Commit, commit)    // raft.state may name less
 	if err := c.copyIndex(id); err != nil { // now, so that the copy's log has all of their entries
 		return err
@@ -296,7 +303,7 @@ func (c *Copy) step() error {
 	if moved := c.checkMoved(); moved != nil {
 		err = moved // what is left of a copy must not take the place of a segment of the older backup
 	}
-	if err = w.finish(err); err != nil || more {
+	if err = w.finish(err); err != nil || more && w.refusal == nil {
 		return err
 	}
 	if len(b.Damage) > 0 && !c.again {
@@ -308,6 +315,11 @@ func (c *Copy) step() error {
 		return nil
 	}
 	c.again = false
+	if w.refusal != nil {
+		b.Err, b.Damage = w.refusal, nil
+		c.log = nil
+		return nil
+	}
 	c.log, err = nil, c.end(b, c.log)
 	return err
 }

@@ -27,6 +27,7 @@ type segmentWriter struct {
 	packed  bool                // file is a whole copy of the packed segment, which will do unless that has damage
 	format  segment.StoreFormat // what its frames need
 	worse   bool                // the copy lacks committed entries that the segment of the older backup has
+	refusal error               // why neither this segment nor a later one is copied
 }
 
 // Segment implements [inspect.Visitor].
@@ -128,6 +129,9 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 			return err
 		}
 		damage.OlderKept = w.copy.head.keep
+	}
+	if err := w.checkTail(d, older); err != nil || w.refusal != nil {
+		return err
 	}
 	if w.segment == nil || d.Segment != w.segment.Number {
 		return nil // the file is missing; that of the older backup stays
@@ -316,7 +320,7 @@ func (w *segmentWriter) finish(err error) error {
 	}
 	name, to := w.segment.Name, w.copy.to
 	err = errors.Join(err, w.file.Close())
-	if err != nil || w.worse || w.end == w.segment.Start { // without a frame it is not part of the log
+	if err != nil || w.worse || w.refusal != nil || w.end == w.segment.Start { // without a frame it is not part of the log
 		return errors.Join(err, to.Remove(name+vfs.TempSuffix))
 	}
 	w.bucket.Copied++

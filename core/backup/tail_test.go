@@ -1,0 +1,77 @@
+package backup_test
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+	"strings"
+	"testing"
+
+	"sierradb/core/backup"
+	"sierradb/core/inspect"
+	"sierradb/core/storetest"
+	"sierradb/vfs"
+)
+
+// withTail returns a store whose log ends with two entries that are not known to be committed. Each of them has a
+// segment of its own, and first is the number of the earlier one.
+func withTail(t *testing.T, content byte) (s *storetest.Store, first uint64) {
+	t.Helper()
+	s, err := storetest.New(1, 1, 8)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { s.Close() })
+	err = errors.Join(s.Append(20, 300), s.SaveCommits())
+	for range 2 {
+		_, changeErr := s.Change(bytes.Repeat([]byte{content}, storetest.SegmentSize-200))
+		err = errors.Join(err, changeErr)
+	}
+	files, listErr := inspect.Segments(s.FS, 0)
+	if err = errors.Join(err, listErr); err != nil {
+		t.Fatal(err)
+	}
+	return s, files[len(files)-2]
+}
+
+// TestCopy_ReplacedTailInCorruptRange: the store has replaced the last entries of the older backup, and the segments of
+// the new entries are corrupt. The old entries must not get later ones behind them, which would commit them.
+func TestCopy_ReplacedTailInCorruptRange(t *testing.T) {
+	zeros := make([]byte, storetest.SegmentSize-100)
+	for name, spoil := range map[string]func(fs *vfs.Mem, first, second string) error{
+		"zeros": func(fs *vfs.Mem, first, second string) error {
+			return errors.Join(fs.Corrupt(first, 0, zeros), fs.Corrupt(second, 0, zeros))
+		},
+		"missing files": func(fs *vfs.Mem, first, second string) error {
+			return errors.Join(fs.Remove(first), fs.Remove(second))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			earlier, _ := withTail(t, 'a')
+			out := vfs.NewMem(vfs.MemOptions{})
+			run(t, earlier.FS, out, backup.Options{}, nil)
+			before := entries(t, out.Clone())
+
+			s, first := withTail(t, 'b')
+			if err := errors.Join(s.Append(30, 300), s.SaveCommits()); err != nil {
+				t.Fatal(err)
+			}
+			corrupt := s.FS.Clone()
+			if err := spoil(corrupt, inspect.SegmentPath(0, first), inspect.SegmentPath(0, first+1)); err != nil {
+				t.Fatal(err)
+			}
+			b := run(t, corrupt, out, backup.Options{}, nil).Buckets[0]
+			if b.Err == nil || !strings.Contains(b.Err.Error(), "does not confirm the entries 21 to 22") {
+				t.Errorf("the backup reports %+v", b)
+			}
+			if !reflect.DeepEqual(entries(t, out.Clone()), before) {
+				t.Error("the older backup has changed")
+			}
+
+			if b := run(t, s.FS, out, backup.Options{}, nil).Buckets[0]; b.Err != nil || len(b.Damage) > 0 {
+				t.Errorf("after a repair, the backup reports %+v", b)
+			}
+			samePrefix(t, entries(t, s.FS.Clone()), entries(t, out), s.Commits())
+		})
+	}
+}
