@@ -39,7 +39,7 @@ type ListedRule struct {
 //
 // Deprecated: Use [Client.Policies], which also returns the policies for single streams.
 func (c *Client) Rules(ctx context.Context) (rules []ListedRule, err error) {
-	v, err := c.runKeep(ctx, newCommand("EKEEP"), "")
+	v, _, err := c.runKeep(ctx, newCommand("EKEEP"), "")
 	if err != nil {
 		return nil, err
 	}

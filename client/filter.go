@@ -8,7 +8,7 @@ func (s Selection) Prefix(prefix string) Selection {
 	if s.prefix != "" && s.prefix != prefix {
 		s.mistake = "a second call of Prefix replaces the first; for several prefixes, use a Query"
 	}
-	s.mistake = cmp.Or(s.mistake, wildcardIn(prefix))
+	s.mistake = cmp.Or(s.mistake, mistakeInPrefixes(prefix), mistakeInPartitions(s.partitions, prefix))
 	s.prefix = prefix
 	return s.narrowed()
 }
@@ -32,7 +32,7 @@ func (s Selection) Query(q Query) Selection {
 	if len(s.query) > 0 {
 		s.mistake = "a second call of Query replaces the first; put all prefixes and items into one query"
 	}
-	s.mistake = cmp.Or(s.mistake, q.mistake())
+	s.mistake = cmp.Or(s.mistake, q.mistake(), mistakeInPartitions(s.partitions, q.Prefixes...))
 	var err error
 	if s.query, err = q.words(); err != nil {
 		s.err = err

@@ -7,16 +7,36 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/uuid"
+
 	"sierradb/core/route"
 )
 
 // The functions of this file describe a probable mistake for [Client.suspect], or return "".
 
-// wildcardIn describes the mistake of a prefix that ends with *.
-func wildcardIn(prefixes ...string) string {
+// mistakeInPrefixes describes prefixes that are a pattern, or a list in one string.
+func mistakeInPrefixes(prefixes ...string) string {
 	for _, prefix := range prefixes {
 		if strings.HasSuffix(prefix, "*") {
 			return fmt.Sprintf("a * is no wildcard in a prefix; leave it out of %q", prefix)
+		}
+	}
+	if len(prefixes) != 1 {
+		return ""
+	}
+	prefix := prefixes[0]
+	withoutHashTag := strings.Replace(prefix, "{"+route.TagOf(prefix)+"}", "", 1)
+	if strings.Contains(withoutHashTag, ",") {
+		return fmt.Sprintf("a comma does not separate prefixes; %q is one prefix: give each prefix by itself", prefix)
+	}
+	return ""
+}
+
+// whitespaceIn describes a tag that begins or ends with white space, such as a part of "a, b".
+func whitespaceIn(tags []string) string {
+	for _, tag := range tags {
+		if strings.TrimSpace(tag) != tag {
+			return fmt.Sprintf("a tag begins or ends with white space, which makes it another tag; remove that from %q", tag)
 		}
 	}
 	return ""
@@ -49,8 +69,9 @@ func lineBreakIn(id string) string {
 	return ""
 }
 
-// mistakeInEvents describes a new event whose stream id is a line of a file, or whose time was made of seconds as if
-// they were milliseconds. Tests count their times from 0, so the first day of 1970 is no mistake.
+// mistakeInEvents describes a new event whose stream id is a line of a file, whose tag has white space around it, or
+// whose time was made of seconds as if they were milliseconds. Tests count their times from 0, so the first day of 1970
+// is no mistake.
 func mistakeInEvents(events []NewEvent) string {
 	const day = 24 * 60 * 60
 	for i := range events {
@@ -58,7 +79,7 @@ func mistakeInEvents(events []NewEvent) string {
 		if seconds := e.Time.Unix(); seconds >= day && seconds < 365*day {
 			return fmt.Sprintf("the time of an event is in 1970; if %d counts seconds, use time.Unix", e.Time.UnixMilli())
 		}
-		if mistake := lineBreakIn(e.Stream); mistake != "" {
+		if mistake := cmp.Or(lineBreakIn(e.Stream), whitespaceIn(e.Tags)); mistake != "" {
 			return mistake
 		}
 	}
@@ -76,11 +97,11 @@ func mistakeInNames(names []string) string {
 	return ""
 }
 
-// mistake describes a query with a pattern, or with a list in one string.
+// mistake describes a query with a pattern, with a list in one string, or with white space around a tag.
 func (q Query) mistake() string {
-	mistake := wildcardIn(q.Prefixes...)
+	mistake := mistakeInPrefixes(q.Prefixes...)
 	for _, item := range q.Items {
-		mistake = cmp.Or(mistake, mistakeInNames(item.Names))
+		mistake = cmp.Or(mistake, mistakeInNames(item.Names), whitespaceIn(item.Tags))
 		for _, tag := range item.Tags {
 			if mistake == "" && strings.HasSuffix(tag, "*") {
 				mistake = fmt.Sprintf("a * is no wildcard in a tag; in place of %q, give the events a tag that they share", tag)
@@ -104,6 +125,27 @@ func mistakeInScope(key string, prefixes []string) string {
 		if tag := route.TagOf(prefix); tag != prefix && tag != home {
 			return fmt.Sprintf("a prefix has another hash tag than the key, and only the partition of the key is read; "+
 				"correct the key %q or the prefix %q", key, prefix)
+		}
+	}
+	return ""
+}
+
+// mistakeInPartitions describes a prefix whose hash tag gives none of the keys that name the partitions to read. The
+// check needs keys that stream ids give, which are UUIDs of version 5: any other key may hold streams with any id, and
+// a number may come from a loop over all partitions.
+func mistakeInPartitions(partitions []Partition, prefixes ...string) string {
+	mayHoldAnyID := func(p Partition) bool {
+		key, isKey := p.(PartitionKey)
+		return !isKey || uuid.UUID(key).Version() != 5
+	}
+	if len(partitions) == 0 || slices.ContainsFunc(partitions, mayHoldAnyID) {
+		return ""
+	}
+	for _, prefix := range prefixes {
+		var home Partition = PartitionKey(route.HomeOf(prefix))
+		if route.TagOf(prefix) != prefix && !slices.Contains(partitions, home) {
+			return fmt.Sprintf("a prefix has another hash tag than the key, and only the partition of the key is read; "+
+				"correct the partition or the prefix %q", prefix)
 		}
 	}
 	return ""

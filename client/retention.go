@@ -21,8 +21,8 @@ type Policy struct {
 }
 
 // SetPolicy sets a retention policy, which the nodes apply from then on. It replaces the policy for the same streams.
-// A policy without limits removes that one, and gives [ErrNotFound] if there is none, which may be the work of an
-// attempt whose reply was lost.
+// A policy without limits removes that one, and gives [ErrNotFound] if there is none. If the call fails after an
+// attempt whose reply was lost, the error says that the policy may have been set or removed.
 //
 // All policies that match a stream apply to it. A strict client therefore refuses a policy that overrules a narrower
 // one, or that a wider one overrules. Every client does so if the policy has a Stream.
@@ -38,8 +38,15 @@ func (c *Client) SetPolicy(ctx context.Context, p Policy) error {
 		cmd.word("STRICT")
 		remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or use WithStrict(false)"
 	}
-	_, err = c.runKeep(ctx, cmd, remedy)
-	return err
+	_, tries, err := c.runKeep(ctx, cmd, remedy)
+	if err == nil || !tries.uncertain {
+		return err
+	}
+	effect := "set"
+	if p.MaxAge == 0 && p.MaxLength == 0 {
+		effect = "removed"
+	}
+	return fmt.Errorf("%w; the policy may have been %s by an attempt without a reply: look at Policies", err, effect)
 }
 
 // PolicyEffect is what a retention policy would delete now.
@@ -60,7 +67,7 @@ func (c *Client) DryRun(ctx context.Context, p Policy) (PolicyEffect, error) {
 	if p.MaxAge == 0 && p.MaxLength == 0 {
 		return PolicyEffect{}, &Error{Code: "INVALIDARG", Text: "a dry run needs a limit: set MaxAge or MaxLength"}
 	}
-	v, err := c.runKeep(ctx, cmd.word("DRYRUN"), "a dry run needs release 0.5.0: upgrade the node")
+	v, _, err := c.runKeep(ctx, cmd.word("DRYRUN"), "a dry run needs release 0.5.0: upgrade the node")
 	if err != nil {
 		return PolicyEffect{}, err
 	}
@@ -82,7 +89,7 @@ type ListedPolicy struct {
 // Policies returns the retention policies.
 func (c *Client) Policies(ctx context.Context) ([]ListedPolicy, error) {
 	const remedy = "the list of all policies needs release 0.5.0: upgrade the node, or call Rules"
-	v, err := c.runKeep(ctx, newCommand("EKEEP", "LIST"), remedy)
+	v, _, err := c.runKeep(ctx, newCommand("EKEEP", "LIST"), remedy)
 	if err != nil {
 		return nil, err
 	}
@@ -145,11 +152,11 @@ func (c *Client) policyCommand(p Policy) (*command, error) {
 }
 
 // runKeep sends EKEEP. If the command has words that older nodes don't know, remedy is added to their error.
-func (c *Client) runKeep(ctx context.Context, cmd *command, remedy string) (Value, error) {
+func (c *Client) runKeep(ctx context.Context, cmd *command, remedy string) (Value, attempts, error) {
 	cmd.seeksNewer = true
-	v, _, err := c.run(ctx, retryRead, cmd)
+	v, tries, err := c.run(ctx, retryRead, cmd)
 	if remedy != "" && errors.Is(err, ErrSyntax) {
 		err = fmt.Errorf("%w; %s", err, remedy)
 	}
-	return v, err
+	return v, tries, err
 }

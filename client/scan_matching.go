@@ -12,7 +12,7 @@ func (c *Client) ScanMatching(ctx context.Context, p Partition, q Query, o ScanO
 	return func(yield func(Event, error) bool) {
 		filter, err := q.words()
 		if err == nil {
-			err = c.suspect(cmp.Or(q.mistake(), o.mistake()))
+			err = c.suspect(cmp.Or(q.mistake(), mistakeInPartitions([]Partition{p}, q.Prefixes...), o.mistake()))
 		}
 		if o.Backwards {
 			err = &Error{Code: "INVALIDARG", Text: "a scan with a query can't go backwards"}

@@ -26,7 +26,7 @@ type ListedStream struct {
 // requests one page at a time and stops after an error.
 func (c *Client) Streams(ctx context.Context, prefix string) iter.Seq2[ListedStream, error] {
 	return func(yield func(ListedStream, error) bool) {
-		if err := c.suspect(wildcardIn(prefix)); err != nil {
+		if err := c.suspect(mistakeInPrefixes(prefix)); err != nil {
 			yield(ListedStream{}, err)
 			return
 		}

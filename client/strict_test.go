@@ -12,6 +12,7 @@ import (
 
 	"sierradb/client"
 	"sierradb/client/clienttest"
+	"sierradb/core/route"
 )
 
 const (
@@ -103,6 +104,34 @@ func TestSetPolicy_DoesNotWaitForAnOperator(t *testing.T) {
 	}
 }
 
+func TestSetPolicy_SaysThatAnAttemptWithoutAReplyMayHaveSetIt(t *testing.T) {
+	c := play(t, func(c *fakeConn) {
+		c.next()
+	}, func(c *fakeConn) {
+		for range 2 {
+			c.next()
+			c.write("-NOPERM the user may not delete\r\n")
+		}
+		c.awaitClose()
+	}).client()
+	for _, lost := range []bool{true, false} {
+		err := c.SetPolicy(within(t), client.Policy{Prefix: "log-", MaxLength: 2})
+		if !errors.Is(err, client.ErrNoPerm) || strings.Contains(err.Error(), "may have been set") != lost {
+			t.Errorf("got %v, and a reply was lost: %t", err, lost)
+		}
+	}
+}
+
+func TestScanMatching_AcceptsPrefixesThatMayGoWithItsPartition(t *testing.T) {
+	db := clienttest.New(t).WithStrict(true)
+	partitions, err := client.ParsePartitions("{s},3,550e8400-e29b-41d4-a716-446655440000")
+	noError(t, err)
+	for i, prefix := range []string{"log-{s}", "{t,u}", "{t}"} {
+		q := client.Query{Prefixes: []string{prefix}}
+		noError(t, firstError(db.ScanMatching(within(t), partitions[i], q, client.ScanOptions{})))
+	}
+}
+
 func TestGroup_NamesATimeoutWithoutUnit(t *testing.T) {
 	err := clienttest.New(t).CreateGroup(within(t), client.Group{Name: "g", Timeout: 30})
 	if !errors.Is(err, client.ErrInvalidArg) || !strings.Contains(err.Error(), "Group.Timeout seems to lack its unit") {
@@ -156,6 +185,8 @@ func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
 		}
 	}
 	starred := client.Query{Prefixes: []string{"order-*"}}
+	school := client.PartitionKey(route.HomeOf("school"))
+	elsewhere := client.Query{Prefixes: []string{"{schools}"}}
 	mistakes := []struct {
 		cause string
 		call  call
@@ -176,6 +207,14 @@ func TestMistakes_AreRefusedOrLoggedOnce(t *testing.T) {
 		}},
 		{"in 1970", store(client.NewEvent{Stream: "a", Name: "A", Time: time.UnixMilli(1_700_000_000)})},
 		{"another hash tag", find(client.Query{Prefixes: []string{"{school}", "log-{schools}"}})},
+		{"another hash tag", follow(client.Partitions(school).Prefix("log-{schools}"))},
+		{"another hash tag", follow(client.Partitions(school).Query(elsewhere))},
+		{"another hash tag", func(ctx context.Context, db *client.Client) error {
+			return firstError(db.ScanMatching(ctx, school, elsewhere, client.ScanOptions{}))
+		}},
+		{"white space", store(client.NewEvent{Stream: "a", Name: "A", Tags: []string{"course:1", " student:7"}})},
+		{"white space", find(client.Query{Items: []client.QueryItem{{Tags: []string{"course:1 "}}}})},
+		{"does not separate prefixes", follow(client.All().Prefix("order-,invoice-"))},
 		{"lacks the braces", func(ctx context.Context, db *client.Client) error {
 			nothing := func([]client.Event) ([]client.NewEvent, error) { return nil, nil }
 			_, _, err := db.Decide(ctx, "{school}", client.Query{Prefixes: []string{"school"}}, nothing)
