@@ -36,10 +36,12 @@ Check a backup with 'sierradb verify', and make a database from it with
 In a cluster, back up each node to a separate OUT. A backup contains the buckets
 of which its node has a complete replica.
 `,
-	args:  []string{"OUT"},
-	flags: dirFlag,
-	run:   backUp,
+	args:   []string{"OUT"},
+	newRun: func(c *toolCall) toolRun { return &backupCall{dirCall: dirCall{toolCall: c}} },
 }
+
+// backupCall is one run of backup.
+type backupCall struct{ dirCall }
 
 // copied is the result of backup and restore as JSON.
 type copied struct {
@@ -69,7 +71,7 @@ type copiedBucket struct {
 	Error    string         `json:"error,omitempty"`
 }
 
-func backUp(c *toolCall) (int, error) {
+func (c *backupCall) run() (int, error) {
 	to := c.args[0]
 	source, id, err := c.openStore(c.dir)
 	if err != nil {
@@ -103,7 +105,7 @@ func backUp(c *toolCall) (int, error) {
 		}
 	}
 	result := copied{Bytes: b.Bytes}
-	return result.report(c, b.Buckets, leftOut(b.Buckets, to), to)
+	return result.report(c.toolCall, b.Buckets, leftOut(b.Buckets, to), to)
 }
 
 // leftOut says which buckets a backup lacks.

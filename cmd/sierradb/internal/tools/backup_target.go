@@ -17,7 +17,7 @@ import (
 var archiveExtensions = []string{".tar", ".tgz", ".gz", ".zip", ".zst", ".xz", ".bz2", ".jsonl"}
 
 // checkTarget refuses a directory that a backup would harm, and warns of one that is probably not meant.
-func (c *toolCall) checkTarget(to string, source vfs.FS, id core.Identity) error {
+func (c *backupCall) checkTarget(to string, source vfs.FS, id core.Identity) error {
 	if err := checkOutside(to, c.dir); err != nil {
 		return err
 	}

@@ -46,14 +46,11 @@ func (c *toolCall) watchFlags(fs *pflag.FlagSet) (warn func()) {
 				c.warnf("--%s is given several times, and only the last one counts: %s", f.Name, w.String())
 			}
 		})
-		if c.filter.hasEmptyPrefix {
-			c.warnf("a --prefix is empty, and so selects all streams: is a variable not set? Write '*' for all")
-		}
 	}
 }
 
-func (c *toolCall) warnOfRemotePaths() {
-	for _, name := range c.paths() {
+func (c *toolCall) warnOfRemotePaths(r toolRun) {
+	for _, name := range c.paths(r) {
 		if warning := cmdline.RemoteWarning(*name); warning != "" {
 			c.warnf("%s", warning)
 		}

@@ -39,11 +39,14 @@ A tick orders a transaction among those of all buckets. It is not a time of day.
 
 The output includes deleted events that compaction has not removed yet.
 `,
-	args: []string{"FILE"},
-	run:  dump,
+	args:   []string{"FILE"},
+	newRun: func(c *toolCall) toolRun { return &dumpCall{c} },
 }
 
-func dump(c *toolCall) (int, error) {
+// dumpCall is one run of dump.
+type dumpCall struct{ *toolCall }
+
+func (c *dumpCall) run() (int, error) {
 	file, err := filepath.Abs(c.args[0])
 	if err != nil {
 		return 0, err
@@ -92,7 +95,7 @@ func dump(c *toolCall) (int, error) {
 		return 0, fmt.Errorf("%s is not the name of a segment, an index file, raft.state, member, placement or "+
 			"store.state", name)
 	}
-	d := &dumper{toolCall: c, w: bufio.NewWriterSize(c.stdout, 64<<10), partitions: id.Partitions}
+	d := &dumper{toolCall: c.toolCall, w: bufio.NewWriterSize(c.stdout, 64<<10), partitions: id.Partitions}
 	path := name
 	inPlace := filepath.Clean(dir) == filepath.Join(dir, "..", "..", core.BucketDir(b))
 	if storeErr == nil && inPlace { // the journal may have more of it

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"runtime"
 	"slices"
 	"time"
 
@@ -33,17 +34,30 @@ Without --framed, every line is an event, and nothing in the file shows whether
 the export was interrupted.
 `,
 	extraAdvice: ": export prints to standard output, so write > before the name of a file",
-	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		fs.BoolVar(&c.framed, "framed", false,
-			"add a header line and an end line, with which import detects an incomplete file")
-		c.filter.flags(fs)
-		fs.StringVar(&c.since, "since", "", "only events with this `TIME` or a later one, such as 2026-03-01T14:30:00Z")
-		serverFlags(c, fs)
-	},
-	run: withBallast(runExport),
+	newRun:      func(c *toolCall) toolRun { return &exportCall{serverCall: serverCall{toolCall: c}} },
 }
 
-func runExport(c *toolCall) (int, error) {
+// exportCall is one run of export.
+type exportCall struct {
+	serverCall
+	framed bool
+	filter filterFlags
+	since  string
+}
+
+func (c *exportCall) defineFlags(fs *pflag.FlagSet) {
+	fs.BoolVar(&c.framed, "framed", false,
+		"add a header line and an end line, with which import detects an incomplete file")
+	c.filter.flags(fs)
+	fs.StringVar(&c.since, "since", "", "only events with this `TIME` or a later one, such as 2026-03-01T14:30:00Z")
+	c.serverCall.defineFlags(fs)
+}
+
+func (c *exportCall) run() (int, error) {
+	defer runtime.KeepAlive(newBallast())
+	if c.filter.hasEmptyPrefix {
+		c.warnf("a --prefix is empty, and so selects all streams: is a variable not set? Write '*' for all")
+	}
 	ctx := context.Background()
 	var since time.Time
 	if c.since != "" {
@@ -100,7 +114,7 @@ func runExport(c *toolCall) (int, error) {
 }
 
 // warnOfUnused says which parts of a filter have matched no event, since they are likely to be mistyped.
-func (c *toolCall) warnOfUnused(unused *unusedFilter, events int64, tooOld int, filtered bool) {
+func (c *exportCall) warnOfUnused(unused *unusedFilter, events int64, tooOld int, filtered bool) {
 	switch {
 	case events == 0 && tooOld > 0:
 		c.warnf("no event matches the filter: --since %s excludes %s", c.since, cmdline.Plural(tooOld, "older event"))

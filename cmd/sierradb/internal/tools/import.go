@@ -8,6 +8,7 @@ import (
 	"iter"
 	"log/slog"
 	"os"
+	"runtime"
 
 	"github.com/spf13/pflag"
 
@@ -44,22 +45,38 @@ stored first; the import reports that.
 	args:        []string{"FILE"},
 	piped:       true,
 	extraAdvice: ": import the files one after another, or concatenate them",
-	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		fs.BoolVar(&c.framed, "framed", false, "accept only the output of 'export --framed', and so no empty input")
-		serverFlags(c, fs)
-	},
-	run: withBallast(runImport),
+	newRun:      func(c *toolCall) toolRun { return &importCall{serverCall: serverCall{toolCall: c}} },
+}
+
+// importCall is one run of import.
+type importCall struct {
+	serverCall
+	framed bool
+}
+
+func (c *importCall) defineFlags(fs *pflag.FlagSet) {
+	fs.BoolVar(&c.framed, "framed", false, "accept only the output of 'export --framed', and so no empty input")
+	c.serverCall.defineFlags(fs)
 }
 
 // serverFlags adds the flags of a tool that reads or appends events.
-func serverFlags(c *toolCall, fs *pflag.FlagSet) {
+// serverCall is the part of a run that the clients of a server share.
+type serverCall struct {
+	*toolCall
+	address string
+	login   login
+}
+
+func (c *serverCall) defineFlags(fs *pflag.FlagSet) {
 	fs.StringVarP(&c.address, "address", "a",
 		"127.0.0.1:9090", "`HOST:PORT` of a node, or a comma-separated list of nodes")
 	c.login.flags(fs)
 }
 
+func (c *serverCall) checkFlags(*pflag.FlagSet) error { return c.login.check(c.address) }
+
 // connect returns a client of a server that has answered.
-func (c *toolCall) connect(ctx context.Context) (*client.Client, error) {
+func (c *serverCall) connect(ctx context.Context) (*client.Client, error) {
 	o := client.Options{
 		Addr: c.address, Name: "sierradb-" + c.name, Connections: 1,
 		Inflight: pipelineTransactions, // the server then finds the next commands in its socket
@@ -81,7 +98,8 @@ func (c *toolCall) connect(ctx context.Context) (*client.Client, error) {
 	return db, nil
 }
 
-func runImport(c *toolCall) (int, error) {
+func (c *importCall) run() (int, error) {
+	defer runtime.KeepAlive(newBallast())
 	ctx := context.Background()
 	name, file := "standard input", os.Stdin
 	if c.args[0] != standardStream {
@@ -174,7 +192,7 @@ func (c *toolCall) printUnmatched(im *importer) {
 
 // checkImport reads a file that can be read twice, and returns its transactions for one more reading. It returns nil
 // for a pipe.
-func (c *toolCall) checkImport(file *os.File, partitions int) (iter.Seq2[*lineGroup, error], error) {
+func (c *importCall) checkImport(file *os.File, partitions int) (iter.Seq2[*lineGroup, error], error) {
 	st, err := file.Stat()
 	switch {
 	case err != nil:

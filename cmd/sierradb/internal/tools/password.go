@@ -24,14 +24,17 @@ password in it is printed.
 Usage:
   sierradb password FILE
 `,
-	args: []string{"FILE"},
-	run:  runPassword,
+	args:   []string{"FILE"},
+	newRun: func(c *toolCall) toolRun { return &passwordCall{c} },
 }
+
+// passwordCall is one run of password.
+type passwordCall struct{ *toolCall }
 
 // passwordMin is the length of the shortest password that gets a hash. The hash is fast, so short ones can be guessed.
 const passwordMin = 20
 
-func runPassword(c *toolCall) (int, error) {
+func (c *passwordCall) run() (int, error) {
 	name := c.args[0]
 	if err := createPassword(name); errors.Is(err, os.ErrExist) {
 		fmt.Fprintf(c.stderr, "%s exists, and keeps its password: name another file to get a new one\n", name)

@@ -34,14 +34,25 @@ repair with --accept-loss. After that, the versions of lost events may be
 reused, and so may their sequences if the end of a log was lost. Trims and
 erasures among the lost entries are undone. The output lists what is given up.
 `,
-	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		dirFlag(c, fs)
-		fs.StringVarP(&c.from, "from", "f", "", "`OUT` of a backup, or another replica of the database")
-		fs.BoolVar(&c.acceptLoss, "accept-loss", false, "give up the data that can't be recovered")
-		fs.BoolVarP(&c.yes, "yes", "y", false, "replace the corrupt files")
-	},
-	run: runRepair,
+	newRun: func(c *toolCall) toolRun { return &repairCall{dirCall: dirCall{toolCall: c}} },
 }
+
+// repairCall is one run of repair.
+type repairCall struct {
+	dirCall
+	from       string
+	acceptLoss bool
+	yes        bool
+}
+
+func (c *repairCall) defineFlags(fs *pflag.FlagSet) {
+	c.dirCall.defineFlags(fs)
+	fs.StringVarP(&c.from, "from", "f", "", "`OUT` of a backup, or another replica of the database")
+	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "give up the data that can't be recovered")
+	fs.BoolVarP(&c.yes, "yes", "y", false, "replace the corrupt files")
+}
+
+func (c *repairCall) pathFlags() []*string { return []*string{&c.dir, &c.from} }
 
 // repaired is the result of repair as JSON.
 type repaired struct {
@@ -63,7 +74,7 @@ type repairAction struct {
 }
 
 // settleJournal returns the files of the store that a repair begins with. With --yes, the journal is redone for that.
-func (c *toolCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, error) {
+func (c *repairCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, error) {
 	left, err := core.ReadJournal(fs, from)
 	if err != nil {
 		return nil, nil, err
@@ -82,7 +93,7 @@ func (c *toolCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, erro
 
 // checkFrom checks that --from has something to give. The database itself is refused only with --accept-loss, with
 // which repair would give up what the intended backup has.
-func (c *toolCall) checkFrom() error {
+func (c *repairCall) checkFrom() error {
 	dir, dirErr := os.Stat(c.dir)
 	from, fromErr := os.Stat(c.from)
 	switch err := errors.Join(dirErr, fromErr); {
@@ -101,7 +112,7 @@ func (c *toolCall) checkFrom() error {
 	return nil
 }
 
-func runRepair(c *toolCall) (int, error) {
+func (c *repairCall) run() (int, error) {
 	fs, err := openDir(c.dir)
 	if err != nil {
 		return 0, err
@@ -164,7 +175,7 @@ func runRepair(c *toolCall) (int, error) {
 	return code, nil
 }
 
-func printRepair(c *toolCall, p *repair.Plan, lost *givenUp) {
+func printRepair(c *repairCall, p *repair.Plan, lost *givenUp) {
 	verb := "can be repaired"
 	if c.yes {
 		verb = "repaired"

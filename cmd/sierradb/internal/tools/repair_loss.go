@@ -55,7 +55,7 @@ func newGivenUp(losses []repair.Loss, journal bool) *givenUp {
 	return g
 }
 
-func (g *givenUp) print(c *toolCall) {
+func (g *givenUp) print(c *repairCall) {
 	verb := "would be given up"
 	if c.yes {
 		verb = "given up"

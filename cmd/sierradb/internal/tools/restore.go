@@ -43,11 +43,19 @@ Events that were deleted after the backup was made reappear in the new database.
 `,
 	args:    []string{"OUT", "NEWDIR"},
 	repeats: true,
-	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
-		fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some of the buckets")
-	},
-	run: restore,
+	newRun:  func(c *toolCall) toolRun { return &restoreCall{toolCall: c} },
+}
+
+// restoreCall is one run of restore.
+type restoreCall struct {
+	*toolCall
+	buckets    int // --set bucket.count
+	acceptLoss bool
+}
+
+func (c *restoreCall) defineFlags(fs *pflag.FlagSet) {
+	fs.Var(bucketsFlag{&c.buckets}, "set", "bucket.count=N gives the new database N buckets")
+	fs.BoolVar(&c.acceptLoss, "accept-loss", false, "restore even if no backup has some of the buckets")
 }
 
 // bucketsFlag is --set of the server, for the one setting that a restore can change.
@@ -75,7 +83,7 @@ func (bucketsFlag) NearestKey(name string) string {
 	return cmdline.Nearest(name, []string{bucketCount})
 }
 
-func restore(c *toolCall) (int, error) {
+func (c *restoreCall) run() (int, error) {
 	from, to := c.args[:len(c.args)-1], c.args[len(c.args)-1]
 	for _, dir := range from {
 		if _, err := openDir(dir); err != nil {
@@ -104,11 +112,11 @@ func restore(c *toolCall) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return reportRestore(c, p, buckets, bytes, to)
+	return reportRestore(c.toolCall, p, buckets, bytes, to)
 }
 
 // planRestore reads the sources, and chooses the log of each bucket.
-func (c *toolCall) planRestore(from []string) (*backup.Plan, error) {
+func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 	var sources []backup.Source
 	for _, dir := range from {
 		fs, _, err := c.openStore(dir)

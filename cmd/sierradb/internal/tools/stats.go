@@ -26,9 +26,11 @@ of a cluster, stats counts the buckets of which the node has a replica.
 
 To list the streams of a running server, use ESTREAMS.
 `,
-	flags: dirFlag,
-	run:   stats,
+	newRun: func(c *toolCall) toolRun { return &statsCall{dirCall: dirCall{toolCall: c}} },
 }
+
+// statsCall is one run of stats.
+type statsCall struct{ dirCall }
 
 // measured is the result of stats as JSON.
 type measured struct {
@@ -58,7 +60,7 @@ type measuredStream struct {
 // longestShown is how many streams are named.
 const longestShown = 10
 
-func stats(c *toolCall) (int, error) {
+func (c *statsCall) run() (int, error) {
 	fs, id, err := c.openStore(c.dir)
 	if err != nil {
 		return 0, err

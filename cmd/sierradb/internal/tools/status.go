@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -37,17 +38,36 @@ replicas are moving or about to move, or if the nodes have different users. Use
 --wait before you stop, replace or remove the next node, and after you have
 revoked a password.
 `,
-	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		fs.StringVarP(&c.address, "address", "a",
-			"127.0.0.1:9090", "`HOST:PORT` of a node, or a comma-separated list, of which the first that answers is asked")
-		fs.DurationVar(&c.wait, "wait", 0, "retry until the cluster is healthy, for at most this `TIME`, such as 10m")
-		fs.StringVar(&c.users, "users", "", "also require that each node has the users in this `FILE`")
-		fs.BoolVar(&c.alive, "alive", false, "only check that the process answers; needs no password or TLS")
-		c.login.flags(fs)
-	},
-	addressed: true,
-	run:       runStatus,
+	newRun: func(c *toolCall) toolRun { return &statusCall{serverCall: serverCall{toolCall: c}} },
 }
+
+// statusCall is one run of status.
+type statusCall struct {
+	serverCall
+	wait  time.Duration
+	users string
+	alive bool
+}
+
+func (c *statusCall) defineFlags(fs *pflag.FlagSet) {
+	fs.StringVarP(&c.address, "address", "a",
+		"127.0.0.1:9090", "`HOST:PORT` of a node, or a comma-separated list, of which the first that answers is asked")
+	fs.DurationVar(&c.wait, "wait", 0, "retry until the cluster is healthy, for at most this `TIME`, such as 10m")
+	fs.StringVar(&c.users, "users", "", "also require that each node has the users in this `FILE`")
+	fs.BoolVar(&c.alive, "alive", false, "only check that the process answers; needs no password or TLS")
+	c.login.flags(fs)
+}
+
+// checkFlags takes the arguments for addresses, unless --address is given.
+func (c *statusCall) checkFlags(fs *pflag.FlagSet) error {
+	if !fs.Changed("address") && len(c.args) > 0 {
+		c.address = strings.Join(c.args, ",")
+		c.args = nil
+	}
+	return c.serverCall.checkFlags(fs)
+}
+
+func (c *statusCall) pathFlags() []*string { return []*string{&c.users} }
 
 const (
 	statusMax     = 5 * time.Second // how long status waits for an answer
@@ -58,9 +78,9 @@ const (
 	unservedMax   = 5 * time.Second  // how long clients may wait, since a change of leaders takes less
 )
 
-func runStatus(c *toolCall) (int, error) {
+func (c *statusCall) run() (int, error) {
 	if c.alive {
-		return runAlive(c)
+		return c.runAlive()
 	}
 	digest := ""
 	if c.users != "" {
@@ -85,7 +105,7 @@ func runStatus(c *toolCall) (int, error) {
 
 // untilWell asks again for the time of --wait, unless the login is refused. With --users a wrong password is tried
 // again, too: it may stand in the file that the node has yet to get.
-func (c *toolCall) untilWell(ask func(last bool) (int, error)) (int, error) {
+func (c *statusCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 	end := time.Now().Add(c.wait)
 	for {
 		last := !time.Now().Before(end)
@@ -100,7 +120,7 @@ func (c *toolCall) untilWell(ask func(last bool) (int, error)) (int, error) {
 }
 
 // askStatus asks once, and prints the answer. Unless it is the last time, it prints only that all is well.
-func (c *toolCall) askStatus(db *client.Client, digest string, last bool) (int, error) {
+func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), statusMax)
 	defer cancel()
 	state, err := db.Do(ctx, "ECLUSTER", "STATE")

@@ -12,7 +12,7 @@ import (
 )
 
 // runAlive asks /healthz, which needs neither a password nor TLS.
-func runAlive(c *toolCall) (int, error) {
+func (c *statusCall) runAlive() (int, error) {
 	addresses, err := client.ParseAddresses(strings.ReplaceAll(c.address, "rediss://", "redis://"), 9090)
 	switch {
 	case err != nil:

@@ -31,38 +31,33 @@ type tool struct {
 	args  []string // names of the arguments; all are needed
 	// repeats says that the first argument may be given several times.
 	repeats bool
-	// addressed says that arguments stand for --address.
-	addressed bool
 	// piped says that standardStream may stand for a file.
 	piped bool
 	// extraAdvice ends the error for an argument too many.
 	extraAdvice string
 
-	flags func(c *toolCall, fs *pflag.FlagSet)
-	run   func(c *toolCall) (code int, err error)
+	newRun func(*toolCall) toolRun
+}
+
+// A toolRun is one run of a tool. Each tool has a type of its own for this, which holds its flags and embeds *toolCall.
+// toolCall has all methods but run, for the tools that have nothing to do in them.
+type toolRun interface {
+	// defineFlags adds the flags of the tool, other than --json and --help.
+	defineFlags(fs *pflag.FlagSet)
+	// checkFlags returns what is wrong with the flags, once they are parsed.
+	checkFlags(fs *pflag.FlagSet) error
+	// pathFlags returns the values of the flags that name a directory or a file.
+	pathFlags() []*string
+	run() (code int, err error)
 }
 
 // standardStream stands for standard input.
 const standardStream = "-"
 
-// toolCall is one run of a tool.
+// toolCall is what the runs of all tools have in common.
 type toolCall struct {
-	name          string        // of the tool
-	dir           string        // --dir
-	from          string        // --from
-	yes           bool          // --yes
-	acceptLoss    bool          // --accept-loss
-	buckets       int           // --set bucket.count
-	address       string        // --address
-	wait          time.Duration // --wait
-	users         string        // --users
-	alive         bool          // --alive
-	since         string        // --since
-	framed        bool          // --framed
-	deleted       string        // --deleted
-	filter        filterFlags
-	login         login
-	json          bool // --json
+	name          string // of the tool
+	json          bool   // --json
 	args          []string
 	stdout        *cmdline.Output
 	stderr        io.Writer
@@ -70,6 +65,22 @@ type toolCall struct {
 	direct        bool               // stores are read past the page cache
 	meter         *meter
 }
+
+func (*toolCall) defineFlags(*pflag.FlagSet)      {}
+func (*toolCall) checkFlags(*pflag.FlagSet) error { return nil }
+func (*toolCall) pathFlags() []*string            { return nil }
+
+// dirCall is the part of a run that the tools with --dir share.
+type dirCall struct {
+	*toolCall
+	dir string
+}
+
+func (c *dirCall) defineFlags(fs *pflag.FlagSet) {
+	fs.StringVarP(&c.dir, "dir", "d", "", "`DIR` of the database")
+}
+
+func (c *dirCall) pathFlags() []*string { return []*string{&c.dir} }
 
 // table has all tools but tail, which runs until a signal arrives and has other flags.
 var table = []*tool{
@@ -100,33 +111,28 @@ Exit codes: 0 on success, 1 after an error, 2 for an invalid command line, 3 if
 data is corrupt.
 `
 
-func (t *tool) flagSet(c *toolCall) (fs *pflag.FlagSet, help *bool) {
+func (t *tool) flagSet(c *toolCall, r toolRun) (fs *pflag.FlagSet, help *bool) {
 	fs = pflag.NewFlagSet("sierradb "+t.name, pflag.ContinueOnError)
 	fs.SetOutput(io.Discard)
 	fs.Usage = func() {}
 	fs.SortFlags = false
-	if t.flags != nil {
-		t.flags(c, fs)
-	}
+	r.defineFlags(fs)
 	fs.BoolVarP(&c.json, "json", "j", false, "print the result as JSON")
 	help = fs.BoolP("help", "h", false, "print this help and exit")
 	return fs, help
 }
 
-// dirFlag adds --dir.
-func dirFlag(c *toolCall, fs *pflag.FlagSet) {
-	fs.StringVarP(&c.dir, "dir", "d", "", "`DIR` of the database")
-}
-
 func (t *tool) writeHelp(w io.Writer) {
-	fs, _ := t.flagSet(new(toolCall))
+	c := new(toolCall)
+	fs, _ := t.flagSet(c, t.newRun(c))
 	fmt.Fprint(w, t.about, "\nFlags:\n", fs.FlagUsagesWrapped(cmdline.Columns), t.notes, toolExitCodes)
 }
 
 // start runs the tool and returns the exit code.
 func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	c := &toolCall{name: t.name, stdout: &cmdline.Output{To: stdout}, stderr: stderr}
-	fs, help := t.flagSet(c)
+	r := t.newRun(c)
+	fs, help := t.flagSet(c, r)
 	warnOfFlags := c.watchFlags(fs)
 	if err := cmdline.ParseFlags(fs, args); err != nil {
 		return t.badUsage(stderr, err)
@@ -136,13 +142,10 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		return cmdline.ExitOK
 	}
 	c.args = fs.Args()
-	if t.addressed && !fs.Changed("address") && len(c.args) > 0 {
-		c.address, c.args = strings.Join(c.args, ","), nil
-	}
-	if err := c.login.check(c.address); err != nil {
+	if err := r.checkFlags(fs); err != nil {
 		return t.badUsage(stderr, err)
 	}
-	for _, name := range c.paths() {
+	for _, name := range c.paths(r) {
 		if *name == standardStream && t.piped {
 			continue
 		}
@@ -151,8 +154,8 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 			return t.badUsage(stderr, err)
 		}
 	}
-	switch {
-	case fs.Lookup("dir") != nil && c.dir == "":
+	switch dir := fs.Lookup("dir"); {
+	case dir != nil && dir.Value.String() == "":
 		return t.badUsage(stderr, errors.New("--dir is expected"))
 	case len(c.args) < len(t.args):
 		return t.badUsage(stderr, fmt.Errorf("%s is expected", strings.Join(t.args[len(c.args):], " and ")))
@@ -161,19 +164,19 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 	}
 	c.meter = newMeter(stderr, t.name)
 	warnOfFlags()
-	c.warnOfRemotePaths()
-	code, err := t.run(c)
+	c.warnOfRemotePaths(r)
+	code, err := r.run()
 	c.meter.clear()
 	if err = cmp.Or(err, c.stdout.Err); err != nil {
-		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(err))
+		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(r, err))
 		return cmdline.ExitError
 	}
 	return cmp.Or(code, damageUnless(c.journalDamage == nil))
 }
 
 // accessAdvice says what to type if the tool may not use one of its directories or files.
-func (c *toolCall) accessAdvice(err error) string {
-	for _, name := range c.paths() {
+func (c *toolCall) accessAdvice(r toolRun, err error) string {
+	for _, name := range c.paths(r) {
 		if advice := datadir.AccessAdvice(*name, err); advice != "" {
 			return advice
 		}
@@ -182,8 +185,8 @@ func (c *toolCall) accessAdvice(err error) string {
 }
 
 // paths returns where the directories and files stand that the command line names.
-func (c *toolCall) paths() []*string {
-	all := []*string{&c.dir, &c.from, &c.users}
+func (c *toolCall) paths(r toolRun) []*string {
+	all := r.pathFlags()
 	for i := range c.args { // no tool has arguments of another kind
 		all = append(all, &c.args[i])
 	}

@@ -35,11 +35,18 @@ that still contain, or may contain, events that were deleted up to that
 position, and exits with code 3 if there are any. A backup that is older than
 the position also gets exit code 3.
 `,
-	flags: func(c *toolCall, fs *pflag.FlagSet) {
-		dirFlag(c, fs)
-		fs.Var(positionFlag{&c.deleted}, "deleted", "also find events that were deleted up to this position")
-	},
-	run: verify,
+	newRun: func(c *toolCall) toolRun { return &verifyCall{dirCall: dirCall{toolCall: c}} },
+}
+
+// verifyCall is one run of verify.
+type verifyCall struct {
+	dirCall
+	deleted string // a position
+}
+
+func (c *verifyCall) defineFlags(fs *pflag.FlagSet) {
+	c.dirCall.defineFlags(fs)
+	fs.Var(positionFlag{&c.deleted}, "deleted", "also find events that were deleted up to this position")
 }
 
 // positionFlag refuses an empty position, which a script may pass by mistake: no file would be named then.
@@ -85,7 +92,7 @@ type verifiedBucket struct {
 	FirstTickBack uint64 `json:"first_descending_entry,omitempty"`
 }
 
-func verify(c *toolCall) (int, error) {
+func (c *verifyCall) run() (int, error) {
 	c.direct = true
 	fs, id, err := c.openStore(c.dir)
 	if err != nil {
@@ -200,7 +207,7 @@ func verify(c *toolCall) (int, error) {
 }
 
 // deletedUpTo returns the position of --deleted; without one, that before all events.
-func (c *toolCall) deletedUpTo(id core.Identity) (p event.Position, err error) {
+func (c *verifyCall) deletedUpTo(id core.Identity) (p event.Position, err error) {
 	if c.deleted == "" {
 		return p, nil
 	}
@@ -212,7 +219,7 @@ func (c *toolCall) deletedUpTo(id core.Identity) (p event.Position, err error) {
 	return p, nil
 }
 
-func (c *toolCall) printRemnants(files []jsonRemnant, damaged bool) {
+func (c *verifyCall) printRemnants(files []jsonRemnant, damaged bool) {
 	for _, f := range files {
 		c.printf("%s: %s", f.File, f.Reason)
 	}
