@@ -99,8 +99,8 @@ func (w *World) queueWasFull(req *Request) bool {
 	}
 	bucket := w.model.bucketOf(req.Append.Partition)
 	if slices.ContainsFunc(w.machines, func(m *machine) bool { return m.stalledUntil > req.CallAt }) ||
-		len(w.model.buckets[bucket].own) > 0 || w.team != nil || // its leader appends whenever it likes
-		w.scenario != nil {
+		len(w.model.buckets[bucket].own) > 0 || w.hasGroups || // its leader appends whenever it likes
+		w.hasScenario {
 		return true
 	}
 	for i := len(w.history) - 1; i >= 0; i-- {

@@ -71,7 +71,7 @@ func (w *World) askCluster(c *Client) bool {
 		for settled := false; !settled; {
 			w.pass(500 * actor.Millisecond)
 			w.checked("S26 cluster")
-			req := &Request{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true}
+			req := &Request{Workload: w.workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true}
 			// Late messages of a leader that is gone keep the others waiting.
 			settled = w.sched.Now() > since+heardWithin+w.net.Longest()
 			if settled && (down == nil || !down.process.Alive()) { // somebody may have started it again

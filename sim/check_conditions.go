@@ -14,7 +14,7 @@ import (
 // checkCondition judges an append that lands behind the records that its partition has. Attempts may have different
 // conditions, and any that is not refused may be the one that has landed.
 func (w *World) checkCondition(ap *Append) (v *Violation) {
-	for _, req := range ap.Attempts {
+	for _, req := range requestsOf(ap.Attempts) {
 		if req.Outcome == NotDone {
 			continue
 		}

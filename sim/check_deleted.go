@@ -192,7 +192,7 @@ func (w *World) takeAsRetry(req *Request) {
 	}
 	if first := w.model.repeated(ap); first != nil {
 		w.counters.Add("retries with other content than a deleted event had", 1)
-		ap.Attempts = slices.DeleteFunc(ap.Attempts, func(o *Request) bool { return o == req })
+		ap.Attempts = slices.DeleteFunc(ap.Attempts, func(o Attempt) bool { return o == req })
 		req.Append, first.Attempts = first, append(first.Attempts, req)
 	}
 }

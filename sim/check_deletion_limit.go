@@ -63,7 +63,7 @@ func (m *Model) countDeletion(bucket int, by *Record, rec *forget.Record) {
 		if _, known := l.late[kind]; !known && l.isFull(kind) {
 			l.late[kind] = 1 // of a retention policy
 			for _, req := range m.deletions {
-				if req.Outcome != Done && req.Outcome != NotDone {
+				if o := req.Facts().Outcome; o != Done && o != NotDone {
 					l.late[kind]++
 				}
 			}

@@ -39,7 +39,7 @@ func (w *World) checkTrim(req *Request) *Violation {
 // ownShare is how many of some trimmed events nobody but a request can have trimmed.
 func ownShare(req *Request, records []*Record, m *Model) (n uint64) {
 	if len(m.buckets[m.bucketOf(req.Selection.Partition)].rules) > 0 ||
-		slices.ContainsFunc(m.deletions, func(o *Request) bool {
+		anyRequest(m.deletions, func(o *Request) bool {
 			return o != req && o.Deletion.stream == req.Deletion.stream && (o.Outcome != Done || o.Return >= req.Call)
 		}) {
 		return 0

@@ -165,7 +165,7 @@ func (m *Model) recordOf(ref event.Ref) *Record {
 
 // observe takes a fact that is about groups.
 func (t *team) observe(m *machine, fact any) {
-	if t == nil || t.ending || t.w.model.lostAny() || len(m.files) > 0 {
+	if t.w.groupsDropped || t.w.model.lostAny() || len(m.files) > 0 {
 		return
 	}
 	switch f := fact.(type) {

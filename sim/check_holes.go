@@ -167,13 +167,13 @@ func (m *machine) checkHoles(i int) *Violation {
 // damageExplains says whether damage explains that a request is answered with READERR: what it
 // asks for first is damaged, or may be.
 func (m *machine) damageExplains(req *Request) bool {
-	model := m.w.model
+	logs := m.w.model
 	if slices.ContainsFunc(m.disk.CorruptIndexes(),
-		func(name string) bool { return req.concerns(model, damage.BucketOf(name)) }) {
+		func(name string) bool { return req.concerns(logs, damage.BucketOf(name)) }) {
 		return true
 	}
-	for i := -1; i < len(model.buckets); i++ {
-		if m.disk.RepairedSince(i, req.CallAt) && req.concerns(model, i) {
+	for i := -1; i < len(logs.buckets); i++ {
+		if m.disk.RepairedSince(i, req.CallAt) && req.concerns(logs, i) {
 			return true
 		}
 	}
@@ -186,10 +186,10 @@ func (m *machine) damageExplains(req *Request) bool {
 		return true // the search for the time reads entries all over the log
 	case req.Sub != nil:
 		for _, s := range req.Sub.sources {
-			records := s.records(model)
-			read := records[min(s.next, uint64(len(records))):min(s.wantedFrom(s.next, model)+1, uint64(len(records)))]
+			records := s.records(logs)
+			read := records[min(s.next, uint64(len(records))):min(s.wantedFrom(s.next, logs)+1, uint64(len(records)))]
 			if m.holeIn(s.partition) || !s.decided() ||
-				slices.ContainsFunc(read, func(r *Record) bool { return m.isHidden(model.bucketOf(s.partition), r.Index) }) {
+				slices.ContainsFunc(read, func(r *Record) bool { return m.isHidden(logs.bucketOf(s.partition), r.Index) }) {
 				return true
 			}
 		}
@@ -197,7 +197,7 @@ func (m *machine) damageExplains(req *Request) bool {
 	case req.Selection.Kind == event.ListStreams:
 		return false // what is not lost can be listed
 	case req.Pulled != nil:
-		for i := range model.buckets {
+		for i := range logs.buckets {
 			if m.hasHoles(i) || m.disk.IsCorrupt(i) {
 				return true
 			}
@@ -205,17 +205,17 @@ func (m *machine) damageExplains(req *Request) bool {
 		return false
 	case req.Selection.Kind == event.GetEvent:
 		whole := false
-		for _, r := range model.byID[req.Selection.ID] {
-			if m.isHidden(model.bucketOf(r.Partition), r.Index) {
+		for _, r := range logs.byID[req.Selection.ID] {
+			if m.isHidden(logs.bucketOf(r.Partition), r.Index) {
 				return true
 			}
 			whole = whole || r.Tick <= req.Call && !r.trimmed.happened()
 		}
-		return !whole && slices.ContainsFunc(model.buckets, func(b *bucketLog) bool {
-			return m.hasHoles(slices.Index(model.buckets, b))
+		return !whole && slices.ContainsFunc(logs.buckets, func(b *bucketLog) bool {
+			return m.hasHoles(slices.Index(logs.buckets, b))
 		})
 	}
-	records := model.recordsOf(&req.Selection)
+	records := logs.recordsOf(&req.Selection)
 	if countTrimmed(records) > 0 && (m.logIsCorrupt(req) || m.hasHolesFor(req)) {
 		return true // it may have passed over any number of events before
 	}
@@ -224,7 +224,7 @@ func (m *machine) damageExplains(req *Request) bool {
 		// It began with what was the last event then.
 		first = min(req.Selection.To, uint64(len(records))-1)
 		for ; first > req.Selection.From && records[first].Tick > req.Call; first-- {
-			if m.isHidden(model.bucketOf(req.Selection.Partition), records[first].Index) {
+			if m.isHidden(logs.bucketOf(req.Selection.Partition), records[first].Index) {
 				return true
 			}
 		}
@@ -234,7 +234,7 @@ func (m *machine) damageExplains(req *Request) bool {
 	}
 	if first < uint64(len(records)) && req.Selection.Kind != event.LastVersion &&
 		req.Selection.Kind != event.LastSequence {
-		if m.isHidden(model.bucketOf(req.Selection.Partition), records[first].Index) {
+		if m.isHidden(logs.bucketOf(req.Selection.Partition), records[first].Index) {
 			return true
 		}
 		if !req.Selection.Reverse && records[first].Tick <= req.Call {

@@ -35,7 +35,7 @@ func (s *sizes) add(ap *Append) {
 		s.allEvents += n + eventOverhead
 	}
 	for _, req := range ap.Attempts {
-		s.largestAppend = max(s.largestAppend, size+req.Unless.bytes())
+		s.largestAppend = max(s.largestAppend, size+req.Facts().Unless.bytes())
 	}
 	s.largestAppend = max(s.largestAppend, size)
 	reply := 256
@@ -72,7 +72,7 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		most, who = w.guestMailMax(), "between a guest and its replica"
 	case from.Role != 0 && (w.hasDialled(p, from) || w.hasDialled(p, to)):
 		most, who = workerMailMax, "of a worker's session, or for it"
-	case w.team != nil && len(w.machineOf(p).files) > 0 && from.Role != 0 && asked[from]+asked[to] > 0:
+	case w.hasGroups && len(w.machineOf(p).files) > 0 && from.Role != 0 && asked[from]+asked[to] > 0:
 		most, who = (asked[from]+asked[to])*workerMailMax, "of a visitor's session, or for it" // each visit may read a group
 	case from.Role == actor.Dealer || to.Role == actor.Dealer && from.Role == actor.Replica:
 		most, who = dealerMailMax, "of a dealer, or for it"

@@ -19,7 +19,7 @@ const linearBudget = time.Second
 // undecided counts the partitions for which the time was too short.
 func (r *Result) CheckLinear() (v *Violation, undecided int) {
 	w := r.world
-	if w.unchecked["D4 linearizable"] || w.scenario != nil { // package linear must know each append
+	if w.unchecked["D4 linearizable"] || w.hasScenario { // package linear must know each append
 		return nil, 0
 	}
 	parts, err := linear.Split(w.plainHistory())
@@ -64,7 +64,7 @@ func (w *World) plainHistory() *linear.History {
 	for ap := range w.model.allAppends {
 		a := &linear.Append{Stringer: ap, Number: ap.N, Key: ap.Key, Partition: ap.Partition, Events: ap.Events}
 		plain[ap] = a
-		for _, req := range ap.Attempts {
+		for _, req := range requestsOf(ap.Attempts) {
 			a.Attempts = append(a.Attempts, plainRequest(req))
 		}
 		if len(ap.Attempts) > 0 {

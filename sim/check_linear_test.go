@@ -33,7 +33,7 @@ func newHistory(t *testing.T) *history {
 	m.land(15, s.lost)
 	s.setReply(s.ackOne, ack(s.one))
 	s.setReply(s.ackTwo, ackAll(s.two))
-	s.lost.Attempts[0].Outcome = Unknown
+	s.lost.Attempts[0].(*Request).Outcome = Unknown
 
 	s.refused = m.attempt(9, 10, m.wants("a:0"))
 	s.setReply(s.refused, wrongVersion("a", "1", "0"))
@@ -164,7 +164,7 @@ func TestCheck_Linear(t *testing.T) {
 		s.lost.Landed[0].ID = s.one.Landed[0].ID
 		s.late.Reply = page(false, s.one.Landed[0], s.two.Landed[0], s.two.Landed[1], s.two.Landed[2], s.lost.Landed[0])
 	}, bad)
-	f("refused and done", func(s *history) { s.lost.Attempts[0].Outcome = NotDone }, bad)
+	f("refused and done", func(s *history) { s.lost.Attempts[0].(*Request).Outcome = NotDone }, bad)
 	f("a broken expectation", func(s *history) { s.two.Events[0].Expected = event.At(1) }, bad)
 
 	f("a refusal that tells an old version", func(s *history) { s.setReply(s.refused, wrongVersion("a", "0", "0")) }, bad)
@@ -184,7 +184,7 @@ func TestCheck_Linear(t *testing.T) {
 	f("a conflict with nothing", func(s *history) {
 		s.conflict.Append.Events[0].ID = s.lost.Events[0].ID
 		s.conflict.Return = 10
-		s.lost.Attempts[0].Call = 11
+		s.lost.Attempts[0].(*Request).Call = 11
 	}, bad)
 	f("a conflict with itself", func(s *history) {
 		s.setReply(s.ackTwo, failure(conflictText(s.two.Events[0].ID.String())))

@@ -20,22 +20,22 @@ type ordering struct {
 
 // showing says that a node has sent an event to a client.
 type showing struct {
-	machine *machine
-	life    int
-	tick    uint64
+	node int // its index
+	life int
+	tick uint64
 }
 
 // noteShown notes that a connection gets the event now.
 func (r *Record) noteShown(cn *conn) {
 	if cn != nil && cn.machine != nil && r.shownAt(cn) == 0 {
-		r.shown = append(r.shown, showing{cn.machine, cn.life, cn.w.sched.Steps()})
+		r.shown = append(r.shown, showing{node: cn.machine.index, life: cn.life, tick: cn.w.sched.Steps()})
 	}
 }
 
 // shownAt returns the tick at which the node of a connection first showed the event in that life, 0 if it has not.
 func (r *Record) shownAt(cn *conn) uint64 {
 	for _, s := range r.shown {
-		if s.machine == cn.machine && s.life == cn.life {
+		if s.node == cn.machine.index && s.life == cn.life {
 			return s.tick
 		}
 	}
@@ -100,7 +100,7 @@ func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Viola
 	}
 	w.checked("D13 cause")
 	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Tick && !next.isCauseOf(sent) }
-	if len(got.Append.Attempts) > 0 && !slices.ContainsFunc(got.Append.Attempts, mayBeConcurrent) {
+	if len(got.Append.Attempts) > 0 && !anyRequest(got.Append.Attempts, mayBeConcurrent) {
 		return violated("D13 cause", "%s gets %s before %s, which was acknowledged or shown before that was sent",
 			req, got.Append, next.Append)
 	}
@@ -134,12 +134,12 @@ func (r *Record) isCauseOf(sent *Request) bool {
 		return false
 	}
 	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most
-	knew := func(by *machine, life int, tick uint64) bool {
-		return tick < sent.Call && (caughtUp || by == cn.machine && life == cn.life)
+	knew := func(node, life int, tick uint64) bool {
+		return tick < sent.Call && (caughtUp || node == cn.machine.index && life == cn.life)
 	}
-	return slices.ContainsFunc(r.shown, func(s showing) bool { return knew(s.machine, s.life, s.tick) }) ||
-		slices.ContainsFunc(r.Append.Attempts, func(ack *Request) bool {
-			return ack.Outcome == Done && knew(ack.Conn.machine, ack.Conn.life, ack.Return)
+	return slices.ContainsFunc(r.shown, func(s showing) bool { return knew(s.node, s.life, s.tick) }) ||
+		anyRequest(r.Append.Attempts, func(ack *Request) bool {
+			return ack.Outcome == Done && knew(ack.Conn.machine.index, ack.Conn.life, ack.Return)
 		})
 }
 

@@ -81,7 +81,7 @@ func TestCheck_Polls(t *testing.T) {
 		m := newHandmade(t)
 		m.w.plan.Mode = "all"
 		req := m.scan(2, 5, "a")
-		req.Workload = workloadOf("EREAD")
+		req.Workload = m.w.workloadOf("EREAD")
 		req.Blocks, req.BlockFor, req.CallAt, req.LeftAt = true, block, 100, 100+waited
 		req.Reply = reply(m, req)
 		wantBroken(t, m.w.checkPoll(req), property)

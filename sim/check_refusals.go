@@ -90,7 +90,7 @@ func (m *Model) mayYetHold(req *Request, ev *event.NewEvent, next event.Version,
 func (m *Model) eventsInFlight(req *Request, stream string, length event.Sequence) (n event.Version) {
 	for ap := range m.allAppends {
 		if ap == req.Append || ap.Key != req.Append.Key || len(ap.Attempts) == 0 || ap.allRefused() ||
-			ap.Attempts[0].Call > req.Return ||
+			ap.Attempts[0].(*Request).Call > req.Return ||
 			ap.Landed != nil && ap.Landed[0].Sequence < length {
 			continue
 		}

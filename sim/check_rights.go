@@ -16,7 +16,7 @@ func (m *machine) explains(verdict string, since int, l rights.Login, needs righ
 	return slices.ContainsFunc(m.files[since:], func(f rights.File) bool { return f.Verdict(l, needs) == verdict })
 }
 
-func (v *visitor) checkReply(c *visit) *Violation {
+func (v *visitor) checkReply(c *order) *Violation {
 	m, code := v.m, c.code()
 	m.w.checked("D10 rights")
 	if m.lacksFile {
@@ -39,7 +39,7 @@ func (v *visitor) checkReply(c *visit) *Violation {
 	case "NOAUTH", "NOPERM":
 		verdict = code
 		if c.append != nil {
-			c.append.Attempts[0].Outcome = NotDone
+			c.append.Attempts[0].(*Request).Outcome = NotDone
 		}
 	case "BUSY":
 		return nil // the limit on subscriptions comes before their streams
@@ -82,7 +82,7 @@ func (v *visitor) checkPush(push resp3.Value) *Violation {
 }
 
 // checkEvents demands that a command gets no event which was appended after its right had gone.
-func (v *visitor) checkEvents(c *visit, events []resp3.Value) *Violation {
+func (v *visitor) checkEvents(c *order, events []resp3.Value) *Violation {
 	for _, ev := range events {
 		v.m.w.checked("D10 revoked")
 		name, _ := ev.Get("event_name")

@@ -274,7 +274,7 @@ func TestCheck_Pushes(t *testing.T) {
 		steps(s)
 		wantBroken(t, s.w.violation, property)
 	}
-	ping := func(s *subscriber) { s.sends(&Request{Workload: workloadOf("PING"), Args: argv("PING")}) }
+	ping := func(s *subscriber) { s.sends(&Request{Workload: s.w.workloadOf("PING"), Args: argv("PING")}) }
 	f("", 3, func(s *subscriber) { s.opened(); s.out(s.event(0, 0)) })
 	f("D5 pushes", 3, func(s *subscriber) { s.out(s.event(0, 0)) })                          // before the reply
 	f("D5 pushes", 3, func(s *subscriber) { s.out(simple(subID), s.event(0, 0)) })           // before its announcement
@@ -325,7 +325,7 @@ func TestCheck_Pushes(t *testing.T) {
 	f("D5 pushes", 2, func(s *subscriber) { hello(s); s.out(mapOf(), array(s.event(0, 0))) })
 
 	unsub := func(s *subscriber) {
-		req := &Request{Workload: workloadOf("EUNSUB"), AcksSub: s.sub, Args: argv("EUNSUB", subID)}
+		req := &Request{Workload: s.w.workloadOf("EUNSUB"), AcksSub: s.sub, Args: argv("EUNSUB", subID)}
 		s.sends(req)
 	}
 	f("", 3, func(s *subscriber) { s.opened(); unsub(s); s.out(s.event(0, 0), simple("OK")) })
@@ -333,7 +333,7 @@ func TestCheck_Pushes(t *testing.T) {
 	f("D5 pushes", 3, func(s *subscriber) { s.opened(); unsub(s); s.out(simple("OK"), closed(0, "UNAVAILABLE x", "0=0")) })
 	f("D5 pushes", 3, func(s *subscriber) {
 		s.opened()
-		s.sends(&Request{Workload: workloadOf("RESET"), Args: argv("RESET"), ProtoAfter: 2})
+		s.sends(&Request{Workload: s.w.workloadOf("RESET"), Args: argv("RESET"), ProtoAfter: 2})
 		s.out(simple("RESET"), s.event(0, 0))
 	})
 }

@@ -12,7 +12,7 @@ func TestCheck_Survey(t *testing.T) {
 		m := newHandmade(t)
 		m.land(1, m.wants("a"))
 		req := m.request(2, 5, "INFO")
-		req.Workload = workloadOf("INFO")
+		req.Workload = m.w.workloadOf("INFO")
 		world(m.w.machines[0])
 		text := fmt.Sprintf("# Store\r\nevents:%d\r\nbuckets_ok:%d\r\nbuckets_full:0\r\nbuckets_read_only:%d\r\n"+
 			"buckets_damaged:%d\r\nbuckets_unavailable:0\r\n", events, ok, readOnly, damaged)

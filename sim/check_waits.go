@@ -41,7 +41,7 @@ func (w *World) askCutOff(m *machine, bucket int) bool {
 	const since = 100
 	w.pass(since * actor.Millisecond)
 	w.checked("S26 cluster")
-	c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"),
+	c.queue = []*Request{{Workload: w.workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"),
 		WantReply: func(r *resp3.Value) bool {
 			here := fieldList(&fieldList(r, "buckets")[bucket], "replicas")[m.index]
 			if field64(&here, "appends_wait_ms") < since || field64(&here, "reads_wait_ms") < since {

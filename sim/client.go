@@ -49,7 +49,7 @@ func newClient(w *World, n int) *Client {
 		c.readsNothingUntil = plan.WorkPhase
 	}
 	c.gen = Gen{Rand: c.rand.Fork(1), w: w, c: c, knobs: w.knobs}
-	c.resubscribe = c.gen.firstSubscriptions()
+	c.resubscribe = w.traffic.FirstSubscriptions(&c.gen)
 	return c
 }
 
@@ -175,7 +175,7 @@ func (c *Client) next() *Request {
 		return nil
 	case c.w.plan.Script == nil && (c.toMake > 0 || len(c.retries) > 0 || c.dialogue != nil) && len(c.conn.refusing()) > 0:
 		c.toMake = max(0, c.toMake-1)
-		return c.gen.requestBesideEvents()
+		return c.w.traffic.BesideEvents(&c.gen)
 	case c.dialogue != nil:
 		c.toMake = max(0, c.toMake-1)
 		return c.nextInDialogue()
@@ -195,10 +195,10 @@ func (c *Client) next() *Request {
 			n = 5 // few runs have something to read around
 		}
 		if n > 0 && c.rand.Chance(1, n) {
-			c.dialogue = c.gen.newDialogue()
+			c.dialogue = c.w.traffic.Dialogue(&c.gen)
 			return c.nextInDialogue()
 		}
-		return c.gen.request()
+		return c.w.traffic.Request(&c.gen)
 	}
 	return nil
 }
@@ -251,9 +251,9 @@ func (c *Client) connect() bool {
 			c.conn.send(c.gen.hello(3))
 		case 4: // as redis-cli does, with a password or without
 			if c.rand.Chance(1, 2) {
-				c.conn.send(authWork.Gen(&c.gen))
+				c.conn.send(c.w.workloadOf("AUTH").Gen(&c.gen))
 			}
-			c.conn.send(&Request{Workload: workloadOf("COMMAND"), Args: argv(c.gen.mixCase("COMMAND"), "COUNT")})
+			c.conn.send(&Request{Workload: c.w.workloadOf("COMMAND"), Args: argv(c.gen.mixCase("COMMAND"), "COUNT")})
 		}
 	}
 	return true

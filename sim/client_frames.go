@@ -257,7 +257,7 @@ func (cn *conn) replyArrived(f *frame) {
 	req.Reply, req.ReplySize = f.value, f.size
 	req.Return, req.ReturnAt = w.sched.Steps(), w.sched.Now()
 	w.sched.Note(func() string {
-		return "<- " + req.name() + " " + shorten(f.value.String())
+		return "<- " + req.Name() + " " + shorten(f.value.String())
 	}, 21, uint64(req.Client), uint64(req.N))
 	w.violate(w.checkLatency(req))
 	w.violate(w.checkWait(req))

@@ -9,11 +9,12 @@ import (
 	"sierradb/core/actor"
 	"sierradb/node"
 	"sierradb/sim/coverage"
+	"sierradb/sim/rights"
 	"sierradb/sim/sched"
 )
 
-// line is the connection of a worker, of whoever looks after the workers, or of a client of a scenario. It loses and
-// delays nothing.
+// line is a connection that loses and delays nothing: that of a worker, of whoever looks after the workers, of a client
+// of a scenario, or of a [visitor].
 type line struct {
 	m       *machine
 	node    *node.Node
@@ -34,12 +35,22 @@ type order struct {
 	reply  resp3.Value
 
 	ofScenario bool // any code that its command declares may be right
+
+	// The other fields are those of a visitor's command.
+	needs   rights.Rights
+	becomes rights.Login // of AUTH, HELLO and RESET
+	append  *Append
+	since   int          // which of the machine's files was in use when it was sent
+	login   rights.Login // that it was run with; it is known with the reply
+	pushes  int
 }
 
 func (o *order) String() string { return shorten(strings.Join(o.words, " ")) }
 
-func (o *order) code() string { return (&visit{reply: o.reply}).code() }
+// code is the first word of an error reply, "" for any other reply.
+func (o *order) code() string { return errorCode(o.reply) }
 
+// succeeded says whether the command got a reply that is no error.
 func (o *order) succeeded() bool { return o.done && !o.reply.IsError() }
 
 // meetsParkedLimit says whether a replay or a discard was refused for a reason that the manual names.
@@ -48,13 +59,15 @@ func (o *order) meetsParkedLimit() bool {
 		func(why string) bool { return o.reply.IsError() && strings.Contains(o.reply.Text(), why) })
 }
 
+func (m *machine) openLine() *line { return &line{m: m, node: m.node, id: m.node.Connect()} }
+
 // dial connects to any node that is up, or returns nil.
 func (w *World) dial(r *actor.Rand) *line {
 	m := w.members[r.Intn(len(w.members))]
 	if !m.up() || m.off || m.faulty {
 		return nil
 	}
-	l := &line{m: m, node: m.node, id: m.node.Connect()}
+	l := m.openLine()
 	w.dialled[session{m.process, m.process.Life, l.id}] = true
 	if w.lines = append(slices.DeleteFunc(w.lines, (*line).lost), l); r.Chance(1, 2) {
 		l.send(nil, "HELLO", "3")
@@ -76,22 +89,72 @@ func (w *World) hasDialled(p *sched.Process, id actor.ID) bool {
 	return id.Role == actor.Session && w.dialled[session{p, p.Life, id}]
 }
 
+// lost says whether the line is closed, or its process has ended. A nil line is lost.
 func (l *line) lost() bool { return l == nil || l.closed || l.m.node != l.node }
 
+// send sends a command, unless the line is lost. then gets the reply, and may be nil.
 func (l *line) send(then func(resp3.Value), words ...string) *order {
 	o := &order{words: words, then: then}
 	if !l.lost() {
-		l.m.logf("%s -> %s", l.id, o)
-		l.waiting = append(l.waiting, o)
-		l.m.process.Post(l.id, actor.Event{Kind: actor.Input, Body: encodeRequest(argv(words...))})
+		l.write(o)
 	}
 	return o
 }
 
-func (l *line) close() {
-	if l.lost() {
-		return
+// write hands the session a pipeline in one piece.
+func (l *line) write(orders ...*order) {
+	var input []byte
+	for _, o := range orders {
+		l.m.logf("%s -> %s", l.id, o)
+		input = append(input, encodeRequest(argv(o.words...))...)
 	}
+	l.waiting = append(l.waiting, orders...)
+	l.m.process.Post(l.id, actor.Event{Kind: actor.Input, Body: input})
+}
+
+// read takes what the session has written, which is whole frames. It hands each command that is answered to answered,
+// and each push to pushed, which is nil if the line expects none. It returns false if the output is neither.
+func (l *line) read(output []byte, answered func(*order), pushed func(resp3.Value)) bool {
+	w := l.m.w
+	if n := len(output); n > 0 {
+		l.m.process.Post(l.id, actor.Event{Kind: actor.Sent, Token: uint64(n)})
+	}
+	for rest := slices.Clone(output); len(rest) > 0 && !l.closed; {
+		value, n, err := resp3.Parse(rest)
+		isPush := pushed != nil && value.Kind == resp3.KindPush
+		if err != nil || n == 0 || !isPush && len(l.waiting) == 0 {
+			expected := "the reply to a command"
+			if pushed != nil {
+				expected = "a push, or " + expected
+			}
+			w.violate(violated("replies", "%s writes %.100q, expected %s", l.id, rest, expected))
+			return false
+		}
+		rest = rest[n:]
+		if isPush {
+			pushed(value)
+			continue
+		}
+		o := l.waiting[0]
+		l.waiting = l.waiting[1:]
+		o.done = true
+		o.doneAt = w.sched.Now()
+		o.reply = value
+		l.m.logf("%s <- %s %s", l.id, o.words[0], o.code())
+		answered(o)
+	}
+	return true
+}
+
+// close closes the line, unless it is lost.
+func (l *line) close() {
+	if !l.lost() {
+		l.disconnect()
+	}
+}
+
+// disconnect closes the line, and tells the node in a step of its own.
+func (l *line) disconnect() {
 	l.closed = true
 	l.m.w.sched.After(0, func() {
 		if l.m.node == l.node {
@@ -100,6 +163,7 @@ func (l *line) close() {
 	})
 }
 
+// closeLines closes all lines that were dialled.
 func (w *World) closeLines() {
 	for _, l := range w.lines {
 		l.close()
@@ -125,24 +189,17 @@ func (w *World) lineOf(m *machine, id actor.ID) *line {
 	return w.lines[i]
 }
 
-// sessionOutput takes what the session has written, which is whole replies.
+// sessionOutput takes the effects of a step of the session.
 func (l *line) sessionOutput(out *actor.Effects) {
 	w := l.m.w
-	if n := len(out.Output); n > 0 {
-		l.m.process.Post(l.id, actor.Event{Kind: actor.Sent, Token: uint64(n)})
+	answered := func(o *order) {
+		w.violate(w.checkCode(o))
+		if o.then != nil {
+			o.then(o.reply)
+		}
 	}
-	for rest := slices.Clone(out.Output); len(rest) > 0 && !l.closed; {
-		value, n, err := resp3.Parse(rest)
-		if err != nil || n == 0 || len(l.waiting) == 0 {
-			w.violate(violated("replies", "%s writes %.100q, expected the reply to a command", l.id, rest))
-			return
-		}
-		o := l.waiting[0]
-		rest, l.waiting, o.done, o.doneAt, o.reply = rest[n:], l.waiting[1:], true, w.sched.Now(), value
-		l.m.logf("%s <- %s %s", l.id, o.words[0], o.code())
-		if w.violate(w.checkCode(o)); o.then != nil {
-			o.then(value)
-		}
+	if !l.read(out.Output, answered, nil) {
+		return
 	}
 	if out.Hangup || out.Abort {
 		l.spared = l.spared || l.stopped && !l.closed && out.Hangup
@@ -153,7 +210,7 @@ func (l *line) sessionOutput(out *actor.Effects) {
 // checkCode checks the code of a reply.
 func (w *World) checkCode(o *order) *Violation {
 	code := o.code()
-	spec, known := w.commands().Lookup([]byte(o.words[0]))
+	spec, known := w.commands.Lookup([]byte(o.words[0]))
 	if !known {
 		return violated("replies", "%s is no command of the nodes", o)
 	}
@@ -168,7 +225,7 @@ func (w *World) checkCode(o *order) *Violation {
 			return violated("replies", "%s is answered %s, a code that it does not declare", o, o.reply.String())
 		}
 	case o.ofScenario:
-	case code == "" || mistake && !w.team.ending || w.plan.Mode == "calm" && !w.isSpread() && !w.healed:
+	case code == "" || mistake && !w.groupsDropped || w.plan.Mode == "calm" && !w.isSpread() && !w.healed:
 		return violated("I15 errors", "%s is answered %s, expected %q", o, shorten(o.reply.String()), o.expect)
 	}
 	return nil

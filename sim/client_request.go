@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"sierradb/commands/resp3"
@@ -94,13 +95,32 @@ func (req *Request) concerns(m *Model, bucket int) bool {
 	return false
 }
 
-// name is the request in messages: "c1/17" is request 17 of client 1.
-func (req *Request) name() string { return fmt.Sprintf("c%d/%d", req.Client, req.N) }
+// Facts implements [Attempt].
+func (req *Request) Facts() Facts {
+	return Facts{CallAt: req.CallAt, Outcome: req.Outcome, Reply: &req.Reply, Unless: req.Unless, Deletion: req.Deletion}
+}
+
+// requestsOf returns the requests that the model knows as attempts.
+func requestsOf(attempts []Attempt) []*Request {
+	requests := make([]*Request, len(attempts))
+	for i, a := range attempts {
+		requests[i] = a.(*Request)
+	}
+	return requests
+}
+
+// anyRequest says whether the request of some attempt fits.
+func anyRequest(attempts []Attempt, fits func(*Request) bool) bool {
+	return slices.ContainsFunc(attempts, func(a Attempt) bool { return fits(a.(*Request)) })
+}
+
+// Name is the request in messages: "c1/17" is request 17 of client 1.
+func (req *Request) Name() string { return fmt.Sprintf("c%d/%d", req.Client, req.N) }
 
 // String shows the request in one line.
 func (req *Request) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s", req.name())
+	fmt.Fprintf(&b, "%s", req.Name())
 	if req.Args == nil {
 		fmt.Fprintf(&b, " raw %q", req.Raw)
 	}
@@ -124,10 +144,13 @@ func printable(a []byte) bool {
 }
 
 // code is the first word of an error reply, "" for any other reply.
-func (req *Request) code() string {
-	if !req.Reply.IsError() {
+func (req *Request) code() string { return errorCode(req.Reply) }
+
+// errorCode is the first word of an error reply, "" for any other reply.
+func errorCode(reply resp3.Value) string {
+	if !reply.IsError() {
 		return ""
 	}
-	word, _, _ := strings.Cut(string(req.Reply.Str), " ")
+	word, _, _ := strings.Cut(reply.Text(), " ")
 	return word
 }

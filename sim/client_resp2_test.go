@@ -18,7 +18,7 @@ func TestCheck_BesideEvents(t *testing.T) {
 		s := newSubscriber(t, argv("ESUB", "a", "FROM", "0"), "a")
 		before(s)
 		s.cn.proto = resp3.RESP2
-		req := &Request{Workload: workloadOf("ESVER"), Args: argv("ESVER", "a")}
+		req := &Request{Workload: s.w.workloadOf("ESVER"), Args: argv("ESVER", "a")}
 		s.cn.noteRefusing(req)
 		s.sends(req)
 		meanwhile(s)
@@ -39,7 +39,7 @@ func TestCheck_BesideEvents(t *testing.T) {
 	f("", number(0), nothing, func(s *subscriber) { s.out(failure("BUSY x")) })
 	f("", number(0), func(s *subscriber) {
 		opened(s)
-		s.sends(&Request{Workload: workloadOf("EUNSUB"), AcksSub: s.sub, Args: argv("EUNSUB", subID)})
+		s.sends(&Request{Workload: s.w.workloadOf("EUNSUB"), AcksSub: s.sub, Args: argv("EUNSUB", subID)})
 		s.out(simple("OK"))
 	}, nothing)
 	f("", number(0), func(s *subscriber) { opened(s); s.cn.pushFrames = true }, nothing) // redis-cli

@@ -63,21 +63,15 @@ type scenarioRun struct {
 	ended   bool
 }
 
-func newScenarioRun(w *World) *scenarioRun {
-	if w.options.Scenario == nil {
+func newScenarioRun(w *World, s *Scenario) *scenarioRun {
+	if s == nil {
 		return nil
 	}
+	w.hasScenario = true
+	w.commands = s.Commands
 	w.model.takesAny = true
 	w.model.sizes.largestAppend = w.knobs.SegmentSize // the model sees these appends only once they are visible
-	return &scenarioRun{Scenario: w.options.Scenario, w: w, rand: actor.NewRand(actor.Mix(w.plan.Seed) + 0x5ce)}
-}
-
-// commands returns the commands of the nodes.
-func (w *World) commands() *commands.Set {
-	if w.scenario == nil {
-		return builtin
-	}
-	return w.scenario.Commands
+	return &scenarioRun{Scenario: s, w: w, rand: actor.NewRand(actor.Mix(w.plan.Seed) + 0x5ce)}
 }
 
 func (s *scenarioRun) begin() {
@@ -155,7 +149,7 @@ func (c *scenarioClient) send(words []string) {
 	c.calls = append(c.calls, Call{Conn: c.conn, Words: slices.Clone(words), Outcome: Unknown})
 	c.line.send(func(reply resp3.Value) {
 		call := &c.calls[n]
-		switch code := (&order{reply: reply}).code(); {
+		switch code := errorCode(reply); {
 		case code == "":
 			call.Outcome = Done
 		case outcomeOf(code) != commands.Unknown:

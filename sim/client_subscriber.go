@@ -166,7 +166,7 @@ func (c *Client) nextAck() *Request {
 		}
 	}
 	if cn := c.conn; len(c.resubscribe) > 0 && c.n%2 == 0 && cn != nil && !cn.waits && len(cn.subs) == 0 {
-		return &Request{Workload: workloadOf("CLIENT"), Args: argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs")}
+		return &Request{Workload: c.w.workloadOf("CLIENT"), Args: argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs")}
 	}
 	for len(c.resubscribe) > 0 {
 		args := c.resubscribe[0]

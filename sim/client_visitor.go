@@ -2,7 +2,6 @@ package sim
 
 import (
 	"slices"
-	"strings"
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
@@ -11,110 +10,68 @@ import (
 	"sierradb/sim/rights"
 )
 
-// visitor is a client of the phase with users. It has one connection, which loses and delays nothing. Its replies are
-// judged by who may get them; what they show of the log is the business of the other clients.
+// visitor is a client of the phase with users. Its replies are judged by who may get them; what they show of the log is
+// the business of the other clients.
 type visitor struct {
-	m       *machine
-	id      actor.ID
-	gone    bool
-	since   int               // which of m.files was in use when it connected
-	logins  []rights.Login    // all that it has had according to its replies, the present one last
-	waiting []*visit          // in order
-	subs    map[string]*visit // by the id of their subscription
+	*line
+	since  int               // which of m.files was in use when it connected
+	logins []rights.Login    // all that it has had according to its replies, the present one last
+	subs   map[string]*order // by the id of their subscription
 }
 
-// visit is a command of a visitor.
-type visit struct {
-	words   []string
-	needs   rights.Rights
-	becomes rights.Login // of AUTH, HELLO and RESET
-	append  *Append
+func command(words ...string) *order { return &order{words: words} }
 
-	since  int          // which of the machine's files was in use when it was sent
-	login  rights.Login // that it was run with; it is known with the reply
-	reply  resp3.Value
-	pushes int
+func readVisit(t rights.Targets, words ...string) *order {
+	return &order{words: words, needs: rights.Rights{Read: t}}
 }
 
-func (v *visit) String() string { return strings.Join(v.words, " ") }
-
-// code is that of its error, or "".
-func (v *visit) code() string {
-	if !v.reply.IsError() {
-		return ""
-	}
-	code, _, _ := strings.Cut(v.reply.Text(), " ")
-	return code
+func adminVisit(words ...string) *order {
+	return &order{words: words, needs: rights.Rights{Admin: true}}
 }
 
-func command(words ...string) *visit { return &visit{words: words} }
-
-func readVisit(t rights.Targets, words ...string) *visit {
-	return &visit{words: words, needs: rights.Rights{Read: t}}
-}
-
-func adminVisit(words ...string) *visit {
-	return &visit{words: words, needs: rights.Rights{Admin: true}}
-}
-
-func logIn(l rights.Login) *visit {
-	return &visit{words: []string{"HELLO", "3", "AUTH", l.Name, l.Password}, becomes: l}
+func logIn(l rights.Login) *order {
+	return &order{words: []string{"HELLO", "3", "AUTH", l.Name, l.Password}, becomes: l}
 }
 
 // visit connects a visitor.
 func (m *machine) visit() *visitor {
 	v := &visitor{
-		m: m, id: m.node.Connect(), since: m.fileInUse, logins: []rights.Login{rights.Anonymous},
-		subs: make(map[string]*visit),
+		line: m.openLine(), since: m.fileInUse, logins: []rights.Login{rights.Anonymous},
+		subs: make(map[string]*order),
 	}
 	m.visitors = append(m.visitors, v)
 	return v
 }
 
 // send sends a pipeline.
-func (v *visitor) send(visits ...*visit) {
-	var input []byte
+func (v *visitor) send(visits ...*order) {
 	for _, c := range visits {
 		c.since = v.m.fileInUse
 		v.m.subscriptionsAsked[v.id]++ // any may be one, for the bounds of mailboxes
-		v.m.logf("%s -> %s", v.id, c)
-		input = append(input, encodeRequest(argv(c.words...))...)
 	}
-	v.waiting = append(v.waiting, visits...)
-	v.m.process.Post(v.id, actor.Event{Kind: actor.Input, Body: input})
+	v.write(visits...)
 }
 
 // ask sends a pipeline, and returns its last command once that is answered.
-func (v *visitor) ask(visits ...*visit) *visit {
+func (v *visitor) ask(visits ...*order) *order {
 	w := v.m.w
 	v.send(visits...)
-	w.runUntil(w.sched.Now()+serveMax, func() bool { return len(v.waiting) == 0 || v.gone })
+	w.runUntil(w.sched.Now()+serveMax, func() bool { return len(v.waiting) == 0 || v.closed })
 	if len(v.waiting) > 0 {
 		w.violate(violated("D8 liveness", "%s of %s is not answered", v.waiting[0], v.id))
 	}
 	return visits[len(visits)-1]
 }
 
-// sessionOutput takes what the session has written, which is whole frames.
+// sessionOutput takes the effects of a step of the session.
 func (v *visitor) sessionOutput(out *actor.Effects) {
 	w := v.m.w
-	if n := len(out.Output); n > 0 {
-		v.m.process.Post(v.id, actor.Event{Kind: actor.Sent, Token: uint64(n)})
-	}
-	for rest := slices.Clone(out.Output); len(rest) > 0; {
-		value, n, err := resp3.Parse(rest)
-		if err != nil || n == 0 || value.Kind != resp3.KindPush && len(v.waiting) == 0 {
-			w.violate(violated("replies", "%s writes %.100q, expected a push, or the reply to a command", v.id, rest))
-			return
-		}
-		if rest = rest[n:]; value.Kind == resp3.KindPush {
-			w.violate(v.checkPush(value))
-			continue
-		}
-		c := v.waiting[0]
-		v.waiting, c.reply, c.login = v.waiting[1:], value, v.logins[len(v.logins)-1]
-		v.m.logf("%s <- %s %s", v.id, c.words[0], c.code())
+	answered := func(c *order) {
+		c.login = v.logins[len(v.logins)-1]
 		w.violate(v.checkReply(c))
+	}
+	if !v.read(out.Output, answered, func(push resp3.Value) { w.violate(v.checkPush(push)) }) {
+		return
 	}
 	if out.Hangup {
 		if !out.Abort {
@@ -126,20 +83,14 @@ func (v *visitor) sessionOutput(out *actor.Effects) {
 
 // leave closes the connection.
 func (v *visitor) leave() {
-	m, n := v.m, v.m.node
-	v.gone = true
-	m.visitors = slices.DeleteFunc(m.visitors, func(o *visitor) bool { return o == v })
-	m.w.sched.After(0, func() {
-		if m.node == n {
-			n.Disconnect(v.id)
-		}
-	})
+	v.m.visitors = slices.DeleteFunc(v.m.visitors, func(o *visitor) bool { return o == v })
+	v.disconnect()
 }
 
 // drawVisit draws a command, together with the rights that the manual says it needs.
-func (w *World) drawVisit() *visit {
+func (w *World) drawVisit() *order {
 	r := w.rand
-	if w.team != nil && r.Chance(1, 4) {
+	if w.hasGroups && r.Chance(1, 4) {
 		return w.groupVisit()
 	}
 	i, j := r.Intn(len(rights.Streams)), r.Intn(len(rights.Streams))
@@ -150,9 +101,9 @@ func (w *World) drawVisit() *visit {
 	case 1:
 		return w.appendVisit(i, j)
 	case 2:
-		return choose(r, logIn(login), &visit{words: []string{"AUTH", login.Name, login.Password}, becomes: login},
-			&visit{words: []string{"AUTH", login.Password}, becomes: rights.Login{Name: "default", Password: login.Password}},
-			&visit{words: []string{"RESET"}, becomes: rights.Anonymous})
+		return choose(r, logIn(login), &order{words: []string{"AUTH", login.Name, login.Password}, becomes: login},
+			&order{words: []string{"AUTH", login.Password}, becomes: rights.Login{Name: "default", Password: login.Password}},
+			&order{words: []string{"RESET"}, becomes: rights.Anonymous})
 	case 3, 4:
 		if i == j {
 			return choose(r, readVisit(rights.Anything, "EPSUB", "*"), readVisit(rights.ListA, "EPSUB", "*", "PREFIX", "{u}a"),
@@ -178,7 +129,7 @@ func (w *World) drawVisit() *visit {
 }
 
 // appendVisit makes a transaction with an event for each of some of rights.Streams.
-func (w *World) appendVisit(streams ...int) *visit {
+func (w *World) appendVisit(streams ...int) *order {
 	c := command("EAPPEND")
 	if len(streams) > 1 {
 		c = command("EMAPPEND", "{u}")
@@ -190,7 +141,7 @@ func (w *World) appendVisit(streams ...int) *visit {
 			readVisit(rights.ListU, "ETAPPEND", "UNLESS", "PREFIX", "{u}", "TAG", "none", "{u}"))
 	}
 	c.append = w.model.register(&Append{
-		Key: homeOf("{u}"), Attempts: []*Request{{CallAt: w.sched.Now(), Outcome: Pending}},
+		Key: homeOf("{u}"), Attempts: []Attempt{&Request{CallAt: w.sched.Now()}},
 	})
 	for i, s := range streams {
 		ev := event.NewEvent{Stream: rights.Streams[s], Name: plan.EventName(c.append.N, i)}

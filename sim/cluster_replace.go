@@ -70,7 +70,7 @@ func (w *World) awaitWell(c *Client) bool {
 			return false
 		}
 		w.pass(100 * actor.Millisecond)
-		c.queue = []*Request{{Workload: workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true,
+		c.queue = []*Request{{Workload: w.workloadOf("ECLUSTER"), Args: argv("ECLUSTER", "STATE"), NoExcuse: true,
 			WantReply: func(r *resp3.Value) bool {
 				if wrong = w.wrongInCluster(r, nil); slices.ContainsFunc(fieldList(r, "nodes"), w.isOfEarlierLife) {
 					wrong = "a node is known from before its start only"

@@ -169,7 +169,7 @@ func TestCluster_CutOffHearsLateCopies(t *testing.T) {
 	p := NewClusterPlan(1, 3)
 	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 	p.Knobs.Buckets, p.Knobs.AppendTimeout, p.Knobs.LinkDropOneIn = 1, 10*actor.Second, 0
-	w := newWorld(p, options(t))
+	w := newRunner(p, options(t))
 	for _, m := range w.machines {
 		m.boot()
 	}

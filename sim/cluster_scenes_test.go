@@ -187,7 +187,7 @@ var scenes = []struct {
 		s.until("it is removed", func() bool { return s.placed.State(m.index) == placement.Removed })
 		s.mend()
 		s.pass(3 * actor.Second)
-		info := s.start(m, &Request{Workload: workloadOf("INFO"), Args: argv("INFO")})
+		info := s.start(m, &Request{Workload: s.workloadOf("INFO"), Args: argv("INFO")})
 		s.expect(s.answer(info) == "" && info.Conn.machine == m, "it does not answer")
 		m.switchOff()
 	}},

@@ -43,7 +43,7 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	if testing.Verbose() {
 		o.Text, o.Level = func(line string) { t.Log(line) }, TraceWorld
 	}
-	w := newWorld(p, o)
+	w := newRunner(p, o)
 	if w.isSpread() {
 		w.found()
 	} else {

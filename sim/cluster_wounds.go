@@ -50,7 +50,7 @@ func (w *World) woundNode(c *Client) bool {
 	if w.plan.Mode == "calm" || !m.holds(bucket) {
 		return true
 	}
-	if w.knobs.Deletes() || w.team != nil { // no read would find a wound in an event of the bucket's own
+	if w.knobs.Deletes() || w.hasGroups { // no read would find a wound in an event of the bucket's own
 		return w.woundSwept(c, m, bucket)
 	}
 	log := m.disk.Log(bucket)

@@ -10,11 +10,9 @@ import (
 // TestExample tries the workload of docs/guides/write-a-command.md on histories made
 // by hand.
 func TestExample(t *testing.T) {
-	was := workloads
-	workloads = append(workloads[:len(workloads):len(workloads)], xlastWork)
-	t.Cleanup(func() { workloads = was })
-
-	m := newHandmade(t)
+	traffic := allTraffic()
+	traffic.Workloads = append(traffic.Workloads, xlastWork)
+	m := handmadeWith(t, traffic)
 	first := m.land(10, m.wants("a"))
 	second := m.land(20, m.wants("a"))
 	f := func(call, ret uint64, stream string, reply resp3.Value, property string) {

@@ -24,13 +24,23 @@ type handmade struct {
 	wall  int64 // the timestamp that the node chooses
 }
 
-func newHandmade(t *testing.T) *handmade {
+// testTraffic is what clients send in the tests of this package.
+var testTraffic func() *Traffic
+
+func init() { testTraffic = allTraffic } //HOOK
+
+func testPlan(seed uint64) *plan.Plan { return plan.New(seed, testTraffic().shares(), 1) }
+
+func newHandmade(t *testing.T) *handmade { return handmadeWith(t, testTraffic()) }
+
+// handmadeWith makes a world in which no node runs, and nothing has happened yet.
+func handmadeWith(t *testing.T, traffic *Traffic) *handmade {
 	t.Helper()
-	p := NewPlan(1)
+	p := plan.New(1, traffic.shares(), 1)
 	p.Faults = nil
 	p.Knobs.Buckets, p.Knobs.Partitions, p.Knobs.SegmentSize = 1, 1, 4096
 	p.Knobs.QueueBytes, p.Knobs.Ordered, p.Knobs.Tags = 64<<20, false, 0
-	w := newWorld(p, Options{})
+	w := newWorld(p, traffic, hooks{})
 	w.model.beginLife(0)
 	m := &handmade{t: t, w: w, vers: map[string]event.Version{}, wall: wallStart}
 	m.cn = m.conn()
@@ -99,7 +109,7 @@ func (m *handmade) land(tick uint64, ap *Append) *Append {
 
 // request makes a request on the connection that was called and answered at ticks.
 func (m *handmade) request(call, ret uint64, name string) *Request {
-	return &Request{Workload: workloadOf(name), Conn: m.cn, Call: call, Return: ret, Proto: resp3.RESP3, Args: argv(name)}
+	return &Request{Workload: m.w.workloadOf(name), Conn: m.cn, Call: call, Return: ret, Proto: resp3.RESP3, Args: argv(name)}
 }
 
 // attempt makes a request of an append.
@@ -119,7 +129,7 @@ func (m *handmade) scan(call, ret uint64, stream string) *Request {
 	req := m.request(call, ret, "EPSCAN")
 	req.Selection = event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 100}
 	if stream != "" {
-		req.Workload = workloadOf("ESCAN")
+		req.Workload = m.w.workloadOf("ESCAN")
 		req.Selection.Kind, req.Selection.Stream = event.ScanStream, event.StreamKey{Key: uuid.Max, ID: stream}
 	}
 	return req

@@ -228,7 +228,7 @@ func (m *machine) options() node.Options {
 		JournalSize: cmp.Or(k.JournalSize, -1),
 		QueueBytes:  k.QueueBytes, Timeout: time.Duration(k.AppendTimeout), Memory: min(k.MemoryBudget, 1),
 		MemoryLentMin: k.MemoryBudget, SweepAfter: time.Duration(k.SweepAfter), KeepEvery: time.Duration(k.KeepEvery),
-		Node: m.index, Nodes: m.w.nodes(), Founding: m.founding(), Commands: m.w.commands(),
+		Node: m.index, Nodes: m.w.nodes(), Founding: m.founding(), Commands: m.w.commands,
 		Session: commands.Options{Inflight: k.Inflight, InflightBytes: k.InflightBytes, OutputMax: k.OutputMax,
 			FreeBytes: k.FreeBytes,
 			ReplyMax:  k.ReplyMax, OutputTimeout: k.OutputTimeout, Subscriptions: k.SubscriptionsMax, Count: k.ScanCount,

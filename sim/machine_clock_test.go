@@ -86,7 +86,7 @@ func TestCheck_NodeTime(t *testing.T) {
 		if property != "" {
 			property = "replies"
 		}
-		wantBroken(t, workloadOf("TIME").Check(m.w, req), property)
+		wantBroken(t, m.w.workloadOf("TIME").Check(m.w, req), property)
 	}
 	f(wallStart, "")
 	f(wallStart/1000, "phantom")

@@ -9,9 +9,9 @@ import (
 // TestMachine_LastWords: what a process has sent may arrive as it ends. A checker that asks the machine why an answer
 // is as it is, as for a bucket that waits to be mended, must still find the node that gave it.
 func TestMachine_LastWords(t *testing.T) {
-	p := NewPlan(1)
+	p := testPlan(1)
 	p.Faults = nil
-	w := newWorld(p, Options{})
+	w := newWorld(p, testTraffic(), hooks{})
 	m := w.machines[0]
 	heard := 0
 	wl := &Workload{Name: "PING", Check: func(_ *World, req *Request) *Violation {

@@ -38,7 +38,7 @@ type Model struct {
 	byID           map[uuid.UUID][]*Record // in the order of the log
 	appends        []*Append               // by number
 	deletionLimit  deletionLimit
-	deletions      []*Request             // that delete something, or set a rule
+	deletions      []Attempt              // that delete something, or set a rule
 	checked        func(property string)  // counts a check of a property
 	excuse         func(name string) bool // see World.excuse
 	sizes          sizes
@@ -296,7 +296,7 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	if ap.allRefused() {
 		return violated("D4 refused",
 			"%s landed in bucket %d at entry %d though every attempt was answered that it was not done: %s",
-			ap, bucket, f.Index, ap.Attempts[len(ap.Attempts)-1].Reply)
+			ap, bucket, f.Index, ap.Attempts[len(ap.Attempts)-1].Facts().Reply)
 	}
 	return nil
 }

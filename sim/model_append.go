@@ -5,9 +5,28 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
 )
+
+// Attempt is a request that writes. The model needs only a few facts about it, and knows neither its connection nor
+// its machine.
+type Attempt interface {
+	// Facts returns what is known of the request now.
+	Facts() Facts
+	// Name names the request in messages.
+	Name() string
+}
+
+// Facts are what the model may know of an [Attempt].
+type Facts struct {
+	CallAt   actor.Instant
+	Outcome  Outcome
+	Reply    *resp3.Value
+	Unless   *condition // of an append; nil: it has none
+	Deletion *Deletion  // nil: the request is an append
+}
 
 // Append is a transaction that a client wants in the log: one or more requests with the
 // same content, of which at most one may succeed.
@@ -18,7 +37,7 @@ type Append struct {
 	Events    []event.NewEvent
 	Multi     bool       // EMAPPEND or ETAPPEND
 	Unless    *condition // that generated attempts have
-	Attempts  []*Request
+	Attempts  []Attempt
 
 	// Variants have the same number and event names and differ in one thing. Of all of
 	// them only one may land.
@@ -47,13 +66,13 @@ func (ap *Append) firstSentAt() actor.Instant {
 	if len(ap.Attempts) == 0 {
 		return 0
 	}
-	return ap.Attempts[0].CallAt
+	return ap.Attempts[0].Facts().CallAt
 }
 
 // allRefused says whether all attempts were answered that nothing was done.
 func (ap *Append) allRefused() bool {
 	for _, req := range ap.Attempts {
-		if req.Outcome != NotDone {
+		if req.Facts().Outcome != NotDone {
 			return false
 		}
 	}
@@ -81,7 +100,7 @@ func (ap *Append) name() string {
 func (ap *Append) String() string {
 	s := ap.name()
 	for _, req := range ap.Attempts {
-		s += " " + req.name()
+		s += " " + req.Name()
 	}
 	return s
 }

@@ -132,8 +132,9 @@ func (m *Model) landRecord(bucket int, by *Record) *Violation {
 
 // isAsked says whether a request that fits was sent, and not answered that nothing was done.
 func (m *Model) isAsked(fits func(*Deletion) bool) bool {
-	return slices.ContainsFunc(m.deletions, func(req *Request) bool {
-		return req.Outcome != NotDone && fits(req.Deletion)
+	return slices.ContainsFunc(m.deletions, func(req Attempt) bool {
+		facts := req.Facts()
+		return facts.Outcome != NotDone && fits(facts.Deletion)
 	})
 }
 

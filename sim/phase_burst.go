@@ -82,7 +82,7 @@ func (w *World) disconnectClients() {
 		c.resubscribe = nil
 		c.disconnect()
 	}
-	if w.team != nil {
+	if w.hasGroups {
 		return // dealers watch for their groups
 	}
 	deadline := w.sched.Now() + 100*actor.Millisecond + latencyMax(w.knobs, 0, 0)

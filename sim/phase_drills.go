@@ -19,7 +19,7 @@ func (w *World) drill() {
 		return
 	}
 	c := w.addClient(w.anyMachine().index)
-	if !w.replaceDamaged(c) || !w.forgetForGood(c) || !w.runGroups() || !w.restart() || !w.readEverything(c) ||
+	if !w.replaceDamaged(c) || !w.forgetForGood(c) || !w.drillGroups() || !w.restart() || !w.readEverything(c) ||
 		len(w.machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.recovered { // there may be no second copy
 		return
 	}
@@ -115,4 +115,12 @@ func (w *World) flipBitAtRest(m *machine) {
 		return
 	}
 	w.pass(200 * actor.Millisecond)
+}
+
+// drillGroups runs the phase of the groups, if the seed has any. It returns false when the run is over.
+func (w *World) drillGroups() bool {
+	if w.team == nil {
+		return !w.over()
+	}
+	return w.team.drill()
 }

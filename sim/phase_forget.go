@@ -116,7 +116,7 @@ func (w *World) forgetByRule(c *Client) bool {
 		w.violate(violated("D11 swept", "all are done with a position behind a new rule, which has not trimmed %s", r))
 	}
 	p.upTo[w.model.bucketOf(r.Partition)] = r.trimmed.entry
-	asked := p.ask(false)
+	asked := w.askProof(p, false)
 	asked.Conn, asked.CallAt = end.Conn, w.sched.Now()
 	for _, m := range w.members {
 		w.violate(m.checkSwept(asked))
@@ -163,7 +163,7 @@ func (w *World) awaitDone(c *Client, p proof, now bool, m *machine) bool {
 	began, most := w.sched.Now(), sweepMax
 	w.checked("D11 liveness")
 	for pause := actor.Millisecond; ; pause = min(2*pause, actor.Second) {
-		req := p.ask(now && w.sched.Now() == began)
+		req := w.askProof(p, now && w.sched.Now() == began)
 		if !w.insist(c, req) {
 			return false
 		}

@@ -26,7 +26,6 @@ type team struct {
 	stuck       bool // they delay stuckStream for an hour
 	upgrades    bool // workers raise the store to format 5
 	upgradeSent bool // one has begun to
-	ending      bool // the groups are dropped
 
 	groups map[uint32]*groupModel // by ID
 	made   []*groupModel
@@ -60,6 +59,8 @@ func newTeam(w *World) *team {
 		w: w, rand: r, groups: make(map[uint32]*groupModel), places: make(map[[2]int]event.Place),
 		seen: make([]int, w.knobs.Buckets), upgrades: r.Chance(3, 4),
 	}
+	w.hasGroups = true
+	w.observers = append(w.observers, t.observe)
 	// The index has terms only for the last two prefixes.
 	prefixes := choose(r, []string{""}, []string{"s1"}, []string{"s", "s1"}, []string{"s", choose(r, "s1-", "{s0}")})
 	for i, prefix := range prefixes {
@@ -104,10 +105,10 @@ func (t *team) demandProgress() {
 	t.reliable = false
 }
 
-// runGroups runs the phase, if the seed has it. It returns false when the run is over.
-func (w *World) runGroups() bool {
-	t := w.team
-	if t == nil || w.over() || w.model.lostAny() {
+// drill runs the phase of the groups. It returns false when the run is over.
+func (t *team) drill() bool {
+	w := t.w
+	if w.over() || w.model.lostAny() {
 		return !w.over()
 	}
 	w.counters.Add("runs with groups", 1)
@@ -154,7 +155,7 @@ func (t *team) produce(stream string, n int) {
 	if l == nil {
 		return
 	}
-	ap := w.model.register(&Append{Key: homeOf(stream), Attempts: []*Request{{CallAt: w.sched.Now(), Outcome: Pending}}})
+	ap := w.model.register(&Append{Key: homeOf(stream), Attempts: []Attempt{&Request{CallAt: w.sched.Now()}}})
 	words := []string{"EMAPPEND", "{" + stream + "}"}
 	for i := range n {
 		ev := event.NewEvent{Stream: stream, Name: plan.EventName(ap.N, i)}
@@ -226,7 +227,7 @@ func (t *team) finish() {
 		t.cured = false
 	}
 	t.end()
-	t.ending = true
+	w.groupsDropped = true
 	for _, g := range t.made {
 		t.ask("EGROUP", "DROP", g.Name)
 		if reply := t.ask("EGREAD", g.Name, "late"); !w.over() && !reply.IsError() {
@@ -319,7 +320,7 @@ func (t *team) drain(g *groupModel) (parked int) {
 }
 
 // groupVisit draws a command for a group, for the phase with users.
-func (w *World) groupVisit() *visit {
+func (w *World) groupVisit() *order {
 	name, prefix, needs := "of-a", "{u}a", rights.ListA
 	if w.rand.Chance(1, 2) {
 		name, prefix, needs = "of-all", "", rights.Anything

@@ -154,7 +154,7 @@ func (w *World) startWithoutUsers() {
 		c := choose(w.rand, w.appendVisit(0), command("ESVER", rights.Streams[0]))
 		v := m.visit()
 		v.send(c)
-		if w.runUntil(end, func() bool { return len(v.waiting) == 0 || v.gone }); c.code() == "DENIED" {
+		if w.runUntil(end, func() bool { return len(v.waiting) == 0 || v.closed }); c.code() == "DENIED" {
 			return
 		}
 		if w.sched.Now() >= end {

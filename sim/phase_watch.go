@@ -20,7 +20,7 @@ func (w *World) watchConsumers() {
 	m := w.anyMachine()
 	m.counted = make(map[[2]string]int)
 	answered, failed := make(map[[2]string]int), false
-	ask := func(v *visitor, c *visit) *visit {
+	ask := func(v *visitor, c *order) *order {
 		answered[[2]string{c.words[0], v.ask(c).code()}]++
 		failed = failed || c.code() != ""
 		return c
@@ -72,7 +72,7 @@ func (w *World) watchConsumers() {
 		w.violate(violated("S27 lag", "CLIENT LIST has the lags %q, expected %q:\n%s", lags, want, list))
 	}
 	ask(admin, command("CLIENT", "KILL", "ID", fmt.Sprint(subscriber.id.N)))
-	if w.runUntil(w.sched.Now()+serveMax, func() bool { return subscriber.gone }); !subscriber.gone ||
+	if w.runUntil(w.sched.Now()+serveMax, func() bool { return subscriber.closed }); !subscriber.closed ||
 		len(m.visitors) != 3 {
 		w.violate(violated("S27 lag", "CLIENT KILL of %s leaves %d of 4 connections", subscriber.id, len(m.visitors)))
 	}

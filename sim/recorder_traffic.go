@@ -39,7 +39,7 @@ func (r *recorder) requestMade(req *Request) {
 		return
 	}
 	s := r.begin(timeline.Lane{Role: timeline.Client, N: req.Client}, timeline.Request,
-		shortenText(req.String()), req.name())
+		shortenText(req.String()), req.Name())
 	r.requests[req] = s
 	s.Outcome = timeline.Pending
 	s.Detail("request", "%s", shortenText(req.String()))
@@ -77,8 +77,8 @@ func (r *recorder) pushed(sub *subscription, src *source, position, cursor uint6
 		return
 	}
 	s := r.add(timeline.Lane{Role: timeline.Client, N: sub.request.Client}, timeline.Push,
-		fmt.Sprintf("%s: push of %q event %d, cursor %d", sub.request.name(), src.name, position, cursor))
-	s.Tags = append(s.Tags, sub.request.name(), partitionTag(src.partition))
+		fmt.Sprintf("%s: push of %q event %d, cursor %d", sub.request.Name(), src.name, position, cursor))
+	s.Tags = append(s.Tags, sub.request.Name(), partitionTag(src.partition))
 }
 
 // requestAnswered notes a reply that was checked.
@@ -154,7 +154,7 @@ func (r *recorder) delivered(cn *conn, piece []byte) {
 	s := r.add(timeline.Lane{Role: timeline.Client, N: cn.client.n}, timeline.Bytes,
 		fmt.Sprintf("%d bytes of replies: %.80q", len(piece), piece))
 	if len(cn.waiting) > 0 {
-		s.Tags = append(s.Tags, cn.waiting[0].name())
+		s.Tags = append(s.Tags, cn.waiting[0].Name())
 	}
 	s.From, s.Sent = timeline.Lane{Role: timeline.Session, N: cn.client.n}, min(r.connections[cn].left, s.At)
 }
@@ -229,9 +229,9 @@ func (r *recorder) tag(p *sched.Process, s *timeline.Span, to actor.ID, ev *acto
 			ap := r.w.model.appends[n]
 			s.Tags = append(s.Tags, ap.name(), partitionTag(ap.Partition))
 			for v := range ap.withVariants {
-				for _, req := range v.Attempts {
+				for _, req := range requestsOf(v.Attempts) {
 					if req.Conn != nil && req.Conn.id == session && req.Conn.machine.process == p && req.Conn.life == p.Life {
-						s.Tags = append(s.Tags, req.name())
+						s.Tags = append(s.Tags, req.Name())
 					}
 				}
 			}
@@ -243,7 +243,7 @@ func (r *recorder) tag(p *sched.Process, s *timeline.Span, to actor.ID, ev *acto
 			r.reads[body] = req
 		}
 		if req != nil {
-			s.Tags = append(s.Tags, req.name(), partitionTag(body.Partition))
+			s.Tags = append(s.Tags, req.Name(), partitionTag(body.Partition))
 		}
 		if ev.Kind == replica.LookupReply {
 			delete(r.reads, body)

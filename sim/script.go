@@ -32,7 +32,7 @@ func (r *Result) Scripted() *plan.Plan {
 			line.Sub = req.SubNumber
 			line.Args = req.Sub.argsWithoutPosition(req.Args)
 		}
-		if req.Workload == edeletedWork && !req.Bad {
+		if req.Workload == r.world.workloadOf("EDELETED") && !req.Bad {
 			line.Args = slices.Concat(req.Args[:1], argv(lastProof), req.Args[2:])
 		}
 		if req.Blocks && req.BlockFor == 0 { // it ends by itself if a smaller script lacks the loss of the connection
@@ -61,7 +61,7 @@ func (r *Result) Requests() (units [][]plan.RequestID) {
 			continue
 		}
 		one := plan.RequestID{Client: req.Client, N: req.N}
-		if u, ok := open[req.Client]; ok && req.Workload != nil && req.Args != nil && req.belongsToPrevious() {
+		if u, ok := open[req.Client]; ok && req.Workload != nil && req.Args != nil && r.world.belongsToPrevious(req) {
 			units[u] = append(units[u], one)
 			continue
 		}
@@ -72,7 +72,9 @@ func (r *Result) Requests() (units [][]plan.RequestID) {
 }
 
 // belongsToPrevious says whether the request makes sense only after the one before it.
-func (req *Request) belongsToPrevious() bool { return !slices.Contains(workloads, req.Workload) }
+func (w *World) belongsToPrevious(req *Request) bool {
+	return !slices.Contains(w.traffic.Workloads, req.Workload)
+}
 
 // scheduleScript hands a client its scripted requests when their time has come.
 func (c *Client) scheduleScript() {
@@ -99,7 +101,7 @@ func (w *World) requestOf(r *plan.Request) *Request {
 	if name == "" {
 		name = strings.ToUpper(string(r.Args[0]))
 	}
-	req := &Request{Workload: findWorkload(name), Args: r.Args, Bad: r.Bad, Pipelined: r.Workload != "", SubNumber: r.Sub}
+	req := &Request{Workload: w.traffic.find(name), Args: r.Args, Bad: r.Bad, Pipelined: r.Workload != "", SubNumber: r.Sub}
 	if req.Workload == nil {
 		req.Bad = true // there is no such command: it must be refused
 	}
@@ -109,7 +111,7 @@ func (w *World) requestOf(r *plan.Request) *Request {
 	if err := req.Workload.Read(req, w.knobs); err != nil {
 		panic("sim: CheckPlan let a request pass: " + err.Error())
 	}
-	if req.Workload == edeletedWork {
+	if req.Workload == w.workloadOf("EDELETED") {
 		return w.askLastProof(len(req.Args) > 2)
 	}
 	if req.Append != nil {
@@ -160,16 +162,4 @@ func (m *Model) registerScripted(ap *Append) *Append {
 	m.appends[n] = ap
 	m.noteNames(ap)
 	return ap
-}
-
-// findWorkload finds a workload by name, including those of commands after MULTI.
-func findWorkload(name string) *Workload {
-	for _, list := range [][]*Workload{workloads, {afterMulti, execMulti, discardMulti}} {
-		for _, wl := range list {
-			if wl.Name == name {
-				return wl
-			}
-		}
-	}
-	return nil
 }

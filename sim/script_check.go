@@ -22,12 +22,13 @@ func CheckPlan(p *plan.Plan) error {
 	if err := p.Check(); err != nil {
 		return err
 	}
-	if p.Script == nil && len(p.Knobs.Weights) != len(workloads) {
+	traffic := allTraffic()
+	if p.Script == nil && len(p.Knobs.Weights) != len(traffic.Workloads) {
 		return fmt.Errorf("the knob Weights needs %d numbers, one for each command, got %d",
-			len(workloads), len(p.Knobs.Weights))
+			len(traffic.Workloads), len(p.Knobs.Weights))
 	}
 	for i := range p.Script {
-		if err := checkRequest(&p.Script[i], &p.Knobs); err != nil {
+		if err := checkRequest(traffic, &p.Script[i], &p.Knobs); err != nil {
 			return fmt.Errorf("request %d (%.60s): %w", i, p.Script[i].String(), err)
 		}
 	}
@@ -46,14 +47,14 @@ func checkFinds(p *plan.Plan) error {
 
 // checkRequest says what is wrong with a scripted request. One that is malformed on
 // purpose has the word "bad" in front of it.
-func checkRequest(r *plan.Request, k *plan.Knobs) error {
+func checkRequest(traffic *Traffic, r *plan.Request, k *plan.Knobs) error {
 	switch {
-	case r.Workload != "" && findWorkload(r.Workload) == nil:
+	case r.Workload != "" && traffic.find(r.Workload) == nil:
 		return fmt.Errorf("as=%q is no workload", r.Workload)
 	case r.Bad || r.Raw || r.Workload != "":
 		return nil
 	}
-	wl := findWorkload(strings.ToUpper(string(r.Args[0])))
+	wl := traffic.find(strings.ToUpper(string(r.Args[0])))
 	if wl == nil {
 		return fmt.Errorf("there is no such command; write bad in front of it")
 	}

@@ -105,7 +105,15 @@ type Result struct {
 
 // Run carries out a plan.
 func Run(p *plan.Plan, o Options) *Result {
-	w := newWorld(p, o)
-	w.run()
+	w := newRunner(p, o)
+	w.runPhases()
 	return w.result()
+}
+
+func newRunner(p *plan.Plan, o Options) *World {
+	w := newWorld(p, allTraffic(), hooks{
+		Entropy: o.Entropy, Stack: o.Stack, Record: o.Record, Text: o.Text, Level: o.Level, Spans: o.Spans, Off: o.Off,
+	})
+	w.team, w.scenario = newTeam(w), newScenarioRun(w, o.Scenario)
+	return w
 }

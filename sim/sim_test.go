@@ -215,7 +215,7 @@ func TestWorkloads(t *testing.T) {
 	for _, m := range commands.Builtin().All() {
 		modules = append(modules, m.Spec.Name)
 	}
-	for _, wl := range Workloads() {
+	for _, wl := range allTraffic().Workloads {
 		works = append(works, wl.Name)
 		if wl.Gen == nil || wl.Check == nil || wl.Weight < 1 {
 			t.Errorf("the workload of %s is not complete", wl.Name)

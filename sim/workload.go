@@ -36,7 +36,9 @@ func NewPlan(seed uint64) *plan.Plan { return NewClusterPlan(seed, 1) }
 
 // NewClusterPlan draws the plan of a seed for a cluster of so many nodes; with 0 the seed says how
 // many.
-func NewClusterPlan(seed uint64, nodes int) *plan.Plan { return plan.New(seed, shares(), nodes) }
+func NewClusterPlan(seed uint64, nodes int) *plan.Plan {
+	return plan.New(seed, allTraffic().shares(), nodes)
+}
 
 // NewSpreadPlan draws the plan of a seed for a cluster that has so many copies of a bucket, and whose nodes come and
 // go. Without copies it is that of [NewClusterPlan].
@@ -44,43 +46,76 @@ func NewSpreadPlan(seed uint64, nodes, copies int) *plan.Plan {
 	if copies == 0 {
 		return NewClusterPlan(seed, nodes)
 	}
-	return plan.NewSpread(seed, shares(), nodes, copies)
+	return plan.NewSpread(seed, allTraffic().shares(), nodes, copies)
 }
 
-func shares() (all []plan.Share) {
-	for _, wl := range workloads {
+// Traffic is what the clients of a run send. Package workload provides it.
+type Traffic struct {
+	// Workloads has one for each command. The order is part of what a seed means.
+	Workloads []*Workload
+	// AfterMulti has the workloads of requests that follow MULTI, which only a script names.
+	AfterMulti []*Workload
+
+	// Request draws the next request of a client.
+	Request func(*Gen) *Request
+	// BesideEvents draws a request for a connection that receives events in RESP2.
+	BesideEvents func(*Gen) *Request
+	// Dialogue starts a series of requests that depend on each other.
+	Dialogue func(*Gen) dialogue
+	// FirstSubscriptions draws the words of the subscriptions with which a client begins.
+	FirstSubscriptions func(*Gen) [][][]byte
+}
+
+// shares tells package plan how often each workload is drawn.
+func (t *Traffic) shares() (all []plan.Share) {
+	for _, wl := range t.Workloads {
 		all = append(all, plan.Share{Weight: wl.Weight, Optional: wl.Optional, Deletes: wl.Deletes, Tags: wl.Tags})
 	}
 	return all
 }
 
-// Workloads lists the workloads of all commands. The order is part of what a
-// seed means.
-func Workloads() []*Workload { return workloads }
+// find returns the workload with a name, or nil.
+func (t *Traffic) find(name string) *Workload {
+	for _, list := range [][]*Workload{t.Workloads, t.AfterMulti} {
+		for _, wl := range list {
+			if wl.Name == name {
+				return wl
+			}
+		}
+	}
+	return nil
+}
 
-// Filled in at start: the workloads refer to functions that refer to the list.
-var workloads []*Workload
-
-func init() {
-	workloads = []*Workload{
-		eappendWork, emappendWork, egetWork, escanWork, esverWork, epscanWork, epseqWork,
-		helloWork, pingWork, infoWork, commandWork, clientWork, selectWork, authWork, echoWork,
-		quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
-		multiWork, execWork, discardWork, watchWork, unwatchWork,
-		esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
-		etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork,
+// allTraffic returns the traffic of all built-in commands.
+func allTraffic() *Traffic {
+	return &Traffic{
+		Workloads: []*Workload{
+			eappendWork, emappendWork, egetWork, escanWork, esverWork, epscanWork, epseqWork,
+			helloWork, pingWork, infoWork, commandWork, clientWork, selectWork, authWork, echoWork,
+			quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
+			multiWork, execWork, discardWork, watchWork, unwatchWork,
+			esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
+			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork,
+		},
+		AfterMulti:         []*Workload{afterMulti, execMulti, discardMulti},
+		Request:            (*Gen).request,
+		BesideEvents:       (*Gen).requestBesideEvents,
+		Dialogue:           (*Gen).newDialogue,
+		FirstSubscriptions: (*Gen).firstSubscriptions,
 	}
 }
 
 // workloadOf returns the workload of a command.
-func workloadOf(name string) *Workload {
-	for _, wl := range workloads {
-		if wl.Name == name {
-			return wl
-		}
+func (w *World) workloadOf(name string) *Workload {
+	wl := w.traffic.find(name)
+	if wl == nil {
+		panic("sim: no workload of " + name)
 	}
-	panic("sim: no workload of " + name)
+	return wl
 }
+
+// workloadOf returns the workload of a command.
+func (g *Gen) workloadOf(name string) *Workload { return g.w.workloadOf(name) }
 
 // checkReply judges a reply and settles what the client knows now.
 func (w *World) checkReply(req *Request) *Violation {
@@ -131,7 +166,7 @@ func outcomeOf(code string) commands.Outcome {
 
 // read makes a read.
 func (g *Gen) read(name string, selection event.Selection, args ...[]byte) *Request {
-	wl := workloadOf(name)
+	wl := g.workloadOf(name)
 	if wl.Read == nil {
 		panic("sim: the workload of " + name +
 			" needs a Read, which finds the same selection in the words of a script; see readStream")

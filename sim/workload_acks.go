@@ -14,7 +14,7 @@ var eackWork = &Workload{
 			sub = g.subscriptionOfOthers()
 		}
 		if sub == nil {
-			return &Request{Workload: workloadOf("EACK"), Args: argv("EACK", g.uuidText(g.freshID(g.explicitKey())), "0")}
+			return &Request{Workload: g.workloadOf("EACK"), Args: argv("EACK", g.uuidText(g.freshID(g.explicitKey())), "0")}
 		}
 		return g.eack(sub, g.randomCursor(sub))
 	},
@@ -38,7 +38,7 @@ var eackWork = &Workload{
 // eack acknowledges a subscription up to a cursor.
 func (g *Gen) eack(sub *subscription, cursor uint64) *Request {
 	req := &Request{
-		Workload: workloadOf("EACK"), Cursor: cursor,
+		Workload: g.workloadOf("EACK"), Cursor: cursor,
 		Args: argv(g.mixCase("EACK"), g.uuidOf(sub.id), strconv.FormatUint(cursor, 10)),
 	}
 	if sub.conn == g.c.conn {
@@ -99,9 +99,9 @@ var eunsubWork = &Workload{
 	Gen: func(g *Gen) *Request {
 		sub := g.someSubscription()
 		if sub == nil {
-			return &Request{Workload: workloadOf("EUNSUB"), Args: argv("EUNSUB", g.uuidText(g.freshID(g.explicitKey())))}
+			return &Request{Workload: g.workloadOf("EUNSUB"), Args: argv("EUNSUB", g.uuidText(g.freshID(g.explicitKey())))}
 		}
-		req := &Request{Workload: workloadOf("EUNSUB"), Args: argv(g.mixCase("EUNSUB"), g.uuidOf(sub.id))}
+		req := &Request{Workload: g.workloadOf("EUNSUB"), Args: argv(g.mixCase("EUNSUB"), g.uuidOf(sub.id))}
 		if sub.conn == g.c.conn {
 			req.AcksSub = sub
 		}

@@ -114,7 +114,7 @@ func (g *Gen) attempt(ap *Append) *Request {
 		if ap.Unless != nil || ap.hasTags() {
 			name = "ETAPPEND"
 		}
-		req := &Request{Workload: workloadOf(name), Append: ap, Unless: ap.Unless, Args: g.transactionArgs(name, ap)}
+		req := &Request{Workload: g.workloadOf(name), Append: ap, Unless: ap.Unless, Args: g.transactionArgs(name, ap)}
 		return g.askPosition(req, 1)
 	}
 	ev := &ap.Events[0]
@@ -122,7 +122,7 @@ func (g *Gen) attempt(ap *Append) *Request {
 	if g.givesKey(event.StreamKey{Key: ap.Key, ID: ev.Stream}, ap.Key != homeOf(ev.Stream) || g.Chance(1, 20)) {
 		args = append(args, []byte("PARTITION_KEY"), []byte(g.keyText(ap.Key, ev.Stream)))
 	}
-	return g.askPosition(&Request{Workload: workloadOf("EAPPEND"), Append: ap, Args: args}, len(args))
+	return g.askPosition(&Request{Workload: g.workloadOf("EAPPEND"), Append: ap, Args: args}, len(args))
 }
 
 // askPosition mostly puts WITHPOSITION among the words of an append.

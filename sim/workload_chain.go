@@ -11,7 +11,7 @@ import (
 
 // writeChain starts the writers of the chain, and its subscriber.
 func (w *World) writeChain() {
-	if w.knobs.Chain == 0 || w.plan.Script != nil || w.scenario != nil {
+	if w.knobs.Chain == 0 || w.plan.Script != nil || w.hasScenario {
 		return
 	}
 	w.chainLeft = w.knobs.Chain
@@ -44,7 +44,7 @@ func (w *World) writeChain() {
 // bucket, which the leader takes in another order than that of their ticks. It returns false when the run is over.
 func (w *World) chainBesideSlowLink() bool {
 	lag := w.knobs.ChainLag
-	if lag == 0 || !w.model.ordered || w.plan.Script != nil || w.scenario != nil || w.beyondRepair {
+	if lag == 0 || !w.model.ordered || w.plan.Script != nil || w.hasScenario || w.beyondRepair {
 		return true
 	}
 	slow := w.leaderOf(0)

@@ -10,7 +10,7 @@ var helloWork = &Workload{
 	Name: "HELLO", Weight: 2,
 	Gen: func(g *Gen) *Request {
 		if g.Chance(1, 6) {
-			return &Request{Workload: workloadOf("HELLO"), Args: argv("HELLO")}
+			return &Request{Workload: g.workloadOf("HELLO"), Args: argv("HELLO")}
 		}
 		if g.c.conn.liveSubscriptions() > 0 && g.Chance(1, 2) {
 			return g.hello(3) // with RESP2 most requests would be refused from here on
@@ -61,13 +61,13 @@ var helloWork = &Workload{
 }
 
 func (g *Gen) hello(proto int) *Request {
-	return &Request{Workload: workloadOf("HELLO"), Args: argv(g.mixCase("HELLO"), strconv.Itoa(proto))}
+	return &Request{Workload: g.workloadOf("HELLO"), Args: argv(g.mixCase("HELLO"), strconv.Itoa(proto))}
 }
 
 var authWork = &Workload{
 	Name: "AUTH", Weight: 1, Optional: true,
-	Gen: func(*Gen) *Request {
-		return &Request{Workload: workloadOf("AUTH"), Args: argv("AUTH", "default", "secret")}
+	Gen: func(g *Gen) *Request {
+		return &Request{Workload: g.workloadOf("AUTH"), Args: argv("AUTH", "default", "secret")}
 	},
 	Bad: func(g *Gen) [][]byte {
 		return choose(g.Rand, argv("AUTH"), argv("AUTH", "secret"), argv("AUTH", "nobody", "secret"),
@@ -79,7 +79,7 @@ var authWork = &Workload{
 var clientWork = &Workload{
 	Name: "CLIENT", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("CLIENT"),
+		return &Request{Workload: g.workloadOf("CLIENT"),
 			Args: choose(g.Rand, argv("CLIENT", "ID"), argv("CLIENT", "GETNAME"), argv("CLIENT", "SETNAME", "tester"),
 				argv("CLIENT", "SETINFO", "LIB-NAME", "redis-rs"), argv("CLIENT", "SETINFO", "LIB-VER", "1.0"),
 				argv("CLIENT", "INFO"), argv("CLIENT", "LIST"),
@@ -121,7 +121,7 @@ var quitWork = &Workload{
 		if g.Chance(3, 4) {
 			return nil // otherwise most of the run would be new connections
 		}
-		return &Request{Workload: workloadOf("QUIT"), Args: argv("QUIT")}
+		return &Request{Workload: g.workloadOf("QUIT"), Args: argv("QUIT")}
 	},
 	Bad: func(*Gen) [][]byte { return argv("QUIT", "now") },
 	Sent: func(cn *conn, req *Request) {
@@ -134,7 +134,7 @@ var quitWork = &Workload{
 
 var resetWork = &Workload{
 	Name: "RESET", Weight: 1, Optional: true,
-	Gen: func(*Gen) *Request { return &Request{Workload: workloadOf("RESET"), Args: argv("RESET")} },
+	Gen: func(g *Gen) *Request { return &Request{Workload: g.workloadOf("RESET"), Args: argv("RESET")} },
 	Bad: func(*Gen) [][]byte { return argv("RESET", "all") },
 	Sent: func(cn *conn, req *Request) {
 		if !req.Bad {
@@ -148,7 +148,7 @@ var resetWork = &Workload{
 
 var selectWork = &Workload{
 	Name: "SELECT", Weight: 1, Optional: true,
-	Gen: func(*Gen) *Request { return &Request{Workload: workloadOf("SELECT"), Args: argv("SELECT", "0")} },
+	Gen: func(g *Gen) *Request { return &Request{Workload: g.workloadOf("SELECT"), Args: argv("SELECT", "0")} },
 	Bad: func(g *Gen) [][]byte {
 		return choose(g.Rand, argv("SELECT", "1"), argv("SELECT"), argv("SELECT", "x"))
 	},
@@ -162,14 +162,14 @@ func wantOK(_ *World, req *Request) *Violation {
 
 var readonlyWork = &Workload{
 	Name: "READONLY", Weight: 1, Optional: true,
-	Gen:   func(*Gen) *Request { return &Request{Workload: workloadOf("READONLY"), Args: argv("READONLY")} },
+	Gen:   func(g *Gen) *Request { return &Request{Workload: g.workloadOf("READONLY"), Args: argv("READONLY")} },
 	Bad:   func(*Gen) [][]byte { return argv("READONLY", "please") },
 	Check: wantOK,
 }
 
 var readwriteWork = &Workload{
 	Name: "READWRITE", Weight: 1, Optional: true,
-	Gen:   func(*Gen) *Request { return &Request{Workload: workloadOf("READWRITE"), Args: argv("READWRITE")} },
+	Gen:   func(g *Gen) *Request { return &Request{Workload: g.workloadOf("READWRITE"), Args: argv("READWRITE")} },
 	Bad:   func(*Gen) [][]byte { return argv("READWRITE", "please") },
 	Check: wantOK,
 }
@@ -178,9 +178,9 @@ var pingWork = &Workload{
 	Name: "PING", Weight: 2,
 	Gen: func(g *Gen) *Request {
 		if g.Chance(1, 2) {
-			return &Request{Workload: workloadOf("PING"), Args: argv(g.mixCase("PING"))}
+			return &Request{Workload: g.workloadOf("PING"), Args: argv(g.mixCase("PING"))}
 		}
-		return &Request{Workload: workloadOf("PING"), Args: append(argv("PING"), g.blob(40))}
+		return &Request{Workload: g.workloadOf("PING"), Args: append(argv("PING"), g.blob(40))}
 	},
 	Bad: func(g *Gen) [][]byte { return choose(g.Rand, argv("PING", "a", "b"), argvNull("PING")) },
 	Check: func(_ *World, req *Request) *Violation {
@@ -195,7 +195,7 @@ var pingWork = &Workload{
 var echoWork = &Workload{
 	Name: "ECHO", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("ECHO"), Args: append(argv("ECHO"), g.blob(2000))}
+		return &Request{Workload: g.workloadOf("ECHO"), Args: append(argv("ECHO"), g.blob(2000))}
 	},
 	Bad: func(g *Gen) [][]byte {
 		return choose(g.Rand, argv("ECHO"), argv("ECHO", "a", "b"), argvNull("ECHO"))

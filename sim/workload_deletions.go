@@ -52,7 +52,7 @@ func noteDeletion(cn *conn, req *Request) {
 
 // understood makes a request of words that its workload can read.
 func (g *Gen) understood(name string, words ...string) *Request {
-	req := &Request{Workload: workloadOf(name), Args: append(argv(g.mixCase(name)), argv(words...)...)}
+	req := &Request{Workload: g.workloadOf(name), Args: append(argv(g.mixCase(name)), argv(words...)...)}
 	if err := req.Workload.Read(req, g.knobs); err != nil {
 		panic("sim: " + req.String() + ": " + err.Error())
 	}
@@ -146,7 +146,8 @@ var edeletedWork = &Workload{
 		if n == 0 {
 			return nil
 		}
-		return g.w.proofs[n-1-g.Intn(min(n, choose(g.Rand, 1, 3, n)))].ask(g.Chance(1, 2))
+		p := g.w.proofs[n-1-g.Intn(min(n, choose(g.Rand, 1, 3, n)))]
+		return g.w.askProof(p, g.Chance(1, 2))
 	},
 	Bad: func(g *Gen) [][]byte {
 		position := "ARD5vRYAAAHKATBF"
@@ -165,10 +166,10 @@ var edeletedWork = &Workload{
 	Check: (*World).checkDone,
 }
 
-// ask makes an EDELETED.
-func (p *proof) ask(now bool) *Request {
+// askProof makes an EDELETED.
+func (w *World) askProof(p proof, now bool) *Request {
 	req := &Request{
-		Workload: workloadOf("EDELETED"), Args: argv("EDELETED", p.position), Deletion: &Deletion{upTo: p.upTo, writes: now},
+		Workload: w.workloadOf("EDELETED"), Args: argv("EDELETED", p.position), Deletion: &Deletion{upTo: p.upTo, writes: now},
 	}
 	if now {
 		req.Args = append(req.Args, []byte("NOW"))
@@ -179,9 +180,9 @@ func (p *proof) ask(now bool) *Request {
 // askLastProof makes a scripted EDELETED. Before the first deletion there is nothing to ask.
 func (w *World) askLastProof(now bool) *Request {
 	if len(w.proofs) == 0 {
-		return &Request{Workload: workloadOf("PING"), Args: argv("PING")}
+		return &Request{Workload: w.workloadOf("PING"), Args: argv("PING")}
 	}
-	return w.proofs[len(w.proofs)-1].ask(now)
+	return w.askProof(w.proofs[len(w.proofs)-1], now)
 }
 
 // concernsDeletion says whether a request with a Deletion touches a bucket.

@@ -46,10 +46,10 @@ func (g *Gen) request() *Request {
 	at := g.Intn(total)
 	for i, n := range g.knobs.Weights {
 		if at -= n; at < 0 {
-			if req := workloads[i].Gen(g); req != nil {
+			if req := g.w.traffic.Workloads[i].Gen(g); req != nil {
 				return req
 			}
-			return workloadOf("PING").Gen(g)
+			return g.workloadOf("PING").Gen(g)
 		}
 	}
 	panic("sim: weights don't add up")

@@ -9,9 +9,9 @@ func (g *Gen) malformed() *Request {
 	if g.Chance(1, 8) {
 		return g.notARequest()
 	}
-	wl := workloads[g.Intn(len(workloads))]
+	wl := choose(g.Rand, g.w.traffic.Workloads...)
 	if wl.Bad == nil {
-		return workloadOf("PING").Gen(g)
+		return g.workloadOf("PING").Gen(g)
 	}
 	return &Request{Workload: wl, Args: wl.Bad(g), Bad: true}
 }

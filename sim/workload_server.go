@@ -12,7 +12,7 @@ var infoWork = &Workload{
 	Name: "INFO", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
 		return &Request{
-			Workload: workloadOf("INFO"), Args: choose(g.Rand, argv("INFO"), argv("INFO", "store"),
+			Workload: g.workloadOf("INFO"), Args: choose(g.Rand, argv("INFO"), argv("INFO", "store"),
 				argv("info", "everything"), argv("INFO", "no-such-section")),
 		}
 	},
@@ -36,7 +36,7 @@ var eclusterWork = &Workload{
 			return g.understood("ECLUSTER", g.mixCase("UPGRADE"))
 		}
 		return &Request{
-			Workload: workloadOf("ECLUSTER"),
+			Workload: g.workloadOf("ECLUSTER"),
 			Args:     choose(g.Rand, argv("ECLUSTER"), argv("ECLUSTER", "STATE"), argv("ecluster", "state")),
 		}
 	},
@@ -70,7 +70,7 @@ var clusterWork = &Workload{
 	Name: "CLUSTER", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
 		return &Request{
-			Workload: workloadOf("CLUSTER"),
+			Workload: g.workloadOf("CLUSTER"),
 			Args:     choose(g.Rand, argv("CLUSTER", "SLOTS"), argv("CLUSTER", "SHARDS"), argv("cluster", "nodes")),
 		}
 	},
@@ -84,7 +84,7 @@ var clusterWork = &Workload{
 var commandWork = &Workload{
 	Name: "COMMAND", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("COMMAND"),
+		return &Request{Workload: g.workloadOf("COMMAND"),
 			Args: choose(g.Rand, argv("COMMAND", "COUNT"), argv("COMMAND", "LIST"), argv("COMMAND", "INFO", "eget", "nothing"),
 				argv("COMMAND", "DOCS", "EAPPEND"), argv("COMMAND"))}
 	},
@@ -93,7 +93,7 @@ var commandWork = &Workload{
 			argvNull("COMMAND", "INFO"), append(argv("COMMAND", "DOCS"), make([][]byte, 257)...))
 	},
 	Check: func(w *World, req *Request) *Violation {
-		r, known := &req.Reply, len(w.commands().All())
+		r, known := &req.Reply, len(w.commands.All())
 		switch {
 		case len(req.Args) == 1 || string(req.Args[1]) == "LIST":
 			return wantCount(req, r, known)
@@ -118,7 +118,7 @@ func wantCount(req *Request, r *resp3.Value, n int) *Violation {
 
 var timeWork = &Workload{
 	Name: "TIME", Weight: 1, Optional: true,
-	Gen: func(*Gen) *Request { return &Request{Workload: workloadOf("TIME"), Args: argv("TIME")} },
+	Gen: func(g *Gen) *Request { return &Request{Workload: g.workloadOf("TIME"), Args: argv("TIME")} },
 	Bad: func(*Gen) [][]byte { return argv("TIME", "zone") },
 	Check: func(w *World, req *Request) *Violation {
 		r := &req.Reply

@@ -77,7 +77,7 @@ func (g *Gen) subscribe(args [][]byte) *Request {
 	if sub.from != "" {
 		sub.beginAt(g.w.positions.best(sub.from), g.w.model)
 	}
-	return &Request{Workload: workloadOf(name), Args: args, Sub: sub}
+	return &Request{Workload: g.workloadOf(name), Args: args, Sub: sub}
 }
 
 // esubArgs draws an ESUB: mostly of one stream, or of several, also the same one twice

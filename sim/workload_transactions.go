@@ -12,13 +12,13 @@ var multiWork = &Workload{
 	Name: "MULTI", Weight: 2, Optional: true,
 	Gen: func(g *Gen) *Request {
 		cn := g.c.conn
-		cn.send(&Request{Workload: workloadOf("MULTI"), Args: argv(g.mixCase("MULTI"))})
+		cn.send(&Request{Workload: g.workloadOf("MULTI"), Args: argv(g.mixCase("MULTI"))})
 		for range g.Intn(5) {
 			cn.send(&Request{Workload: afterMulti, Args: g.commandAfterMulti()})
 		}
 		switch g.Intn(8) {
 		case 0:
-			return workloadOf("RESET").Gen(g)
+			return g.workloadOf("RESET").Gen(g)
 		case 1, 2:
 			return &Request{Workload: discardMulti, Args: argv(g.mixCase("DISCARD"))}
 		}
@@ -59,7 +59,7 @@ func wantError(_ *World, req *Request) *Violation {
 
 var execWork = &Workload{
 	Name: "EXEC", Weight: 1, Optional: true,
-	Gen:   func(g *Gen) *Request { return &Request{Workload: workloadOf("EXEC"), Args: argv(g.mixCase("EXEC"))} },
+	Gen:   func(g *Gen) *Request { return &Request{Workload: g.workloadOf("EXEC"), Args: argv(g.mixCase("EXEC"))} },
 	Bad:   func(*Gen) [][]byte { return argv("EXEC", "now") },
 	Check: wantError,
 	Fails: func(req *Request) bool { return req.errorBegins("ERR EXEC without MULTI") },
@@ -75,7 +75,7 @@ var execMulti = &Workload{
 var discardWork = &Workload{
 	Name: "DISCARD", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("DISCARD"), Args: argv(g.mixCase("DISCARD"))}
+		return &Request{Workload: g.workloadOf("DISCARD"), Args: argv(g.mixCase("DISCARD"))}
 	},
 	Bad:   func(*Gen) [][]byte { return argv("DISCARD", "all") },
 	Check: wantError,
@@ -88,7 +88,7 @@ var discardMulti = &Workload{Name: "DISCARD after MULTI", Check: wantOK}
 var watchWork = &Workload{
 	Name: "WATCH", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("WATCH"), Args: argv(g.mixCase("WATCH"), g.stream())}
+		return &Request{Workload: g.workloadOf("WATCH"), Args: argv(g.mixCase("WATCH"), g.stream())}
 	},
 	Bad:   func(g *Gen) [][]byte { return choose(g.Rand, argv("WATCH"), argvNull("WATCH", "a")) },
 	Check: wantError,
@@ -98,7 +98,7 @@ var watchWork = &Workload{
 var unwatchWork = &Workload{
 	Name: "UNWATCH", Weight: 1, Optional: true,
 	Gen: func(g *Gen) *Request {
-		return &Request{Workload: workloadOf("UNWATCH"), Args: argv(g.mixCase("UNWATCH"))}
+		return &Request{Workload: g.workloadOf("UNWATCH"), Args: argv(g.mixCase("UNWATCH"))}
 	},
 	Bad:   func(g *Gen) [][]byte { return argv("UNWATCH", g.stream()) },
 	Check: wantOK,

@@ -15,15 +15,18 @@ import (
 	"sierradb/node/home"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
+	"sierradb/sim/timeline"
 	"sierradb/vfs"
 )
 
 // World is one run: the scheduler, the machines and their network, the clients, and the model
 // that checks them.
 type World struct {
-	plan    *plan.Plan
-	knobs   *plan.Knobs
-	options Options
+	plan     *plan.Plan
+	knobs    *plan.Knobs
+	options  hooks
+	traffic  *Traffic
+	commands *commands.Set // of the nodes
 
 	sched    *sched.Sched
 	rand     *actor.Rand
@@ -62,8 +65,12 @@ type World struct {
 	skip          map[plan.RequestID]bool
 	positions     handedOut
 	proofs        []proof
-	team          *team        // nil: the run has no groups
-	scenario      *scenarioRun // nil: nor a scenario
+	team          *team                        //RUNNER
+	scenario      *scenarioRun                 //RUNNER
+	observers     []func(m *machine, fact any) // get each fact that a node states, after the world has checked it
+	hasGroups     bool                         // workers consume groups
+	groupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
+	hasScenario   bool                         // the commands of another module append what the model does not expect
 	lines         []*line
 	dialled       map[session]bool
 
@@ -71,10 +78,23 @@ type World struct {
 	erasedInSweeps int // events, because their segment was being swept
 }
 
+// hooks connect a run with its process. Package sim explains them in its Options.
+type hooks struct {
+	Entropy func(*actor.Rand)
+	Stack   func() []byte
+	Record  func(hash uint64)
+	Text    func(line string)
+	Level   Level
+	Spans   func(*timeline.Span)
+	Off     []string
+}
+
 var _ sched.Environment = (*World)(nil)
 
-func newWorld(p *plan.Plan, o Options) *World {
-	w := &World{plan: p, knobs: &p.Knobs, options: o, rand: actor.NewRand(actor.Mix(p.Seed) + 0x3d),
+// newWorld builds the machines and the clients of a plan. Nothing runs yet.
+func newWorld(p *plan.Plan, traffic *Traffic, o hooks) *World {
+	w := &World{plan: p, knobs: &p.Knobs, options: o, traffic: traffic, commands: builtin,
+		rand:     actor.NewRand(actor.Mix(p.Seed) + 0x3d),
 		counters: make(Counters), checks: make(Counters), peaks: make(Counters), dialled: make(map[session]bool)}
 	k := w.knobs
 	w.strict = p.Strict()
@@ -110,7 +130,6 @@ func newWorld(p *plan.Plan, o Options) *World {
 	w.model.admits = func(ap *Append) *Violation { return cmp.Or(w.checkCondition(ap), w.checkTagsGate(ap)) }
 	w.connectMachines()
 	w.model.ordered = w.isOrdered()
-	w.team, w.scenario = newTeam(w), newScenarioRun(w)
 	w.skip = make(map[plan.RequestID]bool)
 	for _, s := range p.Skip {
 		w.skip[s] = true
@@ -121,8 +140,8 @@ func newWorld(p *plan.Plan, o Options) *World {
 	return w
 }
 
-// run carries out the plan.
-func (w *World) run() {
+// start founds the cluster, schedules the faults of the plan and boots the machines.
+func (w *World) start() {
 	if w.grows() {
 		w.grow()
 		w.began = w.sched.Now()
@@ -158,19 +177,34 @@ func (w *World) run() {
 		w.settledAt = 0
 	}
 	w.begun = true
-	w.team.begin()
-	w.scenario.begin()
-	w.watchClocks()
-	w.writeChain()
+}
+
+// startClients lets the clients make their requests.
+func (w *World) startClients() {
 	for _, c := range w.clients {
 		c.scheduleScript()
 	}
 	for _, c := range w.clients {
 		c.wake(0)
 	}
+}
+
+// work runs the world until the clients have finished and othersDone returns true, or the time for faults is over.
+func (w *World) work(othersDone func() bool) {
 	w.runUntil(max(w.began+plan.WorkPhase, w.absentUntil()), func() bool {
-		return w.clientsDone() && w.scenario.done() && w.chainLeft == 0 && w.sched.Now() >= w.rivalsUntil
+		return w.clientsDone() && othersDone() && w.chainLeft == 0 && w.sched.Now() >= w.rivalsUntil
 	})
+}
+
+// runPhases carries out the plan.
+func (w *World) runPhases() {
+	w.start()
+	w.team.begin()
+	w.scenario.begin()
+	w.watchClocks()
+	w.writeChain()
+	w.startClients()
+	w.work(w.scenario.done)
 	w.team.end()
 	w.scenario.end()
 	if w.violation == nil && w.plan.Mode == "calm" {
@@ -258,17 +292,24 @@ func (m *machine) logf(format string, args ...any) {
 // machineOf is the machine of a process.
 func (w *World) machineOf(p *sched.Process) *machine { return w.machines[p.Node()] }
 
-func (w *World) result() *Result {
+// finish ends the timeline of a run that is over, and returns its counters.
+func (w *World) finish() Counters {
 	w.recorder.finish()
-	t := w.sched.Trace()
 	w.counters.Add("steps", w.sched.Steps())
 	w.checkedTimes("D7 no panic", w.sched.Steps())
 	w.checked("liveness")
 	if w.readBackFrom > 0 && !w.over() {
 		w.counters.Add(CheckedToTheEnd, 1)
 	}
+	return w.allCounters()
+}
+
+// result ends the run.
+func (w *World) result() *Result {
+	counters := w.finish()
+	t := w.sched.Trace()
 	return &Result{Seed: w.plan.Seed, Hash: t.Hash(), Checkpoints: t.Checkpoints(), Records: t.Count(),
-		Virtual: w.sched.Now(), Counters: w.allCounters(), Violation: w.violation, Stack: w.stack, world: w}
+		Virtual: w.sched.Now(), Counters: counters, Violation: w.violation, Stack: w.stack, world: w}
 }
 
 // Output implements [sched.Environment].
@@ -392,7 +433,7 @@ func (w *World) Panicked(_ *sched.Process, id actor.ID, what string, stack []byt
 // Observe implements [sched.Environment].
 func (w *World) Observe(p *sched.Process, fact any) {
 	m := w.machineOf(p)
-	defer w.team.observe(m, fact)
+	defer w.tellObservers(m, fact)
 	switch f := fact.(type) {
 	case *event.Applied:
 		w.sched.Note(func() string {
@@ -471,5 +512,11 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.recorder.halted(p, int(f.Bucket), f.Reason)
 		w.counters.Add("buckets halted", 1)
 		m.bucketHalted(int(f.Bucket), f.Reason)
+	}
+}
+
+func (w *World) tellObservers(m *machine, fact any) {
+	for _, observe := range w.observers {
+		observe(m, fact)
 	}
 }
