@@ -38,7 +38,7 @@ func (w *World) checkLanded(req *Request) *Violation {
 	} else {
 		w.counters.Add("retries acknowledged", 1)
 	}
-	cn.ackedTick[b] = max(cn.ackedTick[b], ap.Tick)
+	cn.ackedStep[b] = max(cn.ackedStep[b], ap.Step)
 	if len(ap.Attempts) == 1 && ap.Landed[0].Version == 0 {
 		return w.checkEmpty(req)
 	}
@@ -128,7 +128,7 @@ func (req *Request) overBefore(later *Request) bool {
 	case Unknown:
 		// It waits until it is visible, even when its client has given it up. One that
 		// repeats a visible append leaves when it is evaluated.
-		return ap != nil && ap.Landed != nil && ap.Tick < later.Call && req.ReturnAt+settleMax < later.CallAt
+		return ap != nil && ap.Landed != nil && ap.Step < later.Call && req.ReturnAt+settleMax < later.CallAt
 	}
 	return req.Return < later.Call
 }

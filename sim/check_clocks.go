@@ -16,7 +16,7 @@ func (b *bucketLog) landTime(records []*Record) {
 	if kind == forget.Rewind || b.held && kind.SetsTime() {
 		for r := range b.events {
 			if r.commit > first.Stored {
-				r.commit, r.correctedAt = first.Stored, first.Tick
+				r.commit, r.correctedAt = first.Stored, first.Step
 			}
 		}
 	}

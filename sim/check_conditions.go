@@ -101,7 +101,7 @@ func (w *World) checkMatched(req *Request) *Violation {
 		return violated("D14 matched", "%s is answered %s, which is its own event", req, req.Reply)
 	}
 	h := req.horizonOf(ap.Partition)
-	h.tick = req.Call // unlike a retry, a condition waits for the deletions that other nodes may have applied
+	h.step = req.Call // unlike a retry, a condition waits for the deletions that other nodes may have applied
 	if h.sees(r.trimmed) || !(c.filter.takes(r) && !h.sees(r.erased) || r.erased.happened() && c.filter.takes(r.shell())) {
 		return violated("D14 matched", "%s is answered %s, but %s with the tags %q is deleted or does not match",
 			req, req.Reply, r, r.Tags.List())
@@ -113,7 +113,7 @@ func (w *World) checkMatched(req *Request) *Violation {
 func (w *World) checkWrongFrom(req *Request) *Violation {
 	w.checked("D14 matched")
 	records := w.model.partitions[req.Append.Partition].records
-	if from := req.Unless.from; from == 0 || from <= uint64(len(records)) && records[from-1].Tick <= req.Call {
+	if from := req.Unless.from; from == 0 || from <= uint64(len(records)) && records[from-1].Step <= req.Call {
 		return violated("D14 matched", "%s is answered %s, but the partition had reached its FROM", req, req.Reply)
 	}
 	return w.checkNoRetry(req)

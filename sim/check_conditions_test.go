@@ -9,7 +9,7 @@ import (
 )
 
 // withClaim is a history with an event that has the tag "a" at sequence 1, and a request with a condition that is sent
-// at tick 10. With trimmed, an entry at tick 5 has trimmed that event.
+// at step 10. With trimmed, an entry at step 5 has trimmed that event.
 func withClaim(t *testing.T, unless string, trimmed bool) (*handmade, *Request) {
 	m := newHandmade(t)
 	m.land(1, m.wants("b"))

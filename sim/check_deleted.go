@@ -14,29 +14,29 @@ import (
 // erasedName is the name of an event without its content, as docs/reference/commands.md has it.
 const erasedName = "$erased"
 
-// horizon says which deletions a reader must see: those that were visible at a tick, and those up to an entry.
+// horizon says which deletions a reader must see: those that were visible at a step, and those up to an entry.
 type horizon struct {
-	tick, entry uint64
+	step, entry uint64
 	isLost      func(entry uint64) bool // damage may hide the record from it; nil: it hides none
 }
 
 func (h horizon) sees(d deletion) bool {
-	return d.holds() && (d.tick <= h.tick || d.entry <= h.entry) && (h.isLost == nil || !h.isLost(d.entry))
+	return d.holds() && (d.step <= h.step || d.entry <= h.entry) && (h.isLost == nil || !h.isLost(d.entry))
 }
 
 // horizonOf returns what a request must see in the bucket of a partition.
 func (req *Request) horizonOf(p event.PartitionID) horizon {
 	cn := req.Conn
 	bucket := cn.w.model.bucketOf(p)
-	h := horizon{tick: req.Call, isLost: func(entry uint64) bool { return cn.w.mayLack(req, bucket, entry) }}
+	h := horizon{step: req.Call, isLost: func(entry uint64) bool { return cn.w.mayLack(req, bucket, entry) }}
 	switch log := cn.machine.log(bucket); {
 	case req.Append != nil: // a leader answers a retry by what it has applied, and its followers may be ahead of that
-		h.tick, h.entry = 0, log.visibleAt(req.Call)
+		h.step, h.entry = 0, log.visibleAt(req.Call)
 		for _, m := range cn.w.machines {
 			h.entry = min(h.entry, m.log(bucket).visibleAt(req.Call))
 		}
 	case req.Sub == nil:
-		h.tick = max(req.Call, cn.ackedTick[bucket])
+		h.step = max(req.Call, cn.ackedStep[bucket])
 	case !log.wasAway:
 		h.entry = log.next - 1 // a push leaves in the step that makes it
 	default:

@@ -16,10 +16,10 @@ import (
 // withSecrets is a history in which stream "a" has three events, and a client has sent some deletions.
 func withSecrets(t *testing.T, asked ...Deletion) (*handmade, []*Record) {
 	m := newHandmade(t)
-	for tick := range uint64(3) {
+	for step := range uint64(3) {
 		ap := m.wants("a")
 		ap.Events[0].Payload = []byte(uuid.NewString())
-		m.land(1+tick, ap)
+		m.land(1+step, ap)
 	}
 	for i := range asked {
 		noteDeletion(m.cn, &Request{Deletion: &asked[i]})
@@ -28,9 +28,9 @@ func withSecrets(t *testing.T, asked ...Deletion) (*handmade, []*Record) {
 	return m, m.w.model.partitions[0].records
 }
 
-// record makes a record the next entry, at a tick.
-func (m *handmade) record(tick uint64, r forget.Record) *Violation {
-	m.setTick(tick)
+// record makes a record the next entry, at a step.
+func (m *handmade) record(step uint64, r forget.Record) *Violation {
+	m.setStep(step)
 	m.index++
 	own, t := len(m.w.model.buckets[0].own), r.Transaction(1)
 	t.ID = uuid.New()

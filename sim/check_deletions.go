@@ -17,7 +17,7 @@ func (w *World) checkTrim(req *Request) *Violation {
 	}
 	w.checked("D11 acknowledged")
 	d, records := req.Deletion, w.model.recordsOf(&req.Selection)
-	lengths := lengthsIn(records, req.tickRange(w.model))
+	lengths := lengthsIn(records, req.stepRange(w.model))
 	before, after := req.firstVersions(d.stream)
 	first, trimmed := field64(&req.Reply, "first_version"), field64(&req.Reply, "trimmed")
 	least, most := d.firstOf(uint64(lengths[0])), d.firstOf(uint64(lengths[len(lengths)-1]))
@@ -45,7 +45,7 @@ func ownShare(req *Request, records []*Record, m *Model) (n uint64) {
 		return 0
 	}
 	for _, r := range records {
-		if r.trimmed.tick > req.Call {
+		if r.trimmed.step > req.Call {
 			n++
 		}
 	}
@@ -82,7 +82,7 @@ func (w *World) noteProof(req *Request, p event.PartitionID, by deletion) *Viola
 		return violated("replies", "%s is answered without a position: %s", req, &req.Reply)
 	}
 	bucket, upTo := w.model.bucketOf(p), make([]uint64, w.knobs.Buckets)
-	upTo[bucket], req.Conn.ackedTick[bucket] = by.entry, max(req.Conn.ackedTick[bucket], by.tick)
+	upTo[bucket], req.Conn.ackedStep[bucket] = by.entry, max(req.Conn.ackedStep[bucket], by.step)
 	w.proofs = append(w.proofs, proof{position.Text(), upTo})
 	return nil
 }
@@ -92,7 +92,7 @@ func (w *World) checkNotFound(req *Request) *Violation {
 	switch d := req.Deletion; {
 	case d.id != nil:
 		return w.checkAbsent(req, w.model.byID[*d.id])
-	case d.stream.ID != "" && lengthsIn(w.model.recordsOf(&req.Selection), req.tickRange(w.model))[0] == 0:
+	case d.stream.ID != "" && lengthsIn(w.model.recordsOf(&req.Selection), req.stepRange(w.model))[0] == 0:
 		return w.checkEmpty(req)
 	case d.rule != nil && !d.rule.Limits() && (w.holesFor(req) ||
 		!slices.ContainsFunc(w.model.buckets, func(b *bucketLog) bool { return !b.hadRule(*d.rule, req.Call) })):
@@ -108,7 +108,7 @@ func (w *World) checkDeletionError(req *Request) *Violation {
 		return w.checkNotFound(req)
 	}
 	if d := req.Deletion; req.errorBegins("INVALIDARG MINVERSION must be at most") && !d.maxLen &&
-		d.number > uint64(lengthsIn(w.model.recordsOf(&req.Selection), req.tickRange(w.model))[0]) {
+		d.number > uint64(lengthsIn(w.model.recordsOf(&req.Selection), req.stepRange(w.model))[0]) {
 		return nil
 	}
 	if req.errorBegins("INVALIDARG STRICT:") {

@@ -112,7 +112,7 @@ func (w *World) owesPosition(sub *subscription) bool {
 			return false
 		}
 		last := rest[len(rest)-1]
-		if last.trimmed.happened() && last.trimmed.tick <= sub.request.Return &&
+		if last.trimmed.happened() && last.trimmed.step <= sub.request.Return &&
 			slices.ContainsFunc(w.model.buckets[w.model.bucketOf(s.partition)].rules, func(r rule) bool {
 				return r.Prefix == "" && r.MaxAge > 0
 			}) {
@@ -162,7 +162,7 @@ func (w *World) checkNumbered(req *Request) *Violation {
 	w.checked("D3 reads")
 	from := req.Selection.From
 	records := w.model.partitions[req.Selection.Partition].records
-	lengths := lengthsIn(records, req.tickRange(w.model))
+	lengths := lengthsIn(records, req.stepRange(w.model))
 	value, _ := req.Reply.Get("has_more")
 	more, _ := value.Bool()
 	events, next := fieldList(&req.Reply, "events"), field64(&req.Reply, "next_sequence")
@@ -180,13 +180,13 @@ func (w *World) checkNumbered(req *Request) *Violation {
 	return w.checkPullWait(req, len(events) == 0 && !more)
 }
 
-// timeRange says where a reader from a time on begins in a bucket, who is answered by a tick: not before all
+// timeRange says where a reader from a time on begins in a bucket, who is answered by a given step: not before all
 // transactions that come before the first one of that time, and not behind the last older one.
 func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (from placeRange) {
 	reached := !w.placesHold()                          // an older event may be lost, and then the reader begins before it
 	for _, e := range w.model.buckets[bucket].entries { // those of its own partition count, too
 		landed := e.records
-		if landed == nil || e.tick > until {
+		if landed == nil || e.step > until {
 			continue
 		}
 		r := landed[len(landed)-1]
@@ -194,7 +194,7 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*Record).isDeleted) // a shell knows no more than its day
 		unsure = unsure || r.correctedAt > req.Call ||
 			r.commit != r.Stored && req.Conn.machine.hadHole[bucket] // the record that corrects it may be lost
-		if reached = reached || !older || unsure || r.Tick > max(req.Call, req.Conn.ackedTick[bucket]); !reached {
+		if reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.ackedStep[bucket]); !reached {
 			from.lo = behind(r)
 		}
 		if older || unsure {

@@ -321,10 +321,10 @@ func (t *team) received(on *line, words []string, asked uint64, reply *resp3.Val
 	return got, nil
 }
 
-// shows says whether an event of a reply is that of a record, as deletions before a tick have left it.
+// shows says whether an event of a reply is that of a record, as deletions before a step have left it.
 func (w *World) shows(ev *resp3.Value, r *Record, asked uint64) bool {
 	payload, _ := ev.Get("payload")
-	name, before := fieldText(ev, "event_name"), horizon{tick: asked, isLost: func(entry uint64) bool {
+	name, before := fieldText(ev, "event_name"), horizon{step: asked, isLost: func(entry uint64) bool {
 		return len(w.machines) == 1 && w.machines[0].isLost(w.model.bucketOf(r.Partition), entry)
 	}}
 	whole := name == r.Name && bytes.Equal(payload.Str, r.Payload) && !before.sees(r.erased)

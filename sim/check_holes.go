@@ -209,7 +209,7 @@ func (m *machine) damageExplains(req *Request) bool {
 			if m.isHidden(logs.bucketOf(r.Partition), r.Index) {
 				return true
 			}
-			whole = whole || r.Tick <= req.Call && !r.trimmed.happened()
+			whole = whole || r.Step <= req.Call && !r.trimmed.happened()
 		}
 		return !whole && slices.ContainsFunc(logs.buckets, func(b *bucketLog) bool {
 			return m.hasHoles(slices.Index(logs.buckets, b))
@@ -223,7 +223,7 @@ func (m *machine) damageExplains(req *Request) bool {
 	if req.Selection.Reverse && len(records) > 0 {
 		// It began with what was the last event then.
 		first = min(req.Selection.To, uint64(len(records))-1)
-		for ; first > req.Selection.From && records[first].Tick > req.Call; first-- {
+		for ; first > req.Selection.From && records[first].Step > req.Call; first-- {
 			if m.isHidden(logs.bucketOf(req.Selection.Partition), records[first].Index) {
 				return true
 			}
@@ -237,7 +237,7 @@ func (m *machine) damageExplains(req *Request) bool {
 		if m.isHidden(logs.bucketOf(req.Selection.Partition), records[first].Index) {
 			return true
 		}
-		if !req.Selection.Reverse && records[first].Tick <= req.Call {
+		if !req.Selection.Reverse && records[first].Step <= req.Call {
 			return false
 		}
 	}

@@ -90,7 +90,7 @@ func (w *World) plainHistory() *linear.History {
 	for _, p := range w.model.partitions {
 		for _, r := range p.records {
 			h.Deleted[r.Name] = r.isDeleted()
-			if r.isDeleted() || r.Tick >= w.readBackFrom {
+			if r.isDeleted() || r.Step >= w.readBackFrom {
 				h.Others = append(h.Others, linear.Event{Name: r.Name, ID: r.ID.String(), Partition: uint64(r.Partition),
 					Sequence: uint64(r.Sequence), Version: uint64(r.Version)})
 			}

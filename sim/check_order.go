@@ -9,8 +9,8 @@ import (
 	"sierradb/core/segment"
 )
 
-// A reader of several buckets gets a cause before its effect, and each transaction in one piece (contract D13). Ticks
-// in this file are those of the model; the tick that a node has given to a transaction is its rank.
+// A reader of several buckets gets a cause before its effect, and each transaction in one piece (contract D13). The
+// tick that a node has given to a transaction is called its rank here.
 
 // ordering is what the model knows of the order of an event.
 type ordering struct {
@@ -22,21 +22,21 @@ type ordering struct {
 type showing struct {
 	node int // its index
 	life int
-	tick uint64
+	step uint64
 }
 
 // noteShown notes that a connection gets the event now.
 func (r *Record) noteShown(cn *conn) {
 	if cn != nil && cn.machine != nil && r.shownAt(cn) == 0 {
-		r.shown = append(r.shown, showing{node: cn.machine.index, life: cn.life, tick: cn.w.sched.Steps()})
+		r.shown = append(r.shown, showing{node: cn.machine.index, life: cn.life, step: cn.w.sched.Steps()})
 	}
 }
 
-// shownAt returns the tick at which the node of a connection first showed the event in that life, 0 if it has not.
+// shownAt returns the step at which the node of a connection first showed the event in that life, 0 if it has not.
 func (r *Record) shownAt(cn *conn) uint64 {
 	for _, s := range r.shown {
 		if s.node == cn.machine.index && s.life == cn.life {
-			return s.tick
+			return s.step
 		}
 	}
 	return 0
@@ -88,7 +88,7 @@ func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Viola
 		return violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
 	}
 	// This is more than D13 promises, and what the promise rests on: it holds for concurrent appends and any clocks.
-	if w.checked("D13 merge"); next.rank > 0 && next.rank < got.rank && next.Tick < got.Tick && w.model.beginsEntry(got) {
+	if w.checked("D13 merge"); next.rank > 0 && next.rank < got.rank && next.Step < got.Step && w.model.beginsEntry(got) {
 		return violated("D13 merge", "%s gets %s before %s, which has a lower tick and was committed first", req, got, next)
 	}
 	if got.rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.variant > 0 {
@@ -99,7 +99,7 @@ func (w *World) checkMerge(req *Request, got, next *Record, begun uint64) *Viola
 		return nil
 	}
 	w.checked("D13 cause")
-	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Tick && !next.isCauseOf(sent) }
+	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Step && !next.isCauseOf(sent) }
 	if len(got.Append.Attempts) > 0 && !anyRequest(got.Append.Attempts, mayBeConcurrent) {
 		return violated("D13 cause", "%s gets %s before %s, which was acknowledged or shown before that was sent",
 			req, got.Append, next.Append)
@@ -134,10 +134,10 @@ func (r *Record) isCauseOf(sent *Request) bool {
 		return false
 	}
 	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most
-	knew := func(node, life int, tick uint64) bool {
-		return tick < sent.Call && (caughtUp || node == cn.machine.index && life == cn.life)
+	knew := func(node, life int, step uint64) bool {
+		return step < sent.Call && (caughtUp || node == cn.machine.index && life == cn.life)
 	}
-	return slices.ContainsFunc(r.shown, func(s showing) bool { return knew(s.node, s.life, s.tick) }) ||
+	return slices.ContainsFunc(r.shown, func(s showing) bool { return knew(s.node, s.life, s.step) }) ||
 		anyRequest(r.Append.Attempts, func(ack *Request) bool {
 			return ack.Outcome == Done && knew(ack.Conn.machine.index, ack.Conn.life, ack.Return)
 		})
@@ -169,7 +169,7 @@ func (w *World) compareReadings() bool {
 	if w.knobs.Buckets == 1 || w.plan.Script != nil || w.beyondRepair || w.model.mayHaveLostOrder() {
 		return true
 	}
-	before, node := w.model.tick, w.anyMachine().index
+	before, node := w.model.step, w.anyMachine().index
 	first := w.readInOrder(node, 1000, before)
 	second := w.readInOrder(w.members[w.rand.Intn(len(w.members))].index, w.rand.Range(7, 60), before)
 	places, last := make(map[*Record]int), -1
@@ -188,7 +188,7 @@ func (w *World) compareReadings() bool {
 	return !w.over()
 }
 
-// readInOrder returns the events with ranks that were stored before a tick, as pages of a node show them.
+// readInOrder returns the events with ranks that were stored before a step, as pages of a node show them.
 func (w *World) readInOrder(node, count int, before uint64) (records []*Record) {
 	c := w.addClient(node)
 	for from, more := "0", true; more && !w.over(); {
@@ -201,7 +201,7 @@ func (w *World) readInOrder(node, count int, before uint64) (records []*Record) 
 			break
 		}
 		records = append(records, slices.DeleteFunc(req.Pulled.got, func(r *Record) bool {
-			return r.rank == 0 || r.Tick >= before
+			return r.rank == 0 || r.Step >= before
 		})...)
 		value, _ := req.Reply.Get("has_more")
 		more, _ = value.Bool()

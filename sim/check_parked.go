@@ -56,7 +56,7 @@ func (t *team) checkAllowed(r *Record) *Violation {
 	return violated("D12 parked once", "entry %d has a reason, and no operator has allowed format 5", r.Index)
 }
 
-// parkedIn checks a page of parked events that was asked for at a tick, and adds them to those of earlier pages.
+// parkedIn checks a page of parked events that was asked for at a step, and adds them to those of earlier pages.
 func (t *team) parkedIn(g *groupModel, page *resp3.Value, asked uint64, listed []parkedEvent) []parkedEvent {
 	w := t.w
 	for _, ev := range fieldList(page, "events") {
@@ -85,17 +85,17 @@ func isAmong(listed []parkedEvent, r *Record) bool {
 // checkParked reads the parked events of a group without lag: all others must be processed.
 func (t *team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	w := t.w
-	next, asked := uint64(0), w.model.tick
+	next, asked := uint64(0), w.model.step
 	for more := true; more && !w.over(); {
 		page := t.ask("EGROUP", "PARKED", g.Name, "FROM", strconv.FormatUint(next, 10), "COUNT", choose(t.rand, "2", "100"))
 		listed, more, next = t.parkedIn(g, &page, asked, listed), fieldBool(&page, "has_more"), field64(&page, "next")
 	}
-	asked = w.model.tick // an append that was held up may land later
+	asked = w.model.step // an append that was held up may land later
 	state := t.ask("EGROUP", "STATE", g.Name)
 	if w.over() || field64(&state, "lag") > 0 || int(field64(&state, "parked")) != count {
 		return nil // another leader has gone back to the last progress
 	}
-	open := t.open(g, func(r *Record) bool { return r.Tick > asked || isAmong(listed, r) })
+	open := t.open(g, func(r *Record) bool { return r.Step > asked || isAmong(listed, r) })
 	unlisted := 0                  // a trimmed event counts as parked, and is not shown
 	for r, fate := range g.fates { //det:ok it only counts
 		if r.trimmed.happened() && fate.mayBeParked() && !isAmong(listed, r) {
@@ -111,7 +111,7 @@ func (t *team) checkParked(g *groupModel, count int) (listed []parkedEvent) {
 	return listed
 }
 
-// checkMissed checks how many events a group without lag said at a tick that it had missed. The manual promises no
+// checkMissed checks how many events a group without lag said at a step that it had missed. The manual promises no
 // exact count for streams that have left events in the log, nor that PREFIX counts if all streams expire.
 func (t *team) checkMissed(g *groupModel, asked uint64, missed int) *Violation {
 	least, most := 0, 0
@@ -123,7 +123,7 @@ func (t *team) checkMissed(g *groupModel, asked uint64, missed int) *Violation {
 			}
 			if most++; g.left[r.key()] || g.delayed[r.key()] || all && t.w.knobs.MemoryBudget > 0 {
 				most++
-			} else if f := g.fate(r); g.wants(r) && r.trimmed.tick < asked && !f.mayBeDone() && !f.mayBeParked() {
+			} else if f := g.fate(r); g.wants(r) && r.trimmed.step < asked && !f.mayBeDone() && !f.mayBeParked() {
 				least++
 			}
 		}
@@ -178,7 +178,7 @@ func (t *team) unpark(g *groupModel, listed []parkedEvent) {
 
 // meddle replays or discards one of the first parked events, beside all else that goes on.
 func (k *worker) meddle(l *line) {
-	name, asked := k.group.name, k.w.model.tick
+	name, asked := k.group.name, k.w.model.step
 	l.send(func(page resp3.Value) {
 		events := fieldList(&page, "events")
 		if len(events) == 0 || k.reliable || k.w.model.lostAny() || l.lost() {

@@ -75,11 +75,11 @@ func (w *World) checkPull(req *Request) *Violation {
 			return v
 		}
 		for _, r := range read[b] {
-			if !at.places[b].lo.isBefore(r) || r.Tick > req.Return {
+			if !at.places[b].lo.isBefore(r) || r.Step > req.Return {
 				continue
 			}
 			left = true
-			had := p.filter.wants(r) && at.places[b].hi.isBefore(r) && r.Tick <= max(req.Call, req.Conn.ackedTick[b])
+			had := p.filter.wants(r) && at.places[b].hi.isBefore(r) && r.Step <= max(req.Call, req.Conn.ackedStep[b])
 			if had && !more && req.Selection.Limit > 0 && !req.Conn.machine.holeIn(r.Partition) {
 				return violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+
 					"sent, and says that there is no more", req, r.Index, b)
@@ -149,7 +149,7 @@ func (m *Model) readBy(bucket int, want *pulled) (out []*Record) {
 	return out
 }
 
-// pullFrom says where a request begins in a bucket, which is answered by a tick.
+// pullFrom says where a request begins in a bucket, which is answered by a given step.
 func (w *World) pullFrom(req *Request, p *pulled, bucket int, until uint64) (from placeRange) {
 	switch {
 	case p.from != nil:
@@ -160,10 +160,10 @@ func (w *World) pullFrom(req *Request, p *pulled, bucket int, until uint64) (fro
 		return from
 	}
 	for _, r := range w.model.readBy(bucket, p) {
-		if r.Tick <= max(req.Call, req.Conn.ackedTick[bucket]) && !req.Conn.machine.endsBefore(bucket, r.Index) {
+		if r.Step <= max(req.Call, req.Conn.ackedStep[bucket]) && !req.Conn.machine.endsBefore(bucket, r.Index) {
 			from.lo = behind(r)
 		}
-		if r.Tick <= until {
+		if r.Step <= until {
 			from.hi = behind(r)
 		}
 	}

@@ -14,23 +14,23 @@ import (
 // transactions (rule D2) and nothing that is not in the log (rule D6). It shows all that was
 // acknowledged earlier on its connection and nothing that was sent later there (rule S15).
 
-// tickRange says when a request may have looked at the log: after all ticks up to from
-// and all entries up to entry, and before tick to.
-type tickRange struct{ from, to, entry uint64 }
+// stepRange says when a request may have looked at the log: after all steps up to from
+// and all entries up to entry, and before step to.
+type stepRange struct{ from, to, entry uint64 }
 
-// tickRange returns when a read, or the decision about an append, may have looked at
+// stepRange returns when a read, or the decision about an append, may have looked at
 // the log. A read sees the earlier appends of its connection. An append is decided
 // directly after them in the order of the log, which may be long before they are
 // visible.
-func (req *Request) tickRange(m *Model) tickRange {
-	iv := tickRange{from: req.Call, to: req.Return + 1}
+func (req *Request) stepRange(m *Model) stepRange {
+	iv := stepRange{from: req.Call, to: req.Return + 1}
 	if req.Append != nil {
 		iv.entry = req.Conn.ackedIndex[m.bucketOf(req.Append.Partition)]
 		return iv
 	}
-	for b, tick := range req.Conn.ackedTick {
+	for b, step := range req.Conn.ackedStep {
 		if req.concerns(m, b) {
-			iv.from = max(iv.from, tick)
+			iv.from = max(iv.from, step)
 		}
 	}
 	for _, later := range req.Conn.waiting {
@@ -38,17 +38,17 @@ func (req *Request) tickRange(m *Model) tickRange {
 		if ap == nil || later.Bad || ap.Landed == nil || len(ap.Attempts) > 1 || !req.concerns(m, m.bucketOf(ap.Partition)) {
 			continue
 		}
-		iv.to = min(iv.to, ap.Tick)
+		iv.to = min(iv.to, ap.Step)
 	}
 	return iv
 }
 
-// lengthsIn returns the lengths that a list of records had in a range of ticks: at
+// lengthsIn returns the lengths that a list of records had in a range of steps: at
 // least one, ascending, each at the end of a transaction.
-func lengthsIn(records []*Record, iv tickRange) []int {
-	before := func(tick uint64) int {
-		n, _ := slices.BinarySearchFunc(records, tick, func(r *Record, t uint64) int {
-			if r.Tick < t {
+func lengthsIn(records []*Record, iv stepRange) []int {
+	before := func(step uint64) int {
+		n, _ := slices.BinarySearchFunc(records, step, func(r *Record, t uint64) int {
+			if r.Step < t {
 				return -1
 			}
 			return 1
@@ -82,7 +82,7 @@ func (m *Model) recordsOf(a *event.Selection) []*Record {
 
 // checkLast checks ESVER and EPSEQ.
 func (w *World) checkLast(req *Request) *Violation {
-	iv := req.tickRange(w.model)
+	iv := req.stepRange(w.model)
 	lengths := lengthsIn(w.model.recordsOf(&req.Selection), iv)
 	w.checked("D3 reads")
 	last, some := isInt(&req.Reply)
@@ -116,7 +116,7 @@ func (w *World) checkScan(req *Request) *Violation {
 	w.checked("D3 reads")
 	records := w.model.recordsOf(&req.Selection)
 	var last *Violation
-	for _, n := range lengthsIn(records, req.tickRange(w.model)) {
+	for _, n := range lengthsIn(records, req.stepRange(w.model)) {
 		want := inRange(records[:n], &req.Selection)
 		last = req.matches(want, events.Elems, yes)
 		if last != nil && yes && len(events.Elems) > 0 && req.Conn.machine.holeIn(req.Selection.Partition) &&
@@ -175,7 +175,7 @@ func (req *Request) matches(want []*Record, got []resp3.Value, more bool) *Viola
 // checkGet checks EGET.
 func (w *World) checkGet(req *Request) *Violation {
 	m := w.model
-	iv := req.tickRange(m)
+	iv := req.stepRange(m)
 	records := m.byID[uuid.UUID(req.Selection.ID)]
 	if wantNull(req, &req.Reply) {
 		return w.checkAbsent(req, records)
@@ -183,7 +183,7 @@ func (w *World) checkGet(req *Request) *Violation {
 	w.checked("D6 reads")
 	var last *Violation
 	for _, r := range records {
-		if r.Tick >= iv.to || len(records) > 1 && !r.is(&req.Reply) {
+		if r.Step >= iv.to || len(records) > 1 && !r.is(&req.Reply) {
 			continue
 		}
 		if last = wantEvent(req, &req.Reply, r).as("D3 reads"); last == nil {
@@ -201,7 +201,7 @@ func (w *World) checkGet(req *Request) *Violation {
 func (w *World) checkAbsent(req *Request, records []*Record) *Violation {
 	w.checked("D1 reads")
 	for _, r := range records {
-		if !r.trimmed.happened() && (r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[w.model.bucketOf(r.Partition)]) {
+		if !r.trimmed.happened() && (r.Step <= req.Call || r.Step <= req.Conn.ackedStep[w.model.bucketOf(r.Partition)]) {
 			return violated("D1 reads", "%s finds nothing, but the event is in partition %d at sequence %d: %s",
 				req, r.Partition, r.Sequence, r.Append)
 		}
@@ -221,7 +221,7 @@ func (w *World) checkFirst(req *Request, records []*Record, shown *Record) *Viol
 	named := route.PartitionOf(uuid.UUID(req.Selection.ID), m.partitionCount)
 	w.checked("S14 first")
 	for _, r := range records {
-		there := r.Tick <= req.Call || r.Tick <= req.Conn.ackedTick[m.bucketOf(r.Partition)]
+		there := r.Step <= req.Call || r.Step <= req.Conn.ackedStep[m.bucketOf(r.Partition)]
 		if there && !r.trimmed.happened() && shown.Partition != named &&
 			(r.Partition == named || r.Partition < shown.Partition) {
 			return violated("S14 first", "%s shows the event of partition %d, but one with that id was in partition "+

@@ -21,7 +21,7 @@ func (w *World) checkWrongVersion(req *Request) *Violation {
 	records := m.partitions[ap.Partition].records
 	told := req.Reply.Text()
 	var seen []string
-	for _, n := range lengthsIn(records, req.tickRange(m)) {
+	for _, n := range lengthsIn(records, req.stepRange(m)) {
 		for _, text := range m.refusalTexts(req, event.Sequence(n)) {
 			if told == text {
 				return nil
@@ -37,7 +37,7 @@ func (w *World) checkNoRetry(req *Request) *Violation {
 	ap := req.Append
 	for i := range ap.Events {
 		for _, r := range w.model.byID[ap.Events[i].ID] {
-			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Tick <= req.Call {
+			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Step <= req.Call {
 				return violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d",
 					req, req.Reply, r.ID, r.Index)
 			}

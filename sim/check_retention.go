@@ -78,10 +78,10 @@ func (w *World) checkRules(req *Request) *Violation {
 	return nil
 }
 
-// keptRule says whether a bucket has had a rule all the time since a tick.
+// keptRule says whether a bucket has had a rule all the time since a step.
 func (b *bucketLog) keptRule(want event.Rule, since uint64) bool {
 	return b.ruleAt(want, since) == want && !slices.ContainsFunc(b.rules, func(r rule) bool {
-		return sameScope(r.Rule, want) && r.Rule != want && r.by.Tick > since
+		return sameScope(r.Rule, want) && r.Rule != want && r.by.Step > since
 	})
 }
 
@@ -155,7 +155,7 @@ func (w *World) checkStrictAcceptance(req *Request) *Violation {
 			}
 		}
 		for r := range b.events {
-			isThere := r.Append != nil && r.Tick <= req.Call && !r.trimmed.happened()
+			isThere := r.Append != nil && r.Step <= req.Call && !r.trimmed.happened()
 			if isThere && !want.Exact && r.Stream == want.Prefix {
 				return violated("D11 strict", "%s is accepted, though its prefix is the stream of %s", req, r)
 			}
@@ -195,7 +195,7 @@ func (w *World) checkDryRun(req *Request) *Violation {
 func (w *World) excessOf(req *Request, rule event.Rule) (least, most uint64) {
 	for _, b := range w.model.buckets {
 		for r := range b.events {
-			if r.Append == nil || !limitsStream(rule, r.Stream) || r.trimmed.holds() && r.trimmed.tick <= req.Call {
+			if r.Append == nil || !limitsStream(rule, r.Stream) || r.trimmed.holds() && r.trimmed.step <= req.Call {
 				continue
 			}
 			records := w.model.stream(r.Key, r.Stream).records
@@ -205,7 +205,7 @@ func (w *World) excessOf(req *Request, rule event.Rule) (least, most uint64) {
 			if isBeyond || isOld {
 				most++
 			}
-			if isBeyond && newer[rule.MaxLength-1].Tick <= req.Call && !r.trimmed.happened() {
+			if isBeyond && newer[rule.MaxLength-1].Step <= req.Call && !r.trimmed.happened() {
 				least++
 			}
 		}

@@ -90,7 +90,7 @@ func (w *World) checkStreams(req *Request) *Violation {
 	if len(got) > s.Limit {
 		return violated("D3 streams", "%s returns %d streams", req, len(got))
 	}
-	iv := req.tickRange(w.model)
+	iv := req.stepRange(w.model)
 	next, following := 0, false
 	for _, name := range slices.SortedFunc(maps.Keys(w.model.streams), compareStreams) {
 		if !strings.HasPrefix(name.ID, s.Prefix) || compareStreams(name, s.Stream) <= 0 {

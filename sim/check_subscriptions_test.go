@@ -159,15 +159,15 @@ func TestCheck_Latest(t *testing.T) {
 		t.Helper()
 		s := newSubscriber(t, all("FROM", "LATEST"), "a")
 		s.sub.request.Call = 5
-		for tick := range 4 {
-			s.land(uint64(4+tick), s.wants("a")) // events 1 to 4 at ticks 4 to 7
+		for step := range 4 {
+			s.land(uint64(4+step), s.wants("a")) // events 1 to 4 at steps 4 to 7
 		}
 		s.w.sched.After(0, func() {})
 		for s.w.sched.Steps() < 7 {
 			s.w.sched.After(0, func() {})
 			s.w.sched.Next()
 		}
-		s.opened() // in tick 7: event 4 may be too late
+		s.opened() // in step 7: event 4 may be too late
 		s.out(s.event(first, 0))
 		wantBroken(t, s.w.violation, property)
 	}

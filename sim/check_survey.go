@@ -25,7 +25,7 @@ func (w *World) checkSurvey(req *Request, info string) *Violation {
 		switch {
 		case m.isDamaged[b]:
 			damaged++
-		case m.isHalted[b] && m.haltedTick[b] < req.Call:
+		case m.isHalted[b] && m.haltedStep[b] < req.Call:
 			readOnly++
 			readOnlyMax++
 		case m.isHalted[b] || m.hasHoles(b):
@@ -51,7 +51,7 @@ func (w *World) checkSurvey(req *Request, info string) *Violation {
 			}
 			continue
 		}
-		lengths := lengthsIn(w.model.partitions[p].records, tickRange{from: req.Call, to: req.Return + 1})
+		lengths := lengthsIn(w.model.partitions[p].records, stepRange{from: req.Call, to: req.Return + 1})
 		if most += lengths[len(lengths)-1]; !m.hadHoles(w.model.bucketOf(event.PartitionID(p)), req.CallAt) {
 			least += lengths[0] // where the end of a log is damaged, nobody knows how many are lost
 		}

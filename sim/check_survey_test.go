@@ -28,6 +28,6 @@ func TestCheck_Survey(t *testing.T) {
 	f(1, n-1, 0, 1, "S26", calm)
 	f(1, n, 0, 0, "S26", func(m *machine) { m.isHalted[0] = true })
 	f(1, n-1, 1, 0, "", func(m *machine) { m.isHalted[0] = true })
-	f(1, n, 0, 0, "", func(m *machine) { m.isHalted[0], m.haltedTick[0] = true, 4 }) // after the answer
+	f(1, n, 0, 0, "", func(m *machine) { m.isHalted[0], m.haltedStep[0] = true, 4 }) // after the answer
 	f(0, n-1, 0, 1, "", func(m *machine) { m.isDamaged[0] = true })
 }

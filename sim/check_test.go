@@ -314,8 +314,8 @@ func TestCheck_First(t *testing.T) {
 	if named == high {
 		high = 6
 	}
-	record := func(p event.PartitionID, tick uint64) *Record {
-		return &Record{Event: event.Event{ID: id, Partition: p}, Tick: tick, Append: &Append{}}
+	record := func(p event.PartitionID, step uint64) *Record {
+		return &Record{Event: event.Event{ID: id, Partition: p}, Step: step, Append: &Append{}}
 	}
 	f := func(shown, other *Record, property string, world func(req *Request)) {
 		t.Helper()
@@ -334,8 +334,8 @@ func TestCheck_First(t *testing.T) {
 	f(record(low, 2), record(named, 2), "S14", same)
 	f(record(high, 2), record(named, 2), "S14", same)
 	f(record(high, 2), record(low, 6), "", same) // it came while the node looked
-	f(record(high, 2), record(low, 6), "S14", func(req *Request) { req.Conn.ackedTick[0] = 6 })
-	m.cn.ackedTick[0] = 0
+	f(record(high, 2), record(low, 6), "S14", func(req *Request) { req.Conn.ackedStep[0] = 6 })
+	m.cn.ackedStep[0] = 0
 	damage := func(*Request) { m.w.machines[0].isDamaged[0] = true }
 	f(record(high, 2), record(low, 2), "", damage)
 	f(record(high, 2), record(low, 2), "S14", func(req *Request) { req.NoExcuse = true; damage(req) })
@@ -379,7 +379,7 @@ func TestCheck_Errors(t *testing.T) {
 }
 
 // TestCheck_Busy refuses an append with BUSY beside another one, which was
-// called at tick 10 and answered at 20.
+// called at step 10 and answered at 20.
 func TestCheck_Busy(t *testing.T) {
 	f := func(other func(m *handmade, req *Request), call, ret uint64, property string) {
 		t.Helper()

@@ -241,7 +241,7 @@ func (c *Client) connect() bool {
 	id := m.node.Connect()
 	c.conn = &conn{w: c.w, client: c, machine: m, id: id, life: m.process.Life, proto: resp3.RESP2,
 		protoNow: resp3.RESP2, activeAt: c.w.sched.Now(),
-		ackedTick: make([]uint64, c.w.knobs.Buckets), ackedIndex: make([]uint64, c.w.knobs.Buckets)}
+		ackedStep: make([]uint64, c.w.knobs.Buckets), ackedIndex: make([]uint64, c.w.knobs.Buckets)}
 	m.conns[id] = c.conn
 	c.w.counters.Add("connections", 1)
 	c.w.recorder.connected(c.conn)

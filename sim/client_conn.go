@@ -72,7 +72,7 @@ type conn struct {
 	greeted bool   // HELLO was said
 	waits   bool   // its client has said that it is that of the original SierraDB, whose subscriptions wait
 
-	ackedTick  []uint64 // by bucket: tick of the latest append that was acknowledged here
+	ackedStep  []uint64 // by bucket: step of the latest append that was acknowledged here
 	ackedIndex []uint64 // by bucket: index of the last append that was acknowledged here
 }
 

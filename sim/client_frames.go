@@ -125,7 +125,7 @@ func (cn *conn) subscriptionOpened(sub *subscription, v *resp3.Value) *Violation
 	cn.announcing = sub
 	for _, s := range sub.sources {
 		if s.latest {
-			s.starts = lengthsIn(s.records(cn.w.model), cn.ticksOf(sub.request, cn.w.model.bucketOf(s.partition)))
+			s.starts = lengthsIn(s.records(cn.w.model), cn.stepsOf(sub.request, cn.w.model.bucketOf(s.partition)))
 			for n := range s.records(cn.w.model) {
 				if cn.machine.holeIn(s.partition) { // the latest events may be hidden
 					s.starts = append(s.starts, n)
@@ -140,22 +140,22 @@ func (cn *conn) subscriptionOpened(sub *subscription, v *resp3.Value) *Violation
 	return cn.w.checkSubscriptions(sub, live)
 }
 
-// ticksOf returns the ticks in which the session may have looked at a bucket for a
+// stepsOf returns the steps in which the session may have looked at a bucket for a
 // request whose reply leaves now: after the earlier appends of the connection and
 // before the later ones (rule S15).
-func (cn *conn) ticksOf(req *Request, bucket int) tickRange {
+func (cn *conn) stepsOf(req *Request, bucket int) stepRange {
 	m := cn.w.model
-	iv := tickRange{from: max(req.Call, cn.ackedTick[bucket]), to: cn.w.sched.Steps() + 1}
+	iv := stepRange{from: max(req.Call, cn.ackedStep[bucket]), to: cn.w.sched.Steps() + 1}
 	for _, f := range cn.frames { // replies that have not reached the client
 		if f.replyTo != nil && f.replyTo.Append != nil && !f.value.IsError() && f.replyTo.Append.Landed != nil &&
 			f.replyTo.concerns(m, bucket) {
-			iv.from = max(iv.from, f.replyTo.Append.Tick)
+			iv.from = max(iv.from, f.replyTo.Append.Step)
 		}
 	}
 	for _, later := range cn.unanswered {
 		ap := later.Append
 		if ap != nil && !later.Bad && ap.Landed != nil && len(ap.Attempts) == 1 && later.concerns(m, bucket) {
-			iv.to = min(iv.to, ap.Tick)
+			iv.to = min(iv.to, ap.Step)
 		}
 	}
 	return iv

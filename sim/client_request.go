@@ -39,7 +39,7 @@ type Request struct {
 	Selection    event.Selection // of a read
 	Deletion     *Deletion
 
-	Call, Return     uint64 // ticks
+	Call, Return     uint64 // steps
 	CallAt, ReturnAt actor.Instant
 	Reply            resp3.Value
 	ReplySize        int // in bytes

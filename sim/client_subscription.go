@@ -33,7 +33,7 @@ type subscription struct {
 	newAcks       []uint64  // cursors of the EACKs that ran in the present output
 	received      uint64    // messages that reached the client
 	lastCursor    uint64    // cursor of the last of them
-	endedAt       uint64    // tick at which it ended, or was refused
+	endedAt       uint64    // step at which it ended, or was refused
 	waits         bool      // it must outlast the time in which a bucket is unavailable
 	lostAlive     bool      // it was alive when its connection was lost
 	known         bool      // its reply reached the client

@@ -60,7 +60,7 @@ func (k *worker) goOn(l *line, failed bool) {
 	if k.rand.Chance(3, 4) {
 		words = append(words, "BLOCK", choose(k.rand, "30", "500", "3000", "0"))
 	}
-	asked := k.w.model.tick
+	asked := k.w.model.step
 	l.send(func(reply resp3.Value) {
 		got, v := k.received(l, words, asked, &reply)
 		pause := actor.Instant(k.rand.Uint64n(uint64(10 * actor.Millisecond)))

@@ -24,7 +24,7 @@ func TestFailures(t *testing.T) {
 			b.noteFailure(op)
 		}
 		wantBroken(t, b.checkDamageReport(bucket, errors.New("x")), start)
-		b.isHalted, b.haltedTick = make([]bool, 2), make([]uint64, 2)
+		b.isHalted, b.haltedStep = make([]bool, 2), make([]uint64, 2)
 		b.bucketHalted(bucket, "")
 		wantBroken(t, m.w.violation, halt)
 	}

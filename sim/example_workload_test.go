@@ -30,7 +30,7 @@ var xlastWork = &Workload{
 	Check: func(w *World, req *Request) *Violation {
 		records := w.model.recordsOf(&req.Selection)
 		var v *Violation
-		for _, n := range lengthsIn(records, req.tickRange(w.model)) {
+		for _, n := range lengthsIn(records, req.stepRange(w.model)) {
 			switch {
 			case n > 0:
 				v = wantEvent(req, &req.Reply, records[n-1])

@@ -50,7 +50,7 @@ func handmadeWith(t *testing.T, traffic *Traffic) *handmade {
 func (m *handmade) conn() *conn {
 	return &conn{
 		w: m.w, client: m.w.clients[0], machine: m.w.machines[0], proto: resp3.RESP3, protoNow: resp3.RESP3,
-		ackedTick: make([]uint64, 1), ackedIndex: make([]uint64, 1),
+		ackedStep: make([]uint64, 1), ackedIndex: make([]uint64, 1),
 	}
 }
 
@@ -94,20 +94,20 @@ func (m *handmade) entryOf(ap *Append) *event.Applied {
 	return &event.Applied{Index: m.index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
 }
 
-func (m *handmade) setTick(tick uint64) { m.w.model.tick = tick }
+func (m *handmade) setStep(step uint64) { m.w.model.step = step }
 
-// land makes an append the next entry, at a tick, and demands that the model accepts
+// land makes an append the next entry, at a step, and demands that the model accepts
 // it.
-func (m *handmade) land(tick uint64, ap *Append) *Append {
+func (m *handmade) land(step uint64, ap *Append) *Append {
 	m.t.Helper()
-	m.setTick(tick)
+	m.setStep(step)
 	if v := m.w.model.Apply(0, m.entryOf(ap)); v != nil {
 		m.t.Fatalf("a good entry is refused: %v", v)
 	}
 	return ap
 }
 
-// request makes a request on the connection that was called and answered at ticks.
+// request makes a request on the connection that was called and answered at steps.
 func (m *handmade) request(call, ret uint64, name string) *Request {
 	return &Request{Workload: m.w.workloadOf(name), Conn: m.cn, Call: call, Return: ret, Proto: resp3.RESP3, Args: argv(name)}
 }

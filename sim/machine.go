@@ -75,7 +75,7 @@ type machine struct {
 	cutAfterBoot *plan.Fault // power is cut soon after the next start
 
 	isHalted     []bool       // by bucket, in this life
-	haltedTick   []uint64     // by bucket: when it halted; it counts only where isHalted is true
+	haltedStep   []uint64     // by bucket: when it halted; it counts only where isHalted is true
 	isDamaged    []bool       // by bucket: not served in this life
 	inspected    bool         // a checker asks the node's store: what it reads is no operation of the node
 	failures     []ioFailures // of the store's own files, then by bucket: see failuresOf
@@ -126,7 +126,7 @@ func newMachine(w *World, index int) *machine {
 		process: w.sched.NewProcess(wallStart), rand: w.rand.Fork(11), conversations: make(map[uint64]conversation),
 		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault),
 		byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),
-		isHalted: make([]bool, w.knobs.Buckets), haltedTick: make([]uint64, w.knobs.Buckets),
+		isHalted: make([]bool, w.knobs.Buckets), haltedStep: make([]uint64, w.knobs.Buckets),
 		isDamaged: make([]bool, w.knobs.Buckets), failures: make([]ioFailures, w.knobs.Buckets+1),
 		lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
 		damagedUntil: make([]actor.Instant, w.knobs.Buckets),

@@ -80,7 +80,7 @@ func (m *machine) crashed(f *plan.Fault) {
 // bucketHalted is called when a bucket has halted. An operator restarts the process
 // after a while.
 func (m *machine) bucketHalted(bucket int, reason string) {
-	m.isHalted[bucket], m.haltedTick[bucket] = true, m.w.model.tick
+	m.isHalted[bucket], m.haltedStep[bucket] = true, m.w.model.step
 	m.w.checked("D8 halts")
 	notRaised := m.failuresOf(-1).changes && strings.Contains(reason, "store.state") // to format 3
 	if !m.failuresOf(bucket).changes && !notRaised && !(len(m.w.machines) > 1 && m.hasHoles(bucket)) {

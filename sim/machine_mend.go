@@ -202,7 +202,7 @@ func (m *machine) reopened(bucket int, changed bool) {
 	}
 	delete(m.lost, bucket)
 	log := m.log(bucket)
-	log.next, log.ticks = 1, nil
+	log.next, log.steps = 1, nil
 }
 
 // renewed is called when a node has recovered a copy anew that it had served before.

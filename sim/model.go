@@ -22,11 +22,11 @@ import (
 // they apply; the model checks it first. There is one log for each bucket, whichever node
 // shows it.
 //
-// Times are ticks: the number of steps of the scheduler so far. They order what happens
+// Times are counted in steps of the scheduler. They order what happens
 // at the same virtual time.
 type Model struct {
 	partitionCount int
-	tick           uint64
+	step           uint64
 	ordered        bool // the store was founded in format 5
 	orderLost      bool // a tick has gone back, because damage hid the last one
 	lostOwn        bool // damage has taken events of a bucket's own partition
@@ -76,7 +76,7 @@ type logEntry struct {
 	led     uint64 // highest term with a leader when it became visible: in that or an earlier one it was committed
 	kind    uint8
 	data    []byte
-	tick    uint64 // when it was first visible
+	step    uint64 // when it was first visible
 	append  *Append
 	records []*Record // of a transaction
 }
@@ -97,7 +97,7 @@ type streamLog struct {
 type Record struct {
 	event.Event
 	Index  uint64        // of its entry
-	Tick   uint64        // when it was first visible
+	Step   uint64        // when it was first visible
 	At     actor.Instant // time at which it was first visible
 	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
 	Append *Append       // nil in a bucket's own partition
@@ -106,7 +106,7 @@ type Record struct {
 	subject         *Record // of a reason
 	erased, trimmed deletion
 	commit          int64  // its commit time: Stored, or what a record has made of that
-	correctedAt     uint64 // the tick at which one did so last
+	correctedAt     uint64 // the step at which one did so last
 }
 
 func newModel(nodes, buckets, partitions int) *Model {
@@ -160,7 +160,7 @@ func (m *Model) Apply(node int, f *event.Applied) *Violation {
 		return violated("D3 gapless", "bucket %d makes entry %d visible, expected entry %d", f.Bucket, f.Index, n.next)
 	}
 	n.next++
-	n.ticks = append(n.ticks, m.tick)
+	n.steps = append(n.steps, m.step)
 	m.checked("D3 gapless")
 	if known := int(f.Index) - 1; known < len(b.entries) {
 		m.checked("D3 immutable")
@@ -201,7 +201,7 @@ func (m *Model) skip(node int, f *event.Skipped) *Violation {
 	}
 	for n.next <= f.Last {
 		n.next++
-		n.ticks = append(n.ticks, m.tick)
+		n.steps = append(n.steps, m.step)
 	}
 	n.show(f.Last, m)
 	return nil
@@ -231,7 +231,7 @@ func (m *Model) stepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 	}
 	for n.next <= f.Last {
 		n.next++
-		n.ticks = append(n.ticks, m.tick)
+		n.steps = append(n.steps, m.step)
 	}
 	n.show(f.Last, m)
 	return nil
@@ -240,7 +240,7 @@ func (m *Model) stepOver(node int, f *event.EntriesLost, stored []damage.Frame) 
 // add adds a new entry.
 func (m *Model) add(b *bucketLog, f *event.Applied) *Violation {
 	b.entries = append(b.entries, logEntry{
-		term: f.Term, led: b.lastLed(), kind: f.Kind, data: bytes.Clone(f.Data), tick: m.tick,
+		term: f.Term, led: b.lastLed(), kind: f.Kind, data: bytes.Clone(f.Data), step: m.step,
 	})
 	if segment.EntryKind(f.Kind) != segment.Transaction {
 		return nil
@@ -263,7 +263,7 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	var ev event.Event
 	for body.Next(&ev) {
 		records = append(records, &Record{
-			Event: ev.Clone(), Index: f.Index, Tick: m.tick, At: m.lastVisibleAt, Stored: body.Stored,
+			Event: ev.Clone(), Index: f.Index, Step: m.step, At: m.lastVisibleAt, Stored: body.Stored,
 			ordering: ordering{rank: body.Tick},
 		})
 	}
@@ -291,7 +291,7 @@ func (m *Model) land(b *bucketLog, bucket int, f *event.Applied) *Violation {
 	if v := m.addRecords(records, ap); v != nil {
 		return v
 	}
-	ap.Landed, ap.Index, ap.Tick = records, f.Index, m.tick
+	ap.Landed, ap.Index, ap.Step = records, f.Index, m.step
 	m.checked("D4 refused")
 	if ap.allRefused() {
 		return violated("D4 refused",

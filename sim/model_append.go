@@ -46,7 +46,7 @@ type Append struct {
 
 	Landed       []*Record // nil: not in the log
 	Index        uint64    // of its entry
-	Tick         uint64    // when it landed
+	Step         uint64    // when it landed
 	position     string    // that it was acknowledged with, "" before
 	LostToDamage bool      // it was in the log, and a corruption cost it
 }

@@ -17,7 +17,7 @@ import (
 // deletion is the first record that has erased an event, or trimmed it. The zero deletion is none.
 type deletion struct {
 	entry uint64
-	tick  uint64 // when it was first visible
+	step  uint64 // when it was first visible
 	// undone says that the record was given up with the majority of its bucket. What was swept is gone all the same.
 	undone bool
 }
@@ -30,7 +30,7 @@ func (d deletion) holds() bool { return d.happened() && !d.undone }
 // note takes a record that deletes the event, unless an earlier one has.
 func (d *deletion) note(by *Record) {
 	if !d.holds() {
-		*d = deletion{entry: by.Index, tick: by.Tick}
+		*d = deletion{entry: by.Index, step: by.Step}
 	}
 }
 
@@ -62,20 +62,20 @@ func limitsStream(r event.Rule, id string) bool {
 	return strings.HasPrefix(id, r.Prefix)
 }
 
-// ruleAt returns the rule with the scope of another that a bucket had at a tick. It has no limits if there was none.
-func (b *bucketLog) ruleAt(scope event.Rule, tick uint64) event.Rule {
+// ruleAt returns the rule with the scope of another that a bucket had at a step. It has no limits if there was none.
+func (b *bucketLog) ruleAt(scope event.Rule, step uint64) event.Rule {
 	for _, r := range slices.Backward(b.rules) {
-		if sameScope(r.Rule, scope) && r.by.Tick <= tick {
+		if sameScope(r.Rule, scope) && r.by.Step <= step {
 			return r.Rule
 		}
 	}
 	return event.Rule{Prefix: scope.Prefix, Exact: scope.Exact}
 }
 
-// hadRule says whether a bucket had a rule at some time since a tick.
+// hadRule says whether a bucket had a rule at some time since a step.
 func (b *bucketLog) hadRule(want event.Rule, since uint64) bool {
 	return b.ruleAt(want, since) == want ||
-		slices.ContainsFunc(b.rules, func(r rule) bool { return r.Rule == want && r.by.Tick > since })
+		slices.ContainsFunc(b.rules, func(r rule) bool { return r.Rule == want && r.by.Step > since })
 }
 
 // rulesNow returns the rules that a bucket has.

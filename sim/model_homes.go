@@ -87,16 +87,16 @@ func hasKey(words [][]byte, from, to int) bool {
 
 // namesake returns the first time at which an event of a stream was visible that has the same id, but a key of its own.
 // 0: there is none.
-func (m *Model) namesake(name event.StreamKey) (tick uint64) {
+func (m *Model) namesake(name event.StreamKey) (step uint64) {
 	if !m.namesakes[name.ID] {
 		return 0
 	}
 	for other, s := range m.streams { //det:ok the lowest
-		if other.ID == name.ID && other.Key != name.Key && len(s.records) > 0 && (tick == 0 || s.records[0].Tick < tick) {
-			tick = s.records[0].Tick
+		if other.ID == name.ID && other.Key != name.Key && len(s.records) > 0 && (step == 0 || s.records[0].Step < step) {
+			step = s.records[0].Step
 		}
 	}
-	return tick
+	return step
 }
 
 // checkElsewhere checks WRONGKEY: a stream that is named without a key may have been empty, and has a namesake.
@@ -107,8 +107,8 @@ func (w *World) checkElsewhere(req *Request) *Violation {
 		if s := w.model.streams[name]; s != nil {
 			records = s.records
 		}
-		tick := w.model.namesake(name)
-		if tick > 0 && tick <= req.Return && slices.Contains(lengthsIn(records, req.tickRange(w.model)), 0) {
+		step := w.model.namesake(name)
+		if step > 0 && step <= req.Return && slices.Contains(lengthsIn(records, req.stepRange(w.model)), 0) {
 			return nil
 		}
 	}
@@ -136,10 +136,10 @@ func (w *World) checkEmpty(req *Request) *Violation {
 	for _, name := range req.keyless() {
 		w.checked("D3 namesakes")
 		s := w.model.streams[name]
-		if req.Append == nil && s != nil && len(s.records) > 0 && s.records[0].Tick <= req.Return {
+		if req.Append == nil && s != nil && len(s.records) > 0 && s.records[0].Step <= req.Return {
 			continue // it got its first event meanwhile
 		}
-		if tick := w.model.namesake(name); tick > 0 && tick <= req.Call &&
+		if step := w.model.namesake(name); step > 0 && step <= req.Call &&
 			!((w.machines[0].wasDamaged() || w.machines[0].isHurt()) && w.excuse("namesake that can't be read")) {
 			return violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s",
 				req, name.ID, req.Reply)

@@ -14,7 +14,7 @@ import (
 type nodeLog struct {
 	next  uint64          // index of the next entry that this life must state
 	seen  []actor.Instant // when each entry was first visible there, in any life
-	ticks []uint64        // when each entry became visible in this life
+	steps []uint64        // when each entry became visible in this life
 
 	loss *damage.Loss // what damage on the disk of the node may cost
 
@@ -36,9 +36,9 @@ func (n *nodeLog) show(index uint64, m *Model) {
 	}
 }
 
-// visibleAt is how many entries were visible at a tick of this life.
-func (n *nodeLog) visibleAt(tick uint64) uint64 {
-	i, _ := slices.BinarySearch(n.ticks, tick+1)
+// visibleAt is how many entries were visible at a step of this life.
+func (n *nodeLog) visibleAt(step uint64) uint64 {
+	i, _ := slices.BinarySearch(n.steps, step+1)
 	return uint64(i)
 }
 
@@ -93,7 +93,7 @@ func (w *World) servers(req *Request) []*machine {
 func (m *Model) beginLife(node int) {
 	for _, b := range m.buckets {
 		n := b.nodes[node]
-		n.next, n.syncFailed, n.unwritten, n.ticks, n.away, n.wasAway = 1, false, 0, nil, false, false
+		n.next, n.syncFailed, n.unwritten, n.steps, n.away, n.wasAway = 1, false, 0, nil, false, false
 	}
 }
 

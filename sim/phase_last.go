@@ -134,7 +134,7 @@ func (w *World) readEverything(c *Client) bool {
 		c.queue = slices.Clone(queue)
 		return w.runClient(c, "D8 liveness", "reading everything back does not end")
 	}
-	w.readBackFrom = w.model.tick
+	w.readBackFrom = w.model.step
 	var scans, gets []*Request
 	for _, req := range c.gen.readBack() {
 		if req.Selection.Kind == event.GetEvent {

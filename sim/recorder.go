@@ -272,7 +272,7 @@ func (r *recorder) applied(p *sched.Process, f *event.Applied, v *Violation) {
 	bucket := int(f.Bucket)
 	b, node := r.w.model.buckets[bucket], r.node(p)
 	kind, verb := timeline.Entry, "becomes visible"
-	if n := int(f.Index); len(r.nodes) > 1 && n <= len(b.entries) && b.entries[n-1].tick != r.w.model.tick {
+	if n := int(f.Index); len(r.nodes) > 1 && n <= len(b.entries) && b.entries[n-1].step != r.w.model.step {
 		kind, verb = timeline.EntryAgain, "is visible here, too"
 	} else if f.Index <= node.visibleBefore[bucket] {
 		kind, verb = timeline.EntryAgain, "is visible again"

@@ -38,7 +38,7 @@ type World struct {
 	began       actor.Instant  // the times of the plan count from here
 	hasTags     bool           // an event with tags has landed
 	hasFormat6  bool           // some log has begun format 6
-	upgradedAt  uint64         // the tick from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
+	upgradedAt  uint64         // the step from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
 	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
 	slowUntil   actor.Instant  // all links are slow before, unless they are healed
 	founding    *core.Founding // nil: the node is alone
@@ -55,7 +55,7 @@ type World struct {
 	checks, peaks Counters
 	violation     *Violation
 	unchecked     map[string]bool // properties that are switched off
-	readBackFrom  uint64          // the tick at which the last read-back began; 0: none has
+	readBackFrom  uint64          // the step at which the last read-back began; 0: none has
 	strict        bool            // the run is within the fault model, and may lose nothing: see plan.Plan.Strict
 	beyondRepair  bool            // damage to the only copy of a bucket stays
 	stack         []byte
@@ -235,7 +235,7 @@ func (w *World) over() bool { return w.violation != nil }
 // broken.
 func (w *World) runUntil(t actor.Instant, done func() bool) {
 	w.sched.Run(t, func() bool {
-		w.model.tick = w.sched.Steps()
+		w.model.step = w.sched.Steps()
 		if w.sched.Steps() > stepsMax {
 			w.violate(violated("liveness", "the run does not end: %d steps", w.sched.Steps()))
 		}

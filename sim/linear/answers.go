@@ -124,7 +124,7 @@ func (p *Partition) mayHoldAt(a *Append, ev *event.NewEvent, n uint64, r *Reques
 }
 
 // eventsInFlight counts the events that others asked to append to a stream of a's key
-// up to a tick.
+// up to a step.
 func (p *Partition) eventsInFlight(a *Append, stream string, until uint64) (n uint64) {
 	for _, other := range p.appends {
 		if other == a || other.Key != a.Key || other.refused() || other.Attempts[0].Call > until {

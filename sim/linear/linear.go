@@ -57,7 +57,7 @@ type Request struct {
 	fmt.Stringer // for messages
 
 	Client       int
-	Call, Return uint64 // ticks, which order all that happens in a run
+	Call, Return uint64 // steps, which order all that happens in a run
 	Outcome      Outcome
 	Error        string          // that answered it; "" for none
 	Selection    event.Selection // of a read
@@ -204,12 +204,12 @@ func (p *Partition) Check(budget time.Duration) error {
 type operation struct {
 	request       *Request // of an answer
 	client        int
-	call, ret     uint64 // ticks; an append whose answer was lost returns never
+	call, ret     uint64 // steps; an append whose answer was lost returns never
 	first, events int    // of an append: where it landed, and how many
 	holds         []lengths
 }
 
-// never is the tick of a return that did not come.
+// never is the step of a return that did not come.
 const never = math.MaxUint64 / 8
 
 func (op *operation) String() string {
@@ -239,8 +239,8 @@ func step(length int, op *operation) (bool, any) {
 	return false, length
 }
 
-// operations are the history as porcupine takes it. What happens in one tick counts
-// as concurrent; the other answers of a tick come before its appends, so that they
+// operations are the history as porcupine takes it. What happens in one step counts
+// as concurrent; the other answers of a step come before its appends, so that they
 // are tried first.
 func (p *Partition) operations() (ops []porcupine.Operation) {
 	for _, op := range p.ops {

@@ -11,8 +11,8 @@ import (
 )
 
 // TestNarrow asks porcupine itself about histories that were not narrowed: it must come
-// to the same verdict. Each has an append of one event in ticks 1 to 3 and one of three
-// events in ticks 4 to 8.
+// to the same verdict. Each has an append of one event in steps 1 to 3 and one of three
+// events in steps 4 to 8.
 func TestNarrow(t *testing.T) {
 	f := func(what string, want porcupine.CheckResult, ops ...*operation) {
 		t.Helper()
