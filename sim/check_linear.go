@@ -18,7 +18,12 @@ const linearBudget = time.Second
 // run (rule D4). It is apart from [Run] because it starts goroutines and looks at the clock.
 // undecided counts the partitions for which the time was too short.
 func (r *Result) CheckLinear() (v *Violation, undecided int) {
-	w := r.world
+	return r.world.checkLinear()
+}
+
+// checkLinear asks package linear for a second opinion on a run that is over. undecided counts the partitions for which
+// the time was too short.
+func (w *World) checkLinear() (v *Violation, undecided int) {
 	if w.unchecked["D4 linearizable"] || w.hasScenario { // package linear must know each append
 		return nil, 0
 	}
@@ -30,14 +35,14 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 		if w.hasGap(w.model.partitions[i]) || w.readBackFrom == 0 {
 			// Events are gone that were seen, or nobody read everything back: what was
 			// not seen may have been there.
-			r.Counters.Add("partitions that porcupine can't judge", 1)
+			w.counters.Add("partitions that porcupine can't judge", 1)
 			continue
 		}
 		err := p.Check(linearBudget)
 		if err != nil && !errors.Is(err, linear.ErrUndecided) {
 			return violated("D4 linearizable", "%v", err), undecided
 		}
-		r.checked("D4 linearizable")
+		w.checkedAfterRun("D4 linearizable")
 		if err != nil {
 			undecided++
 		}
@@ -45,8 +50,8 @@ func (r *Result) CheckLinear() (v *Violation, undecided int) {
 	return nil, undecided
 }
 
-// checked counts a check that is made after the run.
-func (r *Result) checked(property string) { r.Counters.Add("checked "+property, 1) }
+// checkedAfterRun counts a check that is made after the run.
+func (w *World) checkedAfterRun(property string) { w.counters.Add("checked "+property, 1) }
 
 // hasGap says whether events of a partition are lost, or were hidden from the last read by damage beyond repair.
 func (w *World) hasGap(p *partitionLog) bool {

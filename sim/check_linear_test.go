@@ -84,7 +84,7 @@ func TestCheck_Linear(t *testing.T) {
 		t.Helper()
 		s := newHistory(t)
 		spoil(s)
-		v, undecided := s.w.result().CheckLinear()
+		v, undecided := s.w.checkLinear()
 		if undecided > 0 {
 			t.Errorf("%s: porcupine gave up on a history of %d requests", what, len(s.w.history))
 		}

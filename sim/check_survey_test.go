@@ -7,13 +7,13 @@ import (
 
 // TestCheck_Survey: what INFO says of the buckets is what the world knows.
 func TestCheck_Survey(t *testing.T) {
-	f := func(events, ok, readOnly, damaged int, property string, world func(m *machine)) {
+	f := func(events, ok, readOnly, damaged int, property string, arrange func(m *machine)) {
 		t.Helper()
 		m := newHandmade(t)
 		m.land(1, m.wants("a"))
 		req := m.request(2, 5, "INFO")
 		req.Workload = m.w.workloadOf("INFO")
-		world(m.w.machines[0])
+		arrange(m.w.machines[0])
 		text := fmt.Sprintf("# Store\r\nevents:%d\r\nbuckets_ok:%d\r\nbuckets_full:0\r\nbuckets_read_only:%d\r\n"+
 			"buckets_damaged:%d\r\nbuckets_unavailable:0\r\n", events, ok, readOnly, damaged)
 		wantBroken(t, m.w.checkSurvey(req, text), property)

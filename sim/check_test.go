@@ -317,11 +317,11 @@ func TestCheck_First(t *testing.T) {
 	record := func(p event.PartitionID, step uint64) *Record {
 		return &Record{Event: event.Event{ID: id, Partition: p}, Step: step, Append: &Append{}}
 	}
-	f := func(shown, other *Record, property string, world func(req *Request)) {
+	f := func(shown, other *Record, property string, arrange func(req *Request)) {
 		t.Helper()
 		req := m.request(5, 9, "EGET")
 		req.Selection = event.Selection{Kind: event.GetEvent, ID: id}
-		world(req)
+		arrange(req)
 		m.w.model.byID[id] = []*Record{other, shown}
 		wantBroken(t, m.answer(req, eventMap(shown)), property)
 		m.w.machines[0].isDamaged[0] = false
@@ -342,10 +342,10 @@ func TestCheck_First(t *testing.T) {
 }
 
 func TestCheck_Errors(t *testing.T) {
-	f := func(world func(w *World), reply, property string) {
+	f := func(arrange func(w *World), reply, property string) {
 		t.Helper()
 		m := newHandmade(t)
-		world(m.w)
+		arrange(m.w)
 		wantBroken(t, m.answer(m.attempt(1, 2, m.wants("a")), failure(reply)), property)
 	}
 	calm := func(*World) {}

@@ -114,11 +114,11 @@ func (g *Gen) esubArgs() [][]byte {
 	for _, name := range names {
 		most = max(most, g.streamLength(name))
 	}
-	return append(args, g.subscribeOptions(most, func() [][]byte { return g.streamPairs(names) })...)
+	return append(args, g.subscribeOptions(most, func(g *Gen) [][]byte { return g.streamPairs(names) })...)
 }
 
 // subscribeOptions draws FROM and WINDOW, in any order, for something with n events.
-func (g *Gen) subscribeOptions(n int, pairs func() [][]byte) [][]byte {
+func (g *Gen) subscribeOptions(n int, pairs func(*Gen) [][]byte) [][]byte {
 	var from, window [][]byte
 	switch g.Intn(8) {
 	case 0:
@@ -129,7 +129,7 @@ func (g *Gen) subscribeOptions(n int, pairs func() [][]byte) [][]byte {
 	case 3, 4:
 		from = argv(g.mixCase("FROM"), g.startPosition(n))
 	default:
-		from = append(argv(g.mixCase("FROM"), g.mixCase("MAP")), pairs()...)
+		from = append(argv(g.mixCase("FROM"), g.mixCase("MAP")), pairs(g)...)
 	}
 	if g.Chance(2, 3) {
 		window = argv(g.mixCase("WINDOW"), choose(g.Rand, "1", "1", "2", "3", "10", "100", "10000"))
@@ -254,7 +254,7 @@ func (g *Gen) epsubArgs() [][]byte {
 	for _, p := range g.w.model.partitions {
 		most = max(most, len(p.records))
 	}
-	return slices.Concat(argv(g.mixCase("EPSUB"), selector), g.subscribeOptions(most, g.partitionPairs),
+	return slices.Concat(argv(g.mixCase("EPSUB"), selector), g.subscribeOptions(most, (*Gen).partitionPairs),
 		g.filter().words())
 }
 
@@ -296,7 +296,8 @@ func (g *Gen) firstSubscriptions() (requests [][][]byte) {
 		return nil
 	}
 	for len(requests) < g.knobs.ClientSubscriptions && g.Chance(1, 2) {
-		requests = append(requests, choose(g.Rand, g.subscribeToAll, g.subscribeToAll, g.epsubArgs, g.esubArgs)())
+		draw := choose(g.Rand, (*Gen).subscribeToAll, (*Gen).subscribeToAll, (*Gen).epsubArgs, (*Gen).esubArgs)
+		requests = append(requests, draw(g))
 	}
 	return requests
 }

@@ -45,16 +45,16 @@ func TestVariant(t *testing.T) {
 // variant is acknowledged that did not land.
 func TestVariant_Linear(t *testing.T) {
 	s := newHistory(t)
-	if v, _ := (&Result{world: s.w, Counters: Counters{}}).CheckLinear(); v != nil {
+	if v, _ := s.w.checkLinear(); v != nil {
 		t.Fatalf("a good history is refused: %v", v)
 	}
 	req := s.attempt(9, 12, s.varied(s.two))
 	s.setReply(req, failure(conflictText(s.two.Events[0].ID.String())))
-	if v, _ := (&Result{world: s.w, Counters: Counters{}}).CheckLinear(); v != nil {
+	if v, _ := s.w.checkLinear(); v != nil {
 		t.Fatalf("a good history is refused: %v", v)
 	}
 	s.setReply(req, ackAll(s.two))
-	v, _ := (&Result{world: s.w, Counters: Counters{}}).CheckLinear()
+	v, _ := s.w.checkLinear()
 	wantBroken(t, v, "D4 linearizable")
 }
 
