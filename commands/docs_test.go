@@ -33,7 +33,7 @@ var listings = []struct {
 	{"../cmd/sierradb/examples/bank/withdraw_test.go", strings.NewReplacer()},
 	{"../cmd/sierradb/examples/bank/simulation_test.go", strings.NewReplacer()},
 	{"example_module_test.go", strings.NewReplacer("XLast", "ELast", "xlast", "elast", "XLAST", "ELAST")},
-	{"../sim/example_workload_test.go", strings.NewReplacer("xlast", "elast", "XLAST", "ELAST")},
+	{"../sim/internal/workload/example_workload_test.go", strings.NewReplacer("xlast", "elast", "XLAST", "ELAST")},
 }
 
 // TestDocs_WriteACommand compares the page's Go code with what the tests

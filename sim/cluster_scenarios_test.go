@@ -6,6 +6,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/internal/heavy"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
 )
 
@@ -22,7 +24,7 @@ type scene struct {
 }
 
 func (h *scene) request(client int, at actor.Instant, words ...string) {
-	h.p.Script = append(h.p.Script, plan.Request{Client: client, At: at, Args: argv(words...)})
+	h.p.Script = append(h.p.Script, plan.Request{Client: client, At: at, Args: world.Argv(words...)})
 }
 
 // append appends an event to a stream that all clients share.
@@ -150,8 +152,8 @@ func TestCluster_Scenarios(t *testing.T) {
 					t.Fatalf("%s\nseed %d: %v", s.story, seed, r.Violation)
 				}
 				n := 0
-				for _, req := range r.world.history {
-					if req.Append != nil && req.Outcome == Done && !req.AfterHealing {
+				for _, req := range r.world.History {
+					if req.Append != nil && req.Outcome == model.Done && !req.AfterHealing {
 						n++
 					}
 				}
@@ -170,17 +172,17 @@ func TestCluster_CutOffHearsLateCopies(t *testing.T) {
 	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 	p.Knobs.Buckets, p.Knobs.AppendTimeout, p.Knobs.LinkDropOneIn = 1, 10*actor.Second, 0
 	w := newRunner(p, options(t))
-	for _, m := range w.machines {
-		m.boot()
+	for _, m := range w.Machines {
+		m.Boot()
 	}
-	w.awaitLeaders()
-	w.begun = true
-	w.pass(10 * actor.Second) // the leadership comes to rest at the preferred node
-	leader := w.leaderOf(0)
-	w.net.Echo(leader.index, w.sched.Now()+deposedMax, deposedMax)
-	w.pass(deposedMax)
-	w.cutOff(leader)
+	w.AwaitLeaders()
+	w.Begun = true
+	w.Pass(10 * actor.Second) // the leadership comes to rest at the preferred node
+	leader := w.LeaderOf(0)
+	w.Net.Echo(leader.Index, w.Sched.Now()+deposedMax, deposedMax)
+	w.Pass(deposedMax)
+	w.CutOff(leader)
 	if !w.askCutOff(leader, 0) {
-		t.Fatal(w.violation)
+		t.Fatal(w.Violation)
 	}
 }

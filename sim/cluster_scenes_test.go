@@ -14,6 +14,9 @@ import (
 	"sierradb/core/segment"
 	"sierradb/internal/heavy"
 	"sierradb/sim/damage"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/workload"
+	"sierradb/sim/internal/world"
 	"sierradb/sim/mutants"
 	"sierradb/sim/plan"
 )
@@ -36,61 +39,61 @@ var scenes = []struct {
 	play    func(s *stage)
 }{
 	{"two of five restart with three copies in their settings", setting{nodes: 5}, "", func(s *stage) {
-		few, many := s.machines[:2], s.machines[2:]
+		few, many := s.Machines[:2], s.Machines[2:]
 		for _, m := range few {
-			m.factor = 3
-			m.restart()
+			m.Factor = 3
+			m.Restart()
 			for _, o := range many {
 				s.cut(m, o)
 			}
 		}
-		s.pass(stableMax)
-		for b := range s.knobs.Buckets {
+		s.Pass(world.StableMax)
+		for b := range s.Knobs.Buckets {
 			s.expect(s.answer(s.append(few[0], b)) != "", "two of five nodes take an append to bucket %d", b)
 			s.expect(s.answer(s.append(many[0], b)) == "", "three of five nodes take no append to bucket %d", b)
 		}
-		s.expect(s.placed == nil, "the cluster has a map, and nobody has wished for one")
+		s.expect(s.Placed == nil, "the cluster has a map, and nobody has wished for one")
 	}},
 	{"the founder loses the end of its log when its bucket has moved", fourByOne, "", func(s *stage) {
-		founder := s.machines[0]
-		bucket := slices.IndexFunc(s.placed.Buckets, func(b placement.Bucket) bool { return b.Homes[0] == 0 })
+		founder := s.Machines[0]
+		bucket := slices.IndexFunc(s.Placed.Buckets, func(b placement.Bucket) bool { return b.Homes[0] == 0 })
 		s.expect(s.answer(s.append(founder, bucket)) == "", "the founder takes no append")
-		known := founder.served(bucket).LastIndex()
-		s.operator.leaves[0] = true
-		s.until("another node leads", func() bool { return s.leaderOf(bucket) != founder })
-		s.operator.leaves[0] = false
-		s.until("it has the only vote", func() bool { return len(s.groups[bucket].last.Voters) == 1 })
-		founder.kill("to lose all that came after it was alone")
-		founder.damageEnd(bucket, known+1, true)
-		s.cutOff(founder)
-		founder.boot()
-		s.pass(plan.LongAbsence)
-		s.expect(s.leaderOf(bucket) != founder, "the founder leads again, by itself")
-		s.expect(s.answer(s.append(s.leaderOf(bucket), bucket)) == "", "the new home takes no append")
+		known := founder.Served(bucket).LastIndex()
+		s.Operator.Leaves[0] = true
+		s.until("another node leads", func() bool { return s.LeaderOf(bucket) != founder })
+		s.Operator.Leaves[0] = false
+		s.until("it has the only vote", func() bool { return len(s.Groups[bucket].Last.Voters) == 1 })
+		founder.Kill("to lose all that came after it was alone")
+		founder.DamageEnd(bucket, known+1, true)
+		s.CutOff(founder)
+		founder.Boot()
+		s.Pass(plan.LongAbsence)
+		s.expect(s.LeaderOf(bucket) != founder, "the founder leads again, by itself")
+		s.expect(s.answer(s.append(s.LeaderOf(bucket), bucket)) == "", "the new home takes no append")
 	}},
 	{"the syncs of a follower hang", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
-		m.syncsHang, m.stalledUntil = true, s.sched.Now()+forGood
-		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "two of three copies take no append")
-		s.pass(4 * actor.Second)
-		s.expect(s.answer(s.start(m, s.c.gen.esver(s.c.gen.sharedStream(1), false))) == "", "it serves no read")
+		m.SyncsHang, m.StalledUntil = true, s.Sched.Now()+world.ForGood
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "two of three copies take no append")
+		s.Pass(4 * actor.Second)
+		s.expect(s.answer(s.start(m, s.c.Gen.Esver(s.c.Gen.SharedStream(1), false))) == "", "it serves no read")
 		s.expect(s.answer(s.append(m, 1)) == "", "it takes no append")
-		m.syncsHang, m.stalledUntil = false, s.sched.Now()
-		m.restart()
+		m.SyncsHang, m.StalledUntil = false, s.Sched.Now()
+		m.Restart()
 	}},
 	{"a leader that was cut off has the longest log", fiveByThree, "longest-is-best", func(s *stage) {
-		old := s.leaderOf(0)
-		s.cutOff(old)
+		old := s.LeaderOf(0)
+		s.CutOff(old)
 		for range 12 {
 			s.append(old, 0)
 		}
-		s.until("another node leads", func() bool { return s.leaderOf(0) != old })
-		s.expect(s.answer(s.append(s.leaderOf(0), 0)) == "", "four of five nodes take no append")
-		s.pass(actor.Second)
-		for _, second := range s.members {
-			lost := slices.DeleteFunc(slices.Clone(s.members), func(m *machine) bool { return m == old || m == second })
-			if second != old && second != s.leaderOf(0) &&
-				(old.holds(1) || second.holds(1)) && (old.holds(2) || second.holds(2)) {
+		s.until("another node leads", func() bool { return s.LeaderOf(0) != old })
+		s.expect(s.answer(s.append(s.LeaderOf(0), 0)) == "", "four of five nodes take no append")
+		s.Pass(actor.Second)
+		for _, second := range s.Members {
+			lost := slices.DeleteFunc(slices.Clone(s.Members), func(m *world.Machine) bool { return m == old || m == second })
+			if second != old && second != s.LeaderOf(0) &&
+				(old.Holds(1) || second.Holds(1)) && (old.Holds(2) || second.Holds(2)) {
 				s.abandon(s.c, lost)
 				return
 			}
@@ -98,290 +101,291 @@ var scenes = []struct {
 		s.expect(false, "no two nodes have all buckets")
 	}},
 	{"two disks die that have a bucket in common", fiveByThree, "", func(s *stage) {
-		s.expect(len(s.holders(0)) == 5, "bucket 0 has %d copies", len(s.holders(0)))
-		holders := s.holders(1)
-		s.cutOff(holders[0])
-		s.pass(4 * actor.Second)
+		s.expect(len(s.Holders(0)) == 5, "bucket 0 has %d copies", len(s.Holders(0)))
+		holders := s.Holders(1)
+		s.CutOff(holders[0])
+		s.Pass(4 * actor.Second)
 		s.expect(s.answer(s.append(holders[1], 1)) == "", "two of three copies take no append")
-		s.pass(2 * actor.Second)
-		s.c.at = holders[0].index // it has heard less of the lost nodes than the others
+		s.Pass(2 * actor.Second)
+		s.c.At = holders[0].Index // it has heard less of the lost nodes than the others
 		s.abandon(s.c, holders[1:])
-		s.expect(slices.ContainsFunc(s.history, func(r *Request) bool {
+		s.expect(slices.ContainsFunc(s.History, func(r *world.Request) bool {
 			return strings.Contains(r.Reply.String(), "the loss is at least 1")
 		}), "the loss is not named")
 	}},
 	{"the only node that is left has heard no other since its start", threeByThree, "", func(s *stage) {
-		last := s.machines[0]
-		s.cutOff(last)
-		last.restart()
-		s.pass(plan.LongAbsence)
-		s.abandon(s.c, s.machines[1:3])
+		last := s.Machines[0]
+		s.CutOff(last)
+		last.Restart()
+		s.Pass(plan.LongAbsence)
+		s.abandon(s.c, s.Machines[1:3])
 		s.expect(s.answer(s.append(last, 1)) == "", "it takes no append")
 	}},
 	{"a node comes back when all its groups have other members", fiveByThree, "", func(s *stage) {
-		old, others := s.follower(1), s.holders(1)
-		old.kill("for long")
-		s.until("its copy is made anew", func() bool { return !old.holds(1) && s.misplaced(1) != "" })
-		s.until("the log does without it", func() bool { return slices.Contains(s.groups[1].left, old.log(1).id) })
-		s.operator.nodes += 2
+		old, others := s.follower(1), s.Holders(1)
+		old.Kill("for long")
+		s.until("its copy is made anew", func() bool { return !old.Holds(1) && s.Misplaced(1) != "" })
+		s.until("the log does without it", func() bool { return slices.Contains(s.Groups[1].Left, old.Log(1).ID) })
+		s.Operator.Nodes += 2
 		for _, m := range others {
-			s.operator.leaves[m.index] = m != old
+			s.Operator.Leaves[m.Index] = m != old
 		}
-		s.until("the others are removed", func() bool { return s.placed.Count(placement.Removed) == 2 })
-		before := old.log(1).id
-		old.boot()
-		s.until("it deletes its copy", func() bool { return old.log(1).id != before })
+		s.until("the others are removed", func() bool { return s.Placed.Count(placement.Removed) == 2 })
+		before := old.Log(1).ID
+		old.Boot()
+		s.until("it deletes its copy", func() bool { return old.Log(1).ID != before })
 	}},
 	{"reads come to a new home that is still empty", fiveByThree, "empty-copy-answers", func(s *stage) {
-		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
-		before := s.holders(1)
-		s.operator.leaves[s.follower(1).index] = true
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+		before := s.Holders(1)
+		s.Operator.Leaves[s.follower(1).Index] = true
 		fresh := s.newHome(1, before)
-		reader := s.members[slices.IndexFunc(s.members, func(m *machine) bool {
+		reader := s.Members[slices.IndexFunc(s.Members, func(m *world.Machine) bool {
 			return m != fresh && !slices.Contains(before, m)
 		})]
-		s.settledAt = 0
+		s.SettledAt = 0
 		for _, m := range before { // the reader hears who leads, and gets events from the new home alone
-			s.net.CutBulk(m.index, fresh.index, s.sched.Now()+forGood)
-			s.net.CutBulk(m.index, reader.index, s.sched.Now()+forGood)
+			s.Net.CutBulk(m.Index, fresh.Index, s.Sched.Now()+world.ForGood)
+			s.Net.CutBulk(m.Index, reader.Index, s.Sched.Now()+world.ForGood)
 		}
 		for range 3 {
-			read := s.start(reader, s.c.gen.epseq(1, "1"))
+			read := s.start(reader, workload.DrawLastSequence(&s.c.Gen, 1, "1"))
 			s.expect(s.answer(read) != "", "%s is answered %s, and no node that it reaches can know", read, read.Reply)
 		}
 	}},
 	{"a drain and a join are proposed together", fiveByThree, "granted-when-proposed", func(s *stage) {
-		leader := s.leaderOf(0)
-		a, b := s.nextMember(leader, 1), s.nextMember(leader, 2)
-		s.operator.nodes++
-		s.knock(s.nextToJoin())
-		first, second := s.command(leader, "DRAIN", a.index), s.command(leader, "DRAIN", b.index)
+		leader := s.LeaderOf(0)
+		a, b := s.NextMember(leader, 1), s.NextMember(leader, 2)
+		s.Operator.Nodes++
+		s.Knock(s.NextToJoin())
+		first, second := s.command(leader, "DRAIN", a.Index), s.command(leader, "DRAIN", b.Index)
 		s.expect(s.answer(first) == "" && s.answer(second) == "", "a drain is refused: %s, %s", first.Reply, second.Reply)
-		s.until("the machine joins", func() bool { return s.nextToJoin() == nil })
+		s.until("the machine joins", func() bool { return s.NextToJoin() == nil })
 	}},
 	{"the only voter leaves", fourByOne, "", func(s *stage) {
-		old := s.leaderOf(1)
-		s.operator.leaves[old.index] = true
+		old := s.LeaderOf(1)
+		s.Operator.Leaves[old.Index] = true
 		for range 40 {
-			req := s.append(s.nextMember(s.members[0], 1+max(0, slices.Index(s.members, old))), 1)
+			req := s.append(s.NextMember(s.Members[0], 1+max(0, slices.Index(s.Members, old))), 1)
 			s.expect(s.answer(req) == "", "%s is answered %s", req, req.Reply)
-			s.pass(100 * actor.Millisecond)
+			s.Pass(100 * actor.Millisecond)
 		}
-		s.until("it is removed", func() bool { return s.placed.State(old.index) == placement.Removed })
+		s.until("it is removed", func() bool { return s.Placed.State(old.Index) == placement.Removed })
 	}},
 	{"five copies become three", setting{nodes: 5, founders: 5, copies: 3}, "", func(s *stage) {
-		s.expect(len(s.groups[1].members()) == 3, "bucket 1 has the members %v", s.groups[1].members())
+		s.expect(len(s.Groups[1].Members()) == 3, "bucket 1 has the members %v", s.Groups[1].Members())
 	}},
 	{"a node is to be removed while its last vote has not moved", fourByThree, "drained-by-the-map", func(s *stage) {
 		m := s.follower(1)
 		s.starve(1)
-		s.operator.leaves[m.index] = true
-		s.until("the map has no copy for it", func() bool { return s.placed.Loads()[m.index] == 0 })
-		s.pass(3 * actor.Second)
-		s.expect(s.answer(s.command(s.leaderOf(0), "REMOVE", m.index)) != "", "it is removed")
+		s.Operator.Leaves[m.Index] = true
+		s.until("the map has no copy for it", func() bool { return s.Placed.Loads()[m.Index] == 0 })
+		s.Pass(3 * actor.Second)
+		s.expect(s.answer(s.command(s.LeaderOf(0), "REMOVE", m.Index)) != "", "it is removed")
 	}},
 	{"a removed node is asked how it is before it stops", fourByThree, "", func(s *stage) {
 		m := s.follower(0)
-		s.cutOff(m) // so that it keeps its copies
-		m.lingers, s.operator.leaves[m.index] = true, true
-		s.until("it is removed", func() bool { return s.placed.State(m.index) == placement.Removed })
+		s.CutOff(m) // so that it keeps its copies
+		m.Lingers, s.Operator.Leaves[m.Index] = true, true
+		s.until("it is removed", func() bool { return s.Placed.State(m.Index) == placement.Removed })
 		s.mend()
-		s.pass(3 * actor.Second)
-		info := s.start(m, &Request{Workload: s.workloadOf("INFO"), Args: argv("INFO")})
-		s.expect(s.answer(info) == "" && info.Conn.machine == m, "it does not answer")
-		m.switchOff()
+		s.Pass(3 * actor.Second)
+		info := s.start(m, &world.Request{Workload: s.WorkloadOf("INFO"), Args: world.Argv("INFO")})
+		s.expect(s.answer(info) == "" && info.Conn.Machine == m, "it does not answer")
+		m.SwitchOff()
 	}},
 	{"one link is broken for long", fourByThree, "link-is-loss", func(s *stage) {
-		before := s.placed
-		s.cut(s.leaderOf(0), s.stranger(0))
-		s.pass(5 * s.knobs.RepairAfter)
-		s.expect(s.placed == before, "copies move: %v", s.placed.Buckets)
+		before := s.Placed
+		s.cut(s.LeaderOf(0), s.stranger(0))
+		s.Pass(5 * s.Knobs.RepairAfter)
+		s.expect(s.Placed == before, "copies move: %v", s.Placed.Buckets)
 	}},
 	{"a lost node comes back before its copy is made anew", fourByThree, "", func(s *stage) {
 		m := s.follower(1)
-		id := m.log(1).id
+		id := m.Log(1).ID
 		s.starve(1)
-		m.kill("for long")
-		s.until("its copy is given away", func() bool { return !m.holds(1) })
-		m.boot()
-		s.until("the move is taken back", func() bool { return m.holds(1) })
-		s.expect(m.log(1).id == id, "it has lost its copy")
+		m.Kill("for long")
+		s.until("its copy is given away", func() bool { return !m.Holds(1) })
+		m.Boot()
+		s.until("the move is taken back", func() bool { return m.Holds(1) })
+		s.expect(m.Log(1).ID == id, "it has lost its copy")
 	}},
 	{"the node for a further copy is cut off", fiveByThree, "stuck-copy-stays", func(s *stage) {
-		s.operator.factor, s.operator.single = 1, true
-		s.until("bucket 1 has one copy", func() bool { return len(s.holders(1)) == 1 && s.unsettled() == "" })
-		before := s.holders(1)
+		s.Operator.Factor, s.Operator.Single = 1, true
+		s.until("bucket 1 has one copy", func() bool { return len(s.Holders(1)) == 1 && s.Unsettled() == "" })
+		before := s.Holders(1)
 		s.starve(1)
-		s.operator.factor = 3
+		s.Operator.Factor = 3
 		fresh := s.newHome(1, before)
-		fresh.kill("for long")
-		s.until("it is no home any more", func() bool { return !fresh.holds(1) })
-		s.expect(s.placed.Buckets[1].Move.Why != placement.Loss, "its copy is replaced like one that had caught up")
-		fresh.boot()
+		fresh.Kill("for long")
+		s.until("it is no home any more", func() bool { return !fresh.Holds(1) })
+		s.expect(s.Placed.Buckets[1].Move.Why != placement.Loss, "its copy is replaced like one that had caught up")
+		fresh.Boot()
 	}},
 	{"all homes lose the directory of a bucket", fiveByThree, "", func(s *stage) {
-		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
-		holders := s.holders(1)
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+		holders := s.Holders(1)
 		for _, m := range holders {
-			m.kill("to lose a directory")
+			m.Kill("to lose a directory")
 			s.loseDirectory(m, 1)
-			m.boot()
+			m.Boot()
 		}
-		s.pass(plan.LongAbsence)
-		s.settledAt = 0 // any error is right
-		for _, m := range []*machine{holders[0], s.stranger(1)} {
-			s.expect(s.answer(s.append(m, 1)) == "UNAVAILABLE", "node %d takes the bucket for a new one", m.index)
-			s.expect(s.answer(s.start(m, s.c.gen.epseq(1, "1"))) == "UNAVAILABLE", "node %d takes it for empty", m.index)
+		s.Pass(plan.LongAbsence)
+		s.SettledAt = 0 // any error is right
+		for _, m := range []*world.Machine{holders[0], s.stranger(1)} {
+			s.expect(s.answer(s.append(m, 1)) == "UNAVAILABLE", "node %d takes the bucket for a new one", m.Index)
+			s.expect(s.answer(s.start(m, workload.DrawLastSequence(&s.c.Gen, 1, "1"))) == "UNAVAILABLE",
+				"node %d takes it for empty", m.Index)
 		}
 		s.ended = true // only a backup would help
 	}},
 	{"one home loses the directory of a bucket", fiveByThree, "", func(s *stage) {
 		m := s.follower(1)
-		id := m.log(1).id
-		m.kill("to lose a directory")
+		id := m.Log(1).ID
+		m.Kill("to lose a directory")
 		s.loseDirectory(m, 1)
-		m.boot()
-		s.until("a new copy has its vote", func() bool { return slices.Contains(s.groups[1].left, id) })
+		m.Boot()
+		s.until("a new copy has its vote", func() bool { return slices.Contains(s.Groups[1].Left, id) })
 	}},
 	{"the only copy loses its Raft id", fourByOne, "", func(s *stage) {
-		m := s.leaderOf(1)
+		m := s.LeaderOf(1)
 		s.expect(s.answer(s.append(m, 1)) == "", "an append fails")
-		m.kill("to lose a file")
-		s.expect(m.disk.Remove("buckets/00001/member") == nil && m.disk.SyncDir("buckets/00001") == nil, "it stays")
-		m.boot()
+		m.Kill("to lose a file")
+		s.expect(m.Disk.Remove("buckets/00001/member") == nil && m.Disk.SyncDir("buckets/00001") == nil, "it stays")
+		m.Boot()
 		s.abandon(s.c, nil)
-		s.expect(s.counters["entries given up"] == 0, "entries are lost")
+		s.expect(s.Counters["entries given up"] == 0, "entries are lost")
 	}},
 	{"the only copy loses raft.state", fourByOne, "", func(s *stage) {
-		m := s.leaderOf(1)
+		m := s.LeaderOf(1)
 		s.expect(s.answer(s.append(m, 1)) == "", "an append fails")
-		m.kill("to be damaged")
-		m.damageState(1)
-		m.boot()
-		s.pass(stableMax)
+		m.Kill("to be damaged")
+		m.DamageState(1)
+		m.Boot()
+		s.Pass(world.StableMax)
 		s.expect(s.answer(s.append(m, 1)) == "", "the bucket takes no appends")
 	}},
 	{"the best copy has damage that nobody has found", setting{nodes: 5, founders: 3, copies: 5}, "", func(s *stage) {
-		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
-		s.pass(2 * actor.Second)
-		best := s.machines[0]
-		log := best.disk.Log(1)
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+		s.Pass(2 * actor.Second)
+		best := s.Machines[0]
+		log := best.Disk.Log(1)
 		f := log[slices.IndexFunc(log, func(f damage.Frame) bool { return f.Entry.Kind == segment.Transaction })]
-		best.spoil(f.File, f.Offset+segment.FrameHead, 1, false, "an event is damaged")
-		s.abandon(s.c, slices.Clone(s.members[2:]))
-		s.answer(s.start(best, s.c.gen.epscan(1, "1", upwards(0, event.NoVersion), 1, argv("COUNT", "1"))))
-		s.until("it is mended from the other copy", func() bool { return best.disk.IsRestored(1) })
+		best.Spoil(f.File, f.Offset+segment.FrameHead, 1, false, "an event is damaged")
+		s.abandon(s.c, slices.Clone(s.Members[2:]))
+		s.answer(s.start(best, s.c.Gen.Epscan(1, "1", world.RangeUpwards(0, event.NoVersion), 1, world.Argv("COUNT", "1"))))
+		s.until("it is mended from the other copy", func() bool { return best.Disk.IsRestored(1) })
 	}},
 	{"a node is lost, and another has lost the end of its log", fiveByThree, "", func(s *stage) {
-		s.loseAndDamage(func(m *machine, last uint64) { m.damageEnd(1, last, true) })
+		s.loseAndDamage(func(m *world.Machine, last uint64) { m.DamageEnd(1, last, true) })
 	}},
 	{"a node is lost, and another has lost how it voted", fiveByThree, "", func(s *stage) {
-		s.loseAndDamage(func(m *machine, _ uint64) { m.damageState(1) })
+		s.loseAndDamage(func(m *world.Machine, _ uint64) { m.DamageState(1) })
 	}},
 	{"one of five is down, and another starts with a copy that it can't mend", setting{nodes: 5}, "", func(s *stage) {
-		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
-		down, hurt := s.machines[3], s.machines[4]
-		down.kill("for long")
-		hurt.kill("to be damaged")
-		hurt.damageState(1)
-		hurt.boot()
-		s.pass(stableMax)
-		s.settledAt = 0 // with old releases, an error is right
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+		down, hurt := s.Machines[3], s.Machines[4]
+		down.Kill("for long")
+		hurt.Kill("to be damaged")
+		hurt.DamageState(1)
+		hurt.Boot()
+		s.Pass(world.StableMax)
+		s.SettledAt = 0 // with old releases, an error is right
 		code := s.answer(s.append(hurt, 1))
-		s.expect(hurt.isMending(1) && (code == "" || s.hasOldVersions()), "its clients get %s", code)
-		down.boot()
+		s.expect(hurt.IsMending(1) && (code == "" || s.HasOldVersions()), "its clients get %s", code)
+		down.Boot()
 	}},
 	{"a node asks for an index that was long expected", fiveByThree, "", func(s *stage) {
 		for _, index := range []int{6, 5} {
-			s.leaderOf(0).takeKnock(&placement.Change{Kind: placement.Join, ID: uuid.UUID{byte(index)}, Nodes: []int{index}})
-			s.until("it has its index", func() bool { return s.placed.State(index) == placement.Joining })
-			s.pass(s.knobs.RepairAfter - actor.Second)
-			s.expect(s.placed.State(index) == placement.Joining, "the index %d is given up too soon", index)
-			s.until("it is given up", func() bool { return s.placed.State(index) == placement.Removed })
-			s.pass(actor.Second) // a knock that crosses this change is refused, and a real node knocks again
+			s.LeaderOf(0).TakeKnock(&placement.Change{Kind: placement.Join, ID: uuid.UUID{byte(index)}, Nodes: []int{index}})
+			s.until("it has its index", func() bool { return s.Placed.State(index) == placement.Joining })
+			s.Pass(s.Knobs.RepairAfter - actor.Second)
+			s.expect(s.Placed.State(index) == placement.Joining, "the index %d is given up too soon", index)
+			s.until("it is given up", func() bool { return s.Placed.State(index) == placement.Removed })
+			s.Pass(actor.Second) // a knock that crosses this change is refused, and a real node knocks again
 		}
 	}},
 	{"a new node knocks at two, and one of them passes it on late", fiveByThree, "joined-twice", func(s *stage) {
 		late := s.follower(0)
-		s.settledAt = 0
-		s.net.Isolate(late.index, s.sched.Now()+6*actor.Second)
-		s.operator.joining = uuid.UUID{1}
-		late.takeKnock(&placement.Change{Kind: placement.Join, ID: s.operator.joining})
-		s.operator.nodes++
-		m := s.nextToJoin()
-		s.until("it takes part", func() bool { return s.placed.State(m.index) == placement.Active })
-		s.cutOff(m)
-		s.pass(s.knobs.LinkDelayMax)
-		for _, o := range s.members { // they forget that they have heard it
+		s.SettledAt = 0
+		s.Net.Isolate(late.Index, s.Sched.Now()+6*actor.Second)
+		s.Operator.Joining = uuid.UUID{1}
+		late.TakeKnock(&placement.Change{Kind: placement.Join, ID: s.Operator.Joining})
+		s.Operator.Nodes++
+		m := s.NextToJoin()
+		s.until("it takes part", func() bool { return s.Placed.State(m.Index) == placement.Active })
+		s.CutOff(m)
+		s.Pass(s.Knobs.LinkDelayMax)
+		for _, o := range s.Members { // they forget that they have heard it
 			if o != late {
-				o.restart()
+				o.Restart()
 			}
 		}
-		s.pass(plan.LongAbsence)
-		s.expect(len(s.placed.Nodes) == m.index+1, "it has two indexes: %v", s.placed.Nodes)
+		s.Pass(plan.LongAbsence)
+		s.expect(len(s.Placed.Nodes) == m.Index+1, "it has two indexes: %v", s.Placed.Nodes)
 	}},
 	{"the disk of a new node is nearly full", fiveByThree, "moved-to-full-disk", func(s *stage) {
-		s.operator.nodes++
-		m := s.nextToJoin()
-		s.until("it joins", func() bool { return !m.isSpare })
-		m.disk.SetCapacity(m.disk.Used())
-		m.spaceShort = true
-		s.pass(20 * actor.Second)
-		s.expect(!slices.ContainsFunc(s.maps, func(p *placement.Map) bool {
-			return len(p.Nodes) > m.index && p.Loads()[m.index] > 0
+		s.Operator.Nodes++
+		m := s.NextToJoin()
+		s.until("it joins", func() bool { return !m.IsSpare })
+		m.Disk.SetCapacity(m.Disk.Used())
+		m.SpaceShort = true
+		s.Pass(20 * actor.Second)
+		s.expect(!slices.ContainsFunc(s.Maps, func(p *placement.Map) bool {
+			return len(p.Nodes) > m.Index && p.Loads()[m.Index] > 0
 		}), "it is given copies")
 	}},
 	{"a new leader is asked before it has applied its term", fiveByThree, "asked-too-early", func(s *stage) {
-		old, relay := s.leaderOf(1), s.stranger(1)
+		old, relay := s.LeaderOf(1), s.stranger(1)
 		s.expect(s.answer(s.append(relay, 1)) == "", "an append fails")
-		s.settledAt = 0
-		followers := slices.DeleteFunc(s.holders(1), func(m *machine) bool { return m == old })
+		s.SettledAt = 0
+		followers := slices.DeleteFunc(s.Holders(1), func(m *world.Machine) bool { return m == old })
 		for _, m := range followers { // they store the append, and don't hear that it is committed
-			s.net.Cut(m.index, old.index, s.sched.Now()+forGood)
+			s.Net.Cut(m.Index, old.Index, s.Sched.Now()+world.ForGood)
 		}
-		last := followers[0].served(1).LastIndex()
+		last := followers[0].Served(1).LastIndex()
 		req := s.append(relay, 1)
 		s.until("both have it", func() bool {
-			return followers[0].served(1).LastIndex() > last && followers[1].served(1).LastIndex() > last
+			return followers[0].Served(1).LastIndex() > last && followers[1].Served(1).LastIndex() > last
 		})
-		s.pass(50 * actor.Millisecond)
-		until := s.sched.Now() + 3*actor.Second // they elect, and commit nothing
-		s.net.CutBulk(followers[0].index, followers[1].index, until)
-		s.net.CutBulk(followers[1].index, followers[0].index, until)
-		old.kill("with an append under way")
+		s.Pass(50 * actor.Millisecond)
+		until := s.Sched.Now() + 3*actor.Second // they elect, and commit nothing
+		s.Net.CutBulk(followers[0].Index, followers[1].Index, until)
+		s.Net.CutBulk(followers[1].Index, followers[0].Index, until)
+		old.Kill("with an append under way")
 		s.expect(s.answer(req) == "", "%s is answered %s", req, req.Reply)
-		old.boot()
+		old.Boot()
 	}},
 	{"a node gets its vote while its relay has an append", fiveByThree, "sides-overtake", func(s *stage) {
-		before := s.holders(1)
-		s.operator.leaves[s.follower(1).index] = true
+		before := s.Holders(1)
+		s.Operator.Leaves[s.follower(1).Index] = true
 		fresh := s.newHome(1, before)
-		s.settledAt = 0
+		s.SettledAt = 0
 		for _, m := range before {
-			s.net.CutBulk(fresh.index, m.index, s.sched.Now()+forGood)
+			s.Net.CutBulk(fresh.Index, m.Index, s.Sched.Now()+world.ForGood)
 		}
-		c := s.addClient(fresh.index)
-		c.queueOnly = false // so that it sends before the first answer
+		c := s.AddClient(fresh.Index)
+		c.QueueOnly = false // so that it sends before the first answer
 		first := s.appendOver(c, 1)
-		s.until("it has changed sides", func() bool { return fresh.log(1).wasAway && !fresh.log(1).away })
-		s.expect(first.Outcome == Pending, "%s is answered too early", first)
+		s.until("it has changed sides", func() bool { return fresh.Log(1).WasAway && !fresh.Log(1).Away })
+		s.expect(first.Outcome == model.Pending, "%s is answered too early", first)
 		second := s.appendOver(c, 1)
 		s.until("the second append is sent", func() bool { return second.CallAt > 0 })
 		s.mend()
 		s.expect(s.answer(second) == "" && s.answer(first) == "", "an append fails")
 	}},
 	{"a leader stops in order", setting{nodes: 3}, "stop-keeps-lead", func(s *stage) {
-		s.pass(stableMax)
-		old := s.leaderOf(1)
-		old.stop()
-		s.pass(500 * actor.Millisecond)
-		s.expect(s.leaderOf(1) != old, "it leads while its sessions end")
-		s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "its successor takes no append")
+		s.Pass(world.StableMax)
+		old := s.LeaderOf(1)
+		old.Stop()
+		s.Pass(500 * actor.Millisecond)
+		s.expect(s.LeaderOf(1) != old, "it leads while its sessions end")
+		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "its successor takes no append")
 	}},
 	{"a follower gives up an append that its leader never got", impatient, "oldest-ignored", func(s *stage) {
-		follower := s.machines[(s.leaderOf(1).index+1)%3]
+		follower := s.Machines[(s.LeaderOf(1).Index+1)%3]
 		s.expect(s.answer(s.append(follower, 1)) == "", "an append fails")
-		s.cutOff(follower)
+		s.CutOff(follower)
 		s.expect(s.answer(s.append(follower, 1)) != "", "an append gets through")
 		s.mend()
 		s.expect(s.answer(s.append(follower, 1)) == "", "the next append fails, too")
@@ -389,15 +393,15 @@ var scenes = []struct {
 }
 
 // playScene returns what a scene has broken.
-func playScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *Violation {
+func playScene(t *testing.T, seed uint64, setting setting, play func(*stage)) *model.Violation {
 	s := newStage(t, seed, setting)
-	if !s.over() {
+	if !s.Over() {
 		play(s)
 	}
-	if s.heal(nil); !s.over() && !s.ended && s.healAll() && s.demandService(s.members) {
-		s.readEverything(s.addClient(s.anyMachine().index))
+	if s.heal(nil); !s.Over() && !s.ended && s.healAll() && s.demandService(s.Members) {
+		s.readEverything(s.AddClient(s.AnyMachine().Index))
 	}
-	return s.violation
+	return s.Violation
 }
 
 func TestCluster_Scenes(t *testing.T) {
@@ -424,19 +428,19 @@ func TestCluster_ScenesFindBugs(t *testing.T) {
 			if v == nil {
 				t.Fatalf("the scene %q does not find it", scene.name)
 			}
-			t.Log(shorten(fmt.Sprint(v)))
+			t.Log(world.Shorten(fmt.Sprint(v)))
 		})
 	}
 }
 
 func TestAwaitWell_GivesUp(t *testing.T) {
-	for slowUntil, want := range map[actor.Instant]string{0: "20.000000s after", forGood: "30.000000s after"} {
+	for slowUntil, want := range map[actor.Instant]string{0: "20.000000s after", world.ForGood: "30.000000s after"} {
 		s := newStage(t, 1, setting{nodes: 3})
-		s.slowUntil, s.healed = slowUntil, false
-		s.machines[2].loseDisk()
-		s.pass(heardWithin)
-		if s.awaitWell(s.c) || !strings.Contains(fmt.Sprint(s.violation), want) {
-			t.Errorf("a node never joins, and the violation is %v, want one %s", s.violation, want)
+		s.SlowUntil, s.Healed = slowUntil, false
+		s.Machines[2].LoseDisk()
+		s.Pass(world.HeardWithin)
+		if s.AwaitWell(s.c) || !strings.Contains(fmt.Sprint(s.Violation), want) {
+			t.Errorf("a node never joins, and the violation is %v, want one %s", s.Violation, want)
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/sim/damage"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
 )
 
@@ -24,8 +26,8 @@ type setting struct {
 
 // stage is a world in which only the scene acts.
 type stage struct {
-	*World
-	c     *Client
+	*runner
+	c     *world.Client
 	ended bool // the cluster can't go on, and the scene has checked all that it should do then
 }
 
@@ -41,133 +43,135 @@ func newStage(t *testing.T, seed uint64, s setting) *stage {
 	}
 	o := options(t)
 	if testing.Verbose() {
-		o.Text, o.Level = func(line string) { t.Log(line) }, TraceWorld
+		o.Text, o.Level = func(line string) { t.Log(line) }, world.TraceWorld
 	}
 	w := newRunner(p, o)
-	if w.isSpread() {
-		w.found()
+	if w.IsSpread() {
+		w.Found()
 	} else {
-		for _, m := range w.machines {
-			m.boot()
+		for _, m := range w.Machines {
+			m.Boot()
 		}
-		w.awaitLeaders()
+		w.AwaitLeaders()
 	}
-	w.begun = true
-	for _, m := range w.machines {
-		m.neglected = true
+	w.Begun = true
+	for _, m := range w.Machines {
+		m.Neglected = true
 	}
-	return &stage{World: w, c: w.addClient(0)}
+	return &stage{runner: w, c: w.AddClient(0)}
 }
 
 // expect ends the scene unless something is so.
 func (s *stage) expect(is bool, format string, args ...any) {
 	if !is {
-		s.violate(violated("scene", format, args...))
+		s.Violate(model.Violated("scene", format, args...))
 	}
 }
 
 // start sends a request to a node, over a connection of its own.
-func (s *stage) start(m *machine, req *Request) *Request { return s.send(s.addClient(m.index), req) }
+func (s *stage) start(m *world.Machine, req *world.Request) *world.Request {
+	return s.send(s.AddClient(m.Index), req)
+}
 
-func (s *stage) send(c *Client, req *Request) *Request {
-	c.queue = append(c.queue, req)
-	c.wake(0)
+func (s *stage) send(c *world.Client, req *world.Request) *world.Request {
+	c.Queue = append(c.Queue, req)
+	c.Wake(0)
 	return req
 }
 
 // answer waits for the answer to a request, and returns its code.
-func (s *stage) answer(req *Request) string {
-	s.runUntil(s.sched.Now()+changeMax+serveMax, func() bool { return req.Outcome != Pending })
-	s.expect(req.Outcome != Pending, "%s is not answered", req)
-	return req.code()
+func (s *stage) answer(req *world.Request) string {
+	s.RunUntil(s.Sched.Now()+world.ChangeMax+world.ServeMax, func() bool { return req.Outcome != model.Pending })
+	s.expect(req.Outcome != model.Pending, "%s is not answered", req)
+	return req.Code()
 }
 
-func (s *stage) command(m *machine, verb string, n int) *Request {
-	return s.start(m, &Request{Workload: changeWork, Args: argv("ECLUSTER", verb, strconv.Itoa(n))})
+func (s *stage) command(m *world.Machine, verb string, n int) *world.Request {
+	return s.start(m, &world.Request{Workload: world.ChangeWork, Args: world.Argv("ECLUSTER", verb, strconv.Itoa(n))})
 }
 
-func (s *stage) append(m *machine, bucket int) *Request {
-	return s.appendOver(s.addClient(m.index), bucket)
+func (s *stage) append(m *world.Machine, bucket int) *world.Request {
+	return s.appendOver(s.AddClient(m.Index), bucket)
 }
 
-func (s *stage) appendOver(c *Client, bucket int) *Request {
-	return s.send(c, s.c.gen.appendTo(s.c.gen.sharedStream(bucket).ID, event.Expected{}))
+func (s *stage) appendOver(c *world.Client, bucket int) *world.Request {
+	return s.send(c, s.c.Gen.AppendTo(s.c.Gen.SharedStream(bucket).ID, event.Expected{}))
 }
 
 // until waits until something is so.
 func (s *stage) until(what string, is func() bool) {
-	s.runUntil(s.sched.Now()+movesMax, is)
+	s.RunUntil(s.Sched.Now()+world.MovesMax, is)
 	s.expect(is(), "it does not happen that %s", what)
 }
 
 // stranger returns a member that has no copy of a bucket.
-func (s *stage) stranger(bucket int) *machine {
-	return s.members[slices.IndexFunc(s.members, func(m *machine) bool { return !m.holds(bucket) })]
+func (s *stage) stranger(bucket int) *world.Machine {
+	return s.Members[slices.IndexFunc(s.Members, func(m *world.Machine) bool { return !m.Holds(bucket) })]
 }
 
 // newHome waits until a member that is none of before has begun a copy of a bucket.
-func (s *stage) newHome(bucket int, before []*machine) *machine {
+func (s *stage) newHome(bucket int, before []*world.Machine) *world.Machine {
 	i := -1
 	s.until("a copy is begun", func() bool {
-		i = slices.IndexFunc(s.members, func(m *machine) bool {
-			return m.served(bucket) != nil && !slices.Contains(before, m)
+		i = slices.IndexFunc(s.Members, func(m *world.Machine) bool {
+			return m.Served(bucket) != nil && !slices.Contains(before, m)
 		})
 		return i >= 0
 	})
-	return s.members[max(i, 0)]
+	return s.Members[max(i, 0)]
 }
 
 // follower returns a member that has a copy of a bucket, and leads neither that nor bucket 0.
-func (s *stage) follower(bucket int) *machine {
-	holders := s.holders(bucket)
-	i := slices.IndexFunc(holders, func(m *machine) bool { return m != s.leaderOf(bucket) && m != s.leaderOf(0) })
+func (s *stage) follower(bucket int) *world.Machine {
+	holders := s.Holders(bucket)
+	i := slices.IndexFunc(holders, func(m *world.Machine) bool { return m != s.LeaderOf(bucket) && m != s.LeaderOf(0) })
 	return holders[i]
 }
 
 // cut breaks the link between two nodes until the network heals.
-func (s *stage) cut(a, b *machine) {
-	s.settledAt = 0
-	s.net.Cut(a.index, b.index, s.sched.Now()+forGood)
-	s.net.Cut(b.index, a.index, s.sched.Now()+forGood)
+func (s *stage) cut(a, b *world.Machine) {
+	s.SettledAt = 0
+	s.Net.Cut(a.Index, b.Index, s.Sched.Now()+world.ForGood)
+	s.Net.Cut(b.Index, a.Index, s.Sched.Now()+world.ForGood)
 }
 
 func (s *stage) mend() {
-	s.net.Heal()
+	s.Net.Heal()
 }
 
 // starve keeps all entries from the nodes that have no copy of a bucket, so that a move of it can't end.
 func (s *stage) starve(bucket int) {
-	s.settledAt = 0
-	for _, from := range s.holders(bucket) {
-		for _, to := range s.members {
-			if !to.holds(bucket) {
-				s.net.CutBulk(from.index, to.index, s.sched.Now()+forGood)
+	s.SettledAt = 0
+	for _, from := range s.Holders(bucket) {
+		for _, to := range s.Members {
+			if !to.Holds(bucket) {
+				s.Net.CutBulk(from.Index, to.Index, s.Sched.Now()+world.ForGood)
 			}
 		}
 	}
 }
 
 // loseDirectory deletes a copy of a node that is down.
-func (s *stage) loseDirectory(m *machine, bucket int) {
-	for _, name := range slices.Backward(m.disk.Names()) {
+func (s *stage) loseDirectory(m *world.Machine, bucket int) {
+	for _, name := range slices.Backward(m.Disk.Names()) {
 		if damage.BucketOf(name) == bucket && strings.HasPrefix(name, "buckets/") && !strings.HasSuffix(name, "/") {
-			s.expect(m.disk.Remove(name) == nil && m.disk.SyncDir(path.Dir(name)) == nil, "%s can't be removed", name)
+			s.expect(m.Disk.Remove(name) == nil && m.Disk.SyncDir(path.Dir(name)) == nil, "%s can't be removed", name)
 		}
 	}
 }
 
 // loseAndDamage loses the leader of bucket 1 for good, and damages one of its other copies. Nothing that was
 // acknowledged is lost, but without an operator nobody can know that.
-func (s *stage) loseAndDamage(damage func(m *machine, last uint64)) {
-	s.expect(s.answer(s.append(s.leaderOf(1), 1)) == "", "an append fails")
-	s.pass(2 * actor.Second)
-	lost, hurt := s.leaderOf(1), s.follower(1)
-	last := hurt.served(1).LastIndex()
-	hurt.kill("to be damaged")
-	lost.switchOff()
+func (s *stage) loseAndDamage(damage func(m *world.Machine, last uint64)) {
+	s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
+	s.Pass(2 * actor.Second)
+	lost, hurt := s.LeaderOf(1), s.follower(1)
+	last := hurt.Served(1).LastIndex()
+	hurt.Kill("to be damaged")
+	lost.SwitchOff()
 	damage(hurt, last)
-	hurt.boot()
-	s.pass(plan.LongAbsence)
-	s.abandon(s.c, []*machine{lost})
-	s.expect(s.counters["entries given up"] == 0, "entries are lost")
+	hurt.Boot()
+	s.Pass(plan.LongAbsence)
+	s.abandon(s.c, []*world.Machine{lost})
+	s.expect(s.Counters["entries given up"] == 0, "entries are lost")
 }

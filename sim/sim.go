@@ -1,37 +1,26 @@
-// Package sim runs a whole node, the same code as in production, in a simulated world
-// in which everything fails that can fail: the process dies in the middle of a write,
-// power is lost, syncs fail or hang, bits flip, clients disconnect within a frame. It
-// checks what clients were told and what the log shows.
+// Package sim runs a node or a cluster, with the same code as in production, in a simulated world in which everything
+// fails that can fail: a process dies in the middle of a write, power is lost, syncs fail or hang, bits flip, links
+// break, clients disconnect within a frame. It checks what clients were told and what the logs show.
 //
-// [NewPlan] draws a plan from a seed: settings and faults as data (package plan). [Run]
-// carries it out on one goroutine in virtual time (package sched). The same plan gives
-// the same run, which [Result].Hash proves. A run has three phases: clients work while
-// faults strike; then all faults end and the node restarts; then all that was ever
-// acknowledged is read back, twice, with another restart between.
+// [NewPlan] draws a plan from a seed: settings and faults as data (package plan). [Run] carries it out on one goroutine
+// in virtual time (package sched). The same plan gives the same run, which [Result].Hash proves. A run has up to four
+// phases:
 //
-// The [Model] has the log of each bucket as the node made it visible. Every entry must
-// be what a client asked for and must stay the same in every later life of the node;
-// every reply must fit some state of that log between call and return.
+//  1. Faults: clients work while the faults of the plan strike. Replies must be right, but may be errors (run.go).
+//  2. Liveness: the faults end on a majority of the nodes, which must serve again without help (liveness.go).
+//  3. Reading back: all faults end, all nodes restart, and every partition is read and compared (readback.go).
+//  4. Drills, in some seeds: one thing after the other goes wrong, each with a known result (drill.go, drill_*.go).
 //
-// The first word of a file's name says what it belongs to:
-//
-//   - world, sim, trace: a run as a whole, and its result
-//   - machine: a process, its clock, and what an operator does; disk: the faults that strike its files
-//   - cluster: what befalls several machines, and the links between them
-//   - client: requests, connections, subscriptions and dialogues
-//   - workload: the requests of each command, and what their replies must be
-//   - model: the log as it must be, which streams it has, and what is deleted
-//   - check: one property or more each
-//   - phase: what comes after the faults
-//   - script: requests as text; recorder: the timeline
-//
-// What can do without the rest has a folder of its own: damage, coverage, linear, fullscan and others.
+// This package has the phases, and [Scenario], which adds the commands of another Go module to a run. It is built on
+// four internal packages: model has the logs as they must be; world has the machines, the clients and the checks of
+// each step; workload has the requests of each command and the checks of their replies; groups has the workers of
+// consumer groups. docs/internals/simulation.md explains how to use the simulator and how to extend it.
 package sim
 
 import (
-	"fmt"
-
 	"sierradb/core/actor"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
 	"sierradb/sim/plan"
 	"sierradb/sim/timeline"
 )
@@ -63,31 +52,20 @@ type Options struct {
 	Scenario *Scenario
 }
 
+// Level says how much a trace tells. Each level includes those before it; zero stands for everything.
+type Level = world.Level
+
+// ParseLevel returns the level with a name: world, requests, actors or files.
+func ParseLevel(name string) (Level, error) { return world.ParseLevel(name) }
+
 // Violation says which property a run broke, and how.
-type Violation struct {
-	Property string // "D3 immutable"
-	Text     string
-	At       actor.Instant // of virtual time
-}
+type Violation = model.Violation
 
-func (v *Violation) Error() string {
-	return fmt.Sprintf("%s violated at %s: %s", v.Property, seconds(v.At), v.Text)
-}
+// Counters count what happened in a run: without them a run that did nothing would look clean.
+type Counters = world.Counters
 
-// violated makes a violation; [World.violate] adds the time.
-func violated(property, format string, args ...any) *Violation {
-	return &Violation{Property: property, Text: fmt.Sprintf(format, args...)}
-}
-
-// as makes a wrong reply a violation of the property that the reply is about. Others, and nil, stay as they are.
-func (v *Violation) as(property string) *Violation {
-	if v != nil && v.Property == "replies" {
-		v.Property = property
-	}
-	return v
-}
-
-func seconds(t actor.Instant) string { return fmt.Sprintf("%.6fs", float64(t)/float64(actor.Second)) }
+// CheckedToTheEnd is the counter of runs that have passed all of their phases. A run that has not is no pass.
+const CheckedToTheEnd = world.CheckedToTheEnd
 
 // Result is what a run came to.
 type Result struct {
@@ -100,7 +78,7 @@ type Result struct {
 	Violation   *Violation // nil: the run is clean
 	Stack       []byte     // of a panic that is the violation
 
-	world *World
+	world *world.World
 }
 
 // Run carries out a plan.
@@ -110,10 +88,9 @@ func Run(p *plan.Plan, o Options) *Result {
 	return w.result()
 }
 
-func newRunner(p *plan.Plan, o Options) *World {
-	w := newWorld(p, allTraffic(), hooks{
-		Entropy: o.Entropy, Stack: o.Stack, Record: o.Record, Text: o.Text, Level: o.Level, Spans: o.Spans, Off: o.Off,
-	})
-	w.team, w.scenario = newTeam(w), newScenarioRun(w, o.Scenario)
-	return w
+// CheckLinear asks package linear for a second opinion on every partition of a clean
+// run (rule D4). It is apart from [Run] because it starts goroutines and looks at the clock.
+// undecided counts the partitions for which the time was too short.
+func (r *Result) CheckLinear() (v *Violation, undecided int) {
+	return r.world.CheckLinear()
 }

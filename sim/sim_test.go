@@ -8,9 +8,12 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/commands"
 	"sierradb/core/actor"
 	"sierradb/internal/heavy"
+	"sierradb/sim/coverage"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/workload"
+	"sierradb/sim/internal/world"
 	"sierradb/sim/mutants"
 	"sierradb/sim/plan"
 	"sierradb/sim/timeline"
@@ -26,7 +29,7 @@ func options(t *testing.T) Options {
 // TestSim runs a few fixed seeds; simrun runs any number.
 func TestSim(t *testing.T) {
 	modes := map[string]int{}
-	sum := make(Counters)
+	sum := make(world.Counters)
 	for seed := range heavy.Size[uint64](30, 8) {
 		p := NewPlan(seed)
 		r := Run(p, options(t))
@@ -53,7 +56,7 @@ func TestSim(t *testing.T) {
 		"crashes in recovery", "sectors torn",
 		"bits flipped", "damage reported", "retries acknowledged", "connections cut", "replies WRONGVER",
 		"replies IDCONFLICT",
-		"malformed requests", CheckedToTheEnd, "mark log rolled"} {
+		"malformed requests", world.CheckedToTheEnd, "mark log rolled"} {
 		if sum[name] == 0 {
 			t.Errorf("30 seeds never counted %q", name)
 		}
@@ -161,7 +164,7 @@ func checkSpans(t *testing.T, seed uint64, r *Result, spans []*timeline.Span) {
 func TestTrace_Levels(t *testing.T) {
 	heavy.Skip(t)
 	var last []string
-	for l := TraceWorld; l <= TraceFiles; l++ {
+	for l := world.TraceWorld; l <= world.TraceFiles; l++ {
 		var lines []string
 		o := options(t)
 		o.Level, o.Text = l, func(line string) { lines = append(lines, line) }
@@ -177,7 +180,7 @@ func TestTrace_Levels(t *testing.T) {
 		}
 		last = lines
 	}
-	if _, err := ParseLevel("everything"); err == nil {
+	if _, err := world.ParseLevel("everything"); err == nil {
 		t.Error("there is no level of that name")
 	}
 }
@@ -208,26 +211,6 @@ func TestPlan_IsData(t *testing.T) {
 	}
 }
 
-// TestWorkloads: a command that nobody simulates is not tested.
-func TestWorkloads(t *testing.T) {
-	var modules []string
-	works := slices.Clone(workerCommands)
-	for _, m := range commands.Builtin().All() {
-		modules = append(modules, m.Spec.Name)
-	}
-	for _, wl := range allTraffic().Workloads {
-		works = append(works, wl.Name)
-		if wl.Gen == nil || wl.Check == nil || wl.Weight < 1 {
-			t.Errorf("the workload of %s is not complete", wl.Name)
-		}
-	}
-	slices.Sort(modules)
-	slices.Sort(works)
-	if !slices.Equal(modules, works) {
-		t.Errorf("commands:  %v\nworkloads: %v", modules, works)
-	}
-}
-
 // TestSim_FindsPlantedBug: the simulator proves itself on bugs that break nearly
 // every run.
 func TestSim_FindsPlantedBug(t *testing.T) {
@@ -244,5 +227,157 @@ func TestSim_FindsPlantedBug(t *testing.T) {
 				t.Error("it was not found in 20 seeds")
 			}
 		})
+	}
+}
+
+// TestOff: a checker whose verdicts are thrown away counts nothing, and all
+// others count what they did before.
+func TestOff(t *testing.T) {
+	heavy.Skip(t)
+	o := options(t)
+	whole := Run(NewPlan(4), o)
+	for _, name := range []string{"D3 reads", "D1 acknowledged", "I15 errors"} {
+		o.Off = []string{name}
+		off := Run(NewPlan(4), o)
+		if off.Hash != whole.Hash {
+			t.Errorf("without %s the run is another one", name)
+		}
+		for _, p := range coverage.Properties() {
+			counter := "checked " + p.Name
+			if want := whole.Counters[counter]; p.Name != name && off.Counters[counter] != want {
+				t.Errorf("without %s, %s is counted %d times, expected %d", name, p.Name, off.Counters[counter], want)
+			}
+		}
+		if whole.Counters["checked "+name] == 0 || off.Counters["checked "+name] != 0 {
+			t.Errorf("%s is counted %d times, %d when it is off",
+				name, whole.Counters["checked "+name], off.Counters["checked "+name])
+		}
+	}
+}
+
+// TestBurst_Stuck: clients that get no answer after healing are noticed.
+func TestBurst_Stuck(t *testing.T) {
+	m := world.NewHandmade(t, workload.Traffic()) // and there is no node
+	if w := (&runner{World: m.World}); w.runSecondBurst() {
+		t.Fatal("a world without a node answers a burst of requests")
+	}
+	world.WantBroken(t, m.World.Violation, "D8 liveness")
+}
+
+// TestBurst_IsMade: every run with drills makes it, and its requests
+// are answered.
+func TestBurst_IsMade(t *testing.T) {
+	p := NewPlan(11)
+	p.Knobs.Drills = true
+	r := Run(p, options(t))
+	if r.Violation != nil {
+		t.Fatal(r.Violation)
+	}
+	k := &r.world.Plan.Knobs
+	second := 0
+	for _, req := range r.world.History {
+		if req.InSecondBurst && req.Outcome != model.Pending {
+			second++
+		}
+	}
+	if r.Counters["second bursts"] != 1 || second < k.Clients*(k.Requests/4) {
+		t.Errorf("%d requests were made in %d second bursts, expected %d and more",
+			second, r.Counters["second bursts"], k.Clients*(k.Requests/4))
+	}
+}
+
+// TestScripted_Subscriptions: a run's requests for subscriptions, and what they say of their ids, outlive the run
+// as a script. The requests of the last phase are not compared, since a script has none of them.
+func TestScripted_Subscriptions(t *testing.T) {
+	heavy.Skip(t)
+	succeeded := func(r *Result, sum map[string]int) {
+		t.Helper()
+		if r.Violation != nil {
+			t.Fatal(r.Violation)
+		}
+		for _, req := range r.world.History {
+			if !req.AfterHealing && req.Client < r.world.Knobs.Clients && req.Workload != nil && req.Succeeded() {
+				sum[req.Workload.Name]++
+			}
+		}
+	}
+	run, script := map[string]int{}, map[string]int{}
+	for seed := uint64(1); seed <= 40; seed++ {
+		calm := NewPlan(seed)
+		calm.Faults = nil
+		calm.Knobs.MemoryBudget = 0 // who is cut off for want of memory depends on the moment
+		r := Run(calm, options(t))
+		succeeded(r, run)
+		p, err := ParsePlan(r.Scripted().Text())
+		if err != nil {
+			t.Fatal(err)
+		}
+		succeeded(Run(p, options(t)), script)
+	}
+	for _, name := range []string{"ESUB", "EPSUB", "EACK", "EUNSUB"} {
+		t.Logf("%s: %d succeed in runs, %d in their scripts", name, run[name], script[name])
+		// A script has other timing, so a few requests meet a lost connection, a limit or another stream's key.
+		if run[name] < 20 || script[name] < run[name]-max(2, run[name]/50) {
+			t.Errorf("%s: %d succeed in runs, %d in their scripts", name, run[name], script[name])
+		}
+	}
+}
+
+// rivalryPlan is a run of three nodes with nothing but one fault.
+func rivalryPlan(seed uint64, f plan.Fault) *plan.Plan {
+	p := NewClusterPlan(seed, 3)
+	p.Mode, p.Faults = "swarm", []plan.Fault{f}
+	p.Knobs.LinkDropOneIn, p.Knobs.NeverReads, p.Knobs.Clients = 0, false, 4
+	return p
+}
+
+// TestRivalry: while it lasts, every second client uses only the node, and the others do without it.
+func TestRivalry(t *testing.T) {
+	heavy.Skip(t)
+	f := plan.Fault{Kind: plan.Rivalry, Node: 1, At: 5 * actor.Second, For: actor.Second}
+	inside, outside := 0, 0
+	for seed := range uint64(4) {
+		r := Run(rivalryPlan(seed, f), options(t))
+		if r.Violation != nil {
+			t.Fatalf("seed %d: %v", seed, r.Violation)
+		}
+		for _, req := range r.world.History {
+			if req.CallAt <= f.At || req.CallAt >= f.At+f.For {
+				continue
+			}
+			there := req.Conn.Machine.Index == f.Node
+			if there != (req.Client%2 == 0) {
+				t.Fatalf("seed %d: %s is made at node %d", seed, req, req.Conn.Machine.Index)
+			}
+			if there {
+				inside++
+			} else {
+				outside++
+			}
+		}
+	}
+	if inside < 30 || outside < 30 {
+		t.Errorf("%d requests were made at the node, %d elsewhere, expected 30 and more", inside, outside)
+	}
+}
+
+// TestDepose: the others elect while the old leader believes that it leads. Now and then their first campaigns fail.
+func TestDepose(t *testing.T) {
+	heavy.Skip(t)
+	const seeds = 8
+	f := plan.Fault{Kind: plan.Depose, At: 5 * actor.Second, For: 900 * actor.Millisecond}
+	inTime := 0
+	for seed := range uint64(seeds) {
+		r := Run(rivalryPlan(seed, f), options(t))
+		if r.Violation != nil {
+			t.Fatalf("seed %d: %v", seed, r.Violation)
+		}
+		if slices.ContainsFunc(r.world.Model.Buckets[0].Leaders,
+			func(l model.Leader) bool { return f.At < l.Since && l.Since < f.At+f.For }) {
+			inTime++
+		}
+	}
+	if inTime < seeds/2 {
+		t.Errorf("in %d of %d runs another leader was elected before the old one heard anything", inTime, seeds)
 	}
 }

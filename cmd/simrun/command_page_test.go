@@ -39,11 +39,12 @@ func TestWriteACommand(t *testing.T) {
 		}
 		return text
 	}
-	for _, file := range []string{"commands/elast.go", "sim/workload_elast.go"} {
+	for _, file := range []string{"commands/elast.go", "sim/internal/workload/elast.go"} {
 		put(file, between(between(string(page)+"\n#", file+"\n", "\n#"), "```go\n", "```\n"))
 	}
 	// The page shows these lines as they are with the new command.
-	for file, added := range map[string]string{"commands/builtin.go": " ELast,", "sim/workload.go": " elastWork,"} {
+	additions := map[string]string{"commands/builtin.go": " ELast,", "sim/internal/workload/workload.go": " elastWork,"}
+	for file, added := range additions {
 		changed := strings.TrimSpace(between(string(page), " in "+file+":\n", "\n\n"))
 		text, err := os.ReadFile(filepath.Join(root, file))
 		if err != nil {

@@ -11,9 +11,10 @@ import (
 
 // TestExcuses_StandInTheManual: an excuse for what the manual does not allow would hide a bug.
 func TestExcuses_StandInTheManual(t *testing.T) {
-	files, _ := filepath.Glob("../*.go")
+	phases, _ := filepath.Glob("../*.go")
+	parts, _ := filepath.Glob("../internal/*/*.go")
 	var code []byte
-	for _, name := range files {
+	for _, name := range append(phases, parts...) {
 		data, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
@@ -29,7 +30,7 @@ func TestExcuses_StandInTheManual(t *testing.T) {
 		if coverage.Meaning(e.Property) == "" {
 			t.Errorf("%s: no property is called %q", e.Name, e.Property)
 		}
-		if !strings.Contains(string(code), `excuse("`+e.Name+`")`) {
+		if !strings.Contains(string(code), `.Excuse("`+e.Name+`")`) {
 			t.Errorf("%s: no check asks for it", e.Name)
 		}
 	}

@@ -12,10 +12,9 @@ import (
 // TestProperties compares the list with the checkers: each property must be checked
 // somewhere, and each that can be violated must be in the list.
 func TestProperties(t *testing.T) {
-	files, err := filepath.Glob("../*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
+	phases, _ := filepath.Glob("../*.go")
+	parts, _ := filepath.Glob("../internal/*/*.go")
+	files := slices.Concat(phases, parts)
 	var source strings.Builder
 	for _, name := range files {
 		if strings.HasSuffix(name, "_test.go") {
@@ -33,7 +32,7 @@ func TestProperties(t *testing.T) {
 		}
 		return names
 	}
-	broken, judged := found(`violated\("([^"]+)"`), found(`checked(?:Times)?\("([^"]+)"`)
+	broken, judged := found(`Violated\("([^"]+)"`), found(`[cC]hecked(?:Times|AfterRun)?\("([^"]+)"`)
 	var listed []string
 	for _, p := range Properties() {
 		listed = append(listed, p.Name)

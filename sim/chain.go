@@ -1,0 +1,93 @@
+package sim
+
+import (
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+)
+
+// A chain is a series of appends of which each is sent after the reply to the one before, through any node and to any
+// bucket. So each is a cause of all later ones. One subscriber follows the chain with a filter.
+
+// writeChain starts the writers of the chain, and its subscriber.
+func (w *runner) writeChain() {
+	if w.Knobs.Chain == 0 || w.Plan.Script != nil || w.HasScenario {
+		return
+	}
+	w.ChainLeft = w.Knobs.Chain
+	reader := w.AddClient(len(w.Members) - 1)
+	reader.Queue = []*world.Request{reader.Gen.Understood("EPSUB", "*", "FROM", "0", "PREFIX", "chain-")}
+	var writers []*world.Client
+	for node := range min(len(w.Members), 3) {
+		writers = append(writers, w.AddClient(node))
+	}
+	c := writers[0]
+	var next func()
+	next = func() {
+		if w.Healed || w.ChainLeft == 0 {
+			return
+		}
+		if w.Sched.After(w.Knobs.SyncMax/4+200*actor.Microsecond+w.Sched.Now()/1000, next); !c.Done() {
+			return
+		}
+		if w.ChainLeft--; c.Rand.Chance(1, 2) {
+			c = world.Choose(c.Rand, writers...)
+		}
+		c.Queue = []*world.Request{appendLink(&c.Gen, c.Rand.Intn(w.Knobs.Buckets))}
+		c.Wake(0)
+	}
+	w.Sched.After(0, next)
+}
+
+// chainBesideSlowLink writes a short chain when all nodes are well, since faults leave few links of the other one. The
+// subscriber gets one bucket later than the others, and its read indexes too. Some links are a crowd of appends to one
+// bucket, which the leader takes in another order than that of their ticks. It returns false when the run is over.
+func (w *runner) chainBesideSlowLink() bool {
+	lag := w.Knobs.ChainLag
+	if lag == 0 || !w.Model.Ordered || w.Plan.Script != nil || w.HasScenario || w.BeyondRepair {
+		return true
+	}
+	slow := w.LeaderOf(0)
+	reader := w.AddClient(w.NextMember(slow, 1).Index)
+	reader.Queue = []*world.Request{reader.Gen.Understood("EPSUB", "*", "FROM", "LATEST", "PREFIX", "chain-")}
+	writers := []*world.Client{w.AddClient(w.NextMember(slow, 2).Index)}
+	for len(writers) < 4 {
+		writers = append(writers, w.AddClient(writers[0].At))
+	}
+	if !w.RunClient(reader, "D8 liveness", "EPSUB is not answered") {
+		return false
+	}
+	for link := 0; link < 8 && !w.Over(); link++ {
+		if reader.At != slow.Index {
+			w.Net.Slow(slow.Index, reader.At, w.Sched.Now()+lag, lag)
+		}
+		bucket, crowd := (1+w.Rand.Intn(w.Knobs.Buckets-1))*(1-link%2), writers[:world.Choose(w.Rand, 1, 1, len(writers))]
+		for _, c := range crowd {
+			c.Queue = []*world.Request{appendLink(&c.Gen, bucket)}
+			c.Wake(0)
+		}
+		for _, c := range crowd {
+			w.RunClient(c, "D8 liveness", "an append of a chain is not answered")
+		}
+	}
+	w.Pass(4 * lag)
+	reader.Disconnect()
+	return !w.Over()
+}
+
+// appendLink makes an append of the chain. Some begin with an event that its subscriber passes over.
+func appendLink(g *world.Gen, bucket int) *world.Request {
+	tag := "{" + g.StreamIn(bucket, "link-") + "}"
+	streams := world.Choose(g.Rand, []string{"chain-"}, []string{"chain-", "chain-"}, []string{"aside-", "chain-"})
+	ap := &model.Append{Key: model.HomeOf(tag), Multi: len(streams) > 1}
+	for _, prefix := range streams {
+		ap.Events = append(ap.Events, event.NewEvent{Stream: prefix + tag})
+	}
+	ap = g.World.Model.Register(ap)
+	for i := range ap.Events {
+		ap.Events[i].Name = plan.EventName(ap.N, i)
+	}
+	return g.Attempt(ap)
+}

@@ -1,0 +1,127 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/index"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+	"sierradb/vfs"
+)
+
+// In runs with the knob Drills, one thing after the other goes wrong when all faults are over. Each drill knows exactly
+// what has to happen then, and begins with disks that are whole.
+
+// drill runs them.
+func (w *runner) drill() {
+	if w.BeyondRepair {
+		return
+	}
+	c := w.AddClient(w.AnyMachine().Index)
+	if !w.replaceDamaged(c) || !w.forgetForGood(c) || !w.drillGroups() || !w.restart() || !w.readEverything(c) ||
+		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second copy
+		return
+	}
+	if w.Plan.Mode == "calm" {
+		return
+	}
+	if w.Rand.Chance(1, 2) {
+		w.runWithUsers()
+		return
+	}
+	w.Strict = len(w.Machines) > 1
+	if m := w.Members[0]; len(w.Machines) > 1 || w.Rand.Chance(2, 3) {
+		w.flipBitAtRest(m)
+	} else {
+		w.flipBitOfIndex(m)
+	}
+}
+
+// replaceDamaged gives each node of a cluster a new disk on which the plan has damaged something. Damage that nobody
+// has read is still there, and a drill would add that of a second node.
+func (w *runner) replaceDamaged(c *world.Client) bool {
+	for _, m := range w.Members {
+		if len(w.Machines) > 1 && w.Plan.Damages(m.Index) {
+			m.LoseDisk()
+			if m.BeginAnew(); !w.AwaitWell(c) || !w.AwaitStart() {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// drillCluster lets things go wrong in a cluster. A spread one takes longer for each, so that a run has only some of
+// them. It returns false when the run is over.
+func (w *runner) drillCluster(c *world.Client) bool {
+	switch which := actor.Mix(w.Plan.Seed+0x12) % 6; {
+	case !w.IsSpread():
+		return w.spoilLinks() && w.woundNode(c) && w.loseVote(c) && w.fillDisks(c) && w.askCluster(c) &&
+			w.replaceNode(c) && w.isolateLeader(c) && w.readEverything(c)
+	case which == 0:
+		return w.spoilLinks() && w.readEverything(c)
+	case which < 3 || w.Plan.Mode == "calm":
+		return w.woundNode(c) && w.loseVote(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
+	case which < 5:
+		return w.loseMajority(c)
+	}
+	return w.RestoreAll() && w.readEverything(c)
+}
+
+// flipBitOfIndex corrupts the first records of an index file, and asks for all ids and versions: the damage must not
+// be taken for their absence.
+func (w *runner) flipBitOfIndex(m *world.Machine) {
+	names := slices.DeleteFunc(m.Disk.Names(), func(name string) bool { return !strings.HasSuffix(name, index.Ext) })
+	if len(names) == 0 {
+		return
+	}
+	m.Kill("to flip a bit of an index")
+	name := world.Choose(w.Rand, names...)
+	if data, err := m.Disk.ReadFile(name); err == nil && len(data) > 0 {
+		m.Disk.Damage(name, 0, []byte{data[0] ^ 1}, "bit 0 flips")
+	}
+	m.RebootIn(m.Downtime())
+	w.RunUntil(w.Sched.Now()+world.ServeMax, m.Up)
+	c := w.AddClient(m.Index)
+	c.Queue = slices.DeleteFunc(readBackRequests(&c.Gen), func(req *world.Request) bool {
+		req.NoExcuse = false
+		return string(req.Args[0]) != "ESVER" && string(req.Args[0]) != "EGET"
+	})
+	w.RunClient(c, "D8 liveness", "reading through a damaged index does not end")
+}
+
+// flipBitAtRest corrupts one bit of the newest segment: the node must report it, or
+// show every entry that the disk proves to be committed. Then the bit is restored and
+// everything must be there.
+func (w *runner) flipBitAtRest(m *world.Machine) {
+	m.BackUpNow()
+	if m.Kill("to flip a bit at rest"); m.Rand.Chance(1, 2) {
+		// Without what was only cached: then frames are the only evidence of what is
+		// committed.
+		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll)
+	}
+	m.CorruptAtRest(&plan.Fault{Kind: plan.BitFlip, Node: m.Index, Arg: int64(w.Rand.Uint64() >> 1)})
+	w.Violate(m.AcceptLoss())
+	if len(w.Machines) == 1 {
+		m.BackUpNow() // what the older backup has must stay right
+	}
+	m.RebootIn(m.Downtime())
+	w.Counters.Add("drills", 1)
+	w.RunUntil(w.Sched.Now()+world.ServeMax, m.Up)
+	// A bucket states its whole log when it has written the first entry of its term.
+	w.Pass(200 * actor.Millisecond)
+	if w.Violation != nil || !w.restart() {
+		return
+	}
+	w.Pass(200 * actor.Millisecond)
+}
+
+// drillGroups runs the phase of the groups, if the seed has any. It returns false when the run is over.
+func (w *runner) drillGroups() bool {
+	if w.team == nil {
+		return !w.Over()
+	}
+	return w.team.Drill()
+}

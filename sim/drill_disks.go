@@ -1,0 +1,232 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/sim/damage"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+)
+
+// The disks of two of three nodes become full. Whatever a client is answered, it can act on: it is told that an append
+// can't be stored, or is sent to a node that stores it, or tells it so. It is never sent round for long.
+
+// roundMax is how long a client may be sent from node to node, besides the time-out of an append that had been taken
+// already.
+const roundMax = 8 * actor.Second
+
+// fillDisks does that in some runs of three nodes. It returns false when the run is over.
+func (w *runner) fillDisks(c *world.Client) bool {
+	if w.Plan.Mode == "calm" || len(w.Machines) != 3 || actor.Mix(w.Plan.Seed+0xf0)%2 != 1 {
+		return true
+	}
+	room := w.Rand.Intn(3)
+	for _, m := range w.Machines {
+		if m.Index != room {
+			m.FillDisk()
+		}
+	}
+	bucket := w.Rand.Intn(w.Knobs.Buckets)
+	refused := false
+	for range 40 {
+		if refused = w.followAnswers(c, bucket); refused || w.Over() {
+			break
+		}
+	}
+	if refused {
+		w.Counters.Add("clusters with too many full disks", 1)
+	}
+	for _, m := range w.Machines {
+		m.EmptyDisk()
+	}
+	w.AwaitLeaders()
+	return !w.Over()
+}
+
+// followAnswers makes an append, and goes where the answers send it. It reports whether that ends because disks are
+// full.
+func (w *runner) followAnswers(c *world.Client, bucket int) (refused bool) {
+	ap := c.Gen.AppendTo(c.Gen.SharedStream(bucket).ID, event.Expected{}).Append
+	ev := &ap.Events[0]
+	ev.ID, ev.GivenID, ev.Payload = c.Gen.FreshID(ap.Key), true, make([]byte, w.Knobs.SegmentSize/8)
+	req := c.Gen.Attempt(ap)
+	since := w.Sched.Now()
+	var codes []string
+	for {
+		c.Queue = []*world.Request{req}
+		if !w.RunClient(c, "D8 liveness", "an append is not answered while disks are full") {
+			return false
+		}
+		code := req.Code()
+		if codes = append(codes, code); code == "" || code == "DISKFULL" {
+			return code != ""
+		}
+		if !slices.Contains([]string{"UNAVAILABLE", "TIMEOUT", "BUSY"}, code) {
+			return false
+		}
+		w.Checked("D8 disks")
+		if len(codes) > len(w.Machines) && w.Sched.Now()-since > w.Knobs.AppendTimeout+roundMax {
+			w.Violate(model.Violated("D8 disks", "two disks are full, and %s is answered %v, from node to node, for %s: "+
+				"expected DISKFULL or success", req, codes, model.Seconds(w.Sched.Now()-since)))
+			return false
+		}
+		c.Disconnect()
+		c.At = (c.At + 1) % len(w.Machines)
+		w.Pass(100 * actor.Millisecond)
+		req = c.Gen.Attempt(ap)
+	}
+}
+
+// mendedWithin is how long a node of a cluster may take to mend what a read found damaged.
+const mendedWithin = 10 * actor.Second
+
+// loseVote damages raft.state of a node that is down. To replace it, the node has to hear from all others, one of which
+// is cut off when it starts.
+func (w *runner) loseVote(c *world.Client) bool {
+	if w.Plan.Mode == "calm" || w.Rand.Chance(1, 2) {
+		return true
+	}
+	m, bucket := w.Machines[c.At], w.Rand.Intn(w.Knobs.Buckets)
+	if !m.Holds(bucket) {
+		return true
+	}
+	m.Kill("to lose how it has voted")
+	m.DamageState(bucket)
+	w.Net.Isolate(w.NextMember(m, 1).Index, w.Sched.Now()+actor.Second)
+	m.Boot()
+	w.Counters.Add("votes lost", 1)
+	return w.AwaitStart()
+}
+
+// woundNode flips bits in the log of a node that serves. The first read of what is there finds that, and the node has
+// to mend it with the help of the others, while it goes on.
+func (w *runner) woundNode(c *world.Client) bool {
+	m, bucket := w.Machines[c.At], w.Rand.Intn(w.Knobs.Buckets)
+	if w.Plan.Mode == "calm" || !m.Holds(bucket) {
+		return true
+	}
+	if w.Knobs.Deletes() || w.HasGroups { // no read would find a wound in an event of the bucket's own
+		return w.woundSwept(c, m, bucket)
+	}
+	log := m.Disk.Log(bucket)
+	first, length, wounds := w.Rand.Intn(len(log)), w.Rand.Range(1, 3), 0
+	if w.Rand.Chance(1, 4) {
+		length *= 20
+	}
+	for _, f := range log[first:min(first+length, len(log))] {
+		if f.Entry.Kind == segment.Transaction && f.Entry.Index <= m.Served(bucket).Applied() {
+			data, err := m.Disk.ReadFile(f.File)
+			if err != nil {
+				panic("sim: " + err.Error())
+			}
+			at := f.Offset + int64(w.Rand.Intn(segment.FrameHead+len(f.Entry.Data)))
+			if m.Disk.Damage(f.File, at, []byte{data[at] ^ 1<<w.Rand.Intn(8)},
+				fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)) {
+				wounds++
+			}
+		}
+	}
+	if wounds == 0 {
+		return true
+	}
+	w.Counters.Add("wounds", uint64(wounds))
+	return w.awaitHealed(c, m, bucket, func() bool { return m.Disk.IsRestored(bucket) })
+}
+
+// awaitHealed reads everything, and waits until a node has mended what that finds.
+func (w *runner) awaitHealed(c *world.Client, m *world.Machine, bucket int, mended func() bool) bool {
+	if !w.readEverything(c) {
+		return false
+	}
+	for end := w.Sched.Now() + mendedWithin; w.Sched.Now() < end && !w.Over() && !mended(); {
+		w.Pass(world.ReplicaTick)
+	}
+	w.Checked("D6 damage is mended")
+	if w.Violation == nil && !mended() {
+		w.Violate(model.Violated("D6 damage is mended",
+			"node %d has found damage in bucket %d, and has not mended it within %s",
+			m.Index, bucket, model.Seconds(mendedWithin)))
+	}
+	return w.Violation == nil
+}
+
+// woundSwept damages a segment that a node has swept, while the others find no room to do so. What it gets from them
+// has the deleted event, and has to be swept again.
+func (w *runner) woundSwept(c *world.Client, m *world.Machine, bucket int) bool {
+	for _, o := range w.Members {
+		o.CannotSweep = o != m
+	}
+	secret := appendSecret(&c.Gen, bucket)
+	if !w.Insist(c, secret) || !w.Insist(c, c.Gen.Understood("EERASE", secret.Append.Landed[0].ID.String())) {
+		return false
+	}
+	erased := w.Proofs[len(w.Proofs)-1]
+	if !w.awaitDone(c, erased, true, m) {
+		return false
+	}
+	live := w.Rand.Chance(1, 2)
+	if !live {
+		m.Kill("to lose a block of a packed segment")
+	}
+	f := m.Disk.Log(bucket)[secret.Append.Index-1]
+	data, err := m.Disk.ReadFile(f.File)
+	if err != nil || !f.Packed {
+		w.Violate(model.Violated("D11 swept", "node %d is done, and %s is not packed: %v", m.Index, f.File, err))
+		return false
+	}
+	at, size := damage.BlockOf(data, f.Offset)
+	at += int64(w.Rand.Intn(int(size)))
+	m.Disk.Damage(f.File, at, []byte{^data[at]}, "a byte of a packed segment is wrong") // one bit would need no help
+	w.Counters.Add("wounds of swept segments", 1)
+	if live {
+		m.Evict(bucket, secret.Append.Landed[0])
+	} else if m.Boot(); !w.AwaitStart() {
+		return false
+	}
+	c.At = m.Index
+	if !w.awaitHealed(c, m, bucket, func() bool { m.Disk.Review(); return !m.Disk.IsCorrupt(bucket) }) ||
+		!w.awaitDone(c, erased, false, m) {
+		return false
+	}
+	for _, o := range w.Members {
+		o.CannotSweep = false
+	}
+	return w.awaitDone(c, erased, false, nil)
+}
+
+// replaceNode does that in some runs. It returns false when the run is over.
+func (w *runner) replaceNode(c *world.Client) bool {
+	if w.Plan.Mode == "calm" || actor.Mix(w.Plan.Seed+0x3e)%3 != 0 {
+		return true
+	}
+	first := w.AnyMachine()
+	second := w.NextMember(first, 1+w.Rand.Intn(len(w.Members)-1))
+	if !w.AppendThrough(c, first, "lost-") {
+		return false
+	}
+	w.Counters.Add("clusters with replaced nodes", 1)
+	first.LoseDisk()
+	soon := w.Rand.Chance(1, 2)
+	if soon {
+		// The others may lead as before. They must not take what the new node forwards for what the lost one did.
+		first.BeginAnew()
+	}
+	w.Pass(world.HeardWithin + w.Net.Longest())
+	if !soon {
+		first.BeginAnew()
+	}
+	if !w.AwaitWell(c) || soon && !w.AppendThrough(c, first, "new-") {
+		return false
+	}
+	second.LoseDisk()
+	w.Pass(world.StableMax)
+	if !w.AppendThrough(c, first, "needed-") {
+		return false
+	}
+	second.BeginAnew()
+	return w.AwaitWell(c) && w.AppendThrough(c, second, "newer-") && w.AwaitStart()
+}

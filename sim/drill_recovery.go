@@ -1,0 +1,189 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+)
+
+// Some runs of spread clusters end with the loss of most copies of a bucket. The others were perhaps cut off before,
+// and lack what was acknowledged since. One command makes the cluster go on: with all that any of the others has, and
+// it says how much that is.
+
+// loseMajority does that. It returns false when the run is over.
+func (w *runner) loseMajority(c *world.Client) bool {
+	bucket := w.Rand.Intn(w.Knobs.Buckets)
+	holders := w.Holders(bucket)
+	for i := range holders {
+		j := w.Rand.Intn(i + 1)
+		holders[i], holders[j] = holders[j], holders[i]
+	}
+	lost, left := holders[:len(holders)/2+1], holders[len(holders)/2+1:]
+	if !w.refuseRecovery(holders, lost) {
+		return false
+	}
+	for b := range w.Knobs.Buckets {
+		if !slices.ContainsFunc(w.Holders(b), func(m *world.Machine) bool { return !slices.Contains(lost, m) }) {
+			return true // only a backup would help
+		}
+	}
+	w.Counters.Add("clusters that lost a majority", 1)
+	for _, m := range left {
+		if w.Rand.Chance(2, 3) {
+			w.CutOff(m)
+			w.AppendInVain(m, bucket)
+			w.AppendInVain(lost[0], bucket)
+		}
+	}
+	if m := w.AnyMachine(); !slices.Contains(lost, m) && w.Rand.Chance(1, 2) { // while the command runs
+		w.Sched.After(world.HeardWithin+w.Net.Longest()+actor.Instant(w.Rand.Intn(2000))*actor.Millisecond, func() {
+			m.Restart()
+		})
+	}
+	return w.abandon(c, lost) && w.AppendThrough(c, w.AnyMachine(), "recovered-") && w.readEverything(c)
+}
+
+// refuseRecovery says that nodes are gone which are up, or leaves out one that is down, or names all that have a copy
+// of a bucket. The command must be refused for that reason, and change nothing. Then all start again. It returns false
+// when the run is over.
+func (w *runner) refuseRecovery(holders, majority []*world.Machine) bool {
+	down, named, reason := []*world.Machine(nil), majority, "is up"
+	if w.Rand.Chance(1, 2) && len(holders) < len(w.Members) {
+		down, named, reason = holders, holders, "no node that is up has a replica"
+	} else if w.Rand.Chance(1, 2) && len(majority) < len(w.Members) {
+		down, named, reason = majority, majority[1:], "may have the best replica"
+	}
+	up := slices.DeleteFunc(slices.Clone(w.Members), func(m *world.Machine) bool { return slices.Contains(down, m) })
+	for _, m := range down {
+		m.Kill("for a while")
+	}
+	if len(down) > 0 {
+		w.Pass(3500 * actor.Millisecond) // they are missed, but may still be restarting
+	}
+	c, before := w.AddClient(world.Choose(w.Rand, up...).Index), w.Placed
+	req := recoverRequest(named)
+	c.Queue = []*world.Request{req}
+	c.Wake(0)
+	w.RunUntil(w.Sched.Now()+world.ChangeMax+world.ServeMax, c.Finished)
+	if w.Checked("S28 recovery"); req.Code() != "INVALIDARG" || !strings.Contains(req.Reply.Text(), reason) ||
+		w.Placed != before {
+		w.Violate(model.Violated("S28 recovery", "%s is answered %s while %d nodes are down, and the map is %d; expected a "+
+			"refusal with %q, and map %d", req, &req.Reply, len(down), w.Placed.Number, reason, before.Number))
+	}
+	for _, m := range down {
+		m.Boot()
+	}
+	return !w.Over() && w.AwaitStart()
+}
+
+func recoverRequest(named []*world.Machine) *world.Request {
+	words := []string{"ECLUSTER", "RECOVER"}
+	for _, m := range named {
+		words = append(words, strconv.Itoa(m.Index))
+	}
+	return &world.Request{Workload: world.ChangeWork, Args: world.Argv(words...)}
+}
+
+// abandon ends machines for good, says so until the cluster goes on, and waits until it has made new copies.
+func (w *runner) abandon(c *world.Client, lost []*world.Machine) bool {
+	w.Recovered, w.Operator.Single = true, true
+	for _, m := range lost {
+		m.SwitchOff()
+		m.Abandoned = true
+	}
+	w.Net.Heal()
+	w.Pass(world.HeardWithin + w.Net.Longest())
+	for try := range 5 {
+		if c.Disconnect(); try > 0 || w.Machines[c.At].Off {
+			c.At = w.AnyMachine().Index
+		}
+		req := recoverRequest(lost)
+		c.Queue = []*world.Request{req}
+		c.Wake(0)
+		if w.RunUntil(w.Sched.Now()+world.ChangeMax+world.ServeMax, c.Finished); w.Over() {
+			return false
+		}
+		if req.Outcome == model.Done {
+			w.Violate(w.checkLossNamed(req, try == 0))
+			return w.AwaitSettled()
+		}
+		w.Logf("%s is answered %s", req, req.Reply)
+		w.Pass(world.HeardWithin)
+	}
+	w.Violate(model.Violated("S28 recovery", "%s is refused again and again", recoverRequest(lost)))
+	return false
+}
+
+// checkLossNamed checks that the answer names each bucket that went on from a copy, unless an earlier one may have.
+func (w *runner) checkLossNamed(req *world.Request, first bool) *model.Violation {
+	for b, g := range w.Groups {
+		if g.ForcedOn == nil || !first {
+			continue
+		}
+		events := 0
+		for _, p := range w.Model.Partitions {
+			if p.Bucket == b {
+				events += len(p.Records)
+			}
+		}
+		want := fmt.Sprintf("bucket %d: resumes from the replica on node %d, with %d event", b, g.ForcedOn.Index, events)
+		named := func(line resp3.Value) bool { return strings.HasPrefix(line.Text(), want) }
+		if !slices.ContainsFunc(req.Reply.Elems, named) {
+			return model.Violated("S28 recovery", "%s is answered %s, expected %q", req, req.Reply, want)
+		}
+	}
+	return nil
+}
+
+// A node that may have lost acknowledged events waits for the one that has them. If that never comes back, only
+// ECLUSTER ACCEPT-LOSS ends the wait.
+
+// acceptLoss loses the leader, which alone has the entries of a bucket behind known. The node that has lost them must
+// say whom it waits for, and go on when it is told to. It returns false when the run is over.
+func (w *runner) acceptLoss(m, leader *world.Machine, bucket int, known uint64) bool {
+	logged := w.Counters["waits logged"]
+	leader.LoseDisk()
+	w.Net.Heal()
+	w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool {
+		return w.Counters["waits logged"] > logged || w.LeaderOf(bucket) != leader
+	})
+	c := w.AddClient(m.Index)
+	says := func(want string, words ...string) bool {
+		req := &world.Request{Workload: world.ChangeWork, Args: world.Argv(words...)}
+		if !w.Insist(c, req) {
+			return false
+		}
+		if w.Checked("D8 waits"); !slices.ContainsFunc(req.Reply.Elems, func(line resp3.Value) bool {
+			return strings.Contains(line.Text(), want)
+		}) {
+			w.Violate(model.Violated("D8 waits", "%s is answered %s, expected %q", req, &req.Reply, want))
+		}
+		return !w.Over()
+	}
+	if w.LeaderOf(bucket) == leader { // else the damage has hit nothing that counts
+		if w.Counters["waits logged"] == logged {
+			w.Violate(model.Violated("D8 waits", "bucket %d has no leader, and node %d logs no wait", bucket, m.Index))
+		}
+		reason := fmt.Sprintf("node %d may have lost acknowledged events, and waits for node %d", m.Index, leader.Index)
+		if !says(reason, "ECLUSTER") {
+			return false
+		}
+		w.Excuse("loss accepted")
+		w.Recovered = true
+		w.Model.LoseFrom(bucket, int(known))
+		if !says("acknowledged events may be lost", "ECLUSTER", "ACCEPT-LOSS") {
+			return false
+		}
+	}
+	if !w.demandService(slices.DeleteFunc(w.Healthy(), func(o *world.Machine) bool { return o == leader })) {
+		return false
+	}
+	leader.BeginAnew()
+	return w.AwaitWell(c)
+}

@@ -1,0 +1,340 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+	"sierradb/sim/rights"
+)
+
+// Some runs end with a team that takes the store into use. All nodes restart with users. An operator then changes
+// their files one by one, while nodes are cut off or restart, and visitors try all kinds of commands.
+
+// runWithUsers runs the phase.
+func (w *runner) runWithUsers() {
+	var file rights.File
+	for range 6 {
+		file = file.Changed(w.Rand)
+	}
+	for _, m := range w.Members {
+		m.Files, m.FileAtAppend = []rights.File{file}, make(map[int]int)
+		m.Kill("to get users")
+		m.RebootIn(m.Downtime())
+	}
+	if !w.AwaitStart() {
+		return
+	}
+	w.Counters.Add("runs with users", 1)
+	for _, scene := range []func(){w.watchConsumers, w.changeUsers, w.awaitReady, w.startWithoutUsers} {
+		if !w.Over() {
+			scene()
+		}
+	}
+}
+
+// visitAsRoot connects a visitor who may do everything.
+func visitAsRoot(m *world.Machine) *world.Visitor {
+	v := m.Visit()
+	v.Send(logIn(rights.Root))
+	return v
+}
+
+func (w *runner) changeUsers() {
+	busiest := w.AnyMachine()
+	for n := 0; n < 60 && !w.Over(); n++ {
+		m := world.Choose(w.Rand, busiest, busiest, w.AnyMachine())
+		switch what := w.Rand.Intn(40); {
+		case what == 0:
+			m.Kill("while its users change")
+			m.Files, m.FileInUse = append(m.Files, m.File().Changed(w.Rand)), len(m.Files)
+			m.Boot()
+		case what < 3 && len(w.Machines) > 1:
+			m.Logf("the node is cut off")
+			w.Net.Isolate(m.Index, w.Sched.Now()+m.Downtime())
+		case what < 12:
+			m.GiveFile(world.Choose(w.Rand, m.File(), m.File(), w.AnyMachine().File()).Changed(w.Rand))
+			visitAsRoot(w.AnyMachine()).Send(w.appendVisit(0, 1), w.appendVisit(2, 3))
+		case what < 16: // a subscription stays that of the user who began it
+			i := w.Rand.Intn(len(rights.Streams))
+			m.Visit().Send(logIn(rights.DrawLogin(w.Rand)), readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"),
+				readVisit(1<<i, "ESUB", rights.Streams[i]), logIn(rights.Root))
+		case what < 24 || len(m.Visitors) == 0:
+			m.Visit().Send(logIn(rights.DrawLogin(w.Rand)), w.drawVisit(), w.drawVisit())
+		default:
+			world.Choose(w.Rand, m.Visitors...).Send(w.drawVisit(), w.drawVisit(), w.drawVisit())
+		}
+		w.Pass(world.Choose(w.Rand, 0, actor.Millisecond, 50*actor.Millisecond))
+	}
+	if w.Pass(actor.Second); w.Over() {
+		return
+	}
+	if m, o := w.AnyMachine(), w.AnyMachine(); w.Rand.Chance(1, 2) {
+		m.GiveFile(o.File())
+	}
+	w.awaitDigests()
+	w.Pass(actor.Second)
+	for _, m := range w.Members {
+		for _, v := range slices.Clone(m.Visitors) {
+			w.Violate(v.CheckStillThere())
+			v.Leave()
+		}
+	}
+}
+
+// awaitDigests waits until a node knows which nodes have the same users.
+func (w *runner) awaitDigests() {
+	v := visitAsRoot(w.AnyMachine())
+	for end := w.Sched.Now() + world.ServeMax; !w.Over(); w.Pass(actor.Second / 2) {
+		wrong := w.WrongDigest(v.Ask(command("ECLUSTER", "STATE")).Reply)
+		if wrong < 0 {
+			return
+		}
+		if w.Sched.Now() > end {
+			w.Violate(model.Violated("D10 digests", "node %d does not know the users of node %d", v.Machine.Index, wrong))
+		}
+	}
+}
+
+// startWithoutUsers starts a node of a cluster without its file. From its first moment on it must serve no events.
+func (w *runner) startWithoutUsers() {
+	if len(w.Machines) == 1 {
+		return
+	}
+	m := w.AnyMachine()
+	m.Kill("to start without users")
+	if m.LacksFile = true; w.Rand.Chance(1, 4) {
+		w.Net.Isolate(m.Index, w.Sched.Now()+world.UndecidedMax+m.Downtime())
+	}
+	m.Boot()
+	for end := w.Sched.Now() + world.ServeMax; !w.Over(); w.Pass(100 * actor.Millisecond) {
+		c := world.Choose(w.Rand, w.appendVisit(0), command("ESVER", rights.Streams[0]))
+		v := m.Visit()
+		v.Send(c)
+		if w.RunUntil(end, func() bool { return len(v.Waiting) == 0 || v.Closed }); c.Code() == "DENIED" {
+			return
+		}
+		if w.Sched.Now() >= end {
+			w.Violate(model.Violated("D10 rights", "node %d does not say that it lacks the users of its cluster", m.Index))
+		}
+	}
+}
+
+func command(words ...string) *world.Order { return &world.Order{Words: words} }
+
+func readVisit(t rights.Targets, words ...string) *world.Order {
+	return &world.Order{Words: words, Needs: rights.Rights{Read: t}}
+}
+
+func adminVisit(words ...string) *world.Order {
+	return &world.Order{Words: words, Needs: rights.Rights{Admin: true}}
+}
+
+func logIn(l rights.Login) *world.Order {
+	return &world.Order{Words: []string{"HELLO", "3", "AUTH", l.Name, l.Password}, Becomes: l}
+}
+
+// drawVisit draws a command, together with the rights that the manual says it needs.
+func (w *runner) drawVisit() *world.Order {
+	r := w.Rand
+	if w.HasGroups && r.Chance(1, 4) {
+		return w.groupVisit()
+	}
+	i, j := r.Intn(len(rights.Streams)), r.Intn(len(rights.Streams))
+	a, b, login := rights.Streams[i], rights.Streams[j], rights.DrawLogin(r)
+	switch r.Intn(10) {
+	case 0:
+		return w.appendVisit(i)
+	case 1:
+		return w.appendVisit(i, j)
+	case 2:
+		return world.Choose(r, logIn(login), &world.Order{
+			Words: []string{"AUTH", login.Name, login.Password}, Becomes: login,
+		},
+			&world.Order{
+				Words: []string{"AUTH", login.Password}, Becomes: rights.Login{Name: "default", Password: login.Password},
+			},
+			&world.Order{Words: []string{"RESET"}, Becomes: rights.Anonymous})
+	case 3, 4:
+		if i == j {
+			return world.Choose(r, readVisit(rights.Anything, "EPSUB", "*"),
+				readVisit(rights.ListA, "EPSUB", "*", "PREFIX", "{u}a"),
+				readVisit(rights.Anything, "EPSUB", "*", "EVENTS", "e1.0"))
+		}
+		return readVisit(1<<i|1<<j, "ESUB", a, b)
+	case 5:
+		return readVisit(1<<i, "EREAD", a, "FROM", "LATEST", "BLOCK", "300")
+	case 6:
+		return world.Choose(r, command("PING"), command("ECLUSTER"), command("CLIENT", "SETNAME", "x"),
+			adminVisit("client", "list"),
+			adminVisit("CLIENT", "KILL", "USER", "nobody"), adminVisit("EKEEP"),
+			world.Choose(r, adminVisit("ETRIM", a+"-none", "MAXLEN", "0"), adminVisit("EERASE", model.HomeOf(a).String())))
+	case 7:
+		return readVisit(rights.Anything,
+			world.Choose(r, []string{"EPSEQ", "0"}, []string{"EPSCAN", "0", "-", "+", "COUNT", "1"},
+				[]string{"EGET", model.HomeOf(a).String()}, []string{"EPREAD", "*", "FROM", "LATEST"},
+				[]string{"ESTREAMS", "COUNT", "1"})...)
+	}
+	return world.Choose(r, readVisit(1<<i, "ESVER", a), readVisit(1<<i, "ESCAN", a, "-", "+"),
+		readVisit(1<<i, "EREAD", a, "FROM", "0"),
+		readVisit(rights.ListU, "EPREAD", world.Choose(r, "*", "{u}"), "FROM", "0", "PREFIX", "{u}"),
+		readVisit(rights.ListA, "ESTREAMS", "PREFIX", "{u}a"), readVisit(rights.ListU, "ESTREAMS", "PREFIX", "{u}"))
+}
+
+// appendVisit makes a transaction with an event for each of some of rights.Streams.
+func (w *runner) appendVisit(streams ...int) *world.Order {
+	c := command("EAPPEND")
+	if len(streams) > 1 {
+		c = command("EMAPPEND", "{u}")
+	}
+	// No event has the tag. Before a login, a command of more than ten words would end the connection.
+	if w.Knobs.Tags > 0 && len(streams) == 1 && w.Rand.Chance(2, 3) {
+		c = world.Choose(w.Rand, readVisit(rights.Anything, "ETAPPEND", "UNLESS", "TAG", "none", "{u}"),
+			readVisit(rights.ListA, "ETAPPEND", "UNLESS", "PREFIX", "{u}a", "TAG", "none", "{u}"),
+			readVisit(rights.ListU, "ETAPPEND", "UNLESS", "PREFIX", "{u}", "TAG", "none", "{u}"))
+	}
+	c.Append = w.Model.Register(&model.Append{
+		Key: model.HomeOf("{u}"), Attempts: []model.Attempt{&world.Request{CallAt: w.Sched.Now()}},
+	})
+	for i, s := range streams {
+		ev := event.NewEvent{Stream: rights.Streams[s], Name: plan.EventName(c.Append.N, i)}
+		c.Append.Events, c.Words = append(c.Append.Events, ev), append(c.Words, ev.Stream, ev.Name)
+		c.Needs.Write |= 1 << s
+	}
+	w.Model.Largest.Add(c.Append)
+	for _, m := range w.Members {
+		m.FileAtAppend[c.Append.N] = m.FileInUse
+	}
+	return c
+}
+
+// groupVisit draws a command for a group, for the phase with users.
+func (w *runner) groupVisit() *world.Order {
+	name, prefix, needs := "of-a", "{u}a", rights.ListA
+	if w.Rand.Chance(1, 2) {
+		name, prefix, needs = "of-all", "", rights.Anything
+	}
+	return readVisit(needs, world.Choose(w.Rand, []string{"EGROUP", "CREATE", name, "PREFIX", prefix, "FROM", "LATEST"},
+		[]string{"EGROUP", "CREATE", name, "PREFIX", prefix, "FROM", "LATEST"}, []string{"EGROUP", "PARKED", name},
+		[]string{"EGREAD", name, "visitor", "BLOCK", "300"}, []string{"EGROUP", "REPLAY", name})...)
+}
+
+// What an operator watches has to be true: the counts of commands, the lag of consumers, and that a node is ready.
+
+// watchConsumers lets a subscriber and a reader with a pool of two connections stop somewhere, and compares.
+func (w *runner) watchConsumers() {
+	m := w.AnyMachine()
+	m.Counted = make(map[[2]string]int)
+	answered, failed := make(map[[2]string]int), false
+	ask := func(v *world.Visitor, c *world.Order) *world.Order {
+		answered[[2]string{c.Words[0], v.Ask(c).Code()}]++
+		failed = failed || c.Code() != ""
+		return c
+	}
+	admin, subscriber, first, second := m.Visit(), m.Visit(), m.Visit(), m.Visit()
+	ask(admin, adminVisit("CLIENT", "LIST"))
+	failed = false // that one is refused, mostly
+	for _, v := range slices.Clone(m.Visitors) {
+		ask(v, logIn(rights.Root))
+	}
+	const appended = 6
+	for range appended / 2 {
+		ask(admin, w.appendVisit(0, 0))
+	}
+	window := w.Rand.Range(1, 4)
+	acked := w.Rand.Range(1, window)
+	sub := ask(subscriber, command("ESUB", rights.Streams[0], "FROM", "0", "WINDOW", strconv.Itoa(window)))
+	if failed {
+		return // the shortest time-outs pass even without a fault
+	}
+	w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return sub.Pushes == window })
+	ask(subscriber, command("EACK", sub.Reply.Text(), strconv.Itoa(acked-1)))
+	unread, trimmed, from := 0, 0, "0"
+	for _, p := range w.Model.Partitions {
+		unread, trimmed = unread+len(p.Records), trimmed+model.CountTrimmed(p.Records)
+	}
+	for _, v := range []*world.Visitor{first, second} {
+		page := ask(v, command("EPREAD", "*", "FROM", from, "COUNT", "2")).Reply
+		if failed {
+			return
+		}
+		events, _ := page.Get("events")
+		position, _ := page.Get("position")
+		unread, from = unread-len(events.Elems), position.Text()
+	}
+	ask(admin, command("CLIENT", "LIST")) // a session that is too slow for this list is right in the next
+	w.Pass(actor.Second)
+	list := ask(admin, command("CLIENT", "LIST")).Reply.Text()
+	var lags []string
+	for line := range strings.Lines(list) {
+		_, lag, _ := strings.Cut(strings.TrimSpace(line), " lag=")
+		lags = append(lags, lag)
+	}
+	w.Checked("S27 lag")
+	if lag, _ := strconv.Atoi(strings.Join(lags[min(3, len(lags)):], " ")); unread-trimmed <= lag && lag < unread {
+		unread = lag // the reader has passed over trimmed events
+	}
+	if want := []string{"", strconv.Itoa(appended - acked), "", strconv.Itoa(unread)}; !slices.Equal(lags, want) {
+		w.Violate(model.Violated("S27 lag", "CLIENT LIST has the lags %q, expected %q:\n%s", lags, want, list))
+	}
+	ask(admin, command("CLIENT", "KILL", "ID", fmt.Sprint(subscriber.ID.N)))
+	if w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return subscriber.Closed }); !subscriber.Closed ||
+		len(m.Visitors) != 3 {
+		w.Violate(model.Violated("S27 lag", "CLIENT KILL of %s leaves %d of 4 connections", subscriber.ID, len(m.Visitors)))
+	}
+	if w.Checked("S27 counts"); !maps.Equal(m.Counted, answered) {
+		w.Violate(model.Violated("S27 counts", "the metrics have %v, clients got %v", m.Counted, answered))
+	}
+}
+
+// awaitReady brings a node back that has missed events, or has lost its disk. As soon as it says that it has caught up,
+// another one may stop: so it must vote, and have all that it missed.
+func (w *runner) awaitReady() {
+	if len(w.Machines) == 1 {
+		return
+	}
+	m := w.AnyMachine()
+	m.Kill("for a rolling update")
+	w.Pass(actor.Second)
+	visitAsRoot(w.NextMember(m, 1)).Ask(w.appendVisit(0))
+	var missed []*model.Record
+	for _, p := range w.Model.Partitions {
+		missed = append(missed, p.Records[max(0, len(p.Records)-1):]...)
+	}
+	w.Pass(actor.Second + w.Net.Longest()) // no report from before is on its way any more
+	if w.Rand.Chance(1, 2) {
+		m.BeginAnew()
+	} else {
+		m.Boot()
+	}
+	if w.Over() {
+		return
+	}
+	v, began := visitAsRoot(m), w.Sched.Now()
+	for !strings.Contains(v.Ask(command("INFO", "replication")).Reply.Text(), "caught_up:1") && !w.Over() {
+		if w.Pass(actor.Millisecond + (w.Sched.Now()-began)/16); w.Sched.Now() > began+world.JoinMax {
+			w.Violate(model.Violated("S27 ready", "node %d has not caught up %s after its start", m.Index,
+				model.Seconds(world.JoinMax)))
+		}
+	}
+	w.Checked("S27 ready")
+	for b := range w.Knobs.Buckets {
+		if r := world.ReplicaAt(m.Process, replica.ID(event.BucketID(b))); m.Holds(b) && (r == nil || !r.Votes()) {
+			w.Violate(model.Violated("S27 ready", "node %d says that it has caught up, and has no vote in bucket %d", m.Index,
+				b))
+		}
+	}
+	for _, r := range missed {
+		if b := w.Model.BucketOf(r.Partition); m.Holds(b) && m.Log(b).Next <= r.Index {
+			w.Violate(model.Violated("S27 ready", "node %d says that it has caught up, and lacks %s", m.Index, r.Append))
+		}
+	}
+}

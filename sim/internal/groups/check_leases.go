@@ -1,0 +1,95 @@
+package groups
+
+import (
+	"slices"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	stored "sierradb/node/group"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+)
+
+// For how long a worker has a stream (rule D12), and that it loses no try which it has not used.
+
+// overlaps says whether a worker still has events of a lease, though the next one has begun.
+func (l *lease) overlaps() bool {
+	return l.next != nil && l.line.KeepsLeases() && l.next.at < l.until &&
+		slices.ContainsFunc(l.events, func(h *handed) bool { return h.held })
+}
+
+func (l *lease) violation(g *groupModel) *model.Violation {
+	return model.Violated("D12 one consumer", "group %s hands out stream %q at %s, which %s has from %s to %s", g.Name,
+		l.events[0].Stream, model.Seconds(l.next.at), l.line.ID, model.Seconds(l.at), model.Seconds(l.until))
+}
+
+// isLeased says whether the lease of an event has surely lasted until now.
+func (h *handed) isLeased(now actor.Instant) bool {
+	l := h.lease
+	return now < l.until && !l.line.Lost() && h.fate.g.isInForce(l.table)
+}
+
+// renewed notes that a leader has answered a request which renews the lease of an event, and was sent at a time.
+func (h *handed) renewed(sent, now actor.Instant) {
+	if h.isLeased(now) {
+		h.lease.until = max(h.lease.until, sent+h.fate.g.Timeout)
+	}
+}
+
+// checkExtended checks the reply to an EGEXTEND: it names the events that the worker has, and none that it had lost.
+func (t *Team) checkExtended(asked []*handed, sent actor.Instant, reply *resp3.Value) *model.Violation {
+	now := t.w.Sched.Now()
+	for _, h := range asked {
+		t.w.Checked("D12 extended")
+		named := slices.ContainsFunc(world.FieldList(reply, "receipts"), func(v resp3.Value) bool {
+			return v.Text() == h.receipt
+		})
+		if next := h.lease.next; named && next != nil && next.at < sent || !named && h.isLeased(now) && h.held &&
+			!h.fate.mayBeDone() && !h.Trimmed.Happened() {
+			return model.Violated("D12 extended", "EGEXTEND says %t of %s, whose lease lasts from %s to %s", named, h.Name,
+				model.Seconds(h.lease.at), model.Seconds(h.lease.until))
+		}
+		if named {
+			h.renewed(sent, now)
+		}
+	}
+	return nil
+}
+
+// checkRunningTries demands that a progress counts no try that a worker is at. Only on a single node is it sure which
+// dealer has stored it.
+func (t *Team) checkRunningTries(g *groupModel, bucket int, p *stored.Progress) *model.Violation {
+	if len(t.w.Machines) > 1 || g.newest[bucket] == nil {
+		return nil
+	}
+	for _, o := range p.Open {
+		h := g.newest[bucket].last[o.Ref]
+		if !o.Rest && h != nil && h.held && h.isLeased(t.w.Sched.Now()) && o.Tries >= h.tries &&
+			!h.fate.mayBeParked() && !g.delayed[h.StreamKey()] {
+			return model.Violated("D12 counted", "group %s stores %d tries of %s, the last of which has not ended", g.Name,
+				o.Tries, h.Name)
+		}
+	}
+	return nil
+}
+
+// checkPosition demands that the position in a reply to EGROUP STATE passes no event that is open.
+func (t *Team) checkPosition(name string, state *resp3.Value) *model.Violation {
+	i := slices.IndexFunc(t.made, func(g *groupModel) bool { return g.Name == name })
+	if state.IsError() || i < 0 || t.w.Model.LostAny() {
+		return nil
+	}
+	at, err := event.ParsePosition([]byte(world.FieldText(state, "position")), t.w.Knobs.Buckets, t.w.Knobs.Partitions)
+	if err != nil {
+		return model.Violated("D12 progress", "the position of group %s: %v", name, err)
+	}
+	for b, place := range at.Places {
+		for _, r := range t.upTo(b, place) {
+			if f := t.made[i].fate(r); t.made[i].wants(r) && !f.mayBeDone() && !f.mayBeParked() && !r.Trimmed.Happened() {
+				return model.Violated("D12 progress", "the position of group %s has passed %s, which is open", name, r.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,172 @@
+package groups
+
+import (
+	"cmp"
+	"slices"
+
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	stored "sierradb/node/group"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+)
+
+// What groups store in the buckets' own partitions must be true when it lands: any leader may go on from it.
+
+// applied checks the own events of an entry that are new to the model.
+func (t *Team) applied(m *world.Machine, f *event.Applied) *model.Violation {
+	bucket := int(f.Bucket)
+	if segment.EntryKind(f.Kind) == segment.Transaction && !m.Booting && !m.Renews {
+		if b := m.Served(bucket); b != nil && b.Applied()+1 == f.Index && b.LastIndex() >= f.Index {
+			t.places[[2]int{bucket, int(f.Index)}] = b.PositionOf(f.Index).Place(0)
+		}
+	}
+	for own := t.w.Model.Buckets[bucket].Own; t.seen[bucket] < len(own); {
+		r := own[t.seen[bucket]]
+		t.seen[bucket]++
+		if v := t.checkStored(bucket, r); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+func (t *Team) checkStored(bucket int, r *model.Record) *model.Violation {
+	if r.Stream == stored.CatalogStream {
+		groups, err := stored.DecodeCatalog(r.Payload)
+		for _, g := range groups {
+			if t.groups[g.ID] == nil {
+				t.addGroup(g)
+			}
+		}
+		return undecodable(r, err)
+	}
+	if r.Subject != nil {
+		return t.checkAllowed(r)
+	}
+	for _, g := range t.made {
+		switch r.Stream {
+		case stored.ProgressStream(g.Group):
+			p, err := stored.DecodeProgress(r.Payload)
+			if g.progress[bucket] = append(g.progress[bucket], p); err != nil {
+				return undecodable(r, err)
+			}
+			return cmp.Or(t.checkProgress(g, bucket, p), t.checkRunningTries(g, bucket, p))
+		case stored.ParkedStream(g.Group):
+			d, err := stored.DecodeParked(r.Payload)
+			g.parked[bucket] = append(g.parked[bucket], d)
+			if all := g.numbered(bucket); err == nil && (int(r.Version) >= len(all) || !isSameParked(all[r.Version], d)) {
+				return model.Violated("D12 parked once", "group %s records %v as number %d of the parked events of bucket %d, "+
+					"which its progress does not say", g.Name, d.Ref, r.Version, bucket)
+			}
+			return undecodable(r, err)
+		}
+	}
+	return nil
+}
+
+// isSameParked compares a parked event of a progress with its record. Its reason may have been stored in between.
+func isSameParked(saved, recorded stored.Parked) bool {
+	saved.Reason = cmp.Or(saved.Reason, recorded.Reason)
+	return saved == recorded
+}
+
+func undecodable(r *model.Record, err error) *model.Violation {
+	if err == nil {
+		return nil
+	}
+	return model.Violated("D12 progress", "version %d of %q: %v", r.Version, r.Stream, err)
+}
+
+func (t *Team) addGroup(g *event.Group) {
+	t.groups[g.ID] = &groupModel{
+		Group: g, fates: make(map[*model.Record]*groupFate), delayed: make(map[event.StreamKey]bool),
+		tables: make(map[[2]int]*groupTable), newest: make(map[int]*groupTable), leases: make(map[event.Receipt]*lease),
+		progress: make(map[int][]*stored.Progress), parked: make(map[int][]stored.Parked),
+		left: make(map[event.StreamKey]bool),
+	}
+	t.made = append(t.made, t.groups[g.ID])
+}
+
+// numbered returns all events that a group has parked in a bucket according to its last progress, replayed or not.
+func (g *groupModel) numbered(bucket int) []stored.Parked {
+	saved := g.progress[bucket]
+	if len(saved) == 0 {
+		return nil
+	}
+	p := saved[len(saved)-1]
+	return slices.Concat(g.parked[bucket][:min(int(p.Recorded), len(g.parked[bucket]))], p.Parking)
+}
+
+// checkProgress demands that a progress has passed no event that is not done, and has parked each event for a reason,
+// and once.
+func (t *Team) checkProgress(g *groupModel, bucket int, p *stored.Progress) *model.Violation {
+	w, recorded, all := t.w, g.parked[bucket], g.numbered(bucket)
+	w.Checked("D12 parked once")
+	if int(p.Recorded) > len(recorded) || len(all) < len(recorded) ||
+		!slices.EqualFunc(all[:len(recorded)], recorded, isSameParked) {
+		return model.Violated("D12 parked once", "the progress of group %s in bucket %d has parked %v, %d of them recorded; "+
+			"recorded are %v", g.Name, bucket, all, p.Recorded, recorded)
+	}
+	kept, rests := make(map[event.Ref]bool), make(map[event.StreamKey]event.Version)
+	for _, o := range p.Open {
+		if o.Rest {
+			key := w.Model.RecordOf(o.Ref).StreamKey()
+			rests[key], g.left[key] = o.From, true
+		} else {
+			kept[o.Ref] = true
+		}
+	}
+	for n := p.Replayed; n < uint64(len(all)); n++ {
+		if slices.ContainsFunc(p.Removed, func(s stored.Span) bool { return s.From <= n && n < s.To }) {
+			continue
+		}
+		d := all[n]
+		r := w.Model.RecordOf(d.Ref)
+		from, has := rests[r.StreamKey()]
+		if kept[d.Ref] || g.fate(r).discarded || has && r.Version >= from || !g.fate(r).mayBeParked() {
+			return model.Violated("D12 parked once", "group %s has parked %s, which is parked or open already, or has not "+
+				"failed in all its tries", g.Name, r.Name)
+		}
+		kept[d.Ref] = true
+	}
+	w.Checked("D12 progress")
+	for _, r := range t.upTo(bucket, p.Head) {
+		if !g.wants(r) || r.Trimmed.Happened() {
+			continue
+		}
+		from, has := rests[r.StreamKey()]
+		switch fate, open := g.fate(r), kept[r.Ref()] || has && r.Version >= from; {
+		case open && fate.storedDone > 0:
+			return model.Violated("D12 progress",
+				"the progress of group %s goes back to %s, version %d of stream %q, which was "+
+					"stored as done", g.Name, r.Name, r.Version, r.Stream)
+		case !open && !fate.mayBeDone():
+			return model.Violated("D12 progress", "the progress of group %s has passed %s, version %d of stream %q, which "+
+				"nobody has processed", g.Name, r.Name, r.Version, r.Stream)
+		case !open && fate.storedDone == 0:
+			fate.storedDone = len(g.progress[bucket])
+		}
+	}
+	return nil
+}
+
+// upTo returns the events of a bucket that are known to stand at a place or before it.
+func (t *Team) upTo(bucket int, head event.Place) (records []*model.Record) {
+	// A node without peers serves frames from where its disk has put them, and the known places are the intended ones.
+	if len(t.w.Machines) == 1 && slices.Contains(t.w.Machines[0].StrayIn, bucket) {
+		return nil
+	}
+	known := false
+	for i, e := range slices.Backward(t.w.Model.Buckets[bucket].Entries) {
+		at, placed := t.places[[2]int{bucket, i + 1}]
+		if known = known || placed && at.Compare(head) <= 0; !known || e.Append == nil {
+			continue
+		}
+		if at.Segment == head.Segment && at.Offset == head.Offset {
+			e.Records = e.Records[:min(int(head.Item)+1, len(e.Records))]
+		}
+		records = append(records, e.Records...)
+	}
+	return records
+}

@@ -1,0 +1,330 @@
+package groups
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/dealer"
+	stored "sierradb/node/group"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+)
+
+// What groups promise (rule D12), as far as their workers can see it. Dealers say when they begin to serve a group and
+// what they hand out, since replies may be lost.
+
+// groupModel is what has become of the events of a group.
+type groupModel struct {
+	*event.Group
+	fates    map[*model.Record]*groupFate
+	delayed  map[event.StreamKey]bool // a worker has asked for a delay
+	left     map[event.StreamKey]bool // a progress has said that events of it are left in the log
+	tables   map[[2]int]*groupTable   // by node and bucket: the last one
+	newest   map[int]*groupTable      // by bucket
+	leases   map[event.Receipt]*lease // by each receipt of theirs
+	progress map[int][]*stored.Progress
+	parked   map[int][]stored.Parked // by bucket: the records
+	stuck    []*handed               // were delayed for an hour
+}
+
+type groupFate struct {
+	g          *groupModel
+	processed  bool // by some worker, who may have said so
+	parkWished bool
+	discarded  bool           // an operator was told so
+	reasons    []string       // that workers have given
+	exhausted  []*handed      // its deals with the last of its tries, or a later one
+	failures   []*world.Order // all EGFAILs of it
+	overtaken  []*world.Order // its failures behind which a later event was acknowledged at once
+	doneAt     *groupTable    // has confirmed its acknowledgement
+	storedDone int            // number of the first progress that has it as done, from 1
+}
+
+// groupTable is a time in which one dealer serves a group.
+type groupTable struct {
+	bucket int
+	saved  int                        // number of the progress that it began with, 0 for none
+	leases map[event.StreamKey]*lease // the last one of each stream
+	last   map[event.Ref]*handed      // the last deal of each event
+	stored map[event.Ref]storedTries  // of the events that were open in that progress
+	delays map[event.Ref]delay
+
+	term    uint64 // the highest in which a table of the bucket was opened, up to this one
+	deposed bool   // its node had been replaced as the leader, and did not know yet
+}
+
+// isInForce says whether later requests reach a table. What a former leader hands out or accepts is unknown to the
+// present one.
+func (g *groupModel) isInForce(t *groupTable) bool { return t == g.newest[t.bucket] && !t.deposed }
+
+// storedTries is the tries that an event has at least and at most when a dealer has loaded its group.
+type storedTries struct{ least, most int }
+
+// delay is a time before which an event must not be handed out, unless it is failed once more.
+type delay struct {
+	since, until actor.Instant
+	by           *world.Order // nil: it is from a stored progress
+}
+
+// lease is the events of a stream that were handed out together.
+type lease struct {
+	table  *groupTable
+	at     actor.Instant
+	until  actor.Instant // it lasts at least so long
+	events []*handed
+	line   *world.Line // nil: they have not reached a worker
+	next   *lease
+}
+
+// handed is an event of a lease.
+type handed struct {
+	*model.Record
+	fate    *groupFate
+	lease   *lease
+	nth     int
+	tries   int
+	receipt string
+	held    bool // the worker has it, and has not said anything that ends that
+	acked   bool // the worker has sent its receipt with EGACK, or a later one of the lease
+	failed  bool // or with EGFAIL
+	untried bool // or with EGRELEASE
+	free    bool // which has come in time
+}
+
+func (h *handed) isPoison() bool {
+	return actor.Mix(uint64(h.Partition)<<32+uint64(h.Sequence))%13 == 0
+}
+
+func (l *lease) release(from, to int) {
+	for _, h := range l.events[from:to] {
+		h.held = false
+	}
+}
+
+// mayHaveCost says whether the deal may have used up a try: the worker has failed the event, or the lease may have
+// ended while it was the first one. The events behind a failed one get their try back.
+func (h *handed) mayHaveCost() bool {
+	return h.failed || !h.free && !slices.ContainsFunc(h.lease.events[:h.nth], func(o *handed) bool {
+		return !o.acked && !o.Trimmed.Happened()
+	})
+}
+
+// overtakes notes that h is acknowledged behind the failure of an earlier event of the lease.
+func (l *lease) overtakes(failure *world.Order, h *handed) {
+	for _, before := range l.events[:h.nth] {
+		before.fate.overtaken = append(before.fate.overtaken, failure)
+	}
+}
+
+// confirmed notes that an acknowledgement was answered. Only a delayed stream may have forgotten the event meanwhile.
+func (h *handed) confirmed() {
+	if t := h.lease.table; h.fate.g.isInForce(t) && !h.fate.g.delayed[h.StreamKey()] {
+		h.fate.doneAt = t
+	}
+}
+
+// delayConfirmed notes that an EGFAIL with a delay was answered that it has taken the event back.
+func (h *handed) delayConfirmed(d delay) {
+	if t := h.lease.table; h.fate.g.isInForce(t) {
+		t.delays[h.Ref()] = d
+	}
+}
+
+func (g *groupModel) fate(r *model.Record) *groupFate {
+	if g.fates[r] == nil {
+		g.fates[r] = &groupFate{g: g}
+	}
+	return g.fates[r]
+}
+
+// wants says whether the group has to hand out an event.
+func (g *groupModel) wants(r *model.Record) bool { return strings.HasPrefix(r.Stream, g.Filter.Prefix) }
+
+// mayBeDone says whether a worker has given the group a reason to take the event for done.
+func (f *groupFate) mayBeDone() bool {
+	return f.processed || slices.ContainsFunc(f.overtaken, func(o *world.Order) bool { return !o.Succeeded() })
+}
+
+func (f *groupFate) mayBeParked() bool {
+	return f.parkWished || slices.ContainsFunc(f.exhausted, (*handed).mayHaveCost)
+}
+
+// observe takes a fact that is about groups.
+func (t *Team) observe(m *world.Machine, fact any) {
+	if t.w.GroupsDropped || t.w.Model.LostAny() || len(m.Files) > 0 {
+		return
+	}
+	switch f := fact.(type) {
+	case *event.Applied:
+		t.w.Violate(t.applied(m, f))
+	case *dealer.Opened:
+		t.opened(t.groups[f.Group], m, f)
+	case *dealer.Dealing:
+		t.w.Violate(t.checkDeal(t.groups[f.Group], m, f))
+	}
+}
+
+// opened notes what a dealer has found stored. The rest of a delay goes by the true time.
+func (t *Team) opened(g *groupModel, m *world.Machine, f *dealer.Opened) {
+	b, now := int(f.Bucket), t.w.Sched.Now()
+	table := &groupTable{
+		bucket: b, saved: int(f.Saved), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
+		stored: make(map[event.Ref]storedTries), delays: make(map[event.Ref]delay),
+	}
+	if table.term = f.Term; g.newest[b] != nil && f.Term < g.newest[b].term {
+		table.term, table.deposed = g.newest[b].term, true
+	}
+	if g.tables[[2]int{m.Index, b}], g.newest[b] = table, table; f.Saved == 0 {
+		return
+	}
+	p, seen := g.progress[b][f.Saved-1], make(map[event.StreamKey]bool)
+	ago := actor.Instant(min(max(t.w.LatestTime()-p.Saved, 0), 1<<32)) * actor.Millisecond
+	for _, o := range p.Open {
+		if o.Rest {
+			continue
+		}
+		tries := storedTries{most: o.Tries}
+		// the others may be left in the log, and lose their tries
+		if key := t.w.Model.RecordOf(o.Ref).StreamKey(); !seen[key] {
+			seen[key], tries.least = true, o.Tries
+		}
+		table.stored[o.Ref], table.delays[o.Ref] = tries, delay{since: now, until: now + o.Delay - ago}
+	}
+}
+
+// triesOf returns the tries that the next deal of an event has at least and at most.
+func (t *groupTable) triesOf(r *model.Record, fate *groupFate) (least, most int) {
+	least, most = t.stored[r.Ref()].least+1, t.stored[r.Ref()].most+1
+	if h := t.last[r.Ref()]; h != nil {
+		if least, most = 1, h.tries; h.mayHaveCost() {
+			most++
+		}
+		// It has failed, so it is parked if that was its last try.
+		if h.nth == 0 && h.receipt != "" && !h.untried && !h.lease.line.Stopped {
+			if least = most; h.tries >= fate.g.Tries {
+				most = 1
+			}
+		}
+	}
+	if fate.mayBeParked() { // a replay gives it all tries anew
+		least = 1
+	}
+	return least, most
+}
+
+// checkCounted checks a deal by what the dealer has confirmed, and by what it has found stored.
+func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, now actor.Instant) *model.Violation {
+	d, name := t.delays[r.Ref()], fate.g.Name
+	ended := slices.ContainsFunc(fate.failures, func(o *world.Order) bool {
+		return o != d.by && (!o.Succeeded() || o.DoneAt >= d.since)
+	})
+	switch least, most := t.triesOf(r, fate); {
+	case fate.doneAt == t && !fate.mayBeParked() || fate.discarded || fate.storedDone > 0 && fate.storedDone <= t.saved:
+		return model.Violated("D12 counted",
+			"group %s hands out %s again, though its leader has confirmed that it is done, or "+
+				"has found that stored", name, r.Name)
+	case tries < least || tries > most:
+		return model.Violated("D12 counted", "group %s hands out %s with %d tries, expected %d to %d", name, r.Name, tries,
+			least, most)
+	case now < d.until && !ended && !fate.mayBeParked():
+		return model.Violated("D12 delayed", "group %s hands out %s, which is delayed until %s", name, r.Name,
+			model.Seconds(d.until))
+	}
+	return nil
+}
+
+// checkDeal checks the events that a dealer hands out.
+func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *dealer.Dealing) *model.Violation {
+	w, table := t.w, g.tables[[2]int{m.Index, int(f.Bucket)}]
+	leases := make(map[event.StreamKey]*lease)
+	for _, d := range f.Dealt {
+		w.Checked("D12 in order")
+		r := w.Model.RecordOf(d.Ref)
+		if r == nil || !g.wants(r) {
+			return model.Violated("D12 in order", "group %s hands out %v, which is no event that it wants", g.Name, d.Ref)
+		}
+		l, fate := leases[r.StreamKey()], g.fate(r)
+		if l == nil {
+			l = &lease{table: table, at: w.Sched.Now(), until: w.Sched.Now() + g.Timeout}
+			if before := table.leases[r.StreamKey()]; before != nil {
+				if before.next = l; before.overlaps() {
+					return before.violation(g)
+				}
+			}
+			leases[r.StreamKey()], table.leases[r.StreamKey()] = l, l
+		}
+		for _, before := range w.Model.Streams[r.StreamKey()].Records[:r.Version] {
+			if o := g.fate(before); g.wants(before) && !o.mayBeDone() && !o.mayBeParked() && !before.Trimmed.Happened() &&
+				!slices.ContainsFunc(l.events, func(h *handed) bool { return h.Record == before }) {
+				return model.Violated("D12 in order", "group %s hands out version %d of stream %q, and version %d is neither done "+
+					"nor parked, nor before it in the reply", g.Name, r.Version, r.Stream, before.Version)
+			}
+		}
+		w.Checked("D12 counted")
+		if table.delays[d.Ref].until > table.delays[d.Ref].since {
+			w.Checked("D12 delayed")
+		}
+		if v := table.checkCounted(r, fate, d.Tries, w.Sched.Now()); v != nil {
+			return v
+		}
+		h := &handed{Record: r, fate: fate, lease: l, nth: len(l.events), tries: d.Tries}
+		if l.events, table.last[d.Ref] = append(l.events, h), h; d.Tries >= g.Tries {
+			fate.exhausted = append(fate.exhausted, h)
+		}
+		g.leases[d.Receipt] = l
+	}
+	return nil
+}
+
+// received checks the reply to an EGREAD, and returns its events.
+func (t *Team) received(
+	on *world.Line, words []string, asked uint64, reply *resp3.Value,
+) (got []*handed, _ *model.Violation) {
+	w, events := t.w, world.FieldList(reply, "events")
+	if w.Model.LostAny() {
+		return nil, nil
+	}
+	if count, _ := strconv.Atoi(words[4]); len(events) > count {
+		return nil, model.Violated("replies", "%q is answered with %d events", words, len(events))
+	}
+	for i := range events {
+		ev := &events[i]
+		text := world.FieldText(ev, "receipt")
+		receipt, _ := event.ParseReceipt([]byte(text))
+		g := t.groups[receipt.Group]
+		if g == nil || g.Name != words[1] || g.leases[receipt] == nil {
+			return nil, model.Violated("replies", "%q is answered with an event that nobody has dealt: %s", words, ev.String())
+		}
+		l := g.leases[receipt]
+		h := l.events[slices.IndexFunc(l.events, func(h *handed) bool { return h.Ref() == receipt.Ref })]
+		w.Checked("D12 in order")
+		if slices.ContainsFunc(l.events[:h.nth], func(o *handed) bool { return !o.held && !o.Trimmed.Happened() }) ||
+			h.held || !showsRecord(w, ev, h.Record, asked) || int(world.Field64(ev, "tries")) != h.tries {
+			return nil, model.Violated("D12 in order", "%q is answered with %s in place of the next event that was dealt, %s",
+				words, world.Shorten(ev.String()), h.Name)
+		}
+		l.line, h.held, h.receipt, got = on, true, text, append(got, h)
+		if w.Checked("D12 one consumer"); l.overlaps() {
+			return nil, l.violation(g)
+		}
+	}
+	w.Counters.Add("events handed to workers", uint64(len(got)))
+	return got, nil
+}
+
+// showsRecord says whether an event of a reply is that of a record, as deletions before a step have left it.
+func showsRecord(w *world.World, ev *resp3.Value, r *model.Record, asked uint64) bool {
+	payload, _ := ev.Get("payload")
+	name, before := world.FieldText(ev, "event_name"), world.Horizon{Step: asked, IsLost: func(entry uint64) bool {
+		return len(w.Machines) == 1 && w.Machines[0].IsLost(w.Model.BucketOf(r.Partition), entry)
+	}}
+	whole := name == r.Name && bytes.Equal(payload.Str, r.Payload) && !before.Sees(r.Erased)
+	erased := name == model.ErasedName && len(payload.Str) == 0 && r.Erased.Happened()
+	return world.FieldText(ev, "event_id") == r.ID.String() && world.FieldText(ev, "stream_id") == r.Stream &&
+		(whole || erased) && !before.Sees(r.Trimmed)
+}

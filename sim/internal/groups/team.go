@@ -1,0 +1,326 @@
+package groups
+
+import (
+	"slices"
+	"strconv"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+)
+
+// With the knob Workers, groups consume what the clients append while the faults strike. After that they have a phase
+// of their own, with faults that are aimed at them. In its end each event must be done or parked.
+
+// Team is the workers of a run, and what is known of their groups.
+type Team struct {
+	w      *world.World
+	rand   *actor.Rand
+	wishes []*wish
+	round  int // see worker.round
+
+	reliable    bool // workers fail nothing but poison
+	cured       bool // nor that
+	stuck       bool // they delay stuckStream for an hour
+	upgrades    bool // workers raise the store to format 5
+	upgradeSent bool // one has begun to
+
+	groups map[uint32]*groupModel // by ID
+	made   []*groupModel
+	places map[[2]int]event.Place // by bucket and index, of most entries: reading them from a disk takes too long
+	seen   []int                  // by bucket: own events that were checked
+}
+
+// wish is the settings of a group.
+type wish struct {
+	name, prefix string
+	timeout      actor.Instant
+	tries        int
+}
+
+func (g *wish) create() []string {
+	return []string{
+		"EGROUP", "CREATE", g.name, "PREFIX", g.prefix, "TIMEOUT", strconv.Itoa(int(g.timeout / actor.Millisecond)),
+		"TRIES", strconv.Itoa(g.tries),
+	}
+}
+
+const stuckStream = "s1-stuck"
+
+// New returns nil for a run without workers. Old programs can't be in a cluster that has groups.
+func New(w *world.World) *Team {
+	if w.Knobs.Workers == 0 || w.HasOldVersions() {
+		return nil
+	}
+	r := actor.NewRand(actor.Mix(w.Plan.Seed) + 0x960)
+	t := &Team{
+		w: w, rand: r, groups: make(map[uint32]*groupModel), places: make(map[[2]int]event.Place),
+		seen: make([]int, w.Knobs.Buckets), upgrades: r.Chance(3, 4),
+	}
+	w.HasGroups = true
+	w.Observers = append(w.Observers, t.observe)
+	// The index has terms only for the last two prefixes.
+	prefixes := world.Choose(r, []string{""}, []string{"s1"}, []string{"s", "s1"},
+		[]string{"s", world.Choose(r, "s1-", "{s0}")})
+	for i, prefix := range prefixes {
+		t.wishes = append(t.wishes, &wish{
+			name: "g" + strconv.Itoa(i), prefix: prefix, tries: world.Choose(r, 1, 2, 3, 5, 20),
+			timeout: world.Choose(r, 200*actor.Millisecond, actor.Second, 8*actor.Second),
+		})
+	}
+	return t
+}
+
+// Begin sends the workers to work.
+func (t *Team) Begin() {
+	if t == nil {
+		return
+	}
+	for i := range max(t.w.Knobs.Workers, len(t.wishes)) {
+		(&worker{Team: t, name: "w" + strconv.Itoa(i), group: t.wishes[i%len(t.wishes)], round: t.round}).connect()
+	}
+}
+
+// End sends them home.
+func (t *Team) End() {
+	if t == nil {
+		return
+	}
+	t.round++
+	t.w.CloseLines()
+}
+
+// DemandProgress demands that reliable workers get through all events, with the faults of the liveness phase.
+func (t *Team) DemandProgress() {
+	if t == nil || t.w.Over() || t.w.Model.LostAny() {
+		return
+	}
+	t.reliable = true
+	t.Begin()
+	for _, g := range t.made {
+		t.await(g, "with a healthy majority", func(r *model.Record) bool { return g.fate(r).mayBeParked() }, nil)
+	}
+	t.End()
+	t.reliable = false
+}
+
+// Drill runs the phase of the groups. It returns false when the run is over.
+func (t *Team) Drill() bool {
+	w := t.w
+	if w.Over() || w.Model.LostAny() {
+		return !w.Over()
+	}
+	w.Counters.Add("runs with groups", 1)
+	t.stuck = t.rand.Chance(1, 2)
+	t.update(world.Choose(t.rand, t.wishes...))
+	t.Begin()
+	for i := 0; t.stuck && i < 8; i++ {
+		t.produce(stuckStream, 10)
+	}
+	for n := 0; n < 30 && !w.Over(); n++ {
+		t.produce("s"+strconv.Itoa(8+t.rand.Intn(6)), t.rand.Range(1, 4))
+		if w.Plan.Mode != "calm" && t.rand.Chance(1, 8) {
+			t.strike()
+		}
+		w.Pass(world.Choose(t.rand, actor.Millisecond, 30*actor.Millisecond, 300*actor.Millisecond))
+	}
+	if w.Net != nil {
+		w.Net.Heal()
+	}
+	if t.reliable = true; !w.Over() && w.AwaitStart() {
+		t.finish()
+	}
+	t.End()
+	w.Pass(actor.Second)
+	return !w.Over()
+}
+
+// update raises the settings of a group whose workers are at home. What its leaders do before they have heard of that
+// is right by the old settings, by which the model goes until the reply.
+func (t *Team) update(g *wish) {
+	t.ask(g.create()...)
+	g.timeout, g.tries = 2*g.timeout, g.tries+2
+	t.ask(append([]string{"EGROUP", "UPDATE", g.name}, g.create()[5:]...)...)
+	for _, made := range t.made {
+		if made.Name == g.name {
+			made.Timeout, made.Tries = g.timeout, g.tries
+		}
+	}
+}
+
+// produce appends events to a stream, or fails to.
+func (t *Team) produce(stream string, n int) {
+	w, l := t.w, t.dial()
+	if l == nil {
+		return
+	}
+	ap := w.Model.Register(&model.Append{
+		Key: model.HomeOf(stream), Attempts: []model.Attempt{&world.Request{CallAt: w.Sched.Now()}},
+	})
+	words := []string{"EMAPPEND", "{" + stream + "}"}
+	for i := range n {
+		ev := event.NewEvent{Stream: stream, Name: plan.EventName(ap.N, i)}
+		ap.Events, words = append(ap.Events, ev), append(words, ev.Stream, ev.Name)
+	}
+	w.Model.Largest.Add(ap)
+	l.Send(func(resp3.Value) { l.Close() }, words...)
+}
+
+// strike lets something befall the leader of a bucket.
+func (t *Team) strike() {
+	w := t.w
+	m := w.Members[0]
+	if len(w.Machines) > 1 {
+		m = w.LeaderOf(t.rand.Intn(w.Knobs.Buckets))
+	}
+	until := w.Sched.Now() + world.Choose(t.rand, 300*actor.Millisecond, 2*actor.Second)
+	switch how := t.rand.Intn(4); {
+	case !m.Up():
+	case how == 0 && t.rand.Chance(1, 2):
+		if m = world.Choose(t.rand, w.Members...); !m.Stopping {
+			m.Stop()
+		}
+	case len(w.Machines) == 1 || how == 0:
+		m.Kill("while it serves groups")
+		m.RebootIn(m.Downtime())
+	case how == 1:
+		m.Logf("the node is cut off")
+		w.Net.Isolate(m.Index, until)
+	case how == 2:
+		w.Net.Stutter(t.other(m).Index, m.Index, w.Sched.Now(), until, 7*actor.Millisecond)
+	default:
+		w.Net.Cut(m.Index, t.other(m).Index, until)
+	}
+	w.SettledAt = 0
+}
+
+func (t *Team) other(m *world.Machine) *world.Machine {
+	return t.w.NextMember(m, 1+t.rand.Intn(max(len(t.w.Members)-1, 1)))
+}
+
+// drainMax is how long reliable workers may go without finishing any event: a lease may have to end.
+const drainMax = 30 * actor.Second
+
+// finish demands that the groups get through all events, also beside a stream that is delayed, that they know what is
+// parked, and that this is done after a replay.
+func (t *Team) finish() {
+	w := t.w
+	for _, wish := range t.wishes {
+		t.ask(wish.create()...)
+	}
+	for _, g := range t.made {
+		t.await(g, "beside a stream that is delayed", func(r *model.Record) bool {
+			return r.Stream == stuckStream || g.fate(r).mayBeParked() ||
+				g.mayBeClogged(w.Model.BucketOf(r.Partition), w.Model) && w.Excuse("window full of a delayed stream")
+		}, nil)
+	}
+	t.stuck = false
+	for _, g := range t.made {
+		for !w.Over() {
+			listed := t.checkParked(g, t.drain(g))
+			if t.cured || w.Over() {
+				break
+			}
+			t.cured = true
+			t.unpark(g, listed)
+			t.ask("EGROUP", "REPLAY", g.Name)
+		}
+		t.cured = false
+	}
+	t.End()
+	w.GroupsDropped = true
+	for _, g := range t.made {
+		t.ask("EGROUP", "DROP", g.Name)
+		if reply := t.ask("EGREAD", g.Name, "late"); !w.Over() && !reply.IsError() {
+			w.Violate(model.Violated("replies", "group %s is dropped, and EGREAD is answered %s", g.Name, reply.String()))
+		}
+	}
+}
+
+// mayBeClogged says whether the smallest window may be full of the delayed stream: events before one that is finished
+// can't be left in the log.
+func (g *groupModel) mayBeClogged(bucket int, m *model.Model) bool {
+	if len(g.stuck) == 0 || m.BucketOf(g.stuck[0].Partition) != bucket {
+		return false
+	}
+	return slices.ContainsFunc(m.Partitions[g.stuck[0].Partition].Records, func(r *model.Record) bool {
+		return r.Stream == stuckStream && r.Version >= 3 && (g.fate(r).mayBeDone() || g.fate(r).parkWished)
+	})
+}
+
+// ask repeats a command until it succeeds, or is refused for good.
+func (t *Team) ask(words ...string) resp3.Value {
+	w := t.w
+	for end := w.Sched.Now() + drainMax; !w.Over(); w.Pass(100 * actor.Millisecond) {
+		l := t.dial()
+		o := l.Send(nil, words...)
+		w.RunUntil(end, func() bool { return o.Done || l.Lost() })
+		if l.Close(); o.Succeeded() || o.Code() == "NOTFOUND" || o.MeetsParkedLimit() {
+			return o.Reply
+		}
+		if w.Sched.Now() >= end {
+			w.Violate(model.Violated("D8 liveness", "%s is answered %s, though all faults are over", o, o.Reply.String()))
+		}
+	}
+	return resp3.Value{}
+}
+
+// open returns the events that a group wants, but for those that are processed or excused.
+func (t *Team) open(g *groupModel, excused func(*model.Record) bool) (open []*model.Record) {
+	for _, p := range t.w.Model.Partitions {
+		for _, r := range p.Records {
+			if g.wants(r) && !g.fate(r).mayBeDone() && !r.Trimmed.Happened() && !excused(r) {
+				open = append(open, r)
+			}
+		}
+	}
+	return open
+}
+
+// await waits until no event is open, or, if there is lag, until that returns 0.
+func (t *Team) await(g *groupModel, when string, excused func(*model.Record) bool, lag func() int) {
+	w := t.w
+	w.Checked("D12 nothing lost")
+	for least, since := -1, w.Sched.Now(); !w.Over(); w.Pass(300 * actor.Millisecond) {
+		open := t.open(g, excused)
+		left := len(open)
+		if lag != nil {
+			left = lag()
+		}
+		switch {
+		case left == 0:
+			return
+		case left != least:
+			least, since = left, w.Sched.Now()
+		case w.Sched.Now()-since > drainMax+2*actor.Instant(g.Tries)*g.Timeout:
+			w.Violate(model.Violated("D12 nothing lost", "group %s does not get on %s: %d events are left; not processed are %v",
+				g.Name, when, left, namesOf(open)))
+		}
+	}
+}
+
+func namesOf(records []*model.Record) (names []string) {
+	for _, r := range records[:min(len(records), 10)] {
+		names = append(names, r.Stream+"@"+strconv.Itoa(int(r.Version)))
+	}
+	return names
+}
+
+// drain waits until a group has no lag, and returns how many events it says are parked.
+func (t *Team) drain(g *groupModel) (parked int) {
+	t.await(g, "in the end", func(*model.Record) bool { return false }, func() int {
+		for _, h := range g.stuck {
+			h.fate.failures = []*world.Order{new(world.Order)} // of which nobody knows when it counts
+			t.ask("EGFAIL", g.Name, h.receipt)                 // this ends its delay, unless the leader changes within a second
+		}
+		state := t.ask("EGROUP", "STATE", g.Name)
+		parked = int(world.Field64(&state, "parked"))
+		return int(world.Field64(&state, "lag"))
+	})
+	return parked
+}
+
+func (t *Team) dial() *world.Line { return t.w.Dial(t.rand) }

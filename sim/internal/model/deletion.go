@@ -1,0 +1,327 @@
+package model
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+)
+
+// Deletion is what ETRIM, EERASE, EKEEP, EDELETED or ECLUSTER asks for.
+type Deletion struct {
+	Stream event.StreamKey // of ETRIM
+	MaxLen bool            // number is how many events stay, and not the first of them
+	Number uint64
+	ID     *uuid.UUID  // of EERASE
+	Rule   *event.Rule // of an EKEEP that sets one
+	Tried  *event.Rule // of an EKEEP with DRYRUN
+	Strict bool        // EKEEP has STRICT, or STREAM
+	Lists  bool        // it is EKEEP LIST
+	UpTo   []uint64    // of EDELETED, by bucket: an entry that its position has reached
+
+	Writes   bool // it may append to the log
+	SetsTime bool // it is ECLUSTER ACCEPT-CLOCK or REWIND
+}
+
+// FirstOf returns the version at which ETRIM lets a stream with so many events begin.
+func (d *Deletion) FirstOf(length uint64) uint64 {
+	if d.MaxLen {
+		return length - min(length, d.Number)
+	}
+	return min(length, d.Number)
+}
+
+// The model notes in each event which entry has deleted it, and lets a record land only if a client or a rule asks
+// for it (rule D11). Of package forget it uses the decoding of single records, and nothing that adds them up.
+
+// Deleter is the first record that has erased an event, or trimmed it. The zero deletion is none.
+type Deleter struct {
+	Entry uint64
+	Step  uint64 // when it was first visible
+	// undone says that the record was given up with the majority of its bucket. What was swept is gone all the same.
+	undone bool
+}
+
+// Happened says whether some entry has deleted the event.
+func (d Deleter) Happened() bool { return d.Entry > 0 }
+
+// Holds says whether the deletion is in the log.
+func (d Deleter) Holds() bool { return d.Happened() && !d.undone }
+
+// note takes a record that deletes the event, unless an earlier one has.
+func (d *Deleter) note(by *Record) {
+	if !d.Holds() {
+		*d = Deleter{Entry: by.Index, Step: by.Step}
+	}
+}
+
+// IsDeleted says whether the event was erased or trimmed.
+func (r *Record) IsDeleted() bool { return r.Erased.Happened() || r.Trimmed.Happened() }
+
+// Rule is a record that sets a rule, or ends it.
+type Rule struct {
+	event.Rule
+	By *Record
+}
+
+// SameScope says whether one of two rules replaces the other.
+func SameScope(a, b event.Rule) bool { return a.Prefix == b.Prefix && a.Exact == b.Exact }
+
+// LimitsStream says whether a rule is for the streams with an id.
+func LimitsStream(r event.Rule, id string) bool {
+	if r.Exact {
+		return id == r.Prefix
+	}
+	return strings.HasPrefix(id, r.Prefix)
+}
+
+// ruleAt returns the rule with the scope of another that a bucket had at a step. It has no limits if there was none.
+func (b *BucketLog) ruleAt(scope event.Rule, step uint64) event.Rule {
+	for _, r := range slices.Backward(b.Rules) {
+		if SameScope(r.Rule, scope) && r.By.Step <= step {
+			return r.Rule
+		}
+	}
+	return event.Rule{Prefix: scope.Prefix, Exact: scope.Exact}
+}
+
+// HadRule says whether a bucket had a rule at some time since a step.
+func (b *BucketLog) HadRule(want event.Rule, since uint64) bool {
+	return b.ruleAt(want, since) == want ||
+		slices.ContainsFunc(b.Rules, func(r Rule) bool { return r.Rule == want && r.By.Step > since })
+}
+
+// RulesNow returns the rules that a bucket has.
+func (b *BucketLog) RulesNow() (rules []event.Rule) {
+	for i, r := range b.Rules {
+		if r.Limits() && !slices.ContainsFunc(b.Rules[i+1:], func(o Rule) bool { return SameScope(o.Rule, r.Rule) }) {
+			rules = append(rules, r.Rule)
+		}
+	}
+	return rules
+}
+
+// Events yields all events of a bucket, in the order of its log.
+func (b *BucketLog) Events(yield func(*Record) bool) {
+	for i := range b.Entries {
+		for _, r := range b.Entries[i].Records {
+			if !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// landRecord applies a new event of a bucket's own partition, if it is a record.
+func (m *Model) landRecord(bucket int, by *Record) *Violation {
+	if !forget.IsRecord(&by.Event) {
+		return nil
+	}
+	m.Checked("D11 asked")
+	rec := forget.Decode(&by.Event)
+	m.countDeletion(bucket, by, &rec)
+	switch rec.Kind {
+	case forget.Trim:
+		for _, f := range rec.Firsts {
+			if v := m.trim(bucket, by, f); v != nil {
+				return v
+			}
+		}
+	case forget.Erase:
+		return m.erase(bucket, by, rec.Event)
+	case forget.Expire:
+		return m.expire(bucket, by, rec.Expiry)
+	case forget.Keep, forget.KeepStream:
+		m.Buckets[bucket].Rules = append(m.Buckets[bucket].Rules, Rule{rec.Rule, by})
+		if !m.isAsked(func(d *Deletion) bool { return d.Rule != nil && *d.Rule == rec.Rule }) {
+			return Violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
+				by.Index, bucket, rec.Rule)
+		}
+	case "":
+		return Violated("D11 asked", "entry %d of bucket %d is a record that can't be decoded", by.Index, bucket)
+	}
+	return nil
+}
+
+// isAsked says whether a request that fits was sent, and not answered that nothing was done.
+func (m *Model) isAsked(fits func(*Deletion) bool) bool {
+	return slices.ContainsFunc(m.Deletions, func(req Attempt) bool {
+		facts := req.Facts()
+		return facts.Outcome != NotDone && fits(facts.Deletion)
+	})
+}
+
+// trim lets a stream begin at a version.
+func (m *Model) trim(bucket int, by *Record, f forget.First) *Violation {
+	var records []*Record
+	if m.isOwn(f.Partition) {
+		records = m.Buckets[bucket].ownStream(f.Stream.ID)
+	} else if s := m.Streams[f.Stream]; s != nil && s.Partition == f.Partition && m.BucketOf(s.Partition) == bucket {
+		records = s.Records
+	}
+	first, length := uint64(f.Version), uint64(len(records))
+	isAsked := first <= length && (first == 0 || records[first-1].Trimmed.Holds() || m.mayTrim(bucket, f, length))
+	if !isAsked && first <= length && m.hasExactAge(bucket, f) {
+		// The events are in the order of their ages, and the last one is beyond the lengths of all rules.
+		if v := m.checkExpired(bucket, by, records[first-1]); v != nil {
+			return v
+		}
+	} else if !isAsked {
+		return Violated("D11 asked", "entry %d of bucket %d lets stream %q begin at version %d of %d, and no request and "+
+			"none of the rules %+v asks for that", by.Index, bucket, f.Stream.ID, first, length, m.Buckets[bucket].RulesNow())
+	}
+	for _, r := range records[:first] {
+		r.Trimmed.note(by)
+	}
+	return nil
+}
+
+// mayTrim says whether anybody wants a stream with so many events trimmed that far.
+func (m *Model) mayTrim(bucket int, f forget.First, length uint64) bool {
+	first := uint64(f.Version)
+	if m.isOwn(f.Partition) {
+		return strings.HasPrefix(f.Stream.ID, "latest/") && first < length
+	}
+	return m.isAsked(func(d *Deletion) bool { return d.Stream == f.Stream && first <= d.FirstOf(length) }) ||
+		slices.ContainsFunc(m.Buckets[bucket].RulesNow(), func(r event.Rule) bool {
+			return r.MaxLength > 0 && LimitsStream(r, f.Stream.ID) && length-first >= r.MaxLength
+		})
+}
+
+// hasExactAge says whether a stream of a client has a rule of age of its own, which is applied by trims.
+func (m *Model) hasExactAge(bucket int, f forget.First) bool {
+	return !m.isOwn(f.Partition) && slices.ContainsFunc(m.Buckets[bucket].RulesNow(), func(r event.Rule) bool {
+		return r.Exact && r.MaxAge > 0 && LimitsStream(r, f.Stream.ID)
+	})
+}
+
+// erase takes the content of an event.
+func (m *Model) erase(bucket int, by *Record, n forget.Numbered) *Violation {
+	if int(n.Partition) < m.PartitionCount && m.BucketOf(n.Partition) == bucket {
+		if records := m.Partitions[n.Partition].Records; int(n.Sequence) < len(records) {
+			r := records[n.Sequence]
+			if m.isAsked(func(d *Deletion) bool { return d.ID != nil && *d.ID == r.ID }) {
+				r.Erased.note(by)
+				return nil
+			}
+		}
+	}
+	return Violated("D11 asked", "entry %d of bucket %d erases sequence %d of partition %d, which nobody wants",
+		by.Index, bucket, n.Sequence, n.Partition)
+}
+
+// expire trims the streams with a prefix up to a place in the log.
+func (m *Model) expire(bucket int, by *Record, e forget.Expiry) *Violation {
+	b := m.Buckets[bucket]
+	last := m.EntryAt(bucket, e.Through)
+	for r := range b.Events {
+		if r.Index > last || r.Append == nil || r.Trimmed.Holds() || !strings.HasPrefix(r.Stream, e.Prefix) {
+			continue
+		}
+		if v := m.checkExpired(bucket, by, r); v != nil {
+			return v
+		}
+		r.Trimmed.note(by)
+	}
+	return nil
+}
+
+// checkExpired checks that an event which a record deletes for its age is too old for one of its rules.
+func (m *Model) checkExpired(bucket int, by, r *Record) *Violation {
+	b := m.Buckets[bucket]
+	age, maxAge := m.LatestWall()-b.StoredAt(r), int64(math.MaxInt64)
+	for _, rule := range b.RulesNow() {
+		if rule.MaxAge > 0 && LimitsStream(rule, r.Stream) {
+			maxAge = min(maxAge, rule.MaxAge)
+		}
+	}
+	if age < maxAge {
+		return Violated("D11 asked", "entry %d of bucket %d lets %s expire, which is %d ms old at most; the rules are %+v",
+			by.Index, bucket, r, age, b.RulesNow())
+	}
+	return m.TrueAge(r, maxAge)
+}
+
+// StoredAt is when the age of an event begins, in a bucket that has own events.
+func (b *BucketLog) StoredAt(r *Record) int64 { return cmp.Or(r.Commit, b.Own[0].Commit) }
+
+// undoDeletions is called when the end of a log is given up.
+func (m *Model) undoDeletions(bucket int) {
+	b := m.Buckets[bucket]
+	last := uint64(len(b.Entries))
+	b.Rules = slices.DeleteFunc(b.Rules, func(r Rule) bool { return r.By.Index > last })
+	for r := range b.Events {
+		r.Erased.undone = r.Erased.undone || r.Erased.Entry > last
+		r.Trimmed.undone = r.Trimmed.undone || r.Trimmed.Entry > last
+	}
+}
+
+// KeptRule says whether a bucket has had a rule all the time since a step.
+func (b *BucketLog) KeptRule(want event.Rule, since uint64) bool {
+	return b.ruleAt(want, since) == want && !slices.ContainsFunc(b.Rules, func(r Rule) bool {
+		return SameScope(r.Rule, want) && r.Rule != want && r.By.Step > since
+	})
+}
+
+// Policy returns the rule that an EKEEP sets, removes or tries, nil for any other request.
+func (d *Deletion) Policy() *event.Rule {
+	if d.Tried != nil {
+		return d.Tried
+	}
+	return d.Rule
+}
+
+// ErasedName is the name of an event without its content, as docs/reference/commands.md has it.
+const ErasedName = "$erased"
+
+// Shell returns the record as it is shown once it is erased.
+func (r *Record) Shell() *Record {
+	shell := *r
+	shell.Name, shell.Timestamp, shell.Metadata, shell.Payload, shell.Tags = ErasedName, 0, nil, nil, ""
+	return &shell
+}
+
+// CountTrimmed is how many of some records a reader may pass over because they are trimmed.
+func CountTrimmed(records []*Record) (n int) {
+	for _, r := range records {
+		if r.Trimmed.Happened() {
+			n++
+		}
+	}
+	return n
+}
+
+// Repeated returns the append that an attempt is taken to repeat although its content is another one, or nil: what is
+// deleted can't be compared.
+func (m *Model) Repeated(ap *Append) *Append {
+	for _, first := range m.ByID[ap.Events[0].ID] {
+		same := slices.EqualFunc(first.Append.Landed, ap.Events, func(r *Record, ev event.NewEvent) bool {
+			return ev.GivenID && r.ID == ev.ID && r.Key == ap.Key && r.Stream == ev.Stream &&
+				(r.IsDeleted() || r.hasContentOf(&ev))
+		})
+		if same && slices.ContainsFunc(first.Append.Landed, (*Record).IsDeleted) {
+			return first.Append
+		}
+	}
+	return nil
+}
+
+func (r *Record) hasContentOf(ev *event.NewEvent) bool {
+	return r.Name == ev.Name && string(r.Payload) == string(ev.Payload) && string(r.Metadata) == string(ev.Metadata) &&
+		r.Tags.Equal(ev.Tags) && (!ev.GivenTime || r.Timestamp == ev.Timestamp)
+}
+
+// SecretTag returns the tag that only this event has, or nil.
+func (r *Record) SecretTag() []byte {
+	for tag := range r.Tags.All() {
+		if len(tag) == SecretTagLength {
+			return []byte(tag)
+		}
+	}
+	return nil
+}

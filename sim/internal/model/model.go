@@ -1,0 +1,425 @@
+package model
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/route"
+	"sierradb/core/segment"
+	"sierradb/sim/damage"
+)
+
+// Model is what the checkers compare with: for each bucket the log as the nodes made it
+// visible, and from that all partitions, streams and event ids. Nodes state each entry that
+// they apply; the model checks it first. There is one log for each bucket, whichever node
+// shows it.
+//
+// Times are counted in steps of the scheduler. They order what happens
+// at the same virtual time.
+type Model struct {
+	PartitionCount int
+	Step           uint64
+	Ordered        bool // the store was founded in format 5
+	orderLost      bool // a tick has gone back, because damage hid the last one
+	lostOwn        bool // damage has taken events of a bucket's own partition
+	TakesAny       bool // the run has a scenario, whose appends the model does not know beforehand
+	Buckets        []*BucketLog
+	Partitions     []*PartitionLog
+	Streams        map[event.StreamKey]*streamLog
+	Namesakes      map[string]bool         // ids of streams that a client gave a key of their own
+	ByID           map[uuid.UUID][]*Record // in the order of the log
+	Appends        []*Append               // by number
+	Limit          DeletionLimit
+	Deletions      []Attempt              // that delete something, or set a rule
+	Checked        func(property string)  // counts a check of a property
+	Excuse         func(name string) bool // see world.World.Excuse
+	Largest        Sizes
+
+	Now           func() actor.Instant // nil in tests without a clock
+	lastVisibleAt actor.Instant        // when the last entry became visible
+
+	// ClockShowed says whether the wall clock showed this time, in milliseconds, since
+	// some instant.
+	ClockShowed func(millis int64, since actor.Instant) bool
+	WasDamaged  func() bool // the disk of some node; nil in tests without disks
+	// LatestWall is the highest time that any wall clock has shown, in milliseconds.
+	LatestWall func() int64
+	// TrueStamp and TrueAge judge a new entry, and an event that a rule lets expire, by the true time.
+	TrueStamp func(*Record) *Violation
+	TrueAge   func(r *Record, maxAge int64) *Violation
+	// Admits judges an append that is about to land; nil in tests without clients.
+	Admits func(*Append) *Violation
+	// EntryAt returns the last entry up to a place in the files of the node that shows the next entry.
+	EntryAt func(bucket int, at forget.Mark) uint64
+}
+
+// BucketLog is the log of one bucket.
+type BucketLog struct {
+	Entries []logEntry // entry i has index i+1
+	Nodes   []*NodeLog // what each node shows of it
+	Leaders []Leader   // by term: one that is slow may say later that it led
+	Own     []*Record  // of its own partition, by sequence
+	Rules   []Rule     // as they were set and ended
+	held    bool       // the commit times at its end are open
+}
+
+type logEntry struct {
+	Term    uint64
+	led     uint64 // highest term with a leader when it became visible: in that or an earlier one it was committed
+	kind    uint8
+	Data    []byte
+	Step    uint64 // when it was first visible
+	Append  *Append
+	Records []*Record // of a transaction
+}
+
+// PartitionLog has the events of one partition.
+type PartitionLog struct {
+	Bucket     int
+	Records    []*Record // by sequence
+	LostEvents bool      // a corruption cost entries: the history has a gap
+	HadHole    bool      // in some life events of it were hidden, or might have been
+}
+
+type streamLog struct {
+	Partition event.PartitionID
+	Records   []*Record // by version
+}
+
+// New returns the model of an empty store.
+func New(nodes, buckets, partitions int) *Model {
+	m := &Model{
+		PartitionCount: partitions, Checked: func(string) {}, Excuse: func(string) bool { return true },
+		Streams:   make(map[event.StreamKey]*streamLog),
+		Namesakes: make(map[string]bool), ByID: make(map[uuid.UUID][]*Record),
+	}
+	for range buckets {
+		b := new(BucketLog)
+		for range nodes {
+			b.Nodes = append(b.Nodes, &NodeLog{Next: 1, Loss: new(damage.Loss)})
+		}
+		m.Buckets = append(m.Buckets, b)
+	}
+	for p := range partitions {
+		m.Partitions = append(m.Partitions, &PartitionLog{Bucket: int(route.BucketOf(event.PartitionID(p), buckets))})
+	}
+	return m
+}
+
+// BucketOf is the bucket of a partition.
+func (m *Model) BucketOf(p event.PartitionID) int { return m.Partitions[p].Bucket }
+
+// Register gives an append its number, before it is sent.
+func (m *Model) Register(ap *Append) *Append {
+	ap.N = len(m.Appends)
+	ap.Partition = route.PartitionOf(ap.Key, m.PartitionCount)
+	m.Appends = append(m.Appends, ap)
+	m.noteNames(ap)
+	return ap
+}
+
+// Apply checks an entry that became visible on a node, and adds it if no other node has shown it
+// before.
+func (m *Model) Apply(node int, f *event.Applied) *Violation {
+	b := m.Buckets[f.Bucket]
+	n := b.Nodes[node]
+	if m.Now != nil {
+		m.lastVisibleAt = m.Now()
+	}
+	if n.Unwritten > 0 && f.Index >= n.Unwritten {
+		return Violated("D9 failed sync", "bucket %d makes entry %d visible after a sync found no space, "+
+			"and has neither cut nor written anything since", f.Bucket, f.Index)
+	}
+	if n.SyncFailed {
+		return Violated("D9 failed sync", "bucket %d makes entry %d visible after a sync failed in this life",
+			f.Bucket, f.Index)
+	}
+	if f.Index != n.Next {
+		return Violated("D3 gapless", "bucket %d makes entry %d visible, expected entry %d", f.Bucket, f.Index, n.Next)
+	}
+	n.Next++
+	n.Steps = append(n.Steps, m.Step)
+	m.Checked("D3 gapless")
+	if known := int(f.Index) - 1; known < len(b.Entries) {
+		m.Checked("D3 immutable")
+		if f.Index > n.Shown() {
+			m.Checked("D3 same everywhere")
+		}
+		e := &b.Entries[known]
+		if e.Term == f.Term && e.kind == f.Kind && m.IsEntry(e, f.Index, f.Data) {
+			n.show(f.Index, m)
+			return nil
+		}
+		if f.Index > n.Shown() {
+			return Violated("D3 same everywhere",
+				"bucket %d entry %d has term %d and %s on node %d, and term %d and %s on another one",
+				f.Bucket, f.Index, f.Term, m.Describe(f.Index, f.Data), node, e.Term, m.Describe(f.Index, e.Data))
+		}
+		if !n.Loss.Possible || f.Index <= n.Loss.MustKeep || len(b.Nodes) > 1 || !m.Excuse("last batches lost") {
+			return Violated("D3 immutable",
+				"bucket %d entry %d was visible with term %d and %s, and comes back with term %d and %s",
+				f.Bucket, f.Index, e.Term, m.Describe(f.Index, e.Data), f.Term, m.Describe(f.Index, f.Data))
+		}
+		m.LoseFrom(int(f.Bucket), known)
+	}
+	n.Loss.Settle()
+	v := m.add(b, f)
+	n.show(f.Index, m)
+	return v
+}
+
+// Skip notes that a node begins behind entries which it has shown in an earlier life.
+func (m *Model) Skip(node int, f *event.Skipped) *Violation {
+	b := m.Buckets[f.Bucket]
+	n := b.Nodes[node]
+	m.Checked("D3 skipped")
+	if n.Next != 1 || f.Last > uint64(len(b.Entries)) {
+		return Violated("D3 skipped", "bucket %d begins behind entry %d, but %d entries were visible, "+
+			"and the node has shown %d in this life", f.Bucket, f.Last, len(b.Entries), n.Next-1)
+	}
+	for n.Next <= f.Last {
+		n.Next++
+		n.Steps = append(n.Steps, m.Step)
+	}
+	n.show(f.Last, m)
+	return nil
+}
+
+// StepOver notes that recovery steps over entries that are damaged. They are still in the log,
+// and come back when that is repaired. stored is the log without damage, if the model has not
+// seen all of them.
+func (m *Model) StepOver(node int, f *event.EntriesLost, stored []damage.Frame) *Violation {
+	b := m.Buckets[f.Bucket]
+	n := b.Nodes[node]
+	if f.First != n.Next {
+		return Violated("D3 gapless", "bucket %d steps over entry %d, expected entry %d", f.Bucket, f.First, n.Next)
+	}
+	for uint64(len(b.Entries)) < f.Last {
+		next := uint64(len(b.Entries)) + 1
+		i := slices.IndexFunc(stored, func(s damage.Frame) bool { return s.Entry.Index == next })
+		if i < 0 {
+			return Violated("D6 holes", "bucket %d steps over entries %d to %d, but nobody wrote entry %d",
+				f.Bucket, f.First, f.Last, next)
+		}
+		e := &stored[i].Entry
+		a := &event.Applied{Bucket: f.Bucket, Index: e.Index, Term: e.Term, Kind: uint8(e.Kind), Data: e.Data}
+		if v := m.add(b, a); v != nil {
+			return v
+		}
+	}
+	for n.Next <= f.Last {
+		n.Next++
+		n.Steps = append(n.Steps, m.Step)
+	}
+	n.show(f.Last, m)
+	return nil
+}
+
+// add adds a new entry.
+func (m *Model) add(b *BucketLog, f *event.Applied) *Violation {
+	b.Entries = append(b.Entries, logEntry{
+		Term: f.Term, led: b.lastLed(), kind: f.Kind, Data: bytes.Clone(f.Data), Step: m.Step,
+	})
+	if segment.EntryKind(f.Kind) != segment.Transaction {
+		return nil
+	}
+	return m.land(b, int(f.Bucket), f)
+}
+
+// land adds the events of a new entry.
+func (m *Model) land(b *BucketLog, bucket int, f *event.Applied) *Violation {
+	body, err := segment.DecodeBody(f.Index, b.Entries[f.Index-1].Data)
+	if err != nil {
+		return Violated("D2 whole", "bucket %d entry %d is visible and can't be decoded: %v", bucket, f.Index, err)
+	}
+	m.Checked("S2 hint")
+	if body.Commit >= f.Index {
+		return Violated("S2 hint", "bucket %d entry %d names commit index %d, which is not below it",
+			bucket, f.Index, body.Commit)
+	}
+	var records []*Record
+	var ev event.Event
+	for body.Next(&ev) {
+		records = append(records, &Record{
+			Event: ev.Clone(), Index: f.Index, Step: m.Step, At: m.lastVisibleAt, Stored: body.Stored,
+			ordering: ordering{Rank: body.Tick},
+		})
+	}
+	if len(records) == 0 {
+		return Violated("D2 whole", "bucket %d entry %d is a transaction without events", bucket, f.Index)
+	}
+	b.landTime(records)
+	b.Entries[f.Index-1].Records = records
+	if v := cmp.Or(m.checkStamp(bucket, records[0]), m.checkTick(b, records[0])); v != nil {
+		return v
+	}
+	if m.isOwn(body.Partition) {
+		return m.landOwn(bucket, records)
+	}
+	ap, v := m.findAppend(records)
+	if v != nil {
+		return v
+	}
+	b.Entries[f.Index-1].Append = ap
+	if m.Admits != nil {
+		if v := m.Admits(ap); v != nil {
+			return v
+		}
+	}
+	if v := m.addRecords(records, ap); v != nil {
+		return v
+	}
+	ap.Landed, ap.Index, ap.Step = records, f.Index, m.Step
+	m.Checked("D4 refused")
+	if ap.AllRefused() {
+		return Violated("D4 refused",
+			"%s landed in bucket %d at entry %d though every attempt was answered that it was not done: %s",
+			ap, bucket, f.Index, ap.Attempts[len(ap.Attempts)-1].Facts().Reply)
+	}
+	return nil
+}
+
+// addRecords adds records to their partition and streams, and checks that they belong
+// there.
+func (m *Model) addRecords(records []*Record, ap *Append) *Violation {
+	part := m.Partitions[ap.Partition]
+	for i, r := range records {
+		m.Checked("routing")
+		m.Checked("D4 expected version")
+		m.Checked("D4 once")
+		if r.Partition != ap.Partition || r.Key != ap.Key {
+			return Violated("routing", "%s landed in partition %d with key %s, expected partition %d",
+				ap, r.Partition, r.Key, ap.Partition)
+		}
+		if want := event.Sequence(len(part.Records)); r.Sequence != want {
+			return Violated("D3 gapless", "%s event %d got sequence %d in partition %d, expected %d",
+				ap, i, r.Sequence, r.Partition, want)
+		}
+		s := m.StreamLogOf(r.Key, r.Stream)
+		next := event.Version(len(s.Records))
+		if r.Version != next {
+			return Violated("D3 gapless", "%s event %d got version %d in stream %q, expected %d",
+				ap, i, r.Version, r.Stream, next)
+		}
+		if want := ap.Events[i].Expected; !want.Holds(next) {
+			return Violated("D4 expected version",
+				"%s event %d landed in stream %q at version %d, but expected the stream at %s", ap, i, r.Stream, r.Version, want)
+		}
+		for _, other := range m.ByID[r.ID] {
+			if other.Partition == r.Partition {
+				return Violated("D4 once", "event id %s is in partition %d twice: %s and %s", r.ID, r.Partition, other.Append, ap)
+			}
+		}
+		r.Append = ap
+		part.Records = append(part.Records, r)
+		s.Records = append(s.Records, r)
+		m.ByID[r.ID] = append(m.ByID[r.ID], r)
+	}
+	return nil
+}
+
+// StreamLogOf returns the log of a stream, which may be empty.
+func (m *Model) StreamLogOf(key uuid.UUID, id string) *streamLog {
+	name := event.StreamKey{Key: key, ID: id}
+	s := m.Streams[name]
+	if s == nil {
+		s = &streamLog{Partition: route.PartitionOf(key, m.PartitionCount)}
+		m.Streams[name] = s
+	}
+	return s
+}
+
+// Recovered is called when a bucket of a node alone is served again and takes appends. All
+// entries that it has are visible then, and reads are served: what is missing at the end is lost.
+func (m *Model) Recovered(bucket int) *Violation {
+	b := m.Buckets[bucket]
+	n := b.Nodes[0]
+	have := int(n.Next) - 1
+	if have >= len(b.Entries) {
+		return nil
+	}
+	if !n.Loss.Possible || n.Next <= n.Loss.MustKeep || !m.Excuse("last batches lost") {
+		return Violated("D1 acknowledged", "bucket %d comes back with %d entries, but %d were visible: %s is missing",
+			bucket, have, len(b.Entries), m.Describe(n.Next, b.Entries[have].Data))
+	}
+	m.LoseFrom(bucket, have)
+	return nil
+}
+
+// LoseFrom forgets the entries of a bucket from position at on: a corruption cost them,
+// and it was allowed to.
+func (m *Model) LoseFrom(bucket, at int) {
+	b := m.Buckets[bucket]
+	for _, e := range b.Entries[at:] {
+		if e.Append == nil {
+			continue
+		}
+		e.Append.Landed, e.Append.LostToDamage = nil, true
+		m.Partitions[e.Append.Partition].LostEvents = true
+	}
+	own := RecordsUpTo(b.Own, uint64(at))
+	m.lostOwn = m.lostOwn || len(own) < len(b.Own)
+	b.Entries, b.Own = b.Entries[:at], own
+	m.undoDeletions(bucket)
+	for _, n := range b.Nodes {
+		n.Seen = n.Seen[:min(at, len(n.Seen))]
+	}
+	from := uint64(at) + 1
+	for _, p := range m.Partitions {
+		if p.Bucket != bucket {
+			continue
+		}
+		n := len(p.Records)
+		for n > 0 && p.Records[n-1].Index >= from {
+			n--
+			r := p.Records[n]
+			s := m.StreamLogOf(r.Key, r.Stream)
+			s.Records = s.Records[:len(s.Records)-1]
+			m.ByID[r.ID] = removeRecord(m.ByID[r.ID], r)
+		}
+		p.Records = p.Records[:n]
+	}
+}
+
+func removeRecord(list []*Record, r *Record) []*Record {
+	var out []*Record
+	for _, o := range list {
+		if o != r {
+			out = append(out, o)
+		}
+	}
+	return out
+}
+
+// Describe shows the data of an entry.
+func (m *Model) Describe(index uint64, data []byte) string {
+	if len(data) == 0 {
+		return "no data"
+	}
+	body, err := segment.DecodeBody(index, data)
+	if err != nil {
+		return fmt.Sprintf("%d bytes that can't be decoded (%v)", len(data), err)
+	}
+	s := fmt.Sprintf("transaction %s in partition %d from sequence %d:", body.Transaction, body.Partition, body.First)
+	var ev event.Event
+	for body.Next(&ev) {
+		s += fmt.Sprintf(" %s@%d=%s", streamText(ev.Stream), ev.Version, ev.Name)
+	}
+	return s
+}
+
+// streamText returns a stream id, in quotes if it would break a line.
+func streamText(id string) string {
+	if q := strconv.Quote(id); len(q) != len(id)+2 {
+		return q
+	}
+	return id
+}

@@ -1,0 +1,129 @@
+package model
+
+import (
+	"cmp"
+	"slices"
+
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+)
+
+// Each bucket has a partition of its own, for what the nodes have to remember. No client sends these events and none
+// may get them, so the model keeps them apart from all others.
+
+// isOwn says whether a partition is that of a bucket itself.
+func (m *Model) isOwn(p event.PartitionID) bool { return int(p) == m.PartitionCount }
+
+// landOwn adds the events of a new entry of a bucket's own partition.
+func (m *Model) landOwn(bucket int, records []*Record) *Violation {
+	b := m.Buckets[bucket]
+	for _, r := range records {
+		m.Checked("D4 once")
+		if slices.ContainsFunc(b.Own, func(o *Record) bool { return o.ID == r.ID }) {
+			return Violated("D4 once", "event id %s is in the own partition of bucket %d twice", r.ID, bucket)
+		}
+		version := len(b.ownStream(r.Stream))
+		if int(r.Sequence) != len(b.Own) || int(r.Version) != version {
+			return Violated("D3 gapless", "an own event of bucket %d got sequence %d and version %d in stream %q, "+
+				"expected %d and %d", bucket, r.Sequence, r.Version, r.Stream, len(b.Own), version)
+		}
+		if r.Key != HomeOf(r.Stream) {
+			return Violated("routing", "the own stream %q of bucket %d has the key %s", r.Stream, bucket, r.Key)
+		}
+		b.Own = append(b.Own, r)
+		if v := cmp.Or(m.landRecord(bucket, r), m.landReason(b, r)); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// ownStream returns the events of one of the bucket's own streams, by version.
+func (b *BucketLog) ownStream(id string) []*Record {
+	return slices.DeleteFunc(slices.Clone(b.Own), func(r *Record) bool { return r.Stream != id })
+}
+
+// checkStamp checks the first event of a new transaction: from a bucket's first own event on each has the time at which
+// it was stored, and that goes back only with a rewind record.
+func (m *Model) checkStamp(bucket int, r *Record) *Violation {
+	b := m.Buckets[bucket]
+	if len(b.Own) == 0 && !m.isOwn(r.Partition) {
+		if r.Stored != 0 {
+			return Violated("D11 stamps", "entry %d of bucket %d has a stamp before any own event", r.Index, bucket)
+		}
+		return nil
+	}
+	m.Checked("D11 stamps")
+	last := int64(0)
+	for i := int(r.Index) - 2; i >= 0 && last == 0; i-- {
+		if records := b.Entries[i].Records; records != nil {
+			last = records[0].Stored
+		}
+	}
+	if r.Stored < last && r.Stored > 0 && m.WasDamaged != nil && m.WasDamaged() && m.Excuse("stamp hidden by damage") {
+		return nil
+	}
+	if r.Stored == 0 || r.Stored < last && kindOf(r) != forget.Rewind {
+		return Violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d",
+			r.Index, bucket, r.Stored, last)
+	}
+	return m.TrueStamp(r)
+}
+
+// IsEntry says whether some bytes are those of an entry, but for the content of events that are deleted.
+func (m *Model) IsEntry(e *logEntry, index uint64, data []byte) bool {
+	if string(e.Data) == string(data) {
+		return true
+	}
+	body, err := segment.DecodeBody(index, data)
+	if err != nil || len(e.Records) == 0 || len(data) != len(e.Data) || body.Stored != e.Records[0].Stored {
+		return false
+	}
+	m.Checked("D11 kept")
+	var ev event.Event
+	shells := 0
+	for _, r := range e.Records {
+		if !body.Next(&ev) || !r.mayBe(&ev) {
+			return false
+		}
+		if ev.Fate != event.Kept {
+			shells++
+		}
+	}
+	return shells > 0 && !body.Next(&ev)
+}
+
+// mayBe says whether an event of a frame is the record, or the shell that its deletion leaves.
+func (r *Record) mayBe(ev *event.Event) bool {
+	switch {
+	case ev.ID != r.ID || ev.Key != r.Key || ev.Transaction != r.Transaction || ev.Partition != r.Partition ||
+		ev.Stream != r.Stream || ev.Version != r.Version || ev.Sequence != r.Sequence:
+		return false
+	case ev.Fate == event.Erased:
+		return r.Erased.Happened()
+	case ev.Fate == event.Trimmed:
+		return r.Trimmed.Happened()
+	}
+	return r.hasContentOf(&event.NewEvent{
+		Name: ev.Name, Metadata: ev.Metadata, Payload: ev.Payload, Timestamp: ev.Timestamp, GivenTime: true, Tags: ev.Tags,
+	})
+}
+
+// landReason takes a new own event. A reason is tied to its subject, and a record deletes it with that.
+func (m *Model) landReason(b *BucketLog, r *Record) *Violation {
+	if !forget.IsReason(r.Stream) {
+		for _, o := range b.Own {
+			if o.Subject != nil && (o.Subject.Erased.Holds() || o.Subject.Trimmed.Holds()) {
+				o.Trimmed.note(r)
+			}
+		}
+		return nil
+	}
+	s, _ := forget.DecodeSubject(r.Metadata)
+	if r.Subject = m.RecordOf(event.Ref(s.Numbered)); r.Subject == nil || r.Subject.Erased.Holds() ||
+		r.Subject.Trimmed.Holds() {
+		return Violated("D11 swept", "entry %d has a reason for %v, which is deleted or no event", r.Index, s.Numbered)
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+package model
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/route"
+)
+
+// Record is one event as it stands in the log.
+type Record struct {
+	event.Event
+	Index  uint64        // of its entry
+	Step   uint64        // when it was first visible
+	At     actor.Instant // time at which it was first visible
+	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
+	Append *Append       // nil in a bucket's own partition
+
+	ordering
+	Subject         *Record // of a reason
+	Erased, Trimmed Deleter
+	Commit          int64  // its commit time: Stored, or what a record has made of that
+	CorrectedAt     uint64 // the step at which one did so last
+}
+
+func (r *Record) String() string {
+	return fmt.Sprintf("%s@%d=%s of entry %d", streamText(r.Stream), r.Version, r.Name, r.Index)
+}
+
+// StreamKey returns the stream of the event.
+func (r *Record) StreamKey() event.StreamKey { return event.StreamKey{Key: r.Key, ID: r.Stream} }
+
+// Ref returns the partition and the sequence of the event.
+func (r *Record) Ref() event.Ref { return event.Ref{Partition: r.Partition, Sequence: r.Sequence} }
+
+// RecordOf returns the event at a place in a partition, or nil.
+func (m *Model) RecordOf(ref event.Ref) *Record {
+	if int(ref.Partition) >= len(m.Partitions) || int(ref.Sequence) >= len(m.Partitions[ref.Partition].Records) {
+		return nil
+	}
+	return m.Partitions[ref.Partition].Records[ref.Sequence]
+}
+
+// RecordsOf returns the records of the stream or partition that a query is about.
+func (m *Model) RecordsOf(a *event.Selection) []*Record {
+	switch a.Kind {
+	case event.ScanPartition, event.LastSequence:
+		return m.Partitions[a.Partition].Records
+	}
+	if s := m.Streams[a.Stream]; s != nil {
+		return s.Records
+	}
+	return nil
+}
+
+// InRange returns the records that a scan asks for, in the order of reading.
+func InRange(records []*Record, s *event.Selection) []*Record {
+	n := uint64(len(records))
+	if s.From >= n || s.From > s.To {
+		return nil
+	}
+	records = records[s.From:min(s.To+1, n)]
+	if s.Reverse {
+		records = slices.Clone(records)
+		slices.Reverse(records)
+	}
+	return records
+}
+
+// VersionAt is the next version of a stream when its partition had length events.
+func (m *Model) VersionAt(name event.StreamKey, length event.Sequence) event.Version {
+	s := m.Streams[name]
+	if s == nil {
+		return 0
+	}
+	n := len(s.Records)
+	for n > 0 && s.Records[n-1].Sequence >= length {
+		n--
+	}
+	return event.Version(n)
+}
+
+// MeetsDeleted says whether a read asks for an event that was deleted at any time. The length of a partition does not
+// explain its answer.
+func (m *Model) MeetsDeleted(s *event.Selection) bool {
+	switch s.Kind {
+	case event.GetEvent:
+		return slices.ContainsFunc(m.ByID[s.ID], (*Record).IsDeleted)
+	case event.ScanStream, event.ScanPartition:
+		return slices.ContainsFunc(InRange(m.RecordsOf(s), s), (*Record).IsDeleted)
+	}
+	return false
+}
+
+// LostAny says whether damage has taken events from the model, so that places in the log have moved.
+func (m *Model) LostAny() bool {
+	return m.lostOwn || slices.ContainsFunc(m.Partitions, func(p *PartitionLog) bool { return p.LostEvents })
+}
+
+// TagPattern finds the hash tag in the id of a stream.
+var TagPattern = regexp.MustCompile(`^[^{]*\{([^}]+)\}`)
+
+// HomeOf returns the partition key of a stream without one.
+func HomeOf(stream string) uuid.UUID {
+	if tag := TagPattern.FindStringSubmatch(stream); tag != nil {
+		return route.KeyOf(tag[1])
+	}
+	return route.KeyOf(stream)
+}
+
+// noteNames notes which streams of an append live under a key of their own.
+func (m *Model) noteNames(ap *Append) {
+	for i := range ap.Events {
+		if id := ap.Events[i].Stream; HomeOf(id) != ap.Key {
+			m.Namesakes[id] = true
+		}
+	}
+}
+
+// Namesake returns the first time at which an event of a stream was visible that has the same id, but a key of its own.
+// 0: there is none.
+func (m *Model) Namesake(name event.StreamKey) (step uint64) {
+	if !m.Namesakes[name.ID] {
+		return 0
+	}
+	for other, s := range m.Streams { //det:ok the lowest
+		if other.ID == name.ID && other.Key != name.Key && len(s.Records) > 0 && (step == 0 || s.Records[0].Step < step) {
+			step = s.Records[0].Step
+		}
+	}
+	return step
+}

@@ -1,0 +1,264 @@
+package workload
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+)
+
+var infoWork = &world.Workload{
+	Name: "INFO", Weight: 1, Optional: true,
+	Gen: func(g *world.Gen) *world.Request {
+		return &world.Request{
+			Workload: g.WorkloadOf("INFO"), Args: world.Choose(g.Rand, world.Argv("INFO"), world.Argv("INFO", "store"),
+				world.Argv("info", "everything"), world.Argv("INFO", "no-such-section")),
+		}
+	},
+	Bad: func(*world.Gen) [][]byte { return argvNull("INFO", "server") },
+	Check: func(w *world.World, req *world.Request) *model.Violation {
+		s := req.Reply.Text()
+		if req.Reply.Kind != '$' || len(req.Args) == 1 && !strings.Contains(s, "role:master\r\n") {
+			return model.Violated("replies", "%s is answered %s", req, world.Shorten(req.Reply.String()))
+		}
+		if strings.Contains(s, "# Store\r\n") {
+			return checkSurvey(w, req, s)
+		}
+		return nil
+	},
+}
+
+var eclusterWork = &world.Workload{
+	Name: "ECLUSTER", Weight: 1, Optional: true,
+	Gen: func(g *world.Gen) *world.Request {
+		if g.Knobs.Deletes() && g.Chance(1, 4) {
+			return g.Understood("ECLUSTER", g.MixCase("UPGRADE"))
+		}
+		return &world.Request{
+			Workload: g.WorkloadOf("ECLUSTER"),
+			Args: world.Choose(g.Rand, world.Argv("ECLUSTER"), world.Argv("ECLUSTER", "STATE"),
+				world.Argv("ecluster", "state")),
+		}
+	},
+	Bad: func(g *world.Gen) [][]byte {
+		return world.Choose(g.Rand, world.Argv("ECLUSTER", "NODES"), world.Argv("ECLUSTER", "STATE", "more"),
+			argvNull("ECLUSTER", ""),
+			world.Argv("ECLUSTER", "UPGRADE", "3"), world.Argv("ECLUSTER", "REWIND", "1000"))
+	},
+	Read: func(req *world.Request, _ *plan.Knobs) error {
+		if len(req.Args) > 1 && world.IsOption(req.Args[1], "UPGRADE") {
+			req.Deletion = &model.Deletion{Writes: true}
+		} else if len(req.Args) > 1 && (world.IsOption(req.Args[1], "ACCEPT-CLOCK") ||
+			world.IsOption(req.Args[1], "REWIND")) {
+			req.Deletion = &model.Deletion{Writes: true, SetsTime: true}
+		}
+		return nil
+	},
+	Check: func(w *world.World, req *world.Request) *model.Violation {
+		if req.Deletion != nil {
+			return checkUpgrade(w, req)
+		}
+		if len(req.Args) == 1 {
+			return checkClusterLines(w, req)
+		}
+		if v := checkCluster(w, req); v != nil {
+			return v
+		}
+		return wantReply(req)
+	},
+}
+
+var clusterWork = &world.Workload{
+	Name: "CLUSTER", Weight: 1, Optional: true,
+	Gen: func(g *world.Gen) *world.Request {
+		return &world.Request{
+			Workload: g.WorkloadOf("CLUSTER"),
+			Args: world.Choose(g.Rand, world.Argv("CLUSTER", "SLOTS"), world.Argv("CLUSTER", "SHARDS"),
+				world.Argv("cluster", "nodes")),
+		}
+	},
+	Bad:   func(*world.Gen) [][]byte { return world.Argv("CLUSTER") },
+	Check: wantError,
+	Fails: func(req *world.Request) bool {
+		return string(req.Reply.Str) == "ERR This instance has cluster support disabled" // client libraries know these words
+	},
+}
+
+var commandWork = &world.Workload{
+	Name: "COMMAND", Weight: 1, Optional: true,
+	Gen: func(g *world.Gen) *world.Request {
+		return &world.Request{Workload: g.WorkloadOf("COMMAND"),
+			Args: world.Choose(g.Rand, world.Argv("COMMAND", "COUNT"), world.Argv("COMMAND", "LIST"),
+				world.Argv("COMMAND", "INFO", "eget", "nothing"),
+				world.Argv("COMMAND", "DOCS", "EAPPEND"), world.Argv("COMMAND"))}
+	},
+	Bad: func(g *world.Gen) [][]byte {
+		return world.Choose(g.Rand, world.Argv("COMMAND", "NOSUCH"), world.Argv("COMMAND", "COUNT", "more"),
+			world.Argv("NOSUCHCOMMAND", "a"),
+			argvNull("COMMAND", "INFO"), append(world.Argv("COMMAND", "DOCS"), make([][]byte, 257)...))
+	},
+	Check: func(w *world.World, req *world.Request) *model.Violation {
+		r, known := &req.Reply, len(w.Commands.All())
+		switch {
+		case len(req.Args) == 1 || string(req.Args[1]) == "LIST":
+			return wantCount(req, r, known)
+		case string(req.Args[1]) == "COUNT":
+			return world.WantValue(req, "the reply", r, world.NumberValue(uint64(known)))
+		case string(req.Args[1]) == "INFO":
+			return wantCount(req, r, 2)
+		}
+		if req.Proto == resp3.RESP2 {
+			return wantCount(req, r, 2)
+		}
+		return world.WantMap(req, r, 1)
+	},
+}
+
+func wantCount(req *world.Request, r *resp3.Value, n int) *model.Violation {
+	if r.Kind != resp3.KindArray || len(r.Elems) != n {
+		return model.Violated("replies", "%s is answered with %d elements, expected %d", req, len(r.Elems), n)
+	}
+	return nil
+}
+
+var timeWork = &world.Workload{
+	Name: "TIME", Weight: 1, Optional: true,
+	Gen: func(g *world.Gen) *world.Request {
+		return &world.Request{Workload: g.WorkloadOf("TIME"), Args: world.Argv("TIME")}
+	},
+	Bad: func(*world.Gen) [][]byte { return world.Argv("TIME", "zone") },
+	Check: func(w *world.World, req *world.Request) *model.Violation {
+		r := &req.Reply
+		if r.Kind != resp3.KindArray || len(r.Elems) != 2 || len(r.Elems[0].Str) == 0 || len(r.Elems[1].Str) == 0 {
+			return model.Violated("replies", "%s is answered %s, expected seconds and microseconds", req, r)
+		}
+		seconds, err := strconv.ParseInt(string(r.Elems[0].Str), 10, 64)
+		micros, err2 := strconv.ParseInt(string(r.Elems[1].Str), 10, 64)
+		if err != nil || err2 != nil || micros < 0 || micros >= 1e6 || micros%1000 != 0 {
+			return model.Violated("replies", "%s is answered %s, expected seconds and microseconds", req, r)
+		}
+		if !req.Conn.Machine.Clock.MayHaveShown(seconds*1000+micros/1000, req.CallAt, req.ReturnAt) {
+			return model.Violated("replies", "%s is answered %s, which the wall clock did not show between call and return", req,
+				r)
+		}
+		return nil
+	},
+}
+
+// checkSurvey checks what INFO says about the buckets (rule S26).
+func checkSurvey(w *world.World, req *world.Request, info string) *model.Violation {
+	w.Checked("S26 survey")
+	field := func(name string) int {
+		_, rest, _ := strings.Cut(info, "\r\n"+name+":")
+		text, _, _ := strings.Cut(rest, "\r\n")
+		n, err := strconv.Atoi(text)
+		if err != nil {
+			return -1
+		}
+		return n
+	}
+	m := req.Conn.Machine
+	all, readOnly, readOnlyMax, damaged := 0, 0, 0, 0
+	for b := range m.IsHalted {
+		switch {
+		case m.IsDamaged[b]:
+			damaged++
+		case m.IsHalted[b] && m.HaltedStep[b] < req.Call:
+			readOnly++
+			readOnlyMax++
+		case m.IsHalted[b] || m.HasHoles(b):
+			readOnlyMax++ // it halted meanwhile, or its log can't go on after the damage
+		}
+	}
+	for _, state := range []string{"ok", "full", "read_only", "damaged", "unavailable"} {
+		all += field("buckets_" + state)
+	}
+	least, most := 0, 0
+	for p := range w.Model.Partitions {
+		if m.IsDamaged[w.Model.BucketOf(event.PartitionID(p))] {
+			continue
+		}
+		if w.IsSpread() && !w.SettledSince(req.CallAt) { // copies come and go
+			most += len(w.Model.Partitions[p].Records)
+			continue
+		}
+		if len(w.Machines) > 1 {
+			b, records := w.Model.BucketOf(event.PartitionID(p)), w.Model.Partitions[p].Records
+			if most += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Return))); !m.HadHoles(b, req.CallAt) {
+				least += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Call)))
+			}
+			continue
+		}
+		lengths := world.LengthsIn(w.Model.Partitions[p].Records, world.StepRange{From: req.Call, To: req.Return + 1})
+		if most += lengths[len(lengths)-1]; !m.HadHoles(w.Model.BucketOf(event.PartitionID(p)), req.CallAt) {
+			least += lengths[0] // where the end of a log is damaged, nobody knows how many are lost
+		}
+	}
+	unserved := field("buckets_damaged") + field("buckets_unavailable")
+	switch events, halted := field("events"), field("buckets_read_only"); {
+	case all != len(m.IsHalted):
+		return model.Violated("S26 survey", "%s tells the states of %d buckets, but there are %d: %s",
+			req, all, len(m.IsHalted), info)
+	case unserved < damaged || unserved > damaged && w.SettledSince(req.CallAt): // a bucket may have no leader
+		return model.Violated("S26 survey", "%s hides or invents damage, %d buckets are not served: %s", req, damaged, info)
+	case halted < readOnly || halted > readOnlyMax:
+		return model.Violated("S26 survey", "%s counts %d read-only buckets, but %d to %d are: %s",
+			req, halted, readOnly, readOnlyMax, info)
+	case events < least || events > most:
+		return model.Violated("S26 survey", "%s counts %d events, but between call and return there were %d to %d",
+			req, events, least, most)
+	}
+	return nil
+}
+
+// checkCluster checks what ECLUSTER STATE says at any time: it is about all nodes and buckets,
+// names only leaders that there were, and none of a time before the last that its node knew.
+func checkCluster(w *world.World, req *world.Request) *model.Violation {
+	r, asked := &req.Reply, req.Conn.Machine.Index
+	if v := world.WantMap(req, r, 7); v != nil {
+		return v
+	}
+	w.Checked("S26 cluster")
+	nodes, buckets := world.FieldList(r, "nodes"), world.FieldList(r, "buckets")
+	self := slices.IndexFunc(nodes, func(n resp3.Value) bool { return world.Field64(&n, "node") == uint64(asked) })
+	if len(nodes) != len(w.Machines) && !w.IsSpread() || len(buckets) != len(w.Model.Buckets) ||
+		world.Field64(r, "node") != uint64(asked) || self < 0 || world.FieldText(&nodes[self], "state") != "up" {
+		return model.Violated("S26 cluster", "%s at node %d of %d, with %d buckets, is answered %s",
+			req, asked, len(w.Machines), len(w.Model.Buckets), r)
+	}
+	if ordered, _ := r.Get("ordered"); w.Model.Ordered && !ordered.IsNull() && ordered.Int != 1 {
+		return model.Violated("S26 cluster", "%s says that a store which was founded in format 5 is not ordered: %s", req, r)
+	}
+	for b := range buckets {
+		term := world.Field64(&buckets[b], "term")
+		if known := w.TermKnown(req, b); term < known {
+			return model.Violated("S26 cluster",
+				"%s shows the leader of bucket %d in term %d, but the node knew the one of term %d: %s", req, b, term, known, r)
+		}
+		named, _ := buckets[b].Get("leader")
+		led := func(l model.Leader) bool { return uint64(l.Node) == uint64(named.Int) && l.Term == term }
+		if _, ok := world.IsInt(&named); ok && !slices.ContainsFunc(w.Model.Buckets[b].Leaders, led) {
+			return model.Violated("S26 cluster", "%s says that node %d leads bucket %d in term %d, which it never did: %s",
+				req, named.Int, b, term, r)
+		}
+	}
+	return nil
+}
+
+// checkClusterLines checks what ECLUSTER says for people.
+func checkClusterLines(w *world.World, req *world.Request) *model.Violation {
+	if n := 1 + min(w.Nodes(), w.VotesMin()) + len(w.Model.Buckets); len(req.Reply.Elems) < n { // advice may follow
+		return model.Violated("replies", "%s is answered with %d lines, expected %d at least", req, len(req.Reply.Elems), n)
+	}
+	for i := range req.Reply.Elems {
+		if line := &req.Reply.Elems[i]; line.Kind != resp3.KindSimple || !strings.Contains(line.Text(), ": ") {
+			return model.Violated("replies", "%s is answered with the line %s", req, line)
+		}
+	}
+	return nil
+}

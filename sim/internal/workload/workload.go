@@ -1,0 +1,78 @@
+package workload
+
+import "sierradb/sim/internal/world"
+
+// Traffic returns the traffic of all built-in commands.
+func Traffic() *world.Traffic {
+	return &world.Traffic{
+		Workloads: []*world.Workload{
+			eappendWork, emappendWork, egetWork, escanWork, esverWork, epscanWork, epseqWork,
+			helloWork, pingWork, infoWork, commandWork, clientWork, selectWork, authWork, echoWork,
+			quitWork, resetWork, timeWork, readonlyWork, readwriteWork,
+			multiWork, execWork, discardWork, watchWork, unwatchWork,
+			esubWork, epsubWork, eackWork, eunsubWork, ereadWork, epreadWork, eclusterWork, estreamsWork, clusterWork,
+			etrimWork, eeraseWork, ekeepWork, edeletedWork, etappendWork,
+		},
+		AfterMulti:         []*world.Workload{afterMulti, execMulti, discardMulti},
+		Request:            drawRequest,
+		BesideEvents:       requestBesideEvents,
+		Dialogue:           newDialogue,
+		FirstSubscriptions: firstSubscriptions,
+	}
+}
+
+// drawRequest makes the next request that the client draws.
+func drawRequest(g *world.Gen) *world.Request {
+	if n := g.Knobs.MalformedOneIn; n > 0 && g.Chance(1, n) {
+		return drawMalformed(g)
+	}
+	if g.AppendsFirst == 0 && g.Chance(1, 40) {
+		g.AppendsFirst = g.Range(2, 2+g.Knobs.Depth)
+	}
+	if g.AppendsFirst > 0 {
+		g.AppendsFirst--
+		return world.Choose(g.Rand, eappendWork, eappendWork, emappendWork).Gen(g)
+	}
+	total := 0
+	for _, n := range g.Knobs.Weights {
+		total += n
+	}
+	at := g.Intn(total)
+	for i, n := range g.Knobs.Weights {
+		if at -= n; at < 0 {
+			if req := g.World.Traffic.Workloads[i].Gen(g); req != nil {
+				return req
+			}
+			return g.WorkloadOf("PING").Gen(g)
+		}
+	}
+	panic("sim: weights don't add up")
+}
+
+// drawMalformed makes a request that the node must refuse.
+func drawMalformed(g *world.Gen) *world.Request {
+	if g.Chance(1, 8) {
+		return g.NotARequest()
+	}
+	wl := world.Choose(g.Rand, g.World.Traffic.Workloads...)
+	if wl.Bad == nil {
+		return g.WorkloadOf("PING").Gen(g)
+	}
+	return &world.Request{Workload: wl, Args: wl.Bad(g), Bad: true}
+}
+
+// argvNull makes arguments, the last of which is null.
+func argvNull(words ...string) [][]byte { return append(world.Argv(words...), nil) }
+
+// requestBesideEvents makes a request on a connection that refuses most of them: one of those, or one that
+// is run. None changes the connection's state if it is run after all.
+func requestBesideEvents(g *world.Gen) *world.Request {
+	switch g.Intn(6) {
+	case 0, 1:
+		return resetWork.Gen(g)
+	case 2:
+		return world.Choose(g.Rand, pingWork, eunsubWork).Gen(g)
+	}
+	return world.Choose(g.Rand, eappendWork, emappendWork, escanWork, egetWork, esverWork, epseqWork, echoWork, timeWork,
+		execWork, unwatchWork, clusterWork).Gen(g)
+}

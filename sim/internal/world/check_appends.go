@@ -1,0 +1,203 @@
+package world
+
+import (
+	"slices"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/sim/internal/model"
+)
+
+// An append that was acknowledged is in the log, in the place that the reply names
+// (rule D1). Appends of one connection to one bucket land in the order in which they were
+// sent (rule S15).
+
+// tooLarge says whether an append may be refused for its size: with the table of a new
+// segment its frame does not fit, or hardly.
+func (w *World) tooLarge(ap *model.Append) bool {
+	t := event.Transaction{ID: uuid.Max, Key: ap.Key, Events: ap.Events}
+	return segment.FrameSize(segment.BodyMax(&t))+segment.HeaderSize+
+		segment.TableSize(w.Knobs.Partitions) > w.Knobs.SegmentSize
+}
+
+// An append is refused for a taken event id only when the partition has an event with
+// this id and other content (rules D4, S13).
+
+// checkConflict checks IDCONFLICT.
+func (w *World) checkConflict(req *Request) *model.Violation {
+	m, ap := w.Model, req.Append
+	if ap == nil {
+		return model.Violated("D4 once", "%s is answered %s, but appends nothing", req, req.Reply)
+	}
+	w.Checked("D4 once")
+	for i := range ap.Events {
+		id := ap.Events[i].ID
+		if !ap.Events[i].GivenID || req.Reply.Text() != conflictText(id.String()) {
+			continue
+		}
+		for _, r := range m.ByID[id] {
+			if r.Partition == ap.Partition && r.Append != ap {
+				return nil
+			}
+		}
+	}
+	return model.Violated("D4 once", "%s is answered %s, but no such event id of it is in partition %d with other content",
+		req, req.Reply, ap.Partition)
+}
+
+// conflictText is the error for an event id that is taken.
+func conflictText(id string) string {
+	return "IDCONFLICT event id " + id + " is taken by another event or another transaction"
+}
+
+// A bucket whose queue has a limit of a few bytes answers an append with BUSY only
+// while another one waits there (rule D7). One that is answered or visible has left the
+// queue.
+
+// settleMax is how long an append may stay in the queue after its client has given it
+// up, when nothing is paused.
+const settleMax = 2 * actor.Second
+
+// QueueWasFull says whether BUSY is right: another append may have waited in the
+// bucket's queue between call and return.
+func (w *World) QueueWasFull(req *Request) bool {
+	if w.Knobs.QueueBytes >= 1<<20 {
+		return false
+	}
+	bucket := w.Model.BucketOf(req.Append.Partition)
+	if slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.StalledUntil > req.CallAt }) ||
+		len(w.Model.Buckets[bucket].Own) > 0 || w.HasGroups || // its leader appends whenever it likes
+		w.HasScenario {
+		return true
+	}
+	for i := len(w.History) - 1; i >= 0; i-- {
+		a := w.History[i]
+		if a.Conn.life != req.Conn.life && len(w.Machines) == 1 {
+			break
+		}
+		if a == req || a.Append == nil && a.Deletion == nil || !a.concerns(w.Model, bucket) {
+			continue
+		}
+		// Another node may count an append until it has heard that it is committed.
+		if !a.overBefore(req) || len(w.Machines) > 1 && a.ReturnAt+linksMax(w.Knobs) > req.CallAt {
+			return true
+		}
+	}
+	return false
+}
+
+// overBefore says whether an append had certainly left the queue when a later one was
+// sent.
+func (req *Request) overBefore(later *Request) bool {
+	switch ap := req.Append; req.Outcome {
+	case model.Pending:
+		return false
+	case model.Unknown:
+		// It waits until it is visible, even when its client has given it up. One that
+		// repeats a visible append leaves when it is evaluated.
+		return ap != nil && ap.Landed != nil && ap.Step < later.Call && req.ReturnAt+settleMax < later.CallAt
+	}
+	return req.Return < later.Call
+}
+
+// A refusal for a wrong version is right if it fits some state between call and return
+// (rule D4): the event that it names fails there, and the stream has the version that it
+// tells.
+
+// checkWrongVersion checks WRONGVER.
+func (w *World) checkWrongVersion(req *Request) *model.Violation {
+	m, ap := w.Model, req.Append
+	if ap == nil {
+		return model.Violated("D4 expected version", "%s is answered %s, but appends nothing", req, req.Reply)
+	}
+	if v := w.checkNoRetry(req); v != nil {
+		return v
+	}
+	w.Checked("D4 expected version")
+	records := m.Partitions[ap.Partition].Records
+	told := req.Reply.Text()
+	var seen []string
+	for _, n := range LengthsIn(records, req.StepRange(m)) {
+		for _, text := range refusalTexts(m, req, event.Sequence(n)) {
+			if told == text {
+				return nil
+			}
+			seen = append(seen, text)
+		}
+	}
+	return model.Violated("D4 expected version", "%s is answered %s, justified would be %q", req, req.Reply, seen)
+}
+
+// checkNoRetry demands that an append which is refused for the state of its partition has no event id that had landed.
+func (w *World) checkNoRetry(req *Request) *model.Violation {
+	ap := req.Append
+	for i := range ap.Events {
+		for _, r := range w.Model.ByID[ap.Events[i].ID] {
+			if ap.Events[i].GivenID && r.Partition == ap.Partition && r.Step <= req.Call {
+				return model.Violated("D4 once", "%s is answered %s, but its event id %s landed before, at entry %d",
+					req, req.Reply, r.ID, r.Index)
+			}
+		}
+	}
+	return nil
+}
+
+// refusalTexts are the errors with which an append may be refused when its partition
+// has length events; none if it must be accepted.
+//
+// Usually the first event that fails is named. A later one may be named if those before
+// it might still succeed: the replica also counts entries that it has proposed, and
+// answers as soon as the entry that decides is committed. Versions only grow, and only
+// by appends that were sent before the answer.
+func refusalTexts(m *model.Model, req *Request, length event.Sequence) (texts []string) {
+	ap := req.Append
+	own := make(map[string]event.Version) // events of the append itself
+	for i := range ap.Events {
+		ev := &ap.Events[i]
+		next := m.VersionAt(event.StreamKey{Key: ap.Key, ID: ev.Stream}, length) + own[ev.Stream]
+		own[ev.Stream]++
+		if ev.Expected.Holds(next) {
+			continue
+		}
+		texts = append(texts, "WRONGVER "+(&event.VersionError{Stream: event.StreamKey{Key: ap.Key, ID: ev.Stream},
+			Next: next, Expected: ev.Expected}).Error())
+		if !mayYetHold(m, req, ev, next, length) {
+			break
+		}
+	}
+	return texts
+}
+
+// mayYetHold says whether an expectation that fails now could hold with the appends
+// that are in flight.
+func mayYetHold(m *model.Model, req *Request, ev *event.NewEvent, next event.Version, length event.Sequence) bool {
+	want := event.Version(1)
+	switch {
+	case ev.Expected.Kind == event.Empty:
+		return false
+	case ev.Expected.Kind == event.Exact:
+		want = ev.Expected.Version + 1
+	}
+	return next < want && next+eventsInFlight(m, req, ev.Stream, length) >= want
+}
+
+// eventsInFlight counts the events that others had asked to append to a stream when the
+// request was answered, without those that the partition already had at a length.
+func eventsInFlight(m *model.Model, req *Request, stream string, length event.Sequence) (n event.Version) {
+	for ap := range m.AllAppends {
+		if ap == req.Append || ap.Key != req.Append.Key || len(ap.Attempts) == 0 || ap.AllRefused() ||
+			ap.Attempts[0].(*Request).Call > req.Return ||
+			ap.Landed != nil && ap.Landed[0].Sequence < length {
+			continue
+		}
+		for i := range ap.Events {
+			if ap.Events[i].Stream == stream {
+				n++
+			}
+		}
+	}
+	return n
+}

@@ -1,0 +1,156 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+)
+
+// An append with a condition lands only where no event matches it, and is refused only for an event that does (contract
+// D14).
+
+// checkCondition judges an append that lands behind the records that its partition has. Attempts may have different
+// conditions, and any that is not refused may be the one that has landed.
+func (w *World) checkCondition(ap *model.Append) (v *model.Violation) {
+	for _, req := range requestsOf(ap.Attempts) {
+		if req.Outcome == model.NotDone {
+			continue
+		}
+		if v = w.checkConditionOf(req); v == nil {
+			return nil
+		}
+	}
+	return v
+}
+
+func (w *World) checkConditionOf(req *Request) *model.Violation {
+	if req.Unless == nil {
+		return nil
+	}
+	c, part := req.Unless, w.Model.Partitions[req.Append.Partition]
+	w.Checked("D14 condition")
+	if c.Strict && w.isBlind(req) {
+		return model.Violated("D14 strict", "%s lands, though its condition is blind to its own rule", req)
+	}
+	if c.From > uint64(len(part.Records)) {
+		return model.Violated("D14 condition", "%s lands at sequence %d, which is below its FROM", req, len(part.Records))
+	}
+	isLost := func(entry uint64) bool { return w.mayLack(req, part.Bucket, entry) }
+	for _, r := range part.Records[c.From:] {
+		shown := r
+		if r.Erased.Holds() {
+			shown = r.Shell()
+		}
+		if !r.Trimmed.Holds() && c.Filter.Takes(shown) && !isLost(r.Index) && !(shown != r && isLost(r.Erased.Entry)) {
+			return model.Violated("D14 condition", "%s lands at sequence %d, though %s with the tags %q matches its condition",
+				req, len(part.Records), r, shown.Tags.List())
+		}
+	}
+	return nil
+}
+
+// isBlind says whether STRICT has to refuse the condition of a request.
+func (w *World) isBlind(req *Request) bool {
+	w.Checked("D14 strict")
+	ap, f := req.Append, req.Unless.Filter
+	if slices.ContainsFunc(ap.Events, func(ev event.NewEvent) bool { return model.HomeOf(ev.Stream) != ap.Key }) {
+		return true
+	}
+	leavesPartition := func(prefix string) bool {
+		return !model.TagPattern.MatchString(prefix) || model.HomeOf(prefix) != ap.Key
+	}
+	if w.Model.PartitionCount > 1 && (f == nil || f.Prefixes == nil || slices.ContainsFunc(f.Prefixes, leavesPartition)) {
+		return true
+	}
+	return !slices.ContainsFunc(ap.Events, func(ev event.NewEvent) bool {
+		return f.Takes(&model.Record{Event: event.Event{Stream: ev.Stream, Name: ev.Name, Tags: ev.Tags}})
+	})
+}
+
+// checkBlind checks the refusal of a condition by STRICT.
+func (w *World) checkBlind(req *Request) *model.Violation {
+	if !req.Unless.Strict || !w.isBlind(req) {
+		return model.Violated("D14 strict", "%s is answered %s, though it is not strict, or sees its own rule",
+			req, req.Reply)
+	}
+	return nil
+}
+
+// MatchedText is the format of the error that refuses a conditional append.
+const MatchedText = "MATCHED the event with sequence %d matches the condition"
+
+// MatchedSequence returns the sequence that the reply MATCHED names.
+func MatchedSequence(req *Request) (sequence uint64, ok bool) {
+	_, err := fmt.Sscanf(req.Reply.Text(), MatchedText, &sequence)
+	return sequence, err == nil && req.Reply.IsError()
+}
+
+// CheckMatched checks MATCHED: the event that it names is committed, matches, and was not deleted before the request.
+func (w *World) CheckMatched(req *Request) *model.Violation {
+	w.Checked("D14 matched")
+	sequence, ok := MatchedSequence(req)
+	if !ok || req.Unless == nil {
+		return model.Violated("D14 matched", "%s is answered %s", req, req.Reply)
+	}
+	ap, c := req.Append, req.Unless
+	records := w.Model.Partitions[ap.Partition].Records
+	if sequence < c.From || sequence >= uint64(len(records)) {
+		return model.Violated("D14 matched", "%s is answered %s, but FROM is %d, and %d events are committed",
+			req, req.Reply, c.From, len(records))
+	}
+	r := records[sequence]
+	if r.Append == ap && ap.HasAllIDs() {
+		return model.Violated("D14 matched", "%s is answered %s, which is its own event", req, req.Reply)
+	}
+	h := req.HorizonOf(ap.Partition)
+	h.Step = req.Call // unlike a retry, a condition waits for the deletions that other nodes may have applied
+	if h.Sees(r.Trimmed) || !(c.Filter.Takes(r) && !h.Sees(r.Erased) || r.Erased.Happened() && c.Filter.Takes(r.Shell())) {
+		return model.Violated("D14 matched", "%s is answered %s, but %s with the tags %q is deleted or does not match",
+			req, req.Reply, r, r.Tags.List())
+	}
+	return w.checkNoRetry(req)
+}
+
+// checkWrongFrom checks WRONGPOS in reply to a condition.
+func (w *World) checkWrongFrom(req *Request) *model.Violation {
+	w.Checked("D14 matched")
+	records := w.Model.Partitions[req.Append.Partition].Records
+	if from := req.Unless.From; from == 0 || from <= uint64(len(records)) && records[from-1].Step <= req.Call {
+		return model.Violated("D14 matched", "%s is answered %s, but the partition had reached its FROM", req, req.Reply)
+	}
+	return w.checkNoRetry(req)
+}
+
+// searchWasLong says whether a request is refused for the work that its condition needs, and there was any.
+func (w *World) searchWasLong(req *Request) bool {
+	return req.Unless != nil && strings.Contains(req.Reply.Text(), "give next_sequence as FROM") &&
+		req.Unless.From < uint64(len(w.Model.Partitions[req.Append.Partition].Records))
+}
+
+// tagsHadToWait says whether an append is refused because some node may not have said that it knows tags: it has an old
+// program, or the node that decides has not met it.
+func (w *World) tagsHadToWait(req *Request) bool {
+	if req.Append == nil || req.Unless == nil && !req.Append.HasTags() ||
+		!strings.Contains(req.Reply.Text(), "tags and conditions need format 5") {
+		return false
+	}
+	return !w.SettledSince(req.CallAt-HeardWithin) || slices.ContainsFunc(w.Machines, (*Machine).isOld)
+}
+
+// checkTagsGate checks that no leader has stored a tag while another node has an old program. As in checkGate, the
+// leader may have one, and then it has raised the format for all.
+func (w *World) checkTagsGate(ap *model.Append) *model.Violation {
+	if w.hasTags || !ap.HasTags() {
+		return nil
+	}
+	w.hasTags = true
+	old := slices.DeleteFunc(slices.Clone(w.Machines), func(m *Machine) bool { return !m.isOld() || m.wasNew })
+	if len(old) > 1 {
+		return model.Violated("versions", "%s has tags, and nodes %d and %d were never upgraded", ap, old[0].Index,
+			old[1].Index)
+	}
+	return nil
+}

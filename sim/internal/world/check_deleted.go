@@ -1,0 +1,272 @@
+package world
+
+import (
+	"slices"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/sim/internal/model"
+)
+
+// A reader gets nothing that was deleted before it asked, and all that nobody has deleted (rule D11). What is deleted
+// meanwhile it may get or not, event by event.
+
+// Horizon says which deletions a reader must see: those that were visible at a step, and those up to an entry.
+type Horizon struct {
+	Step, entry uint64
+	IsLost      func(entry uint64) bool // damage may hide the record from it; nil: it hides none
+}
+
+// Sees says whether the reader must see a deletion.
+func (h Horizon) Sees(d model.Deleter) bool {
+	return d.Holds() && (d.Step <= h.Step || d.Entry <= h.entry) && (h.IsLost == nil || !h.IsLost(d.Entry))
+}
+
+// HorizonOf returns what a request must see in the bucket of a partition.
+func (req *Request) HorizonOf(p event.PartitionID) Horizon {
+	cn := req.Conn
+	bucket := cn.w.Model.BucketOf(p)
+	h := Horizon{Step: req.Call, IsLost: func(entry uint64) bool { return cn.w.mayLack(req, bucket, entry) }}
+	switch log := cn.Machine.Log(bucket); {
+	case req.Append != nil: // a leader answers a retry by what it has applied, and its followers may be ahead of that
+		h.Step, h.entry = 0, log.VisibleAt(req.Call)
+		for _, m := range cn.w.Machines {
+			h.entry = min(h.entry, m.Log(bucket).VisibleAt(req.Call))
+		}
+	case req.Sub == nil:
+		h.Step = max(req.Call, cn.AckedStep[bucket])
+	case !log.WasAway:
+		h.entry = log.Next - 1 // a push leaves in the step that makes it
+	default:
+		h.entry = cn.w.appliedLongAgo(bucket)
+	}
+	return h
+}
+
+// mayLack says whether a copy that has served a request may have been without an entry.
+func (w *World) mayLack(req *Request, bucket int, entry uint64) bool {
+	servers := w.servers(req)
+	if req.Append != nil {
+		servers = w.Machines // any may have led
+	}
+	return slices.ContainsFunc(servers, func(m *Machine) bool {
+		return m.IsLost(bucket, entry) || m.hadHole[bucket] && m.Disk.RepairedSince(bucket, req.CallAt)
+	})
+}
+
+// framesKeptMax is how long a session may keep frames that another node has sent.
+const framesKeptMax = actor.Second
+
+// appliedLongAgo returns an entry that each copy of a bucket had applied before it sent the frames that sessions of
+// other nodes may have now.
+func (w *World) appliedLongAgo(bucket int) uint64 {
+	then := w.Sched.Now() - framesKeptMax - 2*ReplicaTick - w.Net.Longest() - LatencyMax(w.Knobs, 0, 0)
+	if !w.SettledSince(then) {
+		return 0
+	}
+	entry := uint64(len(w.Model.Buckets[bucket].Entries))
+	for _, m := range w.Holders(bucket) {
+		n, _ := slices.BinarySearch(m.Log(bucket).Seen, then)
+		entry = min(entry, uint64(n))
+	}
+	return entry
+}
+
+// Filter returns that of a read or a subscription, nil if it has none.
+func (req *Request) Filter() *model.Filter {
+	switch {
+	case req.Sub != nil:
+		return req.Sub.filter
+	case req.Pulled != nil:
+		return req.Pulled.Filter
+	}
+	return nil
+}
+
+// asShown checks that a request may get an event under a name, and returns what the event must look like then.
+func (req *Request) asShown(name string, r *model.Record) (*model.Record, *model.Violation) {
+	if r.IsDeleted() {
+		req.Conn.w.Checked("D11 deleted")
+		if h := req.HorizonOf(r.Partition); h.Sees(r.Trimmed) {
+			return nil, model.Violated("D11 deleted", "%s gets %s, which entry %d has trimmed", req, r, r.Trimmed.Entry)
+		} else if h.Sees(r.Erased) && name != model.ErasedName {
+			return nil, model.Violated("D11 deleted", "%s gets the content of %s, which entry %d has erased", req, r,
+				r.Erased.Entry)
+		}
+	}
+	if name != model.ErasedName {
+		return r, nil
+	}
+	if req.Conn.w.Checked("D11 kept"); !r.Erased.Happened() {
+		return nil, model.Violated("D11 kept", "%s gets %s without its content, which nobody has erased", req, r)
+	}
+	return r.Shell(), nil
+}
+
+// FirstVersions returns the lowest and the highest version with which a stream may begin for a request.
+func (req *Request) FirstVersions(name event.StreamKey) (lo, hi uint64) {
+	s := req.Conn.w.Model.Streams[name]
+	if s == nil {
+		return 0, 0
+	}
+	w, hidden := req.Conn.w, false // a node can't tell whether a lost event has expired
+	for i, r := range s.Records {
+		if r.Trimmed.Happened() {
+			hidden = hidden || w.mayLack(req, w.Model.BucketOf(s.Partition), r.Index)
+			if hi = uint64(i) + 1; !hidden && req.HorizonOf(s.Partition).Sees(r.Trimmed) {
+				lo = hi
+			}
+		}
+	}
+	return lo, hi
+}
+
+// TimestampTold returns the timestamp that the reply to an append must have for an event: a retry gets none of one
+// that is deleted. told is the event in the reply.
+func (req *Request) TimestampTold(told *resp3.Value, r *model.Record) resp3.Value {
+	h := req.HorizonOf(r.Partition)
+	if h.Sees(r.Erased) || h.Sees(r.Trimmed) || r.IsDeleted() && Field64(told, "timestamp") == 0 {
+		return NumberValue(0)
+	}
+	return NumberValue(uint64(r.Timestamp))
+}
+
+// isDeletedBy says whether one of the entries up to an index has deleted the event.
+func isDeletedBy(r *model.Record, entry uint64) bool {
+	return Horizon{entry: entry}.Sees(r.Erased) || Horizon{entry: entry}.Sees(r.Trimmed)
+}
+
+// checkNotFound checks the answer that there is nothing to delete.
+func (w *World) checkNotFound(req *Request) *model.Violation {
+	switch d := req.Deletion; {
+	case d.ID != nil:
+		return w.CheckAbsent(req, w.Model.ByID[*d.ID])
+	case d.Stream.ID != "" && LengthsIn(w.Model.RecordsOf(&req.Selection), req.StepRange(w.Model))[0] == 0:
+		return w.CheckEmpty(req)
+	case d.Rule != nil && !d.Rule.Limits() && (w.HolesFor(req) ||
+		!slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return !b.HadRule(*d.Rule, req.Call) })):
+		return nil
+	}
+	return model.Violated("D11 acknowledged", "%s is answered %s, though there was what it names", req, &req.Reply)
+}
+
+// checkDeletionError checks an error of a command that reads and then appends to a bucket's own partition: it needs
+// what would excuse a read or an append there.
+func (w *World) checkDeletionError(req *Request) *model.Violation {
+	if req.Code() == "NOTFOUND" {
+		return w.checkNotFound(req)
+	}
+	if d := req.Deletion; req.ErrorBegins("INVALIDARG MINVERSION must be at most") && !d.MaxLen &&
+		d.Number > uint64(LengthsIn(w.Model.RecordsOf(&req.Selection), req.StepRange(w.Model))[0]) {
+		return nil
+	}
+	if req.ErrorBegins("INVALIDARG STRICT:") {
+		return w.checkStrictRefusal(req)
+	}
+	if w.format6MayLack(req) {
+		return nil
+	}
+	v := w.checkError(req)
+	if v == nil || !req.Deletion.Writes || req.Code() == "WRONGKEY" {
+		return v
+	}
+	if isClockRefusal(req) || w.isAtDeletionLimit(req) {
+		return nil
+	}
+	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.HolesFor(req) {
+		return nil
+	}
+	codes := []string{req.Code()}
+	if req.ErrorBegins("TIMEOUT outcome unknown: only some buckets have it") { // another one has said something else
+		codes = []string{"TIMEOUT", "BUSY", "DISKFULL", "READONLY", "UNAVAILABLE", "READERR", "DBOPFAILED"}
+	}
+	for p, part := range w.Model.Partitions {
+		for _, code := range codes {
+			write := *req
+			write.Deletion, write.Append = nil, &model.Append{Partition: event.PartitionID(p)}
+			if code != req.Code() {
+				write.Reply.Str = []byte(code)
+			}
+			if req.concerns(w.Model, part.Bucket) && w.checkError(&write) == nil {
+				return nil
+			}
+		}
+	}
+	return v
+}
+
+// HolesFor says whether some node lacks entries of a bucket that a request touches. Records may be among them.
+func (w *World) HolesFor(req *Request) bool {
+	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.hasHolesFor(req) })
+}
+
+// isAtDeletionLimit says whether a request was rightly refused for the limit.
+func (w *World) isAtDeletionLimit(req *Request) bool {
+	kind, l := forget.Trim, &w.Model.Limit
+	if req.Deletion.ID != nil {
+		kind = forget.Erase
+	}
+	return req.Code() == "BUSY" && strings.Contains(req.Reply.Text(), "raise limits.memory") &&
+		req.Deletion.Rule == nil && l.Limit > 0 && l.IsFull(kind)
+}
+
+// LiftDeletionLimit ends the limit, as an operator would by raising the setting, and checks that it has held. That is
+// exact only for one bucket on one node: others learn of a record a moment later, and damage hides records.
+func (w *World) LiftDeletionLimit() {
+	l := &w.Model.Limit
+	if l.Limit == 0 {
+		return
+	}
+	for _, m := range w.Machines {
+		if m.Node != nil {
+			m.Node.Store().DeletionMemory().SetLimit(0)
+		}
+	}
+	if len(w.Machines) == 1 && w.Knobs.Buckets == 1 && !w.Machines[0].wasDamaged() {
+		if w.Checked("D7 limits"); l.Exceeded != nil {
+			w.Violate(model.Violated("D7 limits", "deletions had reached their limit of %d bytes, and %s has taken more",
+				l.Limit, l.Exceeded))
+		}
+	}
+}
+
+// RulesConflict says whether one of two rules deletes events that the other, narrower one would keep.
+func RulesConflict(a, b event.Rule) bool {
+	wide, narrow := a, b
+	if len(b.Prefix) < len(a.Prefix) || len(b.Prefix) == len(a.Prefix) && a.Exact {
+		wide, narrow = b, a
+	}
+	if wide.Exact || model.SameScope(a, b) || !strings.HasPrefix(narrow.Prefix, wide.Prefix) || !a.Limits() ||
+		!b.Limits() {
+		return false
+	}
+	isTighter := func(wide, narrow uint64) bool { return wide > 0 && wide-1 < narrow-1 } // no limit wraps around
+	return isTighter(uint64(wide.MaxAge), uint64(narrow.MaxAge)) || isTighter(wide.MaxLength, narrow.MaxLength)
+}
+
+// checkStrictRefusal checks that a policy was refused for another one that a bucket had, or for a stream that exists.
+func (w *World) checkStrictRefusal(req *Request) *model.Violation {
+	w.Checked("D11 strict")
+	want := req.Deletion.Policy()
+	if want == nil || !want.Limits() || !req.Deletion.Strict {
+		return model.Violated("D11 strict", "%s is answered %s, though it sets no strict policy", req, &req.Reply)
+	}
+	if w.HolesFor(req) || w.Model.LostAny() {
+		return nil // the node may not know that the other policy was removed
+	}
+	for _, b := range w.Model.Buckets {
+		stoodAgainst := func(r model.Rule) bool { return RulesConflict(*want, r.Rule) && b.HadRule(r.Rule, req.Call) }
+		if slices.ContainsFunc(b.Rules, stoodAgainst) {
+			return nil
+		}
+		for r := range b.Events {
+			if !want.Exact && r.Append != nil && r.Stream == want.Prefix {
+				return nil
+			}
+		}
+	}
+	return model.Violated("D11 strict", "%s is answered %s, though nothing conflicts with it", req, &req.Reply)
+}

@@ -1,0 +1,191 @@
+package world
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/sim/damage"
+	"sierradb/sim/fullscan"
+	"sierradb/sim/internal/model"
+	"sierradb/vfs"
+)
+
+// Every index answers as a full scan of the log does (rule I12). Two indexes are checked:
+// that of the running process, which grew entry by entry, and that which a reader
+// builds from an image of the disk.
+
+// checkAfterBoot checks the indexes that recovery built, in the runs with drills.
+func (w *World) checkAfterBoot(m *Machine) {
+	if w.Knobs.Drills {
+		w.CheckIndexes(m)
+	}
+}
+
+// CheckIndexes checks the indexes of a running process or those of a reader of its disk, and in a run with drills both.
+func (w *World) CheckIndexes(m *Machine) {
+	if m.Node == nil || w.Violation != nil {
+		return
+	}
+	disk := m.Disk.Clone()
+	disk.SetCapacity(0)
+	image, err := core.Open(disk, core.Options{ReadOnly: true, Owner: "a reader"})
+	if err != nil {
+		if !m.Disk.IsCorrupt(-1) {
+			w.Violate(model.Violated("I12 index", "the image of a disk that is in use can't be opened for reading: %v", err))
+		}
+		return
+	}
+	defer image.Close()
+	rand := actor.NewRand(actor.Mix(w.Plan.Seed ^ w.Sched.Steps()))
+	for i := range w.Knobs.Buckets {
+		id := event.BucketID(i)
+		if m.IsDamaged[i] || m.Disk.IsCorrupt(i) || m.HasHoles(i) || w.IsSpread() && m.Served(i) == nil {
+			continue
+		}
+		live, err := m.Node.Store().Bucket(id)
+		ofProcess := err == nil && (w.Knobs.Drills || rand.Chance(1, 2))
+		if ofProcess {
+			w.Violate(m.CheckBucket(disk, id, "the process", live, rand))
+		}
+		read, err := image.Bucket(id)
+		if err != nil {
+			w.Violate(model.Violated("I12 index", "bucket %d is served, but a reader of the disk's image is told: %v", i, err))
+			continue
+		}
+		if w.Knobs.Drills || !ofProcess {
+			w.Violate(m.CheckBucket(disk, id, "a reader", read, rand))
+		}
+	}
+}
+
+// checkRemade checks the index of a bucket once a damaged file of it is made anew.
+func (m *Machine) checkRemade(bucket int) {
+	w, life := m.World, m.Process.Life
+	w.Sched.After(10*actor.Millisecond, func() {
+		b := m.Served(bucket)
+		if b == nil || m.Process.Life != life || w.Violation != nil {
+			return
+		}
+		if b.RemakesIndex() {
+			m.checkRemade(bucket) // the old file is in use until the new one is durable
+			return
+		}
+		if m.Disk.Review(); !m.Disk.IsCorrupt(bucket) && !m.IsDamaged[bucket] {
+			w.Counters.Add("remade indexes checked", 1)
+			w.Violate(m.CheckBucket(m.Disk.Clone(), event.BucketID(bucket), "the process", b,
+				actor.NewRand(actor.Mix(w.Plan.Seed^w.Sched.Steps()))))
+		}
+	})
+}
+
+// CheckBucket compares the indexes of a bucket with a full scan.
+func (m *Machine) CheckBucket(
+	disk vfs.FS, id event.BucketID, who string, x fullscan.Index, rand *actor.Rand,
+) *model.Violation {
+	scan, err := fullscan.Read(disk, fmt.Sprintf("buckets/%05d", id), id, m.Disk.Salt,
+		m.World.Knobs.Partitions, x.Applied())
+	if err != nil {
+		return model.Violated("I12 index", "bucket %d up to entry %d: %v", id, x.Applied(), err)
+	}
+	m.World.Checked("I12 index")
+	if b, ok := x.(interface {
+		IndexBytes() int64
+		IndexParts() int
+	}); ok {
+		if v := m.World.CheckIndexMemory(int(id), b.IndexBytes(), scan.IndexBytesMax(b.IndexParts())); v != nil {
+			return v
+		}
+	}
+	m.inspected = true
+	defer func() { m.inspected = false }()
+	if what := scan.Compare(x, rand); what != "" {
+		return model.Violated("I12 index", "bucket %d up to entry %d, asked by %s: %s", id, x.Applied(), who, what)
+	}
+	return nil
+}
+
+// All nodes of a cluster have the same bytes up to what is committed (rule D3): a segment can be
+// copied from one to another. Only deleted events may be whole on one node, and shells on another.
+
+// CheckSegments compares the segments of all nodes.
+func (w *World) CheckSegments() *model.Violation {
+	for i, b := range w.Model.Buckets {
+		commit, holders := uint64(len(b.Entries)), w.Holders(i)
+		for _, m := range holders {
+			commit = min(commit, m.Log(i).Next-1)
+		}
+		var first map[string][]byte
+		for _, m := range holders {
+			if m.IsHurt() || m.Disk.IsCorrupt(i) || m.hadHole[i] {
+				continue // after damage its segments may be longer (docs/internals/format.md)
+			}
+			w.Checked("D3 same bytes")
+			files := m.committedBytes(i, commit)
+			if first == nil {
+				first = files
+			}
+			for _, name := range slices.Sorted(maps.Keys(files)) {
+				if off := firstDifference(first[name], files[name]); off >= 0 {
+					return model.Violated("D3 same bytes",
+						"bucket %d up to entry %d: %s differs between nodes %d and %d at offset %d; they have %d and %d bytes of it",
+						i, commit, name, holders[0].Index, m.Index, off, len(first[name]), len(files[name]))
+				}
+			}
+			if len(files) != len(first) {
+				return model.Violated("D3 same bytes", "bucket %d up to entry %d has %d segments on node %d and %d on node %d",
+					i, commit, len(first), holders[0].Index, len(files), m.Index)
+			}
+		}
+	}
+	return nil
+}
+
+// firstDifference returns where two files begin to differ, or -1.
+func firstDifference(a, b []byte) int {
+	if bytes.Equal(a, b) {
+		return -1
+	}
+	n := 0
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// committedBytes returns the segments of a bucket by name, each up to the end of its last frame of
+// an entry up to commit. Frames have the events back that they may lack.
+func (m *Machine) committedBytes(bucket int, commit uint64) map[string][]byte {
+	out := make(map[string][]byte)
+	for name, data := range m.Disk.Files(bucket) { //det:ok fills a map
+		number, seed, ok := m.Disk.Segment(name)
+		if !ok {
+			continue
+		}
+		data, _ = damage.Unpacked(data)
+		h, off, err := segment.DecodeHeader(seed, number, data)
+		if err != nil || h.Base > commit {
+			continue
+		}
+		for next := h.Base; next <= commit && off < int64(len(data)); next++ {
+			f, err := segment.DecodeFrame(seed, data[off:])
+			if err != nil || f.Entry.Index != next {
+				break
+			}
+			if e := &m.World.Model.Buckets[bucket].Entries[next-1]; !bytes.Equal(e.Data, f.Entry.Data) &&
+				m.World.Model.IsEntry(e, next, f.Entry.Data) {
+				f.Entry.Data = e.Data
+				whole, _ := segment.AppendFrame(nil, seed, f.PrevCRC, f.Entry)
+				copy(data[off:], whole)
+			}
+			off += f.Size
+		}
+		out[name] = data[:off]
+	}
+	return out
+}

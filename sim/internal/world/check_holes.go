@@ -1,0 +1,247 @@
+package world
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/bucket"
+	"sierradb/core/event"
+	"sierradb/sim/damage"
+	"sierradb/sim/internal/model"
+	"sierradb/vfs"
+)
+
+// What damage costs while it lasts: the entries whose frames it hits, and no other. The model
+// keeps them, since they are there again when the damage is repaired.
+
+// IsLost says whether recovery gave up an entry in this life.
+func (m *Machine) IsLost(bucket int, entry uint64) bool {
+	return slices.ContainsFunc(m.Lost[bucket], func(l event.EntriesLost) bool {
+		return l.First <= entry && entry <= l.Last
+	})
+}
+
+// isHidden says whether an entry may be unreadable now: recovery gave it up, or a corruption has
+// hit its frame since.
+func (m *Machine) isHidden(bucket int, entry uint64) bool {
+	return m.IsLost(bucket, entry) || m.Disk.IsHit(bucket, entry)
+}
+
+// noteMisread notes a misdirected read of a packed segment whose plain copy is being written. The copy has zeros in
+// place of that block until another node has sent all of its entries.
+func (m *Machine) noteMisread(name string) {
+	if strings.HasSuffix(name, ".seg") && slices.Contains(m.Disk.Names(), name+vfs.TempSuffix) {
+		m.misreadPacked = append(m.misreadPacked, damage.BucketOf(name))
+	}
+}
+
+// entriesLost checks that recovery gives up only entries that are hit.
+func (m *Machine) entriesLost(f *event.EntriesLost) *model.Violation {
+	i, w := int(f.Bucket), m.World
+	w.Checked("D6 holes")
+	m.Logf("bucket %d: recovery steps over entries %d to %d", i, f.First, f.Last)
+	w.Counters.Add("entries stepped over", f.Last-f.First+1)
+	m.Lost[i], m.hadHole[i] = append(m.Lost[i], *f), true
+	for e := f.First; e <= f.Last; e++ {
+		if !m.Disk.IsHit(i, e) && !(slices.Contains(m.misreadPacked, i) && w.Excuse("misread while decompressed")) &&
+			!((m.Disk.IsBeyondRepair(i) || m.zerosMislead(i, e)) && w.Excuse("hole wider than its damage")) {
+			return model.Violated("D6 holes", "bucket %d gives up entries %d to %d, but nobody damaged entry %d",
+				i, f.First, f.Last, e)
+		}
+	}
+	var stored []damage.Frame
+	if f.Last > uint64(len(w.Model.Buckets[i].Entries)) {
+		stored = m.Disk.Log(i) // committed, and never shown before
+	}
+	return w.Model.StepOver(m.Index, f, stored)
+}
+
+// zerosMislead says whether a damaged entry has as many zeros in a row as the frame of entry is long. If a
+// write went to the wrong place, they look like the space that it left blank, and recovery can't tell which
+// of two runs of frames stands where it belongs.
+func (m *Machine) zerosMislead(bucket int, entry uint64) bool {
+	log := m.Disk.Log(bucket)
+	i := slices.IndexFunc(log, func(f damage.Frame) bool { return f.Entry.Index == entry })
+	return i >= 0 && slices.ContainsFunc(log, func(f damage.Frame) bool {
+		return m.Disk.IsHit(bucket, f.Entry.Index) && bytes.Contains(f.Entry.Data, make([]byte, log[i].Size))
+	})
+}
+
+// HoleIn says whether a partition may have lost events, so that it takes no appends.
+func (m *Machine) HoleIn(p event.PartitionID) bool { return m.holed[p] }
+
+// Served returns a bucket of the running node, nil if there is none.
+func (m *Machine) Served(i int) *bucket.Bucket {
+	if m.Node == nil {
+		return nil
+	}
+	b, err := m.Node.Store().Bucket(event.BucketID(i))
+	if err != nil {
+		return nil
+	}
+	return b
+}
+
+// HasHoles says whether a bucket is served without some of its entries.
+func (m *Machine) HasHoles(i int) bool { return len(m.Lost[i]) > 0 }
+
+// hasHolesFor says whether that is so for a bucket which a request touches.
+func (m *Machine) hasHolesFor(req *Request) bool {
+	for i := range m.World.Model.Buckets {
+		if m.HasHoles(i) && req.concerns(m.World.Model, i) {
+			return true
+		}
+	}
+	return false
+}
+
+// HadHoles says whether it was served so at some time since then.
+func (m *Machine) HadHoles(i int, since actor.Instant) bool {
+	return m.HasHoles(i) || m.Disk.RepairedSince(i, since)
+}
+
+// checkHoles checks what recovery made of a damaged bucket that it serves.
+func (m *Machine) checkHoles(i int) *model.Violation {
+	b, w := m.Served(i), m.World
+	if b == nil || len(b.Holes()) == 0 {
+		return nil
+	}
+	w.Counters.Add("buckets with holes", 1)
+	if b.Frozen() != nil {
+		m.Lost[i] = append(m.Lost[i], event.EntriesLost{First: b.Applied() + 1, Last: math.MaxUint64})
+	}
+	for _, h := range b.Holes() {
+		m.Logf("bucket %d has a hole at %d of %s: entries %s: %s", i, h.Offset, h.File, h.EntriesText(), h.Reason)
+		if v := m.checkDamageNamed(i, h.Damage()); v != nil {
+			return v
+		}
+	}
+	if b.Frozen() != nil {
+		w.Counters.Add("buckets frozen", 1)
+		if v := m.checkLeftAlone(i); v != nil {
+			return v
+		}
+	}
+	m.inspected = true
+	defer func() { m.inspected = false }()
+	last := m.Lost[i][len(m.Lost[i])-1].Last
+	for p, part := range w.Model.Partitions {
+		if part.Bucket != i {
+			continue
+		}
+		lost, proven := false, false
+		for _, r := range part.Records {
+			if r.Index > b.LastIndex() && b.Frozen() == nil {
+				break // cut off: no commit index proved that it was there
+			}
+			gone := m.IsLost(i, r.Index)
+			lost = lost || gone
+			proven = proven || r.Index > last
+			at, ok, err := b.Find(r.ID, r.Partition, false)
+			if !gone && r.Index <= b.Applied() && (!ok || err != nil) {
+				return model.Violated("D6 holes",
+					"bucket %d has holes, and event %s of entry %d, which is whole, is not found: %v, %v",
+					i, r.ID, r.Index, at, err)
+			}
+			if gone && err == nil {
+				return model.Violated("D6 holes", "bucket %d lost event %s of entry %d, and says that there is none: %v",
+					i, r.ID, r.Index, ok)
+			}
+		}
+		hole, _ := b.Hole(event.PartitionID(p))
+		w.Checked("D6 holes")
+		if lost && hole == nil {
+			return model.Violated("D6 holes", "partition %d has lost events, and takes appends", p)
+		}
+		if !lost && proven && hole != nil {
+			return model.Violated("D6 holes",
+				"partition %d has all of its events, of which one follows the damage, and takes no appends: %v", p, hole)
+		}
+		m.holed[event.PartitionID(p)] = hole != nil
+		part.HadHole = part.HadHole || hole != nil
+	}
+	return nil
+}
+
+// damageExplains says whether damage explains that a request is answered with READERR: what it
+// asks for first is damaged, or may be.
+func (m *Machine) damageExplains(req *Request) bool {
+	logs := m.World.Model
+	if slices.ContainsFunc(m.Disk.CorruptIndexes(),
+		func(name string) bool { return req.concerns(logs, damage.BucketOf(name)) }) {
+		return true
+	}
+	for i := -1; i < len(logs.Buckets); i++ {
+		if m.Disk.RepairedSince(i, req.CallAt) && req.concerns(logs, i) {
+			return true
+		}
+	}
+	switch {
+	case req.Append != nil:
+		return m.logIsCorrupt(req) // a retry reads its original
+	case req.Deletion != nil:
+		return m.logIsCorrupt(req) || m.hasHolesFor(req)
+	case req.Sub != nil && req.Sub.since != 0 && req.Sub.State == subRefused && m.logIsCorrupt(req):
+		return true // the search for the time reads entries all over the log
+	case req.Sub != nil:
+		for _, s := range req.Sub.Sources {
+			records := s.records(logs)
+			read := records[min(s.next, uint64(len(records))):min(s.wantedFrom(s.next, logs)+1, uint64(len(records)))]
+			if m.HoleIn(s.Partition) || !s.decided() ||
+				slices.ContainsFunc(read, func(r *model.Record) bool { return m.isHidden(logs.BucketOf(s.Partition), r.Index) }) {
+				return true
+			}
+		}
+		return false
+	case req.Selection.Kind == event.ListStreams:
+		return false // what is not lost can be listed
+	case req.Pulled != nil:
+		for i := range logs.Buckets {
+			if m.HasHoles(i) || m.Disk.IsCorrupt(i) {
+				return true
+			}
+		}
+		return false
+	case req.Selection.Kind == event.GetEvent:
+		whole := false
+		for _, r := range logs.ByID[req.Selection.ID] {
+			if m.isHidden(logs.BucketOf(r.Partition), r.Index) {
+				return true
+			}
+			whole = whole || r.Step <= req.Call && !r.Trimmed.Happened()
+		}
+		return !whole && slices.ContainsFunc(logs.Buckets, func(b *model.BucketLog) bool {
+			return m.HasHoles(slices.Index(logs.Buckets, b))
+		})
+	}
+	records := logs.RecordsOf(&req.Selection)
+	if model.CountTrimmed(records) > 0 && (m.logIsCorrupt(req) || m.hasHolesFor(req)) {
+		return true // it may have passed over any number of events before
+	}
+	first := req.Selection.From
+	if req.Selection.Reverse && len(records) > 0 {
+		// It began with what was the last event then.
+		first = min(req.Selection.To, uint64(len(records))-1)
+		for ; first > req.Selection.From && records[first].Step > req.Call; first-- {
+			if m.isHidden(logs.BucketOf(req.Selection.Partition), records[first].Index) {
+				return true
+			}
+		}
+	}
+	if trimmed := uint64(model.CountTrimmed(records)); req.Selection.Kind == event.ScanStream && !req.Selection.Reverse {
+		first = max(first, trimmed) // it begins with the first version that is kept
+	}
+	if first < uint64(len(records)) && req.Selection.Kind != event.LastVersion &&
+		req.Selection.Kind != event.LastSequence {
+		if m.isHidden(logs.BucketOf(req.Selection.Partition), records[first].Index) {
+			return true
+		}
+		if !req.Selection.Reverse && records[first].Step <= req.Call {
+			return false
+		}
+	}
+	return m.HoleIn(req.Selection.Partition)
+}

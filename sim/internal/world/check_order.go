@@ -1,0 +1,153 @@
+package world
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// A reader of several buckets gets a cause before its effect, and each transaction in one piece (contract D13). The
+// tick that a node has given to a transaction is called its rank here.
+
+// noteShown notes that a connection gets the event now.
+func noteShown(r *model.Record, cn *Conn) {
+	if cn != nil && cn.Machine != nil && shownAt(r, cn) == 0 {
+		r.Shown = append(r.Shown, model.Showing{Node: cn.Machine.Index, Life: cn.life, Step: cn.w.Sched.Steps()})
+	}
+}
+
+// shownAt returns the step at which the node of a connection first showed the event in that life, 0 if it has not.
+func shownAt(r *model.Record, cn *Conn) uint64 {
+	for _, s := range r.Shown {
+		if s.Node == cn.Machine.Index && s.Life == cn.life {
+			return s.Step
+		}
+	}
+	return 0
+}
+
+// clockLag bounds how far the clock of a node was behind all others when it was sent an append, and since when.
+type clockLag struct {
+	most, since actor.Instant
+	// mixed says that some node had an old program, whose messages carry no ticks. A real one could not be in a cluster of
+	// format 5, but those of the simulator differ in their messages only, and may raise the format as leaders.
+	mixed bool
+}
+
+// CheckMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
+// the last event that the reader has got of that bucket.
+func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) *model.Violation {
+	if w.Model.MayHaveLostOrder() || len(w.Machines) == 1 && w.HolesFor(req) { // next may be in the hole
+		return nil
+	}
+	if w.Checked("D13 whole"); next.Index == begun {
+		return model.Violated("D13 whole", "%s gets %s in the middle of %s", req, got.Append, next.Append)
+	}
+	// This is more than D13 promises, and what the promise rests on: it holds for concurrent appends and any clocks.
+	if w.Checked("D13 merge"); next.Rank > 0 && next.Rank < got.Rank && next.Step < got.Step && w.Model.BeginsEntry(got) {
+		return model.Violated("D13 merge", "%s gets %s before %s, which has a lower tick and was committed first",
+			req, got, next)
+	}
+	if got.Rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.Variant > 0 {
+		return nil
+	}
+	// A reader that skipped a hole may have begun this transaction before a repair brought next back, and must finish it.
+	if len(w.Machines) == 1 && w.Machines[0].wasDamaged() && !w.Model.BeginsEntry(got) {
+		return nil
+	}
+	w.Checked("D13 cause")
+	mayBeConcurrent := func(sent *Request) bool { return sent.Call <= got.Step && !isCauseOf(next, sent) }
+	if len(got.Append.Attempts) > 0 && !AnyRequest(got.Append.Attempts, mayBeConcurrent) {
+		return model.Violated("D13 cause", "%s gets %s before %s, which was acknowledged or shown before that was sent",
+			req, got.Append, next.Append)
+	}
+	return nil
+}
+
+// checkClockPassed checks that a node which has applied an entry will give its effects higher ticks. A recovery applies
+// entries before the clock is set, and one after a repair or a transfer runs beside the other buckets.
+func (m *Machine) checkClockPassed(f *event.Applied) *model.Violation {
+	head, err := segment.DecodeHead(f.Index, f.Data)
+	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews || m.wasDamaged() {
+		return nil
+	}
+	if m.World.Checked("D13 ticks"); m.Process.ClockShows() < head.Tick {
+		return model.Violated("D13 ticks",
+			"node %d has applied entry %d of bucket %d with the tick %d, and its clock shows %d",
+			m.Index, f.Index, f.Bucket, head.Tick, m.Process.ClockShows())
+	}
+	return nil
+}
+
+// isCauseOf says whether an append has to come after the event. That is so if its own node had acknowledged or shown
+// the event. If another node had, it is so once the clock of its node can't be behind the rank of the event any more.
+func isCauseOf(r *model.Record, sent *Request) bool {
+	cn := sent.Conn
+	if cn == nil || sent.lag.mixed {
+		return false
+	}
+	caughtUp := r.At > sent.lag.since && sent.CallAt-r.At-actor.Microsecond > sent.lag.most
+	knew := func(node, life int, step uint64) bool {
+		return step < sent.Call && (caughtUp || node == cn.Machine.Index && life == cn.life)
+	}
+	return slices.ContainsFunc(r.Shown, func(s model.Showing) bool { return knew(s.Node, s.Life, s.Step) }) ||
+		AnyRequest(r.Append.Attempts, func(ack *Request) bool {
+			return ack.Outcome == model.Done && knew(ack.Conn.Machine.Index, ack.Conn.life, ack.Return)
+		})
+}
+
+// checkMerged checks an event that is pushed against what the other buckets of its subscription have.
+func (w *World) checkMerged(sub *Subscription, got *model.Record) *model.Violation {
+	for _, s := range sub.Sources {
+		bucket := w.Model.BucketOf(s.Partition)
+		if bucket == w.Model.BucketOf(got.Partition) || !s.decided() {
+			continue
+		}
+		records, n, begun := s.records(w.Model), s.wantedFrom(s.next, w.Model), uint64(0)
+		if last := sub.last[bucket]; last != nil {
+			begun = last.Index
+		}
+		if n < uint64(len(records)) {
+			if v := w.CheckMerge(sub.Request, got, records[n], begun); v != nil {
+				return v
+			}
+		}
+	}
+	return nil
+}
+
+// Commit times, and what the true time says of them (rule S29). The model does not use forget.Timeline.
+
+// checkTrueStamp checks that no wrong clock has put a stamp ahead.
+func (w *World) checkTrueStamp(r *model.Record) *model.Violation {
+	now := w.LatestTime()
+	if r.Stored <= now || w.mayHaveLostRule() {
+		return nil
+	}
+	return model.Violated("S29 true time", "entry %d has a stamp that is %d ms ahead", r.Index, r.Stored-now)
+}
+
+// checkTrueAge checks that an event which expires by a rule is as old as that says.
+func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
+	if w.clocksAreWild() {
+		return nil
+	}
+	w.Checked("S29 true time")
+	// A node may take a clock for behind by as long as its report was on the way.
+	late := int64(0)
+	if len(w.Machines) > 1 && w.Plan.Mode != "calm" {
+		late = int64(plan.WorkPhase / actor.Millisecond)
+	}
+	if age := w.TrueTime(w.Sched.Now()) - w.TrueTime(r.Append.FirstSentAt()-1); age+late < maxAge &&
+		!w.mayHaveLostRule() {
+		return model.Violated("S29 true time", "%s expires by a rule of %d ms, and was sent %d ms ago", r, maxAge, age)
+	}
+	return nil
+}
+
+// mayHaveLostRule says whether damage may have taken the rule of age from the only copy, which then follows its clock.
+func (w *World) mayHaveLostRule() bool { return w.Model.LostAny() && w.Excuse("last batches lost") }

@@ -1,0 +1,239 @@
+package world
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+)
+
+// A reader with a filter gets what it wants as any reader gets all, and its position moves on behind the rest but never
+// behind an event that it wants and has not got (rule D5). The positions that appends are answered with show where a
+// reader's position is.
+
+// PlacesHold says whether events stand where they stood.
+func (w *World) PlacesHold() bool {
+	return !w.Model.LostAny() && !slices.ContainsFunc(w.Machines, (*Machine).wasDamaged)
+}
+
+// reaches says whether a position is behind an event. That is known of the last one of an acknowledged append.
+func (w *World) reaches(position string, r *model.Record) (reached, known bool) {
+	ap := r.Append
+	if ap.Position == "" || !w.PlacesHold() || r != ap.Landed[len(ap.Landed)-1] {
+		return false, false
+	}
+	reached, _ = event.Reached(position, ap.Position)
+	return reached, true
+}
+
+// CheckReaches demands that a position which comes with an event is behind that event, and not behind the next one that
+// its reader wants of the bucket, if there is any.
+func (w *World) CheckReaches(req *Request, position string, got *model.Record, next []*model.Record) *model.Violation {
+	if reached, known := w.reaches(position, got); known && !reached {
+		return model.Violated("D3 positions", "%s shows %s with a position that has not reached it", req, got.Append)
+	}
+	return w.CheckNotBehind(req, position, next)
+}
+
+// CheckNotBehind checks that a position has not passed the first of the events that the reader has yet to get.
+func (w *World) CheckNotBehind(req *Request, position string, next []*model.Record) *model.Violation {
+	if len(next) == 0 {
+		return nil
+	}
+	if reached, _ := w.reaches(position, next[0]); reached {
+		return model.Violated("D3 positions", "%s gets position %s, which is behind %s, and has not got that",
+			req, position, next[0].Append)
+	}
+	return nil
+}
+
+// checkPassed checks the push with which a position moves on without an event.
+func (w *World) checkPassed(f *frame) *model.Violation {
+	sub := f.sub
+	w.Checked("D5 passed")
+	if v := wantParts(f, 4); v != nil {
+		return v
+	}
+	if v := w.checkForm(f, nil); v != nil {
+		return v
+	}
+	text := f.value.Elems[3].Text()
+	if !sub.passesOver(w.Model) || sub.at == nil || text == sub.position ||
+		!sub.mayBeNextCursor(uint64(f.value.Elems[2].Int), w.Model) {
+		return model.Violated("D5 passed", "%s gets %s after %d events and position %q: expected that only if it passes "+
+			"over events, with a position that has moved, and the next cursor",
+			sub.Request, Shorten(f.value.String()), sub.sent, sub.position)
+	}
+	for _, s := range sub.Sources {
+		if v := w.CheckNotBehind(sub.Request, text, s.due(w.Model, sub.Conn.Machine.Index)); v != nil {
+			return v
+		}
+	}
+	sub.position = text
+	w.Positions.Note(text, sub.at)
+	return nil
+}
+
+// owesPosition says whether a subscription has yet to be told that its position is behind events that it does not want.
+func (w *World) owesPosition(sub *Subscription) bool {
+	if sub.at == nil || sub.room() == 0 || !sub.passesOver(w.Model) {
+		return false
+	}
+	return slices.ContainsFunc(sub.Sources, func(s *source) bool {
+		rest := s.rest(w.Model, sub.Conn.Machine.Index)
+		if len(rest) == 0 || !s.wholePartition { // one of a stream begins behind what is trimmed, and passes nothing
+			return false
+		}
+		last := rest[len(rest)-1]
+		if last.Trimmed.Happened() && last.Trimmed.Step <= sub.Request.Return &&
+			slices.ContainsFunc(w.Model.Buckets[w.Model.BucketOf(s.Partition)].Rules, func(r model.Rule) bool {
+				return r.Prefix == "" && r.MaxAge > 0
+			}) {
+			return false // it begins behind what has expired in all streams
+		}
+		reached, known := w.reaches(cmp.Or(sub.position, sub.From), last)
+		return known && !reached
+	})
+}
+
+// passesOver says whether a subscription may leave out events of its sources.
+func (sub *Subscription) passesOver(m *model.Model) bool {
+	return sub.filter != nil ||
+		slices.ContainsFunc(sub.Sources, func(s *source) bool { return model.CountTrimmed(s.records(m)) > 0 })
+}
+
+// toPass is how many events a subscription may have to pass over before it sends another one.
+func (sub *Subscription) toPass(m *model.Model) (n int) {
+	for _, s := range sub.Sources {
+		records := s.records(m)
+		if s.decided() {
+			records = records[min(s.next, uint64(len(records))):]
+		}
+		n += len(records) - len(sub.filter.Of(records))
+	}
+	return n
+}
+
+// ToPass is how many events a read may pass over.
+func (req *Request) ToPass(m *model.Model) (n int) {
+	p := req.Pulled
+	if p == nil {
+		return model.CountTrimmed(m.RecordsOf(&req.Selection))
+	}
+	for b := range m.Buckets {
+		records := ReadBy(m, b, p)
+		n += len(records) - len(p.Filter.Of(records))
+	}
+	return n
+}
+
+// timeRange says where a reader from a time on begins in a bucket, who is answered by a given step: not before all
+// transactions that come before the first one of that time, and not behind the last older one.
+func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (from PlaceRange) {
+	reached := !w.PlacesHold()                          // an older event may be lost, and then the reader begins before it
+	for _, e := range w.Model.Buckets[bucket].Entries { // those of its own partition count, too
+		landed := e.Records
+		if landed == nil || e.Step > until {
+			continue
+		}
+		r := landed[len(landed)-1]
+		older := !slices.ContainsFunc(landed, func(r *model.Record) bool { return cmp.Or(r.Commit, r.Timestamp) >= since })
+		// a shell knows no more than its day
+		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*model.Record).IsDeleted)
+		unsure = unsure || r.CorrectedAt > req.Call ||
+			r.Commit != r.Stored && req.Conn.Machine.hadHole[bucket] // the record that corrects it may be lost
+		if reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.AckedStep[bucket]); !reached {
+			from.Lo = PlaceBehind(r)
+		}
+		if older || unsure {
+			from.Hi = PlaceBehind(r)
+		}
+	}
+	return from
+}
+
+// MayTakeStalePlace says whether a position may be that of a frame which stood in a wrong place of a bucket, and
+// can't be compared with the log: it skips a damaged frame, or the log was misread twice.
+func (m *Machine) MayTakeStalePlace(req *Request, bucket int) bool {
+	at, _ := event.ParsePosition([]byte(req.Pulled.Text), m.World.Knobs.Buckets, m.World.Knobs.Partitions)
+	place := at.Place(event.BucketID(bucket))
+	return slices.Contains(m.StrayIn, bucket) &&
+		(place.Segment > 0 && place.CRC == 0 || m.failuresOf(bucket).priorAt >= req.CallAt)
+}
+
+// checkPulledError learns from an error where the request could go on.
+func (w *World) checkPulledError(req *Request) *model.Violation {
+	p := req.Pulled
+	if p == nil || p.Unknown || p.Forked || p.Latest || p.Since != 0 || p.Numbered || req.Code() != "READERR" {
+		return nil
+	}
+	from := p.From
+	if from == nil {
+		from = &PullPosition{Places: make([]PlaceRange, w.Knobs.Buckets)}
+	}
+	from = p.At(from.Places)
+	var v *model.Violation
+	p.GoOn, v = req.Conn.Machine.checkSkip(req.Reply.Text(), p, p.Text, from)
+	return v
+}
+
+// inBucket returns the records that a request asks for and that are in a bucket, in the order of its log.
+func inBucket(m *model.Model, bucket int, want *Pulled) []*model.Record {
+	return want.Filter.Of(ReadBy(m, bucket, want))
+}
+
+// ReadBy is inBucket with those that are passed over.
+func ReadBy(m *model.Model, bucket int, want *Pulled) (out []*model.Record) {
+	partitions := want.Partitions
+	if want.Stream != nil {
+		if s := m.Streams[*want.Stream]; s != nil && m.BucketOf(s.Partition) == bucket {
+			return s.Records
+		}
+		return nil
+	}
+	for id, p := range m.Partitions {
+		if p.Bucket == bucket && (partitions == nil || slices.Contains(partitions, event.PartitionID(id))) {
+			out = append(out, p.Records...)
+		}
+	}
+	slices.SortFunc(out, func(a, b *model.Record) int {
+		if a.Index != b.Index {
+			return int(a.Index) - int(b.Index)
+		}
+		return int(a.Sequence) - int(b.Sequence)
+	})
+	return out
+}
+
+// PullFrom says where a request begins in a bucket, which is answered by a given step.
+func (w *World) PullFrom(req *Request, p *Pulled, bucket int, until uint64) (from PlaceRange) {
+	switch {
+	case p.From != nil:
+		return p.From.Places[bucket]
+	case p.Since != 0:
+		return w.timeRange(req, bucket, p.Since, until)
+	case !p.Latest:
+		return from
+	}
+	for _, r := range ReadBy(w.Model, bucket, p) {
+		if r.Step <= max(req.Call, req.Conn.AckedStep[bucket]) && !req.Conn.Machine.endsBefore(bucket, r.Index) {
+			from.Lo = PlaceBehind(r)
+		}
+		if r.Step <= until {
+			from.Hi = PlaceBehind(r)
+		}
+	}
+	return from
+}
+
+// endsBefore says whether damage has ended the log before an entry. What comes after that may be back after a repair.
+func (m *Machine) endsBefore(bucket int, entry uint64) bool {
+	return slices.ContainsFunc(m.Lost[bucket], func(l event.EntriesLost) bool {
+		return l.First <= entry && l.Last == math.MaxUint64
+	})
+}
+
+// PlaceBehind returns the place that follows an event.
+func PlaceBehind(r *model.Record) LogPlace { return LogPlace{r.Index, r.Sequence + 1} }

@@ -1,0 +1,372 @@
+package world
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+)
+
+// A subscription delivers every event that it selects, from its start on, each once and
+// in the order of its source, and only committed ones. It ends only with a message that
+// says why and where to continue (rule D5). Each push is checked when it leaves the session.
+
+// checkForm demands that a push is encoded for the connection's protocol. own is the
+// map in it, nil for none.
+func (w *World) checkForm(f *frame, own *resp3.Value) *model.Violation {
+	cn := f.sub.Conn
+	want := cn.pushForm()
+	kind, inner := byte(resp3.KindPush), byte(resp3.KindMap)
+	if want.array {
+		kind = resp3.KindArray
+	}
+	if want.proto == resp3.RESP2 {
+		inner = resp3.KindArray
+	}
+	if f.value.Kind == kind && (own == nil || own.Kind == inner) {
+		return nil
+	}
+	return model.Violated("D5 pushes",
+		"%s pushes %s, but its client speaks protocol %d, in which pushes are %c and maps %c",
+		cn.ID, Shorten(f.value.String()), want.proto, kind, inner)
+}
+
+// wantParts demands a push of n elements that begins with two simple strings, its kind
+// and the subscription's id, and a number.
+func wantParts(f *frame, n int) *model.Violation {
+	e := f.value.Elems
+	if len(e) != n || e[0].Kind != resp3.KindSimple || e[1].Kind != resp3.KindSimple ||
+		e[2].Kind != resp3.KindInt || e[2].Int < 0 {
+		return model.Violated("D5 pushes", "%s pushes %s, expected %d parts: two simple strings and a number first",
+			f.sub.Conn.ID, Shorten(f.value.String()), n)
+	}
+	return nil
+}
+
+// checkAnnouncement checks the push after the reply to ESUB and EPSUB, which tells how
+// many subscriptions the connection has. Commands that are not answered yet may have
+// changed that number.
+func (w *World) checkAnnouncement(f *frame) *model.Violation {
+	sub := f.sub
+	cn := sub.Conn
+	if sub.State != subReplied || cn.announcing != sub {
+		return model.Violated("D5 pushes", "%s announces the subscription of %s a second time", cn.ID, sub.Request)
+	}
+	cn.announcing, sub.State = nil, subLive
+	if v := wantParts(f, 3); v != nil {
+		return v
+	}
+	if v := w.checkForm(f, nil); v != nil {
+		return v
+	}
+	least, most := cn.LiveSubscriptions(), cn.LiveSubscriptions()
+	for _, other := range cn.Subs {
+		if other.State != SubAsked && !other.Alive() && other.endedAt >= sub.Request.Call {
+			most++
+		}
+	}
+	for _, req := range cn.Unanswered {
+		switch {
+		case req.Sub != nil:
+			most++
+		case req.AcksSub != nil && req.Workload.Name == "EUNSUB" && req.AcksSub.Alive():
+			least--
+		case req.Workload != nil && req.Workload.Name == "RESET":
+			least = 0
+		}
+	}
+	if n := int(f.value.Elems[2].Int); n < least || n > most {
+		return model.Violated("D5 pushes", "%s announces the subscription of %s as one of %d, there are %d to %d",
+			cn.ID, sub.Request, n, least, most)
+	}
+	return nil
+}
+
+// checkMessage checks the push of an event.
+func (w *World) checkMessage(f *frame) *model.Violation {
+	sub := f.sub
+	parts := 4
+	if sub.at != nil {
+		parts++
+	}
+	if v := wantParts(f, parts); v != nil {
+		return v
+	}
+	ev, cursor := &f.value.Elems[3], uint64(f.value.Elems[2].Int)
+	if v := w.checkForm(f, ev); v != nil {
+		return v
+	}
+	key, err := uuid.Parse(FieldText(ev, "partition_key"))
+	s := sub.source(Field64(ev, "partition_id"), event.StreamKey{Key: key, ID: FieldText(ev, "stream_id")})
+	if err != nil || s == nil {
+		return model.Violated("D5 events", "%s gets event %s, which it did not ask for", sub.Request, Shorten(ev.String()))
+	}
+	pos := Field64(ev, "stream_version")
+	if s.wholePartition {
+		pos = Field64(ev, "partition_sequence")
+	}
+	w.Counters.Add("events pushed", 1)
+	w.recorder.pushed(sub, s, pos, cursor)
+	if v := w.checkNext(sub, s, pos); v != nil {
+		return v
+	}
+	w.Checked("D5 committed")
+	records, log := s.records(w.Model), sub.Conn.Machine.Log(w.Model.BucketOf(s.Partition))
+	if pos >= uint64(len(records)) || records[pos].Index >= log.Next && !log.WasAway {
+		return model.Violated("D5 committed", "%s gets event %d of %s, which is not visible yet: %s",
+			sub.Request, pos, s.name, Shorten(ev.String()))
+	}
+	req := *sub.Request
+	req.Proto = sub.Conn.protoNow
+	if v := WantEvent(&req, ev, records[pos]).About("D5 events"); v != nil {
+		return v
+	}
+	if want := sub.cursorOf(pos); cursor != want {
+		return model.Violated("D5 events", "%s gets event %d of %s with cursor %d, expected %d",
+			sub.Request, pos, s.name, cursor, want)
+	}
+	w.Checked("D5 window")
+	if done := sub.acked(); sub.window > 0 && sub.sent-done >= sub.window {
+		return model.Violated("D5 window", "%s gets event %d of %s, the window is %d, and of %d messages before it %d were "+
+			"acknowledged at most", sub.Request, pos, s.name, sub.window, sub.sent, done)
+	}
+	if v := w.checkDelay(sub, records[pos]); v != nil {
+		return v
+	}
+	if v := w.checkOrder(sub, records[pos]); v != nil {
+		return v
+	}
+	if v := w.checkMerged(sub, records[pos]); v != nil {
+		return v
+	}
+	if sub.at != nil {
+		text := f.value.Elems[4].Text()
+		if v := w.CheckReaches(sub.Request, text, records[pos], s.filter.Of(records[pos+1:])); v != nil {
+			return v
+		}
+		sub.passed(w, records[pos], text)
+	}
+	sub.cursors = append(sub.cursors, cursor)
+	sub.sent++
+	s.next = pos + 1
+	f.source, f.position = s, pos
+	return nil
+}
+
+// checkOrder demands that the events of a bucket come in the order of its log, whatever their sources.
+func (w *World) checkOrder(sub *Subscription, r *model.Record) *model.Violation {
+	w.Checked("D5 order")
+	if sub.last == nil {
+		sub.last = make([]*model.Record, w.Knobs.Buckets)
+	}
+	last := &sub.last[w.Model.BucketOf(r.Partition)]
+	if l := *last; l != nil && (r.Index < l.Index || r.Index == l.Index && r.Sequence <= l.Sequence) {
+		return model.Violated("D5 order", "%s gets an event of entry %d behind one of entry %d", sub.Request,
+			r.Index, l.Index)
+	}
+	*last = r
+	return nil
+}
+
+// checkNext demands that a source continues with the next position, or begins with the
+// requested one. LATEST begins where the source ended at one point between the request
+// and its reply.
+func (w *World) checkNext(sub *Subscription, s *source, pos uint64) *model.Violation {
+	w.Checked("D5 events")
+	switch {
+	case s.mayResumeAt(pos, w.Model):
+		s.starts = nil
+		return nil
+	case s.decided():
+		return model.Violated("D5 events", "%s gets event %d of %s, expected %d: %d messages were sent before",
+			sub.Request, pos, s.name, s.wantedFrom(s.next, w.Model), sub.sent)
+	}
+	return model.Violated("D5 events", "%s gets event %d of %s first, but its beginning was one of %v",
+		sub.Request, pos, s.name, s.starts)
+}
+
+// checkClosed checks the push with which the node ends a subscription: it has a reason,
+// and for each source the position to continue from.
+func (w *World) checkClosed(f *frame) *model.Violation {
+	sub := f.sub
+	w.Checked("D5 closed")
+	w.Counters.Add("subscriptions closed by the node", 1)
+	sub.State, sub.endedAt = subClosed, w.Sched.Steps()
+	if v := wantParts(f, 5); v != nil {
+		return v
+	}
+	if v := w.checkForm(f, nil); v != nil {
+		return v
+	}
+	cursor, reason, list := uint64(f.value.Elems[2].Int), &f.value.Elems[3], &f.value.Elems[4]
+	if sub.at != nil {
+		return w.checkClosedAt(f)
+	}
+	if list.Kind != resp3.KindArray || len(list.Elems) != len(sub.Sources) {
+		return model.Violated("D5 closed", "%s is closed with %s, expected a position for each of its %d sources",
+			sub.Request, Shorten(f.value.String()), len(sub.Sources))
+	}
+	for i, at := range sub.matched(list.Elems) {
+		s := sub.Sources[i]
+		if at == nil || !s.mayResumeAt(*at, w.Model) {
+			return model.Violated("D5 closed", "%s is closed with %s: for %s expected position %d %v",
+				sub.Request, Shorten(f.value.String()), s.name, s.next, s.starts)
+		}
+		if !s.decided() {
+			s.next, s.starts = *at, nil
+		}
+		if want := sub.cursorOf(*at); cursor != want {
+			return model.Violated("D5 closed", "%s is closed with cursor %d, expected %d", sub.Request, cursor, want)
+		}
+	}
+	return w.checkReason(sub, reason)
+}
+
+// checkClosedAt checks the end of a subscription that began at a position: it names the one that the last event had.
+func (w *World) checkClosedAt(f *frame) *model.Violation {
+	sub, reason, position := f.sub, &f.value.Elems[3], &f.value.Elems[4]
+	if text := position.Text(); position.Kind != resp3.KindBulk ||
+		sub.sent > 0 && !sub.passesOver(w.Model) && text != sub.position {
+		return model.Violated("D5 closed", "%s is closed with %s, expected the position %s of the last event",
+			sub.Request, Shorten(f.value.String()), sub.position)
+	}
+	for _, s := range sub.Sources {
+		if v := w.CheckNotBehind(sub.Request, position.Text(), s.due(w.Model, sub.Conn.Machine.Index)); v != nil {
+			return v
+		}
+	}
+	w.Positions.Note(position.Text(), sub.at)
+	if v := w.checkReason(sub, reason); v != nil {
+		return v
+	}
+	_, v := sub.Conn.Machine.checkSkip(reason.Text(), sub.pulled(w.Knobs.Partitions), position.Text(), sub.at)
+	return v
+}
+
+// checkReason demands that something in the world explains why the node ended a subscription.
+func (w *World) checkReason(sub *Subscription, reason *resp3.Value) *model.Violation {
+	code, _, _ := strings.Cut(reason.Text(), " ")
+	if reason.Kind != resp3.KindBulk || !w.mayClose(sub, code) {
+		return model.Violated("D5 closed", "%s is closed with %s, and nothing in the world explains it", sub.Request, reason)
+	}
+	w.Counters.Add("closed "+code, 1)
+	return nil
+}
+
+// matched returns the position for each source in a list of name=position, nil for
+// none. A name that several sources share is used for them in order.
+func (sub *Subscription) matched(words []resp3.Value) []*uint64 {
+	out := make([]*uint64, len(sub.Sources))
+	for i := range words {
+		text := words[i].Text()
+		at := strings.LastIndexByte(text, '=')
+		if words[i].Kind != resp3.KindBulk || at < 0 {
+			continue
+		}
+		n, err := strconv.ParseUint(text[at+1:], 10, 64)
+		if err != nil {
+			continue
+		}
+		for j, s := range sub.Sources {
+			if s.name == text[:at] && out[j] == nil {
+				out[j] = &n
+				break
+			}
+		}
+	}
+	return out
+}
+
+// mayResumeAt says whether the source may go on at a position: only what may be passed over lies before it.
+func (s *source) mayResumeAt(pos uint64, m *model.Model) bool {
+	mayReach := func(from int) bool { return uint64(from) <= pos && pos <= s.wantedFrom(uint64(from), m) }
+	if s.decided() {
+		return mayReach(int(s.next))
+	}
+	return slices.ContainsFunc(s.starts, mayReach)
+}
+
+// mayClose says whether the node had a reason to end a subscription: it stops, the
+// client has closed its side, or a fault explains it.
+func (w *World) mayClose(sub *Subscription, code string) bool {
+	if sub.Conn.Machine.Stopping && code == "UNAVAILABLE" ||
+		(sub.Conn.notRequestSent || sub.Conn.CloseTold) && code == "ERR" || sub.Conn.Held.Ended && code == "BUSY" {
+		return true
+	}
+	if sub.waits && code == "UNAVAILABLE" {
+		return false
+	}
+	req := *sub.Request
+	if req.ReturnAt = w.Sched.Now(); w.undisturbed() {
+		return w.failsUntilMended(&req, code)
+	}
+	switch code {
+	case "UNAVAILABLE", "READERR", "DBOPFAILED":
+		return w.FaultExplains(&req, code) || w.ClusterExplains(&req, code)
+	}
+	return false
+}
+
+// checkSubscriptions checks that the connection may have another subscription; it had
+// live ones.
+func (w *World) checkSubscriptions(sub *Subscription, live int) *model.Violation {
+	w.Checked("D7 limits")
+	if n := w.Knobs.SubscriptionsMax; n > 0 && live >= n {
+		return model.Violated("D7 limits",
+			"%s is answered with a subscription, but its connection had %d, expected at most %d",
+			sub.Request, live, n)
+	}
+	return nil
+}
+
+// subscriptionsWereFull says whether the connection may have had its maximum of
+// subscriptions while a request for another one waited.
+func (w *World) subscriptionsWereFull(sub *Subscription) bool {
+	n := 0
+	for _, other := range sub.Conn.Subs {
+		if other != sub && other.number < sub.number && (other.Alive() || other.endedAt >= sub.Request.Call) {
+			n++
+		}
+	}
+	return w.Knobs.SubscriptionsMax > 0 && n >= w.Knobs.SubscriptionsMax
+}
+
+// checkEnded demands that a session which hangs up because the node stops has ended
+// every subscription with a message.
+func (cn *Conn) checkEnded() *model.Violation {
+	if !cn.Machine.Stopping || cn.Closing || cn.CloseTold {
+		return nil
+	}
+	for _, sub := range cn.Subs {
+		cn.w.Checked("D5 closed")
+		if sub.Alive() {
+			return model.Violated("D5 closed", "%s hangs up because the node stops, and the subscription of %s was not told",
+				cn.ID, sub.Request)
+		}
+	}
+	return nil
+}
+
+// checkStopped demands that a blocked read is answered when the node has been stopping
+// since a time. If the client does not read, the session may not have begun with the
+// read.
+func (cn *Conn) checkStopped(since actor.Instant) *model.Violation {
+	w := cn.w
+	if cn.dead || cn.hangup || cn.lacksMemory() || cn.unsent > 0 || len(cn.Unanswered) == 0 ||
+		!cn.Unanswered[0].Blocks || cn.Machine.StalledUntil > since || cn.Machine.SpaceShort ||
+		cn.Machine.spaceShortAt > since || cn.Machine.pausedSince(since) > 0 {
+		return nil
+	}
+	if len(w.Machines) > 1 { // whose own stop hands leaders over
+		return nil // the scan waits for a leader
+	}
+	w.Checked("D5 long polls")
+	return model.Violated("D5 long polls", "%s was not answered in the %s in which the node stops",
+		cn.Unanswered[0], model.Seconds(w.Sched.Now()-since))
+}

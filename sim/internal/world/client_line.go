@@ -1,0 +1,240 @@
+package world
+
+import (
+	"slices"
+	"strings"
+
+	"sierradb/commands"
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/node"
+	"sierradb/sim/coverage"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/rights"
+	"sierradb/sim/sched"
+)
+
+// Line is a connection that loses and delays nothing: that of a worker, of whoever looks after the workers, of a client
+// of a scenario, or of a [Visitor].
+type Line struct {
+	Machine *Machine
+	node    *node.Node
+	ID      actor.ID
+	Closed  bool
+	Stopped bool // its node has told the session to end
+	spared  bool // which it has done
+	Waiting []*Order
+}
+
+// Order is a command on a line.
+type Order struct {
+	Words  []string
+	Expect string            // the code with which it must be refused, if any
+	Then   func(resp3.Value) // is not called if the line is lost; may be nil
+	Done   bool
+	DoneAt actor.Instant
+	Reply  resp3.Value
+
+	OfScenario bool // any code that its command declares may be right
+
+	// The other fields are those of a visitor's command.
+	Needs   rights.Rights
+	Becomes rights.Login // of AUTH, HELLO and RESET
+	Append  *model.Append
+	since   int          // which of the machine's files was in use when it was sent
+	login   rights.Login // that it was run with; it is known with the reply
+	Pushes  int
+}
+
+func (o *Order) String() string { return Shorten(strings.Join(o.Words, " ")) }
+
+// Code is the first word of an error reply, "" for any other reply.
+func (o *Order) Code() string { return ErrorCode(o.Reply) }
+
+// Succeeded says whether the command got a reply that is no error.
+func (o *Order) Succeeded() bool { return o.Done && !o.Reply.IsError() }
+
+// MeetsParkedLimit says whether a replay or a discard was refused for a reason that the manual names.
+func (o *Order) MeetsParkedLimit() bool {
+	return o.Words[0] == "EGROUP" && slices.ContainsFunc([]string{"ECLUSTER UPGRADE", " gaps", "more replayed events"},
+		func(why string) bool { return o.Reply.IsError() && strings.Contains(o.Reply.Text(), why) })
+}
+
+func (m *Machine) openLine() *Line { return &Line{Machine: m, node: m.Node, ID: m.Node.Connect()} }
+
+// Dial connects to any node that is up, or returns nil.
+func (w *World) Dial(r *actor.Rand) *Line {
+	m := w.Members[r.Intn(len(w.Members))]
+	if !m.Up() || m.Off || m.Faulty {
+		return nil
+	}
+	l := m.openLine()
+	w.dialled[session{m.Process, m.Process.Life, l.ID}] = true
+	if w.lines = append(slices.DeleteFunc(w.lines, (*Line).Lost), l); r.Chance(1, 2) {
+		l.Send(nil, "HELLO", "3")
+	}
+	return l
+}
+
+// session names one of any life of any process.
+type session struct {
+	process *sched.Process
+	life    int
+	id      actor.ID
+}
+
+// hasDialled says whether an actor is the session of a line, even of one that is lost.
+func (w *World) hasDialled(p *sched.Process, id actor.ID) bool {
+	return id.Role == actor.Session && w.dialled[session{p, p.Life, id}]
+}
+
+// Lost says whether the line is closed, or its process has ended. A nil line is lost.
+func (l *Line) Lost() bool { return l == nil || l.Closed || l.Machine.Node != l.node }
+
+// Send sends a command, unless the line is lost. then gets the reply, and may be nil.
+func (l *Line) Send(then func(resp3.Value), words ...string) *Order {
+	o := &Order{Words: words, Then: then}
+	if !l.Lost() {
+		l.write(o)
+	}
+	return o
+}
+
+// write hands the session a pipeline in one piece.
+func (l *Line) write(orders ...*Order) {
+	var input []byte
+	for _, o := range orders {
+		l.Machine.Logf("%s -> %s", l.ID, o)
+		input = append(input, encodeRequest(Argv(o.Words...))...)
+	}
+	l.Waiting = append(l.Waiting, orders...)
+	l.Machine.Process.Post(l.ID, actor.Event{Kind: actor.Input, Body: input})
+}
+
+// read takes what the session has written, which is whole frames. It hands each command that is answered to answered,
+// and each push to pushed, which is nil if the line expects none. It returns false if the output is neither.
+func (l *Line) read(output []byte, answered func(*Order), pushed func(resp3.Value)) bool {
+	w := l.Machine.World
+	if n := len(output); n > 0 {
+		l.Machine.Process.Post(l.ID, actor.Event{Kind: actor.Sent, Token: uint64(n)})
+	}
+	for rest := slices.Clone(output); len(rest) > 0 && !l.Closed; {
+		value, n, err := resp3.Parse(rest)
+		isPush := pushed != nil && value.Kind == resp3.KindPush
+		if err != nil || n == 0 || !isPush && len(l.Waiting) == 0 {
+			expected := "the reply to a command"
+			if pushed != nil {
+				expected = "a push, or " + expected
+			}
+			w.Violate(model.Violated("replies", "%s writes %.100q, expected %s", l.ID, rest, expected))
+			return false
+		}
+		rest = rest[n:]
+		if isPush {
+			pushed(value)
+			continue
+		}
+		o := l.Waiting[0]
+		l.Waiting = l.Waiting[1:]
+		o.Done = true
+		o.DoneAt = w.Sched.Now()
+		o.Reply = value
+		l.Machine.Logf("%s <- %s %s", l.ID, o.Words[0], o.Code())
+		answered(o)
+	}
+	return true
+}
+
+// Close closes the line, unless it is lost.
+func (l *Line) Close() {
+	if !l.Lost() {
+		l.disconnect()
+	}
+}
+
+// disconnect closes the line, and tells the node in a step of its own.
+func (l *Line) disconnect() {
+	l.Closed = true
+	l.Machine.World.Sched.After(0, func() {
+		if l.Machine.Node == l.node {
+			l.node.Disconnect(l.ID)
+		}
+	})
+}
+
+// CloseLines closes all lines that were dialled.
+func (w *World) CloseLines() {
+	for _, l := range w.lines {
+		l.Close()
+	}
+}
+
+// stopLines tells the sessions of a node that it stops.
+func (w *World) stopLines(m *Machine) {
+	for _, l := range w.lines {
+		if l.Machine == m && !l.Lost() {
+			l.Stopped = true
+			m.Process.Post(l.ID, actor.Event{Kind: actor.Stop})
+		}
+	}
+}
+
+// lineOf returns the line of a session, or nil.
+func (w *World) lineOf(m *Machine, id actor.ID) *Line {
+	i := slices.IndexFunc(w.lines, func(l *Line) bool { return l.Machine == m && l.ID == id && l.node == m.Node })
+	if i < 0 {
+		return nil
+	}
+	return w.lines[i]
+}
+
+// sessionOutput takes the effects of a step of the session.
+func (l *Line) sessionOutput(out *actor.Effects) {
+	w := l.Machine.World
+	answered := func(o *Order) {
+		w.Violate(w.checkCode(o))
+		if o.Then != nil {
+			o.Then(o.Reply)
+		}
+	}
+	if !l.read(out.Output, answered, nil) {
+		return
+	}
+	if out.Hangup || out.Abort {
+		l.spared = l.spared || l.Stopped && !l.Closed && out.Hangup
+		l.Close()
+	}
+}
+
+// checkCode checks the code of a reply.
+func (w *World) checkCode(o *Order) *model.Violation {
+	code := o.Code()
+	spec, known := w.Commands.Lookup([]byte(o.Words[0]))
+	if !known {
+		return model.Violated("replies", "%s is no command of the nodes", o)
+	}
+	if code != "" {
+		w.Counters.Add(coverage.Answer(o.Words[0], code), 1)
+	}
+	mistake := code == "SYNTAX" || code == "INVALIDARG" || code == "NOTFOUND" || code == "WRONGPOS" || code == "TOOLARGE"
+	switch {
+	case code == o.Expect || w.Model.LostAny() || o.MeetsParkedLimit():
+	case code != "" && !slices.ContainsFunc(spec.Spec.Errors, func(c commands.Code) bool { return string(c) == code }):
+		if !strings.Contains(o.Reply.Text(), "limits.memory") {
+			return model.Violated("replies", "%s is answered %s, a code that it does not declare", o, o.Reply.String())
+		}
+	case o.OfScenario:
+	case code == "" || mistake && !w.GroupsDropped || w.Plan.Mode == "calm" && !w.IsSpread() && !w.Healed:
+		return model.Violated("I15 errors", "%s is answered %s, expected %q", o, Shorten(o.Reply.String()), o.Expect)
+	}
+	return nil
+}
+
+// KeepsLeases says whether the line is open, or was closed by a node that stops in order.
+func (l *Line) KeepsLeases() bool { return !l.Lost() || l != nil && l.spared }
+
+// WorkerCommands are the commands that workers send, in place of a Workload.
+var WorkerCommands = []string{"EGROUP", "EGREAD", "EGACK", "EGFAIL", "EGEXTEND", "EGRELEASE"}
+
+// WorkerCountMax is the most events that a worker asks for at a time.
+const WorkerCountMax = 100

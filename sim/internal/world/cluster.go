@@ -1,0 +1,412 @@
+package world
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/netsim"
+	"sierradb/node/home"
+	"sierradb/node/replica"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+	"sierradb/sim/sched"
+)
+
+// Several machines make a cluster, and clients may use any of them. Every node has every bucket, unless the cluster is
+// spread (cluster_spread.go).
+
+// connectMachines makes the machines and the network between them.
+func (w *World) connectMachines() {
+	k := w.Knobs
+	for i := range k.NodeCount() {
+		w.Machines = append(w.Machines, newMachine(w, i))
+	}
+	if w.Members = w.Machines; len(w.Machines) == 1 {
+		return
+	}
+	w.founding = w.newFounding(w.Rand.Fork(12), len(w.Machines))
+	w.Net = netsim.New(w.Rand.Fork(13), len(w.Machines),
+		netsim.Options{DelayMax: k.LinkDelayMax, LateOneIn: k.LinkLateOneIn,
+			DropOneIn: k.LinkDropOneIn, CopyOneIn: k.LinkCopyOneIn, InOrder: k.LinkInOrder, BytesMilli: k.LinkBytes})
+	if !w.IsSpread() {
+		w.slowLinks()
+	}
+}
+
+// isOrdered says whether the store is founded in format 6.
+func (w *World) isOrdered() bool { return w.Knobs.Ordered && !w.HasOldVersions() }
+
+// newFounding returns the founding of a cluster of n nodes.
+func (w *World) newFounding(r *actor.Rand, n int) *core.Founding {
+	f := core.NewFounding(r, n)
+	if w.isOrdered() {
+		f.Format = segment.Format6
+	}
+	return f
+}
+
+// Nodes is how many nodes the first one knows of.
+func (w *World) Nodes() int {
+	if w.alone {
+		return 1
+	}
+	return cmp.Or(w.Knobs.Founders, len(w.Machines))
+}
+
+// Send implements [sched.Environment].
+func (w *World) Send(p *sched.Process, id actor.ID, m *actor.Send) (*sched.Process, []actor.Instant) {
+	if w.Counters.Add("messages between nodes", 1); int(m.Node) >= len(w.Machines) {
+		return nil, nil // an index was given out, and no machine has heard of it
+	}
+	w.Violate(w.checkForwarding(w.machineOf(p), id, m.Body))
+	w.Violate(w.machineOf(p).checkAsks(m))
+	bulk := 0
+	if m.Bulk {
+		bulk = len(m.Body)
+	}
+	at := w.Net.Deliveries(p.Node(), int(m.Node), bulk, w.Sched.Now())
+	if len(at) == 0 {
+		w.Counters.Add("messages between nodes lost", 1)
+	}
+	to := w.Machines[m.Node]
+	for _, t := range at {
+		to.HearsUntil = max(to.HearsUntil, t)
+	}
+	return to.Process, at
+}
+
+// chooseMachine chooses where a client connects: it stays with its node while that is up, but
+// changes now and then. After the faults it avoids the faulty minority. It returns nil if no node
+// is up.
+func (c *Client) chooseMachine() *Machine {
+	machines := c.World.Machines
+	if len(machines) == 1 {
+		if !machines[0].Up() {
+			return nil
+		}
+		return machines[0]
+	}
+	if r := &c.Rivalry; c.World.Sched.Now() < r.Until {
+		return r.choose(machines)
+	}
+	good := func(m *Machine) bool {
+		return m.Up() && !(c.World.Healed && (m.Faulty || !slices.Contains(c.World.Members, m)))
+	}
+	if !good(machines[c.At]) || !c.QueueOnly && c.World.Plan.Script == nil && c.Rand.Chance(1, 4) {
+		c.At = c.Rand.Intn(len(machines))
+	}
+	for range machines {
+		if good(machines[c.At]) {
+			return machines[c.At]
+		}
+		c.At = (c.At + 1) % len(machines)
+	}
+	return nil
+}
+
+// breakLink carries out a fault of the network.
+func (w *World) breakLink(f *plan.Fault) {
+	now := w.Sched.Now()
+	until := now + f.For
+	w.Counters.Add("faults of links", 1)
+	switch f.Kind {
+	case plan.LinkCut:
+		w.Net.Cut(f.Node, f.To, until)
+		w.Logf("messages from node %d to %d are lost for %s", f.Node, f.To, model.Seconds(f.For))
+	case plan.LinkClog:
+		w.Net.Clog(f.Node, f.To, until)
+		w.Logf("messages from node %d to %d are held back for %s", f.Node, f.To, model.Seconds(f.For))
+	case plan.LinkFlap:
+		w.Net.Flap(f.Node, f.To, now, until, max(1, actor.Instant(f.Arg))*actor.Millisecond)
+		w.Logf("the link between nodes %d and %d flaps for %s", f.Node, f.To, model.Seconds(f.For))
+	case plan.CutLeader:
+		if leaders := w.Model.Buckets[int(f.Arg)%len(w.Model.Buckets)].Leaders; len(leaders) > 0 {
+			node := leaders[len(leaders)-1].Node
+			w.Net.Isolate(node, until)
+			w.Logf("node %d, which leads bucket %d, is cut off for %s", node, f.Arg, model.Seconds(f.For))
+		}
+	case plan.Depose:
+		w.depose(f)
+	case plan.LinkEcho:
+		w.Net.Echo(f.Node, until, actor.Instant(max(1, f.Arg))*actor.Millisecond)
+		w.Logf("messages from and to node %d arrive again %d ms later for %s", f.Node, f.Arg, model.Seconds(f.For))
+	case plan.Isolate:
+		w.Net.Isolate(f.Node, until)
+		w.Logf("node %d is cut off for %s", f.Node, model.Seconds(f.For))
+	}
+}
+
+// lossMax is how long it takes until other nodes hear that connections broke.
+const lossMax = 10 * actor.Millisecond
+
+// tellPeers lets the other nodes hear that connections to this one broke, if they do.
+func (m *Machine) tellPeers() {
+	m.World.SettledAt = 0
+	for _, o := range m.World.Machines {
+		if o == m || !m.Rand.Chance(3, 4) {
+			continue
+		}
+		m.World.Sched.After(actor.Instant(m.Rand.Uint64n(uint64(lossMax))), func() { o.losePeer(m) })
+	}
+}
+
+var errRefused = errors.New("connection refused")
+
+// losePeer tells the node that its connection to another one broke.
+func (m *Machine) losePeer(o *Machine) {
+	for b := range m.World.Knobs.Buckets {
+		m.Process.Post(replica.ID(event.BucketID(b)), actor.Event{Kind: actor.PeerLost, Token: uint64(o.Index)})
+	}
+	reporter := actor.ID{Role: actor.Reporter}
+	m.Process.Post(reporter, actor.Event{Kind: actor.PeerLost, Token: uint64(o.Index)})
+	m.Process.Post(reporter, actor.Event{Kind: actor.PeerUnreached, Token: uint64(o.Index), Err: errRefused})
+}
+
+// meetPeers lets the other nodes hear that this one can be reached.
+func (m *Machine) meetPeers() {
+	life := m.Process.Life
+	for _, o := range m.World.Machines {
+		if o == m {
+			continue
+		}
+		m.World.Sched.After(lossMax+actor.Instant(m.Rand.Uint64n(uint64(10*actor.Millisecond))), func() {
+			if m.Process.Life == life && m.Process.Alive() {
+				o.Process.Post(actor.ID{Role: actor.Reporter}, actor.Event{Kind: actor.PeerUnreached, Token: uint64(m.Index)})
+			}
+		})
+	}
+}
+
+// electMax is how long a cluster without faults may take until each bucket has a leader that all
+// nodes follow.
+const electMax = 15 * actor.Second
+
+// AwaitLeaders waits for that. A node alone leads when it has started.
+func (w *World) AwaitLeaders() {
+	if len(w.Machines) == 1 {
+		return
+	}
+	began := w.Sched.Now()
+	w.Checked("D8 liveness")
+	w.RunUntil(began+electMax, func() bool {
+		return !slices.ContainsFunc(w.Members, func(m *Machine) bool { return m.Up() && m.heardAt == 0 }) &&
+			w.withoutLeader() < 0
+	})
+	w.Peak("time until all buckets have leaders, % of its bound", uint64(w.Sched.Now()-began), uint64(electMax))
+	if b := w.withoutLeader(); b >= 0 {
+		w.Violate(model.Violated("D8 liveness", "bucket %d has no leader that all nodes follow within %s", b,
+			model.Seconds(electMax)))
+	}
+	w.SettledAt = w.Sched.Now()
+}
+
+// SettledSince says whether all buckets have had their leaders since t, without a fault.
+func (w *World) SettledSince(t actor.Instant) bool {
+	return len(w.Machines) == 1 || 0 < w.SettledAt && w.SettledAt <= t
+}
+
+// withoutLeader returns a bucket without a leader whose log all nodes have applied, or -1.
+func (w *World) withoutLeader() int {
+	for i, b := range w.Model.Buckets {
+		if len(b.Leaders) == 0 {
+			return i
+		}
+		last := b.Leaders[len(b.Leaders)-1]
+		if p := w.Machines[last.Node].Process; !p.Alive() || p.Life != last.Life {
+			return i
+		}
+		for _, m := range w.Members {
+			h, ok := m.Process.Actor(replica.ID(event.BucketID(i))).(*home.Home)
+			if ok && h.Seeks() || m.Holds(i) && m.Log(i).Next <= max(last.First, uint64(len(b.Entries))) {
+				return i
+			}
+		}
+	}
+	return -1
+}
+
+// ClusterExplains says whether faults of other nodes, or of links, explain an error. While they strike, a cluster owes
+// its clients only a true answer in time. The liveness phase demands service.
+func (w *World) ClusterExplains(req *Request, code string) bool {
+	some := func(is func(*Machine) bool) bool { return slices.ContainsFunc(w.Machines, is) }
+	switch {
+	case len(w.Machines) == 1:
+		return false
+	case code == "UNAVAILABLE":
+		return true
+	case req.Append == nil:
+		return false
+	case code == "DBOPFAILED": // the leader reads what an append repeats
+		return some(func(m *Machine) bool { return m.failuresExplainRead(req) })
+	case code == "READERR":
+		return w.damageExplains(req) || some(func(m *Machine) bool { return m.failuresExplainRead(req) })
+	case code == "DISKFULL":
+		return some(func(m *Machine) bool { return m.spaceWasShort(req.CallAt - HeardWithin) })
+	}
+	return code == "BUSY" || code == "TIMEOUT" || code == "READONLY"
+}
+
+// damageExplains says whether damage on any node that may have served a request explains its failure.
+func (w *World) damageExplains(req *Request) bool {
+	if req.Append == nil {
+		return slices.ContainsFunc(w.servers(req), func(m *Machine) bool { return m.damageExplains(req) })
+	}
+	return slices.ContainsFunc(w.Machines, func(m *Machine) bool {
+		// A follower keeps the answer until earlier ones have theirs. The leader may have been repaired by then.
+		return m.damageExplains(req) || m.damagedUntil[w.Model.BucketOf(req.Append.Partition)] > req.CallAt
+	})
+}
+
+// leaderHasHole says whether a replica that may lead has lost events of a partition to damage, so that
+// it takes no appends for it.
+func (w *World) leaderHasHole(p event.PartitionID) bool {
+	return len(w.Machines) > 1 && slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.HoleIn(p) })
+}
+
+// CutOff isolates a node until the network heals.
+func (w *World) CutOff(m *Machine) {
+	w.SettledAt = 0
+	w.Net.Isolate(m.Index, w.Sched.Now()+ForGood)
+	m.Logf("it is cut off from the others")
+}
+
+// Rejoin heals the network, and waits until all nodes are whole and the client that was cut off has its answers.
+func (w *World) Rejoin(inside *Client) bool {
+	w.Net.Heal()
+	return w.AwaitStart() && w.RunClient(inside, "D8 liveness", "a client of the node that was cut off gets no answers")
+}
+
+// LeaderOf returns the machine that led a bucket last.
+func (w *World) LeaderOf(bucket int) *Machine {
+	leaders := w.Model.Buckets[bucket].Leaders
+	return w.Machines[leaders[len(leaders)-1].Node]
+}
+
+const (
+	// ServedWithin is how long a majority may take until it serves: the bound that docs/operating/failures.md states.
+	ServedWithin = 30 * actor.Second
+	// ForGood is longer than any run.
+	ForGood = 24 * 3600 * actor.Second
+)
+
+// EachLink visits all links from and to the machine.
+func (m *Machine) EachLink(visit func(from, to int)) {
+	for other := range m.World.Machines {
+		if other != m.Index {
+			visit(m.Index, other)
+			visit(other, m.Index)
+		}
+	}
+}
+
+// HasCaughtUp says whether the node has followed a new leader of each of its buckets since it last lost power.
+func (m *Machine) HasCaughtUp() bool {
+	for i, b := range m.World.Model.Buckets {
+		followed := func(l model.Leader) bool { return l.Since > m.rebootedAt && l.First <= m.Log(i).Shown() }
+		if m.rebootedAt > 0 && (m.Holds(i) || m.Log(i).Shown() > 0) && !slices.ContainsFunc(b.Leaders, followed) {
+			return false
+		}
+	}
+	return m.bootID == m.Disk.Boot()
+}
+
+// Lags says whether the node is down, or lacks more entries of a bucket than may just be on their way.
+func (m *Machine) Lags() bool {
+	for i, b := range m.World.Model.Buckets {
+		if m.Holds(i) && m.Log(i).Shown()+8 < uint64(len(b.Entries)) {
+			return true
+		}
+	}
+	return !m.Up()
+}
+
+// Healthy returns the members that are not in the minority.
+func (w *World) Healthy() []*Machine {
+	return slices.DeleteFunc(slices.Clone(w.Members), func(m *Machine) bool { return m.Faulty })
+}
+
+// awaitMended waits until the nodes of a cluster have mended what they found damaged when they started.
+func (w *World) awaitMended() {
+	if len(w.Machines) == 1 {
+		return
+	}
+	hurt := func() int { return slices.IndexFunc(w.Members, (*Machine).IsHurt) }
+	w.RunUntil(w.Sched.Now()+ServeMax, func() bool { return hurt() < 0 })
+	if w.Checked("D6 damage is mended"); hurt() >= 0 {
+		w.Violate(model.Violated("D6 damage is mended",
+			"node %d has not mended its buckets within %s, which all others have whole",
+			w.Members[hurt()].Index, model.Seconds(ServeMax)))
+	}
+}
+
+// AnyMachine draws one of the machines that should serve.
+func (w *World) AnyMachine() *Machine { return w.Members[w.Rand.Intn(len(w.Members))] }
+
+// NextMember returns the member that comes n after a machine.
+func (w *World) NextMember(m *Machine, n int) *Machine {
+	return w.Members[(slices.Index(w.Members, m)+n)%len(w.Members)]
+}
+
+// slowLinks makes all links slow in some runs, as long as other faults strike.
+func (w *World) slowLinks() {
+	if w.Plan.Mode == "calm" || w.Plan.Script != nil || actor.Mix(w.Plan.Seed+0x510)%8 != 0 {
+		return
+	}
+	w.Counters.Add("clusters with slow links", 1)
+	w.SlowUntil = w.began + plan.WorkPhase
+	w.SlowAllLinks(w.SlowUntil)
+}
+
+// SlowAllLinks delays all messages between nodes by half of the longest round trip that replicas allow for.
+func (w *World) SlowAllLinks(until actor.Instant) {
+	for _, m := range w.Machines {
+		m.EachLink(func(from, to int) { w.Net.Slow(from, to, until, replica.RoundTripMax/2) })
+	}
+}
+
+// depose cuts a leader off while clients on both sides want the same streams.
+//
+// First it only hears nothing any more: what it proposes is stored by the others, and it does not know. Then
+// the connections break, the others elect, and go on. At last, before it hears of a new term, the answers arrive that
+// were under way.
+func (w *World) depose(f *plan.Fault) {
+	bucket := int(f.Arg) % len(w.Model.Buckets)
+	leaders := w.Model.Buckets[bucket].Leaders
+	if len(leaders) == 0 {
+		return
+	}
+	old := w.Machines[leaders[len(leaders)-1].Node]
+	const after = 50 * actor.Millisecond
+	until := w.Sched.Now() + f.For
+	w.Logf("node %d, which leads bucket %d, hears nothing, and is cut off then for %s", old.Index, bucket,
+		model.Seconds(f.For))
+	for _, o := range w.Machines {
+		switch {
+		case o == old:
+		case f.Drop:
+			w.Net.Cut(o.Index, old.Index, until+after)
+		default:
+			w.Net.Clog(o.Index, old.Index, until)
+		}
+	}
+	w.takeSides(old.Index, bucket, f.For+2*after)
+	w.compete(true, 4, f.For/16, (*Gen).appendShared, (*Gen).appendTooEarly)
+	w.Sched.After(f.For/8, func() {
+		if w.Healed {
+			return
+		}
+		w.Net.Isolate(old.Index, until+after)
+		for _, o := range w.Machines {
+			if o != old {
+				o.losePeer(old)
+			}
+		}
+		w.compete(false, 6, f.For/2, (*Gen).appendShared)
+	})
+	w.Sched.After(f.For*5/8, func() { w.compete(true, 4, f.For/4, (*Gen).appendShared) })
+}

@@ -1,0 +1,282 @@
+package world
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// In some clusters a bucket has fewer copies than there are nodes, and nodes come and go (cluster_operator.go). One,
+// three or five found it, and the others join. Each step of a move makes clients busy, and some steps are hit by a
+// fault.
+
+// spread is what a world has for that.
+type spread struct {
+	Operator  operator
+	Placed    *placement.Map   // the newest map that any node has gone by, nil before the first
+	Maps      []*placement.Map // all, as they were first seen
+	settled   *placement.Map   // the one that it came to after all faults, nil before
+	Groups    []RaftGroup      // by bucket
+	steps     int              // of moves, since faults began
+	inMove    map[int]*plan.Fault
+	copies    int // that were begun since then
+	starving  map[int]*plan.Fault
+	Recovered bool // an operator has given up nodes with all that they had
+	stirred   int  // requests that each client was given for them
+}
+
+// IsSpread says whether the cluster has a map, so that a bucket may be on some nodes only.
+func (w *World) IsSpread() bool { return w.Knobs.Copies > 0 }
+
+// Found makes the cluster. Faults begin when it is settled or, if no disk can forget anything, perhaps before.
+func (w *World) Found() {
+	k := w.Knobs
+	w.Operator = operator{
+		Nodes: len(w.Machines) - k.Spares, Leaves: make([]bool, len(w.Machines)), Factor: k.Copies,
+		clients: make([]*Client, len(w.Machines)+1), Single: k.Copies == 1,
+	}
+	w.Groups, w.inMove = make([]RaftGroup, k.Buckets), make(map[int]*plan.Fault)
+	w.starving = make(map[int]*plan.Fault)
+	if w.founding = w.newFounding(w.Rand.Fork(14), k.Founders); k.Founders == 1 {
+		w.founding.Members[0].ID = 1 // as that of every node that was made alone
+	}
+	w.Members = w.Members[:k.Founders:k.Founders]
+	for _, m := range w.Machines[k.Founders:] {
+		m.IsSpare, m.Off = true, true
+	}
+	for _, m := range w.Members {
+		m.Boot()
+	}
+	w.AwaitLeaders()
+	c := w.AddClient(0)
+	c.Queue = c.Gen.appendToEachBucket("first-")
+	for _, req := range c.Queue {
+		req.NoExcuse = false // messages get lost
+	}
+	c.Wake(0)
+	w.operate()
+	if w.Plan.Mode == "calm" || w.Plan.Forgets() || w.Plan.Script != nil || w.Rand.Chance(1, 2) {
+		w.AwaitSettled()
+	} else {
+		w.Operator.Single = w.Operator.Single || k.Founders == 1
+		w.Pass(actor.Instant(w.Rand.Intn(4000)) * actor.Millisecond)
+	}
+	w.began = w.Sched.Now()
+	w.slowLinks()
+}
+
+// addMember makes a machine one of those that should serve.
+func (w *World) addMember(m *Machine) {
+	m.Off = false
+	w.Members = append(slices.Clone(w.Members), m) // somebody may be going through the old list
+	w.SettledAt = 0
+}
+
+// SwitchOff ends a machine for good.
+func (m *Machine) SwitchOff() {
+	if m.leave(); m.Process.Alive() {
+		m.Kill("it is switched off")
+	}
+}
+
+// leave lets the machine start no more.
+func (m *Machine) leave() {
+	m.Off = true
+	m.World.Members = slices.DeleteFunc(slices.Clone(m.World.Members), func(o *Machine) bool { return o == m })
+}
+
+// remapped is called when a node goes by a new map. One that hears that it is removed stops, as the program does.
+func (w *World) remapped(m *Machine, f *event.Remapped) {
+	m.Logf("it goes by map %d", f.Map.Number)
+	w.Violate(w.checkMap(m, f))
+	w.Violate(m.checkMapStored(f.Map))
+	if w.Placed == nil || f.Map.Number > w.Placed.Number {
+		w.Placed, w.SettledAt = f.Map, 0
+		w.Logf("map %d: %v %v", f.Map.Number, f.Map.Nodes, f.Map.Buckets)
+		for _, o := range w.Members {
+			if f.Map.State(o.Index) == placement.Removed {
+				w.retire(o)
+			}
+		}
+	}
+	if f.Map.State(m.Index) == placement.Removed && !m.Lingers {
+		m.Off = true
+		w.Sched.After(0, m.Stop)
+	}
+	w.stepOfMove(m)
+}
+
+// retire is what becomes of a machine whose node is removed: it is switched off at once, or nobody minds it, and it
+// may come back with its old disk.
+func (w *World) retire(m *Machine) {
+	w.Counters.Add("nodes removed", 1)
+	m.leave()
+	if m.Off = w.Plan.Mode != "calm" && w.Rand.Chance(1, 2) && !m.Lingers; m.Off {
+		w.Sched.After(0, m.SwitchOff)
+	}
+}
+
+// forgetCopy is called when a node has no copy of a bucket, or begins a new one. Nothing of the old one counts.
+func (m *Machine) forgetCopy(bucket int) {
+	old := m.Log(bucket)
+	m.World.Model.Buckets[bucket].Nodes[m.Index] = &model.NodeLog{
+		Next: 1, Loss: old.Loss, Away: old.Away, WasAway: old.WasAway,
+	}
+	delete(m.Lost, bucket)
+	delete(m.hadHole, bucket)
+	m.IsDamaged[bucket], m.IsHalted[bucket] = false, false
+	m.backups.forget(bucket)
+	for p := range m.World.Model.Partitions {
+		if m.World.Model.BucketOf(event.PartitionID(p)) == bucket {
+			delete(m.holed, event.PartitionID(p))
+		}
+	}
+}
+
+// stepOfMove is called when a node has done something for a move.
+func (w *World) stepOfMove(m *Machine) {
+	if w.SettledAt = 0; !w.Begun || w.Healed {
+		return
+	}
+	if w.Plan.Mode == "calm" {
+		w.Checked("S28 planned")
+	}
+	const burst = 10
+	if w.Plan.Script == nil && w.stirred < 3*w.Knobs.Requests && w.Clients[1].ToMake == 0 {
+		w.stirred += burst
+		for _, c := range w.Clients[:w.Knobs.Clients] {
+			c.ToMake = max(c.ToMake, burst)
+			c.Wake(actor.Instant(c.Rand.Intn(100)) * actor.Millisecond)
+		}
+	}
+	w.steps++
+	if f, life := w.inMove[w.steps], m.Process.Life; f != nil {
+		w.Sched.After(Choose(m.Rand, 0, actor.Millisecond, 20*actor.Millisecond), func() {
+			switch {
+			case w.Healed || w.Over() || m.Process.Life != life || !m.Process.Alive():
+			case f.Kind == plan.PowerInMove:
+				m.CutPower(f, "in a move")
+			default:
+				w.recorder.faultStruck(f)
+				w.breakLink(&plan.Fault{Kind: plan.Isolate, Node: m.Index, For: f.For})
+			}
+		})
+	}
+}
+
+// starveCopy is called when a node begins a copy.
+func (w *World) starveCopy(m *Machine) {
+	if !w.Begun || w.Healed {
+		return
+	}
+	w.copies++
+	f := w.starving[w.copies]
+	if f == nil {
+		return
+	}
+	until := w.Sched.Now() + f.For
+	w.recorder.faultStruck(f)
+	m.Logf("it gets no entries for %s", model.Seconds(f.For))
+	w.rivalsUntil = max(w.rivalsUntil, until)
+	for _, o := range w.Machines {
+		w.Net.CutBulk(o.Index, m.Index, until)
+	}
+	if f.Drop {
+		w.breakLink(&plan.Fault{Kind: plan.Isolate, Node: m.Index, For: f.For})
+	}
+}
+
+// readFromAfar reads the buckets that a node leads at nodes without a copy, which get the frames from its disk.
+func (m *Machine) readFromAfar() {
+	w := m.World
+	for b, log := range w.Model.Buckets {
+		i := slices.IndexFunc(w.Members, func(o *Machine) bool { return o.Up() && !o.Holds(b) })
+		if i < 0 || len(log.Leaders) == 0 || w.LeaderOf(b) != m {
+			continue
+		}
+		c := w.AddClient(w.Members[i].Index)
+		for id, p := range w.Model.Partitions {
+			for n := 0; p.Bucket == b && n < len(p.Records) && len(c.Queue) < 16; n++ {
+				from := RangeUpwards(uint64(n), event.NoVersion)
+				c.Queue = append(c.Queue, c.Gen.Epscan(event.PartitionID(id), strconv.Itoa(id), from, 1, Argv("COUNT", "1")))
+			}
+		}
+		c.Wake(0)
+	}
+}
+
+const (
+	// MovesMax is how long a cluster without faults may take to make the moves that are left.
+	MovesMax = 90 * actor.Second
+	// calmLooks is how often in a row it must be found settled, half a second apart: nothing is planned for two seconds
+	// after a command.
+	calmLooks = 7
+)
+
+// AwaitSettled waits until the operator has what he wants, and each copy is where the map says. It returns false when
+// the run is over.
+func (w *World) AwaitSettled() bool {
+	began, wrong := w.Sched.Now(), ""
+	w.Checked("S28 settled")
+	for calm, last := 0, w.Placed; calm < calmLooks && !w.Over(); w.Pass(500 * actor.Millisecond) {
+		if calm++; w.Placed != last {
+			calm, last, wrong = 0, w.Placed, "the map still changes"
+		} else if now := w.Unsettled(); now != "" {
+			calm, wrong = 0, now
+		}
+		if w.Sched.Now() < began+MovesMax {
+			continue
+		}
+		w.Violate(model.Violated("S28 settled", "%s, after %s without faults", wrong, model.Seconds(MovesMax)))
+	}
+	w.Peak("time until a cluster is settled, % of its bound", uint64(w.Sched.Now()-began), uint64(MovesMax))
+	w.AwaitLeaders()
+	return !w.Over()
+}
+
+// Settle ends what the operator has begun. A lost machine must have been replaced without him, as far as there are
+// others.
+func (w *World) Settle() bool {
+	o := &w.Operator
+	o.Factor = w.Knobs.Copies
+	if !w.AwaitSettled() {
+		return false
+	}
+	if i := slices.IndexFunc(w.Machines, (*Machine).IsMissed); i >= 0 {
+		w.Counters.Add("clusters that healed by themselves", 1)
+		if o.Leaves[i] = true; !w.AwaitSettled() {
+			return false
+		}
+	}
+	for _, m := range w.Machines {
+		if !slices.Contains(w.Members, m) {
+			m.SwitchOff()
+		}
+	}
+	w.settled = w.Placed
+	return true
+}
+
+// Holds says whether a machine should have a copy of a bucket.
+func (m *Machine) Holds(bucket int) bool {
+	return m.World.Placed == nil || m.World.Placed.IsHome(bucket, m.Index)
+}
+
+// Holders returns the members that should.
+func (w *World) Holders(bucket int) []*Machine {
+	return slices.DeleteFunc(slices.Clone(w.Members), func(m *Machine) bool { return !m.Holds(bucket) })
+}
+
+// VotesMin is the fewest votes that a bucket may have now.
+func (w *World) VotesMin() int {
+	if w.Operator.Single {
+		return 1
+	}
+	return cmp.Or(min(w.Knobs.Copies, 3), len(w.Machines))
+}

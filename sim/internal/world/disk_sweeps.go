@@ -1,0 +1,100 @@
+package world
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/sim/damage"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+	"sierradb/vfs"
+)
+
+// A sweep takes a few milliseconds, which chance would rarely hit. So some faults count the operations of sweeps, and
+// each sweep makes a client erase an event of its segment.
+
+// sweeps is what a machine has for deletions.
+type sweeps struct {
+	bySweepOp   map[int]*plan.Fault
+	sweepOps    int             // of all lives
+	renamedIn   map[string]bool // directories in which a copy has got its name, and that were not synced since
+	syncing     []string        // files that barriers in flight cover
+	RollsSlowly bool            // the sync at the end of a segment takes so long that a sweep could overtake it
+	CannotSweep bool            // there is no room for the copy of a segment
+
+	strayBytes []byte          // that the disk has written to wrong places
+	StrayIn    []int           // the buckets of those places
+	swept      []uint64        // by bucket: it was found done with the deletions up to this entry
+	refilledAt []actor.Instant // by bucket: when it last began to get entries from others that it may have swept before
+	reports    []report
+}
+
+// stirsMax is how many events are erased in a run because their segment is being swept.
+const stirsMax = 12
+
+// noteSweep looks at an operation, which may be one of a sweep. It returns false if that finds no room.
+func (m *Machine) noteSweep(op vfs.Op) bool {
+	w := m.World
+	name, ofCopy := strings.CutSuffix(op.Name, damage.SweptSuffix)
+	if !ofCopy && (op.Kind != vfs.OpSyncDir || !m.renamedIn[op.Name]) {
+		return true
+	}
+	switch m.sweepOps++; op.Kind {
+	case vfs.OpTruncate:
+		w.Sched.After(0, func() { m.eraseIn(name) })
+	case vfs.OpRename:
+		m.renamedIn[path.Dir(name)] = true
+		if w.Checked("D11 barriers"); slices.Contains(m.syncing, name) {
+			w.Violate(model.Violated("D11 barriers", "node %d replaces %s, which a sync in flight covers", m.Index, name))
+		}
+	case vfs.OpSyncDir:
+		delete(m.renamedIn, op.Name)
+	}
+	if f := m.bySweepOp[m.sweepOps]; f != nil && !w.Healed {
+		w.Counters.Add("faults in sweeps", 1)
+		now := opKey{m.Process.Life, m.fileOps}
+		m.byOp[now] = append(m.byOp[now], f)
+	}
+	return !m.CannotSweep || op.Kind != vfs.OpWrite
+}
+
+// noteBarrier notes which files a barrier covers, until done is called. A real sync fails if its file is closed
+// meanwhile, as one is that a sweep replaces.
+func (m *Machine) noteBarrier(b *actor.Barrier, done func() error) func() error {
+	var names []string
+	for _, f := range b.Files {
+		if named, ok := f.(interface{ Name() string }); ok {
+			names = append(names, named.Name())
+		}
+	}
+	m.syncing = append(m.syncing, names...)
+	return func() error {
+		m.syncing = slices.DeleteFunc(m.syncing, func(name string) bool { return slices.Contains(names, name) })
+		return done()
+	}
+}
+
+// eraseIn lets a client erase an event of a segment, and go on for a while.
+func (m *Machine) eraseIn(file string) {
+	w := m.World
+	if w.Healed || w.Plan.Script != nil || !w.Knobs.Deletes() || w.erasedInSweeps == stirsMax {
+		return
+	}
+	bucket := damage.BucketOf(file)
+	var kept []*model.Record
+	for _, f := range m.Disk.Log(bucket) {
+		if entries := w.Model.Buckets[bucket].Entries; f.File == file && f.Entry.Index <= uint64(len(entries)) {
+			kept = append(kept, entries[f.Entry.Index-1].Records...)
+		}
+	}
+	if kept = slices.DeleteFunc(kept, func(r *model.Record) bool {
+		return r.Append == nil || r.IsDeleted()
+	}); len(kept) == 0 {
+		return
+	}
+	w.erasedInSweeps++
+	c := w.Stir(m.Rand, "EERASE", Choose(m.Rand, kept...).ID.String())
+	c.ToMake = max(c.ToMake, 10)
+}

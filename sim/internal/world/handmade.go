@@ -1,0 +1,230 @@
+package world
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/google/uuid"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/event"
+	"sierradb/core/forget"
+	"sierradb/core/segment"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+)
+
+// The tests of a check write a history by hand, and demand that the check accepts or refuses it. This file has what
+// such tests share across the packages of the simulator. No run uses it.
+
+// tester is the part of a testing.T that these helpers use.
+type tester interface {
+	Helper()
+	Errorf(format string, args ...any)
+	Fatalf(format string, args ...any)
+}
+
+// Handmade is a world with a hand-made history: one bucket, one partition, no node.
+type Handmade struct {
+	t     tester
+	World *World
+	Conn  *Conn
+
+	ids   int64  // made so far
+	Index uint64 // of the last entry
+	Next  event.Sequence
+	Vers  map[string]event.Version
+	Wall  int64 // the timestamp that the node chooses
+}
+
+// NewHandmade makes a world in which no node runs, and nothing has happened yet.
+func NewHandmade(t tester, traffic *Traffic) *Handmade {
+	t.Helper()
+	p := plan.New(1, traffic.Shares(), 1)
+	p.Faults = nil
+	p.Knobs.Buckets, p.Knobs.Partitions, p.Knobs.SegmentSize = 1, 1, 4096
+	p.Knobs.QueueBytes, p.Knobs.Ordered, p.Knobs.Tags = 64<<20, false, 0
+	w := New(p, traffic, Options{})
+	w.Model.BeginLife(0)
+	m := &Handmade{t: t, World: w, Vers: map[string]event.Version{}, Wall: WallStart}
+	m.Conn = m.newConn()
+	return m
+}
+
+func (m *Handmade) newConn() *Conn {
+	return &Conn{
+		w: m.World, client: m.World.Clients[0], Machine: m.World.Machines[0], Proto: resp3.RESP3, protoNow: resp3.RESP3,
+		AckedStep: make([]uint64, 1), AckedIndex: make([]uint64, 1),
+	}
+}
+
+// newID returns an id that the history has not had yet.
+func (m *Handmade) newID() uuid.UUID {
+	m.ids++
+	return uuid.NewSHA1(uuid.Max, strconv.AppendInt(nil, m.ids, 10))
+}
+
+// Wants registers an append of events "stream" or "stream:expected".
+func (m *Handmade) Wants(streams ...string) *model.Append {
+	ap := &model.Append{Key: uuid.Max, Multi: len(streams) > 1}
+	for _, s := range streams {
+		stream, expected, _ := strings.Cut(s, ":")
+		ev := event.NewEvent{Stream: stream, ID: m.newID(), GivenID: true, Payload: []byte("p")}
+		switch expected {
+		case "empty":
+			ev.Expected = event.Expected{Kind: event.Empty}
+		case "0", "1", "2":
+			ev.Expected = event.At(event.Version(expected[0] - '0'))
+		}
+		ap.Events = append(ap.Events, ev)
+	}
+	m.World.Model.Register(ap)
+	for i := range ap.Events {
+		ap.Events[i].Name = plan.EventName(ap.N, i)
+	}
+	return ap
+}
+
+// EntryOf makes the fact that an append is the next entry.
+func (m *Handmade) EntryOf(ap *model.Append) *event.Applied {
+	m.Index++
+	t := event.Transaction{Key: ap.Key, Partition: ap.Partition, Events: ap.Events}
+	t.ID = ap.Events[0].ID
+	if len(ap.Events) > 1 {
+		t.ID = m.newID()
+	}
+	var placed []event.Assigned
+	for i := range ap.Events {
+		ev := &ap.Events[i]
+		placed = append(placed, event.Assigned{ID: ev.ID, Version: m.Vers[ev.Stream], Timestamp: m.Wall})
+		m.Vers[ev.Stream]++
+	}
+	data := segment.AppendBody(nil, &t, m.Next, placed, m.Index, m.Index-1)
+	m.Next += event.Sequence(len(ap.Events))
+	return &event.Applied{Index: m.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data}
+}
+
+func (m *Handmade) setStep(step uint64) { m.World.Model.Step = step }
+
+// Land makes an append the next entry, at a step, and demands that the model accepts
+// it.
+func (m *Handmade) Land(step uint64, ap *model.Append) *model.Append {
+	m.t.Helper()
+	m.setStep(step)
+	if v := m.World.Model.Apply(0, m.EntryOf(ap)); v != nil {
+		m.t.Fatalf("a good entry is refused: %v", v)
+	}
+	return ap
+}
+
+// Request makes a request on the connection that was called and answered at steps.
+func (m *Handmade) Request(call, ret uint64, name string) *Request {
+	return &Request{
+		Workload: m.World.WorkloadOf(name), Conn: m.Conn, Call: call, Return: ret, Proto: resp3.RESP3, Args: Argv(name),
+	}
+}
+
+// Attempt makes a request of an append.
+func (m *Handmade) Attempt(call, ret uint64, ap *model.Append) *Request {
+	name := "EAPPEND"
+	if ap.Multi {
+		name = "EMAPPEND"
+	}
+	req := m.Request(call, ret, name)
+	req.Append = ap
+	ap.Attempts = append(ap.Attempts, req)
+	return req
+}
+
+// Scan makes a scan of a stream, or of the partition when it is "".
+func (m *Handmade) Scan(call, ret uint64, stream string) *Request {
+	req := m.Request(call, ret, "EPSCAN")
+	req.Selection = event.Selection{Kind: event.ScanPartition, To: event.NoVersion, Limit: 100}
+	if stream != "" {
+		req.Workload = m.World.WorkloadOf("ESCAN")
+		req.Selection.Kind, req.Selection.Stream = event.ScanStream, event.StreamKey{Key: uuid.Max, ID: stream}
+	}
+	return req
+}
+
+// ErrorReply is an error as a node sends it.
+func ErrorReply(text string) resp3.Value {
+	return resp3.Value{Kind: resp3.KindError, Str: []byte(text)}
+}
+
+// MapReply makes a map of alternating keys and values.
+func MapReply(pairs ...any) resp3.Value {
+	v := resp3.Value{Kind: resp3.KindMap}
+	for i := 0; i < len(pairs); i += 2 {
+		v.Elems = append(v.Elems, SimpleValue(pairs[i].(string)), pairs[i+1].(resp3.Value))
+	}
+	return v
+}
+
+// EventReply is an event as a node sends it.
+func EventReply(r *model.Record) resp3.Value {
+	v := resp3.Value{Kind: resp3.KindMap}
+	for _, f := range eventFields(r) {
+		v.Elems = append(v.Elems, SimpleValue(f.key), f.val)
+	}
+	return v
+}
+
+// PageReply is the reply to a scan that finds these events.
+func PageReply(more bool, records ...*model.Record) resp3.Value {
+	b := resp3.Value{Kind: resp3.KindBool}
+	if more {
+		b.Int = 1
+	}
+	list := resp3.Value{Kind: resp3.KindArray, Elems: []resp3.Value{}}
+	for _, r := range records {
+		list.Elems = append(list.Elems, EventReply(r))
+	}
+	return MapReply("has_more", b, "events", list)
+}
+
+// AppendReply is the right answer to an append that landed.
+func AppendReply(ap *model.Append) resp3.Value {
+	r := ap.Landed[0]
+	return MapReply("event_id", SimpleValue(r.ID.String()), "partition_key", SimpleValue(r.Key.String()),
+		"partition_id", NumberValue(0), "partition_sequence", NumberValue(uint64(r.Sequence)),
+		"stream_version", NumberValue(uint64(r.Version)), "timestamp", NumberValue(uint64(r.Timestamp)))
+}
+
+// WantBroken demands that v breaks the property; "" demands that it breaks none.
+func WantBroken(t tester, v *model.Violation, property string) {
+	t.Helper()
+	switch {
+	case property == "" && v != nil:
+		t.Errorf("a good history is refused: %v", v)
+	case property != "" && v == nil:
+		t.Errorf("a history that breaks %q passes", property)
+	case v != nil && !strings.HasPrefix(v.Property, property):
+		t.Errorf("broken is %q (%s), expected %q", v.Property, v.Text, property)
+	}
+}
+
+// Answer checks a reply.
+func (m *Handmade) Answer(req *Request, reply resp3.Value) *model.Violation {
+	req.Reply = reply
+	return m.World.checkReply(req)
+}
+
+// Record makes a record the next entry, at a step.
+func (m *Handmade) Record(step uint64, r forget.Record) *model.Violation {
+	m.setStep(step)
+	m.Index++
+	own, t := len(m.World.Model.Buckets[0].Own), r.Transaction(1)
+	t.ID = m.newID()
+	data := segment.Stamp{Stored: m.Wall}.AppendBody(nil, &t, event.Sequence(own),
+		[]event.Assigned{{ID: t.ID, Version: event.Version(own)}}, m.Index, m.Index-1)
+	return m.World.Model.Apply(0, &event.Applied{Index: m.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
+}
+
+// StreamA is the stream "a" of a hand-made history.
+var StreamA = event.StreamKey{Key: uuid.Max, ID: "a"}
+
+// TrimA is the record that lets [StreamA] begin at a version.
+func TrimA(first event.Version) forget.Record {
+	return forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Stream: StreamA, Version: first}}}
+}

@@ -1,0 +1,491 @@
+package world
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"sierradb/commands"
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/journal"
+	"sierradb/netsim"
+	"sierradb/node"
+	"sierradb/node/home"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/plan"
+	"sierradb/sim/sched"
+	"sierradb/sim/timeline"
+	"sierradb/vfs"
+)
+
+// World is one run: the scheduler, the machines and their network, the clients, and the model
+// that checks them.
+type World struct {
+	Plan     *plan.Plan
+	Knobs    *plan.Knobs
+	options  Options
+	Traffic  *Traffic
+	Commands *commands.Set // of the nodes
+
+	Sched    *sched.Sched
+	Rand     *actor.Rand
+	Machines []*Machine // by the index of their node
+	Members  []*Machine // those of them that should serve
+	spread
+	clockRun
+	Net         *netsim.Net
+	began       actor.Instant  // the times of the plan count from here
+	hasTags     bool           // an event with tags has landed
+	hasFormat6  bool           // some log has begun format 6
+	UpgradedAt  uint64         // the step from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
+	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
+	SlowUntil   actor.Instant  // all links are slow before, unless they are healed
+	founding    *core.Founding // nil: the node is alone
+	alone       bool           // the first node is, though there will be others
+	Model       *model.Model
+	Clients     []*Client
+
+	Begun         bool          // clients make requests
+	SettledAt     actor.Instant // since when a cluster has had no fault, and a leader for each bucket; 0: it has not
+	Healed        bool          // all faults are over
+	InSecondBurst bool
+	Leaving       bool // clients don't subscribe again
+	Counters      Counters
+	checks, peaks Counters
+	Violation     *model.Violation
+	unchecked     map[string]bool // properties that are switched off
+	ReadBackFrom  uint64          // the step at which the last read-back began; 0: none has
+	Strict        bool            // the run is within the fault model, and may lose nothing: see plan.Plan.Strict
+	BeyondRepair  bool            // damage to the only copy of a bucket stays
+	Stack         []byte
+	recorder      *recorder    // nil: no timeline is wanted
+	History       []*Request   // all requests, in order
+	Disconnects   []plan.Fault // connections that clients dropped on purpose, for a script
+	skip          map[plan.RequestID]bool
+	Positions     HandedOut
+	Proofs        []Proof
+	Observers     []func(m *Machine, fact any) // get each fact that a node states, after the world has checked it
+	HasGroups     bool                         // workers consume groups
+	GroupsDropped bool                         // the groups are being dropped, so a worker may find its group gone
+	HasScenario   bool                         // the commands of another module append what the model does not expect
+	lines         []*Line
+	dialled       map[session]bool
+
+	ChainLeft      int // appends of the chain that are not sent yet
+	erasedInSweeps int // events, because their segment was being swept
+}
+
+// Options connect a run with its process. Package sim explains them in its Options.
+type Options struct {
+	Entropy func(*actor.Rand)
+	Stack   func() []byte
+	Record  func(hash uint64)
+	Text    func(line string)
+	Level   Level
+	Spans   func(*timeline.Span)
+	Off     []string
+}
+
+var _ sched.Environment = (*World)(nil)
+
+// New builds the machines and the clients of a plan. Nothing runs yet.
+func New(p *plan.Plan, traffic *Traffic, o Options) *World {
+	w := &World{Plan: p, Knobs: &p.Knobs, options: o, Traffic: traffic, Commands: builtin,
+		Rand:     actor.NewRand(actor.Mix(p.Seed) + 0x3d),
+		Counters: make(Counters), checks: make(Counters), peaks: make(Counters), dialled: make(map[session]bool)}
+	k := w.Knobs
+	w.Strict = p.Strict()
+	w.recorder = newRecorder(w, o.Spans)
+	options := sched.Options{
+		Knobs: sched.Knobs{
+			TellMax: k.TellMax, TurnMax: k.TurnMax, BatchMax: k.BatchMax, LateOneIn: k.LateOneIn, HoldEffects: k.HoldEffects,
+		},
+		Environment: w, Digest: digest, Describe: describe, Entropy: o.Entropy, Stack: o.Stack, Record: o.Record,
+		Text: o.Text, Wants: o.Level.wants, MailArrived: w.checkMailbox, Stepped: w.sessionStepped,
+	}
+	if w.recorder != nil {
+		options.Watcher = w.recorder
+	}
+	w.Sched = sched.New(p.Seed, options)
+	w.disableProperties(slices.Concat(o.Off, p.Off))
+	w.Model = model.New(k.NodeCount(), k.Buckets, k.Partitions)
+	w.Model.Limit = model.NewDeletionLimit(k.DeletionMemory)
+	w.Model.Checked, w.Model.Excuse, w.Model.Now = w.Checked, w.Excuse, w.Sched.Now
+	w.Model.WasDamaged = func() bool { return slices.ContainsFunc(w.Machines, (*Machine).wasDamaged) }
+	w.Model.ClockShowed = func(millis int64, since actor.Instant) bool {
+		return slices.ContainsFunc(w.Machines, func(m *Machine) bool {
+			return m.Clock.MayHaveShown(millis, since, w.Sched.Now())
+		})
+	}
+	w.Model.LatestWall = func() (millis int64) {
+		for _, m := range w.Machines {
+			millis = max(millis, m.Clock.highest(w.Sched.Now()))
+		}
+		return millis
+	}
+	w.Model.TrueStamp, w.Model.TrueAge = w.checkTrueStamp, w.checkTrueAge
+	w.Model.Admits = func(ap *model.Append) *model.Violation { return cmp.Or(w.checkCondition(ap), w.checkTagsGate(ap)) }
+	w.connectMachines()
+	w.Model.Ordered = w.isOrdered()
+	w.skip = make(map[plan.RequestID]bool)
+	for _, s := range p.Skip {
+		w.skip[s] = true
+	}
+	for i := range k.Clients {
+		w.Clients = append(w.Clients, newClient(w, i))
+	}
+	return w
+}
+
+// Start founds the cluster, schedules the faults of the plan and boots the machines.
+func (w *World) Start() {
+	if w.grows() {
+		w.grow()
+		w.began = w.Sched.Now()
+	} else if w.IsSpread() {
+		w.Found()
+	}
+	for i := range w.Plan.Faults {
+		f := &w.Plan.Faults[i]
+		w.Machines[f.Node].schedule(f)
+		if f.Kind == plan.Rivalry || f.Kind == plan.Depose || f.Kind == plan.Forget && f.For >= plan.LongAbsence {
+			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+f.For)
+		} else if f.Kind == plan.Join || f.Kind == plan.Drain || f.Kind == plan.Factor || f.Kind == plan.Lose {
+			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+max(f.For, w.Knobs.RepairAfter)+5*actor.Second)
+		}
+	}
+	if w.Knobs.Deletes() {
+		w.rivalsUntil = max(w.rivalsUntil, w.began+plan.SweepPhase)
+		w.ageStreams()
+	}
+	for i := range w.Plan.Script {
+		r := &w.Plan.Script[i]
+		w.Clients[r.Client].Scheduled = append(w.Clients[r.Client].Scheduled, r)
+	}
+	if w.Plan.Mode == "calm" {
+		w.WatchForStalls()
+	}
+	for _, m := range w.Machines {
+		m.Boot()
+	}
+	if w.Plan.Mode == "calm" {
+		w.AwaitLeaders()
+	} else {
+		w.SettledAt = 0
+	}
+	w.Begun = true
+}
+
+// StartClients lets the clients make their requests.
+func (w *World) StartClients() {
+	for _, c := range w.Clients {
+		c.scheduleScript()
+	}
+	for _, c := range w.Clients {
+		c.Wake(0)
+	}
+}
+
+// Work runs the world until the clients have finished and othersDone returns true, or the time for faults is over.
+func (w *World) Work(othersDone func() bool) {
+	w.RunUntil(max(w.began+plan.WorkPhase, w.absentUntil()), func() bool {
+		return w.ClientsDone() && othersDone() && w.ChainLeft == 0 && w.Sched.Now() >= w.rivalsUntil
+	})
+}
+
+// absentUntil is when the last long absence of a node ends.
+func (w *World) absentUntil() (end actor.Instant) {
+	for _, f := range w.Plan.Faults {
+		if f.Kind == plan.Forget {
+			end = max(end, w.began+f.At+f.For)
+		}
+	}
+	return end
+}
+
+// Over says whether the run has ended, which only a violation does before its time.
+func (w *World) Over() bool { return w.Violation != nil }
+
+// RunUntil runs the world until done returns true, t has passed, or a property is
+// broken.
+func (w *World) RunUntil(t actor.Instant, done func() bool) {
+	w.Sched.Run(t, func() bool {
+		w.Model.Step = w.Sched.Steps()
+		if w.Sched.Steps() > stepsMax {
+			w.Violate(model.Violated("liveness", "the run does not end: %d steps", w.Sched.Steps()))
+		}
+		return w.Over() || done()
+	})
+}
+
+// Pass lets time pass.
+func (w *World) Pass(t actor.Instant) {
+	w.RunUntil(w.Sched.Now()+t, func() bool { return false })
+}
+
+// stepsMax ends a run in which actors keep each other busy for ever.
+const stepsMax = 3_000_000
+
+// ClientsDone says whether all clients have finished.
+func (w *World) ClientsDone() bool {
+	for _, c := range w.Clients {
+		if !c.Finished() {
+			return false
+		}
+	}
+	return true
+}
+
+// Violate ends the run, unless v is nil or its property is switched off.
+func (w *World) Violate(v *model.Violation) {
+	if v == nil || w.Over() || w.unchecked[v.Property] {
+		return
+	}
+	v.At = w.Sched.Now()
+	w.Violation = v
+	w.recorder.violated(v)
+	w.Sched.Note(func() string { return "!! " + v.Error() }, 99)
+}
+
+// Logf adds a line to the trace.
+func (w *World) Logf(format string, args ...any) {
+	w.Sched.Note(func() string { return "-- " + fmt.Sprintf(format, args...) }, 5)
+	w.recorder.logged(nil, format, args...)
+}
+
+// Logf adds a line to the trace that is about one machine.
+func (m *Machine) Logf(format string, args ...any) {
+	m.World.Sched.Note(func() string {
+		if len(m.World.Machines) > 1 {
+			return fmt.Sprintf("-- node %d: ", m.Index) + fmt.Sprintf(format, args...)
+		}
+		return "-- " + fmt.Sprintf(format, args...)
+	}, 5)
+	m.World.recorder.logged(m, format, args...)
+}
+
+// machineOf is the machine of a process.
+func (w *World) machineOf(p *sched.Process) *Machine { return w.Machines[p.Node()] }
+
+// Finish ends the timeline of a run that is over, and returns its counters.
+func (w *World) Finish() Counters {
+	w.recorder.finish()
+	w.Counters.Add("steps", w.Sched.Steps())
+	w.checkedTimes("D7 no panic", w.Sched.Steps())
+	w.Checked("liveness")
+	if w.ReadBackFrom > 0 && !w.Over() {
+		w.Counters.Add(CheckedToTheEnd, 1)
+	}
+	return w.allCounters()
+}
+
+// Output implements [sched.Environment].
+func (w *World) Output(p *sched.Process, id actor.ID, out *actor.Effects) {
+	if c := w.machineOf(p).Conns[id]; c != nil {
+		c.sessionOutput(out)
+	}
+	if l := w.lineOf(w.machineOf(p), id); l != nil {
+		l.sessionOutput(out)
+	}
+	for _, v := range w.machineOf(p).Visitors {
+		if v.ID == id {
+			v.sessionOutput(out)
+			return
+		}
+	}
+}
+
+// sessionStepped checks a session after each event that it took.
+func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
+	if id == event.Reporter {
+		w.machineOf(p).noteHeard()
+		w.machineOf(p).noteReport(ev)
+	}
+	if m := w.machineOf(p); m.Renews {
+		m.renewed(int(id.N))
+	}
+	if h, ok := p.Actor(id).(*home.Home); ok {
+		w.machineOf(p).noteReplies(ev)
+		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
+		if w.machineOf(p).noteSide(int(id.N), h); ev.Kind == actor.Stop {
+			w.Violate(w.machineOf(p).checkStopped(int(id.N), h.Replica()))
+		}
+	}
+	if ev.Kind == actor.Received && p.Speaks == 1 {
+		w.Violate(w.checkReadable(id, ev))
+		return
+	}
+	if b, ok := p.Actor(id).(*node.MemoryBudget); ok {
+		w.checkLoans(b, ev)
+		w.Violate(w.machineOf(p).allowances.check(w, b, ev))
+		return
+	}
+	s, ok := p.Actor(id).(*commands.Session)
+	cn := w.machineOf(p).Conns[id]
+	if !ok || cn == nil {
+		return
+	}
+	sent := 0
+	switch {
+	case ev.Kind == actor.Sent:
+		sent, cn.lastSentAt = int(ev.Token), w.Sched.Now()
+	case ev.Kind == actor.Tick && cn.lookedAt != w.Sched.Now(): // of several in one turn, the first may have cut it off
+		cn.silentFor, cn.lookedAt = 0, w.Sched.Now()
+		if cn.unsent > 0 {
+			cn.silentFor = w.Sched.Now() - cn.lastSentAt
+		}
+	}
+	if ev.Kind == actor.Sent || ev.Kind == actor.Input {
+		cn.idle.taken++
+		cn.activeAt = w.Sched.Now()
+	}
+	cn.idle.notePiece(ev)
+	held := s.Usage()
+	w.Violate(w.checkSession(cn, &held, sent))
+	w.Violate(w.checkShare(cn, &held, ev, sent))
+	w.Violate(w.checkReturn(cn, &held, ev))
+	w.Violate(w.checkRecall(cn, &held))
+	if held.Borrows && !cn.Held.Borrows && cn.client.Conn == cn && w.Sched.Now() < cn.client.leavesLineUntil {
+		cn.client.leaveLine()
+	}
+	lacked := cn.lacksMemory()
+	cn.Held, cn.unsent = held, cn.unsent-sent
+	cn.noteMemory(lacked)
+}
+
+// Barrier implements [sched.Environment].
+func (w *World) Barrier(p *sched.Process, id actor.ID, b *actor.Barrier) sched.Sync {
+	s := w.machineOf(p).sync(id, b)
+	s.Done = w.machineOf(p).noteBarrier(b, s.Done)
+	return w.recorder.barrier(p, id, b, s)
+}
+
+// BarrierDone implements [sched.Environment].
+func (w *World) BarrierDone(p *sched.Process, id actor.ID, err error) {
+	first := uint64(1)
+	if r := ReplicaAt(p, id); r != nil {
+		w.Violate(w.checkHeld(id, r))
+		first = r.FirstSyncing()
+	}
+	if err != nil && id.Role == actor.Replica {
+		w.Checked("D9 failed sync")
+		if l := w.machineOf(p).Log(int(id.N)); vfs.IsShortage(err) {
+			l.Unwritten = first
+		} else {
+			l.SyncFailed = true
+		}
+	}
+}
+
+// Halt implements [sched.Environment].
+func (w *World) Halt(_ *sched.Process, id actor.ID, reason string) {
+	w.Violate(model.Violated("D7 no panic", "%s stops the node: %s", id, reason))
+}
+
+// Crashed implements [sched.Environment].
+func (w *World) Crashed(p *sched.Process, c *sched.Crash) {
+	w.machineOf(p).crashed(c.Fault.(*plan.Fault))
+}
+
+// Panicked implements [sched.Environment].
+func (w *World) Panicked(_ *sched.Process, id actor.ID, what string, stack []byte) {
+	w.Stack = stack
+	who := id.String()
+	if id == (actor.ID{}) {
+		who = "recovery"
+	}
+	w.Violate(model.Violated("D7 no panic", "%s panics: %s", who, what))
+}
+
+// Observe implements [sched.Environment].
+func (w *World) Observe(p *sched.Process, fact any) {
+	m := w.machineOf(p)
+	defer w.tellObservers(m, fact)
+	switch f := fact.(type) {
+	case *event.Applied:
+		w.Sched.Note(func() string {
+			return fmt.Sprintf("n%d.%d bucket %d applies %d term %d: %s",
+				p.ID, p.Life, f.Bucket, f.Index, f.Term, w.Model.Describe(f.Index, f.Data))
+		}, 6, uint64(f.Bucket), f.Index, f.Term, sched.DigestBytes(uint64(f.Kind), f.Data))
+		w.Counters.Add("entries applied", 1)
+		w.Model.EntryAt = m.entryAt
+		v := w.Model.Apply(p.Node(), f)
+		w.recorder.applied(p, f, v)
+		w.Violate(v)
+		w.Violate(w.checkGate(int(f.Bucket)))
+		w.Violate(w.checkFormat6(f))
+		w.Violate(m.checkClockPassed(f))
+		w.noteRemovals(m, f)
+	case *event.Served:
+		if m.Counted != nil {
+			m.Counted[[2]string{f.Command, f.Code}]++
+		}
+	case *commands.ModuleFault:
+		if w.options.Stack != nil && !w.Over() {
+			w.Stack = w.options.Stack()
+		}
+		w.Violate(model.Violated("D7 no panic", "%s", f))
+	case *journal.Begun:
+		w.Violate(w.checkJournalGate(m.Index))
+	case *event.Mended:
+		m.Logf("bucket %d: %s", f.Bucket, f.What)
+		m.refill(int(f.Bucket))
+	case *event.Reopened:
+		if !m.Booting {
+			w.Violate(w.checkDropped(m, int(f.Bucket)))
+		} else {
+			m.Disk.NoteSkipped(int(f.Bucket), 0)
+		}
+		m.reopened(int(f.Bucket), f.Changed)
+	case *event.Unreadable:
+		w.Violate(w.checkUnreadable(m, f.Err))
+	case *event.Skipped:
+		if w.Violate(w.Model.Skip(p.Node(), f)); m.Booting {
+			m.Disk.NoteSkipped(int(f.Bucket), f.Last)
+		}
+	case *event.EntriesLost:
+		w.Violate(m.entriesLost(f))
+	case *event.Leading:
+		w.Violate(w.Model.Lead(p.Node(), p.Life, f, w.Sched.Now()))
+	case *event.Amnesia:
+		m.Logf("amnesia: %+v", *f)
+	case *event.Waiting:
+		w.Counters.Add("waits logged", 1)
+	case *event.LossAccepted:
+		w.lossAccepted(m, f)
+	case *event.Remapped:
+		w.remapped(m, f)
+	case *event.Regrouped:
+		if w.Violate(w.checkRegrouped(f)); w.IsSpread() && f.Index == w.Groups[f.Bucket].Last.Index {
+			w.stepOfMove(m)
+		}
+	case *event.Forced:
+		w.Violate(w.forced(m, f))
+	case *event.CopyMade:
+		m.Logf("it begins a copy of bucket %d", f.Bucket)
+		w.Counters.Add("copies made", 1)
+		m.forgetCopy(int(f.Bucket))
+		m.refill(int(f.Bucket))
+		w.stepOfMove(m)
+		w.starveCopy(m)
+	case *event.CopyDropped:
+		m.Logf("it has deleted its copy of bucket %d: %v", f.Bucket, f.Err)
+		w.Counters.Add("copies deleted", 1)
+		w.Violate(w.checkDropped(m, int(f.Bucket)))
+		m.forgetCopy(int(f.Bucket))
+		w.stepOfMove(m)
+	case *event.Halted:
+		m.Logf("bucket %d halts: %s", int(f.Bucket), f.Reason)
+		w.recorder.halted(p, int(f.Bucket), f.Reason)
+		w.Counters.Add("buckets halted", 1)
+		m.bucketHalted(int(f.Bucket), f.Reason)
+	}
+}
+
+func (w *World) tellObservers(m *Machine, fact any) {
+	for _, observe := range w.Observers {
+		observe(m, fact)
+	}
+}

@@ -1,0 +1,209 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+	"sierradb/vfs"
+)
+
+// The liveness phase (rule D8), after TigerBeetle's. The faults end on a majority of the nodes, and the others get one
+// that lasts. Nobody restarts or repairs a node of the majority, and clients keep their connections. Appends, reads,
+// subscriptions, groups and sweeps must all go on there.
+
+// outage is what a node of the minority suffers.
+type outage struct {
+	name   string
+	strike func(m *world.Machine, until actor.Instant)
+}
+
+var outages = []outage{
+	{"is down", func(m *world.Machine, until actor.Instant) {
+		if m.GoneUntil = until; m.Process.Alive() {
+			m.Kill("for good")
+		}
+	}},
+	{"is cut off", func(m *world.Machine, until actor.Instant) { m.World.Net.Isolate(m.Index, until) }},
+	{"hears nothing", func(m *world.Machine, until actor.Instant) {
+		for _, o := range m.World.Machines {
+			m.World.Net.Cut(o.Index, m.Index, until)
+		}
+	}},
+	{"is not heard", func(m *world.Machine, until actor.Instant) {
+		for _, o := range m.World.Machines {
+			m.World.Net.Cut(m.Index, o.Index, until)
+		}
+	}},
+	{"stands still", (*world.Machine).Pause},
+	{"has syncs that hang", func(m *world.Machine, until actor.Instant) { m.SyncsHang, m.StalledUntil = true, until }},
+	{"has a full disk", func(m *world.Machine, _ actor.Instant) { m.FillDisk() }},
+	{"gets and sends only small messages", func(m *world.Machine, until actor.Instant) {
+		m.LosesBulk = true
+		m.EachLink(func(from, to int) { m.World.Net.CutBulk(from, to, until) })
+	}},
+	{"has thin links", func(m *world.Machine, until actor.Instant) {
+		// The seconds that they cost are too long for short time-outs, and the bound leaves out the time to catch up.
+		if m.World.Knobs.AppendTimeout >= 10*actor.Second && !slices.ContainsFunc(m.World.Healthy(), (*world.Machine).Lags) {
+			m.LosesBulk = true
+			m.EachLink(func(from, to int) { m.World.Net.Thin(from, to, until, 1) })
+		}
+	}},
+	{"is cut off again and again", func(m *world.Machine, until actor.Instant) {
+		m.EachLink(func(from, to int) { m.World.Net.Flap(from, to, m.World.Sched.Now(), until, 2*actor.Second) })
+	}},
+}
+
+// demandLiveness runs the phase. It returns false when the run is over.
+func (w *runner) demandLiveness() bool {
+	minority := w.chooseMinority()
+	w.heal(minority)
+	for _, m := range minority {
+		o := world.Choose(w.Rand, outages...)
+		m.Logf("it %s from now on", o.name)
+		o.strike(m, w.Sched.Now()+world.ForGood)
+		w.Checked("D8 majority")
+	}
+	if !w.Strict && !w.repairOnlyCopy() {
+		return !w.Over()
+	}
+	if !w.demandService(w.Healthy()) {
+		return false
+	}
+	if w.FinishSubscriptions(true); len(minority) > 0 && w.Rand.Chance(1, 3) && !w.crashInMajority() {
+		return false
+	}
+	w.team.DemandProgress()
+	if len(minority) == 0 && w.Rand.Chance(2, 3) {
+		return !w.Over() // the drills demand sweeps of healthy nodes, too
+	}
+	return w.demandSweep() && !w.Over()
+}
+
+// chooseMinority chooses the nodes that stay faulty. A node that may wait for another one must be among them: one that
+// the plan damages, or that has lost power and not caught up since. If those are too many, all nodes are healed.
+func (w *runner) chooseMinority() (minority []*world.Machine) {
+	most := (len(w.Machines) - 1) / 2
+	if w.IsSpread() {
+		most = 1
+	}
+	if w.Plan.Mode == "calm" || w.Operator.Single || slices.ContainsFunc(w.Machines, (*world.Machine).IsMissed) {
+		return nil // the plan has no faults, a bucket may have one voter, or a minority is gone already
+	}
+	for _, m := range w.Members {
+		if w.Plan.Damages(m.Index) || !m.HasCaughtUp() {
+			minority = append(minority, m)
+		}
+	}
+	for try := 0; try < 3 && len(minority) < most; try++ {
+		m := w.AnyMachine()
+		if b := w.Rand.Intn(w.Knobs.Buckets); try == 0 && len(w.Model.Buckets[b].Leaders) > 0 {
+			m = w.LeaderOf(b)
+		}
+		if !slices.Contains(minority, m) && slices.Contains(w.Members, m) {
+			minority = append(minority, m)
+		}
+	}
+	if len(minority) > most {
+		return nil
+	}
+	return minority
+}
+
+// crashInMajority ends a process that is needed, in the middle of a write or with its machine. A crash of the process
+// alone costs no availability, and neither does one of the machine that leaves no trace.
+func (w *runner) crashInMajority() bool {
+	m := world.Choose(w.Rand, w.Healthy()...)
+	if w.Rand.Chance(2, 3) {
+		m.DiesInWrite = true
+	} else if m.Process.Alive() {
+		m.CutPower(&plan.Fault{Kind: plan.Power, Node: m.Index, Cut: vfs.CutKeepsAll.String()}, "in the majority")
+	}
+	defer func() { m.DiesInWrite = false }()
+	return w.demandService(w.Healthy())
+}
+
+// probe is a client that appends to each bucket and reads that, and repeats whatever fails.
+type probe struct {
+	c      *world.Client
+	m      *world.Machine
+	bucket int
+	since  actor.Instant // when it came to that bucket, 0 for the first
+	last   *world.Request
+}
+
+// advance sends the next request if the last one is answered, and says whether the probe has all of its answers.
+func (p *probe) advance() (done bool) {
+	w, g := p.c.World, &p.c.Gen
+	if p.bucket == w.Knobs.Buckets || !slices.Contains(w.Members, p.m) {
+		return true
+	}
+	pause, next := actor.Instant(0), (*world.Request)(nil)
+	switch last := p.last; {
+	case last == nil:
+	case last.Outcome == model.Pending:
+		return false
+	case last.Outcome != model.Done:
+		pause = 2 * world.ReplicaTick
+	case last.Append != nil:
+		next = g.Esver(event.StreamKey{Key: last.Append.Key, ID: last.Append.Events[0].Stream}, false)
+	case last.Conn.Machine == p.m:
+		p.bucket, p.since, p.last = p.bucket+1, w.Sched.Now(), nil
+		return p.advance()
+	default: // its node was down, and another one has answered
+		pause, p.c.At = 2*world.ReplicaTick, p.m.Index
+		p.c.Disconnect()
+	}
+	if next == nil {
+		next = g.AppendTo(g.StreamIn(p.bucket, fmt.Sprintf("probe-%d-", len(w.Model.Appends))), event.Expected{})
+	}
+	p.last = next
+	w.Sched.After(pause, func() {
+		p.c.Queue = []*world.Request{next}
+		p.c.Wake(0)
+	})
+	return false
+}
+
+// demandService demands that some nodes each take an append to every bucket and read it, in time.
+func (w *runner) demandService(nodes []*world.Machine) bool {
+	var probes []*probe
+	for _, m := range nodes {
+		probes = append(probes, &probe{c: w.AddClient(m.Index), m: m})
+	}
+	began := w.Sched.Now()
+	w.Checked("D8 liveness")
+	// Only requests show that large messages get lost. Then the time of a bucket counts from the first one, and a probe
+	// asks one bucket after the other.
+	addsUp := slices.ContainsFunc(w.Machines, func(m *world.Machine) bool { return m.Faulty && m.LosesBulk })
+	for until := actor.Instant(0); len(probes) > 0 && until < began+world.ServedWithin; {
+		until = began + world.ServedWithin
+		w.RunUntil(until, func() bool {
+			probes = slices.DeleteFunc(probes, func(p *probe) bool {
+				if !p.advance() {
+					return false
+				}
+				p.c.Queue = nil
+				return true
+			})
+			return len(probes) == 0
+		})
+		if addsUp && len(probes) > 0 {
+			slices.SortStableFunc(probes, func(a, b *probe) int { return cmp.Compare(a.since, b.since) })
+			began = max(began, probes[0].since)
+		}
+	}
+	w.Peak("time until a majority serves, % of its bound", uint64(w.Sched.Now()-began), uint64(world.ServedWithin))
+	if len(probes) > 0 {
+		p := probes[0]
+		w.Violate(model.Violated("D8 majority",
+			"node %d does not serve bucket %d within %s, though a majority is healthy: %s "+
+				"is the last request", p.m.Index, p.bucket, model.Seconds(world.ServedWithin), p.last))
+	}
+	return !w.Over()
+}

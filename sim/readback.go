@@ -1,0 +1,378 @@
+package sim
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/workload"
+	"sierradb/sim/internal/world"
+)
+
+// After the liveness phase all nodes heal, and serve without a restart. Then all of them crash at once, and everything
+// in the model is read back: by partition, by stream and by id, page by page.
+
+// heal ends the faults of the plan. The nodes of a minority get no further help.
+func (w *runner) heal(minority []*world.Machine) {
+	w.Healed, w.SettledAt = true, 0
+	w.Logf("the faults end")
+	w.LiftDeletionLimit()
+	for _, m := range w.Machines {
+		if m.Faulty, m.CutAfterBoot = slices.Contains(minority, m), nil; !m.Faulty {
+			m.Heal()
+		}
+	}
+	if w.Net != nil {
+		w.Net.Heal()
+	}
+	for _, c := range w.Clients {
+		if c.Conn != nil && (c.Conn.Machine.Faulty || c.HoldsOut()) {
+			c.Disconnect()
+		}
+		c.ToMake, c.Scheduled, c.Retries, c.Queue, c.Dialogue, c.ReadsNothingUntil, c.Rivalry = 0, nil, nil, nil, nil, 0,
+			world.Rivalry{}
+		c.Wake(0)
+	}
+}
+
+// repairOnlyCopy restarts a node alone on a repaired disk, if that is damaged. It returns false if damage stays,
+// because the node has written over it: then the run demands right answers, but no service.
+func (w *runner) repairOnlyCopy() bool {
+	m := w.Machines[0]
+	if m.IsCorrupt() || m.IsHurt() {
+		m.Restart()
+	}
+	return w.AwaitStart() && !w.BeyondRepair
+}
+
+// healAll heals the minority, too. It returns false when the run is over.
+func (w *runner) healAll() bool {
+	var minority []*world.Machine
+	for _, m := range w.Machines {
+		if m.Faulty {
+			m.Heal()
+			minority = append(minority, m)
+		}
+	}
+	if w.Net != nil {
+		w.Net.Heal()
+	}
+	if !w.demandService(minority) || w.IsSpread() && !w.Settle() || !w.AwaitStart() {
+		return false
+	}
+	w.RunUntil(w.Sched.Now()+world.ServeMax, w.ClientsDone)
+	burst := !w.BeyondRepair && w.Knobs.Drills
+	if burst {
+		w.Pass(2 * actor.Second) // what clients left in queues is done
+		w.runSecondBurst()
+	}
+	if !w.Over() {
+		w.endConnections(burst && w.Rand.Chance(2, 3))
+	}
+	return !w.Over()
+}
+
+// readBack restarts all nodes and reads everything. It returns false when the run is over.
+func (w *runner) readBack() bool {
+	if !w.restart() {
+		return false
+	}
+	c := w.AddClient(w.AnyMachine().Index)
+	return (w.BeyondRepair || w.demandService(w.Machines[c.At:c.At+1])) && w.chainBesideSlowLink() &&
+		w.readEverything(c) && w.compareReadings() && w.checkFiles()
+}
+
+// checkFiles compares the logs of all nodes with each other, and the indexes with the logs: those of all nodes in a run
+// with drills, and those of one node in a third of the other runs.
+func (w *runner) checkFiles() bool {
+	sample := w.Rand.Intn(3 * len(w.Members))
+	for i, m := range w.Members {
+		if w.Knobs.Drills || i == sample {
+			w.CheckIndexes(m)
+		}
+	}
+	if len(w.Machines) > 1 && !w.Over() {
+		w.AwaitLeaders() // all nodes have caught up
+		w.Violate(w.CheckSegments())
+	}
+	return !w.Over()
+}
+
+// readEverything reads all events. What is appended later and not acknowledged might never be seen. Of the events that
+// the scans have shown, a run without drills gets only some by their ids, too.
+func (w *runner) readEverything(c *world.Client) bool {
+	read := func(queue []*world.Request) bool {
+		for i, req := range queue {
+			req.NoExcuse, req.Pipelined = !w.BeyondRepair, i%min(w.Knobs.Depth, 16) > 0
+		}
+		c.Queue = slices.Clone(queue)
+		return w.RunClient(c, "D8 liveness", "reading everything back does not end")
+	}
+	w.ReadBackFrom = w.Model.Step
+	var scans, gets []*world.Request
+	for _, req := range readBackRequests(&c.Gen) {
+		if req.Selection.Kind == event.GetEvent {
+			gets = append(gets, req)
+		} else {
+			scans = append(scans, req)
+		}
+	}
+	if !read(scans) {
+		return false
+	}
+	// Porcupine does not judge a scan of events that are deleted later, as a rule may do at any time.
+	hasRules := slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return len(b.RulesNow()) > 0 })
+	shown := make(map[string]bool)
+	for _, req := range scans {
+		for _, e := range world.FieldList(&req.Reply, "events") {
+			shown[world.FieldText(&e, "event_id")] = req.Pulled == nil && !w.Model.MeetsDeleted(&req.Selection)
+		}
+	}
+	return read(slices.DeleteFunc(gets, func(req *world.Request) bool {
+		return !w.Knobs.Drills && !hasRules && shown[req.Selection.ID.String()] && w.Rand.Chance(7, 8)
+	}))
+}
+
+// restart ends all processes in some way and starts the next ones.
+func (w *runner) restart() bool {
+	for _, m := range w.Members {
+		m.Restart()
+	}
+	return w.AwaitStart()
+}
+
+// readBackRequests makes reads that show everything: each partition in pages, and every event by its id. It reads all
+// streams in a run with drills, and some in the others.
+func readBackRequests(g *world.Gen) []*world.Request {
+	var ops []*world.Request
+	m := g.World.Model
+	limit := g.Range(1, 40)
+	count := world.Argv("COUNT", strconv.Itoa(limit))
+	page := func(n int, make func(r world.ScanRange) *world.Request) {
+		for from := 0; from == 0 || from < n; from += limit {
+			ops = append(ops, make(world.RangeUpwards(uint64(from), event.NoVersion)))
+		}
+	}
+	for i, p := range m.Partitions {
+		id := event.PartitionID(i)
+		page(len(p.Records), func(r world.ScanRange) *world.Request {
+			return g.Epscan(id, strconv.Itoa(i), r, limit, count)
+		})
+		ops = append(ops, workload.DrawLastSequence(g, id, strconv.Itoa(i)))
+		seen := make(map[event.StreamKey]bool)
+		for _, r := range p.Records {
+			name := event.StreamKey{Key: r.Key, ID: r.Stream}
+			ops = append(ops, workload.DrawGet(g, r.ID))
+			if len(m.ByID[r.ID]) > 1 { // EGET may show another event, and the page above may have ended early
+				at := uint64(r.Sequence)
+				ops = append(ops, g.Epscan(id, strconv.Itoa(i), world.RangeUpwards(at, at), limit, count))
+			}
+			if seen[name] {
+				continue
+			}
+			if seen[name] = true; !g.World.Knobs.Drills && len(seen) > 2 && g.Chance(3, 4) {
+				continue
+			}
+			ops = append(ops, g.Esver(name, true))
+			page(len(m.Streams[name].Records), func(r world.ScanRange) *world.Request {
+				return workload.DrawScan(g, name, true, r, limit, count)
+			})
+		}
+	}
+	// maybe one that was stored before a restore
+	if text, at := workload.ExactPosition(g); at != nil && at.Partitions == nil {
+		req := g.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: limit},
+			append(world.Argv("EPREAD", "*", "FROM", text), count...)...)
+		req.Pulled = &world.Pulled{From: at, Text: text}
+		ops = append(ops, req)
+	}
+	return ops
+}
+
+// runSecondBurst lets all clients make some more requests when all faults are over, a
+// quarter as many as before. It shows a node that is alive but takes no appends, or
+// that missed a wake-up. No error is excused, and all requests must be answered in
+// time.
+func (w *runner) runSecondBurst() bool {
+	w.InSecondBurst = true
+	w.WatchForStalls()
+	for _, c := range w.Clients[:w.Knobs.Clients] {
+		c.ToMake = w.Knobs.Requests / 4
+		c.Wake(0)
+	}
+	w.Checked("D8 liveness")
+	w.RunUntil(w.Sched.Now()+world.ServeMax+actor.Instant(w.Knobs.Requests/4)*actor.Second, w.ClientsDone)
+	if w.Violation == nil && !w.ClientsDone() {
+		w.Violate(model.Violated("D8 liveness", "the second burst does not end: %s", w.NameUnfinished()))
+	}
+	if w.Violation == nil {
+		w.FinishSubscriptions(true)
+	}
+	w.InSecondBurst = false
+	w.Counters.Add("second bursts", 1)
+	return w.Violation == nil
+}
+
+// endConnections ends all connections: the node stops in order, or the clients
+// disconnect.
+func (w *runner) endConnections(stop bool) {
+	w.Leaving = true
+	w.Counters.Add("watches at the end", uint64(w.CountWatches()))
+	if stop {
+		w.stopNode()
+		return
+	}
+	w.disconnectClients()
+}
+
+// stopNode stops a node in order while all of its clients wait for events: subscriptions get
+// a message, reads an answer. Then the node starts again.
+func (w *runner) stopNode() {
+	m := w.Members[w.Plan.Seed%uint64(len(w.Members))]
+	for _, c := range w.Clients {
+		if cn := c.Conn; cn != nil && !cn.Closing && cn.Machine == m {
+			cn.Send(blockingRead(&c.Gen))
+			w.Pass(w.DeliveryMax(cn, 0))
+		}
+	}
+	life := m.Process.Life
+	m.Stop()
+	w.Checked("D8 liveness")
+	w.RunUntil(w.Sched.Now()+world.ServeMax, func() bool { return m.Process.Life != life && m.Up() })
+	if w.Violation == nil && (m.Process.Life == life || !m.Up()) {
+		w.Violate(model.Violated("D8 liveness", "the node does not stop and start again within %s",
+			model.Seconds(world.ServeMax)))
+	}
+	w.AwaitLeaders()
+}
+
+// blockingRead makes a read that waits until the node stops.
+func blockingRead(g *world.Gen) *world.Request {
+	const beyond = 1 << 40
+	req := g.NewRead("EPREAD", event.Selection{Kind: event.ScanPartition, From: beyond, To: event.NoVersion,
+		Limit: g.Knobs.ScanCount}, world.Argv("EPREAD", "0", "FROM", strconv.Itoa(beyond), "BLOCK", "0")...)
+	req.Blocks = true
+	return req
+}
+
+// guestMax is how long a node keeps what it watches for the sessions of one that is gone.
+const guestMax = 5 * actor.Second
+
+// disconnectClients disconnects all clients and demands that no replica watches
+// anything for them.
+func (w *runner) disconnectClients() {
+	for _, c := range w.Clients {
+		c.Resubscribe = nil
+		c.Disconnect()
+	}
+	if w.HasGroups {
+		return // dealers watch for their groups
+	}
+	deadline := w.Sched.Now() + 100*actor.Millisecond + world.LatencyMax(w.Knobs, 0, 0)
+	if len(w.Machines) > 1 {
+		deadline += guestMax + w.Net.Longest()
+	}
+	w.Checked("D5 watches")
+	w.RunUntil(deadline, func() bool { return w.CountWatches() == 0 })
+	if w.Violation == nil {
+		w.Violate(world.CheckWatches(w.CountWatches()))
+		w.CheckSettled(deadline)
+	}
+}
+
+// askCluster asks what a cluster without faults looks like, and then after the death of a node.
+func (w *runner) askCluster(c *world.Client) bool {
+	asked := w.Machines[c.At]
+	dead := w.NextMember(asked, 1)
+	ask := func(down *world.Machine) bool {
+		since, askedAgain := w.Sched.Now(), false
+		for settled := false; !settled; {
+			w.Pass(500 * actor.Millisecond)
+			w.Checked("S26 cluster")
+			req := &world.Request{Workload: w.WorkloadOf("ECLUSTER"), Args: world.Argv("ECLUSTER", "STATE"), NoExcuse: true}
+			// Late messages of a leader that is gone keep the others waiting.
+			settled = w.Sched.Now() > since+world.HeardWithin+w.Net.Longest()
+			if settled && (down == nil || !down.Process.Alive()) { // somebody may have started it again
+				req.WantReply = func(r *resp3.Value) bool {
+					if !askedAgain && slices.ContainsFunc(world.FieldList(r, "buckets"), isHandedOver) {
+						askedAgain, settled = true, false
+					} else if wrong := w.WrongInCluster(r, down); wrong != "" {
+						w.Violate(model.Violated("S26 cluster", "%s: node %d says %s", wrong, asked.Index, r))
+					}
+					return true
+				}
+			}
+			c.Queue = []*world.Request{req}
+			if !w.RunClient(c, "D8 liveness", "ECLUSTER is not answered") {
+				return false
+			}
+		}
+		return true
+	}
+	if !ask(nil) {
+		return false
+	}
+	dead.Kill("to be missed")
+	ok := ask(dead)
+	dead.Boot()
+	w.AwaitLeaders()
+	return ok && w.Violation == nil
+}
+
+// isHandedOver says whether a bucket is between two leaders because the nodes share their work, which they may do at
+// any time.
+func isHandedOver(bucket resp3.Value) bool {
+	leader, _ := bucket.Get("leader")
+	return leader.IsNull() && strings.HasPrefix(world.FieldText(&bucket, "reason"), "handed over")
+}
+
+// compareReadings reads everything from 0 on two nodes with different COUNT. Events with ranks that were stored before
+// have to come in one order. It returns false when the run is over.
+func (w *runner) compareReadings() bool {
+	if w.Knobs.Buckets == 1 || w.Plan.Script != nil || w.BeyondRepair || w.Model.MayHaveLostOrder() {
+		return true
+	}
+	before, node := w.Model.Step, w.AnyMachine().Index
+	first := w.readInOrder(node, 1000, before)
+	second := w.readInOrder(w.Members[w.Rand.Intn(len(w.Members))].Index, w.Rand.Range(7, 60), before)
+	places, last := make(map[*model.Record]int), -1
+	for i, r := range first {
+		places[r] = i
+	}
+	for _, r := range second {
+		if i, ok := places[r]; ok { // a rule may have deleted events in between
+			if w.Checked("D13 same"); i < last {
+				w.Violate(model.Violated("D13 same", "one reading from 0 has %s before %s, another one after it",
+					r.Append, first[last].Append))
+			}
+			last = i
+		}
+	}
+	return !w.Over()
+}
+
+// readInOrder returns the events with ranks that were stored before a step, as pages of a node show them.
+func (w *runner) readInOrder(node, count int, before uint64) (records []*model.Record) {
+	c := w.AddClient(node)
+	for from, more := "0", true; more && !w.Over(); {
+		req := c.Gen.NewRead("EPREAD", event.Selection{Kind: event.PullEvents, Limit: count},
+			world.Argv("EPREAD", "*", "FROM", from, "COUNT", strconv.Itoa(count))...)
+		if req.Pulled, req.NoExcuse = (&world.Pulled{}), true; from != "0" {
+			req.Pulled.From, req.Pulled.Text = w.Positions.Best(from), from
+		}
+		if c.Queue = []*world.Request{req}; !w.RunClient(c, "D8 liveness", "a page is not answered") || !req.Succeeded() {
+			break
+		}
+		records = append(records, slices.DeleteFunc(req.Pulled.Got, func(r *model.Record) bool {
+			return r.Rank == 0 || r.Step >= before
+		})...)
+		value, _ := req.Reply.Get("has_more")
+		more, _ = value.Bool()
+		from = world.FieldText(&req.Reply, "position")
+	}
+	return records
+}

@@ -1,0 +1,176 @@
+package sim
+
+import (
+	"slices"
+
+	"sierradb/commands"
+	"sierradb/commands/resp3"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/sim/internal/model"
+	"sierradb/sim/internal/world"
+	"sierradb/sim/plan"
+)
+
+// Scenario runs the commands of another Go module in a simulation. Clients of its own send them while the faults
+// strike, beside the ordinary clients. They pipeline commands, and some disconnect before the reply. Package simtest
+// runs a scenario from a test.
+//
+// The commands may read and append. They must not delete or use consumer groups, which the model would not expect.
+type Scenario struct {
+	// Commands are those of the nodes: [commands.Builtin], and the modules that were added.
+	Commands *commands.Set
+	// Next returns the words of the next command that some client sends. It must take all randomness from r.
+	Next func(r *actor.Rand) []string
+	// Check judges the run, after the faults have ended and all nodes have been restarted.
+	Check func(h *History) error
+}
+
+// History is what the commands of a [Scenario] were answered, and what they have stored.
+type History struct {
+	Calls  []Call        // in the order in which they were sent
+	Events []event.Event // by partition and sequence, so the events of each stream are in order
+}
+
+// Call is one command of a [Scenario].
+type Call struct {
+	Conn    int // number of its connection
+	Words   []string
+	Outcome Outcome     // Done, NotDone or Unknown
+	Reply   resp3.Value // zero if the connection was lost first
+}
+
+// Outcome is what a client knows about a request.
+type Outcome = model.Outcome
+
+// The outcomes.
+const (
+	Pending = model.Pending // no answer yet
+	Done    = model.Done    // answered without an error
+	NotDone = model.NotDone // answered with an error that says that nothing changed
+	Unknown = model.Unknown // it may have happened: the connection was lost, or an error says so
+)
+
+// NewScenarioPlan draws a plan for a [Scenario], like [NewClusterPlan]. No event is deleted in it, and no fault may
+// cost an acknowledged one, so a check can expect all of them.
+func NewScenarioPlan(seed uint64, nodes int) *plan.Plan {
+	for r := actor.NewRand(seed); ; {
+		if p := NewClusterPlan(r.Uint64(), nodes); p.Strict() && !p.Knobs.Deletes() {
+			p.Knobs.Drills, p.Knobs.Workers = false, 0
+			return p
+		}
+	}
+}
+
+// A scenario has so many clients, each of which sends so many pipelines of at most so many commands.
+const scenarioClients, scenarioPipelines, scenarioDepth = 4, 25, 3
+
+// scenarioRun is a scenario under way. It is nil in an ordinary run, where its methods do nothing.
+type scenarioRun struct {
+	*Scenario
+	w       *world.World
+	rand    *actor.Rand
+	calls   []Call
+	conns   int // opened so far
+	working int // clients that have commands left or wait for replies
+	ended   bool
+}
+
+func newScenarioRun(w *world.World, s *Scenario) *scenarioRun {
+	if s == nil {
+		return nil
+	}
+	w.HasScenario = true
+	w.Commands = s.Commands
+	w.Model.TakesAny = true
+	w.Model.Largest.LargestAppend = w.Knobs.SegmentSize // the model sees these appends only once they are visible
+	return &scenarioRun{Scenario: s, w: w, rand: actor.NewRand(actor.Mix(w.Plan.Seed) + 0x5ce)}
+}
+
+func (s *scenarioRun) begin() {
+	for ; s != nil && s.working < scenarioClients; s.working++ {
+		c := &scenarioClient{scenarioRun: s, left: scenarioPipelines}
+		c.wait()
+	}
+}
+
+func (s *scenarioRun) done() bool { return s == nil || s.working == 0 }
+
+func (s *scenarioRun) end() {
+	if s != nil {
+		s.ended = true
+		s.w.CloseLines()
+	}
+}
+
+// check gives the scenario its history. It returns false when the run is over.
+func (s *scenarioRun) check() bool {
+	if s == nil {
+		return true
+	}
+	h := &History{Calls: s.calls}
+	for _, p := range s.w.Model.Partitions {
+		for _, r := range p.Records {
+			if r.Append.IsAdopted() {
+				h.Events = append(h.Events, r.Clone())
+			}
+		}
+	}
+	if err := s.Check(h); err != nil {
+		s.w.Violate(model.Violated(scenarioCheck, "%v", err))
+	}
+	return !s.w.Over()
+}
+
+// scenarioClient is one client of a scenario.
+type scenarioClient struct {
+	*scenarioRun
+	line *world.Line
+	conn int
+	left int // pipelines
+}
+
+func (c *scenarioClient) wait() {
+	c.w.Sched.After(world.Choose(c.rand, 100*actor.Microsecond, actor.Millisecond, 30*actor.Millisecond,
+		200*actor.Millisecond), c.act)
+}
+
+// act sends the next pipeline, if the last one is answered or lost.
+func (c *scenarioClient) act() {
+	busy := !c.line.Lost() && len(c.line.Waiting) > 0
+	switch {
+	case c.ended || c.left == 0 && !busy:
+		c.working--
+		return
+	case c.line.Lost():
+		c.line, c.conn = c.w.Dial(c.rand), c.conns
+		c.conns++
+	case !busy:
+		c.left--
+		for range c.rand.Range(1, scenarioDepth) {
+			c.send(c.Next(c.rand))
+		}
+		if c.rand.Chance(1, 8) {
+			c.w.Sched.After(actor.Instant(c.rand.Uint64n(uint64(2*actor.Millisecond))), c.line.Close)
+		}
+	}
+	c.wait()
+}
+
+func (c *scenarioClient) send(words []string) {
+	n := len(c.calls)
+	c.calls = append(c.calls, Call{Conn: c.conn, Words: slices.Clone(words), Outcome: Unknown})
+	c.line.Send(func(reply resp3.Value) {
+		call := &c.calls[n]
+		switch code := world.ErrorCode(reply); {
+		case code == "":
+			call.Outcome = Done
+		case world.OutcomeOf(code) != commands.Unknown:
+			call.Outcome = NotDone
+		}
+		call.Reply = reply
+	}, words...).OfScenario = true
+}
+
+// scenarioCheck names the violation of a scenario's own check, which is no property of the server.
+const scenarioCheck = "scenario"
