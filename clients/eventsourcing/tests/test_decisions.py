@@ -42,6 +42,7 @@ def test_strict_client_takes_any_type_and_tag() -> None:
     assert len(list(recorder.read(query))) == len(list(recorder.read(query, limit=1))) == 1
     with recorder.subscribe(query) as subscription:
         assert next(subscription).event.tags == ["a*"]
+    assert recorder.append([DCBEvent("Named", b"", ["name:Ann "])])
 
 
 @pytest.fixture

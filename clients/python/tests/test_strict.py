@@ -124,6 +124,15 @@ def test_older_node_proves_nothing_about_a_lost_try(client: Any) -> None:
         db.commit(SOLD)
 
 
+@both
+def test_keep_says_that_a_try_without_a_reply_may_have_set_the_policy(client: Any) -> None:
+    db = client(scripted(None, b"-NOPERM the user may not delete\r\n")[0])
+    with pytest.raises(sierradb.SierraError, match=r"^NOPERM .*; the policy may have been set"):
+        db.keep("log-", max_length=2)
+    with pytest.raises(sierradb.SierraError, match=r"may not delete$"):
+        db.keep("log-", max_length=2)
+
+
 MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("no wildcard", lambda db: list(db.follow(prefix="order-*", until_end=True))),
     ("no wildcard", lambda db: list(db.streams("*"))),
@@ -137,6 +146,9 @@ MISTAKES: list[tuple[str, Callable[[Any], object]]] = [
     ("range is empty", lambda db: list(db.read("a", 1, stop=3, backwards=True))),
     ("max_age has no unit", lambda db: db.keep("log-", max_age=30)),
     ("another hash tag", lambda db: db.find("{schools}", Query(prefixes=["{school}"]))),
+    ("another hash tag", lambda db: list(db.follow(partition="{a}", prefix="log-{b}", until_end=True))),
+    ("another hash tag", lambda db: list(db.read_partition("{a}", query=Query(prefixes=["{b}"])))),
+    ("a number counts seconds", lambda db: db.append("a", "B", time=20260101)),
     ("lacks the braces", lambda db: db.decide("{school}", Query(prefixes=["school"]), lambda _: None)),
     ("no wildcard in a stream id", lambda db: list(db.read("cart-*"))),
     ("no wildcard for event names", lambda db: list(db.follow(events=["*"], until_end=True))),
@@ -174,6 +186,9 @@ def test_what_is_meant_is_not_reported(client: Any, server: Server, caplog: pyte
     assert len(list(db.follow(sierradb.since(3600), query=odd, until_end=True, strict=False))) == 1
     assert len(list(db.read("{s}*", strict=False))) == 1
     assert len(db.find("{order-{s}}", Query(prefixes=["{s}", "order-{s}", "order-", "{"])).events) == 2
+    for partition in ("{t}", 3, "550e8400-e29b-41d4-a716-446655440000"):
+        assert not list(db.read_partition(partition, prefix="log-{t}"))
+    db.append("old", "Born", time=datetime(1970, 8, 23))
     db.create_group("g", start=sierradb.since(0), timeout=timedelta(hours=8))
     db.keep("log-", max_age=None, max_length=1)
     db.keep("log-")

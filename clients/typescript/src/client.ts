@@ -14,7 +14,7 @@ import { lazy, type Page } from './page.js';
 import { checkStart } from './position.js';
 import type { Query } from './query.js';
 import * as retention from './retention.js';
-import { checkFilter, checkPrefix, checkSelection, checkStream, narrowing, select, type Narrowed } from './selection.js';
+import { checkFilter, checkHashTags, checkPrefix, checkSelection, checkStream, checkUndefined, narrowing, select, type Narrowed } from './selection.js';
 import { transaction, type Appended } from './transaction.js';
 import { work, type Working } from './worker.js';
 
@@ -149,6 +149,8 @@ export class SierraDB<E extends Events = Events> {
     if (Number.isNaN(stop - start) || stop === null) throw new TypeError('start and stop must be numbers: readPartition(partition, start, stop, filter)');
     this.#checkOptions('readPartition', filter, ['prefix', 'events', 'query', 'strict']);
     checkFilter(this.#mistakes, filter, filter);
+    checkHashTags(this.#mistakes, partition, filter, filter);
+    checkUndefined(this.#mistakes, filter);
     for (let more = true; more && start < stop; ) {
       const reply: Scanned = await this.#shared.ask(['EPREAD', partition, 'FROM', start, 'COUNT', Math.min(page, stop - start), ...narrowing(filter)]);
       for (const e of reply.events) if (e.partition_sequence < stop) yield event(e);
@@ -331,7 +333,8 @@ export class SierraDB<E extends Events = Events> {
   async createGroup(group: string, what: Group = {}): Promise<void> {
     if ('query' in Object(what) || 'tags' in Object(what)) throw new TypeError('a group selects by prefix and events only');
     this.#checkOptions('createGroup', what, ['prefix', 'events', 'from', 'timeout', 'tries', 'strict']);
-    checkFilter(this.#mistakes, { events: what.events ?? [] }, what);
+    checkFilter(this.#mistakes, what, what);
+    checkUndefined(this.#mistakes, what);
     checkStart(this.#mistakes, what.from);
     checkLease(this.#mistakes, 'timeout', what.timeout);
     await this.#shared.ask(['EGROUP', 'CREATE', group, ...settings(what)]);

@@ -4,8 +4,8 @@ import { event, type Event, type Events, type New, type Stored } from './event.j
 import { strictOf, type Mistakes, type Strictness } from './mistakes.js';
 import { checkCallback, checkOptions, texts } from './options.js';
 import { filterOf, type Query } from './query.js';
-import { canonical, checkFilter, keyOf } from './selection.js';
-import { StrictCheck } from './strict.js';
+import { checkFilter, checkHashTags, isInBraces } from './selection.js';
+import { doubtAbout, StrictCheck } from './strict.js';
 import { transaction, type Appended } from './transaction.js';
 
 /** The result of `find`. `nextSequence` is where the search ended: give it to `appendUnless` as `start`. */
@@ -47,8 +47,10 @@ export async function appendUnless<E extends Events>(
   checkScope(key, start);
   checkOptions(true, 'appendUnless', options, ['strict']);
   const strict = strictOf(options);
-  const check = strict === false ? undefined : new StrictCheck(strict ?? connection.mistakes.strict);
-  return transaction(connection, events, ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start], key, check);
+  const words = ['WITHPOSITION', 'UNLESS', ...filterOf(query), 'FROM', start];
+  checkFilter(connection.mistakes, { query }, options);
+  const check = strict === false ? undefined : new StrictCheck(strict ?? connection.mistakes.strict, () => doubtAbout(key, query, events));
+  return transaction(connection, events, words, key, check, options);
 }
 
 export async function decide<E extends Events>(
@@ -83,12 +85,11 @@ export async function decide<E extends Events>(
 /** Reports a query that can't find what it looks for. */
 function checkSearch(mistakes: Mistakes, key: string, query: Query, options: Strictness): void {
   checkFilter(mistakes, { query }, options);
-  if (!/^\{.+\}$/s.test(key)) return;
+  checkHashTags(mistakes, key, { query }, options);
+  if (!isInBraces(key)) return;
   for (const prefix of texts('query.prefixes', query.prefixes)) {
     if (`{${prefix}}` === key && !prefix.includes('{')) {
       mistakes.report(`a prefix lacks the braces of the key, which are part of the stream ids; in place of "${prefix}", pass "${key}"`, options);
-    } else if (/^[^{]*\{[^}]+\}/.test(prefix) && keyOf(prefix) !== canonical(key)) {
-      mistakes.report(`a prefix has another hash tag than the key, and a search sees only the partition of its key; compare "${prefix}" with "${key}"`, options);
     }
   }
 }

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { Word } from './link.js';
-import type { Mistakes } from './mistakes.js';
+import type { Mistakes, Strictness } from './mistakes.js';
 import { checkOptions, texts } from './options.js';
 import { bytesOf, printable, valueOf } from './values.js';
 
@@ -52,7 +52,7 @@ export type Options = {
   id?: string;
   time?: Date | number;
   tags?: readonly string[] | undefined;
-} & Keyed;
+} & Keyed & Strictness;
 
 /** A UUID in place of the partition key that the stream id gives. That of the first event holds for a transaction. */
 export type Keyed = { partitionKey?: string | undefined };
@@ -81,18 +81,34 @@ export function sent(e: { stream: string; name: string; data?: unknown } & Optio
   return { id, expected, words, tagged: tags.length > 0 };
 }
 
-const eventOptions = ['expected', 'metadata', 'id', 'time', 'tags', 'partitionKey'];
+const eventOptions = ['expected', 'metadata', 'id', 'time', 'tags', 'partitionKey', 'strict'];
 const readFields = ['stream', 'name', 'version', 'data', 'payload', 'rawMetadata', 'partition', 'sequence', 'position', 'more',
   'key', 'transaction', 'tries', 'receipt', 'cause', 'reason'];
 
 /** Checks the options of an event, beside which it has some `fields`. One that was read may be appended with all of its own. */
-export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields: string[], at = ''): void {
+export function checkEvent(mistakes: Mistakes, call: string, e: Options, fields: string[], at = '', how: Strictness = {}): void {
   const own = typeof e === 'object' && e !== null && 'rawMetadata' in e ? readFields : [];
   checkOptions(mistakes.strict, call, e, [...fields, ...eventOptions, ...own], at);
-  if (own.length === 0 && looksLikeSeconds(Number(e.time))) {
-    mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)');
+  if (own.length > 0) return;
+  const strictness = { strict: e.strict ?? how.strict };
+  checkTags(mistakes, e.tags, strictness);
+  if (looksLikeSeconds(Number(e.time))) {
+    mistakes.report('the time of an event lies in 1970, because a number counts milliseconds and not seconds; pass a Date, as in new Date(seconds * 1000)', strictness);
+  }
+  if (looksLikeDate(e.time)) {
+    mistakes.report(`the time of an event lies in 1970, because a number counts milliseconds and is no date; in place of ${String(e.time)}, pass a Date`, strictness);
   }
 }
+
+/** Reports a tag such as a part of 'a, b'. */
+export function checkTags(mistakes: Mistakes, tags: unknown, call: Strictness): void {
+  const odd: unknown = [tags].flat().find((tag) => typeof tag === 'string' && tag !== tag.trim());
+  if (odd === undefined) return;
+  mistakes.report(`a tag begins or ends with white space, which makes it another tag; remove that from ${JSON.stringify(odd)}, or pass { strict: false }`, call);
+}
+
+/** Whether the digits of a time spell a date, as in 20260101. */
+const looksLikeDate = (time: Options['time']): boolean => /^(19|20)\d\d(0[1-9]|1[0-2])(0[1-9]|[12]\d|3[01])$/.test(String(time));
 
 /** Whether a time would lie in the years 2001 to 2286 if it counted seconds. */
 export const looksLikeSeconds = (time: number): boolean => time >= 1e9 && time < 1e10;

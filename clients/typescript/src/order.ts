@@ -12,6 +12,7 @@ const partitionCommands: Word[] = ['EPREAD', 'EPSEQ'];
  */
 export class Order {
   readonly #waiting = new Map<string, (() => void)[]>(); // by the key of an append that may be repeated
+  readonly #settled = new Set(['']); // the doubts of the checked appends that have succeeded
 
   /** Makes one try of a command. `key` returns its partition key, and is called only if the key matters. */
   send(link: Link, words: Word[], overdue: Promise<never>, key: () => string, check: StrictCheck | undefined): Promise<unknown> {
@@ -20,9 +21,22 @@ export class Order {
     if (!mayRepeat && this.#waiting.size === 0) return send();
     const name = normalized(key());
     const queue = this.#waiting.get(name);
-    // An append that waits goes without the check. Otherwise each of a burst would wait for the commit of the one before.
-    if (queue) return enqueue(queue, overdue, mayRepeat ? () => link.send(words, overdue) : send);
-    return check && mayRepeat ? this.#holdOthers(name, (release) => check.send(link, words, overdue, release)) : send();
+    if (queue) return enqueue(queue, overdue, () => this.send(link, words, overdue, key, this.#afterWaiting(link, check)));
+    if (!check || !mayRepeat) return send();
+    return this.#holdOthers(name, async (release) => {
+      const doubt = check.doubt();
+      const reply = await check.send(link, words, overdue, release);
+      this.#settled.add(doubt);
+      return reply;
+    });
+  }
+
+  /**
+   * An append that has waited keeps its check only if that may give a new warning. Otherwise each append of a burst would
+   * wait for the commit of the one before.
+   */
+  #afterWaiting(link: Link, check: StrictCheck | undefined): StrictCheck | undefined {
+    return check?.mayRepeat(link) && this.#settled.has(check.doubt()) ? undefined : check;
   }
 
   /** Lets the commands with a key wait until `send` calls its argument, or has ended. */

@@ -1,7 +1,7 @@
 /** What a follow loop reads, and the command that reads it. */
 import { createHash } from 'node:crypto';
 import { SierraError } from './errors.js';
-import { keyed, type Keyed } from './event.js';
+import { checkTags, keyed, type Keyed } from './event.js';
 import type { Word } from './link.js';
 import type { Mistakes, Strictness } from './mistakes.js';
 import { filterOf, nameList, type Query } from './query.js';
@@ -49,10 +49,17 @@ export function checkStream(mistakes: Mistakes, id: unknown, call: Strictness): 
   if (isStarred(id)) mistakes.report(`a * at the end of a stream id is no wildcard; in place of "${id}", follow a prefix. ${ifMeant}`, call);
 }
 
-/** Reports a prefix or an event name that looks like a pattern or a list. */
-export function checkFilter(mistakes: Mistakes, { prefix, events, query }: Narrowed, call: Strictness): void {
+/** Reports a prefix or an event name that looks like a pattern or a list, and a tag with white space around it. */
+export function checkFilter(mistakes: Mistakes, filter: Narrowed, call: Strictness): void {
+  const { prefix, events, query } = filter;
   checkPrefix(mistakes, prefix, call);
-  const lists = [events, ...[query?.items ?? []].flat().map((item) => item?.names)];
+  const prefixes = prefixesOf(filter);
+  if (prefixes.length === 1 && prefixes[0]!.replace(hashTag, '').includes(',')) {
+    mistakes.report(`a comma does not separate prefixes; "${prefixes[0]}" is one prefix: give each by itself in query.prefixes. ${ifMeant}`, call);
+  }
+  const items = [query?.items ?? []].flat();
+  for (const item of items) checkTags(mistakes, item?.tags, call);
+  const lists = [events, ...items.map((item) => item?.names)];
   for (const names of lists.map((list) => [list ?? []].flat())) {
     const starred = names.find(isStarred);
     if (starred) mistakes.report(`a * at the end of an event name is no wildcard; in place of "${starred}", list the names. ${ifMeant}`, call);
@@ -62,9 +69,36 @@ export function checkFilter(mistakes: Mistakes, { prefix, events, query }: Narro
   }
 }
 
+const hashTag = /\{([^}]*)\}/;
+
+export const hasHashTag = (id: string): boolean => Boolean(hashTag.exec(id)?.[1]);
+
+/** Whether a key is a name in braces. Any other key may hold streams with any id. */
+export const isInBraces = (key: unknown): key is string => typeof key === 'string' && /^\{.+\}$/s.test(key);
+
+const prefixesOf = ({ prefix, query }: Narrowed): string[] => [prefix || query?.prefixes].flat().filter((one) => typeof one === 'string');
+
+/** Reports a prefix that no stream of a key can have. The number of a partition may come from a loop over all of them. */
+export function checkHashTags(mistakes: Mistakes, key: unknown, filter: Narrowed, call: Strictness): void {
+  if (!isInBraces(key)) return;
+  const apart = prefixesOf(filter).find((prefix) => hasHashTag(prefix) && keyOf(prefix) !== canonical(key));
+  if (apart) mistakes.report(`a prefix has another hash tag than the key, and only the partition of the key is read; compare "${apart}" with "${key}"`, call);
+}
+
+/** Reports an option that is given without a value, as a misspelt property gives it, so that more events are selected. */
+export function checkUndefined(mistakes: Mistakes, what: Selected): void {
+  if (what.stream || what.streams || what.query) return; // these take the place of the options
+  const narrowed = what.prefix || what.events || what.partition !== undefined;
+  const options: (keyof Selected)[] = narrowed ? ['prefix'] : ['prefix', 'events', 'query', 'partition'];
+  const missing = options.find((name) => name in what && (what[name] === undefined || what[name] === null));
+  if (missing) mistakes.report(`an option that is undefined excludes no event; give ${missing} a value, or leave it out`, what);
+}
+
 /** Reports a selection that is wider or narrower than it looks. */
 export function checkSelection(mistakes: Mistakes, what: Selected): void {
   checkFilter(mistakes, what, what);
+  checkHashTags(mistakes, what.partition, what, what);
+  checkUndefined(mistakes, what);
   for (const id of [what.stream, what.streams].flat()) checkStream(mistakes, id, what);
   const narrowed = what.stream || what.streams || what.prefix || what.events || what.query || what.partition !== undefined;
   if (!narrowed && ('stream' in what || 'streams' in what)) {
@@ -107,7 +141,7 @@ const namespace = Buffer.from('219bd637e27953e99e2beabe5d9120cc', 'hex');
 
 /** The partition key that a stream id gives: the version 5 UUID of its hash tag, or of the whole id. */
 export function keyOf(stream: string): string {
-  const b = createHash('sha1').update(namespace).update(/\{([^}]*)\}/.exec(stream)?.[1] || stream).digest();
+  const b = createHash('sha1').update(namespace).update(hashTag.exec(stream)?.[1] || stream).digest();
   b[6] = (b[6]! & 0x0f) | 0x50;
   b[8] = (b[8]! & 0x3f) | 0x80;
   return canonical(b.toString('hex', 0, 16));

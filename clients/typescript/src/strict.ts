@@ -1,18 +1,43 @@
 import { ErrorReply } from 'redis';
 import type { Link, Word } from './link.js';
 import type { Mistakes } from './mistakes.js';
+import { texts } from './options.js';
+import type { Query } from './query.js';
+import { canonical, hasHashTag, isInBraces, keyOf } from './selection.js';
 
 const wordIndex = 3; // STRICT follows ETAPPEND WITHPOSITION UNLESS
 
 const isVerdict = (e: unknown): boolean => e instanceof Error && e.message.startsWith('INVALIDARG STRICT:');
 const isUnknownWord = (e: Error): boolean => !isVerdict(e) && /^INVALIDARG .*got "STRICT"/.test(e.message);
 
+type Candidate = { stream: string; name: string; tags?: readonly string[] | undefined };
+
+/**
+ * Names the demands of STRICT that an append seems to miss, or returns the empty string. It only tells which appends are
+ * worth a wait for the check: the verdict depends on the number of partitions, and comes from the node.
+ */
+export function doubtAbout(key: string, query: Query, events: Candidate[]): string {
+  if (!isInBraces(key)) return 'key';
+  const prefixes = texts('prefixes', query.prefixes);
+  const doubts: string[] = [];
+  if (prefixes.length === 0 || prefixes.includes('')) doubts.push('no prefix');
+  else if (prefixes.some((prefix) => !hasHashTag(prefix) || keyOf(prefix) !== canonical(key))) doubts.push('hash tag');
+  const inside = events.filter((e) => prefixes.length === 0 || prefixes.some((prefix) => String(e.stream).startsWith(prefix)));
+  const items = [query.items ?? []].flat().map((item) => ({ names: texts('names', item.names), tags: texts('tags', item.tags) }));
+  const named = inside.flatMap((e) => items.filter(({ names }) => names.length === 0 || names.includes(e.name)).map((item) => ({ e, item })));
+  const matches = named.some(({ e, item }) => item.tags.every((tag) => texts('tags', e.tags).includes(tag)));
+  if (inside.length === 0) doubts.push('streams');
+  else if (items.length > 0 && !matches) doubts.push(named.length > 0 ? 'tags' : 'names');
+  return doubts.join();
+}
+
 /** Asks the nodes to check the condition of one append, and repeats the append without the check where it must. */
 export class StrictCheck {
   #verdict?: string;
   #skipped = false;
 
-  constructor(readonly failsOnVerdict: boolean) {}
+  /** `doubt` returns the result of `doubtAbout` for the append. */
+  constructor(readonly failsOnVerdict: boolean, readonly doubt: () => string) {}
 
   /** Whether a try on a link may be refused and then repeated without STRICT, although the client is not strict. */
   mayRepeat(link: Link): boolean {

@@ -2,6 +2,7 @@ import type { Connection } from './connection.js';
 import { SierraError } from './errors.js';
 import { checkEvent, sent, type Events, type New } from './event.js';
 import type { Word } from './link.js';
+import type { Strictness } from './mistakes.js';
 import type { StrictCheck } from './strict.js';
 
 /**
@@ -22,13 +23,13 @@ const keywords = ['EVENT_ID', 'PARTITION_KEY', 'EXPECTED_VERSION', 'TIMESTAMP', 
 
 /** Appends all events or none. `options` come before the key, which is that of the first stream by default. */
 export async function transaction<E extends Events>(
-  connection: Connection, events: New<E>[], options: Word[], key?: string, check?: StrictCheck,
+  connection: Connection, events: New<E>[], options: Word[], key?: string, check?: StrictCheck, how?: Strictness,
 ): Promise<Appended> {
   if (!Array.isArray(events)) {
     throw new TypeError('appendAll takes an array of events: appendAll([{ stream, name, data }])');
   }
   if (events.length === 0) throw new TypeError('appendAll needs at least one event');
-  events.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`));
+  events.forEach((e, i) => checkEvent(connection.mistakes, 'appendAll', e, ['stream', 'name', 'data'], `events[${i}].`, how));
   const all = events.map((e, i) => sent(e, `events[${i}].`));
   // Older servers know only EMAPPEND.
   const takesTags = options.includes('UNLESS') || all.some((one) => one.tagged);

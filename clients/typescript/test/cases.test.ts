@@ -87,9 +87,9 @@ function same(e: Event, want: Partial<Fields>): void {
 async function run(db: SierraDB, shared: Run, { do: what, ...step }: Step): Promise<unknown> {
   const { url, kept } = shared;
   const stream = step.stream === undefined ? undefined : raw(step.stream).toString();
-  const filter = { prefix: step.prefix, events: step.names, query: step.query };
+  const filter = { ...(step.prefix !== undefined && { prefix: step.prefix }), ...(step.names && { events: step.names }), ...(step.query && { query: step.query }) };
   const keyed = { partitionKey: step.key };
-  const selection = { ...(stream !== undefined && { stream }), ...(step.streams && { streams: step.streams }), partition: step.partition, untilEnd: !step.limit, ...filter, ...keyed };
+  const selection = { ...(stream !== undefined && { stream }), ...(step.streams && { streams: step.streams }), ...(step.partition !== undefined && { partition: step.partition }), untilEnd: !step.limit, ...filter, ...keyed };
   switch (what) {
     case 'append': {
       const { stream, name, data, ...options } = added(step.event!);
@@ -321,7 +321,7 @@ for (const { name, steps, buckets = 1, nodes: count = 1, strict, ...unknown } of
           assert.deepEqual(Object.keys(step).filter((field) => !known.includes(field)), []);
           if (step.lost) losses++;
           await check(step, run(step.lost ? unlucky : direct, shared, step));
-          if (!step.lost) shared.warnings += warn.mock.calls.filter((call) => String(call.arguments[0]).startsWith('STRICT:')).length;
+          if (!step.lost) shared.warnings += warn.mock.calls.filter((call) => (call.arguments[1] as unknown) === 'SierraDBWarning').length;
           warn.mock.resetCalls();
         }
       },

@@ -59,6 +59,20 @@ test('later calls with the same key do not overtake a repeat without the word', 
   }
 });
 
+test('an append that waits behind another gets its warning, and a burst does not wait for each commit', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {});
+  const db = open(t, (await Server.start(t)).url, false);
+  const link = t.mock.method(Link.prototype, 'send');
+  const sell = (tag: string) => db.appendUnless('{s}', { prefixes: ['{s}'], items: [{ tags: [tag] }] }, [{ stream: '{s}log', name: 'Sold', tags: [tag] }]);
+  const checked = () => link.mock.calls.filter((call) => call.arguments[0].includes('STRICT')).length;
+  const results = await Promise.all([sell('a'), sell('b'), db.appendUnless('{s}', seat, blind), sell('c')]);
+  assert.deepEqual(results.flatMap((appended) => appended.versions), [0, 1, 2, 3]);
+  assert.deepEqual(warn.mock.calls.map((call) => /no new event has the tags/.test(String(call.arguments[0]))), [true]);
+  assert.equal(checked(), 2);
+  await Promise.all([sell('d'), db.appendUnless('{s}', seat, blind), db.appendUnless('{s}', seat, blind)]);
+  assert.equal(checked(), 3);
+});
+
 test('other keys and strict clients do not wait for a checked append', async (t) => {
   const server = await Server.start(t);
   for (const [strict, stream] of [[false, '{other}log'], [true, '{s}log']] as const) {
@@ -166,6 +180,10 @@ test('a call can say that a likely mistake is intended', async (t) => {
     [(db, how) => db.keep('a-', { maxLength: 9 }).then(() => db.keep('a-', { maxLength: undefined, ...how })), /its limits are undefined/],
     [(db, how) => db.keep({ prefix: '' }, { maxLength: 9, ...how }), /trims all streams/],
     [(db, how) => db.find('{s}', { prefixes: ['log-{t}'] }, 0, how), /another hash tag/],
+    [(db, how) => list(db.follow('', { prefix: undefined as never, events: ['A'], untilEnd: true, ...how })), /give prefix a value/],
+    [(db, how) => db.append('a', 'Sold', 1, { time: 20260101, ...how }), /is no date/],
+    [(db, how) => db.appendAll([{ stream: 'a', name: 'Sold', tags: ['seat '], ...how }]), /white space/],
+    [(db, how) => db.createGroup('both', { prefix: 'a,b', ...how }), /does not separate prefixes/],
     [(db, how) => db.decide('{s}', { prefixes: ['s'] }, () => [], how), /lacks the braces/],
     [(db, how) => db.decide('{s}', seat, () => undefined, how), /return \[\]/],
     [(db, how) => list(db.follow('', { events: ['A,B'], untilEnd: true, ...how })), /a comma does not separate/],
@@ -181,6 +199,11 @@ test('a call can say that a likely mistake is intended', async (t) => {
   }
   await assert.rejects(list(strict.pages('', { streams: ['a', 'order-*'], untilEnd: true })), /stream id is no wildcard/);
   await assert.rejects(strict.createGroup('g', { events: ['A,B'] }), /a comma does not separate/);
+  await assert.rejects(list(strict.pages('', { partition: '{s}', prefix: 'log-{t}', untilEnd: true })), /another hash tag/);
+  await assert.rejects(list(strict.readPartition('{s}', 0, 9, { query: { prefixes: ['{t}'] } })), /another hash tag/);
+  await assert.rejects(list(strict.readPartition(0, 0, 9, { query: undefined })), /give query a value/);
+  await assert.rejects(strict.createGroup('g', { prefix: undefined as never }), /give prefix a value/);
+  for (const partition of ['{t}', 3]) await list(strict.readPartition(partition, 0, 9, { prefix: 'log-{t}', query: undefined }));
   await strict.find('{order-{9}}', { prefixes: ['invoice-{9}', 'order-', '{'] });
   await strict.keep({ allStreams: true }, { maxLength: 5, maxAge: undefined });
   assert.deepEqual((await strict.policies()).map((p) => [p.prefix, p.maxLength]), [['', 5]]);

@@ -59,7 +59,7 @@ class TaggedLog:
     def append(self, events: Sequence[DCBEvent], condition: DCBAppendCondition | None) -> int:
         db, new = self.datastore.db, [New(self.stream, e.type, e.data, tags=e.tags) for e in events]
         if condition is None:
-            return db.commit(new).sequence + len(new)
+            return db.commit(new, strict=False).sequence + len(new)  # a tag may be any text
         query, after, too_large = self._query(condition.fail_if_events_match), condition.after or 0, 0
         while True:
             try:

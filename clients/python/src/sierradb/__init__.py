@@ -215,7 +215,7 @@ class SierraDB:
         strict: bool | None = None,
     ) -> Iterator[Event]:
         """The events of a partition with sequences from `start` up to, but not including, `stop`."""
-        only = narrowing(self._commands.strictness, prefix, events, query, strict)
+        only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     def sequence(self, partition: int | str) -> int | None:
@@ -260,7 +260,7 @@ class SierraDB:
         In a store of format 5, an event that was appended after the reply to another one, or after reading it, comes
         after that one, whatever their streams."""
         refuse_deferred("on_passed", on_passed)
-        only = narrowing(self._commands.strictness, prefix, events, query, strict)
+        only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         steps = _follow.pages(self._commands, position, what, until_end, positions=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
@@ -281,7 +281,7 @@ class SierraDB:
     ) -> Iterator[Page]:
         """`follow` in pages of up to 1,000 events, each page with one position: the fast way to rebuild a read model.
         The events have no positions of their own. A page without events takes the place of `on_passed`."""
-        only = narrowing(self._commands.strictness, prefix, events, query, strict)
+        only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         return self._pages(
             _follow.pages(self._commands, position, what, until_end, positions=False, strict=strict), until_end

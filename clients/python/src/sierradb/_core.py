@@ -34,6 +34,7 @@ from ._events import (
     listed,
     named,
     seconds,
+    texts,
     words,
 )
 from ._pages import PACKED, events_of
@@ -166,18 +167,20 @@ class Commands:
         check: ConditionCheck | None = None,
         seeks_newer: bool = False,
         timeout: float | None = None,
+        effect: str = "",
     ) -> Asked:
         """Sends a command until it is answered. All commands here may be sent twice: reads change nothing, and events
         have ids. With `once`, a command that may have been carried out is not sent again. With
         `seeks_newer`, a command that a node does not know is sent to the other nodes, and so is every append.
-        A `timeout` replaces the patience, also before a server has answered."""
+        A `timeout` replaces the patience, also before a server has answered. `effect` is added to the error if a try
+        may have been carried out."""
         tries, began, pause, landed, silence = 0, 0.0, 0.01, False, 0.0
         refusing: set[int] = set()
         older = _OlderNodes(self.nodes if seeks_newer or events else 1)
         since = time.monotonic() if timeout is None and not endless else math.inf
         while True:
             if self.closed:
-                raise _outcome(Closed(), events, landed)
+                raise _outcome(Closed(), events, landed, effect)
             node, asked = self.node, time.monotonic()
             hasty = self.nodes > 1 and not (landed or follows or once)
             try:
@@ -185,7 +188,7 @@ class Commands:
                 self.met, self.silent_since = True, math.inf
                 return reply
             except Overdue as e:
-                raise _outcome(e, events, landed) from None
+                raise _outcome(e, events, landed, effect) from None
             except redis.DataError as e:
                 raise _wrong_type(words) or e from None
             except (redis.ResponseError, *LOST) as e:
@@ -203,11 +206,11 @@ class Commands:
             if code in REFUSED:
                 refusing.add(node % self.nodes)
                 if len(refusing) == self.nodes:
-                    raise _outcome(error, events, landed)
+                    raise _outcome(error, events, landed, effect)
             elif conditional and landed and code == "TOOLARGE":  # the work depends on the state of the leader's index
                 raise Unknown([str(e.id) for e in events], error)
             elif code and not _may_pass(code, error) and not (code == "DBOPFAILED" and events):
-                raise _outcome(error, events, landed)
+                raise _outcome(error, events, landed, effect)
             tries, began = tries + 1, began or time.monotonic()  # a program that was busy has not waited yet
             took, limit = time.monotonic() - asked, self.hasty if hasty else self.limit
             if 0.9 * limit < took < 2 * limit:  # else the node has refused, or the program was busy
@@ -221,7 +224,7 @@ class Commands:
                 if not (endless and self.met):
                     if timeout is None and (code == "LOADING" or not self.met):
                         error.args = (f"{str(error).rstrip('.')}; {_NOT_UP}",)
-                    raise _outcome(error, events, landed)
+                    raise _outcome(error, events, landed, effect)
                 log.warning("still waiting for a server that answers: %s", error)
                 began, silence = time.monotonic(), 0.0
             if code in ELSEWHERE | REFUSED and self.node == node:  # else another thread has gone on
@@ -238,6 +241,8 @@ class Commands:
 
     def _check_new(self, new: New, strict: bool | None) -> None:
         self.strictness.check_list("tags", new.tags, strict)
+        self.strictness.check_tags(texts("tags", new.tags), strict)
+        self.strictness.check_time(new.time, strict)
         self.strictness.check_line_break(new.stream, strict)
 
     def append(self, new: New, strict: bool | None = None) -> Steps:
@@ -394,11 +399,13 @@ def _code(e: Exception) -> tuple[str, str]:
     return code or "ERR", f"{code or 'ERR'} {text}"
 
 
-def _outcome(error: Exception, events: Sequence[New], landed: bool) -> Exception:
+def _outcome(error: Exception, events: Sequence[New], landed: bool, effect: str) -> Exception:
     """What the caller is told after the last try, if one of them may have landed."""
     code = error.code if isinstance(error, SierraError) else ""
     if events and landed and code not in SURE and not _passed(error, events):
         return Unknown([str(e.id) for e in events], error)
+    if effect and landed:
+        error.args = (f"{str(error).rstrip('.')}; {effect}",)
     return error
 
 

@@ -81,7 +81,7 @@ def create(
 ) -> Steps:
     if start and not isinstance(start, str | bytes):
         raise TypeError(f"start is a {type(start).__name__}, expected a position, LATEST or since(time)")
-    only = narrowing(commands.strictness, prefix, events, None, strict)
+    only = narrowing(commands.strictness, None, prefix, events, None, strict)
     check_since(commands.strictness, start, strict)
     settings = ["FROM", *(start or "0").split(), *_timeout(commands, timeout, strict), "TRIES", tries]
     yield Give((yield from commands.ask(["EGROUP", "CREATE", group, *only, *settings])))

@@ -58,8 +58,10 @@ def filter_of(query: Query) -> list[str]:
 def checked_filter(strictness: Strictness, query: Query, strict: bool | None) -> list[str]:
     """`filter_of`, which also reports probable mistakes."""
     words = filter_of(query)
+    strictness.check_prefix_list(query.prefixes, strict)
     for item in query.items:
         strictness.check_names(item.names, strict)
+        strictness.check_tags(item.tags, strict)
         for tag in item.tags:
             if tag.endswith("*"):
                 remedy = f"in place of {tag!r}, give the events a tag that they share"
@@ -76,15 +78,25 @@ def check_prefix(prefix: object) -> None:
 
 
 def narrowing(
-    strictness: Strictness, prefix: str, events: Iterable[str] | None, query: Query | None, strict: bool | None
+    strictness: Strictness,
+    partition: int | str | None,
+    prefix: str,
+    events: Iterable[str] | None,
+    query: Query | None,
+    strict: bool | None,
 ) -> list[str]:
-    """The options of EPREAD for a filter."""
+    """The options of EPREAD for a filter. `partition` is the one to read, if there is just one."""
+    key = partition if isinstance(partition, str) else ""  # a number may come from a loop over all partitions
     check_prefix(prefix)
     strictness.check_prefixes([prefix], strict)
     if query is not None:
         if prefix or events is not None:
             raise ValueError("query goes with neither prefix nor events: put them into the query")
-        return checked_filter(strictness, query, strict)
+        words = checked_filter(strictness, query, strict)
+        strictness.check_hash_tags(key, query.prefixes, strict)
+        return words
+    strictness.check_prefix_list([prefix], strict)
+    strictness.check_hash_tags(key, [prefix], strict)
     words = ["PREFIX", prefix] if prefix else []
     if events is None:
         return words

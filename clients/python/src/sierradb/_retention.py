@@ -70,7 +70,8 @@ def keep(
     elif commands.strictness.refuses(strict) and limits:
         limits.append("STRICT")
         remedy = "the check of a strict client needs release 0.5.0: upgrade the node, or call keep with strict=False"
-    yield from _ask(commands, [*words, *limits], remedy)
+    effect = f"the policy may have been {'set' if limits else 'removed'} by a try without a reply: look at policies()"
+    yield from _ask(commands, [*words, *limits], remedy, effect)
     yield Give(None)
 
 
@@ -128,10 +129,10 @@ def _limits(commands: Commands, max_age: Duration | None, max_length: int | None
     return words
 
 
-def _ask(commands: Commands, words: list[Any], remedy: str) -> Asked:
+def _ask(commands: Commands, words: list[Any], remedy: str, effect: str = "") -> Asked:
     """Sends EKEEP. If it has words that older nodes don't know, `remedy` is added to their error."""
     try:
-        return (yield from commands.ask(["EKEEP", *words], seeks_newer=True))
+        return (yield from commands.ask(["EKEEP", *words], seeks_newer=True, effect=effect))
     except SierraError as e:
         if remedy and e.code == "SYNTAX":
             raise SierraError(f"{e}; {remedy}") from None

@@ -8,6 +8,7 @@ from weakref import WeakSet
 from ._events import SierraError, hash_tag
 
 VERDICT = "INVALIDARG STRICT: "  # then a cause without user data, a semicolon, and the remedy
+_DAY = 86400  # seconds
 log = logging.getLogger("sierradb")
 
 
@@ -40,15 +41,36 @@ class Strictness:
             if isinstance(prefix, str) and prefix.endswith("*"):
                 self.suspect(f"a * is no wildcard in a prefix; leave it out of {prefix!r}", strict)
 
-    def check_scope(self, key: str, prefixes: Iterable[str], strict: bool | None) -> None:
+    def check_prefix_list(self, prefixes: Sequence[object], strict: bool | None) -> None:
+        """Takes the prefixes of a filter. A comma in a hash tag is not meant to separate them."""
+        prefix = prefixes[0] if len(prefixes) == 1 else None
+        if isinstance(prefix, str) and "," in prefix.replace("{" + hash_tag(prefix) + "}", "", 1):
+            remedy = f"{prefix!r} is one prefix: give each by itself, as in Query(prefixes=[...])"
+            self.suspect(f"a comma does not separate prefixes; {remedy}", strict)
+
+    def check_tags(self, tags: Iterable[str], strict: bool | None) -> None:
+        for tag in tags:
+            if tag != tag.strip():
+                cause = "a tag begins or ends with white space, which makes it another tag"
+                self.suspect(f"{cause}; remove that from {tag!r}", strict)
+
+    def check_time(self, time: object, strict: bool | None) -> None:
+        """Takes the time of an event. Tests count their times from 0, so the first day of 1970 is no mistake."""
+        if isinstance(time, int | float) and _DAY <= time < 365 * _DAY:
+            remedy = f"in place of {time}, give a datetime or its ISO text, such as '2026-01-01'"
+            self.suspect(f"the time of an event is in 1970, because a number counts seconds; {remedy}", strict)
+
+    def check_scope(self, key: str, prefixes: Sequence[str], strict: bool | None) -> None:
         """A search finds nothing under a prefix that does not go with its key."""
-        if not key.startswith("{"):
-            return
-        home = hash_tag(key[1:].removesuffix("}"))
+        home = _home_of(key)
+        if home is not None and home in prefixes:
+            self.suspect(f"a prefix lacks the braces of the key's hash tag; write {{{home}}} for {home}", strict)
+        self.check_hash_tags(key, prefixes, strict)
+
+    def check_hash_tags(self, key: str, prefixes: Iterable[object], strict: bool | None) -> None:
+        home = _home_of(key)
         for prefix in prefixes:
-            if prefix == home:
-                self.suspect(f"a prefix lacks the braces of the key's hash tag; write {{{home}}} for {home}", strict)
-            elif hash_tag(prefix) not in (prefix, home):
+            if home is not None and isinstance(prefix, str) and hash_tag(prefix) not in (prefix, home):
                 cause = "a prefix has another hash tag than the key, and only the partition of the key is read"
                 self.suspect(f"{cause}; correct the key {key!r} or the prefix {prefix!r}", strict)
 
@@ -125,6 +147,11 @@ class ConditionCheck:
     def refused_late(self) -> bool:
         """Whether a node has refused an append that an older node may have stored before."""
         return self._refuses and self._skipped and bool(self.verdict)
+
+
+def _home_of(key: str) -> str | None:
+    """The hash tag of a key in braces. Any other key may hold streams with any id."""
+    return hash_tag(key[1:].removesuffix("}")) if key.startswith("{") else None
 
 
 def _checked(strict: object) -> object:

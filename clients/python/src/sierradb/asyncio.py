@@ -138,7 +138,7 @@ class SierraDB:
         query: Query | None = None,
         strict: bool | None = None,
     ) -> AsyncIterator[Event]:
-        only = narrowing(self._commands.strictness, prefix, events, query, strict)
+        only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         return self._drive(_follow.read_partition(self._commands, partition, start, stop, limit, only))
 
     async def sequence(self, partition: int | str) -> int | None:
@@ -172,7 +172,7 @@ class SierraDB:
         strict: bool | None = None,
     ) -> AsyncIterator[Event]:
         refuse_deferred("on_passed", on_passed, awaits=True)
-        only = narrowing(self._commands.strictness, prefix, events, query, strict)
+        only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         steps = _follow.pages(self._commands, position, what, until_end, positions=True, strict=strict)
         return self._follow(steps, until_end, on_passed)
@@ -191,7 +191,7 @@ class SierraDB:
         query: Query | None = None,
         strict: bool | None = None,
     ) -> AsyncIterator[Page]:
-        only = narrowing(self._commands.strictness, prefix, events, query, strict)
+        only = narrowing(self._commands.strictness, partition, prefix, events, query, strict)
         what = select(stream, streams, partition_key, partition, only)
         return self._pages(
             _follow.pages(self._commands, position, what, until_end, positions=False, strict=strict), until_end

@@ -71,7 +71,7 @@ final class EventLog {
     /** Appends events if all conditions hold, and returns the sequence after them. */
     long append(List<Condition> conditions, List<NewEvent> events) {
         if (conditions.isEmpty()) {
-            return db.append(events).sequence() + events.size();
+            return db.append(events, Strictness.LENIENT).sequence() + events.size(); // a tag may be any text
         }
         Filter filter = filter(conditions.stream().map(Condition::criteria).reduce(EventCriteria::or).orElseThrow());
         long from = conditions.stream().mapToLong(Condition::from).min().orElseThrow();
@@ -161,7 +161,8 @@ final class EventLog {
         /** Asking for the partition's end would need the right to read all streams, so this searches for nothing. */
         private boolean hasReached(long sequence) {
             Query nothing = new Query(List.of(stream), List.of(new Query.Item(List.of(Terms.UNUSED), List.of())));
-            return sequence == 0 || db.find(key, nothing, sequence - 1, 1).nextSequence() >= sequence;
+            return sequence == 0
+                    || db.find(key, nothing, sequence - 1, 1, Strictness.LENIENT).nextSequence() >= sequence;
         }
 
         private EventStoreException beyondTheEnd() {

@@ -174,6 +174,13 @@ class EngineTest {
     }
 
     @Test
+    void aTagMayEndWithASpaceAlthoughTheClientIsStrict() {
+        Tag tag = Tag.of("name", "Ann ");
+        append(engine, AppendCondition.none(), event("Named", tag));
+        assertEquals(List.of("Named"), types(source(EventCriteria.havingTags(tag))));
+    }
+
+    @Test
     void anyTagOrTypeFindsOnlyItself() {
         String half = "🍵".substring(0, 1);
         String huge = "ü".repeat(5000);

@@ -20,9 +20,12 @@ final class Append {
     private static final Set<String> CERTAIN = Set.of(SYNTAX, INVALIDARG, TOOLARGE, IDCONFLICT, MATCHED);
 
     private final List<NewEvent> events;
+    private final Strictness strictness;
     private StrictCheck check;
 
-    Append(List<NewEvent> events) {
+    /** A strictness of null stands for that of the client. */
+    Append(List<NewEvent> events, Strictness strictness) {
+        this.strictness = strictness;
         if (events.isEmpty()) {
             throw SierraException.invalid("an append needs at least one event");
         }
@@ -42,8 +45,8 @@ final class Append {
         return commit(reply, List.of(reply.get("stream_version").number()), "partition_sequence");
     }
 
-    /** Appends with a condition. A strictness of null stands for that of the client. */
-    Commit runUnless(Pool pool, String key, Query query, long from, Strictness strictness) {
+    /** Appends with a condition. */
+    Commit runUnless(Pool pool, String key, Query query, long from) {
         Command command = new Command("ETAPPEND", "WITHPOSITION", "UNLESS", query.words(), "FROM", from);
         if (strictness == Strictness.LENIENT) {
             return transact(pool, command, key, true);
@@ -80,7 +83,7 @@ final class Append {
     }
 
     private Reply send(Pool pool, Command command, boolean conditional) {
-        events.forEach(event -> event.check(pool.mistakes()));
+        events.forEach(event -> event.check(pool.mistakes(), strictness));
         Call call = new Call(pool, command.seekNewer(), Call.Kind.APPEND,
                 check == null ? Connection::exchange : check::exchange);
         try {

@@ -3,10 +3,8 @@ package sierradb.client;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.UUID;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.function.Function;
-import java.util.regex.Pattern;
 
 /** Searches in one partition, and the appends that depend on them. */
 final class Decisions {
@@ -14,7 +12,6 @@ final class Decisions {
     // succeeds from a later sequence, but a transaction that is too large gets the same error every time.
     private static final int ATTEMPTS = 3;
     private static final int UUID_DIGITS = 32;
-    private static final Pattern HASH_TAG = Pattern.compile("^[^{]*\\{[^}]+}");
 
     private final Pool pool;
     private final String key;
@@ -41,7 +38,8 @@ final class Decisions {
     }
 
     Commit appendUnless(long from, List<NewEvent> events, Strictness strictness) {
-        return new Append(events).runUnless(pool, key, query, from, strictness);
+        query.mistake().ifPresent(text -> pool.mistakes().report(text, strictness));
+        return new Append(events, strictness).runUnless(pool, key, query, from);
     }
 
     Optional<Commit> decide(Function<List<Event>, List<NewEvent>> decider, Strictness strictness) {
@@ -82,16 +80,8 @@ final class Decisions {
                 return Optional.of("a prefix lacks the braces of the key, which are part of the stream ids; "
                         + "in place of \"" + prefix + "\", pass \"" + key + "\"");
             }
-            if (HASH_TAG.matcher(prefix).find() && !keyOf(prefix).equals(keyOf(name))) {
-                return Optional.of("a prefix has another hash tag than the key, and a search sees only the partition "
-                        + "of its key; compare \"" + prefix + "\" with \"" + key + "\"");
-            }
         }
-        return Optional.empty();
-    }
-
-    private static UUID keyOf(String id) {
-        return StreamId.of(id).withKey().partitionKey();
+        return query.mistakeFor(List.of(Partition.ofStream(name)));
     }
 
     /** Refuses a decision that the prefixes of its own query would hide from the next one. */

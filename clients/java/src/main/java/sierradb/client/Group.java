@@ -46,6 +46,7 @@ public final class Group {
     public Group create(GroupSettings settings, Position from) {
         from.check(pool.mistakes());
         pool.mistakes().checkLease("timeout", settings.timeout());
+        Query.mistakeInPrefixes(List.of(settings.prefix())).ifPresent(pool.mistakes()::warn);
         Query.mistakeIn(settings.names()).ifPresent(pool.mistakes()::warn); // the call has no way to say it is meant
         pool.call(command("CREATE").option("PREFIX", settings.prefix().isEmpty() ? null : settings.prefix())
                 .option("EVENTS", settings.names().isEmpty() ? null : Query.nameList(settings.names()))
@@ -126,7 +127,7 @@ public final class Group {
 
     /** Deletes the group and its progress. The user needs {@code admin=yes}. */
     public void drop() {
-        pool.remove(command("DROP"));
+        pool.remove(command("DROP"), "the group may have been dropped");
     }
 
     static Map<String, GroupSettings> list(Pool pool) {

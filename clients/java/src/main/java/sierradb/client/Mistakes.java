@@ -43,9 +43,10 @@ final class Mistakes {
     }
 
     /** Reports milliseconds that would lie in the years 2001 to 2286 if they were seconds. */
-    void checkTime(String what, long millis) {
+    void checkTime(String what, long millis, Strictness strictness) {
         if (millis >= 1_000_000_000L && millis < 10_000_000_000L) {
-            report(what + " lies in 1970, as if seconds were taken for milliseconds; use Instant.ofEpochSecond");
+            report(what + " lies in 1970, as if seconds were taken for milliseconds; use Instant.ofEpochSecond",
+                    strictness);
         }
     }
 

@@ -7,6 +7,7 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicReference;
 
 /**
  * An event to append. It is immutable: a method such as {@link #expected(Expected)} returns a new event, and has no
@@ -25,6 +26,10 @@ public final class NewEvent {
     private UUID id;
     private UUID partitionKey;
     private Instant time;
+    // An event shares a reference with the last result of its expected(). The reference holds the thread that has made
+    // the call until the program uses the result. Other threads may append a shared event in the meantime.
+    private volatile AtomicReference<Thread> unusedResult;
+    private AtomicReference<Thread> unusedSelf;
 
     private NewEvent(String stream, String name, byte[] payload) {
         this.stream = Objects.requireNonNull(stream, "stream");
@@ -47,10 +52,16 @@ public final class NewEvent {
         return new NewEvent(stream, name, payload.getBytes(UTF_8));
     }
 
-    /** Sets the state that the stream must have. The earlier events of the same append count. */
+    /**
+     * Sets the state that the stream must have. The earlier events of the same append count. If a thread appends this
+     * event before it has used the result, a {@link Options#strict strict} client fails, and any other logs a warning.
+     */
     public NewEvent expected(Expected state) {
         NewEvent e = copy();
         e.expected = Objects.requireNonNull(state, "expected");
+        e.unusedResult = null;
+        e.unusedSelf = new AtomicReference<>(Thread.currentThread());
+        unusedResult = e.unusedSelf;
         return e;
     }
 
@@ -134,9 +145,22 @@ public final class NewEvent {
         return partitionKey;
     }
 
-    void check(Mistakes mistakes) {
+    /** Reports likely mistakes. All events of the append must have been added to its command. */
+    void check(Mistakes mistakes, Strictness strictness) {
         if (time != null) {
-            mistakes.checkTime("the time of an event", time.toEpochMilli());
+            mistakes.checkTime("the time of an event", time.toEpochMilli(), strictness);
+        }
+        Query.mistakeInTags(tags).ifPresent(text -> mistakes.report(text, strictness));
+        AtomicReference<Thread> result = unusedResult;
+        if (result != null && result.get() == Thread.currentThread()) {
+            mistakes.report("the result of NewEvent.expected was dropped, so the event is appended without that "
+                    + "check; append the result, as in event = event.expected(...)", strictness);
+        }
+    }
+
+    private void noteUse() {
+        if (unusedSelf != null) {
+            unusedSelf.set(null);
         }
     }
 
@@ -145,6 +169,7 @@ public final class NewEvent {
     }
 
     void addTo(Command command) {
+        noteUse();
         command.add(stream, name, "EVENT_ID", id, "EXPECTED_VERSION", expected)
                 .option("TIMESTAMP", time == null ? null : time.toEpochMilli())
                 .option("PAYLOAD", payload.length == 0 ? null : payload)
@@ -153,7 +178,9 @@ public final class NewEvent {
     }
 
     private NewEvent copy() {
+        noteUse();
         NewEvent e = new NewEvent(stream, name, payload);
+        e.unusedResult = unusedResult;
         e.metadata = metadata;
         e.expected = expected;
         e.tags = tags;

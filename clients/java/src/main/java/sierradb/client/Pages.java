@@ -21,6 +21,7 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
     private Position position;
     private Position reported;
     private boolean ended;
+    private boolean passedOnce; // a loop of the program has come to the end
     private volatile boolean closed;
 
     Pages(Pool pool, Selection selection, Position from, Consumer<Pages> onClose) {
@@ -46,14 +47,22 @@ public final class Pages implements Iterable<Page>, AutoCloseable {
         return stream().iterator();
     }
 
-    /** Returns the remaining pages as a stream. Closing the stream closes this object. */
+    /**
+     * Returns the remaining pages as a stream. Closing the stream closes this object. After a loop has come to the end,
+     * a {@link Options#strict strict} client refuses a second one, and any other logs a warning.
+     */
     public Stream<Page> stream() {
+        if (passedOnce) {
+            pool.mistakes().report("a second loop over the same Pages gets no page; call pages again, or keep the "
+                    + "pages in a list");
+        }
         return new Paged<Page>() {
             @Override
             List<Page> read() {
                 Page page = Pages.this.read(true);
                 if (page == null) {
                     end();
+                    passedOnce = ended;
                 }
                 return page != null && isNews(page) ? List.of(page) : List.of();
             }

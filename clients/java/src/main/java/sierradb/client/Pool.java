@@ -51,14 +51,21 @@ final class Pool {
         return new Call(this, command, Call.Kind.REPEATABLE).run();
     }
 
-    /** Sends a command that may remove something. NOTFOUND is no error if an earlier try may have removed it. */
-    void remove(Command command) {
+    /**
+     * Sends a command that may remove something. If an earlier try may have been carried out, NOTFOUND is no error, and
+     * any other error names the effect.
+     */
+    void remove(Command command, String effect) {
         Call call = new Call(this, command, Call.Kind.REPEATABLE);
         try {
             call.run();
         } catch (SierraException e) {
-            if (!e.is(SierraException.NOTFOUND) || !call.isUncertain()) {
+            if (!call.isUncertain()) {
                 throw e;
+            }
+            if (!e.is(SierraException.NOTFOUND)) {
+                throw new SierraException(e.code(),
+                        e.text() + "; " + effect + " by a try without a reply: check that, or repeat the call", e);
             }
         }
     }

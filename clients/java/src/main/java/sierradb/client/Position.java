@@ -71,7 +71,7 @@ public final class Position {
 
     void check(Mistakes mistakes) {
         if (text.matches("time \\d{1,18}")) {
-            mistakes.checkTime("the time of Position.since", Long.parseLong(words().get(1)));
+            mistakes.checkTime("the time of Position.since", Long.parseLong(words().get(1)), null);
         }
     }
 

@@ -7,6 +7,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -25,6 +26,7 @@ import java.util.stream.Stream;
 public record Query(List<String> prefixes, List<Item> items) {
     private static final Query ALL = new Query(List.of(), List.of());
     private static final Item BLANK = new Item(List.of(), List.of());
+    private static final Pattern HASH_TAG = Pattern.compile("^([^{]*)\\{[^}]+}");
 
     /**
      * Matches the events that have one of the names and all of the tags. One of the two lists may be empty.
@@ -97,9 +99,38 @@ public record Query(List<String> prefixes, List<Item> items) {
         return words;
     }
 
-    /** Returns why the query probably has other names than the program means. */
+    /** Returns why the query probably has other prefixes, names or tags than the program means. */
     Optional<String> mistake() {
-        return items.stream().flatMap(item -> mistakeIn(item.names).stream()).findFirst();
+        return mistakeInItems().or(() -> mistakeInPrefixes(prefixes));
+    }
+
+    Optional<String> mistakeInItems() {
+        return items.stream().flatMap(item -> mistakeIn(item.names).or(() -> mistakeInTags(item.tags)).stream())
+                .findFirst();
+    }
+
+    /** Returns why a prefix can't match the streams that the program means by some partitions. */
+    Optional<String> mistakeFor(List<Partition> partitions) {
+        return prefixes.stream()
+                .filter(prefix -> !partitions.isEmpty() && HASH_TAG.matcher(prefix).find())
+                .filter(prefix -> partitions.stream().noneMatch(partition -> partition.mayHold(prefix)))
+                .findFirst()
+                .map(prefix -> "a prefix has another hash tag than the key, and only the partition of the key is "
+                        + "read; correct the key or the prefix \"" + prefix + "\"");
+    }
+
+    /** A comma in a hash tag is not meant to separate prefixes. */
+    static Optional<String> mistakeInPrefixes(List<String> prefixes) {
+        if (prefixes.size() != 1 || !HASH_TAG.matcher(prefixes.get(0)).replaceFirst("$1").contains(",")) {
+            return Optional.empty();
+        }
+        return Optional.of("a comma does not separate prefixes; \"" + prefixes.get(0)
+                + "\" is one prefix: give each prefix by itself");
+    }
+
+    static Optional<String> mistakeInTags(List<String> tags) {
+        return tags.stream().filter(tag -> !tag.equals(tag.strip())).findFirst().map(tag ->
+                "a tag begins or ends with white space, which makes it another tag; remove that from \"" + tag + "\"");
     }
 
     static Optional<String> mistakeIn(List<String> names) {

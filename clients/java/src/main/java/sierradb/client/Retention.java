@@ -21,7 +21,7 @@ final class Retention {
             command.add("STRICT");
         }
         try {
-            pool.remove(command.seekNewer());
+            pool.remove(command.seekNewer(), "the policy may have been " + (policy.hasLimit() ? "set" : "removed"));
         } catch (SierraException e) {
             if (policy.scope() == Policy.Scope.STREAM) {
                 throw explained(e, "a policy for one stream", "");

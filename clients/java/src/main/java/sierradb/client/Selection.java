@@ -18,18 +18,18 @@ public final class Selection {
     private static final int PREFIXES_MAX = 64;
 
     private final Set<StreamId> streams;
-    private final String partitions;
+    private final List<Partition> partitions; // none stands for all
     private final Query query;
     private final boolean untilEnd;
     private final boolean eventPositions;
     private final String mistake;
 
-    private Selection(Set<StreamId> streams, String partitions, Query query) {
+    private Selection(Set<StreamId> streams, List<Partition> partitions, Query query) {
         this(streams, partitions, query, false, false, null);
     }
 
-    private Selection(Set<StreamId> streams, String partitions, Query query, boolean untilEnd, boolean eventPositions,
-            String mistake) {
+    private Selection(Set<StreamId> streams, List<Partition> partitions, Query query, boolean untilEnd,
+            boolean eventPositions, String mistake) {
         this.streams = streams;
         this.partitions = partitions;
         this.query = query;
@@ -40,7 +40,7 @@ public final class Selection {
 
     /** Selects the events of all streams. */
     public static Selection all() {
-        return new Selection(Set.of(), "*", Query.all());
+        return new Selection(Set.of(), List.of(), Query.all());
     }
 
     /** Selects the events of some partitions. */
@@ -48,7 +48,7 @@ public final class Selection {
         if (partitions.length == 0) {
             throw SierraException.invalid("no partition to read");
         }
-        return new Selection(Set.of(), join(Stream.of(partitions)), Query.all());
+        return new Selection(Set.of(), List.of(partitions), Query.all());
     }
 
     /** Selects the events of one or more streams: see {@link #streams(Collection)}. */
@@ -68,15 +68,15 @@ public final class Selection {
         }
         Set<StreamId> keyed = ids.stream().map(StreamId::withKey).collect(Collectors.toUnmodifiableSet());
         if (keyed.size() == 1) {
-            return new Selection(Set.of(ids.iterator().next()), "", Query.all());
+            return new Selection(Set.of(ids.iterator().next()), List.of(), Query.all());
         }
         if (keyed.size() > PREFIXES_MAX) {
-            return new Selection(keyed, "*", Query.all());
+            return new Selection(keyed, List.of(), Query.all());
         }
         // A stream id may end with a star, and a prefix may not.
         Query prefixes = new Query(keyed.stream().map(s -> s.id().replaceFirst("\\*+\\z", "")).distinct().toList(),
                 List.of());
-        return new Selection(keyed, join(keyed.stream().map(StreamId::partitionKey)), prefixes);
+        return new Selection(keyed, keyed.stream().map(s -> Partition.of(s.partitionKey())).toList(), prefixes);
     }
 
     /** Keeps only the streams whose ids begin with one of the prefixes. A {@code *} at the end is refused. */
@@ -106,9 +106,12 @@ public final class Selection {
         if (!streams.isEmpty()) {
             throw SierraException.invalid("a filter applies to all streams or to partitions, not to named streams");
         }
-        boolean sameNames = filter.items().equals(query.items()); // they were checked when they were given
+        // What has not changed was checked when it was given.
+        Optional<String> inItems = filter.items().equals(query.items()) ? Optional.empty() : filter.mistakeInItems();
+        Optional<String> inPrefixes = filter.prefixes().equals(query.prefixes()) ? Optional.empty()
+                : Query.mistakeInPrefixes(filter.prefixes()).or(() -> filter.mistakeFor(partitions));
         return new Selection(streams, partitions, filter, untilEnd, eventPositions,
-                sameNames ? likelyMistake : filter.mistake().orElse(likelyMistake));
+                inItems.or(() -> inPrefixes).orElse(likelyMistake));
     }
 
     /** Ends the reading when it has caught up, instead of waiting for new events. */
@@ -145,7 +148,7 @@ public final class Selection {
         // From the number 0, a read of one stream or partition would return no position.
         List<String> start = (from.equals(Position.START) ? Position.since(Instant.EPOCH) : from).words();
         Command command = streams.size() == 1 ? streams.iterator().next().command("EREAD", "FROM", start)
-                : new Command("EPREAD", partitions, "FROM", start, query.words());
+                : new Command("EPREAD", selector(), "FROM", start, query.words());
         return command.add("COUNT", count).packed(eventPositions);
     }
 
@@ -162,7 +165,8 @@ public final class Selection {
                 : Optional.of(new Selection(streams, partitions, Query.all(), untilEnd, eventPositions, mistake));
     }
 
-    private static String join(Stream<?> partitions) {
-        return partitions.map(Object::toString).distinct().collect(Collectors.joining(","));
+    private String selector() {
+        return partitions.isEmpty() ? "*"
+                : partitions.stream().map(Object::toString).distinct().collect(Collectors.joining(","));
     }
 }

@@ -75,7 +75,12 @@ public final class SierraDB implements AutoCloseable {
      * @throws UnknownOutcomeException if the events may have been stored; after any other error they were not
      */
     public Commit append(List<NewEvent> events) {
-        return new Append(events).run(pool);
+        return new Append(events, null).run(pool);
+    }
+
+    /** Works like {@link #append(List)}, whether or not the client is strict. */
+    public Commit append(List<NewEvent> events, Strictness strictness) {
+        return new Append(events, Objects.requireNonNull(strictness, "strictness")).run(pool);
     }
 
     /** Returns the events of a stream. Like all reads that return a stream, it reads pages as they are consumed. */
@@ -97,6 +102,7 @@ public final class SierraDB implements AutoCloseable {
     /** Returns the events in a range of a partition that match a query. Only {@link Query#all()} can go backwards. */
     public Stream<Event> readPartition(Partition partition, Range sequences, Query query) {
         query.mistake().ifPresent(pool.mistakes()::warn); // the call has no way to say that it is meant
+        query.mistakeFor(List.of(partition)).ifPresent(pool.mistakes()::report);
         return Scan.ofPartition(pool, partition.toString(), sequences, query).stream();
     }
 

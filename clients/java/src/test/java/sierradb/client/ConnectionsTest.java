@@ -77,7 +77,8 @@ class ConnectionsTest {
 
             assertEquals(SierraException.INTERRUPTED,
                     interrupt(() -> pool.call(new Command("ESVER", "slow")), arrived).code());
-            SierraException append = interrupt(() -> new Append(List.of(NewEvent.of("slow", "N"))).run(pool), arrived);
+            SierraException append =
+                    interrupt(() -> new Append(List.of(NewEvent.of("slow", "N")), null).run(pool), arrived);
             assertInstanceOf(UnknownOutcomeException.class, append);
             assertEquals(SierraException.INTERRUPTED, ((SierraException) append.getCause()).code());
 

@@ -100,7 +100,7 @@ final class Steps implements AutoCloseable {
             case "pages" -> pages(s);
             case "find" -> find(s);
             case "append_unless" -> appendUnless(s).versions();
-            case "warnings" -> warnings.texts().stream().filter(text -> text.startsWith("STRICT:")).count();
+            case "warnings" -> (long) warnings.texts().size();
             case "decide" -> decide(s);
             case "trim" -> keep(s, s.has("count") ? db.trim(Arguments.stream(s), s.number("count"))
                     : db.trimBefore(Arguments.stream(s), s.number("from")), Trimmed::position).count();

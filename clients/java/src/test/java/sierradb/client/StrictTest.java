@@ -16,6 +16,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.stream.Stream;
@@ -121,6 +122,10 @@ class StrictTest {
                 db -> db.decide("{s}", Query.all().prefixes("s"), events -> List.of()),
                 db -> streams(db, Selection.all().names("A,B").prefixes("a")),
                 db -> db.find("{s}", Query.all().names("A", "Order*")),
+                db -> streams(db, Selection.all().prefixes("a,b").names("Sold")),
+                db -> db.append(NewEvent.of("t", "Sold").tags("seat ")),
+                StrictTest::dropExpected,
+                StrictTest::loopTwice,
                 db -> db.read("order-*").close(),
                 db -> db.read("s", Range.from(2).until(0)).close(),
                 db -> assertEquals(0, db.read("s", Range.from(5).until(9).backwards()).count()));
@@ -145,10 +150,50 @@ class StrictTest {
             assertEquals(List.of("{s}*"), streams(db, Selection.all().names("A,B").lenient().prefixes("{s}")));
             assertEquals(1, db.find("{s}", Query.all().names("A,B"), 0, 9, Strictness.LENIENT).events().size());
             assertEquals(1, db.find("{log-{s}}", Query.all().prefixes("{s}", "{")).events().size());
+            db.append(List.of(NewEvent.of("t", "Sold").tags("seat ")), Strictness.LENIENT);
+            assertEquals(List.of(), streams(db, Selection.all().prefixes("a,b").lenient().names("Sold")));
             Policy all = Policy.ofAllStreams().maxLength(9);
             db.keep(all);
             assertEquals(List.of(new PolicyState(all, true, List.of())), db.policies());
             assertEquals(List.of(), warnings.texts());
+        }
+    }
+
+    @Test
+    void aPrefixMustGoWithAPartitionThatIsGivenByAHashTag(@TempDir Path dir) throws IOException {
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            db.append(SOLD);
+            Partition other = Partition.ofStream("{t}");
+            assertFails("another hash tag", () -> streams(db, Selection.partitions(other).prefixes("{s}")));
+            assertFails("another hash tag", () -> db.readPartition(other, Range.all(), SEAT));
+            assertEquals(List.of("{s}log"),
+                    streams(db, Selection.partitions(other, Partition.ofStream("s")).prefixes("{s}")));
+            assertDoesNotThrow(() -> streams(db, Selection.partitions(Partition.of(3)).prefixes("{s}")));
+        }
+    }
+
+    @Test
+    void anEventMayBeAppendedWithAndWithoutAnExpectedVersion(@TempDir Path dir) throws IOException {
+        try (Servers server = new Servers(dir); SierraDB db = server.connect()) {
+            NewEvent sold = NewEvent.of("s", "Sold");
+            db.append(sold, sold.expected(Expected.EXISTS));
+            db.append(sold.expected(Expected.EXISTS).tags("seat"));
+            db.append(sold);
+            NewEvent ofAnotherThread = CompletableFuture.supplyAsync(() -> sold.expected(Expected.EXISTS)).join();
+            db.append(sold);
+            assertEquals(List.of(5L), db.append(ofAnotherThread).versions());
+        }
+    }
+
+    @Test
+    void aPolicySaysThatATryWithoutAReplyMayHaveSetIt() throws IOException {
+        String refusal = FakeNode.error("NOPERM the user may not delete");
+        Policy policy = Policy.ofPrefix("log-").maxLength(2);
+        try (Listener node = answering(LOST, refusal, refusal);
+                SierraDB db = SierraDB.connect(node.address(), STRICT)) {
+            assertFails("NOPERM the user may not delete; the policy may have been set", () -> db.keep(policy));
+            assertEquals("NOPERM the user may not delete",
+                    assertThrows(SierraException.class, () -> db.keep(policy)).getMessage());
         }
     }
 
@@ -202,6 +247,19 @@ class StrictTest {
             String reply = left.remove();
             return reply.equals(LOST) ? null : reply;
         });
+    }
+
+    private static void dropExpected(SierraDB db) {
+        NewEvent sold = NewEvent.of("t", "Sold");
+        sold.expected(Expected.EMPTY);
+        db.append(sold.tags("seat"));
+    }
+
+    private static void loopTwice(SierraDB db) {
+        try (Pages pages = db.pages(Selection.all().untilEnd(), Position.START)) {
+            pages.forEach(page -> { });
+            assertEquals(0, pages.stream().count());
+        }
     }
 
     private static List<String> streams(SierraDB db, Selection selection) {
