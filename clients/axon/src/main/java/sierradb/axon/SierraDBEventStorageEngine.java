@@ -42,6 +42,7 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
     private final EventLog log;
     private final Messages messages;
     private final Wakeups wakeups;
+    private final TokenRollback tokenRollback = new TokenRollback();
     private final Context.ResourceKey<LateReads> lateReadsKey = Context.ResourceKey.withLabel("lateReads");
 
     /**
@@ -71,6 +72,7 @@ public final class SierraDBEventStorageEngine implements EventStorageEngine {
             }
             Transaction transaction = new Transaction(log, messages, condition, events);
             if (context != null) {
+                tokenRollback.check(context, events);
                 transaction.appendBeforeCommit(context,
                         context.computeResourceIfAbsent(lateReadsKey, () -> new LateReads(context, condition)));
             }

@@ -22,6 +22,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
+import java.util.logging.Logger;
 import java.util.stream.IntStream;
 import org.axonframework.common.configuration.AxonConfiguration;
 import org.axonframework.eventsourcing.annotation.EventSourcedEntity;
@@ -62,6 +63,8 @@ class ApplicationTest {
     private final Database database = new Database();
     private final Billing billing = new Billing();
     private final List<AxonConfiguration> running = new ArrayList<>();
+    private final BlockingQueue<String> logged = new LinkedBlockingQueue<>(); // about the TransactionManager
+    private final Logger logger = Logger.getLogger("sierradb");
     private Server server;
     private SierraDB db;
     private SierraDB impatient;
@@ -80,6 +83,8 @@ class ApplicationTest {
 
     @BeforeEach
     void start(@TempDir Path dir) throws IOException {
+        logger.setFilter(entry -> !entry.getMessage().contains("TransactionManager")
+                || logged.add(entry.getLevel() + " " + entry.getMessage()));
         server = new Server(dir);
         db = SierraDB.connect(server.address());
         impatient = SierraDB.connect(server.address(), Options.defaults().patience(Duration.ofSeconds(3)));
@@ -91,6 +96,7 @@ class ApplicationTest {
         db.close();
         impatient.close();
         server.close();
+        logger.setFilter(null);
     }
 
     @Test
@@ -112,6 +118,22 @@ class ApplicationTest {
 
         assertEquals("last", billing.announcements.take());
         assertEquals(students, invoiced());
+        assertEquals(List.of(), List.copyOf(logged));
+    }
+
+    @Test
+    void aHandlerThatAppendsWithoutATransactionManagerIsReported() throws Exception {
+        EventGateway events = publisher(db);
+        billing.faults.put("bob", () -> events.publish(List.of(new Renamed("pottery"))).join());
+        startProcessor(application(db));
+        events.publish(List.of(new Joined("pottery", "ann"), new Announced("ann is invoiced"))).join();
+        billing.announcements.take();
+        assertEquals(List.of("ann"), invoiced());
+        assertTrue(logged.remove().startsWith("WARNING a handler of a streaming processor appends events"));
+
+        events.publish(List.of(new Joined("pottery", "bob"))).join();
+        String error = logged.take();
+        assertTrue(error.matches("SEVERE .* may be lost: .*Invoiced .*register a TransactionManager.*"), error);
     }
 
     @Test
@@ -266,13 +288,17 @@ class ApplicationTest {
     }
 
     private AxonConfiguration startProcessor(SierraDB client) {
+        return startProcessor(application(client)
+                .componentRegistry(registry -> registry.registerComponent(TransactionManager.class, c -> database)));
+    }
+
+    private AxonConfiguration startProcessor(EventSourcingConfigurer application) {
         var tokens = database.tokenStore();
         var processor = EventProcessorModule.pooledStreaming("billing")
                 .eventHandlingComponents(components -> components.autodetected(c -> billing))
                 .customized((c, settings) -> settings.tokenStore(tokens).initialSegmentCount(1).batchSize(5)
                         .tokenClaimInterval(100).initialToken(from -> from.firstToken(null)));
-        return started(application(client)
-                .componentRegistry(registry -> registry.registerComponent(TransactionManager.class, c -> database))
+        return started(application
                 .messaging(m -> m.eventProcessing(all -> all.pooledStreaming(each -> each.processor(processor)))));
     }
 
