@@ -239,10 +239,10 @@ func TestSubscription_Acks(t *testing.T) {
 	}
 }
 
-// A hole is looked at once more, and then reported: no event is passed over in
+// A corrupt range is looked at once more, and then reported: no event is passed over in
 // silence.
 func TestSubscription_Gap(t *testing.T) {
-	hole := func(c *fakeConn) {
+	corrupt := func(c *fakeConn) {
 		c.want("ESUB", "s", "FROM", "1", "WINDOW", "1024")
 		c.subscribed()
 		c.message(2, of(2))
@@ -269,21 +269,21 @@ func TestSubscription_Gap(t *testing.T) {
 		}
 		return got, nil
 	}
-	if got, err := follow(begin, hasVersion1, hole); !errors.Is(err, client.ErrGap) || len(got) != 1 {
+	if got, err := follow(begin, hasVersion1, corrupt); !errors.Is(err, client.ErrGap) || len(got) != 1 {
 		t.Errorf("a hole that stays: %v, %v", got, err)
 	}
-	mended := func(c *fakeConn) {
+	repaired := func(c *fakeConn) {
 		c.want("ESUB", "s", "FROM", "1", "WINDOW", "1024")
 		c.subscribed()
 		c.message(1, of(1))
 		c.awaitClose()
 	}
-	if got, err := follow(begin, hasVersion1, mended); err != nil || !slices.Equal(got, []uint64{0, 1}) {
+	if got, err := follow(begin, hasVersion1, repaired); err != nil || !slices.Equal(got, []uint64{0, 1}) {
 		t.Errorf("a hole that was of the connection: %v, %v", got, err)
 	}
 }
 
-// What no waiting mends ends the loop, behind the events before it.
+// What no waiting repairs ends the loop, behind the events before it.
 func TestSubscription_Ends(t *testing.T) {
 	f := func(want error, script func(*fakeConn), o client.SubscribeOptions) {
 		t.Helper()

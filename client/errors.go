@@ -65,7 +65,7 @@ var (
 	ErrLoading error = &Error{Code: "LOADING"}
 	// ErrTimeout is returned when an append did not complete in time. The client retries.
 	ErrTimeout error = &Error{Code: "TIMEOUT"}
-	// ErrRead is returned when stored data is damaged or can't be read.
+	// ErrRead is returned when stored data is corrupt or can't be read.
 	ErrRead error = &Error{Code: "READERR"}
 	// ErrDatabase is returned when the store failed in a way that has no specific code. The
 	// client retries appends.

@@ -199,7 +199,7 @@ func TestFollow_Acks(t *testing.T) {
 	}
 }
 
-// A hole is looked at once more, and then reported: no event is passed over in silence.
+// A corrupt range is looked at once more, and then reported: no event is passed over in silence.
 func TestFollow_Gap(t *testing.T) {
 	plays := func(position string, events ...int) func(*fakeConn) {
 		return func(c *fakeConn) {
@@ -233,7 +233,7 @@ func TestFollow_Gap(t *testing.T) {
 	}
 }
 
-// What no waiting mends ends the loop, after the events before it.
+// What no waiting repairs ends the loop, after the events before it.
 func TestFollow_Ends(t *testing.T) {
 	f := func(want error, what client.Selection, script func(*fakeConn)) {
 		t.Helper()

@@ -83,7 +83,7 @@ func (c *Client) String() string { return c.o.String() }
 // GoString keeps the password out of what %#v prints.
 func (c *Client) GoString() string { return "client.Client" + c.String() }
 
-// isRefusal reports whether connecting has failed in a way that another node may not have, but that no waiting mends.
+// isRefusal reports whether connecting has failed in a way that another node may not have, but that no waiting repairs.
 func isRefusal(err error) bool {
 	return errors.Is(err, ErrCertificate) || errors.Is(err, ErrConnection) && errors.Is(err, ErrDenied)
 }

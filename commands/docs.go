@@ -69,7 +69,8 @@ To read replies in a terminal, run redis-cli with -3 (RESP3) and, if you like, -
     $ redis-cli -p 9090 -3 --json ESCAN orders - + COUNT 1
     {"has_more":false,"events":[{"event_id":"01a203e9-c6ed-7062-b05f-faeff8de93e2", ... "payload":"{\"n\":1}"}]}
 
-When its output is a pipe, redis-cli without ` + "`--json`" + ` prints both null and the empty string as an empty line. They
+When its output is a pipe, redis-cli without ` + "`--json`" +
+	` prints both null and the empty string as an empty line. They
 mean different things: EGET returns null for an unknown id, and ESVER for a stream without events (the first event has
 version 0). A scan that finds nothing returns a map with an empty list. An event without a payload has an empty
 payload.

@@ -122,7 +122,7 @@ func (c *ecluster) Parse(a *Args) error {
 			c.query.Kind, c.query.Change = event.ChangeCluster, parseChange(a, kind)
 		}
 		if record, appends := clusterRecords[c.sub]; appends {
-			c.query.Kind, c.query.Deletion = event.Forget, &event.Deletion{Kind: record.kind}
+			c.query.Kind, c.query.Deletion = event.Delete, &event.Deletion{Kind: record.kind}
 		}
 		if c.sub == "ACCEPT-LOSS" {
 			c.query.Kind = event.AcceptLoss

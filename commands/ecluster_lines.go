@@ -24,7 +24,7 @@ func clusterLines(c *event.Cluster) []string {
 	}
 	outlook := c.Outlook()
 	if c.Map.Known() {
-		lines = append(lines, copiesLine(c, &outlook))
+		lines = append(lines, replicasLine(c, &outlook))
 	}
 	for i := range c.Nodes {
 		if !c.Nodes[i].Gone {
@@ -68,7 +68,7 @@ func formatLines(c *event.Cluster) []string {
 		what, format, lacks, ends)}
 }
 
-func copiesLine(c *event.Cluster, outlook *event.Outlook) string {
+func replicasLine(c *event.Cluster, outlook *event.Outlook) string {
 	line := fmt.Sprintf("replication factor: %d; ", c.Map.Factor)
 	if c.Map.Factor == 1 {
 		line = "replication factor: 1, so a lost disk loses events; "
@@ -99,10 +99,10 @@ func roleText(c *event.Cluster, node int, outlook *event.Outlook) string {
 	if !c.Map.Known() {
 		return ""
 	}
-	copies, bytes := copiesOn(c, node)
+	replicas, bytes := replicasOn(c, node)
 	text := ", has no replicas"
-	if copies > 0 {
-		text = fmt.Sprintf(", has %s (%s)", counted(copies, "replica", "replicas"), sizeText(bytes))
+	if replicas > 0 {
+		text = fmt.Sprintf(", has %s (%s)", counted(replicas, "replica", "replicas"), sizeText(bytes))
 	}
 	if role := c.Role(node, outlook); role != placement.Active.String() {
 		text += ", " + role
@@ -177,7 +177,7 @@ func bucketLine(c *event.Cluster, bucket int) string {
 		if !c.Holds(bucket, node) {
 			continue
 		}
-		if n := damagedOn(c, bucket, node); n > 0 {
+		if n := corruptOn(c, bucket, node); n > 0 {
 			line += fmt.Sprintf("; node %d has lost events of %d partitions", node, n)
 			if len(c.Holders(bucket)) > 1 {
 				line += ", which others may have"
@@ -197,7 +197,7 @@ func bucketLine(c *event.Cluster, bucket int) string {
 			if line += fmt.Sprintf("; node %d has no vote yet", node); c.Nodes[node].Buckets[bucket].Absent {
 				line += ", and is copying files" + progressText(c, bucket, node)
 			}
-		case stateMending:
+		case stateRepairing:
 			line += fmt.Sprintf("; node %d is repairing corruption", node)
 		default:
 			line += fmt.Sprintf("; node %d is %s: %s",

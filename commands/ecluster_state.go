@@ -82,9 +82,9 @@ func replyNode(call *Call, c *event.Cluster, node int, outlook *event.Outlook) {
 	call.textOrNull(n.Users)
 	call.Simple("role")
 	call.Simple(c.Role(node, outlook))
-	copies, bytes := copiesOn(c, node)
+	replicas, bytes := replicasOn(c, node)
 	call.Simple("copies")
-	call.Int(int64(copies))
+	call.Int(int64(replicas))
 	call.Simple("bytes")
 	call.Int(bytes)
 	call.Simple("free_bytes")
@@ -110,7 +110,7 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 	if l.Leader >= 0 {
 		state = replicaState(c, bucket, l.Leader)
 	}
-	if state == stateMending {
+	if state == stateRepairing {
 		state = stateOK // it takes appends
 	}
 	call.Simple(state)
@@ -138,7 +138,7 @@ func replyBucket(call *Call, c *event.Cluster, bucket int) {
 		call.Simple("state")
 		call.Simple(replicaState(c, bucket, node))
 		call.Simple("partitions_damaged")
-		call.Int(int64(damagedOn(c, bucket, node)))
+		call.Int(int64(corruptOn(c, bucket, node)))
 		call.Simple("entries_behind")
 		call.intOrNull(behind.Behind, known && behind.Behind >= 0)
 		call.Simple("behind_ms")
@@ -220,17 +220,17 @@ func factorOf(c *event.Cluster) int {
 	return c.Map.Factor
 }
 
-// copiesOn counts the copies that a node has or should have, and the bytes that it has said they take.
-func copiesOn(c *event.Cluster, node int) (copies int, bytes int64) {
+// replicasOn counts the copies that a node has or should have, and the bytes that it has said they take.
+func replicasOn(c *event.Cluster, node int) (replicas int, bytes int64) {
 	n := &c.Nodes[node]
 	for b := range c.Leaders {
 		if c.Holds(b, node) {
-			if copies++; len(n.Buckets) > 0 {
+			if replicas++; len(n.Buckets) > 0 {
 				bytes += n.Buckets[b].OnDisk()
 			}
 		}
 	}
-	return copies, bytes
+	return replicas, bytes
 }
 
 // textOrNull adds a text, or null for none.
@@ -299,8 +299,8 @@ func waitsOn(c *event.Cluster, bucket, node int) (appends, reads actor.Instant) 
 	return 0, 0
 }
 
-// damagedOn counts the partitions of a bucket that have lost events on a node, or may have.
-func damagedOn(c *event.Cluster, bucket, node int) int {
+// corruptOn counts the partitions of a bucket that have lost events on a node, or may have.
+func corruptOn(c *event.Cluster, bucket, node int) int {
 	if b := c.Nodes[node].Buckets; len(b) > 0 {
 		return b[bucket].Damaged
 	}
@@ -310,8 +310,8 @@ func damagedOn(c *event.Cluster, bucket, node int) int {
 // stateVoteless is the state of a replica that does its part but does not count towards a majority yet.
 const stateVoteless = "voteless"
 
-// stateMending is the state of a replica that does its part, and gets what is damaged in its log from others.
-const stateMending = "mending"
+// stateRepairing is the state of a replica that does its part, and gets what is corrupt in its log from others.
+const stateRepairing = "mending"
 
 // The states of copies that no majority counts on.
 const (
@@ -321,7 +321,7 @@ const (
 )
 
 // replicaState names the state of a bucket on one node. A replica that others follow is there,
-// even if its last report was older. But for a moment they also follow one that has started anew, damaged or empty.
+// even if its last report was older. But for a moment they also follow one that has started anew, corrupt or empty.
 func replicaState(c *event.Cluster, bucket, node int) string {
 	leads := c.Leaders[bucket].Leader == node
 	n := &c.Nodes[node]
@@ -346,7 +346,7 @@ func replicaState(c *event.Cluster, bucket, node int) string {
 	case b.Err == nil && b.Voteless:
 		return stateVoteless
 	case b.Err == nil && b.Mending:
-		return stateMending
+		return stateRepairing
 	}
 	return b.Name()
 }

@@ -28,7 +28,7 @@ func clusterOfOne(buckets []event.BucketState) *event.Cluster {
 	return c
 }
 
-// troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 mends damage.
+// troubledCluster has lost node 2 and the leader of bucket 1; node 1 has no space, and node 0 repairs corruption.
 func troubledCluster() *event.Cluster {
 	ok := []event.BucketState{
 		{Bucket: 0, Served: true, Ordered: true, Format6: true, Mending: true},
@@ -124,7 +124,7 @@ func TestECluster_Ordered(t *testing.T) {
 	}
 	old, upgraded := event.BucketState{Served: true}, event.BucketState{Served: true, Ordered: true, Format6: true}
 	f("", ":1 :1 :1", upgraded, upgraded)
-	f("", ":1 $-1 $-1", upgraded, event.BucketState{Err: event.ErrDamaged})
+	f("", ":1 $-1 $-1", upgraded, event.BucketState{Err: event.ErrCorrupt})
 	f("the store has a format before 5: readers may get an effect before its cause", ":0 :0 :0", old, old)
 	f("the store has a format before 5: erasing an event may leave a checksum", ":0 :0", old)
 	f("the leaders of bucket 1 have a format before 5", ":1 :0 :0", upgraded, old)

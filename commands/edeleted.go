@@ -45,7 +45,7 @@ type edeleted struct {
 var edeletedOptions = Keywords{"NOW"}
 
 func (c *edeleted) Parse(a *Args) error {
-	c.init(event.ProveSwept)
+	c.init(event.ProveCompacted)
 	c.position = a.Bytes("position")
 	for a.Option(edeletedOptions) {
 		c.deletion.Hurry = true
@@ -75,7 +75,7 @@ func (c *edeleted) Done(call *Call) {
 		only := c.deletion.Position.OnlyBuckets(call.Info().Buckets)
 		call.Map(2 + min(len(only), 1))
 		call.Simple("done")
-		call.Bool(!slices.ContainsFunc(nodes, func(n event.SweptNode) bool { return n.Left != "" }))
+		call.Bool(!slices.ContainsFunc(nodes, func(n event.CompactedNode) bool { return n.Left != "" }))
 		if only != nil {
 			call.Simple("only_buckets")
 			call.Array(len(only))

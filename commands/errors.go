@@ -97,7 +97,7 @@ var Codes = []CodeInfo{
 	{Loading, NotDone, "The node is opening its database. Connect again in a moment.", nil},
 	{Timeout, Unknown, "The append did not complete in time.", []error{event.ErrTimeout}},
 	{ReadErr, NotDone, "Stored data is corrupt or unreadable, or the requested data may lie in a corrupt range. The " +
-		"text names the file.", []error{event.ErrDamaged, vfs.ErrIO}},
+		"text names the file.", []error{event.ErrCorrupt, vfs.ErrIO}},
 	{DBOpFailed, Unknown, "The store failed in a way that has no specific code. Or a command module has panicked or " +
 		"misused the API after a write that has or may have succeeded.", nil},
 	{NotFound, NotDone, "What the command names does not exist.", []error{event.ErrNoGroup}},

@@ -27,7 +27,7 @@ func TestCoded(t *testing.T) {
 	f(event.ErrNotLeader, "NOTLEADER")
 	f(event.ErrUnavailable, "UNAVAILABLE")
 	f(event.ErrTimeout, "TIMEOUT")
-	f(&event.DamageError{}, "READERR")
+	f(&event.CorruptionError{}, "READERR")
 	f(event.ErrClosed, "UNAVAILABLE")
 	f(errors.New("surprise"), "DBOPFAILED")
 	f(Errorf(NotFound, "no such subscription"), "NOTFOUND")

@@ -52,14 +52,14 @@ type deleting struct {
 
 func (c *deleting) init(kind event.DeletionKind) {
 	c.deletion = event.Deletion{Kind: kind}
-	c.req = event.Query{Selection: event.Selection{Kind: event.Forget}, Deletion: &c.deletion}
+	c.req = event.Query{Selection: event.Selection{Kind: event.Delete}, Deletion: &c.deletion}
 }
 
 func (c *deleting) Run(call *Call) { call.Query(&c.req) }
 
 // tell lets the node's log say who has deleted what.
 func tell(call *Call, command, stream, what string) {
-	fact := event.Forgotten{Command: command, Stream: stream, What: what}
+	fact := event.DeletionRecorded{Command: command, Stream: stream, What: what}
 	if u := call.s.login.User; u != nil { // it may have been removed meanwhile
 		fact.User = u.Name
 	}

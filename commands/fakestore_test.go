@@ -231,8 +231,8 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 		answerGroup(q)
 	case event.ChangeCluster:
 		f.changes, q.Recovered = append(f.changes, *q.Change), f.recovered
-	case event.Forget:
-		f.forget(q)
+	case event.Delete:
+		f.deleteEvents(q)
 	case event.GetEvent:
 		for _, part := range f.parts {
 			for _, ev := range part {
@@ -263,8 +263,8 @@ func (f *fakeStore) answer(q *event.Query, fail error) {
 	}
 }
 
-// forget answers as a store with two nodes does, of which one sweeps only in a hurry. It deletes nothing.
-func (f *fakeStore) forget(q *event.Query) {
+// deleteEvents answers as a store with two nodes does, of which one compactions only in a hurry. It deletes nothing.
+func (f *fakeStore) deleteEvents(q *event.Query) {
 	d, length := q.Deletion, uint64(len(f.streams[q.Stream]))
 	d.Partition, d.Place = q.Partition, event.Place{Segment: 1, Offset: 144, CRC: 9}
 	switch d.Kind {
@@ -293,8 +293,8 @@ func (f *fakeStore) forget(q *event.Query) {
 	case event.TryRule:
 		d.Rules = f.rules
 		d.DryRun = event.DryRun{Matched: 3, Streams: 2, Events: 9, Examples: []string{"a", "b", "c"}, Complete: true}
-	case event.ProveSwept:
-		if d.Nodes = []event.SweptNode{{Node: 0}, {Node: 1}}; !d.Hurry {
+	case event.ProveCompacted:
+		if d.Nodes = []event.CompactedNode{{Node: 0}, {Node: 1}}; !d.Hurry {
 			d.Nodes[1].Left = "bucket 2: segments to sweep: 1"
 		}
 	}

@@ -211,20 +211,20 @@ func replicationFields(c *event.Cluster) [][2]string {
 }
 
 // storeFields sums up the states of all buckets. Those that are not well are named.
-func storeFields(buckets []event.BucketState, holes int) [][2]string {
+func storeFields(buckets []event.BucketState, corruptRanges int) [][2]string {
 	var events uint64
 	var queued int64
-	var copies, partitions, mending int
+	var replicas, partitions, repairing int
 	count := make(map[string]int)
 	var trouble [][2]string
 	for i := range buckets {
 		b := &buckets[i]
 		events, queued, partitions = events+b.Events, queued+b.QueueBytes, partitions+b.Damaged
 		if !b.Absent {
-			copies++
+			replicas++
 		}
 		if b.Mending {
-			mending++
+			repairing++
 		}
 		state := b.Name()
 		count[state]++
@@ -237,14 +237,14 @@ func storeFields(buckets []event.BucketState, holes int) [][2]string {
 	fields := [][2]string{
 		{"events", strconv.FormatUint(events, 10)},
 		{"queue_bytes", strconv.FormatInt(queued, 10)},
-		{"copies", strconv.Itoa(copies)},
+		{"copies", strconv.Itoa(replicas)},
 	}
 	for _, state := range bucketStates {
 		fields = append(fields, [2]string{"buckets_" + state, strconv.Itoa(count[state])})
 	}
 	fields = append(fields, [2]string{"partitions_damaged", strconv.Itoa(partitions)},
-		[2]string{"buckets_mending", strconv.Itoa(mending)})
-	fields = append(fields, [2]string{"holes", strconv.Itoa(holes)})
+		[2]string{"buckets_mending", strconv.Itoa(repairing)})
+	fields = append(fields, [2]string{"holes", strconv.Itoa(corruptRanges)})
 	return append(fields, trouble...)
 }
 

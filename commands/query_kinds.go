@@ -39,7 +39,7 @@ var queryKinds = [...]queryKind{
 	event.AcceptLoss:    {refusal: clusterRefusal, buckets: partitionBucket, writes: always},
 	event.AskDeletions:  {refusal: allStreamsRefusal, buckets: partitionBucket, nodeOnly: true},
 	event.RecallEvents:  {refusal: allStreamsRefusal, buckets: partitionBucket, nodeOnly: true},
-	event.Forget: {
+	event.Delete: {
 		refusal: deletionRefusal, buckets: everyBucket, writes: deletionWrites, goesAlone: always, hasStream: true,
 	},
 	event.UseGroup: {
@@ -73,7 +73,7 @@ func hasLimit(q *event.Query) bool { return q.Limit > 0 }
 
 func deletionWrites(q *event.Query) bool {
 	switch q.Deletion.Kind {
-	case event.ShowRules, event.ListRules, event.TryRule, event.ProveSwept:
+	case event.ShowRules, event.ListRules, event.TryRule, event.ProveCompacted:
 		return false
 	}
 	return true

@@ -21,8 +21,8 @@ type description struct {
 	pulledAt actor.Instant
 }
 
-// pullForgotten is how long a connection has to do other things after a page until it is no consumer any more.
-const pullForgotten = 60 * actor.Second
+// pullExpiry is how long a connection has to do other things after a page until it is no consumer any more.
+const pullExpiry = 60 * actor.Second
 
 // describe returns what the client is now.
 func (s *Session) describe() *event.Client {
@@ -39,7 +39,7 @@ func (s *Session) describe() *event.Client {
 			c.EarlierUsers = append(c.EarlierUsers, l.User.Name)
 		}
 	}
-	if s.lastInput-s.pulledAt < pullForgotten {
+	if s.lastInput-s.pulledAt < pullExpiry {
 		c.Pulled, c.PulledTo = s.pulled, s.pulledTo
 	}
 	for _, u := range s.subs.list {

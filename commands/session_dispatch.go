@@ -208,7 +208,7 @@ func (s *Session) requestDone(a *event.Append, q *event.Query) {
 	case q == nil:
 	case s.revoked && c.req.heavy():
 		q.Err = errRevoked // it may have found events that came after its right had gone
-	case q.Kind == event.Forget && errors.Is(q.Err, event.ErrDiskFull):
+	case q.Kind == event.Delete && errors.Is(q.Err, event.ErrDiskFull):
 		q.Err = fmt.Errorf("%w. %s", q.Err, adviceWithoutReserve)
 	case q.Kind == event.ListClients:
 		c.reserve(max(c.reserved, clientListSize(q.Clients)))

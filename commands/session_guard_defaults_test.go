@@ -146,8 +146,8 @@ func createGroup(timeout actor.Instant, f event.Filter) *event.Query {
 	return q
 }
 
-func forget(d event.Deletion) *event.Query {
-	return &event.Query{Selection: event.Selection{Kind: event.Forget}, Deletion: &d}
+func deleteEvents(d event.Deletion) *event.Query {
+	return &event.Query{Selection: event.Selection{Kind: event.Delete}, Deletion: &d}
 }
 
 func TestGuard_NamesInAnyOrder(t *testing.T) {
@@ -260,14 +260,16 @@ func TestGuard_WrongValues(t *testing.T) {
 	f(n.write(appendUnless(event.Filter{Prefix: "{k}*"})), "no wildcard")
 	f(n.write(appendUnless(event.Filter{Prefix: strings.Repeat("x", 256)})), "no longer than a stream id")
 
-	keep := func(rule event.Rule) error { return n.ask(forget(event.Deletion{Kind: event.SetRule, Rule: rule})) }
+	keep := func(rule event.Rule) error {
+		return n.ask(deleteEvents(event.Deletion{Kind: event.SetRule, Rule: rule}))
+	}
 	f(keep(event.Rule{MaxAge: -1, MaxLength: 5}), "MaxAge must be")
 	f(keep(event.Rule{MaxAge: int64(30 * 24 * time.Hour)}), "MaxAge must be")
 	f(keep(event.Rule{MaxLength: math.MaxUint64}), "MaxLength must be")
 	f(keep(event.Rule{Prefix: "log-*", MaxLength: 5}), "no wildcard")
-	f(n.ask(forget(event.Deletion{Kind: event.ProveSwept})), "needs the Position")
+	f(n.ask(deleteEvents(event.Deletion{Kind: event.ProveCompacted})), "needs the Position")
 	foreign := event.Position{Places: make([]event.Place, 2)}
-	f(n.ask(forget(event.Deletion{Kind: event.ProveSwept, Position: foreign})), "another store")
+	f(n.ask(deleteEvents(event.Deletion{Kind: event.ProveCompacted, Position: foreign})), "another store")
 
 	f(n.ask(createGroup(30, event.Filter{})), "Timeout of a group")
 	f(n.ask(createGroup(actor.Second, event.Filter{Prefix: "log-*"})), "no wildcard")
@@ -289,9 +291,9 @@ func TestGuard_WrongValues(t *testing.T) {
 func TestGuard_RepeatedRequestHasOneAnswer(t *testing.T) {
 	n := newModuleNode(t, nil)
 	n.wantNames(createGroup(actor.Second, event.Filter{}), "")
-	n.wantNames(forget(event.Deletion{Kind: event.SetRule, Rule: event.Rule{MaxLength: 9}}), "")
+	n.wantNames(deleteEvents(event.Deletion{Kind: event.SetRule, Rule: event.Rule{MaxLength: 9}}), "")
 	describe := useGroup(event.GroupRequest{Op: event.DescribeGroup})
-	list := forget(event.Deletion{Kind: event.ShowRules})
+	list := deleteEvents(event.Deletion{Kind: event.ShowRules})
 	n.wantNames(describe, "")
 	lag := describe.Group.State.Lag
 	for _, q := range []*event.Query{describe, list, list} {
@@ -313,7 +315,7 @@ func TestGuard_LikelyMistakesAreLoggedOnce(t *testing.T) {
 				t.Fatal(err)
 			}
 			n.wantNames(scanStream(event.StreamKey{ID: logStream}), "")
-			n.wantNames(forget(event.Deletion{Kind: event.SetRule, Rule: event.Rule{Prefix: "x", MaxAge: 30}}), "")
+			n.wantNames(deleteEvents(event.Deletion{Kind: event.SetRule, Rule: event.Rule{Prefix: "x", MaxAge: 30}}), "")
 		}
 	})
 	for _, want := range []string{

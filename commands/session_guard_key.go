@@ -23,7 +23,7 @@ func missingKey(c *Call) error {
 func lacksKey(q *event.Query) bool {
 	var stream *event.StreamKey
 	switch {
-	case q.Kind == event.ScanStream, q.Kind == event.LastVersion, q.Kind == event.Forget && trims(q.Deletion):
+	case q.Kind == event.ScanStream, q.Kind == event.LastVersion, q.Kind == event.Delete && trims(q.Deletion):
 		stream = &q.Stream
 	case q.Kind == event.PullEvents:
 		stream = q.Pull.Sources[0].Stream

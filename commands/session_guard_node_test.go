@@ -91,7 +91,7 @@ func (c *careless) Run(call *commands.Call) {
 			q.Pull.Sources = append(q.Pull.Sources, source)
 		}
 	}
-	if given(q.Kind == event.Forget) {
+	if given(q.Kind == event.Delete) {
 		q.Deletion = &event.Deletion{Kind: event.DeletionKind(r.Intn(11)), Number: number(), Position: position()}
 	}
 	if given(q.Kind == event.ChangeCluster) {

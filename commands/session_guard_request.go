@@ -42,7 +42,7 @@ func wrongShape(q *event.Query) string {
 		return "has no Kill"
 	case q.Kind == event.ChangeCluster && q.Change == nil:
 		return "has no Change"
-	case q.Kind == event.Forget &&
+	case q.Kind == event.Delete &&
 		(q.Deletion == nil || q.Deletion.Kind < event.TrimToLength || q.Deletion.Kind > event.TryRule):
 		return "has no Deletion with a valid Kind"
 	case q.Kind == event.UseGroup:
@@ -101,7 +101,7 @@ func (s *Session) wrongValue(r *request) error {
 	switch q.Kind {
 	case event.PullEvents:
 		return s.wrongPull(q.Pull)
-	case event.Forget:
+	case event.Delete:
 		return s.wrongDeletion(q)
 	case event.UseGroup:
 		return s.wrongGroup(q)
@@ -123,7 +123,7 @@ func likelyMistakes(r *request) []string {
 	case lacksKey(q):
 		return []string{"StreamKey.Key is not set, so the query misses the stream of that id that other commands use: " +
 			"set it, for example with route.HomeOf"}
-	case q.Kind == event.Forget && q.Deletion.Rule.MaxAge > 0 && q.Deletion.Rule.MaxAge < ageMin:
+	case q.Kind == event.Delete && q.Deletion.Rule.MaxAge > 0 && q.Deletion.Rule.MaxAge < ageMin:
 		return []string{"a retention policy deletes events after less than a second: MaxAge counts milliseconds, " +
 			"and a day has 86400000"}
 	}
@@ -138,7 +138,7 @@ func (s *Session) wrongDeletion(q *event.Query) error {
 		return guard.Invalidf("TryRule needs a Rule with MaxAge or MaxLength")
 	case d.Kind == event.SetRule || d.Kind == event.TryRule:
 		return wrongRule(d.Rule)
-	case d.Kind != event.ProveSwept:
+	case d.Kind != event.ProveCompacted:
 		return nil
 	case d.Position.Places == nil: // every node would seem to be done
 		return guard.Invalidf("ProveSwept needs the Position of a deletion, or one of PullEvents with Latest")

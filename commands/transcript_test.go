@@ -138,7 +138,7 @@ func playTranscript(t *testing.T, set *Set, text string) string {
 
 // failures are what @fail may make the store answer.
 var failures = map[string]error{
-	"damage": &event.DamageError{
+	"damage": &event.CorruptionError{
 		File: "bucket-03/0001.seg", Offset: 4096, Reason: "crc is 00000000, expected 12345678",
 	},
 	"idconflict":  &event.IDConflictError{},

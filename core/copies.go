@@ -22,7 +22,7 @@ import (
 // needs no space; that is deleted last.
 
 // Copy is what a node knows of its copy of a bucket beside the log.
-type Copy struct {
+type ReplicaInfo struct {
 	ID uint64 // in the bucket's Raft group. No other copy ever has it
 	// Filling says that the copy has not caught up yet since it was made: it may lack anything.
 	Filling bool
@@ -32,8 +32,8 @@ type Copy struct {
 	Unconfirmed bool
 }
 
-// ErrNoCopy is returned for a bucket that this node has no copy of.
-var ErrNoCopy = errors.New("this node has no copy of the bucket")
+// ErrNoReplica is returned for a bucket that this node has no copy of.
+var ErrNoReplica = errors.New("this node has no copy of the bucket")
 
 // The file member has the same record at 0 and at memberSecond, little endian:
 //
@@ -59,7 +59,7 @@ func memberSeed(salt uint64, node uuid.UUID, b event.BucketID) uint32 {
 	return crc32.Update(segment.Seed(salt, b, 0), castagnoli, node[:])
 }
 
-func (c Copy) encode(seed uint32) []byte {
+func (c ReplicaInfo) encode(seed uint32) []byte {
 	le, flags := binary.LittleEndian, uint32(0)
 	if c.Filling {
 		flags |= memberFilling
@@ -75,14 +75,14 @@ func (c Copy) encode(seed uint32) []byte {
 	return slices.Concat(b, make([]byte, memberSecond-memberSize), b)
 }
 
-// decodeCopy returns the zero Copy if neither record is valid. whole says that both are.
-func decodeCopy(seed uint32, file []byte) (c Copy, whole bool) {
+// decodeReplicaInfo returns the zero Copy if neither record is valid. whole says that both are.
+func decodeReplicaInfo(seed uint32, file []byte) (c ReplicaInfo, whole bool) {
 	le, valid := binary.LittleEndian, 0
 	for off := 0; off <= memberSecond && off+memberSize <= len(file); off += memberSecond {
 		b := file[off:]
 		if string(b[:8]) == memberMagic && le.Uint32(b[20:]) == crc32.Update(seed, castagnoli, b[:20]) {
 			flags := le.Uint32(b[16:])
-			c = Copy{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0,
+			c = ReplicaInfo{ID: le.Uint64(b[8:]), Filling: flags&memberFilling != 0, Shared: flags&memberShared != 0,
 				Unconfirmed: flags&memberUnconfirmed != 0}
 			valid++
 		}
@@ -94,70 +94,70 @@ func hasLog(names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return strings.HasSuffix(name, ".seg") })
 }
 
-// readCopy returns ErrNoCopy if a directory is missing, was never complete or is being deleted. If it has a log and no
-// id, the Copy is zero.
-func readCopy(fs vfs.FS, seed uint32, b event.BucketID) (c Copy, whole bool, err error) {
+// readReplicaInfo returns ErrNoReplica if a directory is missing, was never complete or is being deleted. If it has a
+// log and no id, the Copy is zero.
+func readReplicaInfo(fs vfs.FS, seed uint32, b event.BucketID) (c ReplicaInfo, whole bool, err error) {
 	names, err := fs.List(bucketDir(b))
 	switch {
 	case errors.Is(err, vfs.ErrNotExist) || slices.Contains(names, removedName):
-		return c, false, ErrNoCopy
+		return c, false, ErrNoReplica
 	case err != nil:
 		return c, false, err
 	case !slices.Contains(names, memberName):
 		if hasLog(names) {
 			return c, false, nil
 		}
-		return c, false, ErrNoCopy
+		return c, false, ErrNoReplica
 	}
 	for try := 0; try < 2 && !whole; try++ { // a disk can return other bytes than it has
 		data, err := vfs.ReadFile(fs, path.Join(bucketDir(b), memberName), memberSecond+memberSize)
 		if err != nil {
 			return c, false, err
 		}
-		if read, both := decodeCopy(seed, data); read.ID != 0 {
+		if read, both := decodeReplicaInfo(seed, data); read.ID != 0 {
 			c, whole = read, both
 		}
 	}
 	return c, whole, nil
 }
 
-// ReadCopy says whether a store has a bucket, for tools that don't open it: it returns ErrNoCopy if not. In format 1 a
-// store has all. The Copy is zero if nobody has noted anything, as in a backup.
-func ReadCopy(fs vfs.FS, id Identity, b event.BucketID) (Copy, error) {
+// ReadReplicaInfo says whether a store has a bucket, for tools that don't open it: it returns ErrNoReplica if not. In
+// format 1 a store has all. The Copy is zero if nobody has noted anything, as in a backup.
+func ReadReplicaInfo(fs vfs.FS, id Identity, b event.BucketID) (ReplicaInfo, error) {
 	if !id.Placed {
-		return Copy{}, nil
+		return ReplicaInfo{}, nil
 	}
-	c, _, err := readCopy(fs, memberSeed(id.Salt, id.Node, b), b)
+	c, _, err := readReplicaInfo(fs, memberSeed(id.Salt, id.Node, b), b)
 	if errors.Is(err, vfs.ErrNotExist) {
-		err = ErrNoCopy // the node runs, and has just begun to delete it
+		err = ErrNoReplica // the node runs, and has just begun to delete it
 	}
 	return c, err
 }
 
-// loadCopy finds out whether the store has a bucket, and under which id. A copy that has lost its id gets a new one,
+// loadReplica finds out whether the store has a bucket, and under which id. A copy that has lost its id gets a new one,
 // and joins with the log that it has.
-func (s *Store) loadCopy(b event.BucketID) error {
+func (s *Store) loadReplica(b event.BucketID) error {
 	if !s.identity.placed {
-		s.copies[b] = Copy{ID: s.foundedAs(), Shared: true}
+		s.replicas[b] = ReplicaInfo{ID: s.foundedAs(), Shared: true}
 		return nil
 	}
-	c, whole, err := readCopy(s.fs, memberSeed(s.Salt(), s.ID(), b), b)
+	c, whole, err := readReplicaInfo(s.fs, memberSeed(s.Salt(), s.ID(), b), b)
 	if err == nil && !s.o.ReadOnly {
 		s.unmarkAwaited(b)
 	}
-	switch s.copies[b] = c; {
+	switch s.replicas[b] = c; {
 	case s.o.ReadOnly:
-	case errors.Is(err, ErrNoCopy):
+	case errors.Is(err, ErrNoReplica):
 		if names, _ := s.fs.List(bucketDir(b)); !isTransfer(names) {
-			_ = s.deleteCopy(b) // what is left is deleted before a new copy is made
+			_ = s.deleteReplica(b) // what is left is deleted before a new copy is made
 		}
 	case err == nil && c.ID == 0:
 		s.o.Hooks.Sometimes("store: id of a copy lost")
 		s.Warnings = append(s.Warnings, fmt.Sprintf("%s/%s is missing, corrupt or from another node: this replica does not "+
 			"vote until it has rejoined its Raft group", bucketDir(b), memberName))
-		return s.SaveCopy(b, Copy{ID: NewRaftID(s.o.Rand), Filling: true, Shared: true})
+		return s.SaveReplica(b, ReplicaInfo{ID: NewRaftID(s.o.Rand), Filling: true, Shared: true})
 	case err == nil && !whole:
-		_ = s.SaveCopy(b, c) // one record is enough
+		_ = s.SaveReplica(b, c) // one record is enough
 	}
 	return err
 }
@@ -170,37 +170,37 @@ func (s *Store) foundedAs() uint64 {
 	return s.RaftID()
 }
 
-// Copy returns what is known of the copy of a bucket, the zero Copy if there is none.
-func (s *Store) Copy(b event.BucketID) Copy { return s.copies[b] }
+// Replica returns what is known of the copy of a bucket, the zero Copy if there is none.
+func (s *Store) Replica(b event.BucketID) ReplicaInfo { return s.replicas[b] }
 
-// SaveCopy replaces what is known of the copy of a bucket, durably. Only a store with a map can.
-func (s *Store) SaveCopy(b event.BucketID, c Copy) error {
-	err := s.writeCopy(b, c)
+// SaveReplica replaces what is known of the copy of a bucket, durably. Only a store with a map can.
+func (s *Store) SaveReplica(b event.BucketID, c ReplicaInfo) error {
+	err := s.writeReplicaInfo(b, c)
 	if err == nil {
-		s.copies[b] = c
+		s.replicas[b] = c
 	}
 	return err
 }
 
-func (s *Store) writeCopy(b event.BucketID, c Copy) error {
+func (s *Store) writeReplicaInfo(b event.BucketID, c ReplicaInfo) error {
 	return vfs.WriteFile(s.fs, path.Join(bucketDir(b), memberName), c.encode(memberSeed(s.Salt(), s.ID(), b)))
 }
 
-// MakeCopy makes an empty copy of a bucket that the store has none of. After an error it has none, though the next
+// MakeReplica makes an empty copy of a bucket that the store has none of. After an error it has none, though the next
 // start may find the empty one.
-func (s *Store) MakeCopy(b event.BucketID, id uint64) error {
-	if !errors.Is(s.errs[b], ErrNoCopy) {
+func (s *Store) MakeReplica(b event.BucketID, id uint64) error {
+	if !errors.Is(s.errs[b], ErrNoReplica) {
 		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, b)
 	}
-	if err := s.deleteCopy(b); err != nil {
+	if err := s.deleteReplica(b); err != nil {
 		return err
 	}
-	s.o.Hooks.Observe(&event.CopyMade{Bucket: b})
+	s.o.Hooks.Observe(&event.ReplicaMade{Bucket: b})
 	made, err := s.openBucket(b, false)
 	if err != nil {
 		return err
 	}
-	if err := s.SaveCopy(b, Copy{ID: id, Filling: true, Shared: true}); err != nil {
+	if err := s.SaveReplica(b, ReplicaInfo{ID: id, Filling: true, Shared: true}); err != nil {
 		return errors.Join(err, made.Close())
 	}
 	s.buckets[b], s.errs[b] = made, nil
@@ -208,28 +208,28 @@ func (s *Store) MakeCopy(b event.BucketID, id uint64) error {
 	return nil
 }
 
-// RenewCopy gives the copy of a bucket another id, and opens it again. After an error it may have either id.
-func (s *Store) RenewCopy(b event.BucketID, id uint64) error {
-	c := Copy{ID: id, Filling: true, Shared: true, Unconfirmed: s.copies[b].Unconfirmed}
-	return s.Reopen(b, func() error { return s.SaveCopy(b, c) })
+// RenewReplica gives the copy of a bucket another id, and opens it again. After an error it may have either id.
+func (s *Store) RenewReplica(b event.BucketID, id uint64) error {
+	c := ReplicaInfo{ID: id, Filling: true, Shared: true, Unconfirmed: s.replicas[b].Unconfirmed}
+	return s.Reopen(b, func() error { return s.SaveReplica(b, c) })
 }
 
-// DropCopy closes a bucket and deletes its files. After an error MakeCopy goes on with that, and so does the next
+// DropReplica closes a bucket and deletes its files. After an error MakeReplica goes on with that, and so does the next
 // start, unless it finds the copy whole.
-func (s *Store) DropCopy(b event.BucketID) error {
+func (s *Store) DropReplica(b event.BucketID) error {
 	if open := s.buckets[b]; open != nil {
 		_ = open.Close() // nobody wants what it could not write
 	}
-	s.buckets[b], s.errs[b], s.copies[b] = nil, ErrNoCopy, Copy{}
-	return s.deleteCopy(b)
+	s.buckets[b], s.errs[b], s.replicas[b] = nil, ErrNoReplica, ReplicaInfo{}
+	return s.deleteReplica(b)
 }
 
 // Leftovers says which file may have deleted events of a bucket although it is no part of a copy, "" if there is none.
 func (s *Store) Leftovers(b event.BucketID) string { return bucket.Leftovers(s.fs, bucketDir(b)) }
 
-// deleteCopy deletes the directory of a bucket, if there is one. However that is interrupted, what is left is either
+// deleteReplica deletes the directory of a bucket, if there is one. However that is interrupted, what is left is either
 // the whole copy or none.
-func (s *Store) deleteCopy(b event.BucketID) error {
+func (s *Store) deleteReplica(b event.BucketID) error {
 	names, err := s.fs.List(bucketDir(b))
 	if errors.Is(err, vfs.ErrNotExist) {
 		return nil

@@ -48,21 +48,21 @@ type step struct {
 func steps(t *testing.T) map[string]step {
 	full := content{founder, logged}
 	placed := []outcome{{1, [3]content{full, full, {}}}}
-	nameless := content{Copy{ID: NewRaftID(settings(3).Rand), Filling: true, Shared: true}, logged}
+	nameless := content{ReplicaInfo{ID: NewRaftID(settings(3).Rand), Filling: true, Shared: true}, logged}
 	return map[string]step{
 		"first map": {wholeDisk(t, 0), func(s *Store) error { return s.SaveMap(numbered(1)) },
 			[]outcome{{0, [3]content{full, full, full}}}, outcome{1, [3]content{full, full, full}}},
 		"next map": {placedDisk(t), func(s *Store) error { return s.SaveMap(numbered(2)) },
 			placed, outcome{2, [3]content{full, full, {}}}},
-		"make": {placedDisk(t), func(s *Store) error { return s.MakeCopy(2, 99) },
-			placed, outcome{1, [3]content{full, full, {Copy: Copy{ID: 99, Filling: true, Shared: true}}}}},
-		"save": {placedDisk(t), func(s *Store) error { return s.SaveCopy(1, Copy{ID: founder.ID}) },
-			placed, outcome{1, [3]content{full, {Copy{ID: founder.ID}, logged}, {}}}},
-		"drop": {placedDisk(t), func(s *Store) error { return s.DropCopy(1) },
+		"make": {placedDisk(t), func(s *Store) error { return s.MakeReplica(2, 99) },
+			placed, outcome{1, [3]content{full, full, {ReplicaInfo: ReplicaInfo{ID: 99, Filling: true, Shared: true}}}}},
+		"save": {placedDisk(t), func(s *Store) error { return s.SaveReplica(1, ReplicaInfo{ID: founder.ID}) },
+			placed, outcome{1, [3]content{full, {ReplicaInfo{ID: founder.ID}, logged}, {}}}},
+		"drop": {placedDisk(t), func(s *Store) error { return s.DropReplica(1) },
 			placed, outcome{1, [3]content{full, {}, {}}}},
 		"drop without id": {placedDisk(t), func(s *Store) error {
 			_ = s.fs.Remove(member1) // if it fails, the step is the one above
-			return s.DropCopy(1)
+			return s.DropReplica(1)
 		}, append(placed, outcome{1, [3]content{full, nameless, {}}}), outcome{1, [3]content{full, {}, {}}}},
 	}
 }
@@ -106,8 +106,8 @@ func survives(f func()) bool {
 	return true
 }
 
-// TestCopies_Crashes ends each change of copies and map at each operation, by a kill or a power cut.
-func TestCopies_Crashes(t *testing.T) {
+// TestReplicas_Crashes ends each change of copies and map at each operation, by a kill or a power cut.
+func TestReplicas_Crashes(t *testing.T) {
 	for name, c := range steps(t) {
 		t.Run(name, func(t *testing.T) {
 			r := actor.NewRand(9)
@@ -124,8 +124,8 @@ func TestCopies_Crashes(t *testing.T) {
 	}
 }
 
-// TestCopies_Errors fails each operation of each change. The store can be opened then, and another try succeeds.
-func TestCopies_Errors(t *testing.T) {
+// TestReplicas_Errors fails each operation of each change. The store can be opened then, and another try succeeds.
+func TestReplicas_Errors(t *testing.T) {
 	heavy.Skip(t)
 	for name, c := range steps(t) {
 		t.Run(name, func(t *testing.T) {
@@ -150,8 +150,8 @@ func TestCopies_Errors(t *testing.T) {
 	}
 }
 
-// TestCopies_StartGoesOn: the start that deletes what is left of a copy is interrupted, too.
-func TestCopies_StartGoesOn(t *testing.T) {
+// TestReplicas_StartGoesOn: the start that deletes what is left of a copy is interrupted, too.
+func TestReplicas_StartGoesOn(t *testing.T) {
 	c, r := steps(t)["drop"], actor.NewRand(9)
 	left, s, _ := c.begin(t, vfs.On(vfs.OpRename).Crash(1, vfs.AfterOp, crashed{}))
 	if survives(func() { must(t, c.do(s)) }) {

@@ -59,33 +59,33 @@ func wholeDisk(t *testing.T, node int) *vfs.Mem {
 }
 
 // founder is the copy that node 0 of wholeDisk has.
-var founder = Copy{ID: NewFounding(actor.NewRand(7), 3).Members[0].ID, Shared: true}
+var founder = ReplicaInfo{ID: NewFounding(actor.NewRand(7), 3).Members[0].ID, Shared: true}
 
 // placedDisk has the store of node 0 with map 1, and no copy of bucket 2.
 func placedDisk(t *testing.T) *vfs.Mem {
 	t.Helper()
 	fs := wholeDisk(t, 0)
 	s := open(t, fs, settings(1))
-	must(t, errors.Join(s.SaveMap(numbered(1)), s.DropCopy(2), s.Close()))
+	must(t, errors.Join(s.SaveMap(numbered(1)), s.DropReplica(2), s.Close()))
 	return fs
 }
 
 // content is what a store has of a bucket.
 type content struct {
-	Copy
+	ReplicaInfo
 	entries uint64
 }
 
-// contentOf returns zero if there is no copy. No bucket may be damaged.
+// contentOf returns zero if there is no copy. No bucket may be corrupt.
 func contentOf(t *testing.T, s *Store, id event.BucketID) content {
 	t.Helper()
 	b, err := s.Bucket(id)
-	if errors.Is(err, ErrNoCopy) {
-		return content{Copy: s.Copy(id)}
+	if errors.Is(err, ErrNoReplica) {
+		return content{ReplicaInfo: s.Replica(id)}
 	}
 	must(t, err)
 	must(t, b.Frozen())
-	return content{s.Copy(id), b.LastIndex()}
+	return content{s.Replica(id), b.LastIndex()}
 }
 
 func filesOf(fs *vfs.Mem, b event.BucketID) []string {
@@ -124,7 +124,7 @@ func TestSaveMap_KeepsRaftIDs(t *testing.T) {
 		write(t, s)
 		must(t, s.SaveMap(numbered(1)))
 		for range 2 {
-			if got := contentOf(t, s, 2); got != (content{Copy{ID: want, Shared: true}, 1}) {
+			if got := contentOf(t, s, 2); got != (content{ReplicaInfo{ID: want, Shared: true}, 1}) {
 				t.Errorf("node %d has %+v, want the id %d", node, got, want)
 			}
 			fs.Kill()
@@ -140,14 +140,14 @@ func TestSaveMap_KeepsRaftIDs(t *testing.T) {
 func TestOpen_JoinedWithMap(t *testing.T) {
 	fs, o := vfs.NewMem(vfs.MemOptions{}), joining()
 	s := open(t, fs, o)
-	if _, err := s.Bucket(1); !errors.Is(err, ErrNoCopy) || !reflect.DeepEqual(s.Map(), o.Map) {
+	if _, err := s.Bucket(1); !errors.Is(err, ErrNoReplica) || !reflect.DeepEqual(s.Map(), o.Map) {
 		t.Fatalf("bucket 1: %v, map %+v", err, s.Map())
 	}
-	must(t, s.MakeCopy(1, 99))
+	must(t, s.MakeReplica(1, 99))
 	fill(t, s, 1)
 	must(t, s.Close())
 	s = open(t, fs, o)
-	want := content{Copy{ID: 99, Filling: true, Shared: true}, logged}
+	want := content{ReplicaInfo{ID: 99, Filling: true, Shared: true}, logged}
 	if got := contentOf(t, s, 1); got != want || contentOf(t, s, 0) != (content{}) || len(s.Warnings) > 0 {
 		t.Errorf("bucket 1: %+v, warnings %q", got, s.Warnings)
 	}
@@ -162,38 +162,38 @@ func joining() Options {
 	return o
 }
 
-func TestMakeCopy_KeepsOneThatExists(t *testing.T) {
+func TestMakeReplica_KeepsOneThatExists(t *testing.T) {
 	s := open(t, placedDisk(t), settings(1))
-	if err := s.MakeCopy(1, 99); !errors.Is(err, event.ErrInvalid) || contentOf(t, s, 1) != (content{founder, logged}) {
+	if err := s.MakeReplica(1, 99); !errors.Is(err, event.ErrInvalid) || contentOf(t, s, 1) != (content{founder, logged}) {
 		t.Errorf("%v, and there is %+v", err, contentOf(t, s, 1))
 	}
 }
 
-// TestDropCopy_FullDisk: to give a copy up is how a full disk gets room.
-func TestDropCopy_FullDisk(t *testing.T) {
+// TestDropReplica_FullDisk: to give a copy up is how a full disk gets room.
+func TestDropReplica_FullDisk(t *testing.T) {
 	fs := placedDisk(t)
 	s := open(t, fs, settings(1))
 	fs.SetCapacity(fs.Used())
-	must(t, s.DropCopy(1))
+	must(t, s.DropReplica(1))
 	if free, err := s.Free(); err != nil || free == 0 || len(filesOf(fs, 1)) > 0 {
 		t.Errorf("%d bytes are free, %q are left, %v", free, filesOf(fs, 1), err)
 	}
 }
 
-// TestDropCopy_OtherDirectory: a volume of its own has a lost+found.
-func TestDropCopy_OtherDirectory(t *testing.T) {
+// TestDropReplica_OtherDirectory: a volume of its own has a lost+found.
+func TestDropReplica_OtherDirectory(t *testing.T) {
 	const other = "buckets/00001/lost+found/17"
 	fs := placedDisk(t)
 	must(t, errors.Join(fs.MkdirAll("buckets/00001/lost+found"), vfs.WriteFile(fs, other, nil)))
 	s := open(t, fs, settings(1))
-	must(t, s.DropCopy(1))
+	must(t, s.DropReplica(1))
 	if left := filesOf(fs, 1); !slices.Equal(left, []string{other}) {
 		t.Errorf("%q are left", left)
 	}
-	must(t, s.MakeCopy(1, 99))
+	must(t, s.MakeReplica(1, 99))
 }
 
-// TestOpen_MemberBits flips each bit of the two records: the other one is used, and the file is mended.
+// TestOpen_MemberBits flips each bit of the two records: the other one is used, and the file is repaired.
 func TestOpen_MemberBits(t *testing.T) {
 	fs := placedDisk(t)
 	want, err := fs.ReadFile(member1)
@@ -233,8 +233,8 @@ func TestOpen_MemberLost(t *testing.T) {
 		must(t, lose(fs))
 		s := open(t, fs, settings(2))
 		got := contentOf(t, s, 1)
-		if got != (content{Copy{ID: got.ID, Filling: true, Shared: true}, logged}) || got.ID == 0 ||
-			got.ID == founder.ID || got.ID == other.Copy(1).ID {
+		if got != (content{ReplicaInfo{ID: got.ID, Filling: true, Shared: true}, logged}) || got.ID == 0 ||
+			got.ID == founder.ID || got.ID == other.Replica(1).ID {
 			t.Errorf("%s: %+v", what, got)
 		}
 		if len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], member1) {
@@ -292,17 +292,17 @@ func TestOpen_MapLost(t *testing.T) {
 	}
 }
 
-// TestReadCopy: tools see what the server sees, and change nothing.
-func TestReadCopy(t *testing.T) {
+// TestReadReplicaInfo: tools see what the server sees, and change nothing.
+func TestReadReplicaInfo(t *testing.T) {
 	fs := placedDisk(t)
 	must(t, errors.Join(fs.Remove("buckets/00000/member"), fs.Rename(member1, "buckets/00001/removed")))
 	before := fs.Names()
 	id, _, err := ReadIdentity(fs)
 	must(t, err)
 	s := open(t, fs, Options{ReadOnly: true})
-	for b, want := range []error{nil, ErrNoCopy, ErrNoCopy} {
+	for b, want := range []error{nil, ErrNoReplica, ErrNoReplica} {
 		_, opened := s.Bucket(event.BucketID(b))
-		if c, err := ReadCopy(fs, id, event.BucketID(b)); c != (Copy{}) || err != want || opened != want {
+		if c, err := ReadReplicaInfo(fs, id, event.BucketID(b)); c != (ReplicaInfo{}) || err != want || opened != want {
 			t.Errorf("bucket %d: %+v, %v; opened: %v", b, c, err, opened)
 		}
 	}
@@ -310,10 +310,11 @@ func TestReadCopy(t *testing.T) {
 		t.Errorf("there were %q, and are %q", before, fs.Names())
 	}
 	fs = placedDisk(t)
-	if c, err := ReadCopy(fs, id, 1); c != founder || err != nil {
+	if c, err := ReadReplicaInfo(fs, id, 1); c != founder || err != nil {
 		t.Errorf("a whole copy: %+v, %v", c, err)
 	}
-	if _, err := ReadCopy(vfs.Inject(fs, vfs.FailNth(vfs.OpOpen, member1, 1, vfs.ErrNotExist)), id, 1); err != ErrNoCopy {
+	if _, err := ReadReplicaInfo(vfs.Inject(fs, vfs.FailNth(vfs.OpOpen, member1, 1, vfs.ErrNotExist)), id,
+		1); err != ErrNoReplica {
 		t.Errorf("a copy that is given up while it is read: %v", err)
 	}
 }
@@ -325,14 +326,16 @@ func TestStore_Concurrent(t *testing.T) {
 	var all sync.WaitGroup
 	errs := make([]error, 4)
 	for b := range event.BucketID(3) {
-		all.Go(func() { errs[b] = errors.Join(s.DropCopy(b), s.MakeCopy(b, 9), s.SaveCopy(b, Copy{ID: 9})) })
+		all.Go(func() {
+			errs[b] = errors.Join(s.DropReplica(b), s.MakeReplica(b, 9), s.SaveReplica(b, ReplicaInfo{ID: 9}))
+		})
 	}
 	all.Go(func() { errs[3] = s.SaveMap(numbered(2)) })
 	all.Wait()
 	must(t, errors.Join(errors.Join(errs...), s.Close()))
 	s = open(t, fs, settings(2))
 	for b := range event.BucketID(3) {
-		if got := contentOf(t, s, b); got != (content{Copy: Copy{ID: 9}}) || s.Map().Number != 2 {
+		if got := contentOf(t, s, b); got != (content{ReplicaInfo: ReplicaInfo{ID: 9}}) || s.Map().Number != 2 {
 			t.Errorf("bucket %d: %+v, with map %d", b, got, s.Map().Number)
 		}
 	}

@@ -25,7 +25,7 @@ func (f *format) raise(change func(*identity)) error {
 	return f.file.save()
 }
 
-// raiseLogs raises the store to a format that older programs refuse: they would take its frames for damage.
+// raiseLogs raises the store to a format that older programs refuse: they would take its frames for corruption.
 func (f *format) raiseLogs(to segment.StoreFormat) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -44,8 +44,8 @@ func (f *format) raiseLogs(to segment.StoreFormat) error {
 // RaiseFormat raises the store to a format, for whoever brings frames of that format into its files.
 func (s *Store) RaiseFormat(to segment.StoreFormat) error { return s.format.raiseLogs(to) }
 
-// Stamped says whether the store is of format 3 or later: else none of its buckets has events of its own.
-func (s *Store) Stamped() bool { return s.format.ofLogs() >= segment.FormatStamped }
+// HasCommitTimes says whether the store is of format 3 or later: else none of its buckets has events of its own.
+func (s *Store) HasCommitTimes() bool { return s.format.ofLogs() >= segment.FormatCommitTimes }
 
 // Upgraded says whether the store is of format 5 or later.
 func (s *Store) Upgraded() bool { return s.format.ofLogs() >= segment.FormatUpgraded }

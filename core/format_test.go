@@ -87,8 +87,8 @@ func TestFormat_Number(t *testing.T) {
 		}
 	}
 	f(0, 7, true, 4)
-	f(segment.FormatStamped, 0, true, 3)
-	f(segment.FormatStamped, 7, false, 4)
+	f(segment.FormatCommitTimes, 0, true, 3)
+	f(segment.FormatCommitTimes, 7, false, 4)
 	f(segment.FormatUpgraded, 0, false, 5)
 	f(segment.FormatUpgraded, journalMax, true, 5)
 	f(segment.Format6, 0, false, 6)
@@ -97,13 +97,13 @@ func TestFormat_Number(t *testing.T) {
 
 func TestFormat_Member(t *testing.T) {
 	seed := memberSeed(goldenSalt, uuid.UUID{0x0d}, 3)
-	file := Copy{ID: 0x0102030405060708, Filling: true}.encode(seed)
+	file := ReplicaInfo{ID: 0x0102030405060708, Filling: true}.encode(seed)
 	record := file[:memberSize]
 	golden(t, "testdata/member.hex", record, field{8, "magic"}, field{8, "Raft id"}, field{4, "flags"}, field{4, "crc"})
 	if !bytes.Equal(file, slices.Concat(record, make([]byte, 4096-memberSize), record)) {
 		t.Errorf("the file of %d bytes does not have the record at 0 and at 4096", len(file))
 	}
-	if flags := (Copy{ID: 1, Shared: true}).encode(seed)[16]; flags != 2 {
+	if flags := (ReplicaInfo{ID: 1, Shared: true}).encode(seed)[16]; flags != 2 {
 		t.Errorf("a shared copy has the flags %d", flags)
 	}
 }

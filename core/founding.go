@@ -174,7 +174,7 @@ func (g group) encode() []byte {
 }
 
 // decodeGroup decodes the founding record of n bytes at the start of b. ok is false if it is
-// torn or damaged.
+// torn or corrupt.
 func decodeGroup(b []byte, n, crc uint32) (g group, ok bool) {
 	if n == 0 {
 		return g, true

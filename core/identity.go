@@ -20,8 +20,8 @@ type Identity struct {
 	Partitions    int
 	SegmentSize   int64  // in bytes
 	Salt          uint64 // secret: see [Store.Salt]
-	Complete      bool   // all buckets were created, so that a missing one is damage
-	// Placed says that the store has only some buckets, or may, as of format 2. See [ReadCopy].
+	Complete      bool   // all buckets were created, so that a missing one is corruption
+	// Placed says that the store has only some buckets, or may, as of format 2. See [ReadReplicaInfo].
 	Placed bool
 	// Format is what the frames in its logs may need.
 	Format segment.StoreFormat
@@ -30,8 +30,8 @@ type Identity struct {
 	seq   uint64 // number of the write that it was read from; see [Store.Life]
 }
 
-// Stamped says whether the logs may have stamps, shells, own partitions and packed segments.
-func (id Identity) Stamped() bool { return id.Format >= segment.FormatStamped }
+// HasCommitTimes says whether the logs may have commit times, tombstones, own partitions and packed segments.
+func (id Identity) HasCommitTimes() bool { return id.Format >= segment.FormatCommitTimes }
 
 // Index returns the index of the node in its cluster, from 0.
 func (id Identity) Index() int { return int(id.group.node) }
@@ -66,7 +66,7 @@ func (id Identity) Same(other Identity) bool {
 }
 
 // ReadIdentity reads store.state. It takes no lock and changes nothing. warnings says that one
-// of the two copies in the file is damaged; if both are, err is a *event.DamageError.
+// of the two copies in the file is corrupt; if both are, err is a *event.CorruptionError.
 func ReadIdentity(fs vfs.FS) (id Identity, warnings []string, err error) {
 	f := newIdentityFile(fs, nil)
 	err = errors.Join(f.load(Options{ReadOnly: true}, vfs.Read), f.close())
@@ -90,7 +90,7 @@ const IdentitySize = 2 * slotSize
 // messages of a lower life for late ones, so no life may come again.
 const seqSkip = 1 << 20
 
-// EncodeIdentity returns the content of a store.state that takes the place of a damaged or lost one.
+// EncodeIdentity returns the content of a store.state that takes the place of a corrupt or lost one.
 func EncodeIdentity(id Identity) []byte {
 	slot := identity{seq: id.seq + seqSkip, cluster: id.Cluster, node: id.Node, buckets: id.Buckets,
 		partitions: id.Partitions, placed: id.Placed, logs: id.Format,

@@ -32,7 +32,7 @@ import (
 //	72  salt        u64
 //	80  founding    u32 bytes of the founding record, which follows at 96; 0: a node alone
 //	84  crc         u32 crc32c of the founding record
-//	88  placed      u32 with formatStamped: 1 if a map says which buckets the store should have; else 0.
+//	88  placed      u32 with formatCommitTimes: 1 if a map says which buckets the store should have; else 0.
 //	                    From formatJournal on: that, 2 if it is stamped, and 4 times the id of the journal
 //	92  crc         u32 crc32c over the 92 bytes before it
 type identity struct {
@@ -58,12 +58,12 @@ const (
 	slotSize   = 4 << 10
 	slotHead   = 96
 
-	formatWhole    = 1 // the store has all buckets
-	formatPlaced   = 2 // a map says which ones it should have
-	formatStamped  = 3 // either, and its logs may have stamps, shells, own partitions and packed segments
-	formatJournal  = 4 // any of them, with a journal
-	formatUpgraded = 5 // formatStamped with or without a journal, and frames that need segment.FormatUpgraded
-	formatNewest   = 6 // the same with segment.Format6
+	formatWhole       = 1 // the store has all buckets
+	formatPlaced      = 2 // a map says which ones it should have
+	formatCommitTimes = 3 // either, and its logs may have commit times, tombstones, own partitions and packed segments
+	formatJournal     = 4 // any of them, with a journal
+	formatUpgraded    = 5 // formatCommitTimes with or without a journal, and frames that need segment.FormatUpgraded
+	formatNewest      = 6 // the same with segment.Format6
 
 	journalMax = 1<<30 - 1 // the highest id
 )
@@ -80,7 +80,7 @@ func (id identity) encode() []byte {
 		le.PutUint32(b[8:], max(formatJournal, uint32(id.logs)))
 		le.PutUint32(b[88:], id.journal<<2|bit(id.logs > 0)<<1|bit(id.placed))
 	case id.logs > 0:
-		le.PutUint32(b[8:], formatStamped)
+		le.PutUint32(b[8:], formatCommitTimes)
 		le.PutUint32(b[88:], bit(id.placed))
 	case id.placed:
 		le.PutUint32(b[8:], formatPlaced)
@@ -118,7 +118,7 @@ func setChecksum(b []byte) {
 // errFormat is returned for a slot that is intact but has another format version.
 var errFormat = errors.New("the format is not known to this version")
 
-// decodeIdentity decodes a slot. ok is false if it is torn or damaged.
+// decodeIdentity decodes a slot. ok is false if it is torn or corrupt.
 func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 	le := binary.LittleEndian
 	if string(b[:8]) != stateMagic || le.Uint32(b[92:]) != crc32.Checksum(b[:92], castagnoli) {
@@ -133,8 +133,8 @@ func decodeIdentity(b []byte) (id identity, ok bool, err error) {
 	var logs segment.StoreFormat
 	if format >= formatUpgraded {
 		logs = segment.StoreFormat(format)
-	} else if format == formatStamped || has&2 != 0 {
-		logs = segment.FormatStamped
+	} else if format == formatCommitTimes || has&2 != 0 {
+		logs = segment.FormatCommitTimes
 	}
 	return identity{
 		placed: format == formatPlaced || has&1 != 0, logs: logs, journal: has >> 2,
@@ -152,7 +152,7 @@ type identityFile struct {
 	file           vfs.File
 	id             identity
 	slot           int  // the slot that holds id
-	slotDamaged    bool // a slot is torn or damaged
+	slotCorrupt    bool // a slot is torn or corrupt
 	slotHasJournal bool // one names a journal, if only the older
 	warnings       []string
 }
@@ -189,7 +189,7 @@ func (f *identityFile) load(o Options, flag vfs.Flag) error {
 	f.file = file
 	if !o.ReadOnly {
 		// If the last process was killed, the file's name may not be durable yet. It must be
-		// before any bucket exists: buckets without store.state look like a damaged store.
+		// before any bucket exists: buckets without store.state look like a corrupt store.
 		if err := f.fs.SyncDir("."); err != nil {
 			return err
 		}
@@ -199,16 +199,16 @@ func (f *identityFile) load(o Options, flag vfs.Flag) error {
 		}
 	}
 	err = f.read()
-	if err == nil && f.slotDamaged {
+	if err == nil && f.slotCorrupt {
 		err = f.read() // a disk can return other bytes than it has, and the next write must not hit the only valid slot
 	}
 	if err != nil {
 		return err
 	}
 	if f.id.seq == 0 {
-		return &event.DamageError{File: stateName, Offset: 0, Reason: "no slot is valid"}
+		return &event.CorruptionError{File: stateName, Offset: 0, Reason: "no slot is valid"}
 	}
-	if f.slotDamaged {
+	if f.slotCorrupt {
 		f.hooks.Sometimes("store: slot of the identity damaged")
 		f.warnings = append(f.warnings, fmt.Sprintf("one of two copies in %s is corrupt; the other is in use", stateName))
 	}
@@ -224,7 +224,7 @@ func (f *identityFile) read() error {
 	if _, err := f.file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("read %s: %w", stateName, err)
 	}
-	f.id, f.slotDamaged = identity{}, false
+	f.id, f.slotCorrupt = identity{}, false
 	for i := range 2 {
 		id, ok, err := decodeIdentity(b[i*slotSize:][:slotSize])
 		if err != nil {
@@ -233,7 +233,7 @@ func (f *identityFile) read() error {
 		if ok && id.seq > f.id.seq {
 			f.id, f.slot = id, i
 		}
-		f.slotDamaged, f.slotHasJournal = f.slotDamaged || !ok, f.slotHasJournal || ok && id.journal != 0
+		f.slotCorrupt, f.slotHasJournal = f.slotCorrupt || !ok, f.slotHasJournal || ok && id.journal != 0
 	}
 	return nil
 }
@@ -258,12 +258,12 @@ func (f *identityFile) refuseOrphanedBuckets() error {
 		return err
 	}
 	if slices.ContainsFunc(names, func(bucket string) bool {
-		inside, _ := f.fs.List(path.Join("buckets", bucket)) // an error leaves it at the report of damage
+		inside, _ := f.fs.List(path.Join("buckets", bucket)) // an error leaves it at the report of corruption
 		return slices.Contains(inside, "segments/")
 	}) {
 		return errOriginal
 	}
-	return &event.DamageError{File: stateName, Offset: 0, Reason: "the file is missing, but there are buckets"}
+	return &event.CorruptionError{File: stateName, Offset: 0, Reason: "the file is missing, but there are buckets"}
 }
 
 var errOriginal = errors.New("it is a data directory of the original SierraDB, whose files have another format: " +
@@ -320,13 +320,13 @@ func (f *identityFile) create(o Options) error {
 	return f.fs.Rename(stateTemp, stateName) // load syncs the directory
 }
 
-// markComplete records that all buckets exist; a missing one is damage from now on.
+// markComplete records that all buckets exist; a missing one is corruption from now on.
 func (f *identityFile) markComplete() error {
 	if !f.id.bucketsMade {
-		f.slotDamaged = true // both are written
+		f.slotCorrupt = true // both are written
 		f.id.bucketsMade = true
 	}
-	if !f.slotDamaged {
+	if !f.slotCorrupt {
 		return nil
 	}
 	return f.save()
@@ -335,7 +335,7 @@ func (f *identityFile) markComplete() error {
 // save writes id into both slots, and syncs each before it writes the other. After an error, the next call begins with
 // the slot that may be torn.
 func (f *identityFile) save() error {
-	f.slotDamaged = true
+	f.slotCorrupt = true
 	for range 2 {
 		f.id.seq++
 		if _, err := f.file.WriteAt(f.id.encode(), int64(1-f.slot)*slotSize); err != nil {
@@ -346,7 +346,7 @@ func (f *identityFile) save() error {
 		}
 		f.slot = 1 - f.slot
 	}
-	f.slotDamaged = false
+	f.slotCorrupt = false
 	return nil
 }
 

@@ -28,14 +28,15 @@ func (s *Store) openJournal() error {
 	switch {
 	case err != nil:
 		return err
-	case left.Damage != nil && (s.o.ReadOnly || !left.othersHaveAll()):
-		return fmt.Errorf("%w; %w", left.Damage, ErrJournalDamaged)
+	case left.Corruption != nil && (s.o.ReadOnly || !left.othersHaveAll()):
+		return fmt.Errorf("%w; %w", left.Corruption, ErrJournalCorrupt)
 	case s.o.ReadOnly:
 		s.fs = left.Files
 		return nil
-	case left.Damage != nil:
+	case left.Corruption != nil:
 		s.o.Hooks.Sometimes("journal: damaged in a cluster")
-		s.Warnings = append(s.Warnings, fmt.Sprintf("%v; this node gets what it has lost from the other nodes", left.Damage))
+		s.Warnings = append(s.Warnings, fmt.Sprintf("%v; this node gets what it has lost from the other nodes",
+			left.Corruption))
 	case left.content != nil && left.content.Torn:
 		s.Warnings = append(s.Warnings, "the journal's last write is incomplete, as after a power failure, and is skipped")
 		fallthrough
@@ -94,16 +95,16 @@ func (f *identityFile) dropJournal() error {
 	return f.fs.SyncDir(".") // else a power cut could bring it back after a tool has changed the segments
 }
 
-// ErrJournalDamaged says what to do about a journal that has lost a batch.
-var ErrJournalDamaged = errors.New("the latest events of any bucket may be lost; " +
+// ErrJournalCorrupt says what to do about a journal that has lost a batch.
+var ErrJournalCorrupt = errors.New("the latest events of any bucket may be lost; " +
 	"sierradb repair --accept-loss --yes keeps what can still be read, and --from BACKUP adds what a backup has")
 
 // A LeftJournal is what the journal of a store has that the segments may lack, if there is any.
 type LeftJournal struct {
 	// Files are those of the store as its next start will find them, for reading.
 	Files vfs.FS
-	// Damage says where the journal has lost something, nil if it has not.
-	Damage *event.DamageError
+	// Corruption says where the journal has lost something, nil if it has not.
+	Corruption *event.CorruptionError
 
 	fs      vfs.FS
 	id      identity
@@ -125,15 +126,15 @@ func readUnnamedJournal(fs vfs.FS, id identity) (*LeftJournal, error) {
 		return nil, err
 	}
 	c := left.content
-	if c.Damage, c.Torn = nil, false; c.Empty() {
+	if c.Corruption, c.Torn = nil, false; c.Empty() {
 		return &LeftJournal{Files: fs, fs: fs}, nil
 	}
 	inPlace, err := c.IsInPlace(fs)
 	if !inPlace {
-		c.Damage = &event.DamageError{File: journal.Name,
+		c.Corruption = &event.CorruptionError{File: journal.Name,
 			Reason: "it has what the segments lack, but store.state, which may be an older copy, does not name it"}
 	}
-	left.Damage = c.Damage
+	left.Corruption = c.Corruption
 	return left, err
 }
 
@@ -142,7 +143,7 @@ func readJournalNamed(fs vfs.FS, id identity, name uint32) (*LeftJournal, error)
 	if err != nil {
 		return nil, err
 	}
-	return &LeftJournal{Files: c.Over(fs), Damage: c.Damage, fs: fs, id: id, content: c}, nil
+	return &LeftJournal{Files: c.Over(fs), Corruption: c.Corruption, fs: fs, id: id, content: c}, nil
 }
 
 func loadIdentity(fs vfs.FS) (identity, error) {
@@ -152,7 +153,7 @@ func loadIdentity(fs vfs.FS) (identity, error) {
 }
 
 func isLost(err error) bool {
-	return errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrDamaged)
+	return errors.Is(err, vfs.ErrNotExist) || errors.Is(err, event.ErrCorrupt)
 }
 
 // ReadJournal reads the journal for a tool, also beside a server. If store.state is lost, it goes by that of a backup;
@@ -165,7 +166,7 @@ func ReadJournal(fs, backup vfs.FS) (left *LeftJournal, err error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if left, err = readJournal(fs, id); err != nil || left.Damage == nil {
+		if left, err = readJournal(fs, id); err != nil || left.Corruption == nil {
 			break
 		}
 	}
@@ -182,23 +183,23 @@ func readOrphanedJournal(fs, backup vfs.FS) (*LeftJournal, error) {
 }
 
 // othersHaveAll says whether each bucket of the store has voters on other nodes, so that these can make up for a
-// damaged journal. They can't for one that store.state does not name: its writes may be older than the segments.
+// corrupt journal. They can't for one that store.state does not name: its writes may be older than the segments.
 func (j *LeftJournal) othersHaveAll() bool {
 	id := j.id.public()
 	for b := 0; id.Placed && b < id.Buckets; b++ {
-		if c, err := ReadCopy(j.fs, id, event.BucketID(b)); !errors.Is(err, ErrNoCopy) && !c.Shared && !c.Filling {
+		if c, err := ReadReplicaInfo(j.fs, id, event.BucketID(b)); !errors.Is(err, ErrNoReplica) && !c.Shared && !c.Filling {
 			return false
 		}
 	}
 	return j.id.journal != 0 && id.HasPeers()
 }
 
-// Advice says what to do about the Damage. It wraps ErrJournalDamaged.
+// Advice says what to do about the Corruption. It wraps ErrJournalCorrupt.
 func (j *LeftJournal) Advice() error {
 	if j.othersHaveAll() {
-		return fmt.Errorf("start the node, which gets what it has lost from the others; without them, %w", ErrJournalDamaged)
+		return fmt.Errorf("start the node, which gets what it has lost from the others; without them, %w", ErrJournalCorrupt)
 	}
-	return ErrJournalDamaged
+	return ErrJournalCorrupt
 }
 
 // redo puts the content into the segments. A node of several notes what it may have forgotten.
@@ -213,10 +214,10 @@ func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 	if err := c.Redo(j.fs); err != nil {
 		return err
 	}
-	for b := 0; (c.Torn || c.Damage != nil) && j.id.public().HasPeers() && b < j.id.buckets; b++ {
+	for b := 0; (c.Torn || c.Corruption != nil) && j.id.public().HasPeers() && b < j.id.buckets; b++ {
 		hooks.Sometimes("journal: torn")
 		id, evidence := event.BucketID(b), bucket.Torn
-		if c.Damage != nil {
+		if c.Corruption != nil {
 			evidence = bucket.Lost
 		}
 		if err := bucket.NoteAmnesia(j.fs, bucketDir(id), segment.Seed(j.id.salt, id, 0), marks, evidence); err != nil {
@@ -227,13 +228,13 @@ func (j *LeftJournal) redo(hooks actor.Hooks, marks bucket.Marks) error {
 }
 
 // Redo puts the content into the segments and removes the journal, for a tool that has held the store's [Lock] since
-// before it read that. It refuses a damaged one, unless the loss is accepted.
+// before it read that. It refuses a corrupt one, unless the loss is accepted.
 func (j *LeftJournal) Redo(acceptLoss bool) error {
 	switch {
 	case j.content == nil:
 		return j.fs.SyncDir(".") // a process that was killed may have removed one, and not made that durable
-	case j.Damage != nil && !acceptLoss:
-		return fmt.Errorf("%w; %w", j.Damage, j.Advice())
+	case j.Corruption != nil && !acceptLoss:
+		return fmt.Errorf("%w; %w", j.Corruption, j.Advice())
 	}
 	if err := j.redo(actor.NoHooks{}, bucket.Marks{}); err != nil {
 		return err

@@ -108,7 +108,7 @@ func TestJournal_ReadersChangeNothing(t *testing.T) {
 	}
 }
 
-// Damage to the last batch looks like a crash, and a leader may have counted on it.
+// Corruption to the last batch looks like a crash, and a leader may have counted on it.
 func TestJournal_TornEndIsAmnesia(t *testing.T) {
 	for _, torn := range []bool{false, true} {
 		fs := cutOff(t, journalled(3))
@@ -137,7 +137,7 @@ func TestJournal_AdviceNamesTheOthers(t *testing.T) {
 				t.Fatal(err)
 			}
 			advice := left.Advice()
-			if !errors.Is(advice, ErrJournalDamaged) || strings.HasPrefix(advice.Error(), "start the node") != (nodes > 1) {
+			if !errors.Is(advice, ErrJournalCorrupt) || strings.HasPrefix(advice.Error(), "start the node") != (nodes > 1) {
 				t.Errorf("%s, %d nodes: %v", name, nodes, advice)
 			}
 		}
@@ -149,11 +149,11 @@ func TestJournal_LostBatchRefusesTheStartOfANodeAlone(t *testing.T) {
 		fs := cutOff(t, journalled(1))
 		lose(t, fs)
 		_, opened := Open(fs, journalled(1))
-		if left, err := ReadJournal(fs, nil); err != nil || left.Damage == nil {
+		if left, err := ReadJournal(fs, nil); err != nil || left.Corruption == nil {
 			t.Errorf("%s: a tool finds %+v, %v", name, left, err)
 		}
 		for _, err := range []error{opened, RedoJournal(fs, false)} {
-			if !errors.Is(err, event.ErrDamaged) || !errors.Is(err, ErrJournalDamaged) {
+			if !errors.Is(err, event.ErrCorrupt) || !errors.Is(err, ErrJournalCorrupt) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
@@ -186,17 +186,17 @@ func TestJournal_LostBatchIsAmnesiaInACluster(t *testing.T) {
 }
 
 // No other node has the events of a bucket with a single copy.
-func TestJournal_LostBatchRefusesTheStartOfAnOnlyCopy(t *testing.T) {
+func TestJournal_LostBatchRefusesTheStartOfAnOnlyReplica(t *testing.T) {
 	fs := cutOff(t, journalled(3))
 	f := newIdentityFile(fs, nil)
 	err := f.load(journalled(3), vfs.Write)
 	f.id.placed = true
-	member := Copy{ID: 1}.encode(memberSeed(f.id.salt, f.id.node, 0))
+	member := ReplicaInfo{ID: 1}.encode(memberSeed(f.id.salt, f.id.node, 0))
 	if err := errors.Join(err, f.save(), f.close(), vfs.WriteFile(fs, BucketDir(0)+"/"+memberName, member)); err != nil {
 		t.Fatal(err)
 	}
 	spoil(t, fs, 0)
-	if _, err := Open(fs, journalled(3)); !errors.Is(err, ErrJournalDamaged) {
+	if _, err := Open(fs, journalled(3)); !errors.Is(err, ErrJournalCorrupt) {
 		t.Errorf("the start: %v", err)
 	}
 }
@@ -241,7 +241,7 @@ func TestJournal_OlderIdentityDoesNotDropIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !inPlace {
-			if _, err := Open(fs, journalled(1)); !errors.Is(err, ErrJournalDamaged) || RedoJournal(fs, true) != nil {
+			if _, err := Open(fs, journalled(1)); !errors.Is(err, ErrJournalCorrupt) || RedoJournal(fs, true) != nil {
 				t.Fatalf("the start: %v", err)
 			}
 		}

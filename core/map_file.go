@@ -55,7 +55,7 @@ func (s *Store) SaveMap(m *placement.Map) error {
 		return err
 	}
 	for b := range s.identity.buckets {
-		if err := s.writeCopy(event.BucketID(b), Copy{ID: s.foundedAs(), Shared: true}); err != nil {
+		if err := s.writeReplicaInfo(event.BucketID(b), ReplicaInfo{ID: s.foundedAs(), Shared: true}); err != nil {
 			return err
 		}
 	}

@@ -111,13 +111,13 @@ type Store struct {
 	deletions    forget.Memory
 	outlines     *segment.Outlines
 	buckets      []*bucket.Bucket
-	errs         []error // by bucket: why it could not be opened, or ErrNoCopy
-	copies       []Copy  // by bucket
+	errs         []error       // by bucket: why it could not be opened, or ErrNoReplica
+	replicas     []ReplicaInfo // by bucket
 	first        *placement.Map
 	raised       bool // store.state says format 2
 }
 
-// Open opens the store in the root of fs, or creates one if there is none. A damaged bucket
+// Open opens the store in the root of fs, or creates one if there is none. A corrupt bucket
 // does not make Open fail: Bucket returns its error, and the others can be used. Open returns
 // a *vfs.LockedError if another process uses the directory, and a *FixedSettingError if the
 // store was created with other counts. Errors name files relative to the root of fs; the
@@ -196,14 +196,14 @@ func (s *Store) open(fs vfs.FS, o Options) error {
 		}
 	}
 	n := s.identity.buckets
-	s.buckets, s.errs, s.copies = make([]*bucket.Bucket, n), make([]error, n), make([]Copy, n)
+	s.buckets, s.errs, s.replicas = make([]*bucket.Bucket, n), make([]error, n), make([]ReplicaInfo, n)
 	for i := range n {
 		id := event.BucketID(i)
-		if s.errs[i] = s.loadCopy(id); s.errs[i] == nil {
+		if s.errs[i] = s.loadReplica(id); s.errs[i] == nil {
 			s.buckets[i], s.errs[i] = s.openBucket(id, s.identity.bucketsMade)
 		}
 	}
-	if o.ReadOnly || slices.ContainsFunc(s.errs, func(err error) bool { return err != nil && err != ErrNoCopy }) {
+	if o.ReadOnly || slices.ContainsFunc(s.errs, func(err error) bool { return err != nil && err != ErrNoReplica }) {
 		return nil
 	}
 	if err := f.markComplete(); err != nil {
@@ -300,7 +300,7 @@ func (s *Store) makeDirs() error {
 	return nil
 }
 
-// Bucket returns a bucket, or the reason why it can't be used: ErrNoCopy if other nodes have it.
+// Bucket returns a bucket, or the reason why it can't be used: ErrNoReplica if other nodes have it.
 func (s *Store) Bucket(id event.BucketID) (*bucket.Bucket, error) {
 	if int(id) >= len(s.buckets) {
 		return nil, fmt.Errorf("%w: bucket must be 0 to %d, got %d", event.ErrInvalid, len(s.buckets)-1, id)

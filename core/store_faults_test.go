@@ -10,9 +10,9 @@ import (
 	"sierradb/vfs"
 )
 
-// TestOpen_Damage: one bucket's damage is that bucket's alone, and nothing that
+// TestOpen_Corruption: one bucket's corruption is that bucket's alone, and nothing that
 // is missing is made anew in silence.
-func TestOpen_Damage(t *testing.T) {
+func TestOpen_Corruption(t *testing.T) {
 	made := func() *vfs.Mem {
 		fs := vfs.NewMem(vfs.MemOptions{})
 		s := open(t, fs, settings(1))
@@ -28,7 +28,7 @@ func TestOpen_Damage(t *testing.T) {
 	}
 	for range 2 {
 		s := open(t, fs, settings(1))
-		for id, want := range []error{nil, event.ErrDamaged, nil} {
+		for id, want := range []error{nil, event.ErrCorrupt, nil} {
 			if b, err := s.Bucket(event.BucketID(id)); !errors.Is(err, want) || (b == nil) != (want != nil) {
 				t.Errorf("bucket %d: %v, %v", id, b, err)
 			}
@@ -42,7 +42,7 @@ func TestOpen_Damage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := open(t, fs, settings(1)).Bucket(2); !errors.Is(err, event.ErrDamaged) {
+	if _, err := open(t, fs, settings(1)).Bucket(2); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a bucket that is gone: %v", err)
 	}
 
@@ -50,7 +50,7 @@ func TestOpen_Damage(t *testing.T) {
 	if err := fs.Remove(stateName); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Open(fs, settings(1)); !errors.Is(err, event.ErrDamaged) {
+	if _, err := Open(fs, settings(1)); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("without store.state: %v", err)
 	}
 
@@ -60,13 +60,13 @@ func TestOpen_Damage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if _, err := Open(fs, settings(1)); !errors.Is(err, event.ErrDamaged) {
+	if _, err := Open(fs, settings(1)); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("with two bad slots: %v", err)
 	}
 }
 
 // TestOpen_EveryStateBit flips each bit of store.state: the other slot is used,
-// a warning says so, and the slot is mended.
+// a warning says so, and the slot is repaired.
 func TestOpen_EveryStateBit(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	o := settings(1)

@@ -14,8 +14,8 @@ import (
 )
 
 // A Transfer makes the copy of a bucket from the files of another node: its committed frames, which never change except
-// into shells, and its index files. Raft brings the rest. Until the end, the directory has the file removed, so a crash
-// leaves no copy. The next Transfer continues with the segments that are there.
+// into tombstones, and its index files. Raft brings the rest. Until the end, the directory has the file removed, so a
+// crash leaves no copy. The next Transfer continues with the segments that are there.
 type Transfer struct {
 	store  *Store
 	fs     vfs.FS // without the journal
@@ -97,7 +97,7 @@ func isTransfer(names []string) bool {
 
 // begin keeps the segments of an earlier transfer up to the first gap, and deletes everything else.
 func (t *Transfer) begin() error {
-	if !errors.Is(t.store.errs[t.bucket], ErrNoCopy) {
+	if !errors.Is(t.store.errs[t.bucket], ErrNoReplica) {
 		return fmt.Errorf("%w: this node has a copy of bucket %d already", event.ErrInvalid, t.bucket)
 	}
 	names, err := t.fs.List(bucketDir(t.bucket))
@@ -134,9 +134,9 @@ func (t *Transfer) prepare() error {
 		return nil
 	}
 	t.log.prepared = true
-	err := t.store.deleteCopy(t.bucket)
+	err := t.store.deleteReplica(t.bucket)
 	if err == nil {
-		t.store.o.Hooks.Observe(&event.CopyMade{Bucket: t.bucket})
+		t.store.o.Hooks.Observe(&event.ReplicaMade{Bucket: t.bucket})
 		err = t.fs.MkdirAll(bucketDir(t.bucket))
 	}
 	return inTurn(err,
@@ -152,13 +152,13 @@ func (t *Transfer) finish() error {
 	// The note of a sync spares the replica the questions of one that may have lost confirmed entries.
 	state := segment.State{Term: last.term, Commit: last.index, Batch: segment.Batch{First: last.index + 1},
 		Mark: s.marks().Running}
-	c := Copy{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
+	c := ReplicaInfo{ID: t.id, Filling: true, Shared: true, Unconfirmed: true}
 	err := inTurn(t.fs.SyncDir(bucketDir(b)),
 		func() error { return t.fs.Remove(t.path(transferName)) },
 		func() error {
 			return vfs.WriteFile(t.fs, t.path(bucket.StateName), segment.EncodeState(t.seed(0), state))
 		},
-		func() error { return s.writeCopy(b, c) },
+		func() error { return s.writeReplicaInfo(b, c) },
 		func() error { return t.fs.Remove(t.path(removedName)) },
 		func() error { return t.fs.SyncDir(bucketDir(b)) })
 	if err != nil {
@@ -172,7 +172,7 @@ func (t *Transfer) finish() error {
 	if !made.IsWhole() || made.Frozen() != nil || made.LastIndex() != last.index {
 		return errors.Join(fmt.Errorf("%w: the transferred log does not read as it was written", vfs.ErrIO), made.Close())
 	}
-	s.buckets[b], s.errs[b], s.copies[b] = made, nil, c
+	s.buckets[b], s.errs[b], s.replicas[b] = made, nil, c
 	s.unmarkAwaited(b)
 	return nil
 }

@@ -61,7 +61,7 @@ func (t *Transfer) retryIndexFiles() {
 	}
 }
 
-// checkIndexFiles reads all of their blocks, and deletes the files if one is damaged.
+// checkIndexFiles reads all of their blocks, and deletes the files if one is corrupt.
 func (t *Transfer) checkIndexFiles() error {
 	s, x := t.store, &t.indexes
 	x.copying = false
@@ -77,7 +77,7 @@ func (t *Transfer) checkIndexFiles() error {
 		if t.spent += index.CheckBytes; done || err != nil {
 			x.checks = x.checks[1:]
 		}
-		if !errors.Is(err, event.ErrDamaged) {
+		if !errors.Is(err, event.ErrCorrupt) {
 			return err
 		}
 		x.checks, err = nil, nil

@@ -41,7 +41,7 @@ func newTransferRig(t testing.TB) *transferRig {
 	check(t, err, s.Append(40, 300))
 	_, _, err = s.DeleteSome()
 	s.SetTick(1000)
-	check(t, err, s.Append(10, 300), s.WriteIndex(), s.Close(), s.Sweep(), s.Restart(false), s.Append(30, 300))
+	check(t, err, s.Append(10, 300), s.WriteIndex(), s.Close(), s.Compact(), s.Restart(false), s.Append(30, 300))
 	commit := s.Commits()[0]
 	check(t, s.SaveCommits(), s.Append(3, 300), s.Close())
 	logs, err := storetest.Entries(s.FS)
@@ -78,7 +78,7 @@ func transfer(s *core.Store, from vfs.FS) (err error) {
 // entries returns how many entries the copy has, or -1 if there is none. Its error says what is wrong with the copy.
 func (r *transferRig) entries(s *core.Store) (int, error) {
 	b, err := s.Bucket(0)
-	if errors.Is(err, core.ErrNoCopy) {
+	if errors.Is(err, core.ErrNoReplica) {
 		return -1, nil
 	} else if err != nil {
 		return 0, err
@@ -87,11 +87,11 @@ func (r *transferRig) entries(s *core.Store) (int, error) {
 	for err == nil && uint64(len(log)) < b.LastIndex() {
 		log, err = b.Entries(log, uint64(len(log))+1, b.LastIndex()+1, 1<<30)
 	}
-	switch c := s.Copy(0); {
+	switch c := s.Replica(0); {
 	case err != nil:
 	case len(log) > len(r.committed) || !reflect.DeepEqual(log, r.committed[:len(log)]) || b.Applied() != b.LastIndex():
 		err = fmt.Errorf("its %d entries are not the first of the %d committed ones", len(log), len(r.committed))
-	case c != core.Copy{ID: 99, Filling: true, Shared: true, Unconfirmed: true}:
+	case c != core.ReplicaInfo{ID: 99, Filling: true, Shared: true, Unconfirmed: true}:
 		err = fmt.Errorf("the copy is %+v", c)
 	}
 	return len(log), err
@@ -193,7 +193,7 @@ func checkFormat(disk *vfs.Mem) error {
 	}
 	defer s.Close()
 	id, _, err := core.ReadIdentity(disk)
-	if _, noCopy := s.Bucket(0); err == nil && noCopy == nil && id.Format < segment.FormatUpgraded {
+	if _, noReplica := s.Bucket(0); err == nil && noReplica == nil && id.Format < segment.FormatUpgraded {
 		return errors.New("the log has ticks, and the store is not of format 5")
 	}
 	return err
@@ -231,13 +231,13 @@ func lastSegment(fs *vfs.Mem, n int) string {
 	return names[len(names)-1-n]
 }
 
-// A transfer that damage has stopped keeps its segments: another node gives only the rest, or else Raft does.
+// A transfer that corruption has stopped keeps its segments: another node gives only the rest, or else Raft does.
 func TestTransfer_KeepsItsSegments(t *testing.T) {
 	r := newTransferRig(t)
-	damaged := r.source.Clone()
-	check(t, damaged.Corrupt(lastSegment(damaged, 1), 2000, []byte("damage")))
+	corrupt := r.source.Clone()
+	check(t, corrupt.Corrupt(lastSegment(corrupt, 1), 2000, []byte("damage")))
 	s := r.open(t, r.empty)
-	if err := transfer(s, damaged); err == nil {
+	if err := transfer(s, corrupt); err == nil {
 		t.Fatal("a damaged log is transferred")
 	}
 	check(t, s.Close())
@@ -262,7 +262,7 @@ func TestTransfer_RefusesANodeThatLags(t *testing.T) {
 	}
 }
 
-func TestTransfer_LeavesOutDamagedIndexFiles(t *testing.T) {
+func TestTransfer_LeavesOutCorruptIndexFiles(t *testing.T) {
 	r := newTransferRig(t)
 	isIndex := func(name string) bool { return path.Ext(name) == ".idx" }
 	names := r.source.Names()

@@ -136,7 +136,7 @@ func TestDB_Condition(t *testing.T) {
 
 	// Each frame still has a right checksum, and the candidate for a tag is now an event without it.
 	swapLastFrames(t, filepath.Join(dir, "buckets/00000/0000000001.seg"), segment.Seed(db.node.Store().Salt(), 0, 1))
-	if err := try(uuid.Max, a, hasA); !errors.Is(err, event.ErrDamaged) {
+	if err := try(uuid.Max, a, hasA); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a condition on a misplaced frame: %v", err)
 	}
 }

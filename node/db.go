@@ -46,12 +46,12 @@ type DB struct {
 	calls   sync.WaitGroup   // of Append and the reads
 	surveys chan struct{}    // has a token for each that is unanswered: see survey
 
-	others  map[int]RemoteFiles // by node: see filesOf
-	opened  chan struct{}       // closed when the database is open
-	removed <-chan struct{}
-	mending sync.WaitGroup // mend
-	closing chan struct{}  // closed when the database closes
-	ballast []byte         // see ballastSize
+	others    map[int]RemoteFiles // by node: see filesOf
+	opened    chan struct{}       // closed when the database is open
+	removed   <-chan struct{}
+	repairing sync.WaitGroup // repair
+	closing   chan struct{}  // closed when the database closes
+	ballast   []byte         // see ballastSize
 
 	mu     sync.Mutex // guards closed and the calls into node
 	closed bool
@@ -66,8 +66,8 @@ type Report struct {
 	Protected   bool // without users, the store is not for clients with public addresses
 	Phases      []Phase
 	Warnings    []string
-	Damaged     []error      // buckets that are not served, with file and offset
-	Holes       []event.Hole // damaged places in buckets that are served
+	Damaged     []error              // buckets that are not served, with file and offset
+	Holes       []event.CorruptRange // corrupt places in buckets that are served
 }
 
 // Phase is one step of start-up.
@@ -80,7 +80,7 @@ type Phase struct {
 // Open opens or creates the database in dir. A second process that opens it is
 // refused with a *vfs.LockedError that names the first one's pid, and another
 // number of buckets or partitions than dir was made with by a *core.FixedSettingError.
-// Damaged buckets don't keep the others from being served: see [DB.Report].
+// Corrupt buckets don't keep the others from being served: see [DB.Report].
 func Open(dir string, o Options) (*DB, error) { return OpenContext(context.Background(), dir, o) }
 
 // OpenContext does the same. A node of a new cluster waits for the others, at most until ctx ends.
@@ -157,8 +157,8 @@ func openIn(ctx context.Context, disk vfs.FS, dir string, o Options) (*DB, error
 	db.describe()
 	db.removed = hooks.removed
 	close(db.opened)
-	if buckets := db.node.Mending(); len(buckets) > 0 {
-		db.mending.Go(func() { db.mend(buckets, hooks) })
+	if buckets := db.node.Repairing(); len(buckets) > 0 {
+		db.repairing.Go(func() { db.repair(buckets, hooks) })
 	}
 	return db, nil
 }
@@ -170,11 +170,11 @@ func lockOwner() string { return fmt.Sprintf("process %d", os.Getpid()) }
 // garbage with each command: without ballast, the collector would take a third of its processor time.
 const ballastSize = 32 << 20
 
-// mendFor is how long a damaged bucket waits for other nodes that may be about to start, as all do after a power cut.
-const mendFor = time.Minute
+// repairFor is how long a corrupt bucket waits for other nodes that may be about to start, as all do after a power cut.
+const repairFor = time.Minute
 
-// mend mends damaged buckets while the others are served.
-func (db *DB) mend(buckets []event.BucketID, hooks *eventLogger) {
+// repair repairs corrupt buckets while the others are served.
+func (db *DB) repair(buckets []event.BucketID, hooks *eventLogger) {
 	pause := 100 * time.Millisecond // the others are connected soon after the start, if they run
 	defer func() {
 		for _, o := range db.others {
@@ -187,15 +187,15 @@ func (db *DB) mend(buckets []event.BucketID, hooks *eventLogger) {
 			if hooks.isAccepted(b) {
 				db.node.AcceptLoss(b)
 			}
-			return db.node.Mend(b, time.Since(began) < mendFor)
+			return db.node.Repair(b, time.Since(began) < repairFor)
 		})
 		if len(buckets) == 0 {
 			return
 		}
 		// A try reads the whole bucket, so a long wait for another node must not keep the disk busy.
 		wait := pause
-		if pause = min(2*pause, time.Second); time.Since(began) > mendFor {
-			wait = min(max(wait, 10*time.Since(tried)), mendFor)
+		if pause = min(2*pause, time.Second); time.Since(began) > repairFor {
+			wait = min(max(wait, 10*time.Since(tried)), repairFor)
 		}
 		select {
 		case <-db.closing:
@@ -222,8 +222,8 @@ func (db *DB) describe() {
 		s.Partitions(), s.SegmentSize()
 	db.report.Warnings = db.node.warnings
 	db.report.Protected = core.IsProtected(s.Cluster())
-	db.report.Holes = db.node.holes
-	for _, err := range db.node.damaged {
+	db.report.Holes = db.node.corruptRanges
+	for _, err := range db.node.corrupt {
 		if err != nil {
 			db.report.Damaged = append(db.report.Damaged, err)
 		}
@@ -313,12 +313,12 @@ func All(limit int) Range { return Range{To: event.NoVersion, Limit: limit} }
 // ScanStream returns a page of a stream's events by version, and whether more
 // lie in the range. A zero key is the one derived from the stream id.
 func (db *DB) ScanStream(ctx context.Context, stream event.StreamKey, r Range) ([]event.Event, bool, error) {
-	home := stream.Key == uuid.Nil
-	if home {
+	gate := stream.Key == uuid.Nil
+	if gate {
 		stream.Key = route.HomeOf(stream.ID)
 	}
 	p := route.PartitionOf(stream.Key, db.report.Partitions)
-	return db.scan(ctx, event.Selection{Kind: event.ScanStream, Partition: p, Stream: stream, Home: home}, r)
+	return db.scan(ctx, event.Selection{Kind: event.ScanStream, Partition: p, Stream: stream, Home: gate}, r)
 }
 
 // ScanPartition returns a page of a partition's events by sequence, and whether
@@ -382,6 +382,6 @@ func (db *DB) Close() error {
 	}
 	db.runner.Quiesce()
 	err := db.disconnect()
-	db.mending.Wait()
+	db.repairing.Wait()
 	return errors.Join(err, db.node.Close())
 }

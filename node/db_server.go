@@ -134,7 +134,7 @@ func (db *DB) Groups(ctx context.Context) (reports []event.GroupReport) {
 		}
 		return req
 	}
-	if !db.node.store.Stamped() {
+	if !db.node.store.HasCommitTimes() {
 		return nil
 	}
 	list := ask(event.ListGroups, "")

@@ -58,7 +58,7 @@ func TestOpen_Refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	f("d", Options{}, "open directory d: store.state: damaged at offset 0: the file is missing, but there are buckets",
-		event.ErrDamaged)
+		event.ErrCorrupt)
 }
 
 // TestOpenError shows what an ordinary test can't bring about on a real disk.

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/event"
 	"sierradb/vfs"
 )
 
@@ -25,3 +26,33 @@ func (s *Startup) filesOf(self int) func(node int) vfs.FS {
 		return others[node]
 	}
 }
+
+// DefaultSweepAfter is the released name of [DefaultCompactionAfter].
+//
+// Deprecated: use [DefaultCompactionAfter].
+const DefaultSweepAfter = DefaultCompactionAfter
+
+// DefaultSweepRate is the released name of [DefaultCompactionRate].
+//
+// Deprecated: use [DefaultCompactionRate].
+const DefaultSweepRate = DefaultCompactionRate
+
+// Damaged is the released name of [Node.Corrupt].
+//
+// Deprecated: use [Node.Corrupt].
+func (n *Node) Damaged() []error { return n.Corrupt() }
+
+// Holes is the released name of [Node.CorruptRanges].
+//
+// Deprecated: use [Node.CorruptRanges].
+func (n *Node) Holes() []event.CorruptRange { return n.CorruptRanges() }
+
+// Mending is the released name of [Node.Repairing].
+//
+// Deprecated: use [Node.Repairing].
+func (n *Node) Mending() []event.BucketID { return n.Repairing() }
+
+// Mend is the released name of [Node.Repair].
+//
+// Deprecated: use [Node.Repair].
+func (n *Node) Mend(id event.BucketID, patient bool) (served bool) { return n.Repair(id, patient) }

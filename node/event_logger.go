@@ -33,9 +33,9 @@ type eventLogger struct {
 	mistakes sync.Map // has each guard.Warning that was logged
 
 	mu      sync.Mutex // guards the fields below
-	damaged map[damagedPlace]bool
-	latest  map[string]time.Time // when damage of a file was logged
-	// accepted are the buckets for whose mending an operator has accepted a loss.
+	corrupt map[corruptPlace]bool
+	latest  map[string]time.Time // when corruption of a file was logged
+	// accepted are the buckets for whose repairing an operator has accepted a loss.
 	accepted map[event.BucketID]bool
 
 	indexesLogged int64 // the size of the indexes at the last warning about it
@@ -48,27 +48,27 @@ type eventLogger struct {
 	loginsUnlogged int       // refused since the last line
 }
 
-type damagedPlace struct {
+type corruptPlace struct {
 	file   string
 	offset int64
 }
 
-// damagedMax is how many damaged places are remembered. Beyond it all may be logged once
+// corruptMax is how many corrupt places are remembered. Beyond it all may be logged once
 // more.
-const damagedMax = 1 << 12
+const corruptMax = 1 << 12
 
 // headroom is what the limit of the Go runtime leaves free: that counts neither the program's own file, nor the large
 // events that are allocated while it collects.
 const headroom = 64 << 20
 
-// damageEvery is how long nothing is logged of other damaged places in the same file: of a large hole, each read finds
-// another part.
-const damageEvery = 10 * time.Second
+// corruptEvery is how long nothing is logged of other corrupt places in the same file: of a large corrupt range, each
+// read finds another part.
+const corruptEvery = 10 * time.Second
 
 func newEventLogger(log *slog.Logger) *eventLogger {
 	return &eventLogger{log: log, removed: make(chan struct{}), accepts: make(chan struct{}, 1),
 		accepted: make(map[event.BucketID]bool), faults: make(map[string]time.Time),
-		damaged: make(map[damagedPlace]bool), latest: make(map[string]time.Time)}
+		corrupt: make(map[corruptPlace]bool), latest: make(map[string]time.Time)}
 }
 
 // Observe logs a fact. The most frequent ones, which are not logged, come first.
@@ -96,7 +96,7 @@ func (j *eventLogger) Observe(fact any) {
 	case *event.ClientKilled:
 		j.log.Info("connection killed", "id", f.Client.ID, "user", f.Client.User, "remote", f.Client.Address,
 			"by_user", f.By.User, "by_remote", f.By.Address)
-	case *event.Forgotten:
+	case *event.DeletionRecorded:
 		j.log.Info("deletion", "command", f.Command, "stream", strings.Clone(f.Stream), "what", f.What, "user", f.User)
 	case *event.GroupChanged:
 		j.log.Info("consumer group", "command", f.Command, "group", strings.Clone(f.Group), "what", f.What, "user", f.User)
@@ -116,14 +116,14 @@ func (j *eventLogger) Observe(fact any) {
 		} else {
 			j.log.Info("waiting for the other nodes of a new cluster", "missing", f.Missing, "refused", f.Refused)
 		}
-	case *event.Mending:
+	case *event.Repairing:
 		j.log.Warn("bucket is corrupt: repairing it from other replicas", "bucket", f.Bucket, "read_mib", f.Bytes>>20)
 	case *event.IndexUpgraded:
 		j.log.Info("an index file of an older release is rebuilt for filters", "bucket", f.Bucket, "files_left", f.Left)
 	case *event.Reading:
 		j.log.Info("reading the whole log of a bucket, because index files are missing or the log is corrupt",
 			"bucket", f.Bucket, "read_mib", f.Bytes>>20)
-	case *event.Mended:
+	case *event.Repaired:
 		j.log.Warn("bucket repair finished", "bucket", f.Bucket, "what", f.What)
 	case *event.Amnesia:
 		j.amnesia(f)
@@ -267,41 +267,41 @@ func (j *eventLogger) memoryOutgrown(f *event.MemoryNeeded) {
 		"bytes", f.Indexes, "limit", f.Limit)
 }
 
-// unreadable logs each damaged place at most once, and other read errors each time.
+// unreadable logs each corrupt place at most once, and other read errors each time.
 func (j *eventLogger) unreadable(f *event.Unreadable) {
-	var d *event.DamageError
+	var d *event.CorruptionError
 	if !errors.As(f.Err, &d) {
 		j.log.Error("read failed", "error", f.Err)
 		return
 	}
-	if j.isNews(damagedPlace{d.File, d.Offset}, time.Now()) {
+	if j.isNews(corruptPlace{d.File, d.Offset}, time.Now()) {
 		j.log.Error("stored data is corrupt", "file", d.File, "offset", d.Offset, "reason", d.Reason)
 	}
 }
 
-// found returns the damaged places of logs that were logged. Index files are made anew.
-func (j *eventLogger) found() (places []event.DamageError) {
+// found returns the corrupt places of logs that were logged. Index files are made anew.
+func (j *eventLogger) found() (places []event.CorruptionError) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	for at := range j.damaged {
+	for at := range j.corrupt {
 		if path.Ext(at.file) != index.Ext {
-			places = append(places, event.DamageError{File: at.file, Offset: at.offset})
+			places = append(places, event.CorruptionError{File: at.file, Offset: at.offset})
 		}
 	}
 	return places
 }
 
-// isNews says whether a damaged place is to be logged, and takes it for logged then.
-func (j *eventLogger) isNews(at damagedPlace, now time.Time) bool {
+// isNews says whether a corrupt place is to be logged, and takes it for logged then.
+func (j *eventLogger) isNews(at corruptPlace, now time.Time) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if latest, ok := j.latest[at.file]; j.damaged[at] || ok && now.Sub(latest) < damageEvery {
+	if latest, ok := j.latest[at.file]; j.corrupt[at] || ok && now.Sub(latest) < corruptEvery {
 		return false
 	}
-	if len(j.damaged) >= damagedMax {
-		clear(j.damaged)
+	if len(j.corrupt) >= corruptMax {
+		clear(j.corrupt)
 		clear(j.latest)
 	}
-	j.damaged[at], j.latest[at.file] = true, now
+	j.corrupt[at], j.latest[at.file] = true, now
 	return true
 }

@@ -33,7 +33,7 @@ func (j *eventLogger) waiting(f *event.Waiting) {
 		"buckets", placement.List(f.Buckets), "reason", f.Reason)
 }
 
-// lossAccepted also passes the order on to the goroutine that mends buckets.
+// lossAccepted also passes the order on to the goroutine that repairs buckets.
 func (j *eventLogger) lossAccepted(f *event.LossAccepted) {
 	j.log.Warn("ECLUSTER ACCEPT-LOSS: the bucket resumes; acknowledged events may be lost, and deletions undone",
 		"bucket", f.Bucket, "reason", f.Reason)

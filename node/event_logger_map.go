@@ -18,9 +18,9 @@ func (j *eventLogger) placement(fact any) {
 	case *event.ReasonsDropped:
 		j.log.Warn("reasons of parked events are dropped: send ECLUSTER UPGRADE while all nodes are up and upgraded",
 			"group", f.Group)
-	case *event.CopyFailed:
+	case *event.ReplicaFailed:
 		j.log.Error("a replica of the bucket can't be created; retrying", "bucket", f.Bucket, "error", f.Err)
-	case *event.CopyDropped:
+	case *event.ReplicaDropped:
 		if f.Err != nil {
 			j.log.Error("the replica of the bucket is no longer needed, but can't be deleted",
 				"bucket", f.Bucket, "error", f.Err)

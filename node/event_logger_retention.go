@@ -12,7 +12,7 @@ const overruledMax = 10
 // retention logs what retention policies and compaction delete, and why they don't.
 func (j *eventLogger) retention(fact any) {
 	switch f := fact.(type) {
-	case *event.SweepFailed:
+	case *event.CompactionFailed:
 		j.log.Error("compaction failed: deleted events are still on disk; retrying", "bucket", f.Bucket, "error", f.Err)
 	case *event.Compacted:
 		j.log.Info("compaction has removed deleted events", "bucket", f.Bucket, "segment", f.Segment, "events", f.Events)

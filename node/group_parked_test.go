@@ -92,7 +92,7 @@ func TestGroup_ParkedBeforeUpgrade(t *testing.T) {
 	c.do("EGROUP", "UPDATE", "g", "TIMEOUT", "3600000")
 	c.take("c@1 Sent", "BLOCK", "0")
 	var receipts map[string]string
-	for list := []string(nil); len(list) < 3 || list[1] != "b failed"; { // until the dealer has dropped the reason
+	for list := []string(nil); len(list) < 3 || list[1] != "b failed"; { // until the coordinator has dropped the reason
 		receipts, list = c.parked()
 	}
 	c.wantParked("a disconnected", "b failed", "c timeout")

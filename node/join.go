@@ -107,7 +107,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 		}
 	}
 	for b := range o.Buckets {
-		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)), remote.GuestID(event.BucketID(b)),
+		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)), remote.ReadServerID(event.BucketID(b)),
 			dealer.ID(event.BucketID(b)))
 	}
 	var err error
@@ -165,7 +165,7 @@ func (d *directory) open(o *Options) error {
 	return d.mayGrow()
 }
 
-// filesOf returns the files of another node. Only the goroutine that mends calls it.
+// filesOf returns the files of another node. Only the goroutine that repairs calls it.
 func (db *DB) filesOf(node int) vfs.FS {
 	if db.others[node] == nil {
 		db.others[node] = db.network.Files(uint32(node))
@@ -199,7 +199,7 @@ func (d *directory) mayGrow() error {
 	for i := range d.store.Buckets() {
 		b, err := d.store.Bucket(event.BucketID(i))
 		if err != nil {
-			continue // the others may have what is damaged
+			continue // the others may have what is corrupt
 		}
 		d.joined = append(d.joined, replica.JoinedBy(b.Changes(), d.store.RestoredAt())...)
 		if (!b.IsWhole() || b.Frozen() != nil) && !b.HadOthers() && len(d.store.Members()) == 1 {
@@ -224,8 +224,8 @@ func (d *directory) Founding() *core.Founding {
 // Map implements [formation.Store].
 func (d *directory) Map() *placement.Map { return d.maps.Get() }
 
-// Stamped implements [formation.Store].
-func (d *directory) Stamped() bool { return d.store != nil && d.store.Stamped() }
+// HasCommitTimes implements [formation.Store].
+func (d *directory) HasCommitTimes() bool { return d.store != nil && d.store.HasCommitTimes() }
 
 // Formed implements [formation.Store].
 func (d *directory) Formed() bool { return d.store != nil && d.store.Formed() }

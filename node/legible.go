@@ -8,7 +8,7 @@ import (
 )
 
 // legible shows files of a disk on which some places can't be read: wrong bytes stand there, so that they are
-// damage like any other.
+// corruption like any other.
 type legible struct{ vfs.FS }
 
 // Open implements [vfs.FS].

@@ -252,12 +252,12 @@ func (m *MemoryBudget) giveBack(from actor.ID, n int64) {
 	m.loans[i].bytes -= n
 	m.lent -= n
 	if m.loans[i].bytes == 0 {
-		m.forget(i)
+		m.removeLoan(i)
 	}
 }
 
 // forget removes a loan that is given back.
-func (m *MemoryBudget) forget(i int) {
+func (m *MemoryBudget) removeLoan(i int) {
 	if session := m.loans[i].session; session == m.extra {
 		m.extra = actor.ID{}
 	}
@@ -275,7 +275,7 @@ func (m *MemoryBudget) ended(session actor.ID) {
 	m.line = slices.DeleteFunc(m.line, func(w waitingLoan) bool { return w.session == session })
 	if i, known := m.index[session]; known {
 		m.lent -= m.loans[i].bytes
-		m.forget(i)
+		m.removeLoan(i)
 	}
 }
 

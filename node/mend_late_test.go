@@ -13,11 +13,11 @@ import (
 	"sierradb/vfs"
 )
 
-// TestMend_NotKnownYet: all nodes have lost power. One has lost its last entry, which its raft.state calls committed.
+// TestRepair_NotKnownYet: all nodes have lost power. One has lost its last entry, which its raft.state calls committed.
 // The others have it, and don't know yet that it is committed. They may need this replica to find that out,
 // so it cuts its log, and takes part with amnesia.
-func TestMend_NotKnownYet(t *testing.T) {
-	m := newMendable(t)
+func TestRepair_NotKnownYet(t *testing.T) {
+	m := newRepairable(t)
 	last := len(m.entries)
 	disk := m.lose(t, last, last)
 	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
@@ -25,8 +25,8 @@ func TestMend_NotKnownYet(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := mending(s, disk, logged{t: t}, m.peer, m.peer)
-	if again, _ := n.tryToMend(0); again || !n.isUseful(0) {
+	n := repairing(s, disk, logged{t: t}, m.peer, m.peer)
+	if again, _ := n.tryToRepair(0); again || !n.isUseful(0) {
 		t.Fatalf("another try: %v, useful: %v", again, n.isUseful(0))
 	}
 	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-1) || !b.HardState().Lost {
@@ -34,10 +34,10 @@ func TestMend_NotKnownYet(t *testing.T) {
 	}
 }
 
-// TestMend_AcceptLoss: the only other node that has the end of the log is silent. The replica waits, until an operator
-// gives those entries up.
-func TestMend_AcceptLoss(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_AcceptLoss: the only other node that has the end of the log is silent. The replica waits, until an
+// operator gives those entries up.
+func TestRepair_AcceptLoss(t *testing.T) {
+	m := newRepairable(t)
 	last := len(m.entries)
 	disk := m.lose(t, last-20, last)
 	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
@@ -45,12 +45,12 @@ func TestMend_AcceptLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := mending(s, disk, logged{t: t}, silent{}, silent{})
-	if again, _ := n.tryToMend(0); !again || n.isUseful(0) || len(n.mender.silent) != 2 {
-		t.Fatalf("another try: %v, useful: %v, it waits for %v", again, n.isUseful(0), n.mender.silent)
+	n := repairing(s, disk, logged{t: t}, silent{}, silent{})
+	if again, _ := n.tryToRepair(0); !again || n.isUseful(0) || len(n.repairer.silent) != 2 {
+		t.Fatalf("another try: %v, useful: %v, it waits for %v", again, n.isUseful(0), n.repairer.silent)
 	}
 	n.AcceptLoss(0)
-	if again, _ := n.tryToMend(0); again || !n.isUseful(0) {
+	if again, _ := n.tryToRepair(0); again || !n.isUseful(0) {
 		t.Fatal("it goes on waiting")
 	}
 	if b, _ := s.Bucket(0); b.LastIndex() != uint64(last-21) || b.HardState().Vote == 0 {
@@ -58,9 +58,10 @@ func TestMend_AcceptLoss(t *testing.T) {
 	}
 }
 
-// TestMend_LastCopy: ECLUSTER RECOVER has left a bucket one copy, which has lost the end of its log. That waits like
-// one with silent peers, since only then can an operator accept the loss. Other copies without peers are not mended.
-func TestMend_LastCopy(t *testing.T) {
+// TestRepair_LastReplica: ECLUSTER RECOVER has left a bucket one copy, which has lost the end of its log. That waits
+// like one with silent peers, since only then can an operator accept the loss. Other copies without peers are not
+// repaired.
+func TestRepair_LastReplica(t *testing.T) {
 	f := func(what string, shared bool, lost int, waits bool) {
 		t.Helper()
 		c, err := storetest.NewCluster(1, []int{0})
@@ -68,10 +69,11 @@ func TestMend_LastCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		own, last := c.Nodes[0], len(c.Logs[0])
-		if err := errors.Join(own.SaveCopy(0, core.Copy{ID: own.Copy(0).ID, Shared: shared}), own.Close()); err != nil {
+		if err := errors.Join(own.SaveReplica(0, core.ReplicaInfo{ID: own.Replica(0).ID, Shared: shared}),
+			own.Close()); err != nil {
 			t.Fatal(err)
 		}
-		m := mendable{disk: own.FS}
+		m := repairable{disk: own.FS}
 		if m.id, _, err = core.ReadIdentity(own.FS); err != nil {
 			t.Fatal(err)
 		}
@@ -81,20 +83,20 @@ func TestMend_LastCopy(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer s.Close()
-		n := mending(s, disk, logged{t: t})
+		n := repairing(s, disk, logged{t: t})
 		n.o = Options{Buckets: 1, Partitions: 8}.withDefaults()
 		n.maps.Set(s.Map())
-		if _, err := n.makeHomes(); err != nil || !n.mender.isDamaged(0) || (len(n.Mending()) > 0) != waits {
-			t.Fatalf("%s: buckets %v wait with the damage %v: %v", what, n.Mending(), n.mender.damage(0), err)
+		if _, err := n.makeGateways(); err != nil || !n.repairer.isCorrupt(0) || (len(n.Repairing()) > 0) != waits {
+			t.Fatalf("%s: buckets %v wait with the damage %v: %v", what, n.Repairing(), n.repairer.corruption(0), err)
 		}
 		if !waits {
 			return
 		}
-		if again, err := n.tryToMend(0); !again || n.isUseful(0) {
+		if again, err := n.tryToRepair(0); !again || n.isUseful(0) {
 			t.Errorf("%s: it goes on before the loss is accepted: %v", what, err)
 		}
 		n.AcceptLoss(0)
-		if again, err := n.tryToMend(0); again || !n.isUseful(0) {
+		if again, err := n.tryToRepair(0); again || !n.isUseful(0) {
 			t.Errorf("%s: it waits after the loss is accepted: %v", what, err)
 		}
 	}
@@ -103,35 +105,35 @@ func TestMend_LastCopy(t *testing.T) {
 	f("the bucket never had another copy", false, 0, false)
 }
 
-// TestMend_HoleNeedsOthers: a replica that lacks an entry is not put to work as long as others are silent that may have
-// it.
-func TestMend_HoleNeedsOthers(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_CorruptRangeNeedsOthers: a replica that lacks an entry is not put to work as long as others are silent
+// that may have it.
+func TestRepair_CorruptRangeNeedsOthers(t *testing.T) {
+	m := newRepairable(t)
 	disk := m.lose(t, 20, 20)
 	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := mending(s, disk, logged{t: t}, silent{}, silent{})
-	if again, _ := n.tryToMend(0); !again || n.isUseful(0) {
+	n := repairing(s, disk, logged{t: t}, silent{}, silent{})
+	if again, _ := n.tryToRepair(0); !again || n.isUseful(0) {
 		t.Errorf("another try: %v, useful: %v", again, n.isUseful(0))
 	}
 }
 
-// diesAfterMending ends the process once something was mended.
-type diesAfterMending struct{ actor.NoHooks }
+// diesAfterRepairing ends the process once something was repaired.
+type diesAfterRepairing struct{ actor.NoHooks }
 
-func (diesAfterMending) Observe(fact any) {
-	if _, ok := fact.(*event.Mended); ok {
+func (diesAfterRepairing) Observe(fact any) {
+	if _, ok := fact.(*event.Repaired); ok {
 		panic("killed")
 	}
 }
 
-// TestMend_Killed: the process ends once the lost end of its log is back, as far as another node knows it to be
+// TestRepair_Killed: the process ends once the lost end of its log is back, as far as another node knows it to be
 // committed. The next start must know that this replica may have confirmed more.
-func TestMend_Killed(t *testing.T) {
-	m := newMendable(t)
+func TestRepair_Killed(t *testing.T) {
+	m := newRepairable(t)
 	disk := m.lose(t, 56, 60)
 	st := segment.State{Term: 1, Vote: 1, Commit: 57, Batch: segment.Batch{First: 57, Count: 1}}
 	if err := vfs.WriteFile(disk, inspect.StatePath(0),
@@ -147,14 +149,14 @@ func TestMend_Killed(t *testing.T) {
 		return s
 	}
 	s := open()
-	n := mending(s, disk, diesAfterMending{}, silent{}, m.peer)
+	n := repairing(s, disk, diesAfterRepairing{}, silent{}, m.peer)
 	func() {
 		defer func() {
 			if recover() == nil {
 				t.Fatal("nothing was mended")
 			}
 		}()
-		n.tryToMend(0)
+		n.tryToRepair(0)
 	}()
 	disk.Kill()
 	s = open()
@@ -163,8 +165,8 @@ func TestMend_Killed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n = mending(s, disk, actor.NoHooks{})
-	if st := b.HardState(); !n.mender.isDamaged(0) && st.Amnesia == 0 {
+	n = repairing(s, disk, actor.NoHooks{})
+	if st := b.HardState(); !n.repairer.isCorrupt(0) && st.Amnesia == 0 {
 		t.Errorf("had confirmed entry 60, has %d, state %+v", b.LastIndex(), st)
 	}
 }
@@ -174,21 +176,21 @@ type noActors struct{ Host }
 
 func (noActors) Post(actor.ID, actor.Event) {}
 
-// TestMend_GoneHalfway: the only node that has a lost entry stops answering at some point of a try. The replica is not
-// put to work with its hole, whether or not the other node can mend another one.
-func TestMend_GoneHalfway(t *testing.T) {
-	m := newMendable(t)
-	for _, disk := range []*vfs.Mem{m.lose(t, 20, 20), (&mendable{id: m.id, disk: m.lose(t, 20, 20)}).lose(t, 40, 40)} {
+// TestRepair_GoneHalfway: the only node that has a lost entry stops answering at some point of a try. The replica is
+// not put to work with its corrupt range, whether or not the other node can repair another one.
+func TestRepair_GoneHalfway(t *testing.T) {
+	m := newRepairable(t)
+	for _, disk := range []*vfs.Mem{m.lose(t, 20, 20), (&repairable{id: m.id, disk: m.lose(t, 20, 20)}).lose(t, 40, 40)} {
 		for reads, served := 0, false; !served; reads++ {
 			disk := disk.Clone()
 			s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Nodes: 3, Rand: actor.NewRand(2), Owner: "a test"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			n := mending(s, disk, actor.NoHooks{}, &dying{FS: m.peer, reads: reads}, m.lose(t, 20, 20))
+			n := repairing(s, disk, actor.NoHooks{}, &dying{FS: m.peer, reads: reads}, m.lose(t, 20, 20))
 			n.host, n.o = noActors{}, Options{Buckets: 1, Partitions: 4, Nodes: 3}.withDefaults()
-			if served = n.Mend(0, false); served && n.mender.isDamaged(0) {
-				t.Errorf("the first node answers %d times, and the replica serves with %v", reads, n.mender.damage(0))
+			if served = n.Repair(0, false); served && n.repairer.isCorrupt(0) {
+				t.Errorf("the first node answers %d times, and the replica serves with %v", reads, n.repairer.corruption(0))
 			}
 			if err := s.Close(); err != nil {
 				t.Fatal(err)

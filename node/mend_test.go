@@ -21,15 +21,15 @@ import (
 	"sierradb/vfs"
 )
 
-// mendable is the disk of a node of three before it was damaged. The other nodes have the same.
-type mendable struct {
+// repairable is the disk of a node of three before it was corrupt. The other nodes have the same.
+type repairable struct {
 	id      core.Identity
 	disk    *vfs.Mem
 	peer    *vfs.Mem // knows of all entries but the last that they are committed
 	entries []segment.Entry
 }
 
-func newMendable(t *testing.T) mendable {
+func newRepairable(t *testing.T) repairable {
 	t.Helper()
 	s, err := storetest.NewOfCluster(1, 1, 4, 3)
 	if err == nil {
@@ -38,7 +38,7 @@ func newMendable(t *testing.T) mendable {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := mendable{peer: s.FS.Clone()}
+	m := repairable{peer: s.FS.Clone()}
 	id, _, err := core.ReadIdentity(m.peer)
 	if id.Node = uuid.New(); err == nil {
 		err = core.WriteIdentity(m.peer, id)
@@ -61,26 +61,26 @@ func newMendable(t *testing.T) mendable {
 	return m
 }
 
-// mended starts the node on a damaged disk. It returns its bucket's entries and state, and why the bucket is
-// damaged still.
-func (m *mendable) mended(t *testing.T, disk vfs.FS, others ...vfs.FS) ([]segment.Entry, segment.State, error) {
+// repaired starts the node on a corrupt disk. It returns its bucket's entries and state, and why the bucket is
+// corrupt still.
+func (m *repairable) repaired(t *testing.T, disk vfs.FS, others ...vfs.FS) ([]segment.Entry, segment.State, error) {
 	t.Helper()
 	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Rand: actor.NewRand(2), Owner: "a test"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	n := mending(s, disk, logged{t: t}, others...)
-	if !n.mender.isDamaged(0) {
+	n := repairing(s, disk, logged{t: t}, others...)
+	if !n.repairer.isCorrupt(0) {
 		t.Fatal("nothing is damaged")
 	}
-	n.tryToMend(0)
+	n.tryToRepair(0)
 	b, err := s.Bucket(0)
 	if err != nil {
 		return nil, segment.State{}, err
 	}
-	if holes := b.Holes(); len(holes) > 0 {
-		return nil, segment.State{}, holes[0].Damage()
+	if corruptRanges := b.CorruptRanges(); len(corruptRanges) > 0 {
+		return nil, segment.State{}, corruptRanges[0].Corruption()
 	}
 	var entries []segment.Entry
 	if b.LastIndex() > 0 {
@@ -92,7 +92,7 @@ func (m *mendable) mended(t *testing.T, disk vfs.FS, others ...vfs.FS) ([]segmen
 }
 
 // lose returns the disk with zeros in place of some entries.
-func (m *mendable) lose(t *testing.T, from, to int) *vfs.Mem {
+func (m *repairable) lose(t *testing.T, from, to int) *vfs.Mem {
 	t.Helper()
 	disk := m.disk.Clone()
 	m.frames(t, from, to, func(name string, off int64, frame []byte) {
@@ -104,7 +104,7 @@ func (m *mendable) lose(t *testing.T, from, to int) *vfs.Mem {
 }
 
 // frames calls found with the frames of some entries.
-func (m *mendable) frames(t *testing.T, from, to int, found func(name string, off int64, frame []byte)) {
+func (m *repairable) frames(t *testing.T, from, to int, found func(name string, off int64, frame []byte)) {
 	t.Helper()
 	for _, name := range m.disk.Names() {
 		if !strings.HasSuffix(name, ".seg") {
@@ -132,18 +132,18 @@ func numberOf(digits string) (n uint64) {
 	return n
 }
 
-func TestMend_Hole(t *testing.T) {
-	m := newMendable(t)
-	got, st, err := m.mended(t, m.lose(t, 20, 23), silent{}, m.peer)
+func TestRepair_CorruptRange(t *testing.T) {
+	m := newRepairable(t)
+	got, st, err := m.repaired(t, m.lose(t, 20, 23), silent{}, m.peer)
 	if err != nil || st.Amnesia > 0 && !st.Precaution || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 }
 
-// TestMend_Misplaced: the disk has written the last entry into the one before it. That can be had from another node,
+// TestRepair_Misplaced: the disk has written the last entry into the one before it. That can be had from another node,
 // and the last one is still there.
-func TestMend_Misplaced(t *testing.T) {
-	m := newMendable(t)
+func TestRepair_Misplaced(t *testing.T) {
+	m := newRepairable(t)
 	disk, last := m.disk.Clone(), len(m.entries)
 	before := int64(0)
 	m.frames(t, last-1, last, func(name string, off int64, frame []byte) {
@@ -157,26 +157,26 @@ func TestMend_Misplaced(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	got, st, err := m.mended(t, disk, m.peer, silent{})
+	got, st, err := m.repaired(t, disk, m.peer, silent{})
 	if err != nil || st.Amnesia > 0 && !st.Precaution || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), last, st, err)
 	}
 }
 
-// TestMend_FailedRead: a read of raft.state fails once. The file is whole, and must stay as it is: what it says of the
-// last batch tells a torn write from damage.
-func TestMend_FailedRead(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_FailedRead: a read of raft.state fails once. The file is whole, and must stay as it is: what it says of
+// the last batch tells a torn write from corruption.
+func TestRepair_FailedRead(t *testing.T) {
+	m := newRepairable(t)
 	fs := vfs.Inject(m.disk.Clone(), vfs.On(vfs.OpRead).In("raft.state").Nth(1, vfs.Verdict{Err: vfs.ErrIO}))
-	got, st, err := m.mended(t, fs, silent{}, silent{})
+	got, st, err := m.repaired(t, fs, silent{}, silent{})
 	if err != nil || st.Amnesia > 0 && !st.Precaution || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 }
 
-// TestMend_TriesAgainAfterOwnDiskFails: the node's disk fails for a moment, and the others have all that it lacks.
-func TestMend_TriesAgainAfterOwnDiskFails(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_TriesAgainAfterOwnDiskFails: the node's disk fails for a moment, and the others have all that it lacks.
+func TestRepair_TriesAgainAfterOwnDiskFails(t *testing.T) {
+	m := newRepairable(t)
 	var disk vfs.FS = m.lose(t, 2, 2)
 	s, err := core.Open(disk, core.Options{Buckets: 1, Partitions: 4, Rand: actor.NewRand(2), Owner: "a test"})
 	if err != nil {
@@ -184,26 +184,26 @@ func TestMend_TriesAgainAfterOwnDiskFails(t *testing.T) {
 	}
 	defer s.Close()
 	disk = vfs.Inject(disk, vfs.On(vfs.OpRead).In("store.state").Nth(1, vfs.Verdict{Err: vfs.ErrIO}))
-	n := mending(s, disk, logged{t: t}, m.peer, m.peer)
-	if again, err := n.tryToMend(0); !again || !errors.Is(err, vfs.ErrIO) {
+	n := repairing(s, disk, logged{t: t}, m.peer, m.peer)
+	if again, err := n.tryToRepair(0); !again || !errors.Is(err, vfs.ErrIO) {
 		t.Errorf("the first try: again %t, %v", again, err)
 	}
-	if _, err := n.tryToMend(0); err != nil || n.mender.isDamaged(0) {
+	if _, err := n.tryToRepair(0); err != nil || n.repairer.isCorrupt(0) {
 		t.Errorf("the second try leaves damage: %v", err)
 	}
 }
 
-// TestMend_End: the end of the log is back as far as another node knows that it is committed, and the replica asks
+// TestRepair_End: the end of the log is back as far as another node knows that it is committed, and the replica asks
 // for what it had confirmed beyond.
-func TestMend_End(t *testing.T) {
-	m := newMendable(t)
+func TestRepair_End(t *testing.T) {
+	m := newRepairable(t)
 	last := len(m.entries)
-	got, _, err := m.mended(t, m.lose(t, last-3, last), m.disk.Clone(), silent{})
+	got, _, err := m.repaired(t, m.lose(t, last-3, last), m.disk.Clone(), silent{})
 	if err != nil || !reflect.DeepEqual(got, m.entries) {
 		t.Errorf("%d entries of %d, %v", len(got), last, err)
 	}
 	takesUncommitted := func() bool {
-		got, _, err := m.mended(t, m.lose(t, last, last), m.peer, m.peer)
+		got, _, err := m.repaired(t, m.lose(t, last, last), m.peer, m.peer)
 		return err != nil || len(got) == last
 	}
 	if takesUncommitted() {
@@ -217,40 +217,40 @@ func TestMend_End(t *testing.T) {
 	})
 }
 
-// TestMend_Vote: without raft.state, the replica abstains in all terms in which it may have voted, and asks what it
+// TestRepair_Vote: without raft.state, the replica abstains in all terms in which it may have voted, and asks what it
 // has forgotten. All others must have told their terms.
-func TestMend_Vote(t *testing.T) {
-	m := newMendable(t)
+func TestRepair_Vote(t *testing.T) {
+	m := newRepairable(t)
 	disk := m.disk.Clone()
 	if err := disk.Remove(inspect.StatePath(0)); err != nil {
 		t.Fatal(err)
 	}
-	got, st, err := m.mended(t, disk.Clone(), m.peer, m.peer)
+	got, st, err := m.repaired(t, disk.Clone(), m.peer, m.peer)
 	if err != nil || len(got) != len(m.entries) || st.Term <= termsMax || st.Vote != m.id.Members()[0].ID ||
 		st.Amnesia != st.Term {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 	t.Run("mended-without-amnesia", func(t *testing.T) {
 		mutants.Plant(t, "mended-without-amnesia")
-		if _, st, _ := m.mended(t, disk.Clone(), m.peer, m.peer); st.Amnesia > 0 {
+		if _, st, _ := m.repaired(t, disk.Clone(), m.peer, m.peer); st.Amnesia > 0 {
 			t.Error("the planted bug changes nothing")
 		}
 	})
-	if _, st, err = m.mended(t, disk, m.peer, silent{}); err == nil {
+	if _, st, err = m.repaired(t, disk, m.peer, silent{}); err == nil {
 		t.Errorf("the replica takes part with %+v, though it can't know in which terms it has voted", st)
 	}
 }
 
-// TestMend_StaleVote: raft.state is older than the log, and the log that shows this is lost while the repair waits.
-func TestMend_StaleVote(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_StaleVote: raft.state is older than the log, and the log that shows this is lost while the repair waits.
+func TestRepair_StaleVote(t *testing.T) {
+	m := newRepairable(t)
 	last := len(m.entries)
 	for _, disk := range []*vfs.Mem{m.disk.Clone(), m.lose(t, last-3, last)} {
 		stale := segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), segment.State{Term: m.entries[0].Term - 1})
 		if err := vfs.WriteFile(disk, inspect.StatePath(0), stale); err != nil {
 			t.Fatal(err)
 		}
-		if _, st, err := m.mended(t, disk, silent{}, silent{}); err == nil {
+		if _, st, err := m.repaired(t, disk, silent{}, silent{}); err == nil {
 			t.Fatalf("the replica takes part with %+v while the others are silent", st)
 		}
 		if st, err := inspect.ReadState(disk, m.id, 0); err != nil || st.Valid {
@@ -263,16 +263,16 @@ func TestMend_StaleVote(t *testing.T) {
 				}
 			}
 		}
-		if _, st, err := m.mended(t, disk, m.peer, m.peer); err != nil || st.Term <= termsMax || st.Amnesia != st.Term {
+		if _, st, err := m.repaired(t, disk, m.peer, m.peer); err != nil || st.Term <= termsMax || st.Amnesia != st.Term {
 			t.Errorf("the replica goes on with %+v, %v", st, err)
 		}
 	}
 }
 
-// TestMend_LaterTerm: a node that was away lost its segments, but not raft.state, which is of an earlier term than what
-// it gets. It needs to hear of nobody's vote to take part again.
-func TestMend_LaterTerm(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_LaterTerm: a node that was away lost its segments, but not raft.state, which is of an earlier term than
+// what it gets. It needs to hear of nobody's vote to take part again.
+func TestRepair_LaterTerm(t *testing.T) {
+	m := newRepairable(t)
 	last := m.entries[len(m.entries)-1].Term
 	disk := m.disk.Clone()
 	for _, name := range disk.Names() {
@@ -287,38 +287,39 @@ func TestMend_LaterTerm(t *testing.T) {
 		segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), before)); err != nil {
 		t.Fatal(err)
 	}
-	got, st, err := m.mended(t, disk, m.peer, silent{})
+	got, st, err := m.repaired(t, disk, m.peer, silent{})
 	if err != nil || len(got) == 0 || st.Term != last || st.Vote != m.id.Members()[0].ID {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 }
 
-// TestMend_Votes: two nodes have lost raft.state, and both can know in which terms they have voted.
-func TestMend_Votes(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_Votes: two nodes have lost raft.state, and both can know in which terms they have voted.
+func TestRepair_Votes(t *testing.T) {
+	m := newRepairable(t)
 	disk, peer := m.disk.Clone(), m.peer.Clone()
 	if err := errors.Join(disk.Remove(inspect.StatePath(0)), peer.Remove(inspect.StatePath(0))); err != nil {
 		t.Fatal(err)
 	}
-	if _, st, err := m.mended(t, disk, m.peer, peer); err != nil || st.Term <= termsMax {
+	if _, st, err := m.repaired(t, disk, m.peer, peer); err != nil || st.Term <= termsMax {
 		t.Errorf("state %+v, %v", st, err)
 	}
 }
 
-// TestMend_BadSector: a place that can't be read is damage. A node that is gone in the middle makes room for the next.
-func TestMend_BadSector(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_BadSector: a place that can't be read is corruption. A node that is gone in the middle makes room for the
+// next.
+func TestRepair_BadSector(t *testing.T) {
+	m := newRepairable(t)
 	for reads := range 12 {
-		got, _, err := m.mended(t, badSector{m.disk.Clone()}, &dying{FS: m.peer, reads: reads}, m.peer)
+		got, _, err := m.repaired(t, badSector{m.disk.Clone()}, &dying{FS: m.peer, reads: reads}, m.peer)
 		if err != nil || !reflect.DeepEqual(got, m.entries) {
 			t.Errorf("the first node answers %d times: %d entries of %d, %v", reads, len(got), len(m.entries), err)
 		}
 	}
 }
 
-// TestMend_All: nothing is left of the bucket but its name.
-func TestMend_All(t *testing.T) {
-	m := newMendable(t)
+// TestRepair_All: nothing is left of the bucket but its name.
+func TestRepair_All(t *testing.T) {
+	m := newRepairable(t)
 	disk := m.disk.Clone()
 	for _, name := range disk.Names() {
 		if strings.HasPrefix(name, "buckets/00000/") && !strings.HasSuffix(name, "/") {
@@ -327,21 +328,21 @@ func TestMend_All(t *testing.T) {
 			}
 		}
 	}
-	got, st, err := m.mended(t, disk, m.peer, m.peer)
+	got, st, err := m.repaired(t, disk, m.peer, m.peer)
 	same := func(a, b segment.Entry) bool { return a.Index == b.Index && bytes.Equal(a.Data, b.Data) }
 	if err != nil || st.Amnesia == 0 || !slices.EqualFunc(got, m.entries[:len(got)], same) {
 		t.Errorf("%d entries of %d, state %+v, %v", len(got), len(m.entries), st, err)
 	}
 }
 
-// logged logs what was mended.
+// logged logs what was repaired.
 type logged struct {
 	actor.NoHooks
 	t *testing.T
 }
 
 func (l logged) Observe(fact any) {
-	if f, ok := fact.(*event.Mended); ok {
+	if f, ok := fact.(*event.Repaired); ok {
 		l.t.Log(f.What)
 	}
 }
@@ -401,20 +402,20 @@ func (f dyingFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-// TestMend_EndBeyondCommit: the end of the log is lost, and another node brings back only what it knows to be
+// TestRepair_EndBeyondCommit: the end of the log is lost, and another node brings back only what it knows to be
 // committed. This replica may have confirmed more, so it must not vote for somebody who lacks that.
-func TestMend_EndBeyondCommit(t *testing.T) {
+func TestRepair_EndBeyondCommit(t *testing.T) {
 	for name, st := range map[string]segment.State{ //det:ok one after the other
 		"state of some seconds ago": {Term: 1, Vote: 1, Commit: 57, Batch: segment.Batch{First: 57, Count: 1}},
 		"newest state":              {Term: 1, Vote: 1, Commit: 59, Batch: segment.Batch{First: 60, Count: 1}},
 	} {
-		m := newMendable(t)
+		m := newRepairable(t)
 		disk := m.lose(t, 56, 60)
 		if err := vfs.WriteFile(disk, inspect.StatePath(0),
 			segment.EncodeState(segment.Seed(m.id.Salt, 0, 0), st)); err != nil {
 			t.Fatal(err)
 		}
-		got, st, err := m.mended(t, disk, silent{}, m.peer)
+		got, st, err := m.repaired(t, disk, silent{}, m.peer)
 		if err != nil || st.Amnesia == 0 || !st.Lost {
 			t.Errorf("%s: had confirmed 60, has %d, state %+v, %v", name, len(got), st, err)
 		}
@@ -461,9 +462,9 @@ func TestMayGrow(t *testing.T) {
 	}
 }
 
-// mending returns the first node of a cluster, as far as it takes to mend its store from the files of the others.
-func mending(s *core.Store, disk vfs.FS, hooks actor.Hooks, others ...vfs.FS) *Node {
+// repairing returns the first node of a cluster, as far as it takes to repair its store from the files of the others.
+func repairing(s *core.Store, disk vfs.FS, hooks actor.Hooks, others ...vfs.FS) *Node {
 	filesOf := func(node int) vfs.FS { return slices.Concat([]vfs.FS{nil}, others, make([]vfs.FS, 2))[node] }
 	return &Node{store: s, maps: new(placement.Current),
-		mender: mender{fs: disk, store: s, filesOf: filesOf, hooks: hooks}}
+		repairer: repairer{fs: disk, store: s, filesOf: filesOf, hooks: hooks}}
 }

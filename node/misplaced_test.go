@@ -33,23 +33,23 @@ func TestDB_MisplacedFrames(t *testing.T) {
 	}
 	swapLastFrames(t, filepath.Join(dir, "buckets/00000/0000000001.seg"), segment.Seed(db.node.Store().Salt(), 0, 1))
 
-	damaged := func(what string, err error) {
+	corrupt := func(what string, err error) {
 		t.Helper()
-		var d *event.DamageError
+		var d *event.CorruptionError
 		if !errors.As(err, &d) || d.File == "" {
 			t.Errorf("%s: %v, expected damage that names its file", what, err)
 		}
 	}
 	for _, id := range ids {
 		_, _, err := db.Get(ctx, id)
-		damaged("get", err)
+		corrupt("get", err)
 		_, err = db.Append(ctx, one(id))
-		damaged("retry", err)
+		corrupt("retry", err)
 	}
 	_, _, err = db.ScanStream(ctx, event.StreamKey{ID: "s"}, All(10))
-	damaged("scan of a stream", err)
+	corrupt("scan of a stream", err)
 	_, _, err = db.ScanPartition(ctx, 0, All(10))
-	damaged("scan of a partition", err)
+	corrupt("scan of a partition", err)
 }
 
 // TestDB_MisplacedFrames_OneID: the frames that change places hold events with one
@@ -78,11 +78,11 @@ func TestDB_MisplacedFrames_OneID(t *testing.T) {
 	}
 	swapLastFrames(t, filepath.Join(dir, "buckets/00000/0000000001.seg"), segment.Seed(db.node.Store().Salt(), 0, 1))
 	for p, txn := range retries {
-		if _, err := db.Append(ctx, txn); !errors.Is(err, event.ErrDamaged) {
+		if _, err := db.Append(ctx, txn); !errors.Is(err, event.ErrCorrupt) {
 			t.Errorf("retry in partition %d: %v, expected damage", p, err)
 		}
 	}
-	if ev, _, err := db.Get(ctx, id); !errors.Is(err, event.ErrDamaged) {
+	if ev, _, err := db.Get(ctx, id); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("get: %v, %v, expected damage", ev, err)
 	}
 }

@@ -43,7 +43,8 @@ type Startup struct {
 	Hooks     actor.Hooks // nil in production
 	Version   string      // of the program, for HELLO and INFO
 	Store     *core.Store // if it is open already; New takes it over
-	// FilesOf returns the directory of another node, to mend damage from (see Node.Mend); nil: they are not at hand.
+	// FilesOf returns the directory of another node, to repair corruption from (see Node.Repair); nil: they are not at
+	// hand.
 	FilesOf func(node int) vfs.FS
 	// DialFiles connects to the files of another node as they are stored, for one new replica. The result is closed if it
 	// is an [io.Closer]. nil: Raft brings all entries of new replicas.
@@ -55,8 +56,8 @@ type Startup struct {
 	// Maps is where the node keeps its newest map for others to see; nil: nobody wants to.
 	Maps *placement.Current
 
-	// Found returns the damaged places that reads have found in the log since the start; nil: nobody notes them.
-	Found func() []event.DamageError
+	// Found returns the corrupt places that reads have found in the log since the start; nil: nobody notes them.
+	Found func() []event.CorruptionError
 
 	// Phase is called at the end of each phase of start-up; nil: nobody wants to know.
 	Phase func(name, detail string)
@@ -67,28 +68,28 @@ type Startup struct {
 // Node is an open store with its actors. It is not safe for concurrent use:
 // whoever runs the host serialises the calls.
 type Node struct {
-	host      Host
-	o         Options
-	store     *core.Store
-	maps      *placement.Current
-	set       *commands.Set
-	policy    access.Current
-	clocks    replica.Clocks
-	alone     int // buckets that had no other voter at the start
-	nextConn  uint32
-	routing   router.Options
-	dialFiles func(node int) vfs.FS       // see Startup
-	routers   map[actor.ID]*countingStore // of the sessions
-	mender    mender
-	holes     []event.Hole               // that were there at the start
-	damaged   []error                    // by bucket: why its copy could not be opened at the start
-	warnings  []string                   // what recovery has put right
-	found     func() []event.DamageError // see Startup.Found
-	usage     *usage                     // see Startup.usage
+	host          Host
+	o             Options
+	store         *core.Store
+	maps          *placement.Current
+	set           *commands.Set
+	policy        access.Current
+	clocks        replica.Clocks
+	alone         int // buckets that had no other voter at the start
+	nextConn      uint32
+	routing       router.Options
+	dialFiles     func(node int) vfs.FS       // see Startup
+	routers       map[actor.ID]*countingStore // of the sessions
+	repairer      repairer
+	corruptRanges []event.CorruptRange           // that were there at the start
+	corrupt       []error                        // by bucket: why its copy could not be opened at the start
+	warnings      []string                       // what recovery has put right
+	found         func() []event.CorruptionError // see Startup.Found
+	usage         *usage                         // see Startup.usage
 }
 
 // New recovers the store in fs and adds the actors of all buckets to host. A copy with
-// damaged files gets no replica: unless other nodes have the bucket, requests for it are
+// corrupt files gets no replica: unless other nodes have the bucket, requests for it are
 // refused with the file and the offset. The others are served.
 func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	o = o.withDefaults()
@@ -107,17 +108,18 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 	}
 	startup.Phase("recover the store", recovered(store))
 	n := &Node{host: host, o: o, store: store, set: o.Commands, maps: cmp.Or(startup.Maps, new(placement.Current)),
-		found: startup.Found, mender: mender{fs: fs, store: store, filesOf: startup.filesOf(o.Node), hooks: startup.Hooks}}
+		found: startup.Found, repairer: repairer{fs: fs, store: store, filesOf: startup.filesOf(o.Node),
+			hooks: startup.Hooks}}
 	n.routers, n.usage = make(map[actor.ID]*countingStore), startup.usage
 	n.dialFiles = startup.DialFiles
 	n.maps.Set(store.Map())
-	homes, err := n.makeHomes()
+	gateways, err := n.makeGateways()
 	if err != nil {
 		store.Close()
 		return nil, err
 	}
 	// Once the homes run, copies come and go.
-	n.holes, n.damaged, n.warnings = n.Holes(), n.Damaged(), append(store.Warnings, mended(store)...)
+	n.corruptRanges, n.corrupt, n.warnings = n.CorruptRanges(), n.Corrupt(), append(store.Warnings, repaired(store)...)
 	if m := store.Map(); m.Known() && o.Factor != 0 && o.Factor != m.Factor {
 		n.warnings = append(n.warnings, fmt.Sprintf("replication.factor is %d, but the cluster keeps its replication "+
 			"factor of %d: ECLUSTER FACTOR %[1]d changes it", o.Factor, m.Factor))
@@ -125,7 +127,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		n.warnings = append(n.warnings, fmt.Sprintf("replication.factor is %d, but the cluster keeps a replica of every "+
 			"bucket on each of its %d nodes: ECLUSTER FACTOR %[1]d changes it", o.Factor, len(store.Members())))
 	}
-	if missing := missingCopies(store); len(missing) > 0 {
+	if missing := missingReplicas(store); len(missing) > 0 {
 		n.warnings = append(n.warnings, fmt.Sprintf("this node is assigned bucket %s, but has no complete replica of it: "+
 			"the replica is copied from another node, as is expected after replace-node", placement.List(missing)))
 	}
@@ -138,7 +140,7 @@ func New(host Host, fs vfs.FS, o Options, startup Startup) (*Node, error) {
 		h.ResumeClock(lastTick(store))
 	}
 	n.routing = n.routerOptions(startup.Version)
-	n.addActors(homes)
+	n.addActors(gateways)
 	startup.Phase("start the replicas", "")
 	return n, nil
 }
@@ -152,7 +154,7 @@ func (o Options) bucketShare(share, least int64) int64 {
 }
 
 // addActors puts all actors to work but the sessions, each before those that send it something when they start.
-func (n *Node) addActors(homes []*home.Home) {
+func (n *Node) addActors(gateways []*home.Gateway) {
 	host, o := n.host, &n.o
 	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
 	open := o.Joinable || n.nodes() > 1 || n.maps.Get() != nil
@@ -164,7 +166,7 @@ func (n *Node) addActors(homes []*home.Home) {
 		host.Add(journal.DrainerID, journal.Drainer{Journal: j})
 		host.Add(journal.WriterID, &journal.Writer{Journal: j})
 	}
-	for i, h := range homes {
+	for i, h := range gateways {
 		id := event.BucketID(i)
 		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id})
 		host.Add(dealer.ID(id), dealer.New(dealer.Options{
@@ -173,13 +175,13 @@ func (n *Node) addActors(homes []*home.Home) {
 			Memory: shares.PerBucket(o.Memory, shares.Groups, o.Buckets, min(o.Memory, 1)),
 		}))
 		if host.Add(replica.ID(id), h); open {
-			host.Add(remote.GuestID(id), &remote.Guest{Bucket: id, Partitions: o.Partitions, Share: o.QueueBytes})
+			host.Add(remote.ReadServerID(id), &remote.ReadServer{Bucket: id, Partitions: o.Partitions, Share: o.QueueBytes})
 		}
 	}
 	if o.Memory > 0 {
 		host.Add(event.MemoryBudget, newMemoryBudget(n))
 	}
-	host.Add(replica.SweepPacerID, &replica.Pacer{Rate: o.SweepRate})
+	host.Add(replica.CompactionPacerID, &replica.Pacer{Rate: o.SweepRate})
 	host.Add(replica.TransferPacerID, &replica.Pacer{Rate: o.TransferRate, Most: replica.TransfersMax})
 	host.Add(router.CheckerID, router.NewChecker(o.Buckets))
 	n.policy.Set(n.firstPolicy())
@@ -198,23 +200,23 @@ func (o Options) storeOptions(startup Startup) core.Options {
 	}
 }
 
-// makeHomes makes the home of each bucket. Those of damaged copies wait until these are mended.
-func (n *Node) makeHomes() ([]*home.Home, error) {
-	homes, logged := make([]*home.Home, n.o.Buckets), n.maps.Get() != nil
-	for i := range homes {
+// makeGateways makes the home of each bucket. Those of corrupt copies wait until these are repaired.
+func (n *Node) makeGateways() ([]*home.Gateway, error) {
+	gateways, logged := make([]*home.Gateway, n.o.Buckets), n.maps.Get() != nil
+	for i := range gateways {
 		id := event.BucketID(i)
 		o := n.replicaOptions(id)
-		mending := n.mender.filesOf != nil && n.mender.isDamaged(id) &&
-			(len(o.Hosts()) > 0 || n.mender.lacksOnlyState(id) || n.isLastCopy(id))
-		if mending {
-			n.mender.buckets = append(n.mender.buckets, id)
+		repairing := n.repairer.filesOf != nil && n.repairer.isCorrupt(id) &&
+			(len(o.Hosts()) > 0 || n.repairer.lacksOnlyState(id) || n.isLastReplica(id))
+		if repairing {
+			n.repairer.buckets = append(n.repairer.buckets, id)
 		}
-		h, err := home.New(n.store, n.maps, o, mending)
+		h, err := home.New(n.store, n.maps, o, repairing)
 		if err != nil {
 			return nil, err
 		}
 		r := h.Replica()
-		if homes[i] = h; r == nil {
+		if gateways[i] = h; r == nil {
 			continue
 		}
 		if logged = logged || r.LoggedMap() != nil; !logged && r.Voters() > n.nodes() {
@@ -225,14 +227,14 @@ func (n *Node) makeHomes() ([]*home.Home, error) {
 			n.alone++
 		}
 	}
-	return homes, nil
+	return gateways, nil
 }
 
 func (n *Node) replicaOptions(id event.BucketID) replica.Options {
 	return replica.Options{Bucket: id, Buckets: n.o.Buckets, Partitions: n.o.Partitions,
 		QueueBytes: n.o.QueueBytes, Timeout: actor.Instant(n.o.Timeout), Names: n.store.Names(),
 		Journal: n.store.Journal(), FeedBytes: n.o.bucketShare(shares.Feeds, shares.FeedBytesMin),
-		SweepAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
+		CompactionAfter: actor.Instant(n.o.SweepAfter), KeepEvery: actor.Instant(n.o.KeepEvery), KeepPaused: n.o.KeepPaused,
 		ClockJump: actor.Instant(n.o.ClockJump), Clocks: &n.clocks, DeletionMemory: n.store.DeletionMemory(),
 		Members: n.store.Members(), RestoredAt: n.store.RestoredAt(), Nodes: n.nodes(),
 		Node: uint32(n.store.Node()), Life: n.store.Life(), Map: n.maps.Get(), FilesOf: n.dialFiles}
@@ -259,7 +261,7 @@ func (n *Node) router() *router.Router { return router.New(&n.routing) }
 // nodes returns how many nodes the cluster has by its founding and the settings. A map knows better.
 func (n *Node) nodes() int { return max(n.o.Nodes, len(n.store.Members()), n.store.Node()+1) }
 
-// hasSpares says whether other copies have what is damaged in one. It may be called from any goroutine.
+// hasSpares says whether other copies have what is corrupt in one. It may be called from any goroutine.
 func (n *Node) hasSpares() bool {
 	if m := n.maps.Get(); m.Known() {
 		return len(m.Buckets[0].Homes) > 1

@@ -75,7 +75,7 @@ type Options struct {
 	Commands *commands.Set    // the command modules; nil is commands.Builtin()
 	Users    *access.Users    // auth.users: who may do what as a client; nil: everybody everything
 
-	Logger *slog.Logger // of Open: damage, full disks and halted buckets; nil drops it
+	Logger *slog.Logger // of Open: corruption, full disks and halted buckets; nil drops it
 	Meter  Meter        // of Open; nil: nothing is counted
 }
 
@@ -88,20 +88,20 @@ type Meter interface {
 
 // Defaults and bounds of Options.
 const (
-	DefaultBuckets      = 4
-	DefaultPartitions   = 32
-	DefaultSegmentSize  = core.DefaultSegmentSize
-	DefaultJournalSize  = 8 << 20
-	DefaultOpenFiles    = 512
-	DefaultQueueBytes   = 64 << 20
-	DefaultTimeout      = 10 * time.Second
-	DefaultRepairAfter  = 10 * time.Minute
-	DefaultSweepAfter   = 7 * 24 * time.Hour
-	DefaultSweepRate    = 48 << 20
-	DefaultTransferRate = 400 << 20
-	DefaultKeepEvery    = time.Hour
-	DefaultClockJump    = 24 * time.Hour
-	DefaultLentMin      = shares.BudgetMin
+	DefaultBuckets         = 4
+	DefaultPartitions      = 32
+	DefaultSegmentSize     = core.DefaultSegmentSize
+	DefaultJournalSize     = 8 << 20
+	DefaultOpenFiles       = 512
+	DefaultQueueBytes      = 64 << 20
+	DefaultTimeout         = 10 * time.Second
+	DefaultRepairAfter     = 10 * time.Minute
+	DefaultCompactionAfter = 7 * 24 * time.Hour
+	DefaultCompactionRate  = 48 << 20
+	DefaultTransferRate    = 400 << 20
+	DefaultKeepEvery       = time.Hour
+	DefaultClockJump       = 24 * time.Hour
+	DefaultLentMin         = shares.BudgetMin
 
 	SegmentSizeMin = 4 << 10
 	SegmentSizeMax = 10 << 30
@@ -128,8 +128,8 @@ func (o Options) withDefaults() Options {
 		o.RepairAfter = DefaultRepairAfter
 	}
 	o.JournalSize, o.ClockJump = cmp.Or(o.JournalSize, DefaultJournalSize), cmp.Or(o.ClockJump, DefaultClockJump)
-	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultSweepAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
-	o.SweepRate, o.TransferRate = cmp.Or(o.SweepRate, DefaultSweepRate), cmp.Or(o.TransferRate, DefaultTransferRate)
+	o.SweepAfter, o.KeepEvery = cmp.Or(o.SweepAfter, DefaultCompactionAfter), cmp.Or(o.KeepEvery, DefaultKeepEvery)
+	o.SweepRate, o.TransferRate = cmp.Or(o.SweepRate, DefaultCompactionRate), cmp.Or(o.TransferRate, DefaultTransferRate)
 	if o.Commands == nil {
 		o.Commands = commands.Builtin()
 	}

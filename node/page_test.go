@@ -88,9 +88,9 @@ func TestPage_HasMore(t *testing.T) {
 	}
 }
 
-// TestPage_DamageIsHeard: one bucket has a damaged event, the other always new ones. Whoever reads both hears of the
-// damage.
-func TestPage_DamageIsHeard(t *testing.T) {
+// TestPage_CorruptionIsHeard: one bucket has a corrupt event, the other always new ones. Whoever reads both hears of
+// the corruption.
+func TestPage_CorruptionIsHeard(t *testing.T) {
 	dir := t.TempDir()
 	db, err := Open(dir, Options{Buckets: 2, Partitions: 2})
 	if err != nil {
@@ -105,7 +105,7 @@ func TestPage_DamageIsHeard(t *testing.T) {
 		p, _ := v.Get("partition_id")
 		in[p.String()] = name
 	}
-	damageEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
+	corruptEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
 	from := "0"
 	for range 6 {
 		c.do("EAPPEND", in[":1"], "Happened")
@@ -120,8 +120,8 @@ func TestPage_DamageIsHeard(t *testing.T) {
 	t.Error("six pages did not say that an event is damaged")
 }
 
-// damageEnd overwrites the end of the last frame of a segment.
-func damageEnd(t *testing.T, name string) {
+// corruptEnd overwrites the end of the last frame of a segment.
+func corruptEnd(t *testing.T, name string) {
 	t.Helper()
 	data, err := os.ReadFile(name)
 	if err != nil {
@@ -134,7 +134,7 @@ func damageEnd(t *testing.T, name string) {
 	}
 }
 
-// TestPage_EndLost: the last event of a bucket is damaged, and a start finds that. Who had read it gets what the other
+// TestPage_EndLost: the last event of a bucket is corrupt, and a start finds that. Who had read it gets what the other
 // bucket has.
 func TestPage_EndLost(t *testing.T) {
 	dir := t.TempDir()
@@ -156,7 +156,7 @@ func TestPage_EndLost(t *testing.T) {
 	if err := db.Close(); err != nil {
 		t.Fatal(err)
 	}
-	damageEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
+	corruptEnd(t, filepath.Join(dir, "buckets/00000/0000000001.seg"))
 	names, _ := filepath.Glob(filepath.Join(dir, "buckets/00000/*.idx"))
 	if len(names) != 1 || os.Remove(names[0]) != nil {
 		t.Fatalf("there are the index files %v", names)
@@ -174,8 +174,8 @@ func TestPage_EndLost(t *testing.T) {
 	}
 }
 
-// TestPage_IndexDamaged: a read that comes to a damaged index file has that made anew.
-func TestPage_IndexDamaged(t *testing.T) {
+// TestPage_IndexCorrupt: a read that comes to a corrupt index file has that made anew.
+func TestPage_IndexCorrupt(t *testing.T) {
 	dir := t.TempDir()
 	o := Options{Buckets: 1, Partitions: 1}
 	db, err := Open(dir, o)
@@ -218,9 +218,9 @@ func TestPage_IndexDamaged(t *testing.T) {
 	}
 }
 
-// TestPage_DamageOfThree: the same with three buckets, of which the middle one is damaged and the last one always
+// TestPage_CorruptionOfThree: the same with three buckets, of which the middle one is corrupt and the last one always
 // delivers last.
-func TestPage_DamageOfThree(t *testing.T) {
+func TestPage_CorruptionOfThree(t *testing.T) {
 	dir := t.TempDir()
 	db, err := Open(dir, Options{Buckets: 3, Partitions: 3})
 	if err != nil {
@@ -233,7 +233,7 @@ func TestPage_DamageOfThree(t *testing.T) {
 			c.do("EAPPEND", strconv.Itoa(i), "Happened")
 		}
 		if round == 0 {
-			damageEnd(t, filepath.Join(dir, "buckets/00001/0000000001.seg"))
+			corruptEnd(t, filepath.Join(dir, "buckets/00001/0000000001.seg"))
 		}
 		c.send("EPREAD", "*", "FROM", from)
 		page := c.next()

@@ -18,11 +18,11 @@ func recovered(store *core.Store) string {
 	var entries, events uint64
 	for i := range store.Buckets() {
 		b, err := store.Bucket(event.BucketID(i))
-		if err == core.ErrNoCopy {
+		if err == core.ErrNoReplica {
 			absent++
 		}
 		if err != nil {
-			continue // reported as damaged
+			continue // reported as corrupt
 		}
 		r := b.Report()
 		segments, entries, events = segments+r.Segments, entries+r.Entries, events+r.Events
@@ -54,7 +54,7 @@ func formatWarnings(store *core.Store) []string {
 	hasReplicas := false
 	for i := range store.Buckets() {
 		_, err := store.Bucket(event.BucketID(i))
-		hasReplicas = hasReplicas || err != core.ErrNoCopy
+		hasReplicas = hasReplicas || err != core.ErrNoReplica
 	}
 	if store.Upgraded() || !hasReplicas {
 		return nil
@@ -67,8 +67,8 @@ func formatWarnings(store *core.Store) []string {
 		"all nodes run this release; earlier releases can't open the store afterwards"}
 }
 
-// mended lists what recovery put right or gave up, without leaving anything to repair.
-func mended(s *core.Store) (warnings []string) {
+// repaired lists what recovery put right or gave up, without leaving anything to repair.
+func repaired(s *core.Store) (warnings []string) {
 	cut := int64(0)
 	for i := range s.Buckets() {
 		b, err := s.Bucket(event.BucketID(i))
@@ -100,61 +100,64 @@ func mended(s *core.Store) (warnings []string) {
 	return warnings
 }
 
-// Holes returns the damaged places of all buckets that are served, and are not being mended: what was there is
-// lost, all else is not.
-func (n *Node) Holes() []event.Hole {
-	var holes []event.Hole
+// CorruptRanges returns the corrupt places of all buckets that are served, and are not being repaired: what was there
+// is lost, all else is not.
+func (n *Node) CorruptRanges() []event.CorruptRange {
+	var corruptRanges []event.CorruptRange
 	for i := range n.o.Buckets {
 		b, err := n.store.Bucket(event.BucketID(i))
-		if err != nil || slices.Contains(n.mender.buckets, event.BucketID(i)) {
+		if err != nil || slices.Contains(n.repairer.buckets, event.BucketID(i)) {
 			continue
 		}
-		for _, h := range b.Holes() {
+		for _, h := range b.CorruptRanges() {
 			h.Unsure = slices.DeleteFunc(slices.Clone(h.Unsure), func(p event.PartitionID) bool {
 				// A log doesn't know which are its own.
 				return route.BucketOf(p, n.o.Buckets) != h.Bucket
 			})
-			holes = append(holes, h)
+			corruptRanges = append(corruptRanges, h)
 		}
 	}
-	return holes
+	return corruptRanges
 }
 
-// damagedPlaces counts the holes of the start and the places that reads have found since. The nodes of a cluster mend
-// those.
-func (n *Node) damagedPlaces() int {
-	count := len(n.holes)
+// corruptPlaces counts the corrupt ranges of the start and the places that reads have found since. The nodes of a
+// cluster repair those.
+func (n *Node) corruptPlaces() int {
+	count := len(n.corruptRanges)
 	if n.found == nil || n.hasSpares() {
 		return count
 	}
 	for _, d := range n.found() {
-		if !slices.ContainsFunc(n.holes, func(h event.Hole) bool { return h.File == d.File && h.Offset == d.Offset }) {
+		if !slices.ContainsFunc(n.corruptRanges, func(h event.CorruptRange) bool {
+			return h.File == d.File &&
+				h.Offset == d.Offset
+		}) {
 			count++
 		}
 	}
 	return count
 }
 
-// Damaged returns, by bucket, why the node's copy is not served; nil for the others, and for those that are being
-// mended.
-func (n *Node) Damaged() []error {
-	damaged := make([]error, n.o.Buckets)
-	for i := range damaged {
-		if id := event.BucketID(i); !slices.Contains(n.mender.buckets, id) {
-			if _, err := n.store.Bucket(id); err != core.ErrNoCopy {
-				damaged[i] = err
+// Corrupt returns, by bucket, why the node's copy is not served; nil for the others, and for those that are being
+// repaired.
+func (n *Node) Corrupt() []error {
+	corrupt := make([]error, n.o.Buckets)
+	for i := range corrupt {
+		if id := event.BucketID(i); !slices.Contains(n.repairer.buckets, id) {
+			if _, err := n.store.Bucket(id); err != core.ErrNoReplica {
+				corrupt[i] = err
 			}
 		}
 	}
-	return damaged
+	return corrupt
 }
 
-// missingCopies returns the buckets that a store lacks, though its map has them at home there and not on their way.
-func missingCopies(store *core.Store) (buckets []int) {
+// missingReplicas returns the buckets that a store lacks, though its map has them at home there and not on their way.
+func missingReplicas(store *core.Store) (buckets []int) {
 	m := store.Map()
 	for b := 0; m.Known() && b < len(m.Buckets); b++ {
 		move := m.Buckets[b].Move
-		if _, err := store.Bucket(event.BucketID(b)); err == core.ErrNoCopy && m.IsHome(b, store.Node()) &&
+		if _, err := store.Bucket(event.BucketID(b)); err == core.ErrNoReplica && m.IsHome(b, store.Node()) &&
 			(move.Why == placement.NoMove || move.To != store.Node()) {
 			buckets = append(buckets, b)
 		}

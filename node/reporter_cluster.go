@@ -62,7 +62,7 @@ func (r *reporter) cluster(env *actor.Env) *event.Cluster {
 		if i == c.Node {
 			*n = event.NodeState{
 				Condition: event.Up, ID: r.self.ID, Version: r.self.Version, Address: r.self.Address,
-				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.damagedPlaces(),
+				Up: now - r.started, Speaks: wire.Version, Wall: env.Wall, Holes: r.node.corruptPlaces(),
 				Users: r.node.Policy().Users.Digest(), Free: r.self.Free,
 			}
 			if placed != nil {

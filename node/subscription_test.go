@@ -107,7 +107,7 @@ func (c *talker) subscribe(words ...string) string {
 func watches(db *DB) (n int) {
 	db.runner.Quiesce()
 	for b := range db.report.Buckets {
-		n += db.runner.Actor(replica.ID(event.BucketID(b))).(*home.Home).Replica().Watches()
+		n += db.runner.Actor(replica.ID(event.BucketID(b))).(*home.Gateway).Replica().Watches()
 	}
 	return n
 }
@@ -323,7 +323,7 @@ func (c *counter) Hangup()      {}
 func (c *counter) Abort()       {}
 func (c *counter) Recall()      {}
 
-// TestSubscription_ReadError ends a subscription that meets damage. The replicas must give
+// TestSubscription_ReadError ends a subscription that meets corruption. The replicas must give
 // back what they hold for it at once, not only when the connection ends: here they watch a
 // partition that has no event yet.
 func TestSubscription_ReadError(t *testing.T) {

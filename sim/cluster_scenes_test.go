@@ -25,10 +25,10 @@ import (
 // checkers of a run watch it, and in the end everything is read back.
 
 var (
-	fiveByThree  = setting{nodes: 5, founders: 3, copies: 3}
-	fourByThree  = setting{nodes: 4, founders: 3, copies: 3}
-	fourByOne    = setting{nodes: 4, founders: 1, copies: 1}
-	threeByThree = setting{nodes: 3, founders: 1, copies: 3}
+	fiveByThree  = setting{nodes: 5, founders: 3, replicas: 3}
+	fourByThree  = setting{nodes: 4, founders: 3, replicas: 3}
+	fourByOne    = setting{nodes: 4, founders: 1, replicas: 1}
+	threeByThree = setting{nodes: 3, founders: 1, replicas: 3}
 	impatient    = setting{nodes: 3, timeout: 400 * actor.Millisecond} // appends end before a leader is missed
 )
 
@@ -64,7 +64,7 @@ var scenes = []struct {
 		s.Operator.Leaves[0] = false
 		s.until("it has the only vote", func() bool { return len(s.Groups[bucket].Last.Voters) == 1 })
 		founder.Kill("to lose all that came after it was alone")
-		founder.DamageEnd(bucket, known+1, true)
+		founder.CorruptEnd(bucket, known+1, true)
 		s.CutOff(founder)
 		founder.Boot()
 		s.Pass(plan.LongAbsence)
@@ -172,7 +172,7 @@ var scenes = []struct {
 		}
 		s.until("it is removed", func() bool { return s.Placed.State(old.Index) == placement.Removed })
 	}},
-	{"five copies become three", setting{nodes: 5, founders: 5, copies: 3}, "", func(s *stage) {
+	{"five copies become three", setting{nodes: 5, founders: 5, replicas: 3}, "", func(s *stage) {
 		s.expect(len(s.Groups[1].Members()) == 3, "bucket 1 has the members %v", s.Groups[1].Members())
 	}},
 	{"a node is to be removed while its last vote has not moved", fourByThree, "drained-by-the-map", func(s *stage) {
@@ -188,7 +188,7 @@ var scenes = []struct {
 		s.CutOff(m) // so that it keeps its copies
 		m.Lingers, s.Operator.Leaves[m.Index] = true, true
 		s.until("it is removed", func() bool { return s.Placed.State(m.Index) == placement.Removed })
-		s.mend()
+		s.repair()
 		s.Pass(3 * actor.Second)
 		info := s.start(m, &world.Request{Workload: s.WorkloadOf("INFO"), Args: world.Argv("INFO")})
 		s.expect(s.answer(info) == "" && info.Conn.Machine == m, "it does not answer")
@@ -260,12 +260,12 @@ var scenes = []struct {
 		m := s.LeaderOf(1)
 		s.expect(s.answer(s.append(m, 1)) == "", "an append fails")
 		m.Kill("to be damaged")
-		m.DamageState(1)
+		m.CorruptState(1)
 		m.Boot()
 		s.Pass(world.StableMax)
 		s.expect(s.answer(s.append(m, 1)) == "", "the bucket takes no appends")
 	}},
-	{"the best copy has damage that nobody has found", setting{nodes: 5, founders: 3, copies: 5}, "", func(s *stage) {
+	{"the best copy has damage that nobody has found", setting{nodes: 5, founders: 3, replicas: 5}, "", func(s *stage) {
 		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
 		s.Pass(2 * actor.Second)
 		best := s.Machines[0]
@@ -277,22 +277,22 @@ var scenes = []struct {
 		s.until("it is mended from the other copy", func() bool { return best.Disk.IsRestored(1) })
 	}},
 	{"a node is lost, and another has lost the end of its log", fiveByThree, "", func(s *stage) {
-		s.loseAndDamage(func(m *world.Machine, last uint64) { m.DamageEnd(1, last, true) })
+		s.loseAndCorrupt(func(m *world.Machine, last uint64) { m.CorruptEnd(1, last, true) })
 	}},
 	{"a node is lost, and another has lost how it voted", fiveByThree, "", func(s *stage) {
-		s.loseAndDamage(func(m *world.Machine, _ uint64) { m.DamageState(1) })
+		s.loseAndCorrupt(func(m *world.Machine, _ uint64) { m.CorruptState(1) })
 	}},
 	{"one of five is down, and another starts with a copy that it can't mend", setting{nodes: 5}, "", func(s *stage) {
 		s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
 		down, hurt := s.Machines[3], s.Machines[4]
 		down.Kill("for long")
 		hurt.Kill("to be damaged")
-		hurt.DamageState(1)
+		hurt.CorruptState(1)
 		hurt.Boot()
 		s.Pass(world.StableMax)
 		s.SettledAt = 0 // with old releases, an error is right
 		code := s.answer(s.append(hurt, 1))
-		s.expect(hurt.IsMending(1) && (code == "" || s.HasOldVersions()), "its clients get %s", code)
+		s.expect(hurt.IsRepairing(1) && (code == "" || s.HasOldVersions()), "its clients get %s", code)
 		down.Boot()
 	}},
 	{"a node asks for an index that was long expected", fiveByThree, "", func(s *stage) {
@@ -371,7 +371,7 @@ var scenes = []struct {
 		s.expect(first.Outcome == model.Pending, "%s is answered too early", first)
 		second := s.appendOver(c, 1)
 		s.until("the second append is sent", func() bool { return second.CallAt > 0 })
-		s.mend()
+		s.repair()
 		s.expect(s.answer(second) == "" && s.answer(first) == "", "an append fails")
 	}},
 	{"a leader stops in order", setting{nodes: 3}, "stop-keeps-lead", func(s *stage) {
@@ -387,7 +387,7 @@ var scenes = []struct {
 		s.expect(s.answer(s.append(follower, 1)) == "", "an append fails")
 		s.CutOff(follower)
 		s.expect(s.answer(s.append(follower, 1)) != "", "an append gets through")
-		s.mend()
+		s.repair()
 		s.expect(s.answer(s.append(follower, 1)) == "", "the next append fails, too")
 	}},
 }

@@ -20,8 +20,8 @@ import (
 
 // setting is the cluster with which a scene begins.
 type setting struct {
-	nodes, founders, copies int
-	timeout                 actor.Instant // of appends; 0: 10 s
+	nodes, founders, replicas int
+	timeout                   actor.Instant // of appends; 0: 10 s
 }
 
 // stage is a world in which only the scene acts.
@@ -32,13 +32,13 @@ type stage struct {
 }
 
 func newStage(t *testing.T, seed uint64, s setting) *stage {
-	p := NewSpreadPlan(seed, s.nodes, s.copies)
+	p := NewSpreadPlan(seed, s.nodes, s.replicas)
 	p.Mode, p.Faults, p.Script = "swarm", nil, []plan.Request{}
 	k := &p.Knobs
 	k.Buckets, k.Partitions, k.SegmentSize, k.AppendTimeout = 3, 3, 16<<10, cmp.Or(s.timeout, 10*actor.Second)
 	k.Requests, k.Retries, k.NeverReads, k.LinkDropOneIn, k.LinkLateOneIn, k.LinkInOrder = 0, 0, false, 0, 0, true
 	k.QueueBytes, k.Inflight, k.InflightBytes, k.OutputMax, k.MemoryBudget = 64<<20, 1024, 8<<20, 1<<20, 0
-	if k.Depth = 16; s.copies > 0 {
+	if k.Depth = 16; s.replicas > 0 {
 		k.Founders, k.RepairAfter = s.founders, 6*actor.Second
 	}
 	o := options(t)
@@ -135,7 +135,7 @@ func (s *stage) cut(a, b *world.Machine) {
 	s.Net.Cut(b.Index, a.Index, s.Sched.Now()+world.ForGood)
 }
 
-func (s *stage) mend() {
+func (s *stage) repair() {
 	s.Net.Heal()
 }
 
@@ -160,16 +160,16 @@ func (s *stage) loseDirectory(m *world.Machine, bucket int) {
 	}
 }
 
-// loseAndDamage loses the leader of bucket 1 for good, and damages one of its other copies. Nothing that was
+// loseAndCorrupt loses the leader of bucket 1 for good, and corrupts one of its other copies. Nothing that was
 // acknowledged is lost, but without an operator nobody can know that.
-func (s *stage) loseAndDamage(damage func(m *world.Machine, last uint64)) {
+func (s *stage) loseAndCorrupt(corruption func(m *world.Machine, last uint64)) {
 	s.expect(s.answer(s.append(s.LeaderOf(1), 1)) == "", "an append fails")
 	s.Pass(2 * actor.Second)
 	lost, hurt := s.LeaderOf(1), s.follower(1)
 	last := hurt.Served(1).LastIndex()
 	hurt.Kill("to be damaged")
 	lost.SwitchOff()
-	damage(hurt, last)
+	corruption(hurt, last)
 	hurt.Boot()
 	s.Pass(plan.LongAbsence)
 	s.abandon(s.c, []*world.Machine{lost})

@@ -20,7 +20,7 @@ func (w *runner) drill() {
 		return
 	}
 	c := w.AddClient(w.AnyMachine().Index)
-	if !w.replaceDamaged(c) || !w.forgetForGood(c) || !w.drillGroups() || !w.restart() || !w.readEverything(c) ||
+	if !w.replaceCorrupt(c) || !w.deleteForGood(c) || !w.drillGroups() || !w.restart() || !w.readEverything(c) ||
 		len(w.Machines) > 1 && !w.drillCluster(c) || !w.checkFiles() || w.Recovered { // there may be no second copy
 		return
 	}
@@ -39,11 +39,11 @@ func (w *runner) drill() {
 	}
 }
 
-// replaceDamaged gives each node of a cluster a new disk on which the plan has damaged something. Damage that nobody
-// has read is still there, and a drill would add that of a second node.
-func (w *runner) replaceDamaged(c *world.Client) bool {
+// replaceCorrupt gives each node of a cluster a new disk on which the plan has corrupt something. Corruption that
+// nobody has read is still there, and a drill would add that of a second node.
+func (w *runner) replaceCorrupt(c *world.Client) bool {
 	for _, m := range w.Members {
-		if len(w.Machines) > 1 && w.Plan.Damages(m.Index) {
+		if len(w.Machines) > 1 && w.Plan.Corrupts(m.Index) {
 			m.LoseDisk()
 			if m.BeginAnew(); !w.AwaitWell(c) || !w.AwaitStart() {
 				return false
@@ -58,20 +58,20 @@ func (w *runner) replaceDamaged(c *world.Client) bool {
 func (w *runner) drillCluster(c *world.Client) bool {
 	switch which := actor.Mix(w.Plan.Seed+0x12) % 6; {
 	case !w.IsSpread():
-		return w.spoilLinks() && w.woundNode(c) && w.loseVote(c) && w.fillDisks(c) && w.askCluster(c) &&
+		return w.spoilLinks() && w.corruptNode(c) && w.loseVote(c) && w.fillDisks(c) && w.askCluster(c) &&
 			w.replaceNode(c) && w.isolateLeader(c) && w.readEverything(c)
 	case which == 0:
 		return w.spoilLinks() && w.readEverything(c)
 	case which < 3 || w.Plan.Mode == "calm":
-		return w.woundNode(c) && w.loseVote(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
+		return w.corruptNode(c) && w.loseVote(c) && w.askCluster(c) && w.replaceNode(c) && w.readEverything(c)
 	case which < 5:
 		return w.loseMajority(c)
 	}
 	return w.RestoreAll() && w.readEverything(c)
 }
 
-// flipBitOfIndex corrupts the first records of an index file, and asks for all ids and versions: the damage must not
-// be taken for their absence.
+// flipBitOfIndex corrupts the first records of an index file, and asks for all ids and versions: the corruption must
+// not be taken for their absence.
 func (w *runner) flipBitOfIndex(m *world.Machine) {
 	names := slices.DeleteFunc(m.Disk.Names(), func(name string) bool { return !strings.HasSuffix(name, index.Ext) })
 	if len(names) == 0 {
@@ -80,7 +80,7 @@ func (w *runner) flipBitOfIndex(m *world.Machine) {
 	m.Kill("to flip a bit of an index")
 	name := world.Choose(w.Rand, names...)
 	if data, err := m.Disk.ReadFile(name); err == nil && len(data) > 0 {
-		m.Disk.Damage(name, 0, []byte{data[0] ^ 1}, "bit 0 flips")
+		m.Disk.Inject(name, 0, []byte{data[0] ^ 1}, "bit 0 flips")
 	}
 	m.RebootIn(m.Downtime())
 	w.RunUntil(w.Sched.Now()+world.ServeMax, m.Up)

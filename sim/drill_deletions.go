@@ -17,13 +17,13 @@ import (
 // In a run with deletions, the faults are followed by what an operator has been promised (rule D11): the rules delete
 // what they should, and a deletion leaves the files of all nodes and the next backup.
 
-// sweepMax is how long all nodes may take to sweep what they have, and to tell each other. One whose sweeps
+// compactionMax is how long all nodes may take to compact what they have, and to tell each other. One whose compactions
 // have failed again and again waits up to 32 seconds before it begins.
-const sweepMax = (32 + 30) * actor.Second
+const compactionMax = (32 + 30) * actor.Second
 
-// demandSweep demands, with the faults of the liveness phase, that the rules go on and that an erased event leaves the
-// files of the majority. Buckets without an own event are left out: only all nodes together begin format 3.
-func (w *runner) demandSweep() bool {
+// demandCompaction demands, with the faults of the liveness phase, that the rules go on and that an erased event leaves
+// the files of the majority. Buckets without an own event are left out: only all nodes together begin format 3.
+func (w *runner) demandCompaction() bool {
 	bucket := w.Rand.Intn(w.Knobs.Buckets)
 	if !w.Knobs.Deletes() || w.Over() || w.HasOldVersions() || len(w.Model.Buckets[bucket].Own) == 0 {
 		return true
@@ -39,8 +39,8 @@ func (w *runner) demandSweep() bool {
 		(len(w.Proofs) == known || w.awaitDone(c, w.Proofs[len(w.Proofs)-1], true, m)) // a rule may have been faster
 }
 
-// forgetForGood demands all of that from all nodes. It returns false when the run is over.
-func (w *runner) forgetForGood(c *world.Client) bool {
+// deleteForGood demands all of that from all nodes. It returns false when the run is over.
+func (w *runner) deleteForGood(c *world.Client) bool {
 	if !w.Knobs.Deletes() {
 		return true
 	}
@@ -62,26 +62,26 @@ func (w *runner) forgetForGood(c *world.Client) bool {
 		}
 	}
 	// SweepAfter goes by the wall clocks.
-	now := w.Knobs.SweepAfter > sweepMax/4 || w.Rand.Chance(1, 2) ||
+	now := w.Knobs.SweepAfter > compactionMax/4 || w.Rand.Chance(1, 2) ||
 		slices.ContainsFunc(w.Machines, func(m *world.Machine) bool { return len(m.Clock.Periods) > 1 })
 	for _, p := range w.Proofs[known:] {
 		if !w.awaitDone(c, p, now, nil) {
 			return false
 		}
 	}
-	if m.RollsSlowly = false; !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.forgetByRule(c) {
+	if m.RollsSlowly = false; !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.deleteByRule(c) {
 		return false
 	}
-	if !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.forgetOnFullDisks(c) {
+	if !w.BeyondRepair && w.Rand.Chance(1, 3) && !w.deleteOnFullDisks(c) {
 		return false
 	}
 	m.BackUpNow()
 	return !w.Over()
 }
 
-// forgetOnFullDisks lets other files take all free space of all nodes. An erased event must leave the files all the
+// deleteOnFullDisks lets other files take all free space of all nodes. An erased event must leave the files all the
 // same.
-func (w *runner) forgetOnFullDisks(c *world.Client) bool {
+func (w *runner) deleteOnFullDisks(c *world.Client) bool {
 	secret, known := appendSecret(&c.Gen, w.Rand.Intn(w.Knobs.Buckets)), len(w.Proofs)
 	if !w.Insist(c, secret) {
 		return false
@@ -100,8 +100,8 @@ func (w *runner) forgetOnFullDisks(c *world.Client) bool {
 	return done
 }
 
-// forgetByRule sets a rule, and asks at once for the proof of all deletions so far. Those of the rule count.
-func (w *runner) forgetByRule(c *world.Client) bool {
+// deleteByRule sets a rule, and asks at once for the proof of all deletions so far. Those of the rule count.
+func (w *runner) deleteByRule(c *world.Client) bool {
 	secret := appendSecret(&c.Gen, w.Rand.Intn(w.Knobs.Buckets))
 	stream := secret.Append.Events[0].Stream
 	end := c.Gen.Understood("EPREAD", "*", "FROM", "LATEST", "COUNT", "0")
@@ -121,7 +121,7 @@ func (w *runner) forgetByRule(c *world.Client) bool {
 	asked := w.AskProof(p, false)
 	asked.Conn, asked.CallAt = end.Conn, w.Sched.Now()
 	for _, m := range w.Members {
-		w.Violate(m.CheckSwept(asked))
+		w.Violate(m.CheckCompacted(asked))
 	}
 	return !w.Over() && w.endRules(c)
 }
@@ -133,7 +133,7 @@ func appendSecret(g *world.Gen, bucket int) *world.Request {
 
 // awaitDone waits until a node is done with a deletion, or with nil all of them. now tells them to hurry.
 func (w *runner) awaitDone(c *world.Client, p world.Proof, now bool, m *world.Machine) bool {
-	began, most := w.Sched.Now(), sweepMax
+	began, most := w.Sched.Now(), compactionMax
 	w.Checked("D11 liveness")
 	for pause := actor.Millisecond; ; pause = min(2*pause, actor.Second) {
 		req := w.AskProof(p, now && w.Sched.Now() == began)
@@ -171,7 +171,7 @@ func (w *runner) awaitDone(c *world.Client, p world.Proof, now bool, m *world.Ma
 
 // awaitRules waits until each rule has deleted what is too old or too much now.
 func (w *runner) awaitRules() bool {
-	began, most := w.Sched.Now(), w.Knobs.KeepEvery+sweepMax
+	began, most := w.Sched.Now(), w.Knobs.KeepEvery+compactionMax
 	due := w.overdue()
 	for len(due) > 0 && !w.Over() {
 		w.Checked("D11 liveness")

@@ -81,11 +81,11 @@ func (w *runner) followAnswers(c *world.Client, bucket int) (refused bool) {
 	}
 }
 
-// mendedWithin is how long a node of a cluster may take to mend what a read found damaged.
-const mendedWithin = 10 * actor.Second
+// repairedWithin is how long a node of a cluster may take to repair what a read found corrupt.
+const repairedWithin = 10 * actor.Second
 
-// loseVote damages raft.state of a node that is down. To replace it, the node has to hear from all others, one of which
-// is cut off when it starts.
+// loseVote corrupts raft.state of a node that is down. To replace it, the node has to hear from all others, one of
+// which is cut off when it starts.
 func (w *runner) loseVote(c *world.Client) bool {
 	if w.Plan.Mode == "calm" || w.Rand.Chance(1, 2) {
 		return true
@@ -95,25 +95,25 @@ func (w *runner) loseVote(c *world.Client) bool {
 		return true
 	}
 	m.Kill("to lose how it has voted")
-	m.DamageState(bucket)
+	m.CorruptState(bucket)
 	w.Net.Isolate(w.NextMember(m, 1).Index, w.Sched.Now()+actor.Second)
 	m.Boot()
 	w.Counters.Add("votes lost", 1)
 	return w.AwaitStart()
 }
 
-// woundNode flips bits in the log of a node that serves. The first read of what is there finds that, and the node has
-// to mend it with the help of the others, while it goes on.
-func (w *runner) woundNode(c *world.Client) bool {
+// corruptNode flips bits in the log of a node that serves. The first read of what is there finds that, and the node has
+// to repair it with the help of the others, while it goes on.
+func (w *runner) corruptNode(c *world.Client) bool {
 	m, bucket := w.Machines[c.At], w.Rand.Intn(w.Knobs.Buckets)
 	if w.Plan.Mode == "calm" || !m.Holds(bucket) {
 		return true
 	}
 	if w.Knobs.Deletes() || w.HasGroups { // no read would find a wound in an event of the bucket's own
-		return w.woundSwept(c, m, bucket)
+		return w.corruptCompacted(c, m, bucket)
 	}
 	log := m.Disk.Log(bucket)
-	first, length, wounds := w.Rand.Intn(len(log)), w.Rand.Range(1, 3), 0
+	first, length, corruptions := w.Rand.Intn(len(log)), w.Rand.Range(1, 3), 0
 	if w.Rand.Chance(1, 4) {
 		length *= 20
 	}
@@ -124,41 +124,41 @@ func (w *runner) woundNode(c *world.Client) bool {
 				panic("sim: " + err.Error())
 			}
 			at := f.Offset + int64(w.Rand.Intn(segment.FrameHead+len(f.Entry.Data)))
-			if m.Disk.Damage(f.File, at, []byte{data[at] ^ 1<<w.Rand.Intn(8)},
+			if m.Disk.Inject(f.File, at, []byte{data[at] ^ 1<<w.Rand.Intn(8)},
 				fmt.Sprintf("a bit of entry %d flips", f.Entry.Index)) {
-				wounds++
+				corruptions++
 			}
 		}
 	}
-	if wounds == 0 {
+	if corruptions == 0 {
 		return true
 	}
-	w.Counters.Add("wounds", uint64(wounds))
+	w.Counters.Add("wounds", uint64(corruptions))
 	return w.awaitHealed(c, m, bucket, func() bool { return m.Disk.IsRestored(bucket) })
 }
 
-// awaitHealed reads everything, and waits until a node has mended what that finds.
-func (w *runner) awaitHealed(c *world.Client, m *world.Machine, bucket int, mended func() bool) bool {
+// awaitHealed reads everything, and waits until a node has repaired what that finds.
+func (w *runner) awaitHealed(c *world.Client, m *world.Machine, bucket int, repaired func() bool) bool {
 	if !w.readEverything(c) {
 		return false
 	}
-	for end := w.Sched.Now() + mendedWithin; w.Sched.Now() < end && !w.Over() && !mended(); {
+	for end := w.Sched.Now() + repairedWithin; w.Sched.Now() < end && !w.Over() && !repaired(); {
 		w.Pass(world.ReplicaTick)
 	}
 	w.Checked("D6 damage is mended")
-	if w.Violation == nil && !mended() {
+	if w.Violation == nil && !repaired() {
 		w.Violate(model.Violated("D6 damage is mended",
 			"node %d has found damage in bucket %d, and has not mended it within %s",
-			m.Index, bucket, model.Seconds(mendedWithin)))
+			m.Index, bucket, model.Seconds(repairedWithin)))
 	}
 	return w.Violation == nil
 }
 
-// woundSwept damages a segment that a node has swept, while the others find no room to do so. What it gets from them
-// has the deleted event, and has to be swept again.
-func (w *runner) woundSwept(c *world.Client, m *world.Machine, bucket int) bool {
+// corruptCompacted corrupts a segment that a node has compacted, while the others find no room to do so. What it gets
+// from them has the deleted event, and has to be compacted again.
+func (w *runner) corruptCompacted(c *world.Client, m *world.Machine, bucket int) bool {
 	for _, o := range w.Members {
-		o.CannotSweep = o != m
+		o.CannotCompact = o != m
 	}
 	secret := appendSecret(&c.Gen, bucket)
 	if !w.Insist(c, secret) || !w.Insist(c, c.Gen.Understood("EERASE", secret.Append.Landed[0].ID.String())) {
@@ -180,7 +180,7 @@ func (w *runner) woundSwept(c *world.Client, m *world.Machine, bucket int) bool 
 	}
 	at, size := damage.BlockOf(data, f.Offset)
 	at += int64(w.Rand.Intn(int(size)))
-	m.Disk.Damage(f.File, at, []byte{^data[at]}, "a byte of a packed segment is wrong") // one bit would need no help
+	m.Disk.Inject(f.File, at, []byte{^data[at]}, "a byte of a packed segment is wrong") // one bit would need no help
 	w.Counters.Add("wounds of swept segments", 1)
 	if live {
 		m.Evict(bucket, secret.Append.Landed[0])
@@ -193,7 +193,7 @@ func (w *runner) woundSwept(c *world.Client, m *world.Machine, bucket int) bool 
 		return false
 	}
 	for _, o := range w.Members {
-		o.CannotSweep = false
+		o.CannotCompact = false
 	}
 	return w.awaitDone(c, erased, false, nil)
 }

@@ -13,7 +13,7 @@ import (
 // When nothing is wrong with a cluster, a leader is cut off with a client, and the others elect and go on. What the
 // first leader took in vain must land behind what the next one has, and in its order. In some runs one of the two then
 // loses what they have stored since, and the new leader, which alone has it still, is cut off, too. The first one and
-// the damaged node can talk to each other, but may not go on.
+// the corrupt node can talk to each other, but may not go on.
 
 // briefly is how long those two are left to themselves: less than a replica waits as a precaution.
 const briefly = 2 * actor.Second
@@ -64,9 +64,9 @@ func (w *runner) loseEnd(m, leader *world.Machine, bucket int, known uint64) boo
 	if how >= 2 {
 		m.Disk.PowerCut(m.Rand, vfs.CutLosesAll) // and with it the notes of what it has confirmed
 	}
-	m.DamageEnd(bucket, known+1, how == 3 || how < 2 && w.Rand.Chance(1, 2))
+	m.CorruptEnd(bucket, known+1, how == 3 || how < 2 && w.Rand.Chance(1, 2))
 	if how == 1 { // it knows no more than that it has lost how it voted
-		m.DamageState(bucket)
+		m.CorruptState(bucket)
 		m.Boot()
 	}
 	w.CutOff(leader)

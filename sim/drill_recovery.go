@@ -166,7 +166,7 @@ func (w *runner) acceptLoss(m, leader *world.Machine, bucket int, known uint64) 
 		}
 		return !w.Over()
 	}
-	if w.LeaderOf(bucket) == leader { // else the damage has hit nothing that counts
+	if w.LeaderOf(bucket) == leader { // else the corruption has hit nothing that counts
 		if w.Counters["waits logged"] == logged {
 			w.Violate(model.Violated("D8 waits", "bucket %d has no leader, and node %d logs no wait", bucket, m.Index))
 		}

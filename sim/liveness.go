@@ -15,7 +15,7 @@ import (
 
 // The liveness phase (rule D8), after TigerBeetle's. The faults end on a majority of the nodes, and the others get one
 // that lasts. Nobody restarts or repairs a node of the majority, and clients keep their connections. Appends, reads,
-// subscriptions, groups and sweeps must all go on there.
+// subscriptions, groups and compacts must all go on there.
 
 // outage is what a node of the minority suffers.
 type outage struct {
@@ -69,7 +69,7 @@ func (w *runner) demandLiveness() bool {
 		o.strike(m, w.Sched.Now()+world.ForGood)
 		w.Checked("D8 majority")
 	}
-	if !w.Strict && !w.repairOnlyCopy() {
+	if !w.Strict && !w.repairOnlyReplica() {
 		return !w.Over()
 	}
 	if !w.demandService(w.Healthy()) {
@@ -80,13 +80,13 @@ func (w *runner) demandLiveness() bool {
 	}
 	w.team.DemandProgress()
 	if len(minority) == 0 && w.Rand.Chance(2, 3) {
-		return !w.Over() // the drills demand sweeps of healthy nodes, too
+		return !w.Over() // the drills demand compacts of healthy nodes, too
 	}
-	return w.demandSweep() && !w.Over()
+	return w.demandCompaction() && !w.Over()
 }
 
 // chooseMinority chooses the nodes that stay faulty. A node that may wait for another one must be among them: one that
-// the plan damages, or that has lost power and not caught up since. If those are too many, all nodes are healed.
+// the plan corrupts, or that has lost power and not caught up since. If those are too many, all nodes are healed.
 func (w *runner) chooseMinority() (minority []*world.Machine) {
 	most := (len(w.Machines) - 1) / 2
 	if w.IsSpread() {
@@ -96,7 +96,7 @@ func (w *runner) chooseMinority() (minority []*world.Machine) {
 		return nil // the plan has no faults, a bucket may have one voter, or a minority is gone already
 	}
 	for _, m := range w.Members {
-		if w.Plan.Damages(m.Index) || !m.HasCaughtUp() {
+		if w.Plan.Corrupts(m.Index) || !m.HasCaughtUp() {
 			minority = append(minority, m)
 		}
 	}

@@ -24,11 +24,11 @@ func NewClusterPlan(seed uint64, nodes int) *plan.Plan {
 
 // NewSpreadPlan draws the plan of a seed for a cluster that has so many copies of a bucket, and whose nodes come and
 // go. Without copies it is that of [NewClusterPlan].
-func NewSpreadPlan(seed uint64, nodes, copies int) *plan.Plan {
-	if copies == 0 {
+func NewSpreadPlan(seed uint64, nodes, replicas int) *plan.Plan {
+	if replicas == 0 {
 		return NewClusterPlan(seed, nodes)
 	}
-	return plan.NewSpread(seed, workload.Traffic().Shares(), nodes, copies)
+	return plan.NewSpread(seed, workload.Traffic().Shares(), nodes, replicas)
 }
 
 // ParsePlan reads a plan from text. The error names the line or the request.

@@ -39,9 +39,9 @@ func (w *runner) heal(minority []*world.Machine) {
 	}
 }
 
-// repairOnlyCopy restarts a node alone on a repaired disk, if that is damaged. It returns false if damage stays,
+// repairOnlyReplica restarts a node alone on a repaired disk, if that is corrupt. It returns false if corruption stays,
 // because the node has written over it: then the run demands right answers, but no service.
-func (w *runner) repairOnlyCopy() bool {
+func (w *runner) repairOnlyReplica() bool {
 	m := w.Machines[0]
 	if m.IsCorrupt() || m.IsHurt() {
 		m.Restart()
@@ -259,8 +259,8 @@ func blockingRead(g *world.Gen) *world.Request {
 	return req
 }
 
-// guestMax is how long a node keeps what it watches for the sessions of one that is gone.
-const guestMax = 5 * actor.Second
+// readServerMax is how long a node keeps what it watches for the sessions of one that is gone.
+const readServerMax = 5 * actor.Second
 
 // disconnectClients disconnects all clients and demands that no replica watches
 // anything for them.
@@ -270,11 +270,11 @@ func (w *runner) disconnectClients() {
 		c.Disconnect()
 	}
 	if w.HasGroups {
-		return // dealers watch for their groups
+		return // coordinators watch for their groups
 	}
 	deadline := w.Sched.Now() + 100*actor.Millisecond + world.LatencyMax(w.Knobs, 0, 0)
 	if len(w.Machines) > 1 {
-		deadline += guestMax + w.Net.Longest()
+		deadline += readServerMax + w.Net.Longest()
 	}
 	w.Checked("D5 watches")
 	w.RunUntil(deadline, func() bool { return w.CountWatches() == 0 })

@@ -45,7 +45,7 @@ type Options struct {
 	// lasts is handed out when it begins, and is complete when Run has returned. nil:
 	// none is made.
 	Spans func(*timeline.Span)
-	// Off names properties that are not checked. A sweep must notice that.
+	// Off names properties that are not checked. A compaction must notice that.
 	Off []string
 	// Scenario adds commands to the nodes, and clients that send them. It needs a plan of [NewScenarioPlan]. nil: the
 	// nodes have the built-in commands.

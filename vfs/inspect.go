@@ -143,11 +143,11 @@ func (m *Mem) Corrupt(name string, off int64, p []byte) error {
 	if n := min(int64(len(p)), ino.disk.size-off); n > 0 {
 		ino.disk.write(p[:n], off)
 	}
-	damage := fileOp{kind: opWrite, off: off, data: p}
+	corruption := fileOp{kind: opWrite, off: off, data: p}
 	for i := range ino.ops { // or the next sync would bring the right bytes back
 		if op := &ino.ops[i]; op.kind == opWrite && op.off < off+int64(len(p)) && off < op.off+int64(len(op.data)) {
 			op.data = bytes.Clone(op.data)
-			damage.patch(op.data, op.off)
+			corruption.patch(op.data, op.off)
 		}
 	}
 	m.accountSpace(ino, before)

@@ -125,8 +125,8 @@ func TestMem_WritesBack(t *testing.T) {
 	}
 }
 
-// TestMem_GoneIsForgotten: nothing is pending for a file that is durably gone.
-func TestMem_GoneIsForgotten(t *testing.T) {
+// TestMem_GoneIsFreed: nothing is pending for a file that is durably gone.
+func TestMem_GoneIsFreed(t *testing.T) {
 	b := newBox(t, vfs.MemOptions{})
 	for _, name := range []string{"removed", "replaced", "other"} {
 		f := b.create(name)

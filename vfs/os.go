@@ -133,8 +133,8 @@ func (o *osFS) Rename(from, to string) error {
 		}
 		return fail("rename", from+" to "+to, err)
 	}
-	o.forgetDir(p)
-	o.forgetDir(q)
+	o.closeHandlesUnder(p)
+	o.closeHandlesUnder(q)
 	return nil
 }
 
@@ -146,7 +146,7 @@ func (o *osFS) Remove(name string) error {
 	if err := os.Remove(p); err != nil {
 		return fail("remove", name, err)
 	}
-	o.forgetDir(p)
+	o.closeHandlesUnder(p)
 	return nil
 }
 
@@ -193,9 +193,9 @@ func (o *osFS) SyncDir(dir string) error {
 	return nil
 }
 
-// forgetDir closes the cached handles of a directory that was removed or renamed, and of those
+// closeHandlesUnder closes the cached handles of a directory that was removed or renamed, and of those
 // below it.
-func (o *osFS) forgetDir(p string) {
+func (o *osFS) closeHandlesUnder(p string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for name, d := range o.dirs {

@@ -12,7 +12,7 @@ import (
 )
 
 // What root creates belongs to the owner of the directory that it is in. Otherwise a server that runs as a user of
-// its own could not read what a tool of root's has mended, or what a start as root has left.
+// its own could not read what a tool of root's has repaired, or what a start as root has left.
 
 // openFile is os.OpenFile with the owner of the directory for new files.
 func openFile(path string, mode int) (*os.File, error) {

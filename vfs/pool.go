@@ -129,8 +129,8 @@ func (p *Pool) move(f *poolFile, place int) {
 	f.place, other.place = place, f.place
 }
 
-// forget removes f, which its caller closes, and returns its file, or nil if that is closed.
-func (p *Pool) forget(f *poolFile) File {
+// remove removes f, which its caller closes, and returns its file, or nil if that is closed.
+func (p *Pool) remove(f *poolFile) File {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var file File

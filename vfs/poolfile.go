@@ -296,7 +296,7 @@ func (f *poolFile) Close() error {
 		return fail("close", f.name, ErrClosed)
 	}
 	f.closed = true
-	if file := f.pool.forget(f); file != nil {
+	if file := f.pool.remove(f); file != nil {
 		return file.Close()
 	}
 	return nil

@@ -70,7 +70,7 @@ func TestView_OnlyPagesThatWereRead(t *testing.T) {
 	}
 }
 
-// A mapping would keep the pages of an evicted file in the cache, and a swept segment on the disk.
+// A mapping would keep the pages of an evicted file in the cache, and a compacted segment on the disk.
 func TestView_Ends(t *testing.T) {
 	for name, end := range map[string]func(vfs.File) error{"evict": vfs.File.Evict, "close": vfs.File.Close} {
 		f, path, _ := viewed(t)

@@ -75,7 +75,7 @@ func (r *rebuild) tools(ctx context.Context) (*server, error) {
 		systems = append(systems, system{olderName(r.beforePath), in, out})
 	}
 	if r.postgres != "" {
-		in, out, err := r.copies(ctx)
+		in, out, err := r.replicas(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -145,8 +145,8 @@ func (r *rebuild) export(ctx context.Context, binary string, s *server) (_ *samp
 	return got, sameLines(file.Name(), r.lines)
 }
 
-// copies loads the history into PostgreSQL and writes it to a file again.
-func (r *rebuild) copies(ctx context.Context) (in, out *sample, err error) {
+// replicas loads the history into PostgreSQL and writes it to a file again.
+func (r *rebuild) replicas(ctx context.Context) (in, out *sample, err error) {
 	pg, err := startPostgres(ctx, r.postgres, filepath.Dir(r.dir))
 	defer func() { err = errors.Join(err, pg.stop()) }()
 	if err == nil {

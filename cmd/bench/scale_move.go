@@ -157,7 +157,7 @@ func (s *scaling) replaceNode(ctx context.Context, c *cluster, lostNode int) (m 
 				m.memory = max(m.memory, now)
 			}
 			return !slices.ContainsFunc(state.Buckets, func(b process.Bucket) bool {
-				return !slices.Contains(b.Copies, process.Copy{Node: newNode, State: "ok"})
+				return !slices.Contains(b.Replicas, process.Replica{Node: newNode, State: "ok"})
 			})
 		})
 	})

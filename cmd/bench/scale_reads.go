@@ -83,7 +83,7 @@ func (c *cluster) reader(ctx context.Context, which int) (*server, error) {
 		return []bool{n.Index == b.Leader, n.Index != b.Leader && b.Has(n.Index), !b.Has(n.Index)}[which]
 	})
 	if at < 0 {
-		return nil, fmt.Errorf("bucket %d has %d copies, expected 3", scanned, len(b.Copies))
+		return nil, fmt.Errorf("bucket %d has %d copies, expected 3", scanned, len(b.Replicas))
 	}
 	return c.nodes[at], nil
 }

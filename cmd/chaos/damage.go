@@ -10,9 +10,9 @@ import (
 	"sierradb/cmd/process"
 )
 
-// damage kills a node and damages its files: a few sectors, a file, or all files of a bucket. It must mend them from
-// the others when it starts. Before, all copies must be whole, since two damaged copies of three can be a loss.
-func damage(r *round, node int) ([]int, error) {
+// corrupt kills a node and corrupts its files: a few sectors, a file, or all files of a bucket. It must repair them
+// from the others when it starts. Before, all copies must be whole, since two corrupt copies of three can be a loss.
+func corrupt(r *round, node int) ([]int, error) {
 	if r.cluster.disk != nil && node == len(r.cluster.servers)-1 {
 		return nil, errSkipped // its disk is not to be seen from here
 	}
@@ -26,7 +26,7 @@ func damage(r *round, node int) ([]int, error) {
 	}
 	var held []int
 	for b := range state.Buckets {
-		if slices.Contains(state.Buckets[b].Copies, process.Copy{Node: node, State: "ok"}) {
+		if slices.Contains(state.Buckets[b].Replicas, process.Replica{Node: node, State: "ok"}) {
 			held = append(held, b)
 		}
 	}

@@ -88,7 +88,7 @@ var faults = []fault{
 		}
 		return nil, nil
 	}, 0},
-	{"damage", "kill -9 of a node, of which some files are damaged or lost then", damage, 2 * time.Second},
+	{"damage", "kill -9 of a node, of which some files are damaged or lost then", corrupt, 2 * time.Second},
 	{"disk-full", "the disk of the last node is full", func(r *round, _ int) ([]int, error) {
 		if r.cluster.disk == nil {
 			return nil, errSkipped
@@ -142,12 +142,12 @@ func (r *round) strike(ctx context.Context, f *fault, node int, lasts time.Durat
 	if err := r.cluster.heal(); err != nil || f.name != "damage" {
 		return err
 	}
-	return r.awaitMended()
+	return r.awaitRepaired()
 }
 
-// awaitMended waits until a damaged node has its copies again. One more fault before that may take what only the next
+// awaitRepaired waits until a corrupt node has its copies again. One more fault before that may take what only the next
 // node has, and then the cluster is right to refuse appends.
-func (r *round) awaitMended() error {
+func (r *round) awaitRepaired() error {
 	if err := r.cluster.whole(r.ctx); err != nil {
 		return fmt.Errorf("after damage: %w", err)
 	}
@@ -159,7 +159,7 @@ func (r *round) strikeToo(f *fault) error {
 	node := pick(r.rand, r.cluster.others())
 	r.history.note("%s too, node %d", f.name, node)
 	if r.cluster.servers[node].told() || f.name == "stop" || f.name == "damage" {
-		return nil // it is down, or can't end in order without the others, or two copies would be damaged
+		return nil // it is down, or can't end in order without the others, or two copies would be corrupt
 	}
 	if _, err := f.strike(r, node); err != nil && !errors.Is(err, errSkipped) {
 		return fmt.Errorf("%s of node %d: %w", f.name, node, err)

@@ -145,7 +145,7 @@ func (r *round) remove(nodes []int) error {
 func homes(state *process.Cluster) map[home]bool {
 	all := make(map[home]bool)
 	for b := range state.Buckets {
-		for _, c := range state.Buckets[b].Copies {
+		for _, c := range state.Buckets[b].Replicas {
 			all[home{b, c.Node}] = true
 		}
 	}
@@ -214,7 +214,7 @@ func (r *round) disturb(ctx context.Context, state *process.Cluster) (bool, erro
 		if len(b.Move) > 0 {
 			involved = append(append(involved, b.Move...), b.Leader, state.Buckets[0].Leader)
 		}
-		voters := slices.DeleteFunc(slices.Clone(b.Copies), func(c process.Copy) bool { return c.State != "ok" })
+		voters := slices.DeleteFunc(slices.Clone(b.Replicas), func(c process.Replica) bool { return c.State != "ok" })
 		r.fragile = r.fragile || len(voters) < 3
 	}
 	kinds := r.kinds()

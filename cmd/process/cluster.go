@@ -26,13 +26,13 @@ type Node struct {
 
 // Bucket says where a bucket is.
 type Bucket struct {
-	Leader int   // -1: there is none
-	Move   []int // nodes between which a copy moves, the one that gets it last
-	Copies []Copy
+	Leader   int   // -1: there is none
+	Move     []int // nodes between which a copy moves, the one that gets it last
+	Replicas []Replica
 }
 
-// Copy is the copy of a bucket that a node has, or should have.
-type Copy struct {
+// Replica is the copy of a bucket that a node has, or should have.
+type Replica struct {
 	Node  int
 	State string
 }
@@ -75,7 +75,7 @@ func Survey(address string) (*Cluster, error) {
 		bucket, move := Bucket{Leader: index(b, "leader")}, *field(b, "move")
 		bucket.Move = slices.DeleteFunc([]int{index(move, "from"), index(move, "to")}, func(n int) bool { return n < 0 })
 		for _, r := range field(b, "replicas").Elems {
-			bucket.Copies = append(bucket.Copies, Copy{index(r, "node"), field(r, "state").Text()})
+			bucket.Replicas = append(bucket.Replicas, Replica{index(r, "node"), field(r, "state").Text()})
 		}
 		c.Buckets = append(c.Buckets, bucket)
 	}
@@ -84,7 +84,7 @@ func Survey(address string) (*Cluster, error) {
 
 // Has reports whether a node has a copy of the bucket, or should have one.
 func (b *Bucket) Has(node int) bool {
-	return slices.ContainsFunc(b.Copies, func(c Copy) bool { return c.Node == node })
+	return slices.ContainsFunc(b.Replicas, func(c Replica) bool { return c.Node == node })
 }
 
 // Whole returns no error if the cluster has so many nodes, all are up, each bucket has a leader, and each copy with a
@@ -102,7 +102,7 @@ func (c *Cluster) Whole(nodes int) error {
 		if b.Leader < 0 {
 			return fmt.Errorf("node %d knows no leader of bucket %d", c.Node, i)
 		}
-		for _, k := range b.Copies {
+		for _, k := range b.Replicas {
 			if !slices.Contains([]string{"ok", "filling", "standby", "leaving"}, k.State) {
 				return fmt.Errorf("node %d says that bucket %d is %s on node %d", c.Node, i, k.State, k.Node)
 			}
@@ -120,8 +120,8 @@ func (c *Cluster) AtRest(nodes int) error {
 		return fmt.Errorf("node %d says that the cluster has not settled", c.Node)
 	}
 	for i, b := range c.Buckets {
-		if at := slices.IndexFunc(b.Copies, func(k Copy) bool { return k.State == "leaving" }); at >= 0 {
-			return fmt.Errorf("node %d says that node %d still has bucket %d", c.Node, b.Copies[at].Node, i)
+		if at := slices.IndexFunc(b.Replicas, func(k Replica) bool { return k.State == "leaving" }); at >= 0 {
+			return fmt.Errorf("node %d says that node %d still has bucket %d", c.Node, b.Replicas[at].Node, i)
 		}
 	}
 	return nil

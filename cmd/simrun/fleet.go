@@ -15,23 +15,23 @@ const (
 
 // fleet is the worker processes that run seeds.
 type fleet struct {
-	jobs    int // runs at a time
-	twice   bool
-	mutant  string
-	without string // classes of faults
-	nodes   int
-	copies  int
-	journal bool
-	cpu     time.Duration // of one run
-	wall    time.Duration // of one run
-	stderr  io.Writer
+	jobs     int // runs at a time
+	twice    bool
+	mutant   string
+	without  string // classes of faults
+	nodes    int
+	replicas int
+	journal  bool
+	cpu      time.Duration // of one run
+	wall     time.Duration // of one run
+	stderr   io.Writer
 
 	used time.Duration // CPU time of all workers that have ended
 }
 
 func (f *flags) fleet(stderr io.Writer) *fleet {
 	return &fleet{
-		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, copies: f.copies,
+		jobs: f.jobs, twice: f.twice, mutant: f.mutant, without: f.without, nodes: f.nodes, replicas: f.replicas,
 		journal: f.journal,
 		cpu:     f.cpuLimit,
 		wall:    wallMax, stderr: stderr,

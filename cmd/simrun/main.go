@@ -44,7 +44,7 @@ type flags struct {
 	shrink      string
 	without     string
 	nodes       int
-	copies      int
+	replicas    int
 	journal     bool
 	trace       string
 	level       sim.Level // of trace
@@ -146,7 +146,7 @@ func parse(args []string, stderr io.Writer) (*flags, error) {
 		"leave out this class of faults, or several separated by commas; \"list\" shows them")
 	s.IntVar(&f.nodes, "nodes", 0, "with --seed, --seeds: run a cluster of so many nodes; 0: as each seed says")
 	s.BoolVar(&f.journal, "journal", true, "with --seed, --seeds: the buckets of a node may share a journal")
-	s.IntVar(&f.copies, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")
+	s.IntVar(&f.replicas, "copies", 0, "with --nodes: a bucket has so many copies, and nodes join, leave and are lost")
 	s.BoolVar(&f.twice, "twice", false,
 		"with --seeds or --long: run each seed in two processes that differ in GOMAXPROCS and GOGC, and compare")
 	s.BoolVar(&f.hashes, "hashes", false, "with --seeds: print only the hashes of each seed's trace and counters, "+
@@ -211,8 +211,8 @@ func (f *flags) check() error {
 		return errors.New("--html goes with --seed and --plan")
 	case f.nodes < 0 || f.nodes > 7:
 		return fmt.Errorf("--nodes must be 0 to 7, got %d", f.nodes)
-	case f.copies != 0 && (f.copies != 1 && f.copies != 3 && f.copies != 5 || f.copies > f.nodes):
-		return fmt.Errorf("--copies must be 1, 3 or 5, and at most --nodes, got %d", f.copies)
+	case f.replicas != 0 && (f.replicas != 1 && f.replicas != 3 && f.replicas != 5 || f.replicas > f.nodes):
+		return fmt.Errorf("--copies must be 1, 3 or 5, and at most --nodes, got %d", f.replicas)
 	case f.jobs < 1:
 		return fmt.Errorf("--jobs must be at least 1, got %d", f.jobs)
 	case f.starts < 1:

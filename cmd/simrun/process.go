@@ -110,7 +110,7 @@ func (f *fleet) startWorker(env []string) (*worker, error) {
 		return nil, err
 	}
 	args := []string{"--worker", "--cpu-limit", f.cpu.String(), "--nodes", strconv.Itoa(f.nodes),
-		"--copies", strconv.Itoa(f.copies)}
+		"--copies", strconv.Itoa(f.replicas)}
 	if f.mutant != "" {
 		args = append(args, "--mutant", f.mutant)
 	}

@@ -84,7 +84,7 @@ func leaveOut(p *plan.Plan, classes string) error {
 
 // planOf returns the plan of a seed for the nodes that the flags name.
 func (f *flags) planOf(seed uint64) *plan.Plan {
-	p := sim.NewSpreadPlan(seed, f.nodes, f.copies)
+	p := sim.NewSpreadPlan(seed, f.nodes, f.replicas)
 	if f.journal {
 		p.AddJournal()
 	}

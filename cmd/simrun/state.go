@@ -178,7 +178,7 @@ func readState(name string) (*state, error) {
 }
 
 // loadState reads the state of a folder, or its backup with a warning when the file is
-// missing or damaged. Without either the state is nil.
+// missing or corrupt. Without either the state is nil.
 func loadState(dir string) (s *state, warning string, err error) {
 	s, err = readState(filepath.Join(dir, stateFile))
 	if err == nil {

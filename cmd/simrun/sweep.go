@@ -77,7 +77,7 @@ func sweep(f *flags, stdout, stderr io.Writer) int {
 			// It would hang or die here, too.
 			fmt.Fprintf(stdout, "seed %d: %s\n%sreplay: %s\n", r.Seed, r.Violation, r.Stack, f.replay(r))
 		case i < reportedInFull:
-			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, copies: f.copies,
+			runOne(&flags{seed: r.Seed, lines: f.lines, without: f.without, nodes: f.nodes, replicas: f.replicas,
 				journal: f.journal},
 				stdout, stderr)
 		default:
@@ -106,8 +106,8 @@ func (f *flags) nodesFlag() (words string) {
 	if f.nodes > 0 {
 		words = fmt.Sprintf(" --nodes %d", f.nodes)
 	}
-	if f.copies > 0 {
-		words += fmt.Sprintf(" --copies %d", f.copies)
+	if f.replicas > 0 {
+		words += fmt.Sprintf(" --copies %d", f.replicas)
 	}
 	if !f.journal {
 		words += " --journal=false"

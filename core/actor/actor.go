@@ -31,20 +31,20 @@ type Role uint8
 
 // The roles.
 const (
-	Replica  Role = iota + 1 // one per bucket; N is the bucket
-	Session                  // one per client connection; N counts connections
-	Caller                   // the program that embeds the node
-	Founder                  // agrees with other nodes on a new cluster
-	Budget                   // lends memory to sessions; one per node
-	Reporter                 // tells other nodes how this one is, and hears how they are
-	Indexer                  // writes the index files of a bucket; N is the bucket
-	Guest                    // reads a bucket for the sessions of other nodes; N is the bucket
-	Planner                  // keeps the map of the cluster, and changes it
-	Dealer                   // shares the events of a bucket among the consumers of groups; N is the bucket
-	Journal                  // syncs for all buckets at once
-	Drainer                  // empties the journal
-	Checker                  // asks for read indexes on behalf of all sessions that merge buckets
-	Pacer                    // limits how fast the buckets of a node compact segments (N is 0) or transfer files (1)
+	Replica     Role = iota + 1 // one per bucket; N is the bucket
+	Session                     // one per client connection; N counts connections
+	Caller                      // the program that embeds the node
+	Founder                     // agrees with other nodes on a new cluster
+	Budget                      // lends memory to sessions; one per node
+	Reporter                    // tells other nodes how this one is, and hears how they are
+	Indexer                     // writes the index files of a bucket; N is the bucket
+	ReadServer                  // reads a bucket for the sessions of other nodes; N is the bucket
+	Planner                     // keeps the map of the cluster, and changes it
+	Coordinator                 // shares the events of a bucket among the consumers of groups; N is the bucket
+	Journal                     // syncs for all buckets at once
+	Drainer                     // empties the journal
+	Checker                     // asks for read indexes on behalf of all sessions that merge buckets
+	Pacer                       // limits how fast the buckets of a node compact segments (N is 0) or transfer files (1)
 )
 
 var roleNames = [...]string{

@@ -43,18 +43,18 @@ type Bucket struct {
 	// Holding is what the original has. A backup leaves out all but whole copies.
 	Holding inspect.Holding
 	// Outdated says that the bucket was left out, and that the backup still has an older copy.
-	Outdated bool
-	Entries  uint64 // in the copy
-	Copied   int    // segments
-	Kept     int    // segments that the copy had already
-	Damage   []Damage
+	Outdated   bool
+	Entries    uint64 // in the copy
+	Copied     int    // segments
+	Kept       int    // segments that the copy had already
+	Corruption []Corruption
 	// Err says why the bucket was not copied. The copy has what it had before.
 	Err error
 }
 
-// Damage is a damaged place of the store.
-type Damage struct {
-	inspect.Damage
+// Corruption is a corrupt place of the store.
+type Corruption struct {
+	inspect.Corruption
 	// Right says that the copy is right there: the log before it says what was there, or the older
 	// backup has it.
 	Right bool
@@ -80,7 +80,7 @@ type Copy struct {
 	tail     olderTail           // its entries beyond that index in the older backup
 	last     uint64              // its last segment that the copy has
 	written  uint64              // its first segment that was copied now
-	head     damagedHead         // of one of its next segments
+	head     corruptHead         // of one of its next segments
 	again    bool                // it is read for the second time
 	allowed  segment.StoreFormat // what store.state of the target is known to allow of frames
 	accepted segment.Accepted    // lost entries that were given up
@@ -205,7 +205,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	switch b.Holding = c.look.Holding; {
 	case c.from == nil: // its loss is accepted
 		return writeState(c.to, c.Identity, id, segment.State{Term: c.Identity.RestoredAt()})
-	case c.plan == nil && b.Holding != inspect.CopyWhole:
+	case c.plan == nil && b.Holding != inspect.ReplicaWhole:
 		return c.leaveOut(b)
 	case c.plan == nil && c.Identity.Placed:
 		if err := c.markUntilCopied(id); err != nil {
@@ -233,7 +233,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 	if err := c.copyIndex(id); err != nil { // now, so that the copy's log has all of their entries
 		return err
 	}
-	c.log, c.last, c.head = log, 0, damagedHead{}
+	c.log, c.last, c.head = log, 0, corruptHead{}
 	if !c.again {
 		c.written = 0
 	}
@@ -244,7 +244,7 @@ func (c *Copy) begin(id event.BucketID) (err error) {
 // the copy has committed entries that the bucket lacks. Copying would destroy the last copy of them.
 func (c *Copy) checkHistory(id event.BucketID) (commit uint64, why, err error) {
 	old, err := inspect.ReadState(c.to, c.Identity, id)
-	if err == nil { // it may be missing, damaged, or older than the segments of an interrupted backup
+	if err == nil { // it may be missing, corrupt, or older than the segments of an interrupted backup
 		var named uint64
 		named, err = inspect.Committed(c.to, c.Identity, id)
 		old.Commit = max(old.Commit, named)
@@ -306,9 +306,9 @@ func (c *Copy) step() error {
 	if err = w.finish(err); err != nil || more && w.refusal == nil {
 		return err
 	}
-	if len(b.Damage) > 0 && !c.again {
+	if len(b.Corruption) > 0 && !c.again {
 		// If the server was restarted meanwhile, what was not committed may have changed between
-		// two steps. Damage is still there when the bucket is read again.
+		// two steps. Corruption is still there when the bucket is read again.
 		c.again = true
 		c.Buckets = c.Buckets[:len(c.Buckets)-1]
 		c.log = nil
@@ -316,7 +316,7 @@ func (c *Copy) step() error {
 	}
 	c.again = false
 	if w.refusal != nil {
-		b.Err, b.Damage = w.refusal, nil
+		b.Err, b.Corruption = w.refusal, nil
 		c.log = nil
 		return nil
 	}
@@ -330,7 +330,7 @@ func (c *Copy) end(b *Bucket, log *inspect.Log) error {
 	if err != nil {
 		return err
 	}
-	for i := len(files) - 1; i >= 0 && files[i] > c.last && len(b.Damage) == 0; i-- {
+	for i := len(files) - 1; i >= 0 && files[i] > c.last && len(b.Corruption) == 0; i-- {
 		// Entries that were not committed when the older backup was made, and never were.
 		if err := c.to.Remove(inspect.SegmentPath(b.ID, files[i])); err != nil {
 			return err
@@ -348,7 +348,7 @@ func (c *Copy) end(b *Bucket, log *inspect.Log) error {
 	}
 	st := segment.State{Term: max(term, log.State.Term, c.Identity.RestoredAt()), Commit: log.Commit}
 	c.term = max(c.term, st.Term)
-	if len(b.Damage) == 0 {
+	if len(b.Corruption) == 0 {
 		st.Commit = min(st.Commit, last)
 	}
 	if err := writeState(c.to, c.Identity, b.ID, st); err != nil {

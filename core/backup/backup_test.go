@@ -82,7 +82,7 @@ func TestCopy_UnderLoad(t *testing.T) {
 		before := s.Commits()
 		c := run(t, s.FS, out, backup.Options{}, func() error { return s.Append(5, 300) })
 		for i, b := range c.Buckets {
-			if b.Err != nil || len(b.Damage) > 0 || round > 0 && b.Kept == 0 {
+			if b.Err != nil || len(b.Corruption) > 0 || round > 0 && b.Kept == 0 {
 				t.Errorf("round %d bucket %d: %+v", round, i, b)
 			}
 		}
@@ -145,9 +145,9 @@ func TestCopy_Refused(t *testing.T) {
 	}
 }
 
-// TestCopy_DamagedSegments: each kind of damage in the middle of a log is reported, by a first backup and by a
+// TestCopy_CorruptSegments: each kind of corruption in the middle of a log is reported, by a first backup and by a
 // later one, and what the older one has stays.
-func TestCopy_DamagedSegments(t *testing.T) {
+func TestCopy_CorruptSegments(t *testing.T) {
 	s := newStore(t)
 	old := vfs.NewMem(vfs.MemOptions{})
 	run(t, s.FS, old, backup.Options{}, nil)
@@ -163,7 +163,7 @@ func TestCopy_DamagedSegments(t *testing.T) {
 		}
 		return data
 	}
-	for what, damage := range map[string]func(fs *vfs.Mem) error{ //det:ok each by itself
+	for what, corruption := range map[string]func(fs *vfs.Mem) error{ //det:ok each by itself
 		"two bytes":       func(fs *vfs.Mem) error { return fs.Corrupt(name(2), 2000, []byte{1, 2}) },
 		"a header":        func(fs *vfs.Mem) error { return fs.Corrupt(name(2), 0, make([]byte, 64)) },
 		"the beginning":   func(fs *vfs.Mem) error { return fs.Corrupt(name(2), 0, make([]byte, 1024)) },
@@ -175,13 +175,13 @@ func TestCopy_DamagedSegments(t *testing.T) {
 		},
 	} {
 		fs, out := s.FS.Clone(), old.Clone()
-		if err := damage(fs); err != nil {
+		if err := corruption(fs); err != nil {
 			t.Fatal(err)
 		}
 		b := run(t, fs, out, backup.Options{}, nil).Buckets[0]
 		// What the older backup has already is not read again, unless its size or its header differ.
-		if seen := len(b.Damage) > 0; seen == (what == "two bytes") || seen && !b.Damage[0].Right {
-			t.Errorf("%s, with an older backup: %+v, %v", what, b.Damage, b.Err)
+		if seen := len(b.Corruption) > 0; seen == (what == "two bytes") || seen && !b.Corruption[0].Right {
+			t.Errorf("%s, with an older backup: %+v, %v", what, b.Corruption, b.Err)
 		}
 		logs, err := storetest.Entries(out)
 		if err != nil {
@@ -190,14 +190,14 @@ func TestCopy_DamagedSegments(t *testing.T) {
 		}
 		samePrefix(t, whole, logs, s.Commits())
 		fresh := run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0]
-		if len(fresh.Damage) == 0 || fresh.Kept > 0 || fresh.Damage[0].Right != (what == "a header") {
+		if len(fresh.Corruption) == 0 || fresh.Kept > 0 || fresh.Corruption[0].Right != (what == "a header") {
 			t.Errorf("%s, without an older backup: %+v", what, fresh)
 		}
 	}
 }
 
 // TestCopy_KnowsMore: a power cut has cost the last write of raft.state, and the header of the only segment is
-// damaged. The older backup knows that the entry there was committed.
+// corrupt. The older backup knows that the entry there was committed.
 func TestCopy_KnowsMore(t *testing.T) {
 	s, err := storetest.New(1, 1, 8)
 	if err == nil {
@@ -215,7 +215,7 @@ func TestCopy_KnowsMore(t *testing.T) {
 		fs.FlipBit(inspect.SegmentPath(0, 1), 22, 0)); err != nil {
 		t.Fatal(err)
 	}
-	if b := run(t, fs, out, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || !b.Damage[0].Right {
+	if b := run(t, fs, out, backup.Options{}, nil).Buckets[0]; len(b.Corruption) != 1 || !b.Corruption[0].Right {
 		t.Errorf("%+v", b)
 	}
 	if got := entries(t, out); len(want[0]) != 1 || !reflect.DeepEqual(got, want) {
@@ -223,8 +223,8 @@ func TestCopy_KnowsMore(t *testing.T) {
 	}
 }
 
-// TestCopy_Damage: a backup never replaces what the older one has and the store has lost.
-func TestCopy_Damage(t *testing.T) {
+// TestCopy_Corruption: a backup never replaces what the older one has and the store has lost.
+func TestCopy_Corruption(t *testing.T) {
 	s := newStore(t)
 	if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil { // the last segments have several frames
 		t.Fatal(err)
@@ -243,14 +243,14 @@ func TestCopy_Damage(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := run(t, fs, out, backup.Options{}, nil)
-	if b := c.Buckets[0]; len(b.Damage) != 1 || !b.Damage[0].Right {
+	if b := c.Buckets[0]; len(b.Corruption) != 1 || !b.Corruption[0].Right {
 		t.Errorf("with an older backup: %+v", b)
 	}
 	samePrefix(t, whole, entries(t, out.Clone()), s.Commits())
 
 	fresh := vfs.NewMem(vfs.MemOptions{})
-	if b := run(t, fs, fresh, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || b.Damage[0].File != last ||
-		b.Damage[0].Right {
+	if b := run(t, fs, fresh, backup.Options{}, nil).Buckets[0]; len(b.Corruption) != 1 || b.Corruption[0].File != last ||
+		b.Corruption[0].Right {
 		t.Errorf("without one: %+v", b)
 	}
 
@@ -264,7 +264,7 @@ func TestCopy_Damage(t *testing.T) {
 }
 
 // TestCopy_Replaced: the last entry of the older backup was not committed, another one took its place in the log,
-// and that is damaged now. The one of the backup is not put there: nothing after it would fit.
+// and that is corrupt now. The one of the backup is not put there: nothing after it would fit.
 func TestCopy_Replaced(t *testing.T) {
 	s := newStore(t)
 	if err := errors.Join(s.Append(20, 0), s.SaveCommits()); err != nil {
@@ -309,7 +309,7 @@ func TestCopy_Replaced(t *testing.T) {
 	if err = errors.Join(err, err2); err != nil || len(got) < int(off+last.Size) || !bytes.Equal(got, want[:len(got)]) {
 		t.Errorf("the damaged segment is not copied as it is: %+v, %v", b, err)
 	}
-	if len(b.Damage) != 1 || b.Damage[0].Right || b.Damage[0].First != index {
+	if len(b.Corruption) != 1 || b.Corruption[0].Right || b.Corruption[0].First != index {
 		t.Errorf("%+v, want that entry %d is damaged", b, index)
 	}
 }
@@ -359,9 +359,9 @@ func TestCopy_RestoredFromCluster(t *testing.T) {
 	}
 }
 
-// TestCopy_DamageAfterInterruption: an interrupted backup has copied a segment, and has not written raft.state. The
+// TestCopy_CorruptionAfterInterruption: an interrupted backup has copied a segment, and has not written raft.state. The
 // next one keeps its committed entries, which the store has lost since.
-func TestCopy_DamageAfterInterruption(t *testing.T) {
+func TestCopy_CorruptionAfterInterruption(t *testing.T) {
 	s, err := storetest.New(1, 1, 8)
 	if err != nil {
 		t.Fatal(err)
@@ -389,8 +389,8 @@ func TestCopy_DamageAfterInterruption(t *testing.T) {
 	}
 }
 
-// TestCopy_OlderStateDamaged: the frames of the older backup still say what is committed there.
-func TestCopy_OlderStateDamaged(t *testing.T) {
+// TestCopy_OlderStateCorrupt: the frames of the older backup still say what is committed there.
+func TestCopy_OlderStateCorrupt(t *testing.T) {
 	s, err := storetest.New(1, 1, 8)
 	if err != nil {
 		t.Fatal(err)
@@ -431,7 +431,7 @@ func TestCopy_SegmentAppears(t *testing.T) {
 		run(t, s.FS, out, backup.Options{}, nil)
 		return err
 	})
-	if b := c.Buckets[0]; b.Err != nil || len(b.Damage) > 0 || b.Kept == 0 {
+	if b := c.Buckets[0]; b.Err != nil || len(b.Corruption) > 0 || b.Kept == 0 {
 		t.Errorf("bucket 0: %+v", b)
 	}
 	samePrefix(t, entries(t, s.FS.Clone()), entries(t, out.Clone()), before)

@@ -39,19 +39,19 @@ func wantGone(t *testing.T, fs *vfs.Mem, deleted []storetest.Written) {
 type logged struct {
 	*inspect.Deletions
 	id            core.Identity
-	first, stored int64 // the first stamp and the last one
+	first, stored int64 // the first commit time and the last one
 	held          bool
-	events        map[forget.Numbered]stamped
+	events        map[forget.Numbered]withCommitTimes
 }
 
-type stamped struct {
+type withCommitTimes struct {
 	event.Event
 	stored int64
 	held   bool // it stands behind a hold record
 }
 
-func (l *logged) Segment(*inspect.Segment) error { return nil }
-func (l *logged) Damage(d *inspect.Damage) error { return &d.DamageError }
+func (l *logged) Segment(*inspect.Segment) error         { return nil }
+func (l *logged) Corruption(d *inspect.Corruption) error { return &d.CorruptionError }
 
 func (l *logged) Frame(_ int64, f *segment.Frame) error {
 	if segment.FormatOf(f.Entry) > l.id.Format {
@@ -67,7 +67,7 @@ func (l *logged) Frame(_ int64, f *segment.Frame) error {
 			l.held = l.held || ev.Name == string(forget.Hold)
 			break
 		}
-		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = stamped{ev, body.Stored, l.held}
+		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = withCommitTimes{ev, body.Stored, l.held}
 	}
 	return l.Take(&f.Entry)
 }
@@ -79,14 +79,14 @@ func readLogs(t *testing.T, fs vfs.FS) (logs []*logged) {
 	for b := range id.Buckets {
 		log, err := inspect.Open(fs, id, event.BucketID(b))
 		noError(t, err)
-		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[forget.Numbered]stamped)}
+		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[forget.Numbered]withCommitTimes)}
 		noError(t, log.Walk(l))
 		logs = append(logs, l)
 	}
 	return logs
 }
 
-// The store gets format 3, and is swept, at each moment of a backup.
+// The store gets format 3, and is compacted, at each moment of a backup.
 func TestCopy_DeletedContentLeaves(t *testing.T) {
 	for moment := 0; moment < 12; moment += 2 {
 		s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
@@ -97,7 +97,7 @@ func TestCopy_DeletedContentLeaves(t *testing.T) {
 		run(t, s.FS, out, backup.Options{}, func() (err error) {
 			if readLogs(t, out); step == moment {
 				_, deleted, err = s.DeleteSome()
-				err = errors.Join(err, s.Append(60, 300), s.Sweep())
+				err = errors.Join(err, s.Append(60, 300), s.Compact())
 			}
 			step++
 			return err
@@ -115,16 +115,16 @@ func TestCopy_DeletedContentLeaves(t *testing.T) {
 	}
 }
 
-func TestCopy_DamagedPackedSegment(t *testing.T) {
+func TestCopy_CorruptPackedSegment(t *testing.T) {
 	s, out := newStore(t), vfs.NewMem(vfs.MemOptions{})
 	for range 2 {
 		run(t, s.FS, out, backup.Options{}, nil)
 		_, _, err := s.DeleteSome()
-		noError(t, errors.Join(err, s.Sweep()))
+		noError(t, errors.Join(err, s.Compact()))
 	}
 	noError(t, s.FS.FlipBit(inspect.SegmentPath(0, 2), 200, 0))
 	c := run(t, s.FS, out, backup.Options{}, nil)
-	if d := c.Buckets[0].Damage; len(d) != 1 || !d[0].Right {
+	if d := c.Buckets[0].Corruption; len(d) != 1 || !d[0].Right {
 		t.Errorf("damage: %+v", d)
 	}
 	readLogs(t, out)
@@ -134,7 +134,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 	s := newStore(t)
 	rule, half := event.Rule{Prefix: "stream-2", MaxAge: 5}, event.Rule{Prefix: "stream-3", MaxLength: 1}
 	_, _, err := s.DeleteSome()
-	noError(t, errors.Join(err, s.Append(30, 300), s.Sweep()))
+	noError(t, errors.Join(err, s.Append(30, 300), s.Compact()))
 	exact := event.Rule{Prefix: rule.Prefix, MaxLength: 9, Exact: true}
 	for b, r := range []event.Rule{exact, exact, rule, rule, half} {
 		_, err = s.Delete(event.BucketID(b%2), *forget.RuleRecord(r))
@@ -156,7 +156,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		if !slices.Equal(p.LeftRules, []string{half.Scope()}) || p.LeftGroups || p.Choices[1].Stored == 0 {
 			t.Errorf("plan: %+v", p)
 		}
-		logs, got := readLogs(t, to), make(map[forget.Numbered]stamped)
+		logs, got := readLogs(t, to), make(map[forget.Numbered]withCommitTimes)
 		for _, l := range logs {
 			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
 				t.Errorf("rules: %v", l.Rules())
@@ -168,7 +168,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		for _, e := range want {
 			n, log := forget.Numbered{Partition: e.Partition, Sequence: e.Sequence}, logs[int(e.Partition)%buckets]
 			ev, stored := got[n], old[e.Bucket].events[n].stored
-			// An event keeps its stamp if it can, and never counts as older than it did.
+			// An event keeps its commit time if it can, and never counts as older than it did.
 			if stored == 0 && (ev.stored != 0 || log.first < old[e.Bucket].first) ||
 				stored > 0 && ev.stored != max(stored, log.first) {
 				t.Fatalf("the stamp %d has become %d; the first one is %d", stored, ev.stored, log.first)
@@ -183,8 +183,8 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 	}
 }
 
-// TestRestore_RebucketKeepsCommitTimes: the new logs lack the records that correct stamps, so their stamps have to be
-// the commit times. A backup keeps the records, and the format that they need.
+// TestRestore_RebucketKeepsCommitTimes: the new logs lack the records that correct commit times, so their commit times
+// have to be the commit times. A backup keeps the records, and the format that they need.
 func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 	s, copied := newStore(t), vfs.NewMem(vfs.MemOptions{})
 	run(t, s.FS, copied, backup.Options{}, nil)

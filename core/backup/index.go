@@ -45,7 +45,7 @@ func (c *Copy) copyIndex(b event.BucketID) error {
 		if err == nil {
 			_, err = index.ReadFile(o, name, nil)
 		}
-		if errors.Is(err, event.ErrDamaged) {
+		if errors.Is(err, event.ErrCorrupt) {
 			err = c.to.Remove(dir + "/" + name)
 		}
 		if err != nil && !errors.Is(err, vfs.ErrNotExist) {

@@ -36,7 +36,7 @@ func openCopy(t *testing.T, fs vfs.FS, use func(*core.Store) error) (skipped []b
 	return skipped
 }
 
-// TestCopy_Index: the copy has the index files of the original, but none that are damaged there or that it has
+// TestCopy_Index: the copy has the index files of the original, but none that are corrupt there or that it has
 // replaced.
 func TestCopy_Index(t *testing.T) {
 	s := newStore(t)

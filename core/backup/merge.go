@@ -21,11 +21,11 @@ type oldLog struct {
 	bucket   event.BucketID
 
 	// What the first reading has found. The others end where that did, even if a server goes on.
-	deletions *inspect.Deletions
-	timeline  forget.Timeline
-	first     int64 // the commit time of the first transaction with a stamp, 0 if there is none
-	last      uint64
-	unstamped bool // it has transactions without a stamp
+	deletions         *inspect.Deletions
+	timeline          forget.Timeline
+	first             int64 // the commit time of the first transaction with a commit time, 0 if there is none
+	last              uint64
+	withoutCommitTime bool // it has transactions without a commit time
 }
 
 // An oldFrame is a transaction of an old log. It is valid until the next one of that log is read.
@@ -33,17 +33,18 @@ type oldFrame struct {
 	log  *oldLog
 	at   event.Place
 	body segment.Body
-	time int64 // its commit time, 0 if it has no stamp
+	time int64 // its commit time, 0 if it has no commit time
 }
 
 // rank returns where readers get the transaction. Without a tick that goes by its corrected commit time, which is the
-// stamp that it gets in the new log.
+// commit time that it gets in the new log.
 func (f *oldFrame) rank() segment.Rank {
 	switch {
 	case f.body.Tick > 0:
 	case f.time > 0:
 		return segment.RankAt(f.time)
-	case f.log.first > 0: // a timestamp in the future must not hold back the stamps behind it, which would then be raised
+		// a timestamp in the future must not hold back the commit times behind it, which would then be raised
+	case f.log.first > 0:
 		return min(f.body.Rank(), segment.RankAt(f.log.first))
 	}
 	return f.body.Rank()
@@ -61,7 +62,7 @@ func (o *oldLog) survey() error {
 		if o.first == 0 {
 			o.first, first = body.Stored, forget.MarkOf(at)
 		}
-		o.Stored, o.unstamped = body.Stored, o.unstamped || body.Stored == 0
+		o.Stored, o.withoutCommitTime = body.Stored, o.withoutCommitTime || body.Stored == 0
 		var ev event.Event
 		if err == nil && event.IsOwn(body.Partition, o.identity.Partitions) && body.Next(&ev) && forget.IsRecord(&ev) {
 			o.timeline = o.timeline.With(forget.Kind(ev.Name), forget.MarkOf(at), body.Stored)
@@ -163,12 +164,12 @@ func (g *gapless) Segment(s *inspect.Segment) error {
 	return nil
 }
 
-// Damage implements [inspect.Visitor].
-func (g *gapless) Damage(damage *inspect.Damage) error {
-	if damage.Segment == 0 || damage.Header != nil {
+// Corruption implements [inspect.Visitor].
+func (g *gapless) Corruption(corruption *inspect.Corruption) error {
+	if corruption.Segment == 0 || corruption.Header != nil {
 		return nil // all entries are there
 	}
-	return &LossError{Choice: g.log.Choice, Damage: &damage.DamageError}
+	return &LossError{Choice: g.log.Choice, Corruption: &corruption.CorruptionError}
 }
 
 // Frame implements [inspect.Visitor].
@@ -181,13 +182,13 @@ func (g *gapless) Frame(off int64, f *segment.Frame) error {
 
 // LossError says that the number of buckets can't be changed, because a log lacks entries.
 type LossError struct {
-	Choice *Choice
-	Damage *event.DamageError // nil: an operator has given the entries up
+	Choice     *Choice
+	Corruption *event.CorruptionError // nil: an operator has given the entries up
 }
 
 func (e *LossError) Error() string {
-	if e.Damage == nil {
+	if e.Corruption == nil {
 		return fmt.Sprintf("%s has given up lost events, and a new log can't have gaps", e.Choice.Name)
 	}
-	return fmt.Sprintf("%s: %v", e.Choice.Name, e.Damage)
+	return fmt.Sprintf("%s: %v", e.Choice.Name, e.Corruption)
 }

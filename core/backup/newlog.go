@@ -29,16 +29,16 @@ type newLog struct {
 	waiting     []segment.Entry // not written yet
 	data        []byte          // of these
 
-	rand       *actor.Rand
-	own        event.PartitionID
-	records    uint64 // in the own partition
-	firstStamp int64
-	isNew      bool                    // it has shells, or one of its old logs has stamps
-	stored     int64                   // the latest stamp; 0: there is none yet
-	tick       int64                   // the highest one; 0: there is none yet
-	held       bool                    // it has a hold record
-	firsts     []forget.First          // of the streams that are trimmed
-	firstOf    map[event.StreamKey]int // index in firsts
+	rand            *actor.Rand
+	own             event.PartitionID
+	records         uint64 // in the own partition
+	firstCommitTime int64
+	isNew           bool                    // it has tombstones, or one of its old logs has commit times
+	stored          int64                   // the latest commit time; 0: there is none yet
+	tick            int64                   // the highest one; 0: there is none yet
+	held            bool                    // it has a hold record
+	firsts          []forget.First          // of the streams that are trimmed
+	firstOf         map[event.StreamKey]int // index in firsts
 }
 
 func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*newLog, error) {
@@ -59,9 +59,11 @@ func openLog(fs vfs.FS, id core.Identity, b event.BucketID, r *actor.Rand) (*new
 
 // add adds a transaction. It says that all before it is committed, which is true by the time that anybody reads it, and
 // takes the least room: so it fits into a segment if it did before.
-func (l *newLog) add(stamp segment.Stamp, txn *event.Transaction, first event.Sequence, assigned []event.Assigned) {
+func (l *newLog) add(
+	commitTime segment.CommitTime, txn *event.Transaction, first event.Sequence, assigned []event.Assigned,
+) {
 	index, start := l.bucket.LastIndex()+uint64(len(l.waiting))+1, len(l.data)
-	l.data = stamp.AppendBody(l.data, txn, first, assigned, index, index-1)
+	l.data = commitTime.AppendBody(l.data, txn, first, assigned, index, index-1)
 	l.waiting = append(l.waiting,
 		segment.Entry{Kind: segment.Transaction, Term: firstTerm, Index: index, Data: l.data[start:]})
 }

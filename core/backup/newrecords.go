@@ -10,8 +10,9 @@ import (
 	"sierradb/core/segment"
 )
 
-// The own partitions of the old buckets speak of places in their logs, so no new log can take them over. It gets shells
-// for all that is deleted, and records of its own for what shells don't say: where streams begin, and the rules.
+// The own partitions of the old buckets speak of places in their logs, so no new log can take them over. It gets
+// tombstones for all that is deleted, and records of its own for what tombstones don't say: where streams begin, and
+// the rules.
 
 // carriedRules returns the rules that all old logs have, and the scopes of the others. Such a rule was set or ended
 // by a command that failed halfway, and must not delete what it may be meant to leave.
@@ -29,50 +30,51 @@ func carriedRules(logs []*oldLog) (rules []event.Rule, left []string) {
 	return rules, slices.Compact(left)
 }
 
-// firstStamp returns the one with which the stamps of a new log begin, 0 if the old ones have none. Events without a
-// stamp count as stored then, so it is not before the time at which they did in their old log.
-func firstStamp(all, ofNewLog []*oldLog) (stamp int64) {
+// firstCommitTime returns the one with which the commit times of a new log begin, 0 if the old ones have none. Events
+// without a commit time count as stored then, so it is not before the time at which they did in their old log.
+func firstCommitTime(all, ofNewLog []*oldLog) (commitTime int64) {
 	var earliest, latest int64
 	for _, o := range all {
 		if latest = max(latest, o.Stored); o.first > 0 && (earliest == 0 || o.first < earliest) {
 			earliest = o.first
 		}
 	}
-	stamp = earliest
+	commitTime = earliest
 	for _, o := range ofNewLog {
-		if o.unstamped && o.first == 0 {
+		if o.withoutCommitTime && o.first == 0 {
 			return latest
-		} else if o.unstamped {
-			stamp = max(stamp, o.first)
+		} else if o.withoutCommitTime {
+			commitTime = max(commitTime, o.first)
 		}
 	}
-	return stamp
+	return commitTime
 }
 
-// stampOf returns the stamp of a transaction of an old log, with its tick. now is as in [PlanOptions].
-func (l *newLog) stampOf(f *oldFrame, now int64) segment.Stamp {
+// commitTimeOf returns the commit time of a transaction of an old log, with its tick. now is as in [PlanOptions].
+func (l *newLog) commitTimeOf(f *oldFrame, now int64) segment.CommitTime {
 	stored := f.time
 	if l.stored > 0 && f.log.first == 0 {
-		// Its old log never began stamps, so it may be much newer than all of them. A read from a time must still find it,
-		// but a client's timestamp in the future must not become a commit time.
+		// Its old log never began commit times, so it may be much newer than all of them. A read from a time must still find
+		// it, but a client's timestamp in the future must not become a commit time.
 		stored = min(f.body.Latest(), now)
 	}
-	s := l.stamp(stored)
-	l.tick = max(l.tick, f.body.Tick) // ticks may descend behind damage
+	s := l.nextCommitTime(stored)
+	l.tick = max(l.tick, f.body.Tick) // ticks may descend behind corruption
 	if s.Tick = l.tick; s.Tick > 0 || s.Stored > 0 {
 		s.Noise = uint32(l.rand.Uint64())
 	}
 	return s
 }
 
-// stamp returns the commit time of the next transaction, given the one in its old log. If that is still open, it stays
-// so behind a hold record. A log has no stamps until it needs one, so that imported events go by their timestamps.
-func (l *newLog) stamp(stored int64) segment.Stamp {
+// nextCommitTime returns the commit time of the next transaction, given the one in its old log. If that is still open,
+// it stays so behind a hold record. A log has no commit times until it needs one, so that imported events go by their
+// timestamps.
+func (l *newLog) nextCommitTime(stored int64) segment.CommitTime {
 	if stored == 0 && l.stored == 0 {
-		return segment.Stamp{}
+		return segment.CommitTime{}
 	}
-	if l.stored == 0 && l.firstStamp != forget.Unknown {
-		l.stored = max(l.firstStamp, 1) // a copy that is filling may have shells, and no stamp yet
+	if l.stored == 0 && l.firstCommitTime != forget.Unknown {
+		l.stored = max(l.firstCommitTime, 1) // a copy that is filling may have tombstones, and no commit time yet
 		l.addRecord(&forget.Record{Kind: forget.Upgrade})
 	}
 	if !l.held && (stored == forget.Unknown || l.stored == 0) {
@@ -82,20 +84,20 @@ func (l *newLog) stamp(stored int64) segment.Stamp {
 	if stored != forget.Unknown {
 		l.stored = max(l.stored, stored)
 	}
-	return segment.Stamp{Stored: l.stored}
+	return segment.CommitTime{Stored: l.stored}
 }
 
 // addRecord adds a record. It repeats the last tick, since recovery looks for that in the last transaction.
 func (l *newLog) addRecord(r *forget.Record) {
-	stamp := l.stamp(1)
-	stamp.Tick, stamp.Noise = l.tick, uint32(l.rand.Uint64())
+	commitTime := l.nextCommitTime(1)
+	commitTime.Tick, commitTime.Noise = l.tick, uint32(l.rand.Uint64())
 	if r.Kind == forget.KeepStream {
-		stamp.Format = segment.Format6
+		commitTime.Format = segment.Format6
 	}
 	txn, n := r.Transaction(l.own), l.records
 	l.records++
-	l.add(stamp, &txn, event.Sequence(n), []event.Assigned{
-		{ID: event.NewID(l.rand, stamp.Stored, txn.Key), Version: event.Version(n), Timestamp: stamp.Stored},
+	l.add(commitTime, &txn, event.Sequence(n), []event.Assigned{
+		{ID: event.NewID(l.rand, commitTime.Stored, txn.Key), Version: event.Version(n), Timestamp: commitTime.Stored},
 	})
 }
 
@@ -109,14 +111,14 @@ func (f *fates) Any() bool { return len(f.of) > 0 && slices.Max(f.of) != event.K
 
 func (f *fates) Fate(ev *event.Event, _ event.Place) event.Fate { return f.of[ev.Sequence-f.first] }
 
-// sweepLast makes shells of the deleted events of the transaction that was added last.
-func (l *newLog) sweepLast(f *fates) error {
+// compactLast makes tombstones of the deleted events of the transaction that was added last.
+func (l *newLog) compactLast(f *fates) error {
 	e := &l.waiting[len(l.waiting)-1]
 	l.isNew = true
 	// The frame never had the events' content, so any checksum will do as its former one, but 0, which is none.
 	frame := segment.Frame{Entry: *e, CRC: max(1, crc32.ChecksumIEEE(e.Data))}
-	swept, _, err := segment.Sweep(&frame, event.Place{}, f, nil)
-	copy(e.Data, swept.Data)
+	compacted, _, err := segment.Compact(&frame, event.Place{}, f, nil)
+	copy(e.Data, compacted.Data)
 	return err
 }
 
@@ -134,7 +136,7 @@ func (l *newLog) noteTrimmed(ev *event.Event) {
 // addRecords ends a log with where its streams begin, and with the rules.
 func (l *newLog) addRecords(rules []event.Rule) error {
 	if l.isNew {
-		l.stamp(1) // so that the transactions to come are stamped
+		l.nextCommitTime(1) // so that the transactions to come are stamped
 	}
 	const recordMax = 64 << 10
 	each := int(min(recordMax, l.segmentSize/2)) / (forget.FirstMax + event.StreamMax)

@@ -10,7 +10,7 @@ import (
 	"sierradb/vfs"
 )
 
-// What a backup keeps of an older one that is damaged itself.
+// What a backup keeps of an older one that is corrupt itself.
 
 // backedUp is a store and its backup.
 type backedUp struct {
@@ -35,8 +35,8 @@ func newBackedUp(t *testing.T) backedUp {
 	return backedUp{store: s.FS, commits: s.Commits(), earlier: earlier, out: out, last: files[len(files)-1]}
 }
 
-// TestCopy_OlderEndDamaged: the end of the older backup is damaged, and the store has lost more than that.
-func TestCopy_OlderEndDamaged(t *testing.T) {
+// TestCopy_OlderEndCorrupt: the end of the older backup is corrupt, and the store has lost more than that.
+func TestCopy_OlderEndCorrupt(t *testing.T) {
 	s := newBackedUp(t)
 	out, name := s.out, inspect.SegmentPath(0, s.last)
 	data, err := out.ReadFile(name)
@@ -89,17 +89,17 @@ func TestCopy_Displaced(t *testing.T) {
 	data, err := out.ReadFile(name)
 	must(err)
 
-	damage := func(fs *vfs.Mem, off int64) inspect.Damage {
+	corruption := func(fs *vfs.Mem, off int64) inspect.Corruption {
 		must(fs.FlipBit(name, off, 1))
-		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Damage[0].Damage
+		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Corruption[0].Corruption
 	}
 	fs := s.store.Clone()
-	first := damage(fs, 300)
-	damage(fs, first.To+30) // the next frame, too
+	first := corruption(fs, 300)
+	corruption(fs, first.To+30) // the next frame, too
 	for _, gap := range []int64{first.From, first.To} {
 		older := out.Clone()
 		must(vfs.WriteFile(older, name, slices.Concat(data[:gap], make([]byte, 512), data[gap:])))
-		if b := run(t, fs, older, backup.Options{}, nil).Buckets[0]; len(b.Damage) != 1 || !b.Damage[0].Right {
+		if b := run(t, fs, older, backup.Options{}, nil).Buckets[0]; len(b.Corruption) != 1 || !b.Corruption[0].Right {
 			t.Errorf("with a gap at %d: %+v", gap, b)
 		}
 		samePrefix(t, whole, entries(t, older), s.commits)
@@ -116,12 +116,12 @@ func TestCopy_LaterFramesInThePlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	frameAround := func(off int64) inspect.Damage {
+	frameAround := func(off int64) inspect.Corruption {
 		fs := s.store.Clone()
 		if err := fs.FlipBit(name, off, 1); err != nil {
 			t.Fatal(err)
 		}
-		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Damage[0].Damage
+		return run(t, fs, vfs.NewMem(vfs.MemOptions{}), backup.Options{}, nil).Buckets[0].Corruption[0].Corruption
 	}
 	hit := frameAround(300)
 	misplaced := data[hit.To:]
@@ -129,15 +129,15 @@ func TestCopy_LaterFramesInThePlace(t *testing.T) {
 		s.store.Corrupt(name, hit.From+16, misplaced)); err != nil {
 		t.Fatal(err)
 	}
-	if b := run(t, s.store, s.out, backup.Options{}, nil).Buckets[0]; len(b.Damage) == 0 {
+	if b := run(t, s.store, s.out, backup.Options{}, nil).Buckets[0]; len(b.Corruption) == 0 {
 		t.Errorf("the backup reports no damage: %+v", b)
 	}
 	samePrefix(t, whole, entries(t, s.out), s.commits)
 }
 
-// TestCopy_DamageAcrossSegments: the damage begins in one segment, and takes the first frames of the next.
-func TestCopy_DamageAcrossSegments(t *testing.T) {
-	for _, olderIsDamaged := range []bool{false, true} {
+// TestCopy_CorruptionAcrossSegments: the corruption begins in one segment, and takes the first frames of the next.
+func TestCopy_CorruptionAcrossSegments(t *testing.T) {
+	for _, olderIsCorrupt := range []bool{false, true} {
 		s := newBackedUp(t)
 		first, second := inspect.SegmentPath(0, s.last-1), inspect.SegmentPath(0, s.last)
 		end, err := s.out.ReadFile(first)
@@ -146,26 +146,27 @@ func TestCopy_DamageAcrossSegments(t *testing.T) {
 		}
 		want, err := s.out.ReadFile(second)
 		err = errors.Join(err, s.store.FlipBit(first, int64(len(end))-20, 1), s.store.Corrupt(second, 0, make([]byte, 400)))
-		if olderIsDamaged {
+		if olderIsCorrupt {
 			err = errors.Join(err, s.out.FlipBit(first, int64(len(end))-20, 1))
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		b := run(t, s.store, s.out, backup.Options{}, nil).Buckets[0]
-		if len(b.Damage) != 1 || b.Damage[0].Next != s.last || b.Damage[0].To == 0 || b.Damage[0].Right == olderIsDamaged ||
-			b.Damage[0].OlderKept != olderIsDamaged {
-			t.Fatalf("the older backup is damaged: %t; the backup reports %+v", olderIsDamaged, b)
+		if len(b.Corruption) != 1 || b.Corruption[0].Next != s.last || b.Corruption[0].To == 0 ||
+			b.Corruption[0].Right == olderIsCorrupt ||
+			b.Corruption[0].OlderKept != olderIsCorrupt {
+			t.Fatalf("the older backup is damaged: %t; the backup reports %+v", olderIsCorrupt, b)
 		}
 		if got, err := s.out.ReadFile(second); err != nil || !slices.Equal(got, want) {
-			t.Errorf("the older backup is damaged: %t; its intact segment has changed (%v)", olderIsDamaged, err)
+			t.Errorf("the older backup is damaged: %t; its intact segment has changed (%v)", olderIsCorrupt, err)
 		}
 	}
 }
 
-// TestCopy_DamageBeyondOlder: the damage begins in one segment, and in the next takes its header, or more frames than
-// the older backup has intact. The copy gets what both have.
-func TestCopy_DamageBeyondOlder(t *testing.T) {
+// TestCopy_CorruptionBeyondOlder: the corruption begins in one segment, and in the next takes its header, or more
+// frames than the older backup has intact. The copy gets what both have.
+func TestCopy_CorruptionBeyondOlder(t *testing.T) {
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -178,15 +179,15 @@ func TestCopy_DamageBeyondOlder(t *testing.T) {
 	must(err)
 	whole, err := s.out.ReadFile(second)
 	must(errors.Join(err, s.store.FlipBit(first, int64(len(end))-20, 1), s.store.FlipBit(second, 20, 1)))
-	check := func(out *vfs.Mem, right bool, lostFrom, lostTo int64) inspect.Damage {
+	check := func(out *vfs.Mem, right bool, lostFrom, lostTo int64) inspect.Corruption {
 		t.Helper()
-		d := run(t, s.store, out, backup.Options{}, nil).Buckets[0].Damage[0]
+		d := run(t, s.store, out, backup.Options{}, nil).Buckets[0].Corruption[0]
 		got, err := out.ReadFile(second)
 		want := slices.Clone(whole)
 		if clear(want[lostFrom:lostTo]); err != nil || !slices.Equal(got, want) || d.Right != right || d.OlderKept {
 			t.Errorf("the second segment is right: %t (%v), and the backup reports %+v", slices.Equal(got, want), err, d)
 		}
-		return d.Damage
+		return d.Corruption
 	}
 	header := check(s.out.Clone(), true, 0, 0).To
 

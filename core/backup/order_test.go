@@ -37,13 +37,14 @@ func ticksOf(t *testing.T, fs vfs.FS) (ticks map[uuid.UUID]int64, ascend bool) {
 	return ticks, ascend
 }
 
-// TestRestore_RebucketKeepsTicks: the store has events without ticks, with ticks, and in one bucket with stamps too.
+// TestRestore_RebucketKeepsTicks: the store has events without ticks, with ticks, and in one bucket with commit times
+// too.
 func TestRestore_RebucketKeepsTicks(t *testing.T) {
 	s := newStore(t)
 	s.SetTick(1000)
 	must(t, s.Append(50, 300))
 	_, _, err := s.DeleteSome()
-	must(t, err, s.Append(50, 300), s.Sweep())
+	must(t, err, s.Append(50, 300), s.Compact())
 	want, _ := ticksOf(t, s.FS.Clone())
 	for _, buckets := range []int{1, 2, 3, 8} {
 		_, to := restore(t, backup.PlanOptions{Buckets: buckets}, backup.Source{Name: "old", FS: s.FS})
@@ -55,7 +56,7 @@ func TestRestore_RebucketKeepsTicks(t *testing.T) {
 		}
 	}
 
-	s.SetTick(10) // as behind damage
+	s.SetTick(10) // as behind corruption
 	must(t, s.Append(20, 10))
 	_, to := restore(t, backup.PlanOptions{Buckets: 3}, backup.Source{Name: "old", FS: s.FS})
 	if got, ascend := ticksOf(t, to); !ascend || len(got) != len(want)+20 {
@@ -78,23 +79,23 @@ func TestRestore_RebucketOldStore(t *testing.T) {
 		must(t, err)
 		ranks = append(ranks, body.Rank())
 	}
-	if id, _, err := core.ReadIdentity(to); err != nil || id.Stamped() || !slices.IsSorted(ranks) {
+	if id, _, err := core.ReadIdentity(to); err != nil || id.HasCommitTimes() || !slices.IsSorted(ranks) {
 		t.Errorf("format %d, ranks %v, %v", id.Format, ranks, err)
 	}
 }
 
-// TestRestore_RebucketStampsLateEvents: a read from a time finds the events of a bucket that never had stamps, also if
-// they come long after the last stamp of another.
-func TestRestore_RebucketStampsLateEvents(t *testing.T) {
+// TestRestore_RebucketGivesLateEventsCommitTimes: a read from a time finds the events of a bucket that never had commit
+// times, also if they come long after the last commit time of another.
+func TestRestore_RebucketGivesLateEventsCommitTimes(t *testing.T) {
 	c := newCluster(t, []int{0}, []int{0})
-	add := func(b event.BucketID, stamp segment.Stamp, timestamp int64) {
+	add := func(b event.BucketID, commitTime segment.CommitTime, timestamp int64) {
 		txn := event.Transaction{Key: uuid.UUID{10: byte(b) << 6}, Partition: event.PartitionID(b),
 			Events: []event.NewEvent{{Stream: "s", Name: "Came"}}}
-		data := stamp.AppendBody(nil, &txn, 0, []event.Assigned{{ID: uuid.UUID{byte(b)}, Timestamp: timestamp}}, 1, 0)
+		data := commitTime.AppendBody(nil, &txn, 0, []event.Assigned{{ID: uuid.UUID{byte(b)}, Timestamp: timestamp}}, 1, 0)
 		must(t, c.Nodes[0].Get(b, []segment.Entry{{Kind: segment.Transaction, Term: 1, Index: 1, Data: data}}, 1))
 	}
-	add(0, segment.Stamp{Stored: 100, Tick: 1}, 100)
-	add(1, segment.Stamp{Tick: 2}, 500)
+	add(0, segment.CommitTime{Stored: 100, Tick: 1}, 100)
+	add(1, segment.CommitTime{Tick: 2}, 500)
 	for now, want := range map[int64]int64{900: 500, 300: 300} {
 		_, to := restore(t, backup.PlanOptions{Buckets: 1, Now: now}, backUp(t, c.Nodes...)...)
 		if got := readLogs(t, to)[0].events[forget.Numbered{Partition: 1}].stored; got != want {
@@ -104,14 +105,14 @@ func TestRestore_RebucketStampsLateEvents(t *testing.T) {
 }
 
 // An old event with a timestamp in the future must not hold back the stamped ones behind it: they would get the latest
-// stamp of another bucket, and their age would start again.
+// commit time of another bucket, and their age would start again.
 func TestRestore_RebucketFutureTimestamp(t *testing.T) {
 	c := newCluster(t, []int{0}, []int{0})
 	entry := func(b event.BucketID, n uint64, stored, timestamp int64) segment.Entry {
 		txn := event.Transaction{Key: uuid.UUID{10: byte(b) << 6}, Partition: event.PartitionID(b),
 			Events: []event.NewEvent{{Stream: "s", Name: "Came"}}}
 		at := []event.Assigned{{ID: uuid.UUID{byte(b), byte(n)}, Version: event.Version(n), Timestamp: timestamp}}
-		data := segment.Stamp{Stored: stored}.AppendBody(nil, &txn, event.Sequence(n), at, n+1, n)
+		data := segment.CommitTime{Stored: stored}.AppendBody(nil, &txn, event.Sequence(n), at, n+1, n)
 		return segment.Entry{Kind: segment.Transaction, Term: 1, Index: n + 1, Data: data}
 	}
 	must(t, c.Nodes[0].Get(0, []segment.Entry{entry(0, 0, 800, 800)}, 1),

@@ -30,7 +30,7 @@ func (c *Copy) checkNode(old core.Identity) error {
 		if err != nil {
 			return err
 		}
-		if there.Holding == inspect.CopyWhole && here.Holding != inspect.CopyWhole {
+		if there.Holding == inspect.ReplicaWhole && here.Holding != inspect.ReplicaWhole {
 			return fmt.Errorf("there is the backup of node %d, and this is node %d, which has other buckets: %w",
 				old.Index(), c.Identity.Index(), ErrOtherNode)
 		}
@@ -80,8 +80,8 @@ func (c *Copy) leaveOut(b *Bucket) error {
 	if !c.Identity.Placed { // the node has stored its first map since the backup began
 		c.Identity.Placed, c.stale = true, true
 	}
-	if b.Holding == inspect.CopyLost {
-		b.Damage = []Damage{{Damage: inspect.LostCopy(b.ID)}}
+	if b.Holding == inspect.ReplicaLost {
+		b.Corruption = []Corruption{{Corruption: inspect.LostReplica(b.ID)}}
 	}
 	older, err := inspect.ReadState(c.to, c.Identity, b.ID)
 	if err != nil {
@@ -94,7 +94,7 @@ func (c *Copy) leaveOut(b *Bucket) error {
 	return vfs.WriteFile(c.to, inspect.ElsewherePath(b.ID), nil)
 }
 
-// markUntilCopied marks a bucket that is new to the backup: if that is interrupted, a part of the log is no damage.
+// markUntilCopied marks a bucket that is new to the backup: if that is interrupted, a part of the log is no corruption.
 func (c *Copy) markUntilCopied(b event.BucketID) error {
 	if older, err := inspect.ReadState(c.to, c.Identity, b); err != nil || older.Exists {
 		return err
@@ -105,7 +105,7 @@ func (c *Copy) markUntilCopied(b event.BucketID) error {
 // unmark says that the backup has the present state of a bucket. If a server was started on the backup once, what it
 // has noted of its copy does not hold for this log.
 func (c *Copy) unmark(b event.BucketID) error {
-	for _, name := range []string{core.CopyPath(b), inspect.ElsewherePath(b)} {
+	for _, name := range []string{core.ReplicaInfoPath(b), inspect.ElsewherePath(b)} {
 		err := c.to.Remove(name)
 		if err == nil {
 			err = c.to.SyncDir(core.BucketDir(b))

@@ -34,20 +34,20 @@ func must(t *testing.T, errs ...error) {
 func newDisk() *vfs.Mem { return vfs.NewMem(vfs.MemOptions{}) }
 
 // verified says what a store has of each bucket, as in "whole 12": the holding, and the number of entries. It wants no
-// damage.
+// corruption.
 func verified(t *testing.T, fs vfs.FS) (buckets []string) {
 	t.Helper()
 	id, _, err := core.ReadIdentity(fs)
 	must(t, err)
 	for b := range id.Buckets {
 		r, err := inspect.Verify(fs, id, event.BucketID(b), nil)
-		if must(t, err); len(r.Damage) > 0 {
-			t.Fatalf("bucket %d is damaged: %+v", b, r.Damage)
+		if must(t, err); len(r.Corruption) > 0 {
+			t.Fatalf("bucket %d is damaged: %+v", b, r.Corruption)
 		}
 		buckets = append(buckets, fmt.Sprint(r.Holding, r.Entries))
 	}
-	if damage, err := inspect.VerifyPlaced(fs, id); err != nil || len(damage) > 0 {
-		t.Fatalf("%+v, %v", damage, err)
+	if corruption, err := inspect.VerifyPlaced(fs, id); err != nil || len(corruption) > 0 {
+		t.Fatalf("%+v, %v", corruption, err)
 	}
 	return buckets
 }
@@ -67,11 +67,12 @@ func TestCopy_BucketsComeAndGo(t *testing.T) {
 		return made
 	}
 	f("one bucket", nil, whole(0), "none 0", "none 0")
-	if b := f("filling", n.Fill(1, c.Logs[1][:9], 9), whole(0), "none 0", "none 0")[1]; b.Holding != inspect.CopyFilling {
+	if b := f("filling", n.Fill(1, c.Logs[1][:9], 9), whole(0), "none 0",
+		"none 0")[1]; b.Holding != inspect.ReplicaFilling {
 		t.Errorf("%+v", b)
 	}
 	f("caught up", n.Get(1, c.Logs[1][:30], 30), whole(0), "whole 30", "none 0")
-	if b := f("moved away", n.DropCopy(1), whole(0), "outdated 30", "none 0")[1]; !b.Outdated || b.Err != nil {
+	if b := f("moved away", n.DropReplica(1), whole(0), "outdated 30", "none 0")[1]; !b.Outdated || b.Err != nil {
 		t.Errorf("%+v", b)
 	}
 	interrupted := out.Clone()
@@ -84,7 +85,7 @@ func TestCopy_BucketsComeAndGo(t *testing.T) {
 		t.Errorf("all was copied again: %+v", b)
 	}
 	outdated := fmt.Sprint("outdated ", len(c.Logs[0]))
-	if b := f("lost", n.DropCopy(0), outdated, whole(1), "none 0")[0]; len(b.Damage) != 1 {
+	if b := f("lost", n.DropReplica(0), outdated, whole(1), "none 0")[0]; len(b.Corruption) != 1 {
 		t.Errorf("a lost directory is no damage: %+v", b)
 	}
 }
@@ -118,10 +119,10 @@ func TestCopy_MovesMeanwhile(t *testing.T) {
 	}
 	m := c.Map.Next()
 	m.Buckets[3].Homes = []int{1}
-	must(t, n.SaveMap(m), n.DropCopy(3), n.Get(0, log[:12], 10))
+	must(t, n.SaveMap(m), n.DropReplica(3), n.Get(0, log[:12], 10))
 	run(t, n.FS, older, backup.Options{}, nil)
 	for what, move := range map[string]func() error{ //det:ok each by itself
-		"deleted":   func() error { return n.DropCopy(0) },
+		"deleted":   func() error { return n.DropReplica(0) },
 		"filling":   func() error { return n.Fill(0, log[:11], 10) },
 		"caught up": func() error { return n.Get(0, log[:25], 25) },
 	} {
@@ -133,7 +134,8 @@ func TestCopy_MovesMeanwhile(t *testing.T) {
 			var holding string
 			var entries int
 			_, err := fmt.Sscan(verified(t, out)[0], &holding, &entries)
-			if copied := b.Holding == inspect.CopyWhole; err != nil || b.Err != nil || len(b.Damage) > 0 || entries < 12 ||
+			if copied := b.Holding == inspect.ReplicaWhole; err != nil || b.Err != nil || len(b.Corruption) > 0 ||
+				entries < 12 ||
 				copied != (holding == "whole") || copied && entries != 25 || what == "caught up" && !copied {
 				t.Fatalf("%s before operation %d: %+v, and the backup has %s %d; %v", what, op, b, holding, entries, err)
 			}

@@ -36,7 +36,7 @@ type Choice struct {
 	Lossy  bool // no source has a whole copy, and that loss is accepted
 	// Others are the names of the other sources that have a log of the bucket.
 	Others []string
-	// Stored is the latest stamp of the log, once it is restored: it has the deletions up to then. 0: it has none.
+	// Stored is the latest commit time of the log, once it is restored: it has the deletions up to then. 0: it has none.
 	Stored int64
 
 	id   core.Identity // of the source: the file member is valid under no other
@@ -163,11 +163,11 @@ func choose(sources []source, b event.BucketID) (Choice, error) {
 	for i := range sources {
 		if s := &sources[i]; s.looks[b].Holding.HasLog() {
 			logs = append(logs, Choice{Source: s.Source, id: s.id, look: s.looks[b]})
-			lossy = lossy && s.looks[b].Holding != inspect.CopyWhole
+			lossy = lossy && s.looks[b].Holding != inspect.ReplicaWhole
 		}
 	}
 	if len(logs) == 0 {
-		return Choice{Lossy: true, look: inspect.Look{Holding: inspect.CopyAbsent}}, nil
+		return Choice{Lossy: true, look: inspect.Look{Holding: inspect.ReplicaAbsent}}, nil
 	}
 	best := 0
 	if len(logs) > 1 {
@@ -203,7 +203,7 @@ func bestOf(logs []Choice, id core.Identity, b event.BucketID) (best int, err er
 			best = i
 		}
 	}
-	return preferUndamaged(logs, best, id, b), nil
+	return preferIntact(logs, best, id, b), nil
 }
 
 // overrules reports whether a log is known to be committed further than another one, which lacks that or has other
@@ -226,13 +226,13 @@ func (c *Choice) overrules(other *Choice, id core.Identity, b event.BucketID) (b
 	return !parted, err
 }
 
-// preferUndamaged passes over logs that are damaged or can't be read, as long as the next one has the same end.
-func preferUndamaged(logs []Choice, best int, id core.Identity, b event.BucketID) int {
+// preferIntact passes over logs that are corrupt or can't be read, as long as the next one has the same end.
+func preferIntact(logs []Choice, best int, id core.Identity, b event.BucketID) int {
 	for end := logs[best].end; best+1 < len(logs); best++ {
 		if next := logs[best+1].end; next.Term != end.Term || next.Index != end.Index {
 			break
 		}
-		if r, err := inspect.Verify(logs[best].FS, id, b, nil); err == nil && len(r.Damage) == 0 {
+		if r, err := inspect.Verify(logs[best].FS, id, b, nil); err == nil && len(r.Corruption) == 0 {
 			break
 		}
 	}

@@ -100,8 +100,8 @@ func TestRestore_BestLog(t *testing.T) {
 	f("an operator has given entries up", end{[]uint64{1 << 20}, 1}, end{[]uint64{2, 2, 2}, 3})
 }
 
-// TestRestore_DamagedTwin: of logs with the same end, one without damage is taken.
-func TestRestore_DamagedTwin(t *testing.T) {
+// TestRestore_CorruptTwin: of logs with the same end, one without corruption is taken.
+func TestRestore_CorruptTwin(t *testing.T) {
 	c := newCluster(t, []int{0, 1, 2})
 	for whole := range 3 {
 		sources := backUp(t, c.Nodes...)
@@ -121,7 +121,7 @@ func TestRestore_Missing(t *testing.T) {
 	c := newCluster(t, []int{0}, []int{2}, []int{3}, []int{2, 3}, []int{1})
 	must(t, c.Nodes[0].Get(1, c.Logs[1][:9], 9))
 	sources := append(backUp(t, c.Nodes[0]), backup.Source{Name: "1", FS: c.Nodes[1].FS})
-	must(t, c.Nodes[0].DropCopy(1), c.Nodes[1].Fill(2, c.Logs[2][:5], 5))
+	must(t, c.Nodes[0].DropReplica(1), c.Nodes[1].Fill(2, c.Logs[2][:5], 5))
 	run(t, c.Nodes[0].FS, sources[0].FS, backup.Options{}, nil)
 
 	var missing *backup.MissingError
@@ -162,12 +162,12 @@ func TestRestore_Refused(t *testing.T) {
 	// An older backup of a node has a bucket that the newer one lacks.
 	m := c.Map.Next()
 	m.Buckets[1].Homes = []int{0}
-	must(t, c.Nodes[1].SaveMap(m), c.Nodes[1].DropCopy(1))
+	must(t, c.Nodes[1].SaveMap(m), c.Nodes[1].DropReplica(1))
 	restore(t, backup.PlanOptions{}, append(backUp(t, c.Nodes...), all[1])...)
 }
 
-// TestRestore_CopyMoves: the directory of a running node is restored, and the node deletes a copy meanwhile.
-func TestRestore_CopyMoves(t *testing.T) {
+// TestRestore_ReplicaMoves: the directory of a running node is restored, and the node deletes a copy meanwhile.
+func TestRestore_ReplicaMoves(t *testing.T) {
 	c := newCluster(t, []int{0})
 	n := c.Nodes[0]
 	for _, buckets := range []int{1, 2} {

@@ -45,14 +45,14 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 	made = make([]Bucket, id.Buckets)
 	files := vfs.NewPool(to, filesMax)
 	for buckets := range slices.Chunk(p.rounds(), logsMax) {
-		d := &dealer{plan: p, progress: progress, logs: make([]*newLog, id.Buckets)}
+		d := &distributor{plan: p, progress: progress, logs: make([]*newLog, id.Buckets)}
 		for _, b := range buckets {
 			if err == nil {
 				d.logs[b], err = openLog(files, id, b, r)
 			}
 			if err == nil {
 				from := p.sourcesOf(old, b)
-				d.logs[b].firstStamp = firstStamp(all, from)
+				d.logs[b].firstCommitTime = firstCommitTime(all, from)
 				d.logs[b].isNew = slices.ContainsFunc(from, func(o *oldLog) bool { return o.Stored > 0 })
 			}
 		}
@@ -67,7 +67,7 @@ func (p *Plan) rebucket(to vfs.FS, r *actor.Rand, progress func(int64)) (made []
 				if l.tick > 0 {
 					id.Format = max(id.Format, segment.FormatUpgraded)
 				} else if l.stored > 0 {
-					id.Format = max(id.Format, segment.FormatStamped)
+					id.Format = max(id.Format, segment.FormatCommitTimes)
 				}
 				made[b], bytes = Bucket{ID: b, Entries: l.bucket.LastIndex()}, bytes+l.bucket.Bytes()
 				err = errors.Join(err, l.bucket.Close())
@@ -133,8 +133,8 @@ func (p *Plan) sourcesOf(old []*oldLog, buckets ...event.BucketID) []*oldLog {
 	return slices.DeleteFunc(needed, func(o *oldLog) bool { return o == nil })
 }
 
-// dealer hands each transaction of old logs to its new log, if that is being written.
-type dealer struct {
+// distributor hands each transaction of old logs to its new log, if that is being written.
+type distributor struct {
 	plan     *Plan
 	progress func(int64)
 	logs     []*newLog // by new bucket
@@ -145,7 +145,7 @@ type dealer struct {
 	fates    fates
 }
 
-func (d *dealer) deal(f *oldFrame) error {
+func (d *distributor) deal(f *oldFrame) error {
 	body := &f.body
 	if event.IsOwn(body.Partition, d.plan.Identity.Partitions) {
 		for ev := new(event.Event); body.Next(ev); {
@@ -161,7 +161,7 @@ func (d *dealer) deal(f *oldFrame) error {
 	var ev event.Event
 	for body.Next(&ev) {
 		if ev.Meet(f.log.deletions.Fate(&ev, f.at)); ev.Fate != event.Kept {
-			// No name is shorter, so the entry fits a segment if it did. The shell keeps the day of the time.
+			// No name is shorter, so the entry fits a segment if it did. The tombstone keeps the day of the time.
 			ev.Name, ev.Timestamp = "-", body.Latest()
 		}
 		if ev.Fate == event.Trimmed {
@@ -173,8 +173,8 @@ func (d *dealer) deal(f *oldFrame) error {
 		d.fates.of = append(d.fates.of, ev.Fate)
 	}
 	txn := event.Transaction{ID: body.Transaction, Key: body.Key, Partition: body.Partition, Events: d.events}
-	if l.add(l.stampOf(f, d.plan.now), &txn, body.First, d.assigned); d.fates.Any() {
-		if err := l.sweepLast(&d.fates); err != nil {
+	if l.add(l.commitTimeOf(f, d.plan.now), &txn, body.First, d.assigned); d.fates.Any() {
+		if err := l.compactLast(&d.fates); err != nil {
 			return err
 		}
 	}

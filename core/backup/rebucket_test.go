@@ -206,8 +206,8 @@ func TestRestore_OtherBucketCountLargestEvent(t *testing.T) {
 	}
 }
 
-// TestRestore_OtherBucketCountOfDamage: events that are missing, or were given up, are not passed over in silence.
-func TestRestore_OtherBucketCountOfDamage(t *testing.T) {
+// TestRestore_OtherBucketCountOfCorruption: events that are missing, or were given up, are not passed over in silence.
+func TestRestore_OtherBucketCountOfCorruption(t *testing.T) {
 	s := newStore(t)
 	must(t, s.SaveCommits())
 	f := func(what string, fs vfs.FS) (loss *backup.LossError) {
@@ -226,12 +226,12 @@ func TestRestore_OtherBucketCountOfDamage(t *testing.T) {
 	}
 	fs = s.FS.Clone()
 	must(t, fs.Corrupt(name, 2000, []byte{1, 2, 3}))
-	if loss := f("an event", fs); loss == nil || loss.Damage == nil || loss.Damage.File != name {
+	if loss := f("an event", fs); loss == nil || loss.Corruption == nil || loss.Corruption.File != name {
 		t.Errorf("an event is damaged: %v", loss)
 	}
 	p, err := repair.New(fs, repair.Options{AcceptLoss: true})
 	must(t, err, p.Apply())
-	if loss := f("given up", fs); loss == nil || loss.Damage != nil {
+	if loss := f("given up", fs); loss == nil || loss.Corruption != nil {
 		t.Errorf("an event is given up: %v", loss)
 	}
 }

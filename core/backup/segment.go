@@ -24,7 +24,7 @@ type segmentWriter struct {
 	end     int64 // of what was copied
 	written int64 // of that, what is in the file
 	buf     []byte
-	packed  bool                // file is a whole copy of the packed segment, which will do unless that has damage
+	packed  bool                // file is a whole copy of the packed segment, which will do unless that has corruption
 	format  segment.StoreFormat // what its frames need
 	worse   bool                // the copy lacks committed entries that the segment of the older backup has
 	refusal error               // why neither this segment nor a later one is copied
@@ -62,15 +62,15 @@ func (w *segmentWriter) Segment(s *inspect.Segment) error {
 	return w.copyTo(s.Start)
 }
 
-// damagedHead is what the older backup has of a segment that begins inside the damage of an earlier one.
-type damagedHead struct {
+// corruptHead is what the older backup has of a segment that begins inside the corruption of an earlier one.
+type corruptHead struct {
 	segment uint64
 	to      int64 // up to here, the older segment is right
 	keep    bool  // the older backup has more of the missing entries, for which the copy has no place
 }
 
-// findHead returns that for a damaged place, and the zero value if there is no such segment in the older backup.
-func (w *segmentWriter) findHead(d inspect.Damage, older olderFrames) (head damagedHead, err error) {
+// findHead returns that for a corrupt place, and the zero value if there is no such segment in the older backup.
+func (w *segmentWriter) findHead(d inspect.Corruption, older olderFrames) (head corruptHead, err error) {
 	to, id := w.copy.to, w.copy.Identity
 	files, err := inspect.Segments(to, w.bucket.ID)
 	if err != nil || d.To == 0 || !slices.Contains(files, d.Next) {
@@ -78,7 +78,7 @@ func (w *segmentWriter) findHead(d inspect.Damage, older olderFrames) (head dama
 	}
 	if head.segment = d.Next; older.last.Segment == d.Next {
 		head.to = older.last.To
-	} else if older.whole { // only the header is damaged
+	} else if older.whole { // only the header is corrupt
 		next := inspect.Want{Segment: d.Next, First: d.Last + 1, Last: d.Last + 1, PrevCRC: d.NextCRC}
 		run, err := inspect.ReadRun(to, id, w.bucket.ID, next)
 		head.to = min(run.To, d.To)
@@ -111,24 +111,24 @@ func (w *segmentWriter) Frame(off int64, f *segment.Frame) error {
 	return w.copyTo(off + f.Size)
 }
 
-// Damage implements [inspect.Visitor]. What the older backup has of the damaged entries stays in the copy.
-// Other damaged bytes are copied as they are.
-func (w *segmentWriter) Damage(d *inspect.Damage) error {
-	damage := Damage{Damage: *d}
-	defer func() { w.bucket.Damage = append(w.bucket.Damage, damage) }()
+// Corruption implements [inspect.Visitor]. What the older backup has of the corrupt entries stays in the copy.
+// Other corrupt bytes are copied as they are.
+func (w *segmentWriter) Corruption(d *inspect.Corruption) error {
+	corruption := Corruption{Corruption: *d}
+	defer func() { w.bucket.Corruption = append(w.bucket.Corruption, corruption) }()
 	if d.Segment == 0 {
-		damage.Right = true // raft.state is written anew
+		corruption.Right = true // raft.state is written anew
 		return nil
 	}
 	older, err := w.findOlder(*d)
-	if damage.Right = older.whole; err != nil {
+	if corruption.Right = older.whole; err != nil {
 		return err
 	}
 	if d.Next > d.Segment {
 		if w.copy.head, err = w.findHead(*d, older); err != nil {
 			return err
 		}
-		damage.OlderKept = w.copy.head.keep
+		corruption.OlderKept = w.copy.head.keep
 	}
 	if err := w.checkTail(d, older); err != nil || w.refusal != nil {
 		return err
@@ -137,7 +137,7 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 		return nil // the file is missing; that of the older backup stays
 	}
 	if older.unplaced {
-		w.worse, damage.OlderKept = true, true
+		w.worse, corruption.OlderKept = true, true
 	}
 	if w.packed && d.From < w.segment.Size {
 		if err := w.unpack(); err != nil {
@@ -147,10 +147,10 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 		return nil // what is missing comes behind it
 	}
 	if d.From == 0 {
-		w.buf, w.end = w.buf[:0], 0 // the header that Segment has copied is damaged
+		w.buf, w.end = w.buf[:0], 0 // the header that Segment has copied is corrupt
 	}
 	if d.Header != nil {
-		damage.Right = true
+		corruption.Right = true
 		w.buf, w.end = append(w.buf, d.Header...), d.To
 		return nil
 	}
@@ -162,15 +162,15 @@ func (w *segmentWriter) Damage(d *inspect.Damage) error {
 	switch {
 	case d.Next == d.Segment:
 		return w.copyTo(d.To)
-	case d.Foreign || damage.Right || older.goesOn: // the older segment is complete
+	case d.Foreign || corruption.Right || older.goesOn: // the older segment is complete
 		return nil
 	}
 	return w.copyTo(w.segment.Size)
 }
 
-// olderFrames is what the older backup has of the entries that are missing at a damaged place.
+// olderFrames is what the older backup has of the entries that are missing at a corrupt place.
 type olderFrames struct {
-	runs   []olderRun   // in the segment in which the damage begins
+	runs   []olderRun   // in the segment in which the corruption begins
 	last   inspect.Part // the last row of them
 	goesOn bool         // later segments have more
 	whole  bool         // nothing is missing then
@@ -182,7 +182,7 @@ type olderFrames struct {
 // olderRun is a row of frames that belongs in front of the offset to. The older backup has it displaced by some bytes.
 type olderRun struct{ to, displaced int64 }
 
-func (w *segmentWriter) findOlder(d inspect.Damage) (o olderFrames, err error) {
+func (w *segmentWriter) findOlder(d inspect.Corruption) (o olderFrames, err error) {
 	for {
 		there, parts, err := w.olderParts(d)
 		if err != nil {
@@ -206,8 +206,8 @@ func (w *segmentWriter) findOlder(d inspect.Damage) (o olderFrames, err error) {
 	}
 }
 
-// olderHasAny says whether the older backup has a committed entry that is missing at a damaged place.
-func (w *segmentWriter) olderHasAny(d *inspect.Damage) (bool, error) {
+// olderHasAny says whether the older backup has a committed entry that is missing at a corrupt place.
+func (w *segmentWriter) olderHasAny(d *inspect.Corruption) (bool, error) {
 	last := w.copy.older
 	if d.Next > 0 {
 		last = min(last, d.Last)
@@ -219,8 +219,8 @@ func (w *segmentWriter) olderHasAny(d *inspect.Damage) (bool, error) {
 	return entry >= d.First, err
 }
 
-// olderParts returns what the older backup has of damaged entries, and the damage with the offsets in that backup.
-func (w *segmentWriter) olderParts(d inspect.Damage) (inspect.Damage, []inspect.Part, error) {
+// olderParts returns what the older backup has of corrupt entries, and the corruption with the offsets in that backup.
+func (w *segmentWriter) olderParts(d inspect.Corruption) (inspect.Corruption, []inspect.Part, error) {
 	to, id := w.copy.to, w.copy.Identity
 	parts, err := inspect.ReadParts(to, id, w.bucket.ID, &d)
 	if err != nil || parts[0].To > parts[0].From || len(parts) > 1 || d.From == 0 || d.Next > 0 && d.Missing() == 0 {
@@ -239,7 +239,7 @@ func (w *segmentWriter) olderParts(d inspect.Damage) (inspect.Damage, []inspect.
 
 // committedParts returns those parts that hold entries which the older backup knows to be committed. The others
 // may have been replaced in the log since.
-func (w *segmentWriter) committedParts(d *inspect.Damage, parts []inspect.Part) ([]inspect.Part, error) {
+func (w *segmentWriter) committedParts(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
 	committed := w.copy.older
 	switch {
 	case parts[len(parts)-1].Last <= committed:
@@ -338,11 +338,11 @@ func (w *segmentWriter) finish(err error) error {
 }
 
 // raiseFormat makes store.state of the older backup name a format before that has a segment which needs it: older
-// programs would take that for damage. The original may have got that format since the backup began.
+// programs would take that for corruption. The original may have got that format since the backup began.
 func (w *segmentWriter) raiseFormat() error {
 	c, needed := w.copy, w.format
 	if w.segment.Packed != nil {
-		needed = max(needed, segment.FormatStamped)
+		needed = max(needed, segment.FormatCommitTimes)
 	}
 	if needed <= c.allowed {
 		return nil
@@ -360,7 +360,7 @@ func (w *segmentWriter) raiseFormat() error {
 }
 
 // raiseTerm puts the term of the segment's frames into raft.state of the older backup. If the bucket is not copied to
-// its end, a lower one would look like damage.
+// its end, a lower one would look like corruption.
 func (w *segmentWriter) raiseTerm() error {
 	c := w.copy
 	older, err := inspect.ReadState(c.to, c.Identity, w.bucket.ID)

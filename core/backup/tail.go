@@ -30,7 +30,7 @@ func (c *Copy) readTail(b event.BucketID) (olderTail, error) {
 
 // checkTail refuses to go on behind a corrupt range if that would leave unconfirmed entries of the older backup in
 // front of newer ones. A restore would take them for committed, although they may never have been.
-func (w *segmentWriter) checkTail(d *inspect.Damage, older olderFrames) error {
+func (w *segmentWriter) checkTail(d *inspect.Corruption, older olderFrames) error {
 	c, tail := w.copy, w.copy.tail
 	if older.whole || tail.last < d.First {
 		return nil

@@ -68,7 +68,7 @@ func TestCopy_ReplacedTailInCorruptRange(t *testing.T) {
 				t.Error("the older backup has changed")
 			}
 
-			if b := run(t, s.FS, out, backup.Options{}, nil).Buckets[0]; b.Err != nil || len(b.Damage) > 0 {
+			if b := run(t, s.FS, out, backup.Options{}, nil).Buckets[0]; b.Err != nil || len(b.Corruption) > 0 {
 				t.Errorf("after a repair, the backup reports %+v", b)
 			}
 			samePrefix(t, entries(t, s.FS.Clone()), entries(t, out), s.Commits())

@@ -33,7 +33,7 @@ func ReadAccepted(fs vfs.FS, dir string, seed uint32) (segment.Accepted, error) 
 }
 
 // IsGivenUp says whether a frame that can't be read is among the entries that an operator has given up. Recovery does
-// not read what the index files cover, so such a frame may be in no hole. If in doubt, it returns false.
+// not read what the index files cover, so such a frame may be in no corrupt range. If in doubt, it returns false.
 func (b *Bucket) IsGivenUp(pos segment.Position) bool {
 	if len(b.accepted) == 0 {
 		return false

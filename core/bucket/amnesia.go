@@ -26,7 +26,7 @@ type Evidence int
 const (
 	// NoEvidence says that nothing is cut or missing.
 	NoEvidence Evidence = iota
-	// Torn says that a write is not whole. A crash may have torn it before its sync, or damage after it.
+	// Torn says that a write is not whole. A crash may have torn it before its sync, or corruption after it.
 	Torn
 	// Lost says that a write is gone which was synced.
 	Lost
@@ -47,7 +47,7 @@ func (f *stateFile) hasMark(mark uint64) bool {
 	return mark != 0 && f.state.Mark == mark && f.bothValid
 }
 
-// lacksNote says whether a slot is torn or damaged. It may have held the only note of a batch that is gone as well.
+// lacksNote says whether a slot is torn or corrupt. It may have held the only note of a batch that is gone as well.
 func (f *stateFile) lacksNote() bool { return !f.bothValid && f.state.Term > 0 }
 
 // noteAmnesia notes in raft.state, before anything is cut, that entries may be lost which this replica has confirmed.

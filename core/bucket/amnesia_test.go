@@ -34,7 +34,7 @@ func (e *ending) write() {
 
 func (e *ending) sync() { syncAll(e.t, e.fs, e.b) }
 
-func (e *ending) damage() { must(e.t, e.fs.FlipBit(seg1, e.b.PositionOf(9).Offset+30, 1)) }
+func (e *ending) corruption() { must(e.t, e.fs.FlipBit(seg1, e.b.PositionOf(9).Offset+30, 1)) }
 
 func (e *ending) erase() { must(e.t, e.fs.Corrupt(seg1, e.b.PositionOf(9).Offset, make([]byte, 384))) }
 
@@ -44,7 +44,7 @@ func (e *ending) cutPower() { e.fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll) }
 
 func (e *ending) flush() { e.fs.PowerCut(actor.NewRand(1), vfs.CutKeepsAll) }
 
-func (e *ending) damageSlots(slots ...int64) {
+func (e *ending) corruptSlots(slots ...int64) {
 	for _, slot := range slots {
 		must(e.t, e.fs.FlipBit(state, slot*segment.SlotSize+30, 1))
 	}
@@ -82,10 +82,10 @@ func TestAmnesia_WhatAStartConcludes(t *testing.T) {
 	same, unknown := ofThree(), ofThree()
 	unknown.Marks.Running = 0
 	f("the process dies at rest", same, "nothing", func(*ending) {})
-	f("it dies in a write", same, "nothing", func(e *ending) { e.write(); e.damage() })
+	f("it dies in a write", same, "nothing", func(e *ending) { e.write(); e.corruption() })
 	f("it dies before a write that it has announced", same, "nothing", func(e *ending) { e.write(); e.erase() })
-	f("it dies before it has confirmed", same, "nothing", func(e *ending) { e.write(); e.sync(); e.damage() })
-	f("a confirmed entry is damaged", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.damage() })
+	f("it dies before it has confirmed", same, "nothing", func(e *ending) { e.write(); e.sync(); e.corruption() })
+	f("a confirmed entry is damaged", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.corruption() })
 	f("a confirmed entry is erased", same, "frozen", func(e *ending) { e.write(); e.sync(); e.confirm(); e.erase() })
 	f("the notes of a damaged entry are lost", same, "amnesia", func(e *ending) {
 		before, err := e.fs.ReadFile(state)
@@ -93,17 +93,18 @@ func TestAmnesia_WhatAStartConcludes(t *testing.T) {
 		e.write()
 		e.sync()
 		e.confirm()
-		e.damage()
+		e.corruption()
 		must(t, e.fs.Corrupt(state, 0, before))
 	})
 	for slot := range int64(2) {
-		f("a slot is damaged", same, "amnesia", func(e *ending) { e.damageSlots(slot) })
-		f("a slot and an entry are damaged", same, "amnesia", func(e *ending) { e.write(); e.damage(); e.damageSlots(slot) })
+		f("a slot is damaged", same, "amnesia", func(e *ending) { e.corruptSlots(slot) })
+		f("a slot and an entry are damaged", same, "amnesia",
+			func(e *ending) { e.write(); e.corruption(); e.corruptSlots(slot) })
 	}
-	f("the system does not name its boot", unknown, "amnesia", func(e *ending) { e.write(); e.damage() })
+	f("the system does not name its boot", unknown, "amnesia", func(e *ending) { e.write(); e.corruption() })
 	f("power is lost at rest", rebooted(), "precaution", (*ending).cutPower)
 	f("power is lost with all of a write", rebooted(), "precaution", func(e *ending) { e.write(); e.cutPower() })
-	f("power is lost in a write", rebooted(), "amnesia", func(e *ending) { e.write(); e.damage(); e.flush() })
+	f("power is lost in a write", rebooted(), "amnesia", func(e *ending) { e.write(); e.corruption(); e.flush() })
 	f("the machine restarts in order", rebooted(), "nothing", func(e *ending) { e.close(); e.flush() })
 	f("it is closed in a batch", rebooted(), "precaution", func(e *ending) { e.write(); e.close(); e.flush() })
 	f("power is lost in the run after an orderly stop", rebooted(), "precaution", func(e *ending) {
@@ -146,7 +147,7 @@ func TestAmnesia_ShowsUnnotedSync(t *testing.T) {
 	e.write()
 	e.sync()
 	e.confirm()
-	e.damage()
+	e.corruption()
 	e.fs.Kill()
 	b, err := bucket.Open(e.fs, dir, ofThree())
 	if must(t, err); verdictOf(b) == "frozen" {
@@ -205,9 +206,9 @@ func TestAmnesia_FailedSyncKeepsEvidence(t *testing.T) {
 		e.write()
 		e.sync()
 		must(t, e.b.SaveState(segment.State{Term: 3, Vote: 2, Commit: 9}, true))
-		e.damage()
+		e.corruption()
 	})
 	for slot := range int64(2) {
-		f("a slot is damaged", "amnesia", func(e *ending) { e.damageSlots(slot) })
+		f("a slot is damaged", "amnesia", func(e *ending) { e.corruptSlots(slot) })
 	}
 }

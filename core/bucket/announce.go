@@ -10,9 +10,9 @@ func (b *Bucket) several() bool { return b.opts.Voters > 1 || b.grown }
 // highest commit index that they name.
 //
 // Other replicas may have committed an entry that this one gets only now. If a later entry of the
-// same batch says so, and a crash tears the first one, recovery would take that for damage. So the
+// same batch says so, and a crash tears the first one, recovery would take that for corruption. So the
 // note must be durable before such a batch is written. It must also be if the note on the disk
-// promises entries that are now replaced. Otherwise it only helps to tell damage from a crash, and
+// promises entries that are now replaced. Otherwise it only helps to tell corruption from a crash, and
 // is worth no sync. A group of one commits nothing that it has not synced, and does without.
 func (b *Bucket) announce(first, last, commit uint64) error {
 	if !b.several() {

@@ -3,7 +3,7 @@
 //
 // An entry is written by Append, becomes durable with a sync of the files that Unsynced
 // returns, is committed by Raft, and becomes visible with Apply. Open recovers the bucket
-// after a crash. It cuts off a write that the crash tore. Damage to acknowledged bytes is a hole:
+// after a crash. It cuts off a write that the crash tore. Corruption to acknowledged bytes is a corrupt range:
 // it stays on the disk, and everything else is served. docs/internals/format.md specifies the files and
 // the rules of recovery.
 //
@@ -65,7 +65,7 @@ type Options struct {
 	CurrentFormat func() segment.StoreFormat
 
 	// Existing says that the bucket was completely created before. A missing raft.state is
-	// then damage, not a new bucket.
+	// then corruption, not a new bucket.
 	Existing bool
 	// ReadOnly changes nothing on disk: bytes that recovery would cut are only ignored, and
 	// nothing can be appended.
@@ -102,7 +102,7 @@ type Bucket struct {
 	lastIndex     uint64           // index of the last entry
 	lastTerm      uint64           // of the last entry; that of the last run in terms
 	lastCRC       uint32           // of the last frame; the next frame refers to it
-	stored        int64            // the stamp of the last applied entry that has one
+	stored        int64            // the commit time of the last applied entry that has one
 	tick          int64            // the highest tick of any entry that was appended
 	terms         []termRun        // in the order of the log; a term begins where the one before it ends
 	nextSequences []event.Sequence // by partition, counting all appended entries: never below that of index
@@ -124,14 +124,15 @@ type Bucket struct {
 	covered  uint64
 	unsealed int64 // bytes of the entries whose events the table in memory has
 
-	// What is damaged. Without holes, indexHoles and suspects are nil.
-	accepted    segment.Accepted // lost entries that an operator has given up
-	holes       []event.Hole     // entries that recovery stepped over, in the order of the log
-	indexHoles  []int            // by hole: its number in index
-	suspects    []int32          // by partition: number + 1 of the hole that may have taken its latest events, 0 for none
-	scrub       *scrub           // nil if recovery has read everything
-	suspected   bool             // see SuspectName
-	repairRange repairRange      // see FindWound
+	// What is corrupt. Without corrupt ranges, indexCorruptRanges and suspects are nil.
+	accepted           segment.Accepted     // lost entries that an operator has given up
+	corruptRanges      []event.CorruptRange // entries that recovery stepped over, in the order of the log
+	indexCorruptRanges []int                // by corrupt range: its number in index
+	// by partition: number + 1 of the corrupt range that may have taken its latest events, 0 for none
+	suspects    []int32
+	scrub       *scrub      // nil if recovery has read everything
+	suspected   bool        // see SuspectName
+	repairRange repairRange // see FindRepairRange
 
 	// Memory that is used again.
 	buf         []byte // of Append
@@ -147,7 +148,7 @@ type unappliedEntry struct {
 	partition     event.PartitionID
 	isTransaction bool           // partition and first are set
 	first         event.Sequence // of the transaction
-	stored        int64          // its stamp, 0 if it has none
+	stored        int64          // its commit time, 0 if it has none
 }
 
 // termRun says that the entries from index first on have a term.
@@ -162,18 +163,18 @@ type Report struct {
 	Cut      int64  // bytes cut off after the last frame, because a crash tore them
 	Removed  int    // segment files removed, because they held no valid frame
 
-	Holes        []event.Hole // committed entries that can't be read, in the order of the log
-	Derived      []string     // segment files whose header is damaged; the log before them says the same
-	StateRebuilt bool         // raft.state was lost or damaged, and the log proved what it has to say
-	IndexFlaws   []error      // why index files could not be used: what they had was read from the log
+	Holes        []event.CorruptRange // committed entries that can't be read, in the order of the log
+	Derived      []string             // segment files whose header is corrupt; the log before them says the same
+	StateRebuilt bool                 // raft.state was lost or corrupt, and the log proved what it has to say
+	IndexFlaws   []error              // why index files could not be used: what they had was read from the log
 	// IndexedTo is the last entry of an index file that goes beyond the log of an only copy, or 0. Only committed entries
 	// are indexed, so the disk has probably lost synced writes.
 	IndexedTo uint64
 }
 
-// Open opens and recovers the bucket in a directory, which is created if it is missing. Damage
+// Open opens and recovers the bucket in a directory, which is created if it is missing. Corruption
 // that leaves something to read is listed in Report. If nothing can be served, it is returned as
-// a *event.DamageError; nothing on disk has changed then.
+// a *event.CorruptionError; nothing on disk has changed then.
 func Open(fs vfs.FS, dir string, o Options) (*Bucket, error) {
 	if o.SegmentSize < segment.SizeMin || o.SegmentSize > segment.SizeMax {
 		return nil, fmt.Errorf("%w: segment size must be %d to %d bytes, got %d",
@@ -207,7 +208,7 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 	b.deletions = deletions{state: forget.NewState(o.Partitions), current: new(forget.Current)}
 	if err := b.recover(from); err != nil {
 		b.Close()
-		if errors.Is(err, event.ErrDamaged) {
+		if errors.Is(err, event.ErrCorrupt) {
 			o.Hooks.Sometimes("recovery: damage found")
 		}
 		return nil, fmt.Errorf("open bucket %d: %w", o.Bucket, err)
@@ -272,11 +273,11 @@ func (b *Bucket) StoredBytes() int64 {
 // IndexParts returns of how many tables and files the index consists.
 func (b *Bucket) IndexParts() int { return b.index.Parts() }
 
-// RemakesIndex says whether a damaged file of the index is being made anew.
+// RemakesIndex says whether a corrupt file of the index is being made anew.
 func (b *Bucket) RemakesIndex() bool { return b.index.Remakes() }
 
-// IndexDamaged says whether a file of the index can't be used until it is made anew.
-func (b *Bucket) IndexDamaged() bool { return b.index.IsDamaged() }
+// IndexCorrupt says whether a file of the index can't be used until it is made anew.
+func (b *Bucket) IndexCorrupt() bool { return b.index.IsCorrupt() }
 
 // LastIndex returns the index of the last appended entry, or 0 if there is none.
 func (b *Bucket) LastIndex() uint64 { return b.lastIndex }
@@ -300,13 +301,13 @@ func (b *Bucket) HadOthers() bool { return b.grown }
 func (b *Bucket) Unapplied() []segment.Entry { return b.recovered }
 
 // Term returns the term of entry i, which is 0 for i = 0. It returns false if i is above LastIndex, or if nobody can
-// tell: the entry is lost, and the term changed somewhere in the hole. A leader that guessed could take a follower's
-// old entry for the one that is committed.
+// tell: the entry is lost, and the term changed somewhere in the corrupt range. A leader that guessed could take a
+// follower's old entry for the one that is committed.
 func (b *Bucket) Term(i uint64) (uint64, bool) {
 	if i == 0 || i > b.lastIndex {
 		return 0, i == 0
 	}
-	if h := b.holeAt(i); h != nil && i < b.lastIndex {
+	if h := b.corruptRangeAt(i); h != nil && i < b.lastIndex {
 		before, after := b.termOf(h.First-1), b.lastTerm
 		if h.Last < b.lastIndex {
 			after = b.termOf(h.Last + 1)

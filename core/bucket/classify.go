@@ -10,8 +10,8 @@ import (
 )
 
 // classifyEnd decides why the log ends at X: because a crash tore what follows, or because
-// acknowledged bytes are damaged.
-func (r *recovery) classifyEnd() (damaged bool, err error) {
+// acknowledged bytes are corrupt.
+func (r *recovery) classifyEnd() (corrupt bool, err error) {
 	next := r.b.lastIndex + 1
 	r.misfiled = nil
 	if r.commitIndex < next {
@@ -99,7 +99,7 @@ func (r *recovery) searchSegment(s *logFile, search func(*segment.Scanner) error
 			case flaw == segment.ErrForeign:
 				r.misfiled = append(r.misfiled, s.number)
 			case segment.Foreign(flaw):
-				err = damage(s.reader.Name(), 0, flaw.Error())
+				err = corrupt(s.reader.Name(), 0, flaw.Error())
 			default:
 				err = search(scan)
 			}
@@ -114,6 +114,6 @@ func (r *recovery) leftoverFiles() []uint64 {
 	return r.files[i:]
 }
 
-func damage(file string, off int64, reason string) error {
-	return &event.DamageError{File: file, Offset: off, Reason: reason}
+func corrupt(file string, off int64, reason string) error {
+	return &event.CorruptionError{File: file, Offset: off, Reason: reason}
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// checkAround checks a bucket with holes against its true log: what is there is found, and what
+// checkAround checks a bucket with corrupt ranges against its true log: what is there is found, and what
 // is not is never said to be missing or to be the end where it may be lost.
 func checkAround(t tester, b *bucket.Bucket, log []segment.Entry) (lost []uint64) {
 	t.Helper()
@@ -34,7 +34,7 @@ func checkAround(t tester, b *bucket.Bucket, log []segment.Entry) (lost []uint64
 			t.Fatalf("entry %d is %+v, want %+v", i, e, log[i-1])
 		}
 		if err != nil {
-			if !errors.Is(err, event.ErrDamaged) {
+			if !errors.Is(err, event.ErrCorrupt) {
 				t.Fatalf("entry %d: %v", i, err)
 			}
 			gone[i] = true
@@ -76,12 +76,12 @@ func checkAround(t tester, b *bucket.Bucket, log []segment.Entry) (lost []uint64
 	}
 	for p := range event.PartitionID(partitions) {
 		all := parts[p]
-		hole, atEnd := b.Hole(p)
+		corrupt, atEnd := b.CorruptRange(p)
 		next := int(b.NextSequence(p))
 		lostHere := slices.ContainsFunc(all, func(n numbered) bool { return n.gone })
-		if lostHere && hole == nil || next > len(all) || next < len(all) && !atEnd {
+		if lostHere && corrupt == nil || next > len(all) || next < len(all) && !atEnd {
 			t.Fatalf("partition %d has %d events, some lost: %v; the bucket goes on with %d, hole %v, at its end: %v",
-				p, len(all), lostHere, next, hole, atEnd)
+				p, len(all), lostHere, next, corrupt, atEnd)
 		}
 		for from := range all {
 			pos, err := b.PartitionPositions(nil, p, uint64(from), event.NoVersion, 1<<20, false)
@@ -90,19 +90,19 @@ func checkAround(t tester, b *bucket.Bucket, log []segment.Entry) (lost []uint64
 				t.Fatalf("partition %d: a scan from %d ends at %d of %d without an error", p, from, from+len(pos), next)
 			}
 			at, ok, err := b.Find(all[from].ID, p, false)
-			if all[from].gone && (ok || !errors.Is(err, event.ErrDamaged)) || !all[from].gone && (!ok || err != nil) {
+			if all[from].gone && (ok || !errors.Is(err, event.ErrCorrupt)) || !all[from].gone && (!ok || err != nil) {
 				t.Fatalf("event %s of partition %d, lost: %v, is found at %s: %v, %v",
 					all[from].ID, p, all[from].gone, where(at), ok, err)
 			}
 		}
-		if _, ok, err := b.Find(uuid.UUID{9, byte(p)}, p, false); ok || (err != nil) != (hole != nil) {
-			t.Fatalf("an unknown event in partition %d: %v, %v; hole: %v", p, ok, err, hole)
+		if _, ok, err := b.Find(uuid.UUID{9, byte(p)}, p, false); ok || (err != nil) != (corrupt != nil) {
+			t.Fatalf("an unknown event in partition %d: %v, %v; hole: %v", p, ok, err, corrupt)
 		}
 	}
 	for sk, all := range streams { //det:ok each stream by itself
 		p := all[0].Partition
 		next, err := b.NextVersion(p, sk)
-		if int(next) > len(all) || int(next) < len(all) && !errors.Is(err, event.ErrDamaged) {
+		if int(next) > len(all) || int(next) < len(all) && !errors.Is(err, event.ErrCorrupt) {
 			t.Fatalf("stream %s has %d events and continues with %d, %v", sk.ID, len(all), next, err)
 		}
 		for from := range all[:next] {
@@ -126,7 +126,7 @@ func goOn(t tester, fs vfs.FS, b *bucket.Bucket, log []segment.Entry, seed uint6
 		save := *s
 		e := s.txn(1, uint64(len(log))+1, uint64(len(log)), 1+s.r.Intn(2), 200)
 		ev := events(e)[0]
-		if hole, _ := b.Hole(ev.Partition); hole != nil {
+		if corrupt, _ := b.CorruptRange(ev.Partition); corrupt != nil {
 			// The entry is not appended: its numbers are free again.
 			*s = save
 			s.seqs[ev.Partition] = ev.Sequence
@@ -145,12 +145,12 @@ func goOn(t tester, fs vfs.FS, b *bucket.Bucket, log []segment.Entry, seed uint6
 	return log
 }
 
-// TestDamage_Anywhere damages a log of several segments at random places: everything else is
+// TestCorruption_Anywhere corrupts a log of several segments at random places: everything else is
 // served, the log goes on, no number is given again, and once the bytes are right again all is
 // there.
-func TestDamage_Anywhere(t *testing.T) { damageAnywhere(t) }
+func TestCorruption_Anywhere(t *testing.T) { corruptAnywhere(t) }
 
-func damageAnywhere(t tester) {
+func corruptAnywhere(t tester) {
 	frozen, went, all := 0, 0, 0
 	seeds := heavy.Size(400, 20)
 	for seed := range uint64(seeds) {
@@ -188,7 +188,7 @@ func damageAnywhere(t tester) {
 			seed, len(corruptions), corruptions[0].off, corruptions[0].name)
 		b, err := bucket.Open(fs, dir, options)
 		if err != nil {
-			if !errors.Is(err, event.ErrDamaged) {
+			if !errors.Is(err, event.ErrCorrupt) {
 				t.Fatalf("%s: %v", what, err)
 			}
 			all++
@@ -223,8 +223,8 @@ func damageAnywhere(t tester) {
 			must(t, fs.Corrupt(corruptions[i].name, corruptions[i].off, corruptions[i].was))
 		}
 		b = prefix(t, fs, log, uint64(len(log)))
-		if len(b.Holes()) > 0 {
-			t.Fatalf("%s: after a repair: %+v", what, b.Holes())
+		if len(b.CorruptRanges()) > 0 {
+			t.Fatalf("%s: after a repair: %+v", what, b.CorruptRanges())
 		}
 		must(t, b.Close())
 	}
@@ -234,9 +234,9 @@ func damageAnywhere(t tester) {
 	}
 }
 
-// TestDamage_State loses raft.state. It is rebuilt if reserved space proves that the log has its
+// TestCorruption_State loses raft.state. It is rebuilt if reserved space proves that the log has its
 // last segment and ends there, and not if the last segment may have been followed by another one.
-func TestDamage_State(t *testing.T) {
+func TestCorruption_State(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	b := open(t, fs)
 	must(t, b.SaveState(segment.State{Term: 3, Vote: 1}, true))

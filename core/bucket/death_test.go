@@ -206,7 +206,7 @@ func (m *machine) rot(t *rapid.T) {
 	before := image(fs)
 	b, err := bucket.Open(fs, dir, m.o)
 	if err != nil {
-		var d *event.DamageError
+		var d *event.CorruptionError
 		if !errors.As(err, &d) || image(fs) != before {
 			t.Fatalf("bit %d of %s is wrong, the disk has changed or the error is of another kind: %v", bit, name, err)
 		}

@@ -38,9 +38,9 @@ type deletions struct {
 // debt says which deletions concern a segment.
 type debt struct {
 	first   forget.Mark // no record before it has deleted anything that is still in the file; 0: none has at all
-	last    forget.Mark // the last record that has deleted any of its events, swept or not
-	since   int64       // stamp of first; 0 if it is overdue
-	dead    uint64      // events that were trimmed since it was swept
+	last    forget.Mark // the last record that has deleted any of its events, compacted or not
+	since   int64       // commit time of first; 0 if it is overdue
+	dead    uint64      // events that were trimmed since it was compacted
 	expired bool        // an expiry has passed all of it since then
 }
 
@@ -122,7 +122,7 @@ func (b *Bucket) debtOf(number uint64) *debt {
 }
 
 // owe notes that a record deletes something in a segment, and so perhaps reasons in later ones. It returns nil if the
-// segment is swept already.
+// segment is compacted already.
 func (b *Bucket) owe(r *deletion, number uint64) *debt {
 	if i, found := slices.BinarySearch(r.owed, number); !found {
 		r.owed = slices.Insert(r.owed, i, number)
@@ -152,7 +152,7 @@ func (b *Bucket) oweReasons(r *deletion, subjects uint64) {
 func (b *Bucket) oweSegment(r *deletion, number uint64) *debt {
 	o, at := b.debtOf(number), forget.MarkOf(r.at)
 	b.index.Learn(r.at)
-	if o.last = at; at <= b.segs[number-1].swept {
+	if o.last = at; at <= b.segs[number-1].compacted {
 		b.index.Owe(number, index.Debt{First: at}, at) // a file that recovery has made is due, but not overdue
 		return nil
 	}
@@ -193,7 +193,7 @@ func (b *Bucket) oweTrim(r *deletion, f forget.First) {
 		if !own {
 			b.owe(r, number)
 		}
-		if forget.MarkOf(r.at) > b.segs[number-1].swept {
+		if forget.MarkOf(r.at) > b.segs[number-1].compacted {
 			b.debtOf(number).dead += events
 		}
 	}
@@ -239,7 +239,7 @@ func (b *Bucket) firstBehind(
 ) (_ event.Version, failed error) {
 	n := int(hi - lo)
 	isBehind := func(i int) bool {
-		// A lost event is not behind the mark if a later one is not. The steps double, since a hole may be large.
+		// A lost event is not behind the mark if a later one is not. The steps double, since a corrupt range may be large.
 		for step := 0; i+step < n; step = 2*step + 1 {
 			at, err := b.markOf(p, key, lo+event.Version(i+step))
 			if err == nil {
@@ -288,9 +288,9 @@ func (r *recovery) loadDeletions() error {
 	}
 	err := b.replayRecords(own)
 	switch {
-	case errors.Is(err, event.ErrDamaged) && r.from < indexInMemory:
-		return errIndexUnfit // only a recovery that reads all of the log can step over damage
-	case errors.Is(err, event.ErrDamaged):
+	case errors.Is(err, event.ErrCorrupt) && r.from < indexInMemory:
+		return errIndexUnfit // only a recovery that reads all of the log can step over corruption
+	case errors.Is(err, event.ErrCorrupt):
 		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
 	}
 	b.publishDeletions()
@@ -300,7 +300,7 @@ func (r *recovery) loadDeletions() error {
 	return err
 }
 
-// replayRecords adds the records that the state lacks, but for those that are lost in a hole.
+// replayRecords adds the records that the state lacks, but for those that are lost in a corrupt range.
 func (b *Bucket) replayRecords(own event.PartitionID) error {
 	d := &b.deletions
 	next, err := b.NextVersion(own, forget.Stream)

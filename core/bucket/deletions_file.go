@@ -22,7 +22,7 @@ const DeletionsName = "deletions"
 //
 //	records | mark and crc of the last one | hurry | count of rounds | count of segments
 //	for each round: from | to
-//	for each segment: swept | first | last | since | dead | expired
+//	for each segment: compacted | first | last | since | dead | expired
 //
 // Then the state as package forget encodes it, and a crc of 4 bytes over all of that, seeded like raft.state.
 const (
@@ -64,7 +64,8 @@ func (b *Bucket) nextSaving() forget.Work {
 		if o.expired {
 			expired = 1
 		}
-		numbers = append(numbers, uint64(b.segs[i].swept), uint64(o.first), uint64(o.last), uint64(o.since), o.dead, expired)
+		numbers = append(numbers, uint64(b.segs[i].compacted), uint64(o.first), uint64(o.last), uint64(o.since), o.dead,
+			expired)
 	}
 	return &saving{b.fs, b.name(DeletionsName), b.deletionsSeed(), numbers, d.state.Snapshot()}
 }
@@ -85,11 +86,11 @@ func (w *saving) Step(int64) (bool, error) {
 // Abandon implements [forget.Work].
 func (*saving) Abandon() {}
 
-// readDeletions finds out how far the segments are swept, and takes what the file says if that goes with the log.
+// readDeletions finds out how far the segments are compacted, and takes what the file says if that goes with the log.
 func (b *Bucket) readDeletions() error {
 	for _, s := range b.segs {
 		if at := placeOf(packed.LabelOf(s.file)); b.hasRecord(at) {
-			s.swept = forget.MarkOf(at)
+			s.compacted = forget.MarkOf(at)
 		}
 	}
 	data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
@@ -134,9 +135,9 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 		rounds[i] = round{forget.Mark(number()), forget.Mark(number())}
 	}
 	for i := range debts {
-		swept := forget.Mark(number())
+		compacted := forget.Mark(number())
 		debts[i] = debt{forget.Mark(number()), forget.Mark(number()), int64(number()), number(), number() > 0}
-		if now := b.segs[i].swept; now != swept {
+		if now := b.segs[i].compacted; now != compacted {
 			debts[i].restart(now)
 		}
 	}
@@ -147,10 +148,10 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 	return state != nil
 }
 
-// restart says what a segment owes whose file is another one now, and swept up to a record.
-func (o *debt) restart(swept forget.Mark) {
-	if *o = (debt{last: o.last}); o.last > swept {
-		o.first = swept + 1
+// restart says what a segment owes whose file is another one now, and compacted up to a record.
+func (o *debt) restart(compacted forget.Mark) {
+	if *o = (debt{last: o.last}); o.last > compacted {
+		o.first = compacted + 1
 	}
 }
 

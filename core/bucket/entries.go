@@ -19,8 +19,8 @@ func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 	if i == 0 || i > b.lastIndex {
 		return e, at, fmt.Errorf("entry %d: the log holds 1 to %d", i, b.lastIndex)
 	}
-	if h := b.holeAt(i); h != nil {
-		return e, at, h.Damage()
+	if h := b.corruptRangeAt(i); h != nil {
+		return e, at, h.Corruption()
 	}
 	s, off, err := b.locate(i)
 	if err != nil {
@@ -31,7 +31,7 @@ func (b *Bucket) entry(i uint64) (e segment.Entry, at event.Place, err error) {
 		return e, at, err
 	}
 	if e.Index != i {
-		return e, at, &event.DamageError{
+		return e, at, &event.CorruptionError{
 			File: s.reader.Name(), Offset: off, Reason: fmt.Sprintf("entry %d stands where %d is expected", e.Index, i),
 		}
 	}
@@ -90,18 +90,18 @@ func (b *Bucket) locateBy(nearest func(uint64) (uint64, index.Location, error), 
 	return s, at.off, nil
 }
 
-// search finds the frame of entry i behind one that is damaged.
-func (b *Bucket) search(scan *segment.Scanner, damaged place, i uint64) (*logFile, int64, error) {
-	s, off := damaged.file, int64(0)
-	_, err := scan.Search(damaged.off, func(at int64, index uint64) bool {
+// search finds the frame of entry i behind one that is corrupt.
+func (b *Bucket) search(scan *segment.Scanner, corrupt place, i uint64) (*logFile, int64, error) {
+	s, off := corrupt.file, int64(0)
+	_, err := scan.Search(corrupt.off, func(at int64, index uint64) bool {
 		return index == i && at < s.end // a misdirected read or write may show the frame behind the log
 	}, func(at int64, _ segment.Frame) bool {
 		off = at
 		return false
 	})
 	if err == nil && off == 0 {
-		err = &event.DamageError{
-			File: s.reader.Name(), Offset: damaged.off, Reason: fmt.Sprintf("entry %d is not found behind it", i),
+		err = &event.CorruptionError{
+			File: s.reader.Name(), Offset: corrupt.off, Reason: fmt.Sprintf("entry %d is not found behind it", i),
 		}
 	}
 	return s, off, err
@@ -113,14 +113,14 @@ const readMax = 4 << 20
 // Entries appends to dst the entries from lo up to, but not including, hi, as far as their frames
 // have at most maxBytes together, but at least one. It reads whole runs at once, for replicas that
 // lag behind. The caller owns the data of the entries, which may share memory. If an entry can't be
-// read, the result ends before it; if that is lo, the error says why, and a *event.DamageError
+// read, the result ends before it; if that is lo, the error says why, and a *event.CorruptionError
 // names file and offset.
 func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]segment.Entry, error) {
 	if lo == 0 || lo >= hi || hi > b.lastIndex+1 {
 		return dst, fmt.Errorf("%w: entries from %d up to %d: the log holds 1 to %d", event.ErrInvalid, lo, hi, b.lastIndex)
 	}
-	for i := range b.holes {
-		if first := b.holes[i].First; first >= lo {
+	for i := range b.corruptRanges {
+		if first := b.corruptRanges[i].First; first >= lo {
 			hi = min(hi, first)
 		}
 	}
@@ -129,7 +129,7 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 		atOnce = 512
 	}
 	had := len(dst)
-	for i := lo; i < hi && b.holeAt(i) == nil; {
+	for i := lo; i < hi && b.corruptRangeAt(i) == nil; {
 		s := b.segs[b.segmentOf(i)]
 		if i < s.known {
 			_, off, err := b.locate(i)
@@ -162,7 +162,7 @@ func (b *Bucket) Entries(dst []segment.Entry, lo, hi uint64, maxBytes int64) ([]
 	if len(dst) > had {
 		return dst, nil
 	}
-	e, err := b.Entry(lo) // it is large or damaged
+	e, err := b.Entry(lo) // it is large or corrupt
 	if err != nil {
 		return dst, err
 	}
@@ -186,10 +186,10 @@ func (s *logFile) run(i, hi uint64, sizeMax int64) (next uint64, size int64) {
 	return next, size
 }
 
-// holeAt returns the hole that entry i is lost in, or nil.
-func (b *Bucket) holeAt(i uint64) *event.Hole {
-	for n := range b.holes {
-		if h := &b.holes[n]; h.First <= i && i <= h.Last {
+// corruptRangeAt returns the corrupt range that entry i is lost in, or nil.
+func (b *Bucket) corruptRangeAt(i uint64) *event.CorruptRange {
+	for n := range b.corruptRanges {
+		if h := &b.corruptRanges[n]; h.First <= i && i <= h.Last {
 			return h
 		}
 	}

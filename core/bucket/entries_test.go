@@ -64,16 +64,16 @@ func testEntries(t *testing.T, b *bucket.Bucket, log []segment.Entry) {
 	}
 }
 
-// TestEntries_Damage: what comes before a damaged frame is returned, and the frame itself is an
-// error that names the place, whether recovery knows of the damage or not.
-func TestEntries_Damage(t *testing.T) {
+// TestEntries_Corruption: what comes before a corrupt frame is returned, and the frame itself is an
+// error that names the place, whether recovery knows of the corruption or not.
+func TestEntries_Corruption(t *testing.T) {
 	fs, _, log := written(t, 9, 9, 300, true)
 	off := offsetOf(t, fs, log[4])
 	f := func(what string, b *bucket.Bucket) {
 		t.Helper()
 		for lo := uint64(1); lo <= 9; lo++ {
 			got, err := b.Entries(nil, lo, 10, 1<<20)
-			var d *event.DamageError
+			var d *event.CorruptionError
 			switch {
 			case lo == 5 && (!errors.As(err, &d) || d.File != seg1 || d.Offset != off):
 				t.Errorf("%s: entry 5: %v", what, err)
@@ -129,7 +129,7 @@ func BenchmarkEntries(b *testing.B) {
 	}
 }
 
-// The search behind a damaged frame must not take a frame that the disk has put behind the end of the log.
+// The search behind a corrupt frame must not take a frame that the disk has put behind the end of the log.
 func TestEntries_MisplacedBehindTheLog(t *testing.T) {
 	fs, _, log := written(t, 6, 6, 10, true)
 	b := openIndexed(t, fs)
@@ -143,7 +143,7 @@ func TestEntries_MisplacedBehindTheLog(t *testing.T) {
 	must(t, err)
 	_, err = f.WriteAt(data[at[3]:at[4]], int64(len(data)+1024)&^7)
 	must(t, errors.Join(err, f.Sync(), f.Close(), fs.Corrupt(seg1, at[2], make([]byte, at[4]-at[2]))))
-	if got, err := b.Entries(nil, 4, 7, 1<<20); !errors.Is(err, event.ErrDamaged) {
+	if got, err := b.Entries(nil, 4, 7, 1<<20); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("%d entries, %v", len(got), err)
 	}
 }

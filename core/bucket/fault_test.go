@@ -256,7 +256,7 @@ func TestFailedReads(t *testing.T) {
 				must(t, b.Close())
 				break
 			}
-			if !errors.Is(err, vfs.ErrIO) || errors.Is(err, event.ErrDamaged) {
+			if !errors.Is(err, vfs.ErrIO) || errors.Is(err, event.ErrCorrupt) {
 				t.Fatalf("%v %d: %v", kind, n, err)
 			}
 			prefix(t, fs, log, 12)

@@ -17,7 +17,7 @@ type logFile struct {
 	number    uint64
 	seed      uint32
 	base      uint64      // index of its first entry
-	before    uint64      // events in the segments before it; not exact in a log with holes
+	before    uint64      // events in the segments before it; not exact in a log with corrupt ranges
 	known     uint64      // the first entry whose offset is known; locate finds the ones before
 	offsets   []uint32    // of the frame of entry known+i, divided by 8
 	start     int64       // offset of the first frame, after header and table
@@ -27,9 +27,9 @@ type logFile struct {
 	zeroed    int64       // up to here frames or zeros were written since the file was opened
 	stale     bool        // bytes of replaced frames, or of a failed write, follow after end
 	dirty     bool        // changed since the last call of Unsynced
-	full      bool        // takes no more frames: its header is damaged, and start is a guess
+	full      bool        // takes no more frames: its header is corrupt, and start is a guess
 	moved     bool        // the disk has put some of its frames into wrong places, and they are used there
-	swept     forget.Mark // the last record that the file shows, durably
+	compacted forget.Mark // the last record that the file shows, durably
 }
 
 // misfiledSuffix ends the name of a file that is kept although it is not part of the log.

@@ -19,8 +19,8 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// forgetful is a bucket with the streams "a" and "b", whose events take turns in partition 1.
-type forgetful struct {
+// deletingLog is a bucket with the streams "a" and "b", whose events take turns in partition 1.
+type deletingLog struct {
 	*bucket.Bucket
 	t   *testing.T
 	fs  *vfs.Mem
@@ -37,19 +37,19 @@ func keyOf(id string) event.StreamKey { return event.StreamKey{Key: route.HomeOf
 
 func contentOf(id string, v int) []byte { return fmt.Appendf(nil, "secret %s %d.%100s", id, v, "") }
 
-func newForgetful(t *testing.T) *forgetful {
-	f := &forgetful{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
+func newDeletingLog(t *testing.T) *deletingLog {
+	f := &deletingLog{t: t, fs: vfs.NewMem(vfs.MemOptions{})}
 	f.Bucket = open(t, f.fs)
 	t.Cleanup(func() { must(t, f.Close()) })
 	for i := range 2 * eachStream {
 		id := "ab"[i%2:][:1]
 		f.commit(event.Transaction{Key: keyOf(id).Key, Partition: 1,
-			Events: []event.NewEvent{{Stream: id, Name: "n", Payload: contentOf(id, i/2)}}}, segment.Stamp{})
+			Events: []event.NewEvent{{Stream: id, Name: "n", Payload: contentOf(id, i/2)}}}, segment.CommitTime{})
 	}
 	return f
 }
 
-func (f *forgetful) commit(txn event.Transaction, stamp segment.Stamp) {
+func (f *deletingLog) commit(txn event.Transaction, commitTime segment.CommitTime) {
 	i := f.LastIndex() + 1
 	v, err := f.NextVersion(txn.Partition, event.StreamKey{Key: txn.Key, ID: txn.Events[0].Stream})
 	must(f.t, err)
@@ -59,7 +59,7 @@ func (f *forgetful) commit(txn event.Transaction, stamp segment.Stamp) {
 		assigned = append(assigned, event.Assigned{ID: id, Version: v + event.Version(n)})
 	}
 	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: i,
-		Data: stamp.AppendBody(nil, &txn, f.NextSequence(txn.Partition), assigned, i, i-1)}
+		Data: commitTime.AppendBody(nil, &txn, f.NextSequence(txn.Partition), assigned, i, i-1)}
 	must(f.t, f.SaveState(segment.State{Term: 1, Commit: i - 1}, false))
 	must(f.t, f.Append([]segment.Entry{e}))
 	syncAll(f.t, f.fs, f.Bucket)
@@ -68,9 +68,9 @@ func (f *forgetful) commit(txn event.Transaction, stamp segment.Stamp) {
 }
 
 // record commits records, at the time 1000.
-func (f *forgetful) record(records ...forget.Record) {
+func (f *deletingLog) record(records ...forget.Record) {
 	for _, r := range records {
-		f.commit(r.Transaction(partitions), segment.Stamp{Stored: 1000})
+		f.commit(r.Transaction(partitions), segment.CommitTime{Stored: 1000})
 	}
 }
 
@@ -80,35 +80,35 @@ func trim(id string, v event.Version) forget.Record {
 
 var hurry, seal = forget.Record{Kind: forget.Hurry}, forget.Record{Kind: forget.Seal}
 
-// work does all that is due at a time, and returns how many segments were swept.
-func (f *forgetful) work(wall int64) (swept int, err error) {
+// work does all that is due at a time, and returns how many segments were compacted.
+func (f *deletingLog) work(wall int64) (compacted int, err error) {
 	for w := f.NextWork(wall, week); w != nil && err == nil; w = f.NextWork(wall, week) {
 		for first := true; w != nil; first = false {
 			for done := false; !done && err == nil; {
 				done, err = w.Step(500)
 			}
 			if w, err = f.WorkDone(w, err); !first {
-				swept++
+				compacted++
 			}
 		}
 	}
-	return swept, err
+	return compacted, err
 }
 
-func (f *forgetful) wantSwept(wall int64, want int) {
+func (f *deletingLog) wantCompacted(wall int64, want int) {
 	f.t.Helper()
 	if n, err := f.work(wall); n != want || err != nil {
 		f.t.Fatalf("%d segments were swept, want %d: %v", n, want, err)
 	}
 }
 
-func (f *forgetful) reopen() {
+func (f *deletingLog) reopen() {
 	must(f.t, f.Close())
 	f.Bucket = open(f.t, f.fs)
 }
 
 // inFiles says whether any file has the content of an event.
-func (f *forgetful) inFiles(id string, v int) bool {
+func (f *deletingLog) inFiles(id string, v int) bool {
 	names, err := f.fs.List(dir)
 	must(f.t, err)
 	return slices.ContainsFunc(names, func(name string) bool {
@@ -119,7 +119,7 @@ func (f *forgetful) inFiles(id string, v int) bool {
 }
 
 // wantGone checks that just the first events of "a" are trimmed, and whether they are in the files.
-func (f *forgetful) wantGone(n int, swept bool) {
+func (f *deletingLog) wantGone(n int, compacted bool) {
 	f.t.Helper()
 	positions, err := f.PartitionPositions(nil, 1, 0, event.NoVersion, 2*eachStream, false)
 	must(f.t, err)
@@ -132,8 +132,8 @@ func (f *forgetful) wantGone(n int, swept bool) {
 			f.t.Fatalf("version %d of %s is read as %+v", ev.Version, ev.Stream, ev)
 		}
 	}
-	through, why := f.Swept()
-	if (through == forget.MarkOf(f.End())) != swept || (why == "") != swept || f.inFiles("a", 0) == swept ||
+	through, why := f.Compacted()
+	if (through == forget.MarkOf(f.End())) != compacted || (why == "") != compacted || f.inFiles("a", 0) == compacted ||
 		!f.inFiles("b", 0) || len(positions) != 2*eachStream {
 		f.t.Fatalf("swept through %x of %x, %q; in the files: %v", through, forget.MarkOf(f.End()), why, f.inFiles("a", 0))
 	}

@@ -8,32 +8,32 @@ import (
 	"sierradb/core/segment"
 )
 
-// A hole is a run of committed entries that can't be read. Recovery steps over it, and then
+// A corrupt range is a run of committed entries that can't be read. Recovery steps over it, and then
 // finds out what was lost: the next frame of a partition, or the table of the next segment, says
 // with which sequence the partition goes on. A partition without such a proof is suspect: its
 // latest events may be lost. Partitions that lost events, or are suspect, take no appends,
-// because the next sequence, a version or the id of a retried event may be in the hole.
+// because the next sequence, a version or the id of a retried event may be in the corrupt range.
 
 //
 // An operator can give up the lost entries. Their partitions then go on like any other.
 
-// Holes returns the damaged places that recovery stepped over, in the order of the log, without those that
+// CorruptRanges returns the corrupt places that recovery stepped over, in the order of the log, without those that
 // are given up.
-func (b *Bucket) Holes() []event.Hole {
-	return slices.DeleteFunc(slices.Clone(b.holes), func(h event.Hole) bool { return h.Accepted })
+func (b *Bucket) CorruptRanges() []event.CorruptRange {
+	return slices.DeleteFunc(slices.Clone(b.corruptRanges), func(h event.CorruptRange) bool { return h.Accepted })
 }
 
 // IsWhole says whether no entry is lost, given up or not.
-func (b *Bucket) IsWhole() bool { return len(b.holes) == 0 }
+func (b *Bucket) IsWhole() bool { return len(b.corruptRanges) == 0 }
 
 // Frozen returns why the bucket takes no appends until its files are repaired, or nil. Nothing is
 // written then; what was applied can be read.
 func (b *Bucket) Frozen() error { return b.frozen }
 
-// Hole returns the damage that cost partition p events, or may have; nil if it has all of them.
+// CorruptRange returns the corruption that cost partition p events, or may have; nil if it has all of them.
 // atEnd says that events may be missing after the last known one.
-func (b *Bucket) Hole(p event.PartitionID) (damage error, atEnd bool) {
-	if len(b.holes) == 0 {
+func (b *Bucket) CorruptRange(p event.PartitionID) (corruption error, atEnd bool) {
+	if len(b.corruptRanges) == 0 {
 		return nil, false
 	}
 	return b.index.Lost(p), b.suspect(p)
@@ -44,35 +44,37 @@ func (b *Bucket) suspect(p event.PartitionID) bool {
 	return b.suspects != nil && b.suspects[p] != 0
 }
 
-// addHole notes that the entries up to last are lost. All entries before them are applied.
-func (b *Bucket) addHole(h event.Hole) {
-	b.holes = append(b.holes, h)
-	b.indexHoles = append(b.indexHoles, b.index.AddHole(h.Damage(), h.Accepted))
+// addCorruptRange notes that the entries up to last are lost. All entries before them are applied.
+func (b *Bucket) addCorruptRange(h event.CorruptRange) {
+	b.corruptRanges = append(b.corruptRanges, h)
+	b.indexCorruptRanges = append(b.indexCorruptRanges, b.index.AddCorruptRange(h.Corruption(), h.Accepted))
 	if b.suspects == nil {
 		b.suspects = make([]int32, len(b.nextSequences))
 	}
 	for p, n := range b.suspects {
-		if p == b.opts.Partitions && !b.isStamped() {
+		if p == b.opts.Partitions && !b.hasCommitTimes() {
 			continue // it never had an event, and older programs must not find it in a table
 		}
-		if n == 0 || !h.Accepted && b.holes[n-1].Accepted { // else events are missing since an earlier one
-			b.suspects[p] = int32(len(b.holes))
+		if n == 0 || !h.Accepted && b.corruptRanges[n-1].Accepted { // else events are missing since an earlier one
+			b.suspects[p] = int32(len(b.corruptRanges))
 		}
 	}
 }
 
-// severalHoles is the error of events that were lost in one of several holes: the first is that of the error.
-type severalHoles struct {
-	*event.DamageError
+// severalCorruptRanges is the error of events that were lost in one of several corrupt ranges: the first is that of the
+// error.
+type severalCorruptRanges struct {
+	*event.CorruptionError
 	last int
 }
 
-func (e *severalHoles) Unwrap() error { return e.DamageError }
+func (e *severalCorruptRanges) Unwrap() error { return e.CorruptionError }
 
-// holesFrom returns how the index names the holes from one on, up to the last so far.
-func (b *Bucket) holesFrom(first int) int {
-	last := len(b.holes) - 1
-	return b.index.JoinHoles(b.indexHoles[first], b.indexHoles[last], &severalHoles{b.holes[first].Damage(), last})
+// corruptRangesFrom returns how the index names the corrupt ranges from one on, up to the last so far.
+func (b *Bucket) corruptRangesFrom(first int) int {
+	last := len(b.corruptRanges) - 1
+	return b.index.JoinCorruptRanges(b.indexCorruptRanges[first], b.indexCorruptRanges[last],
+		&severalCorruptRanges{b.corruptRanges[first].Corruption(), last})
 }
 
 // goesOnWith says whether the next event of p can have sequence next. If p is suspect, this is
@@ -90,8 +92,8 @@ func (b *Bucket) goesOnWith(p event.PartitionID, next event.Sequence) bool {
 	}
 	h := int(b.suspects[p]) - 1
 	b.suspects[p] = 0
-	b.holes[h].Lost = append(b.holes[h].Lost, event.LostEvents{Partition: p, First: have, Last: next - 1})
-	b.index.Lose(p, next, b.holesFrom(h))
+	b.corruptRanges[h].Lost = append(b.corruptRanges[h].Lost, event.LostEvents{Partition: p, First: have, Last: next - 1})
+	b.index.Lose(p, next, b.corruptRangesFrom(h))
 	b.nextSequences[p] = next
 	return true
 }
@@ -117,20 +119,20 @@ func (b *Bucket) tableContinues(table []segment.NextSequence, adopt bool) bool {
 	return len(table) == 0
 }
 
-// closeHoles notes which partitions are still suspect at the end of the log.
-func (b *Bucket) closeHoles() {
+// closeCorruptRanges notes which partitions are still suspect at the end of the log.
+func (b *Bucket) closeCorruptRanges() {
 	for p, n := range b.suspects {
 		if n == 0 {
 			continue
 		}
-		if h := &b.holes[n-1]; h.Accepted {
+		if h := &b.corruptRanges[n-1]; h.Accepted {
 			b.suspects[p] = 0
 		} else {
 			h.Unsure = append(h.Unsure, event.PartitionID(p))
-			b.index.Lose(event.PartitionID(p), 0, b.holesFrom(int(n)-1))
+			b.index.Lose(event.PartitionID(p), 0, b.corruptRangesFrom(int(n)-1))
 		}
 	}
-	b.report.Holes = b.Holes()
+	b.report.Holes = b.CorruptRanges()
 }
 
 // freeze makes the bucket read-only until its files are repaired.
@@ -141,6 +143,6 @@ func (b *Bucket) freeze(why error) {
 }
 
 // errFrozen is what appends to a frozen bucket are told.
-func errFrozen(h *event.Hole) error {
-	return fmt.Errorf("the log can't be continued before it is repaired: %w", h.Damage())
+func errFrozen(h *event.CorruptRange) error {
+	return fmt.Errorf("the log can't be continued before it is repaired: %w", h.Corruption())
 }

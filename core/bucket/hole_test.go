@@ -10,9 +10,9 @@ import (
 	"sierradb/vfs"
 )
 
-// TestReserve_Hole: after a power cut a file may be longer than the space that
+// TestReserve_CorruptRange: after a power cut a file may be longer than the space that
 // it has. What Reserve promises can be written all the same.
-func TestReserve_Hole(t *testing.T) {
+func TestReserve_CorruptRange(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	o := options
 	o.SegmentSize = 64 << 10
@@ -25,14 +25,14 @@ func TestReserve_Hole(t *testing.T) {
 	must(t, b.Append([]segment.Entry{fill}))
 	syncAll(t, fs, b)
 	must(t, b.Append(newScript(2, nil).batch(2, 1, 400)))
-	holes := 0
+	corruptRanges := 0
 	for seed := range uint64(100) {
 		c := fs.Clone()
 		c.PowerCut(actor.NewRand(seed), vfs.CutKeepsSubset)
 		b, err := bucket.Open(c, dir, o)
 		must(t, err)
 		if data, err := c.ReadFile(seg1); err == nil && b.LastIndex() == 1 && len(data) > 4200 {
-			holes++
+			corruptRanges++
 		}
 		must(t, b.Reserve(1, 200))
 		c.SetCapacity(c.Used())
@@ -44,14 +44,14 @@ func TestReserve_Hole(t *testing.T) {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 	}
-	if holes < 5 {
-		t.Fatalf("only %d files are longer than their space", holes)
+	if corruptRanges < 5 {
+		t.Fatalf("only %d files are longer than their space", corruptRanges)
 	}
 }
 
-// TestHole_Terms loses entries in the middle of a log whose term changes there, or doesn't. Nobody can tell the terms
-// of lost entries then: a leader that guessed would take a follower's old entry for the one that was committed.
-func TestHole_Terms(t *testing.T) {
+// TestCorruptRange_Terms loses entries in the middle of a log whose term changes there, or doesn't. Nobody can tell the
+// terms of lost entries then: a leader that guessed would take a follower's old entry for the one that was committed.
+func TestCorruptRange_Terms(t *testing.T) {
 	for _, next := range []uint64{1, 2} { // term of the entries from 4 on
 		fs := vfs.NewMem(vfs.MemOptions{})
 		b := open(t, fs)
@@ -70,8 +70,8 @@ func TestHole_Terms(t *testing.T) {
 		must(t, b.Close())
 		must(t, fs.Corrupt(seg1, offsetOf(t, fs, log[2]), make([]byte, 600))) // 3 and 4
 		b = open(t, fs)
-		if len(b.Holes()) != 1 {
-			t.Fatalf("%d holes", len(b.Holes()))
+		if len(b.CorruptRanges()) != 1 {
+			t.Fatalf("%d holes", len(b.CorruptRanges()))
 		}
 		for i := uint64(1); i <= 8; i++ {
 			term, known := b.Term(i)
@@ -83,22 +83,22 @@ func TestHole_Terms(t *testing.T) {
 	}
 }
 
-// TestHole_Second: the only event of a partition is lost behind another hole. Whoever has read up to the place between
-// them hears of it, and the partition takes no appends, even if the first hole is given up.
-func TestHole_Second(t *testing.T) {
+// TestCorruptRange_Second: the only event of a partition is lost behind another corrupt range. Whoever has read up to
+// the place between them hears of it, and the partition takes no appends, even if the first corrupt range is given up.
+func TestCorruptRange_Second(t *testing.T) {
 	for _, accept := range []bool{false, true} {
 		for seed := uint64(0); ; seed++ {
 			if seed == 100 {
 				t.Fatal("no script has a partition with one event")
 			}
-			if secondHole(t, seed, accept) {
+			if secondCorruptRange(t, seed, accept) {
 				break
 			}
 		}
 	}
 }
 
-func secondHole(t *testing.T, seed uint64, accept bool) (found bool) {
+func secondCorruptRange(t *testing.T, seed uint64, accept bool) (found bool) {
 	t.Helper()
 	fs := vfs.NewMem(vfs.MemOptions{})
 	b := open(t, fs)
@@ -127,7 +127,7 @@ func secondHole(t *testing.T, seed uint64, accept bool) (found bool) {
 	}
 	b = open(t, fs)
 	between := b.PositionOf(3).Place(0)
-	why, _ := b.Hole(lost)
+	why, _ := b.CorruptRange(lost)
 	if behind, known := b.Behind(why, between); why == nil || !known || behind.Compare(between) <= 0 {
 		t.Errorf("partition %d has lost entry 4: %v, to go on behind %+v", lost, why, behind)
 	}

@@ -22,7 +22,7 @@ const (
 	indexInMemory                     // from the log, and all of it stays in memory: only then it can tell what is lost
 )
 
-// errIndexUnfit says that the index files don't go with the log, or that the log is damaged and the index isn't in
+// errIndexUnfit says that the index files don't go with the log, or that the log is corrupt and the index isn't in
 // memory.
 var errIndexUnfit = errors.New("the index does not fit the log")
 
@@ -77,10 +77,10 @@ func (r *recovery) indexedBeyondLog() (entry uint64) {
 }
 
 // skipIndexed lets recovery begin behind the entries that the index files have. They say what the log has up to there;
-// its last frame and the names of the segments show that it is the same log. What is damaged there is found when it is
+// its last frame and the names of the segments show that it is the same log. What is corrupt there is found when it is
 // read.
 //
-// A reader that changes nothing is there to find damage, so it reads everything.
+// A reader that changes nothing is there to find corruption, so it reads everything.
 func (r *recovery) skipIndexed() error {
 	b, c := r.b, r.b.index.Sealed()
 	if c.Entry == 0 || b.opts.ReadOnly || b.opts.Hooks.Buggify("recovery/read-all") {
@@ -144,7 +144,7 @@ func (r *recovery) skipIndexed() error {
 }
 
 // checkEnds compares the last entry of each index file with the log, since a file can be one of another history: a
-// backup that was interrupted may leave it. An entry that is damaged says nothing.
+// backup that was interrupted may leave it. An entry that is corrupt says nothing.
 func (b *Bucket) checkEnds() error {
 	ends, segments := b.index.Ends()
 	for i, end := range ends {
@@ -152,7 +152,7 @@ func (b *Bucket) checkEnds() error {
 		if err == nil && crc != end.CRC {
 			return errIndexUnfit
 		}
-		if err != nil && !errors.Is(err, event.ErrDamaged) {
+		if err != nil && !errors.Is(err, event.ErrCorrupt) {
 			return err
 		}
 	}
@@ -249,7 +249,7 @@ func (b *Bucket) isAsIndexed() bool {
 }
 
 // NextIndexJob returns work on index files that is to be done, nil if there is none. merges says whether that may be
-// something that can wait: files are merged, and one that is damaged is made anew. Another goroutine can do it; then it
+// something that can wait: files are merged, and one that is corrupt is made anew. Another goroutine can do it; then it
 // is given back with IndexJobDone.
 func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 	if b.failed != nil || b.opts.ReadOnly {
@@ -261,7 +261,7 @@ func (b *Bucket) NextIndexJob(merges bool) *index.Job {
 		}
 		return j
 	}
-	if before, found := b.index.Damaged(); found && !b.suspected {
+	if before, found := b.index.Corrupt(); found && !b.suspected {
 		b.opts.Hooks.Sometimes("index: a damaged file is made anew")
 		return b.index.Remake(b.reread(before))
 	}
@@ -298,7 +298,7 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 // raft.state says that its entries are committed.
 func (b *Bucket) IndexJobDone(j *index.Job) error {
 	err := b.index.Done(j)
-	if j.Hopeless() && !b.several() { // else another replica has what is damaged, and the next try may succeed
+	if j.Hopeless() && !b.several() { // else another replica has what is corrupt, and the next try may succeed
 		err = errors.Join(err, b.markSuspect())
 	}
 	written := b.index.Written()

@@ -43,7 +43,7 @@ func doJobs(b *bucket.Bucket) (n int, errs error) {
 	return n, errs
 }
 
-// TestIndex_MadeAnew damages a block of each index file. Lookups fail with the file's name, and work again once the
+// TestIndex_MadeAnew corrupts a block of each index file. Lookups fail with the file's name, and work again once the
 // file was made anew from the log, also if there is no room for all in one table. Entries without events end the log.
 func TestIndex_MadeAnew(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
@@ -72,7 +72,7 @@ func TestIndex_MadeAnew(t *testing.T) {
 		must(t, fs.FlipBit(files[0], 100, 1))
 		id := events(log[0])[0].ID
 		_, _, err = b.Find(id, events(log[0])[0].Partition, false)
-		var d *event.DamageError
+		var d *event.CorruptionError
 		if !errors.As(err, &d) || d.File != files[0] {
 			t.Fatalf("a lookup in a damaged index file returned %v", err)
 		}
@@ -95,9 +95,9 @@ func TestIndex_MadeAnew(t *testing.T) {
 	}
 }
 
-// TestIndex_DamagedParts damages each block behind the records before a start. If the file still says what it covers,
+// TestIndex_CorruptParts corrupts each block behind the records before a start. If the file still says what it covers,
 // the start does not read that again; if not, it does. In both cases everything can be read in the end.
-func TestIndex_DamagedParts(t *testing.T) {
+func TestIndex_CorruptParts(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
 	file := indexFiles(t, whole)[0]
@@ -121,23 +121,23 @@ func TestIndex_DamagedParts(t *testing.T) {
 	}
 }
 
-// TestIndex_Hopeless damages the log, too: then the file can't be made anew, and the next start reads all of the log.
+// TestIndex_Hopeless corrupts the log, too: then the file can't be made anew, and the next start reads all of the log.
 func TestIndex_Hopeless(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
 	b := openIndexed(t, fs)
 	files := indexFiles(t, fs)
 	must(t, fs.FlipBit(seg1, offsetOf(t, fs, log[4])+100, 1))
-	b.Distrust(&event.DamageError{File: files[0]})
+	b.Distrust(&event.CorruptionError{File: files[0]})
 	_, err := doJobs(b)
-	if !errors.Is(err, event.ErrDamaged) {
+	if !errors.Is(err, event.ErrCorrupt) {
 		t.Fatalf("a damaged log was indexed: %v", err)
 	}
 	if after := indexFiles(t, fs); !slices.Equal(after, files) {
 		t.Errorf("the index files are %v now, not %v", after, files)
 	}
 	must(t, b.Close())
-	if b = open(t, fs); len(b.Holes()) != 1 {
-		t.Errorf("the next start found the holes %v, want one", b.Holes())
+	if b = open(t, fs); len(b.CorruptRanges()) != 1 {
+		t.Errorf("the next start found the holes %v, want one", b.CorruptRanges())
 	}
 }
 
@@ -193,7 +193,7 @@ func TestIndex_MadeAnewOnFullDisk(t *testing.T) {
 	data, err := fs.ReadFile(file)
 	must(t, err)
 	fs.SetCapacity(fs.Used() + uint64(len(data))*11/4)
-	b.Distrust(&event.DamageError{File: file})
+	b.Distrust(&event.CorruptionError{File: file})
 	if _, err := doJobs(b); err != nil {
 		t.Error(err)
 	}

@@ -41,8 +41,9 @@ func (b *Bucket) Broken() string {
 		return fmt.Sprintf("the last segment goes on at %d behind %d", b.segs[n-1].nextIndex(), b.lastIndex)
 	case b.applied > 0 && b.segmentOf(b.applied) != b.appliedSeg:
 		return fmt.Sprintf("entry %d is in segment %d, not %d", b.applied, b.segmentOf(b.applied), b.appliedSeg)
-	case len(b.holes) != len(b.indexHoles) || (b.suspects == nil) != (len(b.holes) == 0):
-		return fmt.Sprintf("%d holes, %d in the index, suspects %v", len(b.holes), len(b.indexHoles), b.suspects)
+	case len(b.corruptRanges) != len(b.indexCorruptRanges) || (b.suspects == nil) != (len(b.corruptRanges) == 0):
+		return fmt.Sprintf("%d holes, %d in the index, suspects %v", len(b.corruptRanges), len(b.indexCorruptRanges),
+			b.suspects)
 	}
 	return ""
 }

@@ -16,22 +16,22 @@ import (
 // What readers, and the leader that applies rules, ask about deletions.
 
 // FirstVersion returns the first version of a stream that is kept, or next, which is that of its next event. It may
-// be lower with an error, and beside a hole, which hides whether an event has expired.
+// be lower with an error, and beside a corrupt range, which hides whether an event has expired.
 func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next event.Version) (event.Version, error) {
 	if !b.deletions.state.Any() {
 		return 0, nil
 	}
 	first, err := b.firstBelow(p, key, next)
-	return first, b.unlessHole(err)
+	return first, b.unlessCorruptRange(err)
 }
 
 // FirstBehind returns the first version of a stream from first on that stands behind a mark, or next, which is that of
-// its next event. Like FirstVersion, it may be lower with an error, and beside a hole.
+// its next event. Like FirstVersion, it may be lower with an error, and beside a corrupt range.
 func (b *Bucket) FirstBehind(
 	p event.PartitionID, key event.StreamKey, first, next event.Version, mark forget.Mark,
 ) (event.Version, error) {
 	first, err := b.firstBehind(p, key, first, next, mark)
-	return first, b.unlessHole(err)
+	return first, b.unlessCorruptRange(err)
 }
 
 // gone returns what tells the index which streams have no event left, or nil if all have.
@@ -46,8 +46,8 @@ func (b *Bucket) gone() index.Gone {
 	}
 }
 
-// unlessHole returns the error of a search in the index, unless a hole explains it.
-func (b *Bucket) unlessHole(err error) error {
+// unlessCorruptRange returns the error of a search in the index, unless a corrupt range explains it.
+func (b *Bucket) unlessCorruptRange(err error) error {
 	if !b.IsWhole() && !errors.Is(err, vfs.ErrIO) {
 		return nil
 	}
@@ -67,7 +67,7 @@ func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed er
 	first := event.Sequence(sort.Search(int(b.NextSequence(p)), func(n int) bool {
 		found, err := b.PartitionPositions(room[:0], p, uint64(n), uint64(n), 1, false)
 		if len(found) == 0 {
-			whole, failed = false, cmp.Or(failed, b.unlessHole(err))
+			whole, failed = false, cmp.Or(failed, b.unlessCorruptRange(err))
 		}
 		return len(found) == 0 || forget.MarkOf(found[0].Place(0)) > through
 	}))
@@ -89,7 +89,7 @@ func (b *Bucket) DeletionBytes() int64 { return b.deletions.state.Bytes() }
 // Deletions returns what tells the fate of events, also to other goroutines.
 func (b *Bucket) Deletions() *forget.Current { return b.deletions.current }
 
-// Hurried returns where the last record stands that asks for a sweep at once.
+// Hurried returns where the last record stands that asks for a compaction at once.
 func (b *Bucket) Hurried() forget.Mark { return b.deletions.hurry }
 
 // Expiry returns what a prefix loses if all goes that was stored before a time, and false if that is nothing new.

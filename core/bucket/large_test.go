@@ -13,7 +13,7 @@ import (
 )
 
 // TestRecover_Large recovers frames that are larger than a read and lie across
-// reads, and finds damage in front of them by what they name.
+// reads, and finds corruption in front of them by what they name.
 func TestRecover_Large(t *testing.T) {
 	heavy.Skip(t)
 	o := options
@@ -56,7 +56,7 @@ func TestRecover_Large(t *testing.T) {
 		must(t, c.FlipBit(seg1, int64(off), uint8(r.Intn(8))))
 		b, err := bucket.Open(c, dir, o)
 		must(t, err)
-		h := b.Holes()
+		h := b.CorruptRanges()
 		if len(h) != 1 || h[0].File != seg1 || h[0].Offset > int64(off) || h[0].First != h[0].Last && b.Frozen() == nil {
 			t.Fatalf("byte %d is damaged: %+v", off, h)
 		}

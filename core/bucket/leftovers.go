@@ -64,8 +64,8 @@ func findLeftovers(fs vfs.FS, dir string) (dirs []string, why string) {
 	return dirs, ""
 }
 
-// NamesMisfiled says whether an answer of Leftovers or [Bucket.Swept] is about a misfiled segment. That may have the
-// events of any bucket.
+// NamesMisfiled says whether an answer of Leftovers or [Bucket.Compacted] is about a misfiled segment. That may have
+// the events of any bucket.
 func NamesMisfiled(why string) bool { return strings.Contains(why, misfiledSuffix+" ") }
 
 // notLooked stands for what Leftovers says until it was asked.

@@ -14,7 +14,7 @@ import (
 func (b *Bucket) NextSequence(p event.PartitionID) event.Sequence { return b.index.NextSequence(p) }
 
 // NextVersion returns the version of the next event of a stream, counting applied entries
-// only. With an error it is the lowest that is possible: later events may be lost in a hole.
+// only. With an error it is the lowest that is possible: later events may be lost in a corrupt range.
 // key.ID is not kept.
 func (b *Bucket) NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error) {
 	return b.index.NextVersion(p, key)
@@ -22,7 +22,7 @@ func (b *Bucket) NextVersion(p event.PartitionID, key event.StreamKey) (event.Ve
 
 // Find returns the position of the event with an id. It looks in partition p or, if any is
 // set, in all partitions of the bucket; if several have the id, the lowest partition wins. An
-// error says that the event is not found and may be lost in a hole.
+// error says that the event is not found and may be lost in a corrupt range.
 func (b *Bucket) Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Position, bool, error) {
 	at, ok, err := b.index.Find(id, p, any)
 	if !ok {
@@ -33,7 +33,7 @@ func (b *Bucket) Find(id uuid.UUID, p event.PartitionID, any bool) (segment.Posi
 
 // StreamPositions appends to dst the positions of the events of a stream with versions from to
 // to: at most limit, in ascending order or, if reverse is set, in descending order. They end
-// before the first event that is lost in a hole, and the error names that.
+// before the first event that is lost in a corrupt range, and the error names that.
 func (b *Bucket) StreamPositions(
 	dst []segment.Position, p event.PartitionID, key event.StreamKey, from, to uint64, limit int, reverse bool,
 ) (_ []segment.Position, err error) {
@@ -93,11 +93,11 @@ func (b *Bucket) Transaction(pos segment.Position) (segment.Stored, error) {
 		return segment.Stored{}, err
 	}
 	if state := b.deletions.state; state.Any() {
-		e, _, _ = segment.Sweep(&segment.Frame{Entry: e}, pos.Place(0), state, b.keys) // the next line finds its error, too
+		e, _, _ = segment.Compact(&segment.Frame{Entry: e}, pos.Place(0), state, b.keys) // the next line finds its error, too
 	}
 	body, err := segment.DecodeBody(e.Index, e.Data)
 	if err != nil {
-		return segment.Stored{}, &event.DamageError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
+		return segment.Stored{}, &event.CorruptionError{File: pos.Segment.Name(), Offset: pos.Offset, Reason: err.Error()}
 	}
 	pos.Item = uint16(body.Count - 1)
 	return segment.Stored{Body: body, Term: e.Term, Behind: pos.Place(segment.FrameCRC(frame))}, nil

@@ -16,10 +16,10 @@ import (
 	"sierradb/vfs"
 )
 
-// TestDamage_MisplacedWrite lets the disk put a write, or a sector of it, into a wrong place, while the
+// TestCorruption_MisplacedWrite lets the disk put a write, or a sector of it, into a wrong place, while the
 // log grows. The next start, and verify, find valid frames there. They give up no entry whose frame is
 // whole where it belongs.
-func TestDamage_MisplacedWrite(t *testing.T) { misplacedWrite(t, heavy.Size[uint64](1500, 100)) }
+func TestCorruption_MisplacedWrite(t *testing.T) { misplacedWrite(t, heavy.Size[uint64](1500, 100)) }
 
 func misplacedWrite(t tester, seeds uint64) {
 	stepped, frozen := 0, 0
@@ -55,11 +55,11 @@ func misplacedWrite(t tester, seeds uint64) {
 		must(t, errors.Join(b.Close(), same.Close()))
 		hit := hitEntries(t, fs, twin)
 		b, err = bucket.Open(fs, dir, o)
-		if errors.Is(err, event.ErrDamaged) {
+		if errors.Is(err, event.ErrCorrupt) {
 			continue // the beginning of the log is lost, and nothing proves where it goes on
 		}
 		must(t, err)
-		if len(b.Holes()) > 0 {
+		if len(b.CorruptRanges()) > 0 {
 			stepped++
 		}
 		if b.Frozen() != nil {
@@ -72,18 +72,18 @@ func misplacedWrite(t tester, seeds uint64) {
 			}
 			if err != nil && !hit[uint64(i)+1] {
 				t.Fatalf("seed %d: %s: entry %d of %d is whole, and given up: %v; holes %+v, hit %v",
-					seed, what, i+1, len(log), err, b.Holes(), hit)
+					seed, what, i+1, len(log), err, b.CorruptRanges(), hit)
 			}
 		}
 		must(t, b.Close())
 		rep, err := inspect.Verify(fs,
 			core.Identity{Salt: salt, Buckets: 2, Partitions: partitions, SegmentSize: o.SegmentSize}, options.Bucket, nil)
 		must(t, err)
-		for _, d := range rep.Damage {
+		for _, d := range rep.Corruption {
 			for e := d.First; e <= d.Last && d.Segment > 0; e++ {
 				if !hit[e] {
 					t.Fatalf("seed %d: %s: entry %d of %d is whole, and verify says that it is damaged: %+v, hit %v",
-						seed, what, e, len(log), rep.Damage, hit)
+						seed, what, e, len(log), rep.Corruption, hit)
 				}
 			}
 		}
@@ -94,10 +94,10 @@ func misplacedWrite(t tester, seeds uint64) {
 	}
 }
 
-// TestDamage_TwoMisplacedWrites lets the disk put two small writes that follow each other into the
+// TestCorruption_TwoMisplacedWrites lets the disk put two small writes that follow each other into the
 // middle of earlier entries, in their order. They look as if the log went on there, but the second would
 // have to stand right behind the first. Entry 4, between them, is whole: it was given up once.
-func TestDamage_TwoMisplacedWrites(t *testing.T) {
+func TestCorruption_TwoMisplacedWrites(t *testing.T) {
 	fs, at := separateWrites(t, []int{900, 900, 900, 900, 0, 0, 900}, nil)
 	data, err := fs.ReadFile(seg1)
 	must(t, err)
@@ -109,9 +109,9 @@ func TestDamage_TwoMisplacedWrites(t *testing.T) {
 	wholeEntries(t, fs, []bool{true, false, false, true, false, false, true})
 }
 
-// TestDamage_MisplacedBesideAnother lets the disk put two later writes into one earlier entry. The second looked like
-// the proof that the log goes on behind the first, and entries 3 to 5 were given up.
-func TestDamage_MisplacedBesideAnother(t *testing.T) {
+// TestCorruption_MisplacedBesideAnother lets the disk put two later writes into one earlier entry. The second looked
+// like the proof that the log goes on behind the first, and entries 3 to 5 were given up.
+func TestCorruption_MisplacedBesideAnother(t *testing.T) {
 	fs, at := separateWrites(t, []int{900, 900, 900, 900, 900, 0, 0, 0, 900}, nil)
 	data, err := fs.ReadFile(seg1)
 	must(t, err)
@@ -124,9 +124,9 @@ func TestDamage_MisplacedBesideAnother(t *testing.T) {
 	wholeEntries(t, fs, []bool{true, false, true, true, true, false, true, false, true})
 }
 
-// TestDamage_WentOnBehind lets the disk put entry 4 behind the end of the log, where a server found it at a start and
-// went on in term 2. An older entry 5 stands in its right place. A later start took that one, and cut the other.
-func TestDamage_WentOnBehind(t *testing.T) {
+// TestCorruption_WentOnBehind lets the disk put entry 4 behind the end of the log, where a server found it at a start
+// and went on in term 2. An older entry 5 stands in its right place. A later start took that one, and cut the other.
+func TestCorruption_WentOnBehind(t *testing.T) {
 	sizes := []int{900, 900, 900, 0, 0}
 	fs, at := separateWrites(t, sizes, nil)
 	twin, _ := separateWrites(t, sizes[:4], nil)
@@ -147,15 +147,15 @@ func TestDamage_WentOnBehind(t *testing.T) {
 	must(t, errors.Join(err, f.Sync(), f.Close()))
 	b, err = bucket.Open(fs, dir, roomy())
 	must(t, err)
-	if term, ok := b.Term(5); !ok || term != 2 || b.LastIndex() != 5 || len(b.Holes()) > 0 {
-		t.Errorf("entry 5 has term %d, of %d; holes %+v", term, b.LastIndex(), b.Holes())
+	if term, ok := b.Term(5); !ok || term != 2 || b.LastIndex() != 5 || len(b.CorruptRanges()) > 0 {
+		t.Errorf("entry 5 has term %d, of %d; holes %+v", term, b.LastIndex(), b.CorruptRanges())
 	}
 	must(t, b.Close())
 }
 
-// TestDamage_MisplacedBehindTheEnd: entry 3 is lost, and the disk has put entry 4 behind entry 5. A start that went on
-// behind 4 would write what the next start cuts off. So it goes on at 5, or not at all if 4 may be uncommitted.
-func TestDamage_MisplacedBehindTheEnd(t *testing.T) {
+// TestCorruption_MisplacedBehindTheEnd: entry 3 is lost, and the disk has put entry 4 behind entry 5. A start that went
+// on behind 4 would write what the next start cuts off. So it goes on at 5, or not at all if 4 may be uncommitted.
+func TestCorruption_MisplacedBehindTheEnd(t *testing.T) {
 	for _, named := range []uint64{4, 3} { // the commit index in entry 5
 		fs, at := separateWrites(t, []int{900, 900, 900}, nil)
 		b, err := bucket.Open(fs, dir, roomy())
@@ -183,10 +183,10 @@ func TestDamage_MisplacedBehindTheEnd(t *testing.T) {
 	}
 }
 
-// TestDamage_MisplacedIntoZeros lets the disk put a small write into the payload of an earlier event, which is mostly
-// zeros. They look like the place of the events behind it, which were given up once. But the head of the damaged
+// TestCorruption_MisplacedIntoZeros lets the disk put a small write into the payload of an earlier event, which is
+// mostly zeros. They look like the place of the events behind it, which were given up once. But the head of the corrupt
 // event's frame says where the log goes on.
-func TestDamage_MisplacedIntoZeros(t *testing.T) {
+func TestCorruption_MisplacedIntoZeros(t *testing.T) {
 	fs, at := separateWrites(t, []int{0, 20_000, 0, 0, 0, 0, 0}, func(e segment.Entry) {
 		if len(e.Data) > 20_000 {
 			clear(e.Data[2000:18_000])
@@ -199,9 +199,9 @@ func TestDamage_MisplacedIntoZeros(t *testing.T) {
 	wholeEntries(t, fs, []bool{true, false, true, true, true, false, true})
 }
 
-// TestDamage_MisplacedBesideALostWrite lets the disk lose a sector of entry 2, and put entries 3 and 5 into it. The
+// TestCorruption_MisplacedBesideALostWrite lets the disk lose a sector of entry 2, and put entries 3 and 5 into it. The
 // blank sector looks like the place of entry 4, but entry 6 stands where it must if 5 belongs behind 4.
-func TestDamage_MisplacedBesideALostWrite(t *testing.T) {
+func TestCorruption_MisplacedBesideALostWrite(t *testing.T) {
 	fs, at := separateWrites(t, []int{0, 4000, 0, 0, 0, 0}, nil)
 	data, err := fs.ReadFile(seg1)
 	must(t, err)
@@ -216,14 +216,14 @@ func TestDamage_MisplacedBesideALostWrite(t *testing.T) {
 }
 
 // A reader who went on at the offset where a frame belongs would get it again.
-func TestDamage_PositionOfAMisplacedFrame(t *testing.T) {
+func TestCorruption_PositionOfAMisplacedFrame(t *testing.T) {
 	fs, at := separateWrites(t, []int{0, 0, 2000, 0, 0}, func(segment.Entry) {})
 	data, err := fs.ReadFile(seg1)
 	must(t, err)
 	moved := bytes.Clone(data[at[1]:at[2]])
 	must(t, errors.Join(fs.Corrupt(seg1, at[2]+800, moved), fs.Corrupt(seg1, at[1], make([]byte, len(moved)))))
 	b := open(t, fs)
-	for i, want := range map[int]error{0: nil, 1: event.ErrDamaged, 4: nil} {
+	for i, want := range map[int]error{0: nil, 1: event.ErrCorrupt, 4: nil} {
 		place := event.Place{Segment: 1, Offset: at[i], CRC: segment.FrameCRC(data[at[i]:])}
 		if err := b.CheckPlace(place); !errors.Is(err, want) {
 			t.Errorf("the position of entry %d: %v, want %v", i+1, err, want)
@@ -231,10 +231,10 @@ func TestDamage_PositionOfAMisplacedFrame(t *testing.T) {
 	}
 }
 
-// TestDamage_EndMisplaced lets the disk lose a write, and put the last ones into an earlier event, while
+// TestCorruption_EndMisplaced lets the disk lose a write, and put the last ones into an earlier event, while
 // raft.state says no more than the entry before them. The end looks torn, and was cut without a word. But the frames in
-// the damaged event are whole, and name what was committed.
-func TestDamage_EndMisplaced(t *testing.T) {
+// the corrupt event are whole, and name what was committed.
+func TestCorruption_EndMisplaced(t *testing.T) {
 	sizes := []int{0, 900, 0, 0, 0, 0, 0}
 	fs, at := separateWrites(t, sizes, nil)
 	data, err := fs.ReadFile(seg1)
@@ -249,15 +249,15 @@ func TestDamage_EndMisplaced(t *testing.T) {
 	wholeEntries(t, fs, []bool{true, false, true, true, false, false, false})
 	b, err := bucket.Open(fs, dir, roomy())
 	must(t, err)
-	if holes := b.Holes(); b.Frozen() == nil || len(holes) != 2 || holes[1].First != 5 {
-		t.Errorf("the bucket is frozen: %v, with holes %+v; expected one behind entry 4", b.Frozen(), holes)
+	if corruptRanges := b.CorruptRanges(); b.Frozen() == nil || len(corruptRanges) != 2 || corruptRanges[1].First != 5 {
+		t.Errorf("the bucket is frozen: %v, with holes %+v; expected one behind entry 4", b.Frozen(), corruptRanges)
 	}
 	must(t, b.Close())
 	rep, err := inspect.Verify(fs,
 		core.Identity{Salt: salt, Buckets: 2, Partitions: partitions, SegmentSize: roomy().SegmentSize}, options.Bucket, nil)
 	must(t, err)
-	if n := len(rep.Damage); n != 2 || rep.Damage[1].First != 5 {
-		t.Errorf("verify finds %+v, expected damage behind entry 4", rep.Damage)
+	if n := len(rep.Corruption); n != 2 || rep.Corruption[1].First != 5 {
+		t.Errorf("verify finds %+v, expected damage behind entry 4", rep.Corruption)
 	}
 }
 
@@ -291,7 +291,7 @@ func wholeEntries(t *testing.T, fs *vfs.Mem, whole []bool) {
 	must(t, err)
 	for i, whole := range whole {
 		if _, err := b.Entry(uint64(i) + 1); whole != (err == nil) {
-			t.Errorf("entry %d is whole: %v, and reading it gives: %v; holes %+v", i+1, whole, err, b.Holes())
+			t.Errorf("entry %d is whole: %v, and reading it gives: %v; holes %+v", i+1, whole, err, b.CorruptRanges())
 		}
 	}
 	must(t, b.Close())
@@ -304,9 +304,9 @@ func roomy() bucket.Options {
 	return o
 }
 
-// TestDamage_HeaderOfAnother lets the disk put the beginning of one segment into another. The later frames tell
+// TestCorruption_HeaderOfAnother lets the disk put the beginning of one segment into another. The later frames tell
 // whose file it is: the bucket is served without the entries that are hit.
-func TestDamage_HeaderOfAnother(t *testing.T) {
+func TestCorruption_HeaderOfAnother(t *testing.T) {
 	fs, b, log := written(t, 30, 30, 300, true)
 	must(t, b.Close())
 	data, err := fs.ReadFile(seg1)
@@ -317,9 +317,9 @@ func TestDamage_HeaderOfAnother(t *testing.T) {
 	}
 }
 
-// TestDamage_SpareOverwritten lets the disk put the log's first segment into a file that is reserved for later, behind
-// another one. All entries were said to be lost from the end on, and the bucket was frozen.
-func TestDamage_SpareOverwritten(t *testing.T) {
+// TestCorruption_SpareOverwritten lets the disk put the log's first segment into a file that is reserved for later,
+// behind another one. All entries were said to be lost from the end on, and the bucket was frozen.
+func TestCorruption_SpareOverwritten(t *testing.T) {
 	fs, _ := separateWrites(t, []int{0, 0, 900}, nil)
 	data, err := fs.ReadFile(seg1)
 	must(t, err)
@@ -327,8 +327,8 @@ func TestDamage_SpareOverwritten(t *testing.T) {
 	must(t, errors.Join(vfs.WriteFile(fs, seg2, make([]byte, 4096)), vfs.WriteFile(fs, spare, data)))
 	b, err := bucket.Open(fs, dir, roomy())
 	must(t, err)
-	if b.LastIndex() != 3 || len(b.Holes()) > 0 || b.Frozen() != nil {
-		t.Errorf("the log ends with entry %d of 3, frozen %v, holes %+v", b.LastIndex(), b.Frozen(), b.Holes())
+	if b.LastIndex() != 3 || len(b.CorruptRanges()) > 0 || b.Frozen() != nil {
+		t.Errorf("the log ends with entry %d of 3, frozen %v, holes %+v", b.LastIndex(), b.Frozen(), b.CorruptRanges())
 	}
 	must(t, b.Close())
 	if kept, err := fs.ReadFile(spare + ".misfiled"); err != nil || !bytes.Equal(kept, data) {
@@ -336,9 +336,9 @@ func TestDamage_SpareOverwritten(t *testing.T) {
 	}
 }
 
-// TestDamage_FirstSegmentOfAnother lets the disk put a segment of another bucket in place of the only one. No node can
-// mend that while nothing is committed, so the replica has to take part once its loss is noted.
-func TestDamage_FirstSegmentOfAnother(t *testing.T) {
+// TestCorruption_FirstSegmentOfAnother lets the disk put a segment of another bucket in place of the only one. No node
+// can repair that while nothing is committed, so the replica has to take part once its loss is noted.
+func TestCorruption_FirstSegmentOfAnother(t *testing.T) {
 	other, _ := separateWrites(t, []int{0}, nil)
 	data, err := other.ReadFile(seg1)
 	must(t, err)
@@ -409,7 +409,7 @@ func misplace(t tester, fs *vfs.Mem, r *actor.Rand, before map[string][]byte) st
 	return ""
 }
 
-// hitEntries returns the entries whose frames differ from those of a twin without damage.
+// hitEntries returns the entries whose frames differ from those of a twin without corruption.
 func hitEntries(t tester, fs, twin *vfs.Mem) map[uint64]bool {
 	hit := map[uint64]bool{}
 	files := segments(fs)

@@ -12,11 +12,11 @@ import (
 
 // End returns the place behind the last applied entry.
 func (b *Bucket) End() event.Place {
-	switch n := len(b.holes); {
+	switch n := len(b.corruptRanges); {
 	case b.applied == 0:
 		return event.Place{}
-	case n > 0 && b.holes[n-1].Last == b.applied:
-		return b.holes[n-1].Behind
+	case n > 0 && b.corruptRanges[n-1].Last == b.applied:
+		return b.corruptRanges[n-1].Behind
 	}
 	return event.Place{Segment: b.segs[b.appliedSeg].number, Offset: b.appliedOff, Item: math.MaxUint16, CRC: b.appliedCRC}
 }
@@ -28,24 +28,24 @@ func beforeFrame(s *logFile, off int64) event.Place {
 
 // Behind returns the place behind the lost entries that an error is about, or false if it is about something else.
 // Events that are not lost come before that place if they come before those entries. If nobody knows in which of
-// several holes an event was lost, it is the first one that ends behind a reader's place.
+// several corrupt ranges an event was lost, it is the first one that ends behind a reader's place.
 func (b *Bucket) Behind(lost error, reader event.Place) (event.Place, bool) {
-	var d *event.DamageError
-	if len(b.holes) == 0 || !errors.As(lost, &d) {
+	var d *event.CorruptionError
+	if len(b.corruptRanges) == 0 || !errors.As(lost, &d) {
 		return event.Place{}, false
 	}
-	i := slices.IndexFunc(b.holes, func(h event.Hole) bool {
-		return h.File == d.File && h.Offset == d.Offset && *h.Damage() == *d // several may begin at the same place
+	i := slices.IndexFunc(b.corruptRanges, func(h event.CorruptRange) bool {
+		return h.File == d.File && h.Offset == d.Offset && *h.Corruption() == *d // several may begin at the same place
 	})
 	if i < 0 {
 		return event.Place{}, false
 	}
-	if several := (*severalHoles)(nil); errors.As(lost, &several) {
-		for i < several.last && b.holes[i].Behind.Compare(reader) <= 0 {
+	if several := (*severalCorruptRanges)(nil); errors.As(lost, &several) {
+		for i < several.last && b.corruptRanges[i].Behind.Compare(reader) <= 0 {
 			i++
 		}
 	}
-	return b.holes[i].Behind, true
+	return b.corruptRanges[i].Behind, true
 }
 
 // CheckPlace returns an error that wraps [event.ErrWrongPosition] if the log was another one when somebody had read it
@@ -66,7 +66,7 @@ func (b *Bucket) CheckPlace(p event.Place) error {
 		"backup: restore what you have made of them too, or begin with FROM 0", event.ErrWrongPosition)
 }
 
-// hasFrame says whether the frame at a place has the checksum of the place. If it is damaged, nobody can tell any more,
+// hasFrame says whether the frame at a place has the checksum of the place. If it is corrupt, nobody can tell any more,
 // and it counts as if it had.
 func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	s := b.segs[p.Segment-1]
@@ -75,24 +75,25 @@ func (b *Bucket) hasFrame(p event.Place) (bool, error) {
 	}
 	if crc, err := s.reader.CRC(p.Offset); err == nil && crc == p.CRC {
 		return true, nil
-	} else if err != nil && !errors.Is(err, event.ErrDamaged) {
+	} else if err != nil && !errors.Is(err, event.ErrCorrupt) {
 		return false, err
 	}
 	if s.moved { // who went on by the offset would miss events, or get them again
-		return false, damage(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
+		return false, corrupt(s.reader.Name(), p.Offset, "frames stand in wrong places, so the position is not found")
 	}
 	if p.Offset >= s.end { // the log went on there before it was lost, or in another history
-		return slices.ContainsFunc(b.holes, func(h event.Hole) bool { return h.Behind.Segment == p.Segment }), nil
+		return slices.ContainsFunc(b.corruptRanges, func(h event.CorruptRange) bool { return h.Behind.Segment == p.Segment }),
+			nil
 	}
 	entry, off, err := b.lastBefore(int(p.Segment)-1, p.Offset+1)
 	if err != nil || off > p.Offset {
 		return off >= s.start && p.Offset >= s.start, err // among lost entries
 	}
 	same, err := b.leadsTo(p, entry, off)
-	if errors.Is(err, event.ErrDamaged) { // a bad read must not let a position of another history pass
+	if errors.Is(err, event.ErrCorrupt) { // a bad read must not let a position of another history pass
 		same, err = b.leadsTo(p, entry, off)
 	}
-	if errors.Is(err, event.ErrDamaged) {
+	if errors.Is(err, event.ErrCorrupt) {
 		return true, nil
 	}
 	return same, err
@@ -115,7 +116,7 @@ func (b *Bucket) leadsTo(p event.Place, entry uint64, off int64) (bool, error) {
 			return false, err
 		}
 		if flaw != nil || f.Entry.Index != entry {
-			return false, damage(s.reader.Name(), off, fmt.Sprintf("entry %d can't be read", entry))
+			return false, corrupt(s.reader.Name(), off, fmt.Sprintf("entry %d can't be read", entry))
 		}
 		if off == p.Offset {
 			return f.CRC == p.CRC, nil

@@ -57,9 +57,9 @@ func TestCheckPlace(t *testing.T) {
 	must(t, b.Close())
 }
 
-// TestCheckPlace_BadRead: one bad read does not let a place of another history pass for one in a damaged frame.
+// TestCheckPlace_BadRead: one bad read does not let a place of another history pass for one in a corrupt frame.
 func TestCheckPlace_BadRead(t *testing.T) {
-	f, at := stampedLog(t)
+	f, at := logWithCommitTimes(t)
 	other := event.Place{Segment: at.Segment.Number(), Offset: at.Offset, CRC: 12345}
 	var opening vfs.Counter
 	b := open(t, vfs.Inject(f.fs.Clone(), &opening))
@@ -75,7 +75,7 @@ func TestCheckPlace_BadRead(t *testing.T) {
 }
 
 // TestCheckPlace_SegmentEnded: after a restore the first segment ends earlier than it did. A place that it does not
-// reach any more is one of the other log, not of a damaged frame.
+// reach any more is one of the other log, not of a corrupt frame.
 func TestCheckPlace_SegmentEnded(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	b := open(t, fs)
@@ -155,7 +155,7 @@ func TestPlaces_OfThree(t *testing.T) {
 	}
 }
 
-// TestBehind_SamePlace: two holes are known by the same file and offset. Each still has its own end.
+// TestBehind_SamePlace: two corrupt ranges are known by the same file and offset. Each still has its own end.
 func TestBehind_SamePlace(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, fs).Close())
@@ -170,12 +170,13 @@ func TestBehind_SamePlace(t *testing.T) {
 		}
 	}
 	b := open(t, fs)
-	holes := b.Holes()
-	if len(holes) != 2 || holes[0].File != holes[1].File || holes[0].Offset != holes[1].Offset {
-		t.Fatalf("the holes are %+v, want two of the same place", holes)
+	corruptRanges := b.CorruptRanges()
+	if len(corruptRanges) != 2 || corruptRanges[0].File != corruptRanges[1].File ||
+		corruptRanges[0].Offset != corruptRanges[1].Offset {
+		t.Fatalf("the holes are %+v, want two of the same place", corruptRanges)
 	}
-	for _, h := range holes {
-		if end, ok := b.Behind(h.Damage(), event.Place{}); !ok || end != h.Behind {
+	for _, h := range corruptRanges {
+		if end, ok := b.Behind(h.Corruption(), event.Place{}); !ok || end != h.Behind {
 			t.Errorf("entry %d: a reader goes on from %+v, want %+v", h.First, end, h.Behind)
 		}
 	}
@@ -188,7 +189,7 @@ func TestBehind_FileIsGone(t *testing.T) {
 	must(t, fs.Remove(dir+"/0000000002.seg"))
 	b := open(t, fs)
 	reader := event.Place{Segment: 2, Offset: options.SegmentSize / 2}
-	if end, ok := b.Behind(b.Holes()[0].Damage(), reader); !ok || end.Compare(reader) <= 0 {
+	if end, ok := b.Behind(b.CorruptRanges()[0].Corruption(), reader); !ok || end.Compare(reader) <= 0 {
 		t.Errorf("the hole ends at %+v, before the reader at %+v", end, reader)
 	}
 	must(t, b.Close())

@@ -11,8 +11,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestProof_Unsynced: the only frame that proves damage was never synced, since its process was killed. Damage that a
-// start has reported is still reported after a power cut, whether the bucket was frozen or not served at all.
+// TestProof_Unsynced: the only frame that proves corruption was never synced, since its process was killed. Corruption
+// that a start has reported is still reported after a power cut, whether the bucket was frozen or not served at all.
 func TestProof_Unsynced(t *testing.T) {
 	f := func(whole uint64, size int) {
 		t.Helper()
@@ -35,7 +35,7 @@ func TestProof_Unsynced(t *testing.T) {
 			if err == nil {
 				err = b.Frozen()
 			}
-			if !errors.Is(err, event.ErrDamaged) {
+			if !errors.Is(err, event.ErrCorrupt) {
 				t.Errorf("%d whole entries, a proof of %d bytes, %s the power cut: %v", whole, size, when, err)
 			}
 			fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
@@ -47,8 +47,8 @@ func TestProof_Unsynced(t *testing.T) {
 	}
 }
 
-// TestProof_Torn: the only frame that proves a hole belongs to a batch that a crash tore, and is cut off with it. The
-// next start still knows of the hole, wherever this one dies.
+// TestProof_Torn: the only frame that proves a corrupt range belongs to a batch that a crash tore, and is cut off with
+// it. The next start still knows of the corrupt range, wherever this one dies.
 func TestProof_Torn(t *testing.T) {
 	torn := vfs.NewMem(vfs.MemOptions{})
 	b, s := open(t, torn), newScript(1, nil)
@@ -71,8 +71,8 @@ func TestProof_Torn(t *testing.T) {
 				done = true
 			})
 			fs.PowerCut(actor.NewRand(uint64(n)), mode)
-			if b := open(t, fs); b.LastIndex() != 3 || len(b.Holes()) != 1 {
-				t.Fatalf("power cut %v after change %d: %d entries, holes %+v", mode, n, b.LastIndex(), b.Holes())
+			if b := open(t, fs); b.LastIndex() != 3 || len(b.CorruptRanges()) != 1 {
+				t.Fatalf("power cut %v after change %d: %d entries, holes %+v", mode, n, b.LastIndex(), b.CorruptRanges())
 			}
 		}
 	}

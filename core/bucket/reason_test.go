@@ -10,7 +10,7 @@ import (
 )
 
 // giveReason commits a reason for an event. Its text is the content of version 0 of a stream "why" + id.
-func (f *forgetful) giveReason(sequence uint64, id string) {
+func (f *deletingLog) giveReason(sequence uint64, id string) {
 	at, err := f.PartitionPositions(nil, 1, sequence, sequence, 1, false)
 	must(f.t, err)
 	s := forget.Subject{
@@ -20,12 +20,13 @@ func (f *forgetful) giveReason(sequence uint64, id string) {
 	stream := forget.ReasonStream(s.At.Segment())
 	f.commit(event.Transaction{Key: stream.Key, Partition: partitions, Events: []event.NewEvent{
 		{Stream: stream.ID, Name: "reason", Metadata: s.Append(nil), Payload: contentOf("why"+id, 0)},
-	}}, segment.Stamp{Stored: 1000, Format: segment.FormatUpgraded})
+	}}, segment.CommitTime{Stored: 1000, Format: segment.FormatUpgraded})
 }
 
-// keepsReason deletes the first event of "a", and says whether its reason, in a later segment, outlasts the sweeps.
+// keepsReason deletes the first event of "a", and says whether its reason, in a later segment, outlasts the
+// compactions.
 func keepsReason(t *testing.T, deletion forget.Record, restart bool) bool {
-	f := newForgetful(t)
+	f := newDeletingLog(t)
 	f.record(seal)
 	f.giveReason(0, "a")
 	f.giveReason(1, "b")
@@ -34,13 +35,13 @@ func keepsReason(t *testing.T, deletion forget.Record, restart bool) bool {
 		f.reopen()
 	}
 	_, err := f.work(1000)
-	if through, why := f.Swept(); err != nil || through != forget.MarkOf(f.End()) || !f.inFiles("whyb", 0) {
+	if through, why := f.Compacted(); err != nil || through != forget.MarkOf(f.End()) || !f.inFiles("whyb", 0) {
 		t.Fatalf("%v, %q; the other reason is in the files: %v", err, why, f.inFiles("whyb", 0))
 	}
 	return f.inFiles("whya", 0)
 }
 
-func TestSweep_Reasons(t *testing.T) {
+func TestCompaction_Reasons(t *testing.T) {
 	for _, deletion := range []forget.Record{
 		trim("a", 1), {Kind: forget.Erase, Event: forget.Numbered{Partition: 1}},
 		{Kind: forget.Expire, Expiry: forget.Expiry{Prefix: "a", Through: forget.MarkOf(event.Place{Segment: 2})}},
@@ -51,7 +52,7 @@ func TestSweep_Reasons(t *testing.T) {
 	}
 }
 
-func TestSweep_ReasonsPlantedBug(t *testing.T) {
+func TestCompaction_ReasonsPlantedBug(t *testing.T) {
 	if mutants.Plant(t, "reason-is-not-swept"); !keepsReason(t, trim("a", 1), false) {
 		t.Error("the bug is not found")
 	}

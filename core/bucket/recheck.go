@@ -9,7 +9,7 @@ import (
 )
 
 // rereadEnd reads the bytes at X again, from the medium. A read can return wrong bytes
-// although the right ones are stored. Reporting them as damage would make an operator restore
+// although the right ones are stored. Reporting them as corruption would make an operator restore
 // a backup for nothing, and cutting the log there would lose acknowledged entries.
 func (r *recovery) rereadEnd() error {
 	b := r.b
@@ -34,7 +34,7 @@ func (r *recovery) rereadEnd() error {
 	return nil
 }
 
-// recheck searches a second time for frames after X that prove damage, before anything is cut:
+// recheck searches a second time for frames after X that prove corruption, before anything is cut:
 // a bad read may have hidden them.
 func (r *recovery) recheck() error {
 	if n := len(r.b.segs); n > 0 {

@@ -11,7 +11,7 @@ import (
 )
 
 // TestRecover_BadRead lets each single read of recovery return wrong bytes: a
-// bit, or what stands elsewhere. Recovery may refuse, but not call it damage, and
+// bit, or what stands elsewhere. Recovery may refuse, but not call it corruption, and
 // the next one, whose reads are right, must find every entry. (Found by
 // simulation.)
 func TestRecover_BadRead(t *testing.T) {
@@ -46,7 +46,7 @@ func badReads(t *testing.T) (lost, refused, runs int) {
 				b, err := bucket.Open(vfs.Inject(fs, vfs.All(&reads, vfs.On(vfs.OpRead).Nth(read, v))), dir, options)
 				if err != nil {
 					refused++
-					if errors.Is(err, event.ErrDamaged) && !mutants.On("read-once") {
+					if errors.Is(err, event.ErrCorrupt) && !mutants.On("read-once") {
 						t.Errorf("read %d with %v is called damage: %v", read, v, err)
 					}
 				} else {

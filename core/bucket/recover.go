@@ -15,7 +15,7 @@ import (
 
 // recovery turns the files that a crash left into a log that can be appended to. It first
 // reads everything, then decides, and only then changes the disk. Whatever makes it report
-// damage or cut bytes is read twice. docs/internals/format.md numbers the rules.
+// corruption or cut bytes is read twice. docs/internals/format.md numbers the rules.
 type recovery struct {
 	b              *Bucket
 	files          []uint64 // numbers of the existing segment files, ascending
@@ -34,7 +34,7 @@ type recovery struct {
 	setAside       bool             // there is a file with misfiledSuffix
 	scanner        *segment.Scanner // of the last segment of the log
 	dirtyEnd       int64            // in that segment, the end of the bytes after the last frame that are not zero
-	hole           *logEnd          // where the damage starts that recovery is stepping over
+	corruptRange   *logEnd          // where the corruption starts that recovery is stepping over
 	bytesLater     bool             // segment files after the log hold more than zeros
 	zerosAtEnd     bool             // the last frame is followed by reserved space
 	stateLost      bool             // raft.state has to be rebuilt
@@ -55,10 +55,10 @@ func (b *Bucket) recover(from indexSource) error {
 		r.keepProof, r.unpackCut, r.truncate, r.syncAll,
 	} {
 		err := step()
-		if (b.frozen != nil || errors.Is(err, event.ErrDamaged)) && !b.opts.ReadOnly {
+		if (b.frozen != nil || errors.Is(err, event.ErrCorrupt)) && !b.opts.ReadOnly {
 			// Nothing on the disk may change. But what proves that entries are missing may be in the page cache only,
-			// and after a power cut the next start would take the damage for a torn write. A sync that fails must not
-			// hide the damage.
+			// and after a power cut the next start would take the corruption for a torn write. A sync that fails must not
+			// hide the corruption.
 			_ = r.syncFound()
 		}
 		if err != nil {
@@ -70,16 +70,16 @@ func (b *Bucket) recover(from indexSource) error {
 	}
 	b.recovered = r.uncommitted
 	b.report.Segments, b.report.Entries = len(b.segs), b.lastIndex
-	if b.closeHoles(); len(b.holes) == 0 {
+	if b.closeCorruptRanges(); len(b.corruptRanges) == 0 {
 		b.index.AllowFiles()
 	}
-	if err := r.findStamps(); err != nil {
+	if err := r.findCommitTimes(); err != nil {
 		return err
 	}
 	return r.loadDeletions()
 }
 
-// readLog reads the whole log, and steps over what is damaged.
+// readLog reads the whole log, and steps over what is corrupt.
 func (r *recovery) readLog() error {
 	for {
 		if err := r.readSegments(); err != nil {
@@ -88,8 +88,8 @@ func (r *recovery) readLog() error {
 		if err := r.rereadEnd(); err != nil {
 			return err
 		}
-		damaged, err := r.classifyEnd()
-		if err != nil || !damaged {
+		corrupt, err := r.classifyEnd()
+		if err != nil || !corrupt {
 			return err
 		}
 		if over, err := r.stepOver(); err != nil || !over {
@@ -104,7 +104,7 @@ func (r *recovery) listSegments() error {
 	names, err := b.fs.List(b.dir)
 	if errors.Is(err, vfs.ErrNotExist) {
 		if b.opts.Existing {
-			return damage(b.dir, 0, "the directory is missing")
+			return corrupt(b.dir, 0, "the directory is missing")
 		}
 		if b.opts.ReadOnly {
 			return err
@@ -147,7 +147,7 @@ func (r *recovery) loadState() error {
 	file, err := b.fs.Open(f.name, r.openFlag())
 	if errors.Is(err, vfs.ErrNotExist) {
 		if b.opts.Existing && len(r.files) == 0 {
-			return damage(f.name, 0, "the file is missing")
+			return corrupt(f.name, 0, "the file is missing")
 		}
 		return nil
 	}
@@ -166,7 +166,7 @@ func (r *recovery) loadState() error {
 		err = f.recheck()
 	}
 	r.stateFound, r.savedState, r.commitIndex = found, f.state, f.state.Commit
-	b.grown = f.state.Batch.First > 0 // only noted with several voters; the change itself may be damaged
+	b.grown = f.state.Batch.First > 0 // only noted with several voters; the change itself may be corrupt
 	return err
 }
 
@@ -245,7 +245,7 @@ func (r *recovery) readSegment(s *logFile) (adopted bool, err error) {
 	}
 	if flaw != nil && !derived {
 		if segment.Foreign(flaw) && flaw != segment.ErrForeign {
-			return false, damage(name, 0, flaw.Error()) // of a newer version
+			return false, corrupt(name, 0, flaw.Error()) // of a newer version
 		}
 		if r.end.blank || flaw == segment.ErrForeign {
 			r.end = logEnd{file: name, reason: flaw}
@@ -293,7 +293,7 @@ func (r *recovery) readFrames(s *logFile, scan *segment.Scanner) error {
 // isBlank says whether nothing shows that there was ever a frame.
 func isBlank(flaw error) bool { return flaw == segment.ErrZeros || flaw == segment.ErrEnd }
 
-// headerIsDerivable says whether a segment whose header is damaged continues the log all the
+// headerIsDerivable says whether a segment whose header is corrupt continues the log all the
 // same: its first frame stands where the header that belongs there would end. A header says
 // nothing that the log before it does not say.
 func (r *recovery) headerIsDerivable(s *logFile, scan *segment.Scanner) (bool, error) {
@@ -338,7 +338,7 @@ const readingEvery = 1 << 30
 func (r *recovery) adoptFrame(s *logFile, f segment.Frame) error {
 	b, e := r.b, f.Entry
 	if err := b.noteAppended(s, e, s.end, f.CRC); err != nil {
-		return damage(s.reader.Name(), s.end, err.Error())
+		return corrupt(s.reader.Name(), s.end, err.Error())
 	}
 	s.end += f.Size
 	s.allocated = s.end
@@ -378,7 +378,7 @@ func (r *recovery) apply(e segment.Entry) error {
 		return err
 	} else if err != nil {
 		s := b.segs[b.segmentOf(e.Index)]
-		return damage(s.reader.Name(), s.offset(e.Index), err.Error())
+		return corrupt(s.reader.Name(), s.offset(e.Index), err.Error())
 	}
 	if h, err := segment.DecodeHead(e.Index, e.Data); err == nil && e.Kind == segment.Transaction &&
 		!event.IsOwn(h.Partition, b.opts.Partitions) {

@@ -78,14 +78,14 @@ func (r *recovery) renewNote() (err error) {
 	return err
 }
 
-// keepProof saves the commit index before a torn write is cut off a damaged log. A frame of that write may be all that
-// proves the damage, and without it the next start would cut the log there.
+// keepProof saves the commit index before a torn write is cut off a corrupt log. A frame of that write may be all that
+// proves the corruption, and without it the next start would cut the log there.
 func (r *recovery) keepProof() error {
 	b := r.b
-	damaged := len(b.holes) > 0 || len(b.report.Derived) > 0
+	corrupt := len(b.corruptRanges) > 0 || len(b.report.Derived) > 0
 	// A raft.state that is lost is rebuilt only if no frame is cut off.
 	unsaved := !r.stateLost && b.state.state.Commit > r.savedState.Commit
-	if !damaged || !unsaved || !r.cutsBytes() || b.opts.ReadOnly {
+	if !corrupt || !unsaved || !r.cutsBytes() || b.opts.ReadOnly {
 		return nil
 	}
 	// The commit index must not name an entry that is in the page cache only.
@@ -96,7 +96,7 @@ func (r *recovery) keepProof() error {
 }
 
 // syncFound makes raft.state and all segments durable as they are, also those behind the end of the log. It goes on
-// after an error, since any one of them may be what proves damage.
+// after an error, since any one of them may be what proves corruption.
 func (r *recovery) syncFound() (err error) {
 	b := r.b
 	if b.state.file != nil {

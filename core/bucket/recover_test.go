@@ -65,7 +65,7 @@ func refused(t tester, fs *vfs.Mem, file string) {
 	t.Helper()
 	before := image(fs)
 	b, err := bucket.Open(fs, dir, options)
-	var d *event.DamageError
+	var d *event.CorruptionError
 	if !errors.As(err, &d) {
 		t.Fatalf("open: %v, %v; damage of %s was expected", b, err, file)
 	}
@@ -77,21 +77,21 @@ func refused(t tester, fs *vfs.Mem, file string) {
 	}
 }
 
-// holed opens a damaged bucket, which must serve everything else, and returns its only hole. If
+// holed opens a corrupt bucket, which must serve everything else, and returns its only corrupt range. If
 // the bucket is frozen, nothing on disk may change.
-func holed(t tester, fs *vfs.Mem, log []segment.Entry, frozen bool) event.Hole {
+func holed(t tester, fs *vfs.Mem, log []segment.Entry, frozen bool) event.CorruptRange {
 	t.Helper()
 	before := image(fs)
 	b := open(t, fs)
-	if len(b.Holes()) != 1 || (b.Frozen() != nil) != frozen {
-		t.Fatalf("holes %+v, frozen: %v; one was expected, frozen: %v", b.Holes(), b.Frozen(), frozen)
+	if len(b.CorruptRanges()) != 1 || (b.Frozen() != nil) != frozen {
+		t.Fatalf("holes %+v, frozen: %v; one was expected, frozen: %v", b.CorruptRanges(), b.Frozen(), frozen)
 	}
 	checkAround(t, b, log)
 	must(t, b.Close())
 	if frozen && image(fs) != before {
 		t.Fatalf("recovery changed bytes of a frozen bucket")
 	}
-	return b.Holes()[0]
+	return b.CorruptRanges()[0]
 }
 
 // prefix opens a bucket that must recover with the first n entries of log, and
@@ -214,7 +214,7 @@ func everyBit(t tester, hint uint64, naming bool, named uint64) {
 		}
 		sure := named
 		if hint == 0 && hit == 6 {
-			sure = 0 // what names entry 5 is damaged itself
+			sure = 0 // what names entry 5 is corrupt itself
 		}
 		if hit > sure && !(bit/8 < segment.HeaderSize && segment.Foreign(headerFlaw(c2))) {
 			prefix(t, c2, log, hit-1)
@@ -267,8 +267,8 @@ func TestRecover_StateBits(t *testing.T) {
 	}
 }
 
-// TestRecover_Damage puts a bucket into states that no crash leaves.
-func TestRecover_Damage(t *testing.T) {
+// TestRecover_Corruption puts a bucket into states that no crash leaves.
+func TestRecover_Corruption(t *testing.T) {
 	const n = 30 // entries; three segments
 	fresh := func() (*vfs.Mem, []segment.Entry) {
 		t.Helper()
@@ -370,7 +370,7 @@ func TestRecover_Existing(t *testing.T) {
 	o.Existing = true
 	refuse := func(fs vfs.FS) {
 		t.Helper()
-		if _, err := bucket.Open(fs, dir, o); !errors.Is(err, event.ErrDamaged) {
+		if _, err := bucket.Open(fs, dir, o); !errors.Is(err, event.ErrCorrupt) {
 			t.Errorf("open: %v", err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Index files lose the terms of deleted events as segments lose their content: when the deletion is due, and at the
-// pace of sweeps. Files of older releases get their terms in the same way.
+// pace of compactions. Files of older releases get their terms in the same way.
 
 // reindex is the work of rebuilding an index file.
 type reindex struct{ job *index.Job }
@@ -42,7 +42,7 @@ func (b *Bucket) verifyIndex() {
 }
 
 // oweIndex tells the index of the debts that the file DeletionsName has. That file does not say when a deletion took
-// place whose segment is swept, so the stale index files are due at once.
+// place whose segment is compacted, so the stale index files are due at once.
 func (b *Bucket) oweIndex() {
 	d := &b.deletions
 	b.index.Learn(d.last)

@@ -22,20 +22,20 @@ const secretAt = 2 * eachStream
 var eraseSecret = forget.Record{Kind: forget.Erase, Event: forget.Numbered{Partition: 1, Sequence: secretAt}}
 
 // newTagged returns a bucket with index files, and some events behind the one with the tag "secret".
-func newTagged(t *testing.T, behind int) *forgetful {
-	f := newForgetful(t)
+func newTagged(t *testing.T, behind int) *deletingLog {
+	f := newDeletingLog(t)
 	f.reopenIndexed()
 	for i := range 1 + behind {
 		tags, err := event.NewTags([]string{"secret", "plain"}[min(i, 1)])
 		must(t, err)
 		f.commit(event.Transaction{Key: keyOf("c").Key, Partition: 1,
-			Events: []event.NewEvent{{Stream: "c", Name: "n", Tags: tags}}}, segment.Stamp{})
+			Events: []event.NewEvent{{Stream: "c", Name: "n", Tags: tags}}}, segment.CommitTime{})
 	}
 	f.settle(0)
 	return f
 }
 
-func (f *forgetful) reopenIndexed() {
+func (f *deletingLog) reopenIndexed() {
 	must(f.t, f.Close())
 	o := options
 	o.TableEvents = 10
@@ -45,7 +45,7 @@ func (f *forgetful) reopenIndexed() {
 }
 
 // settle does all work and all jobs that are due at a time.
-func (f *forgetful) settle(wall int64) {
+func (f *deletingLog) settle(wall int64) {
 	f.t.Helper()
 	for jobs := 1; jobs > 0; {
 		_, err := f.work(wall)
@@ -56,7 +56,7 @@ func (f *forgetful) settle(wall int64) {
 }
 
 // hasSecret says whether an index file has the term of that tag.
-func (f *forgetful) hasSecret() (found bool) {
+func (f *deletingLog) hasSecret() (found bool) {
 	o := bucket.IndexOptions(f.fs, dir, options.Salt, options.Bucket, options.Partitions)
 	for _, name := range indexFiles(f.t, f.fs) {
 		_, err := index.ReadFile(o, path.Base(name), func(r *index.Record) error {
@@ -68,7 +68,7 @@ func (f *forgetful) hasSecret() (found bool) {
 	return found
 }
 
-func (f *forgetful) candidates(tag string) []uint64 {
+func (f *deletingLog) candidates(tag string) []uint64 {
 	lookups := 1000
 	found, _, err := f.Candidates(nil, 1, &event.Filter{Tags: []string{tag}}, 0, 1000, &lookups)
 	must(f.t, err)
@@ -85,7 +85,7 @@ func TestReindex(t *testing.T) {
 		f.settle(week)
 		must(t, f.Finish())
 		for range 2 {
-			if through, why := f.Swept(); through != forget.MarkOf(f.End()) || f.hasSecret() {
+			if through, why := f.Compacted(); through != forget.MarkOf(f.End()) || f.hasSecret() {
 				t.Fatalf("with %d events behind it, the term is left: %v, %q", behind, f.hasSecret(), why)
 			}
 			if secret, plain := f.candidates("secret"), f.candidates("plain"); len(secret) > 0 || len(plain) != behind {
@@ -112,14 +112,14 @@ func TestReindex_OnFullDisk(t *testing.T) {
 			must(t, err)
 			txn.Events = append(txn.Events, event.NewEvent{Stream: "c", Name: "n", Tags: tags})
 		}
-		f.commit(txn, segment.Stamp{})
+		f.commit(txn, segment.CommitTime{})
 	}
 	f.settle(0)
 	f.record(eraseSecret, seal, forget.Record{Kind: forget.Applied})
 	f.settle(2000) // nothing is due, so the reserve is filled
 	f.fs.SetCapacity(f.fs.Used())
 	_, err = f.work(week)
-	if through, why := f.Swept(); through != forget.MarkOf(f.End()) || f.hasSecret() {
+	if through, why := f.Compacted(); through != forget.MarkOf(f.End()) || f.hasSecret() {
 		t.Fatalf("the term is left: %v, %q, %v", f.hasSecret(), why, err)
 	}
 }
@@ -133,14 +133,15 @@ func TestStoredBytes_CountsNewIndexFiles(t *testing.T) {
 	}
 }
 
-// TestReindex_AfterRestart: the segment is swept, and the index file is not rebuilt yet.
+// TestReindex_AfterRestart: the segment is compacted, and the index file is not rebuilt yet.
 func TestReindex_AfterRestart(t *testing.T) {
 	f := newTagged(t, 15)
 	stale := f.fs.Clone()
 	f.record(eraseSecret, hurry, seal, forget.Record{Kind: forget.Applied})
 	f.settle(2000)
 	f.takeIndexOf(stale)
-	if through, why := f.Swept(); through == forget.MarkOf(f.End()) || !strings.HasPrefix(why, "index files to rebuild") {
+	if through, why := f.Compacted(); through == forget.MarkOf(f.End()) ||
+		!strings.HasPrefix(why, "index files to rebuild") {
 		t.Fatalf("with the old index files it says %q", why)
 	}
 	if f.settle(2000); f.hasSecret() {
@@ -165,7 +166,7 @@ func TestReindex_LogLacksDeletion(t *testing.T) {
 }
 
 // takeIndexOf restarts the bucket with the index files of another disk.
-func (f *forgetful) takeIndexOf(other *vfs.Mem) {
+func (f *deletingLog) takeIndexOf(other *vfs.Mem) {
 	for _, name := range indexFiles(f.t, f.fs) {
 		must(f.t, f.fs.Remove(name))
 	}

@@ -14,7 +14,7 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// repairRange begins at a damaged frame of an applied entry, behind one that is whole.
+// repairRange begins at a corrupt frame of an applied entry, behind one that is whole.
 type repairRange struct {
 	file  *logFile
 	entry uint64 // 0: there is none
@@ -22,18 +22,19 @@ type repairRange struct {
 	off   int64
 	prev  uint32 // crc of the frame before it
 	scan  *segment.Scanner
-	head  []packed.Patch // the header of a packed segment, if that is damaged, too
+	head  []packed.Patch // the header of a packed segment, if that is corrupt, too
 }
 
-// lookBehind is how many bytes behind damage are read, too: more of it may be there, and a Scanner has them anyway.
+// lookBehind is how many bytes behind corruption are read, too: more of it may be there, and a Scanner has them anyway.
 const lookBehind = segment.Lookahead
 
-// FindWound returns the first entry that can't be read between a place of the log that is known to be whole and the one
-// that found names, or a little behind it in the same segment. It returns 0 if all is whole, or if Mend could not help.
-func (b *Bucket) FindWound(found error) (entry uint64, err error) {
+// FindRepairRange returns the first entry that can't be read between a place of the log that is known to be whole and
+// the one that found names, or a little behind it in the same segment. It returns 0 if all is whole, or if Repair could
+// not help.
+func (b *Bucket) FindRepairRange(found error) (entry uint64, err error) {
 	b.repairRange = repairRange{}
-	var d *event.DamageError
-	if !errors.As(found, &d) || b.failed != nil || b.opts.ReadOnly || len(b.holes) > 0 {
+	var d *event.CorruptionError
+	if !errors.As(found, &d) || b.failed != nil || b.opts.ReadOnly || len(b.corruptRanges) > 0 {
 		return 0, nil
 	}
 	i := slices.IndexFunc(b.segs, func(s *logFile) bool { return s.reader.Name() == d.File })
@@ -42,9 +43,9 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	}
 	log := b.walk(b.segs[i : i+1])
 	var head []packed.Patch
-	if err = log.open(); errors.Is(err, event.ErrDamaged) {
-		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.isStamped() {
-			if head, err = b.mendHeader(b.segs[i], &log); errors.Is(err, event.ErrDamaged) {
+	if err = log.open(); errors.Is(err, event.ErrCorrupt) {
+		if err = b.openHeadless(&log, b.segs[i]); err == nil && b.hasCommitTimes() {
+			if head, err = b.repairHeader(b.segs[i], &log); errors.Is(err, event.ErrCorrupt) {
 				err = nil // the header needs the index, whose rebuild needs the entries: they come first
 			}
 		}
@@ -69,7 +70,7 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	}
 	for log.off < min(d.Offset+lookBehind, b.segs[i].end) && log.entry <= b.applied {
 		f, err := log.read()
-		if errors.Is(err, event.ErrDamaged) {
+		if errors.Is(err, event.ErrCorrupt) {
 			b.repairRange = repairRange{b.segs[i], log.entry, b.applied, log.off, log.prev, log.scan, head}
 			return log.entry, nil
 		} else if err != nil {
@@ -83,13 +84,14 @@ func (b *Bucket) FindWound(found error) (entry uint64, err error) {
 	return 0, err
 }
 
-// IsWoundPacked says whether the entry that FindWound has returned is in a packed segment. Then those behind it are
-// damaged, too, and Mend should get them all at once: what it does not get is lost here, also if it was only misread.
-func (b *Bucket) IsWoundPacked() bool {
+// IsRepairRangePacked says whether the entry that FindRepairRange has returned is in a packed segment. Then those
+// behind it are corrupt, too, and Repair should get them all at once: what it does not get is lost here, also if it was
+// only misread.
+func (b *Bucket) IsRepairRangePacked() bool {
 	return b.repairRange.entry > 0 && packed.Is(b.repairRange.file.file)
 }
 
-// openHeadless is walk.open for a segment whose header is damaged: what that says stands before it, too. The next start
+// openHeadless is walk.open for a segment whose header is corrupt: what that says stands before it, too. The next start
 // makes it anew.
 func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 	log.off, log.entry, log.prev = s.start, s.base, 0
@@ -107,7 +109,7 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 			return err
 		}
 		if flaw != nil || f.Entry.Index != s.base-1 { // a bad read can return another frame that is whole
-			return damage(before.reader.Name(), off, fmt.Sprintf("entry %d can't be read", s.base-1))
+			return corrupt(before.reader.Name(), off, fmt.Sprintf("entry %d can't be read", s.base-1))
 		}
 		log.prev = f.CRC
 	}
@@ -115,9 +117,10 @@ func (b *Bucket) openHeadless(log *walk, s *logFile) (err error) {
 	return err
 }
 
-// mendHeader writes the header of a segment anew, since a sweep can't wait for the next start. log is at its first
-// frame. That of a packed segment is returned instead: its block has frames, too, which another node has to send first.
-func (b *Bucket) mendHeader(s *logFile, log *walk) (later []packed.Patch, err error) {
+// repairHeader writes the header of a segment anew, since a compaction can't wait for the next start. log is at its
+// first frame. That of a packed segment is returned instead: its block has frames, too, which another node has to send
+// first.
+func (b *Bucket) repairHeader(s *logFile, log *walk) (later []packed.Patch, err error) {
 	h := segment.Header{Seed: s.seed, Number: s.number, Base: s.base, PrevTerm: b.termOf(s.base - 1), PrevCRC: log.prev}
 	for p := range b.nextSequences {
 		p := event.PartitionID(p)
@@ -144,7 +147,7 @@ func (b *Bucket) mendHeader(s *logFile, log *walk) (later []packed.Patch, err er
 	return nil, err
 }
 
-// overwrite writes over damaged bytes of a segment, and syncs it. After a shortage they stay damaged, after any other
+// overwrite writes over corrupt bytes of a segment, and syncs it. After a shortage they stay corrupt, after any other
 // error the bucket is read-only.
 func (b *Bucket) overwrite(s *logFile, data []byte, off int64) error {
 	_, err := s.file.WriteAt(data, off)
@@ -159,11 +162,11 @@ func (b *Bucket) overwrite(s *logFile, data []byte, off int64) error {
 	return err
 }
 
-// nearIfWhole is [index.Index.Near] for a repair of the log. It does without a damaged index file, because that file
+// nearIfWhole is [index.Index.Near] for a repair of the log. It does without a corrupt index file, because that file
 // can be rebuilt only after the repair.
 func (b *Bucket) nearIfWhole(entry uint64) (uint64, index.Location, error) {
 	near, at, err := b.index.Near(entry)
-	if errors.Is(err, event.ErrDamaged) {
+	if errors.Is(err, event.ErrCorrupt) {
 		return 0, index.Location{}, nil
 	}
 	return near, at, err
@@ -197,11 +200,11 @@ func (b *Bucket) lastBefore(segment int, off int64) (entry uint64, at int64, err
 	return entry, at, err
 }
 
-// Mend writes entries again, from the one on that FindWound has returned, and syncs them. They are those of another
-// replica: what is committed is the same everywhere. It ends before the first one that is whole here, or does not
-// belong there, and returns how many it has written and the offset behind them. After event.ErrInvalid or a shortage
-// (vfs.IsShortage) it may be tried again, after any other error the bucket is read-only.
-func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
+// Repair writes entries again, from the one on that FindRepairRange has returned, and syncs them. They are those of
+// another replica: what is committed is the same everywhere. It ends before the first one that is whole here, or does
+// not belong there, and returns how many it has written and the offset behind them. After event.ErrInvalid or a
+// shortage (vfs.IsShortage) it may be tried again, after any other error the bucket is read-only.
+func (b *Bucket) Repair(entries []segment.Entry) (n int, end int64, err error) {
 	w := b.repairRange
 	var frames []byte
 	crc, whole := w.prev, false
@@ -237,7 +240,7 @@ func (b *Bucket) Mend(entries []segment.Entry) (n int, end int64, err error) {
 	return n, end, nil
 }
 
-// isLost says whether e can be the damaged entry at an index.
+// isLost says whether e can be the corrupt entry at an index.
 func (b *Bucket) isLost(e segment.Entry, index uint64) bool {
 	term, _ := b.Term(index)
 	return b.repairRange.entry > 0 && e.Index == index && index <= b.repairRange.last && e.Term == term &&

@@ -14,8 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// damageEntry flips a bit in the frame of an entry, in whichever segment that is.
-func damageEntry(t *testing.T, fs *vfs.Mem, e segment.Entry) {
+// corruptEntry flips a bit in the frame of an entry, in whichever segment that is.
+func corruptEntry(t *testing.T, fs *vfs.Mem, e segment.Entry) {
 	t.Helper()
 	for _, name := range fs.Names() {
 		data, err := fs.ReadFile(name)
@@ -27,42 +27,42 @@ func damageEntry(t *testing.T, fs *vfs.Mem, e segment.Entry) {
 	t.Fatalf("entry %d is in no segment", e.Index)
 }
 
-// mend mends a single entry.
-func mend(b *bucket.Bucket, e segment.Entry) error {
-	_, _, err := b.Mend([]segment.Entry{e})
+// repair repairs a single entry.
+func repair(b *bucket.Bucket, e segment.Entry) error {
+	_, _, err := b.Repair([]segment.Entry{e})
 	return err
 }
 
-// TestMend damages entries at all kinds of places, and mends them with those of another replica.
-func TestMend(t *testing.T) {
+// TestRepair corrupts entries at all kinds of places, and repairs them with those of another replica.
+func TestRepair(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
-	for _, damaged := range [][]uint64{{1}, {5}, {5, 6, 7}, {18, 20}, {39, 40}} {
+	for _, corrupt := range [][]uint64{{1}, {5}, {5, 6, 7}, {18, 20}, {39, 40}} {
 		fs := whole.Clone()
 		b := openIndexed(t, fs)
-		for _, n := range damaged {
-			damageEntry(t, fs, log[n-1])
+		for _, n := range corrupt {
+			corruptEntry(t, fs, log[n-1])
 		}
-		var mended []uint64
+		var repaired []uint64
 		for _, e := range log {
 			_, found := b.Entry(e.Index)
 			for found != nil {
-				i, err := b.FindWound(found)
+				i, err := b.FindRepairRange(found)
 				must(t, err)
 				if i == 0 {
 					break
 				}
 				wrong := log[i-1]
 				wrong.Term++
-				if mend(b, wrong) == nil || mend(b, log[i%40]) == nil {
+				if repair(b, wrong) == nil || repair(b, log[i%40]) == nil {
 					t.Fatalf("entry %d was mended with another one", i)
 				}
-				must(t, mend(b, log[i-1]))
-				mended = append(mended, i)
+				must(t, repair(b, log[i-1]))
+				repaired = append(repaired, i)
 			}
 		}
-		if !slices.Equal(mended, damaged) {
-			t.Errorf("the entries %v were mended, want %v", mended, damaged)
+		if !slices.Equal(repaired, corrupt) {
+			t.Errorf("the entries %v were mended, want %v", repaired, corrupt)
 		}
 		checkReads(t, b, log)
 		syncAll(t, fs, b)
@@ -77,9 +77,9 @@ func TestMend(t *testing.T) {
 	}
 }
 
-// TestMend_Headless damages a segment's header and the entry behind it. The entry is mended at once, and the header at
-// the next start.
-func TestMend_Headless(t *testing.T) {
+// TestRepair_Headless corrupts a segment's header and the entry behind it. The entry is repaired at once, and the
+// header at the next start.
+func TestRepair_Headless(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
 	for _, name := range whole.Names() {
@@ -92,14 +92,14 @@ func TestMend_Headless(t *testing.T) {
 		fs := whole.Clone()
 		b := openIndexed(t, fs)
 		must(t, fs.FlipBit(name, 20, 1))
-		damageEntry(t, fs, first)
+		corruptEntry(t, fs, first)
 		_, found := b.Entry(first.Index)
-		i, err := b.FindWound(found)
+		i, err := b.FindRepairRange(found)
 		if must(t, err); i != first.Index {
 			t.Fatalf("%s: entry %d is damaged, want %d", name, i, first.Index)
 		}
-		must(t, mend(b, first))
-		if i, err := b.FindWound(found); i != 0 || err != nil {
+		must(t, repair(b, first))
+		if i, err := b.FindRepairRange(found); i != 0 || err != nil {
 			t.Errorf("%s: entry %d is still damaged: %v", name, i, err)
 		}
 		checkReads(t, b, log)
@@ -126,9 +126,9 @@ func (s *shifted) Before(op vfs.Op) vfs.Verdict {
 
 func (*shifted) After(vfs.Op) {}
 
-// TestMend_Misread: the header of a segment and its first entries are damaged, and the disk returns another frame for
-// the one that stands before them. What is mended would continue that one.
-func TestMend_Misread(t *testing.T) {
+// TestRepair_Misread: the header of a segment and its first entries are corrupt, and the disk returns another frame for
+// the one that stands before them. What is repaired would continue that one.
+func TestRepair_Misread(t *testing.T) {
 	fs, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, fs).Close())
 	names := slices.DeleteFunc(fs.Names(), func(name string) bool { return !strings.HasSuffix(name, ".seg") })
@@ -140,29 +140,29 @@ func TestMend_Misread(t *testing.T) {
 	disk := &shifted{name: names[0], from: int64(last) - 64}
 	b := openIndexed(t, vfs.Inject(fs, disk))
 	must(t, fs.FlipBit(names[1], 20, 1))
-	damageEntry(t, fs, log[first])
-	damageEntry(t, fs, log[first+1])
+	corruptEntry(t, fs, log[first])
+	corruptEntry(t, fs, log[first+1])
 	_, found := b.Entry(log[first].Index)
 	disk.by = int64(other - last)
-	if i, err := b.FindWound(found); err == nil {
+	if i, err := b.FindRepairRange(found); err == nil {
 		t.Errorf("entry %d is to be mended behind another one than it follows", i)
 	}
 	disk.by = 0
 	for _, e := range log[first : first+2] {
-		i, err := b.FindWound(found)
+		i, err := b.FindRepairRange(found)
 		if must(t, err); i != e.Index {
 			t.Fatalf("entry %d is damaged, want %d", i, e.Index)
 		}
-		must(t, mend(b, e))
+		must(t, repair(b, e))
 		_, found = b.Entry(e.Index + 1)
 	}
 	checkReads(t, b, log)
 	must(t, b.Close())
 }
 
-// TestMend_Run damages many entries in a row. They are mended in one go, whatever stands there now, and nothing else is
-// touched.
-func TestMend_Run(t *testing.T) {
+// TestRepair_Run corrupts many entries in a row. They are repaired in one go, whatever stands there now, and nothing
+// else is touched.
+func TestRepair_Run(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
 	name := slices.DeleteFunc(whole.Names(), func(name string) bool { return !strings.HasSuffix(name, ".seg") })[1]
@@ -174,7 +174,7 @@ func TestMend_Run(t *testing.T) {
 	from, to := start(first), start(in[len(in)-1])
 	noise := make([]byte, to-from)
 	actor.NewRand(1).Read(noise)
-	for what, damage := range map[string][]byte{
+	for what, corruption := range map[string][]byte{
 		"the file is cut": nil,
 		"zeros":           make([]byte, to-from),
 		"noise":           noise,
@@ -184,31 +184,31 @@ func TestMend_Run(t *testing.T) {
 		b := openIndexed(t, fs)
 		f, err := fs.Open(name, vfs.Write)
 		must(t, err)
-		if damage == nil {
+		if corruption == nil {
 			must(t, f.Truncate(from+9))
 		} else {
-			_, err = f.WriteAt(damage, from)
+			_, err = f.WriteAt(corruption, from)
 			must(t, err)
 		}
 		must(t, f.Close())
 		_, found := b.Entry(last.Index) // in the midst of them
-		i, err := b.FindWound(found)
+		i, err := b.FindRepairRange(found)
 		if must(t, err); i != first.Index {
 			t.Fatalf("%s: entry %d is damaged, want %d", what, i, first.Index)
 		}
-		if damage != nil { // else no whole entry follows that could tell
+		if corruption != nil { // else no whole entry follows that could tell
 			wrong, changed := slices.Clone(log[i-1:]), image(fs)
 			wrong[2].Data = bytes.Clone(wrong[2].Data)
 			wrong[2].Data[100] ^= 1
-			if _, _, err := b.Mend(wrong); !errors.Is(err, event.ErrInvalid) || image(fs) != changed {
+			if _, _, err := b.Repair(wrong); !errors.Is(err, event.ErrInvalid) || image(fs) != changed {
 				t.Fatalf("%s: what does not lead to the next whole entry was taken: %v", what, err)
 			}
 		}
-		n, end, err := b.Mend(log[i-1:])
+		n, end, err := b.Repair(log[i-1:])
 		if must(t, err); end < to {
 			t.Errorf("%s: %d entries were mended, up to offset %d, want %d", what, n, end, to)
 		}
-		if i, err := b.FindWound(found); i != 0 || err != nil {
+		if i, err := b.FindRepairRange(found); i != 0 || err != nil {
 			t.Errorf("%s: entry %d is still damaged: %v", what, i, err)
 		}
 		checkReads(t, b, log)
@@ -219,34 +219,34 @@ func TestMend_Run(t *testing.T) {
 	}
 }
 
-// TestMend_IndexToo damages the index and the log. The index is rebuilt from the log, so the repair of the log must not
-// wait for the index, and the rebuild must not wait for the repair of a header, which does need the index.
-func TestMend_IndexToo(t *testing.T) {
+// TestRepair_IndexToo corrupts the index and the log. The index is rebuilt from the log, so the repair of the log must
+// not wait for the index, and the rebuild must not wait for the repair of a header, which does need the index.
+func TestRepair_IndexToo(t *testing.T) {
 	whole, _, log := written(t, 40, 40, 300, true)
 	must(t, openIndexed(t, whole).Close())
 	for _, header := range []bool{false, true} {
-		for _, damaged := range log {
+		for _, corrupt := range log {
 			fs, o := whole.Clone(), options
 			o.TableEvents, o.Voters = 1000, 3
 			b, err := bucket.Open(fs, dir, o)
 			must(t, err)
 			for _, name := range fs.Names() {
 				data, _ := fs.ReadFile(name)
-				if header && strings.HasSuffix(name, ".seg") && bytes.Contains(data, damaged.Data) {
+				if header && strings.HasSuffix(name, ".seg") && bytes.Contains(data, corrupt.Data) {
 					must(t, fs.FlipBit(name, 20, 1))
 				}
 				for at := 100; strings.HasSuffix(name, ".idx") && at < len(data); at += 4096 {
 					must(t, fs.FlipBit(name, int64(at), 1))
-					b.Distrust(&event.DamageError{File: name})
+					b.Distrust(&event.CorruptionError{File: name})
 				}
 			}
-			damageEntry(t, fs, damaged)
+			corruptEntry(t, fs, corrupt)
 			_, found := doJobs(b)
-			i, err := b.FindWound(found)
-			if err != nil || i != damaged.Index {
-				t.Fatalf("header %v: after %v: got entry %d and %v, want entry %d", header, found, i, err, damaged.Index)
+			i, err := b.FindRepairRange(found)
+			if err != nil || i != corrupt.Index {
+				t.Fatalf("header %v: after %v: got entry %d and %v, want entry %d", header, found, i, err, corrupt.Index)
 			}
-			must(t, mend(b, damaged))
+			must(t, repair(b, corrupt))
 			_, err = doJobs(b)
 			must(t, err)
 			checkReads(t, b, log)

@@ -13,10 +13,10 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// sweptSuffix ends the name of a segment's copy until it takes its place. A start removes it.
-const sweptSuffix = ".swept" + vfs.TempSuffix
+// compactedSuffix ends the name of a segment's copy until it takes its place. A start removes it.
+const compactedSuffix = ".swept" + vfs.TempSuffix
 
-// rewrite is the work of copying a segment with shells in place of the events that are deleted. It first reads the
+// rewrite is the work of copying a segment with tombstones in place of the events that are deleted. It first reads the
 // segment up to an event that has to go: an expiry does not know which segments have events of its prefix.
 type rewrite struct {
 	fs      vfs.FS
@@ -57,7 +57,7 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	log := b.walk([]*logFile{s})
 	state := b.deletions.state.Snapshot()
 	return &rewrite{
-		fs: b.fs, temp: s.reader.Name() + sweptSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
+		fs: b.fs, temp: s.reader.Name() + compactedSuffix, segment: s, file: s.file, seed: s.seed, source: log.files[0],
 		log: log, state: state, through: b.deletions.last, judge: countingJudge{State: state, partitions: b.opts.Partitions},
 		keys: segment.NewKeyCache(keyCacheSize(b.opts)),
 	}
@@ -86,8 +86,8 @@ func (w *rewrite) Step(n int64) (done bool, err error) {
 // checkFactor is about how much faster a segment is read than copied.
 const checkFactor = 4
 
-// probe reads until it finds a reason for the copy. It is done if there is none. Shells that another node has sent take
-// as much space as their events until they are packed.
+// probe reads until it finds a reason for the copy. It is done if there is none. Tombstones that another node has sent
+// take as much space as their events until they are packed.
 func (w *rewrite) probe(n int64) (done bool, err error) {
 	for n > 0 && !w.needed {
 		f, at, err := w.log.next()
@@ -96,11 +96,11 @@ func (w *rewrite) probe(n int64) (done bool, err error) {
 		} else if err != nil {
 			return false, err
 		}
-		_, changed, err := segment.Sweep(&f, w.placeOf(at), w.state, w.keys)
+		_, changed, err := segment.Compact(&f, w.placeOf(at), w.state, w.keys)
 		if err != nil {
 			return false, err
 		}
-		w.needed, n = changed || f.Entry.HasShells() && !packed.Is(w.file), n-f.Size
+		w.needed, n = changed || f.Entry.HasTombstones() && !packed.Is(w.file), n-f.Size
 	}
 	if w.needed {
 		w.log = walk{limit: w.log.limit, files: []walked{w.source}}
@@ -138,7 +138,7 @@ func (w *rewrite) write(n int64) error {
 		} else if err != nil {
 			return err
 		}
-		e, _, err := segment.Sweep(&f, w.placeOf(at), &w.judge, w.keys)
+		e, _, err := segment.Compact(&f, w.placeOf(at), &w.judge, w.keys)
 		if err != nil {
 			return err
 		}
@@ -180,7 +180,7 @@ func (w *rewrite) check(n int64) (done bool, err error) {
 		if err == io.EOF && w.log.prev == w.crc && placeOf(packed.LabelOf(w.copy)).CRC == w.through.CRC {
 			return true, nil
 		} else if err != nil {
-			// Not wrapped: no segment is damaged.
+			// Not wrapped: no segment is corrupt.
 			return false, fmt.Errorf("its copy does not read as it was written: %v", err)
 		}
 		n -= f.Size

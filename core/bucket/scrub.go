@@ -10,15 +10,15 @@ import (
 	"sierradb/vfs"
 )
 
-// scrub reads what recovery has skipped, to find damage before somebody needs what stands there.
+// scrub reads what recovery has skipped, to find corruption before somebody needs what stands there.
 type scrub struct {
 	checks []*index.Check
 	log    walk
 }
 
 // Scrub returns the work of reading what recovery has skipped, nil if it has read everything. step does a part of it,
-// of about n bytes, and returns true once all was read. After an error of damage it goes on behind that. Any goroutine
-// can do it, while the bucket is open.
+// of about n bytes, and returns true once all was read. After an error of corruption it goes on behind that. Any
+// goroutine can do it, while the bucket is open.
 func (b *Bucket) Scrub() (step func(n int64) (done bool, err error)) {
 	if b.scrub == nil {
 		return nil
@@ -47,17 +47,17 @@ func (s *scrub) step(n int64) (done bool, err error) {
 	return false, nil
 }
 
-// Distrust notes that a file is damaged, if found names one of the index: it is made anew, see NextIndexJob. Damage of
-// the log changes nothing here: the index knows the numbers and ids of lost events, so that the next ones can be
+// Distrust notes that a file is corrupt, if found names one of the index: it is made anew, see NextIndexJob. Corruption
+// of the log changes nothing here: the index knows the numbers and ids of lost events, so that the next ones can be
 // appended.
 func (b *Bucket) Distrust(found error) {
-	var d *event.DamageError
+	var d *event.CorruptionError
 	if errors.As(found, &d) {
 		b.index.Distrust(d.File)
 	}
 }
 
-// SuspectName is the name of an empty file which says that an index file is damaged, and can't be made anew because the
+// SuspectName is the name of an empty file which says that an index file is corrupt, and can't be made anew because the
 // log is, too. The next start reads all of the log then, as if there were no index files.
 const SuspectName = "suspect"
 

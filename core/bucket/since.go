@@ -24,8 +24,8 @@ func (b *Bucket) StoredBefore(millis int64) (event.Place, error) {
 	return older, err
 }
 
-// lastOlder returns the place behind the last transaction that is older than a time, and its stamp. guess returns
-// the time of one without a stamp.
+// lastOlder returns the place behind the last transaction that is older than a time, and its commit time. guess returns
+// the time of one without a commit time.
 func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older event.Place, stored int64, _ error) {
 	for lo, hi := uint64(1), b.applied+1; lo < hi; {
 		mid := lo + (hi-lo)/2
@@ -50,7 +50,7 @@ func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older
 // it. If there is none below hi, i is not below it.
 func (b *Bucket) firstTransaction(lo, hi uint64) (i uint64, body segment.Body, behind event.Place, err error) {
 	for i = lo; i < hi; i++ {
-		if h := b.holeAt(i); h != nil {
+		if h := b.corruptRangeAt(i); h != nil {
 			i = min(h.Last, hi)
 			continue
 		}

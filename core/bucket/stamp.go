@@ -9,17 +9,17 @@ import (
 	"sierradb/core/segment"
 )
 
-// Stored returns the stamp of the last applied transaction, 0 if it has none.
+// Stored returns the commit time of the last applied transaction, 0 if it has none.
 func (b *Bucket) Stored() int64 { return b.stored }
 
-// LastTick returns a tick that no transaction of the log exceeds, unless damage hides it; 0 if none has a tick.
+// LastTick returns a tick that no transaction of the log exceeds, unless corruption hides it; 0 if none has a tick.
 func (b *Bucket) LastTick() int64 { return b.tick }
 
 // Timeline returns the commit times of the applied transactions.
 func (b *Bucket) Timeline() forget.Timeline { return b.deletions.state.Timeline() }
 
-// isStamped says whether the store is of format 3 or later.
-func (b *Bucket) isStamped() bool { return b.opts.Format >= segment.FormatStamped }
+// hasCommitTimes says whether the store is of format 3 or later.
+func (b *Bucket) hasCommitTimes() bool { return b.opts.Format >= segment.FormatCommitTimes }
 
 // Format returns the format of the store, also if another bucket has raised it.
 func (b *Bucket) Format() segment.StoreFormat {
@@ -50,15 +50,15 @@ func (b *Bucket) own() (p event.PartitionID, used bool) {
 	return p, err == nil && b.nextSequences[p] > 0
 }
 
-// findStamps ends the recovery of a log that may have stamps or ticks. Its store may not say so yet, if the files were
-// brought from elsewhere; and its latest stamp and tick may stand in what recovery has skipped.
-func (r *recovery) findStamps() error {
+// findCommitTimes ends the recovery of a log that may have commit times or ticks. Its store may not say so yet, if the
+// files were brought from elsewhere; and its latest commit time and tick may stand in what recovery has skipped.
+func (r *recovery) findCommitTimes() error {
 	b := r.b
 	_, used := b.own()
 	lacks := used && b.stored == 0 || b.Upgraded() && b.tick == 0
 	for i, step := b.applied, uint64(1); i > 0 && lacks; i -= min(i, step) {
 		e, err := b.Entry(i)
-		if err != nil { // a bad read must not make stamps go back
+		if err != nil { // a bad read must not make commit times go back
 			e, err = b.Entry(i)
 		}
 		if err == nil && e.Kind != segment.Transaction {
@@ -68,10 +68,12 @@ func (r *recovery) findStamps() error {
 			b.stored, b.tick = cmp.Or(b.stored, h.Stored), max(b.tick, h.Tick)
 			break
 		}
-		if errors.Is(err, event.ErrDamaged) && b.several() && len(b.holes) == 0 && r.from < indexInMemory {
-			return errIndexUnfit // a recovery that reads all finds the hole, and the other replicas fill it before it leads
+		if errors.Is(err, event.ErrCorrupt) && b.several() && len(b.corruptRanges) == 0 && r.from < indexInMemory {
+			// a recovery that reads all finds the corrupt range, and the other replicas fill it before it leads
+			return errIndexUnfit
 		}
-		// Damage is reported to whoever needs the entry. An earlier one is better than none, and a hole may be long.
+		// Corruption is reported to whoever needs the entry. An earlier one is better than none, and a corrupt range may be
+		// long.
 		step = max((b.applied-i)/2, 1)
 	}
 	switch {
@@ -79,7 +81,7 @@ func (r *recovery) findStamps() error {
 	case b.tick > 0:
 		return b.raiseFormat(segment.FormatUpgraded)
 	case used:
-		return b.raiseFormat(segment.FormatStamped)
+		return b.raiseFormat(segment.FormatCommitTimes)
 	}
 	return nil
 }

@@ -10,13 +10,14 @@ import (
 	"sierradb/vfs"
 )
 
-// stampedLog returns a closed bucket and its last transaction, which has the stamp 3000 and is skipped by recovery.
-func stampedLog(t *testing.T) (*forgetful, segment.Position) {
-	f := newForgetful(t)
+// logWithCommitTimes returns a closed bucket and its last transaction, which has the commit time 3000 and is skipped by
+// recovery.
+func logWithCommitTimes(t *testing.T) (*deletingLog, segment.Position) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 1))
 	for _, stored := range []int64{2000, 3000} {
 		f.commit(event.Transaction{Key: keyOf("b").Key, Partition: 1, Events: []event.NewEvent{{Stream: "b", Name: "n"}}},
-			segment.Stamp{Stored: stored})
+			segment.CommitTime{Stored: stored})
 	}
 	at := f.PositionOf(f.LastIndex())
 	noop := segment.Entry{Kind: segment.Empty, Term: 1, Index: f.LastIndex() + 1}
@@ -27,24 +28,25 @@ func stampedLog(t *testing.T) (*forgetful, segment.Position) {
 	return f, at
 }
 
-// TestStored_BehindDamage: without any stamp, a clock that is years behind would date the next events.
-func TestStored_BehindDamage(t *testing.T) {
-	f, at := stampedLog(t)
+// TestStored_BehindCorruption: without any commit time, a clock that is years behind would date the next events.
+func TestStored_BehindCorruption(t *testing.T) {
+	f, at := logWithCommitTimes(t)
 	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
 	if f.Bucket = openIndexed(t, f.fs); f.Stored() != 2000 {
 		t.Errorf("the latest stamp is %d, expected that of the last whole entry", f.Stored())
 	}
 }
 
-// TestStored_BehindDamageOfAReplica: a replica of several must not lead with an earlier stamp, so it finds the hole.
-func TestStored_BehindDamageOfAReplica(t *testing.T) {
-	f, at := stampedLog(t)
+// TestStored_BehindCorruptionOfAReplica: a replica of several must not lead with an earlier commit time, so it finds
+// the corrupt range.
+func TestStored_BehindCorruptionOfAReplica(t *testing.T) {
+	f, at := logWithCommitTimes(t)
 	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
 	o := options
 	o.TableEvents, o.Voters = 1000, 3
 	b, err := bucket.Open(f.fs, dir, o)
-	if must(t, err); len(b.Holes()) != 1 {
-		t.Errorf("the latest stamp is %d, and the holes are %+v", b.Stored(), b.Holes())
+	if must(t, err); len(b.CorruptRanges()) != 1 {
+		t.Errorf("the latest stamp is %d, and the holes are %+v", b.Stored(), b.CorruptRanges())
 	}
 	must(t, b.Close())
 }
@@ -53,7 +55,7 @@ func TestStored_AfterABadRead(t *testing.T) {
 	o := options
 	o.TableEvents = 1000
 	for read := 1; ; read++ {
-		f, _ := stampedLog(t)
+		f, _ := logWithCommitTimes(t)
 		var reads vfs.Counter
 		bad := vfs.On(vfs.OpRead).Nth(read, vfs.Verdict{Shift: 512})
 		b, err := bucket.Open(vfs.Inject(f.fs, vfs.All(&reads, bad)), dir, o)

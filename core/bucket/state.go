@@ -95,7 +95,7 @@ func (f *stateFile) save(st segment.State, sync bool) error {
 	return nil
 }
 
-// saveInBoth makes st durable in one slot and then in the other. Recovery can't tell a damaged slot from a torn one and
+// saveInBoth makes st durable in one slot and then in the other. Recovery can't tell a corrupt slot from a torn one and
 // takes the other, so other voters may rely only on what both slots hold.
 func (f *stateFile) saveInBoth(st segment.State) error {
 	before := f.state

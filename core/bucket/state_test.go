@@ -15,9 +15,9 @@ func wantStateInEachSlot(t *testing.T, fs *vfs.Mem, want segment.State) {
 	t.Helper()
 	fs.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
 	for slot := range int64(2) {
-		damaged := fs.Clone()
-		must(t, damaged.FlipBit(state, slot*segment.SlotSize+30, 1))
-		b, err := bucket.Open(damaged, dir, rebooted())
+		corrupt := fs.Clone()
+		must(t, corrupt.FlipBit(state, slot*segment.SlotSize+30, 1))
+		b, err := bucket.Open(corrupt, dir, rebooted())
 		must(t, err)
 		must(t, b.Frozen())
 		if st := b.HardState(); st.Term != want.Term || st.Vote != want.Vote || st.Precaution || st.Amnesia != st.Term {

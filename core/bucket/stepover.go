@@ -11,7 +11,7 @@ import (
 	"sierradb/vfs"
 )
 
-// stepOver goes on after damage: at the next whole frame of the segment, or in the next file.
+// stepOver goes on after corruption: at the next whole frame of the segment, or in the next file.
 // Entries are given up only if they were committed, since nobody may be told later that they
 // never were. If the log can't go on, the bucket is frozen.
 func (r *recovery) stepOver() (over bool, err error) {
@@ -22,8 +22,8 @@ func (r *recovery) stepOver() (over bool, err error) {
 	if err := r.applyCommitted(); err != nil {
 		return false, err
 	}
-	if r.hole == nil {
-		r.hole = &logEnd{file: r.end.file, offset: r.end.offset, reason: r.end.reason}
+	if r.corruptRange == nil {
+		r.corruptRange = &logEnd{file: r.end.file, offset: r.end.offset, reason: r.end.reason}
 	}
 	if r.commitIndex <= b.lastIndex {
 		return false, r.giveUp() // a leader may have counted on the entry, and it may be committed by now
@@ -38,7 +38,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		// A bad read must not make the hole larger, nor hide what the damaged bytes prove.
+		// A bad read must not make the corrupt range larger, nor hide what the corrupt bytes prove.
 		if r.scanner, err = r.rescan(s); err != nil {
 			return false, err
 		}
@@ -84,7 +84,7 @@ func (r *recovery) stepOver() (over bool, err error) {
 }
 
 // isForeign says whether a segment file belongs to another bucket, store or number. It reads
-// twice, since a bad read must not make the hole larger.
+// twice, since a bad read must not make the corrupt range larger.
 func (r *recovery) isForeign(number uint64) (foreign bool, err error) {
 	s, err := r.b.openSegment(number, vfs.Read)
 	if err != nil {
@@ -109,7 +109,7 @@ func (r *recovery) isForeign(number uint64) (foreign bool, err error) {
 	return foreign, nil
 }
 
-// nextFrame returns the first whole frame after the damage in the last segment, and its offset, or 0 if
+// nextFrame returns the first whole frame after the corruption in the last segment, and its offset, or 0 if
 // there is none.
 func (r *recovery) nextFrame(s *logFile) (next segment.Frame, at int64, err error) {
 	want := r.b.lastIndex + 1
@@ -129,12 +129,12 @@ func (r *recovery) nextFrame(s *logFile) (next segment.Frame, at int64, err erro
 	return next, at, nil
 }
 
-// provenBefore returns up to which entry the damaged bytes before offset next of the last segment, or up to
+// provenBefore returns up to which entry the corrupt bytes before offset next of the last segment, or up to
 // its end if that is 0, prove that entries were durable. The disk may have put the end of the log there.
 func (r *recovery) provenBefore(s *logFile, next int64) (uint64, error) {
 	from := s.end
 	if len(s.offsets) == 0 {
-		from = 0 // the header is damaged, too
+		from = 0 // the header is corrupt, too
 	}
 	if next == 0 {
 		next = r.scanner.Size()
@@ -149,8 +149,8 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 	first := b.lastIndex + 1
 	if last >= first {
 		s := b.segs[len(b.segs)-1]
-		b.addHole(event.Hole{Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset,
-			Reason: r.hole.reason.Error(), First: first, Last: last,
+		b.addCorruptRange(event.CorruptRange{Bucket: b.opts.Bucket, File: r.corruptRange.file, Offset: r.corruptRange.offset,
+			Reason: r.corruptRange.reason.Error(), First: first, Last: last,
 			Behind: beforeFrame(s, end&^(segment.FrameAlign-1)), Accepted: b.accepted.Has(first, last)})
 		b.opts.Hooks.Observe(&event.EntriesLost{Bucket: b.opts.Bucket, First: first, Last: last})
 		b.opts.Hooks.Sometimes("recovery: stepped over damage")
@@ -165,7 +165,7 @@ func (r *recovery) lose(last uint64, crc uint32, term uint64, end int64) {
 	}
 	b.lastIndex, b.applied = last, last
 	b.lastCRC, b.appliedCRC = crc, crc
-	r.hole = nil
+	r.corruptRange = nil
 }
 
 // skipToSegment goes on in the next file, whose header says what comes before it.
@@ -188,7 +188,7 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 		return false, errors.Join(r.giveUp(), s.file.Close())
 	}
 	if n := len(b.segs); n > 0 {
-		b.segs[n-1].end = b.segs[n-1].length // what is damaged there stays as it is
+		b.segs[n-1].end = b.segs[n-1].length // what is corrupt there stays as it is
 	}
 	for len(b.segs) < int(number)-1 {
 		b.addMissingSegment()
@@ -199,7 +199,7 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 			return false, errors.Join(err, s.file.Close())
 		}
 		if !whole && segment.Foreign(flaw) {
-			return false, errors.Join(damage(s.reader.Name(), 0, flaw.Error()), s.file.Close())
+			return false, errors.Join(corrupt(s.reader.Name(), 0, flaw.Error()), s.file.Close())
 		}
 		if size = s.start; whole {
 			b.report.Derived = append(b.report.Derived, s.reader.Name())
@@ -212,11 +212,11 @@ func (r *recovery) skipToSegment(number uint64) (over bool, err error) {
 			r.lose(h.Base-1, h.PrevCRC, h.PrevTerm, size+b.opts.SegmentSize)
 		}
 		if !b.tableContinues(h.NextSequences, false) {
-			return false, errors.Join(damage(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"),
+			return false, errors.Join(corrupt(s.reader.Name(), 0, "the segment's table of sequences does not continue the log"),
 				s.file.Close())
 		}
 		b.tableContinues(h.NextSequences, true)
-		r.hole, b.lastTerm = nil, h.PrevTerm
+		r.corruptRange, b.lastTerm = nil, h.PrevTerm
 	}
 	s.begin(b.lastIndex + 1)
 	s.start, s.end = size, size
@@ -239,14 +239,15 @@ func (r *recovery) giveUp() error {
 	if !b.index.KeepWhole() {
 		return errIndexUnfit
 	}
-	h := event.Hole{
-		Bucket: b.opts.Bucket, File: r.hole.file, Offset: r.hole.offset, Reason: r.hole.reason.Error(),
-		First: b.lastIndex + 1, Behind: b.End(),
+	h := event.CorruptRange{
+		Bucket: b.opts.Bucket, File: r.corruptRange.file, Offset: r.corruptRange.offset,
+		Reason: r.corruptRange.reason.Error(),
+		First:  b.lastIndex + 1, Behind: b.End(),
 	}
 	if b.applied == 0 {
-		return h.Damage() // there is nothing to serve
+		return h.Corruption() // there is nothing to serve
 	}
-	b.addHole(h)
+	b.addCorruptRange(h)
 	b.state.state.Commit = b.applied
 	b.freeze(errFrozen(&h))
 	return nil
@@ -265,12 +266,12 @@ func (r *recovery) checkState() error {
 	switch {
 	case !r.stateFound && b.lastIndex == 0 && !r.framesAfterEnd:
 		if b.several() && b.opts.Existing {
-			return damage(f.name, 0, "no slot is valid, and the replica may have voted")
+			return corrupt(f.name, 0, "no slot is valid, and the replica may have voted")
 		}
 		return nil // a new bucket
 	case b.several() && len(b.segs) > 0 && b.segs[len(b.segs)-1].full:
 		// The next segment would begin early, and no frame after that would be as on other replicas.
-		r.hole = &logEnd{
+		r.corruptRange = &logEnd{
 			file:   b.segs[len(b.segs)-1].reader.Name(),
 			reason: errors.New("header and first frame are damaged, and nobody knows how much room is left in the segment"),
 		}
@@ -284,7 +285,7 @@ func (r *recovery) checkState() error {
 		return nil
 	}
 	if b.several() {
-		r.hole = &logEnd{file: f.name, reason: fmt.Errorf("%s, and the replica must not vote again", why)}
+		r.corruptRange = &logEnd{file: f.name, reason: fmt.Errorf("%s, and the replica must not vote again", why)}
 		return r.giveUp()
 	}
 	if r.zerosAtEnd && !r.framesAfterEnd && r.dirtyEnd <= b.segs[len(b.segs)-1].end {
@@ -293,6 +294,6 @@ func (r *recovery) checkState() error {
 		b.opts.Hooks.Sometimes("recovery: raft.state rebuilt")
 		return nil
 	}
-	r.hole = &logEnd{file: f.name, reason: fmt.Errorf("%s, and nothing else proves where the log ends", why)}
+	r.corruptRange = &logEnd{file: f.name, reason: fmt.Errorf("%s, and nothing else proves where the log ends", why)}
 	return r.giveUp()
 }

@@ -11,18 +11,18 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// When segments are swept, and what is known of that. A sweep has four parts, by turns on the goroutine of the bucket
-// and on another one, which does all that takes long:
+// When segments are compacted, and what is known of that. A compaction has four parts, by turns on the goroutine of the
+// bucket and on another one, which does all that takes long:
 //
 //	NextWork     chooses the segment
-//	  rewrite    copies it with shells, packs it, syncs it, and reads it back; or finds that it loses nothing
+//	  rewrite    copies it with tombstones, packs it, syncs it, and reads it back; or finds that it loses nothing
 //	WorkDone     gives the copy the segment's name, and has all readers go on with it
 //	  retire     syncs the directory, and closes the old file
 //	WorkDone     settles the debt
 
 // isDue says whether what a segment owes has to go now. patience is how long deleted content may stay.
 func (b *Bucket) isDue(o *debt, wall, patience int64) bool {
-	// The sweep takes some of that time, too. If the stamp is ahead by more, nobody knows how long it has been.
+	// The compaction takes some of that time, too. If the commit time is ahead by more, nobody knows how long it has been.
 	age, slack := wall-o.since, patience/8
 	return o.first > 0 && (o.first <= b.deletions.hurry || age >= patience-slack || age < -slack)
 }
@@ -39,11 +39,11 @@ func (b *Bucket) Overdue(wall, patience int64) bool {
 	return d.state.Any() && (!b.IsWhole() || d.left != "" && d.left != notLooked || slices.ContainsFunc(d.debts, late))
 }
 
-// NeedsSeal says whether the last segment has to be swept, which can't be while it is that. After a hurry it may
+// NeedsSeal says whether the last segment has to be compacted, which can't be while it is that. After a hurry it may
 // have to on another replica, whose index could not say where a deletion is. Times are in milliseconds.
 func (b *Bucket) NeedsSeal(wall, patience int64) bool {
 	d, n := &b.deletions, len(b.segs)
-	return n > 0 && len(b.Holes()) == 0 &&
+	return n > 0 && len(b.CorruptRanges()) == 0 &&
 		(d.hurry.Segment() == uint64(n) || len(d.debts) == n &&
 			(b.isDue(&d.debts[n-1], wall, patience) || d.debts[n-1].first > 0 && b.sealFreesSpace()))
 }
@@ -67,7 +67,7 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 		d.left = Leftovers(b.fs, b.dir)
 	}
 	// A repair must find the files as they were.
-	if len(b.Holes()) > 0 {
+	if len(b.CorruptRanges()) > 0 {
 		return nil
 	}
 	if !b.opts.Reserve.IsShort() { // that file only saves time, and its failure would delay compaction
@@ -88,7 +88,7 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 			continue
 		}
 		o, s := &d.debts[d.turn], b.segs[d.turn]
-		if !s.dirty && !b.touchesHole(d.turn) &&
+		if !s.dirty && !b.touchesCorruptRange(d.turn) &&
 			(b.isDue(o, wall, patience) || o.expired || 2*o.dead > b.segs[d.turn+1].before-s.before ||
 				o.first > 0 && b.opts.Reserve.IsShort()) {
 			if b.mayCompact() {
@@ -103,9 +103,9 @@ func (b *Bucket) NextWork(wall, patience int64) forget.Work {
 	return nil
 }
 
-// touchesHole says whether damaged bytes may stand in a full segment, before, between or behind its entries.
-func (b *Bucket) touchesHole(i int) bool {
-	return slices.ContainsFunc(b.holes, func(h event.Hole) bool {
+// touchesCorruptRange says whether corrupt bytes may stand in a full segment, before, between or behind its entries.
+func (b *Bucket) touchesCorruptRange(i int) bool {
+	return slices.ContainsFunc(b.corruptRanges, func(h event.CorruptRange) bool {
 		return h.First <= b.segs[i+1].base && h.Last+1 >= b.segs[i].base
 	})
 }
@@ -147,7 +147,7 @@ func (b *Bucket) replace(w *rewrite) (forget.Work, error) {
 	}
 	s := w.segment
 	next := &retire{fs: b.fs, dir: b.dir, segment: s, file: w.file, through: forget.MarkOf(w.through)}
-	if !w.needed { // the name of the file may still lack a sync, if an earlier sweep has failed after the rename
+	if !w.needed { // the name of the file may still lack a sync, if an earlier compaction has failed after the rename
 		b.opts.Hooks.Sometimes("sweep: nothing to remove")
 		return next, nil
 	}
@@ -167,7 +167,7 @@ func (b *Bucket) settle(s *logFile, through forget.Mark, replaced bool) {
 	b.opts.Hooks.Sometimes("sweep: done")
 	o := b.debtOf(s.number)
 	if replaced {
-		s.swept = through
+		s.compacted = through
 	} else {
 		b.deletions.probed = true
 	}
@@ -176,7 +176,7 @@ func (b *Bucket) settle(s *logFile, through forget.Mark, replaced bool) {
 	}
 }
 
-// retire is the work that ends a sweep.
+// retire is the work that ends a compaction.
 type retire struct {
 	fs        vfs.FS
 	dir       string
@@ -200,13 +200,13 @@ func (w *retire) Abandon() {
 	}
 }
 
-// unpack makes a segment a plain file, which can be written. That has no label, so it is swept again.
+// unpack makes a segment a plain file, which can be written. That has no label, so it is compacted again.
 func (b *Bucket) unpack(s *logFile, patches ...packed.Patch) error {
 	if !packed.Is(s.file) {
 		return nil
 	}
 	b.opts.Hooks.Sometimes("sweep: segment unpacked")
-	s.swept = 0
+	s.compacted = 0
 	b.debtOf(s.number).restart(0)
 	if err := packed.Unpack(b.fs, s.reader.Name(), patches...); err != nil {
 		return err
@@ -232,14 +232,14 @@ func (r *recovery) unpackCut() error {
 	return nil
 }
 
-// Swept returns up to which place of the log all deletions are out of the bucket's files. If that is not its end, why
-// says what is left.
-func (b *Bucket) Swept() (through forget.Mark, why string) {
+// Compacted returns up to which place of the log all deletions are out of the bucket's files. If that is not its end,
+// why says what is left.
+func (b *Bucket) Compacted() (through forget.Mark, why string) {
 	d := &b.deletions
 	through = forget.MarkOf(b.End())
 	switch {
-	case !b.IsWhole() && (b.isStamped() || d.state.Any()):
-		return 0, fmt.Sprintf("entries are lost in %s, which is not swept: repair it", b.holes[0].File)
+	case !b.IsWhole() && (b.hasCommitTimes() || d.state.Any()):
+		return 0, fmt.Sprintf("entries are lost in %s, which is not swept: repair it", b.corruptRanges[0].File)
 	case d.left != "" && d.state.Any() || NamesMisfiled(d.left):
 		return 0, d.left
 	}

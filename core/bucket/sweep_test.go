@@ -16,14 +16,14 @@ import (
 	"sierradb/vfs"
 )
 
-func TestSweep_WhenItIsDue(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_WhenItIsDue(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 3))
-	f.wantSwept(week/2, 0)
+	f.wantCompacted(week/2, 0)
 	f.wantGone(3, false)
 	f.reopen()
 	f.wantGone(3, false)
-	f.wantSwept(week, 1)
+	f.wantCompacted(week, 1)
 	f.wantGone(3, true)
 	f.reopen()
 	f.wantGone(3, true)
@@ -33,7 +33,7 @@ func TestSweep_WhenItIsDue(t *testing.T) {
 		t.Fatalf("the last segment needs no seal: %v", err)
 	}
 	f.record(seal)
-	f.wantSwept(1000, 1)
+	f.wantCompacted(1000, 1)
 	f.wantGone(eachStream, true)
 }
 
@@ -49,8 +49,8 @@ func (h *removalHooks) Observe(fact any) {
 	}
 }
 
-func TestSweep_ReportsEachEventOnce(t *testing.T) {
-	f, hooks := newForgetful(t), new(removalHooks)
+func TestCompaction_ReportsEachEventOnce(t *testing.T) {
+	f, hooks := newDeletingLog(t), new(removalHooks)
 	must(t, f.Close())
 	o := options
 	o.Hooks = hooks
@@ -59,22 +59,22 @@ func TestSweep_ReportsEachEventOnce(t *testing.T) {
 	must(t, err)
 	for _, first := range []event.Version{3, 5} {
 		f.record(trim("a", first))
-		f.wantSwept(week, 1)
+		f.wantCompacted(week, 1)
 		if hooks.events != uint64(first) {
 			t.Errorf("%d events are reported, want %d", hooks.events, first)
 		}
 	}
 }
 
-func TestSweep_ForSpace(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_ForSpace(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 14), trim("b", 3))
-	f.wantSwept(1000, 1) // more than half of the first segment is dead, less of the second
+	f.wantCompacted(1000, 1) // more than half of the first segment is dead, less of the second
 
-	f = newForgetful(t)
+	f = newDeletingLog(t)
 	through := forget.MarkOf(f.PositionOf(f.LastIndex()).Place(0))
 	f.record(forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Prefix: "a", Through: through}})
-	f.wantSwept(1000, int(through.Segment())-1)
+	f.wantCompacted(1000, int(through.Segment())-1)
 	for stream, want := range map[string]event.Version{"a": eachStream, "b": 0} {
 		if first, err := f.FirstVersion(1, keyOf(stream), eachStream); first != want || err != nil {
 			t.Errorf("stream %s begins with %d, %v", stream, first, err)
@@ -93,8 +93,8 @@ func TestSweep_ForSpace(t *testing.T) {
 
 // A record that has taken its searches still finds every segment.
 // An expiry concerns every segment, but those without an event of its prefix stay as they are, also after a start.
-func TestSweep_KeepsSegmentsThatLoseNothing(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_KeepsSegmentsThatLoseNothing(t *testing.T) {
+	f := newDeletingLog(t)
 	before, err := f.fs.ReadFile(firstFile)
 	must(t, err)
 	before = bytes.Clone(before)
@@ -105,7 +105,7 @@ func TestSweep_KeepsSegmentsThatLoseNothing(t *testing.T) {
 	for range 2 {
 		_, err := f.work(1000 + week)
 		after, _ := f.fs.ReadFile(firstFile)
-		if swept, why := f.Swept(); err != nil || swept < through || why != "" || !bytes.Equal(before, after) {
+		if compacted, why := f.Compacted(); err != nil || compacted < through || why != "" || !bytes.Equal(before, after) {
 			t.Fatalf("%v; left: %q; the first segment is the same: %t", err, why, bytes.Equal(before, after))
 		}
 		f.reopen()
@@ -116,8 +116,8 @@ func TestSweep_KeepsSegmentsThatLoseNothing(t *testing.T) {
 	}
 }
 
-func TestSweep_ManyStreamsAtOnce(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_ManyStreamsAtOnce(t *testing.T) {
+	f := newDeletingLog(t)
 	record := trim("a", eachStream)
 	record.Firsts = slices.Concat(slices.Repeat(trim("a", eachStream/2).Firsts, 70), record.Firsts)
 	f.record(record, hurry, seal)
@@ -127,59 +127,59 @@ func TestSweep_ManyStreamsAtOnce(t *testing.T) {
 	f.wantGone(eachStream, true)
 }
 
-func TestSweep_FewEventsOfLongTransactions(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_FewEventsOfLongTransactions(t *testing.T) {
+	f := newDeletingLog(t)
 	long := event.Transaction{Key: keyOf("c").Key, Partition: 2,
 		Events: slices.Repeat([]event.NewEvent{{Stream: "c", Name: "n"}}, 100)}
 	for range 10 {
-		f.commit(long, segment.Stamp{})
+		f.commit(long, segment.CommitTime{})
 	}
 	f.record(forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Partition: 2, Stream: keyOf("c"), Version: 103}}})
 	before, err := f.work(1000)
 	must(t, err)
 	f.record(forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Partition: 2, Stream: keyOf("c"), Version: 106}}})
-	if f.wantSwept(1000, 0); before != 1 {
+	if f.wantCompacted(1000, 0); before != 1 {
 		t.Errorf("%d segments were swept for one transaction", before)
 	}
 }
 
-// A replica that has not swept sends what a packed segment has lost.
-func TestSweep_AgainAfterMending(t *testing.T) {
-	f := newForgetful(t)
+// A replica that has not compacted sends what a packed segment has lost.
+func TestCompaction_AgainAfterRepairing(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 3), hurry)
-	f.wantSwept(1000, 1)
+	f.wantCompacted(1000, 1)
 	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
 	for range len(f.log) {
-		entry, err := f.FindWound(&event.DamageError{File: firstFile})
+		entry, err := f.FindRepairRange(&event.CorruptionError{File: firstFile})
 		if must(t, err); entry == 0 {
 			break
 		}
-		_, _, err = f.Mend(f.log[entry-1:])
+		_, _, err = f.Repair(f.log[entry-1:])
 		must(t, err)
 	}
 	f.wantGone(3, false)
-	f.wantSwept(1000, 1)
+	f.wantCompacted(1000, 1)
 	f.wantGone(3, true)
 }
 
-// A disk may misread a block for a while. A whole packed segment must not give way to a damaged plain one.
-func TestSweep_MisreadBlockIsNotKept(t *testing.T) {
-	f := newForgetful(t)
+// A disk may misread a block for a while. A whole packed segment must not give way to a corrupt plain one.
+func TestCompaction_MisreadBlockIsNotKept(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 3), hurry)
-	f.wantSwept(1000, 1)
+	f.wantCompacted(1000, 1)
 	whole, err := f.fs.ReadFile(firstFile)
 	must(t, errors.Join(err, f.fs.Corrupt(firstFile, 300, []byte("rotten"))))
-	entry, err := f.FindWound(&event.DamageError{File: firstFile, Offset: f.PositionOf(5).Offset})
-	if must(t, err); entry != 1 || !f.IsWoundPacked() {
-		t.Fatalf("the wound is at entry %d; packed: %t", entry, f.IsWoundPacked())
+	entry, err := f.FindRepairRange(&event.CorruptionError{File: firstFile, Offset: f.PositionOf(5).Offset})
+	if must(t, err); entry != 1 || !f.IsRepairRangePacked() {
+		t.Fatalf("the wound is at entry %d; packed: %t", entry, f.IsRepairRangePacked())
 	}
 	must(t, f.fs.Corrupt(firstFile, 300, whole[300:306]))
 	if now, err := f.fs.ReadFile(firstFile); err != nil || !bytes.Equal(now, whole) {
 		t.Errorf("the segment was replaced before another node has sent anything: %v", err)
 	}
 	must(t, f.fs.Corrupt(firstFile, 300, []byte("rotten")))
-	_, _, err = f.Mend(f.log)
-	if must(t, err); f.IsWoundPacked() {
+	_, _, err = f.Repair(f.log)
+	if must(t, err); f.IsRepairRangePacked() {
 		t.Error("a wound is left")
 	}
 	f.reopen()
@@ -187,20 +187,20 @@ func TestSweep_MisreadBlockIsNotKept(t *testing.T) {
 }
 
 // A loss that was accepted must not keep the space of all other segments for ever.
-func TestSweep_AroundAHole(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_AroundAHole(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", eachStream), hurry, seal)
 	const lost = 2*eachStream - 4
 	at := f.PositionOf(lost)
 	must(t, f.fs.Corrupt(at.Segment.Name(), at.Offset+40, []byte("rotten")))
 	f.reopen()
-	f.wantSwept(1000, 0)
+	f.wantCompacted(1000, 0)
 	accepted := segment.EncodeAccepted(segment.Seed(salt, options.Bucket, 0), segment.Accepted{{First: lost, Last: lost}})
 	must(t, vfs.WriteFile(f.fs, dir+"/"+bucket.AcceptedName, accepted))
 	f.reopen()
-	f.wantSwept(1000, int(at.Segment.Number())-1)
+	f.wantCompacted(1000, int(at.Segment.Number())-1)
 	f.reopen()
-	through, why := f.Swept()
+	through, why := f.Compacted()
 	if f.inFiles("a", 0) || !f.inFiles("b", 0) || through > 0 || !strings.Contains(why, at.Segment.Name()) ||
 		f.Applied() != uint64(len(f.log)) {
 		t.Errorf("swept through %x, %q; %d entries", through, why, f.Applied())
@@ -221,7 +221,7 @@ func (*unreadable) After(vfs.Op) {}
 
 // A read of the index that fails must not make expired versions look kept.
 func TestFirstVersion_FailedRead(t *testing.T) {
-	f, failing := newForgetful(t), unreadable(false)
+	f, failing := newDeletingLog(t), unreadable(false)
 	through := forget.MarkOf(f.PositionOf(19).Place(0))
 	f.record(forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Through: through}})
 	o := options
@@ -245,11 +245,11 @@ func TestFirstVersion_FailedRead(t *testing.T) {
 	}
 }
 
-// Damage to an expired event must not bring back the versions between it and the first one that is kept.
+// Corruption to an expired event must not bring back the versions between it and the first one that is kept.
 func TestFirstVersion_BehindAHole(t *testing.T) {
 	const kept = 30
 	for lost := range uint64(kept - 1) {
-		f := newForgetful(t)
+		f := newDeletingLog(t)
 		through := forget.MarkOf(f.PositionOf(2*kept - 1).Place(0))
 		f.record(forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Prefix: "a", Through: through}})
 		at := f.PositionOf(2*lost + 1)
@@ -281,34 +281,35 @@ func (g garbled) WriteAt(p []byte, off int64) (int, error) {
 	return g.File.WriteAt(p, off)
 }
 
-func TestSweep_KeepsTheOriginalOfABadCopy(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_KeepsTheOriginalOfABadCopy(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 3), hurry)
 	must(t, f.Close())
 	f.Bucket = open(t, garbler{f.fs})
 	n, err := f.work(1000)
-	if _, why := f.Swept(); n > 0 || err == nil || errors.Is(err, event.ErrDamaged) || !strings.Contains(why, "failed") {
+	if _, why := f.Compacted(); n > 0 || err == nil || errors.Is(err, event.ErrCorrupt) ||
+		!strings.Contains(why, "failed") {
 		t.Fatalf("%d segments were swept, %q: %v", n, why, err)
 	}
 	f.wantGone(3, false)
 }
 
-func TestSweep_NamesWhatRepairsHaveKept(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_NamesWhatRepairsHaveKept(t *testing.T) {
+	f := newDeletingLog(t)
 	kept := bucket.ReplacedDir + "/1/" + firstFile
 	must(t, errors.Join(f.fs.MkdirAll(bucket.ReplacedDir+"/1/"+dir), vfs.WriteFile(f.fs, kept, nil)))
 	f.record(trim("a", 3), hurry)
-	f.wantSwept(1000, 1)
-	if through, why := f.Swept(); through != 0 || !strings.Contains(why, kept) {
+	f.wantCompacted(1000, 1)
+	if through, why := f.Compacted(); through != 0 || !strings.Contains(why, kept) {
 		t.Errorf("swept through %x, %q", through, why)
 	}
 	must(t, f.fs.Remove(kept))
-	f.wantSwept(1000, 0)
+	f.wantCompacted(1000, 0)
 	f.wantGone(3, true)
 }
 
 // A misfiled segment may have the events of any bucket, so it counts in one that has no deletions, too.
-func TestSweep_NamesMisfiledWithoutDeletions(t *testing.T) {
+func TestCompaction_NamesMisfiledWithoutDeletions(t *testing.T) {
 	other, _ := separateWrites(t, []int{0}, nil)
 	data, err := other.ReadFile(seg1)
 	must(t, err)
@@ -321,13 +322,13 @@ func TestSweep_NamesMisfiledWithoutDeletions(t *testing.T) {
 		must(t, b.Close())
 		b, err = bucket.Open(fs, dir, o)
 		must(t, err)
-		if _, why := b.Swept(); !strings.Contains(why, seg1+".misfiled") {
+		if _, why := b.Compacted(); !strings.Contains(why, seg1+".misfiled") {
 			t.Errorf("start %d: what is left is %q", start, why)
 		}
 	}
 	must(t, fs.Remove(seg1+".misfiled"))
 	b.NextWork(0, 0)
-	if _, why := b.Swept(); why != "" {
+	if _, why := b.Compacted(); why != "" {
 		t.Errorf("the file is removed, and what is left is %q", why)
 	}
 }
@@ -366,15 +367,15 @@ func (unsyncable) SyncDir(string) error { return vfs.ErrIO }
 // The file spares a start the records, and it counts only with the log and the segments that it was made for.
 func TestDeletions_File(t *testing.T) {
 	const name = dir + "/" + bucket.DeletionsName
-	f := newForgetful(t)
+	f := newDeletingLog(t)
 	plain, err := f.fs.ReadFile(firstFile)
 	must(t, err)
 	f.record(trim("a", 3), hurry)
-	f.wantSwept(1000, 1)
+	f.wantCompacted(1000, 1)
 	many := trim("a", 3)
 	many.Firsts = slices.Repeat(many.Firsts, 150)
 	f.record(slices.Repeat([]forget.Record{many}, 30)...)
-	f.wantSwept(1000, 0)
+	f.wantCompacted(1000, 0)
 	saved, err := f.fs.ReadFile(name)
 	must(t, err)
 	f.reopen()
@@ -387,7 +388,7 @@ func TestDeletions_File(t *testing.T) {
 	f.reopen()
 	f.wantGone(3, false)
 
-	other := newForgetful(t)
+	other := newDeletingLog(t)
 	other.record(trim("a", 1), hurry)
 	many.Firsts = slices.Repeat(trim("a", 1).Firsts, 150)
 	other.record(slices.Repeat([]forget.Record{many}, 30)...)
@@ -397,10 +398,10 @@ func TestDeletions_File(t *testing.T) {
 }
 
 // With the segments behind it lost and given up, a packed one is the end of the log.
-func TestSweep_LogGoesOnInAPackedSegment(t *testing.T) {
-	f := newForgetful(t)
+func TestCompaction_LogGoesOnInAPackedSegment(t *testing.T) {
+	f := newDeletingLog(t)
 	f.record(trim("a", 3), hurry)
-	f.wantSwept(1000, 1)
+	f.wantCompacted(1000, 1)
 	must(t, f.Close())
 	names, err := f.fs.List(dir)
 	must(t, err)

@@ -85,7 +85,7 @@ func stateLost(t tester) {
 	fs, _ := made()
 	c := fs.Clone()
 	flip(fs, 0, 1)
-	if _, err := bucket.Open(fs, dir, ofThree()); !errors.Is(err, event.ErrDamaged) {
+	if _, err := bucket.Open(fs, dir, ofThree()); !errors.Is(err, event.ErrCorrupt) {
 		t.Fatalf("an empty log whose votes are lost: %v", err)
 	}
 	flip(c, 1)
@@ -105,8 +105,8 @@ func TestVoters_HeaderLost(t *testing.T) {
 		must(t, fs.Corrupt(seg2, 0, bytes.Repeat([]byte{7}, 600)))
 		b, err := bucket.Open(fs, dir, o)
 		must(t, err)
-		if len(b.Holes()) == 0 || (b.Frozen() != nil) != frozen {
-			t.Errorf("%d voters: holes %+v, frozen: %v", o.Voters, b.Holes(), b.Frozen())
+		if len(b.CorruptRanges()) == 0 || (b.Frozen() != nil) != frozen {
+			t.Errorf("%d voters: holes %+v, frozen: %v", o.Voters, b.CorruptRanges(), b.Frozen())
 		}
 		checkAround(t, b, log)
 	}
@@ -119,7 +119,7 @@ func TestVoters_HeaderLost(t *testing.T) {
 	f(fs, ofThree(), log, true)
 }
 
-// TestVoters_Promised damages each entry of a log whose last six are not committed. All but those
+// TestVoters_Promised corrupts each entry of a log whose last six are not committed. All but those
 // of the last batch are known to have been promised.
 func TestVoters_Promised(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
@@ -134,15 +134,15 @@ func TestVoters_Promised(t *testing.T) {
 		must(t, c.FlipBit(seg1, off+60, 2))
 		b, err := bucket.Open(c, dir, ofThree())
 		must(t, err)
-		// The first ones are holes if a later frame, or raft.state, says that they are committed.
+		// The first ones are corrupt ranges if a later frame, or raft.state, says that they are committed.
 		n := uint64(i) + 1
 		switch frozen := b.Frozen() != nil; {
-		case n <= 4 && (frozen || len(b.Holes()) != 1):
-			t.Errorf("committed entry %d: holes %+v, frozen: %v", n, b.Holes(), b.Frozen())
-		case n > 4 && n <= 7 && (!frozen || b.LastIndex() != n-1 || b.Holes()[0].First != n):
-			t.Errorf("promised entry %d: holes %+v, frozen: %v", n, b.Holes(), b.Frozen())
-		case n > 7 && (frozen || b.LastIndex() != n-1 || len(b.Holes()) > 0):
-			t.Errorf("entry %d of the last batch: holes %+v, frozen: %v", n, b.Holes(), b.Frozen())
+		case n <= 4 && (frozen || len(b.CorruptRanges()) != 1):
+			t.Errorf("committed entry %d: holes %+v, frozen: %v", n, b.CorruptRanges(), b.Frozen())
+		case n > 4 && n <= 7 && (!frozen || b.LastIndex() != n-1 || b.CorruptRanges()[0].First != n):
+			t.Errorf("promised entry %d: holes %+v, frozen: %v", n, b.CorruptRanges(), b.Frozen())
+		case n > 7 && (frozen || b.LastIndex() != n-1 || len(b.CorruptRanges()) > 0):
+			t.Errorf("entry %d of the last batch: holes %+v, frozen: %v", n, b.CorruptRanges(), b.Frozen())
 		}
 		must(t, b.Close())
 	}
@@ -170,8 +170,8 @@ func TestVoters_Replaced(t *testing.T) {
 	must(t, vfs.WriteFile(fs, seg2, replaced)) // its removal was not synced
 	b, err = bucket.Open(fs, dir, ofThree())
 	must(t, err)
-	if b.Frozen() != nil || b.LastIndex() != uint64(len(log)) || len(b.Holes()) > 0 {
-		t.Errorf("the log ends at %d, frozen: %v, holes %+v", b.LastIndex(), b.Frozen(), b.Holes())
+	if b.Frozen() != nil || b.LastIndex() != uint64(len(log)) || len(b.CorruptRanges()) > 0 {
+		t.Errorf("the log ends at %d, frozen: %v, holes %+v", b.LastIndex(), b.Frozen(), b.CorruptRanges())
 	}
 	must(t, b.Close())
 }

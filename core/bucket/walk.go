@@ -15,7 +15,7 @@ import (
 type walk struct {
 	limit int64
 	files []walked // those that are left
-	// headless lets the walk pass a damaged header. The rebuild of an index file sets it, because the repair of a header
+	// headless lets the walk pass a corrupt header. The rebuild of an index file sets it, because the repair of a header
 	// needs the index.
 	headless bool
 	behind   *index.Checkpoint // a frame of the first file, behind which the walk begins if it can be read; may be nil
@@ -44,7 +44,7 @@ func (b *Bucket) walk(segs []*logFile) walk {
 }
 
 // next returns the next frame and where it is, or io.EOF at the end. Its data is valid until the next call. After an
-// error of damage, it goes on with the next segment.
+// error of corruption, it goes on with the next segment.
 func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 	for ; len(w.files) > 0; w.files, w.scan = w.files[1:], nil {
 		if w.scan == nil {
@@ -56,12 +56,12 @@ func (w *walk) next() (f segment.Frame, at index.Location, err error) {
 		if err == nil {
 			f, err = w.read()
 		}
-		if errors.Is(err, event.ErrDamaged) { // read it again, from the medium
+		if errors.Is(err, event.ErrCorrupt) { // read it again, from the medium
 			if err = w.open(); err == nil {
 				f, err = w.read()
 			}
 		}
-		if errors.Is(err, event.ErrDamaged) {
+		if errors.Is(err, event.ErrCorrupt) {
 			w.files, w.scan, w.entry = w.files[1:], nil, 0
 		}
 		if err != nil {
@@ -95,7 +95,7 @@ func (w *walk) open() error {
 		}
 		h = segment.Header{Base: s.base, PrevCRC: first.PrevCRC}
 	} else if flaw != nil || size != s.start {
-		return damage(s.reader.Name(), 0, fmt.Sprintf("the segment's header is damaged: %v", flaw))
+		return corrupt(s.reader.Name(), 0, fmt.Sprintf("the segment's header is damaged: %v", flaw))
 	}
 	if w.scan == nil {
 		w.off = s.start
@@ -118,7 +118,7 @@ func (w *walk) read() (segment.Frame, error) {
 		flaw = errors.New("another entry stands there than the log goes on with")
 	}
 	if err == nil && flaw != nil {
-		err = damage(w.files[0].reader.Name(), w.off, flaw.Error())
+		err = corrupt(w.files[0].reader.Name(), w.off, flaw.Error())
 	}
 	return f, err
 }

@@ -270,7 +270,7 @@ func TestAppend_ReadsBack(t *testing.T) {
 	t.Logf("%+v", b.Report())
 }
 
-// healthy returns an answer of a log without damage.
+// healthy returns an answer of a log without corruption.
 func healthy[T any](answer T, err error) T {
 	if err != nil {
 		panic(err)

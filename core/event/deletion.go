@@ -5,30 +5,30 @@ type DeletionKind uint8
 
 // The kinds.
 const (
-	TrimToLength  DeletionKind = iota + 1 // the query's Stream keeps its newest Number events
-	TrimToVersion                         // it keeps those from version Number on
-	EraseEvent                            // the event with the query's ID loses its content
-	SetRule                               // Rule takes the place of that with its scope
-	ShowRules                             // which rules for prefixes are there?
-	ProveSwept                            // which nodes have the deletions up to Position out of their files?
-	RaiseFormat                           // all buckets go on in the newest format that all nodes read
-	AcceptClock                           // a clock that has jumped ahead is right
-	RewindTimes                           // the clock is right, and commit times that are ahead of it are not
-	ListRules                             // which rules are there, exact ones included?
-	TryRule                               // what would SetRule delete now? Nothing is stored
+	TrimToLength   DeletionKind = iota + 1 // the query's Stream keeps its newest Number events
+	TrimToVersion                          // it keeps those from version Number on
+	EraseEvent                             // the event with the query's ID loses its content
+	SetRule                                // Rule takes the place of that with its scope
+	ShowRules                              // which rules for prefixes are there?
+	ProveCompacted                         // which nodes have the deletions up to Position out of their files?
+	RaiseFormat                            // all buckets go on in the newest format that all nodes read
+	AcceptClock                            // a clock that has jumped ahead is right
+	RewindTimes                            // the clock is right, and commit times that are ahead of it are not
+	ListRules                              // which rules are there, exact ones included?
+	TryRule                                // what would SetRule delete now? Nothing is stored
 )
 
 // RulesMax is how many rules a store may have: each read event is compared with their prefixes.
 const RulesMax = 1000
 
-// Deletion is a request to forget, or about that, and its result. A Query of kind Forget carries it, whose Found says
+// Deletion is a request to forget, or about that, and its result. A Query of kind Delete carries it, whose Found says
 // whether the stream or event exists.
 type Deletion struct {
 	Kind     DeletionKind
 	Number   uint64
 	Rule     Rule
 	Position Position
-	Hurry    bool // ProveSwept: nodes that have not are to begin now
+	Hurry    bool // ProveCompacted: nodes that have not are to begin now
 	// Strict lets SetRule and TryRule refuse a rule that overrules another one or is overruled, or whose prefix is the id
 	// of a stream. An exact rule is always strict.
 	Strict bool
@@ -39,7 +39,7 @@ type Deletion struct {
 	Partition PartitionID
 	Place     Place // behind the deletion, in the log of that partition
 	Rules     []ShownRule
-	Nodes     []SweptNode
+	Nodes     []CompactedNode
 	DryRun    DryRun // of TryRule
 	// PrefixIsStream says that the prefix of the Rule is the id of a stream, so an exact rule was probably meant.
 	PrefixIsStream bool
@@ -63,7 +63,12 @@ type ShownRule struct {
 	Complete bool
 }
 
-// SweptNode says whether some deletions are out of the files of a node.
+// CompactedNode says whether some deletions are out of the files of a node.
+type CompactedNode = SweptNode
+
+// SweptNode is the released name of [CompactedNode].
+//
+// Deprecated: use [CompactedNode].
 type SweptNode struct {
 	Node int
 	Left string // what may still be there; "" if nothing is

@@ -40,3 +40,23 @@ func PartitionOf(key uuid.UUID, count int) PartitionID { return route.PartitionO
 //
 // Deprecated: use [route.BucketOf].
 func BucketOf(p PartitionID, count int) BucketID { return route.BucketOf(p, count) }
+
+// Forget is the released name of [Delete].
+//
+// Deprecated: use [Delete].
+const Forget = Delete
+
+// ProveSwept is the released name of [ProveCompacted].
+//
+// Deprecated: use [ProveCompacted].
+const ProveSwept = ProveCompacted
+
+// ErrDamaged is the released name of [ErrCorrupt].
+//
+// Deprecated: use [ErrCorrupt].
+var ErrDamaged = ErrCorrupt
+
+// Damage is the released name of [CorruptRange.Corruption].
+//
+// Deprecated: use [CorruptRange.Corruption].
+func (h *CorruptRange) Damage() *CorruptionError { return h.Corruption() }

@@ -37,8 +37,8 @@ var (
 	ErrUnavailable = errors.New("bucket is unavailable")
 	// ErrTimeout is returned when the outcome of an append is not known in time. Unknown.
 	ErrTimeout = errors.New("outcome unknown")
-	// ErrDamaged matches every *DamageError.
-	ErrDamaged = errors.New("damaged data")
+	// ErrCorrupt matches every *CorruptionError.
+	ErrCorrupt = errors.New("damaged data")
 	// ErrClosed is returned after Close. Not done.
 	ErrClosed = errors.New("store is closed")
 )
@@ -94,11 +94,11 @@ func (e *IDConflictError) Error() string {
 // Is makes errors.Is(err, ErrIDConflict) true.
 func (e *IDConflictError) Is(target error) bool { return target == ErrIDConflict }
 
-// LostError reports events that damage has taken from a reader, and says where it can go on without them.
+// LostError reports events that corruption has taken from a reader, and says where it can go on without them.
 type LostError struct {
 	What string // "sequence 17 is lost"
 	Next string // a version, a sequence or a position
-	Why  error  // the damage
+	Why  error  // the corruption
 }
 
 func (e *LostError) Error() string {
@@ -107,16 +107,21 @@ func (e *LostError) Error() string {
 
 func (e *LostError) Unwrap() error { return e.Why }
 
-// DamageError says where a file is damaged.
+// CorruptionError says where a file is corrupt.
+type CorruptionError = DamageError
+
+// DamageError is the released name of [CorruptionError].
+//
+// Deprecated: use [CorruptionError].
 type DamageError struct {
 	File   string
 	Offset int64
 	Reason string
 }
 
-func (e *DamageError) Error() string {
+func (e *CorruptionError) Error() string {
 	return fmt.Sprintf("%s: damaged at offset %d: %s", e.File, e.Offset, e.Reason)
 }
 
-// Is makes errors.Is(err, ErrDamaged) true.
-func (e *DamageError) Is(target error) bool { return target == ErrDamaged }
+// Is makes errors.Is(err, ErrCorrupt) true.
+func (e *CorruptionError) Is(target error) bool { return target == ErrCorrupt }

@@ -5,12 +5,17 @@ import (
 	"strings"
 )
 
-// Hole is a run of committed entries of a bucket's log that can't be read any more, and what is
+// CorruptRange is a run of committed entries of a bucket's log that can't be read any more, and what is
 // known of the events in them. What stands before and after it is served.
+type CorruptRange = Hole
+
+// Hole is the released name of [CorruptRange].
+//
+// Deprecated: use [CorruptRange].
 type Hole struct {
 	Bucket BucketID
-	File   string // the damaged or missing file
-	Offset int64  // where in it the damage starts
+	File   string // the corrupt or missing file
+	Offset int64  // where in it the corruption starts
 	Reason string
 
 	// First and Last are the lost entries. If Last is 0, it is not known how many are lost.
@@ -32,20 +37,20 @@ type LostEvents struct {
 	First, Last Sequence
 }
 
-// Damage returns the error for a read that needs a lost event.
-func (h *Hole) Damage() *DamageError {
+// Corruption returns the error for a read that needs a lost event.
+func (h *CorruptRange) Corruption() *CorruptionError {
 	way := "sierradb repair may bring back what is lost"
 	if h.Accepted {
 		way = "given up by sierradb repair --accept-loss"
 	}
-	return &DamageError{
+	return &CorruptionError{
 		File: h.File, Offset: h.Offset,
 		Reason: fmt.Sprintf("%s; lost from the log of bucket %d: entry %s; %s", h.Reason, h.Bucket, h.EntriesText(), way),
 	}
 }
 
 // EntriesText names the lost entries: "17", "17 to 19", "from 17 on".
-func (h *Hole) EntriesText() string {
+func (h *CorruptRange) EntriesText() string {
 	switch h.Last {
 	case 0:
 		return fmt.Sprintf("from %d on", h.First)
@@ -56,7 +61,7 @@ func (h *Hole) EntriesText() string {
 }
 
 // LostText names the lost events: "partition 3: 17 to 19; partition 5: 2".
-func (h *Hole) LostText() string {
+func (h *CorruptRange) LostText() string {
 	var s []string
 	for _, l := range h.Lost {
 		if l.First == l.Last {

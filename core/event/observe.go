@@ -36,20 +36,30 @@ type Skipped struct {
 	Last   uint64
 }
 
-// EntriesLost reports that recovery stepped over damaged entries of a bucket's log. The next one
+// EntriesLost reports that recovery stepped over corrupt entries of a bucket's log. The next one
 // that is applied is Last+1.
 type EntriesLost struct {
 	Bucket      BucketID
 	First, Last uint64
 }
 
-// Mending reports that a node reads a damaged bucket, to mend it from the other nodes.
+// Repairing reports that a node reads a corrupt bucket, to repair it from the other nodes.
+type Repairing = Mending
+
+// Mending is the released name of [Repairing].
+//
+// Deprecated: use [Repairing].
 type Mending struct {
 	Bucket BucketID
 	Bytes  int64 // that were read so far
 }
 
-// Mended reports that some damage of a bucket is gone, or why it is not.
+// Repaired reports that some corruption of a bucket is gone, or why it is not.
+type Repaired = Mended
+
+// Mended is the released name of [Repaired].
+//
+// Deprecated: use [Repaired].
 type Mended struct {
 	Bucket BucketID
 	What   string
@@ -58,15 +68,25 @@ type Mended struct {
 // Reopened reports that a bucket is recovered once more: what was applied before is applied again.
 type Reopened struct {
 	Bucket  BucketID
-	Changed bool // since its files were mended
+	Changed bool // since its files were repaired
 }
 
-// CopyMade reports that a node begins an empty copy of a bucket.
+// ReplicaMade reports that a node begins an empty copy of a bucket.
+type ReplicaMade = CopyMade
+
+// CopyMade is the released name of [ReplicaMade].
+//
+// Deprecated: use [ReplicaMade].
 type CopyMade struct {
 	Bucket BucketID
 }
 
-// CopyDropped reports that a node has deleted its copy of a bucket, which the bucket's leader does without.
+// ReplicaDropped reports that a node has deleted its copy of a bucket, which the bucket's leader does without.
+type ReplicaDropped = CopyDropped
+
+// CopyDropped is the released name of [ReplicaDropped].
+//
+// Deprecated: use [ReplicaDropped].
 type CopyDropped struct {
 	Bucket BucketID
 	Err    error // why files are left
@@ -82,7 +102,12 @@ type Parked struct {
 // ReasonsDropped reports that a group has parked events without their reasons, since the store is not of format 5.
 type ReasonsDropped struct{ Group string }
 
-// CopyFailed reports that a copy of a bucket can't be made. It is tried again.
+// ReplicaFailed reports that a copy of a bucket can't be made. It is tried again.
+type ReplicaFailed = CopyFailed
+
+// CopyFailed is the released name of [ReplicaFailed].
+//
+// Deprecated: use [ReplicaFailed].
 type CopyFailed struct {
 	Bucket BucketID
 	Err    error
@@ -151,7 +176,7 @@ type Waiting struct {
 type LossAccepted struct {
 	Bucket  BucketID
 	Reason  string // of the wait
-	Mending bool   // the copy is being mended, and has no replica yet
+	Mending bool   // the copy is being repaired, and has no replica yet
 }
 
 // Halted reports that a replica stopped for the rest of this process (rule S5).
@@ -212,7 +237,12 @@ type Unreadable struct {
 	Err error
 }
 
-// SweepFailed reports that deleted events could not be taken out of a file. It is tried again.
+// CompactionFailed reports that deleted events could not be taken out of a file. It is tried again.
+type CompactionFailed = SweepFailed
+
+// SweepFailed is the released name of [CompactionFailed].
+//
+// Deprecated: use [CompactionFailed].
 type SweepFailed struct {
 	Bucket BucketID
 	Err    error
@@ -232,7 +262,12 @@ type GroupChanged struct {
 	What                 string
 }
 
-// Forgotten reports that a user has deleted something, or has set a rule.
+// DeletionRecorded reports that a user has deleted something, or has set a rule.
+type DeletionRecorded = Forgotten
+
+// Forgotten is the released name of [DeletionRecorded].
+//
+// Deprecated: use [DeletionRecorded].
 type Forgotten struct {
 	User, Command string
 	Stream        string // or the prefix of a rule

@@ -20,7 +20,7 @@ type Place struct {
 	Offset  int64  // of the frame that holds the event
 	Item    uint16 // of the event in it, counted from 0; more than there are: behind the whole frame
 	// CRC is that of the frame. Frames are chained, so it vouches for all of the log up to there. 0: nobody knows it,
-	// because somebody goes on behind a damaged frame.
+	// because somebody goes on behind a corrupt frame.
 	CRC uint32
 }
 
@@ -29,7 +29,7 @@ func (p Place) Compare(o Place) int {
 	return cmp.Or(cmp.Compare(p.Segment, o.Segment), cmp.Compare(p.Offset, o.Offset), cmp.Compare(p.Item, o.Item))
 }
 
-// Skipping returns the position of a reader who leaves out what is damaged in a bucket, up to a place of its log.
+// Skipping returns the position of a reader who leaves out what is corrupt in a bucket, up to a place of its log.
 func (p *Position) Skipping(b route.BucketID, to Place) string {
 	at := *p
 	at.Places = slices.Clone(p.Places)

@@ -47,7 +47,7 @@ const (
 	ListClients                        // the connections of this node, and how far consumers are behind
 	KillClients                        // close the connections that Query.Kill selects
 	ChangeCluster                      // make Query.Change
-	Forget                             // do Query.Deletion
+	Delete                             // do Query.Deletion
 	AskDeletions                       // the rules of a bucket, and whether it has any record; only a router asks that
 	UseGroup                           // do what Query.Group says
 	RecallEvents                       // as ScanPartition, but it leaves out no trimmed events; only groups ask for it
@@ -85,7 +85,7 @@ type Query struct {
 	Filter       *Filter           // for Subscribe, PullEvents and ascending scans of a partition
 	Kill         *ClientFilter     // for KillClients
 	Change       *placement.Change // for ChangeCluster
-	Deletion     *Deletion         // for Forget
+	Deletion     *Deletion         // for Delete
 	Group        *GroupRequest     // for UseGroup
 
 	Err     error

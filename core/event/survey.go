@@ -15,7 +15,7 @@ import (
 // BucketState says how a bucket is doing on one node.
 type BucketState struct {
 	Bucket BucketID
-	// Err is why the bucket takes no appends, or none that need more space: ErrDamaged or
+	// Err is why the bucket takes no appends, or none that need more space: ErrCorrupt or
 	// ErrUnavailable if it is not served at all, ErrReadOnly, ErrDiskFull. Nil: it takes them.
 	Err    error
 	Served bool // it can be read
@@ -27,7 +27,7 @@ type BucketState struct {
 	Waiting    bool
 	Ordered    bool   // the replica gives new events ticks when it leads, so that readers get causes before effects
 	Format6    bool   // the store of the node has format 6
-	Mending    bool   // damage was found in its log, and other nodes are asked for what it lacks
+	Mending    bool   // corruption was found in its log, and other nodes are asked for what it lacks
 	Events     uint64 // committed events, lost ones included
 	QueueBytes int64  // appends that wait for the disk
 	IndexBytes int64  // memory of the index and of deletions, about
@@ -38,7 +38,7 @@ type BucketState struct {
 	Leadership
 	// Reported is the most events that the node had heard of from nodes that are silent now.
 	Reported uint64
-	// Swept is the forget.Mark up to which all deletions are out of the node's files. Unswept says what is left.
+	// Swept is the forget.Mark up to which all deletions are out of the node's files. Uncompacted says what is left.
 	Swept   uint64
 	Unswept string
 	// SweepOverdue says that this takes longer than it may, or needs an operator. A node says that only of itself.
@@ -67,7 +67,7 @@ func (b *BucketState) Name() string {
 		return "full"
 	case errors.Is(b.Err, ErrReadOnly):
 		return "read_only"
-	case errors.Is(b.Err, ErrDamaged):
+	case errors.Is(b.Err, ErrCorrupt):
 		return "damaged"
 	}
 	return "unavailable"
@@ -116,7 +116,7 @@ type NodeState struct {
 	Reason    string        // why it can't be reached, though it may be heard; "" if it can, or nobody knows
 	Speaks    int           // version of the protocol between nodes when it was last connected
 	Users     string        // digest of its file of users, "" if it has none
-	Holes     int           // damaged places that were found there, as far as it is known: a node says that only of itself
+	Holes     int           // corrupt places that were found there, as far as it is known: a node says that only of itself
 	// Wall is what its clock shows, in milliseconds since 1970, if it has gone on since it was heard; 0: it did not say.
 	Wall int64
 
@@ -168,7 +168,7 @@ func (c *Cluster) UsersDiffer() bool {
 
 // Lacks says what the node needs before another one may stop, or "" if it has caught up: it votes in each bucket that
 // counts on it, and has all events that the others had when they last reported. A bucket that is broken on all nodes
-// doesn't count, since waiting would not mend it.
+// doesn't count, since waiting would not repair it.
 func (c *Cluster) Lacks() string {
 	for b, own := range c.Nodes[c.Node].Buckets {
 		broken, events := 0, uint64(0)

@@ -30,12 +30,12 @@ const (
 	Keep    Kind = "keep"    // Rule takes the place of the one with its prefix
 	Applied Kind = "applied" // each rule before it has been applied once
 	Hurry   Kind = "hurry"   // what is deleted so far is to leave the files at once
-	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be swept
+	Seal    Kind = "seal"    // its entry begins a segment, so that the one before it can be compacted
 	Upgrade Kind = "upgrade" // nothing but that the bucket's transactions are stamped from here on
 
 	KeepStream Kind = "keepstream" // as Keep, for a Rule that is exact; it needs format 6
 
-	// The records about time have no payload: their stamp is what they say. See [Timeline].
+	// The records about time have no payload: their stored time is what they say. See [Timeline].
 
 	Hold   Kind = "hold"   // the leader does not know the time: commit times from here on are decided later
 	Clock  Kind = "clock"  // the leader knows the time, and what is held counts as stored now

@@ -90,9 +90,9 @@ func (s *State) Bytes() int64 {
 	return int64(s.firsts.Len())*TrimBytes + s.idBytes + int64(s.erased.Len())*EraseBytes
 }
 
-// Correct lets the next record, which stands at a mark and has a stamp, correct the commit times.
-func (s *State) Correct(kind Kind, at Mark, stamp int64) {
-	s.timeline = s.timeline.With(kind, at, stamp)
+// Correct lets the next record, which stands at a mark and has a stored time, correct the commit times.
+func (s *State) Correct(kind Kind, at Mark, stored int64) {
+	s.timeline = s.timeline.With(kind, at, stored)
 }
 
 // Timeline returns the commit times.

@@ -8,8 +8,9 @@ import (
 	"sierradb/core/varint"
 )
 
-// A Timeline says when the transactions of a log count as stored: their commit times. A commit time is the stamp of the
-// transaction, unless a later record corrects it. Like the stamps of a log without corrections, commit times ascend.
+// A Timeline says when the transactions of a log count as stored: their commit times. A commit time is the stored time
+// of the transaction, unless a later record corrects it. Like the stored times of a log without corrections, commit
+// times ascend.
 //
 // A Timeline never changes, so any goroutine may read it. The zero Timeline corrects nothing.
 type Timeline []correction
@@ -28,30 +29,30 @@ const Unknown int64 = math.MaxInt64
 // correctionsMax bounds a Timeline. Beyond it the oldest corrections are joined, which only makes events younger.
 const correctionsMax = 1024
 
-// Time returns the commit time of the transaction at a mark, which has a stamp.
-func (t Timeline) Time(at Mark, stamp int64) int64 {
+// Time returns the commit time of the transaction at a mark, which has a stored time.
+func (t Timeline) Time(at Mark, stored int64) int64 {
 	switch i := sort.Search(len(t), func(i int) bool { return t[i].to >= at }); {
 	case i == len(t):
-		return stamp
+		return stored
 	case t[i].from <= at:
 		return t[i].time
 	default:
-		return min(stamp, t[i].time)
+		return min(stored, t[i].time)
 	}
 }
 
 // IsHeld says whether the commit times at the end of the log are [Unknown].
 func (t Timeline) IsHeld() bool { return len(t) > 0 && t[len(t)-1].to == Never }
 
-// With returns the timeline after the next record, which stands at a mark and has a stamp.
-func (t Timeline) With(kind Kind, at Mark, stamp int64) Timeline {
+// With returns the timeline after the next record, which stands at a mark and has a stored time.
+func (t Timeline) With(kind Kind, at Mark, stored int64) Timeline {
 	switch held := t.IsHeld(); {
 	case kind == Hold && !held:
 		t = append(slices.Clip(t), correction{at, Never, Unknown})
 	case kind.SetsTime() && held:
-		t = append(slices.Clone(t[:len(t)-1]), correction{t[len(t)-1].from, at, stamp})
+		t = append(slices.Clone(t[:len(t)-1]), correction{t[len(t)-1].from, at, stored})
 	case kind == Rewind:
-		t = append(slices.Clone(t), correction{at, at, stamp})
+		t = append(slices.Clone(t), correction{at, at, stored})
 	default:
 		return t
 	}

@@ -11,28 +11,28 @@ import (
 func TestTimeline_Model(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		s := NewState(1)
-		var stamps, want []int64
-		stamp, held := int64(1000), false
+		var storedTimes, want []int64
+		stored, held := int64(1000), false
 		for _, kind := range rapid.SliceOf(rapid.SampledFrom([]Kind{"", "", Hold, Clock, Accept, Rewind})).Draw(t, "log") {
-			if stamp += rapid.Int64Range(0, 5).Draw(t, "step"); kind == Rewind {
-				stamp -= rapid.Int64Range(0, 9).Draw(t, "back")
+			if stored += rapid.Int64Range(0, 5).Draw(t, "step"); kind == Rewind {
+				stored -= rapid.Int64Range(0, 9).Draw(t, "back")
 			}
 			held = kind == Hold || held && !kind.SetsTime()
-			if stamps, want = append(stamps, stamp), append(want, stamp); held {
+			if storedTimes, want = append(storedTimes, stored), append(want, stored); held {
 				want[len(want)-1] = Unknown
 			}
 			for i := 0; kind.SetsTime() && i < len(want); i++ {
-				want[i] = min(want[i], stamp)
+				want[i] = min(want[i], stored)
 			}
 			before := s.Timeline()
 			kept := slices.Clone(before)
-			if s.Correct(kind, Mark(len(stamps)), stamp); !slices.Equal(before, kept) {
+			if s.Correct(kind, Mark(len(storedTimes)), stored); !slices.Equal(before, kept) {
 				t.Fatalf("a %s record has changed a timeline that others may read", kind)
 			}
 		}
 		timeline := DecodeState(s.Append(nil), 1).Timeline()
 		for i := range want {
-			if got := timeline.Time(Mark(i+1), stamps[i]); got != want[i] || timeline.IsHeld() != held {
+			if got := timeline.Time(Mark(i+1), storedTimes[i]); got != want[i] || timeline.IsHeld() != held {
 				t.Fatalf("transaction %d counts as stored at %d, want %d; timeline %v", i+1, got, want[i], timeline)
 			}
 		}

@@ -88,7 +88,7 @@ func (r *blockReader) read(buf []byte, n int64) error {
 	case err != nil:
 		return err
 	case bad >= 0:
-		return r.damage(bad, "a block has a wrong checksum")
+		return r.corruption(bad, "a block has a wrong checksum")
 	}
 	return nil
 }
@@ -121,6 +121,6 @@ func (r *blockReader) section(n, size int64) ([]byte, error) {
 	return out[:size], nil
 }
 
-func (r *blockReader) damage(block int64, reason string) error {
-	return &event.DamageError{File: r.name, Offset: block * blockSize, Reason: reason}
+func (r *blockReader) corruption(block int64, reason string) error {
+	return &event.CorruptionError{File: r.name, Offset: block * blockSize, Reason: reason}
 }

@@ -6,7 +6,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Check reads all records of an index file to find damage, in steps. Any goroutine can do it. It opens the file for
+// Check reads all records of an index file to find corruption, in steps. Any goroutine can do it. It opens the file for
 // each step, so that it does not keep a file alive that was rebuilt to get rid of terms.
 type Check struct {
 	o          Options

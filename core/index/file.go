@@ -29,12 +29,12 @@ type file struct {
 	filter *bloom.BloomFilter
 	nameFilter
 
-	damaged  bool  // see Distrust
+	corrupt  bool  // see Distrust
 	lost     error // why no record can be found, nil if they can
 	outdated bool  // it has format 1
 	doubted  bool  // see Verify
 	remade   bool  // a rebuild has begun at least once, so there may be terms on the disk although it is outdated
-	hopeless bool  // it could not be rebuilt, since the log is damaged
+	hopeless bool  // it could not be rebuilt, since the log is corrupt
 	debt     Debt
 
 	// What find has read last. One goroutine may use it at a time.
@@ -82,7 +82,7 @@ func openFile(fs vfs.FS, dir string, seed uint32, first, last uint64) (_ *file, 
 		return nil, errors.Join(err, h.Close())
 	}
 	if f.first != first || f.Entry != last {
-		return nil, errors.Join(f.damage(0, "its name says that it covers other entries"), h.Close())
+		return nil, errors.Join(f.corruption(0, "its name says that it covers other entries"), h.Close())
 	}
 	return f, nil
 }
@@ -93,14 +93,14 @@ func (r *blockReader) readFooter() (size int64, footer []byte, err error) {
 		return 0, nil, err
 	}
 	if size < blockSize || size%blockSize != 0 {
-		return 0, nil, r.damage(0, "it does not consist of whole blocks")
+		return 0, nil, r.corruption(0, "it does not consist of whole blocks")
 	}
 	if footer, err = r.section(size/blockSize-1, blockRoom); err != nil {
 		return 0, nil, err
 	}
 	format := binary.LittleEndian.Uint32(footer[8:])
 	if string(footer[:8]) != fileMagic || format < 1 || format > fileFormat {
-		return 0, nil, r.damage(size/blockSize-1, "it is no index file of this version")
+		return 0, nil, r.corruption(size/blockSize-1, "it is no index file of this version")
 	}
 	if format > 1 {
 		r.seed = binary.LittleEndian.Uint32(footer[seedAt:])
@@ -119,7 +119,7 @@ func (f *file) load() error {
 	section := func(i int) ([]byte, error) {
 		at, n := le.Uint64(footer[16+16*i:]), le.Uint64(footer[24+16*i:])
 		if at > uint64(size/blockSize) || n > uint64(size) {
-			return nil, f.damage(size/blockSize-1, "a section is larger than the file")
+			return nil, f.corruption(size/blockSize-1, "a section is larger than the file")
 		}
 		return f.section(int64(at), int64(n))
 	}
@@ -128,13 +128,13 @@ func (f *file) load() error {
 		return err
 	}
 	if f.facts, err = decodeFacts(b, format); err != nil {
-		return f.damage(size/blockSize-1, err.Error())
+		return f.corruption(size/blockSize-1, err.Error())
 	}
 	var sections [3][]byte
 	for i := range sections {
-		if sections[i], err = section(i); errors.Is(err, event.ErrDamaged) {
+		if sections[i], err = section(i); errors.Is(err, event.ErrCorrupt) {
 			// What the file covers is known. So the start need not wait until it is made anew.
-			f.damaged, f.lost, f.filter = true, err, bloom.From([]uint64{math.MaxUint64}, 1)
+			f.corrupt, f.lost, f.filter = true, err, bloom.From([]uint64{math.MaxUint64}, 1)
 			return nil
 		} else if err != nil {
 			return err
@@ -171,7 +171,7 @@ func (f *file) floor(key []byte) (found bool, err error) {
 	for {
 		ok, err := f.at.next()
 		if err != nil {
-			return false, f.damage(int64(n), err.Error())
+			return false, f.corruption(int64(n), err.Error())
 		}
 		if !ok || bytes.Compare(f.at.key, key) > 0 {
 			return found, nil
@@ -191,7 +191,7 @@ func (f *file) ceiling(key []byte) (found bool, err error) {
 		}
 		for more := true; more; {
 			if more, err = f.at.next(); err != nil {
-				return false, f.damage(int64(n), err.Error())
+				return false, f.corruption(int64(n), err.Error())
 			}
 			if more && bytes.Compare(f.at.key, key) >= 0 {
 				return true, nil
@@ -235,7 +235,7 @@ func (f *file) run(
 	}
 	_, size := binary.Uvarint(f.value)
 	if dst, err = decodeLocations(dst, f.value[size:], count); err != nil {
-		err = f.damage(f.have, err.Error())
+		err = f.corruption(f.have, err.Error())
 	}
 	return dst, first, err == nil, err
 }
@@ -252,7 +252,7 @@ func (f *file) holding(source []byte, n uint64, key *[]byte) (count, first uint6
 	_, first, _ = splitNumber(f.key)
 	count, size := binary.Uvarint(f.value)
 	if size <= 0 || count == 0 || count > runLength {
-		return 0, 0, false, f.damage(f.have, errRecord.Error())
+		return 0, 0, false, f.corruption(f.have, errRecord.Error())
 	}
 	return count, first, true, nil
 }
@@ -279,7 +279,7 @@ func (f *file) find(
 		}
 		list, err := decodeLocations(f.one[:0], f.value, 1)
 		if err != nil {
-			return at, partition, false, f.damage(f.have, err.Error())
+			return at, partition, false, f.corruption(f.have, err.Error())
 		}
 		at, partition, ok = list[0], p, true
 		if partition == least {

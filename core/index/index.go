@@ -8,7 +8,7 @@
 // files can be lost: the log says it all again. The design follows O'Neil and others, The Log-Structured Merge-Tree,
 // 1996.
 //
-// Where the log is damaged, numbers of events are missing. The index knows which ones, and
+// Where the log is corrupt, numbers of events are missing. The index knows which ones, and
 // answers with an error where the answer may be among them. It keeps everything in memory then.
 //
 // An Index must be used by one goroutine at a time. It writes nothing: that is what a [Job] is for. Its answer is a
@@ -61,18 +61,18 @@ type Index struct {
 	files  []*file     // oldest first
 
 	flush   *Job // writes the oldest sealed table
-	merge   *Job // or makes a damaged file anew
+	merge   *Job // or makes a corrupt file anew
 	rebuild *Job // see NextRebuild
 	turn    int  // the file that NextRebuild has looked at last
 
 	learned event.Place // see Learn
 
-	sealedTo Checkpoint // what the files and sealed tables cover
-	whole    bool       // see KeepWhole
-	later    bool       // it begins behind the first entry of the log, and does not know what comes before
-	holes    []hole
-	lost     map[event.PartitionID]int // the last hole that took, or may have taken, events of a partition
-	missed   map[event.PartitionID]int // the same without holes that are accepted
+	sealedTo      Checkpoint // what the files and sealed tables cover
+	whole         bool       // see KeepWhole
+	later         bool       // it begins behind the first entry of the log, and does not know what comes before
+	corruptRanges []corruptRange
+	lost          map[event.PartitionID]int // the last corrupt range that took, or may have taken, events of a partition
+	missed        map[event.PartitionID]int // the same without corrupt ranges that are accepted
 
 	ordinals []uint32 // reused by lookups, as are source, key and search
 	source   []byte
@@ -155,7 +155,7 @@ func (x *Index) NextSequence(p event.PartitionID) event.Sequence {
 }
 
 // NextVersion returns the version of the next event of a stream. With an error, which names the
-// damage, it is only the lowest that is possible. key.ID is not kept.
+// corruption, it is only the lowest that is possible. key.ID is not kept.
 func (x *Index) NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error) {
 	s := streamKey{p, key}
 	stream := x.active.stream(s)

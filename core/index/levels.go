@@ -10,7 +10,7 @@ import (
 const (
 	// fanIn is how many neighbouring files of one level become one of the next.
 	fanIn = 8
-	// fileEventsMax is the most events of a merged file: so many are indexed anew in minutes if it is damaged. A table can
+	// fileEventsMax is the most events of a merged file: so many are indexed anew in minutes if it is corrupt. A table can
 	// have some more events than it should, since a transaction is in one.
 	fileEventsMax = 1<<26 + 1<<20
 	// postingsEach is how many postings count as one event towards that and towards Options.TableEvents, if that is more.
@@ -35,7 +35,7 @@ func Open(o Options, names []string, last uint64) (x *Index, flaws []error) {
 			var err error
 			f, err = openFile(o.FS, o.Dir, o.Seed, x.active.first, end)
 			if err == nil && len(f.next) != o.Partitions && len(f.next) != event.WithOwn(o.Partitions) {
-				err = errors.Join(f.damage(0, "it has another number of partitions"), f.file.Close())
+				err = errors.Join(f.corruption(0, "it has another number of partitions"), f.file.Close())
 			}
 			if err == nil {
 				if f.lost != nil {
@@ -88,7 +88,7 @@ func (x *Index) readNames() (flaws []error) {
 	}
 	for _, f := range x.files {
 		if err := f.readNames(); err != nil && f.lost == nil {
-			f.damaged = true
+			f.corrupt = true
 			flaws = append(flaws, err)
 		}
 		x.o.Names.addFile(f)
@@ -195,7 +195,7 @@ func (x *Index) mergeable() []*file {
 	first, events := 0, uint64(0)
 	for i, f := range x.files {
 		// A merged file would lack the terms that one of its inputs lacks.
-		if f.damaged || f.outdated || f.doubted || x.remakeOf(f) != nil {
+		if f.corrupt || f.outdated || f.doubted || x.remakeOf(f) != nil {
 			first, events = i+1, 0
 			continue
 		}

@@ -14,12 +14,12 @@ const lostBit = 1 << 31
 
 // gap is a run of lost events of one source.
 type gap struct {
-	first, next uint64 // their numbers, next excluded
-	hole        int
+	first, next  uint64 // their numbers, next excluded
+	corruptRange int
 }
 
-// hole is a damaged place of the log.
-type hole struct {
+// corruptRange is a corrupt place of the log.
+type corruptRange struct {
 	before   uint32 // events that were added before it have lower ordinals
 	why      error
 	accepted bool // nobody waits for the events any more
@@ -32,47 +32,48 @@ func (x *Index) KeepWhole() bool {
 	return x.whole
 }
 
-// AllowFiles ends what KeepWhole began. There must be no hole.
+// AllowFiles ends what KeepWhole began. There must be no corrupt range.
 func (x *Index) AllowFiles() { x.whole = false }
 
-// AddHole notes that events may be lost between those that were added so far and those that
-// follow, and returns the number of the hole. why is the error for reads that need them. KeepWhole must have returned
-// true.
-func (x *Index) AddHole(why error, accepted bool) int {
-	x.holes = append(x.holes, hole{uint32(x.active.events()), why, accepted})
-	return len(x.holes) - 1
+// AddCorruptRange notes that events may be lost between those that were added so far and those that
+// follow, and returns the number of the corrupt range. why is the error for reads that need them. KeepWhole must have
+// returned true.
+func (x *Index) AddCorruptRange(why error, accepted bool) int {
+	x.corruptRanges = append(x.corruptRanges, corruptRange{uint32(x.active.events()), why, accepted})
+	return len(x.corruptRanges) - 1
 }
 
-// JoinHoles returns a number that stands for several holes, of which nobody knows which one took an event. The first is
-// named, why is its error.
-func (x *Index) JoinHoles(first, last int, why error) int {
+// JoinCorruptRanges returns a number that stands for several corrupt ranges, of which nobody knows which one took an
+// event. The first is named, why is its error.
+func (x *Index) JoinCorruptRanges(first, last int, why error) int {
 	if first == last {
 		return first
 	}
-	x.holes = append(x.holes, hole{x.holes[last].before, why, x.holes[first].accepted})
-	return len(x.holes) - 1
+	x.corruptRanges = append(x.corruptRanges, corruptRange{x.corruptRanges[last].before, why,
+		x.corruptRanges[first].accepted})
+	return len(x.corruptRanges) - 1
 }
 
-// Lose notes that a hole took the events of partition p from its next sequence up to next. If next is its next sequence
-// already, the hole may have taken some events. From then on, versions of the partition's streams may have gaps, and an
-// event that is not found may be lost.
-func (x *Index) Lose(p event.PartitionID, next event.Sequence, hole int) {
+// Lose notes that a corrupt range took the events of partition p from its next sequence up to next. If next is its next
+// sequence already, the corrupt range may have taken some events. From then on, versions of the partition's streams may
+// have gaps, and an event that is not found may be lost.
+func (x *Index) Lose(p event.PartitionID, next event.Sequence, corrupt int) {
 	if x.lost == nil {
 		x.lost, x.missed = make(map[event.PartitionID]int), make(map[event.PartitionID]int)
 	}
-	if x.lost[p] = hole; !x.holes[hole].accepted {
-		x.missed[p] = hole
+	if x.lost[p] = corrupt; !x.corruptRanges[corrupt].accepted {
+		x.missed[p] = corrupt
 	}
-	x.active.lose(&x.active.byPartition[p], uint64(next), hole)
+	x.active.lose(&x.active.byPartition[p], uint64(next), corrupt)
 }
 
-// lose gives the numbers up to next to a hole.
-func (t *memtable) lose(s *source, next uint64, hole int) {
+// lose gives the numbers up to next to a corrupt range.
+func (t *memtable) lose(s *source, next uint64, corrupt int) {
 	first := s.next()
 	if next <= first {
 		return
 	}
-	t.gaps = append(t.gaps, gap{first, next, hole})
+	t.gaps = append(t.gaps, gap{first, next, corrupt})
 	for range next - first {
 		t.lists.push(&s.list, lostBit|uint32(len(t.gaps)-1))
 	}
@@ -90,18 +91,19 @@ func (x *Index) lostHere(s *source, g *gap, number string) error {
 		next = t.gaps[o&^lostBit].next
 	}
 	return &event.LostError{
-		What: fmt.Sprintf("%s %d is lost", number, g.first), Next: strconv.FormatUint(next, 10), Why: x.holes[g.hole].why,
+		What: fmt.Sprintf("%s %d is lost", number, g.first), Next: strconv.FormatUint(next, 10),
+		Why: x.corruptRanges[g.corruptRange].why,
 	}
 }
 
-// lostAfter returns the error of the hole that may hide later events of a stream or partition,
-// of which s is what is known. It is nil if an event after the hole is known. lost is x.lost or x.missed.
+// lostAfter returns the error of the corrupt range that may hide later events of a stream or partition,
+// of which s is what is known. It is nil if an event after the corrupt range is known. lost is x.lost or x.missed.
 func (x *Index) lostAfter(lost map[event.PartitionID]int, p event.PartitionID, s *source) error {
 	n, ok := lost[p]
 	if !ok {
 		return nil
 	}
-	h := &x.holes[n]
+	h := &x.corruptRanges[n]
 	if s != nil && s.count > 0 {
 		if last := x.active.lists.last(&s.list); last&lostBit == 0 && last >= h.before {
 			return nil
@@ -110,7 +112,7 @@ func (x *Index) lostAfter(lost map[event.PartitionID]int, p event.PartitionID, s
 	return fmt.Errorf("later events may be lost: %w", h.why)
 }
 
-// lostIn returns the error of a hole that may hide an event of partition p or, if any is set,
+// lostIn returns the error of a corrupt range that may hide an event of partition p or, if any is set,
 // of any partition.
 func (x *Index) lostIn(p event.PartitionID, any bool) error {
 	if len(x.missed) == 0 {
@@ -126,10 +128,10 @@ func (x *Index) lostIn(p event.PartitionID, any bool) error {
 	if !ok {
 		return nil
 	}
-	return x.holes[n].why
+	return x.corruptRanges[n].why
 }
 
-// Lost returns the error of the last hole that took, or may have taken, events of p. Like the answers of
+// Lost returns the error of the last corrupt range that took, or may have taken, events of p. Like the answers of
 // NextVersion and Find, it leaves out what is given up.
 func (x *Index) Lost(p event.PartitionID) error {
 	return x.lostIn(p, false)

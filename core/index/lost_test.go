@@ -11,7 +11,7 @@ import (
 )
 
 // TestLost loses events of a partition between others: scans end before them from both sides,
-// what follows the hole is found, and what may be in it is never said to be missing.
+// what follows the corrupt range is found, and what may be in it is never said to be missing.
 func TestLost(t *testing.T) {
 	x := New(Options{Partitions: 3})
 	if !x.KeepWhole() {
@@ -28,8 +28,8 @@ func TestLost(t *testing.T) {
 	add(0, "b", 1, 0, 16)
 	add(1, "c", 0, 0, 24)
 	why := errors.New("damaged")
-	hole := x.AddHole(why, false)
-	x.Lose(0, 5, hole) // 2, 3 and 4
+	corrupt := x.AddCorruptRange(why, false)
+	x.Lose(0, 5, corrupt) // 2, 3 and 4
 	add(0, "a", 5, 3, 80)
 	add(0, "new", 6, 2, 88) // its events 0 and 1 are lost
 
@@ -70,7 +70,7 @@ func TestLost(t *testing.T) {
 			t.Errorf("stream %s continues with %d, %v; want %d, lost: %v", stream, got, err, next, lost)
 		}
 	}
-	end(0, "a", 4, false) // it goes on after the hole
+	end(0, "a", 4, false) // it goes on after the corrupt range
 	end(0, "b", 1, true)
 	end(0, "none", 0, true)
 	end(1, "c", 1, false)

@@ -113,7 +113,7 @@ func (m *machine) distrust(t *rapid.T) {
 }
 
 func (m *machine) nextJob() *Job {
-	if before, found := m.x.Damaged(); found {
+	if before, found := m.x.Corrupt(); found {
 		return m.x.Remake(m.reread(before.Entry))
 	}
 	return m.x.nextJob()
@@ -428,7 +428,7 @@ func (m *machine) check(t *rapid.T) {
 	}
 }
 
-// healthy returns an answer of a log without damage.
+// healthy returns an answer of a log without corruption.
 func healthy[T any](answer T, err error) T {
 	if err != nil {
 		panic(err)

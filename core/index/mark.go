@@ -45,7 +45,7 @@ func (x *Index) Near(entry uint64) (uint64, Location, error) {
 		_, first, err := splitNumber(f.key)
 		list, flaw := decodeLocations(f.one[:0], f.value, 1)
 		if err != nil || flaw != nil {
-			return 0, Location{}, f.damage(f.have, errRecord.Error())
+			return 0, Location{}, f.corruption(f.have, errRecord.Error())
 		}
 		return first, list[0], nil
 	}

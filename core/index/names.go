@@ -31,7 +31,7 @@ type Names struct {
 // nameFilter is the part of a file that lookups of names use, on any goroutine.
 type nameFilter struct {
 	names        *bloom.BloomFilter // over the ids of its streams with a key of their own; nil if it lists none
-	namesDamaged atomic.Bool        // a lookup has found damage
+	namesCorrupt atomic.Bool        // a lookup has found corruption
 }
 
 // recentName is a stream id that tables in memory have.
@@ -73,8 +73,8 @@ func (n *Names) Find(id string) (key uuid.UUID, ok bool, failed error) {
 		switch key, ok, err := f.keyOf(prefix); {
 		case ok:
 			return key, true, nil
-		case errors.Is(err, event.ErrDamaged):
-			f.namesDamaged.Store(true)
+		case errors.Is(err, event.ErrCorrupt):
+			f.namesCorrupt.Store(true)
 			fallthrough
 		case err != nil:
 			failed = err

@@ -65,13 +65,13 @@ func TestNames_CorruptFile(t *testing.T) {
 	f := x.files[0]
 	h := healthy(x.o.FS.Open(f.name, vfs.Write))
 	healthy(h.WriteAt([]byte("wrong"), int64(f.fence.blockOf([]byte("korder-5\x00\x01")))*blockSize))
-	if _, ok, err := names.Find("order-5"); ok || !errors.Is(err, event.ErrDamaged) {
+	if _, ok, err := names.Find("order-5"); ok || !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a stream in a corrupt block is found: %t, %v", ok, err)
 	}
 	if _, ok, err := names.Find("invoice-5"); ok || err != nil {
 		t.Errorf("a stream that the file does not list is found: %t, %v", ok, err)
 	}
-	if _, found := x.Damaged(); !found {
+	if _, found := x.Corrupt(); !found {
 		t.Error("the file is not made anew")
 	}
 }

@@ -144,7 +144,7 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 		source, first, err := splitNumber(key)
 		count, size := binary.Uvarint(value)
 		if err != nil || size <= 0 {
-			return dst, f.damage(in.from-1, errRecord.Error())
+			return dst, f.corruption(in.from-1, errRecord.Error())
 		}
 		if bytes.Compare(source, low) < 0 {
 			continue
@@ -161,7 +161,7 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 		} else {
 			s, err := decodeStreamKey(source)
 			if err != nil {
-				return dst, f.damage(in.from-1, err.Error())
+				return dst, f.corruption(in.from-1, err.Error())
 			}
 			if endStream(); len(dst)-had == l.limit || !l.goesTo(s) {
 				return dst, nil
@@ -172,7 +172,7 @@ func (f *file) listStreams(dst []event.StreamEnd, l *listing) ([]event.StreamEnd
 			_, value = in.record()
 			_, size = binary.Uvarint(value)
 			if run, err = decodeLocations(run[:0], value[max(size, 0):], count); err != nil {
-				return dst, f.damage(in.from-1, err.Error())
+				return dst, f.corruption(in.from-1, err.Error())
 			}
 		}
 	}

@@ -66,7 +66,7 @@ func ReadFile(o Options, name string, each func(*Record) error) (s Summary, err 
 			return s, err
 		}
 		if err := r.decode(in.record()); err != nil {
-			return s, f.damage(in.from-1, err.Error())
+			return s, f.corruption(in.from-1, err.Error())
 		}
 		if each != nil {
 			if err := each(&r); err != nil {

@@ -15,7 +15,7 @@ import (
 // are set. Events that are deleted, as far as the index has learned, must be added without their names and tags.
 type Reread func(*Index) (Checkpoint, error)
 
-// remake reads a part of the log again, to make a file that takes the place of a damaged, stale or outdated one. If
+// remake reads a part of the log again, to make a file that takes the place of a corrupt, stale or outdated one. If
 // the disk has no room for merging, it makes several.
 type remake struct {
 	old  *file
@@ -31,29 +31,29 @@ type remake struct {
 	scattered bool // the disk has no room to merge the new files
 }
 
-// Hopeless says whether the job was to make a damaged file anew, but the log is damaged, too.
+// Hopeless says whether the job was to make a corrupt file anew, but the log is corrupt, too.
 func (j *Job) Hopeless() bool { return j.remake != nil && j.remake.hopeless }
 
-// Distrust notes that a file is damaged, if it is in use.
+// Distrust notes that a file is corrupt, if it is in use.
 func (x *Index) Distrust(name string) {
 	for _, f := range x.files {
-		f.damaged = f.damaged || f.name == name
+		f.corrupt = f.corrupt || f.name == name
 	}
 }
 
-// Remakes says whether a damaged file is being made anew.
+// Remakes says whether a corrupt file is being made anew.
 func (x *Index) Remakes() bool { return x.merge != nil && x.merge.remake != nil }
 
-// IsDamaged says whether some file can't be used, so that events are not found.
-func (x *Index) IsDamaged() bool {
-	return slices.ContainsFunc(x.files, func(f *file) bool { return f.damaged })
+// IsCorrupt says whether some file can't be used, so that events are not found.
+func (x *Index) IsCorrupt() bool {
+	return slices.ContainsFunc(x.files, func(f *file) bool { return f.corrupt })
 }
 
-// Damaged returns what comes before the oldest damaged file, or false if there is none, or another job has to end
+// Corrupt returns what comes before the oldest corrupt file, or false if there is none, or another job has to end
 // first.
-func (x *Index) Damaged() (before Checkpoint, found bool) {
+func (x *Index) Corrupt() (before Checkpoint, found bool) {
 	for i, f := range x.files {
-		if f.damaged = f.damaged || f.namesDamaged.Load(); f.damaged && x.merge == nil && x.remakeOf(f) == nil {
+		if f.corrupt = f.corrupt || f.namesCorrupt.Load(); f.corrupt && x.merge == nil && x.remakeOf(f) == nil {
 			return x.before(i), true
 		}
 	}
@@ -70,7 +70,7 @@ func (x *Index) before(i int) Checkpoint {
 
 // Remake returns the work of making that file anew. read begins with the entry behind what Damaged returned.
 func (x *Index) Remake(read Reread) *Job {
-	i := slices.IndexFunc(x.files, func(f *file) bool { return f.damaged && x.remakeOf(f) == nil })
+	i := slices.IndexFunc(x.files, func(f *file) bool { return f.corrupt && x.remakeOf(f) == nil })
 	x.merge = x.newRemake(i, read)
 	return x.merge
 }
@@ -94,7 +94,7 @@ func (x *Index) newRemake(i int, read Reread) *Job {
 // step does a part of the work, as [Job.Step] does.
 func (r *remake) step(n int) (done bool, err error) {
 	if r.done, err = r.advance(n); err != nil {
-		r.hopeless = errors.Is(err, event.ErrDamaged)
+		r.hopeless = errors.Is(err, event.ErrCorrupt)
 		err = fmt.Errorf("make %s anew: %w", r.old.name, err)
 	}
 	return r.done, err

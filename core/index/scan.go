@@ -64,7 +64,7 @@ func (x *Index) scan(
 		}
 		n := uint64(len(dst) - had)
 		if n == 0 {
-			return dst, fmt.Errorf("%w: the index has no %s %d, but later ones", event.ErrDamaged, number, at)
+			return dst, fmt.Errorf("%w: the index has no %s %d, but later ones", event.ErrCorrupt, number, at)
 		}
 		left, at, to = left-n, at+n, to-n
 	}

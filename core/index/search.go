@@ -9,7 +9,7 @@ import (
 
 // Candidates appends to dst the sequences of a partition, from one on, whose events a filter may want: at most limit,
 // in ascending order. All events below next that the filter wants are among them. The search is complete if next is at
-// least the partition's next sequence. Events that are lost in a hole may be missing.
+// least the partition's next sequence. Events that are lost in a corrupt range may be missing.
 //
 // lookups is how many parts of posting lists the search may read, and is decreased by those that it has read. At 0 the
 // search ends early, perhaps without a candidate.
@@ -219,7 +219,7 @@ func (s *search) read(c *cursor, from uint64) ([]uint64, error) {
 		return run, err
 	}
 	if run, err = decodePostings(run, f.at.key, f.at.value); err != nil {
-		return run, f.damage(f.have, err.Error())
+		return run, f.corruption(f.have, err.Error())
 	}
 	return run, nil
 }

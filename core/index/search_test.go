@@ -164,13 +164,13 @@ func TestCandidates_WithoutTerms(t *testing.T) {
 	}
 }
 
-func TestCandidates_Damaged(t *testing.T) {
+func TestCandidates_Corrupt(t *testing.T) {
 	x := newTagged(t, 1)
 	x.add(0, "s", "A")
 	x.must(x.fs.FlipBit(x.files[0].name, 10, 1))
 	lookups := 10
 	_, _, err := x.Candidates(nil, 0, &event.Filter{Names: []string{"A"}}, 0, 1, &lookups)
-	if !errors.Is(err, event.ErrDamaged) {
+	if !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -206,16 +206,16 @@ func TestCandidates_Format1(t *testing.T) {
 	want(named, 3, 9)
 }
 
-func TestRebuild_DamagedFileWithADebt(t *testing.T) {
+func TestRebuild_CorruptFileWithADebt(t *testing.T) {
 	x := newTagged(t, 1)
 	x.add(0, "s", "A", "x")
-	x.files[0].debt, x.files[0].damaged = Debt{First: 1}, true
+	x.files[0].debt, x.files[0].corrupt = Debt{First: 1}, true
 	j := x.NextRebuild(func(Debt) bool { return true }, false, x.reread)
-	if _, again := x.Damaged(); j == nil || again {
+	if _, again := x.Corrupt(); j == nil || again {
 		t.Fatalf("the rebuild is %v; a second job would make the file anew: %t", j, again)
 	}
-	if x.do(j); x.IsDamaged() || len(slices.Collect(x.Debts())) > 0 {
-		t.Errorf("damaged: %t, debts: %v", x.IsDamaged(), slices.Collect(x.Debts()))
+	if x.do(j); x.IsCorrupt() || len(slices.Collect(x.Debts())) > 0 {
+		t.Errorf("damaged: %t, debts: %v", x.IsCorrupt(), slices.Collect(x.Debts()))
 	}
 }
 
@@ -242,7 +242,7 @@ func TestEditions(t *testing.T) {
 	mixed := healthy(x.fs.ReadFile(f.name))
 	copy(mixed, old[:blockSize])
 	x.must(vfs.WriteFile(x.fs, f.name, mixed))
-	if _, err := ReadFile(x.o, fileName(1, 500), nil); !errors.Is(err, event.ErrDamaged) {
+	if _, err := ReadFile(x.o, fileName(1, 500), nil); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a mixture of both is read with %v", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // Debt says since when a part of the index is stale. The zero value says that it is not.
 type Debt struct {
 	First forget.Mark // it has no term of an event that an earlier record has deleted
-	Since int64       // stamp of that record; 0 if it is unknown
+	Since int64       // commit time of that record; 0 if it is unknown
 }
 
 // and returns the debt of a part that has two.
@@ -115,8 +115,8 @@ func (x *Index) NextRebuild(isDue func(Debt) bool, upgrades bool, reread func(be
 	for range x.files {
 		x.turn = (x.turn + 1) % len(x.files)
 		f := x.files[x.turn]
-		// A debt counts in a damaged file, too: a single server tries only once to make that anew for its damage.
-		wanted := f.debt.First > 0 && isDue(f.debt) || upgrades && (f.outdated || f.doubted) && !f.hopeless && !f.damaged
+		// A debt counts in a corrupt file, too: a single server tries only once to make that anew for its corruption.
+		wanted := f.debt.First > 0 && isDue(f.debt) || upgrades && (f.outdated || f.doubted) && !f.hopeless && !f.corrupt
 		if wanted && (x.merge == nil || !slices.Contains(x.merge.files, f)) {
 			x.rebuild = x.newRemake(x.turn, reread(x.before(x.turn)))
 			return x.rebuild

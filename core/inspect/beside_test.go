@@ -44,7 +44,7 @@ func (f busyFile) Size() (int64, error) {
 }
 
 // TestVerify_BesideServer: while a log is read, a server appends to it, rolls segments, dies and starts again. None
-// of that looks like damage.
+// of that looks like corruption.
 func TestVerify_BesideServer(t *testing.T) {
 	restarts, seeds := 0, heavy.Size(600, 40)
 	for seed := range uint64(seeds) {
@@ -75,8 +75,8 @@ func TestVerify_BesideServer(t *testing.T) {
 		}
 		rep, err := inspect.Verify(busyFS{s.FS, work}, id, 0, nil)
 		check(err)
-		if len(rep.Damage) > 0 {
-			t.Errorf("seed %d: %d entries and this damage were found: %+v", seed, rep.Entries, rep.Damage)
+		if len(rep.Corruption) > 0 {
+			t.Errorf("seed %d: %d entries and this damage were found: %+v", seed, rep.Entries, rep.Corruption)
 		}
 		check(s.Close())
 	}

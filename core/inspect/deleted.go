@@ -83,13 +83,13 @@ func VerifyDeleted(
 	return r.Report, remnants, err
 }
 
-// finder counts the events of each segment that are deleted and no shells.
+// finder counts the events of each segment that are deleted and no tombstones.
 type finder struct {
 	passer
 	reporter *reporter // has read the log before
 	segment  *Segment
 	found    map[string]uint64 // by file
-	deleted  *deletedEvents    // whether they are shells or not
+	deleted  *deletedEvents    // whether they are tombstones or not
 }
 
 // Segment implements [Visitor].
@@ -122,12 +122,12 @@ func (f *finder) Frame(off int64, frame *segment.Frame) error {
 // remnants judges each file in the directory of the bucket that is a segment or an index file, or a copy of one.
 func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 	r := f.reporter
-	damaged := make(map[string]bool)
-	for _, d := range r.Report.Damage {
-		damaged[d.File] = true
+	corrupt := make(map[string]bool)
+	for _, d := range r.Report.Corruption {
+		corrupt[d.File] = true
 	}
 	for _, name := range r.gaps {
-		damaged[name] = true
+		corrupt[name] = true
 	}
 	names, err := fs.List(core.BucketDir(r.Bucket))
 	for _, name := range names {
@@ -146,7 +146,7 @@ func (f *finder) remnants(fs vfs.FS) (list []Remnant, err error) {
 			file.Reason = "a rule was still being applied, so it may have what that deletes"
 		case file.Events > 0:
 			file.Reason = fmt.Sprintf("it has the content of deleted events: %d", file.Events)
-		case damaged[file.File]:
+		case corrupt[file.File]:
 			file.Reason = "its damaged bytes may have deleted content"
 		}
 		if file.Reason != "" {
@@ -163,8 +163,8 @@ const (
 	ReplacedDir = bucket.ReplacedDir
 )
 
-// SetAside returns the segments that repairs and recoveries have taken out of logs. No sweep reaches them, and their
-// damage may hide anything.
+// SetAside returns the segments that repairs and recoveries have taken out of logs. No compaction reaches them, and
+// their corruption may hide anything.
 func SetAside(fs vfs.FS) (list []Remnant, err error) {
 	var visit func(dir, ext string) error
 	visit = func(dir, ext string) error {

@@ -58,12 +58,12 @@ func TestVerifyDeleted(t *testing.T) {
 	}
 
 	must(t, s.Append(30, 300))
-	must(t, s.Sweep())
+	must(t, s.Compact())
 	events, err := s.Events()
 	must(t, err)
 	r, files := named(s.FS, at)
-	if files != nil || r.Damage != nil || r.Frail != nil || r.Events != uint64(len(events)) ||
-		r.Shells < uint64(len(deleted)) {
+	if files != nil || r.Corruption != nil || r.Frail != nil || r.Events != uint64(len(events)) ||
+		r.Tombstones < uint64(len(deleted)) {
 		t.Errorf("after the sweep: %v, %+v, want %d events", files, r, len(events))
 	}
 	if _, files := named(s.FS, event.Place{Segment: at.Segment, Offset: at.Offset, CRC: at.CRC + 1}); files == nil {
@@ -96,7 +96,7 @@ func TestKeptStreams(t *testing.T) {
 		s.WriteIndex,
 		func() error { return s.Append(20, 300) },
 		func() error { _, _, err := s.DeleteSome(); return err },
-		s.Sweep,
+		s.Compact,
 	} {
 		must(t, step())
 		events, err := s.Events()
@@ -106,11 +106,11 @@ func TestKeptStreams(t *testing.T) {
 		for _, e := range events {
 			want[e.Stream]++
 		}
-		n, damage, err := inspect.KeptStreams(s.FS, id, 0, func(s event.StreamEnd, first event.Version) {
+		n, corruption, err := inspect.KeptStreams(s.FS, id, 0, func(s event.StreamEnd, first event.Version) {
 			got[s.Stream.ID] = int(s.Last-first) + 1
 		})
-		if err != nil || damage != nil || n != uint64(len(events)) || !maps.Equal(got, want) {
-			t.Fatalf("%d events, want %d; %v, %v\n%v, want\n%v", n, len(events), damage, err, got, want)
+		if err != nil || corruption != nil || n != uint64(len(events)) || !maps.Equal(got, want) {
+			t.Fatalf("%d events, want %d; %v, %v\n%v, want\n%v", n, len(events), corruption, err, got, want)
 		}
 	}
 }
@@ -133,7 +133,7 @@ func TestVerifyDeleted_Index(t *testing.T) {
 	must(t, s.Append(100, 300))
 	before, stale := indexed()
 	at, _, err := s.DeleteSome()
-	must(t, errors.Join(err, s.Append(30, 300), s.Sweep()))
+	must(t, errors.Join(err, s.Append(30, 300), s.Compact()))
 	fs, _ := indexed()
 	id, _, err := core.ReadIdentity(fs)
 	must(t, err)

@@ -51,4 +51,4 @@ type passer struct{}
 
 func (passer) Segment(*Segment) error            { return nil }
 func (passer) Frame(int64, *segment.Frame) error { return nil }
-func (passer) Damage(*Damage) error              { return nil }
+func (passer) Corruption(*Corruption) error      { return nil }

@@ -10,12 +10,12 @@ import (
 )
 
 // ReadSegment reads a segment file by itself, whatever store it is from: the header says how its
-// checksums are seeded. If that is damaged, seed is tried. It passes the header, which is nil if
-// it is damaged, each valid frame, and each place between them that is not valid. The place
+// checksums are seeded. If that is corrupt, seed is tried. It passes the header, which is nil if
+// it is corrupt, each valid frame, and each place between them that is not valid. The place
 // after the last valid frame is passed only if it holds anything but zeros.
 func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
 	header func(h *segment.Header) error, frame func(off int64, f *segment.Frame) error,
-	damaged func(d *event.DamageError) error) (err error) {
+	corrupt func(d *event.CorruptionError) error) (err error) {
 	f, err := packed.Open(fs, name, vfs.Read)
 	if err != nil {
 		return err
@@ -27,7 +27,7 @@ func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
 			seed, number = h.Seed, h.Number
 		}
 	} else if err != nil && n == 0 {
-		return &event.DamageError{File: name, Reason: "the file is empty"}
+		return &event.CorruptionError{File: name, Reason: "the file is empty"}
 	}
 	scan, err := segment.NewScanner(segment.NewReader(f, name, number, seed), segment.DataMax+segment.FrameHead)
 	if err != nil {
@@ -41,7 +41,7 @@ func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
 		err = header(&h)
 	} else {
 		off = segment.HeaderSize
-		err = errors.Join(header(nil), damaged(&event.DamageError{File: name, Reason: flaw.Error()}))
+		err = errors.Join(header(nil), corrupt(&event.CorruptionError{File: name, Reason: flaw.Error()}))
 	}
 	for err == nil {
 		fr, flaw, readErr := scan.Frame(off)
@@ -63,7 +63,7 @@ func ReadSegment(fs vfs.FS, name string, number uint64, seed uint32,
 			return searchErr
 		}
 		if next > 0 || end > off {
-			err = damaged(&event.DamageError{File: name, Offset: off, Reason: flaw.Error()})
+			err = corrupt(&event.CorruptionError{File: name, Offset: off, Reason: flaw.Error()})
 		}
 		if next == 0 {
 			return err

@@ -15,13 +15,13 @@ import (
 // Holding says what a store has of a bucket.
 type Holding uint8
 
-// The holdings. A store without a map has a whole copy of each bucket, or damage.
+// The holdings. A store without a map has a whole copy of each bucket, or corruption.
 const (
-	CopyWhole    Holding = iota // it follows the bucket's log, if its node runs
-	CopyAbsent                  // other nodes have the bucket
-	CopyFilling                 // it has not caught up yet since it was made
-	CopyOutdated                // a backup has kept it from a time when its node had the bucket
-	CopyLost                    // the node should have one, and its directory is gone
+	ReplicaWhole    Holding = iota // it follows the bucket's log, if its node runs
+	ReplicaAbsent                  // other nodes have the bucket
+	ReplicaFilling                 // it has not caught up yet since it was made
+	ReplicaOutdated                // a backup has kept it from a time when its node had the bucket
+	ReplicaLost                    // the node should have one, and its directory is gone
 )
 
 func (h Holding) String() string {
@@ -29,7 +29,7 @@ func (h Holding) String() string {
 }
 
 // HasLog reports whether there is anything to read.
-func (h Holding) HasLog() bool { return h != CopyAbsent && h != CopyLost }
+func (h Holding) HasLog() bool { return h != ReplicaAbsent && h != ReplicaLost }
 
 // elsewhereName is an empty file in the directory of a bucket in a backup. It says that the last backup left the bucket
 // out, because the node had no whole copy.
@@ -38,9 +38,9 @@ const elsewhereName = "elsewhere"
 // ElsewherePath returns the name of that file below the backup's directory.
 func ElsewherePath(b event.BucketID) string { return path.Join(core.BucketDir(b), elsewhereName) }
 
-// LostCopy is the damage of a bucket whose Holding is CopyLost.
-func LostCopy(b event.BucketID) Damage {
-	return Damage{DamageError: event.DamageError{File: core.BucketDir(b),
+// LostReplica is the corruption of a bucket whose Holding is ReplicaLost.
+func LostReplica(b event.BucketID) Corruption {
+	return Corruption{CorruptionError: event.CorruptionError{File: core.BucketDir(b),
 		Reason: "the node's copy of the bucket is missing; a running node gets it anew from the others"}}
 }
 
@@ -66,32 +66,32 @@ func LookAt(fs vfs.FS, id core.Identity, b event.BucketID) (Look, error) {
 	if err != nil {
 		return Look{}, err
 	}
-	c, err := core.ReadCopy(fs, id, b)
-	none := errors.Is(err, core.ErrNoCopy) || errors.Is(err, vfs.ErrNotExist) // it may go while it is read
+	c, err := core.ReadReplicaInfo(fs, id, b)
+	none := errors.Is(err, core.ErrNoReplica) || errors.Is(err, vfs.ErrNotExist) // it may go while it is read
 	switch {
 	case err != nil && !none:
 		return Look{}, err
 	case !none && c.Filling:
-		return Look{CopyFilling, c.ID}, nil
+		return Look{ReplicaFilling, c.ID}, nil
 	case !none && c.ID != 0:
-		return Look{CopyWhole, c.ID}, nil
+		return Look{ReplicaWhole, c.ID}, nil
 	}
 	names, err := fs.List(core.BucketDir(b))
 	switch left := slices.Contains(names, elsewhereName); {
 	case unlessMissing(err) != nil:
 		return Look{}, err
 	case left && !none && slices.Contains(names, bucket.StateName):
-		return Look{Holding: CopyOutdated}, nil
+		return Look{Holding: ReplicaOutdated}, nil
 	case left: // segments without raft.state are what an interrupted backup has begun
-		return Look{Holding: CopyAbsent}, nil
+		return Look{Holding: ReplicaAbsent}, nil
 	case !none:
-		return Look{Holding: CopyWhole}, nil
+		return Look{Holding: ReplicaWhole}, nil
 	}
 	m, err := core.ReadMap(fs, id)
 	if err == nil && !awaited && isSettledOn(m, b, id.Index()) {
-		return Look{Holding: CopyLost}, nil
+		return Look{Holding: ReplicaLost}, nil
 	}
-	return Look{Holding: CopyAbsent}, err
+	return Look{Holding: ReplicaAbsent}, err
 }
 
 // isSettledOn reports whether a node is a home of a bucket, and not one that may have yet to make its copy.
@@ -114,22 +114,23 @@ func Steadily(fs vfs.FS, id core.Identity, b event.BucketID, read func(Holding) 
 
 // VerifyPlaced returns what is wrong with the map of a store, and with the files that say who its copies are. No event
 // depends on them.
-func VerifyPlaced(fs vfs.FS, id core.Identity) (damage []event.DamageError, err error) {
+func VerifyPlaced(fs vfs.FS, id core.Identity) (corruption []event.CorruptionError, err error) {
 	if !id.Placed {
 		return nil, nil
 	}
 	if m, err := core.ReadMap(fs, id); err != nil {
 		return nil, err
 	} else if !m.Known() {
-		damage = append(damage, event.DamageError{File: core.MapName, Reason: "the file is missing or damaged"})
+		corruption = append(corruption, event.CorruptionError{File: core.MapName, Reason: "the file is missing or damaged"})
 	}
 	for b := range id.Buckets {
 		b := event.BucketID(b)
-		if damaged, err := core.IsCopyDamaged(fs, id, b); err != nil {
+		if corrupt, err := core.IsReplicaInfoCorrupt(fs, id, b); err != nil {
 			return nil, err
-		} else if damaged {
-			damage = append(damage, event.DamageError{File: core.CopyPath(b), Reason: "a record's checksum is wrong"})
+		} else if corrupt {
+			corruption = append(corruption, event.CorruptionError{File: core.ReplicaInfoPath(b),
+				Reason: "a record's checksum is wrong"})
 		}
 	}
-	return damage, nil
+	return corruption, nil
 }

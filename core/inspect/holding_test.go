@@ -35,22 +35,22 @@ func TestVerify_Holdings(t *testing.T) {
 		t.Helper()
 		r, err := inspect.Verify(n.FS, id, b, nil)
 		if err = errors.Join(change, err); err != nil || r.Holding != want || r.Entries != uint64(entries) ||
-			(len(r.Damage) > 0) != (want == inspect.CopyLost) {
+			(len(r.Corruption) > 0) != (want == inspect.ReplicaLost) {
 			t.Errorf("%s: %+v, %v; want %v with %d entries", what, r, err, want, entries)
 		}
 	}
-	f("at home", nil, 1, inspect.CopyWhole, len(c.Logs[1]))
-	f("at home elsewhere", nil, 2, inspect.CopyAbsent, 0)
+	f("at home", nil, 1, inspect.ReplicaWhole, len(c.Logs[1]))
+	f("at home elsewhere", nil, 2, inspect.ReplicaAbsent, 0)
 	m := c.Map.Next()
 	m.Buckets[2] = placement.Bucket{Homes: []int{0}, Move: placement.Move{From: 1, To: 0, Why: placement.Balance}}
-	f("about to come", n.SaveMap(m), 2, inspect.CopyAbsent, 0)
-	f("just made", n.Fill(2, nil, 0), 2, inspect.CopyFilling, 0)
-	f("filling", n.Fill(2, c.Logs[2][:9], 9), 2, inspect.CopyFilling, 9)
-	f("its directory is gone", n.DropCopy(1), 1, inspect.CopyLost, 0)
-	f("its directory is empty", n.FS.MkdirAll(core.BucketDir(1)), 1, inspect.CopyLost, 0)
+	f("about to come", n.SaveMap(m), 2, inspect.ReplicaAbsent, 0)
+	f("just made", n.Fill(2, nil, 0), 2, inspect.ReplicaFilling, 0)
+	f("filling", n.Fill(2, c.Logs[2][:9], 9), 2, inspect.ReplicaFilling, 9)
+	f("its directory is gone", n.DropReplica(1), 1, inspect.ReplicaLost, 0)
+	f("its directory is empty", n.FS.MkdirAll(core.BucketDir(1)), 1, inspect.ReplicaLost, 0)
 	m = m.Next()
 	m.Buckets[1] = placement.Bucket{Homes: []int{0, 1}, Move: placement.Move{To: 1, Why: placement.Shortage}}
-	f("gone while another node gets it", n.SaveMap(m), 1, inspect.CopyLost, 0)
+	f("gone while another node gets it", n.SaveMap(m), 1, inspect.ReplicaLost, 0)
 }
 
 // TestVerify_Replacement: a new store is assigned its buckets before it has them.
@@ -73,37 +73,37 @@ func TestVerify_Replacement(t *testing.T) {
 		id, _, idErr := core.ReadIdentity(fs)
 		r, err := inspect.Verify(fs, id, b, nil)
 		if err = errors.Join(change, idErr, err); err != nil || r.Holding != want ||
-			(len(r.Damage) > 0) != (want == inspect.CopyLost) {
+			(len(r.Corruption) > 0) != (want == inspect.ReplicaLost) {
 			t.Fatalf("%s: %+v, %v; want %v", what, r, err, want)
 		}
 	}
-	f("no other node has it", nil, 2, inspect.CopyLost)
+	f("no other node has it", nil, 2, inspect.ReplicaLost)
 	transfer := s.NewTransfer(0, core.NewRaftID(rand), c.Nodes[1].FS, nil)
 	for done := false; !done; {
-		f("being transferred", err, 0, inspect.CopyAbsent)
+		f("being transferred", err, 0, inspect.ReplicaAbsent)
 		done, err = transfer.Step(1 << 10)
 	}
-	f("transferred", err, 0, inspect.CopyFilling)
-	f("lost after the transfer", s.DropCopy(0), 0, inspect.CopyLost)
-	f("waiting for its turn", nil, 1, inspect.CopyAbsent)
-	f("made empty", s.MakeCopy(1, core.NewRaftID(rand)), 1, inspect.CopyFilling)
-	f("lost after that", s.DropCopy(1), 1, inspect.CopyLost)
+	f("transferred", err, 0, inspect.ReplicaFilling)
+	f("lost after the transfer", s.DropReplica(0), 0, inspect.ReplicaLost)
+	f("waiting for its turn", nil, 1, inspect.ReplicaAbsent)
+	f("made empty", s.MakeReplica(1, core.NewRaftID(rand)), 1, inspect.ReplicaFilling)
+	f("lost after that", s.DropReplica(1), 1, inspect.ReplicaLost)
 }
 
-// TestVerify_CopyMoves: at any moment of a reading, the node deletes its copy, and perhaps begins the next one.
-func TestVerify_CopyMoves(t *testing.T) {
+// TestVerify_ReplicaMoves: at any moment of a reading, the node deletes its copy, and perhaps begins the next one.
+func TestVerify_ReplicaMoves(t *testing.T) {
 	c, n, id := firstNode(t)
 	for _, anew := range []bool{false, true} {
 		for op := 1; ; op++ {
 			err := n.Get(2, c.Logs[2], len(c.Logs[2]))
 			fs, moved := storetest.Meanwhile(n.FS, op, func() {
-				if err = errors.Join(err, n.DropCopy(2)); anew {
+				if err = errors.Join(err, n.DropReplica(2)); anew {
 					err = errors.Join(err, n.Fill(2, c.Logs[2][:3], 3))
 				}
 			})
 			r, readErr := inspect.Verify(fs, id, 2, nil)
-			want := map[inspect.Holding]int{inspect.CopyWhole: len(c.Logs[2]), inspect.CopyFilling: 3}[r.Holding]
-			if err = errors.Join(err, readErr); err != nil || len(r.Damage) > 0 || r.Entries != uint64(want) {
+			want := map[inspect.Holding]int{inspect.ReplicaWhole: len(c.Logs[2]), inspect.ReplicaFilling: 3}[r.Holding]
+			if err = errors.Join(err, readErr); err != nil || len(r.Corruption) > 0 || r.Entries != uint64(want) {
 				t.Fatalf("before operation %d, anew %t: %+v, %v", op, anew, r, err)
 			}
 			if !moved() {
@@ -123,7 +123,8 @@ func TestVerify_FirstMap(t *testing.T) {
 	if err = errors.Join(err, s.Append(20, 100), s.GiveAway(1)); err != nil {
 		t.Fatal(err)
 	}
-	if r, err := inspect.Verify(s.FS, id, 1, nil); err != nil || r.Holding != inspect.CopyAbsent || len(r.Damage) > 0 {
+	if r, err := inspect.Verify(s.FS, id, 1, nil); err != nil || r.Holding != inspect.ReplicaAbsent ||
+		len(r.Corruption) > 0 {
 		t.Errorf("%+v, %v", r, err)
 	}
 }
@@ -132,9 +133,9 @@ func TestVerifyPlaced(t *testing.T) {
 	_, n, id := firstNode(t)
 	f := func(change error, want ...string) {
 		t.Helper()
-		damage, err := inspect.VerifyPlaced(n.FS, id)
+		corruption, err := inspect.VerifyPlaced(n.FS, id)
 		var got []string
-		for _, d := range damage {
+		for _, d := range corruption {
 			got = append(got, d.File)
 		}
 		if err = errors.Join(change, err); err != nil || !slices.Equal(got, want) {
@@ -142,9 +143,9 @@ func TestVerifyPlaced(t *testing.T) {
 		}
 	}
 	f(nil)
-	f(n.FS.FlipBit(core.CopyPath(1), 9, 0), "buckets/00001/member")
+	f(n.FS.FlipBit(core.ReplicaInfoPath(1), 9, 0), "buckets/00001/member")
 	f(n.FS.FlipBit(core.MapName, 9, 0), "placement", "buckets/00001/member")
-	f(errors.Join(n.FS.Remove(core.MapName), n.FS.Remove(core.CopyPath(1))), "placement")
+	f(errors.Join(n.FS.Remove(core.MapName), n.FS.Remove(core.ReplicaInfoPath(1))), "placement")
 }
 
 // TestReadEnd: the end of a log is found without its first segments, and behind its commit index.

@@ -4,7 +4,7 @@
 //
 // What it reads is the log as recovery would find it: docs/internals/format.md numbers the rules. The
 // entries up to the commit index, which raft.state and frames name, never change, and a place
-// below it without a valid frame is damage. Unlike recovery, a [Log] goes on after damage, with
+// below it without a valid frame is corruption. Unlike recovery, a [Log] goes on after corruption, with
 // the next valid frame. The first place above the commit index without a valid frame is the end
 // of the log: there a server is writing now, or a crash has torn a write.
 package inspect
@@ -32,8 +32,8 @@ type Visitor interface {
 	// Frame is a valid frame that continues the log, at an offset of the present segment. It is
 	// valid until the call returns.
 	Frame(off int64, f *segment.Frame) error
-	// Damage is a place where the log does not go on as it should.
-	Damage(d *Damage) error
+	// Corruption is a place where the log does not go on as it should.
+	Corruption(d *Corruption) error
 }
 
 // Segment is a segment file that is part of the log.
@@ -51,12 +51,12 @@ type Segment struct {
 // there were read. They are valid until the next call, or until the Visitor returns.
 func (s *Segment) Bytes(off int64, n int) ([]byte, error) { return s.scan.Bytes(off, n) }
 
-// Damage says that the log stops at one place and where it goes on. Between them are the
+// Corruption says that the log stops at one place and where it goes on. Between them are the
 // entries First to Last; if First is above Last, none is missing.
-type Damage struct {
-	event.DamageError // for people: where to look, and what is wrong there
+type Corruption struct {
+	event.CorruptionError // for people: where to look, and what is wrong there
 
-	Segment uint64 // the segment in which the log stops; 0: raft.state is damaged
+	Segment uint64 // the segment in which the log stops; 0: raft.state is corrupt
 	From    int64  // and the offset after its last valid frame
 	First   uint64
 	PrevCRC uint32 // crc of the frame of entry First-1
@@ -68,12 +68,12 @@ type Damage struct {
 
 	// Foreign says that Segment is intact, but belongs to another store, bucket or number.
 	Foreign bool
-	// Header is what the header and table of the segment must be, if only they are damaged.
+	// Header is what the header and table of the segment must be, if only they are corrupt.
 	Header []byte
 }
 
-// Missing returns the number of entries that are damaged.
-func (d *Damage) Missing() uint64 {
+// Missing returns the number of entries that are corrupt.
+func (d *Corruption) Missing() uint64 {
 	if d.Segment == 0 || d.Last < d.First {
 		return 0
 	}
@@ -96,11 +96,11 @@ type Log struct {
 	Commit uint64
 	// Evict makes the log read from the disk and not from the page cache.
 	Evict bool
-	// Lost are the events that damage has cost, as far as entries after it tell.
+	// Lost are the events that corruption has cost, as far as entries after it tell.
 	Lost []Lost
 	// Grown says that the members of the Raft group have changed: it isn't that of the founding.
 	Grown bool
-	// Stored is the latest stamp of the transactions that were read, 0 if they have none.
+	// Stored is the latest commit time of the transactions that were read, 0 if they have none.
 	Stored int64
 
 	fs       vfs.FS
@@ -115,15 +115,15 @@ type Log struct {
 	checked  bool // raft.state was compared with the log
 
 	// The log so far.
-	last     uint64 // index
-	lastTerm uint64
-	lastCRC  uint32
-	next     []event.Sequence // by partition
-	holes    bool             // entries are missing, so that next may be too low
-	givenUp  bool             // the last ones were given up
-	segment  uint64           // where the log goes on
-	offset   int64
-	keys     *segment.KeyCache
+	last          uint64 // index
+	lastTerm      uint64
+	lastCRC       uint32
+	next          []event.Sequence // by partition
+	corruptRanges bool             // entries are missing, so that next may be too low
+	givenUp       bool             // the last ones were given up
+	segment       uint64           // where the log goes on
+	offset        int64
+	keys          *segment.KeyCache
 }
 
 // Open prepares to read the log of a bucket. The store may be in use.

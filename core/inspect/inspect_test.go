@@ -15,11 +15,11 @@ import (
 
 // found is what a walk over a bucket found.
 type found struct {
-	segments []inspect.Segment
-	offsets  map[uint64]int64  // of frames, by index
-	files    map[uint64]string // in which they are
-	entries  []uint64
-	damage   []inspect.Damage
+	segments   []inspect.Segment
+	offsets    map[uint64]int64  // of frames, by index
+	files      map[uint64]string // in which they are
+	entries    []uint64
+	corruption []inspect.Corruption
 }
 
 func (w *found) Segment(s *inspect.Segment) error {
@@ -33,8 +33,8 @@ func (w *found) Frame(off int64, f *segment.Frame) error {
 	return nil
 }
 
-func (w *found) Damage(d *inspect.Damage) error {
-	w.damage = append(w.damage, *d)
+func (w *found) Corruption(d *inspect.Corruption) error {
+	w.corruption = append(w.corruption, *d)
 	return nil
 }
 
@@ -73,8 +73,8 @@ func TestWalk_Whole(t *testing.T) {
 	s := newStore(t, 60)
 	w, l := walk(t, s.FS)
 	last, _, _ := l.Last()
-	if len(w.entries) != 60 || last != 60 || len(w.damage) != 0 || len(w.segments) < 4 {
-		t.Fatalf("%d entries in %d segments, the last is %d, damage %v", len(w.entries), len(w.segments), last, w.damage)
+	if len(w.entries) != 60 || last != 60 || len(w.corruption) != 0 || len(w.segments) < 4 {
+		t.Fatalf("%d entries in %d segments, the last is %d, damage %v", len(w.entries), len(w.segments), last, w.corruption)
 	}
 	if l.Commit != 59 {
 		t.Errorf("frames name commit index %d, want 59", l.Commit)
@@ -87,22 +87,22 @@ func TestWalk_Whole(t *testing.T) {
 	}
 }
 
-// TestWalk_Damage: whatever is damaged, everything else is found, and what is missing is named.
-func TestWalk_Damage(t *testing.T) {
+// TestWalk_Corruption: whatever is corrupt, everything else is found, and what is missing is named.
+func TestWalk_Corruption(t *testing.T) {
 	whole := newStore(t, 60)
 	if err := whole.SaveCommits(); err != nil {
 		t.Fatal(err)
 	}
 	at, _ := walk(t, whole.FS)
-	f := func(name string, damage func(fs *vfs.Mem) error, file, reason string, missing ...uint64) {
+	f := func(name string, corruption func(fs *vfs.Mem) error, file, reason string, missing ...uint64) {
 		t.Helper()
 		fs := whole.FS.Clone()
-		if err := damage(fs); err != nil {
+		if err := corruption(fs); err != nil {
 			t.Fatal(err)
 		}
 		w, l := walk(t, fs)
-		if len(w.damage) != 1 || w.damage[0].File != file || !strings.Contains(w.damage[0].Reason, reason) {
-			t.Errorf("%s: found %+v, want %q in %s", name, w.damage, reason, file)
+		if len(w.corruption) != 1 || w.corruption[0].File != file || !strings.Contains(w.corruption[0].Reason, reason) {
+			t.Errorf("%s: found %+v, want %q in %s", name, w.corruption, reason, file)
 			return
 		}
 		var gone []uint64
@@ -111,10 +111,10 @@ func TestWalk_Damage(t *testing.T) {
 				gone = append(gone, i)
 			}
 		}
-		if !slices.Equal(gone, missing) || w.damage[0].Missing() != uint64(len(missing)) {
-			t.Errorf("%s: entries %v are missing, want %v; %+v", name, gone, missing, w.damage[0])
+		if !slices.Equal(gone, missing) || w.corruption[0].Missing() != uint64(len(missing)) {
+			t.Errorf("%s: entries %v are missing, want %v; %+v", name, gone, missing, w.corruption[0])
 		}
-		if len(missing) > 0 && w.damage[0].Next > 0 && len(l.Lost) == 0 {
+		if len(missing) > 0 && w.corruption[0].Next > 0 && len(l.Lost) == 0 {
 			t.Errorf("%s: no lost events are named", name)
 		}
 	}
@@ -159,7 +159,7 @@ func TestWalk_Damage(t *testing.T) {
 	}, inspect.StatePath(0), "missing")
 }
 
-// TestWalk_Unfinished: what follows the commit index is no damage, but a write in progress.
+// TestWalk_Unfinished: what follows the commit index is no corruption, but a write in progress.
 func TestWalk_Unfinished(t *testing.T) {
 	s := newStore(t, 60)
 	at, _ := walk(t, s.FS)
@@ -167,8 +167,8 @@ func TestWalk_Unfinished(t *testing.T) {
 		t.Fatal(err)
 	}
 	w, _ := walk(t, s.FS)
-	if len(w.damage) != 0 || len(w.entries) != 59 {
-		t.Errorf("%d entries, damage %v; want 59 and none", len(w.entries), w.damage)
+	if len(w.corruption) != 0 || len(w.entries) != 59 {
+		t.Errorf("%d entries, damage %v; want 59 and none", len(w.entries), w.corruption)
 	}
 }
 
@@ -192,8 +192,8 @@ func TestWalk_FileRemoved(t *testing.T) {
 	if err == nil {
 		err = l.Walk(w)
 	}
-	if err != nil || len(w.entries) != 60 || len(w.damage) > 0 {
-		t.Errorf("%d entries, damage %v, %v", len(w.entries), w.damage, err)
+	if err != nil || len(w.entries) != 60 || len(w.corruption) > 0 {
+		t.Errorf("%d entries, damage %v, %v", len(w.entries), w.corruption, err)
 	}
 }
 

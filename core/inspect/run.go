@@ -61,7 +61,7 @@ func ReadRun(fs vfs.FS, id core.Identity, b event.BucketID, w Want) (run Run, er
 	return run, nil
 }
 
-// Part is what one segment of another copy has of damaged entries.
+// Part is what one segment of another copy has of corrupt entries.
 type Part struct {
 	Segment uint64
 	From    int64
@@ -71,7 +71,7 @@ type Part struct {
 
 // ReadParts returns what another copy of the bucket has of the entries that are missing at d: at least
 // one part, which is empty if it has nothing, and one for each further segment.
-func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Damage) (parts []Part, err error) {
+func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (parts []Part, err error) {
 	w := Want{Segment: d.Segment, From: d.From, First: d.First, Last: d.Last, PrevCRC: d.PrevCRC}
 	for {
 		if w.To = 0; d.Next == w.Segment {
@@ -95,7 +95,7 @@ func ReadParts(fs vfs.FS, id core.Identity, b event.BucketID, d *Damage) (parts 
 
 // Displacement returns how far from d.From another copy has the first entry that is missing at d, and 0 if it has it
 // nowhere in that segment. A misdirected write leaves whole frames in a wrong place.
-func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Damage) (by int64, err error) {
+func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Corruption) (by int64, err error) {
 	l := &Log{Bucket: b, fs: fs, identity: id}
 	f, s, err := l.open(d.Segment)
 	if err != nil {
@@ -114,7 +114,7 @@ func Displacement(fs vfs.FS, id core.Identity, b event.BucketID, d *Damage) (by 
 
 // IsWhole says whether parts hold all that is missing at d: the log goes on behind them with a frame that
 // names the last of them.
-func (d *Damage) IsWhole(parts []Part) bool {
+func (d *Corruption) IsWhole(parts []Part) bool {
 	last := parts[len(parts)-1]
 	return d.Next > 0 && last.Last == d.Last && last.LastCRC == d.NextCRC && (d.Next != last.Segment || last.To == d.To)
 }
@@ -199,7 +199,7 @@ func HighestTerm(fs vfs.FS, id core.Identity, b event.BucketID, p Part) (term ui
 }
 
 // SameSegment reports whether a segment is complete in two copies of a bucket, without reading
-// its frames: the next segment's header says with which frame it ends. Both must be swept equally far.
+// its frames: the next segment's header says with which frame it ends. Both must be compacted equally far.
 func SameSegment(a, b vfs.FS, id core.Identity, bucket event.BucketID, number uint64) (bool, error) {
 	type ends struct {
 		size              int64
@@ -266,7 +266,7 @@ func (l *Log) Skip() (size int64, err error) {
 		return 0, err
 	}
 	if flaw != nil {
-		return 0, &event.DamageError{File: s.Name, Reason: flaw.Error()}
+		return 0, &event.CorruptionError{File: s.Name, Reason: flaw.Error()}
 	}
 	l.started, l.files = true, l.files[1:]
 	l.segment, l.offset = s.Number-1, 0

@@ -14,16 +14,16 @@ import (
 // Streams is [KeptStreams] for those who need no first versions.
 func Streams(
 	fs vfs.FS, id core.Identity, b event.BucketID, each func(event.StreamEnd),
-) (events uint64, damage []Damage, err error) {
+) (events uint64, corruption []Corruption, err error) {
 	return KeptStreams(fs, id, b, func(s event.StreamEnd, _ event.Version) { each(s) })
 }
 
 // KeptStreams calls each with every stream of a bucket that has events and the first version that is not trimmed, in no
 // particular order, and returns how many such events there are. It reads the index files, and of the log only the
-// deletions and what they lack, so it finds no other damage. The store may be in use.
+// deletions and what they lack, so it finds no other corruption. The store may be in use.
 func KeptStreams(
 	fs vfs.FS, id core.Identity, b event.BucketID, each func(s event.StreamEnd, first event.Version),
-) (events uint64, damage []Damage, err error) {
+) (events uint64, corruption []Corruption, err error) {
 	x, log, err := openIndexed(fs, id, b)
 	if err != nil {
 		return 0, nil, err
@@ -69,7 +69,7 @@ func KeptStreams(
 			return 0, nil, err
 		}
 	}
-	return events, t.damage, nil
+	return events, t.corruption, nil
 }
 
 // openTries is how often index files are listed while a server replaces them.
@@ -115,7 +115,7 @@ func (l *Log) skipTo(number uint64) error {
 		return err
 	}
 	if flaw != nil {
-		return &event.DamageError{File: s.Name, Reason: flaw.Error()}
+		return &event.CorruptionError{File: s.Name, Reason: flaw.Error()}
 	}
 	l.started, l.segment = true, number
 	l.last, l.lastTerm, l.lastCRC = h.Base-1, h.PrevTerm, h.PrevCRC

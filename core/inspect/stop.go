@@ -10,7 +10,7 @@ import (
 )
 
 // stop is called where no valid frame continues the log. It finds out whether the log ends
-// there, goes on in the next segment, or is damaged; and then where it goes on, which it leaves
+// there, goes on in the next segment, or is corrupt; and then where it goes on, which it leaves
 // in l.segment and l.offset. s is nil if the file is missing. again says that a server has written
 // meanwhile what was missing: the log goes on where it stopped.
 func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool, err error) {
@@ -28,7 +28,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		l.done = !foreign // that file has to be named
 		return false, err
 	}
-	// What proves damage may have been written after the place was read. So that is read once more.
+	// What proves corruption may have been written after the place was read. So that is read once more.
 	if again, err := l.isThereNow(s, at.Number, off); err != nil || again {
 		return again, err
 	}
@@ -37,7 +37,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 			return false, err
 		}
 	}
-	d := &Damage{DamageError: event.DamageError{File: at.Name, Offset: off, Reason: flaw.Error()},
+	d := &Corruption{CorruptionError: event.CorruptionError{File: at.Name, Offset: off, Reason: flaw.Error()},
 		Segment: at.Number, From: off, First: l.last + 1, PrevCRC: l.lastCRC, Last: l.Commit,
 		Foreign: flaw == segment.ErrForeign}
 	resume := func(number uint64, off int64, index uint64, prev uint32) {
@@ -71,8 +71,8 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		d.File, d.Offset, d.Reason = SegmentPath(l.Bucket, at.Number+1), 0, errMissing.Error()
 	}
 	given := d.Next > 0 && d.Missing() > 0 && l.accepted.Has(d.First, d.Last)
-	if l.givenUp = given && (l.givenUp || !l.holes); !given {
-		if err := v.Damage(d); err != nil {
+	if l.givenUp = given && (l.givenUp || !l.corruptRanges); !given {
+		if err := v.Corruption(d); err != nil {
 			return false, err
 		}
 	}
@@ -80,7 +80,7 @@ func (l *Log) stop(v Visitor, s, at *Segment, off int64, flaw error) (again bool
 		l.done = true
 		return false, nil
 	}
-	l.holes = l.holes || d.Missing() > 0
+	l.corruptRanges = l.corruptRanges || d.Missing() > 0
 	l.last, l.lastCRC = d.Last, d.NextCRC
 	l.segment, l.offset = d.Next, d.To
 	return false, nil
@@ -114,7 +114,7 @@ func unlessMissing(err error) error {
 }
 
 // nextContinues reports whether the next segment file continues the log, even if its header is
-// damaged. ends says that the present file ends with the log so far, as a segment does that is
+// corrupt. ends says that the present file ends with the log so far, as a segment does that is
 // followed by another: what is wrong then is wrong in the next one.
 func (l *Log) nextContinues(ends bool) (bool, error) {
 	if len(l.files) == 0 || l.files[0] != l.segment+1 {
@@ -150,7 +150,7 @@ func (l *Log) nextIsForeign() (bool, error) {
 }
 
 // firstFrame returns the offset of the frame that continues the log in a segment whose header
-// is damaged, or 0 if none stands where a table can end.
+// is corrupt, or 0 if none stands where a table can end.
 func (l *Log) firstFrame(s *Segment) (start int64, err error) {
 	last := segment.HeaderSize + segment.TableSize(len(l.next))
 	_, err = s.scan.Search(segment.HeaderSize, func(off int64, index uint64) bool {
@@ -197,7 +197,7 @@ func (l *Log) findSegment(number uint64, resume func(uint64, int64, uint64, uint
 }
 
 // findCommit looks for frames after the end of the log that name a commit index above it. They
-// prove that entries are damaged there. s is the segment in which the log stops, if it exists.
+// prove that entries are corrupt there. s is the segment in which the log stops, if it exists.
 func (l *Log) findCommit(s *Segment, off int64) error {
 	if l.Commit > l.last || l.searched {
 		return nil
@@ -240,7 +240,7 @@ func (l *Log) checkState(v Visitor) error {
 	if err != nil {
 		return err
 	}
-	d := &Damage{DamageError: event.DamageError{File: StatePath(l.Bucket)}}
+	d := &Corruption{CorruptionError: event.CorruptionError{File: StatePath(l.Bucket)}}
 	switch {
 	case !st.Exists && (l.identity.Complete || l.last > 0):
 		d.Reason = "the file is missing"
@@ -252,5 +252,5 @@ func (l *Log) checkState(v Visitor) error {
 		l.State = st
 		return nil
 	}
-	return v.Damage(d)
+	return v.Corruption(d)
 }

@@ -15,13 +15,13 @@ import (
 
 // tail is what comes in the log behind an entry, and the deletions of all of it.
 type tail struct {
-	behind    uint64
-	segment   uint64 // that is being read
-	events    uint64
-	last      map[event.StreamKey]*tailStream
-	deletions *Deletions
-	damage    []Damage
-	keys      *segment.KeyCache
+	behind     uint64
+	segment    uint64 // that is being read
+	events     uint64
+	last       map[event.StreamKey]*tailStream
+	deletions  *Deletions
+	corruption []Corruption
+	keys       *segment.KeyCache
 }
 
 // A tailStream is a stream, and where those of its last events are that the index lacks.
@@ -48,8 +48,8 @@ func (t *tail) readIndexed(x *index.Index, l *Log) error {
 func (t *tail) readRecords(l *Log, records []index.Location) (err error) {
 	number := uint64(records[0].Segment) + 1
 	lost := func(off int64, flaw error) {
-		t.damage = append(t.damage, Damage{Segment: number, First: 1,
-			DamageError: event.DamageError{File: SegmentPath(l.Bucket, number), Offset: off, Reason: flaw.Error()}})
+		t.corruption = append(t.corruption, Corruption{Segment: number, First: 1,
+			CorruptionError: event.CorruptionError{File: SegmentPath(l.Bucket, number), Offset: off, Reason: flaw.Error()}})
 	}
 	f, s, err := l.open(number)
 	if errors.Is(err, vfs.ErrNotExist) {
@@ -87,7 +87,7 @@ func (s *tailStream) first(x *index.Index, d *Deletions) (_ event.Version, err e
 			return s.marks[version-indexed] > expired
 		}
 		at, lookErr := x.Stream(nil, s.Partition, s.Stream, version, version, 1, false)
-		if len(at) == 0 { // damage has taken it
+		if len(at) == 0 { // corruption has taken it
 			err = errors.Join(err, lookErr)
 			return true
 		}
@@ -102,9 +102,9 @@ func (t *tail) Segment(s *Segment) error {
 	return nil
 }
 
-// Damage implements [Visitor].
-func (t *tail) Damage(d *Damage) error {
-	t.damage = append(t.damage, *d)
+// Corruption implements [Visitor].
+func (t *tail) Corruption(d *Corruption) error {
+	t.corruption = append(t.corruption, *d)
 	return nil
 }
 

@@ -15,28 +15,29 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// Report is what a bucket holds, and what is damaged in it.
+// Report is what a bucket holds, and what is corrupt in it.
 type Report struct {
-	Bucket   event.BucketID
-	Holding  Holding
-	Segments int
-	Entries  uint64 // valid ones
-	Events   uint64 // of clients in them, with those that are deleted
-	Shells   uint64 // those of Events whose content has left the file
-	Bytes    int64  // of their frames
-	Last     uint64 // index of the last entry
-	Damage   []Damage
-	Lost     []Lost
-	// Frail are the packed segments whose events are all there, but one of whose two tables is damaged.
+	Bucket     event.BucketID
+	Holding    Holding
+	Segments   int
+	Entries    uint64 // valid ones
+	Events     uint64 // of clients in them, with those that are deleted
+	Tombstones uint64 // those of Events whose content has left the file
+	Bytes      int64  // of their frames
+	Last       uint64 // index of the last entry
+	Corruption []Corruption
+	Lost       []Lost
+	// Frail are the packed segments whose events are all there, but one of whose two tables is corrupt.
 	Frail []string
 	// TicksBack counts the transactions whose tick is below that of the one before, and FirstTickBack is the entry of the
-	// first. That is no damage: a leader that can't read its last tick may give a lower one. It costs order, not events.
+	// first. That is no corruption: a leader that can't read its last tick may give a lower one. It costs order, not
+	// events.
 	TicksBack, FirstTickBack uint64
 }
 
-// FrailDamage says what is wrong with one of [Report.Frail].
-func FrailDamage(name string) event.DamageError {
-	return event.DamageError{File: name, Reason: "one of the two tables of the packed file is damaged"}
+// FrailCorruption says what is wrong with one of [Report.Frail].
+func FrailCorruption(name string) event.CorruptionError {
+	return event.CorruptionError{File: name, Reason: "one of the two tables of the packed file is damaged"}
 }
 
 // Verify reads all that a store has of a bucket from the disk, and checks every frame. progress, if not nil, is
@@ -47,8 +48,8 @@ func Verify(fs vfs.FS, id core.Identity, b event.BucketID, progress func(bytes i
 }
 
 func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
-	if r.deletions = NewDeletions(id); r.Holding == CopyLost {
-		r.Report.Damage = []Damage{LostCopy(r.Bucket)}
+	if r.deletions = NewDeletions(id); r.Holding == ReplicaLost {
+		r.Report.Corruption = []Corruption{LostReplica(r.Bucket)}
 	}
 	if !r.Holding.HasLog() {
 		return nil
@@ -61,13 +62,13 @@ func (r *reporter) verify(fs vfs.FS, id core.Identity) error {
 	err = l.Walk(r)
 	r.Last, r.Lost = l.last, l.Lost
 	r.Frail = slices.DeleteFunc(r.Frail, func(name string) bool {
-		return slices.ContainsFunc(r.Report.Damage, func(d Damage) bool { return d.File == name })
+		return slices.ContainsFunc(r.Report.Corruption, func(d Corruption) bool { return d.File == name })
 	})
 	return err
 }
 
 // VerifyIndex reads the index files of a bucket, and returns what is wrong with them. What they have, the log has, too.
-func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (damage []event.DamageError, err error) {
+func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (corruption []event.CorruptionError, err error) {
 	o := bucket.IndexOptions(fs, core.BucketDir(b), id.Salt, b, id.Partitions)
 	names, err := fs.List(o.Dir)
 	if err != nil {
@@ -77,14 +78,14 @@ func VerifyIndex(fs vfs.FS, id core.Identity, b event.BucketID) (damage []event.
 		if !strings.HasSuffix(name, index.Ext) {
 			continue
 		}
-		var d *event.DamageError
+		var d *event.CorruptionError
 		if _, err := index.ReadFile(o, name, nil); errors.As(err, &d) {
-			damage = append(damage, *d)
+			corruption = append(corruption, *d)
 		} else if unlessMissing(err) != nil { // a server may have merged it with others
 			return nil, err
 		}
 	}
-	return damage, nil
+	return corruption, nil
 }
 
 // reporter counts what a walk finds.
@@ -149,20 +150,20 @@ func (r *reporter) count(e *segment.Entry) {
 	if r.tick = h.Tick; event.IsOwn(h.Partition, r.deletions.partitions) {
 		return
 	}
-	if r.Events += uint64(h.Count); !e.HasShells() {
+	if r.Events += uint64(h.Count); !e.HasTombstones() {
 		return
 	}
 	body, _ := segment.DecodeBodyWith(e.Index, e.Data, r.keys)
 	for ev := new(event.Event); body.Next(ev); {
 		if ev.Fate != event.Kept {
-			r.Shells++
+			r.Tombstones++
 		}
 	}
 }
 
-// Damage implements [Visitor].
-func (r *reporter) Damage(d *Damage) error {
-	r.Report.Damage = append(r.Report.Damage, *d)
+// Corruption implements [Visitor].
+func (r *reporter) Corruption(d *Corruption) error {
+	r.Report.Corruption = append(r.Report.Corruption, *d)
 	return nil
 }
 

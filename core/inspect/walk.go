@@ -10,7 +10,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Lost is a range of sequences of a partition whose events are damaged.
+// Lost is a range of sequences of a partition whose events are corrupt.
 type Lost struct {
 	Partition   event.PartitionID
 	First, Last event.Sequence
@@ -92,7 +92,7 @@ func (l *Log) read(v Visitor, f vfs.File, s *Segment) error {
 }
 
 // begin reads the header of a segment. It returns false if the segment is not part of the log,
-// or if all of it is damaged.
+// or if all of it is corrupt.
 func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 	flaw, err := l.readHeader(s)
 	if err == nil && flaw != nil {
@@ -106,7 +106,7 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 	if flaw == nil {
 		return true, v.Segment(s)
 	}
-	if l.offset > 0 { // the start of the file was reported as damaged
+	if l.offset > 0 { // the start of the file was reported as corrupt
 		s.Base, s.Start = l.last+1, l.offset
 		return true, v.Segment(s)
 	}
@@ -118,7 +118,7 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 		l.done = true
 		return false, nil
 	}
-	// What proves damage may have been written after the header was read. So that is read once more.
+	// What proves corruption may have been written after the header was read. So that is read once more.
 	if err := l.rescan(f, s); err != nil {
 		return false, err
 	}
@@ -128,12 +128,12 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 	if flaw == nil {
 		return true, v.Segment(s)
 	}
-	// If the first frame is where it should be, only the header or the table is damaged.
+	// If the first frame is where it should be, only the header or the table is corrupt.
 	right := segment.AppendHeader(nil, l.header(s.Number))
 	s.Base, s.Start = next, int64(len(right))
 	if fr, bad, err := s.scan.Frame(s.Start); err != nil {
 		return false, err
-	} else if l.holes || l.continues(&fr, bad) != nil {
+	} else if l.corruptRanges || l.continues(&fr, bad) != nil {
 		right = nil
 		if s.Start, err = l.firstFrame(s); err != nil {
 			return false, err
@@ -152,7 +152,7 @@ func (l *Log) begin(v Visitor, f vfs.File, s *Segment) (bool, error) {
 	if err := l.findProof(s, 0, s.Start); err != nil {
 		return false, err
 	}
-	return true, v.Damage(&Damage{DamageError: event.DamageError{File: s.Name, Reason: flaw.Error()},
+	return true, v.Corruption(&Corruption{CorruptionError: event.CorruptionError{File: s.Name, Reason: flaw.Error()},
 		Segment: s.Number, First: next, PrevCRC: l.lastCRC, Next: s.Number, To: s.Start, Last: l.last,
 		NextCRC: l.lastCRC, Header: right})
 }
@@ -164,16 +164,16 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 		return flaw, err
 	}
 	want := l.header(s.Number)
-	if h.Base != want.Base || h.PrevCRC != want.PrevCRC || h.PrevTerm != want.PrevTerm && !l.holes {
+	if h.Base != want.Base || h.PrevCRC != want.PrevCRC || h.PrevTerm != want.PrevTerm && !l.corruptRanges {
 		return errors.New("the segment's header does not continue the log"), nil
 	}
-	if l.holes { // the table knows what the missing entries held
+	if l.corruptRanges { // the table knows what the missing entries held
 		for _, n := range h.NextSequences {
 			if int(n.Partition) < len(l.next) && n.Sequence > l.next[n.Partition] {
 				l.lose(n.Partition, n.Sequence)
 			}
 		}
-		l.lastTerm, l.holes = h.PrevTerm, false
+		l.lastTerm, l.corruptRanges = h.PrevTerm, false
 	} else if !l.fitsTable(h.NextSequences) {
 		return errors.New("the segment's table of sequences does not continue the log"), nil
 	}
@@ -182,7 +182,7 @@ func (l *Log) readHeader(s *Segment) (flaw, err error) {
 }
 
 // fitsTable says whether a segment's table is that of the log before it. Where the table is unsure,
-// the log was damaged when the segment was begun, and may have been repaired since: the partition
+// the log was corrupt when the segment was begun, and may have been repaired since: the partition
 // may then have more events.
 func (l *Log) fitsTable(table []segment.NextSequence) bool {
 	said := 0 // entries of partitions with events
@@ -235,11 +235,11 @@ func (l *Log) take(v Visitor, s *Segment, f *segment.Frame) error {
 	}
 	if flaw != nil {
 		// Its checksum is right, so it was written like this.
-		d := &Damage{DamageError: event.DamageError{File: s.Name, Offset: l.offset, Reason: flaw.Error()},
+		d := &Corruption{CorruptionError: event.CorruptionError{File: s.Name, Offset: l.offset, Reason: flaw.Error()},
 			Segment: s.Number, From: l.offset, First: e.Index, PrevCRC: f.PrevCRC,
 			Next: s.Number, To: l.offset + f.Size, Last: e.Index, NextCRC: f.CRC}
-		l.holes = true
-		if err := v.Damage(d); err != nil {
+		l.corruptRanges = true
+		if err := v.Corruption(d); err != nil {
 			return err
 		}
 	} else if err := v.Frame(l.offset, f); err != nil {
@@ -261,7 +261,7 @@ func (l *Log) count(e segment.Entry) error {
 	if int(b.Partition) >= len(l.next) {
 		return fmt.Errorf("partition %d is not below the count of %d", b.Partition, l.identity.Partitions)
 	}
-	if l.holes && b.First > l.next[b.Partition] {
+	if l.corruptRanges && b.First > l.next[b.Partition] {
 		l.lose(b.Partition, b.First)
 	}
 	if b.First != l.next[b.Partition] {

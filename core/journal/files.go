@@ -110,8 +110,8 @@ func (f *segmentFile) noteSync(err error) error {
 	return err
 }
 
-// forget begins the time after a barrier.
-func (f *segmentFile) forget() { f.writes, f.end, f.ownSync = f.writes[:0], 0, false }
+// reset begins the time after a barrier.
+func (f *segmentFile) reset() { f.writes, f.end, f.ownSync = f.writes[:0], 0, false }
 
 // willChange drains the journal if it has bytes of the file from an offset on.
 func (f *segmentFile) willChange(from int64) error {

@@ -118,10 +118,10 @@ func batchAt(file []byte, seed uint32, at int64) (generation uint64, writes []by
 
 // Content is what a journal holds that its files may lack.
 type Content struct {
-	// Torn says that the end is not marked. A crash has torn the last batch, or it was synced and is damaged.
+	// Torn says that the end is not marked. A crash has torn the last batch, or it was synced and is corrupt.
 	Torn bool
-	// Damage is the first place where a batch is lost that was synced for certain, nil if there is none.
-	Damage *event.DamageError
+	// Corruption is the first place where a batch is lost that was synced for certain, nil if there is none.
+	Corruption *event.CorruptionError
 
 	store      uint32
 	slot       slot
@@ -130,7 +130,7 @@ type Content struct {
 }
 
 // Empty reports whether there is nothing to redo, and nothing is known to be lost.
-func (c *Content) Empty() bool { return len(c.writes) == 0 && c.Damage == nil }
+func (c *Content) Empty() bool { return len(c.writes) == 0 && c.Corruption == nil }
 
 func decode(file []byte, store, id uint32) *Content {
 	c := &Content{store: store, slot: newestSlot(file, store)}
@@ -144,10 +144,10 @@ func decode(file []byte, store, id uint32) *Content {
 	}
 	switch {
 	case c.generation == 0:
-		c.Damage = &event.DamageError{File: Name, Reason: "it is missing, of another store, or no slot is valid"}
+		c.Corruption = &event.CorruptionError{File: Name, Reason: "it is missing, of another store, or no slot is valid"}
 		return c
 	case len(file) < int(c.slot.size):
-		c.Damage = &event.DamageError{File: Name, Offset: int64(len(file)), Reason: "it is cut off"}
+		c.Corruption = &event.CorruptionError{File: Name, Offset: int64(len(file)), Reason: "it is cut off"}
 	}
 	// A batch is written only when the one before it is synced, so any that follows proves that one is lost. Whatever
 	// seems to mark the end there is older.
@@ -164,8 +164,8 @@ func decode(file []byte, store, id uint32) *Content {
 		if !ok || len(writes) == 0 {
 			continue
 		}
-		if at != next && c.Damage == nil {
-			c.Damage = &event.DamageError{File: Name, Offset: next, Reason: "a batch is damaged, and later ones follow"}
+		if at != next && c.Corruption == nil {
+			c.Corruption = &event.CorruptionError{File: Name, Offset: next, Reason: "a batch is damaged, and later ones follow"}
 		}
 		c.writes = append(c.writes, decodeWrites(writes)...)
 		next = at + batchSize(len(writes))
@@ -188,7 +188,7 @@ func Read(fs vfs.FS, store, id uint32) (*Content, error) {
 	defer f.Close()
 	size, err := f.Size()
 	var best *Content
-	for i := 0; i < readings && err == nil && (best == nil || best.Torn || best.Damage != nil); i++ {
+	for i := 0; i < readings && err == nil && (best == nil || best.Torn || best.Corruption != nil); i++ {
 		file, n := make([]byte, min(size, SizeMax)), 0
 		if err = f.Evict(); err == nil {
 			n, err = f.ReadAt(file, 0)
@@ -207,8 +207,8 @@ func Read(fs vfs.FS, store, id uint32) (*Content, error) {
 }
 
 func (c *Content) isBetterThan(other *Content) bool {
-	if (c.Damage == nil) != (other.Damage == nil) {
-		return c.Damage == nil
+	if (c.Corruption == nil) != (other.Corruption == nil) {
+		return c.Corruption == nil
 	}
 	return c.generation > other.generation || c.generation == other.generation && len(c.writes) >= len(other.writes)
 }

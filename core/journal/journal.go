@@ -184,7 +184,7 @@ func (j *Journal) Share(b actor.Barrier) Ticket {
 	for _, file := range b.Files {
 		if f, _ = file.(*segmentFile); f != nil {
 			f.setOpen(true)
-			defer f.forget()
+			defer f.reset()
 		}
 	}
 	if f == nil || len(b.Files) > 1 || len(b.Dirs) > 0 || f.ownSync || j.paused || j.failed != nil {

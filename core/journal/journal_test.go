@@ -228,7 +228,7 @@ func TestWriter_HasAFullJournalDrained(t *testing.T) {
 	}
 }
 
-// TestRead_EachFlippedBit demands that damage costs nothing unnoticed.
+// TestRead_EachFlippedBit demands that corruption costs nothing unnoticed.
 func TestRead_EachFlippedBit(t *testing.T) {
 	r := newRig(t)
 	r.commit(0, "one")
@@ -244,15 +244,15 @@ func TestRead_EachFlippedBit(t *testing.T) {
 		c := must(Read(disk, testSeed, testID))
 		fs := c.Over(disk)
 		whole := text(fs, 0) == "onethree" && text(fs, 1) == "two"
-		if at < last && !whole && c.Damage == nil || at >= last && (c.Damage != nil || !whole && !c.Torn) {
-			t.Errorf("byte %d, with the last batch at %d: whole %t, torn %t, damage %v", at, last, whole, c.Torn, c.Damage)
+		if at < last && !whole && c.Corruption == nil || at >= last && (c.Corruption != nil || !whole && !c.Torn) {
+			t.Errorf("byte %d, with the last batch at %d: whole %t, torn %t, damage %v", at, last, whole, c.Torn, c.Corruption)
 		}
 		check(disk.FlipBit(Name, at, 1))
 	}
-	if must(Read(disk, testSeed+1, testID)).Damage == nil || must(Read(disk, testSeed, testID+1)).Damage == nil {
+	if must(Read(disk, testSeed+1, testID)).Corruption == nil || must(Read(disk, testSeed, testID+1)).Corruption == nil {
 		t.Error("the journal of another store or life is taken for this one")
 	}
-	if check(must(disk.Open(Name, vfs.Write)).Truncate(last)); must(Read(disk, testSeed, testID)).Damage == nil {
+	if check(must(disk.Open(Name, vfs.Write)).Truncate(last)); must(Read(disk, testSeed, testID)).Corruption == nil {
 		t.Error("a journal that is cut off is taken for one that a crash has torn")
 	}
 }

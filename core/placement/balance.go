@@ -90,9 +90,9 @@ func (p *planning) shares(node int) bool { return p.State(node) == Active && p.v
 
 // share returns between how many copies each node has when all are spread evenly.
 func (p *planning) share() (least, most int) {
-	copies, nodes := 0, 0
+	replicas, nodes := 0, 0
 	for b := range p.Buckets {
-		copies += p.copies(b)
+		replicas += p.replicas(b)
 	}
 	for node := range p.Nodes {
 		if p.shares(node) {
@@ -100,7 +100,7 @@ func (p *planning) share() (least, most int) {
 		}
 	}
 	nodes = max(1, nodes)
-	return copies / nodes, (copies + nodes - 1) / nodes
+	return replicas / nodes, (replicas + nodes - 1) / nodes
 }
 
 // isCalm reports whether the cluster can afford moves that only spread the work.

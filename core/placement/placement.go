@@ -146,7 +146,7 @@ func (m *Map) Count(s State) (n int) {
 }
 
 // Copies returns how many copies a bucket should have: as many as are wished, as far as there are nodes. With two
-// nodes, the second copy has no vote. Bucket 0 has the map, without which nothing heals, so it gets five if it can.
+// nodes, the second copy has no vote. Bucket 0 has the map, without which nothing repairs, so it gets five if it can.
 func (m *Map) Copies(bucket int) int {
 	target, nodes := m.Factor, m.Count(Active)
 	if bucket == 0 && target > 1 {

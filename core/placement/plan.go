@@ -40,7 +40,7 @@ func Remaining(m *Map, v *View) int {
 	why := p.leaving()
 	for b := range p.Buckets {
 		staying := slices.DeleteFunc(slices.Clone(p.Buckets[b].Homes), func(node int) bool { return why[node] != NoMove })
-		needed += max(0, p.copies(b)-len(staying))
+		needed += max(0, p.replicas(b)-len(staying))
 	}
 	_, targets := p.uneven()
 	for _, node := range targets {
@@ -64,7 +64,7 @@ func Plan(m *Map, v *View) (next *Map, held []string) {
 		}
 	}
 	needed := p.replace()
-	switch needed = p.addCopies() || needed; {
+	switch needed = p.addReplicas() || needed; {
 	case needed:
 	case !p.isCalm():
 		p.holdBalance()
@@ -99,9 +99,9 @@ func (p *planning) welcome() {
 	}
 }
 
-// copies returns how many copies a bucket is given. Those that bucket 0 has beyond the factor are begun when five nodes
-// are up, and given up when lost ones leave fewer: nothing should wait for them.
-func (p *planning) copies(b int) int {
+// replicas returns how many copies a bucket is given. Those that bucket 0 has beyond the factor are begun when five
+// nodes are up, and given up when lost ones leave fewer: nothing should wait for them.
+func (p *planning) replicas(b int) int {
 	all, up, left := p.Copies(b), 0, 0
 	if all <= p.Factor {
 		return all
@@ -212,7 +212,7 @@ func (p *planning) cancel(b int) {
 // fullest nodes.
 func (p *planning) dropSurplus(b int) {
 	homes := slices.Clone(p.Buckets[b].Homes)
-	if len(homes) <= p.copies(b) || len(p.view.Buckets[b].Members) == 0 {
+	if len(homes) <= p.replicas(b) || len(p.view.Buckets[b].Members) == 0 {
 		return
 	}
 	worth := func(node int) int {
@@ -226,7 +226,7 @@ func (p *planning) dropSurplus(b int) {
 		}
 		return -p.loads[node]
 	}
-	for len(homes) > p.copies(b) {
+	for len(homes) > p.replicas(b) {
 		least := slices.MinFunc(homes, func(x, y int) int { return worth(x) - worth(y) })
 		homes = slices.DeleteFunc(homes, func(node int) bool { return node == least })
 	}
@@ -298,15 +298,15 @@ func (p *planning) replace() (needed bool) {
 	}
 }
 
-// addCopies gives buckets further homes, and reports whether any is left that could get one.
-func (p *planning) addCopies() (needed bool) {
+// addReplicas gives buckets further homes, and reports whether any is left that could get one.
+func (p *planning) addReplicas() (needed bool) {
 	if nodes := p.Count(Active); nodes < p.Factor && nodes > 1 {
 		p.hold("the replication factor is %d, but there are %d nodes: add nodes", p.Factor, nodes)
 	} else if nodes < p.Factor && p.Count(Removed) > 0 { // one that has always been alone lacks nothing
 		p.hold("the replication factor is %d, but one node is left: add nodes", p.Factor)
 	}
 	for b := range p.Buckets {
-		if len(p.Buckets[b].Homes) >= p.copies(b) {
+		if len(p.Buckets[b].Homes) >= p.replicas(b) {
 			continue
 		}
 		targets := p.targets(b)

@@ -286,7 +286,7 @@ func TestPlan_Waits(t *testing.T) {
 	f("the new disk is small", func(c *cluster) { c.v.Nodes[3].Free = 124 }).wantHeld("over 80% full")
 }
 
-func TestPlan_SeveralCopiesAtOnce(t *testing.T) {
+func TestPlan_SeveralReplicasAtOnce(t *testing.T) {
 	f := func(what string, free int64, byRaft bool, want ...int) {
 		t.Helper()
 		c := newCluster(t, 3, 8, 3)

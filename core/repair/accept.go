@@ -43,7 +43,7 @@ func (p *Plan) loseEnd(b event.BucketID, log *inspect.Log) {
 // acceptLoss lets the log of a bucket go on without the entries that nothing brings back. What follows them stays.
 // If nothing does, the log is cut there, so that their numbers are given again. It returns whether that changed
 // anything.
-func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Damage) (bool, error) {
+func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Corruption) (bool, error) {
 	if p.hasPeers(log) {
 		p.HasPeers = true
 		return false, nil // the other nodes have the entries
@@ -56,7 +56,7 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Dam
 	known, changed := len(accepted), false
 	for i := range left {
 		d := &left[i]
-		a := Action{DamageError: d.DamageError, Entries: d.Missing(), How: "without what is lost"}
+		a := Action{CorruptionError: d.CorruptionError, Entries: d.Missing(), How: "without what is lost"}
 		switch {
 		case d.Segment == 0 || d.Next == 0 && (d.First == 1 || p.isCut[b]):
 			continue // raft.state, or all of the log
@@ -89,15 +89,15 @@ func (p *Plan) acceptLoss(b event.BucketID, log *inspect.Log, left []inspect.Dam
 	return changed || len(accepted) > known, nil
 }
 
-// cutLog ends the log of a bucket before damage that nothing follows.
-func (p *Plan) cutLog(b event.BucketID, log *inspect.Log, d *inspect.Damage) error {
+// cutLog ends the log of a bucket before corruption that nothing follows.
+func (p *Plan) cutLog(b event.BucketID, log *inspect.Log, d *inspect.Corruption) error {
 	_, term, _ := log.Last()
 	err := p.cutSegments(b, d)
 	p.writeState(b, segment.State{Term: max(term, log.State.Term), Commit: d.First - 1})
 	return err
 }
 
-func (p *Plan) cutSegments(b event.BucketID, d *inspect.Damage) error {
+func (p *Plan) cutSegments(b event.BucketID, d *inspect.Corruption) error {
 	files, err := inspect.Segments(p.view, b)
 	if err != nil {
 		return err

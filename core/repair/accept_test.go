@@ -25,7 +25,7 @@ func TestRepair_AcceptLoss(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := inspect.SegmentPath(0, segments[len(segments)-1])
-	for name, damage := range map[string]func(fs *vfs.Mem) error{
+	for name, corruption := range map[string]func(fs *vfs.Mem) error{
 		"a frame": func(fs *vfs.Mem) error { return fs.Corrupt(second, 2000, []byte("xxxx")) },
 		"two places": func(fs *vfs.Mem) error {
 			return errors.Join(fs.Corrupt(first, 2000, []byte("xxxx")), fs.Corrupt(second, 1000, []byte("xxxx")))
@@ -41,7 +41,7 @@ func TestRepair_AcceptLoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := whole.Clone()
-			if err := damage(fs); err != nil {
+			if err := corruption(fs); err != nil {
 				t.Fatal(err)
 			}
 			if p := apply(t, fs, nil); len(p.Left) == 0 || !p.Acceptable {
@@ -82,8 +82,8 @@ func goOn(t *testing.T, fs vfs.FS) {
 	}
 	for p := range event.PartitionID(8) {
 		b, err := s.Bucket(route.BucketOf(p, 2))
-		if err != nil || b.Frozen() != nil || len(b.Holes()) > 0 {
-			t.Fatalf("%v, frozen %v, holes %+v", err, b.Frozen(), b.Holes())
+		if err != nil || b.Frozen() != nil || len(b.CorruptRanges()) > 0 {
+			t.Fatalf("%v, frozen %v, holes %+v", err, b.Frozen(), b.CorruptRanges())
 		}
 		for _, e := range b.Unapplied() {
 			if err := b.Apply(e); err != nil {
@@ -92,8 +92,8 @@ func goOn(t *testing.T, fs vfs.FS) {
 		}
 		key := event.StreamKey{Key: route.KeyOf("goes-on"), ID: "goes-on"}
 		version, lost := b.NextVersion(p, key)
-		if hole, atEnd := b.Hole(p); hole != nil || atEnd || lost != nil {
-			t.Fatalf("partition %d still waits for what is lost: %v, %v", p, hole, lost)
+		if corrupt, atEnd := b.CorruptRange(p); corrupt != nil || atEnd || lost != nil {
+			t.Fatalf("partition %d still waits for what is lost: %v, %v", p, corrupt, lost)
 		}
 		txn := event.Transaction{
 			ID: event.NewTransactionID(actor.NewRand(b.LastIndex())), Key: key.Key, Partition: p,
@@ -124,7 +124,7 @@ func goOn(t *testing.T, fs vfs.FS) {
 	}
 }
 
-// entriesOf counts the valid entries of a store, in which nothing may be damaged.
+// entriesOf counts the valid entries of a store, in which nothing may be corrupt.
 func entriesOf(t *testing.T, fs vfs.FS) (n uint64) {
 	t.Helper()
 	id, _, err := core.ReadIdentity(fs)
@@ -133,8 +133,8 @@ func entriesOf(t *testing.T, fs vfs.FS) (n uint64) {
 	}
 	for b := range event.BucketID(2) {
 		r, err := inspect.Verify(fs, id, b, nil)
-		if err != nil || len(r.Damage)+len(r.Lost) > 0 {
-			t.Fatalf("bucket %d: %v, %+v, %+v", b, err, r.Damage, r.Lost)
+		if err != nil || len(r.Corruption)+len(r.Lost) > 0 {
+			t.Fatalf("bucket %d: %v, %+v, %+v", b, err, r.Corruption, r.Lost)
 		}
 		n += r.Entries
 	}

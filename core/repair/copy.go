@@ -13,7 +13,7 @@ import (
 // committed returns those of the missing frames that are right although no frame behind them says so. Committed entries
 // never change, so a backup of this node has the right ones, unless the log went on in another way after an older
 // backup was put in place. What is left of the log tells. In a cluster that can't be, and another node has them, too.
-func (m *mender) committed(d *inspect.Damage, parts []inspect.Part) ([]inspect.Part, error) {
+func (m *repairer) committed(d *inspect.Corruption, parts []inspect.Part) ([]inspect.Part, error) {
 	last := d.Last
 	if len(parts) > 0 {
 		last = parts[len(parts)-1].Last
@@ -57,10 +57,10 @@ func (m *mender) committed(d *inspect.Damage, parts []inspect.Part) ([]inspect.P
 	return parts, nil
 }
 
-// isOlder says whether a later term has written other entries than the copy has in parts: the entry before the damage
-// is of that term, or a disk has put one of their frames in a wrong place. It looks at the files as they were, since
-// that place may be mended already.
-func (m *mender) isOlder(d *inspect.Damage, parts []inspect.Part) (bool, error) {
+// isOlder says whether a later term has written other entries than the copy has in parts: the entry before the
+// corruption is of that term, or a disk has put one of their frames in a wrong place. It looks at the files as they
+// were, since that place may be repaired already.
+func (m *repairer) isOlder(d *inspect.Corruption, parts []inspect.Part) (bool, error) {
 	before := inspect.Part{Segment: d.Segment, First: d.First - 1, Run: inspect.Run{Last: d.First - 1}}
 	reached, err := inspect.HighestTerm(m.fs, m.identity, m.bucket, before)
 	if err != nil {
@@ -79,9 +79,9 @@ func (m *mender) isOlder(d *inspect.Damage, parts []inspect.Part) (bool, error) 
 	return false, nil
 }
 
-// scattered returns what the copy has of the missing frames behind damage of its own. No frame before them names them,
-// so the last one that the copy has before the damage must be that of the log.
-func (m *mender) scattered(d *inspect.Damage) ([]inspect.Part, error) {
+// scattered returns what the copy has of the missing frames behind corruption of its own. No frame before them names
+// them, so the last one that the copy has before the corruption must be that of the log.
+func (m *repairer) scattered(d *inspect.Corruption) ([]inspect.Part, error) {
 	log, err := inspect.Open(m.o.From, m.identity, m.bucket)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func (m *mender) scattered(d *inspect.Damage) ([]inspect.Part, error) {
 
 // gatherer visits the log of the copy and notes where it has missing entries.
 type gatherer struct {
-	missing   *inspect.Damage
+	missing   *inspect.Corruption
 	last      uint64 // that is wanted
 	segment   *inspect.Segment
 	parts     []inspect.Part
@@ -118,8 +118,8 @@ func (g *gatherer) Segment(s *inspect.Segment) error {
 	return nil
 }
 
-// Damage implements [inspect.Visitor].
-func (g *gatherer) Damage(*inspect.Damage) error { return nil }
+// Corruption implements [inspect.Visitor].
+func (g *gatherer) Corruption(*inspect.Corruption) error { return nil }
 
 // Frame implements [inspect.Visitor].
 func (g *gatherer) Frame(off int64, f *segment.Frame) error {
@@ -143,9 +143,9 @@ func (g *gatherer) Frame(off int64, f *segment.Frame) error {
 	return nil
 }
 
-// contradicts says whether the log has other entries at d than the copy: the frame behind the damage names the last
+// contradicts says whether the log has other entries at d than the copy: the frame behind the corruption names the last
 // one, and what is left of the first frame may have its checksum.
-func (m *mender) contradicts(d *inspect.Damage) (bool, error) {
+func (m *repairer) contradicts(d *inspect.Corruption) (bool, error) {
 	if d.Next > 0 && d.Last <= m.source.Commit {
 		crc, ok, err := inspect.FrameCRC(m.o.From, m.identity, m.bucket, d.Last)
 		if err != nil || ok {
@@ -170,7 +170,7 @@ func (m *mender) contradicts(d *inspect.Damage) (bool, error) {
 	if errors.Is(err, io.EOF) {
 		err = nil
 	}
-	// A head that is damaged tells nothing, nor does that of a frame with shells.
-	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC && !segment.FrameHasShells(head)
+	// A head that is corrupt tells nothing, nor does that of a frame with tombstones.
+	crc, isHead := segment.FrameCRC(head), segment.FramePrev(head) == d.PrevCRC && !segment.FrameHasTombstones(head)
 	return isHead && crc != 0 && bits.OnesCount32(crc^first.LastCRC) > 1, errors.Join(err, f.Close())
 }

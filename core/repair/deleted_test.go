@@ -26,7 +26,7 @@ func TestRepair_PackedSegment(t *testing.T) {
 	must(s.Append(100, 300))
 	older := s.FS.Clone()
 	at, deleted, err := s.DeleteSome()
-	must(errors.Join(err, s.Append(30, 300), s.Sweep(), s.SaveCommits(), s.Close()))
+	must(errors.Join(err, s.Append(30, 300), s.Compact(), s.SaveCommits(), s.Close()))
 	name := inspect.SegmentPath(0, deleted[0].At.Segment)
 	plain, err := vfs.ReadFile(packed.FS(s.FS), name, 1<<20)
 	must(err)
@@ -35,9 +35,9 @@ func TestRepair_PackedSegment(t *testing.T) {
 	lose := func(fs *vfs.Mem) error { return errors.Join(spoil(fs), fs.Remove("store.state")) }
 
 	for what, c := range map[string]struct {
-		damage    func(*vfs.Mem) error
-		from      vfs.FS
-		comesBack bool
+		corruption func(*vfs.Mem) error
+		from       vfs.FS
+		comesBack  bool
 	}{
 		"a bit of a block":   {flip, nil, false},
 		"a bit, and a copy":  {flip, older, false},
@@ -47,7 +47,7 @@ func TestRepair_PackedSegment(t *testing.T) {
 		"store.state, too":   {lose, older, true},
 	} {
 		fs := s.FS.Clone()
-		must(c.damage(fs))
+		must(c.corruption(fs))
 		p, err := repair.New(fs, repair.Options{From: c.from})
 		must(err)
 		must(p.Apply())
@@ -58,20 +58,22 @@ func TestRepair_PackedSegment(t *testing.T) {
 		got, err := fs.ReadFile(name)
 		must(err)
 		named := slices.ContainsFunc(remnants, func(r inspect.Remnant) bool { return r.File == name })
-		if p.Left != nil || r.Damage != nil || !id.Stamped() || bytes.Equal(got, plain) == c.comesBack ||
+		if p.Left != nil || r.Corruption != nil || !id.HasCommitTimes() || bytes.Equal(got, plain) == c.comesBack ||
 			bytes.Contains(got, deleted[0].Payload) != c.comesBack || named != c.comesBack {
-			t.Errorf("%s: left %v, damage %v, format 3: %v, remnants %v", what, p.Left, r.Damage, id.Stamped(), remnants)
+			t.Errorf("%s: left %v, damage %v, format 3: %v, remnants %v", what, p.Left, r.Corruption, id.HasCommitTimes(),
+				remnants)
 		}
 	}
 
-	// Nobody reports the damage of a loss that was accepted, but its bytes may still have anything.
+	// Nobody reports the corruption of a loss that was accepted, but its bytes may still have anything.
 	must(spoil(s.FS))
 	p, err := repair.New(s.FS, repair.Options{AcceptLoss: true})
 	must(err)
 	must(p.Apply())
 	id, _, err := core.ReadIdentity(s.FS)
 	must(err)
-	if r, remnants, err := inspect.VerifyDeleted(s.FS, id, 0, at, nil); err != nil || r.Damage != nil || remnants == nil {
-		t.Errorf("after the loss is accepted: %v, damage %v, remnants %v", err, r.Damage, remnants)
+	if r, remnants, err := inspect.VerifyDeleted(s.FS, id, 0, at, nil); err != nil || r.Corruption != nil ||
+		remnants == nil {
+		t.Errorf("after the loss is accepted: %v, damage %v, remnants %v", err, r.Corruption, remnants)
 	}
 }

@@ -25,8 +25,8 @@ func fourEntries(t *testing.T) (*storetest.Store, core.Identity, []byte) {
 	return s, id, data
 }
 
-// TestRepair_OlderEnd: the backup has a last entry that damage has cost the log since. The disk has written the entry
-// that took its index to a wrong place, where it shows that the one of the backup is not what is missing.
+// TestRepair_OlderEnd: the backup has a last entry that corruption has cost the log since. The disk has written the
+// entry that took its index to a wrong place, where it shows that the one of the backup is not what is missing.
 func TestRepair_OlderEnd(t *testing.T) {
 	s, id, data := fourEntries(t)
 	backup, seed := copyOf(t, s.FS), segment.Seed(id.Salt, 0, 1)
@@ -60,7 +60,7 @@ func TestRepair_OlderEnd(t *testing.T) {
 	f(last.Entry, 4, 0) // the log has not gone on in another way
 }
 
-// TestRepair_LaterTermBeforeTheEnd: the log has lost its end and gone on with a new entry 2. The backup is damaged just
+// TestRepair_LaterTermBeforeTheEnd: the log has lost its end and gone on with a new entry 2. The backup is corrupt just
 // there, so that only the terms show that its later entries don't belong behind that one.
 func TestRepair_LaterTermBeforeTheEnd(t *testing.T) {
 	s, id, data := fourEntries(t)

@@ -22,8 +22,8 @@ func (p *Plan) readIdentity() error {
 		}
 	}
 	id, warnings, err := core.ReadIdentity(p.fs)
-	lost := errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrNotExist)
-	a := Action{DamageError: event.DamageError{File: identityFile}}
+	lost := errors.Is(err, event.ErrCorrupt) || errors.Is(err, vfs.ErrNotExist)
+	a := Action{CorruptionError: event.CorruptionError{File: identityFile}}
 	switch {
 	case err == nil && p.o.From != nil && !id.Same(p.source):
 		return ErrOtherStore
@@ -67,7 +67,7 @@ func (p *Plan) raiseFormat() {
 	}
 	if p.identity.Format = p.Format; p.view.files[identityFile] == nil {
 		p.Actions = append(p.Actions, Action{How: "from the log",
-			DamageError: event.DamageError{File: identityFile, Reason: "its format is older than that of the log"}})
+			CorruptionError: event.CorruptionError{File: identityFile, Reason: "its format is older than that of the log"}})
 	}
 	p.view.replace(identityFile, piece{data: core.EncodeIdentity(p.identity), size: core.IdentitySize}, true)
 }
@@ -79,9 +79,9 @@ func (p *Plan) isPlaced(id core.Identity) (bool, error) {
 	}
 	id.Placed = true
 	for b := range id.Buckets {
-		if c, err := core.ReadCopy(p.fs, id, event.BucketID(b)); c.ID != 0 {
+		if c, err := core.ReadReplicaInfo(p.fs, id, event.BucketID(b)); c.ID != 0 {
 			return true, nil
-		} else if err != nil && !errors.Is(err, core.ErrNoCopy) {
+		} else if err != nil && !errors.Is(err, core.ErrNoReplica) {
 			return false, err
 		}
 	}

@@ -13,34 +13,34 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// mender visits the log of a bucket and mends what is damaged, in the view of the plan.
-type mender struct {
+// repairer visits the log of a bucket and repairs what is corrupt, in the view of the plan.
+type repairer struct {
 	*Plan
-	bucket  event.BucketID
-	source  inspect.State // of the copy
-	scanned bool          // source.Commit includes what the frames of the copy say
-	mended  bool
-	tried   map[place]bool // places that an earlier walk found and mended
-	left    []inspect.Damage
-	state   *inspect.Damage // raft.state is damaged
-	frail   []string        // packed segments of whose tables one is damaged
-	segment uint64          // that is being read
-	read    []stretch
-	spared  []stretch // entries in wrong places, which the frames of the copy would displace
+	bucket   event.BucketID
+	source   inspect.State // of the copy
+	scanned  bool          // source.Commit includes what the frames of the copy say
+	repaired bool
+	tried    map[place]bool // places that an earlier walk found and repaired
+	left     []inspect.Corruption
+	state    *inspect.Corruption // raft.state is corrupt
+	frail    []string            // packed segments of whose tables one is corrupt
+	segment  uint64              // that is being read
+	read     []stretch
+	spared   []stretch // entries in wrong places, which the frames of the copy would displace
 }
 
 // stretch is a range of entries that can be read in one segment.
 type stretch struct{ segment, first, last uint64 }
 
 // lacks says whether one of these entries is missing after the repair.
-func (m *mender) lacks(s stretch) bool {
-	return slices.ContainsFunc(m.left, func(d inspect.Damage) bool {
+func (m *repairer) lacks(s stretch) bool {
+	return slices.ContainsFunc(m.left, func(d inspect.Corruption) bool {
 		return d.Missing() > 0 && d.First <= s.last && s.first <= d.Last
 	})
 }
 
 // isSpared says whether the frames that are missing at d may belong where spared entries stand.
-func (m *mender) isSpared(d *inspect.Damage) bool {
+func (m *repairer) isSpared(d *inspect.Corruption) bool {
 	return slices.ContainsFunc(m.spared, func(s stretch) bool { return d.Next == s.segment && d.Last+1 == s.first })
 }
 
@@ -52,7 +52,7 @@ type place struct {
 }
 
 // Segment implements [inspect.Visitor].
-func (m *mender) Segment(s *inspect.Segment) error {
+func (m *repairer) Segment(s *inspect.Segment) error {
 	if m.segment = s.Number; s.Packed == nil {
 		return nil
 	}
@@ -63,18 +63,18 @@ func (m *mender) Segment(s *inspect.Segment) error {
 	return err
 }
 
-// unpackFrail replaces the packed segments that have only one table left, unless that would give up damaged blocks.
-func (m *mender) unpackFrail() {
+// unpackFrail replaces the packed segments that have only one table left, unless that would give up corrupt blocks.
+func (m *repairer) unpackFrail() {
 	for _, name := range m.frail {
-		if !slices.ContainsFunc(m.left, func(d inspect.Damage) bool { return d.File == name }) {
-			m.Actions = append(m.Actions, Action{DamageError: inspect.FrailDamage(name), How: "from the other"})
-			m.view.mended(name)
+		if !slices.ContainsFunc(m.left, func(d inspect.Corruption) bool { return d.File == name }) {
+			m.Actions = append(m.Actions, Action{CorruptionError: inspect.FrailCorruption(name), How: "from the other"})
+			m.view.repaired(name)
 		}
 	}
 }
 
 // Frame implements [inspect.Visitor].
-func (m *mender) Frame(_ int64, f *segment.Frame) error {
+func (m *repairer) Frame(_ int64, f *segment.Frame) error {
 	if n, index := len(m.read), f.Entry.Index; n > 0 && m.read[n-1].segment == m.segment && m.read[n-1].last+1 == index {
 		m.read[n-1].last = index
 	} else {
@@ -85,8 +85,8 @@ func (m *mender) Frame(_ int64, f *segment.Frame) error {
 	return nil
 }
 
-// Damage implements [inspect.Visitor].
-func (m *mender) Damage(d *inspect.Damage) error {
+// Corruption implements [inspect.Visitor].
+func (m *repairer) Corruption(d *inspect.Corruption) error {
 	if d.Segment == 0 {
 		m.state = d
 		return nil
@@ -97,7 +97,7 @@ func (m *mender) Damage(d *inspect.Damage) error {
 		m.left = append(m.left, *d)
 		return nil
 	}
-	a := Action{DamageError: d.DamageError, Entries: d.Missing()}
+	a := Action{CorruptionError: d.CorruptionError, Entries: d.Missing()}
 	how := ""
 	if d.Header != nil {
 		m.view.replace(d.File, piece{data: d.Header, size: int64(len(d.Header))}, false)
@@ -119,7 +119,7 @@ func (m *mender) Damage(d *inspect.Damage) error {
 			how = ""
 		} else if m.o.Peer {
 			how = "from another node"
-			m.EndMended = m.EndMended || d.Next == 0
+			m.EndRepaired = m.EndRepaired || d.Next == 0
 		}
 	}
 	if how == "" {
@@ -137,14 +137,14 @@ func (m *mender) Damage(d *inspect.Damage) error {
 		m.left = append(m.left, *d)
 		return nil
 	}
-	m.mended, m.tried[at], a.How = true, true, how
+	m.repaired, m.tried[at], a.How = true, true, how
 	m.Actions = append(m.Actions, a)
 	return nil
 }
 
 // fromCopy takes the missing frames from the copy of the store, or those that it has. What is still missing then is a
-// damaged place of its own.
-func (m *mender) fromCopy(d *inspect.Damage, a *Action) (bool, error) {
+// corrupt place of its own.
+func (m *repairer) fromCopy(d *inspect.Corruption, a *Action) (bool, error) {
 	parts, err := inspect.ReadParts(m.o.From, m.identity, m.bucket, d)
 	if err != nil {
 		return false, err
@@ -175,7 +175,7 @@ func (m *mender) fromCopy(d *inspect.Damage, a *Action) (bool, error) {
 		if p.To == p.From {
 			continue
 		}
-		// The copy may end here, but the damaged log went on: what stands there may be mended in another way.
+		// The copy may end here, but the corrupt log went on: what stands there may be repaired in another way.
 		cut := isWhole && d.Next != p.Segment || i < len(parts)-1 && parts[i+1].From == 0
 		m.view.replace(inspect.SegmentPath(m.bucket, p.Segment), piece{off: p.From, size: p.To - p.From, from: m.o.From}, cut)
 	}
@@ -192,7 +192,7 @@ func (m *mender) fromCopy(d *inspect.Damage, a *Action) (bool, error) {
 // misplaced returns what is missing if it reaches beyond the frame with which the log goes on: a disk has written that
 // one to the wrong place, into the frame before it. It may be the only copy, so it moves to where it belongs, if
 // nothing is there.
-func (m *mender) misplaced(d *inspect.Damage) (parts []inspect.Part, moved piece, err error) {
+func (m *repairer) misplaced(d *inspect.Corruption) (parts []inspect.Part, moved piece, err error) {
 	all := *d
 	all.Next, all.To = 0, 0
 	if parts, err = inspect.ReadParts(m.o.From, m.identity, m.bucket, &all); err != nil {
@@ -230,18 +230,18 @@ func (m *mender) misplaced(d *inspect.Damage) (parts []inspect.Part, moved piece
 const howFlipped = "from its checksum, since a single bit had flipped"
 
 // flipBackPacked puts single flipped bits right in the blocks of packed segments.
-func (m *mender) flipBackPacked(d *inspect.Damage) (bool, error) {
-	if d.Missing() == 0 || !m.identity.Stamped() {
+func (m *repairer) flipBackPacked(d *inspect.Corruption) (bool, error) {
+	if d.Missing() == 0 || !m.identity.HasCommitTimes() {
 		return false, nil
 	}
-	mending := packed.Mending(m.fs)
-	parts, err := inspect.ReadParts(mending, m.identity, m.bucket, d)
+	repairing := packed.Repairing(m.fs)
+	parts, err := inspect.ReadParts(repairing, m.identity, m.bucket, d)
 	if err != nil || !d.IsWhole(parts) {
 		return false, err
 	}
 	for _, p := range parts {
 		if p.To > p.From {
-			right := piece{off: p.From, size: p.To - p.From, from: mending}
+			right := piece{off: p.From, size: p.To - p.From, from: repairing}
 			m.view.replace(inspect.SegmentPath(m.bucket, p.Segment), right, false)
 		}
 	}
@@ -249,7 +249,7 @@ func (m *mender) flipBackPacked(d *inspect.Damage) (bool, error) {
 }
 
 // flipBack puts single flipped bits right in one or more frames.
-func (m *mender) flipBack(d *inspect.Damage) (bool, error) {
+func (m *repairer) flipBack(d *inspect.Corruption) (bool, error) {
 	if d.Missing() == 0 || d.From == 0 {
 		return false, nil
 	}
@@ -265,7 +265,7 @@ func (m *mender) flipBack(d *inspect.Damage) (bool, error) {
 	off, prev := d.From, d.PrevCRC
 	var pieces []piece
 	for index := d.First; index <= d.Last; index++ {
-		b := make([]byte, segment.MendMax+segment.FrameAlign)
+		b := make([]byte, segment.RepairMax+segment.FrameAlign)
 		if d.Next == d.Segment {
 			b = b[:min(int64(len(b)), d.To-off)]
 		}
@@ -273,7 +273,7 @@ func (m *mender) flipBack(d *inspect.Damage) (bool, error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return false, err
 		}
-		frame := segment.MendFrame(seed, b[:n], index, prev)
+		frame := segment.RepairFrame(seed, b[:n], index, prev)
 		if frame == nil {
 			return false, nil
 		}

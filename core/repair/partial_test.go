@@ -14,7 +14,7 @@ import (
 	"sierradb/vfs"
 )
 
-// TestRepair_Partial: damage before the last segment reaches past the end of the backup. All that the backup has is
+// TestRepair_Partial: corruption before the last segment reaches past the end of the backup. All that the backup has is
 // brought back, and only the rest is missing.
 func TestRepair_Partial(t *testing.T) {
 	s, err := storetest.New(1, 1, 4)
@@ -45,7 +45,7 @@ func TestRepair_Partial(t *testing.T) {
 	for i := range noise {
 		noise[i] = byte(i*7 + 1)
 	}
-	for what, damage := range map[string]func(fs *vfs.Mem) error{
+	for what, corruption := range map[string]func(fs *vfs.Mem) error{
 		"lost":  func(fs *vfs.Mem) error { return fs.Remove(name) },
 		"zeros": func(fs *vfs.Mem) error { return fs.Corrupt(name, segment.HeaderSize, make([]byte, len(data)-1000)) },
 		"noise": func(fs *vfs.Mem) error { return fs.Corrupt(name, 300, noise) },
@@ -65,7 +65,7 @@ func TestRepair_Partial(t *testing.T) {
 	} {
 		t.Run(what, func(t *testing.T) {
 			fs := s.FS.Clone()
-			if err := damage(fs); err != nil {
+			if err := corruption(fs); err != nil {
 				t.Fatal(err)
 			}
 			p := apply(t, fs, old)
@@ -109,8 +109,8 @@ type reader struct {
 	entries map[uint64]string
 }
 
-func (r *reader) Segment(*inspect.Segment) error { return nil }
-func (r *reader) Damage(*inspect.Damage) error   { return nil }
+func (r *reader) Segment(*inspect.Segment) error       { return nil }
+func (r *reader) Corruption(*inspect.Corruption) error { return nil }
 func (r *reader) Frame(_ int64, f *segment.Frame) error {
 	if f.Entry.Index <= r.last {
 		r.entries[f.Entry.Index] = string(f.Entry.Data)

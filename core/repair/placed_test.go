@@ -12,7 +12,7 @@ import (
 )
 
 // TestRepair_SomeBuckets: a node has had four buckets when it was backed up. Now one has left, one is filling anew, one
-// is lost, and one is damaged around a change of members.
+// is lost, and one is corrupt around a change of members.
 func TestRepair_SomeBuckets(t *testing.T) {
 	c, err := storetest.NewCluster(1, []int{0, 1}, []int{0}, []int{0}, []int{0})
 	if err != nil {
@@ -21,7 +21,7 @@ func TestRepair_SomeBuckets(t *testing.T) {
 	n, m := c.Nodes[0], c.Map.Next()
 	from := copyOf(t, n.FS)
 	m.Buckets[1].Homes = []int{1}
-	if err := errors.Join(n.SaveMap(m), n.DropCopy(1), n.Fill(2, c.Logs[2][:5], 5), n.DropCopy(3)); err != nil {
+	if err := errors.Join(n.SaveMap(m), n.DropReplica(1), n.Fill(2, c.Logs[2][:5], 5), n.DropReplica(3)); err != nil {
 		t.Fatal(err)
 	}
 	fs := n.FS.Clone()
@@ -35,7 +35,7 @@ func TestRepair_SomeBuckets(t *testing.T) {
 		t.Fatalf("the change of members was not damaged: %v", err)
 	}
 	p := apply(t, fs, from)
-	holdings := []inspect.Holding{inspect.CopyWhole, inspect.CopyAbsent, inspect.CopyFilling, inspect.CopyLost}
+	holdings := []inspect.Holding{inspect.ReplicaWhole, inspect.ReplicaAbsent, inspect.ReplicaFilling, inspect.ReplicaLost}
 	if len(p.Actions) != 1 || len(p.Left) != 1 || p.Left[0].File != "buckets/00003" ||
 		!slices.Equal(p.Holdings, holdings) {
 		t.Errorf("actions %+v, left %+v, holdings %v", p.Actions, p.Left, p.Holdings)
@@ -59,7 +59,7 @@ func TestRepair_IdentityBeforeMap(t *testing.T) {
 	if err := s.GiveAway(1); err != nil {
 		t.Fatal(err)
 	}
-	for _, lost := range []string{core.MapName, core.CopyPath(0)} { // the other one tells
+	for _, lost := range []string{core.MapName, core.ReplicaInfoPath(0)} { // the other one tells
 		fs := s.FS.Clone()
 		if err := errors.Join(fs.Remove("store.state"), fs.Remove(lost)); err != nil {
 			t.Fatal(err)

@@ -75,27 +75,27 @@ func TestRepair_OtherHistory(t *testing.T) {
 // TestRepair_Proof: bytes of a copy that are not proven right are not taken.
 func TestRepair_Proof(t *testing.T) {
 	whole := newStore(t, 1)
-	damaged := whole.Clone()
-	if err := damaged.Corrupt(second, 1024, make([]byte, 1024)); err != nil {
+	corrupt := whole.Clone()
+	if err := corrupt.Corrupt(second, 1024, make([]byte, 1024)); err != nil {
 		t.Fatal(err)
 	}
 	out := copyOf(t, whole)
 	if err := out.FlipBit(second, 1500, 3); err != nil {
 		t.Fatal(err)
 	}
-	p := apply(t, damaged, out)
+	p := apply(t, corrupt, out)
 	if len(p.Left) != 1 || p.Left[0].Missing() != 1 {
 		t.Fatalf("from a copy in which one entry is damaged, too: %+v, left %+v", p.Actions, p.Left)
 	}
 	const most = 1 << 20
 	want, lost := kept(t, whole, most), p.Left[0].First
-	if delete(want, lost); !reflect.DeepEqual(kept(t, damaged, most), want) {
+	if delete(want, lost); !reflect.DeepEqual(kept(t, corrupt, most), want) {
 		t.Errorf("entry %d is damaged in both, and others are missing or wrong", lost)
 	}
-	if p := apply(t, damaged, whole); len(p.Left) > 0 || !reflect.DeepEqual(kept(t, damaged, most), kept(t, whole, most)) {
+	if p := apply(t, corrupt, whole); len(p.Left) > 0 || !reflect.DeepEqual(kept(t, corrupt, most), kept(t, whole, most)) {
 		t.Errorf("from a whole copy: left %+v", p.Left)
 	}
-	if _, err := repair.New(damaged, repair.Options{From: newStore(t, 2)}); !errors.Is(err, repair.ErrOtherStore) {
+	if _, err := repair.New(corrupt, repair.Options{From: newStore(t, 2)}); !errors.Is(err, repair.ErrOtherStore) {
 		t.Errorf("from another store: %v", err)
 	}
 }
@@ -190,7 +190,7 @@ func TestRepair_KeepsMisplaced(t *testing.T) {
 			t.Errorf("entries %d to %d at %d: %+v, left %+v", len(at)-2, len(at), to, p.Actions, p.Left)
 		}
 	}
-	f(at[1])     // the first of them would stand right behind the mended entry, where no start looks for it
+	f(at[1])     // the first of them would stand right behind the repaired entry, where no start looks for it
 	f(at[1] + 8) // there would be no room for the missing entries before it
 }
 

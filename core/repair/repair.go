@@ -1,9 +1,9 @@
-// Package repair mends damaged files of a store that no server uses.
+// Package repair repairs corrupt files of a store that no server uses.
 //
-// A frame counts as mended only if its bytes are proven right: its own checksum holds, it
+// A frame counts as repaired only if its bytes are proven right: its own checksum holds, it
 // continues the frame before it, and the frame after it names its crc. Where the bytes come from
-// does not matter then, and a stale or damaged backup can do no harm. They come from a backup or
-// another copy of the store, or from the damaged bytes themselves if a single bit flipped;
+// does not matter then, and a stale or corrupt backup can do no harm. They come from a backup or
+// another copy of the store, or from the corrupt bytes themselves if a single bit flipped;
 // headers, tables and raft.state follow from the log.
 package repair
 
@@ -23,12 +23,12 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// Action is one thing that is mended.
+// Action is one thing that is repaired.
 type Action struct {
-	event.DamageError        // what was wrong
-	Entries           uint64 // that were damaged; 0 for a header or raft.state
-	How               string // "from the copy"
-	Note              string // what the operator should know
+	event.CorruptionError        // what was wrong
+	Entries               uint64 // that were corrupt; 0 for a header or raft.state
+	How                   string // "from the copy"
+	Note                  string // what the operator should know
 }
 
 // Options say how to repair.
@@ -48,18 +48,18 @@ type Options struct {
 
 // Plan says how to repair a store. Nothing is changed before [Plan.Apply].
 type Plan struct {
-	Actions    []Action
-	Left       []inspect.Damage    // what can't be repaired
-	Losses     []Loss              // what AcceptLoss gives up
-	Holdings   []inspect.Holding   // by bucket, set by New
-	EndMended  bool                // the end of a log was taken from another node, or cut: more may have followed
-	Acceptable bool                // AcceptLoss would repair some of Left
-	HasPeers   bool                // AcceptLoss changes nothing, since other nodes may have what is lost
-	Kept       string              // the folder with the replaced files, set by Apply
-	LastTerm   uint64              // of the last log that was read, with what is mended
-	Commit     uint64              // the highest commit index that it names
-	OwnTerm    uint64              // of what was whole before
-	Format     segment.StoreFormat // what the frames of the logs need, with what is mended
+	Actions     []Action
+	Left        []inspect.Corruption // what can't be repaired
+	Losses      []Loss               // what AcceptLoss gives up
+	Holdings    []inspect.Holding    // by bucket, set by New
+	EndRepaired bool                 // the end of a log was taken from another node, or cut: more may have followed
+	Acceptable  bool                 // AcceptLoss would repair some of Left
+	HasPeers    bool                 // AcceptLoss changes nothing, since other nodes may have what is lost
+	Kept        string               // the folder with the replaced files, set by Apply
+	LastTerm    uint64               // of the last log that was read, with what is repaired
+	Commit      uint64               // the highest commit index that it names
+	OwnTerm     uint64               // of what was whole before
+	Format      segment.StoreFormat  // what the frames of the logs need, with what is repaired
 
 	fs       vfs.FS
 	view     *view
@@ -69,7 +69,7 @@ type Plan struct {
 	isCut    map[event.BucketID]bool // its log was cut before lost entries
 }
 
-// ErrOtherStore is returned if the copy is not one of the damaged store.
+// ErrOtherStore is returned if the copy is not one of the corrupt store.
 var ErrOtherStore = errors.New("it holds a copy of another store")
 
 // New reads the store in fs and finds out what can be repaired. The caller holds the lock of the
@@ -85,9 +85,9 @@ func New(fs vfs.FS, o Options) (*Plan, error) {
 		if err != nil {
 			return nil, err
 		}
-		if p.Holdings = append(p.Holdings, look.Holding); look.Holding == inspect.CopyLost {
+		if p.Holdings = append(p.Holdings, look.Holding); look.Holding == inspect.ReplicaLost {
 			// The log of a backup would be that of a member which has forgotten its votes.
-			p.Left = append(p.Left, inspect.LostCopy(b))
+			p.Left = append(p.Left, inspect.LostReplica(b))
 		}
 		if !look.Holding.HasLog() {
 			continue
@@ -120,15 +120,15 @@ func NewBucket(fs vfs.FS, b event.BucketID, o Options) (*Plan, error) {
 	case o.From != nil && !p.identity.Same(p.source):
 		return nil, ErrOtherStore
 	}
-	return p, p.bucket(b, inspect.CopyWhole)
+	return p, p.bucket(b, inspect.ReplicaWhole)
 }
 
 func newPlan(fs vfs.FS, o Options) *Plan {
 	if o.From != nil {
 		o.From = packed.FS(o.From)
 	}
-	// A mended segment is a plain file. That has no label, so it is swept again: the copy may not have been.
-	v := &view{FS: packed.FS(fs), files: make(map[string]*mended)}
+	// A repaired segment is a plain file. That has no label, so it is compacted again: the copy may not have been.
+	v := &view{FS: packed.FS(fs), files: make(map[string]*repaired)}
 	return &Plan{fs: fs, o: o, view: v, isCut: make(map[event.BucketID]bool)}
 }
 
@@ -149,17 +149,17 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 			return err
 		}
 		log.Evict = true
-		if p.source.Node == p.identity.Node && !p.isCut[b] && h == inspect.CopyWhole {
+		if p.source.Node == p.identity.Node && !p.isCut[b] && h == inspect.ReplicaWhole {
 			log.Commit = max(log.Commit, source.Commit) // what was committed when the copy was made must still be there
 		}
-		m := &mender{Plan: p, bucket: b, source: source, tried: tried, spared: spared}
+		m := &repairer{Plan: p, bucket: b, source: source, tried: tried, spared: spared}
 		if err := log.Walk(m); err != nil {
 			return err
 		}
 		if _, p.LastTerm, _ = log.Last(); first {
 			p.OwnTerm, readable = p.LastTerm, m.read
 		}
-		if p.Commit = log.Commit; m.mended {
+		if p.Commit = log.Commit; m.repaired {
 			continue // what is right again may help with the rest
 		}
 		if i := slices.IndexFunc(readable, m.lacks); i >= 0 && !p.o.Peer { // a peer has these entries, too
@@ -223,11 +223,11 @@ func (p *Plan) bucket(b event.BucketID, h inspect.Holding) error {
 	}
 }
 
-// indexFiles takes away damaged index files: a server that does not find them reads the log, which has it all.
+// indexFiles takes away corrupt index files: a server that does not find them reads the log, which has it all.
 func (p *Plan) indexFiles(b event.BucketID) error {
-	damage, err := inspect.VerifyIndex(p.fs, p.identity, b)
-	for _, d := range damage {
-		p.Actions = append(p.Actions, Action{DamageError: d, How: "from the log at the next start"})
+	corruption, err := inspect.VerifyIndex(p.fs, p.identity, b)
+	for _, d := range corruption {
+		p.Actions = append(p.Actions, Action{CorruptionError: d, How: "from the log at the next start"})
 		p.view.discard(d.File)
 	}
 	return err
@@ -247,11 +247,11 @@ func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64)
 	}
 	theirs, ok, err := inspect.FrameCRC(p.o.From, p.identity, b, commit)
 	if err != nil || !ok {
-		return err // the copy is damaged there
+		return err // the copy is corrupt there
 	}
 	ours, ok, err := inspect.FrameCRC(p.view, p.identity, b, commit)
 	if err == nil && ok && ours != theirs {
-		p.Left = append(p.Left, inspect.Damage{DamageError: event.DamageError{File: core.BucketDir(b),
+		p.Left = append(p.Left, inspect.Corruption{CorruptionError: event.CorruptionError{File: core.BucketDir(b),
 			Reason: fmt.Sprintf("entry %d is another one than in the copy: the log has gone on without entries that "+
 				"the copy has; only a restore of the copy has them", commit)}})
 	}
@@ -259,14 +259,14 @@ func (p *Plan) compareHistory(b event.BucketID, log *inspect.Log, commit uint64)
 }
 
 // replaceState makes a new raft.state. It has no vote, which binds nobody in a group of one.
-func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Damage, reserved bool) {
+func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Corruption, reserved bool) {
 	last, term, _ := log.Last()
 	st := segment.State{Term: max(term, log.State.Term, p.identity.RestoredAt()), Commit: log.Commit}
 	if len(p.Left) == 0 {
 		st.Commit = min(st.Commit, last)
 	}
 	data := segment.EncodeState(segment.Seed(p.identity.Salt, b, 0), st)
-	a := Action{DamageError: d.DamageError, How: "from the log"}
+	a := Action{CorruptionError: d.CorruptionError, How: "from the log"}
 	if !reserved {
 		a.Note = fmt.Sprintf("if entries after %d were lost, their numbers will be given again", last)
 	}
@@ -274,7 +274,7 @@ func (p *Plan) replaceState(b event.BucketID, log *inspect.Log, d *inspect.Damag
 	p.view.replace(d.File, piece{data: data, size: int64(len(data))}, true)
 }
 
-// Apply replaces the damaged files. It keeps the old ones below Kept, under their names. If it is
+// Apply replaces the corrupt files. It keeps the old ones below Kept, under their names. If it is
 // interrupted, each file is either the old or the new one, and it can be done again. With a peer, a failed try
 // keeps nothing: there may be many of them, and no space.
 func (p *Plan) Apply() error {
@@ -381,7 +381,7 @@ func (p *Plan) copy(to, from vfs.File) error {
 	return nil
 }
 
-// same returns an error if what was copied is not there when it is read again: a bad read must not become damage.
+// same returns an error if what was copied is not there when it is read again: a bad read must not become corruption.
 func same(copied, from vfs.File) error {
 	if err := from.Evict(); err != nil {
 		return err

@@ -89,14 +89,14 @@ func TestRepair(t *testing.T) {
 	}
 	last := inspect.SegmentPath(0, segments[len(segments)-1])
 
-	f := func(name string, damage func(fs *vfs.Mem) error, alone bool) {
+	f := func(name string, corruption func(fs *vfs.Mem) error, alone bool) {
 		t.Helper()
-		damaged := whole.Clone()
-		if err := damage(damaged); err != nil {
+		corrupt := whole.Clone()
+		if err := corruption(corrupt); err != nil {
 			t.Fatal(err)
 		}
 		for _, from := range []vfs.FS{nil, out} {
-			fs := damaged.Clone()
+			fs := corrupt.Clone()
 			p, err := repair.New(fs, repair.Options{From: from})
 			if err == nil {
 				err = p.Apply()
@@ -258,20 +258,20 @@ func TestRepair_Keeps(t *testing.T) {
 		if err := fs.FlipBit(second, 2000, 3); err != nil {
 			t.Fatal(err)
 		}
-		damaged, err := fs.ReadFile(second)
+		corrupt, err := fs.ReadFile(second)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if p := apply(t, fs, nil); p.Kept != kept {
 			t.Errorf("kept in %s, want %s", p.Kept, kept)
 		}
-		if got, err := fs.ReadFile(kept + "/" + second); err != nil || !slices.Equal(got, damaged) {
+		if got, err := fs.ReadFile(kept + "/" + second); err != nil || !slices.Equal(got, corrupt) {
 			t.Errorf("%s does not hold the damaged file: %v", kept, err)
 		}
 	}
 }
 
-// TestRepair_OldBackup: if the damaged end of the log is longer than that of the backup, what the
+// TestRepair_OldBackup: if the corrupt end of the log is longer than that of the backup, what the
 // backup lacks stays as it is. A newer backup may help with it.
 func TestRepair_OldBackup(t *testing.T) {
 	s, err := storetest.New(1, 1, 4)

@@ -14,11 +14,11 @@ import (
 // view shows a directory as it will be after a repair. It can only be read.
 type view struct {
 	vfs.FS
-	files map[string]*mended
+	files map[string]*repaired
 }
 
-// mended is a file of which some parts are replaced.
-type mended struct {
+// repaired is a file of which some parts are replaced.
+type repaired struct {
 	discarded bool // what the directory has under this name is not used; without pieces, there is no file
 	pieces    []piece
 	size      int64 // -1: that of the file
@@ -34,7 +34,7 @@ type piece struct {
 
 // replace replaces a part of a file. cut ends the file there.
 func (v *view) replace(name string, p piece, cut bool) {
-	m := v.mended(name)
+	m := v.repaired(name)
 	m.pieces = append(m.pieces, p)
 	if cut {
 		m.size = p.off + p.size
@@ -42,11 +42,11 @@ func (v *view) replace(name string, p piece, cut bool) {
 }
 
 // discard leaves out a file, with all that was replaced in it.
-func (v *view) discard(name string) { v.files[name] = &mended{discarded: true, size: -1} }
+func (v *view) discard(name string) { v.files[name] = &repaired{discarded: true, size: -1} }
 
 // truncate ends a file at an offset, also if parts behind that were replaced.
 func (v *view) truncate(name string, end int64) {
-	m := v.mended(name)
+	m := v.repaired(name)
 	m.pieces = slices.DeleteFunc(m.pieces, func(p piece) bool { return p.off >= end })
 	for i := range m.pieces {
 		p := &m.pieces[i]
@@ -57,20 +57,20 @@ func (v *view) truncate(name string, end int64) {
 
 // undo takes back all changes to the files of a directory.
 func (v *view) undo(dir string) {
-	maps.DeleteFunc(v.files, func(name string, _ *mended) bool { return path.Dir(name) == dir })
+	maps.DeleteFunc(v.files, func(name string, _ *repaired) bool { return path.Dir(name) == dir })
 }
 
-func (v *view) mended(name string) *mended {
+func (v *view) repaired(name string) *repaired {
 	m := v.files[name]
 	if m == nil {
-		m = &mended{size: -1}
+		m = &repaired{size: -1}
 		v.files[name] = m
 	}
 	return m
 }
 
 // isGone says whether a file will not be there any more.
-func (m *mended) isGone() bool { return m.discarded && len(m.pieces) == 0 }
+func (m *repaired) isGone() bool { return m.discarded && len(m.pieces) == 0 }
 
 // Open implements [vfs.FS].
 func (v *view) Open(name string, flag vfs.Flag) (vfs.File, error) {
@@ -81,7 +81,7 @@ func (v *view) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	if m.isGone() {
 		return nil, fmt.Errorf("open %s: %w", name, vfs.ErrNotExist)
 	}
-	f := &viewFile{mended: m}
+	f := &viewFile{repaired: m}
 	var err error
 	if !m.discarded {
 		if f.File, err = v.FS.Open(name, flag); err != nil && !errors.Is(err, vfs.ErrNotExist) {
@@ -129,7 +129,7 @@ func (v *view) List(dir string) ([]string, error) {
 // viewFile is an open file of a view. Its File is nil if the directory lacks the file.
 type viewFile struct {
 	vfs.File
-	*mended
+	*repaired
 	size    int64
 	sources []vfs.File // of the pieces; nil for those with data
 }

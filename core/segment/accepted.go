@@ -38,7 +38,7 @@ func EncodeAccepted(seed uint32, a Accepted) []byte {
 	return le.AppendUint32(b, crc32.Update(seed, castagnoli, b))
 }
 
-// DecodeAccepted decodes the file. A damaged one gives nothing up.
+// DecodeAccepted decodes the file. A corrupt one gives nothing up.
 func DecodeAccepted(seed uint32, b []byte) (a Accepted) {
 	le, n := binary.LittleEndian, len(b)-4
 	if n < len(acceptedMagic) || n%16 != 8 || string(b[:8]) != acceptedMagic ||

@@ -17,8 +17,8 @@ import (
 //	partition    u16
 //	first        uvarint  sequence of the first event
 //	distance     uvarint  index of the entry minus the leader's commit index when it was proposed
-//	stored       u48      see Stamp; only with bodyStamped
-//	noise        u32      only with bodyStamped or bodyTicked
+//	stored       u48      see CommitTime; only with bodyCommitTime
+//	noise        u32      only with bodyCommitTime or bodyTicked
 //	tick         u64      1 to 2^63-1; only with bodyTicked
 //	count        uvarint  of events, at least 2; absent with bodySingle
 //	key          16       partition key; absent with bodyDerived
@@ -41,23 +41,24 @@ import (
 //	length       uvarint  bytes of the tags
 //	tags                  each behind a byte with its length
 const (
-	bodyDerived  = 1 << iota // the partition key is route.KeyOf the first event's stream
-	bodyEventID              // the transaction id is the id of the only event
-	bodySingle               // there is one event
-	bodyStamped              // there is a stamp
-	bodySwept                // some events are shells: see shell.go
-	bodyTicked               // there is a tick
-	bodyUpgraded             // the store has to be of format 5
-	bodyTagged               // some events have tags
+	bodyDerived    = 1 << iota // the partition key is route.KeyOf the first event's stream
+	bodyEventID                // the transaction id is the id of the only event
+	bodySingle                 // there is one event
+	bodyCommitTime             // there is a commit time
+	bodyCompacted              // some events are tombstones: see shell.go
+	bodyTicked                 // there is a tick
+	bodyUpgraded               // the store has to be of format 5
+	bodyTagged                 // some events have tags
 
 	// bodyFormat6 says that the store has to be of format 6. No bit is left for that, but format 5 never combines these
 	// two: it sets bodyUpgraded only in own partitions, whose events have no tags.
 	bodyFormat6 = bodyUpgraded | bodyTagged
 )
 
-// Stamp is what a transaction of a later format has beyond one of format 1. It may have a commit time, a tick, or both.
-type Stamp struct {
-	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no stamp
+// CommitTime is what a transaction of a later format has beyond one of format 1. It may have a commit time, a tick, or
+// both.
+type CommitTime struct {
+	Stored int64 // when the leader took it, in milliseconds since 1970; 0: there is no commit time
 	// Tick orders the transaction among those of all buckets, and does not descend in a log; 0: there is none.
 	Tick int64
 	// Noise is random, and goes with the first event that is deleted. Else the crc of the frame, which stays, would tell
@@ -78,8 +79,8 @@ type Body struct {
 	First       event.Sequence
 	Commit      uint64 // the leader's commit index when it proposed the entry
 	Count       int
-	Stored      int64 // see Stamp
-	Tick        int64 // see Stamp
+	Stored      int64 // see CommitTime
+	Tick        int64 // see CommitTime
 
 	rank        Rank
 	data        []byte
@@ -174,13 +175,13 @@ func decodeHead(index uint64, data []byte) (Body, error) {
 	if distance == 0 || distance > index {
 		return Body{}, flawBodyCommit
 	}
-	if flags&bodyStamped != 0 {
+	if flags&bodyCommitTime != 0 {
 		if len(data)-off < 6 {
 			return Body{}, flawBodyEnd
 		}
 		b.Stored, off = int64(get48(data[off:])), off+6
 	}
-	if flags&(bodyStamped|bodyTicked) != 0 {
+	if flags&(bodyCommitTime|bodyTicked) != 0 {
 		if b.noiseStart, off = off, off+noiseSize; off > len(data) {
 			return Body{}, flawBodyEnd
 		}
@@ -231,8 +232,8 @@ type Head struct {
 	First     event.Sequence
 	Count     int
 	Commit    uint64 // the leader's commit index when it proposed the entry
-	Stored    int64  // see Stamp
-	Tick      int64  // see Stamp
+	Stored    int64  // see CommitTime
+	Tick      int64  // see CommitTime
 }
 
 // DecodeHead decodes only the head of a body.
@@ -286,7 +287,8 @@ func (b *Body) eventAt(off int) (h eventHead, err error) {
 	if off < 0 {
 		return h, flawBodyNumber
 	}
-	if h.name == 0 && data[0]&bodySwept != 0 && (metadata == uint64(event.Erased) || metadata == uint64(event.Trimmed)) {
+	if h.name == 0 && data[0]&bodyCompacted != 0 && (metadata == uint64(event.Erased) ||
+		metadata == uint64(event.Trimmed)) {
 		h.fate, metadata = event.Fate(metadata), 0
 	}
 	if left := uint64(h.end - off); metadata > left || uint64(h.stream+h.name) > left-metadata {
@@ -397,9 +399,9 @@ type StoreFormat uint8
 
 // The formats that have brought new frames.
 const (
-	FormatStamped  StoreFormat = 3 // stamps, shells, own partitions and packed segments
-	FormatUpgraded StoreFormat = 5 // ticks, tags, stamps that go back, reasons, and gaps among parked events
-	Format6        StoreFormat = 6 // retention policies for one stream
+	FormatCommitTimes StoreFormat = 3 // stamps, tombstones, own partitions and packed segments
+	FormatUpgraded    StoreFormat = 5 // ticks, tags, commit times that go back, reasons, and gaps among parked events
+	Format6           StoreFormat = 6 // retention policies for one stream
 )
 
 // FormatOf returns the format that some entries need.
@@ -416,8 +418,8 @@ func FormatOf(entries ...Entry) StoreFormat {
 	switch {
 	case flags&(bodyUpgraded|bodyTicked|bodyTagged) != 0:
 		return FormatUpgraded
-	case flags&(bodyStamped|bodySwept) != 0:
-		return FormatStamped
+	case flags&(bodyCommitTime|bodyCompacted) != 0:
+		return FormatCommitTimes
 	}
 	return 0
 }

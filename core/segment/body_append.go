@@ -17,11 +17,11 @@ import (
 func AppendBody(
 	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
 ) []byte {
-	return Stamp{}.AppendBody(dst, txn, first, assigned, index, commit)
+	return CommitTime{}.AppendBody(dst, txn, first, assigned, index, commit)
 }
 
-// AppendBody does the same with a stamp.
-func (s Stamp) AppendBody(
+// AppendBody does the same with a commit time.
+func (s CommitTime) AppendBody(
 	dst []byte, txn *event.Transaction, first event.Sequence, assigned []event.Assigned, index, commit uint64,
 ) []byte {
 	count := len(txn.Events)
@@ -43,7 +43,7 @@ func (s Stamp) AppendBody(
 		flags |= bodyDerived
 	}
 	if s.Stored > 0 {
-		flags |= bodyStamped
+		flags |= bodyCommitTime
 	}
 	if s.Tick > 0 {
 		flags |= bodyTicked
@@ -116,7 +116,7 @@ func appendEvent(dst []byte, ev *event.NewEvent, at event.Assigned, flags byte) 
 }
 
 // BodyMax returns an upper bound of the size in bytes of a transaction's body. No number takes all the
-// bytes that it counts, which leaves room for a stamp with a tick, and for the length of the tags.
+// bytes that it counts, which leaves room for a commit time with a tick, and for the length of the tags.
 func BodyMax(txn *event.Transaction) int {
 	const head = 1 + 2 + 3*binary.MaxVarintLen64 + 16 + 16
 	const each = 16 + 6 + 2 + 3*binary.MaxVarintLen64

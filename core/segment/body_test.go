@@ -126,7 +126,8 @@ func TestDecodeBody_Refuses(t *testing.T) {
 	}
 	for _, format := range []StoreFormat{FormatUpgraded, Format6} {
 		own := event.Transaction{Events: []event.NewEvent{{Stream: "s", Name: "n"}}}
-		marked := Entry{Kind: Transaction, Data: Stamp{Stored: 1, Format: format}.AppendBody(nil, &own, 5, placed, 10, 9)}
+		marked := Entry{Kind: Transaction, Data: CommitTime{Stored: 1, Format: format}.AppendBody(nil, &own, 5, placed, 10,
+			9)}
 		refuse("marked with a format", 10, marked.Data, nil)
 		if got := FormatOf(Entry{Kind: Transaction, Data: tagged}, marked); got != format {
 			t.Errorf("tags and a transaction of format %d need format %d", format, got)

@@ -74,8 +74,8 @@ func (c *Cursor) Plan(positions []Position) {
 	}
 }
 
-// Event reads the event at pos into ev, which stays valid until the next call. Damaged bytes
-// give a *event.DamageError.
+// Event reads the event at pos into ev, which stays valid until the next call. Corrupt bytes
+// give a *event.CorruptionError.
 func (c *Cursor) Event(pos Position, ev *event.Event) error {
 	if !c.decoded || pos.Segment != c.reader || pos.Offset != c.frameOffset || !c.hasItem(pos.Item) {
 		if err := c.load(pos); err != nil {
@@ -87,12 +87,12 @@ func (c *Cursor) Event(pos Position, ev *event.Event) error {
 		c.next++
 	}
 	if !c.hasItem(pos.Item) {
-		return c.reader.damage(pos.Offset,
+		return c.reader.corruption(pos.Offset,
 			flaw(fmt.Sprintf("event %d of a transaction of %d is wanted", pos.Item, c.firstItem+c.body.Count)))
 	}
 	c.seek(int(pos.Item) - c.firstItem)
 	if !c.body.Next(ev) {
-		return c.reader.damage(pos.Offset, flawBodyEnd)
+		return c.reader.corruption(pos.Offset, flawBodyEnd)
 	}
 	ev.Meet(pos.Segment.Fate(ev, pos.Offset))
 	return nil
@@ -118,14 +118,14 @@ func (c *Cursor) Frame(pos Position) ([]byte, error) {
 	}
 	f, err := DecodeFrame(pos.Segment.seed, b)
 	if err != nil {
-		return nil, pos.Segment.damage(pos.Offset, err)
+		return nil, pos.Segment.corruption(pos.Offset, err)
 	}
 	if judge := pos.Segment.Judge; judge != nil && judge.Any() {
-		swept, changed, err := Sweep(&f, pos.Place(0), judge, c.keyCache())
+		compacted, changed, err := Compact(&f, pos.Place(0), judge, c.keyCache())
 		if err != nil {
-			return nil, pos.Segment.damage(pos.Offset, err)
+			return nil, pos.Segment.corruption(pos.Offset, err)
 		} else if changed {
-			b, _ = AppendFrame(nil, pos.Segment.seed, f.PrevCRC, swept)
+			b, _ = AppendFrame(nil, pos.Segment.seed, f.PrevCRC, compacted)
 		}
 	}
 	return b[:f.Size], nil
@@ -188,7 +188,7 @@ func (c *Cursor) load(pos Position) error {
 		if ok, err := c.loadBlock(pos, id, o); ok || err != nil {
 			return err
 		}
-		// The frame is damaged, or was swept a moment ago. Its own checksum tells which.
+		// The frame is corrupt, or was compacted a moment ago. Its own checksum tells which.
 		pos.Segment.Outlines.drop(id)
 		if b, err = c.begin(pos); err != nil {
 			return err
@@ -208,7 +208,7 @@ func (c *Cursor) load(pos Position) error {
 		c.body, err = DecodeBodyWith(f.Entry.Index, f.Entry.Data, c.keyCache())
 	}
 	if err != nil {
-		return pos.Segment.damage(pos.Offset, err)
+		return pos.Segment.corruption(pos.Offset, err)
 	}
 	c.frameOffset, c.frameSize, c.frameCRC, c.itemOffsets, c.decoded = pos.Offset, f.Size, f.CRC, c.itemOffsets[:0], true
 	c.firstItem, c.bodySize = 0, len(c.body.data)
@@ -242,7 +242,7 @@ func (c *Cursor) loadBlock(pos Position, id frameID, o *outline) (ok bool, err e
 }
 
 // lacksRoom says whether the sink can't take an event of up to size bytes. A frame's size is not verified yet, and
-// one that damage has made huge must not be borrowed.
+// one that corruption has made huge must not be borrowed.
 func (c *Cursor) lacksRoom(size int64) bool {
 	return size > Lookahead && size <= expectedMax && c.Sink != nil && !c.Sink.Expects(int(size))
 }
@@ -253,7 +253,7 @@ const expectedMax = 33 << 20
 // CRC returns the checksum of the frame that held the last event.
 func (c *Cursor) CRC() uint32 { return c.frameCRC }
 
-// Stored returns the stamp of that frame, 0 if it has none.
+// Stored returns the commit time of that frame, 0 if it has none.
 func (c *Cursor) Stored() int64 { return c.body.Stored }
 
 // Size returns the bytes of the transaction of the last event.
@@ -284,7 +284,7 @@ func (c *Cursor) begin(pos Position) ([]byte, error) {
 func (c *Cursor) complete(pos Position, b []byte) ([]byte, error) {
 	size, err := frameSizeAt(b, DataMax+FrameHead)
 	if err != nil {
-		return nil, pos.Segment.damage(pos.Offset, err)
+		return nil, pos.Segment.corruption(pos.Offset, err)
 	}
 	if size <= int64(len(b)) || pos.Segment.file.Load() == nil {
 		return b, nil

@@ -136,9 +136,9 @@ func TestCursor(t *testing.T) {
 	}
 }
 
-// TestCursor_Damage flips each bit of a file: the frame it belongs to is
+// TestCursor_Corruption flips each bit of a file: the frame it belongs to is
 // reported, the other one is read.
-func TestCursor_Damage(t *testing.T) {
+func TestCursor_Corruption(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	r, pos, payloads := writeFile(t, fs, "x", []int{1, 2}, []int{30, 10})
 	b, _ := fs.ReadFile("x")
@@ -153,12 +153,12 @@ func TestCursor_Damage(t *testing.T) {
 			err := c.Event(p, &ev)
 			_, _, frameErr := r.ReadFrame(p.Offset, nil)
 			hit := int64(i/8) >= pos[1].Offset == (n > 0)
-			var damage *event.DamageError
+			var corruption *event.CorruptionError
 			switch {
 			case !hit && (err != nil || frameErr != nil || string(ev.Payload) != string(payloads[n])):
 				t.Fatalf("bit %d: event %d: %v", i, n, err)
-			case hit && (!errors.As(err, &damage) || damage.File != "x" || damage.Offset != p.Offset ||
-				!errors.Is(frameErr, event.ErrDamaged)):
+			case hit && (!errors.As(err, &corruption) || corruption.File != "x" || corruption.Offset != p.Offset ||
+				!errors.Is(frameErr, event.ErrCorrupt)):
 				t.Fatalf("bit %d: event %d: %v and %v", i, n, err, frameErr)
 			}
 		}
@@ -168,10 +168,10 @@ func TestCursor_Damage(t *testing.T) {
 	}
 	var ev event.Event
 	var c Cursor
-	if err := c.Event(Position{Segment: r, Offset: pos[1].Offset, Item: 2}, &ev); !errors.Is(err, event.ErrDamaged) {
+	if err := c.Event(Position{Segment: r, Offset: pos[1].Offset, Item: 2}, &ev); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("an event that the transaction lacks: %v", err)
 	}
-	if err := c.Event(Position{Segment: r, Offset: 1 << 30}, &ev); !errors.Is(err, event.ErrDamaged) {
+	if err := c.Event(Position{Segment: r, Offset: 1 << 30}, &ev); !errors.Is(err, event.ErrCorrupt) {
 		t.Errorf("a position after the file: %v", err)
 	}
 	if err := c.Event(pos[0], &ev); err != nil {
@@ -209,13 +209,13 @@ func TestCursor_Excerpts(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Plan(nil)
-	_, damaged := c.Frame(pos[0])
+	_, corrupt := c.Frame(pos[0])
 	frames[0].Frame = frames[0].Frame[:20]
 	for what, err := range map[string]error{
-		"damaged on the disk": damaged, "cut on the way": read(Seed(1, 1, 1), pos[0]),
+		"damaged on the disk": corrupt, "cut on the way": read(Seed(1, 1, 1), pos[0]),
 		"of another bucket": read(Seed(1, 2, 1), pos[1]), "not sent": read(Seed(1, 1, 1), Position{Offset: 8}),
 	} {
-		if !errors.Is(err, event.ErrDamaged) {
+		if !errors.Is(err, event.ErrCorrupt) {
 			t.Errorf("a frame that is %s: %v", what, err)
 		}
 	}
@@ -277,7 +277,7 @@ func BenchmarkCursor(b *testing.B) {
 }
 
 // An idle connection keeps its cursor, and so would keep the last frame that another node has sent for it.
-func TestCursor_PlanForgetsTheLastFrame(t *testing.T) {
+func TestCursor_PlanDropsTheLastFrame(t *testing.T) {
 	_, pos, _ := writeFile(t, vfs.NewMem(vfs.MemOptions{}), "x", []int{1}, []int{100})
 	var c Cursor
 	if err := c.Event(pos[0], new(event.Event)); err != nil {

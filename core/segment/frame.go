@@ -92,7 +92,7 @@ type Frame struct {
 	Entry   Entry // Data aliases the bytes that were decoded
 	Size    int64 // in the file, including padding
 	PrevCRC uint32
-	CRC     uint32 // by which the log knows it: with shells, the former one
+	CRC     uint32 // by which the log knows it: with tombstones, the former one
 }
 
 // flaw is a reason to reject bytes that were read.

@@ -54,7 +54,7 @@ type Header struct {
 type NextSequence struct {
 	Partition event.PartitionID
 	Sequence  event.Sequence
-	// Unsure says that the log was damaged when the segment was begun, and that the partition
+	// Unsure says that the log was corrupt when the segment was begun, and that the partition
 	// may have had more events. The table then proves nothing about it.
 	Unsure bool
 }

@@ -91,7 +91,7 @@ func startMachine(t *rapid.T) map[string]func(*rapid.T) {
 	}
 }
 
-// TestSegment_Machine writes, replaces, tears and damages frames.
+// TestSegment_Machine writes, replaces, tears and corrupts frames.
 func TestSegment_Machine(t *testing.T) { machinetest.Run(t, startMachine) }
 
 func FuzzSegment(f *testing.F) { machinetest.Fuzz(f, startMachine) }
@@ -268,12 +268,12 @@ func (m *machine) flip(t *rapid.T) {
 	}
 }
 
-// judge says whether an error is the one of damage at off, or none where none
+// judge says whether an error is the one of corruption at off, or none where none
 // is due.
-func (m *machine) judge(t *rapid.T, err error, damaged bool, off int64) {
-	var d *event.DamageError
-	if damaged != errors.As(err, &d) || !damaged && err != nil || damaged && (d.File != machineFile || d.Offset != off) {
-		t.Fatalf("frame at %d, damaged %v: %v", off, damaged, err)
+func (m *machine) judge(t *rapid.T, err error, corrupt bool, off int64) {
+	var d *event.CorruptionError
+	if corrupt != errors.As(err, &d) || !corrupt && err != nil || corrupt && (d.File != machineFile || d.Offset != off) {
+		t.Fatalf("frame at %d, damaged %v: %v", off, corrupt, err)
 	}
 }
 

@@ -5,15 +5,15 @@ import (
 	"math/bits"
 )
 
-// MendMax is the size in bytes of the largest frame in which MendFrame looks for a flipped bit.
-// In bytes that are damaged otherwise, one bit explains the checksum by chance in one of 2^32/n
+// RepairMax is the size in bytes of the largest frame in which RepairFrame looks for a flipped bit.
+// In bytes that are corrupt otherwise, one bit explains the checksum by chance in one of 2^32/n
 // cases, if n is the number of bits: in one of 8,000 at this size.
-const MendMax = 64 << 10
+const RepairMax = 64 << 10
 
-// MendFrame returns a copy of the frame at the start of b, including padding, in which exactly
+// RepairFrame returns a copy of the frame at the start of b, including padding, in which exactly
 // one bit is put right, or nil if no single bit makes it the frame of entry index after a frame
 // with the crc prev. CRC-32C tells which bit it is.
-func MendFrame(seed uint32, b []byte, index uint64, prev uint32) []byte {
+func RepairFrame(seed uint32, b []byte, index uint64, prev uint32) []byte {
 	if len(b) < FrameMin {
 		return nil
 	}
@@ -23,16 +23,16 @@ func MendFrame(seed uint32, b []byte, index uint64, prev uint32) []byte {
 		if flip > 0 {
 			n ^= 1 << (flip - 1) // the bit is in the length
 		}
-		if n < FrameHead || n > MendMax || FrameSize(int(n)-FrameHead) > int64(len(b)) {
+		if n < FrameHead || n > RepairMax || FrameSize(int(n)-FrameHead) > int64(len(b)) {
 			continue
 		}
-		mended := append([]byte(nil), b[:FrameSize(int(n)-FrameHead)]...)
-		binary.LittleEndian.PutUint32(mended, n)
+		repaired := append([]byte(nil), b[:FrameSize(int(n)-FrameHead)]...)
+		binary.LittleEndian.PutUint32(repaired, n)
 		if flip == 0 {
-			flipBack(seed, mended, int(n))
+			flipBack(seed, repaired, int(n))
 		}
-		if f, err := DecodeFrame(seed, mended); err == nil && f.Entry.Index == index && f.PrevCRC == prev {
-			return mended
+		if f, err := DecodeFrame(seed, repaired); err == nil && f.Entry.Index == index && f.PrevCRC == prev {
+			return repaired
 		}
 	}
 	return nil
@@ -86,10 +86,10 @@ func FrameCRC(frame []byte) uint32 {
 	return le.Uint32(frame[frameCRC:])
 }
 
-// FrameHasShells says whether the beginning of a frame claims that, so that the crc in its head is not the one by which
-// the log knows it.
-func FrameHasShells(frame []byte) bool {
-	return len(frame) > FrameHead && (&Entry{Kind: EntryKind(frame[frameKind]), Data: frame[FrameHead:]}).HasShells()
+// FrameHasTombstones says whether the beginning of a frame claims that, so that the crc in its head is not the one by
+// which the log knows it.
+func FrameHasTombstones(frame []byte) bool {
+	return len(frame) > FrameHead && (&Entry{Kind: EntryKind(frame[frameKind]), Data: frame[FrameHead:]}).HasTombstones()
 }
 
 // FramePrev returns the crc of the frame before it that a frame holds.

@@ -31,7 +31,8 @@ type Outlines struct {
 	bytes   int
 }
 
-// frameID tells the frames of a store apart. A frame that is swept or replaced has another checksum, and so is another.
+// frameID tells the frames of a store apart. A frame that is compacted or replaced has another checksum, and so is
+// another.
 type frameID struct {
 	seed   uint32
 	crc    uint32 // as it stands in the file
@@ -48,7 +49,7 @@ type outline struct {
 }
 
 // block is a run of events. It ends where the next one starts; the last one is empty. The checksum of the first one
-// covers the heads of the frame and the body, too, so that whoever reads all events finds any damage of the frame.
+// covers the heads of the frame and the body, too, so that whoever reads all events finds any corruption of the frame.
 type block struct {
 	item  uint32 // of its first event
 	start uint32 // offset in the body

@@ -66,7 +66,7 @@ func TestEventOfLargeTransactionCostsOneBlock(t *testing.T) {
 	}
 }
 
-// A node mends only what it finds, and the heads belong to no event.
+// A node repairs only what it finds, and the heads belong to no event.
 func TestFirstBlockCoversTheHeads(t *testing.T) {
 	s := newOutlined(t)
 	for _, o := range s.Outlines.byFrame {
@@ -80,7 +80,7 @@ func TestFirstBlockCoversTheHeads(t *testing.T) {
 				}
 			}
 			flip()
-			if _, err := s.get(0); !errors.Is(err, event.ErrDamaged) {
+			if _, err := s.get(0); !errors.Is(err, event.ErrCorrupt) {
 				t.Errorf("a flipped bit in byte %d gives %v", off, err)
 			}
 			flip()
@@ -108,20 +108,20 @@ func TestBlocksReadLikeTheWholeFrame(t *testing.T) {
 			t.Fatalf("event %d is %+v, want %+v", pos.Item, got, want)
 		}
 	}
-	if err := a.Event(Position{s.Reader, 0, 5000}, &got); !errors.Is(err, event.ErrDamaged) {
+	if err := a.Event(Position{s.Reader, 0, 5000}, &got); !errors.Is(err, event.ErrCorrupt) {
 		t.Fatalf("an event behind the last one: %v", err)
 	}
 }
 
-func TestDamageInBlockIsFound(t *testing.T) {
+func TestCorruptionInBlockIsFound(t *testing.T) {
 	s := newOutlined(t)
 	_, frame, _ := s.ReadFrame(0, nil)
 	at := bytes.Index(frame, s.payloads[3000])
 	if _, err := s.file.WriteAt([]byte{^frame[at]}, int64(at)); err != nil {
 		t.Fatal(err)
 	}
-	for _, item := range []int{3000, 0} { // once it is found, all of the transaction counts as damaged
-		if _, err := s.get(item); !errors.Is(err, event.ErrDamaged) {
+	for _, item := range []int{3000, 0} { // once it is found, all of the transaction counts as corrupt
+		if _, err := s.get(item); !errors.Is(err, event.ErrCorrupt) {
 			t.Fatalf("event %d: %v", item, err)
 		}
 	}
@@ -146,8 +146,8 @@ func TestOutlineBringsNothingErasedBack(t *testing.T) {
 	}
 	s.Judge = judge
 	isErased("before the sweep")
-	swept, _, _ := Sweep(&f, event.Place{}, judge, nil)
-	frame, _ = AppendFrame(nil, s.seed, 0, swept)
+	compacted, _, _ := Compact(&f, event.Place{}, judge, nil)
+	frame, _ = AppendFrame(nil, s.seed, 0, compacted)
 	if _, err := s.file.WriteAt(frame, 0); err != nil {
 		t.Fatal(err)
 	}

@@ -18,8 +18,8 @@ func RankAt(millis int64) Rank { return Rank(min(millis, event.TimestampMax) - e
 // HasTick reports whether the rank is a tick.
 func (r Rank) HasTick() bool { return r > 0 }
 
-// Rank returns the rank of the transaction. Its time is its stamp, or else the timestamp of its first event, which a
-// shell does not have. So the first bytes of a body decide its rank, however large it is.
+// Rank returns the rank of the transaction. Its time is its commit time, or else the timestamp of its first event,
+// which a tombstone does not have. So the first bytes of a body decide its rank, however large it is.
 func (b *Body) Rank() Rank { return b.rank }
 
 // findRank sets the rank of a body of which the head is decoded. The data may end anywhere behind the head.

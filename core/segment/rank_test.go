@@ -10,7 +10,7 @@ import (
 
 func TestBody_Rank(t *testing.T) {
 	const timestamp = 500
-	rank := func(s Stamp, events int) Rank {
+	rank := func(s CommitTime, events int) Rank {
 		t.Helper()
 		txn, at := &event.Transaction{ID: uuid.UUID{9}}, []event.Assigned(nil)
 		for i := range events {
@@ -28,14 +28,14 @@ func TestBody_Rank(t *testing.T) {
 		return body.Rank()
 	}
 	for events := 1; events <= 2; events++ {
-		if got := rank(Stamp{}, events); got != RankAt(timestamp) {
+		if got := rank(CommitTime{}, events); got != RankAt(timestamp) {
 			t.Errorf("without a stamp, the rank is %d", got)
 		}
-		late := rank(Stamp{Stored: event.TimestampMax}, events)
+		late := rank(CommitTime{Stored: event.TimestampMax}, events)
 		if late != RankAt(event.TimestampMax) || late.HasTick() {
 			t.Errorf("with the latest commit time, the rank is %d", late)
 		}
-		for _, s := range []Stamp{{Tick: 1}, {Tick: 1<<63 - 1, Stored: 7, Noise: 3}} {
+		for _, s := range []CommitTime{{Tick: 1}, {Tick: 1<<63 - 1, Stored: 7, Noise: 3}} {
 			if got := rank(s, events); got != Rank(s.Tick) || got <= late || !got.HasTick() {
 				t.Errorf("%+v has the rank %d", s, got)
 			}

@@ -16,7 +16,7 @@ import (
 // Reader reads frames of one segment file and checks them. Any number
 // of goroutines may use it at once to read applied entries.
 type Reader struct {
-	// Judge, if it is set before the Reader is shared, lets each [Cursor] show events as a sweep would leave them.
+	// Judge, if it is set before the Reader is shared, lets each [Cursor] show events as a compaction would leave them.
 	Judge Judge
 	// Outlines, if it is set before the Reader is shared, lets each [Cursor] read large transactions in blocks.
 	Outlines *Outlines
@@ -101,8 +101,8 @@ func (r *Reader) Number() uint64 { return r.number }
 const firstRead = 4 << 10
 
 // ReadFrame reads the frame at off, into buf if it is large enough. The entry's Data aliases
-// the returned slice, which is meant to be passed as buf to the next call. Damaged bytes give
-// a *event.DamageError.
+// the returned slice, which is meant to be passed as buf to the next call. Corrupt bytes give
+// a *event.CorruptionError.
 func (r *Reader) ReadFrame(off int64, buf []byte) (Entry, []byte, error) {
 	if cap(buf) < firstRead {
 		buf = make([]byte, firstRead)
@@ -119,7 +119,7 @@ func (r *Reader) ReadFrame(off int64, buf []byte) (Entry, []byte, error) {
 func (r *Reader) completeFrame(off int64, buf []byte, n int) (Entry, []byte, error) {
 	size, err := frameSizeAt(buf[:n], DataMax+FrameHead)
 	if err != nil {
-		return Entry{}, buf, r.damage(off, err)
+		return Entry{}, buf, r.corruption(off, err)
 	}
 	if size > int64(n) {
 		if buf, n, err = r.readMore(buf, off, size); err != nil {
@@ -128,14 +128,14 @@ func (r *Reader) completeFrame(off int64, buf []byte, n int) (Entry, []byte, err
 	}
 	f, err := DecodeFrame(r.seed, buf[:n])
 	if err != nil {
-		return Entry{}, buf, r.damage(off, err)
+		return Entry{}, buf, r.corruption(off, err)
 	}
 	return f.Entry, buf, nil
 }
 
 // ReadFrames reads the frames of entries first to last, which take size bytes from off on, at once,
 // and appends the entries to dst. Their data shares one new block of memory. With an error, which
-// may be a *event.DamageError, it returns the entries before that place.
+// may be a *event.CorruptionError, it returns the entries before that place.
 func (r *Reader) ReadFrames(dst []Entry, off, size int64, first, last uint64) ([]Entry, error) {
 	buf := make([]byte, size)
 	n, err := r.read(buf, off)
@@ -149,7 +149,7 @@ func (r *Reader) ReadFrames(dst []Entry, off, size int64, first, last uint64) ([
 			err = fmt.Errorf("entry %d stands where %d is expected", f.Entry.Index, i)
 		}
 		if err != nil {
-			return dst, r.damage(off, err)
+			return dst, r.corruption(off, err)
 		}
 		dst = append(dst, f.Entry)
 		off, buf = off+f.Size, buf[f.Size:]
@@ -208,7 +208,7 @@ func (r *Reader) readMore(buf []byte, off, size int64) ([]byte, int, error) {
 			return buf, 0, fmt.Errorf("size of %s: %w", r.name, err)
 		}
 		if size > end-off {
-			return buf, 0, r.damage(off, flawShort)
+			return buf, 0, r.corruption(off, flawShort)
 		}
 		buf = make([]byte, size)
 	}
@@ -232,6 +232,6 @@ func (r *Reader) read(p []byte, off int64) (n int, err error) {
 // readCached fills p from off on if that takes no system call, and reports whether it has.
 func (r *Reader) readCached(p []byte, off int64) bool { return vfs.ReadCached(*r.file.Load(), p, off) }
 
-func (r *Reader) damage(off int64, err error) error {
-	return &event.DamageError{File: r.name, Offset: off, Reason: err.Error()}
+func (r *Reader) corruption(off int64, err error) error {
+	return &event.CorruptionError{File: r.name, Offset: off, Reason: err.Error()}
 }

@@ -1,10 +1,10 @@
 package segment
 
-// Resume finds where a log goes on in the file after damage at offset from, where entry want should
+// Resume finds where a log goes on in the file after corruption at offset from, where entry want should
 // stand: at the first whole frame whose index and offset likely accepts, and whose term is not below the
 // one given. It returns the frame, without its data, and its offset, or 0 if there is none.
 //
-// If the head of the damaged frame is whole, it says where the next one stands. Else the prev of the frame
+// If the head of the corrupt frame is whole, it says where the next one stands. Else the prev of the frame
 // found can't be compared, and a disk may have put a write into a wrong place. Then a later run of frames
 // has lower indexes, and one of the two is misplaced. If it is the later one, the space where it belongs is
 // still blank, before the other.
@@ -65,7 +65,7 @@ func (s *Scanner) Resume(
 }
 
 // Proven returns up to which entry the whole frames between two offsets prove that entries were durable, if the
-// log stops before them, or 0. last is the batch that was written last. Frames in damaged bytes belong elsewhere:
+// log stops before them, or 0. last is the batch that was written last. Frames in corrupt bytes belong elsewhere:
 // a disk has put a write into a wrong place. But what they say of others is true all the same.
 func (s *Scanner) Proven(from, to int64, last Batch) (commit uint64, err error) {
 	_, err = s.Search(from, func(off int64, index uint64) bool {
@@ -79,7 +79,7 @@ func (s *Scanner) Proven(from, to int64, last Batch) (commit uint64, err error) 
 	return commit, err
 }
 
-// behind returns the frame right behind the damaged one at off, without its data, and its offset, or 0 if
+// behind returns the frame right behind the corrupt one at off, without its data, and its offset, or 0 if
 // the two don't belong together: the next frame repeats the checksum that stands in this one's head.
 func (s *Scanner) behind(off int64) (next Frame, at int64, err error) {
 	head, err := s.Bytes(off, FrameHead)

@@ -24,8 +24,8 @@ func TestResume_ZerosOfAnEarlierEntry(t *testing.T) {
 	}
 }
 
-// TestResume_ZerosOfAPayload: entry 5 is damaged, and has zeros into which entry 7 would fit. Entry 10 has landed on
-// 6, and 8 is damaged. Entry 9 is too long for the zeros, so it shows that 10 is the misplaced one.
+// TestResume_ZerosOfAPayload: entry 5 is corrupt, and has zeros into which entry 7 would fit. Entry 10 has landed on
+// 6, and 8 is corrupt. Entry 9 is too long for the zeros, so it shows that 10 is the misplaced one.
 func TestResume_ZerosOfAPayload(t *testing.T) {
 	const seed = 7
 	frames, crc := map[uint64][]byte{}, uint32(0)
@@ -42,7 +42,7 @@ func TestResume_ZerosOfAPayload(t *testing.T) {
 	}
 }
 
-// resumeIn returns where a log goes on whose first frame, that of entry 5, is damaged.
+// resumeIn returns where a log goes on whose first frame, that of entry 5, is corrupt.
 func resumeIn(t *testing.T, log []byte, seed uint32) (Frame, int64, error) {
 	file, err := vfs.NewMem(vfs.MemOptions{}).Open("f", vfs.Write|vfs.Create)
 	if err != nil {

@@ -19,7 +19,7 @@ type Scanner struct {
 	buf      []byte
 }
 
-// NewScanner returns a scanner of r's file. Frames larger than limit bytes count as damaged.
+// NewScanner returns a scanner of r's file. Frames larger than limit bytes count as corrupt.
 func NewScanner(r *Reader, limit int64) (*Scanner, error) {
 	size, err := r.size()
 	if err != nil {
@@ -101,7 +101,7 @@ func (s *Scanner) Frame(off int64) (f Frame, flaw, err error) {
 }
 
 // FrameOf is Frame for that of a certain entry. What does not begin like it is not read any further: a length among
-// damaged bytes can be that of the whole file.
+// corrupt bytes can be that of the whole file.
 func (s *Scanner) FrameOf(off int64, index, term uint64) (f Frame, flaw, err error) {
 	head, err := s.Bytes(off, FrameHead)
 	if err != nil {

@@ -63,7 +63,7 @@ func (p Position) Place(crc uint32) event.Place {
 
 // Misplaced returns the error for a valid frame at this position that holds another event than the index says.
 func (p Position) Misplaced() error {
-	return &event.DamageError{
+	return &event.CorruptionError{
 		File: p.Segment.Name(), Offset: p.Offset, Reason: "another event stands here than the index says",
 	}
 }

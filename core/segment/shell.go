@@ -8,7 +8,7 @@ import (
 	"sierradb/core/event"
 )
 
-// A deleted event leaves a shell of the same length in its body, so that every frame keeps its place, and all that
+// A deleted event leaves a tombstone of the same length in its body, so that every frame keeps its place, and all that
 // knows a frame by its place goes on: indexes, positions, other replicas.
 //
 //	id        16
@@ -23,9 +23,9 @@ import (
 // The frame has a crc over its bytes like any other. But the log knows it by the former one: that is the prev of the
 // next frame, and what positions name.
 const (
-	shellFormer = 16
-	shellDay    = 20
-	dayMillis   = 24 * 60 * 60 * 1000
+	tombstoneFormer = 16
+	tombstoneDay    = 20
+	dayMillis       = 24 * 60 * 60 * 1000
 )
 
 // Judge knows of deletions that files may not show yet. Any goroutine may ask it.
@@ -36,16 +36,16 @@ type Judge interface {
 	Fate(ev *event.Event, at event.Place) event.Fate
 }
 
-// Sweep returns the entry of a frame with shells in place of the events that are deleted, and whether that is another
-// one. The frame stays as it is.
-func Sweep(f *Frame, at event.Place, j Judge, keys *KeyCache) (swept Entry, changed bool, err error) {
-	swept = f.Entry
-	if swept.Kind != Transaction {
-		return swept, false, nil
+// Compact returns the entry of a frame with tombstones in place of the events that are deleted, and whether that is
+// another one. The frame stays as it is.
+func Compact(f *Frame, at event.Place, j Judge, keys *KeyCache) (compacted Entry, changed bool, err error) {
+	compacted = f.Entry
+	if compacted.Kind != Transaction {
+		return compacted, false, nil
 	}
-	body, err := DecodeBodyWith(swept.Index, swept.Data, keys)
+	body, err := DecodeBodyWith(compacted.Index, compacted.Data, keys)
 	if err != nil {
-		return swept, false, err
+		return compacted, false, err
 	}
 	var ev event.Event
 	for off := body.nextOffset; body.Next(&ev); off = body.nextOffset {
@@ -54,48 +54,48 @@ func Sweep(f *Frame, at event.Place, j Judge, keys *KeyCache) (swept Entry, chan
 			continue
 		}
 		if !changed {
-			swept.Data, changed = bytes.Clone(swept.Data), true
-			swept.Data[0] |= bodySwept
+			compacted.Data, changed = bytes.Clone(compacted.Data), true
+			compacted.Data[0] |= bodyCompacted
 			if body.noiseStart > 0 {
-				clear(swept.Data[body.noiseStart:][:noiseSize])
+				clear(compacted.Data[body.noiseStart:][:noiseSize])
 			}
 		}
 		h, _ := body.eventAt(off) // Next has just read it
-		shell := swept.Data[h.start:h.end]
+		tombstone := compacted.Data[h.start:h.end]
 		if ev.Fate == event.Kept {
-			binary.LittleEndian.PutUint32(shell[shellFormer:], f.CRC)
+			binary.LittleEndian.PutUint32(tombstone[tombstoneFormer:], f.CRC)
 			day := min((ev.Timestamp+dayMillis-1)/dayMillis, math.MaxUint16)
-			binary.LittleEndian.PutUint16(shell[shellDay:], uint16(day))
+			binary.LittleEndian.PutUint16(tombstone[tombstoneDay:], uint16(day))
 		}
-		rest := shell[22+uvarintSize(h.version)+1:]
+		rest := tombstone[22+uvarintSize(h.version)+1:]
 		clear(rest)
 		rest[1] = byte(fate)
 		copy(rest[2:], ev.Stream)
 	}
-	return swept, changed, nil
+	return compacted, changed, nil
 }
 
-// HasShells says whether some events of an entry are shells.
-func (e *Entry) HasShells() bool {
-	return e.Kind == Transaction && len(e.Data) > 0 && e.Data[0]&bodySwept != 0
+// HasTombstones says whether some events of an entry are tombstones.
+func (e *Entry) HasTombstones() bool {
+	return e.Kind == Transaction && len(e.Data) > 0 && e.Data[0]&bodyCompacted != 0
 }
 
-// formerCRC returns the crc by which the log knows the frame of an entry, if that has shells.
+// formerCRC returns the crc by which the log knows the frame of an entry, if that has tombstones.
 func formerCRC(e *Entry) (crc uint32, ok bool) {
-	if !e.HasShells() {
+	if !e.HasTombstones() {
 		return 0, false
 	}
 	b, err := decodeHead(e.Index, e.Data)
 	for h := (eventHead{end: b.eventsStart}); err == nil && h.end < len(e.Data); {
 		if h, err = b.eventAt(h.end); err == nil && h.fate != event.Kept {
-			return binary.LittleEndian.Uint32(e.Data[h.start+shellFormer:]), true
+			return binary.LittleEndian.Uint32(e.Data[h.start+tombstoneFormer:]), true
 		}
 	}
 	return 0, false
 }
 
-// Latest returns the time of a transaction in milliseconds: when it was stored, or without a stamp the latest of its
-// timestamps.
+// Latest returns the time of a transaction in milliseconds: when it was stored, or without a commit time the latest of
+// its timestamps.
 func (b *Body) Latest() (millis int64) {
 	if b.Stored > 0 {
 		return b.Stored
@@ -106,7 +106,7 @@ func (b *Body) Latest() (millis int64) {
 		if h.fate == event.Kept {
 			millis = max(millis, int64(get48(b.data[h.start+16:])))
 		} else {
-			millis = max(millis, int64(binary.LittleEndian.Uint16(b.data[h.start+shellDay:]))*dayMillis)
+			millis = max(millis, int64(binary.LittleEndian.Uint16(b.data[h.start+tombstoneDay:]))*dayMillis)
 		}
 	}
 	return millis

@@ -28,8 +28,8 @@ func eventsOf(t *rapid.T, e Entry) (events []event.Event) {
 	return events
 }
 
-// However often a frame is swept, it keeps its size and its crc, and loses just what is deleted.
-func TestSweep(t *testing.T) {
+// However often a frame is compacted, it keeps its size and its crc, and loses just what is deleted.
+func TestCompact(t *testing.T) {
 	const secret, seed, prev = "\xffsecret\xff", 7, 9
 	rapid.Check(t, func(t *rapid.T) {
 		txn := event.Transaction{ID: uuid.UUID{1}, Key: uuid.UUID{2}}
@@ -43,8 +43,8 @@ func TestSweep(t *testing.T) {
 			assigned = append(assigned, event.Assigned{ID: uuid.UUID{3, byte(i)}, Timestamp: 1e12 + 1,
 				Version: event.Version(rapid.Uint64Max(1<<40).Draw(t, "version"))})
 		}
-		stamp := Stamp{Stored: rapid.Int64Range(0, 1).Draw(t, "stored"), Noise: 0xfefefefe}
-		e := Entry{Kind: Transaction, Term: 1, Index: 2, Data: stamp.AppendBody(nil, &txn, 0, assigned, 2, 1)}
+		commitTime := CommitTime{Stored: rapid.Int64Range(0, 1).Draw(t, "stored"), Noise: 0xfefefefe}
+		e := Entry{Kind: Transaction, Term: 1, Index: 2, Data: commitTime.AppendBody(nil, &txn, 0, assigned, 2, 1)}
 		if len(e.Data) > BodyMax(&txn) {
 			t.Fatalf("%d bytes, at most %d were announced", len(e.Data), BodyMax(&txn))
 		}
@@ -63,20 +63,21 @@ func TestSweep(t *testing.T) {
 					kept++
 				}
 			}
-			swept, changed, err := Sweep(&f, event.Place{}, judge, nil)
-			again, same := AppendFrame(nil, seed, prev, swept)
+			compacted, changed, err := Compact(&f, event.Place{}, judge, nil)
+			again, same := AppendFrame(nil, seed, prev, compacted)
 			if err != nil || changed != changes || same != crc || len(again) != len(frame) {
 				t.Fatalf("changed %v, crc %x for %x, %d bytes for %d: %v", changed, same, crc, len(again), len(frame), err)
 			}
-			if got := eventsOf(t, swept); !reflect.DeepEqual(got, want) {
+			if got := eventsOf(t, compacted); !reflect.DeepEqual(got, want) {
 				t.Fatalf("got %+v, want %+v", got, want)
 			}
 			if kept == 0 && bytes.Contains(again, []byte(secret)) ||
 				kept < len(want) && bytes.Contains(again, []byte("\xfe\xfe\xfe\xfe")) {
 				t.Fatalf("content or noise is left: %q", again)
 			}
-			body, _ := DecodeBody(swept.Index, swept.Data)
-			if at := body.Latest(); stamp.Stored > 0 && at != 1 || stamp.Stored == 0 && (at <= 1e12 || at > 1e12+dayMillis) {
+			body, _ := DecodeBody(compacted.Index, compacted.Data)
+			if at := body.Latest(); commitTime.Stored > 0 && at != 1 ||
+				commitTime.Stored == 0 && (at <= 1e12 || at > 1e12+dayMillis) {
 				t.Fatalf("the transaction's time is %d", at)
 			}
 			frame = again

@@ -64,7 +64,7 @@ func plain(ev event.Event) event.Event { return ev.Clone() }
 
 // walk reads header and frames as recovery does, compares them with the log,
 // and says how many there are and why no other follows; -1 when the header is
-// damaged.
+// corrupt.
 func (m *machine) walk(t *rapid.T) (frames int, flaw error) {
 	scan, err := NewScanner(m.r, DataMax)
 	if err != nil {

@@ -65,7 +65,7 @@ func NewCluster(seed uint64, homes ...[]int) (*Cluster, error) {
 
 // Fill makes a new copy of a bucket, which is still filling. It has some entries, and knows that so many are committed.
 func (n *Node) Fill(id event.BucketID, entries []segment.Entry, commit int) error {
-	if err := errors.Join(n.DropCopy(id), n.MakeCopy(id, core.NewRaftID(n.rand))); err != nil || len(entries) == 0 {
+	if err := errors.Join(n.DropReplica(id), n.MakeReplica(id, core.NewRaftID(n.rand))); err != nil || len(entries) == 0 {
 		return err
 	}
 	b, err := n.Bucket(id)
@@ -83,7 +83,7 @@ func (n *Node) Get(id event.BucketID, entries []segment.Entry, commit int) error
 	if err := n.Fill(id, entries, commit); err != nil {
 		return err
 	}
-	return n.SaveCopy(id, core.Copy{ID: n.Copy(id).ID, Shared: true})
+	return n.SaveReplica(id, core.ReplicaInfo{ID: n.Replica(id).ID, Shared: true})
 }
 
 // Meanwhile returns fs, but calls change before the n-th operation, counted from 1. done says whether it came to that.
@@ -113,5 +113,5 @@ func (s *Store) GiveAway(id event.BucketID) error {
 		m.Buckets[b].Homes = []int{0}
 	}
 	m.Buckets[id].Homes = []int{1}
-	return errors.Join(s.store.SaveMap(m), s.store.DropCopy(id))
+	return errors.Join(s.store.SaveMap(m), s.store.DropReplica(id))
 }

@@ -29,27 +29,27 @@ type history struct {
 	state   *forget.State
 }
 
-// stamp returns that of the next transaction of a bucket. A millisecond passes with each one.
-func (s *Store) stamp(b event.BucketID, own bool) segment.Stamp {
+// nextCommitTime returns that of the next transaction of a bucket. A millisecond passes with each one.
+func (s *Store) nextCommitTime(b event.BucketID, own bool) segment.CommitTime {
 	s.now++
 	if s.tick > 0 && !own {
 		s.tick++
 	}
-	stamp := segment.Stamp{Tick: s.tick}
+	commitTime := segment.CommitTime{Tick: s.tick}
 	if own || s.histories[b].records > 0 {
-		stamp.Stored = 1_700_000_000_000 + s.now
+		commitTime.Stored = 1_700_000_000_000 + s.now
 	}
-	if stamp.Tick > 0 || stamp.Stored > 0 {
-		stamp.Noise = uint32(s.rand.Uint64())
+	if commitTime.Tick > 0 || commitTime.Stored > 0 {
+		commitTime.Noise = uint32(s.rand.Uint64())
 	}
-	return stamp
+	return commitTime
 }
 
 // SetTick gives ticks to the next transactions, ascending from above a positive one. That raises the store to format 5.
 func (s *Store) SetTick(tick int64) { s.tick = tick }
 
-// MoveClock makes the next stamps later by some milliseconds, or earlier. After the latter, a rewind record has to come
-// first in each bucket.
+// MoveClock makes the next commit times later by some milliseconds, or earlier. After the latter, a rewind record has
+// to come first in each bucket.
 func (s *Store) MoveClock(millis int64) { s.now += millis }
 
 // Delete appends and commits a record, and returns where it stands.
@@ -58,15 +58,15 @@ func (s *Store) Delete(id event.BucketID, r forget.Record) (at event.Place, err 
 	if h.state == nil {
 		h.state = forget.NewState(s.partitions)
 	}
-	txn, stamp := r.Transaction(event.PartitionID(s.partitions)), s.stamp(id, true)
+	txn, commitTime := r.Transaction(event.PartitionID(s.partitions)), s.nextCommitTime(id, true)
 	switch r.Kind {
 	case forget.Rewind:
-		stamp.Format = segment.FormatUpgraded
+		commitTime.Format = segment.FormatUpgraded
 	case forget.KeepStream:
-		stamp.Format = segment.Format6
+		commitTime.Format = segment.Format6
 	}
-	placed := []event.Assigned{{ID: event.NewID(s.rand, stamp.Stored, txn.Key), Version: event.Version(h.records)}}
-	err = s.commit(id, stamp, &txn, event.Sequence(h.records), placed)
+	placed := []event.Assigned{{ID: event.NewID(s.rand, commitTime.Stored, txn.Key), Version: event.Version(h.records)}}
+	err = s.commit(id, commitTime, &txn, event.Sequence(h.records), placed)
 	h.records++
 	h.state.Apply(&r)
 	return at, errors.Join(err, s.frames(id, func(f *segment.Frame, here event.Place) {
@@ -121,14 +121,14 @@ func (s *Store) rewrite(
 	return name, out, err
 }
 
-// Sweep replaces all segments but the last of each bucket that has records by packed ones with shells. Their label is
-// made up, so a server would sweep them again.
-func (s *Store) Sweep() error {
+// Compact replaces all segments but the last of each bucket that has records by packed ones with tombstones. Their
+// label is made up, so a server would compact them again.
+func (s *Store) Compact() error {
 	for id, h := range s.histories {
 		id, last := event.BucketID(id), uint64(0)
 		err := s.frames(id, func(_ *segment.Frame, at event.Place) { last = at.Segment })
 		for number := uint64(1); number < last && h.state != nil && err == nil; number++ {
-			err = s.sweep(id, number)
+			err = s.compact(id, number)
 		}
 		if err != nil {
 			return err
@@ -137,12 +137,12 @@ func (s *Store) Sweep() error {
 	return nil
 }
 
-func (s *Store) sweep(id event.BucketID, number uint64) error {
+func (s *Store) compact(id event.BucketID, number uint64) error {
 	h := s.histories[id]
 	var flaw error
 	name, data, err := s.rewrite(id, number, func(f *segment.Frame, at event.Place) {
 		var err error
-		f.Entry, _, err = segment.Sweep(f, at, h.state, nil)
+		f.Entry, _, err = segment.Compact(f, at, h.state, nil)
 		flaw = errors.Join(flaw, err)
 	})
 	if err = errors.Join(err, flaw); err != nil {

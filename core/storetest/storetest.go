@@ -153,7 +153,7 @@ func (s *Store) Append(n, size int) error {
 		}
 		first := s.sequences[txn.Partition]
 		s.sequences[txn.Partition] += event.Sequence(len(placed))
-		if err := s.commit(id, s.stamp(id, false), &txn, first, placed); err != nil {
+		if err := s.commit(id, s.nextCommitTime(id, false), &txn, first, placed); err != nil {
 			return err
 		}
 	}
@@ -161,7 +161,8 @@ func (s *Store) Append(n, size int) error {
 }
 
 func (s *Store) commit(
-	id event.BucketID, stamp segment.Stamp, txn *event.Transaction, first event.Sequence, placed []event.Assigned,
+	id event.BucketID, commitTime segment.CommitTime, txn *event.Transaction, first event.Sequence,
+	placed []event.Assigned,
 ) error {
 	b, err := s.store.Bucket(id)
 	if err != nil {
@@ -169,7 +170,7 @@ func (s *Store) commit(
 	}
 	index := b.LastIndex() + 1
 	e := segment.Entry{Kind: segment.Transaction, Term: 1, Index: index,
-		Data: stamp.AppendBody(nil, txn, first, placed, index, s.commits[id])}
+		Data: commitTime.AppendBody(nil, txn, first, placed, index, s.commits[id])}
 	if err := errors.Join(b.SaveState(segment.State{Term: 1, Vote: 1, Commit: b.HardState().Commit}, false),
 		b.Append([]segment.Entry{e})); err != nil {
 		return err

@@ -92,7 +92,7 @@ func (p *groupsPage) load(ctx context.Context, v *visit) error {
 			g = groupOf(state)
 		case codeOf(err) == "NOTFOUND": // it was dropped meanwhile
 			continue
-		case codeOf(err) == "READERR": // damage stops only the groups that come to it
+		case codeOf(err) == "READERR": // corruption stops only the groups that come to it
 			g.Trouble = err.Error()
 		default: // each group needs all buckets, so the others would fail, too
 			return err

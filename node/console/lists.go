@@ -180,7 +180,7 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 	if err := p.mergeFresh(ctx, v); err != nil {
 		return err
 	}
-	if err := p.forgetDeleted(ctx, v); err != nil {
+	if err := p.dropDeleted(ctx, v); err != nil {
 		return err
 	}
 	p.Limits, p.Reading, p.next = v.limits(), false, source{}
@@ -188,8 +188,8 @@ func (p *latestPage) load(ctx context.Context, v *visit) error {
 	return nil
 }
 
-// forgetDeleted reads the rows again now and then, and leaves out what was deleted since.
-func (p *latestPage) forgetDeleted(ctx context.Context, v *visit) error {
+// dropDeleted reads the rows again now and then, and leaves out what was deleted since.
+func (p *latestPage) dropDeleted(ctx context.Context, v *visit) error {
 	if p.before == nil { // the first round
 		p.readAt = time.Now()
 	}

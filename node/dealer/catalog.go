@@ -13,7 +13,7 @@ import (
 )
 
 // Catalog asks which groups there are, and may change that first. They all stand in one event of bucket 0, so that a
-// group comes and goes at once in all buckets. The block goes to the dealer and comes back.
+// group comes and goes at once in all buckets. The block goes to the coordinator and comes back.
 type Catalog struct {
 	Owner  any          // the session's own, untouched
 	Create *event.Group // without ID and Created; nil: none
@@ -41,7 +41,7 @@ func Find(groups []*event.Group, name string) (*event.Group, int) {
 }
 
 // readCatalog gives then all groups, and how many events their stream has.
-func (d *Dealer) readCatalog(env *actor.Env, then func(*actor.Env, []*event.Group, uint64, error)) {
+func (d *Coordinator) readCatalog(env *actor.Env, then func(*actor.Env, []*event.Group, uint64, error)) {
 	if _, err := event.OwnPartition(d.o.Partitions); err != nil {
 		then(env, nil, 0, err)
 		return
@@ -58,7 +58,7 @@ func (d *Dealer) readCatalog(env *actor.Env, then func(*actor.Env, []*event.Grou
 }
 
 // editCatalog answers a Catalog. If somebody else changes the groups meanwhile, it begins again.
-func (d *Dealer) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline actor.Instant) {
+func (d *Coordinator) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline actor.Instant) {
 	reply := func(env *actor.Env, err error) {
 		c.Err = err
 		env.Tell(from, actor.Event{Kind: CatalogReply, Body: c})

@@ -18,7 +18,7 @@ const (
 	messageBytes = 64 << 10
 	// earlyMax is how far an ask may be ahead of one that is missing.
 	earlyMax = 1 << 12
-	// inboundIdleMax is how long another dealer may be silent. Its last messages have long arrived by then.
+	// inboundIdleMax is how long another coordinator may be silent. Its last messages have long arrived by then.
 	inboundIdleMax = 30 * actor.Second
 )
 
@@ -47,7 +47,7 @@ func (o *outbox) seal() {
 func (o *outbox) send(env *actor.Env) {
 	o.seal()
 	for _, body := range o.full {
-		env.Send(actor.Send{Node: o.node, To: env.Self, Body: body, Since: wire.Forgetting})
+		env.Send(actor.Send{Node: o.node, To: env.Self, Body: body, Since: wire.Deleting})
 	}
 	o.full = nil
 }
@@ -55,11 +55,11 @@ func (o *outbox) send(env *actor.Env) {
 // call is the asking side of a conversation.
 type call struct {
 	outbox
-	open  []*Errand // from number message.Floor on; nil: it has its answer
+	open  []*Request // from number message.Floor on; nil: it has its answer
 	heard actor.Instant
 }
 
-func (d *Dealer) forward(env *actor.Env, e *Errand) {
+func (d *Coordinator) forward(env *actor.Env, e *Request) {
 	if d.call == nil {
 		message := wire.Talk{Conversation: env.Rand.Uint64(), Floor: 1, Term: d.lead.Term}
 		d.call = &call{outbox: outbox{node: uint32(d.lead.Leader), message: message}, heard: env.Now}
@@ -69,15 +69,15 @@ func (d *Dealer) forward(env *actor.Env, e *Errand) {
 	c.ask(env, e)
 }
 
-func (c *call) ask(env *actor.Env, e *Errand) {
+func (c *call) ask(env *actor.Env, e *Request) {
 	e.sentAt, c.message.Asks = max(env.Now, 1), append(c.message.Asks, e.GroupAsk)
 	c.added(e.number, len(e.Receipts), len(e.Reason))
 }
 
 // hangUp ends the conversation with the leader. Its open asks wait again.
-func (d *Dealer) hangUp() {
+func (d *Coordinator) hangUp() {
 	if d.call != nil {
-		d.waiting = append(slices.DeleteFunc(d.call.open, func(e *Errand) bool { return e == nil }), d.waiting...)
+		d.waiting = append(slices.DeleteFunc(d.call.open, func(e *Request) bool { return e == nil }), d.waiting...)
 		d.call = nil
 	}
 }
@@ -85,19 +85,19 @@ func (d *Dealer) hangUp() {
 // inbound is the answering side of a channel.
 type inbound struct {
 	outbox
-	floor, next uint64             // asks below floor are forgotten, those below next are taken
-	asks        map[uint64]*Errand // by number, with their answers
+	floor, next uint64              // asks below floor are forgotten, those below next are taken
+	asks        map[uint64]*Request // by number, with their answers
 	heard       actor.Instant
 	term        uint64 // that the asks are for; 0 if their node is too old to say
 }
 
 // serves says whether this node may carry out the asks of an inbound channel. A node forgets its inbound channels with
 // the lead, so only the term keeps it from carrying out a repeated ask a second time when it leads again.
-func (d *Dealer) serves(in *inbound) bool {
+func (d *Coordinator) serves(in *inbound) bool {
 	return d.leads() && (in.term == d.lead.Term || in.term == 0)
 }
 
-func (in *inbound) say(e *Errand) {
+func (in *inbound) say(e *Request) {
 	in.message.Answers = append(in.message.Answers, e.Answer)
 	text := 0
 	for i := range e.Answer.Dealt {
@@ -106,7 +106,7 @@ func (in *inbound) say(e *Errand) {
 	in.added(e.number, len(e.Answer.Dealt)+len(e.Answer.State.Consumers), text)
 }
 
-func (d *Dealer) receive(env *actor.Env, node uint32, t *wire.Talk) {
+func (d *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
 	if t.IsAnswer {
 		d.takeAnswers(env, t)
 		return
@@ -117,19 +117,19 @@ func (d *Dealer) receive(env *actor.Env, node uint32, t *wire.Talk) {
 	if i < 0 {
 		box := outbox{node: node, message: wire.Talk{Conversation: t.Conversation, IsAnswer: true}}
 		i = len(d.inbounds)
-		d.inbounds = append(d.inbounds, &inbound{outbox: box, asks: make(map[uint64]*Errand), term: t.Term})
+		d.inbounds = append(d.inbounds, &inbound{outbox: box, asks: make(map[uint64]*Request), term: t.Term})
 	}
 	in := d.inbounds[i]
 	if in.heard = env.Now; t.Floor > in.floor {
 		in.floor, in.next = t.Floor, max(in.next, t.Floor)
-		maps.DeleteFunc(in.asks, func(n uint64, _ *Errand) bool { return n < in.floor })
+		maps.DeleteFunc(in.asks, func(n uint64, _ *Request) bool { return n < in.floor })
 	}
 	for i, n := range t.Numbers {
 		if e := in.asks[n]; e != nil && e.answered {
 			env.Hooks.Sometimes("dealer: answer sent again")
 			in.say(e)
 		} else if e == nil && n >= in.next && n-in.next < earlyMax {
-			in.asks[n] = &Errand{GroupAsk: t.Asks[i], inbound: in, number: n, came: env.Now}
+			in.asks[n] = &Request{GroupAsk: t.Asks[i], inbound: in, number: n, came: env.Now}
 		}
 	}
 	for ; in.asks[in.next] != nil; in.next++ {
@@ -137,7 +137,7 @@ func (d *Dealer) receive(env *actor.Env, node uint32, t *wire.Talk) {
 	}
 }
 
-func (d *Dealer) takeAnswers(env *actor.Env, t *wire.Talk) {
+func (d *Coordinator) takeAnswers(env *actor.Env, t *wire.Talk) {
 	c := d.call
 	if c == nil || c.message.Conversation != t.Conversation {
 		return
@@ -156,7 +156,7 @@ func (d *Dealer) takeAnswers(env *actor.Env, t *wire.Talk) {
 }
 
 // tickChannels repeats asks, and ends conversations.
-func (d *Dealer) tickChannels(env *actor.Env) {
+func (d *Coordinator) tickChannels(env *actor.Env) {
 	d.inbounds = slices.DeleteFunc(d.inbounds, func(in *inbound) bool { return env.Now-in.heard >= inboundIdleMax })
 	c := d.call
 	if c == nil {
@@ -178,7 +178,7 @@ func (d *Dealer) tickChannels(env *actor.Env) {
 }
 
 // speak sends what has gathered.
-func (d *Dealer) speak(env *actor.Env) {
+func (d *Coordinator) speak(env *actor.Env) {
 	if d.call != nil {
 		d.call.send(env)
 	}

@@ -1,11 +1,12 @@
-// Package dealer is the group coordinator: the actor that serves consumer groups. There is one beside the home of each
-// bucket, which it uses as a session does, by appends, lookups and fetches.
+// Package coordinator is the group coordinator: the actor that serves consumer groups. There is one beside the home of
+// each bucket, which it uses as a session does, by appends, lookups and fetches.
 //
-// Sessions ask the dealer of their own node. If that node leads the bucket, the dealer keeps a table for each group
-// that is in use, with its state (node/group). Else it passes the asks on to the dealer there (channel.go). What a
-// table stores is appended with an expected version, so two dealers that both believe to lead can't both go on.
+// Sessions ask the coordinator of their own node. If that node leads the bucket, the coordinator keeps a table for each
+// group that is in use, with its state (node/group). Else it passes the asks on to the coordinator there (channel.go).
+// What a table stores is appended with an expected version, so two coordinators that both believe to lead can't both go
+// on.
 //
-// A dealer that nobody asks does nothing, and has no timer.
+// A coordinator that nobody asks does nothing, and has no timer.
 package dealer
 
 import (
@@ -20,11 +21,11 @@ import (
 	"sierradb/node/wire"
 )
 
-// The kinds of events between a dealer and the sessions of its node.
+// The kinds of events between a coordinator and the sessions of its node.
 const (
-	AskRequest     actor.Kind = iota + 112 // Body *Errand, to the dealer
+	AskRequest     actor.Kind = iota + 112 // Body *Errand, to the coordinator
 	AskReply                               // the same block, answered
-	CatalogRequest                         // Body *Catalog, to any dealer
+	CatalogRequest                         // Body *Catalog, to any coordinator
 	CatalogReply                           // the same block, answered
 	SaveRequest                            // Body *Errand without an ask: the node is about to stop
 )
@@ -32,10 +33,10 @@ const (
 // Orderly is the Token of a feed.SessionClosed whose session has ended because the node stops.
 const Orderly = 1
 
-// ID is the actor id of a bucket's dealer.
-func ID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Dealer, N: uint32(b)} }
+// ID is the actor id of a bucket's coordinator.
+func ID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Coordinator, N: uint32(b)} }
 
-// Options are the settings of a dealer.
+// Options are the settings of a coordinator.
 type Options struct {
 	Bucket              event.BucketID
 	Buckets, Partitions int // of the whole store
@@ -45,8 +46,8 @@ type Options struct {
 	Timeout             actor.Instant // after which an ask that still waits is answered with an error
 }
 
-// Errand is an ask on its way. The block goes to the dealer and comes back.
-type Errand struct {
+// Request is an ask on its way. The block goes to the coordinator and comes back.
+type Request struct {
 	Owner  any // the session's own, untouched; nil: it wants no answer
 	Bucket int // the same
 	wire.GroupAsk
@@ -60,8 +61,8 @@ type Errand struct {
 	answered bool
 }
 
-// Dealer is the actor.
-type Dealer struct {
+// Coordinator is the actor.
+type Coordinator struct {
 	o     Options
 	nonce uint64 // tells the sessions of this life of the node from all others
 
@@ -72,12 +73,12 @@ type Dealer struct {
 	surveyed bool         // the home is asked for it
 	timed    bool         // the timer is set
 
-	waiting  []*Errand  // for a leader, in order
-	call     *call      // to the dealer of the leader; nil: there is none
-	inbounds []*inbound // of other dealers
+	waiting  []*Request // for a leader, in order
+	call     *call      // to the coordinator of the leader; nil: there is none
+	inbounds []*inbound // of other coordinators
 	tables   []*table
-	stops    []*Errand // that wait until all is saved
-	hurried  bool      // the node is about to stop: progress is saved at once
+	stops    []*Request // that wait until all is saved
+	hurried  bool       // the node is about to stop: progress is saved at once
 
 	queued    int           // events that all tables have in memory, as of this batch
 	unstored  int           // bytes of the reasons that they have there
@@ -98,11 +99,13 @@ const (
 	WatchMax = 2 * actor.Second
 )
 
-// New returns the dealer of a bucket.
-func New(o Options) *Dealer { return &Dealer{o: o, appends: make(map[*event.Append]afterAppend)} }
+// New returns the coordinator of a bucket.
+func New(o Options) *Coordinator {
+	return &Coordinator{o: o, appends: make(map[*event.Append]afterAppend)}
+}
 
 // Step takes one event.
-func (d *Dealer) Step(env *actor.Env, ev *actor.Event) {
+func (d *Coordinator) Step(env *actor.Env, ev *actor.Event) {
 	d.cursor.BeforeLarge = env.BeforeLarge
 	switch ev.Kind {
 	case actor.Start:
@@ -117,11 +120,11 @@ func (d *Dealer) Step(env *actor.Env, ev *actor.Event) {
 			d.receive(env, uint32(ev.Token), &t)
 		}
 	case AskRequest:
-		d.take(env, ev.From, ev.Body.(*Errand))
+		d.take(env, ev.From, ev.Body.(*Request))
 	case feed.SessionClosed:
-		d.take(env, ev.From, &Errand{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
+		d.take(env, ev.From, &Request{GroupAsk: wire.GroupAsk{Op: wire.OpLeave, Orderly: ev.Token == Orderly}})
 	case SaveRequest:
-		e := ev.Body.(*Errand)
+		e := ev.Body.(*Request)
 		e.session, e.came, d.stops, d.hurried = ev.From, env.Now, append(d.stops, e), true
 	case CatalogRequest:
 		d.editCatalog(env, ev.From, ev.Body.(*Catalog), env.Now+d.o.Timeout)
@@ -131,13 +134,13 @@ func (d *Dealer) Step(env *actor.Env, ev *actor.Event) {
 }
 
 // take takes an ask of a session.
-func (d *Dealer) take(env *actor.Env, from actor.ID, e *Errand) {
+func (d *Coordinator) take(env *actor.Env, from actor.ID, e *Request) {
 	e.session, e.came, e.Holder = from, env.Now, d.nonce+uint64(from.N)
 	d.waiting = append(d.waiting, e)
 }
 
-// answer sends an errand back to who has asked.
-func (d *Dealer) answer(env *actor.Env, e *Errand, err error) {
+// answer sends a request back to who has asked.
+func (d *Coordinator) answer(env *actor.Env, e *Request, err error) {
 	if e.answered = true; err != nil {
 		e.Answer = wire.GroupAnswer{Err: err}
 	}
@@ -148,8 +151,8 @@ func (d *Dealer) answer(env *actor.Env, e *Errand, err error) {
 	}
 }
 
-// giveUp answers an errand if it has waited too long, and says whether it has.
-func (d *Dealer) giveUp(env *actor.Env, e *Errand) bool {
+// giveUp answers a request if it has waited too long, and says whether it has.
+func (d *Coordinator) giveUp(env *actor.Env, e *Request) bool {
 	late := env.Now-e.came >= d.o.Timeout+WatchMax || e.Op != wire.OpWatch && env.Now-e.came >= d.o.Timeout ||
 		e.Op == wire.OpExtend && env.Now-e.came >= extendMax
 	if late {
@@ -163,22 +166,22 @@ var changingOps = []wire.GroupOp{
 	wire.OpAck, wire.OpFail, wire.OpReplay, wire.OpReturn, wire.OpExtend, wire.OpRevive, wire.OpDiscard,
 }
 
-// refuse answers an errand that no leader has answered.
-func (d *Dealer) refuse(env *actor.Env, e *Errand, why error) {
+// refuse answers a request that no leader has answered.
+func (d *Coordinator) refuse(env *actor.Env, e *Request, why error) {
 	if e.sentAt != 0 && slices.Contains(changingOps, e.Op) {
 		why = fmt.Errorf("bucket %d: %w: its leader did not confirm it", d.o.Bucket, event.ErrTimeout)
 	}
 	d.answer(env, e, why)
 }
 
-func (d *Dealer) isBusy() bool {
+func (d *Coordinator) isBusy() bool {
 	return len(d.waiting)+len(d.inbounds)+len(d.tables) > 0 || d.call != nil
 }
 
-func (d *Dealer) leads() bool { return d.known && d.lead.Leader == d.o.Node }
+func (d *Coordinator) leads() bool { return d.known && d.lead.Leader == d.o.Node }
 
 // Flush ends a batch of events.
-func (d *Dealer) Flush(env *actor.Env) {
+func (d *Coordinator) Flush(env *actor.Env) {
 	if d.known {
 		d.route(env)
 	}
@@ -204,12 +207,12 @@ func (d *Dealer) Flush(env *actor.Env) {
 }
 
 // route passes on what waits, if it is known where to.
-func (d *Dealer) route(env *actor.Env) {
+func (d *Coordinator) route(env *actor.Env) {
 	waiting := d.waiting
 	d.waiting = nil
 	for _, e := range waiting {
 		switch {
-		case e.inbound != nil && !d.serves(e.inbound): // its dealer will find out who leads
+		case e.inbound != nil && !d.serves(e.inbound): // its coordinator will find out who leads
 		case d.leads():
 			d.serve(env, e)
 		case d.lead.Leader >= 0:
@@ -223,11 +226,11 @@ func (d *Dealer) route(env *actor.Env) {
 	d.inbounds = slices.DeleteFunc(d.inbounds, func(in *inbound) bool { return !d.serves(in) })
 }
 
-// serve takes an errand to its table.
-func (d *Dealer) serve(env *actor.Env, e *Errand) {
+// serve takes a request to its table.
+func (d *Coordinator) serve(env *actor.Env, e *Request) {
 	if e.Op == wire.OpLeave {
 		for _, t := range d.tables {
-			t.queue = append(t.queue, &Errand{GroupAsk: e.GroupAsk, came: e.came})
+			t.queue = append(t.queue, &Request{GroupAsk: e.GroupAsk, came: e.came})
 		}
 		d.answer(env, e, nil)
 		return
@@ -247,9 +250,9 @@ func (d *Dealer) serve(env *actor.Env, e *Errand) {
 	t.queue, t.used, t.consumed = append(t.queue, e), env.Now, t.consumed || e.Op == wire.OpDeal || e.Op == wire.OpWatch
 }
 
-func (d *Dealer) tick(env *actor.Env) {
+func (d *Coordinator) tick(env *actor.Env) {
 	d.timed = false
-	d.waiting = slices.DeleteFunc(d.waiting, func(e *Errand) bool { return d.giveUp(env, e) })
+	d.waiting = slices.DeleteFunc(d.waiting, func(e *Request) bool { return d.giveUp(env, e) })
 	d.tickChannels(env)
 	for _, t := range d.tables {
 		t.tick(env)
@@ -263,12 +266,12 @@ func (d *Dealer) tick(env *actor.Env) {
 }
 
 // survey asks the home who leads.
-func (d *Dealer) survey(env *actor.Env) {
+func (d *Coordinator) survey(env *actor.Env) {
 	if d.surveyed {
 		return
 	}
 	d.surveyed = true
-	d.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
+	d.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		was := d.lead
 		d.time, d.upgraded = s.Time, s.Upgraded
 		d.surveyed, d.lead, d.known = false, s.State.Leadership, d.timed || d.isBusy()
@@ -279,7 +282,7 @@ func (d *Dealer) survey(env *actor.Env) {
 }
 
 // beginAnew gives up what was known under an earlier leader. The asks that have no answer go to the next one.
-func (d *Dealer) beginAnew(env *actor.Env) {
+func (d *Coordinator) beginAnew(env *actor.Env) {
 	d.hangUp()
 	for _, t := range d.tables {
 		env.Hooks.Sometimes("dealer: group given up with the lead")

@@ -25,19 +25,19 @@ type rig struct {
 	slow     bool
 	unsynced []actor.Tell // the ends of the syncs of a slow disk
 	sent     []wire.Talk  // to other nodes
-	home     home
+	gateway  gateway
 	group    *event.Group
 }
 
-// home answers surveys with a leadership, and leaves all else to a replica.
-type home struct {
+// gateway answers surveys with a leadership, and leaves all else to a replica.
+type gateway struct {
 	*replica.Replica
 	event.Leadership
 	lostPlaces bool   // frames stand in wrong places
 	lostFrom   uint64 // corruption hides the versions of client streams from this one on; 0: none
 }
 
-func (h *home) Step(env *actor.Env, ev *actor.Event) {
+func (h *gateway) Step(env *actor.Env, ev *actor.Event) {
 	if s, ok := ev.Body.(*replica.Survey); ok {
 		s.State.Leadership, s.Time = h.Leadership, h.Replica.Time(env)
 		env.Tell(ev.From, actor.Event{Kind: replica.SurveyReply, Body: s})
@@ -46,13 +46,13 @@ func (h *home) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// hide makes the answer to a lookup that of a log with a hole.
-func (h *home) hide(l *replica.Lookup) {
+// hide makes the answer to a lookup that of a log with a corrupt range.
+func (h *gateway) hide(l *replica.Lookup) {
 	if h.lostPlaces && l.Kind == event.Subscribe {
 		l.Err = event.ErrWrongPosition
 	}
 	if h.lostFrom > 0 && l.Kind == event.ScanStream && l.Partition == 0 {
-		l.Last, l.EndLost = h.lostFrom-1, event.ErrDamaged
+		l.Last, l.EndLost = h.lostFrom-1, event.ErrCorrupt
 		l.Positions = l.Positions[:h.lostFrom-min(l.From, h.lostFrom)]
 	}
 }
@@ -75,14 +75,14 @@ func newRig(t *testing.T) *rig {
 		t.Fatal(err)
 	}
 	log, _ := store.Bucket(0)
-	r.home.Replica, err = replica.New(log, replica.Options{
+	r.gateway.Replica, err = replica.New(log, replica.Options{
 		Buckets: 1, Partitions: 1, QueueBytes: 1 << 20, Timeout: timeout, Names: store.Names(), KeepEvery: actor.Second,
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.start(replica.ID(0), &r.home)
-	r.startDealer(ID(0))
+	r.start(replica.ID(0), &r.gateway)
+	r.startCoordinator(ID(0))
 	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand)}}
 	for range 3 {
 		a.Transaction.Events = append(a.Transaction.Events, event.NewEvent{
@@ -104,8 +104,8 @@ func (r *rig) start(id actor.ID, a actor.Actor) {
 	r.tell(id, actor.Start, nil)
 }
 
-// startDealer starts a dealer that knows nothing but the log.
-func (r *rig) startDealer(id actor.ID) {
+// startCoordinator starts a coordinator that knows nothing but the log.
+func (r *rig) startCoordinator(id actor.ID) {
 	r.start(id, New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout}))
 }
 
@@ -128,7 +128,7 @@ func (r *rig) run(mail ...actor.Tell) {
 func (r *rig) carryOut(id actor.ID, out *actor.Effects) {
 	for _, t := range out.Tells {
 		if l, ok := t.Ev.Body.(*replica.Lookup); ok && t.Ev.Kind == replica.LookupReply {
-			r.home.hide(l)
+			r.gateway.hide(l)
 		}
 		t.Ev.From = id
 		r.mail = append(r.mail, t)
@@ -171,14 +171,14 @@ func (r *rig) create(name string, tries int) *Catalog {
 	return c
 }
 
-func (r *rig) askAt(dealer actor.ID, a wire.GroupAsk) *Errand {
+func (r *rig) askAt(coordinator actor.ID, a wire.GroupAsk) *Request {
 	a.Group = r.group.ID
-	e := &Errand{Owner: r, GroupAsk: a}
-	r.tell(dealer, AskRequest, e)
+	e := &Request{Owner: r, GroupAsk: a}
+	r.tell(coordinator, AskRequest, e)
 	return e
 }
 
-func (r *rig) ask(a wire.GroupAsk) *Errand { return r.askAt(ID(0), a) }
+func (r *rig) ask(a wire.GroupAsk) *Request { return r.askAt(ID(0), a) }
 
 func dealing(count int) wire.GroupAsk {
 	return wire.GroupAsk{Op: wire.OpDeal, Count: count, Bytes: 1 << 20, First: true}
@@ -226,7 +226,7 @@ func TestTable_FindsOutThatItsGroupIsDropped(t *testing.T) {
 func TestSave_BeforeAStop(t *testing.T) {
 	r := newRig(t)
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[1]))
-	stop := &Errand{Owner: r}
+	stop := &Request{Owner: r}
 	r.slow = true
 	if r.tell(ID(0), SaveRequest, stop); stop.answered {
 		t.Fatal("the node may stop before the progress is stored")
@@ -235,7 +235,7 @@ func TestSave_BeforeAStop(t *testing.T) {
 	if r.run(r.unsynced...); !stop.answered {
 		t.Fatal("the node has to wait though the progress is stored")
 	}
-	r.startDealer(ID(0))
+	r.startCoordinator(ID(0))
 	r.deal(2)
 }
 
@@ -245,7 +245,7 @@ func TestResume_KeepsDelayAndTries(t *testing.T) {
 	fail.Time = 5 * actor.Second
 	r.ask(fail)
 	r.pass(2 * saveEvery)
-	r.startDealer(ID(0))
+	r.startCoordinator(ID(0))
 	r.pass(fail.Time - 2*saveEvery - tickEvery)
 	r.deal()
 	r.pass(tickEvery)
@@ -254,14 +254,14 @@ func TestResume_KeepsDelayAndTries(t *testing.T) {
 	}
 }
 
-func TestSave_OnlyOneOfTwoDealersGoesOn(t *testing.T) {
+func TestSave_OnlyOneOfTwoCoordinatorsGoesOn(t *testing.T) {
 	r, other := newRig(t), ID(1)
 	r.deal(0, 1, 2)
-	r.startDealer(other)
+	r.startCoordinator(other)
 	dealt := r.askAt(other, dealing(10)).Answer.Dealt
 	r.askAt(other, about(wire.OpAck, dealt[2]))
 	r.pass(2 * saveEvery)
-	r.ask(wire.GroupAsk{Op: wire.OpLeave}) // the events go back, which the first dealer has to store
+	r.ask(wire.GroupAsk{Op: wire.OpLeave}) // the events go back, which the first coordinator has to store
 	r.pass(2 * saveEvery)
 	r.deal()
 }
@@ -286,7 +286,7 @@ func TestVisit_EachAskOnceAndInOrder(t *testing.T) {
 
 func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 	r := newRig(t)
-	r.home.Term = 4
+	r.gateway.Term = 4
 	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
 	fail.Group = r.group.ID
 	talk := wire.Talk{Conversation: 7, Floor: 1, Numbers: []uint64{1}, Asks: []wire.GroupAsk{fail}, Term: 4}
@@ -294,8 +294,8 @@ func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 		t.Fatalf("answered %+v, want one answer", r.sent)
 	}
 	r.pass(2 * saveEvery)
-	r.home.Term = 5
-	r.startDealer(ID(0))
+	r.gateway.Term = 5
+	r.startCoordinator(ID(0))
 	fail.Time = 60 * actor.Second
 	r.ask(fail)
 	r.tell(ID(0), actor.Received, talk.Encode())
@@ -304,7 +304,7 @@ func TestVisit_AskIsNotRepeatedInALaterTerm(t *testing.T) {
 
 func TestCall_ToALeaderThatIsSilent(t *testing.T) {
 	r := newRig(t)
-	r.home.Leader, r.home.Term = 1, 4
+	r.gateway.Leader, r.gateway.Term = 1, 4
 	deal, ack := r.ask(dealing(1)), r.ask(about(wire.OpAck, event.Dealt{}))
 	if r.pass(resendEvery + tickEvery); len(r.sent) != 3 || !slices.Equal(r.sent[2].Numbers, []uint64{1, 2}) {
 		t.Errorf("sent %+v, want each ask, and then both again", r.sent)
@@ -319,7 +319,7 @@ func TestCall_ToALeaderThatIsSilent(t *testing.T) {
 
 func TestCall_ExtensionWaitsBriefly(t *testing.T) {
 	r := newRig(t)
-	r.home.Leader, r.actors[ID(0)].(*Dealer).o.Timeout = 1, 10*extendMax
+	r.gateway.Leader, r.actors[ID(0)].(*Coordinator).o.Timeout = 1, 10*extendMax
 	extend := r.ask(about(wire.OpExtend, event.Dealt{}))
 	if r.pass(extendMax + tickEvery); !errors.Is(extend.Answer.Err, event.ErrTimeout) {
 		t.Errorf("answered %v, want a time-out", extend.Answer.Err)
@@ -328,12 +328,12 @@ func TestCall_ExtensionWaitsBriefly(t *testing.T) {
 
 func TestRoute_WithoutALeader(t *testing.T) {
 	r := newRig(t)
-	r.home.Leader = -1
+	r.gateway.Leader = -1
 	ack := r.ask(about(wire.OpAck, event.Dealt{}))
 	if r.pass(tickEvery); ack.answered {
 		t.Fatalf("it does not wait for an election: %v", ack.Answer.Err)
 	}
-	r.home.For = leaderlessMax
+	r.gateway.For = leaderlessMax
 	if r.pass(tickEvery); !errors.Is(ack.Answer.Err, event.ErrUnavailable) || len(r.sent) > 0 {
 		t.Errorf("answered %v, want it refused as not done", ack.Answer.Err)
 	}

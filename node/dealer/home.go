@@ -15,7 +15,7 @@ import (
 	"sierradb/vfs"
 )
 
-// What a dealer asks of the homes on its node. Each request names the function that goes on with its answer.
+// What a coordinator asks of the homes on its node. Each request names the function that goes on with its answer.
 
 type (
 	afterLookup func(*actor.Env, *replica.Lookup)
@@ -25,7 +25,7 @@ type (
 	afterDone   func(*actor.Env, error)
 )
 
-func (d *Dealer) takeAnswer(env *actor.Env, ev *actor.Event) {
+func (d *Coordinator) takeAnswer(env *actor.Env, ev *actor.Event) {
 	switch body := ev.Body.(type) {
 	case *replica.Lookup:
 		body.Owner.(afterLookup)(env, body)
@@ -40,7 +40,7 @@ func (d *Dealer) takeAnswer(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-func (d *Dealer) askHome(env *actor.Env, sources []event.Source, then afterSurvey) {
+func (d *Coordinator) askGateway(env *actor.Env, sources []event.Source, then afterSurvey) {
 	s := &replica.Survey{Owner: then, Sources: sources}
 	env.Tell(replica.ID(d.o.Bucket), actor.Event{Kind: replica.SurveyRequest, Body: s})
 }
@@ -51,7 +51,7 @@ func lookUp(env *actor.Env, b event.BucketID, l *replica.Lookup, then afterLooku
 }
 
 // ownStream selects a stream of a bucket's own partition.
-func (d *Dealer) ownStream(id string) event.Selection {
+func (d *Coordinator) ownStream(id string) event.Selection {
 	return event.Selection{
 		Kind: event.ScanStream, Partition: event.PartitionID(d.o.Partitions), To: event.NoVersion,
 		Stream: event.StreamKey{Key: route.HomeOf(id), ID: id},
@@ -59,7 +59,7 @@ func (d *Dealer) ownStream(id string) event.Selection {
 }
 
 // appendOwn appends an event to such a stream, which must have next events. It may be repeated with the same id.
-func (d *Dealer) appendOwn(
+func (d *Coordinator) appendOwn(
 	env *actor.Env, b event.BucketID, stream, name string, next uint64, id uuid.UUID, payloads [][]byte, then afterDone,
 ) {
 	events := make([]event.NewEvent, len(payloads))
@@ -73,7 +73,7 @@ func (d *Dealer) appendOwn(
 }
 
 // appendEvents gives events their ids, their time and an own stream, and appends them.
-func (d *Dealer) appendEvents(
+func (d *Coordinator) appendEvents(
 	env *actor.Env, b event.BucketID, stream string, id uuid.UUID, events []event.NewEvent, then afterAppend,
 ) {
 	s := d.ownStream(stream)
@@ -91,7 +91,7 @@ func (d *Dealer) appendEvents(
 
 // scan reads some events of a stream: visit gets them until it returns false, and then done the answer of the home,
 // with Err set if an event can't be read. Events are valid during the call.
-func (d *Dealer) scan(
+func (d *Coordinator) scan(
 	env *actor.Env, b event.BucketID, s event.Selection, visit func(group.Event) bool, done afterLookup,
 ) {
 	lookUp(env, b, &replica.Lookup{Selection: s}, func(env *actor.Env, l *replica.Lookup) {
@@ -113,7 +113,7 @@ func (d *Dealer) scan(
 }
 
 // readFound shows visit the events that a lookup of a stream has found, and returns how many.
-func (d *Dealer) readFound(l *replica.Lookup, visit func(group.Event) bool) (int, error) {
+func (d *Coordinator) readFound(l *replica.Lookup, visit func(group.Event) bool) (int, error) {
 	d.cursor.Plan(l.Positions)
 	defer d.cursor.Plan(nil)
 	var stored event.Event
@@ -135,7 +135,7 @@ func (d *Dealer) readFound(l *replica.Lookup, visit func(group.Event) bool) (int
 }
 
 // readLast reads the last event of an own stream. then gets its payload, and how many events the stream has.
-func (d *Dealer) readLast(
+func (d *Coordinator) readLast(
 	env *actor.Env, b event.BucketID, stream string, then func(env *actor.Env, payload []byte, next uint64, err error),
 ) {
 	s := d.ownStream(stream)

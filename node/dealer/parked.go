@@ -41,7 +41,7 @@ func (t *table) readParked(env *actor.Env, from uint64, n int, then func(*actor.
 
 // remember reads the last records for a group that is being loaded. Without them, it only misses late acknowledgements.
 func (t *table) remember(env *actor.Env, g *group.Group, then func(*actor.Env)) {
-	numbers := g.Forgotten()
+	numbers := g.MissingRecords()
 	n := int(numbers.To - numbers.From)
 	if n == 0 {
 		then(env)
@@ -84,7 +84,7 @@ func (t *table) revive(env *actor.Env) {
 
 // goesOn says whether a search still wants its next step. An error ends it. A late acknowledgement does not report
 // that, since the other receipts of its request have counted.
-func (t *table) goesOn(env *actor.Env, e *Errand, err error) bool {
+func (t *table) goesOn(env *actor.Env, e *Request, err error) bool {
 	if t.closed || !slices.Contains(t.searches, e) {
 		return false
 	}
@@ -96,15 +96,15 @@ func (t *table) goesOn(env *actor.Env, e *Errand, err error) bool {
 	return err == nil
 }
 
-func (t *table) endSearch(env *actor.Env, e *Errand, err error) {
-	t.searches = slices.DeleteFunc(t.searches, func(o *Errand) bool { return o == e })
+func (t *table) endSearch(env *actor.Env, e *Request, err error) {
+	t.searches = slices.DeleteFunc(t.searches, func(o *Request) bool { return o == e })
 	t.answer(env, e, err)
 }
 
 // visitParked shows a search the first events with some numbers that are still parked, recorded or not. then gets the
 // number at which it has stopped, which is higher than the first.
 func (t *table) visitParked(
-	env *actor.Env, e *Errand, numbers group.Span, visit func(uint64, *group.Parked), then func(*actor.Env, uint64),
+	env *actor.Env, e *Request, numbers group.Span, visit func(uint64, *group.Parked), then func(*actor.Env, uint64),
 ) {
 	show := func(env *actor.Env, list []group.Parked, err error) {
 		if !t.goesOn(env, e, err) {
@@ -127,7 +127,7 @@ func (t *table) visitParked(
 }
 
 // listParked answers an OpParked, perhaps with fewer events than it asks for.
-func (t *table) listParked(env *actor.Env, e *Errand) {
+func (t *table) listParked(env *actor.Env, e *Request) {
 	t.searches, e.Answer = append(t.searches, e), wire.GroupAnswer{}
 	count, _, _ := t.g.Parked()
 	before := t.g.ParkedBefore(e.Call)
@@ -153,7 +153,7 @@ func (t *table) listParked(env *actor.Env, e *Errand) {
 		}, func(env *actor.Env, _ uint64) {
 			t.recall(env, stored, func(_ *actor.Env, ev group.Event) {
 				dealt[with[0]].Reason, with = string(ev.Payload), with[1:]
-			}, func(env *actor.Env, _ error) { // a damaged reason must not hide the list
+			}, func(env *actor.Env, _ error) { // a corrupt reason must not hide the list
 				if t.goesOn(env, e, nil) {
 					e.Answer.Count, e.Answer.Dealt, e.Answer.Upgraded = count-before, dealt, t.upgraded
 					t.endSearch(env, e, nil)
@@ -163,7 +163,7 @@ func (t *table) listParked(env *actor.Env, e *Errand) {
 }
 
 // acknowledge takes the receipts of an OpAck, and says whether it is done. Else some are of parked events.
-func (t *table) acknowledge(env *actor.Env, e *Errand) bool {
+func (t *table) acknowledge(env *actor.Env, e *Request) bool {
 	var late []event.Receipt
 	numbers := group.Span{From: math.MaxUint64}
 	for _, r := range e.Receipts {
@@ -190,14 +190,14 @@ func (t *table) acknowledge(env *actor.Env, e *Errand) bool {
 }
 
 // unpark begins an OpRevive or an OpDiscard. A release that does not read format 5 would take the events for parked.
-func (t *table) unpark(env *actor.Env, e *Errand) {
+func (t *table) unpark(env *actor.Env, e *Request) {
 	t.searches = append(t.searches, e)
 	done := func(env *actor.Env, count uint64) {
-		t.searches = slices.DeleteFunc(t.searches, func(o *Errand) bool { return o == e })
+		t.searches = slices.DeleteFunc(t.searches, func(o *Request) bool { return o == e })
 		e.Answer.Count, e.Answer.Upgraded = e.Answer.Count+count, true
 		e.sentAt, t.replays = max(env.Now, 1), append(t.replays, e)
 	}
-	t.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
+	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		t.upgraded = s.Upgraded
 		switch _, numbers, _ := t.g.Parked(); {
 		case !t.goesOn(env, e, nil):
@@ -216,7 +216,7 @@ func (t *table) unpark(env *actor.Env, e *Errand) {
 }
 
 // unparkFound removes or replays all of some parked events, or none.
-func (t *table) unparkFound(env *actor.Env, e *Errand, numbers []uint64, events []group.Event) error {
+func (t *table) unparkFound(env *actor.Env, e *Request, numbers []uint64, events []group.Event) error {
 	if most := t.g.ReplayMax(); e.Op == wire.OpRevive && len(events) > most {
 		return fmt.Errorf("bucket %d: %w: a group may have %d replayed events open there: name fewer, or replay all",
 			t.o.Bucket, event.ErrTooLarge, most)
@@ -238,7 +238,7 @@ func (t *table) unparkFound(env *actor.Env, e *Errand, numbers []uint64, events 
 // findParked gives then the numbers of the parked events that some receipts name, and these events without their
 // content. It reads them to compare their checksums: after a restore, another event may have the sequence of a receipt.
 func (t *table) findParked(
-	env *actor.Env, e *Errand, receipts []event.Receipt, among group.Span, then func(*actor.Env, []uint64, []group.Event),
+	env *actor.Env, e *Request, receipts []event.Receipt, among group.Span, then func(*actor.Env, []uint64, []group.Event),
 ) {
 	wanted := make(map[event.Ref]uint32, len(receipts))
 	for _, r := range receipts {

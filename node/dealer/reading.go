@@ -47,7 +47,7 @@ func (t *table) wantsMore() bool {
 }
 
 // countQueued notes how many events and reasons the tables have in memory.
-func (d *Dealer) countQueued() {
+func (d *Coordinator) countQueued() {
 	d.queued, d.unstored = 0, 0
 	for _, t := range d.tables {
 		if t.g == nil {
@@ -60,7 +60,7 @@ func (d *Dealer) countQueued() {
 	}
 }
 
-// room is how many more events of the log the table may take. Groups without consumers leave half of the dealer's
+// room is how many more events of the log the table may take. Groups without consumers leave half of the coordinator's
 // memory to the others.
 func (t *table) room() int {
 	room := t.g.Room()
@@ -140,7 +140,7 @@ func (t *table) subscribe(env *actor.Env) {
 		case errors.Is(l.Err, event.ErrWrongPosition): // the progress is in the same log, so no restore explains that
 			t.subscriber = nil
 			t.pause(env, fmt.Errorf("bucket %d: %w: the checkpoint of group %q is not in the log; sierradb repair may "+
-				"bring back the missing events", t.o.Bucket, event.ErrDamaged, t.def.Name))
+				"bring back the missing events", t.o.Bucket, event.ErrCorrupt, t.def.Name))
 		case l.Err != nil:
 			t.subscriber = nil
 			t.pause(env, l.Err)
@@ -250,13 +250,13 @@ func RefsOf(refs []event.Ref, list []event.Dealt) []event.Ref {
 }
 
 // describe answers an OpState.
-func (t *table) describe(env *actor.Env, e *Errand) {
+func (t *table) describe(env *actor.Env, e *Request) {
 	if t.next == nil {
 		t.answer(env, e, cmp.Or(t.readErr, fmt.Errorf("bucket %d: %w: the group is not read yet: try again", t.o.Bucket,
 			event.ErrUnavailable)))
 		return
 	}
-	t.askHome(env, slices.Concat(t.sources, t.g.Unmeasured()), func(env *actor.Env, s *replica.Survey) {
+	t.askGateway(env, slices.Concat(t.sources, t.g.Unmeasured()), func(env *actor.Env, s *replica.Survey) {
 		unread := uint64(0)
 		for i, end := range s.Next {
 			if stream := s.Sources[i].Stream; stream != nil {

@@ -44,7 +44,7 @@ func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
 	}
 }
 
-// TestRead_GroupsShareTheMemory: groups that are behind read ahead within the dealer's memory, those that only an
+// TestRead_GroupsShareTheMemory: groups that are behind read ahead within the coordinator's memory, those that only an
 // operator asks about leave half of it to the others, and each group gets all its events.
 func TestRead_GroupsShareTheMemory(t *testing.T) {
 	const events, most, groups = 600, 200, 8
@@ -93,8 +93,8 @@ func TestRead_EndOfAStreamIsLost(t *testing.T) {
 	r.appendTo("other")
 	r.ask(about(wire.OpAck, r.deal(5)[0]))
 	r.pass(3 * saveEvery)
-	r.home.lostFrom = 4
-	r.startDealer(ID(0))
+	r.gateway.lostFrom = 4
+	r.startCoordinator(ID(0))
 	r.pass(3 * saveEvery)
 	var got []event.Sequence
 	for range 8 {
@@ -103,7 +103,7 @@ func TestRead_EndOfAStreamIsLost(t *testing.T) {
 			r.ask(about(wire.OpAck, dealt))
 		}
 		if r.pass(saveEvery); len(got) == 4 {
-			r.home.lostFrom = 0
+			r.gateway.lostFrom = 0
 		}
 	}
 	if fmt.Sprint(got) != "[0 1 2 3 4]" {
@@ -116,9 +116,9 @@ func TestRead_PlaceOfTheProgressIsLost(t *testing.T) {
 	r := newRig(t)
 	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
 	r.pass(2 * saveEvery)
-	r.home.lostPlaces = true
-	r.startDealer(ID(0))
-	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrDamaged) || errors.Is(err, event.ErrWrongPosition) {
+	r.gateway.lostPlaces = true
+	r.startCoordinator(ID(0))
+	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrCorrupt) || errors.Is(err, event.ErrWrongPosition) {
 		t.Errorf("the consumer is told: %v", err)
 	}
 }

@@ -17,7 +17,7 @@ const (
 	reasonAround = 128 + event.StreamMax
 	// reasonTries is how often an append of reasons may fail before their events are recorded without them.
 	reasonTries = 10
-	// reasonsMin is how many bytes of reasons a dealer may keep unstored, however little memory it has.
+	// reasonsMin is how many bytes of reasons a coordinator may keep unstored, however little memory it has.
 	reasonsMin = 256 << 10
 )
 
@@ -32,7 +32,7 @@ func (t *table) fitReason(text string) string {
 // storeReasons appends the first reasons that wait, as far as their subjects are in one segment.
 func (t *table) storeReasons(env *actor.Env) {
 	t.writing = true
-	t.askHome(env, nil, func(env *actor.Env, s *replica.Survey) {
+	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
 		if t.writing, t.upgraded = false, s.Upgraded; t.closed {
 			return
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // Recall reads events of a bucket by their partitions and sequences. Sessions use it for what they are dealt, and
-// dealers for what a progress names.
+// coordinators for what a progress names.
 type Recall struct {
 	Bucket event.BucketID
 	Refs   []event.Ref // that are still to be read, in order
@@ -60,7 +60,7 @@ func (c *Recall) Answered() bool {
 // Read shows take the events that were found, and removes from Refs those that it takes. If some are left, take has not
 // refused one and there is no error, the caller has to Ask again.
 func (c *Recall) Read(env *actor.Env, cursor *segment.Cursor, take func(group.Event) bool) error {
-	defer c.forget(cursor)
+	defer c.releaseFrames(cursor)
 	failed := c.gather()
 	cursor.Plan(c.plan)
 	var stored event.Event
@@ -101,8 +101,8 @@ func (c *Recall) gather() error {
 	return nil
 }
 
-// forget lets go of the frames.
-func (c *Recall) forget(cursor *segment.Cursor) {
+// releaseFrames lets go of the frames.
+func (c *Recall) releaseFrames(cursor *segment.Cursor) {
 	cursor.Plan(nil)
 	clear(c.plan)
 	c.plan = c.plan[:0]

@@ -23,8 +23,8 @@ type saving struct {
 	reasonsAt actor.Instant   // before it, none are
 	refused   int             // appends of reasons, in a row
 
-	replays  []*Errand // that wait for the next progress
-	savedFor []*Errand // and for the one under way
+	replays  []*Request // that wait for the next progress
+	savedFor []*Request // and for the one under way
 }
 
 const (

@@ -11,7 +11,7 @@ import (
 
 // table is a group that is in use, on the node that leads the bucket.
 type table struct {
-	*Dealer
+	*Coordinator
 	id     uint32
 	def    *event.Group
 	defAt  uint64        // the version of the catalog by whose settings the group goes
@@ -19,11 +19,11 @@ type table struct {
 	loaded actor.Instant // when that was
 	closed bool          // answers of the home are of no use any more
 
-	queue    []*Errand // in order, until the group is loaded and has read ahead
-	begun    bool      // that has happened
-	patient  []*Errand // that wait a moment for the group to read on
-	watches  []*Errand
-	searches []*Errand     // that read the records of parked events
+	queue    []*Request // in order, until the group is loaded and has read ahead
+	begun    bool       // that has happened
+	patient  []*Request // that wait a moment for the group to read on
+	watches  []*Request
+	searches []*Request    // that read the records of parked events
 	woken    int           // consumers who were told of events since the last tick, and have not asked yet
 	used     actor.Instant // when the last ask came
 	consumed bool          // a consumer has asked, and not only an operator
@@ -40,11 +40,11 @@ const (
 )
 
 // openTable begins to load a group: its definition, its progress, and the events that are open in that.
-func (d *Dealer) openTable(env *actor.Env, id uint32) *table {
+func (d *Coordinator) openTable(env *actor.Env, id uint32) *table {
 	if len(d.tables) == 0 {
 		d.checkedAt = env.Now
 	}
-	t := &table{Dealer: d, id: id}
+	t := &table{Coordinator: d, id: id}
 	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, version uint64, err error) {
 		if err != nil {
 			t.fail(env, wire.GroupAnswer{Err: err})
@@ -56,7 +56,7 @@ func (d *Dealer) openTable(env *actor.Env, id uint32) *table {
 }
 
 // checkCatalog reads the catalog now and then, since a drop or an update may not have been announced here.
-func (d *Dealer) checkCatalog(env *actor.Env) {
+func (d *Coordinator) checkCatalog(env *actor.Env) {
 	if len(d.tables) == 0 || env.Now-d.checkedAt < checkEvery {
 		return
 	}
@@ -136,23 +136,23 @@ func (t *table) resume(env *actor.Env, payload []byte, next uint64, err error) {
 	t.remember(env, g, func(env *actor.Env) { t.recall(env, refs, restore, done) })
 }
 
-// Opened is the fact that a dealer has begun to serve a group. It knows nothing of earlier leases.
+// Opened is the fact that a coordinator has begun to serve a group. It knows nothing of earlier leases.
 type Opened struct {
 	Bucket event.BucketID
 	Group  uint32
 	Saved  uint64 // how often its progress had been
-	Term   uint64 // in which the dealer takes its node for the leader
+	Term   uint64 // in which the coordinator takes its node for the leader
 }
 
-// Dealing is the fact that a dealer hands out events.
+// Dealing is the fact that a coordinator hands out events.
 type Dealing struct {
 	Bucket event.BucketID
 	Group  uint32
 	Dealt  []event.Dealt
 }
 
-// close ends the table, and returns the errands that have no answer.
-func (t *table) close(env *actor.Env) []*Errand {
+// close ends the table, and returns the requests that have no answer.
+func (t *table) close(env *actor.Env) []*Request {
 	if t.closed {
 		return nil
 	}
@@ -161,10 +161,10 @@ func (t *table) close(env *actor.Env) []*Errand {
 	return slices.Concat(t.savedFor, t.replays, t.searches, t.patient, t.watches, t.queue)
 }
 
-// reopen closes the table. Its errands begin again.
+// reopen closes the table. Its requests begin again.
 func (t *table) reopen(env *actor.Env) { t.waiting = append(t.close(env), t.waiting...) }
 
-// fail closes the table, and gives all its errands one answer.
+// fail closes the table, and gives all its requests one answer.
 func (t *table) fail(env *actor.Env, a wire.GroupAnswer) {
 	for _, e := range t.close(env) {
 		e.Answer = a
@@ -176,8 +176,8 @@ func (t *table) tick(env *actor.Env) {
 	if t.woken = 0; t.closed {
 		return
 	}
-	for _, list := range []*[]*Errand{&t.queue, &t.replays, &t.savedFor, &t.searches} {
-		*list = slices.DeleteFunc(*list, func(e *Errand) bool { return t.giveUp(env, e) })
+	for _, list := range []*[]*Request{&t.queue, &t.replays, &t.savedFor, &t.searches} {
+		*list = slices.DeleteFunc(*list, func(e *Request) bool { return t.giveUp(env, e) })
 	}
 	if t.g == nil {
 		return
@@ -204,14 +204,14 @@ func (t *table) work(env *actor.Env) {
 	clear(t.queue)
 	t.queue = t.queue[:0]
 	t.read(env)
-	t.patient = slices.DeleteFunc(t.patient, func(e *Errand) bool { return t.tryPatient(env, e) })
+	t.patient = slices.DeleteFunc(t.patient, func(e *Request) bool { return t.tryPatient(env, e) })
 	t.wake(env)
 	t.read(env)
 	t.save(env)
 }
 
-// carryOut answers an errand, or lets it wait.
-func (t *table) carryOut(env *actor.Env, e *Errand) {
+// carryOut answers a request, or lets it wait.
+func (t *table) carryOut(env *actor.Env, e *Request) {
 	switch e.Op {
 	case wire.OpDeal, wire.OpState:
 		t.patient = append(t.patient, e)
@@ -236,12 +236,12 @@ func (t *table) carryOut(env *actor.Env, e *Errand) {
 		}
 	case wire.OpUnwatch:
 		before := len(t.watches)
-		t.watches = t.end(env, t.watches, func(o *Errand) bool { return o.Holder == e.Holder && o.Call == e.Call })
+		t.watches = t.end(env, t.watches, func(o *Request) bool { return o.Holder == e.Holder && o.Call == e.Call })
 		if len(t.watches) == before { // it was woken, and has gone to another bucket
 			t.woken = max(t.woken-1, 0)
 		}
 	case wire.OpLeave:
-		same := func(o *Errand) bool { return o.Holder == e.Holder }
+		same := func(o *Request) bool { return o.Holder == e.Holder }
 		t.watches, t.patient = t.end(env, t.watches, same), t.end(env, t.patient, same)
 		if e.Orderly {
 			env.Hooks.Sometimes("dealer: leases outlast an orderly stop")
@@ -260,9 +260,9 @@ func (t *table) carryOut(env *actor.Env, e *Errand) {
 	t.answer(env, e, nil)
 }
 
-// end gives some errands of a list an empty answer, and returns the others.
-func (t *table) end(env *actor.Env, list []*Errand, which func(*Errand) bool) []*Errand {
-	return slices.DeleteFunc(list, func(e *Errand) bool {
+// end gives some requests of a list an empty answer, and returns the others.
+func (t *table) end(env *actor.Env, list []*Request, which func(*Request) bool) []*Request {
+	return slices.DeleteFunc(list, func(e *Request) bool {
 		ends := which(e)
 		if ends {
 			t.answer(env, e, nil)
@@ -271,7 +271,7 @@ func (t *table) end(env *actor.Env, list []*Errand, which func(*Errand) bool) []
 	})
 }
 
-func (t *table) takeReceipts(env *actor.Env, e *Errand) {
+func (t *table) takeReceipts(env *actor.Env, e *Request) {
 	again := actor.Instant(0)
 	if e.Time > 0 {
 		again = env.Now + e.Time
@@ -291,8 +291,8 @@ func (t *table) takeReceipts(env *actor.Env, e *Errand) {
 	}
 }
 
-// tryPatient answers an errand unless that is better after more reading, and says whether it has.
-func (t *table) tryPatient(env *actor.Env, e *Errand) bool {
+// tryPatient answers a request unless that is better after more reading, and says whether it has.
+func (t *table) tryPatient(env *actor.Env, e *Request) bool {
 	ready, _ := t.g.Ready()
 	enough := e.Op == wire.OpDeal && ready >= e.Count || t.hasReadAhead()
 	if !enough && env.Now-e.came < patience {
@@ -302,7 +302,7 @@ func (t *table) tryPatient(env *actor.Env, e *Errand) bool {
 	case e.Op == wire.OpState:
 		t.describe(env, e)
 	case e.Op == wire.OpDeal && ready > 0:
-		w := group.Wish{Holder: e.Holder, Consumer: e.Consumer, Count: e.Count, Bytes: e.Bytes, First: e.First}
+		w := group.Demand{Holder: e.Holder, Consumer: e.Consumer, Count: e.Count, Bytes: e.Bytes, First: e.First}
 		e.Answer.Dealt, e.Answer.Alone = t.g.Deal(w, env.Now)
 		env.Hooks.Observe(&Dealing{Bucket: t.o.Bucket, Group: t.id, Dealt: e.Answer.Dealt})
 		t.woken = max(t.woken-1, 0)
@@ -317,7 +317,7 @@ func (t *table) tryPatient(env *actor.Env, e *Errand) bool {
 // wake answers watches: those whose time is up, and no more of the others than there are streams for.
 func (t *table) wake(env *actor.Env) {
 	ready, streams := t.g.Ready()
-	t.watches = t.end(env, t.watches, func(e *Errand) bool {
+	t.watches = t.end(env, t.watches, func(e *Request) bool {
 		if t.woken < streams {
 			e.Answer.Count = uint64(ready)
 			t.woken++

@@ -67,7 +67,7 @@ func (g delegate) learn(n *memberlist.Node, gone bool) {
 		return
 	}
 	d.known[node.name()] = node
-	d.forget(node.Index)
+	d.dropEarlierLives(node.Index)
 	signal(d.changed)
 	if gone {
 		signal(d.lost)
@@ -77,9 +77,9 @@ func (g delegate) learn(n *memberlist.Node, gone bool) {
 // goneMax is how many nodes that are gone are remembered for each index.
 const goneMax = 2
 
-// forget drops earlier lives of nodes that have claimed an index, and those that are gone, but for
+// dropEarlierLives drops earlier lives of nodes that have claimed an index, and those that are gone, but for
 // the last ones. The caller holds mu.
-func (d *Directory) forget(index uint32) {
+func (d *Directory) dropEarlierLives(index uint32) {
 	var claims []Node
 	for _, n := range d.known {
 		if n.Index == index {

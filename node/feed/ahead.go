@@ -15,7 +15,7 @@ type ahead struct {
 	places []segment.Position // where the next events are, as far as they were looked up
 	passed int                // how many of places the subscriber has got
 	lost   error              // why the next event is lost, or may be; nil if places has it
-	// at is the place of the next event; with lost, the end of the damage, or the zero Place if nobody knows that.
+	// at is the place of the next event; with lost, the end of the corruption, or the zero Place if nobody knows that.
 	at event.Place
 
 	sequences []uint64 // of places, if they are candidates; else empty
@@ -60,7 +60,7 @@ func (f *Feed) lookAhead(sub *Subscriber, a *ahead) bool {
 	if s.next >= next {
 		if unknown != nil && !(s.latest && f.mayHaveLost(s.partition)) {
 			a.lost = unknown
-			a.at = f.endOfDamage(sub, unknown)
+			a.at = f.endOfCorruption(sub, unknown)
 		}
 		return a.lost != nil
 	}
@@ -74,15 +74,16 @@ func (f *Feed) lookAhead(sub *Subscriber, a *ahead) bool {
 	if len(a.places) > 0 {
 		a.lost, a.at = nil, a.places[0].Place(0) // events that come before a lost one can be read
 	} else if a.lost != nil {
-		a.at = f.endOfDamage(sub, a.lost)
+		a.at = f.endOfCorruption(sub, a.lost)
 	} else {
 		panic(fmt.Sprintf("feed: the index knows of %d events of a source and not where number %d is", next, s.next))
 	}
 	return true
 }
 
-// endOfDamage returns the place behind the lost events that an error is about, or the zero Place for any other error.
-func (f *Feed) endOfDamage(sub *Subscriber, lost error) event.Place {
+// endOfCorruption returns the place behind the lost events that an error is about, or the zero Place for any other
+// error.
+func (f *Feed) endOfCorruption(sub *Subscriber, lost error) event.Place {
 	if sub.at == nil {
 		return event.Place{}
 	}

@@ -33,7 +33,7 @@ func (f *Feed) beginBehind(want *Subscription) (err error) {
 func (f *Feed) firstBehind(src event.Source, at event.Place, atEnd bool) (uint64, error) {
 	lo := uint64(0)
 	hi, lost := f.NextNumber(src)
-	if _, inHole := f.log.Behind(lost, at); lost != nil && !inHole && src.Stream != nil {
+	if _, inCorruptRange := f.log.Behind(lost, at); lost != nil && !inCorruptRange && src.Stream != nil {
 		return 0, lost // nobody knows how many events it has
 	}
 	switch {
@@ -46,8 +46,8 @@ func (f *Feed) firstBehind(src event.Source, at event.Place, atEnd bool) (uint64
 	isBehind := func(n uint64) (bool, error) {
 		found, err := f.positionsOf(room[:0], src, n, n, 1)
 		if len(found) == 0 {
-			end, inHole := f.log.Behind(err, at)
-			if inHole {
+			end, inCorruptRange := f.log.Behind(err, at)
+			if inCorruptRange {
 				err = nil
 			}
 			return end.Compare(at) > 0, err
@@ -81,9 +81,9 @@ func (f *Feed) firstBehind(src event.Source, at event.Place, atEnd bool) (uint64
 	return lo, nil
 }
 
-// nothingLost says whether all damage that may have taken events of a source comes before a place.
+// nothingLost says whether all corruption that may have taken events of a source comes before a place.
 func (f *Feed) nothingLost(src event.Source, at event.Place) bool {
 	_, lost := f.NextNumber(src)
-	end, inHole := f.log.Behind(lost, at)
-	return lost == nil || inHole && end.Compare(at) <= 0
+	end, inCorruptRange := f.log.Behind(lost, at)
+	return lost == nil || inCorruptRange && end.Compare(at) <= 0
 }

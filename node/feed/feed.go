@@ -25,7 +25,7 @@ type Log interface {
 	// place has read another log.
 	End() event.Place
 	CheckPlace(p event.Place) error
-	// Stored is the latest stamp in the log, 0 if there is none: then nothing is deleted.
+	// Stored is the latest commit time in the log, 0 if there is none: then nothing is deleted.
 	Stored() int64
 	// Before is the place behind the events that are older than a time in milliseconds.
 	Before(millis int64) (event.Place, error)
@@ -33,10 +33,10 @@ type Log interface {
 	// false if the error is about something else.
 	Behind(lost error, reader event.Place) (event.Place, bool)
 
-	// Hole is the damage that cost partition p events, or may have: it takes no
+	// CorruptRange is the corruption that cost partition p events, or may have: it takes no
 	// appends then, since a sequence, a version or the id of a retry may be lost.
 	// atEnd says that events may be missing after the last known one.
-	Hole(p event.PartitionID) (damage error, atEnd bool)
+	CorruptRange(p event.PartitionID) (corruption error, atEnd bool)
 	// NextSequence is the sequence that the next event of p gets, of applied
 	// entries.
 	NextSequence(p event.PartitionID) event.Sequence
@@ -75,7 +75,7 @@ type Log interface {
 // then.
 type Feed struct {
 	log     Log
-	damaged func(env *actor.Env, found error) // is told of lost events that a subscriber comes upon
+	corrupt func(env *actor.Env, found error) // is told of lost events that a subscriber comes upon
 
 	subscribers map[actor.ID]*Subscriber // the newest of each session; Subscriber.next leads to the others
 	watches     watches
@@ -85,8 +85,8 @@ type Feed struct {
 	applied int64 // a tick of the node's clock by which all applied entries were committed
 	current currency
 
-	lookups     int   // in the index, that are left for the request or the commit that is being served
-	indexDamage error // that a search has found, until damaged is told
+	lookups         int   // in the index, that are left for the request or the commit that is being served
+	indexCorruption error // that a search has found, until corrupt is told
 
 	woken  []*Subscriber      // scratch of Wake, empty outside of it
 	span   []segment.Position // scratch of locateCandidates
@@ -95,9 +95,9 @@ type Feed struct {
 
 // New returns a Feed without subscribers. Of memory, in bytes, half is for the latest events and half for those that
 // are located for subscribers; 0 is no limit.
-func New(log Log, memory int64, damaged func(env *actor.Env, found error)) *Feed {
+func New(log Log, memory int64, corrupt func(env *actor.Env, found error)) *Feed {
 	half := int(min(cmp.Or(memory/2, math.MaxInt32), math.MaxInt32))
-	f := &Feed{log: log, damaged: damaged, subscribers: make(map[actor.ID]*Subscriber), locatable: half / locatedBytes}
+	f := &Feed{log: log, corrupt: corrupt, subscribers: make(map[actor.ID]*Subscriber), locatable: half / locatedBytes}
 	f.recent.limit = min(half, recentMax)
 	f.watches.init()
 	return f

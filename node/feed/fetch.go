@@ -127,14 +127,14 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 			if q.Broken = len(q.Events) > 0; q.Broken {
 				break
 			}
-			// The lost event may have been mended since: then it has its place among the others, or there was none.
+			// The lost event may have been repaired since: then it has its place among the others, or there was none.
 			if !f.lookAhead(sub, first) {
 				f.watchFirst(sub)
 				continue
 			}
 			if q.Err = first.lost; q.Err != nil {
 				q.Behind = first.at
-				f.damaged(env, q.Err)
+				f.corrupt(env, q.Err)
 				break
 			}
 			heap.Fix(&sub.ready, 0)
@@ -142,9 +142,9 @@ func (f *Feed) fill(env *actor.Env, sub *Subscriber, q *Fetch) bool {
 		}
 		q.Events = append(q.Events, f.goOn(sub))
 	}
-	if err := f.indexDamage; err != nil {
-		f.indexDamage = nil
-		f.damaged(env, err)
+	if err := f.indexCorruption; err != nil {
+		f.indexCorruption = nil
+		f.corrupt(env, err)
 	}
 	sub.located = int32(len(q.Events))
 	f.locatable -= len(q.Events)

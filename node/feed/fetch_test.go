@@ -9,19 +9,21 @@ import (
 	"sierradb/core/segment"
 )
 
-// partitionLog is a log whose partitions all have the same events, and maybe damage behind them. Nobody asks it for
+// partitionLog is a log whose partitions all have the same events, and maybe corruption behind them. Nobody asks it for
 // streams.
 type partitionLog struct {
 	Log
-	next event.Sequence
-	hole error
+	next         event.Sequence
+	corruptRange error
 }
 
 func (l *partitionLog) Stored() int64 { return 0 }
 
-func (l *partitionLog) IsWhole() bool                                 { return l.hole == nil }
+func (l *partitionLog) IsWhole() bool                                 { return l.corruptRange == nil }
 func (l *partitionLog) Behind(error, event.Place) (event.Place, bool) { return event.Place{}, false }
-func (l *partitionLog) Hole(event.PartitionID) (error, bool)          { return l.hole, l.hole != nil }
+func (l *partitionLog) CorruptRange(event.PartitionID) (error, bool) {
+	return l.corruptRange, l.corruptRange != nil
+}
 func (l *partitionLog) NextSequence(event.PartitionID) event.Sequence { return l.next }
 
 var someSegment = segment.NewReader(nil, "", 1, 0)
@@ -53,13 +55,13 @@ func subscribe(t *testing.T, log Log, env *actor.Env, partitions ...event.Partit
 // TestFetch_NothingWasLost: events may be lost behind the last one when somebody subscribes, and before he asks for
 // more it turns out that there were none.
 func TestFetch_NothingWasLost(t *testing.T) {
-	log, env := &partitionLog{hole: errors.New("damaged")}, &actor.Env{Hooks: actor.NoHooks{}}
+	log, env := &partitionLog{corruptRange: errors.New("damaged")}, &actor.Env{Hooks: actor.NoHooks{}}
 	f, sub := subscribe(t, log, env, 1, 2)
 	q := &Fetch{Subscriber: sub, Limit: 10}
 	if f.Fetch(env, q, nil); len(env.Out.Tells) != 1 || q.Err == nil {
 		t.Fatalf("with a hole: %+v", q)
 	}
-	log.hole = nil
+	log.corruptRange = nil
 	if f.Fetch(env, q, nil); len(env.Out.Tells) != 1 {
 		t.Errorf("with nothing to tell: %+v", q)
 	}
@@ -70,7 +72,7 @@ func TestFetch_NothingWasLost(t *testing.T) {
 
 // TestFetch_BeforeALostEvent: whoever gets the events before one that is lost hears that they are not all.
 func TestFetch_BeforeALostEvent(t *testing.T) {
-	log, env := &partitionLog{hole: errors.New("damaged"), next: 1}, &actor.Env{Hooks: actor.NoHooks{}}
+	log, env := &partitionLog{corruptRange: errors.New("damaged"), next: 1}, &actor.Env{Hooks: actor.NoHooks{}}
 	f, sub := subscribe(t, log, env, 1)
 	q := &Fetch{Subscriber: sub, Limit: 10}
 	if f.Fetch(env, q, nil); len(q.Events) != 1 || q.Err != nil || !q.Broken {

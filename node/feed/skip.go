@@ -51,7 +51,7 @@ func termsOf(f *event.Filter) int {
 // the next events have to be read one by one.
 func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int) bool {
 	s := &sub.sources[a.source]
-	// In a log with a hole, a subscriber has to come upon each lost event.
+	// In a log with a corrupt range, a subscriber has to come upon each lost event.
 	if sub.filter == nil || s.stream != nil || s.next < s.scanTo || !f.log.IsWhole() {
 		return false
 	}
@@ -85,8 +85,8 @@ func (f *Feed) locateCandidates(sub *Subscriber, a *ahead, end uint64, limit int
 		rest = rest[n:]
 	}
 	if clear(f.span); err != nil { // the events may be readable all the same
-		if errors.Is(err, event.ErrDamaged) {
-			f.indexDamage = err
+		if errors.Is(err, event.ErrCorrupt) {
+			f.indexCorruption = err
 		}
 		clear(a.places)
 		a.places, s.scanTo = a.places[:0], s.next+scannedEach*lookupsMax

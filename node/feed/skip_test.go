@@ -32,8 +32,8 @@ func (l *searchedLog) Candidates(
 }
 
 // fetchAll returns the sequences that a subscriber with a filter gets, and the most lookups that one answer has taken.
-func fetchAll(t *testing.T, log *searchedLog, damaged func(*actor.Env, error)) (got []uint64, most int) {
-	env, f := &actor.Env{Hooks: actor.NoHooks{}}, New(log, 0, damaged)
+func fetchAll(t *testing.T, log *searchedLog, corrupt func(*actor.Env, error)) (got []uint64, most int) {
+	env, f := &actor.Env{Hooks: actor.NoHooks{}}, New(log, 0, corrupt)
 	want := &Subscription{Sources: make([]event.Source, 1), Next: make([]uint64, 1), Filter: new(event.Filter)}
 	sub, err := f.Subscribe(env, actor.ID{}, want)
 	if err != nil {
@@ -77,8 +77,8 @@ func TestSkip_SlowSearchGivesWayToAScan(t *testing.T) {
 	}
 }
 
-func TestSkip_DamagedIndexIsReportedAndScanned(t *testing.T) {
-	log, reports := &searchedLog{partitionLog: partitionLog{next: 1000}, err: &event.DamageError{}}, 0
+func TestSkip_CorruptIndexIsReportedAndScanned(t *testing.T) {
+	log, reports := &searchedLog{partitionLog: partitionLog{next: 1000}, err: &event.CorruptionError{}}, 0
 	if got, _ := fetchAll(t, log, func(*actor.Env, error) { reports++ }); len(got) != 1000 || reports != 1 {
 		t.Errorf("%d events and %d reports", len(got), reports)
 	}

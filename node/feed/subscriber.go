@@ -27,7 +27,7 @@ type Subscriber struct {
 	prev, next *Subscriber // of the same session
 	sources    []subscribedSource
 	filter     *event.Filter // see skip.go
-	at         *event.Place  // in a log with holes: where the subscriber is, or began; else nil
+	at         *event.Place  // in a log with corrupt ranges: where the subscriber is, or began; else nil
 	ready      aheadHeap     // sources that have events
 	fetch      *Fetch        // the one that waits for events, nil if there is none
 	located    int32         // events of its last answer, which count in Feed.locatable
@@ -43,7 +43,7 @@ type subscribedSource struct {
 	scanTo    uint64           // the events below it are not searched for candidates
 	partition event.PartitionID
 	watched   bool // the source waits for a commit; else it is in Subscriber.ready
-	latest    bool // only new events were asked for, and damage has taken none of those
+	latest    bool // only new events were asked for, and corruption has taken none of those
 }
 
 func (s *subscribedSource) source() event.Source {
@@ -128,8 +128,8 @@ func (f *Feed) NextNumber(src event.Source) (next uint64, lost error) {
 		version, err := f.log.NextVersion(src.Partition, *src.Stream)
 		return uint64(version), err
 	}
-	if hole, atEnd := f.log.Hole(src.Partition); atEnd {
-		lost = hole
+	if corrupt, atEnd := f.log.CorruptRange(src.Partition); atEnd {
+		lost = corrupt
 	}
 	return uint64(f.log.NextSequence(src.Partition)), lost
 }
@@ -148,10 +148,10 @@ func (f *Feed) firstNumber(src event.Source) (uint64, error) {
 	return uint64(first), err
 }
 
-// mayHaveLost says whether events of a partition are lost in damage, or may be.
+// mayHaveLost says whether events of a partition are lost in corruption, or may be.
 func (f *Feed) mayHaveLost(p event.PartitionID) bool {
-	hole, _ := f.log.Hole(p)
-	return hole != nil
+	corrupt, _ := f.log.CorruptRange(p)
+	return corrupt != nil
 }
 
 // Fed says whether a Feed has made the subscriber, and has not dropped it.

@@ -79,7 +79,7 @@ func (f *Founder) admit(env *actor.Env, from int, m *message) {
 // one, Raft brings deleted events at their full size. Programs that read the store's format also read a map.
 func (f *Founder) mayCreateMap(env *actor.Env, node int, m *message) bool {
 	nodes := f.settings.Nodes
-	return f.store.Stamped() && f.mapless[node] != m.Asking &&
+	return f.store.HasCommitTimes() && f.mapless[node] != m.Asking &&
 		len(env.Peers) >= nodes && env.Peers.Of(nodes).Read(wire.Ticking)
 }
 

@@ -155,7 +155,7 @@ func TestFounder_Admits(t *testing.T) {
 	deleting := func(noQuorum bool, speak ...uint8) *town {
 		w := three(1)
 		for _, p := range w.processes {
-			w.noQuorum, p.store.stamped, p.env.Peers = noQuorum, true, speak
+			w.noQuorum, p.store.hasCommitTimes, p.env.Peers = noQuorum, true, speak
 		}
 		return w
 	}

@@ -52,8 +52,8 @@ type Store interface {
 	Found(w Welcome) error
 	// Map returns the node's newest map, nil while the cluster has none.
 	Map() *placement.Map
-	// Stamped reports whether the database has format 3 or later.
-	Stamped() bool
+	// HasCommitTimes reports whether the database has format 3 or later.
+	HasCommitTimes() bool
 	// Joined reports whether a node had joined the cluster after its founding when this process started.
 	Joined(node int) bool
 	// SetFormed records, durably, that all nodes have stored the founding.

@@ -51,7 +51,7 @@ type Event struct {
 	*event.Event
 	Place  event.Place
 	Size   int   // of its transaction, in bytes
-	Stored int64 // the stamp of that, 0 if it has none
+	Stored int64 // the commit time of that, 0 if it has none
 }
 
 // Bare returns the event with no more than the group keeps of it, in memory of its own.

@@ -43,7 +43,7 @@ func (w *world) event(s event.Sequence) group.Event {
 	return group.Event{Event: &w.log[s], Place: event.Place{Segment: 1, Offset: 8 * int64(s+1), CRC: uint32(s)}, Size: 1}
 }
 
-// feed does what a dealer does between two asks.
+// feed does what a coordinator does between two asks.
 func (w *world) feed() {
 	w.g.Expire(w.now)
 	for want, ok := w.g.Hungry(); ok; want, ok = w.g.Hungry() {
@@ -68,7 +68,7 @@ func (w *world) feed() {
 }
 
 func (w *world) deal(t *rapid.T, holder uint64, count int) (got []*receipt) {
-	dealt, alone := w.g.Deal(group.Wish{Holder: holder, Count: count, Bytes: 100, First: true}, w.now)
+	dealt, alone := w.g.Deal(group.Demand{Holder: holder, Count: count, Bytes: 100, First: true}, w.now)
 	if len(dealt) > count || alone && len(dealt) != 1 {
 		t.Fatalf("%d events for a count of %d, alone: %v", len(dealt), count, alone)
 	}
@@ -306,7 +306,7 @@ func offered(window, tries int, streams string) *world {
 func (w *world) next(t *testing.T, count int, want ...event.Sequence) []event.Dealt {
 	t.Helper()
 	w.feed()
-	dealt, _ := w.g.Deal(group.Wish{Count: count, Bytes: 100, First: true}, w.now)
+	dealt, _ := w.g.Deal(group.Demand{Count: count, Bytes: 100, First: true}, w.now)
 	if !slices.EqualFunc(dealt, want, func(d event.Dealt, s event.Sequence) bool { return d.Sequence == s }) {
 		t.Fatalf("dealt %+v, expected sequences %v", dealt, want)
 	}

@@ -7,8 +7,8 @@ import (
 	"sierradb/core/event"
 )
 
-// Wish is what a consumer asks for.
-type Wish struct {
+// Demand is what a consumer asks for.
+type Demand struct {
 	Holder   uint64 // its connection
 	Consumer string
 	Count    int
@@ -18,7 +18,7 @@ type Wish struct {
 
 // Deal hands out events, those of the oldest streams first. alone says that the consumer must not get others with them,
 // see isSingle.
-func (g *Group) Deal(w Wish, now actor.Instant) (dealt []event.Dealt, alone bool) {
+func (g *Group) Deal(w Demand, now actor.Instant) (dealt []event.Dealt, alone bool) {
 	if g.o.Lease++; g.o.Lease == 0 {
 		g.o.Lease++
 	}

@@ -74,8 +74,8 @@ func (g *Group) park(it *item, cause event.Cause, reason string) {
 	p.recent = append(p.recent[max(len(p.recent)+1-RecentMax, 0):], it.Ref)
 }
 
-// Forgotten returns the numbers of the records that a resumed group wants to Remember.
-func (g *Group) Forgotten() Span {
+// MissingRecords returns the numbers of the records that a resumed group wants to Remember.
+func (g *Group) MissingRecords() Span {
 	p := &g.parking
 	to := p.end() - uint64(len(p.recent))
 	return Span{min(max(p.replayTo, p.end()-min(p.end(), RecentMax)), to), to}

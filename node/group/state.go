@@ -57,7 +57,7 @@ func (g *Group) Through() event.Place {
 }
 
 // State says how far the group is with the events that it was offered. age returns how many milliseconds ago an event
-// was stored that has a place and a stamp.
+// was stored that has a place and a commit time.
 func (g *Group) State(age func(event.Place, int64) int64) event.GroupState {
 	p := &g.parking
 	st := event.GroupState{Lag: p.removed.others(p.replayed, p.replayTo), Parked: p.count(), Missed: g.missed + g.skipped}

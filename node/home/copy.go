@@ -11,8 +11,8 @@ import (
 // How the node's copy comes and goes. The map says when one is made. It never says when one is deleted, since it may be
 // old, and the others may not have caught up: only the bucket's leader does, once its log has let the copy go.
 
-// copyState is what a home has under way with its copy.
-type copyState struct {
+// replicaState is what a home has under way with its copy.
+type replicaState struct {
 	removed  bool   // the leader has said so
 	dropping bool   // the indexer deletes it
 	renewed  bool   // the indexer gives it a new id instead, or has done so
@@ -41,33 +41,35 @@ func NewReplica(store *core.Store, o replica.Options) (*replica.Replica, error) 
 	if err != nil {
 		return nil, err
 	}
-	c := store.Copy(o.Bucket)
+	c := store.Replica(o.Bucket)
 	o.ID, o.Sole = c.ID, !c.Shared
-	o.SetSole = func(sole bool) error { return store.SaveCopy(o.Bucket, core.Copy{ID: c.ID, Shared: !sole}) }
+	o.SetSole = func(sole bool) error { return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: c.ID, Shared: !sole}) }
 	if c.Unconfirmed {
-		o.Confirm = func() error { return store.SaveCopy(o.Bucket, core.Copy{ID: c.ID, Filling: true, Shared: true}) }
+		o.Confirm = func() error {
+			return store.SaveReplica(o.Bucket, core.ReplicaInfo{ID: c.ID, Filling: true, Shared: true})
+		}
 	}
 	return replica.New(log, o)
 }
 
-func (h *Home) hasCopy() bool { return h.replica != nil || h.broken != nil }
+func (h *Gateway) hasReplica() bool { return h.replica != nil || h.broken != nil }
 
-func (h *Home) isHome() bool { return h.o.Map.IsHome(int(h.o.Bucket), int(h.o.Node)) }
+func (h *Gateway) isAssigned() bool { return h.o.Map.IsHome(int(h.o.Bucket), int(h.o.Node)) }
 
-// copyNeedsTicks says whether anything may have to be done about the copy.
-func (h *Home) copyNeedsTicks() bool {
-	return h.o.Map.Known() && !h.copy.stopping &&
-		(h.replica == nil || !h.isHome() || !h.replica.KnowsLeader() || h.copy.removed ||
-			h.store.Copy(h.o.Bucket).Filling)
+// replicaNeedsTicks says whether anything may have to be done about the copy.
+func (h *Gateway) replicaNeedsTicks() bool {
+	return h.o.Map.Known() && !h.local.stopping &&
+		(h.replica == nil || !h.isAssigned() || !h.replica.KnowsLeader() || h.local.removed ||
+			h.store.Replica(h.o.Bucket).Filling)
 }
 
-// tickCopy does what is next.
-func (h *Home) tickCopy(env *actor.Env) {
-	c := &h.copy
+// tickReplica does what is next.
+func (h *Gateway) tickReplica(env *actor.Env) {
+	c := &h.local
 	switch c.pause = max(0, c.pause-1); {
-	case !h.o.Map.Known() || c.stopping || c.dropping || h.mending:
+	case !h.o.Map.Known() || c.stopping || c.dropping || h.repairing:
 	case c.transfer.running:
-		if !h.isHome() || h.isRemoved() {
+		if !h.isAssigned() || h.isRemoved() {
 			h.cancelTransfer(env)
 		}
 	case h.isRemoved():
@@ -78,14 +80,14 @@ func (h *Home) tickCopy(env *actor.Env) {
 		h.drop(env)
 	case h.replica != nil && h.replica.Refuted():
 		h.dropRefuted(env)
-	case h.hasCopy():
+	case h.hasReplica():
 		h.askToLeave(env)
 		h.noteFilled()
 	case c.pause > 0:
 	case c.renewed:
 		h.resume(env)
-	case h.isHome():
-		h.beginCopy(env)
+	case h.isAssigned():
+		h.beginReplica(env)
 	case c.litter:
 		c.transfer = transferState{}
 		h.drop(env)
@@ -95,59 +97,59 @@ func (h *Home) tickCopy(env *actor.Env) {
 	}
 }
 
-// makeCopy begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
-func (h *Home) makeCopy(env *actor.Env) {
-	h.copy.clean, h.copy.transfer = false, transferState{}
-	err := h.store.MakeCopy(h.o.Bucket, core.NewRaftID(env.Rand))
+// makeReplica begins an empty copy, under an id that nobody ever had. Its replica asks the others to join.
+func (h *Gateway) makeReplica(env *actor.Env) {
+	h.local.clean, h.local.transfer = false, transferState{}
+	err := h.store.MakeReplica(h.o.Bucket, core.NewRaftID(env.Rand))
 	if err == nil {
 		h.replica, err = NewReplica(h.store, h.o)
 	}
-	if h.copy.litter = err != nil; h.copy.litter {
-		h.copy.pause = failedTicks
-		env.Hooks.Observe(&event.CopyFailed{Bucket: h.o.Bucket, Err: err})
+	if h.local.litter = err != nil; h.local.litter {
+		h.local.pause = failedTicks
+		env.Hooks.Observe(&event.ReplicaFailed{Bucket: h.o.Bucket, Err: err})
 		return
 	}
 	h.replica.Step(env, &actor.Event{Kind: actor.Start})
 }
 
 // noteFilled stores that the copy has caught up, so that backups take it. After an error that is tried again.
-func (h *Home) noteFilled() {
-	if c := h.store.Copy(h.o.Bucket); c.Filling && h.copy.pause == 0 && h.replica != nil && h.replica.IsMember() {
-		if c.Filling = false; h.store.SaveCopy(h.o.Bucket, c) != nil {
-			h.copy.pause = failedTicks
+func (h *Gateway) noteFilled() {
+	if c := h.store.Replica(h.o.Bucket); c.Filling && h.local.pause == 0 && h.replica != nil && h.replica.IsMember() {
+		if c.Filling = false; h.store.SaveReplica(h.o.Bucket, c) != nil {
+			h.local.pause = failedTicks
 		}
 	}
 }
 
 // askToLeave asks whether the copy is still a member, if the map or the leader's silence gives cause to doubt that. All
 // nodes are asked: those that its own log names may be long gone.
-func (h *Home) askToLeave(env *actor.Env) {
-	if h.isHome() && h.replica != nil && h.replica.KnowsLeader() {
+func (h *Gateway) askToLeave(env *actor.Env) {
+	if h.isAssigned() && h.replica != nil && h.replica.KnowsLeader() {
 		return
 	}
-	m := wire.Leave{Replica: h.store.Copy(h.o.Bucket).ID, Ready: !h.isHome() && h.away}
+	m := wire.Leave{Replica: h.store.Replica(h.o.Bucket).ID, Ready: !h.isAssigned() && h.away}
 	if h.replica != nil {
 		h.replica.Waiting(func(actor.ID, bool) { m.Ready = false })
 	}
-	if h.ticks%askTicks == 0 || m.Ready && !h.copy.ready {
+	if h.ticks%askTicks == 0 || m.Ready && !h.local.ready {
 		for node := range h.o.Others() {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: m.Encode(), Since: wire.Placing})
 		}
 	}
-	h.copy.ready = m.Ready
+	h.local.ready = m.Ready
 }
 
-// receiveForCopy takes what others say about the node's copy. It returns true if the message is for the replica.
-func (h *Home) receiveForCopy(env *actor.Env, node uint32, body []byte) bool {
+// receiveForReplica takes what others say about the node's copy. It returns true if the message is for the replica.
+func (h *Gateway) receiveForReplica(env *actor.Env, node uint32, body []byte) bool {
 	switch {
 	case h.o.Map == nil:
 	case body[0] == wire.KindRemoved:
 		m, err := wire.DecodeRemoved(body[1:])
-		if err == nil && h.hasCopy() && !h.mending && m.Replica == h.store.Copy(h.o.Bucket).ID {
-			h.copy.removed = true
+		if err == nil && h.hasReplica() && !h.repairing && m.Replica == h.store.Replica(h.o.Bucket).ID {
+			h.local.removed = true
 		}
 		return false
-	case body[0] == wire.KindAskVotes && !h.hasCopy():
+	case body[0] == wire.KindAskVotes && !h.hasReplica():
 		if m, err := wire.DecodeAskVotes(body[1:]); err == nil {
 			env.Send(actor.Send{Node: node, To: env.Self, Body: wire.Join{Nonce: m.Nonce}.Encode()})
 		}
@@ -156,32 +158,32 @@ func (h *Home) receiveForCopy(env *actor.Env, node uint32, body []byte) bool {
 }
 
 // drop ends the replica, and has the indexer delete the copy. One that the node should have keeps its log, and joins
-// anew under another id: after the loss of a majority it may be the only one beside the leader's, which may be damaged.
-func (h *Home) drop(env *actor.Env) {
+// anew under another id: after the loss of a majority it may be the only one beside the leader's, which may be corrupt.
+func (h *Gateway) drop(env *actor.Env) {
 	store, b := h.store, h.o.Bucket
-	work := func() error { return store.DropCopy(b) }
+	work := func() error { return store.DropReplica(b) }
 	if h.replica != nil {
 		if h.replica.Syncs() {
 			return
 		}
-		if h.copy.renewed = h.isHome() && !h.replica.Halted() && !h.replica.Refuted(); h.copy.renewed {
+		if h.local.renewed = h.isAssigned() && !h.replica.Halted() && !h.replica.Refuted(); h.local.renewed {
 			id := core.NewRaftID(env.Rand)
-			work = func() error { return store.RenewCopy(b, id) }
+			work = func() error { return store.RenewReplica(b, id) }
 		}
 		h.replica.Retire(env)
 		h.replica.Feed().Close()
 	}
-	h.replica, h.broken, h.copy.dropping, h.copy.ready = nil, nil, true, false
+	h.replica, h.broken, h.local.dropping, h.local.ready = nil, nil, true, false
 	env.Tell(replica.IndexerID(b), actor.Event{Kind: replica.Discard, Body: work})
 }
 
-func (h *Home) discarded(env *actor.Env, err error) {
-	c := &h.copy
+func (h *Gateway) discarded(env *actor.Env, err error) {
+	c := &h.local
 	if c.removed {
 		c.pause = retiredTicks
 	}
 	if c.removed && !c.renewed {
-		env.Hooks.Observe(&event.CopyDropped{Bucket: h.o.Bucket, Err: err})
+		env.Hooks.Observe(&event.ReplicaDropped{Bucket: h.o.Bucket, Err: err})
 	}
 	if c.removed, c.dropping, c.litter = false, false, err != nil && !c.renewed; c.litter {
 		c.pause = failedTicks
@@ -189,21 +191,21 @@ func (h *Home) discarded(env *actor.Env, err error) {
 }
 
 // resume puts the replica of a renewed copy to work. If its log is not whole, the copy is deleted after all.
-func (h *Home) resume(env *actor.Env) {
-	h.copy.renewed = false
+func (h *Gateway) resume(env *actor.Env) {
+	h.local.renewed = false
 	log, err := h.store.Bucket(h.o.Bucket)
 	if err == nil && log.IsWhole() && log.Frozen() == nil {
 		h.replica, _ = NewReplica(h.store, h.o)
 	}
-	if h.copy.removed = h.replica == nil; !h.copy.removed {
+	if h.local.removed = h.replica == nil; !h.local.removed {
 		env.Hooks.Sometimes("home: a copy joins anew with its log")
 		h.replica.Step(env, &actor.Event{Kind: actor.Start})
 	}
 }
 
-// arrived puts the replica of a mended copy to work.
-func (h *Home) arrived(env *actor.Env, ev *actor.Event) {
-	if h.mending, h.broken = false, ev.Err; ev.Err != nil {
+// arrived puts the replica of a repaired copy to work.
+func (h *Gateway) arrived(env *actor.Env, ev *actor.Event) {
+	if h.repairing, h.broken = false, ev.Err; ev.Err != nil {
 		return
 	}
 	h.replica = ev.Body.(*replica.Replica)
@@ -215,7 +217,7 @@ func (h *Home) arrived(env *actor.Env, ev *actor.Event) {
 }
 
 // remap goes by the node's newest map.
-func (h *Home) remap(env *actor.Env) {
+func (h *Gateway) remap(env *actor.Env) {
 	if h.o.Map = h.maps.Get(); h.replica != nil {
 		h.replica.Step(env, &actor.Event{Kind: replica.Remap, Body: h.o.Map})
 	}

@@ -3,7 +3,7 @@
 //
 // Behind it stands a replica, or a relay for appends and a reader for reads, which go to other nodes. A [Home] uses
 // its replica while that does its part, and else the others: when the node has no copy, or one that is still filling,
-// halted, out of space or being mended. Sessions don't notice a change of sides. Their appends wait until the earlier
+// halted, out of space or being repaired. Sessions don't notice a change of sides. Their appends wait until the earlier
 // ones have their answers, and their subscribers are told to subscribe anew.
 //
 // A Home also makes the node's copy when the map says so, and deletes it when the bucket's leader says so (copy.go).
@@ -20,20 +20,20 @@ import (
 	"sierradb/node/wire"
 )
 
-// Arrived is the event that ends the mending of a copy. Body is its *replica.Replica, or Err says why there is none.
+// Arrived is the event that ends the repairing of a copy. Body is its *replica.Replica, or Err says why there is none.
 const Arrived actor.Kind = 88
 
-// Unanswered says that the mending of a copy waits for other nodes. Body is a MendingWait.
+// Unanswered says that the repairing of a copy waits for other nodes. Body is a RepairingWait.
 const Unanswered actor.Kind = 87
 
-// MendingWait says why a copy is not mended yet.
-type MendingWait struct {
+// RepairingWait says why a copy is not repaired yet.
+type RepairingWait struct {
 	Silent []int // the nodes that have not answered
 	Lacks  bool  // those that have answered don't have what the copy needs to take part
 }
 
-// Home is the actor. It has the id replica.ID.
-type Home struct {
+// Gateway is the actor. It has the id replica.ID.
+type Gateway struct {
 	o     replica.Options // with the newest map
 	store *core.Store
 	maps  *placement.Current
@@ -41,11 +41,11 @@ type Home struct {
 	// The node's copy. With neither a replica nor a reason against one, there is none.
 	replica      *replica.Replica
 	broken       error // why the copy has no replica
-	mending      bool  // somebody else uses its files until Arrived
-	wait         MendingWait
+	repairing    bool  // somebody else uses its files until Arrived
+	wait         RepairingWait
 	lossAccepted bool // an operator has ended that wait, and with it that of the replica to come
 	since        actor.Instant
-	copy         copyState
+	local        replicaState
 
 	relay  *replica.Relay // nil, like reader, until other nodes are needed
 	reader *remote.Reader
@@ -60,18 +60,18 @@ const (
 	tickToken = 3 // the replica has the lower ones
 )
 
-// New returns the home of a bucket, with the replica of the store's copy if that can be used. With mending it waits for
-// Arrived instead.
-func New(store *core.Store, maps *placement.Current, o replica.Options, mending bool) (*Home, error) {
-	h := &Home{o: o, store: store, maps: maps, mending: mending}
+// New returns the home of a bucket, with the replica of the store's copy if that can be used. With repairing it waits
+// for Arrived instead.
+func New(store *core.Store, maps *placement.Current, o replica.Options, repairing bool) (*Gateway, error) {
+	h := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
 	switch _, err := store.Bucket(o.Bucket); {
-	case mending:
-		h.broken = beingMended(o.Bucket)
+	case repairing:
+		h.broken = beingRepaired(o.Bucket)
 	case err == nil:
 		h.replica, err = NewReplica(store, o)
 		return h, err
-	case err == core.ErrNoCopy:
-		h.copy.litter = true
+	case err == core.ErrNoReplica:
+		h.local.litter = true
 	default:
 		h.broken = NotServed(o.Bucket, err)
 	}
@@ -79,13 +79,13 @@ func New(store *core.Store, maps *placement.Current, o replica.Options, mending 
 }
 
 // Replica returns the node's replica, nil if it has none.
-func (h *Home) Replica() *replica.Replica { return h.replica }
+func (h *Gateway) Replica() *replica.Replica { return h.replica }
 
 // Away says whether sessions are served by other nodes.
-func (h *Home) Away() bool { return h.away }
+func (h *Gateway) Away() bool { return h.away }
 
 // Seeks says whether the side that serves them knows of no node to turn to.
-func (h *Home) Seeks() bool {
+func (h *Gateway) Seeks() bool {
 	if !h.away {
 		return h.replica != nil && !h.replica.Halted() && !h.replica.KnowsLeader()
 	}
@@ -94,7 +94,7 @@ func (h *Home) Seeks() bool {
 }
 
 // Usage returns what is held for sessions beside the replica: bytes of appends, and subscribers.
-func (h *Home) Usage() (queued int64, subscribers int) {
+func (h *Gateway) Usage() (queued int64, subscribers int) {
 	if h.relay == nil {
 		return 0, 0
 	}
@@ -102,7 +102,7 @@ func (h *Home) Usage() (queued int64, subscribers int) {
 }
 
 // Step takes one event.
-func (h *Home) Step(env *actor.Env, ev *actor.Event) {
+func (h *Gateway) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case event.AppendRequest:
 		if len(h.held) > 0 || h.otherSideWaits() {
@@ -142,7 +142,7 @@ func (h *Home) Step(env *actor.Env, ev *actor.Event) {
 }
 
 // note takes an event that is no request. It returns false if that is not for the replica, too.
-func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
+func (h *Gateway) note(env *actor.Env, ev *actor.Event) bool {
 	switch ev.Kind {
 	case actor.Start:
 		h.since = env.Now
@@ -154,28 +154,28 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 			return false
 		}
 	case actor.Stop:
-		h.copy.stopping = true
+		h.local.stopping = true
 		h.cancelTransfer(env)
 	case Arrived:
 		h.arrived(env, ev)
 		return false
 	case Unanswered:
-		h.wait = ev.Body.(MendingWait)
+		h.wait = ev.Body.(RepairingWait)
 		return false
 	case replica.Discarded:
 		h.discarded(env, ev.Err)
 		return false
 	case replica.TransferRequest:
-		h.copy.transfer.progress(int64(ev.Token))
+		h.local.transfer.progress(int64(ev.Token))
 		h.transferred(env, ev.Err)
 		return false
 	case replica.TransferProgress:
-		h.copy.transfer.progress(int64(ev.Token))
+		h.local.transfer.progress(int64(ev.Token))
 		env.Tell(ev.From, actor.Event{Kind: replica.TransferProgress})
 		return false
 	case replica.Remap:
-		if h.remap(env); !h.hasCopy() && h.copy.pause == 0 {
-			h.tickCopy(env)
+		if h.remap(env); !h.hasReplica() && h.local.pause == 0 {
+			h.tickReplica(env)
 		}
 		return false
 	case feed.SessionClosed:
@@ -187,8 +187,8 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 			h.relay.Lost(env, uint32(ev.Token))
 			h.reader.Lost(env, uint32(ev.Token))
 		}
-	case replica.DamageFound:
-		if h.away && ev.From.Role != actor.Guest && ev.From.Role != actor.Indexer {
+	case replica.CorruptionFound:
+		if h.away && ev.From.Role != actor.ReadServer && ev.From.Role != actor.Indexer {
 			h.reader.Distrust(env)
 			return false
 		}
@@ -197,7 +197,7 @@ func (h *Home) note(env *actor.Env, ev *actor.Event) bool {
 }
 
 // receive takes a message of another node. It returns true if that is for the replica.
-func (h *Home) receive(env *actor.Env, node uint32, body []byte) bool {
+func (h *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
 	switch body[0] {
 	case wire.KindAnswers:
 		if s, err := wire.DecodeStream(body[1:]); err == nil {
@@ -229,11 +229,11 @@ func (h *Home) receive(env *actor.Env, node uint32, body []byte) bool {
 		// It may have votes in a history that the others have given up.
 		return replica.IsForRelays(body[0])
 	}
-	return h.receiveForCopy(env, node, body)
+	return h.receiveForReplica(env, node, body)
 }
 
 // Flush ends a batch of events.
-func (h *Home) Flush(env *actor.Env) {
+func (h *Gateway) Flush(env *actor.Env) {
 	if h.replica != nil {
 		h.replica.Flush(env)
 	}
@@ -247,13 +247,13 @@ func (h *Home) Flush(env *actor.Env) {
 		h.reader.Flush(env)
 		h.loopBack(env)
 	}
-	if !h.timed && (h.relay != nil || h.copyNeedsTicks()) {
+	if !h.timed && (h.relay != nil || h.replicaNeedsTicks()) {
 		h.timed = true
 		env.After(tickEvery, tickToken)
 	}
 }
 
-func (h *Home) tick(env *actor.Env) {
+func (h *Gateway) tick(env *actor.Env) {
 	h.timed = false
 	h.ticks++
 	if h.relay != nil {
@@ -262,12 +262,12 @@ func (h *Home) tick(env *actor.Env) {
 			h.relay, h.reader = nil, nil
 		}
 	}
-	h.tickCopy(env)
+	h.tickReplica(env)
 }
 
 // loopBack delivers what relay and replica say to each other: the replica may begin to lead while the relay has
 // appends.
-func (h *Home) loopBack(env *actor.Env) {
+func (h *Gateway) loopBack(env *actor.Env) {
 	kept := env.Out.Sends[:0]
 	for _, s := range env.Out.Sends {
 		if s.Node != h.o.Node {

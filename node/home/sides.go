@@ -21,7 +21,7 @@ import (
 // othersMayServe says whether other nodes have the bucket, and read what this one would send them. Without a map,
 // this node and a majority must be known to read it, not all: one that has been down since this one started passes for
 // an old one.
-func (h *Home) othersMayServe(env *actor.Env) bool {
+func (h *Gateway) othersMayServe(env *actor.Env) bool {
 	m := h.o.Map
 	if m == nil {
 		older := 0
@@ -34,11 +34,11 @@ func (h *Home) othersMayServe(env *actor.Env) bool {
 		}
 		return h.o.Nodes > 1 && 2*older < h.o.Nodes
 	}
-	return h.broken == nil || h.mending || !m.Known() || !slices.Equal(m.Buckets[h.o.Bucket].Homes, []int{int(h.o.Node)})
+	return h.broken == nil || h.repairing || !m.Known() || !slices.Equal(m.Buckets[h.o.Bucket].Homes, []int{int(h.o.Node)})
 }
 
 // chooseSide changes sides if the replica has begun or ceased to do its part.
-func (h *Home) chooseSide(env *actor.Env) {
+func (h *Gateway) chooseSide(env *actor.Env) {
 	away := !h.ownServes() && h.othersMayServe(env)
 	if away == h.away {
 		return
@@ -63,21 +63,21 @@ func (h *Home) chooseSide(env *actor.Env) {
 
 // ownServes says whether the node's replica does its part. One that should go, and hears no leader, may have lost its
 // place without knowing.
-func (h *Home) ownServes() bool {
+func (h *Gateway) ownServes() bool {
 	return h.replica != nil && h.replica.Serves() && !h.isRemoved() &&
-		(!h.o.Map.Known() || h.isHome() || h.replica.KnowsLeader())
+		(!h.o.Map.Known() || h.isAssigned() || h.replica.KnowsLeader())
 }
 
-func (h *Home) isRemoved() bool { return h.o.Map.State(int(h.o.Node)) == placement.Removed }
+func (h *Gateway) isRemoved() bool { return h.o.Map.State(int(h.o.Node)) == placement.Removed }
 
-func (h *Home) flushReplica(env *actor.Env) {
+func (h *Gateway) flushReplica(env *actor.Env) {
 	if h.replica != nil {
 		h.replica.Flush(env)
 	}
 }
 
 // otherSideWaits says whether the side that takes no new appends may still have some.
-func (h *Home) otherSideWaits() bool {
+func (h *Gateway) otherSideWaits() bool {
 	if h.away {
 		return h.replica != nil && h.replica.QueuedBytes() > 0
 	}
@@ -86,7 +86,7 @@ func (h *Home) otherSideWaits() bool {
 
 // release passes on the held appends of sessions that have none left on the other side: none may overtake an earlier
 // one.
-func (h *Home) release(env *actor.Env) {
+func (h *Gateway) release(env *actor.Env) {
 	waits := make(map[actor.ID]bool)
 	note := func(from actor.ID, isAppend bool) { waits[from] = waits[from] || isAppend }
 	if h.away && h.replica != nil {
@@ -111,7 +111,7 @@ func (h *Home) release(env *actor.Env) {
 	}
 }
 
-func (h *Home) append(env *actor.Env, ev *actor.Event) {
+func (h *Gateway) append(env *actor.Env, ev *actor.Event) {
 	switch a := ev.Body.(*event.Append); {
 	case h.away:
 		h.relay.Append(env, ev.From, a)
@@ -123,13 +123,13 @@ func (h *Home) append(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// lookUp passes a lookup on. That of a guest never goes to a third node: its own node knows whom to ask.
-func (h *Home) lookUp(env *actor.Env, ev *actor.Event) {
+// lookUp passes a lookup on. That of a read server never goes to a third node: its own node knows whom to ask.
+func (h *Gateway) lookUp(env *actor.Env, ev *actor.Event) {
 	l := ev.Body.(*replica.Lookup)
 	switch {
 	case !h.away && h.replica != nil:
 		h.replica.Step(env, ev)
-	case h.away && ev.From.Role != actor.Guest:
+	case h.away && ev.From.Role != actor.ReadServer:
 		h.reader.Lookup(env, ev.From, l)
 	default:
 		l.Err = h.refusal()
@@ -137,7 +137,7 @@ func (h *Home) lookUp(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-func (h *Home) fetch(env *actor.Env, ev *actor.Event) {
+func (h *Gateway) fetch(env *actor.Env, ev *actor.Event) {
 	f := ev.Body.(*feed.Fetch)
 	switch {
 	case !h.away && f.Subscriber.Fed():
@@ -149,7 +149,7 @@ func (h *Home) fetch(env *actor.Env, ev *actor.Event) {
 }
 
 // refusal says why this node's copy can't serve.
-func (h *Home) refusal() error {
+func (h *Gateway) refusal() error {
 	if h.broken != nil && !h.away {
 		return h.broken
 	}
@@ -158,14 +158,14 @@ func (h *Home) refusal() error {
 
 // NotServed is the answer to requests for a bucket whose copy could not be opened.
 func NotServed(b event.BucketID, err error) error {
-	if errors.Is(err, event.ErrDamaged) {
+	if errors.Is(err, event.ErrCorrupt) {
 		return fmt.Errorf("bucket %d is not served: %w", b, err)
 	}
 	// Its files could not be opened or made: that may be better at the next start.
 	return fmt.Errorf("bucket %d is not served: %w: %w", b, event.ErrUnavailable, err)
 }
 
-func beingMended(b event.BucketID) error {
+func beingRepaired(b event.BucketID) error {
 	return fmt.Errorf("bucket %d: %w on this node, go on at another one: it is damaged, and being mended",
 		b, event.ErrUnavailable)
 }
@@ -174,7 +174,7 @@ func beingMended(b event.BucketID) error {
 const leaderlessMax = 13 * tickEvery
 
 // survey says how the node's copy is, and how its clients are served.
-func (h *Home) survey(env *actor.Env, ev *actor.Event) {
+func (h *Gateway) survey(env *actor.Env, ev *actor.Event) {
 	s := ev.Body.(*replica.Survey)
 	s.State = event.BucketState{Bucket: h.o.Bucket, Leadership: event.Leadership{Leader: -1, For: env.Now - h.since}}
 	state := &s.State
@@ -185,8 +185,8 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 			state.Err = nil // the replica has ended, but nothing has failed, and others serve until the node stops
 		}
 	case h.broken == nil:
-		state.Served, state.Absent, state.Stored = true, true, h.copy.transfer.bytes
-		if c := &h.copy; !c.clean || c.litter || c.dropping || c.renewed {
+		state.Served, state.Absent, state.Stored = true, true, h.local.transfer.bytes
+		if c := &h.local; !c.clean || c.litter || c.dropping || c.renewed {
 			state.Unswept = cmp.Or(c.left, "files of an earlier copy may be left")
 			if state.SweepOverdue = c.left != ""; c.transfer.running {
 				state.Unswept = replica.BeingTransferred
@@ -195,7 +195,7 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 			state.Swept = uint64(forget.Never)
 		}
 	default:
-		if state.Err = h.broken; h.mending || errors.Is(h.broken, event.ErrDamaged) {
+		if state.Err = h.broken; h.repairing || errors.Is(h.broken, event.ErrCorrupt) {
 			state.Damaged = (h.o.Partitions - int(h.o.Bucket) + h.o.Buckets - 1) / h.o.Buckets
 		}
 	}
@@ -212,23 +212,23 @@ func (h *Home) survey(env *actor.Env, ev *actor.Event) {
 			state.Err = fmt.Errorf("bucket %d: %w", h.o.Bucket, replica.ErrLeaderless)
 		}
 	}
-	if h.mending && (len(h.wait.Silent) > 0 || h.wait.Lacks) && state.Leader < 0 && state.For >= replica.WaitingAfter {
+	if h.repairing && (len(h.wait.Silent) > 0 || h.wait.Lacks) && state.Leader < 0 && state.For >= replica.WaitingAfter {
 		state.Waiting, state.Reason = true, replica.WaitReason(h.o.Node, h.wait.Silent)
 	}
 	if state.Waiting = state.Waiting && state.Leader < 0; state.Waiting && s.AcceptLoss {
-		env.Hooks.Observe(&event.LossAccepted{Bucket: h.o.Bucket, Reason: state.Reason, Mending: h.mending})
-		h.wait, h.lossAccepted = MendingWait{}, h.mending
+		env.Hooks.Observe(&event.LossAccepted{Bucket: h.o.Bucket, Reason: state.Reason, Mending: h.repairing})
+		h.wait, h.lossAccepted = RepairingWait{}, h.repairing
 		if h.replica != nil {
 			h.replica.AcceptLoss(env)
 		}
 	}
 	switch {
-	case len(s.Sources) > 0 && h.away && ev.From.Role != actor.Guest:
+	case len(s.Sources) > 0 && h.away && ev.From.Role != actor.ReadServer:
 		h.reader.Numbers(env, ev.From, s)
 		return
 	case h.replica != nil:
 		for _, source := range s.Sources {
-			next, _ := h.replica.Feed().NextNumber(source) // nobody will get what damage hides
+			next, _ := h.replica.Feed().NextNumber(source) // nobody will get what corruption hides
 			s.Next = append(s.Next, next)
 		}
 	}

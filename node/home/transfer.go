@@ -32,11 +32,11 @@ const (
 	tryTicks = 5
 )
 
-// beginCopy tries the next way to make a copy. The first home leads, so it is asked last.
-func (h *Home) beginCopy(env *actor.Env) {
-	t, hosts := &h.copy.transfer, h.o.Hosts()
+// beginReplica tries the next way to make a copy. The first home leads, so it is asked last.
+func (h *Gateway) beginReplica(env *actor.Env) {
+	t, hosts := &h.local.transfer, h.o.Hosts()
 	if h.o.FilesOf == nil || t.hopeless {
-		h.makeCopy(env)
+		h.makeReplica(env)
 		return
 	}
 	if i := slices.Index(hosts, uint32(h.o.Map.Buckets[h.o.Bucket].Homes[0])); i >= 0 {
@@ -50,14 +50,14 @@ func (h *Home) beginCopy(env *actor.Env) {
 		}
 	}
 	t.tries++
-	t.running, t.hopeless, h.copy.clean = true, from == nil, false
+	t.running, t.hopeless, h.local.clean = true, from == nil, false
 	work := h.store.NewTransfer(h.o.Bucket, core.NewRaftID(env.Rand), from, leader)
 	env.Tell(replica.IndexerID(h.o.Bucket), actor.Event{Kind: replica.TransferRequest, Body: work})
 }
 
 // cancelTransfer ends the transfer, if one is running. Its segments stay until the copy is dropped.
-func (h *Home) cancelTransfer(env *actor.Env) {
-	if !h.copy.transfer.running {
+func (h *Gateway) cancelTransfer(env *actor.Env) {
+	if !h.local.transfer.running {
 		return
 	}
 	env.Hooks.Sometimes("home: transfer canceled")
@@ -71,8 +71,8 @@ func (t *transferState) progress(bytes int64) {
 }
 
 // transferred puts the replica of a transferred copy to work. It asks to join, as an empty one does.
-func (h *Home) transferred(env *actor.Env, err error) {
-	c, t := &h.copy, &h.copy.transfer
+func (h *Gateway) transferred(env *actor.Env, err error) {
+	c, t := &h.local, &h.local.transfer
 	t.running, c.litter = false, err != nil
 	switch {
 	case c.stopping:
@@ -92,14 +92,14 @@ func (h *Home) transferred(env *actor.Env, err error) {
 		c.pause = tryTicks
 	default:
 		if t.failures, c.pause = t.failures+1, tryTicks; t.failures == triesEach {
-			env.Hooks.Observe(&event.CopyFailed{Bucket: h.o.Bucket, Err: err})
+			env.Hooks.Observe(&event.ReplicaFailed{Bucket: h.o.Bucket, Err: err})
 		}
 	}
 }
 
 // dropRefuted deletes a transferred copy whose log is not the leader's.
-func (h *Home) dropRefuted(env *actor.Env) {
+func (h *Gateway) dropRefuted(env *actor.Env) {
 	if h.drop(env); h.replica == nil {
-		h.copy.transfer.hopeless, h.copy.pause = true, retiredTicks
+		h.local.transfer.hopeless, h.local.pause = true, retiredTicks
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// A node may read the files of another one, to mend its own or to make a replica: see
+// A node may read the files of another one, to repair its own or to make a replica: see
 // section 6 of docs/internals/peer-protocol.md.
 
 const (
@@ -125,7 +125,7 @@ func (s *shelf) answer(b []byte, what byte, name string, count int, off int64) (
 		s.putBack() // it may be another file of that name by now
 	}
 	if s.file == nil {
-		// A sweep may replace a segment between two questions. As a plain file, it has its frames at the same offsets.
+		// A compaction may replace a segment between two questions. As a plain file, it has its frames at the same offsets.
 		fs := packed.FS(s.fs)
 		if stored {
 			fs = s.fs

@@ -9,7 +9,7 @@ import (
 	"sierradb/vfs"
 )
 
-// A node of an older version has to read store.state to mend its files, and refuses format 4.
+// A node of an older version has to read store.state to repair its files, and refuses format 4.
 func TestShelf_HidesTheJournal(t *testing.T) {
 	fs := vfs.NewMem(vfs.MemOptions{})
 	store, err := core.Open(fs, core.Options{

@@ -261,9 +261,9 @@ func TestTransport_JoinsACluster(t *testing.T) {
 	sendUntil(t, member, joiner, 1, "welcome")
 
 	// A node that is in no cluster yet does not keep a member from its index.
-	guest := startNode(t, 2, func(o *Options) { o.Self.Cluster, o.Self.ID = uuid.Nil, uuid.New() })
-	guest.SetAddress(0, member.address)
-	sendUntil(t, guest, member, 0, "from the guest")
+	stranger := startNode(t, 2, func(o *Options) { o.Self.Cluster, o.Self.ID = uuid.Nil, uuid.New() })
+	stranger.SetAddress(0, member.address)
+	sendUntil(t, stranger, member, 0, "from the guest")
 	owner := startNode(t, 2, nil)
 	owner.SetAddress(0, member.address)
 	sendUntil(t, owner, member, 0, "from the member")

@@ -79,8 +79,8 @@ func TestVersions_Format(t *testing.T) {
 		}
 	}
 	f(0, wire.Placing, "")
-	f(segment.FormatStamped, wire.Placing, "format 3")
-	f(segment.FormatStamped, wire.Journalling, "")
+	f(segment.FormatCommitTimes, wire.Placing, "format 3")
+	f(segment.FormatCommitTimes, wire.Journalling, "")
 	f(segment.FormatUpgraded, wire.Journalling, "format 5")
 	f(segment.FormatUpgraded, wire.Rewinding, "")
 	f(segment.Format6, wire.Rewinding, "format 6")

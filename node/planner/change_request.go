@@ -125,7 +125,7 @@ func (p *Planner) sendRequest(env *actor.Env, req *changeRequest) {
 	if leader < 0 {
 		return
 	}
-	m := wire.Wish{Nonce: req.nonce, Change: *req.query.Change}
+	m := wire.ChangeRequest{Nonce: req.nonce, Change: *req.query.Change}
 	if known := p.o.Current.Get(); known != nil {
 		m.Base = known.Number
 	} else if _, err := p.base(env, exempt(&m.Change)); err != nil && !errors.Is(err, placement.ErrNotYet) {
@@ -159,7 +159,7 @@ func (p *Planner) takeVerdict(env *actor.Env, v *wire.Verdict) {
 }
 
 // decide takes a request as the leader of bucket 0.
-func (p *Planner) decide(env *actor.Env, from int, req *wire.Wish) {
+func (p *Planner) decide(env *actor.Env, from int, req *wire.ChangeRequest) {
 	if !p.leads() {
 		return
 	}

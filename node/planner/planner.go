@@ -98,8 +98,8 @@ func (p *Planner) receive(env *actor.Env, from int, body []byte) {
 		if m, err := placement.Decode(body[1:]); err == nil && len(m.Buckets) == p.o.Buckets {
 			p.adopt(env, m)
 		}
-	case wire.PlanWish:
-		if w, err := wire.DecodeWish(body[1:]); err == nil {
+	case wire.PlanChangeRequest:
+		if w, err := wire.DecodeChangeRequest(body[1:]); err == nil {
 			p.decide(env, from, &w)
 		}
 	case wire.PlanVerdict:

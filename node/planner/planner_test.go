@@ -78,7 +78,7 @@ func (r *rig) changeRequest(c placement.Change) *event.Query {
 
 // decide gives the planner a request of its own node, as the leader. It returns the map that it proposes or its
 // verdict.
-func (r *rig) decide(w wire.Wish) (proposed *placement.Map, verdict *wire.Verdict) {
+func (r *rig) decide(w wire.ChangeRequest) (proposed *placement.Map, verdict *wire.Verdict) {
 	for _, t := range r.step(actor.Received, w.Encode()).Tells {
 		if body, ok := t.Ev.Body.([]byte); ok {
 			v, _ := wire.DecodeVerdict(body[1:])
@@ -135,7 +135,7 @@ func TestReceive_IgnoresRemovedNodes(t *testing.T) {
 func TestDecide(t *testing.T) {
 	f := func(base uint64, c placement.Change, proposes, grants, refuses bool) {
 		t.Helper()
-		m, v := newRig().decide(wire.Wish{Base: base, Change: c})
+		m, v := newRig().decide(wire.ChangeRequest{Base: base, Change: c})
 		if (m != nil) != proposes || (v != nil && v.Refusal == "") != grants || (v != nil && v.Refusal != "") != refuses {
 			t.Errorf("%+v on map %d: proposed %v, verdict %+v", c, base, m, v)
 		}
@@ -149,13 +149,13 @@ func TestDecide(t *testing.T) {
 func TestDecide_MapMustFitTheLog(t *testing.T) {
 	r := newRig()
 	r.o.MapMax = 100
-	m, v := r.decide(wire.Wish{Base: 1, Change: placement.Change{Kind: placement.Join, ID: [16]byte{1}}})
+	m, v := r.decide(wire.ChangeRequest{Base: 1, Change: placement.Change{Kind: placement.Join, ID: [16]byte{1}}})
 	if m != nil || v == nil || v.Refusal == "" || v.Later {
 		t.Errorf("proposed %v, verdict %+v, want a refusal", m, v)
 	}
 }
 
-func TestWish_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
+func TestChangeRequest_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 	r := newRig()
 	q := r.changeRequest(placement.Change{Kind: placement.SetFactor, Factor: 1})
 	next := r.stored.Next()
@@ -169,7 +169,7 @@ func TestWish_AnsweredWhenTheOwnMapShowsIt(t *testing.T) {
 }
 
 // A map forgets which store had an index, and this may be the one. If it has none, it asks again.
-func TestWish_GetsNoSecondIndex(t *testing.T) {
+func TestChangeRequest_GetsNoSecondIndex(t *testing.T) {
 	for state, ends := range map[placement.State]bool{
 		placement.Joining: false, placement.Active: true, placement.Removed: true,
 	} {
@@ -183,7 +183,7 @@ func TestWish_GetsNoSecondIndex(t *testing.T) {
 	}
 }
 
-func TestWish_TimesOut(t *testing.T) {
+func TestChangeRequest_TimesOut(t *testing.T) {
 	r := newRig()
 	q := r.changeRequest(placement.Change{Kind: placement.SetFactor, Factor: 1})
 	repeats := func(t actor.Tell) bool { return t.Ev.Kind == actor.Received }

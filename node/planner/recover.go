@@ -104,7 +104,7 @@ func (p *Planner) checkRecovery(gone []int, removed bool) error {
 				"good, name it, too", i)
 		}
 	}
-	if err := checkDamage(c, len(gone) > 0 && !removed); err != nil {
+	if err := checkCorruption(c, len(gone) > 0 && !removed); err != nil {
 		return err
 	}
 	var lost []int
@@ -112,7 +112,7 @@ func (p *Planner) checkRecovery(gone []int, removed bool) error {
 		if c.Leading(b) != nil {
 			continue
 		}
-		if node, err := bestCopy(c, b); node < 0 && err == nil {
+		if node, err := bestReplica(c, b); node < 0 && err == nil {
 			lost = append(lost, b)
 		}
 	}
@@ -123,9 +123,9 @@ func (p *Planner) checkRecovery(gone []int, removed bool) error {
 	return nil
 }
 
-// checkDamage refuses a recovery that a damaged copy would keep from doing any good, before it removes the nodes that
-// could mend the damage.
-func checkDamage(c *event.Cluster, removesNodes bool) error {
+// checkCorruption refuses a recovery that a corrupt copy would keep from doing any good, before it removes the nodes
+// that could repair the corruption.
+func checkCorruption(c *event.Cluster, removesNodes bool) error {
 	for i := range c.Nodes {
 		for b, s := range c.Nodes[i].Buckets {
 			switch {
@@ -147,16 +147,16 @@ func needsAcceptedLoss(node, bucket int) error {
 		"command", node, bucket)
 }
 
-// isServedSomewhere says whether a node that is up has a copy of a bucket from which a damaged one can be mended.
+// isServedSomewhere says whether a node that is up has a copy of a bucket from which a corrupt one can be repaired.
 func isServedSomewhere(c *event.Cluster, bucket int) bool {
 	return slices.ContainsFunc(c.Nodes, func(n event.NodeState) bool {
 		return n.Condition == event.Up && len(n.Buckets) > 0 && n.Buckets[bucket].Served && n.Buckets[bucket].LastIndex > 0
 	})
 }
 
-// bestCopy returns the node whose log of a bucket Raft would prefer, -1 if all are empty. A longer one of an earlier
+// bestReplica returns the node whose log of a bucket Raft would prefer, -1 if all are empty. A longer one of an earlier
 // term may be what a leader wrote that was cut off.
-func bestCopy(c *event.Cluster, bucket int) (node int, err error) {
+func bestReplica(c *event.Cluster, bucket int) (node int, err error) {
 	node, best := -1, &event.BucketState{}
 	for i := range c.Nodes {
 		if c.Nodes[i].Condition != event.Up {
@@ -246,7 +246,7 @@ func (p *Planner) forceBucket(env *actor.Env, r *recovery, bucket int) error {
 	c, id := p.cluster, event.BucketID(bucket)
 	i := slices.IndexFunc(r.forced, func(done event.Recovery) bool { return done.Bucket == id })
 	if i < 0 {
-		node, err := bestCopy(c, bucket)
+		node, err := bestReplica(c, bucket)
 		if err != nil {
 			return err
 		}

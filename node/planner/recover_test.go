@@ -87,7 +87,7 @@ func TestRecover_RefusalShowsBug(t *testing.T) {
 	}
 }
 
-// The node that waits can mend its copy from the other one, once the silent node is removed.
+// The node that waits can repair its copy from the other one, once the silent node is removed.
 func TestRecover_BesideACopyThatWaits(t *testing.T) {
 	r := newRig()
 	r.lose(stuckAfter, 2)
@@ -103,7 +103,7 @@ func TestRecover_BesideACopyThatWaits(t *testing.T) {
 	}
 }
 
-func TestRecover_DamageRefusesOnlyBeforeTheRemoval(t *testing.T) {
+func TestRecover_CorruptionRefusesOnlyBeforeTheRemoval(t *testing.T) {
 	r := newRig()
 	r.cluster.Nodes[1].Buckets[0].Mending = true
 	r.cluster.Nodes[2].Condition, r.cluster.Nodes[2].Silent = event.Unheard, stuckAfter
@@ -113,7 +113,7 @@ func TestRecover_DamageRefusesOnlyBeforeTheRemoval(t *testing.T) {
 	}
 }
 
-func TestRecover_GoesOnFromTheBestCopy(t *testing.T) {
+func TestRecover_GoesOnFromTheBestReplica(t *testing.T) {
 	r := newRig()
 	r.lose(stuckAfter, 2)
 	own, other := r.cluster.Nodes[0].Buckets, r.cluster.Nodes[1].Buckets

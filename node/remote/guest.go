@@ -13,9 +13,9 @@ import (
 	"sierradb/node/wire"
 )
 
-// Guest is the actor that reads a bucket for other nodes. It runs beside the replica, which would hold up appends if it
-// read the frames itself.
-type Guest struct {
+// ReadServer is the actor that reads a bucket for other nodes. It runs beside the replica, which would hold up appends
+// if it read the frames itself.
+type ReadServer struct {
 	Bucket     event.BucketID
 	Partitions int // of the whole store
 	// Share is the bucket's share of memory. A merge asks all buckets at once, and what is sent is kept until it arrives.
@@ -29,10 +29,10 @@ type Guest struct {
 	events   []byte
 }
 
-// GuestID is the actor id of a bucket's guest.
-func GuestID(b event.BucketID) actor.ID { return actor.ID{Role: actor.Guest, N: uint32(b)} }
+// ReadServerID is the actor id of a bucket's read server.
+func ReadServerID(b event.BucketID) actor.ID { return actor.ID{Role: actor.ReadServer, N: uint32(b)} }
 
-// inbound is the guest's side of a conversation.
+// inbound is the read server's side of a conversation.
 type inbound struct {
 	line
 	subscribers map[uint64]*subscriber // by the id of the ask that made them
@@ -68,12 +68,12 @@ type request struct {
 // inboundIdleMax is how long a reader may be silent. It speaks each second as long as it wants anything.
 const inboundIdleMax = 4 * replica.RoundTripMax
 
-// askedMax is how many lookups and surveys a guest leaves with its replica before it takes no further packets. Readers
-// give up and ask again, so nothing else would bound the mailbox of a replica whose disk hangs (rule S21).
+// askedMax is how many lookups and surveys a read server leaves with its replica before it takes no further packets.
+// Readers give up and ask again, so nothing else would bound the mailbox of a replica whose disk hangs (rule S21).
 const askedMax = 1 << 16
 
 // Step takes one event.
-func (g *Guest) Step(env *actor.Env, ev *actor.Event) {
+func (g *ReadServer) Step(env *actor.Env, ev *actor.Event) {
 	switch ev.Kind {
 	case actor.Received:
 		body, _ := ev.Body.([]byte)
@@ -102,15 +102,15 @@ func (g *Guest) Step(env *actor.Env, ev *actor.Event) {
 	}
 }
 
-// receive takes a packet. A conversation that this guest does not know begins only if nothing of it has been answered:
-// else an earlier life of the node had it, or it was given up.
-func (g *Guest) receive(env *actor.Env, node uint32, p *wire.Packet) {
+// receive takes a packet. A conversation that this read server does not know begins only if nothing of it has been
+// answered: else an earlier life of the node had it, or it was given up.
+func (g *ReadServer) receive(env *actor.Env, node uint32, p *wire.Packet) {
 	i := slices.IndexFunc(g.inbounds, func(in *inbound) bool { return in.head.Conversation == p.Conversation && !in.over })
 	if i < 0 {
 		i = len(g.inbounds)
 		g.inbounds = append(g.inbounds, &inbound{subscribers: make(map[uint64]*subscriber), line: line{
 			node: node, to: replica.ID(g.Bucket), kind: []byte{wire.KindReplies},
-			head: wire.Packet{Conversation: p.Conversation, Guest: 1 + env.Rand.Uint64n(1<<62)},
+			head: wire.Packet{Conversation: p.Conversation, ReadServer: 1 + env.Rand.Uint64n(1<<62)},
 		}})
 	}
 	in := g.inbounds[i]
@@ -135,14 +135,14 @@ func (g *Guest) receive(env *actor.Env, node uint32, p *wire.Packet) {
 }
 
 // end gives up a conversation, and what the replica holds for it.
-func (g *Guest) end(env *actor.Env, in *inbound) {
+func (g *ReadServer) end(env *actor.Env, in *inbound) {
 	for _, id := range slices.Sorted(maps.Keys(in.subscribers)) {
-		g.forget(env, in, id)
+		g.dropSubscriber(env, in, id)
 	}
 	in.over, in.answered, in.lookups = true, nil, nil
 }
 
-func (g *Guest) forget(env *actor.Env, in *inbound, id uint64) {
+func (g *ReadServer) dropSubscriber(env *actor.Env, in *inbound, id uint64) {
 	if s := in.subscribers[id]; s != nil {
 		delete(in.subscribers, id)
 		if s.gone = true; s.Subscriber != nil {
@@ -152,7 +152,7 @@ func (g *Guest) forget(env *actor.Env, in *inbound, id uint64) {
 }
 
 // ask passes an ask on to the replica.
-func (g *Guest) ask(env *actor.Env, in *inbound, a *wire.Ask) {
+func (g *ReadServer) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 	req := &request{inbound: in, reply: wire.Reply{ID: a.ID}, bytesMax: a.FetchBytes, previewAbove: a.PreviewAbove}
 	req.overtakes = a.Kind != wire.AskFetch && a.Selection.Kind != replica.ReadIndex
 	to := replica.ID(g.Bucket)
@@ -161,8 +161,8 @@ func (g *Guest) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 	case outside(event.Source{Partition: a.Selection.Partition}) || slices.ContainsFunc(a.Sources, outside):
 		req.reply.Err = fmt.Errorf("%w: partitions are 0 to %d", event.ErrInvalid, g.Partitions-1)
 		req.done()
-	case a.Kind == wire.AskForget:
-		g.forget(env, in, a.Subscriber)
+	case a.Kind == wire.AskDrop:
+		g.dropSubscriber(env, in, a.Subscriber)
 	case a.Kind == wire.AskNumbers:
 		g.asked++
 		env.Tell(to, actor.Event{Kind: replica.SurveyRequest, Body: &replica.Survey{Owner: req, Sources: a.Sources}})
@@ -188,7 +188,7 @@ func (g *Guest) ask(env *actor.Env, in *inbound, a *wire.Ask) {
 }
 
 // fetch takes what is left of the last fetch, or asks the replica.
-func (g *Guest) fetch(env *actor.Env, req *request, a *wire.Ask) {
+func (g *ReadServer) fetch(env *actor.Env, req *request, a *wire.Ask) {
 	s := req.inbound.subscribers[a.Subscriber]
 	req.subscriber, req.fetch = s, true
 	switch {
@@ -212,7 +212,7 @@ func Moved(b event.BucketID) error {
 }
 
 // lookedUp takes the answer to a lookup.
-func (g *Guest) lookedUp(env *actor.Env, l *replica.Lookup) {
+func (g *ReadServer) lookedUp(env *actor.Env, l *replica.Lookup) {
 	req := l.Owner.(*request)
 	if l.Subscriber != nil {
 		if req.subscriber.Subscriber = l.Subscriber; req.subscriber.gone {
@@ -220,7 +220,7 @@ func (g *Guest) lookedUp(env *actor.Env, l *replica.Lookup) {
 			return
 		}
 	} else if req.subscriber != nil {
-		g.forget(env, req.inbound, req.reply.ID)
+		g.dropSubscriber(env, req.inbound, req.reply.ID)
 	}
 	m := &req.reply
 	m.Err, m.EndLost, m.Found, m.Last, m.Next, m.Streams = l.Err, l.EndLost, l.Found, l.Last, l.Next, l.Streams
@@ -270,7 +270,7 @@ func (in *inbound) next() *request {
 }
 
 // Flush sends the replies that there is room for.
-func (g *Guest) Flush(env *actor.Env) {
+func (g *ReadServer) Flush(env *actor.Env) {
 	g.cursor.BeforeLarge = env.BeforeLarge
 	g.inbounds = slices.DeleteFunc(g.inbounds, func(in *inbound) bool { return in.over })
 	for _, in := range g.inbounds {

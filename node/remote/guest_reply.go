@@ -13,7 +13,7 @@ import (
 )
 
 // reply reads and sends what the replica has answered for a conversation, as far as its window allows.
-func (g *Guest) reply(env *actor.Env, in *inbound) {
+func (g *ReadServer) reply(env *actor.Env, in *inbound) {
 	most, window := packetBytes, int(min(max(cmp.Or(g.Share, windowBytes), packetBytes), windowBytes))
 	if in.waiting() > 0 && env.Hooks.Buggify("guest/small-replies") {
 		most, window = 1, 1
@@ -40,7 +40,7 @@ func (g *Guest) reply(env *actor.Env, in *inbound) {
 
 // readEvents encodes the first events of a request with their frames: about so many bytes, and one event at least. A
 // scan asks for the others itself; those of a subscriber are kept for its next fetch.
-func (g *Guest) readEvents(env *actor.Env, req *request, most int) []byte {
+func (g *ReadServer) readEvents(env *actor.Env, req *request, most int) []byte {
 	g.plan, g.events = g.plan[:0], g.events[:0]
 	for i := range req.events {
 		g.plan = append(g.plan, req.events[i].Position)
@@ -103,7 +103,7 @@ func (req *request) fail(err error) {
 }
 
 // unreadable reports that a frame can't be read, and returns what the other node is told.
-func (g *Guest) unreadable(env *actor.Env, err error) error {
+func (g *ReadServer) unreadable(env *actor.Env, err error) error {
 	if errors.Is(err, vfs.ErrClosed) {
 		return Moved(g.Bucket)
 	}

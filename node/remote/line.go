@@ -1,8 +1,8 @@
 // Package remote lets the sessions of a node read a bucket that another node has.
 //
-// A [Reader] takes their lookups and fetches in place of a replica, and asks the [Guest] of a node with one. To its
-// replica, the guest is a session like any other. It reads the frames of the events that are found, and sends them as
-// they are: the session checks them as it checks those of a file.
+// A [Reader] takes their lookups and fetches in place of a replica, and asks the [ReadServer] of a node with one. To
+// its replica, the read server is a session like any other. It reads the frames of the events that are found, and sends
+// them as they are: the session checks them as it checks those of a file.
 //
 // The two have a conversation, in which no message is lost, repeated or overtaken (line.go). Whatever else goes wrong,
 // the conversation ends, and another one begins, mostly with another node. Lookups are then asked again, and
@@ -37,7 +37,7 @@ type line struct {
 const (
 	// packetBytes is about how large a packet gets, and the events of one reply.
 	packetBytes = 256 << 10
-	// windowBytes is how much a guest sends before it hears that some has arrived.
+	// windowBytes is how much a read server sends before it hears that some has arrived.
 	windowBytes = 2 << 20
 	earlyMax    = 1024
 	resendEvery = 200 * actor.Millisecond
@@ -56,7 +56,7 @@ func (l *line) send(env *actor.Env, body []byte) {
 func (l *line) end(env *actor.Env) { l.transmit(env, wire.Packet{Over: true}) }
 
 func (l *line) transmit(env *actor.Env, p wire.Packet) {
-	p.Conversation, p.Guest, p.Acked, p.Missing = l.head.Conversation, l.head.Guest, l.got, l.lacks()
+	p.Conversation, p.ReadServer, p.Acked, p.Missing = l.head.Conversation, l.head.ReadServer, l.got, l.lacks()
 	l.untaken = 0
 	b := wire.AppendPacket(append(make([]byte, 0, len(p.Body)+48), l.kind...), &p)
 	env.Send(actor.Send{Node: l.node, To: l.to, Body: b, Bulk: true, Since: wire.Placing})

@@ -19,15 +19,15 @@ type Reader struct {
 	relay *replica.Relay // knows who leads
 	salt  uint64
 
-	line     *line    // nil between two conversations
-	guest    uint64   // what the other side calls it, 0 until it has spoken
-	asks     []byte   // for the next packet
-	contact  uint32   // of the relay, when the conversation began
-	failed   []uint32 // hosts that could not serve since the last one did
-	quiet    int      // ticks since the conversation last got on
-	unsaid   int      // ticks since this side last sent anything
-	patience int      // how often in a row a conversation has ended by silence
-	resting  bool     // all hosts have failed: none is asked before the next tick
+	line       *line    // nil between two conversations
+	readServer uint64   // what the other side calls it, 0 until it has spoken
+	asks       []byte   // for the next packet
+	contact    uint32   // of the relay, when the conversation began
+	failed     []uint32 // hosts that could not serve since the last one did
+	quiet      int      // ticks since the conversation last got on
+	unsaid     int      // ticks since this side last sent anything
+	patience   int      // how often in a row a conversation has ended by silence
+	resting    bool     // all hosts have failed: none is asked before the next tick
 
 	lastID      uint64
 	questions   map[uint64]*question
@@ -52,7 +52,7 @@ type question struct {
 	why    error // the last of them has
 }
 
-// subscription is a subscriber at the guest. The session knows it by a feed.Subscriber that belongs to no feed.
+// subscription is a subscriber at the read server. The session knows it by a feed.Subscriber that belongs to no feed.
 type subscription struct {
 	id      uint64
 	session actor.ID
@@ -175,7 +175,7 @@ func (r *Reader) Unsubscribe(env *actor.Env, name *feed.Subscriber) {
 		delete(r.subscribers, name)
 		r.count(s.session, -1)
 		r.remove(s.fetch)
-		r.say(env, &wire.Ask{Kind: wire.AskForget, Subscriber: s.id})
+		r.say(env, &wire.Ask{Kind: wire.AskDrop, Subscriber: s.id})
 	}
 }
 
@@ -203,11 +203,11 @@ func (r *Reader) names() []*feed.Subscriber {
 	})
 }
 
-// drop removes a question that the guest may still answer.
+// drop removes a question that the read server may still answer.
 func (r *Reader) drop(env *actor.Env, id uint64) *question {
 	q := r.remove(id)
 	if q.lookup != nil && q.lookup.Kind == event.Subscribe && r.line != nil {
-		r.say(env, &wire.Ask{Kind: wire.AskForget, Subscriber: id})
+		r.say(env, &wire.Ask{Kind: wire.AskDrop, Subscriber: id})
 	}
 	return q
 }

@@ -46,8 +46,8 @@ func (r *Reader) begin(env *actor.Env) {
 		return
 	}
 	r.contact, _ = r.relay.Contact()
-	r.line = &line{node: hosts[0], to: GuestID(r.o.Bucket), head: wire.Packet{Conversation: env.Rand.Uint64()}}
-	r.began, r.quiet, r.guest, r.name = env.Now, 0, 0, ""
+	r.line = &line{node: hosts[0], to: ReadServerID(r.o.Bucket), head: wire.Packet{Conversation: env.Rand.Uint64()}}
+	r.began, r.quiet, r.readServer, r.name = env.Now, 0, 0, ""
 	for _, id := range r.open() {
 		r.say(env, r.askOf(id, r.questions[id]))
 	}
@@ -90,7 +90,7 @@ func (r *Reader) Lost(env *actor.Env, node uint32) {
 	}
 }
 
-// Distrust goes on with another host, since a session has found frames of this one damaged.
+// Distrust goes on with another host, since a session has found frames of this one corrupt.
 func (r *Reader) Distrust(env *actor.Env) {
 	if r.line != nil {
 		env.Hooks.Sometimes("remote: a host is distrusted")
@@ -107,7 +107,7 @@ func (r *Reader) leave(env *actor.Env) {
 
 // isHostsFault says whether another node may do better than one that has answered with an error.
 func isHostsFault(err error) bool {
-	return errors.Is(err, event.ErrUnavailable) || errors.Is(err, event.ErrDamaged) || errors.Is(err, vfs.ErrIO)
+	return errors.Is(err, event.ErrUnavailable) || errors.Is(err, event.ErrCorrupt) || errors.Is(err, vfs.ErrIO)
 }
 
 // Tick keeps the conversation going, and gives up what has waited too long.

@@ -14,17 +14,17 @@ import (
 	"sierradb/node/wire"
 )
 
-// Receive takes a packet of a guest.
+// Receive takes a packet of a read server.
 func (r *Reader) Receive(env *actor.Env, node uint32, body []byte) {
 	p, err := wire.DecodePacket(body)
 	l := r.line
 	if err != nil || l == nil || p.Conversation != l.head.Conversation || node != l.node {
 		return
 	}
-	if r.guest == 0 {
-		r.guest = p.Guest
+	if r.readServer == 0 {
+		r.readServer = p.ReadServer
 	}
-	if p.Over || p.Guest != r.guest || p.Acked > l.sent { // the guest has forgotten what it had said
+	if p.Over || p.ReadServer != r.readServer || p.Acked > l.sent { // the read server has forgotten what it had said
 		r.end(env)
 		return
 	}

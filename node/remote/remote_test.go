@@ -15,11 +15,11 @@ import (
 	"sierradb/sim/mutants"
 )
 
-// rig is a reader on node 0 and a guest, whose bucket is at home on nodes 1 and 2. The test is their network, the
-// reader's session and the guest's replica.
+// rig is a reader on node 0 and a read server, whose bucket is at home on nodes 1 and 2. The test is their network, the
+// reader's session and the read server's replica.
 type rig struct {
 	reader      *Reader
-	guest       *Guest
+	readServer  *ReadServer
 	here, there actor.Env
 	host        uint32 // that the reader has spoken to last
 }
@@ -28,13 +28,13 @@ const salt = 5
 
 var session = actor.ID{Role: actor.Session, N: 1}
 
-// smallReplies makes a guest send one frame at a time.
+// smallReplies makes a read server send one frame at a time.
 type smallReplies struct{ actor.NoHooks }
 
 func (smallReplies) Buggify(site string) bool { return site == "guest/small-replies" }
 
 func newRig() *rig {
-	r := &rig{guest: &Guest{Partitions: 1}}
+	r := &rig{readServer: &ReadServer{Partitions: 1}}
 	r.here = actor.Env{Rand: actor.NewRand(1), Hooks: actor.NoHooks{}}
 	r.there = actor.Env{Rand: actor.NewRand(2), Hooks: actor.NoHooks{}}
 	o := &replica.Options{Buckets: 1, Partitions: 1, Timeout: 10 * actor.Second, Map: placement.Everywhere(3, 1, 3).Next()}
@@ -50,28 +50,28 @@ func take[T any](list *[]T) []T {
 	return taken
 }
 
-func (r *rig) stepGuest(kind actor.Kind, body any) {
-	r.guest.Step(&r.there, &actor.Event{Kind: kind, Body: body})
-	r.guest.Flush(&r.there)
+func (r *rig) stepReadServer(kind actor.Kind, body any) {
+	r.readServer.Step(&r.there, &actor.Event{Kind: kind, Body: body})
+	r.readServer.Flush(&r.there)
 }
 
-// toGuest delivers what the reader has sent.
-func (r *rig) toGuest() {
+// toReadServer delivers what the reader has sent.
+func (r *rig) toReadServer() {
 	r.reader.Flush(&r.here)
 	for _, s := range take(&r.here.Out.Sends) {
 		r.host = s.Node
-		r.stepGuest(actor.Received, s.Body)
+		r.stepReadServer(actor.Received, s.Body)
 	}
 }
 
-// toReader delivers what the guest has sent.
+// toReader delivers what the read server has sent.
 func (r *rig) toReader() {
 	for _, s := range take(&r.there.Out.Sends) {
 		r.reader.Receive(&r.here, r.host, s.Body[1:])
 	}
 }
 
-// answer lets the replica answer what the guest has asked, with some events or an error. It returns how many asks
+// answer lets the replica answer what the read server has asked, with some events or an error. It returns how many asks
 // there were.
 func (r *rig) answer(err error, events ...feed.FetchedEvent) (asks int) {
 	for _, t := range take(&r.there.Out.Tells) {
@@ -80,10 +80,10 @@ func (r *rig) answer(err error, events ...feed.FetchedEvent) (asks int) {
 			if body.Err = err; body.Fetch != nil {
 				body.Subscriber, body.Fetch.Events = new(feed.Subscriber), events
 			}
-			r.stepGuest(replica.LookupReply, body)
+			r.stepReadServer(replica.LookupReply, body)
 		case *feed.Fetch:
 			body.Events = events
-			r.stepGuest(feed.FetchReply, body)
+			r.stepReadServer(feed.FetchReply, body)
 		default:
 			continue
 		}
@@ -94,13 +94,13 @@ func (r *rig) answer(err error, events ...feed.FetchedEvent) (asks int) {
 
 // roundTrip passes the reader's asks to the replica, and its answer back.
 func (r *rig) roundTrip(err error, events ...feed.FetchedEvent) (asks int) {
-	r.toGuest()
+	r.toReadServer()
 	asks = r.answer(err, events...)
 	r.toReader()
 	return asks
 }
 
-// eventsAt returns events whose frames stand at some offsets. That at offset 0 is damaged.
+// eventsAt returns events whose frames stand at some offsets. That at offset 0 is corrupt.
 func eventsAt(offsets ...int64) (events []feed.FetchedEvent) {
 	seed := segment.Seed(salt, 0, 1)
 	for _, at := range offsets {
@@ -153,10 +153,10 @@ func TestReader_AsksEachHostBeforeItGivesUp(t *testing.T) {
 	r := newRig()
 	l, hosts := r.lookUp(), []uint32{}
 	for len(r.here.Out.Tells) == 0 && len(hosts) < 5 {
-		r.roundTrip(event.ErrDamaged)
+		r.roundTrip(event.ErrCorrupt)
 		hosts = append(hosts, r.host)
 	}
-	if !slices.Equal(hosts, []uint32{1, 2}) || !errors.Is(l.Err, event.ErrDamaged) {
+	if !slices.Equal(hosts, []uint32{1, 2}) || !errors.Is(l.Err, event.ErrCorrupt) {
 		t.Errorf("it has asked the nodes %v, and answers %v", hosts, l.Err)
 	}
 }
@@ -178,13 +178,13 @@ func TestReader_LeavesAHost(t *testing.T) {
 		r.reader.Fetch(&r.here, waiting)
 		cause(r)
 		r.lookUp()
-		if r.toGuest(); r.host != 2 || !errors.Is(waiting.Err, event.ErrUnavailable) || r.reader.Subscribers() != 0 {
+		if r.toReadServer(); r.host != 2 || !errors.Is(waiting.Err, event.ErrUnavailable) || r.reader.Subscribers() != 0 {
 			t.Errorf("a host %s: the next is node %d, and the fetch that waited is answered %v", name, r.host, waiting.Err)
 		}
 	}
 }
 
-// The guest speaks, and its replica never answers. A host that gets the lookup late is not to blame.
+// The read server speaks, and its replica never answers. A host that gets the lookup late is not to blame.
 func TestReader_LeavesAHostThatLetsALookupTimeOut(t *testing.T) {
 	for firstLostAt, want := range map[actor.Instant][]uint32{-1: {1}, actor.Second: {1, 2}, 9 * actor.Second: {1}} {
 		r := newRig()
@@ -192,7 +192,7 @@ func TestReader_LeavesAHostThatLetsALookupTimeOut(t *testing.T) {
 			if r.here.Now == firstLostAt {
 				r.reader.Lost(&r.here, 1)
 			}
-			r.toGuest()
+			r.toReadServer()
 			r.toReader()
 			r.reader.Tick(&r.here)
 		}
@@ -212,7 +212,7 @@ func TestReader_RefusesAReplyThatDoesNotFit(t *testing.T) {
 	}
 }
 
-// offsetsAfterRestart returns the events that a subscriber gets when two lives of a guest have answered its first
+// offsetsAfterRestart returns the events that a subscriber gets when two lives of a read server have answered its first
 // packet, and the second has found more events.
 func offsetsAfterRestart() []int64 {
 	r := newRig()
@@ -220,7 +220,7 @@ func offsetsAfterRestart() []int64 {
 	r.reader.Flush(&r.here)
 	first := slices.Clone(r.here.Out.Sends)
 	r.roundTrip(nil, eventsAt(8)...)
-	r.guest, r.here.Out.Sends = &Guest{Partitions: 1}, first
+	r.readServer, r.here.Out.Sends = &ReadServer{Partitions: 1}, first
 	r.roundTrip(nil, eventsAt(8, 16)...)
 	next := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10}
 	r.reader.Fetch(&r.here, next)
@@ -228,7 +228,7 @@ func offsetsAfterRestart() []int64 {
 	return append(offsetsOf(l.Fetch), offsetsOf(next)...)
 }
 
-func TestReader_NoticesARestartedGuest(t *testing.T) {
+func TestReader_NoticesARestartedReadServer(t *testing.T) {
 	if got := offsetsAfterRestart(); !slices.Equal(got, []int64{8}) {
 		t.Errorf("the subscriber gets the events at %v, want it to end after 8", got)
 	}
@@ -250,13 +250,13 @@ func offsetsInSmallReplies() []int64 {
 	return got
 }
 
-func TestGuest_KeepsWhatDoesNotFitInOrder(t *testing.T) {
+func TestReadServer_KeepsWhatDoesNotFitInOrder(t *testing.T) {
 	if got := offsetsInSmallReplies(); !slices.Equal(got, []int64{8, 16, 24, 32}) {
 		t.Errorf("the subscriber gets the events at %v", got)
 	}
 }
 
-func TestGuest_LookupsDoNotWaitForAllFetches(t *testing.T) {
+func TestReadServer_LookupsDoNotWaitForAllFetches(t *testing.T) {
 	r := newRig()
 	var subscribed []*replica.Lookup
 	for range 3 {
@@ -278,7 +278,7 @@ func TestGuest_LookupsDoNotWaitForAllFetches(t *testing.T) {
 	}
 }
 
-func TestGuest_ReportsADamagedFrame(t *testing.T) {
+func TestReadServer_ReportsADamagedFrame(t *testing.T) {
 	r := newRig()
 	l := r.subscribe()
 	if r.roundTrip(nil, eventsAt(8, 0)...); !slices.Equal(offsetsOf(l.Fetch), []int64{8}) || !l.Fetch.Broken {
@@ -286,19 +286,19 @@ func TestGuest_ReportsADamagedFrame(t *testing.T) {
 	}
 	f := &feed.Fetch{Subscriber: l.Subscriber, Limit: 10}
 	r.reader.Fetch(&r.here, f)
-	r.toGuest()
-	told := slices.ContainsFunc(r.there.Out.Tells, func(t actor.Tell) bool { return t.Ev.Kind == replica.DamageFound })
-	if r.toReader(); !told || !errors.Is(f.Err, event.ErrDamaged) || r.reader.line != nil {
+	r.toReadServer()
+	told := slices.ContainsFunc(r.there.Out.Tells, func(t actor.Tell) bool { return t.Ev.Kind == replica.CorruptionFound })
+	if r.toReader(); !told || !errors.Is(f.Err, event.ErrCorrupt) || r.reader.line != nil {
 		t.Errorf("the replica is told: %t; the fetch is answered %v; the host is left: %t", told, f.Err, r.reader.line == nil)
 	}
 }
 
-func TestGuest_ForgetsASilentReader(t *testing.T) {
+func TestReadServer_DropsASilentReader(t *testing.T) {
 	r := newRig()
 	r.subscribe()
 	r.roundTrip(nil)
 	r.there.Now += inboundIdleMax
-	if r.stepGuest(actor.Tick, nil); len(r.there.Out.Tells) != 1 || r.there.Out.Tells[0].Ev.Kind != feed.Unsubscribe {
+	if r.stepReadServer(actor.Tick, nil); len(r.there.Out.Tells) != 1 || r.there.Out.Tells[0].Ev.Kind != feed.Unsubscribe {
 		t.Fatalf("the replica is told %+v", r.there.Out.Tells)
 	}
 	r.lookUp()
@@ -307,7 +307,7 @@ func TestGuest_ForgetsASilentReader(t *testing.T) {
 	}
 }
 
-func TestGuest_RefusesUnknownPartitions(t *testing.T) {
+func TestReadServer_RefusesUnknownPartitions(t *testing.T) {
 	r := newRig()
 	l := r.lookUp()
 	l.Partition = 2 // 1 is the bucket's own
@@ -316,8 +316,8 @@ func TestGuest_RefusesUnknownPartitions(t *testing.T) {
 	}
 }
 
-// mailOfHungReplica returns how many lookups a guest passes on to a replica that answers none, when it is sent more
-// than askedMax.
+// mailOfHungReplica returns how many lookups a read server passes on to a replica that answers none, when it is sent
+// more than askedMax.
 func mailOfHungReplica(r *rig) int {
 	var body []byte
 	for range 1024 {
@@ -326,18 +326,18 @@ func mailOfHungReplica(r *rig) int {
 		}))
 	}
 	for n := range uint64(askedMax/1024 + 1) {
-		r.stepGuest(actor.Received, wire.AppendPacket(nil, &wire.Packet{Conversation: n, Number: 1, Body: body}))
+		r.stepReadServer(actor.Received, wire.AppendPacket(nil, &wire.Packet{Conversation: n, Number: 1, Body: body}))
 	}
 	return len(r.there.Out.Tells)
 }
 
-func TestGuest_BoundsTheMailOfItsReplica(t *testing.T) {
+func TestReadServer_BoundsTheMailOfItsReplica(t *testing.T) {
 	r := newRig()
 	if got := mailOfHungReplica(r); got != askedMax {
 		t.Errorf("%d lookups wait for the replica, want %d", got, askedMax)
 	}
 	r.lookUp()
-	r.toGuest()
+	r.toReadServer()
 	r.there.Out.Tells = r.there.Out.Tells[:1]
 	r.answer(nil)
 	if r.toReader(); r.roundTrip(nil) != 1 || len(r.here.Out.Tells) != 1 {

@@ -14,7 +14,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Damage to the last entries of a log looks like a write that a crash tore, and recovery cuts both. So a
+// Corruption to the last entries of a log looks like a write that a crash tore, and recovery cuts both. So a
 // replica whose log was cut may have forgotten entries that it confirmed, and that a leader then took for
 // committed. If it voted as if nothing had happened, it could help a replica to lead that lacks them, too.
 //
@@ -38,16 +38,16 @@ func (p position) isBefore(q position) bool {
 type amnesia struct {
 	term uint64 // the first in which this replica has confirmed nothing that it lacks
 	// forgotten is where the entries end that it may have forgotten.
-	forgotten position
-	answers   []endAnswer // the last one of each other replica
-	waited    int         // ticks without a leader, in which other replicas could be heard
-	starved   int         // ticks with a leader since the log has got its last entry
-	last      uint64      // the index of that
-	accepted  bool        // an operator has accepted a loss before the others could answer
+	lostUpTo position
+	answers  []endAnswer // the last one of each other replica
+	waited   int         // ticks without a leader, in which other replicas could be heard
+	starved  int         // ticks with a leader since the log has got its last entry
+	last     uint64      // the index of that
+	accepted bool        // an operator has accepted a loss before the others could answer
 
 	// For the time in which the voters are hidden:
-	copyless []uint32 // the nodes that have said that they have no replica
-	givenUp  []uint64 // the replicas whose logs an operator has given up
+	withoutReplica []uint32 // the nodes that have said that they have no replica
+	givenUp        []uint64 // the replicas whose logs an operator has given up
 }
 
 // endAnswer is what another replica has said of its log.
@@ -73,7 +73,7 @@ func newAmnesia(st segment.State) *amnesia {
 	if st.Amnesia == 0 {
 		return nil
 	}
-	return &amnesia{term: st.Term + 1, forgotten: position{st.Amnesia, math.MaxUint64}}
+	return &amnesia{term: st.Term + 1, lostUpTo: position{st.Amnesia, math.MaxUint64}}
 }
 
 // startAmnesia begins a term of its own: a leader that counts on what this replica had must give up.
@@ -133,7 +133,7 @@ func (r *Replica) takeTerm(member, term uint64) {
 
 // mayVote says whether this replica may vote for a log that ends at p, or lead with it.
 func (r *Replica) mayVote(p position) bool {
-	return r.amnesia == nil || !p.isBefore(r.amnesia.forgotten)
+	return r.amnesia == nil || !p.isBefore(r.amnesia.lostUpTo)
 }
 
 // logEnd returns where the written log ends.
@@ -188,9 +188,9 @@ func (r *Replica) isOverdue() bool {
 	return r.amnesia != nil && r.amnesia.waited >= int(WaitingAfter/tickEvery) && r.halted == ""
 }
 
-// lostOnlyCopy says whether the replica has lost synced entries, and knows no other voter that would have them. Then no
-// answer shows that nothing acknowledged is missing.
-func (r *Replica) lostOnlyCopy() bool {
+// lostOnlyReplica says whether the replica has lost synced entries, and knows no other voter that would have them. Then
+// no answer shows that nothing acknowledged is missing.
+func (r *Replica) lostOnlyReplica() bool {
 	return r.amnesia != nil && r.disk.saved.Lost && r.group.onlyVoter() && r.logEnd().term <= r.disk.saved.Amnesia
 }
 
@@ -231,7 +231,7 @@ func (r *Replica) awaited() (nodes []int) {
 }
 
 // Waits says whether the state of the replica is Waiting.
-func (r *Replica) Waits() bool { return len(r.awaited()) > 0 || r.isOverdue() && r.lostOnlyCopy() }
+func (r *Replica) Waits() bool { return len(r.awaited()) > 0 || r.isOverdue() && r.lostOnlyReplica() }
 
 // AcceptLoss makes a replica do without the nodes that are silent, as an operator has ordered. Its bucket then goes on
 // without the entries that only they have. A replica that has just started listens for the others first.
@@ -247,7 +247,7 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 	// If waiting for the longest log has brought no leader, that is the log of a learner.
 	hidden, voters, before := r.votersAreHidden(), idsOf(slices.Concat(r.possibleVoters()...)), len(a.givenUp)
 	for _, x := range a.answers {
-		if hidden && x.end == a.forgotten && !slices.Contains(voters, x.replica) || r.isOverdue() && r.isAwaitedLearner(x) {
+		if hidden && x.end == a.lostUpTo && !slices.Contains(voters, x.replica) || r.isOverdue() && r.isAwaitedLearner(x) {
 			a.givenUp = append(a.givenUp, x.replica)
 		}
 	}
@@ -255,7 +255,7 @@ func (r *Replica) AcceptLoss(env *actor.Env) {
 		a.answers = slices.DeleteFunc(a.answers, func(x endAnswer) bool { return slices.Contains(a.givenUp, x.replica) })
 	}
 	// With five voters, a majority can be found without the one that has answered with the longest log.
-	a.forgotten, a.waited = r.longestAnswer(), 0
+	a.lostUpTo, a.waited = r.longestAnswer(), 0
 	switch g := &r.group; {
 	case g.onlyVoter():
 		g.newcomers = append(g.newcomers, r.silentOthers()...)
@@ -298,13 +298,13 @@ func (r *Replica) votersAreHidden() bool {
 
 // mayHideVote says whether a node may be one of the hidden voters.
 func (r *Replica) mayHideVote(node uint32) bool {
-	return r.votersAreHidden() && r.mayHaveVote(node) && !slices.Contains(r.amnesia.copyless, node)
+	return r.votersAreHidden() && r.mayHaveVote(node) && !slices.Contains(r.amnesia.withoutReplica, node)
 }
 
-// noteCopyless takes the answer of a node that it has no replica.
-func (a *amnesia) noteCopyless(node uint32) {
-	if a != nil && !slices.Contains(a.copyless, node) {
-		a.copyless = append(a.copyless, node)
+// noteWithoutReplica takes the answer of a node that it has no replica.
+func (a *amnesia) noteWithoutReplica(node uint32) {
+	if a != nil && !slices.Contains(a.withoutReplica, node) {
+		a.withoutReplica = append(a.withoutReplica, node)
 	}
 }
 
@@ -364,7 +364,7 @@ func (r *Replica) stepAskEnd(env *actor.Env, node uint32, m *wire.AskEnd) {
 	case r.disk.saved.Term >= m.Term && !r.disk.full: // entries that wait for space may be of an earlier term
 		end := r.logEnd()
 		if m.Term == 0 && !r.mayVote(end) { // a follower asks whether it would be elected: see tickTakeover
-			end = r.amnesia.forgotten
+			end = r.amnesia.lostUpTo
 		}
 		body := wire.End{Nonce: m.Nonce, Replica: r.group.self, Led: r.leadership.led, Term: end.term, Index: end.index,
 			Unsure: r.amnesia != nil && !r.disk.saved.Precaution, Voters: r.toldVoters()}.Encode()
@@ -392,11 +392,11 @@ func (r *Replica) stepEnd(env *actor.Env, node uint32, m *wire.End) {
 	a.answers = append(a.answers, answer)
 	switch partner := r.partnerAnswer(); {
 	case m.Led >= r.disk.saved.Amnesia && r.group.votes(m.Replica):
-		a.forgotten = end // a leader has all that was confirmed to it, and all that was committed before
+		a.lostUpTo = end // a leader has all that was confirmed to it, and all that was committed before
 	case partner != nil:
-		a.forgotten = partner.end
+		a.lostUpTo = partner.end
 	case r.enoughAnswers():
-		a.forgotten = r.longestAnswer()
+		a.lostUpTo = r.longestAnswer()
 	}
 	if r.log.IsWhole() && r.log.Applied() == r.log.LastIndex() && !r.logEnd().isBefore(end) {
 		// That node holds no change that was lost here. It may lack the one that took its vote, and never say so.
@@ -439,7 +439,7 @@ func (r *Replica) enoughOf(voters []uint64) bool {
 
 // recall ends the amnesia if all of the log is durable, and has what was forgotten.
 func (r *Replica) recall(env *actor.Env) {
-	if r.amnesia != nil && !r.disk.barrierInFlight && r.mayVote(r.logEnd()) && !r.lostOnlyCopy() {
+	if r.amnesia != nil && !r.disk.barrierInFlight && r.mayVote(r.logEnd()) && !r.lostOnlyReplica() {
 		r.endAmnesia(env, true)
 	}
 }

@@ -38,7 +38,7 @@ func (r *Replica) hasAllCommitted() bool {
 // isAwaitedLearner says whether an answer is that of a learner whose log this replica waits for, and no voter has.
 func (r *Replica) isAwaitedLearner(x endAnswer) bool {
 	a := r.amnesia
-	return x.end == a.forgotten && r.isAhead(x) && slices.Contains(r.group.conf.Learners, x.replica) &&
+	return x.end == a.lostUpTo && r.isAhead(x) && slices.Contains(r.group.conf.Learners, x.replica) &&
 		!slices.ContainsFunc(a.answers, func(y endAnswer) bool { return y.end == x.end && r.group.votes(y.replica) })
 }
 

@@ -22,9 +22,9 @@ func (c *cluster) isolate(i int, cut bool) {
 	}
 }
 
-// leaveOneCopy returns a cluster in which node 0 is cut off, and has the only copy of an acknowledged event: node 1
+// leaveOneReplica returns a cluster in which node 0 is cut off, and has the only copy of an acknowledged event: node 1
 // has confirmed it, and lost it.
-func leaveOneCopy(t *testing.T) *cluster {
+func leaveOneReplica(t *testing.T) *cluster {
 	c := newTestCluster(t)
 	c.elect(0)
 	c.pass(2)
@@ -35,7 +35,7 @@ func leaveOneCopy(t *testing.T) *cluster {
 		t.Fatalf("%s is answered %v", o, o.err)
 	}
 	c.links = [nodeCount][nodeCount][]actor.Send{}
-	c.forget(1, 1, false)
+	c.causeAmnesia(1, 1, false)
 	c.isolate(2, false)
 	c.isolate(0, true)
 	if got, whole := c.nodes[1].log.LastIndex(), c.nodes[0].log.LastIndex(); got != whole-1 {
@@ -45,7 +45,7 @@ func leaveOneCopy(t *testing.T) *cluster {
 }
 
 func TestAmnesia_WaitsWithoutTimer(t *testing.T) {
-	c := leaveOneCopy(t)
+	c := leaveOneReplica(t)
 	c.pass(6000) // ten minutes
 	r := c.nodes[1].replica
 	if got := c.leader(); got >= 0 || !slices.Equal(r.awaited(), []int{0}) {
@@ -63,7 +63,7 @@ func TestAmnesia_WaitsWithoutTimer(t *testing.T) {
 }
 
 func TestAmnesia_AcceptLoss(t *testing.T) {
-	c := leaveOneCopy(t)
+	c := leaveOneReplica(t)
 	c.pass(100)
 	c.nodes[1].replica.AcceptLoss(c.nodes[1].env)
 	c.pass(10 * electTicks)
@@ -75,7 +75,7 @@ func TestAmnesia_AcceptLoss(t *testing.T) {
 
 // Of five voters, three could elect a log that lacks what the fourth has reported.
 func TestAmnesia_AcceptLossKeepsWhatOthersHave(t *testing.T) {
-	c := leaveOneCopy(t)
+	c := leaveOneReplica(t)
 	c.pass(100)
 	r := c.nodes[1].replica
 	own := r.logEnd()
@@ -91,7 +91,7 @@ func TestAmnesia_AcceptLossKeepsWhatOthersHave(t *testing.T) {
 // answers of the voters that it still knows are not enough.
 func votesWithStaleMembers(t *testing.T) error {
 	for _, known := range [][]int{{2}, {1, 2}} {
-		c := leaveOneCopy(t)
+		c := leaveOneReplica(t)
 		r, lagging := c.nodes[1].replica, c.nodes[2].replica
 		r.group.conf = &pb.ConfState{}
 		for _, node := range known {
@@ -119,7 +119,7 @@ func TestAmnesia_StaleMembers(t *testing.T) {
 // besideOlderNodes returns a replica that has waited for long and knows some voters, and a function that gives it the
 // answer of an earlier release: the log of a replica is longer than its own by some entries.
 func besideOlderNodes(t *testing.T, voters ...int) (*cluster, *Replica, func(node uint32, id, more uint64) position) {
-	c := leaveOneCopy(t)
+	c := leaveOneReplica(t)
 	r := c.nodes[1].replica
 	r.group.conf = &pb.ConfState{}
 	for _, node := range voters {
@@ -141,7 +141,7 @@ func TestAmnesia_OlderNodes(t *testing.T) {
 		t.Fatalf("after one answer, node 1 votes: %t, and waits for %v", r.mayVote(shorter), r.awaited())
 	}
 	if longest := answer(0, c.nodes[0].replica.ID(), 2); r.mayVote(shorter) || !r.mayVote(longest) {
-		t.Errorf("after both answers, node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, longest)
+		t.Errorf("after both answers, node 1 votes for logs from %v on, want %v", r.amnesia.lostUpTo, longest)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestAmnesia_OlderLearnerAndHiddenVoter(t *testing.T) {
 	r.AcceptLoss(c.nodes[1].env)
 	answer(0, 77, 3)
 	if end := answer(2, c.nodes[2].replica.ID(), 1); r.mayVote(end) || !r.mayVote(hidden) {
-		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, hidden)
+		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.lostUpTo, hidden)
 	}
 }
 
@@ -193,13 +193,13 @@ func TestAmnesia_OlderLearner(t *testing.T) {
 	r.AcceptLoss(c.nodes[1].env)
 	answer(0, 77, 2)
 	if end := answer(2, c.nodes[2].replica.ID(), 1); !r.mayVote(end) || r.mayVote(r.logEnd()) {
-		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.forgotten, end)
+		t.Errorf("node 1 votes for logs from %v on, want %v", r.amnesia.lostUpTo, end)
 	}
 }
 
 // Each of the longest logs names voters, whichever answers last, but none that has left since.
 func TestAmnesia_PossibleVoters(t *testing.T) {
-	r := leaveOneCopy(t).nodes[1].replica
+	r := leaveOneReplica(t).nodes[1].replica
 	end := position{r.logEnd().term + 1, 1}
 	newer, older := []event.Member{{ID: 71}, {ID: 72}}, []event.Member{{ID: 70}, {ID: 71}}
 	r.group.left = []uint64{70}
@@ -304,7 +304,7 @@ func TestAmnesia_OnlyVoterBesideFormerVoter(t *testing.T) {
 // or the third one could never take over.
 func TestAmnesia_PrecautionEndsBesideAStarvingLeader(t *testing.T) {
 	for _, precaution := range []bool{true, false} {
-		c := leaveOneCopy(t)
+		c := leaveOneReplica(t)
 		c.pass(1)
 		r, env := c.nodes[1].replica, c.nodes[1].env
 		r.disk.saved.Precaution, r.leader = precaution, c.nodes[0].replica.ID()
@@ -319,7 +319,7 @@ func TestAmnesia_PrecautionEndsBesideAStarvingLeader(t *testing.T) {
 	}
 }
 
-// A damaged journal leaves such a note. The answers of nodes without a vote can't show that nothing is missing.
+// A corrupt journal leaves such a note. The answers of nodes without a vote can't show that nothing is missing.
 func TestAmnesia_OnlyVoterHasLostSyncedEntries(t *testing.T) {
 	c := leftAlone(t)
 	log := c.nodes[0].log
@@ -340,7 +340,7 @@ func TestAmnesia_HeartbeatOfALaterTerm(t *testing.T) {
 	}
 	st := &c.nodes[1].durable.state
 	st.Term, st.Vote, st.Commit = st.Term-3, 0, 0
-	c.forget(1, 4, false)
+	c.causeAmnesia(1, 4, false)
 	if r := c.nodes[1].replica; r.term >= c.nodes[0].replica.term || r.lastIndex >= c.nodes[0].log.Applied() {
 		t.Fatalf("node 1 still has term %d and %d entries", r.term, r.lastIndex)
 	}

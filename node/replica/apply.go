@@ -25,7 +25,7 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 			return
 		}
 		r.uncommitted.events.dropUpTo(entry.Index)
-		r.forgetUncommitted(entry)
+		r.dropUncommitted(entry)
 		r.completeWaiters(env, entry)
 		r.answerLanded(env, entry)
 		r.feed.Applied(entry)
@@ -39,8 +39,8 @@ func (r *Replica) apply(env *actor.Env, m *pb.Message) {
 	}
 }
 
-// forgetUncommitted drops what the applied log knows now.
-func (r *Replica) forgetUncommitted(e segment.Entry) {
+// dropUncommitted drops what the applied log knows now.
+func (r *Replica) dropUncommitted(e segment.Entry) {
 	if e.Kind != segment.Transaction || len(r.uncommitted.streams)+len(r.uncommitted.ids) == 0 {
 		return
 	}
@@ -48,7 +48,7 @@ func (r *Replica) forgetUncommitted(e segment.Entry) {
 		// It is the append that made the entry, so there is no need to decode it.
 		t := &w.append.Transaction
 		for i := range t.Events {
-			r.uncommitted.forget(e.Index, t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[i].Stream}, t.Events[i].ID)
+			r.uncommitted.drop(e.Index, t.Partition, event.StreamKey{Key: t.Key, ID: t.Events[i].Stream}, t.Events[i].ID)
 		}
 		return
 	}
@@ -58,6 +58,6 @@ func (r *Replica) forgetUncommitted(e segment.Entry) {
 	}
 	var ev event.Event
 	for body.Next(&ev) {
-		r.uncommitted.forget(e.Index, body.Partition, event.StreamKey{Key: body.Key, ID: ev.Stream}, ev.ID)
+		r.uncommitted.drop(e.Index, body.Partition, event.StreamKey{Key: body.Key, ID: ev.Stream}, ev.ID)
 	}
 }

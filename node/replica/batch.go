@@ -15,13 +15,13 @@ import (
 
 // batch is the proposal that one Flush puts together. Raft copies the entries, so all of the memory is reused.
 type batch struct {
-	waiters []waiter    // appends of the batch, and requests that wait for one of its entries
-	data    []byte      // of the entries, one after another
-	ends    []int       // where the data of each entry ends
-	entries []*pb.Entry // as Raft is given them
-	stamps  stamping    // of the replica before the batch
-	time    Time        // that its transactions are stamped by; At is negative until that is needed
-	held    []request   // appends that are left to the next leader
+	waiters     []waiter      // appends of the batch, and requests that wait for one of its entries
+	data        []byte        // of the entries, one after another
+	ends        []int         // where the data of each entry ends
+	entries     []*pb.Entry   // as Raft is given them
+	commitTimes proposedTimes // of the replica before the batch
+	time        Time          // that its transactions are stamped by; At is negative until that is needed
+	held        []request     // appends that are left to the next leader
 }
 
 // batchKeep is the most memory of a large batch that is kept for the next.
@@ -54,7 +54,7 @@ func (r *Replica) propose(env *actor.Env) {
 	}
 	b := &r.batch
 	b.reset()
-	b.stamps, b.time.At = r.stamps, -1
+	b.commitTimes, b.time.At = r.commitTimes, -1
 	done, full := 0, r.fullEverywhere()
 	if full != nil {
 		env.Hooks.Sometimes("replica: too many disks full")
@@ -152,7 +152,7 @@ func (r *Replica) dropBatch(env *actor.Env, err error) {
 	b := &r.batch
 	r.uncommitted.undoBatch()
 	r.uncommitted.events.dropBehind(r.lastIndex)
-	r.stamps = b.stamps
+	r.commitTimes = b.commitTimes
 	var back []request
 	for _, w := range b.waiters {
 		if w.append == nil { // a hold record, which the next append brings back

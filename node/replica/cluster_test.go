@@ -21,15 +21,15 @@ const nodeCount = 3
 
 // testNode is a node with one replica.
 type testNode struct {
-	replica *Replica
-	log     *fakeLog
-	env     *actor.Env
-	barrier []actor.Barrier
-	durable diskImage // as of the last barrier
-	pending diskImage // as of the barrier in flight
-	seen    uint64    // entries that were compared
-	events  int       // of these, transactions
-	forgot  bool      // entries that it had confirmed
+	replica    *Replica
+	log        *fakeLog
+	env        *actor.Env
+	barrier    []actor.Barrier
+	durable    diskImage // as of the last barrier
+	pending    diskImage // as of the barrier in flight
+	seen       uint64    // entries that were compared
+	events     int       // of these, transactions
+	hadAmnesia bool      // entries that it had confirmed
 }
 
 type diskImage struct {
@@ -37,12 +37,12 @@ type diskImage struct {
 	entries []segment.Entry
 }
 
-// forget damages the last entries of a node that nothing on its disk calls committed, if no other node has a fault
-// that isn't made good yet. They look like a write that the crash tore, or it is known that they are lost.
-func (c *cluster) forget(i, entries int, known bool) {
+// causeAmnesia corrupts the last entries of a node that nothing on its disk calls committed, if no other node has a
+// fault that isn't made good yet. They look like a write that the crash tore, or it is known that they are lost.
+func (c *cluster) causeAmnesia(i, entries int, known bool) {
 	for _, n := range c.nodes {
 		g := &n.replica.group
-		if !g.votes(g.self) || len(g.conf.VotersOutgoing) > 0 || n.isForgetful() {
+		if !g.votes(g.self) || len(g.conf.VotersOutgoing) > 0 || n.hasAmnesia() {
 			return
 		}
 	}
@@ -52,14 +52,14 @@ func (c *cluster) forget(i, entries int, known bool) {
 	}
 	d.state.Lost = known
 	c.crash(i, true, true)
-	c.nodes[i].forgot = true
+	c.nodes[i].hadAmnesia = true
 }
 
 // loseDisk replaces the disk of a node by an empty one, if the others can do without it.
 func (c *cluster) loseDisk(i int) {
 	for _, n := range c.nodes {
 		g := &n.replica.group
-		if !g.votes(g.self) || len(g.conf.VotersOutgoing) > 0 || n.isForgetful() {
+		if !g.votes(g.self) || len(g.conf.VotersOutgoing) > 0 || n.hasAmnesia() {
 			return // an earlier loss is not made good yet
 		}
 	}
@@ -174,13 +174,13 @@ func (c *cluster) crash(i int, power, torn bool) {
 			c.clients[k].session += nodeCount
 		}
 	}
-	forgot := n.isForgetful()
+	hadAmnesia := n.hasAmnesia()
 	c.start(i, disk)
-	c.nodes[i].forgot = forgot
+	c.nodes[i].hadAmnesia = hadAmnesia
 }
 
-// isForgetful says whether a node may still lack entries that it had confirmed.
-func (n *testNode) isForgetful() bool { return n.forgot && n.replica.amnesia != nil }
+// hasAmnesia says whether a node may still lack entries that it had confirmed.
+func (n *testNode) hasAmnesia() bool { return n.hadAmnesia && n.replica.amnesia != nil }
 
 // nodeOf is the node that an operation was sent to, -1 if its connection is gone.
 func (c *cluster) nodeOf(o *operation) int {
@@ -357,7 +357,7 @@ func (c *cluster) transfer(to int) {
 	}
 }
 
-// finish heals everything, waits for all answers, and looks at the whole.
+// finish repairs everything, waits for all answers, and looks at the whole.
 func (c *cluster) finish() {
 	c.cut = [nodeCount][nodeCount]bool{}
 	for i, n := range c.nodes {

@@ -48,7 +48,7 @@ func (r *Replica) admitCondition(env *actor.Env, q request) bool {
 	if refusal == nil {
 		return true
 	}
-	if errors.Is(refusal, event.ErrDamaged) {
+	if errors.Is(refusal, event.ErrCorrupt) {
 		r.unreadable(env, refusal)
 	}
 	r.delayRefusal(env, q, refusal, dependsOn)
@@ -148,12 +148,12 @@ func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequenc
 	} else if err != nil {
 		return false, err
 	} else if len(found) == 0 {
-		return false, fmt.Errorf("%w: the index names sequence %d, and does not have it", event.ErrDamaged, sequence)
+		return false, fmt.Errorf("%w: the index names sequence %d, and does not have it", event.ErrCorrupt, sequence)
 	}
 	s.cursor.Plan(nil)
 	defer s.cursor.Plan(nil) // it gives up the memory of a large frame
 	var ev event.Event
-	if err := s.cursor.Event(found[0], &ev); errors.Is(err, event.ErrDamaged) && r.log.IsGivenUp(found[0]) {
+	if err := s.cursor.Event(found[0], &ev); errors.Is(err, event.ErrCorrupt) && r.log.IsGivenUp(found[0]) {
 		s.lookups -= givenUpLookups
 		return false, nil
 	} else if err != nil {
@@ -161,7 +161,7 @@ func (r *Replica) candidateMatches(p event.PartitionID, f *event.Filter, sequenc
 	}
 	s.lookups -= s.cursor.Loaded()/lookupBytes + costOf(f).with(ev.Tags)/comparisonsPerLookup
 	if ev.Partition != p || uint64(ev.Sequence) != sequence {
-		return false, &event.DamageError{
+		return false, &event.CorruptionError{
 			File: found[0].Segment.Name(), Offset: found[0].Offset, Reason: "another event stands here than the index says",
 		}
 	}

@@ -28,10 +28,10 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	if r.answerRetry(env, q) {
 		return
 	}
-	if hole, _ := r.log.Hole(t.Partition); hole != nil {
+	if corrupt, _ := r.log.CorruptRange(t.Partition); corrupt != nil {
 		env.Hooks.Sometimes("replica: append to a damaged partition")
 		r.replyAppend(env, q, fmt.Errorf("partition %d: %w: events of it are lost or may be, "+
-			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, hole))
+			"so that versions and event ids can't be checked; repair it first: %v", t.Partition, event.ErrReadOnly, corrupt))
 		return
 	}
 	err := cmp.Or(r.tagsGate(env, t), r.format6Gate(env, t),
@@ -48,7 +48,7 @@ func (r *Replica) evaluate(env *actor.Env, q request) {
 	index := r.lastIndex + uint64(len(b.ends)) + 1
 	if dependsOn, refusal := r.assignVersions(a, index); refusal != nil {
 		r.uncommitted.undoVersionsTo(mark)
-		if errors.Is(refusal, event.ErrDamaged) {
+		if errors.Is(refusal, event.ErrCorrupt) {
 			r.unreadable(env, refusal)
 		}
 		r.delayRefusal(env, q, refusal, dependsOn)
@@ -68,9 +68,9 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 	a.Repeated = false // it may have been one of an entry that is lost
 	a.First = r.uncommitted.assignSequences(t.Partition, len(t.Events), r.log.NextSequence(t.Partition))
 	ends, data := len(b.ends), len(b.data)
-	stamp := r.stamp(env, t)
+	commitTime := r.nextCommitTime(env, t)
 	b.data = slices.Grow(b.data, segment.BodyMax(t)+frameRoom) // at once: growing in steps leaves copies behind
-	b.add(stamp.AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
+	b.add(commitTime.AppendBody(b.data, t, a.First, a.Assigned, index, r.log.Applied()))
 	reserve := Log.Reserve
 	if r.recordKind(t) != "" {
 		reserve = Log.ReserveRecord
@@ -91,7 +91,7 @@ func (r *Replica) addEntry(env *actor.Env, a *event.Append, index uint64, mark i
 		}
 	}
 	r.uncommitted.events.add(a, index)
-	r.noteStamp(env, t, stamp)
+	r.noteCommitTime(env, t, commitTime)
 	r.noteRecord(env, a, index)
 	return nil
 }

@@ -15,7 +15,7 @@ import (
 
 // fakeLog is a Log in memory, with the faults that a test asks for.
 type fakeLog struct {
-	blocker *event.DamageError // where the corrupt entries are; no other file can be examined until they are repaired
+	blocker *event.CorruptionError // where the corrupt entries are; no other file can be examined until they are repaired
 
 	packed  bool // so is the segment with the corrupt entries
 	stored  int64
@@ -30,11 +30,11 @@ type fakeLog struct {
 	reserved     int   // entries that have room whatever reserveErr says
 	reserveErr   error
 	entriesErr   error  // of Entries
-	firstCorrupt uint64 // the first damaged entry, 0: none
-	corrupt      int    // how many entries are damaged from there on, 0: one that stays so
-	mends        int    // calls of Mend
+	firstCorrupt uint64 // the first corrupt entry, 0: none
+	corrupt      int    // how many entries are corrupt from there on, 0: one that stays so
+	repairs      int    // calls of Repair
 	findErr      error  // what Find answers
-	hole         error  // behind the last event of each partition
+	corruptRange error  // behind the last event of each partition
 	searchCost   int    // lookups that Candidates takes
 	saves        int
 	synced       uint64 // the commit index that was synced last
@@ -73,16 +73,17 @@ func (l *fakeLog) IndexJobDone(_ *index.Job) error  { return nil }
 func (l *fakeLog) Scrub() func(int64) (bool, error) { return nil }
 func (l *fakeLog) Finish() error                    { return nil }
 func (l *fakeLog) Distrust(error)                   {}
-func (l *fakeLog) IndexDamaged() bool               { return l.badIndex }
-func (l *fakeLog) FindWound(found error) (uint64, error) {
-	if d := new(event.DamageError); l.blocker != nil && l.corrupt > 0 && errors.As(found, &d) && d.File != l.blocker.File {
+func (l *fakeLog) IndexCorrupt() bool               { return l.badIndex }
+func (l *fakeLog) FindRepairRange(found error) (uint64, error) {
+	if d := new(event.CorruptionError); l.blocker != nil && l.corrupt > 0 && errors.As(found, &d) &&
+		d.File != l.blocker.File {
 		return 0, l.blocker
 	}
 	return l.firstCorrupt, nil
 }
-func (l *fakeLog) IsWoundPacked() bool { return l.packed }
-func (l *fakeLog) Mend(entries []segment.Entry) (int, int64, error) {
-	l.mends++
+func (l *fakeLog) IsRepairRangePacked() bool { return l.packed }
+func (l *fakeLog) Repair(entries []segment.Entry) (int, int64, error) {
+	l.repairs++
 	n := min(len(entries), max(l.corrupt, 1))
 	if l.corrupt == 0 {
 		return n, 0, nil
@@ -93,7 +94,7 @@ func (l *fakeLog) Mend(entries []segment.Entry) (int, int64, error) {
 	return n, int64(l.firstCorrupt), nil
 }
 
-func (l *fakeLog) IsWhole() bool                                 { return l.hole == nil }
+func (l *fakeLog) IsWhole() bool                                 { return l.corruptRange == nil }
 func (l *fakeLog) End() event.Place                              { return event.Place{} }
 func (l *fakeLog) Before(int64) (event.Place, error)             { return event.Place{}, nil }
 func (l *fakeLog) CheckPlace(event.Place) error                  { return nil }
@@ -200,8 +201,10 @@ func (l *fakeLog) Changes() (changes []segment.Entry) {
 	}
 	return changes
 }
-func (l *fakeLog) Frozen() error                                   { return nil }
-func (l *fakeLog) Hole(event.PartitionID) (error, bool)            { return l.hole, l.hole != nil }
+func (l *fakeLog) Frozen() error { return nil }
+func (l *fakeLog) CorruptRange(event.PartitionID) (error, bool) {
+	return l.corruptRange, l.corruptRange != nil
+}
 func (l *fakeLog) NextSequence(p event.PartitionID) event.Sequence { return l.next[p] }
 func (l *fakeLog) NextVersion(p event.PartitionID, key event.StreamKey) (event.Version, error) {
 	return l.streams[streamRef{p, key}], nil
@@ -269,7 +272,7 @@ func (l *fakeLog) FirstBehind(
 func (l *fakeLog) NeedsSeal(int64, int64) bool                      { return false }
 func (l *fakeLog) NextWork(int64, int64) forget.Work                { return nil }
 func (l *fakeLog) WorkDone(forget.Work, error) (forget.Work, error) { return nil, nil }
-func (l *fakeLog) Swept() (forget.Mark, string)                     { return 0, "" }
+func (l *fakeLog) Compacted() (forget.Mark, string)                 { return 0, "" }
 func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) (event.Version, error) {
 	return 0, nil
 }

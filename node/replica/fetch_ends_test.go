@@ -41,9 +41,10 @@ func TestFetch_Ends(t *testing.T) {
 	}
 }
 
-// A session and a guest can have the same number. Their fetches must end in a fixed order, or a seed has several runs.
+// A session and a read server can have the same number. Their fetches must end in a fixed order, or a seed has several
+// runs.
 func TestFetch_EndsInOrder(t *testing.T) {
-	want := []actor.ID{{Role: actor.Session, N: 1}, {Role: actor.Guest, N: 1}}
+	want := []actor.ID{{Role: actor.Session, N: 1}, {Role: actor.ReadServer, N: 1}}
 	for range 20 { // the order of a map differs each time
 		c := newCluster(roomy, func(string, ...any) {})
 		c.elect(0)

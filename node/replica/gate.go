@@ -14,9 +14,9 @@ import (
 
 // The first event in the bucket's own partition begins format 3 in its log.
 
-// isStamped says whether the own partition has an event, counting those that this leader has proposed. If damage hides
-// them, a stamp of another event tells.
-func (r *Replica) isStamped() bool {
+// hasCommitTimes says whether the own partition has an event, counting those that this leader has proposed. If
+// corruption hides them, a commit time of another event tells.
+func (r *Replica) hasCommitTimes() bool {
 	own := event.PartitionID(r.o.Partitions)
 	return event.IsOwn(own, r.o.Partitions) &&
 		(r.log.NextSequence(own) > 0 || r.uncommitted.sequences[own] > 0 || !r.log.IsWhole() && r.log.Stored() > 0)
@@ -25,7 +25,7 @@ func (r *Replica) isStamped() bool {
 // gate refuses that first event while some node could not read it. The progress of a group does not wait for a node
 // that is away: all nodes read format 3 when the group was created.
 func (r *Replica) gate(env *actor.Env, t *event.Transaction) error {
-	if !event.IsOwn(t.Partition, r.o.Partitions) || r.isStamped() {
+	if !event.IsOwn(t.Partition, r.o.Partitions) || r.hasCommitTimes() {
 		return nil
 	}
 	for node := range r.o.Others() {
@@ -53,7 +53,7 @@ func (r *Replica) isUnmet(env *actor.Env, node uint32) bool {
 func (r *Replica) keepOwnFromOlder(env *actor.Env) {
 	leader, _ := r.group.nodeOf(r.leader)
 	r.queue = slices.DeleteFunc(r.queue, func(q request) bool {
-		if !event.IsOwn(q.append.Transaction.Partition, r.o.Partitions) || r.isStamped() {
+		if !event.IsOwn(q.append.Transaction.Partition, r.o.Partitions) || r.hasCommitTimes() {
 			return false
 		}
 		err := r.tooOld(env, leader)
@@ -66,7 +66,7 @@ func (r *Replica) keepOwnFromOlder(env *actor.Env) {
 
 // tooOld returns an error unless a node has said that it reads format 3.
 func (r *Replica) tooOld(env *actor.Env, node uint32) error {
-	if int(node) < len(env.Peers) && env.Peers[node] >= wire.Forgetting {
+	if int(node) < len(env.Peers) && env.Peers[node] >= wire.Deleting {
 		return nil
 	}
 	env.Hooks.Sometimes("replica: format 3 has to wait")
@@ -161,7 +161,7 @@ func (r *Replica) hasReasons(t *event.Transaction) bool {
 }
 
 // admitReasons refuses reasons that could stand behind the record that deletes their subjects, which would not have
-// them swept.
+// them compacted.
 func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
 	if !r.hasReasons(t) {
 		return nil

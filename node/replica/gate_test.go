@@ -22,7 +22,7 @@ func TestGate_ProgressOfAGroup(t *testing.T) {
 	}{
 		{progress, wire.Version, 1, true}, {progress, wire.Version, wire.Placing, false},
 		{progress, 1, wire.Version, false},
-		{groups.CatalogStream, wire.Version, 1, false}, {groups.CatalogStream, wire.Version, wire.Forgetting, true},
+		{groups.CatalogStream, wire.Version, 1, false}, {groups.CatalogStream, wire.Version, wire.Deleting, true},
 	} {
 		env := &actor.Env{Hooks: actor.NoHooks{}, Peers: actor.Versions{wire.Version, tc.connected, tc.away}}
 		own := &event.Transaction{Partition: event.PartitionID(r.o.Partitions), Events: []event.NewEvent{{Stream: tc.stream}}}

@@ -152,8 +152,8 @@ func JoinedBy(changes []segment.Entry, restoredAt uint64) (nodes []uint32) {
 }
 
 // replay makes a change of members. It returns an error if the change does not follow from those before. If the log is
-// damaged, one of them may be lost: then the change is left out, and the replica knows its group again when the log is
-// mended and it starts.
+// corrupt, one of them may be lost: then the change is left out, and the replica knows its group again when the log is
+// repaired and it starts.
 func (g *group) replay(e segment.Entry) error {
 	if e.Term <= g.restoredAt {
 		return nil

@@ -17,9 +17,9 @@ import (
 	"sierradb/vfs"
 )
 
-// TestGrown_ForgetsOthers: a node that was alone has grown to three. The change that gave the others their votes is
-// damaged, in the middle of its log or at the end, and nobody is there to mend it. It must not go on alone.
-func TestGrown_ForgetsOthers(t *testing.T) {
+// TestGrown_DropsOthers: a node that was alone has grown to three. The change that gave the others their votes is
+// corrupt, in the middle of its log or at the end, and nobody is there to repair it. It must not go on alone.
+func TestGrown_DropsOthers(t *testing.T) {
 	for _, atEnd := range []bool{false, true} {
 		s, first, last := grown(t, atEnd)
 		id, _, err := core.ReadIdentity(s.FS)

@@ -16,83 +16,83 @@ import (
 // told, so that it can repair it. It is for the actors that read events from the segments themselves.
 func ReportUnreadable(env *actor.Env, b event.BucketID, err error) {
 	env.Hooks.Observe(&event.Unreadable{Err: err})
-	if errors.Is(err, event.ErrDamaged) {
-		env.Tell(ID(b), actor.Event{Kind: DamageFound, Err: err})
+	if errors.Is(err, event.ErrCorrupt) {
+		env.Tell(ID(b), actor.Event{Kind: CorruptionFound, Err: err})
 	}
 }
 
 // repairLog is the part of a [Log] that finds corruption and repairs it while the replica runs.
 type repairLog interface {
-	// Scrub returns the work of reading what recovery has skipped, to find damage, nil if there is none. Another actor
+	// Scrub returns the work of reading what recovery has skipped, to find corruption, nil if there is none. Another actor
 	// can do it: step reads about n bytes, and returns true at the end.
 	Scrub() (step func(n int64) (done bool, err error))
 	// IsGivenUp says whether a frame that can't be read is among the entries whose loss an operator has accepted.
 	IsGivenUp(pos segment.Position) bool
-	// Distrust notes that a file of the index is damaged, if found names one.
+	// Distrust notes that a file of the index is corrupt, if found names one.
 	Distrust(found error)
-	// IndexDamaged says whether a file of the index can't be used until it is made anew.
-	IndexDamaged() bool
-	// FindWound returns the first damaged entry up to a place of the log that was found damaged, or a little behind it;
-	// 0 if there is none or nothing can be done. Mend writes entries again from there on, as many as are damaged in a
-	// row: n, up to the offset end in their file. They come from another replica. A packed file loses many at once.
-	FindWound(found error) (entry uint64, err error)
-	IsWoundPacked() bool
-	Mend(entries []segment.Entry) (n int, end int64, err error)
+	// IndexCorrupt says whether a file of the index can't be used until it is made anew.
+	IndexCorrupt() bool
+	// FindRepairRange returns the first corrupt entry up to a place of the log that was found corrupt, or a little behind
+	// it; 0 if there is none or nothing can be done. Repair writes entries again from there on, as many as are corrupt in
+	// a row: n, up to the offset end in their file. They come from another replica. A packed file loses many at once.
+	FindRepairRange(found error) (entry uint64, err error)
+	IsRepairRangePacked() bool
+	Repair(entries []segment.Entry) (n int, end int64, err error)
 }
 
-// A replica of several puts damaged entries of its log right while it runs: the others have them.
+// A replica of several puts corrupt entries of its log right while it runs: the others have them.
 
-// healing is what a replica knows of its damage.
-type healing struct {
-	found  []damagedPlace // the first one is being looked after
-	entry  uint64         // from which on another node is asked, 0: none
-	asked  uint32         // that node
-	mended uint64         // entries at the first place
-	last   uint64         // the last one of them
-	end    int64          // of its frame in the file
+// repair is what a replica knows of its corruption.
+type repairState struct {
+	found    []corruptPlace // the first one is being looked after
+	entry    uint64         // from which on another node is asked, 0: none
+	asked    uint32         // that node
+	repaired uint64         // entries at the first place
+	last     uint64         // the last one of them
+	end      int64          // of its frame in the file
 }
 
-// damagedPlace is a place in a file that somebody has failed to read.
-type damagedPlace struct {
-	*event.DamageError
+// corruptPlace is a place in a file that somebody has failed to read.
+type corruptPlace struct {
+	*event.CorruptionError
 	postponed bool // its repair has waited for that of another file
 }
 
 const (
-	// repairRangesMax is how many damaged places are remembered. Others are found again.
+	// repairRangesMax is how many corrupt places are remembered. Others are found again.
 	repairRangesMax = 64
 	// askEntryTicks is after how many ticks the next node is asked.
 	askEntryTicks = roundTripTicks
 )
 
-// damageFound looks after damage that somebody has found in the files of the bucket.
-func (r *Replica) damageFound(env *actor.Env, found error) {
+// corruptionFound looks after corruption that somebody has found in the files of the bucket.
+func (r *Replica) corruptionFound(env *actor.Env, found error) {
 	r.log.Distrust(found)
-	var d *event.DamageError
-	if !errors.As(found, &d) || r.group.single() || r.halted != "" || len(r.healing.found) >= repairRangesMax ||
-		slices.ContainsFunc(r.healing.found,
-			func(f damagedPlace) bool { return f.File == d.File && f.Offset == d.Offset }) {
+	var d *event.CorruptionError
+	if !errors.As(found, &d) || r.group.single() || r.halted != "" || len(r.repairs.found) >= repairRangesMax ||
+		slices.ContainsFunc(r.repairs.found,
+			func(f corruptPlace) bool { return f.File == d.File && f.Offset == d.Offset }) {
 		return
 	}
-	r.healing.found = append(r.healing.found, damagedPlace{DamageError: d})
-	r.heal(env)
+	r.repairs.found = append(r.repairs.found, corruptPlace{CorruptionError: d})
+	r.requestRepair(env)
 }
 
-// heal asks for the next damaged entries, unless some are on their way.
-func (r *Replica) heal(env *actor.Env) {
-	h := &r.healing
+// repair asks for the next corrupt entries, unless some are on their way.
+func (r *Replica) requestRepair(env *actor.Env) {
+	h := &r.repairs
 	for len(h.found) > 0 && h.entry == 0 {
-		d := *h.found[0].DamageError
-		d.Offset = max(d.Offset, h.end) // behind mended entries there may be more
-		entry, err := r.log.FindWound(&d)
+		d := *h.found[0].CorruptionError
+		d.Offset = max(d.Offset, h.end) // behind repaired entries there may be more
+		entry, err := r.log.FindRepairRange(&d)
 		if err != nil {
 			env.Hooks.Observe(&event.Unreadable{Err: err})
 		}
 		// The repair of a segment's header needs the end of the segment before it, which no reader may ever ask for.
-		if other := (*event.DamageError)(nil); errors.As(err, &other) && other.File != d.File && !h.found[0].postponed {
+		if other := (*event.CorruptionError)(nil); errors.As(err, &other) && other.File != d.File && !h.found[0].postponed {
 			r.log.Distrust(other)
-			h.found[0].postponed, h.mended, h.last, h.end = true, 0, 0, 0
-			h.found = slices.Insert(h.found, 0, damagedPlace{DamageError: other})
+			h.found[0].postponed, h.repaired, h.last, h.end = true, 0, 0, 0
+			h.found = slices.Insert(h.found, 0, corruptPlace{CorruptionError: other})
 			continue
 		}
 		if entry > h.last {
@@ -104,27 +104,27 @@ func (r *Replica) heal(env *actor.Env) {
 			env.Hooks.Observe(&event.Unreadable{
 				Err: fmt.Errorf("entry %d of bucket %d was written again, and can't be read: %w", entry, r.o.Bucket, &d),
 			})
-		} else if h.mended > 0 {
-			env.Hooks.Observe(&event.Mended{
-				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", h.found[0], h.mended),
+		} else if h.repaired > 0 {
+			env.Hooks.Observe(&event.Repaired{
+				Bucket: r.o.Bucket, What: fmt.Sprintf("%v; %d entries mended from the other nodes", h.found[0], h.repaired),
 			})
 			r.mergePause = r.ticks // an index file may have waited for that
 		}
-		h.found, h.mended, h.last, h.end = h.found[1:], 0, 0, 0
+		h.found, h.repaired, h.last, h.end = h.found[1:], 0, 0, 0
 	}
 }
 
-// askForEntries asks a node for the damaged entry. In a packed segment, or if the one before it was damaged, too, many
+// askForEntries asks a node for the corrupt entry. In a packed segment, or if the one before it was corrupt, too, many
 // may be: then it is asked for those behind it as well.
 func (r *Replica) askForEntries(env *actor.Env) {
-	h := &r.healing
+	h := &r.repairs
 	if h.asked == r.o.Node || !r.group.hasVoteOn(h.asked) {
 		h.asked = r.nextToAsk()
 	}
 	size := uint32(1)
-	if r.log.IsWoundPacked() {
+	if r.log.IsRepairRangePacked() {
 		size = wire.EntriesBytesMax
-	} else if h.mended > 0 && h.entry == h.last+1 {
+	} else if h.repaired > 0 && h.entry == h.last+1 {
 		size = wire.EntriesBytesMax
 		if env.Hooks.Buggify("replica/heal-in-pieces") {
 			size = fewBytes
@@ -144,35 +144,35 @@ func (r *Replica) nextToAsk() uint32 {
 	if len(nodes) == 0 {
 		return r.o.Node
 	}
-	at, _ := slices.BinarySearch(nodes, r.healing.asked+1)
+	at, _ := slices.BinarySearch(nodes, r.repairs.asked+1)
 	return nodes[at%len(nodes)]
 }
 
 // rereadTicks is how often a follower reads an entry again that it could not send when it led.
 const rereadTicks = 50
 
-// tickHealing asks the next node, and looks after what another member could not be sent.
-func (r *Replica) tickHealing(env *actor.Env) {
-	if lo := r.storage.unreadable; lo > 0 && !r.isLeader && len(r.healing.found) == 0 && r.ticks%rereadTicks == 0 {
+// tickRepair asks the next node, and looks after what another member could not be sent.
+func (r *Replica) tickRepair(env *actor.Env) {
+	if lo := r.storage.unreadable; lo > 0 && !r.isLeader && len(r.repairs.found) == 0 && r.ticks%rereadTicks == 0 {
 		// Nothing else reads it here, and until a read succeeds this replica does not lead again.
 		if r.storage.unreadable = 0; lo <= r.log.Applied() {
 			_, _ = r.storage.Entries(lo, r.log.Applied()+1, catchUpMessage) // it notes a failure itself
 		}
 	}
 	if err := r.storage.failure; err != nil {
-		if r.storage.failure = nil; errors.Is(err, event.ErrDamaged) && len(r.healing.found) == 0 {
+		if r.storage.failure = nil; errors.Is(err, event.ErrCorrupt) && len(r.repairs.found) == 0 {
 			env.Hooks.Observe(&event.Unreadable{Err: err})
 		}
-		r.damageFound(env, err)
+		r.corruptionFound(env, err)
 	}
-	if r.healing.entry > 0 && r.ticks%askEntryTicks == 0 {
-		r.healing.asked = r.nextToAsk()
+	if r.repairs.entry > 0 && r.ticks%askEntryTicks == 0 {
+		r.repairs.asked = r.nextToAsk()
 		r.askForEntries(env)
 	}
 }
 
 // stepAskEntries sends entries to a replica that has lost them. They need not be known here to be committed: that may
-// be what a damaged leader can't tell. The other replica takes only those with the terms that it has applied.
+// be what a corrupt leader can't tell. The other replica takes only those with the terms that it has applied.
 func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries) {
 	if m.First == 0 || m.First > r.log.LastIndex() {
 		return
@@ -187,11 +187,11 @@ func (r *Replica) stepAskEntries(env *actor.Env, node uint32, m *wire.AskEntries
 
 // stepEntries takes entries that were lost here.
 func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
-	h := &r.healing
+	h := &r.repairs
 	if entries[0].Index != h.entry {
 		return // they came twice
 	}
-	n, end, err := r.log.Mend(entries)
+	n, end, err := r.log.Repair(entries)
 	if vfs.IsShortage(err) {
 		return // they are asked for again
 	} else if errors.Is(err, event.ErrInvalid) {
@@ -205,7 +205,7 @@ func (r *Replica) stepEntries(env *actor.Env, entries []segment.Entry) {
 	if n > 1 {
 		env.Hooks.Sometimes("replica: damaged entries mended at once")
 	}
-	h.mended += uint64(n)
+	h.repaired += uint64(n)
 	h.last, h.end, h.entry, r.storage.unreadable = h.entry+uint64(n)-1, end, 0, 0
-	r.heal(env)
+	r.requestRepair(env)
 }

@@ -8,26 +8,26 @@ import (
 	"sierradb/core/event"
 )
 
-// TestHeal_StaysDamaged gives a node a disk that doesn't keep what is written: it must not ask the others for the same
-// entry as fast as they answer.
-func TestHeal_StaysDamaged(t *testing.T) {
+// TestRepair_StaysCorrupt gives a node a disk that doesn't keep what is written: it must not ask the others for the
+// same entry as fast as they answer.
+func TestRepair_StaysCorrupt(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(0)
 	c.append(0, "a", event.Expected{}, false)
 	c.settle(-1)
 	n := c.nodes[1]
 	n.log.firstCorrupt = 1
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
-	if n.replica.healing.entry != 1 {
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
+	if n.replica.repairs.entry != 1 {
 		t.Fatal("the damaged entry is not asked for")
 	}
 	c.settle(-1)
-	if h := n.replica.healing; h.entry != 0 || len(h.found) != 0 {
+	if h := n.replica.repairs; h.entry != 0 || len(h.found) != 0 {
 		t.Errorf("entry %d is still asked for", h.entry)
 	}
 }
 
-// wounded returns a cluster of which node 1 has 25 damaged entries in a row.
+// wounded returns a cluster of which node 1 has 25 corrupt entries in a row.
 func corrupted(t *testing.T) (*cluster, *testNode) {
 	c := newTestCluster(t)
 	c.elect(0)
@@ -40,52 +40,52 @@ func corrupted(t *testing.T) (*cluster, *testNode) {
 	return c, n
 }
 
-// TestHeal_Run: after the first damaged entry, the others are fetched at once.
-func TestHeal_Run(t *testing.T) {
+// TestRepair_Run: after the first corrupt entry, the others are fetched at once.
+func TestRepair_Run(t *testing.T) {
 	c, n := corrupted(t)
-	mends := func() bool { return n.replica.State(0).Mending }
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
-	if !mends() {
+	repairs := func() bool { return n.replica.State(0).Mending }
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
+	if !repairs() {
 		t.Error("the replica does not say that it mends damage")
 	}
 	c.settle(-1)
-	if mends() {
+	if repairs() {
 		t.Error("the replica says that it still mends damage")
 	}
-	if n.log.corrupt > 0 || n.log.mends != 2 {
-		t.Errorf("%d entries are still damaged after %d answers, want none after 2", n.log.corrupt, n.log.mends)
+	if n.log.corrupt > 0 || n.log.repairs != 2 {
+		t.Errorf("%d entries are still damaged after %d answers, want none after 2", n.log.corrupt, n.log.repairs)
 	}
 }
 
 // A packed segment is replaced with the first answer, so that has to have all of the lost block.
-func TestHeal_PackedAtOnce(t *testing.T) {
+func TestRepair_PackedAtOnce(t *testing.T) {
 	c, n := corrupted(t)
 	n.log.packed = true
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
-	if c.settle(-1); n.log.corrupt > 0 || n.log.mends != 1 {
-		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.corrupt, n.log.mends)
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
+	if c.settle(-1); n.log.corrupt > 0 || n.log.repairs != 1 {
+		t.Errorf("%d entries are still damaged after %d answers, want none after 1", n.log.corrupt, n.log.repairs)
 	}
 }
 
-// TestHeal_FromLeavingVoter: only the voter that a change of members is about to remove can send the entries.
-func TestHeal_FromLeavingVoter(t *testing.T) {
+// TestRepair_FromLeavingVoter: only the voter that a change of members is about to remove can send the entries.
+func TestRepair_FromLeavingVoter(t *testing.T) {
 	c, n := corrupted(t)
 	conf, leaving := n.replica.group.conf, c.nodes[0].replica.ID()
 	conf.VotersOutgoing = slices.Clone(conf.Voters)
 	conf.Voters = slices.DeleteFunc(slices.Clone(conf.Voters), func(id uint64) bool { return id == leaving })
 	c.cut[1][2] = true
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
 	if c.settle(-1); n.log.corrupt > 0 {
 		t.Errorf("%d entries are still damaged", n.log.corrupt)
 	}
 }
 
-// TestHeal_NodeAway: the node that is asked first is not there. Once another one has answered, that is asked for all
+// TestRepair_NodeAway: the node that is asked first is not there. Once another one has answered, that is asked for all
 // else.
-func TestHeal_NodeAway(t *testing.T) {
+func TestRepair_NodeAway(t *testing.T) {
 	c, n := corrupted(t)
 	c.cut[1][0] = true
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
 	for range askEntryTicks {
 		c.tick(1, 1)
 		c.settle(-1)
@@ -94,18 +94,18 @@ func TestHeal_NodeAway(t *testing.T) {
 		t.Errorf("%d entries are still damaged", n.log.corrupt)
 	}
 	n.log.firstCorrupt, n.log.corrupt = 2, 25
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "1.seg"}})
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "1.seg"}})
 	if c.settle(-1); n.log.corrupt > 0 {
 		t.Errorf("%d entries wait for a node that is away", n.log.corrupt)
 	}
 }
 
-// TestHeal_EarlierSegmentFirst: the repair of a header needs the end of the segment before it, which nobody reads.
-func TestHeal_EarlierSegmentFirst(t *testing.T) {
+// TestRepair_EarlierSegmentFirst: the repair of a header needs the end of the segment before it, which nobody reads.
+func TestRepair_EarlierSegmentFirst(t *testing.T) {
 	c, n := corrupted(t)
-	n.log.blocker = &event.DamageError{File: "1.seg"}
-	c.turn(1, actor.Event{Kind: DamageFound, Err: &event.DamageError{File: "2.seg"}})
+	n.log.blocker = &event.CorruptionError{File: "1.seg"}
+	c.turn(1, actor.Event{Kind: CorruptionFound, Err: &event.CorruptionError{File: "2.seg"}})
 	if c.settle(-1); n.log.corrupt > 0 || n.replica.State(0).Mending {
-		t.Errorf("%d entries are still damaged; to be repaired: %v", n.log.corrupt, n.replica.healing.found)
+		t.Errorf("%d entries are still damaged; to be repaired: %v", n.log.corrupt, n.replica.repairs.found)
 	}
 }

@@ -19,38 +19,38 @@ import (
 type action uint8
 
 const (
-	deliver   action = iota // the oldest message of the link a>b arrives
-	overtake                // a later message of the link a>b arrives first
-	repeat                  // the oldest message of the link a>b arrives, and will once more
-	drop                    // the oldest message of the link a>b is lost
-	dropAll                 // the link a>b loses everything on its way
-	synced                  // the barrier of node a ends
-	tick                    // the clock of node a ticks, n times
-	appends                 // client a appends; n chooses the stream and the expectation
-	reads                   // client a reads
-	cutLink                 // the links between a and b are cut
-	isolate                 // node a is cut off
-	heal                    // all links work
-	kill                    // the process of node a ends and starts again
-	powerOff                // the same, and what was not synced is lost; odd n: it leaves traces
-	settleAll               // everything under way arrives and is synced
-	settle                  // the same without node a, which is slow
-	elect                   // the leader counts as dead, and node a stands for election
-	reconnect               // client a goes to node b
-	transfer                // the leader hands over to node a
-	retry                   // client a sends an earlier append again
-	syncFails               // the barrier of node a fails, with even n since there is no space
-	campaign                // node a alone takes the leader for dead, and stands for election
-	peerLost                // node a hears that the connection to node b broke
-	handOver                // node a lets another lead, since it will stop
-	loseDisk                // node a starts with an empty disk and another Raft id
-	// The disk of node a damages its last entries, up to n+1, and the node starts again; with b = a it knows.
-	forgetEnd
+	deliver    action = iota // the oldest message of the link a>b arrives
+	overtake                 // a later message of the link a>b arrives first
+	repeat                   // the oldest message of the link a>b arrives, and will once more
+	drop                     // the oldest message of the link a>b is lost
+	dropAll                  // the link a>b loses everything on its way
+	synced                   // the barrier of node a ends
+	tick                     // the clock of node a ticks, n times
+	appends                  // client a appends; n chooses the stream and the expectation
+	reads                    // client a reads
+	cutLink                  // the links between a and b are cut
+	isolate                  // node a is cut off
+	repairFrom               // all links work
+	kill                     // the process of node a ends and starts again
+	powerOff                 // the same, and what was not synced is lost; odd n: it leaves traces
+	settleAll                // everything under way arrives and is synced
+	settle                   // the same without node a, which is slow
+	elect                    // the leader counts as dead, and node a stands for election
+	reconnect                // client a goes to node b
+	transfer                 // the leader hands over to node a
+	retry                    // client a sends an earlier append again
+	syncFails                // the barrier of node a fails, with even n since there is no space
+	campaign                 // node a alone takes the leader for dead, and stands for election
+	peerLost                 // node a hears that the connection to node b broke
+	handOver                 // node a lets another lead, since it will stop
+	loseDisk                 // node a starts with an empty disk and another Raft id
+	// The disk of node a corrupts its last entries, up to n+1, and the node starts again; with b = a it knows.
+	loseEnd
 	// The disk of node a is full for appends (n%3 = 1), or for all that is written (2), or has space again (0).
 	fillDisk
-	// As forgetEnd, and both slots of raft.state have lost the last term. It is never drawn: the node is safe only if it
+	// As loseEnd, and both slots of raft.state have lost the last term. It is never drawn: the node is safe only if it
 	// hears its leader before it is asked for a vote (decision 0065).
-	forgetTerm
+	loseTerm
 	actionCount
 )
 
@@ -123,7 +123,7 @@ func (c *cluster) do(s step) {
 		for j := range c.nodes {
 			c.cut[s.a][j], c.cut[j][s.a] = true, true
 		}
-	case heal:
+	case repairFrom:
 		c.cut = [nodeCount][nodeCount]bool{}
 	case kill, powerOff:
 		c.crash(s.a, s.do == powerOff, s.n%2 == 1)
@@ -142,12 +142,12 @@ func (c *cluster) do(s step) {
 		c.turn(s.a, actor.Event{Kind: HandOver})
 	case loseDisk:
 		c.loseDisk(s.a)
-	case forgetEnd:
-		c.forget(s.a, s.n+1, s.b == s.a)
-	case forgetTerm:
+	case loseEnd:
+		c.causeAmnesia(s.a, s.n+1, s.b == s.a)
+	case loseTerm:
 		st := &c.nodes[s.a].durable.state
 		st.Term, st.Vote = st.Term-1, 0
-		c.forget(s.a, s.n+1, s.b == s.a)
+		c.causeAmnesia(s.a, s.n+1, s.b == s.a)
 	case fillDisk:
 		if c.limits.grows {
 			return // elect lets a node lead that may have forgotten a voter, and another one must not know more than it

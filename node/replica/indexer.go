@@ -41,7 +41,7 @@ type indexLog interface {
 
 // Indexer writes the index files of a bucket beside its replica, which would hold up appends if it did so itself. It
 // does the jobs that the replica sends, in small steps, and by turns: a table can be written while files are merged.
-// When the node has been up for a while, it also reads what recovery has skipped. It sweeps segments, and
+// When the node has been up for a while, it also reads what recovery has skipped. It compacts segments, and
 // transfers the files of a new copy. And it deletes a copy that has moved away, since it knows when nothing more is
 // written there.
 type Indexer struct {
@@ -66,8 +66,8 @@ const (
 	indexRequest actor.Kind = iota + 56 // Body *index.Job, to the indexer
 	indexReply                          // the same, to the replica; Err is why it is not done
 	scrubRequest                        // Body scrub, to the indexer
-	// DamageFound tells a replica that something of its bucket is damaged: Err says what.
-	DamageFound
+	// CorruptionFound tells a replica that something of its bucket is corrupt: Err says what.
+	CorruptionFound
 	// Discard tells the indexer that the copy of its bucket is given up. Body is the func() error that deletes it.
 	Discard
 	Discarded // the answer; Err is that of the function
@@ -132,7 +132,7 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		switch {
 		case ev.Token == 0:
 			x.scrubOn(env)
-		case ev.Token == sweepToken:
+		case ev.Token == compactionToken:
 			x.awaitsTurn = false
 			x.workOn(env)
 		case ev.Token == x.transferToken() && x.transfer != nil:
@@ -148,10 +148,10 @@ func (x *Indexer) scrubOn(env *actor.Env) {
 	}
 	done, err := x.scrub(scrubBytes)
 	switch {
-	case errors.Is(err, event.ErrDamaged):
+	case errors.Is(err, event.ErrCorrupt):
 		env.Hooks.Sometimes("indexer: damage found")
 		env.Hooks.Observe(&event.Unreadable{Err: err})
-		env.Tell(ID(x.Bucket), actor.Event{Kind: DamageFound, Err: err})
+		env.Tell(ID(x.Bucket), actor.Event{Kind: CorruptionFound, Err: err})
 		env.After(scrubEvery, 0)
 	case err != nil:
 		env.Hooks.Observe(&event.Unreadable{Err: err}) // the next start tries again
@@ -205,7 +205,7 @@ func (r *Replica) stepIndexed(env *actor.Env, j *index.Job, failure error) {
 	if failure != nil || err != nil {
 		// The index has all that the job was to write. A disk that is full, or fails, is noticed by appends.
 		env.Hooks.Sometimes("replica: index file not written")
-		if errors.Is(failure, event.ErrDamaged) { // of a file that was to be merged
+		if errors.Is(failure, event.ErrCorrupt) { // of a file that was to be merged
 			r.unreadable(env, failure)
 		}
 		if r.mergePause = r.ticks + indexRetryTicks; !j.IsMerge() {

@@ -168,7 +168,8 @@ func (r *Replica) isImpaired() bool { return r.isFaulty() || !r.shouldVote(r.o.N
 
 // isFaulty is isImpaired for all reasons but that the replica is being moved to another node.
 func (r *Replica) isFaulty() bool {
-	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasHole || r.log.IndexDamaged() || r.amnesia != nil ||
+	return r.leadership.leaving || r.storage.unreadable > 0 || r.hasCorruptRange || r.log.IndexCorrupt() ||
+		r.amnesia != nil ||
 		r.group.mayHaveOthers() || r.syncHangs()
 }
 

@@ -40,9 +40,9 @@ func TestLeadership_GoesBack(t *testing.T) {
 	c.leaderWithin(t, 2*moveTicks, func(node int) bool { return node == 0 })
 }
 
-// TestLeadership_LeavesDamagedIndex: a leader that can't find all events refuses appends that may repeat them. Another
+// TestLeadership_LeavesCorruptIndex: a leader that can't find all events refuses appends that may repeat them. Another
 // node finds them.
-func TestLeadership_LeavesDamagedIndex(t *testing.T) {
+func TestLeadership_LeavesCorruptIndex(t *testing.T) {
 	c := newTestCluster(t)
 	c.elect(0)
 	c.nodes[0].log.badIndex = true

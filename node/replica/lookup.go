@@ -264,8 +264,8 @@ func (r *Replica) refuseReads(env *actor.Env, requests []request, why error) {
 
 func (r *Replica) answerLookup(env *actor.Env, q request) {
 	r.lookUp(env, q.from, q.lookup)
-	if err := cmp.Or(q.lookup.Err, q.lookup.EndLost); errors.Is(err, event.ErrDamaged) {
-		r.damageFound(env, err)
+	if err := cmp.Or(q.lookup.Err, q.lookup.EndLost); errors.Is(err, event.ErrCorrupt) {
+		r.corruptionFound(env, err)
 	}
 	env.Tell(q.from, actor.Event{Kind: LookupReply, Body: q.lookup})
 }
@@ -295,7 +295,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		return
 	case event.AskDeletions:
 		l.Format6 = r.log.Format() >= segment.Format6
-		_, left := r.log.Swept() // damage may hide all of its records
+		_, left := r.log.Compacted() // corruption may hide all of its records
 		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0 || left != "", uint64(r.log.Hurried())
 		if l.Behind != nil {
 			l.First, l.Err = uint64(r.log.EndOfRound(forget.MarkOf(*l.Behind))), r.log.CheckPlace(*l.Behind)
@@ -365,8 +365,8 @@ func (l *Lookup) end(next uint64, lost error) {
 	}
 }
 
-// Forget lets go of what an answer refers to, such as frames that another node has sent. The room for positions stays.
-func (l *Lookup) Forget() {
+// Release lets go of what an answer refers to, such as frames that another node has sent. The room for positions stays.
+func (l *Lookup) Release() {
 	clear(l.Positions)
 	l.Positions, l.By = l.Positions[:0], nil
 }

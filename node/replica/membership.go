@@ -62,7 +62,7 @@ func (r *Replica) noteNewcomer(env *actor.Env, node uint32, last uint64) {
 // have named any of them.
 func (r *Replica) countNewcomers(env *actor.Env) {
 	g := &r.group
-	if r.o.Map != nil && !r.o.Map.Known() || r.lostOnlyCopy() {
+	if r.o.Map != nil && !r.o.Map.Known() || r.lostOnlyReplica() {
 		return
 	}
 	for node := range r.o.Others() {
@@ -87,7 +87,7 @@ func (r *Replica) stepJoin(env *actor.Env, node uint32, join *wire.Join) {
 	r.noteStranger(m)
 	if join.Nonce == r.readNonce {
 		if join.Replica == 0 {
-			r.amnesia.noteCopyless(node)
+			r.amnesia.noteWithoutReplica(node)
 		}
 		r.noteNewcomer(env, node, join.Last)
 	}

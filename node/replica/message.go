@@ -246,7 +246,7 @@ func (r *Replica) isContradicted(m *pb.Message) bool {
 	}
 	for _, e := range m.GetEntries() {
 		if i := e.GetIndex(); i <= r.log.Applied() {
-			// Only the entry itself is sure: if damage has hit others, their terms are guessed.
+			// Only the entry itself is sure: if corruption has hit others, their terms are guessed.
 			have, err := r.log.Entries(nil, i, i+1, 1)
 			return err == nil && have[0].Term != e.GetTerm()
 		}

@@ -104,10 +104,10 @@ func newGrown(t *testing.T) *cluster {
 	return c
 }
 
-// TestNewcomers_TwoForget: a node that was alone is one of three now, and has lost all that came after that. Before the
-// others can tell it, the second one forgets the end of its log, too, and asks both. The first one does not know that
-// there are others, and has to answer all the same: nobody is elected before.
-func TestNewcomers_TwoForget(t *testing.T) {
+// TestNewcomers_TwoHaveAmnesia: a node that was alone is one of three now, and has lost all that came after that.
+// Before the others can tell it, the second one forgets the end of its log, too, and asks both. The first one does not
+// know that there are others, and has to answer all the same: nobody is elected before.
+func TestNewcomers_TwoHaveAmnesia(t *testing.T) {
 	c := newGrown(t)
 	for i, later := range []uint64{100, 200, 0} { // terms: it abstains in them, since it has lost how it voted
 		d := &c.nodes[i].durable
@@ -119,7 +119,7 @@ func TestNewcomers_TwoForget(t *testing.T) {
 			d.state.Amnesia, d.state.Lost = d.state.Term, true
 		}
 		c.crash(i, true, false)
-		c.nodes[i].forgot = i < 2
+		c.nodes[i].hadAmnesia = i < 2
 	}
 	c.finish()
 }
@@ -161,20 +161,20 @@ func TestNewcomers_PowerCut(t *testing.T) {
 		}
 		c.crash(i, true, false)
 	}
-	c.nodes[0].forgot = true
+	c.nodes[0].hadAmnesia = true
 	c.leaderWithin(t, 60, func(node int) bool { return node > 0 })
 	c.finish()
 }
 
-// TestNewcomers_OldWish: a node that was alone is one of three now, and forgets all that came after that. What the
-// others had sent when they wished to join arrives only now. They have a vote meanwhile, so it must not take itself for
-// the only voter.
-func TestNewcomers_OldWish(t *testing.T) {
+// TestNewcomers_OldChangeRequest: a node that was alone is one of three now, and forgets all that came after that. What
+// the others had sent when they wished to join arrives only now. They have a vote meanwhile, so it must not take itself
+// for the only voter.
+func TestNewcomers_OldChangeRequest(t *testing.T) {
 	c := newGrown(t)
 	d := &c.nodes[0].durable
 	d.entries, d.state.Commit, d.state.Amnesia = d.entries[:1], 1, d.state.Term
 	c.crash(0, true, false)
-	c.nodes[0].forgot = true
+	c.nodes[0].hadAmnesia = true
 	for i := 1; i < nodeCount; i++ {
 		n := c.nodes[i]
 		// The replica joins with an empty log, and nobody had asked.

@@ -26,11 +26,11 @@ type Options struct {
 
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 
-	SweepAfter actor.Instant // how long deleted content may stay in the files
-	KeepEvery  actor.Instant // how often rules are applied
-	KeepPaused bool          // or not at all
-	ClockJump  actor.Instant // the largest jump of the clock that is trusted
-	Clocks     *Clocks       // of the other nodes
+	CompactionAfter actor.Instant // how long deleted content may stay in the files
+	KeepEvery       actor.Instant // how often rules are applied
+	KeepPaused      bool          // or not at all
+	ClockJump       actor.Instant // the largest jump of the clock that is trusted
+	Clocks          *Clocks       // of the other nodes
 
 	Members []event.Member // with which the Raft group was founded; nil: this replica alone
 	ID      uint64         // Raft id of the replica; 0: that of the member on its node
@@ -53,8 +53,8 @@ type Options struct {
 	FilesOf func(node int) vfs.FS
 }
 
-// patience is SweepAfter in milliseconds.
-func (o *Options) patience() int64 { return int64(o.SweepAfter / actor.Millisecond) }
+// patience is CompactionAfter in milliseconds.
+func (o *Options) patience() int64 { return int64(o.CompactionAfter / actor.Millisecond) }
 
 // clockJump is ClockJump in milliseconds.
 func (o *Options) clockJump() int64 { return millis(o.ClockJump) }

@@ -8,8 +8,8 @@ import (
 
 // The ids of a node's pacers.
 var (
-	SweepPacerID    = actor.ID{Role: actor.Pacer}
-	TransferPacerID = actor.ID{Role: actor.Pacer, N: 1}
+	CompactionPacerID = actor.ID{Role: actor.Pacer}
+	TransferPacerID   = actor.ID{Role: actor.Pacer, N: 1}
 )
 
 const (

@@ -15,14 +15,14 @@ func (*countedWork) Abandon()                   {}
 
 // compactFor runs the indexers of some buckets and their pacer for a second, and returns the steps of each.
 func compactFor(buckets int, step actor.Instant) []countedWork {
-	pacer, env := &Pacer{Rate: 100 * sweepBytes}, &actor.Env{Hooks: actor.NoHooks{}}
+	pacer, env := &Pacer{Rate: 100 * compactionBytes}, &actor.Env{Hooks: actor.NoHooks{}}
 	indexers, work, due := make([]Indexer, buckets), make([]countedWork, buckets), make([]actor.Instant, buckets)
 	run := func(i int, ev actor.Event) {
 		indexers[i].Step(env, &ev)
 		env.Now += step
 		for len(env.Out.Tells) > 0 {
 			told := env.Out.Tells[0]
-			if env.Out.Tells = env.Out.Tells[1:]; told.To == SweepPacerID {
+			if env.Out.Tells = env.Out.Tells[1:]; told.To == CompactionPacerID {
 				pacer.Step(env, &told.Ev)
 			} else {
 				due[i] = env.Now + actor.Instant(told.Ev.Token)
@@ -35,7 +35,7 @@ func compactFor(buckets int, step actor.Instant) []countedWork {
 	}
 	for i := 0; due[i] < actor.Second; i = (i + 1) % buckets {
 		env.Now = max(env.Now, due[i])
-		run(i, actor.Event{Kind: actor.Tick, Token: sweepToken})
+		run(i, actor.Event{Kind: actor.Tick, Token: compactionToken})
 	}
 	return work
 }

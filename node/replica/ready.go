@@ -88,7 +88,7 @@ func (r *Replica) setLeader(env *actor.Env, leader uint64, self bool) {
 		r.surrender()
 	}
 	if r.isLeader != self {
-		r.termStart, r.changeIndex, r.stamps, r.disk.held = 0, 0, stamping{}, nil
+		r.termStart, r.changeIndex, r.commitTimes, r.disk.held = 0, 0, proposedTimes{}, nil
 		r.uncommitted.reset()
 	}
 	if self {

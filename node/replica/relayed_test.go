@@ -21,7 +21,7 @@ func TestFate_Misread(t *testing.T) {
 		a := &event.Append{Transaction: event.Transaction{Partition: ref.partition, Events: []event.NewEvent{{ID: ref.id}}}}
 		pos.Offset = 2*int64(n.log.LastIndex()) - 1 - pos.Offset // the other of the last two
 		n.log.ids[ref] = pos
-		if _, err := n.replica.outcomeOf(a, 1); !errors.Is(err, event.ErrDamaged) {
+		if _, err := n.replica.outcomeOf(a, 1); !errors.Is(err, event.ErrCorrupt) {
 			t.Errorf("the fate of %s is told: %v", ref.id, err)
 		}
 	}

@@ -112,7 +112,7 @@ type Replica struct {
 	changeIndex uint64      // of the last change of members that this leader proposed
 	uncommitted uncommitted // what the entries behind log.Applied will change
 	retention   retention
-	stamps      stamping
+	commitTimes proposedTimes
 	waiters     waiters // requests that are answered when an entry is applied
 
 	// log.Applied() <= disk.commit <= lastIndex. What Raft has and the disk has not waits in disk.appends.
@@ -147,24 +147,24 @@ type Replica struct {
 	current      int64     // all that was committed before this tick of the node's clock is applied here
 	feed         *feed.Feed
 
-	// What is damaged or forgotten here, and whom it concerns.
-	hasHole   bool     // recovery found that committed events are lost
-	amnesia   *amnesia // nil if this replica has all that it confirmed
-	healing   healing
-	strangers map[uint32]int // by node: up to which tick it counts that its disk was replaced
-	disks     Disks          // of the other nodes
+	// What is corrupt or forgotten here, and whom it concerns.
+	hasCorruptRange bool     // recovery found that committed events are lost
+	amnesia         *amnesia // nil if this replica has all that it confirmed
+	repairs         repairState
+	strangers       map[uint32]int // by node: up to which tick it counts that its disk was replaced
+	disks           Disks          // of the other nodes
 
 	time  timekeeping
 	noise noise
 
-	ticks         int       // of the clock, in this life
-	marks         [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
-	indexPause    int       // up to this tick, no work on the index is begun
-	mergePause    int       // up to this tick, no index files are merged
-	sweepAt       int       // from this tick on, the log is asked what deletions need
-	sweepRetry    int       // ticks that it has waited after the last failure of that
-	overdue       bool      // what the log has said of that last
-	resumePending bool      // a resume event is on its way
+	ticks           int       // of the clock, in this life
+	marks           [2]uint64 // the last entry one period of joinTicks ago, and at the beginning of this one
+	indexPause      int       // up to this tick, no work on the index is begun
+	mergePause      int       // up to this tick, no index files are merged
+	compactionAt    int       // from this tick on, the log is asked what deletions need
+	compactionRetry int       // ticks that it has waited after the last failure of that
+	overdue         bool      // what the log has said of that last
+	resumePending   bool      // a resume event is on its way
 
 	unservedAppends, unservedReads Unserved
 }
@@ -185,7 +185,7 @@ type request struct {
 // A group of one needs nobody else to know what is committed: all of its log, which
 // recovery has synced. So it applies all entries at once and can serve reads from then on,
 // also while the disk has no space for the first entry of its term. A frozen log shows what it
-// knows to be committed: what follows stands behind damage.
+// knows to be committed: what follows stands behind corruption.
 func New(log Log, o Options) (*Replica, error) {
 	group, err := newGroup(o.Members, o.Node, o.ID)
 	if err != nil {
@@ -211,8 +211,8 @@ func New(log Log, o Options) (*Replica, error) {
 	}
 	r := &Replica{o: o, log: log, group: group, lastIndex: last, term: st.Term, marks: [2]uint64{last, last}}
 	for p := range o.Partitions {
-		if hole, _ := log.Hole(event.PartitionID(p)); hole != nil {
-			r.hasHole = true
+		if corrupt, _ := log.CorruptRange(event.PartitionID(p)); corrupt != nil {
+			r.hasCorruptRange = true
 		}
 	}
 	r.disk = disk{written: last, synced: last, commit: st.Commit, saved: st}
@@ -222,7 +222,7 @@ func New(log Log, o Options) (*Replica, error) {
 	r.leadership.story.founded = last == 0 && st.Term == 0
 	r.leadership.leaderless = electTicks // none is known yet
 	r.uncommitted.init()
-	r.feed = feed.New(log, o.FeedBytes, r.damageFound)
+	r.feed = feed.New(log, o.FeedBytes, r.corruptionFound)
 	if err := log.Frozen(); err != nil {
 		r.halted = err.Error()
 		last, _ := log.Term(last) // raft.state may be older
@@ -277,7 +277,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 			env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: scrubRequest, Body: scrub(step)})
 		}
 		r.leadership.story.gone = env.Now
-		if r.halted != "" { // the log is damaged at its end, and can only be read
+		if r.halted != "" { // the log is corrupt at its end, and can only be read
 			break
 		}
 		env.After(tickEvery, tickToken)
@@ -336,8 +336,8 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 		r.stepWorked(env, ev.Body.(forget.Work), ev.Err)
 	case event.AppendReply:
 		r.stepKept(env, ev.Body.(*event.Append))
-	case DamageFound:
-		r.damageFound(env, ev.Err)
+	case CorruptionFound:
+		r.corruptionFound(env, ev.Err)
 	case resume:
 		r.resumePending = false // Flush does the rest
 	case actor.Stop:
@@ -406,8 +406,8 @@ func (r *Replica) stepTick(env *actor.Env) {
 	r.expireRequests(env)
 	r.tickShortage(env)
 	r.tickIndex(env)
-	r.tickHealing(env)
-	r.tickSweep(env)
+	r.tickRepair(env)
+	r.tickCompaction(env)
 	r.tickTime(env)
 	r.tickRetention(env)
 }

@@ -15,7 +15,7 @@ type retentionLog interface {
 	Format() segment.StoreFormat
 	// Upgraded says whether the store is of format 5 or later.
 	Upgraded() bool
-	// LastTick is a tick that no transaction of the log exceeds, unless damage hides it.
+	// LastTick is a tick that no transaction of the log exceeds, unless corruption hides it.
 	LastTick() int64
 	// Timeline says when the applied transactions count as stored.
 	Timeline() forget.Timeline
@@ -37,18 +37,18 @@ type retentionLog interface {
 	// forget.Never if they have not yet.
 	EndOfRound(at forget.Mark) forget.Mark
 
-	// Hurried is where the last record stands that asks for a sweep at once.
+	// Hurried is where the last record stands that asks for a compaction at once.
 	Hurried() forget.Mark
 	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
 	Overdue(wall, patience int64) bool
-	// NeedsSeal says whether the last segment has to be swept. patience is how long deleted content may stay.
+	// NeedsSeal says whether the last segment has to be compacted. patience is how long deleted content may stay.
 	NeedsSeal(wall, patience int64) bool
 	// NextWork returns what deletions need next, nil if nothing. Another actor can do it; then it is given back with
 	// WorkDone, which may return more.
 	NextWork(wall, patience int64) forget.Work
 	WorkDone(w forget.Work, failed error) (next forget.Work, err error)
-	// Swept says up to where all deletions are out of the files, and what is left.
-	Swept() (through forget.Mark, why string)
+	// Compacted says up to where all deletions are out of the files, and what is left.
+	Compacted() (through forget.Mark, why string)
 }
 
 // retention is the part of a leader that appends records of its own accord: what rules delete, seals, and the time.
@@ -89,8 +89,8 @@ const (
 	sealEvery = 10 * actor.Second
 	// A step that was refused is done again after retryEvery, a round that could not read all after failedEvery.
 	retryEvery, failedEvery = actor.Second, 5 * actor.Second
-	// A single voter with a rule of age stamps something so many times in each Options.ClockJump. After a start, its last
-	// stamp then says since when it was stopped.
+	// A single voter with a rule of age commit times something so many times in each Options.ClockJump. After a start, its
+	// last commit time then says since when it was stopped.
 	clockRecords = 16
 )
 
@@ -139,7 +139,7 @@ func (r *Replica) tickRetention(env *actor.Env) {
 
 // timeRecord returns the kind of the record about time that is due, "" if none is.
 func (r *Replica) timeRecord(now *Time) forget.Kind {
-	idle := r.group.onlyVoter() && now.Earliest-r.lastStamp() > r.o.clockJump()/clockRecords && r.hasAgeRule()
+	idle := r.group.onlyVoter() && now.Earliest-r.lastCommitTime() > r.o.clockJump()/clockRecords && r.hasAgeRule()
 	switch {
 	case now.Doubt == event.ClockTrusted && (idle || now.Timeline.IsHeld()):
 		return forget.Clock

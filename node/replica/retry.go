@@ -25,8 +25,8 @@ func (r *Replica) answerRetry(env *actor.Env, q request) bool {
 			return true
 		}
 		pos, ok, err := r.log.Find(id, t.Partition, false)
-		if hole, _ := r.log.Hole(t.Partition); err != nil && hole == nil {
-			// With a hole, the partition takes no appends: see evaluate.
+		if corrupt, _ := r.log.CorruptRange(t.Partition); err != nil && corrupt == nil {
+			// With a corrupt range, the partition takes no appends: see evaluate.
 			r.unreadable(env, err)
 			r.replyAppend(env, q, fmt.Errorf("look for an earlier append of this event id: %w", err))
 			return true
@@ -44,8 +44,8 @@ func (r *Replica) answerRetry(env *actor.Env, q request) bool {
 // unreadable reports that something stored can't be read.
 func (r *Replica) unreadable(env *actor.Env, err error) {
 	env.Hooks.Observe(&event.Unreadable{Err: err})
-	if errors.Is(err, event.ErrDamaged) {
-		r.damageFound(env, err)
+	if errors.Is(err, event.ErrCorrupt) {
+		r.corruptionFound(env, err)
 	}
 }
 
@@ -105,7 +105,7 @@ func (r *Replica) retryOfCommitted(env *actor.Env, q request, id [16]byte, pos s
 func (r *Replica) transactionWith(id [16]byte, p event.PartitionID, pos segment.Position) (segment.Stored, error) {
 	stored, err := r.log.Transaction(pos)
 	if err == nil && (stored.Partition != p || !containsID(&stored.Body, id)) {
-		err = &event.DamageError{
+		err = &event.CorruptionError{
 			File: pos.Segment.Name(), Offset: pos.Offset, Reason: "another transaction stands here than the index says",
 		}
 	}

@@ -42,11 +42,11 @@ func TestAppend_RetryUnseen(t *testing.T) {
 	first := appendTo("s", event.Expected{}, uuid.UUID{1})
 	b.turn(appending(first))
 	b.sync(nil)
-	b.log.findErr = &event.DamageError{File: "an index file"}
+	b.log.findErr = &event.CorruptionError{File: "an index file"}
 	again, unnamed := appendTo("s", event.Expected{}, uuid.UUID{1}), appendTo("s", event.Expected{})
 	b.turn(appending(again), appending(unnamed))
 	b.syncAll()
-	if !errors.Is(again.Err, event.ErrDamaged) || unnamed.Err != nil || b.log.next[1] != 2 {
+	if !errors.Is(again.Err, event.ErrCorrupt) || unnamed.Err != nil || b.log.next[1] != 2 {
 		t.Fatalf("retry: %v, append without id: %v, %d events landed; want damage, success, 2",
 			again.Err, unnamed.Err, b.log.next[1])
 	}

@@ -52,24 +52,24 @@ var scenarios = []struct {
 		[]step{{elect, 2, 0, 0}, {campaign, 0, 1, 5}, {powerOff, 1, 2, 12}, {appends, 2, 1, 12}, {appends, 2, 0, 6}}},
 	{"amnesia-votes", "one of two that have an entry forgets it, and is asked for its vote by the third", "fork",
 		[]step{
-			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forgetEnd, 1, 0, 0},
+			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {loseEnd, 1, 0, 0},
 			{isolate, 0, 0, 0}, {elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0},
 		}},
 	{"amnesia-hears-one", "the same, and it asks the third first", "fork",
 		[]step{
-			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forgetEnd, 1, 0, 0},
+			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {loseEnd, 1, 0, 0},
 			{isolate, 0, 0, 0}, {tick, 1, 0, 0}, {settleAll, 0, 0, 0}, {tick, 1, 0, 0}, {settleAll, 0, 0, 0},
 			{elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0},
 		}},
 	{"amnesia-unsaved", "the same, and it is killed before it knows", "fork",
 		[]step{
-			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forgetEnd, 1, 0, 0},
+			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {loseEnd, 1, 0, 0},
 			{kill, 1, 0, 0}, {isolate, 0, 0, 0}, {elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0},
 		}},
 	{"counted-on-what-is-lost", "the same, and it forgets the term too, so that only a heartbeat tells it", "fork",
 		[]step{
 			{elect, 1, 0, 0}, {elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0},
-			{forgetTerm, 1, 0, 0}, {settleAll, 0, 0, 0}, {tick, 0, 0, 0}, {settleAll, 0, 0, 0}, {isolate, 0, 0, 0},
+			{loseTerm, 1, 0, 0}, {settleAll, 0, 0, 0}, {tick, 0, 0, 0}, {settleAll, 0, 0, 0}, {isolate, 0, 0, 0},
 			{elect, 2, 0, 0}, {appends, 2, 0, 0}, {settleAll, 0, 0, 0},
 		}},
 	{"refused-too-early", "a leader refuses an append whose forerunner is lost with it, and lands behind others then",
@@ -82,7 +82,7 @@ var scenarios = []struct {
 	{"amnesia-times-out", "one of two that have an entry forgets it, and the third asks for its vote for a minute",
 		"fork",
 		slices.Concat([]step{
-			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {forgetEnd, 1, 0, 0},
+			{elect, 0, 0, 0}, {cutLink, 0, 2, 0}, {appends, 0, 0, 0}, {settleAll, 0, 0, 0}, {loseEnd, 1, 0, 0},
 			{isolate, 0, 0, 0},
 		},
 			slices.Repeat([]step{{tick, 1, 0, 7}, {tick, 2, 0, 7}, {settleAll, 0, 0, 0}}, 75),

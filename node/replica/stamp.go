@@ -14,19 +14,19 @@ import (
 	"sierradb/node/wire"
 )
 
-// How a leader stamps transactions. While it doubts the time, no stamp would be right: a high one keeps events from
-// ageing, and a low one lets them expire as soon as the time is known. So it appends a hold record first, and the
-// record that ends the hold gives these transactions their commit time.
+// How a leader commit times transactions. While it doubts the time, no commit time would be right: a high one keeps
+// events from ageing, and a low one lets them expire as soon as the time is known. So it appends a hold record first,
+// and the record that ends the hold gives these transactions their commit time.
 
-// stamping is what a leader has proposed since it began to lead.
-type stamping struct {
-	last    int64 // stamp; 0: none yet
+// proposedTimes is what a leader has proposed since it began to lead.
+type proposedTimes struct {
+	last    int64 // commit time; 0: none yet
 	tick    int64 // the highest one; 0: none yet
 	holding bool  // a hold record, and none that ends it
 }
 
-// lastStamp returns the stamp that the next one has to reach.
-func (r *Replica) lastStamp() int64 { return cmp.Or(r.stamps.last, r.log.Stored()) }
+// lastCommitTime returns the commit time that the next one has to reach.
+func (r *Replica) lastCommitTime() int64 { return cmp.Or(r.commitTimes.last, r.log.Stored()) }
 
 // batchTime returns the time of the batch that is being put together.
 func (r *Replica) batchTime(env *actor.Env) *Time {
@@ -68,18 +68,18 @@ func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
 // returns false.
 func (r *Replica) hold(env *actor.Env, q request) bool {
 	t, own := &q.append.Transaction, event.PartitionID(r.o.Partitions)
-	if r.stamps.holding || r.batchTime(env).Doubt == event.ClockTrusted || t.Partition != own && !r.isStamped() {
+	if r.commitTimes.holding || r.batchTime(env).Doubt == event.ClockTrusted || t.Partition != own && !r.hasCommitTimes() {
 		return true
 	}
 	if kind := r.recordKind(t); kind == forget.Hold || kind.SetsTime() {
 		return true
 	}
-	if hole, _ := r.log.Hole(own); hole != nil {
+	if corrupt, _ := r.log.CorruptRange(own); corrupt != nil {
 		// No record can be appended until a repair, and without one the event could expire as soon as the time is known.
 		env.Hooks.Sometimes("replica: damage prevents a hold")
 		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and damage keeps the bucket from recording "+
 			"that, so a new event could expire early; if the clocks are right, only sierradb repair helps: %v", r.o.Bucket,
-			event.ErrUnavailable, hole))
+			event.ErrUnavailable, corrupt))
 		return false
 	}
 	a := r.recordAppend(env, &forget.Record{Kind: forget.Hold})
@@ -99,17 +99,17 @@ func (r *Replica) hold(env *actor.Env, q request) bool {
 	return true
 }
 
-// stamp returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go back: else
-// one event that seems old would let all before it expire.
-func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
-	s := segment.Stamp{Tick: r.tick(env, t)}
-	if s.Tick > 0 || r.isStamped() {
+// nextCommitTime returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go
+// back: else one event that seems old would let all before it expire.
+func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.CommitTime {
+	s := segment.CommitTime{Tick: r.tick(env, t)}
+	if s.Tick > 0 || r.hasCommitTimes() {
 		s.Noise = r.noise.next(env)
 	}
-	if !r.isStamped() {
+	if !r.hasCommitTimes() {
 		return s
 	}
-	now, last := r.batchTime(env), r.lastStamp()
+	now, last := r.batchTime(env), r.lastCommitTime()
 	s.Stored = max(1, last, now.Latest)
 	s.Format = r.neededFormat(env, t)
 	switch kind := r.recordKind(t); {
@@ -117,14 +117,14 @@ func (r *Replica) stamp(env *actor.Env, t *event.Transaction) segment.Stamp {
 		s.Stored = max(1, now.Latest)
 		s.Format = max(s.Format, segment.FormatUpgraded)
 	case now.Doubt == event.ClockTrusted || kind.SetsTime():
-	case r.group.onlyVoter(), // it goes by its last stamp, so a high one would end its doubt
-		(r.stamps.holding || kind == forget.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
+	case r.group.onlyVoter(), // it goes by its last commit time, so a high one would end its doubt
+		(r.commitTimes.holding || kind == forget.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
 		s.Stored = max(1, last, now.Earliest)
 	}
 	return s
 }
 
-// noise is a supply of random numbers for [segment.Stamp.Noise].
+// noise is a supply of random numbers for [segment.CommitTime.Noise].
 type noise struct {
 	hash [sha256.Size]byte
 	left int // bytes of it that are not used yet
@@ -141,16 +141,16 @@ func (n *noise) next(env *actor.Env) uint32 {
 	return binary.LittleEndian.Uint32(n.hash[n.left:])
 }
 
-// ignoresHolds says whether a node would take the stamps behind a hold record for commit times if it came to lead. For
-// its sake they are too high rather than too low.
-func ignoresHolds(speaks uint8) bool { return speaks >= wire.Forgetting && speaks < wire.Rewinding }
+// ignoresHolds says whether a node would take the commit times behind a hold record for commit times if it came to
+// lead. For its sake they are too high rather than too low.
+func ignoresHolds(speaks uint8) bool { return speaks >= wire.Deleting && speaks < wire.Rewinding }
 
-// noteStamp notes that a transaction has joined the batch.
-func (r *Replica) noteStamp(env *actor.Env, t *event.Transaction, s segment.Stamp) {
-	r.stamps.last, r.stamps.tick = s.Stored, s.Tick
+// noteCommitTime notes that a transaction has joined the batch.
+func (r *Replica) noteCommitTime(env *actor.Env, t *event.Transaction, s segment.CommitTime) {
+	r.commitTimes.last, r.commitTimes.tick = s.Stored, s.Tick
 	if kind := r.recordKind(t); kind == forget.Hold {
-		r.stamps.holding = true
+		r.commitTimes.holding = true
 	} else if kind.SetsTime() {
-		r.stamps.holding, r.time.expected, r.batch.time.At = false, s.Stored-millis(env.Now), -1
+		r.commitTimes.holding, r.time.expected, r.batch.time.At = false, s.Stored-millis(env.Now), -1
 	}
 }

@@ -9,50 +9,50 @@ import (
 	"sierradb/sim/mutants"
 )
 
-// An event without a stamp would pass for old, and let all before it expire.
-func TestStamp_GoesOnIfDamageHidesTheOwnEvents(t *testing.T) {
+// An event without a commit time would pass for old, and let all before it expire.
+func TestCommitTime_GoesOnIfCorruptionHidesTheOwnEvents(t *testing.T) {
 	n := newTestCluster(t).nodes[0]
 	env, txn := &actor.Env{Rand: actor.NewRand(1), Wall: 2000}, &appendTo("s", event.Expected{}).Transaction
 	n.replica.batch.time = Time{Earliest: env.Wall, Latest: env.Wall}
-	n.log.hole = event.ErrDamaged
-	if got := n.replica.stamp(env, txn).Stored; got != 0 {
+	n.log.corruptRange = event.ErrCorrupt
+	if got := n.replica.nextCommitTime(env, txn).Stored; got != 0 {
 		t.Errorf("a log without stamps gets the stamp %d", got)
 	}
 	n.log.stored = 1000
-	if got := n.replica.stamp(env, txn).Stored; got != env.Wall {
+	if got := n.replica.nextCommitTime(env, txn).Stored; got != env.Wall {
 		t.Errorf("the stamp is %d, want %d", got, env.Wall)
 	}
 }
 
 // Without a hold record, the event would get the time before the stop, and expire at ECLUSTER ACCEPT-CLOCK.
-func TestHold_DamageRefusesAppendsInDoubt(t *testing.T) {
-	if err := appendBesideDamage(t, day/2); err != nil {
+func TestHold_CorruptionRefusesAppendsInDoubt(t *testing.T) {
+	if err := appendBesideCorruption(t, day/2); err != nil {
 		t.Errorf("with a trusted clock: %v", err)
 	}
-	if err := appendBesideDamage(t, 40*day); !errors.Is(err, event.ErrUnavailable) {
+	if err := appendBesideCorruption(t, 40*day); !errors.Is(err, event.ErrUnavailable) {
 		t.Errorf("after a long stop: %v", err)
 	}
 }
 
-func TestHold_DamageShowsBug(t *testing.T) {
-	if mutants.Plant(t, "unheld-beside-damage"); appendBesideDamage(t, 40*day) != nil {
+func TestHold_CorruptionShowsBug(t *testing.T) {
+	if mutants.Plant(t, "unheld-beside-damage"); appendBesideCorruption(t, 40*day) != nil {
 		t.Error("the planted bug is not found")
 	}
 }
 
-// appendBesideDamage appends after a stop of some milliseconds, in which the bucket's own partition was damaged.
-func appendBesideDamage(t *testing.T, stop int64) error {
+// appendBesideCorruption appends after a stop of some milliseconds, in which the bucket's own partition was corrupt.
+func appendBesideCorruption(t *testing.T, stop int64) error {
 	b := newClockBench(t)
 	b.start(today + stop)
-	b.r.log = ownHole{b.r.log}
+	b.r.log = ownCorruptRange{b.r.log}
 	return b.do(appendTo("s", event.Expected{}))
 }
 
-type ownHole struct{ Log }
+type ownCorruptRange struct{ Log }
 
-func (ownHole) Hole(p event.PartitionID) (error, bool) {
+func (ownCorruptRange) CorruptRange(p event.PartitionID) (error, bool) {
 	if p == 4 {
-		return event.ErrDamaged, true
+		return event.ErrCorrupt, true
 	}
 	return nil, false
 }

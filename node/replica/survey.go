@@ -54,7 +54,7 @@ func WaitReason(node uint32, awaited []int) string {
 func (r *Replica) State(now actor.Instant) event.BucketState {
 	end := r.logEnd()
 	s := event.BucketState{
-		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.healing.found) > 0 && r.halted == "",
+		Bucket: r.o.Bucket, Served: true, Voteless: !r.Votes(), Mending: len(r.repairs.found) > 0 && r.halted == "",
 		QueueBytes: r.queuedBytes, IndexBytes: r.log.IndexBytes() + r.log.DeletionBytes(), Leadership: r.leadershipAt(now),
 		Bytes: r.log.Bytes(), LastTerm: end.term, LastIndex: end.index, Members: r.members(),
 		Ordered: r.log.Upgraded(), Format6: r.log.Format() >= segment.Format6, Stored: r.log.StoredBytes(),
@@ -62,11 +62,11 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 	if r.o.Map != nil {
 		s.Placed = r.o.Map.Number
 	}
-	swept, left := r.log.Swept()
+	compacted, left := r.log.Compacted()
 	if r.o.Confirm != nil { // its places may be those of another history
-		swept, left = 0, BeingTransferred
+		compacted, left = 0, BeingTransferred
 	}
-	s.Swept, s.Unswept, s.SweepOverdue = uint64(swept), left, r.overdue
+	s.Swept, s.Unswept, s.SweepOverdue = uint64(compacted), left, r.overdue
 	s.Clock, s.CommitsAhead = r.time.shown, r.time.ahead
 	s.AppendsWait, s.ReadsWait = r.waitsAt(now)
 	if lost := r.lostMajority(); lost != "" {
@@ -87,7 +87,7 @@ func (r *Replica) State(now actor.Instant) event.BucketState {
 			continue
 		}
 		s.Events += uint64(r.log.NextSequence(p))
-		if damage, _ := r.log.Hole(p); damage != nil {
+		if corruption, _ := r.log.CorruptRange(p); corruption != nil {
 			s.Damaged++
 		}
 	}

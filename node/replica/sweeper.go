@@ -8,21 +8,21 @@ import (
 	"sierradb/core/forget"
 )
 
-// Each replica sweeps its own segments. The work is done by its indexer, at the turns that the node's [Pacer] gives.
+// Each replica compacts its own segments. The work is done by its indexer, at the turns that the node's [Pacer] gives.
 
 const (
-	// sweepBytes are copied in one step, which takes some milliseconds.
-	sweepBytes = 256 << 10
-	sweepToken = 1 // of the indexer's timer for that
-	// sweepTicks is how often a replica looks for work, sweepRetryTicks how long it waits after a failure. Each
-	// further one doubles that up to sweepRetryMax, since a try may copy most of a segment.
-	sweepTicks, sweepRetryTicks, sweepRetryMax = 5, 10, 320
+	// compactionBytes are copied in one step, which takes some milliseconds.
+	compactionBytes = 256 << 10
+	compactionToken = 1 // of the indexer's timer for that
+	// compactionTicks is how often a replica looks for work, compactionRetryTicks how long it waits after a failure. Each
+	// further one doubles that up to compactionRetryMax, since a try may copy most of a segment.
+	compactionTicks, compactionRetryTicks, compactionRetryMax = 5, 10, 320
 )
 
-// tickSweep looks for work now and then.
-func (r *Replica) tickSweep(env *actor.Env) {
-	if r.ticks >= r.sweepAt {
-		r.sweepAt, r.overdue = r.ticks+sweepTicks, r.log.Overdue(env.Wall, r.o.patience())
+// tickCompaction looks for work now and then.
+func (r *Replica) tickCompaction(env *actor.Env) {
+	if r.ticks >= r.compactionAt {
+		r.compactionAt, r.overdue = r.ticks+compactionTicks, r.log.Overdue(env.Wall, r.o.patience())
 		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience()))
 	}
 }
@@ -38,15 +38,15 @@ func (r *Replica) stepWorked(env *actor.Env, w forget.Work, failed error) {
 	next, err := r.log.WorkDone(w, failed)
 	r.sendWork(env, next)
 	if err == nil {
-		r.sweepAt, r.sweepRetry = r.ticks, 0
+		r.compactionAt, r.compactionRetry = r.ticks, 0
 		return
 	}
 	env.Hooks.Sometimes("sweep: failed")
-	r.sweepRetry = min(max(sweepRetryTicks, 2*r.sweepRetry), sweepRetryMax)
-	if r.sweepAt = r.ticks + r.sweepRetry; errors.Is(err, event.ErrDamaged) {
+	r.compactionRetry = min(max(compactionRetryTicks, 2*r.compactionRetry), compactionRetryMax)
+	if r.compactionAt = r.ticks + r.compactionRetry; errors.Is(err, event.ErrCorrupt) {
 		r.unreadable(env, err)
 	} else if r.halted == "" {
-		env.Hooks.Observe(&event.SweepFailed{Bucket: r.o.Bucket, Err: err})
+		env.Hooks.Observe(&event.CompactionFailed{Bucket: r.o.Bucket, Err: err})
 	}
 }
 
@@ -55,7 +55,7 @@ func (x *Indexer) workOn(env *actor.Env) {
 	if x.work == nil {
 		return
 	}
-	n := int64(sweepBytes)
+	n := int64(compactionBytes)
 	if env.Hooks.Buggify("indexer/small-steps") {
 		n = 1 + int64(env.Rand.Intn(1024))
 	}
@@ -66,6 +66,6 @@ func (x *Indexer) workOn(env *actor.Env) {
 	}
 	if !x.awaitsTurn {
 		x.awaitsTurn = true
-		env.Tell(SweepPacerID, actor.Event{Kind: turnRequest, Token: sweepBytes, Body: uint64(sweepToken)})
+		env.Tell(CompactionPacerID, actor.Event{Kind: turnRequest, Token: compactionBytes, Body: uint64(compactionToken)})
 	}
 }

@@ -106,7 +106,7 @@ func takeOverForLagging(t *testing.T, m *placement.Map) {
 // TestTakeover_CountsNoWithheldVote: a replica with amnesia would not vote for a log that is only as long as its own.
 // A follower that counted on it would depose the leader in vain, and not try again for a long time.
 func TestTakeover_CountsNoWithheldVote(t *testing.T) {
-	c := leaveOneCopy(t)
+	c := leaveOneReplica(t)
 	c.pass(2)
 	asker := c.nodes[2].replica
 	asker.takeover.contacts = make(map[uint64]contact)

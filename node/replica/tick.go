@@ -15,10 +15,10 @@ import (
 // passed it. An own event repeats the last tick: no reader merges those, and a higher tick could push the next append
 // of a pipeline behind its successor in another bucket.
 func (r *Replica) tick(env *actor.Env, t *event.Transaction) int64 {
-	if !r.log.Upgraded() && r.stamps.tick == 0 && !t.HasTags() {
+	if !r.log.Upgraded() && r.commitTimes.tick == 0 && !t.HasTags() {
 		return 0
 	}
-	last := max(r.stamps.tick, r.log.LastTick())
+	last := max(r.commitTimes.tick, r.log.LastTick())
 	if event.IsOwn(t.Partition, r.o.Partitions) {
 		return last
 	}

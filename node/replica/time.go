@@ -9,8 +9,8 @@ import (
 )
 
 // What time it is in a bucket (rule S29). Several voters go by a majority whose clocks agree. A single voter compares
-// its clock with the time that it expects: the last one that it trusted, or after a start the last stamp of the log,
-// plus what the monotonic clock has counted since.
+// its clock with the time that it expects: the last one that it trusted, or after a start the last commit time of the
+// log, plus what the monotonic clock has counted since.
 
 // Time is the time of a bucket at one instant, in milliseconds since 1970.
 type Time struct {
@@ -30,12 +30,12 @@ func (t Time) Later(now actor.Instant) Time {
 }
 
 // Age returns how long ago the transaction at a place was stored, and 1 at least. While its commit time is open, its
-// stamp is the best guess.
-func (t Time) Age(at event.Place, stamp int64) int64 {
-	if stored := t.Timeline.Time(forget.MarkOf(at), stamp); stored != forget.Unknown {
-		stamp = stored
+// commit time is the best guess.
+func (t Time) Age(at event.Place, commitTime int64) int64 {
+	if stored := t.Timeline.Time(forget.MarkOf(at), commitTime); stored != forget.Unknown {
+		commitTime = stored
 	}
-	return max(t.Earliest-stamp, 1)
+	return max(t.Earliest-commitTime, 1)
 }
 
 // timekeeping is what a replica remembers of the time. Offsets are milliseconds from the monotonic clock to a time.
@@ -66,7 +66,7 @@ func (r *Replica) Time(env *actor.Env) Time {
 	}
 	k.own = wall - now
 	t := Time{At: env.Now, Earliest: wall, Latest: wall, Timeline: r.log.Timeline()}
-	expected := r.lastStamp()
+	expected := r.lastCommitTime()
 	if !r.group.onlyVoter() {
 		t.Earliest, t.Latest, t.Doubt = r.askVoters(env, wall)
 	} else if r.hasAgeRule() { // without one, a jump ahead deletes nothing
@@ -86,7 +86,7 @@ func (r *Replica) Time(env *actor.Env) Time {
 	return t
 }
 
-// hasAgeRule says whether the bucket has a rule of age, or damage may hide one.
+// hasAgeRule says whether the bucket has a rule of age, or corruption may hide one.
 func (r *Replica) hasAgeRule() bool {
 	return !r.log.IsWhole() && r.log.Stored() > 0 ||
 		slices.ContainsFunc(r.log.Rules(), func(rule event.Rule) bool { return rule.MaxAge > 0 })
@@ -144,10 +144,10 @@ func (r *Replica) tickTime(env *actor.Env) {
 	if t.Doubt == event.ClocksDisagree && k.disagreeTicks < disagreeTicksMax {
 		return
 	}
-	if k.ahead = max(r.lastStamp()-t.Latest, 0); t.Doubt != k.shown {
+	if k.ahead = max(r.lastCommitTime()-t.Latest, 0); t.Doubt != k.shown {
 		k.shown = t.Doubt
 		env.Hooks.Observe(&event.ClockDoubted{
-			Bucket: r.o.Bucket, Doubt: t.Doubt, Clock: env.Wall, Expected: max(t.Earliest, r.lastStamp()),
+			Bucket: r.o.Bucket, Doubt: t.Doubt, Clock: env.Wall, Expected: max(t.Earliest, r.lastCommitTime()),
 		})
 	}
 }

@@ -122,7 +122,7 @@ func (b *clockBench) start(wall int64) {
 	b.must(err)
 	b.r, err = New(b.bucket, Options{
 		Buckets: 1, Partitions: 4, QueueBytes: 1 << 20, Timeout: actor.Second, KeepEvery: actor.Second,
-		SweepAfter: 10 * year * actor.Millisecond, ClockJump: day * actor.Millisecond,
+		CompactionAfter: 10 * year * actor.Millisecond, ClockJump: day * actor.Millisecond,
 	})
 	b.must(err)
 	b.env = &actor.Env{Self: ID(0), Rand: actor.NewRand(uint64(wall)), Hooks: actor.NoHooks{}, Wall: wall}
@@ -259,13 +259,14 @@ func TestTime_Rewind(t *testing.T) {
 	b.want(3, event.ClockTrusted)
 }
 
-func TestStamp_InDoubt(t *testing.T) {
+func TestCommitTime_InDoubt(t *testing.T) {
 	f := func(what string, r *Replica, holding bool, oldest uint8, want int64) {
 		t.Helper()
-		r.log.(*fakeLog).stored, r.log.(*fakeLog).hole = today-day, event.ErrDamaged
-		r.stamps.holding, r.batch.time = holding, Time{Earliest: today, Latest: today + year, Doubt: event.ClocksDisagree}
+		r.log.(*fakeLog).stored, r.log.(*fakeLog).corruptRange = today-day, event.ErrCorrupt
+		r.commitTimes.holding, r.batch.time = holding, Time{Earliest: today, Latest: today + year,
+			Doubt: event.ClocksDisagree}
 		env := &actor.Env{Rand: actor.NewRand(1), Peers: actor.Versions{wire.Version, oldest}}
-		if got := r.stamp(env, &appendTo("s", event.Expected{}).Transaction).Stored; got != want {
+		if got := r.nextCommitTime(env, &appendTo("s", event.Expected{}).Transaction).Stored; got != want {
 			t.Errorf("%s: the stamp is %d, want %d", what, got, want)
 		}
 	}

@@ -47,7 +47,7 @@ const BeingTransferred = "the replica is being transferred from another node"
 var ErrCanceled = errors.New("the transfer was canceled")
 
 // transferToken identifies the timer of the indexer's present transfer.
-func (x *Indexer) transferToken() uint64 { return sweepToken + x.transfers }
+func (x *Indexer) transferToken() uint64 { return compactionToken + x.transfers }
 
 func (x *Indexer) beginTransfer(env *actor.Env, t Transfer) {
 	x.transfer, x.transfers, x.slowSteps = t, x.transfers+1, 0

@@ -136,7 +136,7 @@ func (t *uncommitted) undoBatch() {
 }
 
 // forget drops what an applied entry made final for one of its events.
-func (t *uncommitted) forget(index uint64, p event.PartitionID, stream event.StreamKey, id uuid.UUID) {
+func (t *uncommitted) drop(index uint64, p event.PartitionID, stream event.StreamKey, id uuid.UUID) {
 	sr := streamRef{p, stream}
 	if s, ok := t.streams[sr]; ok && s.index <= index {
 		delete(t.streams, sr)

@@ -18,15 +18,15 @@ type Unserved struct {
 	failed actor.Instant // when the last was given up
 }
 
-// forgetAfter is how long after the last failure nobody would feel it any more who came now, as far as is known.
-const forgetAfter = 30 * actor.Second
+// failureExpiry is how long after the last failure nobody would feel it any more who came now, as far as is known.
+const failureExpiry = 30 * actor.Second
 
 // Served notes that a request was answered.
 func (u *Unserved) Served() { u.since = 0 }
 
 // Fail notes that one was given up.
 func (u *Unserved) Fail(came, now actor.Instant) {
-	if u.since == 0 || now-u.failed > forgetAfter {
+	if u.since == 0 || now-u.failed > failureExpiry {
 		u.since = max(came, 1)
 	}
 	u.failed = now
@@ -35,7 +35,7 @@ func (u *Unserved) Fail(came, now actor.Instant) {
 // Waits returns how long requests have not been served, those that still wait included: oldest is when the first of
 // these came.
 func (u *Unserved) Waits(oldest, now actor.Instant) actor.Instant {
-	if u.since != 0 && now-u.failed <= forgetAfter {
+	if u.since != 0 && now-u.failed <= failureExpiry {
 		oldest = min(oldest, u.since)
 	}
 	return now - oldest

@@ -37,7 +37,7 @@ func TestSurvey_Waits(t *testing.T) {
 	r.unservedReads.Fail(c.nodes[0].env.Now-actor.Second, c.nodes[0].env.Now)
 	c.nodes[0].env.Now += actor.Second
 	want("a read was given up", 0, 2*actor.Second)
-	c.nodes[0].env.Now += forgetAfter
+	c.nodes[0].env.Now += failureExpiry
 	want("nobody has asked since", 0, 0)
 }
 

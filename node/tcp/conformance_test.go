@@ -38,7 +38,7 @@ var conformance = []struct {
 	{"LastReplyReachesTheClient", way.lastReplyReachesTheClient, ""},
 	{"ClosedWhileItWaits", way.closedWhileItWaits, ""},
 	{"PushesReachASilentClient", way.pushesReachASilentClient, "loop-sleeps-on-mail"},
-	{"GuestsLockNobodyOut", way.guestsLockNobodyOut, ""},
+	{"GuestsLockNobodyOut", way.anonymousLockNobodyOut, ""},
 	{"LoginTimeout", way.loginTimeout, ""},
 	{"StuckConsumerIsListed", way.stuckConsumerIsListed, ""},
 }

@@ -36,11 +36,11 @@ type conn struct {
 	nc  net.Conn // raw, or TLS on it; neither changes once there is a session
 
 	// Server.mu guards these.
-	stage stage
-	guest *list.Element // in Server.guests; nil if it has logged in, or lost its slot
-	timer *time.Timer   // for its login
-	db    *node.DB      // nil while it has no session
-	id    actor.ID
+	stage     stage
+	anonymous *list.Element // in Server.guests; nil if it has logged in, or lost its slot
+	timer     *time.Timer   // for its login
+	db        *node.DB      // nil while it has no session
+	id        actor.ID
 
 	mu      sync.Mutex
 	room    sync.Cond // signalled when waiting shrinks or the connection ends

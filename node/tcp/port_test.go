@@ -155,20 +155,20 @@ func TestGatewayIn(t *testing.T) {
 	}
 }
 
-func (w way) guestsLockNobodyOut(t *testing.T) {
+func (w way) anonymousLockNobodyOut(t *testing.T) {
 	for _, begin := range []string{"", "PING", "GET / HTTP/1.1\r\n"} {
 		_, addr := w.servePort(t, Options{MaxConnections: 2, LoginTimeout: time.Hour}, admin, "")
 		member := dial(t, addr).want("AUTH pw", "OK")
-		var guests []*client
+		var anonymous []*client
 		for range 2 * spareMax {
 			c := dial(t, addr)
-			if guests = append(guests, c); begin == "PING" {
+			if anonymous = append(anonymous, c); begin == "PING" {
 				c.want(begin, "NOAUTH")
 			} else {
 				c.send(begin)
 			}
 		}
-		guests[0].wantEnd("")
+		anonymous[0].wantEnd("")
 		dial(t, addr).want("AUTH pw", "OK")
 		dial(t, addr).want("AUTH pw", "max number of clients")
 		member.want("PING", "PONG")
@@ -188,9 +188,9 @@ func (w way) loginTimeout(t *testing.T) {
 		}
 	}
 	s, addr := w.servePort(t, Options{LoginTimeout: time.Hour}, admin, "")
-	member, guest := dial(t, addr).want("AUTH pw", "OK"), dial(t, addr).want("PING", "NOAUTH")
+	member, anonymous := dial(t, addr).want("AUTH pw", "OK"), dial(t, addr).want("PING", "NOAUTH")
 	expireAll(s)
-	guest.wantEnd("-" + errLate.Error())
+	anonymous.wantEnd("-" + errLate.Error())
 	member.want("PING", "PONG")
 
 	s, addr = w.servePort(t, Options{}, "", "")

@@ -55,7 +55,7 @@ func (s *Server) begin(nc net.Conn) {
 	}
 	c := &conn{s: s, raw: nc, nc: nc}
 	c.room.L = &c.mu
-	c.guest = s.guests.PushBack(c)
+	c.anonymous = s.anonymous.PushBack(c)
 	c.timer = time.AfterFunc(s.o.LoginTimeout, func() { s.expire(c) })
 	s.conns[c] = struct{}{}
 	s.count[unknown]++
@@ -65,9 +65,9 @@ func (s *Server) begin(nc net.Conn) {
 // evict closes the oldest guest that is in one of some stages, and reports whether there was one. The caller holds
 // s.mu.
 func (s *Server) evict(of ...stage) bool {
-	for e := s.guests.Front(); e != nil; e = e.Next() {
+	for e := s.anonymous.Front(); e != nil; e = e.Next() {
 		if c := e.Value.(*conn); slices.Contains(of, c.stage) {
-			s.forget(c)
+			s.freeSlot(c)
 			if c.stage == unknown && !c.encrypted.Load() {
 				s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
 				refuse(c.raw)
@@ -83,7 +83,7 @@ func (s *Server) evict(of ...stage) bool {
 
 // advance moves a guest to another stage, unless it has lost its slot. The caller holds s.mu.
 func (s *Server) advance(c *conn, to stage) bool {
-	if c.guest == nil {
+	if c.anonymous == nil {
 		return false
 	}
 	s.count[c.stage]--
@@ -95,15 +95,15 @@ func (s *Server) advance(c *conn, to stage) bool {
 }
 
 func (s *Server) endVisit(c *conn) {
-	if c.guest != nil {
-		s.guests.Remove(c.guest)
+	if c.anonymous != nil {
+		s.anonymous.Remove(c.anonymous)
 		c.timer.Stop()
-		c.guest = nil
+		c.anonymous = nil
 	}
 }
 
-// forget frees the slot of a connection, if it still has one. The caller holds s.mu.
-func (s *Server) forget(c *conn) {
+// freeSlot frees the slot of a connection, if it still has one. The caller holds s.mu.
+func (s *Server) freeSlot(c *conn) {
 	if _, ok := s.conns[c]; ok {
 		delete(s.conns, c)
 		s.count[c.stage]--
@@ -115,7 +115,7 @@ func (s *Server) forget(c *conn) {
 func (s *Server) end(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.forget(c)
+	s.freeSlot(c)
 }
 
 // browse counts a connection as one of HTTP.
@@ -152,7 +152,7 @@ func (s *Server) connect(c *conn) error {
 func (s *Server) seat(c *conn, db *node.DB, id actor.ID) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.guest == nil || s.count[anonymous]+s.count[loggedIn] >= s.o.MaxConnections && !s.evict(anonymous) {
+	if c.anonymous == nil || s.count[anonymous]+s.count[loggedIn] >= s.o.MaxConnections && !s.evict(anonymous) {
 		s.warn(fullMessage, c.raw, "limit", s.o.MaxConnections)
 		return false
 	}
@@ -179,7 +179,7 @@ func (s *Server) expire(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch db := s.db.Load(); {
-	case c.guest == nil || c.stage == browsing || c.stage == welcomed:
+	case c.anonymous == nil || c.stage == browsing || c.stage == welcomed:
 	case db == nil || !needsLogin(db):
 		c.timer.Reset(s.o.LoginTimeout)
 	case c.stage == anonymous:

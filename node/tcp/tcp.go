@@ -55,12 +55,12 @@ type Server struct {
 	loops   []*loop.Loop
 	done    sync.WaitGroup // the accept loop and the readers
 
-	mu       sync.Mutex // guards the fields below, and those that say so in each conn
-	conns    map[*conn]struct{}
-	count    [stages]int // of conns
-	guests   list.List   // the conns that are not loggedIn, the oldest first
-	draining bool
-	adopted  uint // connections that were given to loops
+	mu        sync.Mutex // guards the fields below, and those that say so in each conn
+	conns     map[*conn]struct{}
+	count     [stages]int // of conns
+	anonymous list.List   // the conns that are not loggedIn, the oldest first
+	draining  bool
+	adopted   uint // connections that were given to loops
 }
 
 // Serve accepts connections on ln until Shutdown. The database stays the

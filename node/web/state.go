@@ -82,37 +82,37 @@ func (s scrape) gaugeWith(labels, values []string, name, help string, v float64)
 
 func (s scrape) buckets(c *event.Cluster) {
 	states := map[string]float64{"ok": 0, "full": 0, "read_only": 0, "damaged": 0, "unavailable": 0}
-	var copies, bytes, queued, damaged, leading, leaderless, voteless, waiting, mending, overdue float64
+	var replicas, bytes, queued, corrupt, leading, leaderless, voteless, waiting, repairing, overdue float64
 	var unserved actor.Instant
 	for i, b := range c.Nodes[c.Node].Buckets {
 		if !b.Absent {
 			states[b.Name()]++
-			copies++
+			replicas++
 		}
 		bytes += float64(b.OnDisk())
 		queued += float64(b.QueueBytes)
-		damaged += float64(b.Damaged)
+		corrupt += float64(b.Damaged)
 		leading += one(b.Leader == c.Node)
 		leaderless += one(b.Leader < 0)
 		voteless += one((b.Voteless || b.Absent) && c.CountsOn(i, c.Node))
 		waiting += one(b.Waiting)
-		mending += one(b.Mending)
+		repairing += one(b.Mending)
 		overdue += one(b.SweepOverdue)
 		unserved = max(unserved, b.AppendsWait, b.ReadsWait)
 	}
 	for state, n := range states {
 		s.gaugeBy("state", state, "buckets", "Replicas on this node, by state.", n)
 	}
-	s.gauge("copies", "Replicas on this node.", copies)
+	s.gauge("copies", "Replicas on this node.", replicas)
 	s.gauge("copies_bytes", "Bytes on disk of the replicas on this node.", bytes)
 	s.gauge("queue_bytes", "Appends that wait for the disk.", queued)
-	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", damaged)
+	s.gauge("partitions_damaged", "Partitions that take no appends here, because events may be lost.", corrupt)
 	s.gauge("holes", "Corrupt ranges that were found in the logs of this node.", float64(c.Nodes[c.Node].Holes))
 	s.gauge("buckets_leading", "Buckets that this node leads.", leading)
 	s.gauge("buckets_leaderless", "Buckets of which this node knows no leader.", leaderless)
 	s.gauge("buckets_voteless", "Buckets that count on a vote of this node, which it does not have yet.", voteless)
 	s.gauge("buckets_waiting", "Buckets that wait for a node which may have the only copy of events.", waiting)
-	s.gauge("buckets_mending", "Replicas that are being repaired from other nodes.", mending)
+	s.gauge("buckets_mending", "Replicas that are being repaired from other nodes.", repairing)
 	s.gauge("buckets_unswept", "Buckets whose deleted events stay in files here for longer than they may.", overdue)
 	s.gauge("unserved_seconds", "Longest time for which a bucket has not served clients here.", seconds(unserved))
 }

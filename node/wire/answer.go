@@ -34,7 +34,7 @@ type Answer struct {
 // An error may match several of them; the first one counts.
 var errorCodes = [...]error{
 	event.ErrWrongVersion, event.ErrIDConflict, event.ErrInvalid, event.ErrTooLarge, event.ErrBusy, event.ErrDiskFull,
-	event.ErrReadOnly, event.ErrNotLeader, event.ErrUnavailable, event.ErrTimeout, event.ErrDamaged, event.ErrClosed,
+	event.ErrReadOnly, event.ErrNotLeader, event.ErrUnavailable, event.ErrTimeout, event.ErrCorrupt, event.ErrClosed,
 	event.ErrElsewhere,
 	nil, // codeOther: those that none of these matches, and for old nodes all that come behind it
 	event.ErrWrongPosition, vfs.ErrIO, event.ErrMatched,

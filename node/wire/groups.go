@@ -9,7 +9,7 @@ import (
 	"sierradb/core/varint"
 )
 
-// GroupOp is what is asked of the dealer on the node that leads a bucket.
+// GroupOp is what is asked of the coordinator on the node that leads a bucket.
 type GroupOp uint8
 
 // The operations. The numbers are part of the protocol.
@@ -63,8 +63,8 @@ type GroupAnswer struct {
 	Through *event.Place // OpState: all events up to it are done or parked; nil before version 6
 }
 
-// Talk is a message between two dealers: asks, or answers to such. The asks of a conversation are numbered from 1, and
-// each is carried out once, in order.
+// Talk is a message between two coordinators: asks, or answers to such. The asks of a conversation are numbered from 1,
+// and each is carried out once, in order.
 type Talk struct {
 	Conversation uint64
 	IsAnswer     bool

@@ -24,5 +24,5 @@ const (
 	KindFates     // the same, to a KindAskFates
 	KindLeave     // a Leave
 	KindForce     // a Force
-	KindReplies   // a Packet with replies, from a guest
+	KindReplies   // a Packet with replies, from a read server
 )

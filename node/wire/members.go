@@ -14,7 +14,7 @@ type Stopped struct {
 	NoMajority bool // it reached no majority; else it has halted
 }
 
-// Join says that the sender has no vote: it wishes for one, or was asked.
+// Join says that the sender has no vote: it change requests for one, or was asked.
 type Join struct {
 	Replica uint64
 	Last    uint64 // the last entry of its log
@@ -60,7 +60,7 @@ type Removed struct {
 	Term    uint64 // of the sender
 }
 
-// AskEntries asks for committed entries, since the sender's are damaged.
+// AskEntries asks for committed entries, since the sender's are corrupt.
 type AskEntries struct {
 	First uint64
 	Bytes uint32 // of the log: about so many, and one entry at least

@@ -34,16 +34,16 @@ func kinded[M any](encode func(M) []byte, decode func([]byte) (M, error)) codec 
 }
 
 var (
-	leaderCodec  = kinded(Leader.Encode, DecodeLeader)
-	leaveCodec   = kinded(Leave.Encode, DecodeLeave)
-	forceCodec   = kinded(Force.Encode, DecodeForce)
-	wishCodec    = kinded(func(m Wish) []byte { return m.Encode() }, DecodeWish)
-	verdictCodec = kinded(func(m Verdict) []byte { return m.Encode() }, DecodeVerdict)
-	packetCodec  = codecOf(func(p Packet) []byte { return AppendPacket(nil, &p) }, DecodePacket)
-	askCodec     = codecOf(func(a Ask) []byte { return AppendAsk(nil, &a) }, DecodeAsk)
-	answersCodec = codecOf(encodeAnswers, DecodeAnswers)
-	itemsCodec   = codecOf(encodeItems, Items)
-	replyCodec   = codecOf(encodeReply, func(b []byte) (m Reply, err error) {
+	leaderCodec        = kinded(Leader.Encode, DecodeLeader)
+	leaveCodec         = kinded(Leave.Encode, DecodeLeave)
+	forceCodec         = kinded(Force.Encode, DecodeForce)
+	changeRequestCodec = kinded(func(m ChangeRequest) []byte { return m.Encode() }, DecodeChangeRequest)
+	verdictCodec       = kinded(func(m Verdict) []byte { return m.Encode() }, DecodeVerdict)
+	packetCodec        = codecOf(func(p Packet) []byte { return AppendPacket(nil, &p) }, DecodePacket)
+	askCodec           = codecOf(func(a Ask) []byte { return AppendAsk(nil, &a) }, DecodeAsk)
+	answersCodec       = codecOf(encodeAnswers, DecodeAnswers)
+	itemsCodec         = codecOf(encodeItems, Items)
+	replyCodec         = codecOf(encodeReply, func(b []byte) (m Reply, err error) {
 		err = DecodeReply(b, &m)
 		return m, err
 	})
@@ -98,7 +98,7 @@ var placing = []struct {
 	{"no leader", leaderCodec, Leader{Term: 1, Node: -1}, "0e 01 00", nil},
 	{"leave", leaveCodec, Leave{Replica: 300, Ready: true}, "12 ac02 01", nil},
 	{"force", forceCodec, Force{LastTerm: 3, LastIndex: 300, Absent: []int{0, 1023}}, "13 03 ac02 02 00 ff07", nil},
-	{"wish", wishCodec, Wish{Nonce: 9, Base: 300, Change: placement.Change{
+	{"wish", changeRequestCodec, ChangeRequest{Nonce: 9, Base: 300, Change: placement.Change{
 		Kind: placement.Abandon, Nodes: []int{4, 2}, ID: uuid.UUID{8}, Factor: 5,
 	}}, "02 09 ac02 06 02 04 02 " + id16("08") + " 05", nil},
 	{"verdict", verdictCodec, Verdict{Nonce: 9, Number: 300, Later: true, Refusal: "no"}, "03 09 ac02 01 026e6f", nil},
@@ -109,7 +109,8 @@ var placing = []struct {
 		{Stream: relayed, Number: 8, Assigned: []event.Assigned{}},
 	}, "09 07 ac02  1f 01 000000 06 00 02 01 " + id16("08") + " 01 ac02 00000000" +
 		"  09 00 000000 07 05 026e6f  0c 00 000000 08 00 00 00 00000000", []int{4, 36, 46}},
-	{"packet", packetCodec, Packet{Conversation: 9, Guest: 8, Number: 300, Acked: 6, Missing: true, Body: []byte("body")},
+	{"packet", packetCodec, Packet{Conversation: 9, ReadServer: 8, Number: 300, Acked: 6, Missing: true,
+		Body: []byte("body")},
 		"09 08 ac02 06 01 04626f6479", nil},
 	{"over", packetCodec, Packet{Conversation: 9, Over: true}, "09 00 00 00 02 00", nil},
 	{"items", itemsCodec, [][]byte{{7}, {8, 9}}, "01 07  02 0809", []int{0, 2}},
@@ -137,7 +138,7 @@ var placing = []struct {
 		[]int{46, 47, 48, 49}},
 	{"skips", replyCodec, Reply{ID: 9, Events: []Located{{Segment: 2, Offset: 80}}, Skips: []Skip{{300, 4}}},
 		"09 00 00  00 00 00  00000000 00000000  00 00  02 50 00 00 00  00  0000  02 01 ac02 04", []int{22, 24}},
-	{"forget", askCodec, Ask{ID: 11, Kind: AskForget, Subscriber: 9}, "0b 03 09 00 00", nil},
+	{"forget", askCodec, Ask{ID: 11, Kind: AskDrop, Subscriber: 9}, "0b 03 09 00 00", nil},
 	{"reply", replyCodec, Reply{
 		First: 41, Rules: []event.Rule{{Prefix: "p", MaxAge: 1000, MaxLength: 5}},
 		ID: 9, Found: true, Last: 300, Behind: event.Place{Segment: 1, Offset: 72, Item: 3, CRC: 4},
@@ -151,7 +152,7 @@ var placing = []struct {
 	{"errors", replyCodec, Reply{
 		ID: 9, Broken: true, Err: &Error{Text: "a", Cause: event.ErrWrongPosition},
 		EndLost:  &Error{Text: "b", Cause: vfs.ErrIO},
-		FetchErr: &event.LostError{What: "c", Next: "7", Why: &Error{Text: "d", Cause: event.ErrDamaged}},
+		FetchErr: &event.LostError{What: "c", Next: "7", Why: &Error{Text: "d", Cause: event.ErrCorrupt}},
 	}, "09 02 00  0f 0161  10 0162  ff 0163 0137 0b 0164  00000000 00000000  00 00 00  0000", []int{28}},
 	{"lost without a cause", replyCodec, Reply{ID: 9, Err: &event.LostError{What: "c", Next: "7"}},
 		"09 00 00  ff 0163 0137 00  00 00  00000000 00000000  00 00 00  0000", []int{22}},
@@ -207,16 +208,17 @@ func TestPlacing_Refuses(t *testing.T) {
 		"a leader that no index names": {leaderCodec, Leader{Node: placement.NodesMax}},
 		"a node that no index names":   {forceCodec, Force{Absent: []int{placement.NodesMax}}},
 		"more nodes than indexes":      {forceCodec, Force{Absent: make([]int, placement.NodesMax+1)}},
-		"a wish for nothing":           {wishCodec, Wish{}},
-		"an unknown wish":              {wishCodec, Wish{Change: placement.Change{Kind: placement.Create + 1}}},
-		"too long a scan":              {askCodec, Ask{Selection: event.Selection{Limit: LocatedMax + 1}}},
-		"too large a fetch":            {askCodec, Ask{Kind: AskFetch, FetchLimit: LocatedMax + 1}},
-		"a home without a stream":      {askCodec, Ask{Sources: []event.Source{{Home: true}}}},
-		"a source without a number":    {askCodec, Ask{Selection: subscribe, Sources: make([]event.Source, 1)}},
-		"a place before its file":      {askCodec, Ask{Behind: &event.Place{Offset: -8}}},
-		"an event before its file":     {replyCodec, Reply{Events: []Located{{Segment: 1, Offset: -8}}}},
-		"an event of no source":        {replyCodec, Reply{Events: []Located{{Segment: 1, Source: -1}}}},
-		"too many events":              {replyCodec, Reply{Events: slices.Repeat([]Located{{Segment: 1}}, LocatedMax+1)}},
+		"a wish for nothing":           {changeRequestCodec, ChangeRequest{}},
+		"an unknown wish": {changeRequestCodec,
+			ChangeRequest{Change: placement.Change{Kind: placement.Create + 1}}},
+		"too long a scan":           {askCodec, Ask{Selection: event.Selection{Limit: LocatedMax + 1}}},
+		"too large a fetch":         {askCodec, Ask{Kind: AskFetch, FetchLimit: LocatedMax + 1}},
+		"a home without a stream":   {askCodec, Ask{Sources: []event.Source{{Home: true}}}},
+		"a source without a number": {askCodec, Ask{Selection: subscribe, Sources: make([]event.Source, 1)}},
+		"a place before its file":   {askCodec, Ask{Behind: &event.Place{Offset: -8}}},
+		"an event before its file":  {replyCodec, Reply{Events: []Located{{Segment: 1, Offset: -8}}}},
+		"an event of no source":     {replyCodec, Reply{Events: []Located{{Segment: 1, Source: -1}}}},
+		"too many events":           {replyCodec, Reply{Events: slices.Repeat([]Located{{Segment: 1}}, LocatedMax+1)}},
 	} {
 		if _, err := c.decode(c.encode(c.message)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v, want ErrMalformed", what, err)
@@ -245,16 +247,16 @@ func TestReads_OwnTheirMemory(t *testing.T) {
 	}
 }
 
-func TestDecodeReply_ForgetsTheLastOne(t *testing.T) {
+func TestDecodeReply_DropsTheLastOne(t *testing.T) {
 	m := Reply{Found: true, Next: []uint64{1}, Streams: make([]event.StreamEnd, 1), Events: make([]Located, 2)}
-	lost := &event.LostError{What: "version 3 is lost", Next: "4", Why: &event.DamageError{File: "f", Reason: "r"}}
+	lost := &event.LostError{What: "version 3 is lost", Next: "4", Why: &event.CorruptionError{File: "f", Reason: "r"}}
 	if err := DecodeReply(encodeReply(Reply{ID: 2, Err: fmt.Errorf("%w", lost)}), &m); err != nil {
 		t.Fatal(err)
 	}
 	if m.Found || len(m.Next)+len(m.Streams)+len(m.Events) > 0 {
 		t.Errorf("%+v has something of the reply before", m)
 	}
-	if !errors.As(m.Err, new(*event.LostError)) || !errors.Is(m.Err, event.ErrDamaged) || m.Err.Error() != lost.Error() {
+	if !errors.As(m.Err, new(*event.LostError)) || !errors.Is(m.Err, event.ErrCorrupt) || m.Err.Error() != lost.Error() {
 		t.Errorf("%v arrives as %v", lost, m.Err)
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"sierradb/core/varint"
 )
 
-// How a node reads a bucket through the guest of another one: see package remote.
+// How a node reads a bucket through the read server of another one: see package remote.
 
 // Packet is a message of a conversation. It is encoded as its numbers in the order of the fields, a byte of flags
 // (1 Missing, 2 Over), and the body with its length before it.
 type Packet struct {
 	Conversation uint64 // drawn by the node that asks
-	Guest        uint64 // drawn by the guest when it hears of the conversation; the other side sends 0
+	ReadServer   uint64 // drawn by the read server when it hears of the conversation; the other side sends 0
 	Number       uint64 // of this packet if it has a body, from 1; else of the last one that had
 	Acked        uint64 // up to this number, all packets of the other side have arrived
 	Missing      bool   // the one after that has not, though a later one has
@@ -27,14 +27,14 @@ type Packet struct {
 
 // AppendPacket appends a packet to dst.
 func AppendPacket(dst []byte, p *Packet) []byte {
-	dst = varint.Append(dst, p.Conversation, p.Guest, p.Number, p.Acked)
+	dst = varint.Append(dst, p.Conversation, p.ReadServer, p.Number, p.Acked)
 	return varint.AppendBytes(append(dst, flags(p.Missing, p.Over)), p.Body)
 }
 
 // DecodePacket decodes a packet.
 func DecodePacket(b []byte) (Packet, error) {
 	r := readerOf(b)
-	p := Packet{Conversation: r.Uint(), Guest: r.Uint(), Number: r.Uint(), Acked: r.Uint()}
+	p := Packet{Conversation: r.Uint(), ReadServer: r.Uint(), Number: r.Uint(), Acked: r.Uint()}
 	r.flags(&p.Missing, &p.Over)
 	p.Body = r.Bytes()
 	return p, r.end()
@@ -68,20 +68,20 @@ func (r *reader) flags(bits ...*bool) {
 	}
 }
 
-// AskKind says what a guest is asked.
+// AskKind says what a read server is asked.
 type AskKind uint8
 
 // The kinds.
 const (
 	AskLookup  AskKind = iota + 1 // Selection; with event.Subscribe it makes a subscriber, which the ask's ID names
 	AskFetch                      // the next events of Subscriber
-	AskForget                     // drop Subscriber; there is no reply
+	AskDrop                       // drop Subscriber; there is no reply
 	AskNumbers                    // the numbers of the next events of Sources
 )
 
-// Ask is a question to a guest. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the order of
-// the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the place, and
-// Since. AskFetch and AskForget have nothing of what follows the fetch limit. Since version 6, FetchBytes,
+// Ask is a question to a read server. It is encoded as id, kind, subscriber, a byte of flags (the booleans, in the
+// order of the fields; the last says whether there is Behind), fetch limit, the selection, the sources, next, the
+// place, and Since. AskFetch and AskDrop have nothing of what follows the fetch limit. Since version 6, FetchBytes,
 // PreviewAbove and the filter come last. Zeros at the end are left out.
 type Ask struct {
 	ID         uint64
@@ -95,10 +95,11 @@ type Ask struct {
 	Next                                         []uint64
 	Behind                                       *event.Place
 	Since                                        int64
-	FetchBytes                                   int // about how large the reply to a fetch may be; 0: the guest decides
+	// about how large the reply to a fetch may be; 0: the read server decides
+	FetchBytes int
 	// PreviewAbove, with FetchBytes, asks for a Reply.Preview if the first frame has more bytes; 0: the frame is wanted.
 	PreviewAbove int
-	// Filter lets a subscriber skip events. An older guest ignores it, and sends all.
+	// Filter lets a subscriber skip events. An older read server ignores it, and sends all.
 	Filter *event.Filter
 }
 
@@ -110,7 +111,7 @@ func AppendAsk(dst []byte, a *Ask) []byte {
 	s := &a.Selection
 	dst = varint.Append(dst, a.ID, uint64(a.Kind), a.Subscriber)
 	dst = append(dst, flags(a.AllPartitions, a.Known, a.AtEnd, a.Fetches, a.AtOnce, s.Home, s.Reverse, a.Behind != nil))
-	if dst = varint.Append(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskForget {
+	if dst = varint.Append(dst, uint64(a.FetchLimit)); a.Kind == AskFetch || a.Kind == AskDrop {
 		return a.appendFetchBytes(dst)
 	}
 	dst = varint.Append(dst, uint64(s.Kind), uint64(s.Partition), s.From, s.To, uint64(max(0, s.Limit)))
@@ -156,7 +157,7 @@ func DecodeAsk(b []byte) (Ask, error) {
 	a := Ask{ID: r.Uint(), Kind: AskKind(r.AtMost(math.MaxUint8)), Subscriber: r.Uint()}
 	s, behind := &a.Selection, false
 	r.flags(&a.AllPartitions, &a.Known, &a.AtEnd, &a.Fetches, &a.AtOnce, &s.Home, &s.Reverse, &behind)
-	if a.FetchLimit = int(r.AtMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskForget {
+	if a.FetchLimit = int(r.AtMost(LocatedMax)); a.Kind == AskFetch || a.Kind == AskDrop {
 		a.FetchBytes, a.PreviewAbove = r.fetchBytes(), r.fetchBytes()
 		return a, r.end()
 	}

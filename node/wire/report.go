@@ -49,16 +49,16 @@ const ReportBucketsMax = 64
 //	copies    since version 3: for each bucket 0 if it is absent; else 1, bytes, last term, last index, placed, the
 //	          count of members, and for each: node, role
 //	reported  since version 3: for each bucket
-//	swept     since version 4: for each bucket how far, and what is left, with its length before it
+//	compacted     since version 4: for each bucket how far, and what is left, with its length before it
 //	clock     since version 6: for each bucket an event.ClockDoubt
 //	stored    since version 6: for each bucket its bytes on disk
 //
 // and a bucket as
 //
 //	code      u8   0: it takes appends, else as in an answer, with the text of the error
-//	flags     u8   1: it is served, 2: its replica is voteless, 4: it mends damage,
+//	flags     u8   1: it is served, 2: its replica is voteless, 4: it repairs corruption,
 //	               since version 6 also 8: it waits, 16: new events get ticks
-//	events, queued bytes, damaged partitions
+//	events, queued bytes, corrupt partitions
 //	leader    plus 1
 //	term
 //	for       in milliseconds
@@ -68,12 +68,12 @@ const (
 	bucketMin   = 10 // fewest bytes of a bucket
 	followerMin = 3
 
-	servedFlag   = 1
-	votelessFlag = 2
-	mendingFlag  = 4
-	waitingFlag  = 8
-	orderedFlag  = 16
-	format6Flag  = 32
+	servedFlag    = 1
+	votelessFlag  = 2
+	repairingFlag = 4
+	waitingFlag   = 8
+	orderedFlag   = 16
+	format6Flag   = 32
 
 	lineMax = 200 // bytes of a text
 	nodeMax = 1 << 16
@@ -104,7 +104,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	}
 	dst = appendNodes(varint.Append(appendLine(dst, m.Users), m.Placed, uint64(m.Free)), m.Hears)
 	for i := range m.Buckets {
-		dst = appendCopy(dst, &m.Buckets[i])
+		dst = appendReplica(dst, &m.Buckets[i])
 	}
 	for i := range m.Buckets {
 		dst = varint.Append(dst, m.Buckets[i].Reported)
@@ -121,7 +121,7 @@ func AppendReport(dst []byte, m *Report) (report []byte, basic int) {
 	return dst, basic
 }
 
-func appendCopy(dst []byte, b *event.BucketState) []byte {
+func appendReplica(dst []byte, b *event.BucketState) []byte {
 	if dst = appendFlag(dst, !b.Absent); b.Absent {
 		return dst
 	}
@@ -132,7 +132,7 @@ func appendCopy(dst []byte, b *event.BucketState) []byte {
 	return dst
 }
 
-func (r *reader) copy(b *event.BucketState) {
+func (r *reader) replica(b *event.BucketState) {
 	if b.Absent = r.byte() == 0; b.Absent {
 		return
 	}
@@ -157,7 +157,7 @@ func appendState(dst []byte, b *event.BucketState) []byte {
 		flags |= votelessFlag
 	}
 	if b.Mending {
-		flags |= mendingFlag
+		flags |= repairingFlag
 	}
 	if b.Waiting {
 		flags |= waitingFlag
@@ -209,7 +209,7 @@ func DecodeReport(b []byte) (Report, error) {
 	if len(r.Rest) > 0 {
 		m.Placed, m.Free, m.Hears = r.Uint(), int64(r.AtMost(math.MaxInt64)), r.nodes()
 		for i := range m.Buckets {
-			r.copy(&m.Buckets[i])
+			r.replica(&m.Buckets[i])
 		}
 		for i := range m.Buckets {
 			m.Buckets[i].Reported = r.Uint()
@@ -238,7 +238,7 @@ func (r *reader) state(b *event.BucketState) {
 		b.Err = errorOf(code, r.line())
 	}
 	flags := r.byte()
-	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&mendingFlag != 0
+	b.Served, b.Voteless, b.Mending = flags&servedFlag != 0, flags&votelessFlag != 0, flags&repairingFlag != 0
 	b.Waiting, b.Ordered = flags&waitingFlag != 0, flags&orderedFlag != 0
 	b.Format6 = flags&format6Flag != 0
 	b.Events, b.QueueBytes, b.Damaged = r.Uint(), int64(r.AtMost(1<<62)), int(r.AtMost(1<<16))

@@ -25,7 +25,7 @@ import (
 //	2  a message may have more at its end, which came with a later version: who does not know it passes over it;
 //	   messages may come on connections that the node has dialed itself
 //	3  a node need not have each bucket: see Placing
-//	4  logs may be of format 3: see Forgetting
+//	4  logs may be of format 3: see Deleting
 //	5  a store may be of format 4: see Journalling
 //	6  a store may be of format 5: see Rewinding, Ticking and Tagging
 //	7  a store may be of format 6: see Format6
@@ -39,8 +39,8 @@ const Version = 7
 // Placing is the version that brought maps, and all that a node needs to serve a bucket without a copy of it.
 const Placing = 3
 
-// Forgetting is the version that brought format 3: own partitions, with deletions and groups.
-const Forgetting = 4
+// Deleting is the version that brought format 3: own partitions, with deletions and groups.
+const Deleting = 4
 
 // Journalling is the version that brought format 4, and no message. While some node is older, the upgrade may be taken
 // back, also after a crash.
@@ -69,8 +69,8 @@ func NewestFormat(version uint8) segment.StoreFormat {
 		return segment.Format6
 	case version >= Ticking:
 		return segment.FormatUpgraded
-	case version >= Forgetting:
-		return segment.FormatStamped
+	case version >= Deleting:
+		return segment.FormatCommitTimes
 	}
 	return 0
 }

@@ -15,7 +15,8 @@ type Excuse struct {
 	// Budget is the highest share of seeds that may need it, in percent. A sweep fails above it: the product has changed,
 	// or the excuse has grown.
 	Budget float64
-	// Strict says that a run within the fault model may need it. The others are for runs whose plan damages the only copy.
+	// Strict says that a run within the fault model may need it. The others are for runs whose plan corrupts the only
+	// copy.
 	Strict bool
 }
 

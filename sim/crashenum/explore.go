@@ -116,7 +116,7 @@ func (x *explorer) recover(disk *vfs.Mem, g *guarantee, depth int) {
 	x.pop()
 }
 
-// open recovers. It returns nil for damage that the script made; any other damage is a
+// open recovers. It returns nil for corruption that the script made; any other corruption is a
 // violation.
 func (x *explorer) open(disk *vfs.Mem, in vfs.Injector, g *guarantee, seed uint64) *recovered {
 	x.result.Recoveries++
@@ -129,11 +129,11 @@ func (x *explorer) open(disk *vfs.Mem, in vfs.Injector, g *guarantee, seed uint6
 		r, err = openAndRead(x.system, vfs.Inject(disk, in), seed)
 	}
 	switch {
-	case g.damaged != "" && err == nil:
-		x.violate("D6 damage is reported", "%s was damaged, and recovery found %v", g.damaged, r)
-	case g.damaged != "" && isDamage(err):
+	case g.corrupt != "" && err == nil:
+		x.violate("D6 damage is reported", "%s was damaged, and recovery found %v", g.corrupt, r)
+	case g.corrupt != "" && isCorruption(err):
 		return nil
-	case isDamage(err):
+	case isCorruption(err):
 		x.violate("D6 no false damage", "%v", err)
 	case err != nil:
 		x.violate("D8 starts on every disk", "%v", err)
@@ -141,12 +141,12 @@ func (x *explorer) open(disk *vfs.Mem, in vfs.Injector, g *guarantee, seed uint6
 	return r
 }
 
-// checkUnchanged demands that recovery changed nothing on a disk whose damage it
+// checkUnchanged demands that recovery changed nothing on a disk whose corruption it
 // reported.
 func (x *explorer) checkUnchanged(disk *vfs.Mem, before vfs.Digest, g *guarantee) {
 	disk.Kill()
 	if disk.Image() != before {
-		x.violate("D6 damage is left alone", "recovery changed the disk although it reported damage of %s", g.damaged)
+		x.violate("D6 damage is left alone", "recovery changed the disk although it reported damage of %s", g.corrupt)
 	}
 }
 

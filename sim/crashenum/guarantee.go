@@ -24,7 +24,7 @@ type guarantee struct {
 	states  []segment.State       // the last that was synced, and those that were being written since
 	id      string                // of the store, once known
 	formed  bool                  // the store's cluster is formed
-	damaged string                // a file in which the script flipped an acknowledged bit
+	corrupt string                // a file in which the script flipped an acknowledged bit
 	full    bool                  // the disk may be full
 }
 

@@ -102,7 +102,7 @@ func TestRecover(t *testing.T) {
 			r.id = fmt.Sprint(seed)
 			return r, err
 		}, fresh())
-	false1 := &event.DamageError{File: "x"}
+	false1 := &event.CorruptionError{File: "x"}
 	is("damage that nobody did", "D6 no false damage", func(vfs.FS, uint64) (*openBucket, error) {
 		return nil, false1
 	}, fresh())
@@ -117,7 +117,7 @@ func TestRecover(t *testing.T) {
 		return &openBucket{b: r.b, others: append(r.others, r.b)}, err
 	}, fresh())
 	flipped := fresh()
-	flipped.damaged = "x"
+	flipped.corrupt = "x"
 	is("damage that is not reported", "D6 damage is reported", oneBucket(1), flipped)
 	is("damage that is reported", "", func(vfs.FS, uint64) (*openBucket, error) { return nil, false1 }, flipped)
 	is("a recovery that writes beside damage", "D6 damage is left alone",

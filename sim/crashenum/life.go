@@ -86,7 +86,7 @@ func (l *life) check(doing string, err error) {
 	}
 	l.explorer.push(func() string { return "the script, in " + doing })
 	property := "the script runs"
-	if isDamage(err) {
+	if isCorruption(err) {
 		property = "D6 no false damage"
 	}
 	l.explorer.violate(property, "%s: %v", doing, err)
@@ -336,10 +336,10 @@ func (l *life) startRefused(change func(*core.Options)) {
 	}
 }
 
-// damage flips a bit of a file. From then on recovery must report it.
-func (l *life) damage(file string, off int64) {
+// corruption flips a bit of a file. From then on recovery must report it.
+func (l *life) corruption(file string, off int64) {
 	name := bucketDir + "/" + file
 	l.check("flip a bit", l.disk.FlipBit(name, off, 3))
-	l.guaranteed.damaged = name
+	l.guaranteed.corrupt = name
 	l.guaranteeChanged()
 }

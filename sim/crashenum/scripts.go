@@ -22,9 +22,9 @@ func oneVoter() []Script {
 			l.saveHint(false)
 			l.commitBatch(singles(1, 700))
 		}},
-		{Name: "bit-flip", Meaning: "a bit of a committed entry flips at rest", run: func(l *life) { damaged(l, 500) }},
+		{Name: "bit-flip", Meaning: "a bit of a committed entry flips at rest", run: func(l *life) { corrupt(l, 500) }},
 		{Name: "bit-flip-last", Meaning: "a bit of the last committed entry flips at rest", run: func(l *life) {
-			damaged(l, 1300)
+			corrupt(l, 1300)
 		}},
 		{Name: "batch", Meaning: "four appends in one write, then two", run: func(l *life) {
 			l.startWith(singles(1, 100))
@@ -167,12 +167,12 @@ func failed(l *life, drop bool) {
 	l.commitBatch(singles(1, 400))
 }
 
-// damaged is a life with four entries whose commit is synced, and a bit that flips at
+// corrupt is a life with four entries whose commit is synced, and a bit that flips at
 // off.
-func damaged(l *life, off int64) {
+func corrupt(l *life, off int64) {
 	l.startWith(singles(4, 250))
 	l.saveHint(true)
-	l.damage("0000000001.seg", off)
+	l.corruption("0000000001.seg", off)
 	l.point(func() string { return "the script dies when the bit has flipped" })
 	l.kill()
 }

@@ -146,8 +146,8 @@ var errReads = errors.New("what can be read is not what the log holds")
 
 // readAll reads the whole log, and checks that the indexes agree with it.
 func (r *openBucket) readAll() (*recovered, error) {
-	if holes := r.b.Holes(); len(holes) > 0 {
-		return nil, holes[0].Damage()
+	if corruptRanges := r.b.CorruptRanges(); len(corruptRanges) > 0 {
+		return nil, corruptRanges[0].Corruption()
 	}
 	f := &recovered{id: r.id, state: r.b.HardState(), applied: r.b.Applied(), formed: r.store != nil && r.store.Formed()}
 	for i := uint64(1); i <= r.b.LastIndex(); i++ {
@@ -228,4 +228,4 @@ func equal(a, b segment.Entry) bool {
 	return a.Kind == b.Kind && a.Term == b.Term && a.Index == b.Index && string(a.Data) == string(b.Data)
 }
 
-func isDamage(err error) bool { return errors.Is(err, event.ErrDamaged) }
+func isCorruption(err error) bool { return errors.Is(err, event.ErrCorrupt) }

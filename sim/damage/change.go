@@ -36,7 +36,7 @@ func (d *Disk) NoteChange(op vfs.Op, booting bool) {
 			c.overwritten, c.erased = true, true
 			d.o.IndexRemade(c.bucket)
 		}
-		if op.Kind == vfs.OpRename && c.name == op.To && strings.HasSuffix(op.Name, SweptSuffix) {
+		if op.Kind == vfs.OpRename && c.name == op.To && strings.HasSuffix(op.Name, CompactedSuffix) {
 			c.overwritten = true // it struck after the segment was copied, and its offset means nothing in the copy
 		}
 		if c.name != op.Name {

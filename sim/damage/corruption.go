@@ -32,9 +32,9 @@ type corruption struct {
 	frameEnd          int64  // of a whole frame that the wrong bytes end in, or 0: the log may seem to go on there
 }
 
-// Damage changes bytes on the medium and in the cache without the node's knowledge. It returns false when it can't
+// Inject changes bytes on the medium and in the cache without the node's knowledge. It returns false when it can't
 // or must not.
-func (d *Disk) Damage(name string, off int64, is []byte, why string) bool {
+func (d *Disk) Inject(name string, off int64, is []byte, why string) bool {
 	data, err := d.ReadFile(name)
 	end := off + int64(len(is))
 	if err != nil || end > int64(len(data)) || bytes.Equal(data[off:end], is) {
@@ -132,14 +132,14 @@ func (d *Disk) Review() {
 			continue
 		}
 		if c.packed {
-			if d.isMended(c, d.ReadFile) && d.isMended(c, d.Durable) {
+			if d.isRepaired(c, d.ReadFile) && d.isRepaired(c, d.Durable) {
 				d.noteRepaired(c)
 			}
 			continue
 		}
 		lost := !c.superseded && c.isMissing(d.ReadFile) && c.isMissing(d.Durable) // a power cut took the name
-		mended := c.overwritten && c.restored(d.ReadFile) && c.restored(d.Durable)
-		if (mended || c.erased && !c.present(d.Durable) || lost) && !d.leftGap(c) {
+		repaired := c.overwritten && c.restored(d.ReadFile) && c.restored(d.Durable)
+		if (repaired || c.erased && !c.present(d.Durable) || lost) && !d.leftGap(c) {
 			c.repaired, c.repairedAt = true, d.o.Now() // overwritten or removed, on the medium too
 			if loss := d.lossOf(c); loss != nil {
 				loss.unseen = true

@@ -14,7 +14,7 @@ import (
 	"sierradb/vfs"
 )
 
-// restingBucket is a bucket at rest with a log of several segments, for damaging.
+// restingBucket is a bucket at rest with a log of several segments, for corrupting.
 type restingBucket struct {
 	*Disk
 	t       *testing.T
@@ -63,7 +63,7 @@ func newRestingBucketOf(t *testing.T, transactions int) *restingBucket {
 func (d *restingBucket) flip(name string, at int64) {
 	d.t.Helper()
 	data, err := d.ReadFile(name)
-	if err != nil || !d.Damage(name, at, []byte{data[at] ^ 1}, "a test") {
+	if err != nil || !d.Inject(name, at, []byte{data[at] ^ 1}, "a test") {
 		d.t.Fatalf("byte %d of %s can't be damaged: %v", at, name, err)
 	}
 }
@@ -87,12 +87,12 @@ func (d *restingBucket) change(op vfs.Op, do func(f vfs.File) error) {
 	d.NoteChange(op, d.booting)
 }
 
-func (d *restingBucket) want(wounded, damaged bool) {
+func (d *restingBucket) want(injected, corrupt bool) {
 	d.t.Helper()
 	d.Review()
-	if d.IsCorrupt(0) != wounded || d.loss.Possible != damaged {
+	if d.IsCorrupt(0) != injected || d.loss.Possible != corrupt {
 		d.t.Errorf("the bucket is corrupt: %v, and may lose entries: %v, expected %v and %v",
-			d.IsCorrupt(0), d.loss.Possible, wounded, damaged)
+			d.IsCorrupt(0), d.loss.Possible, injected, corrupt)
 	}
 }
 
@@ -105,7 +105,7 @@ func TestCorruption_Repaired(t *testing.T) {
 	if d.loss.intact != d.base-1 {
 		t.Errorf("entries up to %d must stay, expected %d", d.loss.intact, d.base-1)
 	}
-	if d.Damage(d.name, d.at-8, make([]byte, 16), "another") {
+	if d.Inject(d.name, d.at-8, make([]byte, 16), "another") {
 		t.Error("a corruption lies over another")
 	}
 	d.Repair("a test")
@@ -177,8 +177,8 @@ func TestCorruption_State(t *testing.T) {
 }
 
 // TestCorruption_NameLost: a power cut takes the name of a segment that holds a wrong
-// byte, and the new file of that name has the same byte by chance. A repair would damage
-// it: the node would name the hole, and be blamed for it.
+// byte, and the new file of that name has the same byte by chance. A repair would corruption
+// it: the node would name the corrupt range, and be blamed for it.
 func TestCorruption_NameLost(t *testing.T) {
 	const name = "buckets/00000/0000000099.seg"
 	d := newRestingBucket(t)
@@ -194,7 +194,7 @@ func TestCorruption_NameLost(t *testing.T) {
 	}
 	content := make([]byte, 64)
 	create(content)
-	if !d.Damage(name, 20, []byte{7}, "a test") {
+	if !d.Inject(name, 20, []byte{7}, "a test") {
 		t.Fatal("the new segment can't be damaged")
 	}
 	d.PowerCut(actor.NewRand(1), vfs.CutLosesAll)
@@ -220,13 +220,13 @@ func TestCorruption_FrameOverOlderOnes(t *testing.T) {
 	}
 	frame := bytes.Clone(data[last.Offset : last.Offset+last.Size])
 	at := log[len(log)-2].Offset
-	if log[len(log)-2].File != last.File || !d.Damage(last.File, at, frame, "a test") {
+	if log[len(log)-2].File != last.File || !d.Inject(last.File, at, frame, "a test") {
 		t.Fatalf("the frame of entry %d can't lie over the one before", last.Entry.Index)
 	}
 	d.want(true, true)
 	for behind, explained := range map[int64]bool{0: true, 8: false} { //det:ok each by itself
-		damage := &event.DamageError{File: last.File, Offset: at + last.Size + behind}
-		if got := d.Explains(0, damage); got != explained {
+		corruption := &event.CorruptionError{File: last.File, Offset: at + last.Size + behind}
+		if got := d.Explains(0, corruption); got != explained {
 			t.Errorf("damage %d bytes behind a misplaced frame is explained: %v, expected %v", behind, got, explained)
 		}
 	}

@@ -1,8 +1,9 @@
-// Package damage keeps the books of what faults have done to the files of one simulated machine: which bytes are wrong,
-// which entries they may cost, and which places recovery may report for them. The simulator judges recovery by that, so
-// it has the rules of docs/internals/format.md a second time, and shares only the decoding of single frames and slots.
+// Package corruption keeps the books of what faults have done to the files of one simulated machine: which bytes are
+// wrong, which entries they may cost, and which places recovery may report for them. The simulator judges recovery by
+// that, so it has the rules of docs/internals/format.md a second time, and shares only the decoding of single frames
+// and slots.
 //
-// Faults that last strike a [Disk] by [Disk.Damage], never by the Corrupt of its Mem. The Disk has to hear of each
+// Faults that last strike a [Disk] by [Disk.Inject], never by the Corrupt of its Mem. The Disk has to hear of each
 // change that the node makes ([Disk.NoteChange]), and of each power cut and start ([Disk.Review]). Buckets have their
 // number in all questions, and the store's own files have -1.
 package damage
@@ -19,7 +20,7 @@ import (
 	"sierradb/vfs"
 )
 
-// Disk is the disk of a machine, together with all that was ever damaged there.
+// Disk is the disk of a machine, together with all that was ever corrupt there.
 type Disk struct {
 	*vfs.Mem
 	Salt uint64 // of the store, 0 until the first start has made it
@@ -38,22 +39,22 @@ type Options struct {
 	SegmentSize int64
 	Now         func() actor.Instant
 	Logf        func(format string, args ...any)
-	Replicated  bool           // other nodes have the logs, so that the node starts with a damaged journal
+	Replicated  bool           // other nodes have the logs, so that the node starts with a corrupt journal
 	Redo        func(*vfs.Mem) // puts what a journal has into the segments
 
 	Repaired    func()           // right bytes are back
-	LogLost     func(bucket int) // a start removed a log which damage may cost completely
+	LogLost     func(bucket int) // a start removed a log which corruption may cost completely
 	IndexRemade func(bucket int) // a new index file took the place of a corrupt one
 }
 
-// New returns a disk that nothing has damaged yet.
+// New returns a disk that nothing has corrupt yet.
 func New(files *vfs.Mem, o Options) *Disk {
 	return &Disk{Mem: files, o: o, inflated: make(map[string]inflated),
 		losses: make([]Loss, o.Buckets), atStart: make([]map[string][]byte, o.Buckets),
 		unredone: make([]map[string][]byte, o.Buckets)}
 }
 
-// Loss returns what damage may cost a bucket. It changes with the damage.
+// Loss returns what corruption may cost a bucket. It changes with the corruption.
 func (d *Disk) Loss(bucket int) *Loss { return &d.losses[bucket] }
 
 // Segment returns the number of a segment file and the seed of its checksums. ok is false for other files.

@@ -19,8 +19,8 @@ func (d *Disk) StateAtStart(bucket int) (st segment.State, found bool) {
 	return st, found
 }
 
-// Explains says whether damage of a bucket can make recovery report this place.
-func (d *Disk) Explains(bucket int, e *event.DamageError) bool {
+// Explains says whether corruption of a bucket can make recovery report this place.
+func (d *Disk) Explains(bucket int, e *event.CorruptionError) bool {
 	files := d.Files(bucket)
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
@@ -40,8 +40,8 @@ func (d *Disk) Explains(bucket int, e *event.DamageError) bool {
 // only when header or table are hit. If the node has written over the corruption since,
 // as over a torn tail, the log breaks after it. A later segment is reported at offset
 // 0, because its header does not continue the log. The log can also stop behind a misplaced
-// frame, or at the end of a file whose successor was damaged and moved away.
-func (d *Disk) explains(c *corruption, e *event.DamageError, files map[string][]byte) bool {
+// frame, or at the end of a file whose successor was corrupt and moved away.
+func (d *Disk) explains(c *corruption, e *event.CorruptionError, files map[string][]byte) bool {
 	data, there := files[e.File]
 	switch {
 	case !there:

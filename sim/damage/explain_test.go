@@ -19,7 +19,7 @@ func TestExplains(t *testing.T) {
 	}
 	f := func(files map[string][]byte, file string, off int64, want bool) {
 		t.Helper()
-		if got := d.explains(c, &event.DamageError{File: folder + file, Offset: off}, files); got != want {
+		if got := d.explains(c, &event.CorruptionError{File: folder + file, Offset: off}, files); got != want {
 			t.Errorf("a corruption at 200 explains damage at %d of %s: %v, expected %v", off, file, got, want)
 		}
 	}

@@ -12,19 +12,19 @@ import (
 	"sierradb/vfs"
 )
 
-// After a power cut, segments may lack what the journal has. Damage is judged by the files as they are once that is
+// After a power cut, segments may lack what the journal has. Corruption is judged by the files as they are once that is
 // redone.
 
-// settled returns a copy of the disk in which the journal is redone. With mended, the corruptions of logs are undone
+// settled returns a copy of the disk in which the journal is redone. With repaired, the corruptions of logs are undone
 // first: one that the redo covers in part could not be found afterwards.
-func (d *Disk) settled(mended bool) *vfs.Mem {
+func (d *Disk) settled(repaired bool) *vfs.Mem {
 	disk := d.Clone()
 	if _, err := disk.Durable(journal.Name); err != nil {
 		return disk
 	}
 	for i := range d.corruptions {
 		c := &d.corruptions[i]
-		if (c.bucket < 0 || mended && !c.packed) && !c.repaired && c.present(disk.ReadFile) {
+		if (c.bucket < 0 || repaired && !c.packed) && !c.repaired && c.present(disk.ReadFile) {
 			_ = disk.Corrupt(c.name, c.off, c.original) // it is there, so this can't fail
 		}
 	}
@@ -33,7 +33,7 @@ func (d *Disk) settled(mended bool) *vfs.Mem {
 	return disk
 }
 
-// asFound returns a copy of the disk as a start finds it. A node of a cluster goes on with a damaged journal.
+// asFound returns a copy of the disk as a start finds it. A node of a cluster goes on with a corrupt journal.
 func (d *Disk) asFound() *vfs.Mem {
 	if !d.o.Replicated {
 		return d.settled(false)
@@ -64,8 +64,8 @@ func (c *corruption) endAtBatch(data []byte, offset int64) {
 	}
 }
 
-// NoteLostBatches is called before a start. If that goes on with a damaged journal, the segments lack what the lost
-// batches had: from here on that counts as damage to them.
+// NoteLostBatches is called before a start. If that goes on with a corrupt journal, the segments lack what the lost
+// batches had: from here on that counts as corruption to them.
 func (d *Disk) NoteLostBatches() {
 	if !d.o.Replicated || !d.IsJournalCorrupt() {
 		return
@@ -94,7 +94,7 @@ func (d *Disk) NoteLostBatches() {
 				}
 			}
 			_ = d.Corrupt(name, int64(from), want[from:to]) // it is inside the file
-			if !d.Damage(name, int64(from), have[from:to], "a batch of the journal is lost") {
+			if !d.Inject(name, int64(from), have[from:to], "a batch of the journal is lost") {
 				_ = d.Corrupt(name, int64(from), have[from:to])
 			}
 			from = to
@@ -102,8 +102,8 @@ func (d *Disk) NoteLostBatches() {
 	}
 }
 
-// maySpoilJournal says whether damage to some bytes of the journal of a node alone has to be found, or does no harm.
-// That to its last batch can't be told from a crash, and a power cut may make the one before it the last.
+// maySpoilJournal says whether corruption to some bytes of the journal of a node alone has to be found, or does no
+// harm. That to its last batch can't be told from a crash, and a power cut may make the one before it the last.
 func maySpoilJournal(data []byte, from, to int64) bool {
 	const first, head = 8192, 16
 	le := binary.LittleEndian

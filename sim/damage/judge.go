@@ -12,13 +12,13 @@ import (
 )
 
 // Changed says whether the files of a corrupt bucket differ from what the present life of the node found. The index is
-// left out: it is not what is damaged, and may be written before damage is found. So is the mark of raft.state, which a
-// failed sync removes.
+// left out: it is not what is corrupt, and may be written before corruption is found. So is the mark of raft.state,
+// which a failed sync removes.
 func (d *Disk) Changed(bucket int) bool {
 	ofIndex := func(name string, _ []byte) bool { return strings.Contains(name, index.Ext) }
 	before, after := maps.Clone(d.atStart[bucket]), d.Files(bucket)
 	for name := range before { //det:ok each is judged alone
-		// A start notes what a damaged journal may have lost only if the machine has restarted.
+		// A start notes what a corrupt journal may have lost only if the machine has restarted.
 		data, was := d.unredone[bucket][name]
 		if now, is := after[name]; !strings.HasSuffix(name, ".seg") && is == was && bytes.Equal(now, data) ||
 			d.lostOnlyMark(name, before[name], now) {
@@ -69,8 +69,8 @@ func (d *Disk) WatchRepair() (findStray func(saved func(file string) ([]byte, er
 	}
 }
 
-// unpackedWithLoss returns the segments that were damaged while they were packed, and that a repair has mended in part.
-// What their lost blocks had can't be told from the corruption any more.
+// unpackedWithLoss returns the segments that were corrupt while they were packed, and that a repair has repaired in
+// part. What their lost blocks had can't be told from the corruption any more.
 func (d *Disk) unpackedWithLoss() (names []string) {
 	for i := range d.corruptions {
 		if c := &d.corruptions[i]; c.packed && !c.repaired {
@@ -131,7 +131,7 @@ func (d *Disk) segments(right bool) map[string][]byte {
 }
 
 // isUnclear says whether it is not known which bytes of a bucket are right, since the node has
-// gone on without the damaged ones.
+// gone on without the corrupt ones.
 func (d *Disk) isUnclear(bucket int) bool {
 	loss := &d.losses[bucket]
 	for i := range d.corruptions {

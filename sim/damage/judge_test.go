@@ -7,7 +7,7 @@ import (
 	"sierradb/vfs"
 )
 
-// TestChanged: whoever changes, adds or removes a file of a damaged bucket is found out, unless it is the index.
+// TestChanged: whoever changes, adds or removes a file of a corrupt bucket is found out, unless it is the index.
 func TestChanged(t *testing.T) {
 	f := func(name string, data []byte, want bool) {
 		t.Helper()

@@ -14,10 +14,10 @@ import (
 // on, because a start may take them for a torn tail, but none up to the highest commit
 // index that the disk still names.
 
-// Loss is what damage may cost the log of a bucket.
+// Loss is what corruption may cost the log of a bucket.
 type Loss struct {
 	Possible bool   // entries above MustKeep may be missing in the next life (rule S1)
-	MustKeep uint64 // the highest commit index that the disk still names, or the last entry before all damage
+	MustKeep uint64 // the highest commit index that the disk still names, or the last entry before all corruption
 
 	intact       uint64 // last entry before any corruption
 	recoveryCuts bool   // a start has begun to cut the log
@@ -27,7 +27,7 @@ type Loss struct {
 // Settle notes that the node has stated a new entry: all others came back, or are known to be lost.
 func (l *Loss) Settle() { l.Possible, l.recoveryCuts, l.unseen = false, false, false }
 
-// lossOf returns what damage may cost the log that a corruption is in, nil for a file of the store.
+// lossOf returns what corruption may cost the log that a corruption is in, nil for a file of the store.
 func (d *Disk) lossOf(c *corruption) *Loss {
 	if c.bucket < 0 {
 		return nil

@@ -86,8 +86,8 @@ func TestMustKeep_BehindIndex(t *testing.T) {
 	if err != nil || to+last.Size > indexed.Offset {
 		t.Fatalf("the last segment has too few entries, %d: %v", len(log)-first, err)
 	}
-	if !d.Damage(last.File, lost.Offset, make([]byte, lost.Size+last.Size), "two lost writes") ||
-		!d.Damage(last.File, to, data[last.Offset:][:last.Size], "a misdirected write") {
+	if !d.Inject(last.File, lost.Offset, make([]byte, lost.Size+last.Size), "two lost writes") ||
+		!d.Inject(last.File, to, data[last.Offset:][:last.Size], "a misdirected write") {
 		t.Fatal("the corruptions overlap")
 	}
 	d.Review()

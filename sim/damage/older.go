@@ -10,8 +10,8 @@ import (
 // WatchEnds is called before a tool repairs the disk. The function that it returns is called afterwards, before
 // [Disk.NoteRepair], and tells lost from which entry on the tool has put an older end in place of that of a log.
 //
-// A backup may have entries that damage has cost the log since, and whose indexes were given again. If no frame of the
-// newer ones is left either, the disk is as if they had never been written, and the tool has to believe the backup
+// A backup may have entries that corruption has cost the log since, and whose indexes were given again. If no frame of
+// the newer ones is left either, the disk is as if they had never been written, and the tool has to believe the backup
 // (docs/internals/format.md, section 8). If one is left, or the head of the first, nothing is excused.
 func (d *Disk) WatchEnds() (note func(lost func(bucket int, from uint64))) {
 	logs, files, right := make([][]Frame, len(d.losses)), d.segments(false), d.segments(true)
@@ -31,7 +31,7 @@ func (d *Disk) WatchEnds() (note func(lost func(bucket int, from uint64))) {
 			}
 			for i := range d.corruptions {
 				if c := &d.corruptions[i]; c.bucket == b && !c.repaired && c.hitLast >= f.Entry.Index {
-					c.overwritten, c.superseded = true, true // its old bytes would damage what stands there now
+					c.overwritten, c.superseded = true, true // its old bytes would corruption what stands there now
 				}
 			}
 			lost(b, f.Entry.Index)

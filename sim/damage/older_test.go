@@ -27,8 +27,8 @@ func TestWatchEnds(t *testing.T) {
 			return frame
 		}
 		newer := write(2)
-		if !d.Damage(last.File, last.Offset+left, make([]byte, last.Size-left), "a test") ||
-			misplaced && !d.Damage(last.File, 0, newer, "a test") {
+		if !d.Inject(last.File, last.Offset+left, make([]byte, last.Size-left), "a test") ||
+			misplaced && !d.Inject(last.File, 0, newer, "a test") {
 			t.Fatal("the last segment can't be damaged")
 		}
 		note := d.WatchEnds()

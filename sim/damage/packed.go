@@ -9,8 +9,8 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// SweptSuffix ends the name of the copy of a segment, by docs/internals/format.md.
-const SweptSuffix = ".swept.tmp"
+// CompactedSuffix ends the name of the copy of a segment, by docs/internals/format.md.
+const CompactedSuffix = ".swept.tmp"
 
 // Unpacked returns what a reader gets of a file with some bytes, and whether that is packed.
 func Unpacked(data []byte) (plain []byte, isPacked bool) {
@@ -48,8 +48,8 @@ func (f bytesFile) Close() error                            { return nil }
 // A corruption of a packed segment may cost any entry of that file. Its offset means nothing once the file is made
 // anew, as it has to be for any repair, so it lasts until these entries are whole again.
 
-// isMended says whether a view of the disk has all frames that a corruption of a packed segment has hit.
-func (d *Disk) isMended(c *corruption, view func(name string) ([]byte, error)) bool {
+// isRepaired says whether a view of the disk has all frames that a corruption of a packed segment has hit.
+func (d *Disk) isRepaired(c *corruption, view func(name string) ([]byte, error)) bool {
 	data, err := view(c.name)
 	if err != nil || c.isInPlace(data) {
 		return false
@@ -66,7 +66,7 @@ func (d *Disk) isMended(c *corruption, view func(name string) ([]byte, error)) b
 	return err == nil
 }
 
-// takeSameFrames gives data the bytes of the frames in other that are the same but for shells.
+// takeSameFrames gives data the bytes of the frames in other that are the same but for tombstones.
 func takeSameFrames(seed uint32, data, other []byte) {
 	for off := 0; off < min(len(data), len(other)); off += segment.FrameAlign {
 		f, err := segment.DecodeFrame(seed, data[off:])

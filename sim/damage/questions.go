@@ -26,9 +26,9 @@ func (d *Disk) WasCorrupt(bucket int) bool {
 	return slices.ContainsFunc(d.corruptions, func(c corruption) bool { return c.bucket == bucket })
 }
 
-// NamesRemovedFile says whether an error reports damage in a file that was corrupt, and is gone.
+// NamesRemovedFile says whether an error reports corruption in a file that was corrupt, and is gone.
 func (d *Disk) NamesRemovedFile(err error) bool {
-	var report *event.DamageError
+	var report *event.CorruptionError
 	return errors.As(err, &report) && slices.ContainsFunc(d.corruptions, func(c corruption) bool {
 		return c.name == report.File && c.isMissing(d.ReadFile)
 	})
@@ -42,14 +42,14 @@ func (d *Disk) IsRestored(bucket int) bool {
 	})
 }
 
-// RepairedSince says whether damage of a bucket was repaired at t or later.
+// RepairedSince says whether corruption of a bucket was repaired at t or later.
 func (d *Disk) RepairedSince(bucket int, t actor.Instant) bool {
 	return slices.ContainsFunc(d.corruptions, func(c corruption) bool {
 		return c.bucket == bucket && c.repaired && c.repairedAt >= t
 	})
 }
 
-// CorruptIndexes returns the index files with wrong bytes. Nobody can say what the damaged part would answer.
+// CorruptIndexes returns the index files with wrong bytes. Nobody can say what the corrupt part would answer.
 func (d *Disk) CorruptIndexes() (names []string) {
 	for _, c := range d.corruptions {
 		if !c.repaired && strings.HasSuffix(c.name, index.Ext) {
@@ -59,7 +59,7 @@ func (d *Disk) CorruptIndexes() (names []string) {
 	return names
 }
 
-// LogIsCorrupt says whether damage may cost entries of a bucket now. That of raft.state costs none.
+// LogIsCorrupt says whether corruption may cost entries of a bucket now. That of raft.state costs none.
 func (d *Disk) LogIsCorrupt(bucket int) bool {
 	_, costs := d.mayCostEntries(bucket)
 	return costs

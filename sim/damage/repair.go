@@ -117,7 +117,7 @@ func (d *Disk) NoteRepair() {
 }
 
 // isInsideFrame says whether a valid frame surrounds the place. A repair that moves misplaced frames may put one there
-// which has the very bytes that were wrong before, such as zeros. Bringing the old ones back would damage it.
+// which has the very bytes that were wrong before, such as zeros. Bringing the old ones back would corruption it.
 func (d *Disk) isInsideFrame(c *corruption) bool {
 	seed, isLog := d.seed(c.name)
 	data, _ := d.ReadFile(c.name)
@@ -149,25 +149,25 @@ func (d *Disk) restoreRest(c *corruption) error {
 		if err != nil || !c.overlaps(off, off+f.Size) {
 			continue
 		}
-		// The other copy may be swept more or less far. The zeros of its frame are right, though a lost write had left
+		// The other copy may be compacted more or less far. The zeros of its frame are right, though a lost write had left
 		// zeros, too.
 		from, to := max(off, c.off), min(off+f.Size, end)
-		if f.Entry.HasShells() || !bytes.Equal(data[from:to], c.written[from-c.off:to-c.off]) {
+		if f.Entry.HasTombstones() || !bytes.Equal(data[from:to], c.written[from-c.off:to-c.off]) {
 			copy(whole[off:], data[off:off+f.Size])
 		}
 	}
 	return d.Corrupt(c.name, c.off, is)
 }
 
-// NoteMended notes that the node has mended a bucket with the help of others, and recovers it once more.
-func (d *Disk) NoteMended(bucket int) {
+// NoteRepaired notes that the node has repaired a bucket with the help of others, and recovers it once more.
+func (d *Disk) NoteRepaired(bucket int) {
 	d.NoteRepair()
 	d.noteCut(bucket)
-	d.atStart[bucket] = d.Files(bucket) // what could be mended has changed
+	d.atStart[bucket] = d.Files(bucket) // what could be repaired has changed
 }
 
-// noteCut notes which damage lies behind the end that the log of a bucket has now. The node gets anew what stood there,
-// and nobody puts the old bytes back.
+// noteCut notes which corruption lies behind the end that the log of a bucket has now. The node gets anew what stood
+// there, and nobody puts the old bytes back.
 func (d *Disk) noteCut(bucket int) {
 	for i := range d.corruptions {
 		c := &d.corruptions[i]

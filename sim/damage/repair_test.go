@@ -14,43 +14,43 @@ type trimsAll struct{}
 func (trimsAll) Any() bool                                 { return true }
 func (trimsAll) Fate(*event.Event, event.Place) event.Fate { return event.Trimmed }
 
-// TestNoteRepair_KeepsShells: a lost write is mended from a node that has swept the frame.
-func TestNoteRepair_KeepsShells(t *testing.T) {
+// TestNoteRepair_KeepsTombstones: a lost write is repaired from a node that has compacted the frame.
+func TestNoteRepair_KeepsTombstones(t *testing.T) {
 	d := newRestingBucket(t)
 	start := d.at - 30
-	_, shell := d.sweep(start)
-	d.wantMended(start, shell)
+	_, tombstone := d.compact(start)
+	d.wantRepaired(start, tombstone)
 }
 
-// TestNoteRepair_KeepsWholeFrames: a swept frame is lost, and mended from a node that has not swept it yet.
+// TestNoteRepair_KeepsWholeFrames: a compacted frame is lost, and repaired from a node that has not compacted it yet.
 func TestNoteRepair_KeepsWholeFrames(t *testing.T) {
 	d := newRestingBucket(t)
 	start := d.at - 30
-	whole, shell := d.sweep(start)
-	if err := d.Corrupt(d.name, start, shell); err != nil {
+	whole, tombstone := d.compact(start)
+	if err := d.Corrupt(d.name, start, tombstone); err != nil {
 		t.Fatal(err)
 	}
-	d.wantMended(start, whole)
+	d.wantRepaired(start, whole)
 }
 
-// sweep returns a frame as it is, and with shells.
-func (d *restingBucket) sweep(start int64) (whole, shell []byte) {
+// compact returns a frame as it is, and with tombstones.
+func (d *restingBucket) compact(start int64) (whole, tombstone []byte) {
 	d.t.Helper()
 	seed, _ := d.seed(d.name)
 	data, err := d.ReadFile(d.name)
 	f, decodeErr := segment.DecodeFrame(seed, bytes.Clone(data[start:]))
-	swept, _, sweepErr := segment.Sweep(&f, event.Place{}, trimsAll{}, nil)
-	if err = errors.Join(err, decodeErr, sweepErr); err != nil {
+	compacted, _, compactionErr := segment.Compact(&f, event.Place{}, trimsAll{}, nil)
+	if err = errors.Join(err, decodeErr, compactionErr); err != nil {
 		d.t.Fatal(err)
 	}
-	shell, _ = segment.AppendFrame(nil, seed, f.PrevCRC, swept)
-	return data[start:][:f.Size], shell
+	tombstone, _ = segment.AppendFrame(nil, seed, f.PrevCRC, compacted)
+	return data[start:][:f.Size], tombstone
 }
 
-// wantMended loses the write of a frame, puts another form of it there, and wants that to stay.
-func (d *restingBucket) wantMended(start int64, frame []byte) {
+// wantRepaired loses the write of a frame, puts another form of it there, and wants that to stay.
+func (d *restingBucket) wantRepaired(start int64, frame []byte) {
 	d.t.Helper()
-	d.Damage(d.name, start, make([]byte, len(frame)), "a lost write")
+	d.Inject(d.name, start, make([]byte, len(frame)), "a lost write")
 	if err := d.Corrupt(d.name, start, frame); err != nil {
 		d.t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ import (
 // History is all that clients asked of a node, and how they were answered.
 type History struct {
 	Partitions int
-	Lost       []bool // by partition: damage cost events, and their places were taken again
+	Lost       []bool // by partition: corruption cost events, and their places were taken again
 	Appends    []*Append
 	// Landed has an append for each number that the names of events tell: of several
 	// that share the names the one that is in the log, else any.

@@ -18,7 +18,7 @@ type FaultClass struct {
 // Classes lists the classes of faults. Their order is part of what a seed means.
 func Classes() []FaultClass {
 	return slices.Concat(classes, clusterClasses, plannedClasses, spreadClasses,
-		[]FaultClass{sweepClass, clockClass, tickClass})
+		[]FaultClass{compactionClass, clockClass, tickClass})
 }
 
 // Without removes a class of faults or one of [Simplifications] from a plan. The rest of the
@@ -195,7 +195,7 @@ var classes = []FaultClass{
 	}},
 	{"bit-flip", "one bit of a file flips, at rest or under a running process", func(d faultGen) []Fault {
 		out := d.upTo(2, func() Fault { return Fault{Kind: BitFlip, At: d.when(), Arg: d.place(), Live: d.Chance(1, 2)} })
-		if len(out) > 0 && d.Chance(1, 2) { // a backup has what was damaged, and the next one must not replace that
+		if len(out) > 0 && d.Chance(1, 2) { // a backup has what was corrupt, and the next one must not replace that
 			f := &out[0]
 			f.At, f.Live = f.At+actor.Second, true
 			out = append(out, Fault{Kind: Backup, At: f.At - d.duration(500), Arg: d.place()}, Fault{

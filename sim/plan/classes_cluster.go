@@ -108,7 +108,7 @@ var clusterClasses = []FaultClass{
 		func(d faultGen) []Fault {
 			out := d.upTo(2, func() Fault {
 				return Fault{
-					Kind: Forget, At: actor.Second + d.duration(2000), For: d.duration(choose(d.Rand, 1000, 5000)),
+					Kind: Amnesia, At: actor.Second + d.duration(2000), For: d.duration(choose(d.Rand, 1000, 5000)),
 					Arg: int64(d.Intn(d.k.Buckets)),
 				}
 			})
@@ -173,13 +173,13 @@ var clusterClasses = []FaultClass{
 		}},
 }
 
-// drawClusterFaults adds faults that only a cluster has. Latent ones strike the damaged node.
-func (p *Plan) drawClusterFaults(d faultGen, damaged int) {
+// drawClusterFaults adds faults that only a cluster has. Latent ones strike the corrupt node.
+func (p *Plan) drawClusterFaults(d faultGen, corrupt int) {
 	for _, class := range clusterClasses {
 		keep := d.Chance(1, 2)
 		for _, f := range class.draw(d) {
-			if f.Kind == Forget {
-				f.Node = damaged
+			if f.Kind == Amnesia {
+				f.Node = corrupt
 			}
 			if f.Class = class.Name; keep || p.Mode == "all" {
 				p.Faults = append(p.Faults, f)

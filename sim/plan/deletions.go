@@ -4,8 +4,8 @@ import "sierradb/core/actor"
 
 // Plans in which clients delete.
 
-// SweepPhase is how long faults strike at least in such a run: sweeps begin when most clients have finished.
-const SweepPhase = 4 * actor.Second
+// CompactionPhase is how long faults strike at least in such a run: compacts begin when most clients have finished.
+const CompactionPhase = 4 * actor.Second
 
 // Deletes says whether clients delete events and set rules.
 func (k *Knobs) Deletes() bool { return k.SweepAfter > 0 }
@@ -25,8 +25,8 @@ func (k *Knobs) drawDeletions(r *actor.Rand, shares []Share) {
 	}
 }
 
-// sweepClass has the faults that only such a run has.
-var sweepClass = FaultClass{"in-sweep", "a crash or an error at the n-th file operation of all sweeps of a node",
+// compactionClass has the faults that only such a run has.
+var compactionClass = FaultClass{"in-sweep", "a crash or an error at the n-th file operation of all sweeps of a node",
 	func(d faultGen) []Fault {
 		return d.upTo(6*min(3, d.k.NodeCount()), func() Fault {
 			f := Fault{Node: d.Intn(d.k.NodeCount()), InSweep: true, Op: d.Range(1, choose(d.Rand, 25, 100))}
@@ -40,13 +40,13 @@ var sweepClass = FaultClass{"in-sweep", "a crash or an error at the n-th file op
 		})
 	}}
 
-// drawSweepFaults adds these.
-func (p *Plan) drawSweepFaults(d faultGen) {
+// drawCompactionFaults adds these.
+func (p *Plan) drawCompactionFaults(d faultGen) {
 	if p.Mode == "calm" || p.Mode == "swarm" && d.Chance(1, 4) {
 		return
 	}
-	for _, f := range sweepClass.draw(d) {
-		f.Class = sweepClass.Name
+	for _, f := range compactionClass.draw(d) {
+		f.Class = compactionClass.Name
 		p.Faults = append(p.Faults, f)
 	}
 }

@@ -83,9 +83,9 @@ const (
 	CutLeader FaultKind = "cut-leader"
 	// LinkEcho lets all messages from and to Node arrive once more, Arg milliseconds later.
 	LinkEcho FaultKind = "link-echo"
-	// Forget damages the last entries of bucket Arg on Node, which only it and the leader have. Then the leader
+	// Amnesia corrupts the last entries of bucket Arg on Node, which only it and the leader have. Then the leader
 	// is cut off.
-	Forget FaultKind = "forget"
+	Amnesia FaultKind = "forget"
 	// Depose cuts the leader of bucket Arg off, and the others elect at once. What they sent to it just before arrives
 	// after For, or with Drop not at all.
 	Depose FaultKind = "depose"
@@ -102,8 +102,8 @@ const (
 	// PowerInMove and IsolateInMove strike the node that makes the Op-th step of any move.
 	PowerInMove   FaultKind = "power-in-move"
 	IsolateInMove FaultKind = "isolate-in-move"
-	// StarveCopy keeps all entries from the node that begins the Op-th copy for For, or with Drop all messages.
-	StarveCopy FaultKind = "starve-copy"
+	// StarveReplica keeps all entries from the node that begins the Op-th copy for For, or with Drop all messages.
+	StarveReplica FaultKind = "starve-copy"
 
 	// Backup is no fault: an operator begins a backup. Arg chooses how long its steps take.
 	Backup FaultKind = "backup"
@@ -125,7 +125,7 @@ type Fault struct {
 	Live  bool
 	Arg   int64
 
-	InSweep bool // Op counts the file operations of sweeps only, of all lives
+	InSweep bool // Op counts the file operations of compactions only, of all lives
 }
 
 func (f *Fault) String() string {
@@ -179,9 +179,10 @@ var faultKinds = map[FaultKind]faultTraits{
 	BitFlip: {}, ZeroSector: {}, LostWrite: {}, MisdirectedWrite: {}, MisdirectedRead: {}, BitFlipRead: {},
 	MisdirectedReads: {}, ClockJump: {}, ClockDrift: {}, TickDrift: {},
 	Pause: {}, ConnectionLoss: {}, SlowReader: {}, Backup: {},
-	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Forget: {}, Depose: {}, Rivalry: {},
+	LinkCut: {}, LinkClog: {}, LinkFlap: {}, Isolate: {}, CutLeader: {}, LinkEcho: {}, Amnesia: {}, Depose: {},
+	Rivalry:    {},
 	WrongClock: {}, Suspend: {},
-	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveCopy: moves,
+	Join: moves, Drain: moves, Factor: moves, IsolateInMove: moves, StarveReplica: moves,
 	Lose: {killsProcess: true, needsMap: true}, PowerInMove: {cutsPower: true, killsProcess: true, needsMap: true},
 }
 

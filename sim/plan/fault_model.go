@@ -7,34 +7,34 @@ import "slices"
 
 // latentKinds are the faults in which a disk reports success, and has or returns other bytes than were written.
 var latentKinds = []FaultKind{
-	BitFlip, ZeroSector, LostWrite, MisdirectedWrite, MisdirectedRead, BitFlipRead, MisdirectedReads, Forget,
+	BitFlip, ZeroSector, LostWrite, MisdirectedWrite, MisdirectedRead, BitFlipRead, MisdirectedReads, Amnesia,
 }
 
-// Damages says whether a fault of the plan damages the disk of a node, or loses it.
-func (p *Plan) Damages(node int) bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Node == node && f.damages() })
+// Corrupts says whether a fault of the plan corrupts the disk of a node, or loses it.
+func (p *Plan) Corrupts(node int) bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Node == node && f.corrupts() })
 }
 
-func (f Fault) damages() bool { return f.Kind == Lose || slices.Contains(latentKinds, f.Kind) }
+func (f Fault) corrupts() bool { return f.Kind == Lose || slices.Contains(latentKinds, f.Kind) }
 
-// Forgets says whether any disk may lose what it has confirmed, so that others must have it, too.
-func (p *Plan) Forgets() bool { return p.damaged() > 0 }
+// HasAmnesia says whether any disk may lose what it has confirmed, so that others must have it, too.
+func (p *Plan) HasAmnesia() bool { return p.corrupt() > 0 }
 
-func (p *Plan) damaged() (nodes int) {
+func (p *Plan) corrupt() (nodes int) {
 	for node := range p.Knobs.NodeCount() {
-		if p.Damages(node) {
+		if p.Corrupts(node) {
 			nodes++
 		}
 	}
 	return nodes
 }
 
-// Strict says whether the plan damages only a minority of the copies of each bucket, or none. Such a run may lose
+// Strict says whether the plan corrupts only a minority of the copies of each bucket, or none. Such a run may lose
 // nothing. Any other one has a single node, which must only return no wrong bytes, and report what is lost.
 func (p *Plan) Strict() bool {
-	copies := p.Knobs.NodeCount()
+	replicas := p.Knobs.NodeCount()
 	if p.Knobs.Copies > 0 {
-		copies = p.Knobs.Copies
+		replicas = p.Knobs.Copies
 	}
-	return 2*p.damaged() < copies
+	return 2*p.corrupt() < replicas
 }

@@ -67,11 +67,11 @@ func New(seed uint64, shares []Share, nodes int) *Plan {
 
 // NewSpread draws the plan of a cluster that begins with so many nodes, and has so many copies of a bucket. Nodes join
 // it, are drained and removed, and are lost.
-func NewSpread(seed uint64, shares []Share, nodes, copies int) *Plan {
-	return draw(seed, shares, nodes+spares, copies)
+func NewSpread(seed uint64, shares []Share, nodes, replicas int) *Plan {
+	return draw(seed, shares, nodes+spares, replicas)
 }
 
-func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
+func draw(seed uint64, shares []Share, nodes, replicas int) *Plan {
 	r := actor.NewRand(actor.Mix(seed) + 0x914)
 	p := &Plan{Seed: seed, Mode: "all"}
 	switch r.Intn(6) {
@@ -89,13 +89,13 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 	if nodes > 1 {
 		drawCluster(cluster, &p.Knobs, nodes, p.Mode == "calm")
 	}
-	if copies > 0 {
-		p.Knobs.drawSpread(cluster, copies)
+	if replicas > 0 {
+		p.Knobs.drawSpread(cluster, replicas)
 	}
-	damaged := 0
+	corrupt := 0
 	if p.Mode != "calm" {
 		p.Knobs.drawMemory(actor.NewRand(actor.Mix(seed) + 0x3e3))
-		damaged = cluster.Intn(nodes)
+		corrupt = cluster.Intn(nodes)
 		d := faultGen{r.Fork(2), &p.Knobs}
 		on := r.Fork(3)
 		for _, class := range classes {
@@ -108,7 +108,7 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 				f.Class = class.Name
 				switch {
 				case nodes > 1 && class.isLatent():
-					f.Node = damaged
+					f.Node = corrupt
 				case nodes > 1:
 					f.Node = cluster.Intn(nodes)
 				}
@@ -116,15 +116,15 @@ func draw(seed uint64, shares []Share, nodes, copies int) *Plan {
 			}
 		}
 		if nodes > 1 {
-			p.drawClusterFaults(faultGen{cluster, &p.Knobs}, damaged)
+			p.drawClusterFaults(faultGen{cluster, &p.Knobs}, corrupt)
 		}
 	}
 	if p.Knobs.Deletes() {
-		p.drawSweepFaults(faultGen{actor.NewRand(actor.Mix(seed) + 0x5ee), &p.Knobs})
+		p.drawCompactionFaults(faultGen{actor.NewRand(actor.Mix(seed) + 0x5ee), &p.Knobs})
 		p.drawClockFaults(actor.NewRand(actor.Mix(seed) + 0xc10c))
 	}
-	if copies > 0 {
-		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, damaged)
+	if replicas > 0 {
+		p.drawSpreadFaults(faultGen{cluster, &p.Knobs}, corrupt)
 	}
 	p.drawOrder(actor.NewRand(actor.Mix(seed) + 0x71c5))
 	return p

@@ -87,15 +87,15 @@ func TestParse_Refuses(t *testing.T) {
 // TestWithout removes each class of faults from a plan, and nothing else.
 func TestWithout(t *testing.T) {
 	for _, c := range Classes() {
-		seen, nodes, copies := 0, 1, 0
+		seen, nodes, replicas := 0, 1, 0
 		isIt := func(o FaultClass) bool { return o.Name == c.Name }
 		if slices.ContainsFunc(clusterClasses, isIt) {
 			nodes = 3
 		} else if !slices.ContainsFunc(classes, isIt) {
-			nodes, copies = 7, 3
+			nodes, replicas = 7, 3
 		}
 		for seed := range uint64(30) {
-			p, rest := draw(seed, shares, nodes, copies), draw(seed, shares, nodes, copies)
+			p, rest := draw(seed, shares, nodes, replicas), draw(seed, shares, nodes, replicas)
 			if !rest.Without(c.Name) {
 				t.Fatalf("there is no class %s", c.Name)
 			}

@@ -12,9 +12,9 @@ import (
 const spares = 2
 
 // drawSpread draws the settings that only such a cluster has.
-func (k *Knobs) drawSpread(r *actor.Rand, copies int) {
+func (k *Knobs) drawSpread(r *actor.Rand, replicas int) {
 	each := k.Partitions / k.Buckets
-	k.Copies, k.Spares, k.Buckets = copies, spares, choose(r, 2, 2, 3, 4) // bucket 0 has more copies than others
+	k.Copies, k.Spares, k.Buckets = replicas, spares, choose(r, 2, 2, 3, 4) // bucket 0 has more copies than others
 	k.Partitions = each * k.Buckets
 	k.Founders = min(choose(r, 1, 3, 3, 5), k.Nodes-spares)
 	k.Founders -= 1 - k.Founders%2
@@ -67,7 +67,7 @@ var spreadClasses = []FaultClass{
 	{"starved-copy", "a new copy gets no entries, or its node is cut off until the move is taken back",
 		func(d faultGen) []Fault {
 			return d.upTo(1, func() Fault {
-				f := Fault{Kind: StarveCopy, Op: d.Range(1, 3), For: d.duration(3000)}
+				f := Fault{Kind: StarveReplica, Op: d.Range(1, 3), For: d.duration(3000)}
 				if f.Drop = d.Chance(1, 2); f.Drop {
 					f.For += d.k.RepairAfter
 				}
@@ -84,23 +84,23 @@ var spreadClasses = []FaultClass{
 }
 
 // drawSpreadFaults adds what an operator does, and the faults that go with it. What a majority has forgotten is lost,
-// so it is the damaged node that is lost, and a single copy is wished only if no disk forgets.
-func (p *Plan) drawSpreadFaults(d faultGen, damaged int) {
+// so it is the corrupt node that is lost, and a single copy is wished only if no disk forgets.
+func (p *Plan) drawSpreadFaults(d faultGen, corrupt int) {
 	for i, class := range slices.Concat(plannedClasses, spreadClasses) {
 		keep := i < len(plannedClasses) || p.Mode == "all" || p.Mode == "swarm" && d.Chance(1, 2)
 		for _, f := range class.draw(d) {
-			if f.Kind == Lose && p.Forgets() {
-				f.Node = damaged
+			if f.Kind == Lose && p.HasAmnesia() {
+				f.Node = corrupt
 			}
 			if f.Class = class.Name; keep {
 				p.Faults = append(p.Faults, f)
 			}
 		}
 	}
-	if p.Knobs.Copies == 1 { // runs of one node try what damage does to an only copy
-		p.Faults = slices.DeleteFunc(p.Faults, Fault.damages)
+	if p.Knobs.Copies == 1 { // runs of one node try what corruption does to an only copy
+		p.Faults = slices.DeleteFunc(p.Faults, Fault.corrupts)
 	}
-	if p.Forgets() {
+	if p.HasAmnesia() {
 		p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind == Factor && f.Arg == 1 })
 	}
 }

@@ -84,7 +84,7 @@ const (
 	Note       Kind = "note"       // any other message of the simulator
 	Broken     Kind = "violation"  // a property is broken
 	Life       Kind = "life"       // lasts: the process from boot to end
-	State      Kind = "state"      // lasts: a bucket recovers, serves, is halted or is damaged
+	State      Kind = "state"      // lasts: a bucket recovers, serves, is halted or is corrupt
 	Entry      Kind = "entry"      // an entry becomes visible for the first time
 	EntryAgain Kind = "again"      // an entry becomes visible again in a later life
 	Request    Kind = "request"    // lasts: from call to reply
@@ -109,7 +109,7 @@ const (
 	Recovers = "recovers" // not all that was visible before is visible again
 	Serves   = "serves"
 	Halted   = "halted"
-	Damaged  = "damaged"
+	Corrupt  = "damaged"
 )
 
 var (

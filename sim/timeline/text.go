@@ -274,7 +274,7 @@ func (t *textTable) state(e *edge) string {
 		n.states[b] = '/'
 	case Halted:
 		n.states[b] = 'x'
-	case Damaged:
+	case Corrupt:
 		n.states[b] = '!'
 	}
 	return "" // messages and entries say the same

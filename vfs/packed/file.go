@@ -28,7 +28,7 @@ type File struct {
 	stored  int64
 	summary summary
 	table   *table // nil if both are lost
-	mends   bool   // see Mending
+	repairs bool   // see Mending
 
 	// The blocks belong to the file and not to the process, so that the reads of a simulated disk do not depend on
 	// what other simulations do.
@@ -104,7 +104,7 @@ func (p *File) readBlock(in *inflater, b []byte, number, skip int64, stored []by
 		data = make([]byte, size)
 	}
 	for reading := 1; !p.isIntact(number, stored) || !in.inflate(data, stored); reading++ {
-		if reading == readings && p.mends && p.flipBack(number, stored) && in.inflate(data, stored) {
+		if reading == readings && p.repairs && p.flipBack(number, stored) && in.inflate(data, stored) {
 			break
 		}
 		if reading == readings {
@@ -182,17 +182,17 @@ func (p *File) TryLock() (bool, error) { return p.file.TryLock() }
 
 // Evict implements [vfs.File].
 func (p *File) Evict() error {
-	p.forgetBlocks()
+	p.dropBlocks()
 	return p.file.Evict()
 }
 
 // Close implements [vfs.File].
 func (p *File) Close() error {
-	p.forgetBlocks()
+	p.dropBlocks()
 	return p.file.Close()
 }
 
-func (p *File) forgetBlocks() {
+func (p *File) dropBlocks() {
 	for i := range p.recent {
 		p.recent[i].Store(nil)
 	}

@@ -1,8 +1,8 @@
 // Package packed keeps a file that never changes in compressed form, and reads it as if it were the plain one. So
 // zeros take next to no space, while every byte keeps its offset. docs/internals/format.md has the bytes.
 //
-// Damage does not make a read fail: what is lost reads as 0xff, which the checksums of the content then reject like
-// any other damage. Zeros would not do, since they can pass for the end of a log.
+// Corruption does not make a read fail: what is lost reads as 0xff, which the checksums of the content then reject like
+// any other corruption. Zeros would not do, since they can pass for the end of a log.
 package packed
 
 import (

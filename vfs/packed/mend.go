@@ -7,17 +7,17 @@ import (
 	"sierradb/vfs"
 )
 
-// Mending is [FS], but a block in which a single bit has flipped reads as it was written. In other damage, one bit
-// explains the checksum by chance in one of 30,000 cases or more, so the content needs checksums of its own.
-func Mending(fs vfs.FS) vfs.FS { return mending{fs} }
+// Repairing is [FS], but a block in which a single bit has flipped reads as it was written. In other corruption, one
+// bit explains the checksum by chance in one of 30,000 cases or more, so the content needs checksums of its own.
+func Repairing(fs vfs.FS) vfs.FS { return repairing{fs} }
 
-type mending struct{ vfs.FS }
+type repairing struct{ vfs.FS }
 
 // Open implements [vfs.FS].
-func (m mending) Open(name string, flag vfs.Flag) (vfs.File, error) {
+func (m repairing) Open(name string, flag vfs.Flag) (vfs.File, error) {
 	f, err := Open(m.FS, name, flag)
 	if p, ok := f.(*File); ok {
-		p.mends = true
+		p.repairs = true
 	}
 	return f, err
 }

@@ -8,7 +8,7 @@ import (
 	"sierradb/vfs"
 )
 
-// readings is how often bytes that fail their checksum are read before they count as damaged.
+// readings is how often bytes that fail their checksum are read before they count as corrupt.
 const readings = 2
 
 // Open opens a file of fs. If it is packed, the result is a [*File]; if not, it is what fs has returned.

@@ -132,7 +132,7 @@ func TestFile_ManyReadAtOnce(t *testing.T) {
 	readers.Wait()
 }
 
-func TestFile_DamageCostsOnlyItsBlock(t *testing.T) {
+func TestFile_CorruptionCostsOnlyItsBlock(t *testing.T) {
 	plain := content(2, 3*blockSize+100)
 	stored := pack(t, plain, blockSize)
 	ends := int(summary{size: int64(len(plain))}.blocksStart())
@@ -276,7 +276,7 @@ func TestFile_RefusesChangesUntilItIsUnpacked(t *testing.T) {
 	}
 }
 
-func TestFile_EvictForgetsBlocks(t *testing.T) {
+func TestFile_EvictDropsBlocks(t *testing.T) {
 	fs := diskWith(t, pack(t, make([]byte, 100), 100))
 	f, b := open(t, fs), make([]byte, 1)
 	for _, want := range []byte{0, lostByte} {
@@ -296,20 +296,20 @@ func TestWriter_WantsTheSizeThatItWasTold(t *testing.T) {
 	}
 }
 
-func TestMending_PutsOneBitRight(t *testing.T) {
+func TestRepairing_PutsOneBitRight(t *testing.T) {
 	plain := content(9, 2*blockSize+100)
 	stored := pack(t, plain, blockSize)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := diskWith(t, stored)
 		at := rapid.Int64Range(0, int64(len(stored)-1)).Draw(t, "at")
 		must(t, fs.FlipBit(name, at, rapid.Uint8Range(0, 7).Draw(t, "bit")))
-		if got, err := vfs.ReadFile(Mending(fs), name, 1<<30); err != nil || !bytes.Equal(got, plain) {
+		if got, err := vfs.ReadFile(Repairing(fs), name, 1<<30); err != nil || !bytes.Equal(got, plain) {
 			t.Fatalf("other content, or %v", err)
 		}
 	})
 }
 
-func TestFile_CopyToMendsTablesAndRefusesBlocks(t *testing.T) {
+func TestFile_CopyToRepairsTablesAndRefusesBlocks(t *testing.T) {
 	stored := pack(t, content(10, 2*readBlocks*blockSize+100), blockSize)
 	for at, inTable := range map[int]bool{0: true, summarySize: true, len(stored) - 1: true, len(stored) / 2: false} {
 		from, to := diskWith(t, stored), diskWith(t, nil)

@@ -82,8 +82,8 @@ func TestLoad_Verifies(t *testing.T) {
 	var events uint64
 	for i := range id.Buckets {
 		r, err := inspect.Verify(fs, id, event.BucketID(i), nil)
-		if err != nil || len(r.Damage) > 0 {
-			t.Errorf("bucket %d: %v, damage %v", i, err, r.Damage)
+		if err != nil || len(r.Corruption) > 0 {
+			t.Errorf("bucket %d: %v, damage %v", i, err, r.Corruption)
 		}
 		events += r.Events
 	}

@@ -85,7 +85,7 @@ func TestFlagsOfKeys(t *testing.T) {
 	}
 }
 
-func TestSweepDays(t *testing.T) {
+func TestCompactionDays(t *testing.T) {
 	for value, want := range map[any]time.Duration{
 		rawText("0"): time.Nanosecond, rawText("0.25"): 6 * time.Hour, 0.5: 12 * time.Hour, int64(2): 48 * time.Hour,
 		rawText("-1"): 0, rawText("NaN"): 0, rawText("7d"): 0, 1e9: 0, true: 0,
@@ -105,8 +105,8 @@ func TestDefaults(t *testing.T) {
 	want := node.Options{
 		Buckets: node.DefaultBuckets, Partitions: node.DefaultPartitions, Nodes: 1,
 		QueueBytes: node.DefaultQueueBytes, Timeout: node.DefaultTimeout, RepairAfter: node.DefaultRepairAfter,
-		TransferRate: node.DefaultTransferRate, SweepRate: node.DefaultSweepRate,
-		SweepAfter: node.DefaultSweepAfter, JournalSize: node.DefaultJournalSize, ClockJump: node.DefaultClockJump,
+		TransferRate: node.DefaultTransferRate, SweepRate: node.DefaultCompactionRate,
+		SweepAfter: node.DefaultCompactionAfter, JournalSize: node.DefaultJournalSize, ClockJump: node.DefaultClockJump,
 		Session: commands.Options{
 			Inflight: 1024, InflightBytes: 8 << 20, OutputMax: 1 << 20, ReplyMax: 8 << 20,
 			OutputTimeout: 60 * actor.Second, Subscriptions: 16384, Count: 100,

@@ -17,8 +17,8 @@ const (
 	// filesOfProcess are the standard streams, the runtime's, the listener, and the files that a store has once.
 	filesOfProcess = 17
 	filesOfLoop    = 3
-	// filesOfCopy are the directory of a bucket, its raft.state and the segment that it writes.
-	filesOfCopy = 3
+	// filesOfReplica are the directory of a bucket, its raft.state and the segment that it writes.
+	filesOfReplica = 3
 	// filesOfCluster are the listeners for other nodes, and filesOfPeer the connections with each of them.
 	filesOfCluster, filesOfPeer = 3, 5
 	// filesOfAccept are needed for a moment: an event loop copies a new connection, and meanwhile the database may be
@@ -30,21 +30,21 @@ const (
 
 // descriptors is what a node needs of the limit of open files.
 type descriptors struct {
-	limit  int // 0: unknown
-	loops  int
-	copies int // of buckets that the node has
-	peers  int
+	limit    int // 0: unknown
+	loops    int
+	replicas int // of buckets that the node has
+	peers    int
 }
 
 // countDescriptors goes by the directory, or by the settings if there is no store yet.
 func (c *config) countDescriptors(limit uint64, loops int) descriptors {
 	d := descriptors{limit: int(min(limit, 1<<30)), loops: max(loops, 0), peers: c.Node.Count - 1}
 	if buckets, err := os.ReadDir(filepath.Join(c.Dir, "buckets")); err == nil {
-		d.copies, d.peers = min(len(buckets), c.Bucket.Count), max(d.peers, storedNodes(c.Dir)-1)
+		d.replicas, d.peers = min(len(buckets), c.Bucket.Count), max(d.peers, storedNodes(c.Dir)-1)
 	} else if c.joins() {
 		d.peers = 1
 	} else {
-		d.copies = (c.Bucket.Count*min(c.Replication.Factor, c.Node.Count) + c.Node.Count - 1) / c.Node.Count
+		d.replicas = (c.Bucket.Count*min(c.Replication.Factor, c.Node.Count) + c.Node.Count - 1) / c.Node.Count
 	}
 	return d
 }
@@ -72,7 +72,7 @@ func (d descriptors) reserved() int { return clientsMin + filesOfAccept + filesO
 
 // own returns how many descriptors clients must leave, so that all copies can be written.
 func (d descriptors) own() int {
-	n := filesOfProcess + filesOfLoop*d.loops + filesOfCopy*d.copies + d.reserved()
+	n := filesOfProcess + filesOfLoop*d.loops + filesOfReplica*d.replicas + d.reserved()
 	if d.peers > 0 {
 		n += filesOfCluster + filesOfPeer*d.peers
 	}
@@ -85,7 +85,7 @@ func (d descriptors) check() error {
 	if d.limit == 0 || d.limit >= needed {
 		return nil
 	}
-	what := cmdline.Plural(d.copies, "bucket")
+	what := cmdline.Plural(d.replicas, "bucket")
 	if d.peers > 0 {
 		what += ", " + cmdline.Plural(d.peers, "other node")
 	}

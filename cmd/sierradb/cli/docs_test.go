@@ -76,8 +76,10 @@ The first source that gives a setting wins:
 
 1. flags: those below, or ` + "`--set key=value`" + ` for any setting, which may be repeated;
 2. environment variables: ` + "`SIERRADB_`" + ` and the key in upper case with ` + "`_`" + ` for the dot, so
-   ` + "`segment.size_bytes`" + ` is ` + "`SIERRADB_SEGMENT_SIZE_BYTES`" + ` and ` + "`dir`" + ` is ` + "`SIERRADB_DIR`" + `;
-3. one TOML file: that of ` + "`-c`" + ` or ` + "`--config`" + `, else ` + "`./sierradb.toml`" + ` if it exists. No other place
+   ` + "`segment.size_bytes`" + ` is ` + "`SIERRADB_SEGMENT_SIZE_BYTES`" + ` and ` + "`dir`" + ` is ` +
+	"`SIERRADB_DIR`" + `;
+3. one TOML file: that of ` + "`-c`" + ` or ` + "`--config`" + `, else ` + "`./sierradb.toml`" +
+	` if it exists. No other place
    is searched;
 4. the defaults.
 
@@ -123,11 +125,13 @@ settings do nothing but give a warning.
 const docsTail = `
 ## Start and stop
 
-An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" + ` listen on both. Unless it is a loopback
+An IPv4 address listens on IPv4 only; ` + "`[::]:9090`" + ` and ` + "`:9090`" +
+	` listen on both. Unless it is a loopback
 address, a warning says if [users or TLS](../operating/security.md) are missing.
 
 The server raises its limit of open files to the hard limit (` + "`ulimit -Hn`" + `). If that is too low for
-` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" + `, with a warning. The server opens
+` + "`limits.connections`" + ` and the files of the database, it lowers ` + "`limits.connections`" +
+	`, with a warning. The server opens
 segments when it needs them, and each bucket keeps a few open. The server refuses to start, and names the number that it
 needs, unless the limit allows about 30 files and 3 more for each bucket that the node has. A node of a cluster needs
 another 3, and 10 for each other node. If the node gets more buckets later, the database still leaves descriptors for

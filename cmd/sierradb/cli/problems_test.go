@@ -56,7 +56,8 @@ func TestProblem(t *testing.T) {
 	f(`"a\nb" = 4`, `sierradb.toml:1:1: unknown key "a\u000Ab"; 'sierradb help config' lists all keys`)
 	f("", `--set: unknown key "a\u000Ab"; 'sierradb help config' lists all keys`, "--set", "a\nb=1")
 	f("log.level = '"+strings.Repeat("x", 1000)+"'",
-		`sierradb.toml:1:13: log.level must be one of debug, info, warn, error; got the string "`+strings.Repeat("x", 99)+"...")
+		`sierradb.toml:1:13: log.level must be one of debug, info, warn, error; got the string "`+strings.Repeat("x",
+			99)+"...")
 
 	// Values that don't go together.
 	f("bucket.count = 64", "sierradb.toml:1:16: partition.count (32) must be at least bucket.count (64)")
@@ -84,7 +85,8 @@ func TestProblem(t *testing.T) {
 	f("# Gr\xf6\xdfe\ndir = 'B\xfccher'", `sierradb.toml:2:7: dir must be a text that is not empty; got the string "B�cher" (it has a character that is not UTF-8: save the file in that encoding)`)
 	f("", `--dir: dir must be a text that is not empty; got "$HOME/data" (no shell has expanded $HOME: write the whole path)`, "--dir", "$HOME/data")
 	f("", `--dir: dir must be a text that is not empty; got "~me/data" (no shell has expanded the ~: write the whole path)`, "--dir=~me/data")
-	f("", `--dir: dir must be a text that is not empty; got "file:///data" (a path is expected, not a URL)`, "--dir=file:///data")
+	f("", `--dir: dir must be a text that is not empty; got "file:///data" (a path is expected, not a URL)`,
+		"--dir=file:///data")
 	f(`dir = "C:\new"`, `sierradb.toml:1:7: dir must be a text that is not empty; got the string "C:\new" (it contains a control character; in TOML, a path with backslashes has single quotes: 'C:\new')`)
 
 	// A wrong value is a problem even when a stronger source overrides it.

@@ -271,7 +271,7 @@ func (s *serverRun) logOpened() {
 			"entries", h.EntriesText(), "events", h.LostText(), "partitions_unsure", len(h.Unsure))
 	}
 	for _, err := range report.Damaged {
-		if errors.Is(err, event.ErrDamaged) {
+		if errors.Is(err, event.ErrCorrupt) {
 			s.log.Error("a bucket is corrupt and not served", "error", err)
 		} else {
 			s.log.Error("a bucket can't be opened and is not served", "error", err.Error()+datadir.AccessAdvice(s.c.Dir, err))

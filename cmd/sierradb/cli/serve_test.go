@@ -161,7 +161,7 @@ func TestServe_StopsInOrder(t *testing.T) {
 	at(t)
 	s := newStage()
 	s.report.Warnings = []string{"segment.size_bytes is 64 MiB in this directory"}
-	s.report.Damaged = []error{&event.DamageError{File: "b/0001/0003.seg", Offset: 77, Reason: "a bit"}}
+	s.report.Damaged = []error{&event.CorruptionError{File: "b/0001/0003.seg", Offset: 77, Reason: "a bit"}}
 	s.start(t, "--dir", "db", "--set", "threads.read=8", "--set", "limits.connections=7")
 	ln := await(t, s.accepting, "accepting")
 	s.signals <- syscall.SIGTERM

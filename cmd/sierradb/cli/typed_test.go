@@ -174,7 +174,8 @@ func TestWarnings_Cluster(t *testing.T) {
 		}
 	}
 	f("without cluster.tls_cert, nothing is encrypted between nodes", "--set", "cluster.tls_ca=ca.pem")
-	f(`cluster.name has blanks or quotes around it, which belong to the name: "\"prod\"" (--set)`, "--set", `cluster.name="prod"`)
+	f(`cluster.name has blanks or quotes around it, which belong to the name: "\"prod\"" (--set)`, "--set",
+		`cluster.name="prod"`)
 }
 
 func TestSecretDoubt(t *testing.T) {

@@ -44,9 +44,9 @@ func rewrite(t *testing.T, name string, change func(data []byte)) {
 	}
 }
 
-// damageLastEvent leaves a cluster of one bucket in which only node 0, which is down, has the second event of the
-// story. Node 1 has confirmed it, and found it damaged. With powerCut it has lost its notes of that, too.
-func damageLastEvent(t *testing.T, powerCut bool) *cluster {
+// corruptLastEvent leaves a cluster of one bucket in which only node 0, which is down, has the second event of the
+// story. Node 1 has confirmed it, and found it corrupt. With powerCut it has lost its notes of that, too.
+func corruptLastEvent(t *testing.T, powerCut bool) *cluster {
 	one := []string{"--set", "bucket.count=1"}
 	c := startCluster(t, one...)
 	tellNext(t, c.nodes[0], 0)
@@ -77,17 +77,17 @@ func damageLastEvent(t *testing.T, powerCut bool) *cluster {
 	return c
 }
 
-// TestAmnesia_WaitsForTheOnlyCopy follows "A bucket waits for a node" in docs/operating/failures.md.
-func TestAmnesia_WaitsForTheOnlyCopy(t *testing.T) {
+// TestAmnesia_WaitsForTheOnlyReplica follows "A bucket waits for a node" in docs/operating/failures.md.
+func TestAmnesia_WaitsForTheOnlyReplica(t *testing.T) {
 	for _, powerCut := range []bool{false, true} {
 		t.Run(fmt.Sprintf("the node returns, power cut %t", powerCut), func(t *testing.T) {
-			c := damageLastEvent(t, powerCut)
+			c := corruptLastEvent(t, powerCut)
 			c.launch(t, 0, c.nodes[0].dir, "--set", "bucket.count=1")
 			c.awaitWell(t)
 			c.wantEvents(t, 2)
 		})
 		t.Run(fmt.Sprintf("the loss is accepted, power cut %t", powerCut), func(t *testing.T) {
-			c := damageLastEvent(t, powerCut)
+			c := corruptLastEvent(t, powerCut)
 			if _, err := process.Ask(c.nodes[2].addr, "ECLUSTER", "ACCEPT-LOSS"); err == nil ||
 				!strings.Contains(err.Error(), "nothing was done") {
 				t.Errorf("at a node that does not wait: %v", err)
@@ -108,7 +108,7 @@ func TestAmnesia_WaitsForTheOnlyCopy(t *testing.T) {
 	}
 }
 
-// TestAmnesia_NoNodeHasTheEnd damages a committed event in both of its copies. No node is left to wait for, and the
+// TestAmnesia_NoNodeHasTheEnd corrupts a committed event in both of its copies. No node is left to wait for, and the
 // operator must still have a way out.
 func TestAmnesia_NoNodeHasTheEnd(t *testing.T) {
 	one := []string{"--set", "bucket.count=1"}
@@ -240,8 +240,8 @@ func TestAmnesia_CrashNeedsNoThirdNode(t *testing.T) {
 	t.Logf("%d kills, of which %d tore a write; all buckets served again after %s at most", rounds, torn, longest)
 }
 
-// TestAmnesia_DamagedJournal: a node of a cluster starts with a journal that is lost, and needs no operator.
-func TestAmnesia_DamagedJournal(t *testing.T) {
+// TestAmnesia_CorruptJournal: a node of a cluster starts with a journal that is lost, and needs no operator.
+func TestAmnesia_CorruptJournal(t *testing.T) {
 	c := startCluster(t)
 	journal := filepath.Join(c.nodes[1].dir, "journal")
 	err := c.nodes[1].Await(t.Context(), func() error {

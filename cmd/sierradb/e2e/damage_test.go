@@ -103,9 +103,9 @@ func removeIndex(t *testing.T, dir string) {
 	}
 }
 
-// TestDamage_OneBit flips one bit of a sealed segment: reads miss the events of that frame and no other, the log names
-// it, and all partitions take appends.
-func TestDamage_OneBit(t *testing.T) {
+// TestCorruption_OneBit flips one bit of a sealed segment: reads miss the events of that frame and no other, the log
+// names it, and all partitions take appends.
+func TestCorruption_OneBit(t *testing.T) {
 	heavy.Skip(t)
 	skipUnderRace(t)
 	const events = 60_000
@@ -152,9 +152,9 @@ func TestDamage_OneBit(t *testing.T) {
 	}
 }
 
-// TestDamage_MisplacedFile puts a segment of one bucket in the place of another one's: that costs the
+// TestCorruption_MisplacedFile puts a segment of one bucket in the place of another one's: that costs the
 // events which belong there and no other, and the file stays as it is.
-func TestDamage_MisplacedFile(t *testing.T) {
+func TestCorruption_MisplacedFile(t *testing.T) {
 	heavy.Skip(t)
 	skipUnderRace(t)
 	const events = 20_000

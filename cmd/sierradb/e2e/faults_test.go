@@ -32,7 +32,7 @@ var faultNames = []string{
 // faultRows are the rows that were measured.
 var faultRows = make(map[string]string)
 
-// reportFault notes a row: what is missing at first, what mends it, and what is missing then.
+// reportFault notes a row: what is missing at first, what repairs it, and what is missing then.
 func reportFault(t *testing.T, name, first, recipe, then string, took time.Duration) {
 	t.Helper()
 	if !slices.Contains(faultNames, name) {
@@ -145,7 +145,7 @@ func missingText(missing, refusing, partitions int) string {
 	return text
 }
 
-// TestFault_Files damages a directory in each way, types what the manual says, and counts events.
+// TestFault_Files corrupts a directory in each way, types what the manual says, and counts events.
 func TestFault_Files(t *testing.T) {
 	heavy.Skip(t)
 	skipUnderRace(t)
@@ -167,10 +167,10 @@ func TestFault_Files(t *testing.T) {
 			}
 		}
 	}
-	mend := func(name string, damage func(dir string), options ...string) {
+	repair := func(name string, corruption func(dir string), options ...string) {
 		t.Helper()
 		dir := copyDir(t, s.dir)
-		damage(dir)
+		corruption(dir)
 		first := "the server does not start"
 		broken := launch(t, dir, "--config", config)
 		if broken.awaitOrEnd(t) {
@@ -178,7 +178,7 @@ func TestFault_Files(t *testing.T) {
 			broken.stop(t)
 		}
 		dir = copyDir(t, s.dir) // without what survey appended
-		damage(dir)
+		corruption(dir)
 		begin := time.Now()
 		recipe := "nothing: the next start writes it anew"
 		if len(options) > 0 {
@@ -194,19 +194,19 @@ func TestFault_Files(t *testing.T) {
 		whole.stop(t)
 		reportFault(t, name, first, recipe, missingText(missing, refusing, len(want)), took)
 	}
-	f := func(name string, damage func(dir string)) { t.Helper(); mend(name, damage, "--yes") }
+	f := func(name string, corruption func(dir string)) { t.Helper(); repair(name, corruption, "--yes") }
 	f("flipped bit in an event", flip(bucket+"0000000001.seg", 500_000))
 	f("flipped bit in the last event", func(dir string) {
 		file := lastSegment(t, filepath.Join(dir, bucket))
 		flipBit(t, file, lastByte(t, file)-20)
 	})
 	f("flipped bit in a segment's header", flip(bucket+"0000000002.seg", 20))
-	mend("flipped bit in `raft.state`", flip(bucket+"raft.state", 12))
+	repair("flipped bit in `raft.state`", flip(bucket+"raft.state", 12))
 	f("flipped bit in `store.state`", flip("store.state", 30))
 	f("lost segment", lose(bucket+"0000000001.seg"))
 	f("lost `raft.state`", lose(bucket+"raft.state"))
 	f("lost `store.state`", lose("store.state"))
-	mend("lost directory of a bucket", lose(bucket), "--accept-loss", "--yes")
+	repair("lost directory of a bucket", lose(bucket), "--accept-loss", "--yes")
 
 	begin := time.Now()
 	dir := filepath.Join(t.TempDir(), "restored")

@@ -17,7 +17,7 @@ import (
 )
 
 // A snapshot of the volume that is put back has not heard of a deletion, however far its log goes on.
-func TestForget_PositionOfAnotherHistory(t *testing.T) {
+func TestDelete_PositionOfAnotherHistory(t *testing.T) {
 	t.Parallel()
 	s := start(t, "", oneBucket...)
 	id := tellSecret(t, dial(t, s.addr))
@@ -36,7 +36,7 @@ func TestForget_PositionOfAnotherHistory(t *testing.T) {
 
 // The checksum of a frame outlives an erasure. It tells nothing of the content only if it also covers random bytes that
 // go with the event, and a new store has those from its first event on, without ECLUSTER UPGRADE.
-func TestForget_FirstErasureLeavesNoChecksum(t *testing.T) {
+func TestDelete_FirstErasureLeavesNoChecksum(t *testing.T) {
 	t.Parallel()
 	s := start(t, "", oneBucket...)
 	c := dial(t, s.addr)
@@ -78,7 +78,7 @@ func wantProofOfNothing(t *testing.T, c *conn) {
 }
 
 // What a repair has kept counts when the copy has moved away.
-func TestForget_ProofOfACluster(t *testing.T) {
+func TestDelete_ProofOfACluster(t *testing.T) {
 	heavy.Skip(t)
 	t.Parallel()
 	nodes := newCluster(t)
@@ -112,7 +112,7 @@ func TestForget_ProofOfACluster(t *testing.T) {
 }
 
 // The proof for a position right behind a new rule waits for what that deletes.
-func TestForget_ProofOfARule(t *testing.T) {
+func TestDelete_ProofOfARule(t *testing.T) {
 	t.Parallel()
 	s := start(t, "", append([]string{"--set", "keep.paused=true"}, oneBucket...)...)
 	c := dial(t, s.addr)
@@ -129,8 +129,8 @@ func TestForget_ProofOfARule(t *testing.T) {
 	wantSecretIn(t, s.dir, end.Text())
 }
 
-// TestForget_Manual types the commands of the page into redis-cli.
-func TestForget_Manual(t *testing.T) {
+// TestDelete_Manual types the commands of the page into redis-cli.
+func TestDelete_Manual(t *testing.T) {
 	t.Parallel()
 	cli, s := redisCLI(t), start(t, "")
 	text, err := os.ReadFile(filepath.Join(filepath.Dir(readme), "docs", "guides", "deletion-and-retention.md"))

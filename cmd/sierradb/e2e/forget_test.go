@@ -105,15 +105,15 @@ func awaitDeleted(t *testing.T, c *conn, position string, options ...string) {
 	})
 }
 
-// TestForget_Backups follows an erased event through backups, restores and a repair.
-func TestForget_Backups(t *testing.T) {
+// TestDelete_Backups follows an erased event through backups, restores and a repair.
+func TestDelete_Backups(t *testing.T) {
 	heavy.Skip(t)
 	t.Parallel()
 	s := start(t, "", oneBucket...)
 	c := dial(t, s.addr)
 	id := tellSecret(t, c)
 	path := func(name string) string { return filepath.Join(filepath.Dir(s.dir), name) }
-	older, again, unswept, fresh := path("older"), path("again"), path("unswept"), path("fresh")
+	older, again, uncompacted, fresh := path("older"), path("again"), path("unswept"), path("fresh")
 	backUp := func(to ...string) {
 		t.Helper()
 		for _, out := range to {
@@ -123,8 +123,8 @@ func TestForget_Backups(t *testing.T) {
 	backUp(older, again)
 	c.must(t, "ETRIM", "user-2", "MAXLEN", "1")
 	position := erase(t, c, id)
-	backUp(unswept)
-	for _, dir := range []string{s.dir, older, unswept} {
+	backUp(uncompacted)
+	for _, dir := range []string{s.dir, older, uncompacted} {
 		wantSecretIn(t, dir, position, firstSegment)
 	}
 	wantTool(t, 0, "13 events in 2 streams", "stats", "--dir", s.dir)
@@ -144,7 +144,7 @@ func TestForget_Backups(t *testing.T) {
 	wantTool(t, 0, "the backup has no deletions", "restore", older, path("undone"))
 	wantSecretIn(t, path("undone"), position, firstSegment)
 	wantTool(t, 0, "deletions that were made after 20", "restore", again, path("same"))
-	wantTool(t, 0, "copied", "restore", "--set", "bucket.count=3", unswept, path("wider"))
+	wantTool(t, 0, "copied", "restore", "--set", "bucket.count=3", uncompacted, path("wider"))
 	for _, dir := range []string{path("same"), path("wider")} {
 		restored := dial(t, start(t, dir).addr)
 		first, _ := restored.must(t, "ESCAN", "user-2", "-", "+").Get("first_version")
@@ -180,9 +180,9 @@ func TestForget_Backups(t *testing.T) {
 	wantSecretIn(t, s.dir, position)
 }
 
-// TestForget_NodeWasAway: with sweep.days=0 nobody has to ask for haste. The node that comes back also has to mend a
+// TestDelete_NodeWasAway: with sweep.days=0 nobody has to ask for haste. The node that comes back also has to repair a
 // segment, from the packed ones of the others.
-func TestForget_NodeWasAway(t *testing.T) {
+func TestDelete_NodeWasAway(t *testing.T) {
 	heavy.Skip(t)
 	t.Parallel()
 	settings := append([]string{"--set", "sweep.days=0"}, oneBucket...)
@@ -221,9 +221,9 @@ func TestForget_NodeWasAway(t *testing.T) {
 	}
 }
 
-// forgetAfterUpgrade erases an event that an old release has stored, which then refuses the directory and its backup.
+// deleteAfterUpgrade erases an event that an old release has stored, which then refuses the directory and its backup.
 // Asking for the proof alone raises no format.
-func forgetAfterUpgrade(t *testing.T, old []string) {
+func deleteAfterUpgrade(t *testing.T, old []string) {
 	s := launchIn(t, old, freeAddr(t), filepath.Join(t.TempDir(), "data"), oneBucket...)
 	s.await(t)
 	id := tellSecret(t, dial(t, s.addr))
@@ -237,7 +237,7 @@ func forgetAfterUpgrade(t *testing.T, old []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if identity, _, err := core.ReadIdentity(files); err != nil || identity.Stamped() {
+	if identity, _, err := core.ReadIdentity(files); err != nil || identity.HasCommitTimes() {
 		t.Fatalf("after asking for the proof, the store has format %d: %v", identity.Format, err)
 	}
 	position := erase(t, c, id)

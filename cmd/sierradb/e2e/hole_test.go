@@ -37,9 +37,9 @@ func untilClosed(t *testing.T, u *subscriber, seen func(d delivery)) (lost, next
 	}
 }
 
-// TestDamage_Subscriptions: a subscription that comes to a lost event ends, and says where it can go on.
+// TestCorruption_Subscriptions: a subscription that comes to a lost event ends, and says where it can go on.
 // All other events are delivered once.
-func TestDamage_Subscriptions(t *testing.T) {
+func TestCorruption_Subscriptions(t *testing.T) {
 	const events = 2000
 	s := start(t, "")
 	fillStore(t, s, events)
@@ -60,12 +60,12 @@ func TestDamage_Subscriptions(t *testing.T) {
 	u.subscribe(t, 1, "EPSUB", "*", "FROM", "0")
 	lost, next, positions := untilClosed(t, u, count)
 	// The partition stands at the lost event, so that it is not missed if it is repaired first.
-	damaged := slices.Index(positions, fmt.Sprintf("%d=%d", partition, sequence))
-	if lost != sequence || next != sequence+1 || damaged < 0 || len(positions) != defaultPartitions {
+	corrupt := slices.Index(positions, fmt.Sprintf("%d=%d", partition, sequence))
+	if lost != sequence || next != sequence+1 || corrupt < 0 || len(positions) != defaultPartitions {
 		t.Fatalf("event %d of partition %d is lost; the subscription ends at %d, to go on from %d, with %v",
 			sequence, partition, lost, next, positions)
 	}
-	positions[damaged] = fmt.Sprintf("%d=%d", partition, next)
+	positions[corrupt] = fmt.Sprintf("%d=%d", partition, next)
 	u.subscribe(t, 1, append([]string{"EPSUB", "*", "FROM", "MAP"}, positions...)...)
 	for n := len(slices.Concat(slices.Collect(maps.Values(streams))...)); n < events-1; n++ {
 		count(u.message(t))
@@ -102,9 +102,9 @@ func TestDamage_Subscriptions(t *testing.T) {
 	}
 }
 
-// TestDamage_Projection: a read model that comes to a damaged event is told with which position it gets all others,
-// whether the server has found the damage when it started or comes to it then.
-func TestDamage_Projection(t *testing.T) {
+// TestCorruption_Projection: a read model that comes to a corrupt event is told with which position it gets all others,
+// whether the server has found the corruption when it started or comes to it then.
+func TestCorruption_Projection(t *testing.T) {
 	heavy.Skip(t)
 	const events = 2000
 	s := start(t, "")

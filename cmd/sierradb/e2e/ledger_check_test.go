@@ -22,10 +22,10 @@ func TestLedger_FindsFaults(t *testing.T) {
 			{id: "c", stream: "s", key: key, payload: "3", version: 2, sequence: 2},
 		}}
 	}
-	f := func(what, want string, damage func(l *ledger, d dump)) {
+	f := func(what, want string, corruption func(l *ledger, d dump)) {
 		t.Helper()
 		l, d := history()
-		damage(l, d)
+		corruption(l, d)
 		faults := strings.Join(l.check(d), "\n")
 		if want == "" && faults != "" || !strings.Contains(faults, want) {
 			t.Errorf("%s: got faults %q, want %q", what, faults, want)

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestLoss_Accepted: an event that no backup has is damaged. Its partition takes no appends, until the operator
+// TestLoss_Accepted: an event that no backup has is corrupt. Its partition takes no appends, until the operator
 // gives the event up.
 func TestLoss_Accepted(t *testing.T) {
 	s := start(t, "")

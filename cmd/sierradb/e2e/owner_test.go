@@ -36,7 +36,7 @@ func wantOwner(t *testing.T, dir string) {
 	}
 }
 
-// TestOwner_Root: a server runs as a user of its own, and root starts it once by mistake, backs up, mends and
+// TestOwner_Root: a server runs as a user of its own, and root starts it once by mistake, backs up, repairs and
 // restores. All files are still that user's, and so are those of the copies.
 func TestOwner_Root(t *testing.T) {
 	if os.Geteuid() != 0 {

@@ -192,7 +192,7 @@ func TestTools_InUse(t *testing.T) {
 	s.stop(t)
 }
 
-// TestTools_Repair damages files and compares what a server shows after the repair with what it
+// TestTools_Repair corrupts files and compares what a server shows after the repair with what it
 // showed before.
 func TestTools_Repair(t *testing.T) {
 	heavy.Skip(t)
@@ -224,11 +224,11 @@ func TestTools_Repair(t *testing.T) {
 		})
 	}
 	const first, second, state = "buckets/00000/0000000001.seg", "buckets/00000/0000000002.seg", "buckets/00000/raft.state"
-	f := func(name string, damage func(dir string) error, alone bool, options ...string) {
+	f := func(name string, corruption func(dir string) error, alone bool, options ...string) {
 		t.Run(name, func(t *testing.T) {
 			for _, from := range []bool{false, true} {
 				dir := filepath.Join(t.TempDir(), "data")
-				if err := errors.Join(os.CopyFS(dir, os.DirFS(s.dir)), damage(dir)); err != nil {
+				if err := errors.Join(os.CopyFS(dir, os.DirFS(s.dir)), corruption(dir)); err != nil {
 					t.Fatal(err)
 				}
 				args := []string{"repair", "--dir", dir}
@@ -305,17 +305,17 @@ func TestTools_JSON(t *testing.T) {
 		t.Errorf("exit code %d, %v: %s", code, err, stdout)
 	}
 	code, stdout, _ = runTool(t, "dump", file, "--json")
-	lines, damaged := strings.Split(strings.TrimSpace(stdout), "\n"), 0
+	lines, corrupt := strings.Split(strings.TrimSpace(stdout), "\n"), 0
 	for _, line := range lines {
 		var v struct{ Damage string }
 		if err := json.Unmarshal([]byte(line), &v); err != nil {
 			t.Fatalf("%v: %s", err, line)
 		}
 		if v.Damage != "" {
-			damaged++
+			corrupt++
 		}
 	}
-	if code != 3 || damaged != 1 || len(lines) < 100 {
-		t.Errorf("dump: exit code %d, %d lines, %d of them damaged", code, len(lines), damaged)
+	if code != 3 || corrupt != 1 || len(lines) < 100 {
+		t.Errorf("dump: exit code %d, %d lines, %d of them damaged", code, len(lines), corrupt)
 	}
 }

@@ -29,7 +29,7 @@ const lastRelease = "64b30dc"
 // not once the cluster was changed, and appends and reads all the time.
 func TestUpgrade(t *testing.T) {
 	old := buildRelease(t, oldRelease)
-	t.Run("forget", func(t *testing.T) { forgetAfterUpgrade(t, old) })
+	t.Run("forget", func(t *testing.T) { deleteAfterUpgrade(t, old) })
 
 	alone := launchIn(t, old, freeAddr(t), filepath.Join(t.TempDir(), "data"))
 	alone.await(t)

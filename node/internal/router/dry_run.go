@@ -12,12 +12,12 @@ import (
 
 // dryRun counts what a rule would delete. It has one lookup under way at a time, which bounds its memory.
 type dryRun struct {
-	*forgetting
-	bucket   event.BucketID
-	before   int64 // events that were stored before this time are too old; 0: none are
-	deadline actor.Instant
-	hasHoles bool     // some log has a corrupt range
-	spared   []string // examples of matched streams that lose nothing
+	*deleting
+	bucket           event.BucketID
+	before           int64 // events that were stored before this time are too old; 0: none are
+	deadline         actor.Instant
+	hasCorruptRanges bool     // some log has a corrupt range
+	spared           []string // examples of matched streams that lose nothing
 }
 
 const (
@@ -25,8 +25,8 @@ const (
 	dryRunTime    = 5 * actor.Second
 )
 
-func (r *Router) startDryRun(env *actor.Env, f *forgetting) {
-	run := &dryRun{forgetting: f, deadline: env.Now + dryRunTime}
+func (r *Router) startDryRun(env *actor.Env, f *deleting) {
+	run := &dryRun{deleting: f, deadline: env.Now + dryRunTime}
 	f.Deletion.DryRun = event.DryRun{}
 	if age := f.Deletion.Rule.MaxAge; age > 0 {
 		run.before = min(max(0, env.Wall-age), event.TimestampMax)
@@ -58,12 +58,12 @@ func (run *dryRun) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event
 		run.Err = l.Err
 		return run.Query
 	}
-	run.hasHoles = run.hasHoles || !l.Found
+	run.hasCorruptRanges = run.hasCorruptRanges || !l.Found
 	var after event.StreamKey
 	if run.count(l) && len(l.Streams) == l.Limit {
 		after = l.Streams[l.Limit-1].Stream
 	} else if int(run.bucket) == r.o.Buckets-1 {
-		return run.finish(!run.hasHoles)
+		return run.finish(!run.hasCorruptRanges)
 	} else {
 		run.bucket++
 	}

@@ -12,7 +12,7 @@ import (
 
 func newDryRun() *dryRun {
 	q := &event.Query{Deletion: &event.Deletion{Kind: event.TryRule, Rule: event.Rule{MaxLength: 1}}}
-	return &dryRun{forgetting: &forgetting{Query: q}, deadline: dryRunTime}
+	return &dryRun{deleting: &deleting{Query: q}, deadline: dryRunTime}
 }
 
 func TestDryRun_StopsAtItsTimeLimit(t *testing.T) {

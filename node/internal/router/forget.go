@@ -13,23 +13,23 @@ import (
 	"sierradb/node/replica"
 )
 
-// forgetting is a query of kind event.Forget under way. It first finds out what has to go, by an ordinary read, and
+// deleting is a query of kind event.Forget under way. It first finds out what has to go, by an ordinary read, and
 // then appends a record that says so in absolute numbers: see package forget.
-type forgetting struct {
+type deleting struct {
 	*event.Query
-	read         event.Query     // of an event, or of the cluster
-	found        forget.Numbered // the event
-	rules        [][]event.Rule  // by bucket
-	proofs       []proof         // by bucket
-	unanswered   int             // lookups or appends
-	appended     int
-	stamped      bool // some bucket has commit times
-	lacksFormat6 bool // some bucket does
+	read           event.Query     // of an event, or of the cluster
+	found          forget.Numbered // the event
+	rules          [][]event.Rule  // by bucket
+	proofs         []proof         // by bucket
+	unanswered     int             // lookups or appends
+	appended       int
+	hasCommitTimes bool // some bucket has commit times
+	lacksFormat6   bool // some bucket does
 }
 
-// startForgetting begins such a query.
-func (r *Router) startForgetting(env *actor.Env, q *event.Query) {
-	f := &forgetting{Query: q}
+// startDeletion begins such a query.
+func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
+	f := &deleting{Query: q}
 	switch q.Deletion.Kind {
 	case event.TrimToLength, event.TrimToVersion:
 		l := &replica.Lookup{Owner: f, Selection: q.Selection}
@@ -38,7 +38,7 @@ func (r *Router) startForgetting(env *actor.Env, q *event.Query) {
 	case event.EraseEvent:
 		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
 		r.startRead(env, f)
-	case event.ProveSwept:
+	case event.ProveCompacted:
 		r.askPlaces(env, f)
 	case event.ShowRules, event.ListRules, event.AcceptClock, event.RewindTimes:
 		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
@@ -53,40 +53,40 @@ func (r *Router) startForgetting(env *actor.Env, q *event.Query) {
 	}
 }
 
-func (r *Router) askEverywhere(env *actor.Env, f *forgetting, s event.Selection) {
+func (r *Router) askEverywhere(env *actor.Env, f *deleting, s event.Selection) {
 	for b := range r.o.Buckets {
 		f.unanswered++
 		r.sendLookup(env, &replica.Lookup{Owner: f, Selection: s}, event.BucketID(b))
 	}
 }
 
-func (r *Router) startRead(env *actor.Env, f *forgetting) {
-	r.awaited = append(r.awaited, awaited{forgetting: f, read: &f.read})
+func (r *Router) startRead(env *actor.Env, f *deleting) {
+	r.awaited = append(r.awaited, awaited{deleting: f, read: &f.read})
 	r.Query(env, &f.read)
 }
 
 // awaited is a read or an append that the router has made itself.
 type awaited struct {
-	*forgetting
+	*deleting
 	read   *event.Query
 	append *event.Append
 }
 
-// goOnForgetting takes a request that is done. If that is one of the router's own, it returns the query that is done by
-// it, if any.
-func (r *Router) goOnForgetting(env *actor.Env, a *event.Append, q *event.Query) (*event.Append, *event.Query) {
+// continueDeletion takes a request that is done. If that is one of the router's own, it returns the query that is done
+// by it, if any.
+func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Query) (*event.Append, *event.Query) {
 	i := slices.IndexFunc(r.awaited, func(w awaited) bool { return w.append == a && w.read == q })
 	if i < 0 {
 		return a, q
 	}
-	f := r.awaited[i].forgetting
+	f := r.awaited[i].deleting
 	r.awaited = slices.Delete(r.awaited, i, i+1)
 	switch d := f.Deletion; {
 	case a != nil:
 		f.recorded(a)
 	case q.Err != nil:
 		f.Err = q.Err
-	case d.Kind == event.ProveSwept:
+	case d.Kind == event.ProveCompacted:
 		r.prove(env, f, q.Cluster)
 	case q.Found:
 		f.Found, d.Partition = true, f.found.Partition
@@ -96,7 +96,7 @@ func (r *Router) goOnForgetting(env *actor.Env, a *event.Append, q *event.Query)
 }
 
 // ifDone returns the query unless it waits for something.
-func (f *forgetting) ifDone() *event.Query {
+func (f *deleting) ifDone() *event.Query {
 	if f.unanswered > 0 {
 		return nil
 	}
@@ -108,14 +108,14 @@ func (f *forgetting) ifDone() *event.Query {
 }
 
 // Event takes the event that is to be erased.
-func (f *forgetting) Event(ev *event.Event) bool {
+func (f *deleting) Event(ev *event.Event) bool {
 	f.found = forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
 	f.Deletion.Stream, f.Deletion.Version = strings.Clone(ev.Stream), ev.Version
 	return true
 }
 
 // lookedUp takes the ends of a stream, or what a bucket says of rules.
-func (f *forgetting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
+func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
 	if onlyWarns := l.Kind == event.ListStreams && !f.Deletion.Strict; !onlyWarns {
 		f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
 	}
@@ -149,7 +149,7 @@ func (f *forgetting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *eve
 }
 
 // noteBucket takes one answer to askEverywhere.
-func (f *forgetting) noteBucket(l *replica.Lookup) {
+func (f *deleting) noteBucket(l *replica.Lookup) {
 	f.unanswered--
 	if l.Kind == event.ListStreams {
 		if len(l.Streams) > 0 && l.Streams[0].Stream.ID == l.Prefix {
@@ -158,15 +158,15 @@ func (f *forgetting) noteBucket(l *replica.Lookup) {
 		return
 	}
 	f.rules = append(f.rules, l.Rules)
-	f.stamped = f.stamped || l.Found
+	f.hasCommitTimes = f.hasCommitTimes || l.Found
 	f.lacksFormat6 = f.lacksFormat6 || !l.Format6
 }
 
 // setTime tells all buckets that the clock is right. A store without commit times has nothing to correct, and keeps its
 // format.
-func (r *Router) setTime(env *actor.Env, f *forgetting) {
+func (r *Router) setTime(env *actor.Env, f *deleting) {
 	switch {
-	case !f.stamped:
+	case !f.hasCommitTimes:
 	case f.Deletion.Kind == event.AcceptClock:
 		r.appendEverywhere(env, f, &forget.Record{Kind: forget.Accept})
 	default:
@@ -178,22 +178,22 @@ func (r *Router) setTime(env *actor.Env, f *forgetting) {
 	}
 }
 
-func (r *Router) appendEverywhere(env *actor.Env, f *forgetting, record *forget.Record) {
+func (r *Router) appendEverywhere(env *actor.Env, f *deleting, record *forget.Record) {
 	for b := range r.o.Buckets {
 		r.appendRecord(env, f, record, event.BucketID(b))
 	}
 }
 
 // appendRecord appends a record to a bucket.
-func (r *Router) appendRecord(env *actor.Env, f *forgetting, record *forget.Record, b event.BucketID) {
+func (r *Router) appendRecord(env *actor.Env, f *deleting, record *forget.Record, b event.BucketID) {
 	a := &event.Append{Transaction: record.Transaction(event.PartitionID(r.o.Partitions))}
 	f.unanswered++
-	r.awaited = append(r.awaited, awaited{forgetting: f, append: a})
+	r.awaited = append(r.awaited, awaited{deleting: f, append: a})
 	r.appendTo(env, a, b)
 }
 
 // recorded takes the answer to that.
-func (f *forgetting) recorded(a *event.Append) {
+func (f *deleting) recorded(a *event.Append) {
 	if f.unanswered--; a.Err != nil {
 		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may land, whatever other buckets have refused
 			f.Err = ofOlderNode(a.Err)

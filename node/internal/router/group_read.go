@@ -17,15 +17,15 @@ import (
 
 // groupRead is the part of a groupCall that EGREAD and EGROUP PARKED need.
 type groupRead struct {
-	bucket, left int            // the one that is asked, and how many others are still to be
-	asked        *dealer.Errand // what the read waits for from that one, if anything
-	began        actor.Instant  // the last ask for which the read had no events yet
-	skip         uint64         // parked events that are still to be left out
-	number       uint64         // in the first bucket, those before it are left out, too
-	numbered     bool           // the page ends with a cursor
-	more         bool           // there are parked events behind those that were dealt
-	dealt        []event.Dealt  // those of a bucket together
-	at, taken    int            // how many of these were read, and have gone to the sink
+	bucket, left int             // the one that is asked, and how many others are still to be
+	asked        *dealer.Request // what the read waits for from that one, if anything
+	began        actor.Instant   // the last ask for which the read had no events yet
+	skip         uint64          // parked events that are still to be left out
+	number       uint64          // in the first bucket, those before it are left out, too
+	numbered     bool            // the page ends with a cursor
+	more         bool            // there are parked events behind those that were dealt
+	dealt        []event.Dealt   // those of a bucket together
+	at, taken    int             // how many of these were read, and have gone to the sink
 	recall       dealer.Recall
 	failed       error // of a bucket
 
@@ -75,7 +75,7 @@ func (r *Router) askBucket(env *actor.Env, c *groupCall) {
 		ask.Op, ask.Consumer, ask.First = wire.OpDeal, c.req.Consumer, len(c.dealt) == 0
 		ask.Bytes = min(c.req.Bytes, dealBytesMax)
 	}
-	if c.asked = r.askDealer(env, c, c.bucket, ask, true); c.roundEnd() != 0 {
+	if c.asked = r.askCoordinator(env, c, c.bucket, ask, true); c.roundEnd() != 0 {
 		r.setTimer(env)
 	}
 }
@@ -110,8 +110,8 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 // dealBytesMax is how many bytes of transactions a session reads of one bucket for one reply.
 const dealBytesMax = 8 << 20
 
-// dealerAnswered takes an answer to a read.
-func (r *Router) dealerAnswered(env *actor.Env, c *groupCall, e *dealer.Errand) {
+// coordinatorAnswered takes an answer to a read.
+func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *dealer.Request) {
 	a := &e.Answer
 	if e.Op == wire.OpWatch {
 		if e.Call != c.round {
@@ -218,7 +218,7 @@ func (c *groupCall) lookedUp(r *Router, env *actor.Env, _ *replica.Lookup) *even
 		return true
 	})
 	if len(trimmed) > 0 && c.req.Op == event.ReadGroup {
-		r.askDealer(env, c, int(c.recall.Bucket), wire.GroupAsk{Op: wire.OpPass, Receipts: trimmed}, false)
+		r.askCoordinator(env, c, int(c.recall.Bucket), wire.GroupAsk{Op: wire.OpPass, Receipts: trimmed}, false)
 	}
 	if err != nil {
 		c.failed = err
@@ -258,7 +258,7 @@ func (r *Router) giveBack(env *actor.Env, id uint32, rest []event.Dealt) {
 	for len(rest) > 0 {
 		env.Hooks.Sometimes("router: dealt events given back")
 		b := r.Bucket(rest[0].Partition)
-		e := &dealer.Errand{GroupAsk: wire.GroupAsk{Op: wire.OpReturn, Group: id}, Bucket: int(b)}
+		e := &dealer.Request{GroupAsk: wire.GroupAsk{Op: wire.OpReturn, Group: id}, Bucket: int(b)}
 		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
 			e.Receipts = append(e.Receipts, rest[0].Receipt)
 		}
@@ -282,14 +282,14 @@ func (r *Router) watch(env *actor.Env, c *groupCall, b int) {
 	if c.deadline != 0 && c.asked == nil {
 		ask.Time = min(ask.Time, c.deadline-env.Now)
 	}
-	r.askDealer(env, c, b, ask, true)
+	r.askCoordinator(env, c, b, ask, true)
 }
 
 // unwatch ends the watches of a read, but for that of a bucket which has ended.
 func (r *Router) unwatch(env *actor.Env, c *groupCall, but int) {
 	for b := range r.o.Buckets {
 		if b != but {
-			r.askDealer(env, c, b, wire.GroupAsk{Op: wire.OpUnwatch, Call: c.round}, false)
+			r.askCoordinator(env, c, b, wire.GroupAsk{Op: wire.OpUnwatch, Call: c.round}, false)
 		}
 	}
 }

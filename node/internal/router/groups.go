@@ -12,14 +12,14 @@ import (
 	"sierradb/node/wire"
 )
 
-// For a request about a group, a session finds that in the catalog, and asks the dealers of the buckets.
+// For a request about a group, a session finds that in the catalog, and asks the coordinators of the buckets.
 
 // groupDone is the event by which a router tells itself that such a request is complete. Body is its *event.Query.
 const groupDone actor.Kind = 120
 
 // groupUse is what a router keeps for these requests.
 type groupUse struct {
-	// queue has those that later ones must not overtake: until they have asked their dealers, or, if they are no
+	// queue has those that later ones must not overtake: until they have asked their coordinators, or, if they are no
 	// consumer's, until they are done.
 	queue   []*groupCall
 	known   []*event.Group // by name: those that the session has used, without their EVENTS and their beginnings
@@ -53,12 +53,12 @@ type groupCall struct {
 	begun      bool
 	fresh      bool // def was read for this request
 	unanswered int
-	several    bool // more than one dealer was asked, as far as answers have shown
+	several    bool // more than one coordinator was asked, as far as answers have shown
 	groupRead
 }
 
-// HoldsGroupEvents reports whether the session may hold events of a consumer group. The dealers must then be told when
-// the session ends; orderly says that the session has ended because its node shuts down.
+// HoldsGroupEvents reports whether the session may hold events of a consumer group. The coordinators must then be told
+// when the session ends; orderly says that the session has ended because its node shuts down.
 func (r *Router) HoldsGroupEvents() (holds, orderly bool) {
 	if r.groups == nil {
 		return false, false
@@ -104,7 +104,7 @@ func (r *Router) beginGroupCall(env *actor.Env) {
 	}
 }
 
-// receiptOps says what dealers are asked for the requests that name receipts.
+// receiptOps says what coordinators are asked for the requests that name receipts.
 var receiptOps = map[event.GroupOp]wire.GroupOp{
 	event.AckEvents: wire.OpAck, event.FailEvents: wire.OpFail, event.ExtendLeases: wire.OpExtend,
 	event.ReleaseEvents: wire.OpReturn, event.ReplayParked: wire.OpRevive, event.DiscardParked: wire.OpDiscard,
@@ -143,16 +143,16 @@ func (r *Router) finishGroupCall(env *actor.Env, c *groupCall, err error) {
 	env.Tell(env.Self, actor.Event{Kind: groupDone, Body: c.Query})
 }
 
-// deliverToGroup takes an answer of a dealer. It returns the query that is done, if there is one.
+// deliverToGroup takes an answer of a coordinator. It returns the query that is done, if there is one.
 func (r *Router) deliverToGroup(env *actor.Env, ev *actor.Event) *event.Query {
 	switch body := ev.Body.(type) {
 	case *event.Query:
 		return body
 	case *dealer.Catalog:
 		r.catalogRead(env, body.Owner.(*groupCall), body)
-	case *dealer.Errand:
+	case *dealer.Request:
 		if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || body.Op == wire.OpWatch || body.Op == wire.OpParked {
-			r.dealerAnswered(env, c, body)
+			r.coordinatorAnswered(env, c, body)
 		} else {
 			r.sumUp(env, c, body)
 		}
@@ -268,9 +268,9 @@ func (r *Router) positionFor(g *event.Group) *event.Position {
 	return p
 }
 
-// askDealer sends an ask about the group of a request. With wanted, the answer comes back to it.
-func (r *Router) askDealer(env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool) *dealer.Errand {
-	e := &dealer.Errand{GroupAsk: ask, Bucket: b}
+// askCoordinator sends an ask about the group of a request. With wanted, the answer comes back to it.
+func (r *Router) askCoordinator(env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool) *dealer.Request {
+	e := &dealer.Request{GroupAsk: ask, Bucket: b}
 	if e.Group = c.def.ID; wanted {
 		e.Owner = c
 	}
@@ -282,14 +282,14 @@ func (r *Router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, ask wire.
 	c.unanswered = r.o.Buckets
 	for b := range r.o.Buckets {
 		if kind == dealer.AskRequest {
-			r.askDealer(env, c, b, ask, true)
+			r.askCoordinator(env, c, b, ask, true)
 		} else {
-			env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: kind, Body: &dealer.Errand{Owner: c}})
+			env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: kind, Body: &dealer.Request{Owner: c}})
 		}
 	}
 }
 
-// sendReceipts gives each dealer those of its bucket.
+// sendReceipts gives each coordinator those of its bucket.
 func (r *Router) sendReceipts(env *actor.Env, c *groupCall) {
 	receipts := slices.Clone(c.req.Receipts)
 	if slices.ContainsFunc(receipts, c.isForeign) {
@@ -307,14 +307,14 @@ func (r *Router) sendReceipts(env *actor.Env, c *groupCall) {
 		}
 		ask.Receipts, receipts = receipts[:n:n], receipts[n:]
 		c.unanswered++
-		r.askDealer(env, c, b, ask, true)
+		r.askCoordinator(env, c, b, ask, true)
 	}
 }
 
-// sumUp takes the answer of one of several dealers.
-func (r *Router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
+// sumUp takes the answer of one of several coordinators.
+func (r *Router) sumUp(env *actor.Env, c *groupCall, e *dealer.Request) {
 	switch a := &e.Answer; {
-	case c.req.Op == event.CreateGroup || c.req.Op == event.DropGroup: // it is done: dealers find out by themselves
+	case c.req.Op == event.CreateGroup || c.req.Op == event.DropGroup: // it is done: coordinators find out by themselves
 	case a.Gone:
 		c.Err = noGroup(c.def.Name)
 	case c.isUnparking() && (c.several || c.unanswered > 1) &&
@@ -345,8 +345,8 @@ func (r *Router) sumUp(env *actor.Env, c *groupCall, e *dealer.Errand) {
 	c.several = true
 }
 
-// extended takes a dealer's answer to OpExtend.
-func (c *groupCall) extended(e *dealer.Errand) {
+// extended takes a coordinator's answer to OpExtend.
+func (c *groupCall) extended(e *dealer.Request) {
 	if e.Answer.Count == 0 {
 		c.Err = cmp.Or(c.Err, fmt.Errorf("bucket %d can't extend leases yet: %w", e.Bucket, event.ErrOlderLeader))
 		return

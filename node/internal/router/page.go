@@ -257,7 +257,7 @@ func (r *Router) behindFrame(p segment.Position) event.Place {
 // skipping adds to the error of a reader at a position where to go on without the events of a bucket that can't be
 // read.
 func skipping(err error, at *event.Position, bucket event.BucketID, behind event.Place) error {
-	if behind.Segment == 0 || !errors.Is(err, event.ErrDamaged) {
+	if behind.Segment == 0 || !errors.Is(err, event.ErrCorrupt) {
 		return err
 	}
 	what, why := "an event can't be read", err

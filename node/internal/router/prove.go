@@ -13,11 +13,11 @@ import (
 )
 
 // How a query finds out which nodes have the deletions up to a position out of their files. The buckets say whether the
-// position is one of their logs, and the reports of the nodes how far each has swept.
+// position is one of their logs, and the reports of the nodes how far each has compacted.
 
 // proof is what a bucket has said about its place in the position.
 type proof struct {
-	*forgetting
+	*deleting
 	mark    forget.Mark // up to which its deletions count; 0: it has none
 	hurried bool        // it was asked to hurry after that
 	err     error       // why it has said nothing
@@ -25,11 +25,11 @@ type proof struct {
 
 // askPlaces asks each bucket of the position. After a restore from a snapshot, or the loss of a majority, a log may
 // have gone on without the deletion.
-func (r *Router) askPlaces(env *actor.Env, f *forgetting) {
+func (r *Router) askPlaces(env *actor.Env, f *deleting) {
 	places := f.Deletion.Position.Places
 	f.proofs = make([]proof, len(places))
 	for b, at := range places {
-		if f.proofs[b] = (proof{forgetting: f, mark: forget.MarkOf(at)}); at.Segment > 0 {
+		if f.proofs[b] = (proof{deleting: f, mark: forget.MarkOf(at)}); at.Segment > 0 {
 			l := &replica.Lookup{Owner: &f.proofs[b], Selection: event.Selection{Kind: event.AskDeletions}}
 			l.Behind = &at
 			f.unanswered++
@@ -40,7 +40,7 @@ func (r *Router) askPlaces(env *actor.Env, f *forgetting) {
 }
 
 // askNodes asks for their reports, once all buckets have answered.
-func (r *Router) askNodes(env *actor.Env, f *forgetting) {
+func (r *Router) askNodes(env *actor.Env, f *deleting) {
 	if f.unanswered == 0 {
 		f.read = event.Query{Selection: event.Selection{Kind: event.SurveyCluster}}
 		r.startRead(env, f)
@@ -61,25 +61,25 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 		p.mark = forget.Mark(l.First)
 	}
 	p.unanswered--
-	r.askNodes(env, p.forgetting)
+	r.askNodes(env, p.deleting)
 	return nil
 }
 
 // prove takes the reports.
-func (r *Router) prove(env *actor.Env, f *forgetting, c *event.Cluster) {
+func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 	d := f.Deletion
 	waits := make([]bool, len(f.proofs)) // by bucket
 	for node := range c.Nodes {
 		if c.Nodes[node].Gone {
 			continue
 		}
-		swept := event.SweptNode{Node: node}
+		compacted := event.CompactedNode{Node: node}
 		for b := range f.proofs {
 			if left := f.proofs[b].leftOn(c, node, b); left != "" {
-				waits[b], swept.Left = true, cmp.Or(swept.Left, left)
+				waits[b], compacted.Left = true, cmp.Or(compacted.Left, left)
 			}
 		}
-		d.Nodes = append(d.Nodes, swept)
+		d.Nodes = append(d.Nodes, compacted)
 	}
 	for b, p := range f.proofs {
 		if waits[b] && d.Hurry && !p.hurried && f.Err == nil {
@@ -99,14 +99,14 @@ func (p *proof) leftOn(c *event.Cluster, node, bucket int) string {
 	}
 	// A node without a copy may have begun one since it has said so.
 	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
-	switch swept := forget.Mark(state.Swept) >= p.mark && current; {
+	switch compacted := forget.Mark(state.Swept) >= p.mark && current; {
 	case p.mark == forget.Never:
 		return fmt.Sprintf("bucket %d: a new rule is still being applied", bucket)
 	case p.mark == 0:
 		return ""
-	case swept && p.err == nil:
+	case compacted && p.err == nil:
 		return misfiledOn(n.Buckets)
-	case swept:
+	case compacted:
 		return fmt.Sprintf("the position can't be compared with the log: %v", p.err)
 	case n.Condition != event.Up:
 		return fmt.Sprintf("it is %s: start it, or remove it from the cluster and destroy its disk", n.Condition)

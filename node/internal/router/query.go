@@ -70,9 +70,9 @@ func (r *Router) newQuery(query *event.Query) *activeQuery {
 
 func (r *Router) recycle(q *activeQuery) {
 	q.Query = nil
-	q.lookup.Forget()
+	q.lookup.Release()
 	for _, l := range q.searches {
-		l.Forget()
+		l.Release()
 	}
 	r.cursor.Plan(nil) // a large frame is not kept for an idle connection
 	r.spareQueries = append(r.spareQueries, q)
@@ -326,7 +326,7 @@ func (r *Router) finishSearch(env *actor.Env, q *activeQuery) {
 	var silent []string
 	var why, lost error
 	for b, l := range q.searches[:r.o.Buckets] {
-		if errors.Is(l.Err, event.ErrDamaged) {
+		if errors.Is(l.Err, event.ErrCorrupt) {
 			lost = l.Err
 			continue
 		}

@@ -129,8 +129,8 @@ func (r *Router) Query(env *actor.Env, q *event.Query) {
 		env.Tell(event.Reporter, actor.Event{Kind: ClientsRequest, Body: q})
 	case event.ChangeCluster:
 		env.Tell(event.Planner, actor.Event{Kind: planner.ChangeRequest, Body: q})
-	case event.Forget:
-		r.startForgetting(env, q)
+	case event.Delete:
+		r.startDeletion(env, q)
 	case event.UseGroup:
 		r.startGroup(env, q)
 	case event.PullEvents:
@@ -160,7 +160,7 @@ func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 	if ev.Kind == event.AppendReply {
 		a := ev.Body.(*event.Append)
 		a.Err = r.orElsewhere(a.Err)
-		return r.goOnForgetting(env, a, nil)
+		return r.continueDeletion(env, a, nil)
 	}
 	q := r.deliver(env, ev)
 	if q != nil && q.Group != nil && q.Kind == event.PullEvents {
@@ -170,7 +170,7 @@ func (r *Router) Deliver(env *actor.Env, ev *actor.Event) (*event.Append, *event
 	if q != nil {
 		q.Err = r.orElsewhere(q.Err)
 	}
-	return r.goOnForgetting(env, nil, q)
+	return r.continueDeletion(env, nil, q)
 }
 
 // deliver returns the query that is done, if there is one.
@@ -213,12 +213,12 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 	return nil
 }
 
-// orElsewhere makes an error of a cluster's node about damage one that clients try again after: the others have what is
-// damaged here, and this node gets it from them. A bucket that is served although events are lost has found them
-// nowhere.
+// orElsewhere makes an error of a cluster's node about corruption one that clients try again after: the others have
+// what is corrupt here, and this node gets it from them. A bucket that is served although events are lost has found
+// them nowhere.
 func (r *Router) orElsewhere(err error) error {
 	lost := (*event.LostError)(nil)
-	if !errors.Is(err, event.ErrDamaged) || errors.As(err, &lost) || !r.o.HasSpares() {
+	if !errors.Is(err, event.ErrCorrupt) || errors.As(err, &lost) || !r.o.HasSpares() {
 		return err
 	}
 	return fmt.Errorf("%w on this node, which gets what is damaged from the others: try again: %v",

@@ -11,7 +11,7 @@ import (
 )
 
 // listedRules goes on with the rules of all buckets: it lists them, or checks a new one and stores or tries it.
-func (r *Router) listedRules(env *actor.Env, f *forgetting) {
+func (r *Router) listedRules(env *actor.Env, f *deleting) {
 	d := f.Deletion
 	d.Rules = mergeRules(f.rules)
 	if d.Kind == event.ShowRules { // a program that knows no exact rules would take them for prefixes
@@ -50,7 +50,7 @@ func mergeRules(byBucket [][]event.Rule) (rules []event.ShownRule) {
 }
 
 // checkRule returns why a rule with a limit can't be set or tried. known says that it replaces another one.
-func (r *Router) checkRule(env *actor.Env, f *forgetting, known bool) error {
+func (r *Router) checkRule(env *actor.Env, f *deleting, known bool) error {
 	d := f.Deletion
 	if !known && len(d.Rules) >= event.RulesMax {
 		return fmt.Errorf("%w: a store has at most %d rules: end one, or give streams a common prefix",
@@ -73,7 +73,7 @@ func (r *Router) checkRule(env *actor.Env, f *forgetting, known bool) error {
 }
 
 // checkStrict refuses a rule that deletes more than it seems to, or keeps less.
-func (f *forgetting) checkStrict() error {
+func (f *deleting) checkStrict() error {
 	rule := f.Deletion.Rule
 	for _, other := range f.Deletion.Rules {
 		if rule.Overrules(other.Rule) {

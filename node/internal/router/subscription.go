@@ -255,7 +255,7 @@ func (r *Router) refill(env *actor.Env, c *bucketCursor) bool {
 	return r.end(env, c, c.fetch.Err, c.fetch.Behind)
 }
 
-// end tells the client why a bucket can't go on. behind is where it could without what is damaged. It returns true
+// end tells the client why a bucket can't go on. behind is where it could without what is corrupt. It returns true
 // if the subscription waits for the bucket instead.
 func (r *Router) end(env *actor.Env, c *bucketCursor, why error, behind event.Place) (waits bool) {
 	switch {

@@ -56,7 +56,7 @@ func (w *worker) rouse(to *worker) {
 
 // isBrief says whether actors of a role answer sessions, and most often do so from memory.
 func isBrief(role actor.Role) bool {
-	return role == actor.Replica || role == actor.Dealer || role == actor.Budget || role == actor.Journal ||
+	return role == actor.Replica || role == actor.Coordinator || role == actor.Budget || role == actor.Journal ||
 		role == actor.Checker
 }
 

@@ -58,7 +58,7 @@ func (t *Team) checkExtended(asked []*handed, sent actor.Instant, reply *resp3.V
 }
 
 // checkRunningTries demands that a progress counts no try that a worker is at. Only on a single node is it sure which
-// dealer has stored it.
+// coordinator has stored it.
 func (t *Team) checkRunningTries(g *groupModel, bucket int, p *stored.Progress) *model.Violation {
 	if len(t.w.Machines) > 1 || g.newest[bucket] == nil {
 		return nil

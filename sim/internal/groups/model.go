@@ -15,8 +15,8 @@ import (
 	"sierradb/sim/internal/world"
 )
 
-// What groups promise (rule D12), as far as their workers can see it. Dealers say when they begin to serve a group and
-// what they hand out, since replies may be lost.
+// What groups promise (rule D12), as far as their workers can see it. Coordinators say when they begin to serve a group
+// and what they hand out, since replies may be lost.
 
 // groupModel is what has become of the events of a group.
 type groupModel struct {
@@ -33,19 +33,19 @@ type groupModel struct {
 }
 
 type groupFate struct {
-	g          *groupModel
-	processed  bool // by some worker, who may have said so
-	parkWished bool
-	discarded  bool           // an operator was told so
-	reasons    []string       // that workers have given
-	exhausted  []*handed      // its deals with the last of its tries, or a later one
-	failures   []*world.Order // all EGFAILs of it
-	overtaken  []*world.Order // its failures behind which a later event was acknowledged at once
-	doneAt     *groupTable    // has confirmed its acknowledgement
-	storedDone int            // number of the first progress that has it as done, from 1
+	g            *groupModel
+	processed    bool // by some worker, who may have said so
+	parkDemanded bool
+	discarded    bool           // an operator was told so
+	reasons      []string       // that workers have given
+	exhausted    []*handed      // its deals with the last of its tries, or a later one
+	failures     []*world.Order // all EGFAILs of it
+	overtaken    []*world.Order // its failures behind which a later event was acknowledged at once
+	doneAt       *groupTable    // has confirmed its acknowledgement
+	storedDone   int            // number of the first progress that has it as done, from 1
 }
 
-// groupTable is a time in which one dealer serves a group.
+// groupTable is a time in which one coordinator serves a group.
 type groupTable struct {
 	bucket int
 	saved  int                        // number of the progress that it began with, 0 for none
@@ -62,7 +62,7 @@ type groupTable struct {
 // present one.
 func (g *groupModel) isInForce(t *groupTable) bool { return t == g.newest[t.bucket] && !t.deposed }
 
-// storedTries is the tries that an event has at least and at most when a dealer has loaded its group.
+// storedTries is the tries that an event has at least and at most when a coordinator has loaded its group.
 type storedTries struct{ least, most int }
 
 // delay is a time before which an event must not be handed out, unless it is failed once more.
@@ -151,7 +151,7 @@ func (f *groupFate) mayBeDone() bool {
 }
 
 func (f *groupFate) mayBeParked() bool {
-	return f.parkWished || slices.ContainsFunc(f.exhausted, (*handed).mayHaveCost)
+	return f.parkDemanded || slices.ContainsFunc(f.exhausted, (*handed).mayHaveCost)
 }
 
 // observe takes a fact that is about groups.
@@ -169,7 +169,7 @@ func (t *Team) observe(m *world.Machine, fact any) {
 	}
 }
 
-// opened notes what a dealer has found stored. The rest of a delay goes by the true time.
+// opened notes what a coordinator has found stored. The rest of a delay goes by the true time.
 func (t *Team) opened(g *groupModel, m *world.Machine, f *dealer.Opened) {
 	b, now := int(f.Bucket), t.w.Sched.Now()
 	table := &groupTable{
@@ -217,7 +217,7 @@ func (t *groupTable) triesOf(r *model.Record, fate *groupFate) (least, most int)
 	return least, most
 }
 
-// checkCounted checks a deal by what the dealer has confirmed, and by what it has found stored.
+// checkCounted checks a deal by what the coordinator has confirmed, and by what it has found stored.
 func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, now actor.Instant) *model.Violation {
 	d, name := t.delays[r.Ref()], fate.g.Name
 	ended := slices.ContainsFunc(fate.failures, func(o *world.Order) bool {
@@ -238,7 +238,7 @@ func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, n
 	return nil
 }
 
-// checkDeal checks the events that a dealer hands out.
+// checkDeal checks the events that a coordinator hands out.
 func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *dealer.Dealing) *model.Violation {
 	w, table := t.w, g.tables[[2]int{m.Index, int(f.Bucket)}]
 	leases := make(map[event.StreamKey]*lease)

@@ -17,10 +17,10 @@ import (
 
 // Team is the workers of a run, and what is known of their groups.
 type Team struct {
-	w      *world.World
-	rand   *actor.Rand
-	wishes []*wish
-	round  int // see worker.round
+	w       *world.World
+	rand    *actor.Rand
+	demands []*demand
+	round   int // see worker.round
 
 	reliable    bool // workers fail nothing but poison
 	cured       bool // nor that
@@ -34,14 +34,14 @@ type Team struct {
 	seen   []int                  // by bucket: own events that were checked
 }
 
-// wish is the settings of a group.
-type wish struct {
+// demand is the settings of a group.
+type demand struct {
 	name, prefix string
 	timeout      actor.Instant
 	tries        int
 }
 
-func (g *wish) create() []string {
+func (g *demand) create() []string {
 	return []string{
 		"EGROUP", "CREATE", g.name, "PREFIX", g.prefix, "TIMEOUT", strconv.Itoa(int(g.timeout / actor.Millisecond)),
 		"TRIES", strconv.Itoa(g.tries),
@@ -66,7 +66,7 @@ func New(w *world.World) *Team {
 	prefixes := world.Choose(r, []string{""}, []string{"s1"}, []string{"s", "s1"},
 		[]string{"s", world.Choose(r, "s1-", "{s0}")})
 	for i, prefix := range prefixes {
-		t.wishes = append(t.wishes, &wish{
+		t.demands = append(t.demands, &demand{
 			name: "g" + strconv.Itoa(i), prefix: prefix, tries: world.Choose(r, 1, 2, 3, 5, 20),
 			timeout: world.Choose(r, 200*actor.Millisecond, actor.Second, 8*actor.Second),
 		})
@@ -79,8 +79,8 @@ func (t *Team) Begin() {
 	if t == nil {
 		return
 	}
-	for i := range max(t.w.Knobs.Workers, len(t.wishes)) {
-		(&worker{Team: t, name: "w" + strconv.Itoa(i), group: t.wishes[i%len(t.wishes)], round: t.round}).connect()
+	for i := range max(t.w.Knobs.Workers, len(t.demands)) {
+		(&worker{Team: t, name: "w" + strconv.Itoa(i), group: t.demands[i%len(t.demands)], round: t.round}).connect()
 	}
 }
 
@@ -115,7 +115,7 @@ func (t *Team) Drill() bool {
 	}
 	w.Counters.Add("runs with groups", 1)
 	t.stuck = t.rand.Chance(1, 2)
-	t.update(world.Choose(t.rand, t.wishes...))
+	t.update(world.Choose(t.rand, t.demands...))
 	t.Begin()
 	for i := 0; t.stuck && i < 8; i++ {
 		t.produce(stuckStream, 10)
@@ -140,7 +140,7 @@ func (t *Team) Drill() bool {
 
 // update raises the settings of a group whose workers are at home. What its leaders do before they have heard of that
 // is right by the old settings, by which the model goes until the reply.
-func (t *Team) update(g *wish) {
+func (t *Team) update(g *demand) {
 	t.ask(g.create()...)
 	g.timeout, g.tries = 2*g.timeout, g.tries+2
 	t.ask(append([]string{"EGROUP", "UPDATE", g.name}, g.create()[5:]...)...)
@@ -208,8 +208,8 @@ const drainMax = 30 * actor.Second
 // parked, and that this is done after a replay.
 func (t *Team) finish() {
 	w := t.w
-	for _, wish := range t.wishes {
-		t.ask(wish.create()...)
+	for _, demand := range t.demands {
+		t.ask(demand.create()...)
 	}
 	for _, g := range t.made {
 		t.await(g, "beside a stream that is delayed", func(r *model.Record) bool {
@@ -247,7 +247,7 @@ func (g *groupModel) mayBeClogged(bucket int, m *model.Model) bool {
 		return false
 	}
 	return slices.ContainsFunc(m.Partitions[g.stuck[0].Partition].Records, func(r *model.Record) bool {
-		return r.Stream == stuckStream && r.Version >= 3 && (g.fate(r).mayBeDone() || g.fate(r).parkWished)
+		return r.Stream == stuckStream && r.Version >= 3 && (g.fate(r).mayBeDone() || g.fate(r).parkDemanded)
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 type worker struct {
 	*Team
 	name  string
-	group *wish
+	group *demand
 	line  *world.Line
 	round int // counts the times that it was sent to work; it stops when that is not the team's
 }
@@ -174,7 +174,7 @@ func (k *worker) fail(l *world.Line, h *handed, how ...string) *world.Order {
 	o := l.Send(nil, slices.Concat([]string{"EGFAIL", k.group.name, h.receipt}, how, k.newReason(h))...)
 	h.failed, h.fate.failures = true, append(h.fate.failures, o)
 	if len(how) == 1 {
-		h.fate.parkWished = true
+		h.fate.parkDemanded = true
 	} else if len(how) == 2 {
 		h.fate.g.delayed[h.StreamKey()] = true
 		millis, _ := strconv.Atoi(how[1])

@@ -59,11 +59,11 @@ type Append struct {
 	Variants []*Append
 	Variant  int // index in Variants, from 1 on; 0: this is no variant
 
-	Landed       []*Record // nil: not in the log
-	Index        uint64    // of its entry
-	Step         uint64    // when it landed
-	Position     string    // that it was acknowledged with, "" before
-	LostToDamage bool      // it was in the log, and a corruption cost it
+	Landed           []*Record // nil: not in the log
+	Index            uint64    // of its entry
+	Step             uint64    // when it landed
+	Position         string    // that it was acknowledged with, "" before
+	LostToCorruption bool      // it was in the log, and a corruption cost it
 }
 
 // HasAllIDs says whether the client chose all event ids. Only then a retry is safe.

@@ -120,7 +120,7 @@ func (m *Model) checkTick(b *BucketLog, r *Record) *Violation {
 	if m.Checked("D13 ticks"); r.Rank >= least {
 		return nil
 	}
-	if m.orderLost = m.WasDamaged != nil && m.WasDamaged() && m.Excuse("tick hidden by damage"); m.orderLost {
+	if m.orderLost = m.WasCorrupt != nil && m.WasCorrupt() && m.Excuse("tick hidden by damage"); m.orderLost {
 		return nil
 	}
 	return Violated("D13 ticks", "entry %d has the tick %d, expected at least %d", r.Index, r.Rank, least)

@@ -43,7 +43,7 @@ func (d *Deletion) FirstOf(length uint64) uint64 {
 type Deleter struct {
 	Entry uint64
 	Step  uint64 // when it was first visible
-	// undone says that the record was given up with the majority of its bucket. What was swept is gone all the same.
+	// undone says that the record was given up with the majority of its bucket. What was compacted is gone all the same.
 	undone bool
 }
 
@@ -279,11 +279,12 @@ func (d *Deletion) Policy() *event.Rule {
 // ErasedName is the name of an event without its content, as docs/reference/commands.md has it.
 const ErasedName = "$erased"
 
-// Shell returns the record as it is shown once it is erased.
-func (r *Record) Shell() *Record {
-	shell := *r
-	shell.Name, shell.Timestamp, shell.Metadata, shell.Payload, shell.Tags = ErasedName, 0, nil, nil, ""
-	return &shell
+// Tombstone returns the record as it is shown once it is erased.
+func (r *Record) Tombstone() *Record {
+	tombstone := *r
+	tombstone.Name, tombstone.Timestamp, tombstone.Metadata, tombstone.Payload, tombstone.Tags = ErasedName, 0, nil, nil,
+		""
+	return &tombstone
 }
 
 // CountTrimmed is how many of some records a reader may pass over because they are trimmed.

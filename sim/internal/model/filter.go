@@ -36,7 +36,7 @@ func (f *Filter) Takes(r *Record) bool {
 
 // Wants says whether a reader has to get a record, whichever of the deletions so far it has seen.
 func (f *Filter) Wants(r *Record) bool {
-	return !r.Trimmed.Happened() && f.Takes(r) && (!r.Erased.Happened() || f.Takes(r.Shell()))
+	return !r.Trimmed.Happened() && f.Takes(r) && (!r.Erased.Happened() || f.Takes(r.Tombstone()))
 }
 
 // Of returns the records that are wanted.

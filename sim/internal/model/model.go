@@ -28,8 +28,8 @@ type Model struct {
 	PartitionCount int
 	Step           uint64
 	Ordered        bool // the store was founded in format 5
-	orderLost      bool // a tick has gone back, because damage hid the last one
-	lostOwn        bool // damage has taken events of a bucket's own partition
+	orderLost      bool // a tick has gone back, because corruption hid the last one
+	lostOwn        bool // corruption has taken events of a bucket's own partition
 	TakesAny       bool // the run has a scenario, whose appends the model does not know beforehand
 	Buckets        []*BucketLog
 	Partitions     []*PartitionLog
@@ -49,12 +49,12 @@ type Model struct {
 	// ClockShowed says whether the wall clock showed this time, in milliseconds, since
 	// some instant.
 	ClockShowed func(millis int64, since actor.Instant) bool
-	WasDamaged  func() bool // the disk of some node; nil in tests without disks
+	WasCorrupt  func() bool // the disk of some node; nil in tests without disks
 	// LatestWall is the highest time that any wall clock has shown, in milliseconds.
 	LatestWall func() int64
-	// TrueStamp and TrueAge judge a new entry, and an event that a rule lets expire, by the true time.
-	TrueStamp func(*Record) *Violation
-	TrueAge   func(r *Record, maxAge int64) *Violation
+	// TrueCommitTime and TrueAge judge a new entry, and an event that a rule lets expire, by the true time.
+	TrueCommitTime func(*Record) *Violation
+	TrueAge        func(r *Record, maxAge int64) *Violation
 	// Admits judges an append that is about to land; nil in tests without clients.
 	Admits func(*Append) *Violation
 	// EntryAt returns the last entry up to a place in the files of the node that shows the next entry.
@@ -83,10 +83,10 @@ type logEntry struct {
 
 // PartitionLog has the events of one partition.
 type PartitionLog struct {
-	Bucket     int
-	Records    []*Record // by sequence
-	LostEvents bool      // a corruption cost entries: the history has a gap
-	HadHole    bool      // in some life events of it were hidden, or might have been
+	Bucket          int
+	Records         []*Record // by sequence
+	LostEvents      bool      // a corruption cost entries: the history has a gap
+	HadCorruptRange bool      // in some life events of it were hidden, or might have been
 }
 
 type streamLog struct {
@@ -193,8 +193,8 @@ func (m *Model) Skip(node int, f *event.Skipped) *Violation {
 	return nil
 }
 
-// StepOver notes that recovery steps over entries that are damaged. They are still in the log,
-// and come back when that is repaired. stored is the log without damage, if the model has not
+// StepOver notes that recovery steps over entries that are corrupt. They are still in the log,
+// and come back when that is repaired. stored is the log without corruption, if the model has not
 // seen all of them.
 func (m *Model) StepOver(node int, f *event.EntriesLost, stored []damage.Frame) *Violation {
 	b := m.Buckets[f.Bucket]
@@ -258,7 +258,7 @@ func (m *Model) land(b *BucketLog, bucket int, f *event.Applied) *Violation {
 	}
 	b.landTime(records)
 	b.Entries[f.Index-1].Records = records
-	if v := cmp.Or(m.checkStamp(bucket, records[0]), m.checkTick(b, records[0])); v != nil {
+	if v := cmp.Or(m.checkCommitTime(bucket, records[0]), m.checkTick(b, records[0])); v != nil {
 		return v
 	}
 	if m.isOwn(body.Partition) {
@@ -362,7 +362,7 @@ func (m *Model) LoseFrom(bucket, at int) {
 		if e.Append == nil {
 			continue
 		}
-		e.Append.Landed, e.Append.LostToDamage = nil, true
+		e.Append.Landed, e.Append.LostToCorruption = nil, true
 		m.Partitions[e.Append.Partition].LostEvents = true
 	}
 	own := RecordsUpTo(b.Own, uint64(at))

@@ -125,7 +125,7 @@ func TestModel_ExpectedVersion(t *testing.T) {
 	f("D4 expected", "b:empty", "b:empty")
 }
 
-// TestModel_LosableEntries: damage may cost entries above the highest commit index
+// TestModel_LosableEntries: corruption may cost entries above the highest commit index
 // that the disk names, and no other.
 func TestModel_LosableEntries(t *testing.T) {
 	f := func(exempt uint64, strict bool, property string) *world.Handmade {
@@ -144,10 +144,10 @@ func TestModel_LosableEntries(t *testing.T) {
 		return m
 	}
 	f(2, false, "D3 immutable")
-	f(1, true, "D3 immutable") // the plan damages nothing, whatever else says so
+	f(1, true, "D3 immutable") // the plan corrupts nothing, whatever else says so
 	m := f(1, false, "")
 	lost := m.World.Model.Appends[1]
-	if !lost.LostToDamage || lost.Landed != nil || len(m.World.Model.Partitions[0].Records) != 1 {
+	if !lost.LostToCorruption || lost.Landed != nil || len(m.World.Model.Partitions[0].Records) != 1 {
 		t.Errorf("the lost entry is still there: %+v", lost)
 	}
 }

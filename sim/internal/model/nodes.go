@@ -15,7 +15,7 @@ type NodeLog struct {
 	Seen  []actor.Instant // when each entry was first visible there, in any life
 	Steps []uint64        // when each entry became visible in this life
 
-	Loss *damage.Loss // what damage on the disk of the node may cost
+	Loss *damage.Loss // what corruption on the disk of the node may cost
 
 	ID            uint64 // of the node's copy in its Raft group
 	Away, WasAway bool   // other nodes serve its sessions, or did so in this life

@@ -44,9 +44,9 @@ func (b *BucketLog) ownStream(id string) []*Record {
 	return slices.DeleteFunc(slices.Clone(b.Own), func(r *Record) bool { return r.Stream != id })
 }
 
-// checkStamp checks the first event of a new transaction: from a bucket's first own event on each has the time at which
-// it was stored, and that goes back only with a rewind record.
-func (m *Model) checkStamp(bucket int, r *Record) *Violation {
+// checkCommitTime checks the first event of a new transaction: from a bucket's first own event on each has the time at
+// which it was stored, and that goes back only with a rewind record.
+func (m *Model) checkCommitTime(bucket int, r *Record) *Violation {
 	b := m.Buckets[bucket]
 	if len(b.Own) == 0 && !m.isOwn(r.Partition) {
 		if r.Stored != 0 {
@@ -61,14 +61,14 @@ func (m *Model) checkStamp(bucket int, r *Record) *Violation {
 			last = records[0].Stored
 		}
 	}
-	if r.Stored < last && r.Stored > 0 && m.WasDamaged != nil && m.WasDamaged() && m.Excuse("stamp hidden by damage") {
+	if r.Stored < last && r.Stored > 0 && m.WasCorrupt != nil && m.WasCorrupt() && m.Excuse("stamp hidden by damage") {
 		return nil
 	}
 	if r.Stored == 0 || r.Stored < last && kindOf(r) != forget.Rewind {
 		return Violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d",
 			r.Index, bucket, r.Stored, last)
 	}
-	return m.TrueStamp(r)
+	return m.TrueCommitTime(r)
 }
 
 // IsEntry says whether some bytes are those of an entry, but for the content of events that are deleted.
@@ -82,19 +82,19 @@ func (m *Model) IsEntry(e *logEntry, index uint64, data []byte) bool {
 	}
 	m.Checked("D11 kept")
 	var ev event.Event
-	shells := 0
+	tombstones := 0
 	for _, r := range e.Records {
 		if !body.Next(&ev) || !r.mayBe(&ev) {
 			return false
 		}
 		if ev.Fate != event.Kept {
-			shells++
+			tombstones++
 		}
 	}
-	return shells > 0 && !body.Next(&ev)
+	return tombstones > 0 && !body.Next(&ev)
 }
 
-// mayBe says whether an event of a frame is the record, or the shell that its deletion leaves.
+// mayBe says whether an event of a frame is the record, or the tombstone that its deletion leaves.
 func (r *Record) mayBe(ev *event.Event) bool {
 	switch {
 	case ev.ID != r.ID || ev.Key != r.Key || ev.Transaction != r.Transaction || ev.Partition != r.Partition ||

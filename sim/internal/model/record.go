@@ -18,7 +18,7 @@ type Record struct {
 	Index  uint64        // of its entry
 	Step   uint64        // when it was first visible
 	At     actor.Instant // time at which it was first visible
-	Stored int64         // the stamp of its entry, in milliseconds; 0: it has none
+	Stored int64         // the commit time of its entry, in milliseconds; 0: it has none
 	Append *Append       // nil in a bucket's own partition
 
 	ordering
@@ -97,7 +97,7 @@ func (m *Model) MeetsDeleted(s *event.Selection) bool {
 	return false
 }
 
-// LostAny says whether damage has taken events from the model, so that places in the log have moved.
+// LostAny says whether corruption has taken events from the model, so that places in the log have moved.
 func (m *Model) LostAny() bool {
 	return m.lostOwn || slices.ContainsFunc(m.Partitions, func(p *PartitionLog) bool { return p.LostEvents })
 }

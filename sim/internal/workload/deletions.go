@@ -242,7 +242,7 @@ func checkDone(w *world.World, req *world.Request) *model.Violation {
 				n)
 		}
 		if done {
-			if v := w.Machines[index].CheckSwept(req); v != nil {
+			if v := w.Machines[index].CheckCompacted(req); v != nil {
 				return v
 			}
 		}

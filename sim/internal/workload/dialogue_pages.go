@@ -170,7 +170,7 @@ func (p *pagedRead) checkAll(w *world.World, req *world.Request) *model.Violatio
 }
 
 // projection reads everything from the beginning on, page by page, as a read model does that is built anew. It leaves
-// out what is damaged. Each page is checked on its own, with what is known of the position that it begins at.
+// out what is corrupt. Each page is checked on its own, with what is known of the position that it begins at.
 type projection struct {
 	at        string // position of the last page; "": the beginning
 	limit     int
@@ -198,7 +198,7 @@ func (p *projection) Next(g *world.Gen) *world.Request {
 func (p *projection) Answered(w *world.World, req *world.Request) *model.Violation {
 	switch behind := req.Pulled.GoOn; {
 	case w.Model.LostAny() || w.Violation != nil:
-		p.done = true // damage has taken events: what positions mean has changed
+		p.done = true // corruption has taken events: what positions mean has changed
 	case req.Succeeded():
 		more, _ := req.Reply.Get("has_more")
 		yes, _ := more.Bool()

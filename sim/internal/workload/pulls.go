@@ -194,7 +194,7 @@ func readPull(req *world.Request, partitions int) bool {
 func checkPull(w *world.World, req *world.Request) *model.Violation {
 	p := req.Pulled
 	if p.Unknown || p.Forked || w.Model.LostAny() {
-		return nil // damage has taken events, and places in the log have moved
+		return nil // corruption has taken events, and places in the log have moved
 	}
 	if p.Numbered {
 		return checkNumbered(w, req)
@@ -259,14 +259,14 @@ func checkPull(w *world.World, req *world.Request) *model.Violation {
 			}
 			left = true
 			had := p.Filter.Wants(r) && at.Places[b].Hi.IsBefore(r) && r.Step <= max(req.Call, req.Conn.AckedStep[b])
-			if had && !more && req.Selection.Limit > 0 && !req.Conn.Machine.HoleIn(r.Partition) {
+			if had && !more && req.Selection.Limit > 0 && !req.Conn.Machine.CorruptRangeIn(r.Partition) {
 				return model.Violated("D3 positions", "%s ends before entry %d of bucket %d, which was visible when it was "+
 					"sent, and says that there is no more", req, r.Index, b)
 			}
 		}
 	}
-	hadHole := func(p *model.PartitionLog) bool { return p.HadHole }
-	mayFail := slices.ContainsFunc(w.Model.Partitions, hadHole) ||
+	hadCorruptRange := func(p *model.PartitionLog) bool { return p.HadCorruptRange }
+	mayFail := slices.ContainsFunc(w.Model.Partitions, hadCorruptRange) ||
 		!req.NoExcuse && !w.IsQuiet(req) && (w.FaultExplains(req, "UNAVAILABLE") || w.ClusterExplains(req, "UNAVAILABLE"))
 	if more && !left && !(mayFail && w.Excuse("more before an error")) {
 		return model.Violated("D3 positions", "%s says that there are more events, and there are none", req)

@@ -210,9 +210,9 @@ func checkScan(w *world.World, req *world.Request) *model.Violation {
 	for _, n := range world.LengthsIn(records, req.StepRange(w.Model)) {
 		want := model.InRange(records[:n], &req.Selection)
 		last = isSelected(req, want, events.Elems, yes)
-		if last != nil && yes && len(events.Elems) > 0 && req.Conn.Machine.HoleIn(req.Selection.Partition) &&
+		if last != nil && yes && len(events.Elems) > 0 && req.Conn.Machine.CorruptRangeIn(req.Selection.Partition) &&
 			isSelected(req, want, events.Elems, false) == nil && w.Excuse("more before an error") {
-			last, req.EndsAtHole = nil, true // more events may be lost: the next page says so
+			last, req.EndsAtCorruptRange = nil, true // more events may be lost: the next page says so
 		}
 		if last == nil && n == 0 && req.Selection.From <= req.Selection.To && req.Selection.Limit > 0 {
 			return w.CheckEmpty(req)

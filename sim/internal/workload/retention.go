@@ -133,7 +133,7 @@ func checkRules(w *world.World, req *world.Request) *model.Violation {
 	if req.Reply.Kind != resp3.KindArray || req.Reply.IsNull() {
 		return model.Violated("replies", "%s is answered %s, expected an array", req, world.Shorten(req.Reply.String()))
 	}
-	if w.HolesFor(req) {
+	if w.CorruptRangesFor(req) {
 		return nil
 	}
 	fields := 4
@@ -188,7 +188,7 @@ func listedRule(e *resp3.Value) event.Rule {
 // checkStrictAcceptance checks that nothing which existed all the time stood against a strict policy.
 func checkStrictAcceptance(w *world.World, req *world.Request) *model.Violation {
 	want := *req.Deletion.Policy()
-	if !req.Deletion.Strict || !want.Limits() || w.HolesFor(req) {
+	if !req.Deletion.Strict || !want.Limits() || w.CorruptRangesFor(req) {
 		return nil
 	}
 	w.Checked("D11 strict")
@@ -213,7 +213,7 @@ func checkDryRun(w *world.World, req *world.Request) *model.Violation {
 	if v := world.WantMap(req, &req.Reply, 6); v != nil {
 		return v
 	}
-	if w.HolesFor(req) || w.Model.LostAny() {
+	if w.CorruptRangesFor(req) || w.Model.LostAny() {
 		return nil
 	}
 	w.Checked("D11 dry run")

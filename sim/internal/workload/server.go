@@ -163,16 +163,16 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		return n
 	}
 	m := req.Conn.Machine
-	all, readOnly, readOnlyMax, damaged := 0, 0, 0, 0
+	all, readOnly, readOnlyMax, corrupt := 0, 0, 0, 0
 	for b := range m.IsHalted {
 		switch {
-		case m.IsDamaged[b]:
-			damaged++
+		case m.CorruptBuckets[b]:
+			corrupt++
 		case m.IsHalted[b] && m.HaltedStep[b] < req.Call:
 			readOnly++
 			readOnlyMax++
-		case m.IsHalted[b] || m.HasHoles(b):
-			readOnlyMax++ // it halted meanwhile, or its log can't go on after the damage
+		case m.IsHalted[b] || m.HasCorruptRanges(b):
+			readOnlyMax++ // it halted meanwhile, or its log can't go on after the corruption
 		}
 	}
 	for _, state := range []string{"ok", "full", "read_only", "damaged", "unavailable"} {
@@ -180,7 +180,7 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 	}
 	least, most := 0, 0
 	for p := range w.Model.Partitions {
-		if m.IsDamaged[w.Model.BucketOf(event.PartitionID(p))] {
+		if m.CorruptBuckets[w.Model.BucketOf(event.PartitionID(p))] {
 			continue
 		}
 		if w.IsSpread() && !w.SettledSince(req.CallAt) { // copies come and go
@@ -189,14 +189,14 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 		}
 		if len(w.Machines) > 1 {
 			b, records := w.Model.BucketOf(event.PartitionID(p)), w.Model.Partitions[p].Records
-			if most += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Return))); !m.HadHoles(b, req.CallAt) {
+			if most += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Return))); !m.HadCorruptRanges(b, req.CallAt) {
 				least += len(model.RecordsUpTo(records, m.Log(b).VisibleAt(req.Call)))
 			}
 			continue
 		}
 		lengths := world.LengthsIn(w.Model.Partitions[p].Records, world.StepRange{From: req.Call, To: req.Return + 1})
-		if most += lengths[len(lengths)-1]; !m.HadHoles(w.Model.BucketOf(event.PartitionID(p)), req.CallAt) {
-			least += lengths[0] // where the end of a log is damaged, nobody knows how many are lost
+		if most += lengths[len(lengths)-1]; !m.HadCorruptRanges(w.Model.BucketOf(event.PartitionID(p)), req.CallAt) {
+			least += lengths[0] // where the end of a log is corrupt, nobody knows how many are lost
 		}
 	}
 	unserved := field("buckets_damaged") + field("buckets_unavailable")
@@ -204,8 +204,8 @@ func checkSurvey(w *world.World, req *world.Request, info string) *model.Violati
 	case all != len(m.IsHalted):
 		return model.Violated("S26 survey", "%s tells the states of %d buckets, but there are %d: %s",
 			req, all, len(m.IsHalted), info)
-	case unserved < damaged || unserved > damaged && w.SettledSince(req.CallAt): // a bucket may have no leader
-		return model.Violated("S26 survey", "%s hides or invents damage, %d buckets are not served: %s", req, damaged, info)
+	case unserved < corrupt || unserved > corrupt && w.SettledSince(req.CallAt): // a bucket may have no leader
+		return model.Violated("S26 survey", "%s hides or invents damage, %d buckets are not served: %s", req, corrupt, info)
 	case halted < readOnly || halted > readOnlyMax:
 		return model.Violated("S26 survey", "%s counts %d read-only buckets, but %d to %d are: %s",
 			req, halted, readOnly, readOnlyMax, info)

@@ -11,7 +11,7 @@ import (
 
 // TestCheck_Survey: what INFO says of the buckets is what the world knows.
 func TestCheck_Survey(t *testing.T) {
-	f := func(events, ok, readOnly, damaged int, property string, arrange func(m *world.Machine)) {
+	f := func(events, ok, readOnly, corrupt int, property string, arrange func(m *world.Machine)) {
 		t.Helper()
 		m := newHandmade(t)
 		m.Land(1, m.Wants("a"))
@@ -19,7 +19,7 @@ func TestCheck_Survey(t *testing.T) {
 		req.Workload = m.World.WorkloadOf("INFO")
 		arrange(m.World.Machines[0])
 		text := fmt.Sprintf("# Store\r\nevents:%d\r\nbuckets_ok:%d\r\nbuckets_full:0\r\nbuckets_read_only:%d\r\n"+
-			"buckets_damaged:%d\r\nbuckets_unavailable:0\r\n", events, ok, readOnly, damaged)
+			"buckets_damaged:%d\r\nbuckets_unavailable:0\r\n", events, ok, readOnly, corrupt)
 		world.WantBroken(t, checkSurvey(m.World, req, text), property)
 	}
 	calm := func(*world.Machine) {}
@@ -33,7 +33,7 @@ func TestCheck_Survey(t *testing.T) {
 	f(1, n, 0, 0, "S26", func(m *world.Machine) { m.IsHalted[0] = true })
 	f(1, n-1, 1, 0, "", func(m *world.Machine) { m.IsHalted[0] = true })
 	f(1, n, 0, 0, "", func(m *world.Machine) { m.IsHalted[0], m.HaltedStep[0] = true, 4 }) // after the answer
-	f(0, n-1, 0, 1, "", func(m *world.Machine) { m.IsDamaged[0] = true })
+	f(0, n-1, 0, 1, "", func(m *world.Machine) { m.CorruptBuckets[0] = true })
 }
 
 // A time that the node chose is one that its clock showed since the request.

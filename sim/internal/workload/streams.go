@@ -103,7 +103,7 @@ func checkStreams(w *world.World, req *world.Request) *model.Violation {
 		records := w.Model.Streams[name].Records
 		lengths := world.LengthsIn(records, iv)
 		most := lengths[len(lengths)-1]
-		hurt := req.Conn.Machine.HasHoles(w.Model.BucketOf(route.PartitionOf(name.Key, w.Knobs.Partitions)))
+		hurt := req.Conn.Machine.HasCorruptRanges(w.Model.BucketOf(route.PartitionOf(name.Key, w.Knobs.Partitions)))
 		shown := next < len(got) && world.WantField(req, &got[next], "stream_id", world.BulkValue(name.ID)) == nil &&
 			world.WantField(req, &got[next], "partition_key", world.SimpleValue(name.Key.String())) == nil
 		switch {

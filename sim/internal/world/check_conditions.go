@@ -42,7 +42,7 @@ func (w *World) checkConditionOf(req *Request) *model.Violation {
 	for _, r := range part.Records[c.From:] {
 		shown := r
 		if r.Erased.Holds() {
-			shown = r.Shell()
+			shown = r.Tombstone()
 		}
 		if !r.Trimmed.Holds() && c.Filter.Takes(shown) && !isLost(r.Index) && !(shown != r && isLost(r.Erased.Entry)) {
 			return model.Violated("D14 condition", "%s lands at sequence %d, though %s with the tags %q matches its condition",
@@ -107,7 +107,8 @@ func (w *World) CheckMatched(req *Request) *model.Violation {
 	}
 	h := req.HorizonOf(ap.Partition)
 	h.Step = req.Call // unlike a retry, a condition waits for the deletions that other nodes may have applied
-	if h.Sees(r.Trimmed) || !(c.Filter.Takes(r) && !h.Sees(r.Erased) || r.Erased.Happened() && c.Filter.Takes(r.Shell())) {
+	if h.Sees(r.Trimmed) || !(c.Filter.Takes(r) && !h.Sees(r.Erased) ||
+		r.Erased.Happened() && c.Filter.Takes(r.Tombstone())) {
 		return model.Violated("D14 matched", "%s is answered %s, but %s with the tags %q is deleted or does not match",
 			req, req.Reply, r, r.Tags.List())
 	}

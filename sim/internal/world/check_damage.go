@@ -17,35 +17,35 @@ import (
 	"sierradb/vfs"
 )
 
-// checkDamageReport checks the node's report that a bucket is damaged: the simulator
-// must have damaged it, the report must name file and offset, and recovery must not
+// checkCorruptionReport checks the node's report that a bucket is corrupt: the simulator
+// must have corrupted it, the report must name file and offset, and recovery must not
 // have changed the bucket.
-func (m *Machine) checkDamageReport(bucket int, err error) *model.Violation {
+func (m *Machine) checkCorruptionReport(bucket int, err error) *model.Violation {
 	m.World.Counters.Add("damage reported", 1)
 	m.World.Checked("D6 no false damage")
 	if m.failuresExplainStart(bucket) || m.SpaceShort && errors.Is(err, vfs.ErrNoSpace) {
 		return nil
 	}
-	// A node of a cluster that has removed the damaged file and then found its disk full, or died, has not yet repaired
+	// A node of a cluster that has removed the corrupt file and then found its disk full, or died, has not yet repaired
 	// the bucket. Neither has one that has blanked a stale raft.state and waits for the others.
 	state, _ := m.Disk.ReadFile(inspect.StatePath(event.BucketID(bucket)))
 	isBlank := bytes.Equal(state, make([]byte, segment.StateSize))
-	interrupted := m.SpaceShort || m.halfMended[bucket] || isBlank || m.diedBooting && m.Disk.NamesRemovedFile(err)
+	interrupted := m.SpaceShort || m.halfRepaired[bucket] || isBlank || m.diedBooting && m.Disk.NamesRemovedFile(err)
 	if interrupted && len(m.World.Machines) > 1 && m.Disk.WasCorrupt(bucket) && !m.Disk.IsCorrupt(bucket) {
-		m.halfMended[bucket] = true
+		m.halfRepaired[bucket] = true
 		return nil
 	}
 	if !m.Disk.IsCorrupt(bucket) {
 		return model.Violated("D6 no false damage", "bucket %d is reported damaged, but nobody damaged it: %v", bucket, err)
 	}
-	if v := m.checkDamageNamed(bucket, err); v != nil {
+	if v := m.checkCorruptionNamed(bucket, err); v != nil {
 		return v
 	}
 	m.World.Checked("D6 damage is left alone")
 	return m.checkLeftAlone(bucket)
 }
 
-// checkLeftAlone demands that recovery did not change the files of a damaged bucket.
+// checkLeftAlone demands that recovery did not change the files of a corrupt bucket.
 func (m *Machine) checkLeftAlone(bucket int) *model.Violation {
 	if m.Disk.Changed(bucket) {
 		return model.Violated("D6 damage is left alone", "bucket %d is damaged, and recovery changed its files", bucket)
@@ -53,11 +53,11 @@ func (m *Machine) checkLeftAlone(bucket int) *model.Violation {
 	return nil
 }
 
-// checkDamageNamed demands that a report of damage is an [event.DamageError] whose
+// checkCorruptionNamed demands that a report of corruption is an [event.CorruptionError] whose
 // place follows from a corruption of that bucket.
-func (m *Machine) checkDamageNamed(bucket int, err error) *model.Violation {
+func (m *Machine) checkCorruptionNamed(bucket int, err error) *model.Violation {
 	m.World.Checked("D6 damage is named")
-	var d *event.DamageError
+	var d *event.CorruptionError
 	if !errors.As(err, &d) {
 		return model.Violated("D6 damage is named", "the report of damage in bucket %d names no file: %v", bucket, err)
 	}
@@ -70,7 +70,7 @@ func (m *Machine) checkDamageNamed(bucket int, err error) *model.Violation {
 }
 
 // checkVote demands that a replica which may have forgotten its vote is frozen after the start: its
-// raft.state is damaged, or older than its log. It could vote a second time in a term.
+// raft.state is corrupt, or older than its log. It could vote a second time in a term.
 func (m *Machine) checkVote(bucket int) *model.Violation {
 	b := m.Served(bucket)
 	if len(m.World.Machines) == 1 || !m.Disk.IsCorrupt(bucket) || b == nil || b.LastIndex() == 0 {
@@ -85,19 +85,19 @@ func (m *Machine) checkVote(bucket int) *model.Violation {
 	return nil
 }
 
-// checkUnreadable checks that a node finds events damaged only after some disk was damaged, or has misread.
+// checkUnreadable checks that a node finds events corrupt only after some disk was corrupt, or has misread.
 func (w *World) checkUnreadable(m *Machine, err error) *model.Violation {
 	w.Checked("D6 no false damage")
-	if !errors.Is(err, event.ErrDamaged) || slices.ContainsFunc(w.Machines, func(o *Machine) bool {
-		return o.wasDamaged() || slices.ContainsFunc(o.failures, func(f ioFailures) bool { return f.ever })
+	if !errors.Is(err, event.ErrCorrupt) || slices.ContainsFunc(w.Machines, func(o *Machine) bool {
+		return o.wasCorrupt() || slices.ContainsFunc(o.failures, func(f ioFailures) bool { return f.ever })
 	}) {
 		return nil
 	}
 	return model.Violated("D6 no false damage", "node %d finds damage, and no disk has any: %v", m.Index, err)
 }
 
-// Whoever reads behind a position and comes to damage is told with which position to go on. That leaves out what is
-// damaged and nothing else, and goes on being valid when the damage is repaired.
+// Whoever reads behind a position and comes to corruption is told with which position to go on. That leaves out what is
+// corrupt and nothing else, and goes on being valid when the corruption is repaired.
 
 // checkSkip learns what the position in an error means, which ended a read behind another one, was. want is what was
 // read.
@@ -146,7 +146,7 @@ func (m *Machine) checkSkip(
 }
 
 // lastBefore returns the last entry of a bucket that stands before a place of the log, and the last one that is lost
-// with it. They differ if a file is gone, or if recovery has found the log to go on inside a damaged entry: what is
+// with it. They differ if a file is gone, or if recovery has found the log to go on inside a corrupt entry: what is
 // lost comes back with a repair then.
 func (m *Machine) lastBefore(bucket int, at event.Place) (entry, lost uint64) {
 	for _, f := range m.Disk.Log(bucket) {
@@ -163,9 +163,9 @@ func (m *Machine) lastBefore(bucket int, at event.Place) (entry, lost uint64) {
 	return entry, lost
 }
 
-// AcceptLoss lets the operator give up what a damaged disk has lost, on a copy of it. Since a flipped bit can be
-// mended, one more entry is damaged there. The store must go on in all partitions then, and have every entry that
-// nobody damaged.
+// AcceptLoss lets the operator give up what a corrupt disk has lost, on a copy of it. Since a flipped bit can be
+// repaired, one more entry is corrupt there. The store must go on in all partitions then, and have every entry that
+// nobody corrupt.
 func (m *Machine) AcceptLoss() *model.Violation {
 	if len(m.World.Machines) > 1 || m.Disk.IsCorrupt(-1) || m.Disk.Salt == 0 {
 		return nil
@@ -216,7 +216,7 @@ func (m *Machine) AcceptLoss() *model.Violation {
 	return v
 }
 
-// checkAccepted checks a store after a loss was accepted. isHit says whether an entry was damaged.
+// checkAccepted checks a store after a loss was accepted. isHit says whether an entry was corrupt.
 func (m *Machine) checkAccepted(
 	s *core.Store, p *repair.Plan, isHit func(bucket int, entry uint64) bool,
 ) *model.Violation {
@@ -224,7 +224,7 @@ func (m *Machine) checkAccepted(
 		id := event.BucketID(i)
 		b, err := s.Bucket(id)
 		if err != nil {
-			if errors.Is(err, event.ErrDamaged) && len(p.Left) > 0 {
+			if errors.Is(err, event.ErrCorrupt) && len(p.Left) > 0 {
 				continue // all of its log is lost
 			}
 			return model.Violated("D6 accepted loss", "bucket %d can't be opened: %v", i, err)
@@ -234,8 +234,9 @@ func (m *Machine) checkAccepted(
 			return model.Violated("D6 accepted loss", "bucket %d takes no appends: %v", i, err)
 		}
 		for part, of := range m.World.Model.Partitions {
-			if hole, atEnd := b.Hole(event.PartitionID(part)); of.Bucket == i && (hole != nil || atEnd) && len(p.Left) == 0 {
-				return model.Violated("D6 accepted loss", "partition %d takes no appends: %v", part, hole)
+			if corrupt, atEnd := b.CorruptRange(event.PartitionID(part)); of.Bucket == i && (corrupt != nil || atEnd) &&
+				len(p.Left) == 0 {
+				return model.Violated("D6 accepted loss", "partition %d takes no appends: %v", part, corrupt)
 			}
 		}
 		for at := range log.Entries[:min(uint64(len(log.Entries)), b.Applied())] {

@@ -17,7 +17,7 @@ import (
 // Horizon says which deletions a reader must see: those that were visible at a step, and those up to an entry.
 type Horizon struct {
 	Step, entry uint64
-	IsLost      func(entry uint64) bool // damage may hide the record from it; nil: it hides none
+	IsLost      func(entry uint64) bool // corruption may hide the record from it; nil: it hides none
 }
 
 // Sees says whether the reader must see a deletion.
@@ -53,7 +53,7 @@ func (w *World) mayLack(req *Request, bucket int, entry uint64) bool {
 		servers = w.Machines // any may have led
 	}
 	return slices.ContainsFunc(servers, func(m *Machine) bool {
-		return m.IsLost(bucket, entry) || m.hadHole[bucket] && m.Disk.RepairedSince(bucket, req.CallAt)
+		return m.IsLost(bucket, entry) || m.hadCorruptRange[bucket] && m.Disk.RepairedSince(bucket, req.CallAt)
 	})
 }
 
@@ -103,7 +103,7 @@ func (req *Request) asShown(name string, r *model.Record) (*model.Record, *model
 	if req.Conn.w.Checked("D11 kept"); !r.Erased.Happened() {
 		return nil, model.Violated("D11 kept", "%s gets %s without its content, which nobody has erased", req, r)
 	}
-	return r.Shell(), nil
+	return r.Tombstone(), nil
 }
 
 // FirstVersions returns the lowest and the highest version with which a stream may begin for a request.
@@ -146,7 +146,7 @@ func (w *World) checkNotFound(req *Request) *model.Violation {
 		return w.CheckAbsent(req, w.Model.ByID[*d.ID])
 	case d.Stream.ID != "" && LengthsIn(w.Model.RecordsOf(&req.Selection), req.StepRange(w.Model))[0] == 0:
 		return w.CheckEmpty(req)
-	case d.Rule != nil && !d.Rule.Limits() && (w.HolesFor(req) ||
+	case d.Rule != nil && !d.Rule.Limits() && (w.CorruptRangesFor(req) ||
 		!slices.ContainsFunc(w.Model.Buckets, func(b *model.BucketLog) bool { return !b.HadRule(*d.Rule, req.Call) })):
 		return nil
 	}
@@ -176,7 +176,7 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	if isClockRefusal(req) || w.isAtDeletionLimit(req) {
 		return nil
 	}
-	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.HolesFor(req) {
+	if w.gateMayBeClosed(req) || strings.Contains(req.Reply.Text(), event.ErrReadOnly.Error()) && w.CorruptRangesFor(req) {
 		return nil
 	}
 	codes := []string{req.Code()}
@@ -198,9 +198,9 @@ func (w *World) checkDeletionError(req *Request) *model.Violation {
 	return v
 }
 
-// HolesFor says whether some node lacks entries of a bucket that a request touches. Records may be among them.
-func (w *World) HolesFor(req *Request) bool {
-	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.hasHolesFor(req) })
+// CorruptRangesFor says whether some node lacks entries of a bucket that a request touches. Records may be among them.
+func (w *World) CorruptRangesFor(req *Request) bool {
+	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.hasCorruptRangesFor(req) })
 }
 
 // isAtDeletionLimit says whether a request was rightly refused for the limit.
@@ -214,7 +214,7 @@ func (w *World) isAtDeletionLimit(req *Request) bool {
 }
 
 // LiftDeletionLimit ends the limit, as an operator would by raising the setting, and checks that it has held. That is
-// exact only for one bucket on one node: others learn of a record a moment later, and damage hides records.
+// exact only for one bucket on one node: others learn of a record a moment later, and corruption hides records.
 func (w *World) LiftDeletionLimit() {
 	l := &w.Model.Limit
 	if l.Limit == 0 {
@@ -225,7 +225,7 @@ func (w *World) LiftDeletionLimit() {
 			m.Node.Store().DeletionMemory().SetLimit(0)
 		}
 	}
-	if len(w.Machines) == 1 && w.Knobs.Buckets == 1 && !w.Machines[0].wasDamaged() {
+	if len(w.Machines) == 1 && w.Knobs.Buckets == 1 && !w.Machines[0].wasCorrupt() {
 		if w.Checked("D7 limits"); l.Exceeded != nil {
 			w.Violate(model.Violated("D7 limits", "deletions had reached their limit of %d bytes, and %s has taken more",
 				l.Limit, l.Exceeded))
@@ -254,7 +254,7 @@ func (w *World) checkStrictRefusal(req *Request) *model.Violation {
 	if want == nil || !want.Limits() || !req.Deletion.Strict {
 		return model.Violated("D11 strict", "%s is answered %s, though it sets no strict policy", req, &req.Reply)
 	}
-	if w.HolesFor(req) || w.Model.LostAny() {
+	if w.CorruptRangesFor(req) || w.Model.LostAny() {
 		return nil // the node may not know that the other policy was removed
 	}
 	for _, b := range w.Model.Buckets {

@@ -61,9 +61,9 @@ func TestCheck_ReadsOfDeleted(t *testing.T) {
 	WantBroken(t, m.Record(10, TrimA(1)), "")
 	WantBroken(t, m.Record(10, forget.Record{Kind: forget.Erase, Event: forget.Numbered{Sequence: 1}}), "")
 	blank := func(r *model.Record) *model.Record {
-		shell := *r
-		shell.Meet(event.Erased)
-		return &shell
+		tombstone := *r
+		tombstone.Meet(event.Erased)
+		return &tombstone
 	}
 	f := func(call uint64, stream string, reply resp3.Value, property string) {
 		t.Helper()
@@ -82,7 +82,7 @@ func TestCheck_ReadsOfDeleted(t *testing.T) {
 	f(11, "a", ofStream, "")
 }
 
-func TestCheck_Swept(t *testing.T) {
+func TestCheck_Compacted(t *testing.T) {
 	// f writes a file with a deleted payload, and lets then happen what makes the node say done.
 	f := func(then func(disk *vfs.Mem, file vfs.File) []error, property string) {
 		t.Helper()
@@ -99,7 +99,7 @@ func TestCheck_Swept(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		WantBroken(t, m.Conn.Machine.CheckSwept(&Request{Conn: m.Conn, Deletion: &model.Deletion{UpTo: []uint64{4}}}),
+		WantBroken(t, m.Conn.Machine.CheckCompacted(&Request{Conn: m.Conn, Deletion: &model.Deletion{UpTo: []uint64{4}}}),
 			property)
 	}
 	f(func(d *vfs.Mem, f vfs.File) []error { return []error{f.Close(), d.Remove("left"), d.SyncDir(".")} }, "")

@@ -47,7 +47,7 @@ func (w *World) checkError(req *Request) *model.Violation {
 		return nil
 	case req.Pulled != nil && req.Pulled.Unknown && (code == "WRONGPOS" || code == "INVALIDARG") ||
 		code == "WRONGPOS" && (w.Model.LostAny() || m.failuresExplainRead(req) ||
-			m.wasDamaged() && w.Excuse("position in a damaged log")):
+			m.wasCorrupt() && w.Excuse("position in a damaged log")):
 		return nil
 	case req.calledBack(code):
 		return nil
@@ -60,7 +60,7 @@ func (w *World) checkError(req *Request) *model.Violation {
 		if w.subscriptionsWereFull(req.Sub) {
 			return nil
 		}
-	case code == "READONLY" && req.Append != nil && w.leaderHasHole(req.Append.Partition):
+	case code == "READONLY" && req.Append != nil && w.leaderHasCorruptRange(req.Append.Partition):
 		return nil
 	case w.holdMayFail(req) && w.Excuse("pause beside damage"):
 		return nil
@@ -75,7 +75,7 @@ func (w *World) checkError(req *Request) *model.Violation {
 	case w.settingsExplain(req, code) && !req.NoExcuse:
 		return nil
 	case w.settingsExplain(req, code) && req.Append == nil, // leaders are still handed over after the start
-		w.failsUntilMended(req, code):
+		w.failsUntilRepaired(req, code):
 		if req.NoExcuse {
 			w.Clients[req.Client].askAgain(req)
 		}
@@ -85,9 +85,9 @@ func (w *World) checkError(req *Request) *model.Violation {
 		"space short %v, halted %v)", req, req.Reply, m.failures, m.SpaceShort, m.IsHalted)
 }
 
-// failsUntilMended says whether a request has met damage that its node had not found before, and mends now.
-func (w *World) failsUntilMended(req *Request, code string) bool {
-	return (code == "READERR" || code == "UNAVAILABLE") && len(w.Machines) > 1 && w.damageExplains(req) &&
+// failsUntilRepaired says whether a request has met corruption that its node had not found before, and repairs now.
+func (w *World) failsUntilRepaired(req *Request, code string) bool {
+	return (code == "READERR" || code == "UNAVAILABLE") && len(w.Machines) > 1 && w.corruptionExplains(req) &&
 		w.Excuse("error until mended")
 }
 
@@ -156,28 +156,28 @@ func (m *Machine) faultExplains(req *Request, code string) bool {
 	case "BUSY":
 		return write && w.QueueWasFull(req)
 	case "DISKFULL":
-		return m.spaceWasShort(req.CallAt) && (write || touched(m.IsDamaged))
+		return m.spaceWasShort(req.CallAt) && (write || touched(m.CorruptBuckets))
 	case "READONLY":
-		return write && (touched(m.IsHalted) || m.HoleIn(req.Append.Partition))
+		return write && (touched(m.IsHalted) || m.CorruptRangeIn(req.Append.Partition))
 	case "TIMEOUT":
 		// Unless the bucket has halted, nobody may give up before the timeout.
 		return write && (touched(m.IsHalted) || slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout)
 	case "UNAVAILABLE":
-		return touched(m.IsDamaged) || write && touched(m.IsHalted) || m.Stopping || m.failuresExplainRead(req) ||
+		return touched(m.CorruptBuckets) || write && touched(m.IsHalted) || m.Stopping || m.failuresExplainRead(req) ||
 			slow && req.ReturnAt-req.CallAt >= w.Knobs.AppendTimeout
 	case "READERR":
-		return touched(m.IsDamaged) || m.failuresExplainRead(req) || m.damageExplains(req) ||
+		return touched(m.CorruptBuckets) || m.failuresExplainRead(req) || m.corruptionExplains(req) ||
 			strings.Contains(req.Reply.Text(), "the position is not found") && m.logIsCorrupt(req) &&
 				w.Excuse("position in a damaged log")
 	case "DBOPFAILED":
-		return m.failuresExplainRead(req) || touched(m.IsDamaged)
+		return m.failuresExplainRead(req) || touched(m.CorruptBuckets)
 	}
 	return false
 }
 
 // logIsCorrupt says whether a log that a request may need is corrupt.
 func (m *Machine) logIsCorrupt(req *Request) bool {
-	for i := range m.IsDamaged {
+	for i := range m.CorruptBuckets {
 		if m.Disk.LogIsCorrupt(i) && req.concerns(m.World.Model, i) {
 			return true
 		}

@@ -45,7 +45,7 @@ func (w *World) CheckIndexes(m *Machine) {
 	rand := actor.NewRand(actor.Mix(w.Plan.Seed ^ w.Sched.Steps()))
 	for i := range w.Knobs.Buckets {
 		id := event.BucketID(i)
-		if m.IsDamaged[i] || m.Disk.IsCorrupt(i) || m.HasHoles(i) || w.IsSpread() && m.Served(i) == nil {
+		if m.CorruptBuckets[i] || m.Disk.IsCorrupt(i) || m.HasCorruptRanges(i) || w.IsSpread() && m.Served(i) == nil {
 			continue
 		}
 		live, err := m.Node.Store().Bucket(id)
@@ -64,7 +64,7 @@ func (w *World) CheckIndexes(m *Machine) {
 	}
 }
 
-// checkRemade checks the index of a bucket once a damaged file of it is made anew.
+// checkRemade checks the index of a bucket once a corrupt file of it is made anew.
 func (m *Machine) checkRemade(bucket int) {
 	w, life := m.World, m.Process.Life
 	w.Sched.After(10*actor.Millisecond, func() {
@@ -76,7 +76,7 @@ func (m *Machine) checkRemade(bucket int) {
 			m.checkRemade(bucket) // the old file is in use until the new one is durable
 			return
 		}
-		if m.Disk.Review(); !m.Disk.IsCorrupt(bucket) && !m.IsDamaged[bucket] {
+		if m.Disk.Review(); !m.Disk.IsCorrupt(bucket) && !m.CorruptBuckets[bucket] {
 			w.Counters.Add("remade indexes checked", 1)
 			w.Violate(m.CheckBucket(m.Disk.Clone(), event.BucketID(bucket), "the process", b,
 				actor.NewRand(actor.Mix(w.Plan.Seed^w.Sched.Steps()))))
@@ -111,7 +111,7 @@ func (m *Machine) CheckBucket(
 }
 
 // All nodes of a cluster have the same bytes up to what is committed (rule D3): a segment can be
-// copied from one to another. Only deleted events may be whole on one node, and shells on another.
+// copied from one to another. Only deleted events may be whole on one node, and tombstones on another.
 
 // CheckSegments compares the segments of all nodes.
 func (w *World) CheckSegments() *model.Violation {
@@ -122,8 +122,8 @@ func (w *World) CheckSegments() *model.Violation {
 		}
 		var first map[string][]byte
 		for _, m := range holders {
-			if m.IsHurt() || m.Disk.IsCorrupt(i) || m.hadHole[i] {
-				continue // after damage its segments may be longer (docs/internals/format.md)
+			if m.IsHurt() || m.Disk.IsCorrupt(i) || m.hadCorruptRange[i] {
+				continue // after corruption its segments may be longer (docs/internals/format.md)
 			}
 			w.Checked("D3 same bytes")
 			files := m.committedBytes(i, commit)

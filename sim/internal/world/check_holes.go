@@ -14,8 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// What damage costs while it lasts: the entries whose frames it hits, and no other. The model
-// keeps them, since they are there again when the damage is repaired.
+// What corruption costs while it lasts: the entries whose frames it hits, and no other. The model
+// keeps them, since they are there again when the corruption is repaired.
 
 // IsLost says whether recovery gave up an entry in this life.
 func (m *Machine) IsLost(bucket int, entry uint64) bool {
@@ -44,7 +44,7 @@ func (m *Machine) entriesLost(f *event.EntriesLost) *model.Violation {
 	w.Checked("D6 holes")
 	m.Logf("bucket %d: recovery steps over entries %d to %d", i, f.First, f.Last)
 	w.Counters.Add("entries stepped over", f.Last-f.First+1)
-	m.Lost[i], m.hadHole[i] = append(m.Lost[i], *f), true
+	m.Lost[i], m.hadCorruptRange[i] = append(m.Lost[i], *f), true
 	for e := f.First; e <= f.Last; e++ {
 		if !m.Disk.IsHit(i, e) && !(slices.Contains(m.misreadPacked, i) && w.Excuse("misread while decompressed")) &&
 			!((m.Disk.IsBeyondRepair(i) || m.zerosMislead(i, e)) && w.Excuse("hole wider than its damage")) {
@@ -59,7 +59,7 @@ func (m *Machine) entriesLost(f *event.EntriesLost) *model.Violation {
 	return w.Model.StepOver(m.Index, f, stored)
 }
 
-// zerosMislead says whether a damaged entry has as many zeros in a row as the frame of entry is long. If a
+// zerosMislead says whether a corrupt entry has as many zeros in a row as the frame of entry is long. If a
 // write went to the wrong place, they look like the space that it left blank, and recovery can't tell which
 // of two runs of frames stands where it belongs.
 func (m *Machine) zerosMislead(bucket int, entry uint64) bool {
@@ -70,8 +70,8 @@ func (m *Machine) zerosMislead(bucket int, entry uint64) bool {
 	})
 }
 
-// HoleIn says whether a partition may have lost events, so that it takes no appends.
-func (m *Machine) HoleIn(p event.PartitionID) bool { return m.holed[p] }
+// CorruptRangeIn says whether a partition may have lost events, so that it takes no appends.
+func (m *Machine) CorruptRangeIn(p event.PartitionID) bool { return m.holed[p] }
 
 // Served returns a bucket of the running node, nil if there is none.
 func (m *Machine) Served(i int) *bucket.Bucket {
@@ -85,37 +85,37 @@ func (m *Machine) Served(i int) *bucket.Bucket {
 	return b
 }
 
-// HasHoles says whether a bucket is served without some of its entries.
-func (m *Machine) HasHoles(i int) bool { return len(m.Lost[i]) > 0 }
+// HasCorruptRanges says whether a bucket is served without some of its entries.
+func (m *Machine) HasCorruptRanges(i int) bool { return len(m.Lost[i]) > 0 }
 
-// hasHolesFor says whether that is so for a bucket which a request touches.
-func (m *Machine) hasHolesFor(req *Request) bool {
+// hasCorruptRangesFor says whether that is so for a bucket which a request touches.
+func (m *Machine) hasCorruptRangesFor(req *Request) bool {
 	for i := range m.World.Model.Buckets {
-		if m.HasHoles(i) && req.concerns(m.World.Model, i) {
+		if m.HasCorruptRanges(i) && req.concerns(m.World.Model, i) {
 			return true
 		}
 	}
 	return false
 }
 
-// HadHoles says whether it was served so at some time since then.
-func (m *Machine) HadHoles(i int, since actor.Instant) bool {
-	return m.HasHoles(i) || m.Disk.RepairedSince(i, since)
+// HadCorruptRanges says whether it was served so at some time since then.
+func (m *Machine) HadCorruptRanges(i int, since actor.Instant) bool {
+	return m.HasCorruptRanges(i) || m.Disk.RepairedSince(i, since)
 }
 
-// checkHoles checks what recovery made of a damaged bucket that it serves.
-func (m *Machine) checkHoles(i int) *model.Violation {
+// checkCorruptRanges checks what recovery made of a corrupt bucket that it serves.
+func (m *Machine) checkCorruptRanges(i int) *model.Violation {
 	b, w := m.Served(i), m.World
-	if b == nil || len(b.Holes()) == 0 {
+	if b == nil || len(b.CorruptRanges()) == 0 {
 		return nil
 	}
 	w.Counters.Add("buckets with holes", 1)
 	if b.Frozen() != nil {
 		m.Lost[i] = append(m.Lost[i], event.EntriesLost{First: b.Applied() + 1, Last: math.MaxUint64})
 	}
-	for _, h := range b.Holes() {
+	for _, h := range b.CorruptRanges() {
 		m.Logf("bucket %d has a hole at %d of %s: entries %s: %s", i, h.Offset, h.File, h.EntriesText(), h.Reason)
-		if v := m.checkDamageNamed(i, h.Damage()); v != nil {
+		if v := m.checkCorruptionNamed(i, h.Corruption()); v != nil {
 			return v
 		}
 	}
@@ -151,24 +151,24 @@ func (m *Machine) checkHoles(i int) *model.Violation {
 					i, r.ID, r.Index, ok)
 			}
 		}
-		hole, _ := b.Hole(event.PartitionID(p))
+		corrupt, _ := b.CorruptRange(event.PartitionID(p))
 		w.Checked("D6 holes")
-		if lost && hole == nil {
+		if lost && corrupt == nil {
 			return model.Violated("D6 holes", "partition %d has lost events, and takes appends", p)
 		}
-		if !lost && proven && hole != nil {
+		if !lost && proven && corrupt != nil {
 			return model.Violated("D6 holes",
-				"partition %d has all of its events, of which one follows the damage, and takes no appends: %v", p, hole)
+				"partition %d has all of its events, of which one follows the damage, and takes no appends: %v", p, corrupt)
 		}
-		m.holed[event.PartitionID(p)] = hole != nil
-		part.HadHole = part.HadHole || hole != nil
+		m.holed[event.PartitionID(p)] = corrupt != nil
+		part.HadCorruptRange = part.HadCorruptRange || corrupt != nil
 	}
 	return nil
 }
 
-// damageExplains says whether damage explains that a request is answered with READERR: what it
-// asks for first is damaged, or may be.
-func (m *Machine) damageExplains(req *Request) bool {
+// corruptionExplains says whether corruption explains that a request is answered with READERR: what it
+// asks for first is corrupt, or may be.
+func (m *Machine) corruptionExplains(req *Request) bool {
 	logs := m.World.Model
 	if slices.ContainsFunc(m.Disk.CorruptIndexes(),
 		func(name string) bool { return req.concerns(logs, damage.BucketOf(name)) }) {
@@ -183,14 +183,14 @@ func (m *Machine) damageExplains(req *Request) bool {
 	case req.Append != nil:
 		return m.logIsCorrupt(req) // a retry reads its original
 	case req.Deletion != nil:
-		return m.logIsCorrupt(req) || m.hasHolesFor(req)
+		return m.logIsCorrupt(req) || m.hasCorruptRangesFor(req)
 	case req.Sub != nil && req.Sub.since != 0 && req.Sub.State == subRefused && m.logIsCorrupt(req):
 		return true // the search for the time reads entries all over the log
 	case req.Sub != nil:
 		for _, s := range req.Sub.Sources {
 			records := s.records(logs)
 			read := records[min(s.next, uint64(len(records))):min(s.wantedFrom(s.next, logs)+1, uint64(len(records)))]
-			if m.HoleIn(s.Partition) || !s.decided() ||
+			if m.CorruptRangeIn(s.Partition) || !s.decided() ||
 				slices.ContainsFunc(read, func(r *model.Record) bool { return m.isHidden(logs.BucketOf(s.Partition), r.Index) }) {
 				return true
 			}
@@ -200,7 +200,7 @@ func (m *Machine) damageExplains(req *Request) bool {
 		return false // what is not lost can be listed
 	case req.Pulled != nil:
 		for i := range logs.Buckets {
-			if m.HasHoles(i) || m.Disk.IsCorrupt(i) {
+			if m.HasCorruptRanges(i) || m.Disk.IsCorrupt(i) {
 				return true
 			}
 		}
@@ -214,11 +214,11 @@ func (m *Machine) damageExplains(req *Request) bool {
 			whole = whole || r.Step <= req.Call && !r.Trimmed.Happened()
 		}
 		return !whole && slices.ContainsFunc(logs.Buckets, func(b *model.BucketLog) bool {
-			return m.HasHoles(slices.Index(logs.Buckets, b))
+			return m.HasCorruptRanges(slices.Index(logs.Buckets, b))
 		})
 	}
 	records := logs.RecordsOf(&req.Selection)
-	if model.CountTrimmed(records) > 0 && (m.logIsCorrupt(req) || m.hasHolesFor(req)) {
+	if model.CountTrimmed(records) > 0 && (m.logIsCorrupt(req) || m.hasCorruptRangesFor(req)) {
 		return true // it may have passed over any number of events before
 	}
 	first := req.Selection.From
@@ -243,5 +243,5 @@ func (m *Machine) damageExplains(req *Request) bool {
 			return false
 		}
 	}
-	return m.HoleIn(req.Selection.Partition)
+	return m.CorruptRangeIn(req.Selection.Partition)
 }

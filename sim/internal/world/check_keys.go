@@ -92,11 +92,11 @@ func (w *World) keyWasUnreadable(req *Request) bool {
 	}
 	failed := func(f ioFailures) bool { return f.ever && f.readAt >= req.CallAt }
 	return slices.ContainsFunc(w.Machines, func(m *Machine) bool { return slices.ContainsFunc(m.failures, failed) }) ||
-		slices.ContainsFunc(w.Machines, (*Machine).wasDamaged) && w.Excuse("namesake that can't be read")
+		slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) && w.Excuse("namesake that can't be read")
 }
 
 // CheckEmpty is called when a node has taken a stream for empty. That was wrong if no key was given and an event of a
-// namesake was visible before. Several nodes know that from each other a moment later, and damage hides it.
+// namesake was visible before. Several nodes know that from each other a moment later, and corruption hides it.
 func (w *World) CheckEmpty(req *Request) *model.Violation {
 	if len(w.Machines) > 1 {
 		return nil
@@ -108,7 +108,7 @@ func (w *World) CheckEmpty(req *Request) *model.Violation {
 			continue // it got its first event meanwhile
 		}
 		if step := w.Model.Namesake(name); step > 0 && step <= req.Call &&
-			!((w.Machines[0].wasDamaged() || w.Machines[0].IsHurt()) && w.Excuse("namesake that can't be read")) {
+			!((w.Machines[0].wasCorrupt() || w.Machines[0].IsHurt()) && w.Excuse("namesake that can't be read")) {
 			return model.Violated("D3 namesakes", "%s takes stream %q for empty, though it lives under a key of its own: %s",
 				req, name.ID, req.Reply)
 		}

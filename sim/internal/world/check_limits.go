@@ -39,14 +39,14 @@ func (w *World) checkMailbox(p *sched.Process, to, from actor.ID, n int) {
 		return // one event for each map or wish
 	case from.Role == actor.Checker && to.Role == actor.Replica || from.Role == actor.Replica && to.Role == actor.Checker:
 		most, who = 1, "between the checker and a replica"
-	case from.Role == actor.Guest || to.Role == actor.Guest && from.Role == actor.Replica:
-		most, who = w.guestMailMax(), "between a guest and its replica"
+	case from.Role == actor.ReadServer || to.Role == actor.ReadServer && from.Role == actor.Replica:
+		most, who = w.readServerMailMax(), "between a guest and its replica"
 	case from.Role != 0 && (w.hasDialled(p, from) || w.hasDialled(p, to)):
 		most, who = workerMailMax, "of a worker's session, or for it"
 	case w.HasGroups && len(w.machineOf(p).Files) > 0 && from.Role != 0 && asked[from]+asked[to] > 0:
 		most, who = (asked[from]+asked[to])*workerMailMax, "of a visitor's session, or for it" // each visit may read a group
-	case from.Role == actor.Dealer || to.Role == actor.Dealer && from.Role == actor.Replica:
-		most, who = dealerMailMax, "of a dealer, or for it"
+	case from.Role == actor.Coordinator || to.Role == actor.Coordinator && from.Role == actor.Replica:
+		most, who = coordinatorMailMax, "of a dealer, or for it"
 	case to.Role == actor.Replica && from.Role == actor.Session:
 		most, who = 4*requestsInFlightMax(w.Knobs)+1+2*asked[from]+checks(from), "of a session in a replica"
 		w.Violate(w.checkQueue(to, ReplicaAt(p, to)))
@@ -79,15 +79,15 @@ const (
 	// workerMailMax bounds the events between a worker's session and one other actor. The worker has one EGREAD under
 	// way, with a lookup for each event, and an EGACK or EGFAIL for each event of the one before.
 	workerMailMax = WorkerCountMax + 8
-	// dealerMailMax bounds those between a dealer and a home. Each of two groups loads at most 256 runs of events at a
-	// time, beside a few reads and an append of its own, and one for each worker.
-	dealerMailMax = 2 * (256 + 16)
+	// coordinatorMailMax bounds those between a coordinator and a home. Each of two groups loads at most 256 runs of
+	// events at a time, beside a few reads and an append of its own, and one for each worker.
+	coordinatorMailMax = 2 * (256 + 16)
 )
 
-// guestMailMax bounds the events between a guest and its replica: they are what the sessions of other nodes ask. While
-// the plan holds their messages back, these give up and ask again, and all of that arrives at once. A replica whose
-// sync stalls holds them, too, but only until their time-out.
-func (w *World) guestMailMax() int {
+// readServerMailMax bounds the events between a guest and its replica: they are what the sessions of other nodes ask.
+// While the plan holds their messages back, these give up and ask again, and all of that arrives at once. A replica
+// whose sync stalls holds them, too, but only until their time-out.
+func (w *World) readServerMailMax() int {
 	most, held := len(w.Clients)*(4*requestsInFlightMax(w.Knobs)+1)+w.Knobs.Workers*workerMailMax, actor.Instant(0)
 	for _, m := range w.Machines {
 		for _, n := range m.subscriptionsAsked { //det:ok a sum
@@ -233,8 +233,8 @@ func (w *World) checkUnsent(cn *Conn) *model.Violation {
 
 // conversation is what a reader has heard in one.
 type conversation struct {
-	guest   uint64 // the first that has spoken
-	mixedAt uint64 // the step in which it took a packet of another; 0: it has taken none
+	readServer uint64 // the first that has spoken
+	mixedAt    uint64 // the step in which it took a packet of another; 0: it has taken none
 }
 
 // noteReplies notes an event that a home has taken.
@@ -245,7 +245,7 @@ func (m *Machine) noteReplies(ev *actor.Event) {
 	}
 	p, _ := wire.DecodePacket(body[1:])
 	c := m.conversations[p.Conversation]
-	if c.guest = cmp.Or(c.guest, p.Guest); c.guest != p.Guest {
+	if c.readServer = cmp.Or(c.readServer, p.ReadServer); c.readServer != p.ReadServer {
 		c.mixedAt = cmp.Or(c.mixedAt, m.World.Sched.Steps())
 	}
 	m.conversations[p.Conversation] = c
@@ -253,7 +253,7 @@ func (m *Machine) noteReplies(ev *actor.Event) {
 
 // checkAsks checks a message that the machine sends.
 func (m *Machine) checkAsks(s *actor.Send) *model.Violation {
-	if s.To.Role != actor.Guest {
+	if s.To.Role != actor.ReadServer {
 		return nil
 	}
 	m.World.Checked("conversations")

@@ -47,9 +47,9 @@ func (w *World) CheckLinear() (v *model.Violation, undecided int) {
 // checkedAfterRun counts a check that is made after the run.
 func (w *World) checkedAfterRun(property string) { w.Counters.Add("checked "+property, 1) }
 
-// hasGap says whether events of a partition are lost, or were hidden from the last read by damage beyond repair.
+// hasGap says whether events of a partition are lost, or were hidden from the last read by corruption beyond repair.
 func (w *World) hasGap(p *model.PartitionLog) bool {
-	return p.LostEvents || w.BeyondRepair && (p.HadHole || w.Machines[0].IsDamaged[p.Bucket])
+	return p.LostEvents || w.BeyondRepair && (p.HadCorruptRange || w.Machines[0].CorruptBuckets[p.Bucket])
 }
 
 // plainHistory is what clients asked and were answered, without anything that the world
@@ -134,7 +134,7 @@ func plainRequest(req *Request) *linear.Request {
 	default:
 		more, _ := reply.Get("has_more")
 		out.More, _ = more.Bool()
-		out.More = out.More && !req.EndsAtHole
+		out.More = out.More && !req.EndsAtCorruptRange
 		for _, r := range FieldList(reply, "events") {
 			out.Events = append(out.Events, plainEvent(&r))
 		}

@@ -41,7 +41,7 @@ type clockLag struct {
 // CheckMerge checks that a reader may get an event while next, of another bucket, is due to it. begun is the entry of
 // the last event that the reader has got of that bucket.
 func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) *model.Violation {
-	if w.Model.MayHaveLostOrder() || len(w.Machines) == 1 && w.HolesFor(req) { // next may be in the hole
+	if w.Model.MayHaveLostOrder() || len(w.Machines) == 1 && w.CorruptRangesFor(req) { // next may be in the corrupt range
 		return nil
 	}
 	if w.Checked("D13 whole"); next.Index == begun {
@@ -55,8 +55,9 @@ func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) 
 	if got.Rank == 0 || got.Append == nil || next.Append == nil || len(got.Append.Variants) > 0 || got.Append.Variant > 0 {
 		return nil
 	}
-	// A reader that skipped a hole may have begun this transaction before a repair brought next back, and must finish it.
-	if len(w.Machines) == 1 && w.Machines[0].wasDamaged() && !w.Model.BeginsEntry(got) {
+	// A reader that skipped a corrupt range may have begun this transaction before a repair brought next back, and must
+	// finish it.
+	if len(w.Machines) == 1 && w.Machines[0].wasCorrupt() && !w.Model.BeginsEntry(got) {
 		return nil
 	}
 	w.Checked("D13 cause")
@@ -72,7 +73,7 @@ func (w *World) CheckMerge(req *Request, got, next *model.Record, begun uint64) 
 // entries before the clock is set, and one after a repair or a transfer runs beside the other buckets.
 func (m *Machine) checkClockPassed(f *event.Applied) *model.Violation {
 	head, err := segment.DecodeHead(f.Index, f.Data)
-	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews || m.wasDamaged() {
+	if err != nil || segment.EntryKind(f.Kind) != segment.Transaction || m.Node == nil || m.Renews || m.wasCorrupt() {
 		return nil
 	}
 	if m.World.Checked("D13 ticks"); m.Process.ClockShows() < head.Tick {
@@ -122,8 +123,8 @@ func (w *World) checkMerged(sub *Subscription, got *model.Record) *model.Violati
 
 // Commit times, and what the true time says of them (rule S29). The model does not use forget.Timeline.
 
-// checkTrueStamp checks that no wrong clock has put a stamp ahead.
-func (w *World) checkTrueStamp(r *model.Record) *model.Violation {
+// checkTrueCommitTime checks that no wrong clock has put a commit time ahead.
+func (w *World) checkTrueCommitTime(r *model.Record) *model.Violation {
 	now := w.LatestTime()
 	if r.Stored <= now || w.mayHaveLostRule() {
 		return nil
@@ -149,5 +150,6 @@ func (w *World) checkTrueAge(r *model.Record, maxAge int64) *model.Violation {
 	return nil
 }
 
-// mayHaveLostRule says whether damage may have taken the rule of age from the only copy, which then follows its clock.
+// mayHaveLostRule says whether corruption may have taken the rule of age from the only copy, which then follows its
+// clock.
 func (w *World) mayHaveLostRule() bool { return w.Model.LostAny() && w.Excuse("last batches lost") }

@@ -104,7 +104,7 @@ func (w *World) checkRegrouped(f *event.Regrouped) *model.Violation {
 		if slices.ContainsFunc(f.Voters[:i], func(o event.Member) bool { return o.Node == m.Node }) {
 			return model.Violated("S28 members", "node %d has two votes in bucket %d: %v", m.Node, f.Bucket, f.Voters)
 		}
-		if o := w.Machines[m.Node]; slices.Contains(learners, m) && len(o.Disk.Log(int(f.Bucket))) == 0 && !o.wasDamaged() {
+		if o := w.Machines[m.Node]; slices.Contains(learners, m) && len(o.Disk.Log(int(f.Bucket))) == 0 && !o.wasCorrupt() {
 			return model.Violated("S28 members", "node %d gets a vote in bucket %d, and has nothing of its log",
 				m.Node, f.Bucket)
 		}
@@ -258,7 +258,7 @@ func (w *World) Misplaced(b int) string {
 // none for sure.
 func (w *World) TermKnown(req *Request, bucket int) (term uint64) {
 	m := req.Conn.Machine
-	if len(w.Machines) == 1 || m.IsDamaged[bucket] || m.IsMending(bucket) || m.Log(bucket).WasAway {
+	if len(w.Machines) == 1 || m.CorruptBuckets[bucket] || m.IsRepairing(bucket) || m.Log(bucket).WasAway {
 		return 0
 	}
 	visible := m.Log(bucket).VisibleAt(req.Call)

@@ -15,7 +15,7 @@ import (
 
 // PlacesHold says whether events stand where they stood.
 func (w *World) PlacesHold() bool {
-	return !w.Model.LostAny() && !slices.ContainsFunc(w.Machines, (*Machine).wasDamaged)
+	return !w.Model.LostAny() && !slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt)
 }
 
 // reaches says whether a position is behind an event. That is known of the last one of an acknowledged append.
@@ -140,10 +140,10 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 		}
 		r := landed[len(landed)-1]
 		older := !slices.ContainsFunc(landed, func(r *model.Record) bool { return cmp.Or(r.Commit, r.Timestamp) >= since })
-		// a shell knows no more than its day
+		// a tombstone knows no more than its day
 		unsure := r.Stored == 0 && slices.ContainsFunc(landed, (*model.Record).IsDeleted)
 		unsure = unsure || r.CorrectedAt > req.Call ||
-			r.Commit != r.Stored && req.Conn.Machine.hadHole[bucket] // the record that corrects it may be lost
+			r.Commit != r.Stored && req.Conn.Machine.hadCorruptRange[bucket] // the record that corrects it may be lost
 		if reached = reached || !older || unsure || r.Step > max(req.Call, req.Conn.AckedStep[bucket]); !reached {
 			from.Lo = PlaceBehind(r)
 		}
@@ -155,7 +155,7 @@ func (w *World) timeRange(req *Request, bucket int, since int64, until uint64) (
 }
 
 // MayTakeStalePlace says whether a position may be that of a frame which stood in a wrong place of a bucket, and
-// can't be compared with the log: it skips a damaged frame, or the log was misread twice.
+// can't be compared with the log: it skips a corrupt frame, or the log was misread twice.
 func (m *Machine) MayTakeStalePlace(req *Request, bucket int) bool {
 	at, _ := event.ParsePosition([]byte(req.Pulled.Text), m.World.Knobs.Buckets, m.World.Knobs.Partitions)
 	place := at.Place(event.BucketID(bucket))
@@ -228,7 +228,8 @@ func (w *World) PullFrom(req *Request, p *Pulled, bucket int, until uint64) (fro
 	return from
 }
 
-// endsBefore says whether damage has ended the log before an entry. What comes after that may be back after a repair.
+// endsBefore says whether corruption has ended the log before an entry. What comes after that may be back after a
+// repair.
 func (m *Machine) endsBefore(bucket int, entry uint64) bool {
 	return slices.ContainsFunc(m.Lost[bucket], func(l event.EntriesLost) bool {
 		return l.First <= entry && l.Last == math.MaxUint64

@@ -242,7 +242,7 @@ func (m *Machine) VisibleSince(r *model.Record) actor.Instant {
 }
 
 // noteSide notes who serves the sessions of the machine's node for a bucket.
-func (m *Machine) noteSide(bucket int, h *home.Home) {
+func (m *Machine) noteSide(bucket int, h *home.Gateway) {
 	log := m.Log(bucket)
 	log.Away, log.WasAway = h.Away(), log.WasAway || h.Away()
 	if h.Replica() != nil {

@@ -304,7 +304,7 @@ func (w *World) mayClose(sub *Subscription, code string) bool {
 	}
 	req := *sub.Request
 	if req.ReturnAt = w.Sched.Now(); w.undisturbed() {
-		return w.failsUntilMended(&req, code)
+		return w.failsUntilRepaired(&req, code)
 	}
 	switch code {
 	case "UNAVAILABLE", "READERR", "DBOPFAILED":

@@ -189,9 +189,9 @@ func TestCheck_Latest(t *testing.T) {
 	}
 }
 
-// TestCheck_BehindDamage: a position that an error has named may stand before or behind entries that were lost next to
-// the damage, and nowhere else.
-func TestCheck_BehindDamage(t *testing.T) {
+// TestCheck_BehindCorruption: a position that an error has named may stand before or behind entries that were lost next
+// to the corruption, and nowhere else.
+func TestCheck_BehindCorruption(t *testing.T) {
 	for first, property := range []string{"D5 events", "", "", "D5 events"} {
 		s := newSubscriber(t, Argv("EPSUB", "0", "FROM", "0"), "a", "a", "a", "a")
 		records := s.World.Model.Partitions[0].Records

@@ -75,9 +75,9 @@ func (m *Machine) saidSince(req *Request) (since actor.Instant) {
 	return since
 }
 
-// CheckSwept checks the disk of a node that is said to be done. A bucket that has got frames from others since the node
-// said so has to be swept again.
-func (m *Machine) CheckSwept(req *Request) *model.Violation {
+// CheckCompacted checks the disk of a node that is said to be done. A bucket that has got frames from others since the
+// node said so has to be compacted again.
+func (m *Machine) CheckCompacted(req *Request) *model.Violation {
 	upTo, since := slices.Clone(req.Deletion.UpTo), m.saidSince(req)
 	for b, at := range m.refilledAt {
 		if at > 0 && at >= since && upTo[b] > 0 && m.World.Excuse("copy refilled after its sweep") {
@@ -113,21 +113,21 @@ func (m *Machine) CheckSwept(req *Request) *model.Violation {
 		return model.Violated("D11 swept", "%s is answered that node %d is done, but %s", req, m.Index, left)
 	}
 	for b, entry := range upTo {
-		m.swept[b] = max(m.swept[b], entry)
+		m.compacted[b] = max(m.compacted[b], entry)
 	}
 	return nil
 }
 
-// refill notes that the node gets entries of a bucket from others that it may have swept before.
+// refill notes that the node gets entries of a bucket from others that it may have compacted before.
 func (m *Machine) refill(bucket int) {
-	m.refilledAt[bucket], m.swept[bucket] = m.World.Sched.Now(), 0
+	m.refilledAt[bucket], m.compacted[bucket] = m.World.Sched.Now(), 0
 	if run := m.backups.running; run != nil {
-		run.swept[bucket] = 0
+		run.compacted[bucket] = 0
 	}
 }
 
-// checkBackupSwept checks a backup that began when the node was done with the deletions up to some entries.
-func (m *Machine) checkBackupSwept(upTo []uint64) *model.Violation {
+// checkBackupCompacted checks a backup that began when the node was done with the deletions up to some entries.
+func (m *Machine) checkBackupCompacted(upTo []uint64) *model.Violation {
 	secrets := m.secrets(upTo)
 	if len(secrets) == 0 {
 		return nil
@@ -270,7 +270,7 @@ func (m *Machine) deletedTerms(upTo []uint64) deletedTerms {
 }
 
 // findTerms says which deleted event has a term in the index files of a disk, "" if none has. It reads their records,
-// and looks at all bytes of those that are damaged or unfinished, too.
+// and looks at all bytes of those that are corrupt or unfinished, too.
 func (m *Machine) findTerms(files *vfs.Mem, d deletedTerms) string {
 	isOther := func(name string) bool { return !strings.Contains(name, index.Ext) || len(d.postings) == 0 }
 	for _, name := range slices.DeleteFunc(files.Names(), isOther) {

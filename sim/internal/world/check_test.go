@@ -120,7 +120,7 @@ func TestCheck_First(t *testing.T) {
 		arrange(req)
 		m.World.Model.ByID[id] = []*model.Record{other, shown}
 		WantBroken(t, m.Answer(req, EventReply(shown)), property)
-		m.World.Machines[0].IsDamaged[0] = false
+		m.World.Machines[0].CorruptBuckets[0] = false
 	}
 	same := func(*Request) {}
 	f(record(low, 2), record(high, 2), "", same)
@@ -132,9 +132,9 @@ func TestCheck_First(t *testing.T) {
 	f(record(high, 2), record(low, 6), "", same) // it came while the node looked
 	f(record(high, 2), record(low, 6), "S14", func(req *Request) { req.Conn.AckedStep[0] = 6 })
 	m.Conn.AckedStep[0] = 0
-	damage := func(*Request) { m.World.Machines[0].IsDamaged[0] = true }
-	f(record(high, 2), record(low, 2), "", damage)
-	f(record(high, 2), record(low, 2), "S14", func(req *Request) { req.NoExcuse = true; damage(req) })
+	corruption := func(*Request) { m.World.Machines[0].CorruptBuckets[0] = true }
+	f(record(high, 2), record(low, 2), "", corruption)
+	f(record(high, 2), record(low, 2), "S14", func(req *Request) { req.NoExcuse = true; corruption(req) })
 }
 
 func TestCheck_Errors(t *testing.T) {
@@ -158,7 +158,7 @@ func TestCheck_Errors(t *testing.T) {
 	// No other append waits.
 	f(func(w *World) { w.Knobs.QueueBytes = 100 }, "BUSY x", "I15")
 	f(func(w *World) { w.Machines[0].SpaceShort = true }, "DISKFULL x", "")
-	f(func(w *World) { w.Machines[0].IsDamaged[0] = true }, "READERR x", "")
+	f(func(w *World) { w.Machines[0].CorruptBuckets[0] = true }, "READERR x", "")
 
 	m := newHandmade(t)
 	large := m.Wants("a")
@@ -168,7 +168,7 @@ func TestCheck_Errors(t *testing.T) {
 	req := m.Scan(1, 2, "") // in the last phase nothing excuses an error
 	m.World.Machines[0].IsHalted[0] = true
 	WantBroken(t, m.Answer(req, ErrorReply("UNAVAILABLE x")), "I15") // reads go on
-	m.World.Machines[0].IsDamaged[0] = true
+	m.World.Machines[0].CorruptBuckets[0] = true
 	WantBroken(t, m.Answer(req, ErrorReply("UNAVAILABLE x")), "")
 	req.NoExcuse = true
 	WantBroken(t, m.Answer(req, ErrorReply("UNAVAILABLE x")), "I15")
@@ -217,30 +217,30 @@ func TestCheck_Malformed(t *testing.T) {
 	WantBroken(t, m.Answer(req, ErrorReply("READERR x")), "D7 malformed")
 }
 
-func TestCheck_Damage(t *testing.T) {
+func TestCheck_Corruption(t *testing.T) {
 	m := newHandmade(t)
 	b := m.World.Machines[0]
 	err := errors.New("buckets/00000/0000000001.seg: damaged at offset 100")
-	WantBroken(t, b.checkDamageReport(0, err), "D6 no false damage")
+	WantBroken(t, b.checkCorruptionReport(0, err), "D6 no false damage")
 
 	const name = "buckets/00000/0000000001.seg"
 	if err := errors.Join(b.Disk.MkdirAll("buckets/00000"), vfs.WriteFile(b.Disk, name, make([]byte, 500))); err != nil {
 		t.Fatal(err)
 	}
-	if !b.Disk.Damage(name, 200, []byte{1}, "a test") {
+	if !b.Disk.Inject(name, 200, []byte{1}, "a test") {
 		t.Fatal("the file can't be damaged")
 	}
 	at := func(off int64) error {
-		return fmt.Errorf("open: %w", &event.DamageError{File: name, Offset: off, Reason: "x"})
+		return fmt.Errorf("open: %w", &event.CorruptionError{File: name, Offset: off, Reason: "x"})
 	}
-	WantBroken(t, b.checkDamageReport(0, at(200)), "")
-	WantBroken(t, b.checkDamageReport(0, at(208)), "D6 damage is named")
-	WantBroken(t, b.checkDamageReport(0, err), "D6 damage is named")
-	WantBroken(t, b.checkDamageReport(0, errors.New("something is wrong")), "D6 damage is named")
+	WantBroken(t, b.checkCorruptionReport(0, at(200)), "")
+	WantBroken(t, b.checkCorruptionReport(0, at(208)), "D6 damage is named")
+	WantBroken(t, b.checkCorruptionReport(0, err), "D6 damage is named")
+	WantBroken(t, b.checkCorruptionReport(0, errors.New("something is wrong")), "D6 damage is named")
 	if err := vfs.WriteFile(b.Disk, name, make([]byte, 500)); err != nil {
 		t.Fatal(err)
 	}
-	WantBroken(t, b.checkDamageReport(0, at(200)), "D6 damage is left alone")
+	WantBroken(t, b.checkCorruptionReport(0, at(200)), "D6 damage is left alone")
 }
 
 // TestCheck_End: a session ends its connection only for a reason.

@@ -133,7 +133,7 @@ func (cn *Conn) subscriptionOpened(sub *Subscription, v *resp3.Value) *model.Vio
 		if s.latest {
 			s.starts = LengthsIn(s.records(cn.w.Model), cn.stepsOf(sub.Request, cn.w.Model.BucketOf(s.Partition)))
 			for n := range s.records(cn.w.Model) {
-				if cn.Machine.HoleIn(s.Partition) { // the latest events may be hidden
+				if cn.Machine.CorruptRangeIn(s.Partition) { // the latest events may be hidden
 					s.starts = append(s.starts, n)
 				}
 			}

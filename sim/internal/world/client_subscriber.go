@@ -252,7 +252,7 @@ func (sub *Subscription) resumeWords() (words []string) {
 	return words
 }
 
-// afterClose is what follows FROM to go on after a push that ended a subscription. A client whose next event is damaged
+// afterClose is what follows FROM to go on after a push that ended a subscription. A client whose next event is corrupt
 // sometimes leaves it out.
 func (c *Client) afterClose(f *frame) (words []string) {
 	if list := f.value.Elems[4]; f.sub.at == nil {

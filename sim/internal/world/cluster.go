@@ -221,7 +221,7 @@ func (w *World) withoutLeader() int {
 			return i
 		}
 		for _, m := range w.Members {
-			h, ok := m.Process.Actor(replica.ID(event.BucketID(i))).(*home.Home)
+			h, ok := m.Process.Actor(replica.ID(event.BucketID(i))).(*home.Gateway)
 			if ok && h.Seeks() || m.Holds(i) && m.Log(i).Next <= max(last.First, uint64(len(b.Entries))) {
 				return i
 			}
@@ -244,28 +244,28 @@ func (w *World) ClusterExplains(req *Request, code string) bool {
 	case code == "DBOPFAILED": // the leader reads what an append repeats
 		return some(func(m *Machine) bool { return m.failuresExplainRead(req) })
 	case code == "READERR":
-		return w.damageExplains(req) || some(func(m *Machine) bool { return m.failuresExplainRead(req) })
+		return w.corruptionExplains(req) || some(func(m *Machine) bool { return m.failuresExplainRead(req) })
 	case code == "DISKFULL":
 		return some(func(m *Machine) bool { return m.spaceWasShort(req.CallAt - HeardWithin) })
 	}
 	return code == "BUSY" || code == "TIMEOUT" || code == "READONLY"
 }
 
-// damageExplains says whether damage on any node that may have served a request explains its failure.
-func (w *World) damageExplains(req *Request) bool {
+// corruptionExplains says whether corruption on any node that may have served a request explains its failure.
+func (w *World) corruptionExplains(req *Request) bool {
 	if req.Append == nil {
-		return slices.ContainsFunc(w.servers(req), func(m *Machine) bool { return m.damageExplains(req) })
+		return slices.ContainsFunc(w.servers(req), func(m *Machine) bool { return m.corruptionExplains(req) })
 	}
 	return slices.ContainsFunc(w.Machines, func(m *Machine) bool {
 		// A follower keeps the answer until earlier ones have theirs. The leader may have been repaired by then.
-		return m.damageExplains(req) || m.damagedUntil[w.Model.BucketOf(req.Append.Partition)] > req.CallAt
+		return m.corruptionExplains(req) || m.corruptUntil[w.Model.BucketOf(req.Append.Partition)] > req.CallAt
 	})
 }
 
-// leaderHasHole says whether a replica that may lead has lost events of a partition to damage, so that
+// leaderHasCorruptRange says whether a replica that may lead has lost events of a partition to corruption, so that
 // it takes no appends for it.
-func (w *World) leaderHasHole(p event.PartitionID) bool {
-	return len(w.Machines) > 1 && slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.HoleIn(p) })
+func (w *World) leaderHasCorruptRange(p event.PartitionID) bool {
+	return len(w.Machines) > 1 && slices.ContainsFunc(w.Machines, func(m *Machine) bool { return m.CorruptRangeIn(p) })
 }
 
 // CutOff isolates a node until the network heals.
@@ -330,8 +330,8 @@ func (w *World) Healthy() []*Machine {
 	return slices.DeleteFunc(slices.Clone(w.Members), func(m *Machine) bool { return m.Faulty })
 }
 
-// awaitMended waits until the nodes of a cluster have mended what they found damaged when they started.
-func (w *World) awaitMended() {
+// awaitRepaired waits until the nodes of a cluster have repaired what they found corrupt when they started.
+func (w *World) awaitRepaired() {
 	if len(w.Machines) == 1 {
 		return
 	}

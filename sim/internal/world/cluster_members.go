@@ -50,9 +50,9 @@ func (w *World) grow() {
 	if w.Plan.Mode != "calm" && w.Rand.Chance(1, 2) {
 		// Its log says once more that it is alone. It must not believe that.
 		first.Kill("to lose all that came after the others")
-		first.DamageEnd(bucket, known+1, w.Rand.Chance(1, 2))
+		first.CorruptEnd(bucket, known+1, w.Rand.Chance(1, 2))
 		if w.Rand.Chance(1, 2) {
-			first.DamageState(bucket)
+			first.CorruptState(bucket)
 		}
 		first.Boot()
 		w.AwaitWell(c)
@@ -180,7 +180,7 @@ func (m *Machine) newDisk() {
 	m.Disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: m.World.Knobs.Sector}))
 	m.Disk.Salt = salt
 	m.PeerID, m.backups, m.unsynced, m.bootID, m.rebootedAt = "", backups{}, nil, m.Disk.Boot(), 0
-	clear(m.hadHole)
+	clear(m.hadCorruptRange)
 	for i, b := range m.World.Model.Buckets {
 		b.Nodes[m.Index] = &model.NodeLog{Next: 1, Loss: m.Disk.Loss(i)}
 		m.refill(i)

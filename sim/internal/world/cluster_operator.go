@@ -213,7 +213,7 @@ var ChangeWork = &Workload{
 }
 
 // waitsInVain says whether a node shows such a wait, in a cluster that has lost a machine for good. Its own write was
-// torn by a power cut, and not damaged, so the order loses nothing.
+// torn by a power cut, and not corrupt, so the order loses nothing.
 func (w *World) waitsInVain(m *Machine) bool {
 	lost := slices.ContainsFunc(w.Machines, func(o *Machine) bool { return o.diskLost || o.Abandoned })
 	for b := 0; lost && m.Up() && !m.Off && b < w.Knobs.Buckets; b++ {

@@ -25,7 +25,7 @@ type spread struct {
 	Groups    []RaftGroup      // by bucket
 	steps     int              // of moves, since faults began
 	inMove    map[int]*plan.Fault
-	copies    int // that were begun since then
+	replicas  int // that were begun since then
 	starving  map[int]*plan.Fault
 	Recovered bool // an operator has given up nodes with all that they had
 	stirred   int  // requests that each client was given for them
@@ -61,7 +61,7 @@ func (w *World) Found() {
 	}
 	c.Wake(0)
 	w.operate()
-	if w.Plan.Mode == "calm" || w.Plan.Forgets() || w.Plan.Script != nil || w.Rand.Chance(1, 2) {
+	if w.Plan.Mode == "calm" || w.Plan.HasAmnesia() || w.Plan.Script != nil || w.Rand.Chance(1, 2) {
 		w.AwaitSettled()
 	} else {
 		w.Operator.Single = w.Operator.Single || k.Founders == 1
@@ -122,16 +122,16 @@ func (w *World) retire(m *Machine) {
 	}
 }
 
-// forgetCopy is called when a node has no copy of a bucket, or begins a new one. Nothing of the old one counts.
-func (m *Machine) forgetCopy(bucket int) {
+// dropReplica is called when a node has no copy of a bucket, or begins a new one. Nothing of the old one counts.
+func (m *Machine) dropReplica(bucket int) {
 	old := m.Log(bucket)
 	m.World.Model.Buckets[bucket].Nodes[m.Index] = &model.NodeLog{
 		Next: 1, Loss: old.Loss, Away: old.Away, WasAway: old.WasAway,
 	}
 	delete(m.Lost, bucket)
-	delete(m.hadHole, bucket)
-	m.IsDamaged[bucket], m.IsHalted[bucket] = false, false
-	m.backups.forget(bucket)
+	delete(m.hadCorruptRange, bucket)
+	m.CorruptBuckets[bucket], m.IsHalted[bucket] = false, false
+	m.backups.noteReplicaChange(bucket)
 	for p := range m.World.Model.Partitions {
 		if m.World.Model.BucketOf(event.PartitionID(p)) == bucket {
 			delete(m.holed, event.PartitionID(p))
@@ -170,13 +170,13 @@ func (w *World) stepOfMove(m *Machine) {
 	}
 }
 
-// starveCopy is called when a node begins a copy.
-func (w *World) starveCopy(m *Machine) {
+// starveReplica is called when a node begins a copy.
+func (w *World) starveReplica(m *Machine) {
 	if !w.Begun || w.Healed {
 		return
 	}
-	w.copies++
-	f := w.starving[w.copies]
+	w.replicas++
+	f := w.starving[w.replicas]
 	if f == nil {
 		return
 	}

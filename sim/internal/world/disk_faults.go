@@ -38,7 +38,7 @@ func (m *Machine) verdict(op vfs.Op) vfs.Verdict {
 	if b >= 0 && (op.Kind == vfs.OpWrite || cuts) && strings.HasSuffix(op.Name, ".seg") {
 		m.Log(b).Unwritten = 0
 	}
-	if !m.noteSweep(op) {
+	if !m.noteCompaction(op) {
 		return vfs.Verdict{Err: vfs.ErrNoSpace}
 	}
 	if m.DiesInWrite && !m.Booting && op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".seg") {
@@ -399,7 +399,7 @@ func (m *Machine) failuresExplainStart(bucket int) bool {
 // failuresExplainRead says whether a read that failed since the request was sent
 // explains an error.
 func (m *Machine) failuresExplainRead(req *Request) bool {
-	for i := range m.IsDamaged {
+	for i := range m.CorruptBuckets {
 		if f := m.failuresOf(i); f.ever && f.readAt >= req.CallAt && req.concerns(m.World.Model, i) {
 			return true
 		}

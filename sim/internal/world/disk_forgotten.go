@@ -11,9 +11,9 @@ import (
 	"sierradb/vfs"
 )
 
-// A replica that damage has hit at the end of its log may take that for a crash and cut it (docs/internals/format.md,
-// 8). It has then forgotten what it had confirmed to its leader, and must not help one to lead that lacks committed
-// entries.
+// A replica that corruption has hit at the end of its log may take that for a crash and cut it
+// (docs/internals/format.md, 8). It has then forgotten what it had confirmed to its leader, and must not help one to
+// lead that lacks committed entries.
 
 // keepNotes makes the unsynced notes in raft.state durable, as the kernel may at any time. It comes before each fault
 // that can erase a synced write without a trace. A power cut that took the notes as well, while the only other holder
@@ -26,10 +26,10 @@ func (m *Machine) keepNotes() {
 	}
 }
 
-// forget damages the last entries of a bucket on this node. Before, the other followers don't hear from the leader for
-// a while, so that this one is needed for each acknowledgement. Afterwards the leader is cut off: the others must not
-// elect without what it alone has.
-func (m *Machine) forget(f *plan.Fault) {
+// causeAmnesia corrupts the last entries of a bucket on this node. Before, the other followers don't hear from the
+// leader for a while, so that this one is needed for each acknowledgement. Afterwards the leader is cut off: the others
+// must not elect without what it alone has.
+func (m *Machine) causeAmnesia(f *plan.Fault) {
 	w := m.World
 	i, leader := w.ledByOther(m, int(f.Arg))
 	if i < 0 {
@@ -56,7 +56,7 @@ func (m *Machine) forget(f *plan.Fault) {
 		}
 		if log := m.Disk.Log(i); len(log) > 0 {
 			last := log[len(log)-1].Entry.Index
-			m.DamageEnd(i, last-min(last, m.Rand.Uint64n(3)), leavesZeros)
+			m.CorruptEnd(i, last-min(last, m.Rand.Uint64n(3)), leavesZeros)
 		}
 		w.Net.Isolate(leader, w.Sched.Now()+f.For-alone)
 		m.RebootIn(actor.Instant(m.Rand.Uint64n(uint64(50 * actor.Millisecond))))
@@ -83,9 +83,9 @@ func (w *World) ledByOther(m *Machine, from int) (bucket, leader int) {
 	return -1, 0
 }
 
-// DamageEnd destroys the frames of a bucket's log from an entry on, as far as they are in plain files.
-func (m *Machine) DamageEnd(bucket int, from uint64, leavesZeros bool) {
-	if m.Disk.IsCorrupt(-1) || m.SpaceShort || m.redoJournal(nil) != nil { // a redo would mend the damage
+// CorruptEnd destroys the frames of a bucket's log from an entry on, as far as they are in plain files.
+func (m *Machine) CorruptEnd(bucket int, from uint64, leavesZeros bool) {
+	if m.Disk.IsCorrupt(-1) || m.SpaceShort || m.redoJournal(nil) != nil { // a redo would repair the corruption
 		return
 	}
 	for _, f := range m.Disk.Log(bucket) {
@@ -95,8 +95,8 @@ func (m *Machine) DamageEnd(bucket int, from uint64, leavesZeros bool) {
 	}
 }
 
-// DamageState destroys a bucket's raft.state.
-func (m *Machine) DamageState(bucket int) {
+// CorruptState destroys a bucket's raft.state.
+func (m *Machine) CorruptState(bucket int) {
 	m.Spoil(inspect.StatePath(event.BucketID(bucket)), 0, segment.StateSize, false, "raft.state is damaged")
 }
 
@@ -112,5 +112,5 @@ func (m *Machine) Spoil(name string, off, size int64, leavesZeros bool, why stri
 			wrong[i] = 0
 		}
 	}
-	m.Disk.Damage(name, off, wrong, why)
+	m.Disk.Inject(name, off, wrong, why)
 }

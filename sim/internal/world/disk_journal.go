@@ -72,7 +72,7 @@ func (m *Machine) spoilJournal(r *actor.Rand) {
 		at = slots + r.Intn(used-slots)
 	}
 	bit := r.Intn(8)
-	if m.Disk.Damage(journal.Name, int64(at), []byte{data[at] ^ 1<<bit}, fmt.Sprintf("bit %d flips", bit)) {
+	if m.Disk.Inject(journal.Name, int64(at), []byte{data[at] ^ 1<<bit}, fmt.Sprintf("bit %d flips", bit)) {
 		m.World.Counters.Add("bits flipped in a journal", 1)
 	}
 }
@@ -97,7 +97,7 @@ func (m *Machine) redoJournal(backup vfs.FS) error {
 	return err
 }
 
-// changeNoter tells the books of damage what a tool writes, and injects nothing.
+// changeNoter tells the books of corruption what a tool writes, and injects nothing.
 type changeNoter struct{ m *Machine }
 
 // Before implements [vfs.Injector].

@@ -44,14 +44,14 @@ func (m *Machine) CorruptAtRest(f *plan.Fault) {
 	}
 	if f.Kind == plan.BitFlip {
 		bit := uint8(r.Intn(8))
-		if m.Disk.Damage(name, at, []byte{data[at] ^ 1<<bit}, fmt.Sprintf("bit %d flips", bit)) {
+		if m.Disk.Inject(name, at, []byte{data[at] ^ 1<<bit}, fmt.Sprintf("bit %d flips", bit)) {
 			m.World.Counters.Add("bits flipped", 1)
 		}
 		return
 	}
 	unit := int64(m.World.Knobs.Sector)
 	at = at / unit * unit
-	if m.Disk.Damage(name, at, make([]byte, min(unit, int64(len(data))-at)), "a sector is zeroed") {
+	if m.Disk.Inject(name, at, make([]byte, min(unit, int64(len(data))-at)), "a sector is zeroed") {
 		m.World.Counters.Add("sectors zeroed", 1)
 	}
 }
@@ -103,7 +103,7 @@ func (m *Machine) chooseFile(r *actor.Rand) (name string, end int) {
 
 // misread makes one read return wrong bytes. The node may answer with an error, but
 // must not believe the bytes or lose data. There is at most one in a life: the same
-// wrong bytes twice can't be told from damage.
+// wrong bytes twice can't be told from corruption.
 func (m *Machine) misread(f *plan.Fault, op vfs.Op) vfs.Verdict {
 	r := actor.NewRand(uint64(f.Arg))
 	m.noteFailure(op)
@@ -190,7 +190,7 @@ func (m *Machine) keepWrite(op vfs.Op) {
 	}
 	// A compacted copy is synced and read back by itself, so no later sync of its bucket loses a write to it.
 	if len(m.writeFaults) == 0 || op.Kind != vfs.OpWrite || op.Size == 0 ||
-		strings.HasSuffix(op.Name, damage.SweptSuffix) {
+		strings.HasSuffix(op.Name, damage.CompactedSuffix) {
 		return
 	}
 	old := make([]byte, op.Size)
@@ -240,7 +240,7 @@ func (m *Machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 	}
 	old, moved := wr.old[from-wr.off:to-wr.off], wr.new[from-wr.off:to-wr.off]
 	m.World.recorder.faultStruck(f)
-	if m.keepNotes(); !m.Disk.Damage(wr.name, from, old, "a write is lost") {
+	if m.keepNotes(); !m.Disk.Inject(wr.name, from, old, "a write is lost") {
 		return
 	}
 	if f.Kind == plan.LostWrite {
@@ -255,7 +255,7 @@ func (m *Machine) misplace(f *plan.Fault, writes []unsyncedWrite) {
 		sector = int64(r.Intn(end+1)) / unit
 	}
 	if sector >= 0 && (name != wr.name || sector != from/unit) { // not its own place
-		if m.Disk.Damage(name, sector*unit+from%unit, moved, "a write lands elsewhere") {
+		if m.Disk.Inject(name, sector*unit+from%unit, moved, "a write lands elsewhere") {
 			m.strayBytes = append(m.strayBytes, moved...)
 			m.StrayIn = append(m.StrayIn, damage.BucketOf(name))
 		}

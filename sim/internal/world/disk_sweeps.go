@@ -12,36 +12,37 @@ import (
 	"sierradb/vfs"
 )
 
-// A sweep takes a few milliseconds, which chance would rarely hit. So some faults count the operations of sweeps, and
-// each sweep makes a client erase an event of its segment.
+// A compaction takes a few milliseconds, which chance would rarely hit. So some faults count the operations of
+// compactions, and each compaction makes a client erase an event of its segment.
 
-// sweeps is what a machine has for deletions.
-type sweeps struct {
-	bySweepOp   map[int]*plan.Fault
-	sweepOps    int             // of all lives
-	renamedIn   map[string]bool // directories in which a copy has got its name, and that were not synced since
-	syncing     []string        // files that barriers in flight cover
-	RollsSlowly bool            // the sync at the end of a segment takes so long that a sweep could overtake it
-	CannotSweep bool            // there is no room for the copy of a segment
+// compactions is what a machine has for deletions.
+type compactions struct {
+	byCompactionOp map[int]*plan.Fault
+	compactionOps  int             // of all lives
+	renamedIn      map[string]bool // directories in which a copy has got its name, and that were not synced since
+	syncing        []string        // files that barriers in flight cover
+	RollsSlowly    bool            // the sync at the end of a segment takes so long that a compaction could overtake it
+	CannotCompact  bool            // there is no room for the copy of a segment
 
-	strayBytes []byte          // that the disk has written to wrong places
-	StrayIn    []int           // the buckets of those places
-	swept      []uint64        // by bucket: it was found done with the deletions up to this entry
-	refilledAt []actor.Instant // by bucket: when it last began to get entries from others that it may have swept before
+	strayBytes []byte   // that the disk has written to wrong places
+	StrayIn    []int    // the buckets of those places
+	compacted  []uint64 // by bucket: it was found done with the deletions up to this entry
+	// by bucket: when it last began to get entries from others that it may have compacted before
+	refilledAt []actor.Instant
 	reports    []report
 }
 
-// stirsMax is how many events are erased in a run because their segment is being swept.
+// stirsMax is how many events are erased in a run because their segment is being compacted.
 const stirsMax = 12
 
-// noteSweep looks at an operation, which may be one of a sweep. It returns false if that finds no room.
-func (m *Machine) noteSweep(op vfs.Op) bool {
+// noteCompaction looks at an operation, which may be one of a compaction. It returns false if that finds no room.
+func (m *Machine) noteCompaction(op vfs.Op) bool {
 	w := m.World
-	name, ofCopy := strings.CutSuffix(op.Name, damage.SweptSuffix)
-	if !ofCopy && (op.Kind != vfs.OpSyncDir || !m.renamedIn[op.Name]) {
+	name, ofReplica := strings.CutSuffix(op.Name, damage.CompactedSuffix)
+	if !ofReplica && (op.Kind != vfs.OpSyncDir || !m.renamedIn[op.Name]) {
 		return true
 	}
-	switch m.sweepOps++; op.Kind {
+	switch m.compactionOps++; op.Kind {
 	case vfs.OpTruncate:
 		w.Sched.After(0, func() { m.eraseIn(name) })
 	case vfs.OpRename:
@@ -52,16 +53,16 @@ func (m *Machine) noteSweep(op vfs.Op) bool {
 	case vfs.OpSyncDir:
 		delete(m.renamedIn, op.Name)
 	}
-	if f := m.bySweepOp[m.sweepOps]; f != nil && !w.Healed {
+	if f := m.byCompactionOp[m.compactionOps]; f != nil && !w.Healed {
 		w.Counters.Add("faults in sweeps", 1)
 		now := opKey{m.Process.Life, m.fileOps}
 		m.byOp[now] = append(m.byOp[now], f)
 	}
-	return !m.CannotSweep || op.Kind != vfs.OpWrite
+	return !m.CannotCompact || op.Kind != vfs.OpWrite
 }
 
 // noteBarrier notes which files a barrier covers, until done is called. A real sync fails if its file is closed
-// meanwhile, as one is that a sweep replaces.
+// meanwhile, as one is that a compaction replaces.
 func (m *Machine) noteBarrier(b *actor.Barrier, done func() error) func() error {
 	var names []string
 	for _, f := range b.Files {
@@ -79,7 +80,7 @@ func (m *Machine) noteBarrier(b *actor.Barrier, done func() error) func() error 
 // eraseIn lets a client erase an event of a segment, and go on for a while.
 func (m *Machine) eraseIn(file string) {
 	w := m.World
-	if w.Healed || w.Plan.Script != nil || !w.Knobs.Deletes() || w.erasedInSweeps == stirsMax {
+	if w.Healed || w.Plan.Script != nil || !w.Knobs.Deletes() || w.erasedInCompactions == stirsMax {
 		return
 	}
 	bucket := damage.BucketOf(file)
@@ -94,7 +95,7 @@ func (m *Machine) eraseIn(file string) {
 	}); len(kept) == 0 {
 		return
 	}
-	w.erasedInSweeps++
+	w.erasedInCompactions++
 	c := w.Stir(m.Rand, "EERASE", Choose(m.Rand, kept...).ID.String())
 	c.ToMake = max(c.ToMake, 10)
 }

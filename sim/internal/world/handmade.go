@@ -216,7 +216,7 @@ func (m *Handmade) Record(step uint64, r forget.Record) *model.Violation {
 	m.Index++
 	own, t := len(m.World.Model.Buckets[0].Own), r.Transaction(1)
 	t.ID = m.newID()
-	data := segment.Stamp{Stored: m.Wall}.AppendBody(nil, &t, event.Sequence(own),
+	data := segment.CommitTime{Stored: m.Wall}.AppendBody(nil, &t, event.Sequence(own),
 		[]event.Assigned{{ID: t.ID, Version: event.Version(own)}}, m.Index, m.Index-1)
 	return m.World.Model.Apply(0, &event.Applied{Index: m.Index, Term: 1, Kind: uint8(segment.Transaction), Data: data})
 }

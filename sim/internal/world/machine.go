@@ -39,26 +39,26 @@ type Machine struct {
 	PeerID             string                  // is set by the first HELLO, and stays the same as long as the disk does
 
 	usersFiles
-	sweeps
+	compactions
 
-	fileOps     int           // file operations of this life
-	syncsOfLife int           // restarts at 0 with fileOps
-	startedAt   actor.Instant // when this life began to serve
-	heardAt     actor.Instant // when this life first knew whom it may serve; 0: it does not yet
-	downSince   actor.Instant // when the last life ended; it counts only while node is nil
-	GoneUntil   actor.Instant // the node does not start before
-	HearsUntil  actor.Instant // when the last message arrives that other nodes have sent so far; never falls
-	bootID      string        // of its disk, when the node last started
-	rebootedAt  actor.Instant // when the node first started after the last power cut
-	hadHole     map[int]bool  // by bucket: some life stepped over damage
-	halfMended  map[int]bool  // by bucket: its repair was interrupted
-	wasNew      bool          // some life had a new program
-	Renews      bool          // an indexer recovers a copy anew, in this step
-	Booting     bool          // is true only inside a call that recovers or mends, never between two events
-	diedBooting bool          // some life has ended inside such a call
-	redoing     bool          // the start has not removed the journal of the last life yet
-	remote      []*remoteDisk // of the other machines, to mend damage from
-	transfers   []*remoteDisk // the same for new copies
+	fileOps         int           // file operations of this life
+	syncsOfLife     int           // restarts at 0 with fileOps
+	startedAt       actor.Instant // when this life began to serve
+	heardAt         actor.Instant // when this life first knew whom it may serve; 0: it does not yet
+	downSince       actor.Instant // when the last life ended; it counts only while node is nil
+	GoneUntil       actor.Instant // the node does not start before
+	HearsUntil      actor.Instant // when the last message arrives that other nodes have sent so far; never falls
+	bootID          string        // of its disk, when the node last started
+	rebootedAt      actor.Instant // when the node first started after the last power cut
+	hadCorruptRange map[int]bool  // by bucket: some life stepped over corruption
+	halfRepaired    map[int]bool  // by bucket: its repair was interrupted
+	wasNew          bool          // some life had a new program
+	Renews          bool          // an indexer recovers a copy anew, in this step
+	Booting         bool          // is true only inside a call that recovers or repairs, never between two events
+	diedBooting     bool          // some life has ended inside such a call
+	redoing         bool          // the start has not removed the journal of the last life yet
+	remote          []*remoteDisk // of the other machines, to repair corruption from
+	transfers       []*remoteDisk // the same for new copies
 
 	misreadPacked []int // buckets, see noteMisread
 	Stopping      bool  // is true from the beginning of an orderly stop to the next boot; no client connects
@@ -76,18 +76,18 @@ type Machine struct {
 	batchSyncs   int         // of two sectors and more
 	CutAfterBoot *plan.Fault // power is cut soon after the next start
 
-	IsHalted     []bool       // by bucket, in this life
-	HaltedStep   []uint64     // by bucket: when it halted; it counts only where IsHalted is true
-	IsDamaged    []bool       // by bucket: not served in this life
-	inspected    bool         // a checker asks the node's store: what it reads is no operation of the node
-	failures     []ioFailures // of the store's own files, then by bucket: see failuresOf
-	forwarded    map[actor.ID]forwarding
-	damagedUntil []actor.Instant // by bucket: end of the last life in which its log was corrupt
-	SpaceShort   bool            // space is limited now
-	spaceShortAt actor.Instant   // when space was last limited
-	syncEndsAt   actor.Instant   // end of the last sync of this life
-	StalledUntil actor.Instant   // end of the last stalled sync or pause
-	pauses       []pausePeriod
+	IsHalted       []bool       // by bucket, in this life
+	HaltedStep     []uint64     // by bucket: when it halted; it counts only where IsHalted is true
+	CorruptBuckets []bool       // by bucket: not served in this life
+	inspected      bool         // a checker asks the node's store: what it reads is no operation of the node
+	failures       []ioFailures // of the store's own files, then by bucket: see failuresOf
+	forwarded      map[actor.ID]forwarding
+	corruptUntil   []actor.Instant // by bucket: end of the last life in which its log was corrupt
+	SpaceShort     bool            // space is limited now
+	spaceShortAt   actor.Instant   // when space was last limited
+	syncEndsAt     actor.Instant   // end of the last sync of this life
+	StalledUntil   actor.Instant   // end of the last stalled sync or pause
+	pauses         []pausePeriod
 
 	// How many faults hold each of these states now. Faults overlap, so a state ends only when its count is 0.
 	lowSpace, noReserve, diskErrors, readErrors, syncErrors, slowDisk, misreads int
@@ -100,7 +100,7 @@ type Machine struct {
 	SyncsHang   bool // in that phase
 	LosesBulk   bool // in that phase: large messages from and to it don't arrive, or far too late
 	DiesInWrite bool // in that phase: the next write to a segment ends its process halfway
-	Neglected   bool // nobody repairs its disk when it starts with damage
+	Neglected   bool // nobody repairs its disk when it starts with corruption
 	Lingers     bool // its node does not stop when it is removed, as in a program that embeds it
 	IsSpare     bool // it has not joined yet
 	Off         bool // it does not start
@@ -122,18 +122,19 @@ const WallStart = 1_760_000_000_000
 
 func newMachine(w *World, index int) *Machine {
 	names := w.Rand.Chance(1, 2)
-	m := &Machine{World: w, Index: index, hadHole: make(map[int]bool), halfMended: make(map[int]bool),
+	m := &Machine{World: w, Index: index, hadCorruptRange: make(map[int]bool), halfRepaired: make(map[int]bool),
 		forwarded: make(map[actor.ID]forwarding),
 		Conns:     make(map[actor.ID]*Conn), subscriptionsAsked: make(map[actor.ID]int),
 		Process: w.Sched.NewProcess(WallStart), Rand: w.Rand.Fork(11), conversations: make(map[uint64]conversation),
 		byOp: make(map[opKey][]*plan.Fault), bySync: make(map[opKey][]*plan.Fault),
 		byNameSync: make(map[int]*plan.Fault), byAnySync: make(map[int]*plan.Fault), byBatchSync: make(map[int]*plan.Fault),
 		IsHalted: make([]bool, w.Knobs.Buckets), HaltedStep: make([]uint64, w.Knobs.Buckets),
-		IsDamaged: make([]bool, w.Knobs.Buckets), failures: make([]ioFailures, w.Knobs.Buckets+1),
+		CorruptBuckets: make([]bool, w.Knobs.Buckets), failures: make([]ioFailures, w.Knobs.Buckets+1),
 		Lost: make(map[int][]event.EntriesLost), holed: make(map[event.PartitionID]bool),
-		damagedUntil: make([]actor.Instant, w.Knobs.Buckets),
-		sweeps: sweeps{
-			bySweepOp: make(map[int]*plan.Fault), renamedIn: make(map[string]bool), swept: make([]uint64, w.Knobs.Buckets),
+		corruptUntil: make([]actor.Instant, w.Knobs.Buckets),
+		compactions: compactions{
+			byCompactionOp: make(map[int]*plan.Fault), renamedIn: make(map[string]bool),
+			compacted:  make([]uint64, w.Knobs.Buckets),
 			refilledAt: make([]actor.Instant, w.Knobs.Buckets),
 		}}
 	m.Disk = m.diskOf(vfs.NewMem(vfs.MemOptions{Sector: w.Knobs.Sector, SyncNames: names}))
@@ -161,7 +162,7 @@ func (m *Machine) Boot() {
 	}
 	clear(m.subscriptionsAsked)
 	clear(m.IsHalted)
-	clear(m.IsDamaged)
+	clear(m.CorruptBuckets)
 	clear(m.Lost)
 	clear(m.holed)
 	m.heardAt, m.syncing, m.syncEndsAt = 0, nil, 0
@@ -187,8 +188,8 @@ func (m *Machine) Boot() {
 		if err != nil {
 			return
 		}
-		for _, b := range n.Mending() {
-			m.mend(n, b)
+		for _, b := range n.Repairing() {
+			m.repairFromPeers(n, b)
 		}
 	})
 	m.Booting = false
@@ -251,22 +252,22 @@ func (m *Machine) options() node.Options {
 }
 
 // startRefused checks that the node had a reason not to start: a failed operation, no
-// space, or a damaged store.state. A damaged bucket is none: the others must be served.
+// space, or a corrupt store.state. A corrupt bucket is none: the others must be served.
 func (m *Machine) startRefused(err error) {
 	w := m.World
 	m.Logf("the node refuses to start: %v", err)
 	w.Counters.Add("starts refused", 1)
 	excused := m.failuresExplainStart(-1) || m.SpaceShort && errors.Is(err, vfs.ErrNoSpace)
 	// A node of a cluster gets what its journal has lost from the others.
-	damaged := m.Disk.IsCorrupt(-1) &&
-		(len(w.Machines) == 1 || w.Operator.Single || !errors.Is(err, core.ErrJournalDamaged))
-	if !excused && !(damaged && w.Excuse("start refused for damage")) {
+	corrupt := m.Disk.IsCorrupt(-1) &&
+		(len(w.Machines) == 1 || w.Operator.Single || !errors.Is(err, core.ErrJournalCorrupt))
+	if !excused && !(corrupt && w.Excuse("start refused for damage")) {
 		w.Violate(model.Violated("D8 recovery", "the node refuses to start though nothing is wrong with its disk: %v", err))
 		return
 	}
 	m.Process.End()
 	m.Disk.Kill()
-	if damaged {
+	if corrupt {
 		m.repair("refused")
 	}
 	m.RebootIn(100 * actor.Millisecond)
@@ -275,14 +276,14 @@ func (m *Machine) startRefused(err error) {
 // bootDone looks at what recovery found.
 func (m *Machine) bootDone() {
 	w := m.World
-	damaged := 0
-	for i := range m.IsDamaged {
-		damaged += m.checkRecovered(i)
+	corrupt := 0
+	for i := range m.CorruptBuckets {
+		corrupt += m.checkRecovered(i)
 	}
-	for _, b := range m.Node.Mending() {
-		m.mendLater(b)
+	for _, b := range m.Node.Repairing() {
+		m.repairLater(b)
 	}
-	if damaged > 0 && !m.Neglected {
+	if corrupt > 0 && !m.Neglected {
 		m.restartLater()
 	}
 	if f := m.CutAfterBoot; f != nil {
@@ -309,13 +310,13 @@ func (m *Machine) bootDone() {
 }
 
 // restartLater lets an operator restart a node that can't serve a bucket. Only the disk of a node alone is repaired:
-// the nodes of a cluster mend themselves, and are restarted only if a bucket could not even be opened.
+// the nodes of a cluster repair themselves, and are restarted only if a bucket could not even be opened.
 func (m *Machine) restartLater() {
 	life, alone := m.Process.Life, len(m.World.Machines) == 1
 	m.World.Sched.After(m.Downtime(), func() {
 		unopened := false
-		for i, is := range m.IsDamaged {
-			unopened = unopened || is && !m.IsMending(i)
+		for i, is := range m.CorruptBuckets {
+			unopened = unopened || is && !m.IsRepairing(i)
 		}
 		if m.Process.Life != life || !m.Process.Alive() || !alone && !unopened {
 			return
@@ -328,35 +329,35 @@ func (m *Machine) restartLater() {
 }
 
 // checkRecovered looks at what recovery made of a bucket, and counts what is wrong with it.
-func (m *Machine) checkRecovered(i int) (damaged int) {
+func (m *Machine) checkRecovered(i int) (corrupt int) {
 	w := m.World
 	_, err := m.Node.Store().Bucket(event.BucketID(i))
-	if errors.Is(err, core.ErrNoCopy) {
-		m.forgetCopy(i)
+	if errors.Is(err, core.ErrNoReplica) {
+		m.dropReplica(i)
 		return 0
 	}
-	if m.IsDamaged[i] = err != nil; err != nil {
-		damaged++
-		w.recorder.damaged(m, i, err)
+	if m.CorruptBuckets[i] = err != nil; err != nil {
+		corrupt++
+		w.recorder.corrupt(m, i, err)
 		m.Logf("bucket %d is not served: %v", i, err)
-		w.Violate(m.checkDamageReport(i, err))
+		w.Violate(m.checkCorruptionReport(i, err))
 	} else {
-		delete(m.halfMended, i)
+		delete(m.halfRepaired, i)
 	}
 	w.Violate(m.checkVote(i))
-	if w.Violate(m.checkHoles(i)); m.HasHoles(i) {
-		damaged++
+	if w.Violate(m.checkCorruptRanges(i)); m.HasCorruptRanges(i) {
+		corrupt++
 	}
 	if b := m.Served(i); b != nil && b.Frozen() == nil && len(w.Machines) == 1 {
 		w.Violate(w.Model.Recovered(i))
 	}
-	return damaged
+	return corrupt
 }
 
 // IsHurt says whether a bucket of the node is not served, or not whole.
 func (m *Machine) IsHurt() bool {
-	for i := range m.IsDamaged {
-		if m.IsDamaged[i] || m.HasHoles(i) {
+	for i := range m.CorruptBuckets {
+		if m.CorruptBuckets[i] || m.HasCorruptRanges(i) {
 			return true
 		}
 	}
@@ -371,7 +372,7 @@ func (m *Machine) Downtime() actor.Instant {
 // RebootIn boots the machine after a delay.
 func (m *Machine) RebootIn(d actor.Instant) { m.World.Sched.After(d, m.Boot) }
 
-// diskOf keeps the books of damage for new files.
+// diskOf keeps the books of corruption for new files.
 func (m *Machine) diskOf(files *vfs.Mem) *damage.Disk {
 	w, cluster := m.World, m.World.Knobs.NodeCount() > 1
 	return damage.New(files, damage.Options{Buckets: w.Knobs.Buckets, SegmentSize: w.Knobs.SegmentSize,
@@ -401,14 +402,14 @@ func (m *Machine) entryAt(bucket int, at forget.Mark) uint64 {
 	return entry
 }
 
-// repair puts an end to damage: with the operator's tool, and then with the right bytes, unless the node has written
-// there since.
+// repair puts an end to corruption: with the operator's tool, and then with the right bytes, unless the node has
+// written there since.
 func (m *Machine) repair(why string) {
 	m.repairByTool()
 	m.Disk.Repair(why)
 }
 
-// endReplaced notes that a repair had to take an older end of a log for the one that damage has wiped out. In a
+// endReplaced notes that a repair had to take an older end of a log for the one that corruption has wiped out. In a
 // cluster no entry may be lost, so nothing is excused there.
 func (m *Machine) endReplaced(bucket int, from uint64) {
 	if w := m.World; len(w.Machines) == 1 && from <= uint64(len(w.Model.Buckets[bucket].Entries)) &&
@@ -431,5 +432,5 @@ func (m *Machine) AnyFile(is func(bucket int) bool) bool {
 // IsCorrupt says whether any file has corrupted bytes.
 func (m *Machine) IsCorrupt() bool { return m.AnyFile(m.Disk.IsCorrupt) }
 
-// wasDamaged says whether any file has corrupted bytes, or had some.
-func (m *Machine) wasDamaged() bool { return m.AnyFile(m.Disk.WasCorrupt) }
+// wasCorrupt says whether any file has corrupted bytes, or had some.
+func (m *Machine) wasCorrupt() bool { return m.AnyFile(m.Disk.WasCorrupt) }

@@ -19,20 +19,20 @@ import (
 )
 
 // backups is what an operator does: takes backups to another disk while the node works and
-// faults strike, and repairs damage from them.
+// faults strike, and repairs corruption from them.
 type backups struct {
 	disk    *vfs.Mem      // of the backups; nil: there is none yet
 	least   []uint64      // by bucket: entries that the last complete backup must have
 	running *backupRun    // nil: none is being taken
 	had     []restoredLog // what the last complete backup on disk has; nil: there is none
 	partial bool          // an interrupted backup has left segments, which may have later entries
-	costly  []bool        // by bucket: damage may have cost entries, so nothing is demanded any more
+	costly  []bool        // by bucket: corruption may have cost entries, so nothing is demanded any more
 	step    actor.Instant // longest time between two steps
 }
 
 // forget is called when the node's copy of a bucket goes, or a new one begins. A backup that is being taken may lack
 // it.
-func (k *backups) forget(bucket int) {
+func (k *backups) noteReplicaChange(bucket int) {
 	if k.running != nil {
 		k.running.least[bucket], k.running.lacks[bucket] = 0, true
 	}
@@ -40,10 +40,10 @@ func (k *backups) forget(bucket int) {
 
 // backupRun is a backup that is being taken.
 type backupRun struct {
-	copy  *backup.Copy
-	least []uint64 // entries that were visible when it began
-	swept []uint64 // the node was done with the deletions up to these entries when it began
-	lacks []bool   // by bucket: the node of a cluster had not yet got back what the older backup has
+	copy      *backup.Copy
+	least     []uint64 // entries that were visible when it began
+	compacted []uint64 // the node was done with the deletions up to these entries when it began
+	lacks     []bool   // by bucket: the node of a cluster had not yet got back what the older backup has
 }
 
 // backUp begins a backup, whose steps are taken while the node goes on.
@@ -72,8 +72,8 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 	k.step = Choose(r, 0, actor.Millisecond, 100*actor.Millisecond)
 	var c *backup.Copy
 	left, err := core.ReadJournal(m.Disk, nil)
-	if err == nil && left.Damage != nil {
-		err = left.Damage // the tool goes on, and says so
+	if err == nil && left.Corruption != nil {
+		err = left.Corruption // the tool goes on, and says so
 	} else if err == nil {
 		c, err = backup.New(left.Files, k.disk, backup.Options{})
 	}
@@ -83,7 +83,7 @@ func (m *Machine) beginBackup(r *actor.Rand) *backupRun {
 		}
 		return nil
 	}
-	k.running = &backupRun{copy: c, swept: slices.Clone(m.swept)}
+	k.running = &backupRun{copy: c, compacted: slices.Clone(m.compacted)}
 	for i := range m.World.Model.Buckets {
 		least, lacks := m.Log(i).Shown(), false
 		if len(m.World.Machines) > 1 { // what it has lost before or after a sync, it gets back from the others
@@ -125,20 +125,20 @@ func (m *Machine) copySegment(run *backupRun) (more bool) {
 	m.Logf("the backup is complete: %d bytes were copied", run.copy.Bytes)
 	for i := range run.copy.Buckets {
 		b := &run.copy.Buckets[i]
-		if b.Holding != inspect.CopyWhole {
+		if b.Holding != inspect.ReplicaWhole {
 			k.least[i] = 0
 		}
-		if b.Err != nil || len(b.Damage) > 0 || b.Outdated {
-			run.swept[i] = 0 // it says that it has kept what was there
+		if b.Err != nil || len(b.Corruption) > 0 || b.Outdated {
+			run.compacted[i] = 0 // it says that it has kept what was there
 		}
 		m.World.Counters.Add("segments that a backup had", uint64(b.Kept))
-		if (b.Err != nil || len(b.Damage) > 0) && !k.costly[i] && !run.lacks[i] {
+		if (b.Err != nil || len(b.Corruption) > 0) && !k.costly[i] && !run.lacks[i] {
 			m.World.Violate(model.Violated("D6 backup", "a backup finds damage in bucket %d, but nobody damaged it: %v %v",
-				i, b.Err, b.Damage))
+				i, b.Err, b.Corruption))
 		}
 	}
 	m.World.Violate(m.checkBackup())
-	m.World.Violate(m.checkBackupSwept(run.swept))
+	m.World.Violate(m.checkBackupCompacted(run.compacted))
 	return false
 }
 
@@ -153,13 +153,14 @@ func (m *Machine) interruptBackup() {
 	m.World.Violate(m.checkBackup())
 }
 
-// noteCostly notes which buckets are damaged, or were.
+// noteCostly notes which buckets are corrupt, or were.
 func (m *Machine) noteCostly() {
 	k := &m.backups
 	if k.costly == nil {
 		k.costly = make([]bool, m.World.Knobs.Buckets)
 	}
-	// Damage to the last batch of the journal can't be told from a crash. Only a node of a cluster gets such damage.
+	// Corruption to the last batch of the journal can't be told from a crash. Only a node of a cluster gets such
+	// corruption.
 	mayLackBatch := len(m.World.Machines) > 1 && !m.Up() && m.Disk.IsJournalCorrupt()
 	for b := range k.costly {
 		k.costly[b] = k.costly[b] || mayLackBatch || m.Disk.WasCorrupt(b)
@@ -283,7 +284,7 @@ func (m *Machine) repairByTool() {
 		err = p.Apply()
 	}
 	if err != nil {
-		if !m.Disk.IsCorrupt(-1) && !errors.Is(err, event.ErrDamaged) {
+		if !m.Disk.IsCorrupt(-1) && !errors.Is(err, event.ErrCorrupt) {
 			m.World.Violate(model.Violated("D6 repair", "the disk can't be repaired: %v", err))
 		}
 		return
@@ -330,7 +331,7 @@ func (m *Machine) removeFiles(chosen func(name string) bool) {
 	}
 }
 
-// flipBits damages a few places of a backup.
+// flipBits corrupts a few places of a backup.
 func (m *Machine) flipBits(disk *vfs.Mem) {
 	for _, name := range disk.Names() {
 		if !strings.HasSuffix(name, ".seg") {
@@ -386,8 +387,8 @@ func restore(r *actor.Rand, o backup.PlanOptions, from ...*vfs.Mem) (logs []rest
 				log.entries = append(log.entries, e)
 			}
 		}
-		if err == nil && len(b.Holes()) > 0 {
-			log.err = b.Holes()[0].Damage()
+		if err == nil && len(b.CorruptRanges()) > 0 {
+			log.err = b.CorruptRanges()[0].Corruption()
 		}
 		logs = append(logs, log)
 	}

@@ -10,7 +10,7 @@ import (
 // schedule prepares a fault of the plan.
 func (m *Machine) schedule(f *plan.Fault) {
 	if f.InSweep {
-		m.bySweepOp[free(m.bySweepOp, f.Op)] = f
+		m.byCompactionOp[free(m.byCompactionOp, f.Op)] = f
 		return
 	}
 	switch f.Kind {
@@ -18,7 +18,7 @@ func (m *Machine) schedule(f *plan.Fault) {
 		m.byOp[opKey{f.Life, f.Op}] = append(m.byOp[opKey{f.Life, f.Op}], f)
 	case plan.PowerInMove, plan.IsolateInMove:
 		m.World.inMove[free(m.World.inMove, f.Op)] = f
-	case plan.StarveCopy:
+	case plan.StarveReplica:
 		m.World.starving[free(m.World.starving, f.Op)] = f
 	case plan.WrongClock, plan.Suspend: // see WatchClocks
 	case plan.KillInRoll:
@@ -155,8 +155,8 @@ func (m *Machine) injectIntoProcess(f *plan.Fault) {
 		}
 		m.CorruptAtRest(f)
 		m.RebootIn(m.Downtime())
-	case plan.Forget:
-		m.forget(f)
+	case plan.Amnesia:
+		m.causeAmnesia(f)
 	case plan.LinkCut, plan.LinkClog, plan.LinkFlap, plan.Isolate, plan.CutLeader, plan.LinkEcho, plan.Depose:
 		m.World.breakLink(f)
 	default:

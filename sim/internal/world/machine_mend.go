@@ -15,46 +15,46 @@ import (
 	"sierradb/vfs/packed"
 )
 
-// mendAgain is how long a node waits before it tries again to mend a bucket.
-const mendAgain = actor.Second
+// repairAgain is how long a node waits before it tries again to repair a bucket.
+const repairAgain = actor.Second
 
-// mend mends a bucket as a node does that has tried it for a minute. Some of the others don't answer, each time other
-// ones.
-func (m *Machine) mend(n *node.Node, b event.BucketID) (served bool) {
+// repairFromPeers repairs a bucket as a node does that has tried it for a minute. Some of the others don't answer, each
+// time other ones.
+func (m *Machine) repairFromPeers(n *node.Node, b event.BucketID) (served bool) {
 	for _, d := range m.remote {
 		d.dial(m)
 	}
-	return n.Mend(b, false)
+	return n.Repair(b, false)
 }
 
-// IsMending says whether a bucket waits for other nodes to mend it, and is not served until then.
-func (m *Machine) IsMending(bucket int) bool {
-	return m.Node != nil && slices.Contains(m.Node.Mending(), event.BucketID(bucket))
+// IsRepairing says whether a bucket waits for other nodes to repair it, and is not served until then.
+func (m *Machine) IsRepairing(bucket int) bool {
+	return m.Node != nil && slices.Contains(m.Node.Repairing(), event.BucketID(bucket))
 }
 
-// mendLater tries again to mend a bucket, while the node serves the others.
-func (m *Machine) mendLater(b event.BucketID) {
+// repairLater tries again to repair a bucket, while the node serves the others.
+func (m *Machine) repairLater(b event.BucketID) {
 	w, life := m.World, m.Process.Life
-	w.Sched.After(mendAgain, func() {
+	w.Sched.After(repairAgain, func() {
 		if m.Process.Life != life || m.Node == nil || w.Violation != nil {
 			return
 		}
 		if n := len(m.pauses); n > 0 && m.pauses[n-1].until > w.Sched.Now() { // the whole process stands still
-			m.mendLater(b)
+			m.repairLater(b)
 			return
 		}
 		served := false
 		m.Booting = true
-		m.Process.Guard(func() { served = m.mend(m.Node, b) })
+		m.Process.Guard(func() { served = m.repairFromPeers(m.Node, b) })
 		m.Booting = false
 		if m.Node == nil || w.Violation != nil {
 			return
 		}
 		if !served {
-			if !m.HasHoles(int(b)) {
-				m.checkRecovered(int(b)) // a part of the damage is mended
+			if !m.HasCorruptRanges(int(b)) {
+				m.checkRecovered(int(b)) // a part of the corruption is repaired
 			}
-			m.mendLater(b)
+			m.repairLater(b)
 			return
 		}
 		w.Counters.Add("buckets mended late", 1)
@@ -64,7 +64,7 @@ func (m *Machine) mendLater(b event.BucketID) {
 	})
 }
 
-// filesOf returns the disks of the other machines as a node reads them to mend its own.
+// filesOf returns the disks of the other machines as a node reads them to repair its own.
 func (m *Machine) filesOf() func(node int) vfs.FS {
 	m.remote = nil
 	disks := make([]vfs.FS, len(m.World.Machines))
@@ -188,17 +188,17 @@ func (f remoteFile) ReadAt(p []byte, off int64) (int, error) {
 // Evict implements [vfs.File]. The cache of the other machine is its own business.
 func (f remoteFile) Evict() error { return nil }
 
-// reopened is called when the node recovers a bucket once more, maybe since it has mended its files.
+// reopened is called when the node recovers a bucket once more, maybe since it has repaired its files.
 func (m *Machine) reopened(bucket int, changed bool) {
 	if m.Renews = !m.Booting; m.Renews {
 		m.Booting = true // until the step of the indexer ends
 		m.Disk.Review()
-		m.forgetCopy(bucket)
-		m.Disk.NoteMended(bucket)
+		m.dropReplica(bucket)
+		m.Disk.NoteRepaired(bucket)
 	} else if changed {
 		m.World.Counters.Add("buckets mended from other nodes", 1)
 		m.dropReplaced()
-		m.Disk.NoteMended(bucket)
+		m.Disk.NoteRepaired(bucket)
 	}
 	delete(m.Lost, bucket)
 	log := m.Log(bucket)
@@ -213,7 +213,7 @@ func (m *Machine) renewed(bucket int) {
 
 // ReplicaAt returns the replica with an id, nil if there is none, or not yet.
 func ReplicaAt(p *sched.Process, id actor.ID) *replica.Replica {
-	if h, ok := p.Actor(id).(*home.Home); ok {
+	if h, ok := p.Actor(id).(*home.Gateway); ok {
 		return h.Replica()
 	}
 	return nil

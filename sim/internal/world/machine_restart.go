@@ -23,9 +23,9 @@ func (m *Machine) endProcess() {
 	}
 	m.Process.End()
 	m.downSince = m.World.Sched.Now()
-	for b := range m.damagedUntil {
+	for b := range m.corruptUntil {
 		if m.Disk.LogIsCorrupt(b) {
-			m.damagedUntil[b] = m.downSince
+			m.corruptUntil[b] = m.downSince
 		}
 	}
 	m.dropConns() // what still arrives is judged by the node that said it
@@ -84,8 +84,8 @@ func (m *Machine) bucketHalted(bucket int, reason string) {
 	m.IsHalted[bucket], m.HaltedStep[bucket] = true, m.World.Model.Step
 	m.World.Checked("D8 halts")
 	notRaised := m.failuresOf(-1).changes && strings.Contains(reason, "store.state") // to format 3
-	if !m.failuresOf(bucket).changes && !notRaised && !(len(m.World.Machines) > 1 && m.HasHoles(bucket)) {
-		// With a hole, no segment may begin.
+	if !m.failuresOf(bucket).changes && !notRaised && !(len(m.World.Machines) > 1 && m.HasCorruptRanges(bucket)) {
+		// With a corrupt range, no segment may begin.
 		m.World.Violate(model.Violated("D8 halts", "bucket %d halts though no change and no sync of its files failed",
 			bucket))
 	}
@@ -138,7 +138,7 @@ func (m *Machine) Stop() {
 }
 
 // checkStopped checks a replica that was just told to stop. Unless its disk is busy, full or has failed, raft.state
-// says durably that all it has applied is committed, so that the next start takes no damage there for a torn write.
+// says durably that all it has applied is committed, so that the next start takes no corruption there for a torn write.
 func (m *Machine) checkStopped(bucket int, r *replica.Replica) *model.Violation {
 	b := m.Served(bucket)
 	if r == nil || r.Halted() || r.Syncs() || b.HardState().Commit == 0 || m.SpaceShort {
@@ -195,7 +195,7 @@ func (w *World) AwaitStart() bool {
 	if w.Checked("D8 liveness"); !allUp() {
 		w.Violate(model.Violated("D8 liveness", "the node does not start within %s", model.Seconds(ServeMax)))
 	}
-	w.awaitMended()
+	w.awaitRepaired()
 	w.AwaitLeaders()
 	if m := w.Machines[0]; len(w.Machines) == 1 && m.IsHurt() && !w.Over() {
 		if w.BeyondRepair, m.Neglected = true, true; !w.Excuse("damage beyond repair") {

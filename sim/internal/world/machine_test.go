@@ -13,7 +13,7 @@ import (
 )
 
 // TestMachine_LastWords: what a process has sent may arrive as it ends. A checker that asks the machine why an answer
-// is as it is, as for a bucket that waits to be mended, must still find the node that gave it.
+// is as it is, as for a bucket that waits to be repaired, must still find the node that gave it.
 func TestMachine_LastWords(t *testing.T) {
 	p := testPlan(1)
 	p.Faults = nil
@@ -120,7 +120,7 @@ func TestFailures(t *testing.T) {
 		for _, op := range ops {
 			b.noteFailure(op)
 		}
-		WantBroken(t, b.checkDamageReport(bucket, errors.New("x")), start)
+		WantBroken(t, b.checkCorruptionReport(bucket, errors.New("x")), start)
 		b.IsHalted, b.HaltedStep = make([]bool, 2), make([]uint64, 2)
 		b.bucketHalted(bucket, "")
 		WantBroken(t, m.World.Violation, halt)

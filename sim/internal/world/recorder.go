@@ -260,10 +260,10 @@ func (r *recorder) state(p *sched.Process, bucket int, state, text string) {
 	}
 }
 
-// damaged notes that a start found a bucket that can't be served.
-func (r *recorder) damaged(m *Machine, bucket int, err error) {
+// corrupt notes that a start found a bucket that can't be served.
+func (r *recorder) corrupt(m *Machine, bucket int, err error) {
 	if r != nil {
-		r.state(m.Process, bucket, timeline.Damaged, "is not served: "+err.Error())
+		r.state(m.Process, bucket, timeline.Corrupt, "is not served: "+err.Error())
 	}
 }
 
@@ -403,7 +403,7 @@ func (r *recorder) finish() {
 				s.Tags = append(s.Tags, entryTag(bucket, ap.Index))
 				s.Detail("in the log", "bucket %d entry %d, from sequence %d of partition %d",
 					bucket, ap.Index, ap.Landed[0].Sequence, ap.Partition)
-			case ap.LostToDamage:
+			case ap.LostToCorruption:
 				s.Detail("in the log", "it was there and was lost to damage that may cost it")
 			default:
 				s.Detail("in the log", "not when the run ended")

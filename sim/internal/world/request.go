@@ -63,7 +63,7 @@ type Request struct {
 	Blocks   bool          // of EREAD and EPREAD: it waits for events
 	BlockFor actor.Instant // at most so long; 0: without a limit
 
-	EndsAtHole bool // its page has has_more only because later events might have been lost
+	EndsAtCorruptRange bool // its page has has_more only because later events might have been lost
 }
 
 // concerns says whether the request touches a bucket. A read by event id touches all.

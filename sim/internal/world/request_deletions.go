@@ -72,7 +72,7 @@ func (w *World) ageStreams() {
 		streams[0] = "aged-10"
 	}
 	const every = 250 * actor.Millisecond
-	for i := range int(plan.SweepPhase / every) {
+	for i := range int(plan.CompactionPhase / every) {
 		w.Sched.At(w.began+actor.Instant(i)*every, func() {
 			stream := Choose(r, streams...)
 			switch {

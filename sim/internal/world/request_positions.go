@@ -78,7 +78,7 @@ func (p LogPlace) Rest(records []*model.Record) []*model.Record {
 	return nil
 }
 
-// MustFail says whether a position has to be refused. Nobody can tell histories apart by a log that is damaged there,
+// MustFail says whether a position has to be refused. Nobody can tell histories apart by a log that is corrupt there,
 // or is misread there again and again.
 func (p *Pulled) MustFail(req *Request) bool {
 	if p == nil || !p.Forked {
@@ -86,7 +86,7 @@ func (p *Pulled) MustFail(req *Request) bool {
 	}
 	m := req.Conn.Machine
 	return req.Code() != "" || !m.failuresExplainRead(req) &&
-		!(m.wasDamaged() && m.World.Excuse("position in a damaged log"))
+		!(m.wasCorrupt() && m.World.Excuse("position in a damaged log"))
 }
 
 // HandedOut are the positions that the store has returned.
@@ -112,8 +112,8 @@ func (h *HandedOut) Note(text string, at *PullPosition) {
 // Best returns the most that is known of a position. A reader from LATEST may get one whose places others know better.
 func (h *HandedOut) Best(text string) *PullPosition { return cmp.Or(h.exact[text], h.Known[text]) }
 
-// haveMoved says whether the words of a request have a position that means something else now, because damage has taken
-// events from the model.
+// haveMoved says whether the words of a request have a position that means something else now, because corruption has
+// taken events from the model.
 func (h *HandedOut) haveMoved(m *model.Model, args [][]byte) bool {
 	return m.LostAny() && slices.ContainsFunc(args, func(word []byte) bool { return h.Known[string(word)] != nil })
 }

@@ -40,7 +40,7 @@ type World struct {
 	hasTags     bool           // an event with tags has landed
 	hasFormat6  bool           // some log has begun format 6
 	UpgradedAt  uint64         // the step from which on all buckets have format 6 by ECLUSTER UPGRADE; 0: not known
-	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or sweeps
+	rivalsUntil actor.Instant  // until then the plan has rivalries of clients, moves or compacts
 	SlowUntil   actor.Instant  // all links are slow before, unless they are healed
 	founding    *core.Founding // nil: the node is alone
 	alone       bool           // the first node is, though there will be others
@@ -58,7 +58,7 @@ type World struct {
 	unchecked     map[string]bool // properties that are switched off
 	ReadBackFrom  uint64          // the step at which the last read-back began; 0: none has
 	Strict        bool            // the run is within the fault model, and may lose nothing: see plan.Plan.Strict
-	BeyondRepair  bool            // damage to the only copy of a bucket stays
+	BeyondRepair  bool            // corruption to the only copy of a bucket stays
 	Stack         []byte
 	recorder      *recorder    // nil: no timeline is wanted
 	History       []*Request   // all requests, in order
@@ -73,8 +73,8 @@ type World struct {
 	lines         []*Line
 	dialled       map[session]bool
 
-	ChainLeft      int // appends of the chain that are not sent yet
-	erasedInSweeps int // events, because their segment was being swept
+	ChainLeft           int // appends of the chain that are not sent yet
+	erasedInCompactions int // events, because their segment was being compacted
 }
 
 // Options connect a run with its process. Package sim explains them in its Options.
@@ -113,7 +113,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 	w.Model = model.New(k.NodeCount(), k.Buckets, k.Partitions)
 	w.Model.Limit = model.NewDeletionLimit(k.DeletionMemory)
 	w.Model.Checked, w.Model.Excuse, w.Model.Now = w.Checked, w.Excuse, w.Sched.Now
-	w.Model.WasDamaged = func() bool { return slices.ContainsFunc(w.Machines, (*Machine).wasDamaged) }
+	w.Model.WasCorrupt = func() bool { return slices.ContainsFunc(w.Machines, (*Machine).wasCorrupt) }
 	w.Model.ClockShowed = func(millis int64, since actor.Instant) bool {
 		return slices.ContainsFunc(w.Machines, func(m *Machine) bool {
 			return m.Clock.MayHaveShown(millis, since, w.Sched.Now())
@@ -125,7 +125,7 @@ func New(p *plan.Plan, traffic *Traffic, o Options) *World {
 		}
 		return millis
 	}
-	w.Model.TrueStamp, w.Model.TrueAge = w.checkTrueStamp, w.checkTrueAge
+	w.Model.TrueCommitTime, w.Model.TrueAge = w.checkTrueCommitTime, w.checkTrueAge
 	w.Model.Admits = func(ap *model.Append) *model.Violation { return cmp.Or(w.checkCondition(ap), w.checkTagsGate(ap)) }
 	w.connectMachines()
 	w.Model.Ordered = w.isOrdered()
@@ -150,14 +150,14 @@ func (w *World) Start() {
 	for i := range w.Plan.Faults {
 		f := &w.Plan.Faults[i]
 		w.Machines[f.Node].schedule(f)
-		if f.Kind == plan.Rivalry || f.Kind == plan.Depose || f.Kind == plan.Forget && f.For >= plan.LongAbsence {
+		if f.Kind == plan.Rivalry || f.Kind == plan.Depose || f.Kind == plan.Amnesia && f.For >= plan.LongAbsence {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+f.For)
 		} else if f.Kind == plan.Join || f.Kind == plan.Drain || f.Kind == plan.Factor || f.Kind == plan.Lose {
 			w.rivalsUntil = max(w.rivalsUntil, w.began+f.At+max(f.For, w.Knobs.RepairAfter)+5*actor.Second)
 		}
 	}
 	if w.Knobs.Deletes() {
-		w.rivalsUntil = max(w.rivalsUntil, w.began+plan.SweepPhase)
+		w.rivalsUntil = max(w.rivalsUntil, w.began+plan.CompactionPhase)
 		w.ageStreams()
 	}
 	for i := range w.Plan.Script {
@@ -198,7 +198,7 @@ func (w *World) Work(othersDone func() bool) {
 // absentUntil is when the last long absence of a node ends.
 func (w *World) absentUntil() (end actor.Instant) {
 	for _, f := range w.Plan.Faults {
-		if f.Kind == plan.Forget {
+		if f.Kind == plan.Amnesia {
 			end = max(end, w.began+f.At+f.For)
 		}
 	}
@@ -306,7 +306,7 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if m := w.machineOf(p); m.Renews {
 		m.renewed(int(id.N))
 	}
-	if h, ok := p.Actor(id).(*home.Home); ok {
+	if h, ok := p.Actor(id).(*home.Gateway); ok {
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
 		if w.machineOf(p).noteSide(int(id.N), h); ev.Kind == actor.Stop {
@@ -429,7 +429,7 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		w.Violate(model.Violated("D7 no panic", "%s", f))
 	case *journal.Begun:
 		w.Violate(w.checkJournalGate(m.Index))
-	case *event.Mended:
+	case *event.Repaired:
 		m.Logf("bucket %d: %s", f.Bucket, f.What)
 		m.refill(int(f.Bucket))
 	case *event.Reopened:
@@ -463,18 +463,18 @@ func (w *World) Observe(p *sched.Process, fact any) {
 		}
 	case *event.Forced:
 		w.Violate(w.forced(m, f))
-	case *event.CopyMade:
+	case *event.ReplicaMade:
 		m.Logf("it begins a copy of bucket %d", f.Bucket)
 		w.Counters.Add("copies made", 1)
-		m.forgetCopy(int(f.Bucket))
+		m.dropReplica(int(f.Bucket))
 		m.refill(int(f.Bucket))
 		w.stepOfMove(m)
-		w.starveCopy(m)
-	case *event.CopyDropped:
+		w.starveReplica(m)
+	case *event.ReplicaDropped:
 		m.Logf("it has deleted its copy of bucket %d: %v", f.Bucket, f.Err)
 		w.Counters.Add("copies deleted", 1)
 		w.Violate(w.checkDropped(m, int(f.Bucket)))
-		m.forgetCopy(int(f.Bucket))
+		m.dropReplica(int(f.Bucket))
 		w.stepOfMove(m)
 	case *event.Halted:
 		m.Logf("bucket %d halts: %s", int(f.Bucket), f.Reason)

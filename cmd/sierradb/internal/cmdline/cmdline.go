@@ -15,7 +15,7 @@ const (
 	ExitError = 1 // invalid configuration, or an error at startup or shutdown
 	ExitUsage = 2 // invalid command line
 
-	ExitDamage = 3 // a tool found damaged data
+	ExitCorruption = 3 // a tool found corrupt data
 )
 
 // Columns is the width of the help.

@@ -45,25 +45,25 @@ type backupCall struct{ dirCall }
 
 // copied is the result of backup and restore as JSON.
 type copied struct {
-	Buckets []copiedBucket `json:"buckets"`
-	Bytes   int64          `json:"bytes"`
-	Damage  []copiedDamage `json:"damage"`
-	Sources []restoredLog  `json:"sources,omitempty"`
+	Buckets    []copiedBucket     `json:"buckets"`
+	Bytes      int64              `json:"bytes"`
+	Corruption []copiedCorruption `json:"damage"`
+	Sources    []restoredLog      `json:"sources,omitempty"`
 
 	// What a restore to another number of buckets has left out.
 	LeftRules  []string `json:"rules_left_out,omitempty"`
 	LeftGroups bool     `json:"groups_left_out,omitempty"`
 }
 
-type copiedDamage struct {
-	jsonDamage
+type copiedCorruption struct {
+	jsonCorruption
 	Right     bool `json:"right_in_copy"`
 	OlderKept bool `json:"older_segment_kept,omitempty"`
 }
 
 type copiedBucket struct {
 	Bucket   event.BucketID `json:"bucket_id"`
-	Copy     string         `json:"copy"`
+	Replica  string         `json:"copy"`
 	Outdated bool           `json:"outdated,omitempty"`
 	Entries  uint64         `json:"entries"`
 	Copied   int            `json:"segments_copied"`
@@ -113,7 +113,7 @@ func leftOut(buckets []backup.Bucket, to string) (notes []string) {
 	var has holdings
 	for i := range buckets {
 		b := &buckets[i]
-		if has = append(has, b.Holding); b.Outdated && b.Holding == inspect.CopyAbsent {
+		if has = append(has, b.Holding); b.Outdated && b.Holding == inspect.ReplicaAbsent {
 			notes = append(notes, fmt.Sprintf("%s is an outdated replica: delete it once the backup of "+
 				"another node has bucket %d", filepath.Join(to, core.BucketDir(b.ID)), b.ID))
 		}
@@ -149,36 +149,36 @@ func (c *toolCall) makeTarget(to, from string) (vfs.FS, error) {
 
 // report adds the buckets to the result and prints it. The notes are for people.
 func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []string, to string) (int, error) {
-	result.Damage = []copiedDamage{}
+	result.Corruption = []copiedCorruption{}
 	var lines, failed []string
 	var entries uint64
-	copies, kept := 0, 0
+	replicas, kept := 0, 0
 	for i := range buckets {
 		k := &buckets[i]
-		one := copiedBucket{Bucket: k.ID, Copy: k.Holding.String(), Outdated: k.Outdated, Entries: k.Entries,
+		one := copiedBucket{Bucket: k.ID, Replica: k.Holding.String(), Outdated: k.Outdated, Entries: k.Entries,
 			Copied: k.Copied, Kept: k.Kept}
 		if k.Err != nil {
 			one.Error = k.Err.Error()
 			failed = append(failed, fmt.Sprintf("bucket %d was not copied: %s", k.ID, one.Error))
 		}
-		for _, d := range k.Damage {
-			result.Damage = append(result.Damage,
-				copiedDamage{damageAsJSON([]inspect.Damage{d.Damage})[0], d.Right, d.OlderKept})
-			line := describeDamage(&d.Damage)
+		for _, d := range k.Corruption {
+			result.Corruption = append(result.Corruption,
+				copiedCorruption{corruptionAsJSON([]inspect.Corruption{d.Corruption})[0], d.Right, d.OlderKept})
+			line := describeCorruption(&d.Corruption)
 			if d.Right {
 				line += "; the copy is intact"
 			} else if d.OlderKept {
 				line += "; the backup keeps its older copy of this segment, which has these entries, and lacks newer events"
-			} else if k.Holding != inspect.CopyLost {
+			} else if k.Holding != inspect.ReplicaLost {
 				line += "; copied unchanged"
 			}
 			lines = append(lines, line)
 		}
-		entries, copies, kept = entries+k.Entries, copies+k.Copied, kept+k.Kept
+		entries, replicas, kept = entries+k.Entries, replicas+k.Copied, kept+k.Kept
 		result.Buckets = append(result.Buckets, one)
 	}
 	lines = append(lines, failed...)
-	code := damageUnless(len(lines) == 0)
+	code := corruptionUnless(len(lines) == 0)
 	if c.json {
 		return code, c.printJSON(result)
 	}
@@ -186,7 +186,7 @@ func (result *copied) report(c *toolCall, buckets []backup.Bucket, notes []strin
 		c.printf("%s", line)
 	}
 	c.printf("%s: %s in %s copied (%s), %s kept", to, cmdline.Plural(entries, "entry", "entries"),
-		cmdline.Plural(copies, "segment"), bytesText(result.Bytes), cmdline.Plural(kept, "segment"))
+		cmdline.Plural(replicas, "segment"), bytesText(result.Bytes), cmdline.Plural(kept, "segment"))
 	return code, nil
 }
 

@@ -62,7 +62,7 @@ func (c *dumpCall) run() (int, error) {
 	if name == core.MapName {
 		return c.dumpMap(dir)
 	}
-	// The directory above is needed for raft.state, and for segments with a damaged header.
+	// The directory above is needed for raft.state, and for segments with a corrupt header.
 	store, id, storeErr := c.openStore(filepath.Join(dir, "..", ".."))
 	number, err := strconv.ParseUint(filepath.Base(dir), 10, 16)
 	if storeErr == nil && err != nil {
@@ -71,12 +71,12 @@ func (c *dumpCall) run() (int, error) {
 	b := event.BucketID(number)
 	isIndex := strings.HasSuffix(name, index.Ext)
 	switch {
-	case storeErr != nil && (isIndex || name == bucket.StateName || name == core.CopyName):
+	case storeErr != nil && (isIndex || name == bucket.StateName || name == core.ReplicaInfoName):
 		return 0, fmt.Errorf("%s can only be read inside its database: %w", name, storeErr)
 	case storeErr == nil && isElsewhere(store, id, b, name):
 		return 0, fmt.Errorf("this node has no replica of bucket %d", b)
-	case name == core.CopyName:
-		return c.dumpCopy(store, id, b)
+	case name == core.ReplicaInfoName:
+		return c.dumpReplica(store, id, b)
 	case name == bucket.StateName:
 		st, err := inspect.ReadState(store, id, b)
 		if err != nil {
@@ -102,12 +102,12 @@ func (c *dumpCall) run() (int, error) {
 		files, path = store, core.BucketDir(b)+"/"+name
 	}
 	err = inspect.ReadSegment(files, path, segmentNumber, segment.Seed(id.Salt, b, segmentNumber),
-		d.header, d.frame, d.damage)
+		d.header, d.frame, d.corruption)
 	if err = errors.Join(err, d.w.Flush()); err != nil {
 		return 0, err
 	}
-	if d.damaged {
-		return cmdline.ExitDamage, nil
+	if d.isCorrupt {
+		return cmdline.ExitCorruption, nil
 	}
 	return cmdline.ExitOK, nil
 }
@@ -133,11 +133,11 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 			Stamped     bool                `json:"stamped,omitempty"`
 			Format      segment.StoreFormat `json:"log_format,omitempty"`
 		}{id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete, id.Index(), members, id.Formed(),
-			id.Placed, id.Stamped(), id.Format})
+			id.Placed, id.HasCommitTimes(), id.Format})
 	}
 	c.printf("cluster %s\nnode %s\nbuckets %d\npartitions %d\nsegment size %d\ncomplete %t",
 		id.Cluster, id.Node, id.Buckets, id.Partitions, id.SegmentSize, id.Complete)
-	if id.Stamped() {
+	if id.HasCommitTimes() {
 		c.printf("format %d", id.Format)
 	}
 	if id.HasPeers() {
@@ -147,7 +147,7 @@ func (c *toolCall) dumpIdentity(id core.Identity) error {
 }
 
 func (c *toolCall) dumpState(st inspect.State) (int, error) {
-	code := damageUnless(st.Valid)
+	code := corruptionUnless(st.Valid)
 	if c.json {
 		return code, c.printJSON(struct {
 			Valid  bool   `json:"valid"`
@@ -167,27 +167,27 @@ func (c *toolCall) dumpState(st inspect.State) (int, error) {
 // dumper prints the frames of a segment.
 type dumper struct {
 	*toolCall
-	w       *bufio.Writer
-	damaged bool
+	w         *bufio.Writer
+	isCorrupt bool
 	// partitions is the count of the store. If it is 0, nobody knows which one is the bucket's own.
 	partitions int
 }
 
-// dumped is a line of JSON: a frame or a damaged place.
+// dumped is a line of JSON: a frame or a corrupt place.
 type dumped struct {
-	Offset int64             `json:"offset"`
-	Damage string            `json:"damage,omitempty"`
-	Entry  uint64            `json:"entry,omitempty"`
-	Term   uint64            `json:"term,omitempty"`
-	Kind   string            `json:"kind,omitempty"`
-	Size   int64             `json:"size,omitempty"`
-	CRC    string            `json:"crc,omitempty"`
-	Commit uint64            `json:"commit_index,omitempty"`
-	Events []json.RawMessage `json:"events,omitempty"`
-	Stored int64             `json:"stored,omitempty"`
-	Tick   int64             `json:"tick,omitempty,string"` // too large for the numbers of JavaScript
-	Shells []dumpedShell     `json:"shells,omitempty"`
-	Own    []dumpedOwn       `json:"own,omitempty"`
+	Offset     int64             `json:"offset"`
+	Corruption string            `json:"damage,omitempty"`
+	Entry      uint64            `json:"entry,omitempty"`
+	Term       uint64            `json:"term,omitempty"`
+	Kind       string            `json:"kind,omitempty"`
+	Size       int64             `json:"size,omitempty"`
+	CRC        string            `json:"crc,omitempty"`
+	Commit     uint64            `json:"commit_index,omitempty"`
+	Events     []json.RawMessage `json:"events,omitempty"`
+	Stored     int64             `json:"stored,omitempty"`
+	Tick       int64             `json:"tick,omitempty,string"` // too large for the numbers of JavaScript
+	Tombstones []dumpedTombstone `json:"shells,omitempty"`
+	Own        []dumpedOwn       `json:"own,omitempty"`
 }
 
 func (d *dumper) header(h *segment.Header) error {
@@ -205,10 +205,10 @@ func (d *dumper) header(h *segment.Header) error {
 	return nil
 }
 
-func (d *dumper) damage(e *event.DamageError) error {
-	d.damaged = true
+func (d *dumper) corruption(e *event.CorruptionError) error {
+	d.isCorrupt = true
 	if d.json {
-		return d.line(dumped{Offset: e.Offset, Damage: e.Reason})
+		return d.line(dumped{Offset: e.Offset, Corruption: e.Reason})
 	}
 	_, err := fmt.Fprintf(d.w, "offset %d  damaged: %s\n", e.Offset, e.Reason)
 	return err
@@ -228,7 +228,7 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 	if f.Entry.Kind == segment.Transaction {
 		b, err := segment.DecodeBody(f.Entry.Index, f.Entry.Data)
 		if err != nil {
-			return d.damage(&event.DamageError{Offset: off, Reason: err.Error()})
+			return d.corruption(&event.CorruptionError{Offset: off, Reason: err.Error()})
 		}
 		line.Commit, line.Stored, line.Tick = b.Commit, b.Stored, b.Tick
 		var ev event.Event
@@ -237,7 +237,7 @@ func (d *dumper) frame(off int64, f *segment.Frame) error {
 			case d.isOwn(ev.Partition):
 				line.Own = append(line.Own, ownOf(&ev))
 			case ev.Fate != event.Kept:
-				line.Shells = append(line.Shells, shellOf(&ev))
+				line.Tombstones = append(line.Tombstones, tombstoneOf(&ev))
 			default:
 				events = append(events, clientEvent(&ev))
 			}

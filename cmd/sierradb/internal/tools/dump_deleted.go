@@ -12,8 +12,8 @@ import (
 	"sierradb/core/forget"
 )
 
-// dumpedShell is what a sweep has left of an event.
-type dumpedShell struct {
+// dumpedTombstone is what a compaction has left of an event.
+type dumpedTombstone struct {
 	Fate      string            `json:"fate"`
 	ID        uuid.UUID         `json:"event_id"`
 	Stream    string            `json:"stream_id"`
@@ -35,8 +35,8 @@ func (d *dumper) isOwn(p event.PartitionID) bool {
 	return d.partitions > 0 && event.IsOwn(p, d.partitions)
 }
 
-func shellOf(ev *event.Event) dumpedShell {
-	return dumpedShell{fateNames[ev.Fate], ev.ID, ev.Stream, ev.Version, ev.Partition, ev.Sequence}
+func tombstoneOf(ev *event.Event) dumpedTombstone {
+	return dumpedTombstone{fateNames[ev.Fate], ev.ID, ev.Stream, ev.Version, ev.Partition, ev.Sequence}
 }
 
 func ownOf(ev *event.Event) dumpedOwn {
@@ -78,11 +78,11 @@ func (d *dumper) printDeletions(line *dumped) {
 	for _, own := range line.Own {
 		fmt.Fprintf(d.w, "  own  %s #%d  %s\n", appendPrintable(nil, []byte(own.Stream)), own.Version, own.Says)
 	}
-	for _, s := range line.Shells {
+	for _, s := range line.Tombstones {
 		fmt.Fprintf(d.w, "  %s  %s #%d  id %s  [%d:%d]\n",
 			s.Fate, appendPrintable(nil, []byte(s.Stream)), s.Version, s.ID, s.Partition, s.Sequence)
 	}
 }
 
-// timeText writes a stamp.
+// timeText writes a commit time.
 func timeText(millis int64) string { return time.UnixMilli(millis).UTC().Format(timeLayout) }

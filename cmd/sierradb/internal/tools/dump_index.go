@@ -39,9 +39,9 @@ func (c *toolCall) dumpIndex(o index.Options, name string) (int, error) {
 		line = c.encodeRecord
 	}
 	s, err := index.ReadFile(o, name, func(r *index.Record) error { return line(w, r) })
-	if err = errors.Join(err, w.Flush()); errors.Is(err, event.ErrDamaged) {
+	if err = errors.Join(err, w.Flush()); errors.Is(err, event.ErrCorrupt) {
 		c.printf("%v", err)
-		return cmdline.ExitDamage, nil
+		return cmdline.ExitCorruption, nil
 	} else if err != nil {
 		return 0, err
 	}

@@ -46,7 +46,7 @@ func (c *toolCall) dumpMap(dir string) (int, error) {
 	for _, b := range m.Buckets {
 		d.Buckets = append(d.Buckets, dumpedHomes{Homes: b.Homes, Move: describeMove(b.Move)})
 	}
-	code := damageUnless(d.Valid)
+	code := corruptionUnless(d.Valid)
 	switch {
 	case c.json:
 		return code, c.printJSON(d)
@@ -77,22 +77,22 @@ func describeMove(m placement.Move) string {
 	return fmt.Sprintf("a replica moves from node %d to node %d (%s)", m.From, m.To, m.Why)
 }
 
-// dumpCopy prints what a node has noted of its copy of a bucket.
-func (c *toolCall) dumpCopy(fs vfs.FS, id core.Identity, b event.BucketID) (int, error) {
+// dumpReplica prints what a node has noted of its copy of a bucket.
+func (c *toolCall) dumpReplica(fs vfs.FS, id core.Identity, b event.BucketID) (int, error) {
 	if !id.Placed {
-		return 0, errWhole(core.CopyName)
+		return 0, errWhole(core.ReplicaInfoName)
 	}
-	noted, err := core.ReadCopy(fs, id, b)
+	noted, err := core.ReadReplicaInfo(fs, id, b)
 	if err != nil {
 		return 0, err
 	}
-	damaged, err := core.IsCopyDamaged(fs, id, b)
+	corrupt, err := core.IsReplicaInfoCorrupt(fs, id, b)
 	if err != nil {
 		return 0, err
 	}
-	valid, code := noted.ID != 0, damageUnless(!damaged)
+	valid, code := noted.ID != 0, corruptionUnless(!corrupt)
 	switch {
-	case !valid && !damaged:
+	case !valid && !corrupt:
 		return 0, fmt.Errorf("%s does not exist", c.args[0])
 	case c.json:
 		return code, c.printJSON(struct {
@@ -104,7 +104,7 @@ func (c *toolCall) dumpCopy(fs vfs.FS, id core.Identity, b event.BucketID) (int,
 	case !valid:
 		c.printf("no record is valid")
 		return code, nil
-	case damaged:
+	case corrupt:
 		c.printf("one of two records is damaged")
 	}
 	c.printf("Raft id %d\nfilling %t\nshared %t", noted.ID, noted.Filling, noted.Shared)
@@ -115,7 +115,7 @@ func (c *toolCall) dumpCopy(fs vfs.FS, id core.Identity, b event.BucketID) (int,
 func isElsewhere(fs vfs.FS, id core.Identity, b event.BucketID, name string) bool {
 	names, _ := fs.List(core.BucketDir(b))
 	look, err := inspect.LookAt(fs, id, b)
-	return err == nil && look.Holding == inspect.CopyAbsent && !slices.Contains(names, name)
+	return err == nil && look.Holding == inspect.ReplicaAbsent && !slices.Contains(names, name)
 }
 
 func errWhole(file string) error {

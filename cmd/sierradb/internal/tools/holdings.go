@@ -24,18 +24,18 @@ func (hs holdings) buckets(h inspect.Holding) []int {
 
 // count says how many buckets were read: "8 buckets", or "3 of 8 buckets".
 func (hs holdings) count() string {
-	if without := len(hs.buckets(inspect.CopyAbsent)) + len(hs.buckets(inspect.CopyLost)); without > 0 {
+	if without := len(hs.buckets(inspect.ReplicaAbsent)) + len(hs.buckets(inspect.ReplicaLost)); without > 0 {
 		return fmt.Sprintf("%d of %s", len(hs)-without, cmdline.Plural(len(hs), "bucket"))
 	}
 	return cmdline.Plural(len(hs), "bucket")
 }
 
-// lines name the buckets that the node has no whole copy of. A lost one is damage, and is named as that.
+// lines name the buckets that the node has no whole copy of. A lost one is corruption, and is named as that.
 func (hs holdings) lines() (lines []string) {
 	for h, format := range [...]string{
-		inspect.CopyAbsent:   "this node has no replica of bucket %s",
-		inspect.CopyFilling:  "the replica of bucket %s is still catching up",
-		inspect.CopyOutdated: "the replica of bucket %s is from an earlier backup: the node has had none since",
+		inspect.ReplicaAbsent:   "this node has no replica of bucket %s",
+		inspect.ReplicaFilling:  "the replica of bucket %s is still catching up",
+		inspect.ReplicaOutdated: "the replica of bucket %s is from an earlier backup: the node has had none since",
 	} {
 		if list := hs.buckets(inspect.Holding(h)); format != "" && len(list) > 0 {
 			lines = append(lines, fmt.Sprintf(format, numbersText(list)))

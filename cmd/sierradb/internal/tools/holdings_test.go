@@ -44,7 +44,7 @@ func wantRun(t *testing.T, line string, code int, texts ...string) {
 	}
 }
 
-// TestTools_SomeBuckets: each tool says which buckets a node lacks, and only a lost one is damage.
+// TestTools_SomeBuckets: each tool says which buckets a node lacks, and only a lost one is corruption.
 func TestTools_SomeBuckets(t *testing.T) {
 	c, write := layOut(t, []int{0}, []int{2}, []int{2}, []int{2})
 	n := c.Nodes[0]
@@ -53,7 +53,7 @@ func TestTools_SomeBuckets(t *testing.T) {
 	}
 	write("data", n)
 	wantRun(t, "backup --dir data out", cmdline.ExitOK, "no replica of bucket 1, 2\n", "back up the other nodes, too")
-	if err := errors.Join(n.DropCopy(3), n.Fill(2, c.Logs[2][:5], 5)); err != nil {
+	if err := errors.Join(n.DropReplica(3), n.Fill(2, c.Logs[2][:5], 5)); err != nil {
 		t.Fatal(err)
 	}
 	write("data", n)
@@ -85,11 +85,11 @@ func TestTools_SomeBuckets(t *testing.T) {
 		t.Fatal(err)
 	}
 	const lost = "buckets/00000: damaged at offset 0: the node's copy of the bucket is missing"
-	wantRun(t, "verify --dir data", cmdline.ExitDamage, lost, "00002/member: damaged", "2 corrupt ranges")
-	wantRun(t, "stats --dir data", cmdline.ExitDamage, "see 'sierradb verify'")
-	wantRun(t, "repair --dir data --from out --yes", cmdline.ExitDamage, lost, "start the node")
-	wantRun(t, "backup --dir data out", cmdline.ExitDamage, lost)
-	wantRun(t, "dump data/buckets/00002/member", cmdline.ExitDamage, "no record is valid")
+	wantRun(t, "verify --dir data", cmdline.ExitCorruption, lost, "00002/member: damaged", "2 corrupt ranges")
+	wantRun(t, "stats --dir data", cmdline.ExitCorruption, "see 'sierradb verify'")
+	wantRun(t, "repair --dir data --from out --yes", cmdline.ExitCorruption, lost, "start the node")
+	wantRun(t, "backup --dir data out", cmdline.ExitCorruption, lost)
+	wantRun(t, "dump data/buckets/00002/member", cmdline.ExitCorruption, "no record is valid")
 }
 
 // TestRestore_WaysOut: a restore that can't be done makes nothing, and what it advises works.
@@ -113,13 +113,14 @@ func TestRestore_WaysOut(t *testing.T) {
 	refused("restore a b b/new", "can't be copied into itself")
 	refused("restore --set bucket.count=9 a b new/db", "bucket.count must be 1 to 8")
 	wantRun(t, "restore --accept-loss a lossy", cmdline.ExitOK, "the events of bucket 1 are lost")
-	wantRun(t, "restore a b --json same", cmdline.ExitOK, `"sources":[{"bucket_id":0,"from":"a"},{"bucket_id":1,"from":"b"}`)
+	wantRun(t, "restore a b --json same", cmdline.ExitOK,
+		`"sources":[{"bucket_id":0,"from":"a"},{"bucket_id":1,"from":"b"}`)
 
 	if err := c.Nodes[0].FS.Corrupt("buckets/00000/0000000002.seg", 2000, []byte{1, 2, 3}); err != nil {
 		t.Fatal(err)
 	}
 	write("a", c.Nodes[0])
-	wantRun(t, "restore a b damaged", cmdline.ExitDamage, "copied unchanged",
+	wantRun(t, "restore a b damaged", cmdline.ExitCorruption, "copied unchanged",
 		"sierradb repair --dir damaged --from b --yes")
 	wantRun(t, "repair --dir damaged --from b --yes", cmdline.ExitOK, "repaired")
 	refused("restore --set bucket.count=8 a b new/db", "new/db was not made", "sierradb repair --dir a --from b --yes")

@@ -14,8 +14,8 @@ import (
 	"sierradb/vfs"
 )
 
-// TestTools_DamagedJournal goes the way of an operator whose crashed server has lost its journal.
-func TestTools_DamagedJournal(t *testing.T) {
+// TestTools_CorruptJournal goes the way of an operator whose crashed server has lost its journal.
+func TestTools_CorruptJournal(t *testing.T) {
 	t.Chdir(t.TempDir())
 	fs, err := vfs.OpenOS("live")
 	if err != nil {
@@ -29,19 +29,20 @@ func TestTools_DamagedJournal(t *testing.T) {
 		os.Remove("db/journal")); err != nil {
 		t.Fatal(err)
 	}
-	const damaged = "journal: damaged at offset 0"
+	const corrupt = "journal: damaged at offset 0"
 	for _, step := range []struct {
 		line string
 		code int
 		says string
 	}{
-		{"verify --dir db", cmdline.ExitDamage, damaged},
-		{"backup --dir db saved", cmdline.ExitDamage, damaged},
+		{"verify --dir db", cmdline.ExitCorruption, corrupt},
+		{"backup --dir db saved", cmdline.ExitCorruption, corrupt},
 		{"restore db new", cmdline.ExitError, "--accept-loss restores what can be read"},
-		{"repair --dir db", cmdline.ExitDamage, "repair --accept-loss --yes"},
+		{"repair --dir db", cmdline.ExitCorruption, "repair --accept-loss --yes"},
 		{"repair --dir db --yes", cmdline.ExitError, "repair --accept-loss --yes"},
-		{"repair --dir db --accept-loss", cmdline.ExitDamage, "giving up"},
-		{"repair --dir db --accept-loss --json", cmdline.ExitDamage, `"given_up":{"journal":true,"buckets":[],"deletions_may`},
+		{"repair --dir db --accept-loss", cmdline.ExitCorruption, "giving up"},
+		{"repair --dir db --accept-loss --json", cmdline.ExitCorruption,
+			`"given_up":{"journal":true,"buckets":[],"deletions_may`},
 		{"repair --dir db --accept-loss --yes", cmdline.ExitOK, "given up: what only the journal had"},
 		{"verify --dir db", cmdline.ExitOK, "no corruption"},
 	} {

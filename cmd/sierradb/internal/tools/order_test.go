@@ -123,8 +123,8 @@ func TestExport_ServerThatDoesNotMerge(t *testing.T) {
 	}
 }
 
-// TestTools_StoreWithoutStamps takes a new store, which has ticks and no commit times, through all tools.
-func TestTools_StoreWithoutStamps(t *testing.T) {
+// TestTools_StoreWithoutCommitTimes takes a new store, which has ticks and no commit times, through all tools.
+func TestTools_StoreWithoutCommitTimes(t *testing.T) {
 	t.Chdir(t.TempDir())
 	lines := history(600)
 	for i := range lines { // ten events share each time, so that times can't give the order
@@ -145,7 +145,7 @@ func TestTools_StoreWithoutStamps(t *testing.T) {
 	data, err := os.ReadFile(name)
 	copy(data[2000:], "damage")
 	must(t, err, os.WriteFile(name, data, 0o600))
-	if got := runTool("verify", "--dir", "db"); got.code != cmdline.ExitDamage {
+	if got := runTool("verify", "--dir", "db"); got.code != cmdline.ExitCorruption {
 		t.Errorf("verify: %+v", got)
 	}
 	succeeds(t, "repair --dir db --from saved --yes")

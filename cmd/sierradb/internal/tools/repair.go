@@ -56,12 +56,12 @@ func (c *repairCall) pathFlags() []*string { return []*string{&c.dir, &c.from} }
 
 // repaired is the result of repair as JSON.
 type repaired struct {
-	Applied bool           `json:"applied"`
-	Kept    string         `json:"kept,omitempty"`
-	Copies  []string       `json:"copies"` // by bucket
-	Actions []repairAction `json:"actions"`
-	Left    []jsonDamage   `json:"left"`
-	GivenUp *givenUp       `json:"given_up,omitempty"`
+	Applied  bool             `json:"applied"`
+	Kept     string           `json:"kept,omitempty"`
+	Replicas []string         `json:"copies"` // by bucket
+	Actions  []repairAction   `json:"actions"`
+	Left     []jsonCorruption `json:"left"`
+	GivenUp  *givenUp         `json:"given_up,omitempty"`
 }
 
 type repairAction struct {
@@ -80,8 +80,8 @@ func (c *repairCall) settleJournal(fs, from vfs.FS) (vfs.FS, []repair.Action, er
 		return nil, nil, err
 	}
 	var actions []repair.Action
-	if left.Damage != nil && c.acceptLoss {
-		actions = append(actions, repair.Action{DamageError: *left.Damage, How: "by giving up what it has lost"})
+	if left.Corruption != nil && c.acceptLoss {
+		actions = append(actions, repair.Action{CorruptionError: *left.Corruption, How: "by giving up what it has lost"})
 	} else if !c.yes {
 		c.noteJournal(c.dir, left)
 	}
@@ -161,11 +161,11 @@ func (c *repairCall) run() (int, error) {
 	lost := newGivenUp(p.Losses, len(ofJournal) > 0)
 	code := cmdline.ExitOK
 	if len(p.Left) > 0 || len(p.Actions) > 0 && !c.yes {
-		code = cmdline.ExitDamage
+		code = cmdline.ExitCorruption
 	}
 	if c.json {
-		r := repaired{Applied: c.yes, Kept: p.Kept, Actions: []repairAction{}, Left: damageAsJSON(p.Left),
-			Copies: holdings(p.Holdings).asJSON(), GivenUp: lost}
+		r := repaired{Applied: c.yes, Kept: p.Kept, Actions: []repairAction{}, Left: corruptionAsJSON(p.Left),
+			Replicas: holdings(p.Holdings).asJSON(), GivenUp: lost}
 		for _, a := range p.Actions {
 			r.Actions = append(r.Actions, repairAction{a.File, a.Offset, a.Reason, a.Entries, a.How, a.Note})
 		}
@@ -191,14 +191,14 @@ func printRepair(c *repairCall, p *repair.Plan, lost *givenUp) {
 		c.printf("%s", line)
 	}
 	for i := range p.Left {
-		c.printf("%s: can't be repaired", describeDamage(&p.Left[i]))
+		c.printf("%s: can't be repaired", describeCorruption(&p.Left[i]))
 	}
 	if lost != nil {
 		lost.print(c)
 	}
 	c.printHoldings(p.Holdings)
-	switch gone := holdings(p.Holdings).buckets(inspect.CopyLost); {
-	case len(p.Actions)+len(p.Left) == 0 && c.journalDamage != nil:
+	switch gone := holdings(p.Holdings).buckets(inspect.ReplicaLost); {
+	case len(p.Actions)+len(p.Left) == 0 && c.journalCorruption != nil:
 		c.printf("no corruption except in the journal")
 	case len(p.Actions)+len(p.Left) == 0:
 		c.printf("no corruption")

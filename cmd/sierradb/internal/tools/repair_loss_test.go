@@ -13,14 +13,15 @@ import (
 	"sierradb/node"
 )
 
-// TestRepair_NamesWhatItGivesUp damages one of five events: one within the log, or the last one.
+// TestRepair_NamesWhatItGivesUp corrupts one of five events: one within the log, or the last one.
 func TestRepair_NamesWhatItGivesUp(t *testing.T) {
-	for damaged, want := range map[string][]string{
-		"payload-2": {"given up: event 2 of partition 0\n", `"events":[{"partition_id":0,"first_sequence":2,"last_sequence":2}]`},
+	for corrupt, want := range map[string][]string{
+		"payload-2": {"given up: event 2 of partition 0\n",
+			`"events":[{"partition_id":0,"first_sequence":2,"last_sequence":2}]`},
 		"payload-4": {"given up: the end of bucket 0, with any events of partition 0 from sequence 4 on\n",
 			`"ends":[{"partition_id":0,"next_sequence":4}]`},
 	} {
-		t.Run(damaged, func(t *testing.T) {
+		t.Run(corrupt, func(t *testing.T) {
 			t.Chdir(t.TempDir())
 			db, err := node.Open("db", node.Options{Buckets: 1, Partitions: 1, SegmentSize: 1 << 20})
 			if err != nil {
@@ -37,12 +38,12 @@ func TestRepair_NamesWhatItGivesUp(t *testing.T) {
 			const file = "db/buckets/00000/0000000001.seg"
 			closed := db.Close()
 			b, err := os.ReadFile(file)
-			b = bytes.Replace(b, []byte(damaged), []byte("destroyed"), 1)
+			b = bytes.Replace(b, []byte(corrupt), []byte("destroyed"), 1)
 			if err := errors.Join(closed, err, os.WriteFile(file, b, 0o600)); err != nil {
 				t.Fatal(err)
 			}
-			wantRun(t, "repair --dir db --accept-loss", cmdline.ExitDamage, "would be "+want[0])
-			wantRun(t, "repair --dir db --accept-loss --json", cmdline.ExitDamage, want[1])
+			wantRun(t, "repair --dir db --accept-loss", cmdline.ExitCorruption, "would be "+want[0])
+			wantRun(t, "repair --dir db --accept-loss --json", cmdline.ExitCorruption, want[1])
 			wantRun(t, "repair --dir db --accept-loss --yes", cmdline.ExitOK, "\n"+want[0], "deletions among the lost")
 			if again := runTool("repair", "--dir", "db", "--accept-loss"); strings.Contains(again.stdout, "given up") {
 				t.Errorf("a second repair says %q", again.stdout)

@@ -125,7 +125,7 @@ func (c *restoreCall) planRestore(from []string) (*backup.Plan, error) {
 		}
 		sources = append(sources, backup.Source{Name: dir, FS: fs})
 	}
-	if c.journalDamage != nil && !c.acceptLoss {
+	if c.journalCorruption != nil && !c.acceptLoss {
 		return nil, errors.New("a journal is damaged: --accept-loss restores what can be read")
 	}
 	p, err := backup.NewPlan(sources, backup.PlanOptions{
@@ -202,7 +202,7 @@ func restoreAdvice(err error) error {
 		return fmt.Errorf("%w%s: name the backups of all nodes, or accept the loss with --accept-loss", err, had)
 	case !errors.As(err, &loss):
 		return err
-	case loss.Damage == nil:
+	case loss.Corruption == nil:
 		return fmt.Errorf("%w: restore it without --set", err)
 	}
 	return fmt.Errorf("%w: repair it first with '%s', or restore without --set",
@@ -255,8 +255,9 @@ func reportRestore(c *toolCall, p *backup.Plan, buckets []backup.Bucket, bytes i
 	notes = append(notes, undoneDeletions(p)...)
 	for i := range buckets {
 		b := &buckets[i]
-		b.Holding = inspect.CopyWhole // whatever the log came from
-		if slices.ContainsFunc(b.Damage, func(d backup.Damage) bool { return !d.Right }) && len(p.Choices[i].Others) > 0 {
+		b.Holding = inspect.ReplicaWhole // whatever the log came from
+		if slices.ContainsFunc(b.Corruption, func(d backup.Corruption) bool { return !d.Right }) &&
+			len(p.Choices[i].Others) > 0 {
 			notes = append(notes, fmt.Sprintf("another backup may repair bucket %d: %s", i, repairCommand(to, &p.Choices[i])))
 		}
 	}

@@ -33,7 +33,7 @@ func dateSource(from backup.Source) *datedSource {
 	s.id, _, _ = core.ReadIdentity(s.FS)
 	for b := range s.id.Buckets {
 		look, err := inspect.LookAt(s.FS, s.id, event.BucketID(b))
-		s.whole[b] = err == nil && look.Holding == inspect.CopyWhole
+		s.whole[b] = err == nil && look.Holding == inspect.ReplicaWhole
 	}
 	return s
 }

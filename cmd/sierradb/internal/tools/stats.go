@@ -34,13 +34,13 @@ type statsCall struct{ dirCall }
 
 // measured is the result of stats as JSON.
 type measured struct {
-	Buckets int              `json:"buckets"`
-	Copies  []string         `json:"copies"` // by bucket
-	Events  uint64           `json:"events"`
-	Streams int              `json:"streams"`
-	Bytes   int64            `json:"bytes"` // of the segment files
-	Lengths streamLengths    `json:"stream_events"`
-	Longest []measuredStream `json:"longest"`
+	Buckets  int              `json:"buckets"`
+	Replicas []string         `json:"copies"` // by bucket
+	Events   uint64           `json:"events"`
+	Streams  int              `json:"streams"`
+	Bytes    int64            `json:"bytes"` // of the segment files
+	Lengths  streamLengths    `json:"stream_events"`
+	Longest  []measuredStream `json:"longest"`
 }
 
 // streamLengths says how many events streams have.
@@ -77,7 +77,7 @@ func (c *statsCall) run() (int, error) {
 		var of bucketStats
 		err := inspect.Steadily(fs, id, event.BucketID(b), func(h inspect.Holding) (err error) {
 			if of = (bucketStats{holding: h, lengths: lengths}); h.HasLog() {
-				of.events, of.damage, err = inspect.KeptStreams(fs, id, event.BucketID(b), of.add)
+				of.events, of.corruption, err = inspect.KeptStreams(fs, id, event.BucketID(b), of.add)
 			}
 			return err
 		})
@@ -85,11 +85,11 @@ func (c *statsCall) run() (int, error) {
 			return 0, storeError(c.dir, err)
 		}
 		has, lengths, longest = append(has, of.holding), of.lengths, keepLongest(append(longest, of.longest...))
-		if r.Events += of.events; len(of.damage) > 0 || of.holding == inspect.CopyLost {
-			code = cmdline.ExitDamage
+		if r.Events += of.events; len(of.corruption) > 0 || of.holding == inspect.ReplicaLost {
+			code = cmdline.ExitCorruption
 		}
 	}
-	r.Copies = has.asJSON()
+	r.Replicas = has.asJSON()
 	for _, s := range longest {
 		r.Longest = append(r.Longest, measuredStream{s.Stream.ID, s.Stream.Key.String(), s.Partition, s.events})
 	}
@@ -112,7 +112,7 @@ func (c *statsCall) run() (int, error) {
 		c.printf("  %-12s %s (partition key %s)", cmdline.Plural(s.Events, "event"),
 			appendPrintable(nil, []byte(s.Stream)), s.Key)
 	}
-	if code == cmdline.ExitDamage {
+	if code == cmdline.ExitCorruption {
 		c.printf("some events are corrupt, and were not counted: see 'sierradb verify'")
 	}
 	return code, nil
@@ -120,11 +120,11 @@ func (c *statsCall) run() (int, error) {
 
 // bucketStats is what was found in one bucket.
 type bucketStats struct {
-	holding inspect.Holding
-	events  uint64
-	damage  []inspect.Damage
-	lengths []uint64 // behind those of the buckets before it
-	longest []countedStream
+	holding    inspect.Holding
+	events     uint64
+	corruption []inspect.Corruption
+	lengths    []uint64 // behind those of the buckets before it
+	longest    []countedStream
 }
 
 type countedStream struct {

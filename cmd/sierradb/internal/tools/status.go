@@ -133,7 +133,7 @@ func (c *statusCall) askStatus(db *client.Client, digest string, last bool) (int
 		differences = usersDifferences(state, c.users, digest)
 	}
 	if len(differences) > 0 || !isWhole(state) || c.wait > 0 && !isRecent(state) {
-		if code = cmdline.ExitDamage; !last {
+		if code = cmdline.ExitCorruption; !last {
 			return code, nil
 		}
 	}
@@ -207,12 +207,12 @@ func isWhole(state client.Value) bool {
 		return !exceeds(v, "appends_wait_ms", unservedMax) && !exceeds(v, "reads_wait_ms", unservedMax)
 	}
 	return all(state, "nodes", func(n client.Value) bool {
-		return (has(n, "state", "up") || isDrained(n)) && !hasHoles(n) && serves(n)
+		return (has(n, "state", "up") || isDrained(n)) && !hasCorruptRanges(n) && serves(n)
 	}) && all(state, "buckets", func(b client.Value) bool {
 		return has(b, "state", "ok") && trustsClock(b) && all(b, "replicas", func(r client.Value) bool {
-			damaged, _ := r.Get("partitions_damaged")
+			corrupt, _ := r.Get("partitions_damaged")
 			return has(r, "state", "filling") || has(r, "state", "leaving") || has(r, "state", "standby") ||
-				has(r, "state", "ok") && damaged.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
+				has(r, "state", "ok") && corrupt.Int == 0 && !exceeds(r, "behind_ms", staleMax) && serves(r)
 		})
 	})
 }
@@ -229,10 +229,10 @@ func isDrained(node client.Value) bool {
 	return role.Text() == "drained"
 }
 
-// hasHoles reports whether a node says that it has found damage. It only knows that of itself.
-func hasHoles(node client.Value) bool {
-	holes, ok := node.Get("holes")
-	return ok && !holes.IsNull() && holes.Int > 0
+// hasCorruptRanges reports whether a node says that it has found corruption. It only knows that of itself.
+func hasCorruptRanges(node client.Value) bool {
+	corruptRanges, ok := node.Get("holes")
+	return ok && !corruptRanges.IsNull() && corruptRanges.Int > 0
 }
 
 // exceeds reports whether a time that is known is longer than most. Older nodes don't tell all.

@@ -66,9 +66,10 @@ func TestStatus_Whole(t *testing.T) {
 			t.Errorf("with a lost node that is %s all is well: %v, expected %v", role, got, want)
 		}
 	}
-	for holes, want := range map[any]bool{nil: true, 0: true, 1: false} {
-		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "up", "holes", holes)), "buckets", listOf())); got != want {
-			t.Errorf("with %v holes all is well: %v, expected %v", holes, got, want)
+	for corruptRanges, want := range map[any]bool{nil: true, 0: true, 1: false} {
+		if got := isWhole(mapOf("nodes", listOf(mapOf("state", "up", "holes", corruptRanges)), "buckets",
+			listOf())); got != want {
+			t.Errorf("with %v holes all is well: %v, expected %v", corruptRanges, got, want)
 		}
 	}
 }

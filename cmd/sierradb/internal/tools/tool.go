@@ -56,14 +56,14 @@ const standardStream = "-"
 
 // toolCall is what the runs of all tools have in common.
 type toolCall struct {
-	name          string // of the tool
-	json          bool   // --json
-	args          []string
-	stdout        *cmdline.Output
-	stderr        io.Writer
-	journalDamage *event.DamageError // of a store that was read
-	direct        bool               // stores are read past the page cache
-	meter         *meter
+	name              string // of the tool
+	json              bool   // --json
+	args              []string
+	stdout            *cmdline.Output
+	stderr            io.Writer
+	journalCorruption *event.CorruptionError // of a store that was read
+	direct            bool                   // stores are read past the page cache
+	meter             *meter
 }
 
 func (*toolCall) defineFlags(*pflag.FlagSet)      {}
@@ -171,7 +171,7 @@ func (t *tool) start(args []string, stdout, stderr io.Writer) int {
 		fmt.Fprintf(stderr, "sierradb %s: %v%s\n", t.name, err, c.accessAdvice(r, err))
 		return cmdline.ExitError
 	}
-	return cmp.Or(code, damageUnless(c.journalDamage == nil))
+	return cmp.Or(code, corruptionUnless(c.journalCorruption == nil))
 }
 
 // accessAdvice says what to type if the tool may not use one of its directories or files.
@@ -199,12 +199,12 @@ func (t *tool) badUsage(stderr io.Writer, err error) int {
 	return cmdline.ExitUsage
 }
 
-// damageUnless returns the exit code of a tool that has done its work.
-func damageUnless(well bool) int {
+// corruptionUnless returns the exit code of a tool that has done its work.
+func corruptionUnless(well bool) int {
 	if well {
 		return cmdline.ExitOK
 	}
-	return cmdline.ExitDamage
+	return cmdline.ExitCorruption
 }
 
 // printJSON prints the result as one line of JSON.
@@ -270,11 +270,12 @@ func (c *toolCall) openStore(dir string) (vfs.FS, core.Identity, error) {
 	return left.Files, id, nil
 }
 
-// noteJournal warns of a damaged journal. The tool goes on with what that still has, and ends with cmdline.ExitDamage.
+// noteJournal warns of a corrupt journal. The tool goes on with what that still has, and ends with
+// cmdline.ExitCorruption.
 func (c *toolCall) noteJournal(dir string, left *core.LeftJournal) {
-	if left.Damage != nil {
-		c.journalDamage = left.Damage
-		fmt.Fprintf(c.stderr, "sierradb %s: %s: %v; %v\n", c.name, dir, left.Damage, left.Advice())
+	if left.Corruption != nil {
+		c.journalCorruption = left.Corruption
+		fmt.Fprintf(c.stderr, "sierradb %s: %s: %v; %v\n", c.name, dir, left.Corruption, left.Advice())
 	}
 }
 
@@ -306,8 +307,8 @@ func lockStore(dir string, fs vfs.FS, tool string) (io.Closer, error) {
 	return lock, storeError(dir, err)
 }
 
-// jsonDamage is a damaged place as JSON.
-type jsonDamage struct {
+// jsonCorruption is a corrupt place as JSON.
+type jsonCorruption struct {
 	File       string `json:"file"`
 	Offset     int64  `json:"offset"`
 	Reason     string `json:"reason"`
@@ -315,10 +316,10 @@ type jsonDamage struct {
 	LastEntry  uint64 `json:"last_entry,omitempty"`
 }
 
-func damageAsJSON(damage []inspect.Damage) []jsonDamage {
-	list := []jsonDamage{}
-	for _, d := range damage {
-		j := jsonDamage{File: d.File, Offset: d.Offset, Reason: d.Reason}
+func corruptionAsJSON(corruption []inspect.Corruption) []jsonCorruption {
+	list := []jsonCorruption{}
+	for _, d := range corruption {
+		j := jsonCorruption{File: d.File, Offset: d.Offset, Reason: d.Reason}
 		if d.Missing() > 0 {
 			j.FirstEntry, j.LastEntry = d.First, d.Last
 		}
@@ -327,8 +328,8 @@ func damageAsJSON(damage []inspect.Damage) []jsonDamage {
 	return list
 }
 
-// describeDamage says what is wrong, and which entries are missing because of it.
-func describeDamage(d *inspect.Damage) string {
+// describeCorruption says what is wrong, and which entries are missing because of it.
+func describeCorruption(d *inspect.Corruption) string {
 	text := d.Error()
 	switch n := d.Missing(); n {
 	case 0:
@@ -339,7 +340,7 @@ func describeDamage(d *inspect.Damage) string {
 	return fmt.Sprintf("%s (entries %d to %d)", text, d.First, d.Last)
 }
 
-// jsonLost is a range of events that are damaged as JSON.
+// jsonLost is a range of events that are corrupt as JSON.
 type jsonLost struct {
 	Partition event.PartitionID `json:"partition_id"`
 	First     event.Sequence    `json:"first_sequence"`

@@ -135,7 +135,7 @@ func TestStatus(t *testing.T) {
 	}()
 	addr := ln.Addr().String()
 	got := runTool("status", addr)
-	for tries := 0; got.code == cmdline.ExitDamage && tries < 1000; tries++ { // it may have no leader yet
+	for tries := 0; got.code == cmdline.ExitCorruption && tries < 1000; tries++ { // it may have no leader yet
 		got = runTool("status", "-a", addr)
 	}
 	if got.code != cmdline.ExitOK || !strings.HasPrefix(got.stdout, "nodes up: 1 of 1, buckets with a leader: 4 of 4, ") ||

@@ -65,10 +65,10 @@ func (f positionFlag) Set(s string) error {
 
 // verified is the result of verify as JSON.
 type verified struct {
-	Buckets []verifiedBucket `json:"buckets"`
-	Damage  []jsonDamage     `json:"damage"`
-	Lost    []jsonLost       `json:"lost"`
-	Deleted []jsonRemnant    `json:"deleted,omitzero"` // with --deleted
+	Buckets    []verifiedBucket `json:"buckets"`
+	Corruption []jsonCorruption `json:"damage"`
+	Lost       []jsonLost       `json:"lost"`
+	Deleted    []jsonRemnant    `json:"deleted,omitzero"` // with --deleted
 
 	OnlyBuckets []event.BucketID `json:"only_buckets,omitzero"` // if its position is not about all
 }
@@ -80,13 +80,13 @@ type jsonRemnant struct {
 }
 
 type verifiedBucket struct {
-	Bucket   event.BucketID `json:"bucket_id"`
-	Copy     string         `json:"copy"`
-	Segments int            `json:"segments"`
-	Entries  uint64         `json:"entries"`
-	Events   uint64         `json:"events"`
-	Bytes    int64          `json:"bytes"`
-	Shells   uint64         `json:"swept_events,omitempty"`
+	Bucket     event.BucketID `json:"bucket_id"`
+	Replica    string         `json:"copy"`
+	Segments   int            `json:"segments"`
+	Entries    uint64         `json:"entries"`
+	Events     uint64         `json:"events"`
+	Bytes      int64          `json:"bytes"`
+	Tombstones uint64         `json:"swept_events,omitempty"`
 
 	TicksBack     uint64 `json:"descending_ticks,omitempty"`
 	FirstTickBack uint64 `json:"first_descending_entry,omitempty"`
@@ -108,53 +108,53 @@ func (c *verifyCall) run() (int, error) {
 	}
 	c.meter.expect(total)
 	result := verified{Lost: []jsonLost{}}
-	var damage []inspect.Damage
+	var corruption []inspect.Corruption
 	if _, warnings, err := core.ReadIdentity(fs); err != nil {
 		return 0, storeError(c.dir, err)
 	} else if len(warnings) > 0 {
-		damage = append(damage, inspect.Damage{
-			DamageError: event.DamageError{File: "store.state", Reason: "one of two copies is damaged"},
+		corruption = append(corruption, inspect.Corruption{
+			CorruptionError: event.CorruptionError{File: "store.state", Reason: "one of two copies is damaged"},
 		})
 	}
-	if c.journalDamage != nil {
-		damage = append(damage, inspect.Damage{DamageError: *c.journalDamage})
+	if c.journalCorruption != nil {
+		corruption = append(corruption, inspect.Corruption{CorruptionError: *c.journalCorruption})
 	}
 	ofPlaced, err := inspect.VerifyPlaced(fs, id)
 	if err != nil {
 		return 0, storeError(c.dir, err)
 	}
-	damage = append(damage, harmless(ofPlaced)...)
+	corruption = append(corruption, harmless(ofPlaced)...)
 	var has holdings
 	var remnants []inspect.Remnant
-	var events, shells uint64
+	var events, tombstones uint64
 	var bytes int64
 	for b := range id.Buckets {
 		r, left, err := inspect.VerifyDeleted(fs, id, event.BucketID(b), upTo.Place(event.BucketID(b)), c.meter.add)
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		damage, remnants = append(damage, r.Damage...), append(remnants, left...)
+		corruption, remnants = append(corruption, r.Corruption...), append(remnants, left...)
 		for _, name := range r.Frail {
-			d := inspect.FrailDamage(name)
+			d := inspect.FrailCorruption(name)
 			d.Reason += "; nothing is lost, and repair fixes it"
-			damage = append(damage, inspect.Damage{DamageError: d})
+			corruption = append(corruption, inspect.Corruption{CorruptionError: d})
 		}
 		ofIndex, err := inspect.VerifyIndex(fs, id, event.BucketID(b))
 		if err != nil {
 			return 0, storeError(c.dir, err)
 		}
-		damage, has = append(damage, harmless(ofIndex)...), append(has, r.Holding)
+		corruption, has = append(corruption, harmless(ofIndex)...), append(has, r.Holding)
 		for _, l := range r.Lost {
 			if event.IsOwn(l.Partition, id.Partitions) {
-				damage = append(damage, inspect.Damage{DamageError: event.DamageError{File: core.BucketDir(r.Bucket),
+				corruption = append(corruption, inspect.Corruption{CorruptionError: event.CorruptionError{File: core.BucketDir(r.Bucket),
 					Reason: "deletions or the progress of consumer groups are among the corrupt entries"}})
 			} else {
 				result.Lost = append(result.Lost, jsonLost(l))
 			}
 		}
-		events, shells, bytes = events+r.Events, shells+r.Shells, bytes+r.Bytes
+		events, tombstones, bytes = events+r.Events, tombstones+r.Tombstones, bytes+r.Bytes
 		result.Buckets = append(result.Buckets, verifiedBucket{
-			r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Shells, r.TicksBack, r.FirstTickBack,
+			r.Bucket, r.Holding.String(), r.Segments, r.Entries, r.Events, r.Bytes, r.Tombstones, r.TicksBack, r.FirstTickBack,
 		})
 	}
 	if c.deleted != "" {
@@ -167,13 +167,13 @@ func (c *verifyCall) run() (int, error) {
 			result.Deleted = append(result.Deleted, jsonRemnant(r))
 		}
 	}
-	code := damageUnless(len(damage)+len(result.Deleted) == 0)
+	code := corruptionUnless(len(corruption)+len(result.Deleted) == 0)
 	if c.json {
-		result.Damage = damageAsJSON(damage)
+		result.Corruption = corruptionAsJSON(corruption)
 		return code, c.printJSON(result)
 	}
-	for i := range damage {
-		c.printf("%s", describeDamage(&damage[i]))
+	for i := range corruption {
+		c.printf("%s", describeCorruption(&corruption[i]))
 	}
 	for _, l := range result.Lost {
 		if l.First == l.Last {
@@ -190,15 +190,15 @@ func (c *verifyCall) run() (int, error) {
 	}
 	c.printHoldings(has)
 	found := "no corruption"
-	if len(damage) > 0 {
-		found = cmdline.Plural(len(damage), "corrupt range")
+	if len(corruption) > 0 {
+		found = cmdline.Plural(len(corruption), "corrupt range")
 	}
 	counted := cmdline.Plural(events, "event")
-	if shells > 0 {
-		counted += fmt.Sprintf(" (%d deleted and compacted)", shells)
+	if tombstones > 0 {
+		counted += fmt.Sprintf(" (%d deleted and compacted)", tombstones)
 	}
 	c.printf("%s, %s, %s: %s", has.count(), counted, bytesText(bytes), found)
-	c.printRemnants(result.Deleted, len(damage) > 0)
+	c.printRemnants(result.Deleted, len(corruption) > 0)
 	if result.OnlyBuckets != nil {
 		c.printf("the position covers only buckets %v: for all deletions, give that of EPREAD * FROM LATEST COUNT 0",
 			result.OnlyBuckets)
@@ -219,25 +219,25 @@ func (c *verifyCall) deletedUpTo(id core.Identity) (p event.Position, err error)
 	return p, nil
 }
 
-func (c *verifyCall) printRemnants(files []jsonRemnant, damaged bool) {
+func (c *verifyCall) printRemnants(files []jsonRemnant, corrupt bool) {
 	for _, f := range files {
 		c.printf("%s: %s", f.File, f.Reason)
 	}
 	switch {
 	case len(files) > 0:
 		c.printf("what was deleted up to the position is or may be in %s", cmdline.Plural(len(files), "file"))
-	case c.deleted != "" && damaged:
+	case c.deleted != "" && corrupt:
 		c.printf("nothing deleted was found, but corrupt entries may have been deletions")
 	case c.deleted != "":
 		c.printf("nothing that was deleted up to the position is left")
 	}
 }
 
-// harmless returns the damage of files that no event depends on.
-func harmless(files []event.DamageError) (damage []inspect.Damage) {
+// harmless returns the corruption of files that no event depends on.
+func harmless(files []event.CorruptionError) (corruption []inspect.Corruption) {
 	for _, d := range files {
 		d.Reason += "; nothing is lost: the server rebuilds this file"
-		damage = append(damage, inspect.Damage{DamageError: d})
+		corruption = append(corruption, inspect.Corruption{CorruptionError: d})
 	}
-	return damage
+	return corruption
 }
