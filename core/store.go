@@ -21,8 +21,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
@@ -108,7 +108,7 @@ type Store struct {
 	journal      *journal.Journal // if there is one, it is fs
 	reserve      *reserve.Reserve
 	names        index.Names
-	deletions    forget.Memory
+	deletions    deletion.Memory
 	outlines     *segment.Outlines
 	buckets      []*bucket.Bucket
 	errs         []error       // by bucket: why it could not be opened, or ErrNoReplica
@@ -221,7 +221,7 @@ const tableEvents = 1 << 17
 func (s *Store) Names() *index.Names { return &s.names }
 
 // DeletionMemory counts the memory that the deletions of all buckets take.
-func (s *Store) DeletionMemory() *forget.Memory { return &s.deletions }
+func (s *Store) DeletionMemory() *deletion.Memory { return &s.deletions }
 
 func (s *Store) openBucket(id event.BucketID, existing bool) (*bucket.Bucket, error) {
 	voters := max(len(s.Members()), s.o.Nodes)

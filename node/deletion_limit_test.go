@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 )
 
 // refusedForMemory sends a command that must be refused with the name of the setting.
@@ -18,7 +18,7 @@ func (c *talker) refusedForMemory(words ...string) {
 }
 
 func TestDeletions_MemoryLimit(t *testing.T) {
-	const stream = forget.TrimBytes + 2 // three fit, and then three erasures
+	const stream = deletion.TrimBytes + 2 // three fit, and then three erasures
 	dir, ids := t.TempDir(), []string(nil)
 	open := func(limit int64) *talker {
 		db, err := Open(dir, Options{SegmentSize: 1 << 20, MemoryDeletions: limit})

@@ -2,8 +2,8 @@ package node
 
 import (
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/internal/allowance"
 	"sierradb/internal/shares"
 	"sierradb/node/replica"
@@ -18,7 +18,7 @@ type indexMemory struct {
 	lentMin int64
 	indexes []int64 // in bytes, by bucket
 
-	deletions     *forget.Memory // which indexes includes
+	deletions     *deletion.Memory // which indexes includes
 	subscriptions subscriptionMemory
 	frames        allowance.Pool // that other nodes have sent
 }
@@ -62,7 +62,7 @@ func (x *indexMemory) lent() int64 { return max(x.limit-x.sum(), x.lentMin) }
 // beyond the limit: many nodes have none, and would fill it with garbage.
 func (x *indexMemory) observe(env *actor.Env, lent int64) {
 	f := event.MemoryNeeded{Bytes: max(x.limit, x.sum()-x.groups+lent), Limit: x.limit, Indexes: x.indexSum()}
-	if x.deletions.IsFull(forget.Trim) {
+	if x.deletions.IsFull(deletion.Trim) {
 		f.DeletionsNeed = x.deletions.Needs()
 	}
 	env.Hooks.Observe(&f)

@@ -14,7 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/placement"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 	"sierradb/node/formation"
 	"sierradb/node/internal/runner"
 	"sierradb/node/remote"
@@ -108,7 +108,7 @@ func (db *DB) join(ctx context.Context, files vfs.FS, o Options, startup *Startu
 	}
 	for b := range o.Buckets {
 		self.Actors = append(self.Actors, replica.ID(event.BucketID(b)), remote.ReadServerID(event.BucketID(b)),
-			dealer.ID(event.BucketID(b)))
+			coordinator.ID(event.BucketID(b)))
 	}
 	var err error
 	if db.network, err = o.Connect(self, runner.PeerInbox{Runner: db.runner}); err != nil {

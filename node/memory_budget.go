@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/internal/allowance"
 	"sierradb/internal/shares"
 	"sierradb/node/internal/router"
@@ -298,7 +298,7 @@ func (m *MemoryBudget) tickLater(env *actor.Env) {
 // State returns how much is lent.
 func (m *MemoryBudget) State() event.MemoryState {
 	return event.MemoryState{Budget: m.total, Lent: m.lent, Waiting: len(m.line),
-		Deletions: m.rest.deletions.Taken(), DeletionsMax: m.rest.deletions.Limit(forget.Trim)}
+		Deletions: m.rest.deletions.Taken(), DeletionsMax: m.rest.deletions.Limit(deletion.Trim)}
 }
 
 // Knows says whether a session has borrowed, or waits in line.

@@ -23,9 +23,9 @@ import (
 	"sierradb/core/placement"
 	"sierradb/core/segment"
 	"sierradb/internal/shares"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 	"sierradb/node/feed"
-	"sierradb/node/home"
+	"sierradb/node/gateway"
 	"sierradb/node/internal/router"
 	"sierradb/node/planner"
 	"sierradb/node/remote"
@@ -154,7 +154,7 @@ func (o Options) bucketShare(share, least int64) int64 {
 }
 
 // addActors puts all actors to work but the sessions, each before those that send it something when they start.
-func (n *Node) addActors(gateways []*home.Gateway) {
+func (n *Node) addActors(gateways []*gateway.Gateway) {
 	host, o := n.host, &n.o
 	n.store.DeletionMemory().SetLimit(o.MemoryDeletions)
 	open := o.Joinable || n.nodes() > 1 || n.maps.Get() != nil
@@ -169,7 +169,7 @@ func (n *Node) addActors(gateways []*home.Gateway) {
 	for i, h := range gateways {
 		id := event.BucketID(i)
 		host.Add(replica.IndexerID(id), &replica.Indexer{Bucket: id})
-		host.Add(dealer.ID(id), dealer.New(dealer.Options{
+		host.Add(coordinator.ID(id), coordinator.New(coordinator.Options{
 			Bucket: id, Buckets: o.Buckets, Partitions: o.Partitions, Node: n.store.Node(),
 			DataMax: bucket.DataMax(n.store.SegmentSize()), Timeout: actor.Instant(o.Timeout),
 			Memory: shares.PerBucket(o.Memory, shares.Groups, o.Buckets, min(o.Memory, 1)),
@@ -201,8 +201,8 @@ func (o Options) storeOptions(startup Startup) core.Options {
 }
 
 // makeGateways makes the home of each bucket. Those of corrupt copies wait until these are repaired.
-func (n *Node) makeGateways() ([]*home.Gateway, error) {
-	gateways, logged := make([]*home.Gateway, n.o.Buckets), n.maps.Get() != nil
+func (n *Node) makeGateways() ([]*gateway.Gateway, error) {
+	gateways, logged := make([]*gateway.Gateway, n.o.Buckets), n.maps.Get() != nil
 	for i := range gateways {
 		id := event.BucketID(i)
 		o := n.replicaOptions(id)
@@ -211,7 +211,7 @@ func (n *Node) makeGateways() ([]*home.Gateway, error) {
 		if repairing {
 			n.repairer.buckets = append(n.repairer.buckets, id)
 		}
-		h, err := home.New(n.store, n.maps, o, repairing)
+		h, err := gateway.New(n.store, n.maps, o, repairing)
 		if err != nil {
 			return nil, err
 		}
@@ -325,9 +325,9 @@ func (n *Node) Disconnect(id actor.ID) {
 		if holds {
 			closed := actor.Event{From: id, Kind: feed.SessionClosed}
 			if orderly {
-				closed.Token = dealer.Orderly
+				closed.Token = coordinator.Orderly
 			}
-			n.host.Post(dealer.ID(event.BucketID(b)), closed)
+			n.host.Post(coordinator.ID(event.BucketID(b)), closed)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"sierradb/core/actor"
 	"sierradb/core/event"
 	"sierradb/core/segment"
-	"sierradb/node/home"
+	"sierradb/node/gateway"
 	"sierradb/node/replica"
 
 	"github.com/google/uuid"
@@ -107,7 +107,7 @@ func (c *talker) subscribe(words ...string) string {
 func watches(db *DB) (n int) {
 	db.runner.Quiesce()
 	for b := range db.report.Buckets {
-		n += db.runner.Actor(replica.ID(event.BucketID(b))).(*home.Gateway).Replica().Watches()
+		n += db.runner.Actor(replica.ID(event.BucketID(b))).(*gateway.Gateway).Replica().Watches()
 	}
 	return n
 }

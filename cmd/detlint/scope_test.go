@@ -16,7 +16,7 @@ func TestDeterministic(t *testing.T) {
 		}
 	}
 	for _, rel := range []string{"core", "core/actor", "core/bucket", "commands", "commands/resp3", "netsim", "node",
-		"node/internal/router", "node/replica", "node/feed", "node/home", "node/wire", "sim", "sim/sched"} {
+		"node/internal/router", "node/replica", "node/feed", "node/gateway", "node/wire", "sim", "sim/sched"} {
 		f(rel, true)
 	}
 	for _, rel := range []string{

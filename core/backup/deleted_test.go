@@ -11,8 +11,8 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/backup"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
@@ -41,7 +41,7 @@ type logged struct {
 	id            core.Identity
 	first, stored int64 // the first commit time and the last one
 	held          bool
-	events        map[forget.Numbered]withCommitTimes
+	events        map[deletion.Numbered]withCommitTimes
 }
 
 type withCommitTimes struct {
@@ -64,10 +64,10 @@ func (l *logged) Frame(_ int64, f *segment.Frame) error {
 	l.first, l.stored = cmp.Or(l.first, body.Stored), cmp.Or(body.Stored, l.stored)
 	for ev := (event.Event{}); body.Next(&ev); {
 		if event.IsOwn(ev.Partition, l.id.Partitions) {
-			l.held = l.held || ev.Name == string(forget.Hold)
+			l.held = l.held || ev.Name == string(deletion.Hold)
 			break
 		}
-		l.events[forget.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = withCommitTimes{ev, body.Stored, l.held}
+		l.events[deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}] = withCommitTimes{ev, body.Stored, l.held}
 	}
 	return l.Take(&f.Entry)
 }
@@ -79,7 +79,7 @@ func readLogs(t *testing.T, fs vfs.FS) (logs []*logged) {
 	for b := range id.Buckets {
 		log, err := inspect.Open(fs, id, event.BucketID(b))
 		noError(t, err)
-		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[forget.Numbered]withCommitTimes)}
+		l := &logged{Deletions: inspect.NewDeletions(id), id: id, events: make(map[deletion.Numbered]withCommitTimes)}
 		noError(t, log.Walk(l))
 		logs = append(logs, l)
 	}
@@ -137,7 +137,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 	noError(t, errors.Join(err, s.Append(30, 300), s.Compact()))
 	exact := event.Rule{Prefix: rule.Prefix, MaxLength: 9, Exact: true}
 	for b, r := range []event.Rule{exact, exact, rule, rule, half} {
-		_, err = s.Delete(event.BucketID(b%2), *forget.RuleRecord(r))
+		_, err = s.Delete(event.BucketID(b%2), *deletion.RuleRecord(r))
 		noError(t, errors.Join(err, s.Append(30, 300)))
 	}
 	_, deleted, err := s.DeleteSome()
@@ -156,7 +156,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 		if !slices.Equal(p.LeftRules, []string{half.Scope()}) || p.LeftGroups || p.Choices[1].Stored == 0 {
 			t.Errorf("plan: %+v", p)
 		}
-		logs, got := readLogs(t, to), make(map[forget.Numbered]withCommitTimes)
+		logs, got := readLogs(t, to), make(map[deletion.Numbered]withCommitTimes)
 		for _, l := range logs {
 			if maps.Copy(got, l.events); !slices.Equal(l.Rules(), []event.Rule{rule, exact}) {
 				t.Errorf("rules: %v", l.Rules())
@@ -166,7 +166,7 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 			}
 		}
 		for _, e := range want {
-			n, log := forget.Numbered{Partition: e.Partition, Sequence: e.Sequence}, logs[int(e.Partition)%buckets]
+			n, log := deletion.Numbered{Partition: e.Partition, Sequence: e.Sequence}, logs[int(e.Partition)%buckets]
 			ev, stored := got[n], old[e.Bucket].events[n].stored
 			// An event keeps its commit time if it can, and never counts as older than it did.
 			if stored == 0 && (ev.stored != 0 || log.first < old[e.Bucket].first) ||
@@ -188,20 +188,20 @@ func TestRestore_RebucketKeepsDeletions(t *testing.T) {
 func TestRestore_RebucketKeepsCommitTimes(t *testing.T) {
 	s, copied := newStore(t), vfs.NewMem(vfs.MemOptions{})
 	run(t, s.FS, copied, backup.Options{}, nil)
-	everywhere := func(kind forget.Kind) {
+	everywhere := func(kind deletion.Kind) {
 		for b := range event.BucketID(2) {
-			_, err := s.Delete(b, forget.Record{Kind: kind})
+			_, err := s.Delete(b, deletion.Record{Kind: kind})
 			noError(t, err)
 		}
 		noError(t, s.Append(20, 100))
 	}
 	const year = 365 * 86_400_000
-	everywhere(forget.Upgrade)
+	everywhere(deletion.Upgrade)
 	s.MoveClock(year)
-	everywhere(forget.Clock)
+	everywhere(deletion.Clock)
 	s.MoveClock(-year)
-	everywhere(forget.Rewind)
-	everywhere(forget.Hold)
+	everywhere(deletion.Rewind)
+	everywhere(deletion.Hold)
 	run(t, s.FS, copied, backup.Options{}, nil)
 	old := readLogs(t, copied)
 	if got := old[0].id.Format; got != segment.FormatUpgraded {

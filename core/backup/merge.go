@@ -8,8 +8,8 @@ import (
 	"math"
 
 	"sierradb/core"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/inspect"
 	"sierradb/core/segment"
 )
@@ -22,7 +22,7 @@ type oldLog struct {
 
 	// What the first reading has found. The others end where that did, even if a server goes on.
 	deletions         *inspect.Deletions
-	timeline          forget.Timeline
+	timeline          deletion.Timeline
 	first             int64 // the commit time of the first transaction with a commit time, 0 if there is none
 	last              uint64
 	withoutCommitTime bool // it has transactions without a commit time
@@ -53,19 +53,19 @@ func (f *oldFrame) rank() segment.Rank {
 // survey reads the log for the first time.
 func (o *oldLog) survey() error {
 	o.deletions = inspect.NewDeletions(o.identity)
-	var first forget.Mark
+	var first deletion.Mark
 	err := o.walk(func(at event.Place, e *segment.Entry) error {
 		if o.last = e.Index; e.Kind != segment.Transaction {
 			return nil
 		}
 		body, err := segment.DecodeBody(e.Index, e.Data)
 		if o.first == 0 {
-			o.first, first = body.Stored, forget.MarkOf(at)
+			o.first, first = body.Stored, deletion.MarkOf(at)
 		}
 		o.Stored, o.withoutCommitTime = body.Stored, o.withoutCommitTime || body.Stored == 0
 		var ev event.Event
-		if err == nil && event.IsOwn(body.Partition, o.identity.Partitions) && body.Next(&ev) && forget.IsRecord(&ev) {
-			o.timeline = o.timeline.With(forget.Kind(ev.Name), forget.MarkOf(at), body.Stored)
+		if err == nil && event.IsOwn(body.Partition, o.identity.Partitions) && body.Next(&ev) && deletion.IsRecord(&ev) {
+			o.timeline = o.timeline.With(deletion.Kind(ev.Name), deletion.MarkOf(at), body.Stored)
 		}
 		return errors.Join(err, o.deletions.Take(e))
 	})
@@ -89,7 +89,7 @@ func (o *oldLog) frames(keys *segment.KeyCache) iter.Seq2[*oldFrame, error] {
 			if f.body, err = segment.DecodeBodyWith(e.Index, e.Data, keys); err != nil {
 				return err
 			}
-			if f.at, f.time = at, o.timeline.Time(forget.MarkOf(at), f.body.Stored); !yield(&f, nil) {
+			if f.at, f.time = at, o.timeline.Time(deletion.MarkOf(at), f.body.Stored); !yield(&f, nil) {
 				stopped = true
 				return errEnough
 			}

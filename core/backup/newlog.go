@@ -7,8 +7,8 @@ import (
 	"sierradb/core"
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 )
@@ -37,7 +37,7 @@ type newLog struct {
 	stored          int64                   // the latest commit time; 0: there is none yet
 	tick            int64                   // the highest one; 0: there is none yet
 	held            bool                    // it has a hold record
-	firsts          []forget.First          // of the streams that are trimmed
+	firsts          []deletion.First        // of the streams that are trimmed
 	firstOf         map[event.StreamKey]int // index in firsts
 }
 

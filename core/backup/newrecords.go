@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
@@ -73,25 +73,25 @@ func (l *newLog) nextCommitTime(stored int64) segment.CommitTime {
 	if stored == 0 && l.stored == 0 {
 		return segment.CommitTime{}
 	}
-	if l.stored == 0 && l.firstCommitTime != forget.Unknown {
+	if l.stored == 0 && l.firstCommitTime != deletion.Unknown {
 		l.stored = max(l.firstCommitTime, 1) // a copy that is filling may have tombstones, and no commit time yet
-		l.addRecord(&forget.Record{Kind: forget.Upgrade})
+		l.addRecord(&deletion.Record{Kind: deletion.Upgrade})
 	}
-	if !l.held && (stored == forget.Unknown || l.stored == 0) {
+	if !l.held && (stored == deletion.Unknown || l.stored == 0) {
 		l.held, l.stored = true, max(l.stored, 1)
-		l.addRecord(&forget.Record{Kind: forget.Hold})
+		l.addRecord(&deletion.Record{Kind: deletion.Hold})
 	}
-	if stored != forget.Unknown {
+	if stored != deletion.Unknown {
 		l.stored = max(l.stored, stored)
 	}
 	return segment.CommitTime{Stored: l.stored}
 }
 
 // addRecord adds a record. It repeats the last tick, since recovery looks for that in the last transaction.
-func (l *newLog) addRecord(r *forget.Record) {
+func (l *newLog) addRecord(r *deletion.Record) {
 	commitTime := l.nextCommitTime(1)
 	commitTime.Tick, commitTime.Noise = l.tick, uint32(l.rand.Uint64())
-	if r.Kind == forget.KeepStream {
+	if r.Kind == deletion.KeepStream {
 		commitTime.Format = segment.Format6
 	}
 	txn, n := r.Transaction(l.own), l.records
@@ -128,7 +128,7 @@ func (l *newLog) noteTrimmed(ev *event.Event) {
 	i, known := l.firstOf[key]
 	if !known {
 		i, key.ID = len(l.firsts), strings.Clone(key.ID)
-		l.firstOf[key], l.firsts = i, append(l.firsts, forget.First{Partition: ev.Partition, Stream: key})
+		l.firstOf[key], l.firsts = i, append(l.firsts, deletion.First{Partition: ev.Partition, Stream: key})
 	}
 	l.firsts[i].Version = ev.Version + 1
 }
@@ -139,16 +139,16 @@ func (l *newLog) addRecords(rules []event.Rule) error {
 		l.nextCommitTime(1) // so that the transactions to come are stamped
 	}
 	const recordMax = 64 << 10
-	each := int(min(recordMax, l.segmentSize/2)) / (forget.FirstMax + event.StreamMax)
+	each := int(min(recordMax, l.segmentSize/2)) / (deletion.FirstMax + event.StreamMax)
 	for firsts := range slices.Chunk(l.firsts, each) {
-		if l.addRecord(&forget.Record{Kind: forget.Trim, Firsts: firsts}); l.isDue() {
+		if l.addRecord(&deletion.Record{Kind: deletion.Trim, Firsts: firsts}); l.isDue() {
 			if err := l.write(); err != nil {
 				return err
 			}
 		}
 	}
 	for _, r := range rules {
-		l.addRecord(forget.RuleRecord(r))
+		l.addRecord(deletion.RuleRecord(r))
 	}
 	return nil
 }

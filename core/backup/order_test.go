@@ -9,8 +9,8 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/backup"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/core/storetest"
 	"sierradb/vfs"
@@ -98,7 +98,7 @@ func TestRestore_RebucketGivesLateEventsCommitTimes(t *testing.T) {
 	add(1, segment.CommitTime{Tick: 2}, 500)
 	for now, want := range map[int64]int64{900: 500, 300: 300} {
 		_, to := restore(t, backup.PlanOptions{Buckets: 1, Now: now}, backUp(t, c.Nodes...)...)
-		if got := readLogs(t, to)[0].events[forget.Numbered{Partition: 1}].stored; got != want {
+		if got := readLogs(t, to)[0].events[deletion.Numbered{Partition: 1}].stored; got != want {
 			t.Errorf("at the time %d the stamp is %d, want %d", now, got, want)
 		}
 	}
@@ -118,7 +118,7 @@ func TestRestore_RebucketFutureTimestamp(t *testing.T) {
 	must(t, c.Nodes[0].Get(0, []segment.Entry{entry(0, 0, 800, 800)}, 1),
 		c.Nodes[0].Get(1, []segment.Entry{entry(1, 0, 0, 1<<40), entry(1, 1, 200, 200)}, 2))
 	_, to := restore(t, backup.PlanOptions{Buckets: 1, Now: 900}, backUp(t, c.Nodes...)...)
-	if got := readLogs(t, to)[0].events[forget.Numbered{Partition: 1, Sequence: 1}].stored; got != 200 {
+	if got := readLogs(t, to)[0].events[deletion.Numbered{Partition: 1, Sequence: 1}].stored; got != 200 {
 		t.Errorf("the stamp 200 has become %d", got)
 	}
 }

@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/inspect"
 	"sierradb/core/route"
 	"sierradb/core/segment"
@@ -149,7 +149,7 @@ func (d *distributor) deal(f *oldFrame) error {
 	body := &f.body
 	if event.IsOwn(body.Partition, d.plan.Identity.Partitions) {
 		for ev := new(event.Event); body.Next(ev); {
-			d.plan.LeftGroups = d.plan.LeftGroups || !forget.IsRecord(ev)
+			d.plan.LeftGroups = d.plan.LeftGroups || !deletion.IsRecord(ev)
 		}
 		return nil
 	}

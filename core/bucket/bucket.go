@@ -21,8 +21,8 @@ import (
 	"sort"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/reserve"
@@ -49,7 +49,7 @@ type Options struct {
 	RestoredAt  uint64       // changes of members in this term or before don't count: they are of a cluster that is lost
 	Names       *index.Names // gets the streams that live under a key of their own; nil: nobody wants to know
 	// DeletionMemory counts the memory of deletions, together with that of the other buckets; it may be nil.
-	DeletionMemory *forget.Memory
+	DeletionMemory *deletion.Memory
 	Hooks          actor.Hooks // nil: none
 
 	// Reserve is the disk space for deletions that all buckets share; it may be nil.
@@ -205,7 +205,7 @@ func open(fs vfs.FS, dir string, o Options, from indexSource) (*Bucket, error) {
 		keys:          segment.NewKeyCache(keyCacheSize(o)),
 	}
 	b.index = index.New(b.indexOptions())
-	b.deletions = deletions{state: forget.NewState(o.Partitions), current: new(forget.Current)}
+	b.deletions = deletions{state: deletion.NewState(o.Partitions), current: new(deletion.Current)}
 	if err := b.recover(from); err != nil {
 		b.Close()
 		if errors.Is(err, event.ErrCorrupt) {
@@ -378,7 +378,9 @@ func (b *Bucket) addEvents(e segment.Entry) error {
 
 // indexEntry adds the events of an entry of the log to an index. Those that are deleted by a state, which may be nil,
 // get no terms for their names and tags.
-func indexEntry(x *index.Index, e segment.Entry, at index.Location, keys *segment.KeyCache, state *forget.State) error {
+func indexEntry(
+	x *index.Index, e segment.Entry, at index.Location, keys *segment.KeyCache, state *deletion.State,
+) error {
 	x.Note(e.Index, at)
 	if e.Kind != segment.Transaction {
 		return nil

@@ -7,22 +7,22 @@ import (
 	"slices"
 	"sort"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 )
 
 // deletions is what the records in the bucket's own partition say, and which segments don't show that yet.
 type deletions struct {
-	state   *forget.State
-	current *forget.Current                      // a snapshot of state, for all who read frames
+	state   *deletion.State
+	current *deletion.Current                    // a snapshot of state, for all who read frames
 	counted int64                                // of its bytes, in Options.DeletionMemory
 	loaded  bool                                 // records count from now on: recovery is over
 	records uint64                               // how many of them state has
 	last    event.Place                          // of the last one
-	hurry   forget.Mark                          // of the last record that says so
-	clients forget.Mark                          // no event of a client stands behind it
+	hurry   deletion.Mark                        // of the last record that says so
+	clients deletion.Mark                        // no event of a client stands behind it
 	firsts  map[event.PartitionID]event.Sequence // what FirstSequence has found since the last expiry
 	rounds  []round                              // in the order of the log
 	debts   []debt                               // by segment, counted from 0
@@ -30,23 +30,23 @@ type deletions struct {
 	left    string                               // what Leftovers has said last
 	failed  error                                // why the last work has failed, until some succeeds
 	turn    int                                  // the segment that was looked at last
-	work    forget.Work                          // that is under way
+	work    deletion.Work                        // that is under way
 	claims  bool                                 // it has the reserve
 	probed  bool                                 // a segment had nothing to remove, and that is not saved
 }
 
 // debt says which deletions concern a segment.
 type debt struct {
-	first   forget.Mark // no record before it has deleted anything that is still in the file; 0: none has at all
-	last    forget.Mark // the last record that has deleted any of its events, compacted or not
-	since   int64       // commit time of first; 0 if it is overdue
-	dead    uint64      // events that were trimmed since it was compacted
-	expired bool        // an expiry has passed all of it since then
+	first   deletion.Mark // no record before it has deleted anything that is still in the file; 0: none has at all
+	last    deletion.Mark // the last record that has deleted any of its events, compacted or not
+	since   int64         // commit time of first; 0 if it is overdue
+	dead    uint64        // events that were trimmed since it was compacted
+	expired bool          // an expiry has passed all of it since then
 }
 
-// deletion is a record at its place in the log.
-type deletion struct {
-	forget.Record
+// appliedRecord is a record of a deletion at its place in the log.
+type appliedRecord struct {
+	deletion.Record
 	at       event.Place
 	stored   int64
 	searches int      // for the end of a stream's events in a segment, so far
@@ -63,11 +63,11 @@ func (b *Bucket) applyRecord(e *segment.Entry) {
 	switch {
 	case !ok || !d.loaded:
 	case !event.IsOwn(p, b.opts.Partitions):
-		d.clients = forget.MarkOf(b.End())
+		d.clients = deletion.MarkOf(b.End())
 	default:
 		if r, ev, stored, ok := b.recordOf(e); ok {
 			d.records = uint64(ev.Version) + 1
-			b.delete(&deletion{Record: r, at: b.End(), stored: stored})
+			b.delete(&appliedRecord{Record: r, at: b.End(), stored: stored})
 			b.publishDeletions()
 		}
 	}
@@ -85,30 +85,30 @@ func (b *Bucket) countDeletions(bytes int64) {
 }
 
 // delete notes which segments have what a record deletes, and adds it to the state.
-func (b *Bucket) delete(r *deletion) {
+func (b *Bucket) delete(r *appliedRecord) {
 	d := &b.deletions
 	switch r.Kind {
-	case forget.Trim:
+	case deletion.Trim:
 		for _, f := range r.Firsts {
 			b.oweTrim(r, f)
 		}
-	case forget.Erase:
+	case deletion.Erase:
 		b.oweErasure(r)
-	case forget.Expire:
+	case deletion.Expire:
 		d.firsts = nil
-		from, through := d.state.Expired(r.Expiry.Prefix), min(r.Expiry.Through, forget.MarkOf(r.at))
+		from, through := d.state.Expired(r.Expiry.Prefix), min(r.Expiry.Through, deletion.MarkOf(r.at))
 		for n := max(1, from.Segment()); n <= through.Segment() && from < through; n++ {
 			if o := b.owe(r, n); o != nil && n < through.Segment() {
 				o.expired = true
 			}
 		}
-	case forget.Keep, forget.KeepStream, forget.Applied:
+	case deletion.Keep, deletion.KeepStream, deletion.Applied:
 		d.noteRound(r)
-	case forget.Hurry:
-		d.hurry = forget.MarkOf(r.at)
+	case deletion.Hurry:
+		d.hurry = deletion.MarkOf(r.at)
 	}
 	d.state.Apply(&r.Record)
-	d.state.Correct(r.Kind, forget.MarkOf(r.at), r.stored)
+	d.state.Correct(r.Kind, deletion.MarkOf(r.at), r.stored)
 	d.last, d.unsaved = r.at, d.unsaved+1+len(r.Firsts)+10*r.searches
 }
 
@@ -123,7 +123,7 @@ func (b *Bucket) debtOf(number uint64) *debt {
 
 // owe notes that a record deletes something in a segment, and so perhaps reasons in later ones. It returns nil if the
 // segment is compacted already.
-func (b *Bucket) owe(r *deletion, number uint64) *debt {
+func (b *Bucket) owe(r *appliedRecord, number uint64) *debt {
 	if i, found := slices.BinarySearch(r.owed, number); !found {
 		r.owed = slices.Insert(r.owed, i, number)
 		b.oweReasons(r, number)
@@ -133,24 +133,24 @@ func (b *Bucket) owe(r *deletion, number uint64) *debt {
 
 // oweReasons notes a debt for each segment that has reasons for the events of another one. No reason is appended
 // behind the record that deletes its subject.
-func (b *Bucket) oweReasons(r *deletion, subjects uint64) {
-	own, stream := event.PartitionID(b.opts.Partitions), forget.ReasonStream(subjects)
+func (b *Bucket) oweReasons(r *appliedRecord, subjects uint64) {
+	own, stream := event.PartitionID(b.opts.Partitions), deletion.ReasonStream(subjects)
 	next, err := b.NextVersion(own, stream)
 	for v := event.Version(0); v < next && err == nil; {
-		var at forget.Mark
-		if at, err = b.markOf(own, stream, v); err != nil || at > forget.MarkOf(r.at) {
+		var at deletion.Mark
+		if at, err = b.markOf(own, stream, v); err != nil || at > deletion.MarkOf(r.at) {
 			break
 		}
 		b.oweSegment(r, at.Segment())
-		v, err = b.firstBehind(own, stream, v+1, next, forget.MarkOf(event.Place{Segment: at.Segment() + 1}))
+		v, err = b.firstBehind(own, stream, v+1, next, deletion.MarkOf(event.Place{Segment: at.Segment() + 1}))
 	}
 	if err != nil {
 		b.oweAll(r)
 	}
 }
 
-func (b *Bucket) oweSegment(r *deletion, number uint64) *debt {
-	o, at := b.debtOf(number), forget.MarkOf(r.at)
+func (b *Bucket) oweSegment(r *appliedRecord, number uint64) *debt {
+	o, at := b.debtOf(number), deletion.MarkOf(r.at)
 	b.index.Learn(r.at)
 	if o.last = at; at <= b.segs[number-1].compacted {
 		b.index.Owe(number, index.Debt{First: at}, at) // a file that recovery has made is due, but not overdue
@@ -164,14 +164,14 @@ func (b *Bucket) oweSegment(r *deletion, number uint64) *debt {
 }
 
 // oweAll is for a record of which the index can't say where it deletes.
-func (b *Bucket) oweAll(r *deletion) {
+func (b *Bucket) oweAll(r *appliedRecord) {
 	b.opts.Hooks.Sometimes("deletion: place unknown")
 	for n := range r.at.Segment {
 		b.oweSegment(r, n+1)
 	}
 }
 
-func (b *Bucket) oweErasure(r *deletion) {
+func (b *Bucket) oweErasure(r *appliedRecord) {
 	if b.deletions.state.IsErased(r.Event) {
 		return
 	}
@@ -187,17 +187,17 @@ func (b *Bucket) oweErasure(r *deletion) {
 // oweTrim finds the segments of the events that a stream loses. Once the record has taken its searches, all segments
 // between the first and the last count alike. What the bucket keeps for itself has nothing that must go: it only counts
 // as dead.
-func (b *Bucket) oweTrim(r *deletion, f forget.First) {
+func (b *Bucket) oweTrim(r *appliedRecord, f deletion.First) {
 	own := event.IsOwn(f.Partition, b.opts.Partitions)
 	lose := func(number, events uint64) {
 		if !own {
 			b.owe(r, number)
 		}
-		if forget.MarkOf(r.at) > b.segs[number-1].compacted {
+		if deletion.MarkOf(r.at) > b.segs[number-1].compacted {
 			b.debtOf(number).dead += events
 		}
 	}
-	var first, last forget.Mark
+	var first, last deletion.Mark
 	v, err := b.firstBelow(f.Partition, f.Stream, f.Version)
 	if v < f.Version && err == nil {
 		last, err = b.markOf(f.Partition, f.Stream, f.Version-1)
@@ -214,7 +214,7 @@ func (b *Bucket) oweTrim(r *deletion, f forget.First) {
 			return
 		}
 		r.searches++
-		v, err = b.firstBehind(f.Partition, f.Stream, v+1, f.Version, forget.MarkOf(event.Place{Segment: n + 1}))
+		v, err = b.firstBehind(f.Partition, f.Stream, v+1, f.Version, deletion.MarkOf(event.Place{Segment: n + 1}))
 		lose(n, uint64(v-from))
 	}
 	if err != nil && !own {
@@ -223,19 +223,19 @@ func (b *Bucket) oweTrim(r *deletion, f forget.First) {
 }
 
 // markOf returns where an event of a stream is.
-func (b *Bucket) markOf(p event.PartitionID, key event.StreamKey, v event.Version) (forget.Mark, error) {
+func (b *Bucket) markOf(p event.PartitionID, key event.StreamKey, v event.Version) (deletion.Mark, error) {
 	var room [1]segment.Position
 	found, err := b.StreamPositions(room[:0], p, key, uint64(v), uint64(v), 1, false)
 	if len(found) == 0 {
 		return 0, cmp.Or(err, fmt.Errorf("%w: stream %q has no version %d", event.ErrInvalid, key.ID, v))
 	}
-	return forget.MarkOf(found[0].Place(0)), nil
+	return deletion.MarkOf(found[0].Place(0)), nil
 }
 
 // firstBehind returns the first version from lo on that stands behind a mark, or hi if none below that does. After an
 // error it may be too low.
 func (b *Bucket) firstBehind(
-	p event.PartitionID, key event.StreamKey, lo, hi event.Version, mark forget.Mark,
+	p event.PartitionID, key event.StreamKey, lo, hi event.Version, mark deletion.Mark,
 ) (_ event.Version, failed error) {
 	n := int(hi - lo)
 	isBehind := func(i int) bool {
@@ -269,7 +269,7 @@ func (b *Bucket) firstBelow(p event.PartitionID, key event.StreamKey, limit even
 func (r *recovery) loadDeletions() error {
 	b := r.b
 	d := &b.deletions
-	d.loaded, d.clients, d.left = true, forget.MarkOf(b.End()), notLooked
+	d.loaded, d.clients, d.left = true, deletion.MarkOf(b.End()), notLooked
 	b.verifyIndex()
 	own, used := b.own()
 	if !used {
@@ -294,7 +294,7 @@ func (r *recovery) loadDeletions() error {
 		return fmt.Errorf("%w: the disk, its cable or the memory is failing: %v", event.ErrUnavailable, err)
 	}
 	b.publishDeletions()
-	if _, exact := forget.SplitRules(d.state.Rules()); err == nil && len(exact) > 0 && !b.opts.ReadOnly {
+	if _, exact := deletion.SplitRules(d.state.Rules()); err == nil && len(exact) > 0 && !b.opts.ReadOnly {
 		return b.raiseFormat(segment.Format6) // the files may have been brought from another store
 	}
 	return err
@@ -303,14 +303,14 @@ func (r *recovery) loadDeletions() error {
 // replayRecords adds the records that the state lacks, but for those that are lost in a corrupt range.
 func (b *Bucket) replayRecords(own event.PartitionID) error {
 	d := &b.deletions
-	next, err := b.NextVersion(own, forget.Stream)
+	next, err := b.NextVersion(own, deletion.Stream)
 	if err != nil && b.IsWhole() {
 		return err
 	}
 	var cursor segment.Cursor
 	var positions []segment.Position
 	for d.records < uint64(next) {
-		positions, err = b.StreamPositions(positions[:0], own, forget.Stream, d.records, uint64(next)-1, 1024, false)
+		positions, err = b.StreamPositions(positions[:0], own, deletion.Stream, d.records, uint64(next)-1, 1024, false)
 		if len(positions) == 0 && b.IsWhole() {
 			return err
 		} else if len(positions) == 0 {
@@ -322,10 +322,10 @@ func (b *Bucket) replayRecords(own event.PartitionID) error {
 			if err := cursor.Event(pos, &ev); err != nil {
 				return err
 			}
-			if !forget.IsRecord(&ev) || ev.Partition != own || uint64(ev.Version) != d.records {
+			if !deletion.IsRecord(&ev) || ev.Partition != own || uint64(ev.Version) != d.records {
 				return pos.Misplaced()
 			}
-			b.delete(&deletion{Record: forget.Decode(&ev), at: pos.Place(cursor.CRC()), stored: cursor.Stored()})
+			b.delete(&appliedRecord{Record: deletion.Decode(&ev), at: pos.Place(cursor.CRC()), stored: cursor.Stored()})
 			d.records++
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -42,18 +42,18 @@ type saving struct {
 	name    string
 	seed    uint32
 	numbers []uint64
-	state   *forget.State
+	state   *deletion.State
 }
 
 // nextSaving returns that work if enough is unsaved, else nil.
-func (b *Bucket) nextSaving() forget.Work {
+func (b *Bucket) nextSaving() deletion.Work {
 	d := &b.deletions
 	if d.unsaved == 0 || d.unsaved < max(unsavedMin, d.state.Len()/32) && !b.opts.Hooks.Buggify("bucket/save-deletions") {
 		return nil
 	}
 	d.unsaved = 0
 	numbers := []uint64{
-		d.records, uint64(forget.MarkOf(d.last)), uint64(d.last.CRC), uint64(d.hurry),
+		d.records, uint64(deletion.MarkOf(d.last)), uint64(d.last.CRC), uint64(d.hurry),
 		uint64(len(d.rounds)), uint64(len(d.debts)),
 	}
 	for _, r := range d.rounds {
@@ -72,7 +72,7 @@ func (b *Bucket) nextSaving() forget.Work {
 
 func (b *Bucket) deletionsSeed() uint32 { return segment.Seed(b.opts.Salt, b.opts.Bucket, 0) }
 
-// Step implements [forget.Work].
+// Step implements [deletion.Work].
 func (w *saving) Step(int64) (bool, error) {
 	data := []byte(deletionsMagic)
 	for _, n := range w.numbers {
@@ -83,14 +83,14 @@ func (w *saving) Step(int64) (bool, error) {
 	return true, vfs.WriteFile(w.fs, w.name, data)
 }
 
-// Abandon implements [forget.Work].
+// Abandon implements [deletion.Work].
 func (*saving) Abandon() {}
 
 // readDeletions finds out how far the segments are compacted, and takes what the file says if that goes with the log.
 func (b *Bucket) readDeletions() error {
 	for _, s := range b.segs {
 		if at := placeOf(packed.LabelOf(s.file)); b.hasRecord(at) {
-			s.compacted = forget.MarkOf(at)
+			s.compacted = deletion.MarkOf(at)
 		}
 	}
 	data, err := vfs.ReadFile(b.fs, b.name(DeletionsName), math.MaxInt64)
@@ -110,7 +110,7 @@ func (b *Bucket) readDeletions() error {
 
 // hasRecord says whether a place that a file names is one of this log, and applied.
 func (b *Bucket) hasRecord(at event.Place) bool {
-	return at.Segment > 0 && forget.MarkOf(at) <= forget.MarkOf(b.End()) && b.CheckPlace(at) == nil
+	return at.Segment > 0 && deletion.MarkOf(at) <= deletion.MarkOf(b.End()) && b.CheckPlace(at) == nil
 }
 
 func (b *Bucket) adoptDeletions(data []byte) bool {
@@ -124,24 +124,24 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 		n, data = le.Uint64(data), data[8:]
 		return n
 	}
-	records, last := number(), forget.Mark(number()).Place(uint32(number()))
-	hurry, nRounds, nDebts := forget.Mark(number()), number(), number()
+	records, last := number(), deletion.Mark(number()).Place(uint32(number()))
+	hurry, nRounds, nDebts := deletion.Mark(number()), number(), number()
 	if room := uint64(len(data) / 8); nRounds > room || nDebts > uint64(len(b.segs)) ||
 		2*nRounds+debtNumbers*nDebts > room || !b.hasRecord(last) {
 		return false
 	}
 	rounds, debts := make([]round, nRounds), make([]debt, nDebts)
 	for i := range rounds {
-		rounds[i] = round{forget.Mark(number()), forget.Mark(number())}
+		rounds[i] = round{deletion.Mark(number()), deletion.Mark(number())}
 	}
 	for i := range debts {
-		compacted := forget.Mark(number())
-		debts[i] = debt{forget.Mark(number()), forget.Mark(number()), int64(number()), number(), number() > 0}
+		compacted := deletion.Mark(number())
+		debts[i] = debt{deletion.Mark(number()), deletion.Mark(number()), int64(number()), number(), number() > 0}
 		if now := b.segs[i].compacted; now != compacted {
 			debts[i].restart(now)
 		}
 	}
-	state := forget.DecodeState(slices.Clip(data), b.opts.Partitions)
+	state := deletion.DecodeState(slices.Clip(data), b.opts.Partitions)
 	if d := &b.deletions; state != nil {
 		d.state, d.records, d.last, d.hurry, d.rounds, d.debts = state, records, last, hurry, rounds, debts
 	}
@@ -149,7 +149,7 @@ func (b *Bucket) adoptDeletions(data []byte) bool {
 }
 
 // restart says what a segment owes whose file is another one now, and compacted up to a record.
-func (o *debt) restart(compacted forget.Mark) {
+func (o *debt) restart(compacted deletion.Mark) {
 	if *o = (debt{last: o.last}); o.last > compacted {
 		o.first = compacted + 1
 	}
@@ -158,11 +158,11 @@ func (o *debt) restart(compacted forget.Mark) {
 // The label of a packed segment names the last record that it shows: its mark (u64), and the crc of its frame (u32).
 
 func labelOf(at event.Place) (l packed.Label) {
-	binary.LittleEndian.PutUint64(l[:], uint64(forget.MarkOf(at)))
+	binary.LittleEndian.PutUint64(l[:], uint64(deletion.MarkOf(at)))
 	binary.LittleEndian.PutUint32(l[8:], at.CRC)
 	return l
 }
 
 func placeOf(l packed.Label) event.Place {
-	return forget.Mark(binary.LittleEndian.Uint64(l[:])).Place(binary.LittleEndian.Uint32(l[8:]))
+	return deletion.Mark(binary.LittleEndian.Uint64(l[:])).Place(binary.LittleEndian.Uint32(l[8:]))
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 	"sierradb/core/segment"
 	"sierradb/vfs"
 	"sierradb/vfs/packed"
@@ -16,20 +16,20 @@ type logFile struct {
 	reader    *segment.Reader
 	number    uint64
 	seed      uint32
-	base      uint64      // index of its first entry
-	before    uint64      // events in the segments before it; not exact in a log with corrupt ranges
-	known     uint64      // the first entry whose offset is known; locate finds the ones before
-	offsets   []uint32    // of the frame of entry known+i, divided by 8
-	start     int64       // offset of the first frame, after header and table
-	end       int64       // offset of the next frame
-	length    int64       // of the file; the bytes from end to length are zero, unless stale is set
-	allocated int64       // disk space is known to be reserved up to here; a power cut may leave a longer file
-	zeroed    int64       // up to here frames or zeros were written since the file was opened
-	stale     bool        // bytes of replaced frames, or of a failed write, follow after end
-	dirty     bool        // changed since the last call of Unsynced
-	full      bool        // takes no more frames: its header is corrupt, and start is a guess
-	moved     bool        // the disk has put some of its frames into wrong places, and they are used there
-	compacted forget.Mark // the last record that the file shows, durably
+	base      uint64        // index of its first entry
+	before    uint64        // events in the segments before it; not exact in a log with corrupt ranges
+	known     uint64        // the first entry whose offset is known; locate finds the ones before
+	offsets   []uint32      // of the frame of entry known+i, divided by 8
+	start     int64         // offset of the first frame, after header and table
+	end       int64         // offset of the next frame
+	length    int64         // of the file; the bytes from end to length are zero, unless stale is set
+	allocated int64         // disk space is known to be reserved up to here; a power cut may leave a longer file
+	zeroed    int64         // up to here frames or zeros were written since the file was opened
+	stale     bool          // bytes of replaced frames, or of a failed write, follow after end
+	dirty     bool          // changed since the last call of Unsynced
+	full      bool          // takes no more frames: its header is corrupt, and start is a guess
+	moved     bool          // the disk has put some of its frames into wrong places, and they are used there
+	compacted deletion.Mark // the last record that the file shows, durably
 }
 
 // misfiledSuffix ends the name of a file that is kept although it is not part of the log.

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -29,7 +29,7 @@ var errIndexUnfit = errors.New("the index does not fit the log")
 func (b *Bucket) indexOptions() index.Options {
 	o := IndexOptions(b.fs, b.dir, b.opts.Salt, b.opts.Bucket, b.opts.Partitions)
 	o.TableEvents, o.TableBytes, o.Names = b.opts.TableEvents, b.opts.TableBytes, b.opts.Names
-	o.Deletions = func() *forget.State {
+	o.Deletions = func() *deletion.State {
 		b.opts.Hooks.Sometimes("index: a table is written without deleted terms")
 		return b.deletions.state.Snapshot()
 	}
@@ -275,7 +275,7 @@ func (b *Bucket) reread(before index.Checkpoint) index.Reread {
 	if log.headless = true; log.files[0].base <= behind {
 		log.behind = &before
 	}
-	var state *forget.State
+	var state *deletion.State
 	if b.deletions.state.Any() {
 		state = b.deletions.state.Snapshot()
 	}

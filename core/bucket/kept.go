@@ -6,8 +6,8 @@ import (
 	"slices"
 	"sort"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -28,7 +28,7 @@ func (b *Bucket) FirstVersion(p event.PartitionID, key event.StreamKey, next eve
 // FirstBehind returns the first version of a stream from first on that stands behind a mark, or next, which is that of
 // its next event. Like FirstVersion, it may be lower with an error, and beside a corrupt range.
 func (b *Bucket) FirstBehind(
-	p event.PartitionID, key event.StreamKey, first, next event.Version, mark forget.Mark,
+	p event.PartitionID, key event.StreamKey, first, next event.Version, mark deletion.Mark,
 ) (event.Version, error) {
 	first, err := b.firstBehind(p, key, first, next, mark)
 	return first, b.unlessCorruptRange(err)
@@ -41,7 +41,7 @@ func (b *Bucket) gone() index.Gone {
 		return nil
 	}
 	return func(s *event.StreamEnd, last index.Location) bool {
-		at := forget.MarkOf(event.Place{Segment: uint64(last.Segment) + 1, Offset: last.Offset})
+		at := deletion.MarkOf(event.Place{Segment: uint64(last.Segment) + 1, Offset: last.Offset})
 		return at <= state.Expired(s.Stream.ID) || state.First(s.Partition, s.Stream) > s.Last
 	}
 }
@@ -69,7 +69,7 @@ func (b *Bucket) FirstSequence(p event.PartitionID) (_ event.Sequence, failed er
 		if len(found) == 0 {
 			whole, failed = false, cmp.Or(failed, b.unlessCorruptRange(err))
 		}
-		return len(found) == 0 || forget.MarkOf(found[0].Place(0)) > through
+		return len(found) == 0 || deletion.MarkOf(found[0].Place(0)) > through
 	}))
 	if whole {
 		if d.firsts == nil {
@@ -87,19 +87,19 @@ func (b *Bucket) Rules() []event.Rule { return b.deletions.state.Rules() }
 func (b *Bucket) DeletionBytes() int64 { return b.deletions.state.Bytes() }
 
 // Deletions returns what tells the fate of events, also to other goroutines.
-func (b *Bucket) Deletions() *forget.Current { return b.deletions.current }
+func (b *Bucket) Deletions() *deletion.Current { return b.deletions.current }
 
 // Hurried returns where the last record stands that asks for a compaction at once.
-func (b *Bucket) Hurried() forget.Mark { return b.deletions.hurry }
+func (b *Bucket) Hurried() deletion.Mark { return b.deletions.hurry }
 
 // Expiry returns what a prefix loses if all goes that was stored before a time, and false if that is nothing new.
-func (b *Bucket) Expiry(prefix string, millis int64) (forget.Expiry, bool, error) {
+func (b *Bucket) Expiry(prefix string, millis int64) (deletion.Expiry, bool, error) {
 	from := b.deletions.state.Expired(prefix)
 	if from >= b.deletions.clients {
-		return forget.Expiry{}, false, nil
+		return deletion.Expiry{}, false, nil
 	}
 	at, err := b.StoredBefore(millis)
-	return forget.Expiry{Prefix: prefix, Through: forget.MarkOf(at)}, forget.MarkOf(at) > from, err
+	return deletion.Expiry{Prefix: prefix, Through: deletion.MarkOf(at)}, deletion.MarkOf(at) > from, err
 }
 
 // AllStreams is Streams with those of the bucket's own partition.
@@ -111,16 +111,16 @@ func (b *Bucket) AllStreams(
 
 // round is the part of the log in which new rules are applied for the first time. Who has set one takes what it deletes
 // there for a part of that, and so does the proof for a position in it.
-// Until it is over, its end is forget.Never.
-type round struct{ from, to forget.Mark }
+// Until it is over, its end is deletion.Never.
+type round struct{ from, to deletion.Mark }
 
 // noteRound takes a record that sets a rule, or says that all have been applied.
-func (d *deletions) noteRound(r *deletion) {
-	at, n := forget.MarkOf(r.at), len(d.rounds)
-	switch open := n > 0 && d.rounds[n-1].to == forget.Never; {
+func (d *deletions) noteRound(r *appliedRecord) {
+	at, n := deletion.MarkOf(r.at), len(d.rounds)
+	switch open := n > 0 && d.rounds[n-1].to == deletion.Never; {
 	case !open && r.Rule.Limits():
-		d.rounds = append(d.rounds, round{at, forget.Never})
-	case open && r.Kind == forget.Applied:
+		d.rounds = append(d.rounds, round{at, deletion.Never})
+	case open && r.Kind == deletion.Applied:
 		if d.rounds[n-1].to = at; d.hurry >= d.rounds[n-1].from {
 			d.hurry = at
 		}
@@ -128,7 +128,7 @@ func (d *deletions) noteRound(r *deletion) {
 }
 
 // EndOfRound returns the end of the round that a mark is in, or else the mark.
-func (b *Bucket) EndOfRound(at forget.Mark) forget.Mark {
+func (b *Bucket) EndOfRound(at deletion.Mark) deletion.Mark {
 	rounds := b.deletions.rounds
 	if i := slices.IndexFunc(rounds, func(r round) bool { return r.from <= at && at <= r.to }); i >= 0 {
 		return rounds[i].to

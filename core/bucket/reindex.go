@@ -3,7 +3,7 @@ package bucket
 import (
 	"slices"
 
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 	"sierradb/core/index"
 )
 
@@ -14,7 +14,7 @@ import (
 type reindex struct{ job *index.Job }
 
 // nextReindex returns that work, or nil.
-func (b *Bucket) nextReindex(wall, patience int64) forget.Work {
+func (b *Bucket) nextReindex(wall, patience int64) deletion.Work {
 	isDue := func(d index.Debt) bool { return b.isDue(&debt{first: d.First, since: d.Since}, wall, patience) }
 	if slices.ContainsFunc(slices.Collect(b.index.Debts()), isDue) && !b.mayCompact() {
 		return nil
@@ -28,10 +28,10 @@ func (b *Bucket) nextReindex(wall, patience int64) forget.Work {
 	return &reindex{j}
 }
 
-// Step implements [forget.Work].
+// Step implements [deletion.Work].
 func (w *reindex) Step(n int64) (bool, error) { return w.job.Step(1 + int(n/index.RecordBytes)) }
 
-// Abandon implements [forget.Work]. The index closes the files of its jobs.
+// Abandon implements [deletion.Work]. The index closes the files of its jobs.
 func (*reindex) Abandon() {}
 
 // verifyIndex lets the index compare its files with the records that the log has.

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/internal/reserve"
@@ -19,7 +19,7 @@ import (
 // The event with the tag "secret" has this sequence.
 const secretAt = 2 * eachStream
 
-var eraseSecret = forget.Record{Kind: forget.Erase, Event: forget.Numbered{Partition: 1, Sequence: secretAt}}
+var eraseSecret = deletion.Record{Kind: deletion.Erase, Event: deletion.Numbered{Partition: 1, Sequence: secretAt}}
 
 // newTagged returns a bucket with index files, and some events behind the one with the tag "secret".
 func newTagged(t *testing.T, behind int) *deletingLog {
@@ -78,14 +78,14 @@ func (f *deletingLog) candidates(tag string) []uint64 {
 func TestReindex(t *testing.T) {
 	for _, behind := range []int{0, 15, 90} { // the event is in memory, in a file, and in a merged file
 		f := newTagged(t, behind)
-		f.record(eraseSecret, seal, forget.Record{Kind: forget.Applied})
+		f.record(eraseSecret, seal, deletion.Record{Kind: deletion.Applied})
 		if f.settle(2000); behind > 0 && !f.hasSecret() {
 			t.Fatal("an index file is rebuilt before that is due")
 		}
 		f.settle(week)
 		must(t, f.Finish())
 		for range 2 {
-			if through, why := f.Compacted(); through != forget.MarkOf(f.End()) || f.hasSecret() {
+			if through, why := f.Compacted(); through != deletion.MarkOf(f.End()) || f.hasSecret() {
 				t.Fatalf("with %d events behind it, the term is left: %v, %q", behind, f.hasSecret(), why)
 			}
 			if secret, plain := f.candidates("secret"), f.candidates("plain"); len(secret) > 0 || len(plain) != behind {
@@ -115,11 +115,11 @@ func TestReindex_OnFullDisk(t *testing.T) {
 		f.commit(txn, segment.CommitTime{})
 	}
 	f.settle(0)
-	f.record(eraseSecret, seal, forget.Record{Kind: forget.Applied})
+	f.record(eraseSecret, seal, deletion.Record{Kind: deletion.Applied})
 	f.settle(2000) // nothing is due, so the reserve is filled
 	f.fs.SetCapacity(f.fs.Used())
 	_, err = f.work(week)
-	if through, why := f.Compacted(); through != forget.MarkOf(f.End()) || f.hasSecret() {
+	if through, why := f.Compacted(); through != deletion.MarkOf(f.End()) || f.hasSecret() {
 		t.Fatalf("the term is left: %v, %q, %v", f.hasSecret(), why, err)
 	}
 }
@@ -137,10 +137,10 @@ func TestStoredBytes_CountsNewIndexFiles(t *testing.T) {
 func TestReindex_AfterRestart(t *testing.T) {
 	f := newTagged(t, 15)
 	stale := f.fs.Clone()
-	f.record(eraseSecret, hurry, seal, forget.Record{Kind: forget.Applied})
+	f.record(eraseSecret, hurry, seal, deletion.Record{Kind: deletion.Applied})
 	f.settle(2000)
 	f.takeIndexOf(stale)
-	if through, why := f.Compacted(); through == forget.MarkOf(f.End()) ||
+	if through, why := f.Compacted(); through == deletion.MarkOf(f.End()) ||
 		!strings.HasPrefix(why, "index files to rebuild") {
 		t.Fatalf("with the old index files it says %q", why)
 	}
@@ -153,7 +153,7 @@ func TestReindex_AfterRestart(t *testing.T) {
 func TestReindex_LogLacksDeletion(t *testing.T) {
 	f := newTagged(t, 19)
 	backup := f.fs.Clone()
-	f.record(eraseSecret, hurry, seal, forget.Record{Kind: forget.Applied})
+	f.record(eraseSecret, hurry, seal, deletion.Record{Kind: deletion.Applied})
 	f.settle(2000)
 	later := f.fs
 	f.fs = backup

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"io"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -25,7 +25,7 @@ type rewrite struct {
 	file    vfs.File // that the segment had at the beginning
 	seed    uint32
 	source  walked
-	state   *forget.State
+	state   *deletion.State
 	through event.Place // of the last record in state
 	keys    *segment.KeyCache
 
@@ -40,7 +40,7 @@ type rewrite struct {
 
 // countingJudge counts the events of clients whose content a compaction removes.
 type countingJudge struct {
-	*forget.State
+	*deletion.State
 	partitions int
 	removed    uint64
 }
@@ -63,7 +63,7 @@ func (b *Bucket) newRewrite(s *logFile) *rewrite {
 	}
 }
 
-// Step implements [forget.Work].
+// Step implements [deletion.Work].
 func (w *rewrite) Step(n int64) (done bool, err error) {
 	switch {
 	case !w.needed:
@@ -188,7 +188,7 @@ func (w *rewrite) check(n int64) (done bool, err error) {
 	return false, nil
 }
 
-// Abandon implements [forget.Work].
+// Abandon implements [deletion.Work].
 func (w *rewrite) Abandon() {
 	if w.copy != nil {
 		_ = w.copy.Close() // nobody wants it any more

@@ -1,8 +1,8 @@
 package bucket
 
 import (
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
@@ -33,7 +33,7 @@ func (b *Bucket) lastOlder(millis int64, guess func(*segment.Body) int64) (older
 		if err != nil {
 			return event.Place{}, 0, err
 		}
-		at := b.Timeline().Time(forget.MarkOf(behind), body.Stored)
+		at := b.Timeline().Time(deletion.MarkOf(behind), body.Stored)
 		if i < hi && body.Stored == 0 {
 			at = guess(&body)
 		}

@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // Checkpoint says what part of the log an index covers: enough to compare it with the log, and to go on behind it
@@ -56,8 +56,8 @@ type facts struct {
 	// Since format 2.
 	terms    uint64 // posting lists, at most so many
 	postings uint64
-	clean    forget.Mark // it has no term of an event that a record up to this one has deleted
-	learned  event.Place // of the last record that was known when it was made: it may lack terms that this has deleted
+	clean    deletion.Mark // it has no term of an event that a record up to this one has deleted
+	learned  event.Place   // of the last record that was known when it was made: it may lack terms that this has deleted
 }
 
 func appendFacts(dst []byte, f *facts) []byte {
@@ -83,7 +83,7 @@ func appendFacts(dst []byte, f *facts) []byte {
 		dst = append(binary.AppendUvarint(dst, uint64(len(c.Data))), c.Data...)
 	}
 	for _, n := range []uint64{
-		f.terms, f.postings, uint64(f.clean), uint64(forget.MarkOf(f.learned)), uint64(f.learned.CRC),
+		f.terms, f.postings, uint64(f.clean), uint64(deletion.MarkOf(f.learned)), uint64(f.learned.CRC),
 	} {
 		dst = binary.AppendUvarint(dst, n)
 	}
@@ -130,8 +130,8 @@ func decodeFacts(b []byte, format uint32) (f facts, err error) {
 		f.Changes[i] = c
 	}
 	if format > 1 {
-		f.terms, f.postings, f.clean = number(), number(), forget.Mark(number())
-		f.learned = forget.Mark(number()).Place(uint32(number()))
+		f.terms, f.postings, f.clean = number(), number(), deletion.Mark(number())
+		f.learned = deletion.Mark(number()).Place(uint32(number()))
 	}
 	return f, err
 }

@@ -20,8 +20,8 @@ import (
 	"slices"
 	"strings"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/route"
 	"sierradb/vfs"
 
@@ -46,7 +46,7 @@ type Options struct {
 	// Names gets the streams that live under a key of their own; nil: nobody wants to know
 	Names *Names
 	// Deletions returns a snapshot of all deletions that Owe was told of. It may be nil if Owe is never called.
-	Deletions func() *forget.State
+	Deletions func() *deletion.State
 	// TableEvents is how many events a table in memory takes before it is written to a file. 0: any number
 	TableEvents int
 	// TableBytes is how much memory it takes before that at most, unless TableEvents is 0. 0: any amount

@@ -3,13 +3,13 @@ package index
 import (
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // purged returns a table that has only the posting lists of a sealed one, as they would be if the events that a state
 // has deleted had been added without their names and tags. It reads nothing but the table.
-func (t *memtable) purged(state *forget.State, partitions int) *memtable {
+func (t *memtable) purged(state *deletion.State, partitions int) *memtable {
 	deleted := t.deleted(state, partitions)
 	out := &memtable{byPartition: t.byPartition}
 	deletedHash := TermHash(t.salt, NameTerm, DeletedName)
@@ -36,7 +36,7 @@ func (t *memtable) purged(state *forget.State, partitions int) *memtable {
 }
 
 // deleted says which events of clients a state has deleted: by partition, and from the first one in the table on.
-func (t *memtable) deleted(state *forget.State, partitions int) [][]bool {
+func (t *memtable) deleted(state *deletion.State, partitions int) [][]bool {
 	deleted, nth := make([][]bool, partitions), make([]uint32, t.events()) // nth: in its partition, by ordinal
 	for ordinal, p := range t.partitions {
 		if int(p) < partitions {

@@ -4,8 +4,8 @@ import (
 	"iter"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // The hash of a name or a tag confirms a guess, so it has to go with its event (contract D11). A table or file that may
@@ -14,8 +14,8 @@ import (
 
 // Debt says since when a part of the index is stale. The zero value says that it is not.
 type Debt struct {
-	First forget.Mark // it has no term of an event that an earlier record has deleted
-	Since int64       // commit time of that record; 0 if it is unknown
+	First deletion.Mark // it has no term of an event that an earlier record has deleted
+	Since int64         // commit time of that record; 0 if it is unknown
 }
 
 // and returns the debt of a part that has two.
@@ -31,17 +31,17 @@ func (d Debt) and(other Debt) Debt {
 
 // Learn notes that all deletions up to the record at a place have been passed to Owe, or are about to be.
 func (x *Index) Learn(record event.Place) {
-	if forget.MarkOf(record) > forget.MarkOf(x.learned) {
+	if deletion.MarkOf(record) > deletion.MarkOf(x.learned) {
 		x.learned = record
 	}
 }
 
 // cleanThrough returns up to which record a part with a debt has no terms of deleted events.
-func (x *Index) cleanThrough(d Debt) forget.Mark {
+func (x *Index) cleanThrough(d Debt) deletion.Mark {
 	if d.First > 0 {
 		return d.First - 1
 	}
-	return forget.MarkOf(x.learned)
+	return deletion.MarkOf(x.learned)
 }
 
 // Verify compares the files with the log, after Open. A file that was made after a deletion which the log lacks, as in
@@ -59,16 +59,16 @@ func (x *Index) Verify(hasRecord func(event.Place) bool) (doubted bool) {
 }
 
 // Owe notes that records from d.First up to last have deleted events in the segment with a number, counted from 1.
-func (x *Index) Owe(segment uint64, d Debt, last forget.Mark) {
-	var before forget.Mark // the end of the previous part. No record deletes events that come after it
+func (x *Index) Owe(segment uint64, d Debt, last deletion.Mark) {
+	var before deletion.Mark // the end of the previous part. No record deletes events that come after it
 	// owed returns the debt of the next part, which covers the entries from first to the end of c.
-	owed := func(first uint64, c *Checkpoint, clean forget.Mark, hasTerms bool) Debt {
+	owed := func(first uint64, c *Checkpoint, clean deletion.Mark, hasTerms bool) Debt {
 		clean = max(clean, before)
 		from, to := before.Segment(), before.Segment()+uint64(len(c.Segments))
 		if len(c.Segments) > 0 && c.Segments[0].Base == first {
 			from++
 		}
-		if before = forget.MarkOf(event.Place{Segment: to, Offset: c.Offset}); c.Entry == 0 { // the active table
+		if before = deletion.MarkOf(event.Place{Segment: to, Offset: c.Offset}); c.Entry == 0 { // the active table
 			to = segment
 		}
 		if !hasTerms || segment < from || segment > to || last <= clean {

@@ -8,8 +8,8 @@ import (
 
 	"sierradb/core"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -17,14 +17,14 @@ import (
 
 // Deletions adds up the records of a bucket while its log is read.
 type Deletions struct {
-	*forget.State
+	*deletion.State
 	partitions int
 	inRound    bool // a rule has been set, and not applied once yet
 }
 
 // NewDeletions returns those of a log without records.
 func NewDeletions(id core.Identity) *Deletions {
-	return &Deletions{State: forget.NewState(id.Partitions), partitions: id.Partitions}
+	return &Deletions{State: deletion.NewState(id.Partitions), partitions: id.Partitions}
 }
 
 // Take adds the records of an entry, if it has any.
@@ -37,10 +37,10 @@ func (d *Deletions) Take(e *segment.Entry) error {
 		return err
 	}
 	for ev := new(event.Event); body.Next(ev); {
-		if forget.IsRecord(ev) {
-			r := forget.Decode(ev)
+		if deletion.IsRecord(ev) {
+			r := deletion.Decode(ev)
 			d.Apply(&r)
-			d.inRound = r.Rule.Limits() || d.inRound && r.Kind != forget.Applied
+			d.inRound = r.Rule.Limits() || d.inRound && r.Kind != deletion.Applied
 		}
 	}
 	return nil
@@ -108,7 +108,7 @@ func (f *finder) Frame(off int64, frame *segment.Frame) error {
 	body, err := segment.DecodeBodyWith(frame.Entry.Index, frame.Entry.Data, f.reporter.keys)
 	at := event.Place{Segment: f.segment.Number, Offset: off}
 	for ev := new(event.Event); err == nil && body.Next(ev); {
-		ofClient := !event.IsOwn(p, deletions.partitions) || forget.IsReason(ev.Stream)
+		ofClient := !event.IsOwn(p, deletions.partitions) || deletion.IsReason(ev.Stream)
 		if !ofClient || deletions.Fate(ev, at) == event.Kept {
 			continue
 		}

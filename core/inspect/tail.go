@@ -6,8 +6,8 @@ import (
 	"sort"
 	"strings"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -27,7 +27,7 @@ type tail struct {
 // A tailStream is a stream, and where those of its last events are that the index lacks.
 type tailStream struct {
 	event.StreamEnd
-	marks []forget.Mark
+	marks []deletion.Mark
 }
 
 // readIndexed takes the deletions that the index knows.
@@ -36,7 +36,7 @@ func (t *tail) readIndexed(x *index.Index, l *Log) error {
 	if err != nil || x.NextSequence(own) == 0 {
 		return nil
 	}
-	records, err := x.Stream(nil, own, forget.Stream, 0, math.MaxInt64, math.MaxInt, false)
+	records, err := x.Stream(nil, own, deletion.Stream, 0, math.MaxInt64, math.MaxInt, false)
 	for len(records) > 0 && err == nil {
 		n := sort.Search(len(records), func(i int) bool { return records[i].Segment > records[0].Segment })
 		err, records = t.readRecords(l, records[:n]), records[n:]
@@ -91,7 +91,7 @@ func (s *tailStream) first(x *index.Index, d *Deletions) (_ event.Version, err e
 			err = errors.Join(err, lookErr)
 			return true
 		}
-		return forget.MarkOf(event.Place{Segment: uint64(at[0].Segment) + 1, Offset: at[0].Offset}) > expired
+		return deletion.MarkOf(event.Place{Segment: uint64(at[0].Segment) + 1, Offset: at[0].Offset}) > expired
 	})
 	return event.Version(first + uint64(n)), err
 }
@@ -131,7 +131,7 @@ func (t *tail) Frame(off int64, f *segment.Frame) error {
 			s = &tailStream{StreamEnd: event.StreamEnd{Stream: key, Partition: ev.Partition}}
 			t.last[key] = s
 		}
-		s.Last, s.marks = ev.Version, append(s.marks, forget.MarkOf(event.Place{Segment: t.segment, Offset: off}))
+		s.Last, s.marks = ev.Version, append(s.marks, deletion.MarkOf(event.Place{Segment: t.segment, Offset: off}))
 	}
 	return nil
 }

@@ -45,7 +45,7 @@ const (
 	bodyEventID                // the transaction id is the id of the only event
 	bodySingle                 // there is one event
 	bodyCommitTime             // there is a commit time
-	bodyCompacted              // some events are tombstones: see shell.go
+	bodyCompacted              // some events are tombstones: see tombstone.go
 	bodyTicked                 // there is a tick
 	bodyUpgraded               // the store has to be of format 5
 	bodyTagged                 // some events have tags

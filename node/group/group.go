@@ -1,6 +1,6 @@
 // Package group shares the events of one bucket among the consumers of a group. A [Group] is what the bucket's leader
 // knows of that: which events are open, who has them, and which have failed too often. It reads and writes nothing:
-// node/dealer offers it the events of the log, and stores its [Progress].
+// node/coordinator offers it the events of the log, and stores its [Progress].
 //
 // The open events of a stream stand in a queue, of which one consumer at a time has the first ones, under a lease. So
 // the acknowledgement of an event is one of those before it in the lease, too.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // Parked events are numbered, and each is recorded as the event with that version of a stream of its own. It stands in
@@ -39,7 +39,7 @@ type Parked struct {
 // Reason is what a consumer has said of the parked event with a number.
 type Reason struct {
 	Number  uint64
-	Subject forget.Subject
+	Subject deletion.Subject
 	Text    string
 }
 
@@ -65,8 +65,8 @@ func (g *Group) park(it *item, cause event.Cause, reason string) {
 	g.finish(it)
 	s.items = slices.DeleteFunc(s.items, func(o *item) bool { return o == it })
 	if reason != "" {
-		subject := forget.Subject{
-			Numbered: forget.Numbered(it.Ref), Stream: s.key, Version: it.version, At: forget.MarkOf(it.place),
+		subject := deletion.Subject{
+			Numbered: deletion.Numbered(it.Ref), Stream: s.key, Version: it.version, At: deletion.MarkOf(it.place),
 		}
 		p.reasons = append(p.reasons, Reason{p.end(), subject, reason})
 	}

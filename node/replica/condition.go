@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
@@ -57,7 +57,7 @@ func (r *Replica) admitCondition(env *actor.Env, q request) bool {
 
 // isDeleting says whether a record is proposed and not applied. It may delete events.
 func (r *Replica) isDeleting() bool {
-	return r.uncommitted.streams[streamRef{event.PartitionID(r.o.Partitions), forget.Stream}].index > r.log.Applied()
+	return r.uncommitted.streams[streamRef{event.PartitionID(r.o.Partitions), deletion.Stream}].index > r.log.Applied()
 }
 
 // isStalled says whether the first append of the queue waits for such a record.

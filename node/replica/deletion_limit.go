@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // Each trimmed stream and each erased event takes memory for good. At the limit, the leader accepts no record that
@@ -15,10 +15,10 @@ import (
 func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 	t, memory := &a.Transaction, r.o.DeletionMemory
 	kind := r.recordKind(t)
-	if kind != forget.Trim && kind != forget.Erase || !memory.IsFull(kind) || a == r.retention.sent {
+	if kind != deletion.Trim && kind != deletion.Erase || !memory.IsFull(kind) || a == r.retention.sent {
 		return nil
 	}
-	record := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload})
+	record := deletion.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload})
 	if !r.log.Deletions().Grows(&record) {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (r *Replica) admitDeletion(env *actor.Env, a *event.Append) error {
 }
 
 // hasRoomFor says whether a retention policy may trim a stream. The bucket's own streams are few, and always trimmed.
-func (r *Replica) hasRoomFor(t *task, f forget.First) bool {
-	return t.own || !r.o.DeletionMemory.IsFull(forget.Trim) ||
-		!r.log.Deletions().Grows(&forget.Record{Kind: forget.Trim, Firsts: []forget.First{f}})
+func (r *Replica) hasRoomFor(t *task, f deletion.First) bool {
+	return t.own || !r.o.DeletionMemory.IsFull(deletion.Trim) ||
+		!r.log.Deletions().Grows(&deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{f}})
 }

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // How a leader finds what a retention policy deletes. A policy for a prefix applies its age by one expire record, and
@@ -13,7 +13,7 @@ import (
 
 // enforce does the next step of a task, and returns what that deletes, nil for nothing. What can't be read is left for
 // the next round.
-func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
+func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *deletion.Record {
 	ageIsDue := t.MaxAge > 0 && !t.expired
 	t.waits = ageIsDue && now.Doubt != event.ClockTrusted
 	if t.waits {
@@ -24,7 +24,7 @@ func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
 			return record
 		}
 	}
-	var firsts []forget.First
+	var firsts []deletion.First
 	more := t.MaxLength > 0 || t.through > 0
 	if more && r.log.SortStreams(sortAtOnce) {
 		firsts, more = r.tooLong(env, t)
@@ -35,12 +35,12 @@ func (r *Replica) enforce(env *actor.Env, t *task, now *Time) *forget.Record {
 	if len(firsts) == 0 {
 		return nil
 	}
-	return &forget.Record{Kind: forget.Trim, Firsts: firsts}
+	return &deletion.Record{Kind: deletion.Trim, Firsts: firsts}
 }
 
 // applyAge returns the record that lets the events of a task expire which were stored before a time, nil if there are
 // none. For an exact rule it notes where these events end instead.
-func (r *Replica) applyAge(env *actor.Env, t *task, before int64) *forget.Record {
+func (r *Replica) applyAge(env *actor.Env, t *task, before int64) *deletion.Record {
 	if r.lacksStreams(t.Prefix) {
 		env.Hooks.Sometimes("keeper: no stream has the prefix")
 		return nil
@@ -51,7 +51,7 @@ func (r *Replica) applyAge(env *actor.Env, t *task, before int64) *forget.Record
 			r.failRound(env, t, err)
 			return nil
 		}
-		t.through = forget.MarkOf(through)
+		t.through = deletion.MarkOf(through)
 		t.after = event.StreamKey{} // while the age waited, only the length was applied
 		return nil
 	}
@@ -64,7 +64,7 @@ func (r *Replica) applyAge(env *actor.Env, t *task, before int64) *forget.Record
 		return nil
 	}
 	r.retention.expiry = &event.Expired{Bucket: r.o.Bucket, Rule: t.Rule, Before: before}
-	return &forget.Record{Kind: forget.Expire, Expiry: expiry}
+	return &deletion.Record{Kind: deletion.Expire, Expiry: expiry}
 }
 
 // failRound notes that a task could not read something, so that its next round comes soon.
@@ -100,7 +100,7 @@ func (r *Replica) lacksStreams(prefix string) bool {
 const exactListedMax = 8
 
 // tooLong returns where the next streams of a task have to begin, and whether more streams follow.
-func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more bool) {
+func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []deletion.First, more bool) {
 	limit := listedMax
 	if t.Exact {
 		limit = exactListedMax
@@ -121,7 +121,7 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more 
 			env.Hooks.Sometimes("keeper: stream left out for the memory limit")
 			t.partial = true
 		default:
-			room -= forget.FirstMax + len(s.Stream.ID)
+			room -= deletion.FirstMax + len(s.Stream.ID)
 			if room < 0 || len(firsts) == trimmedMax {
 				return firsts, true
 			}
@@ -135,16 +135,16 @@ func (r *Replica) tooLong(env *actor.Env, t *task) (firsts []forget.First, more 
 
 // excessOf returns where a task lets a stream begin, and how many events the stream loses by that. After an error it
 // may count events that are gone, since a trim of those does no harm.
-func (r *Replica) excessOf(env *actor.Env, t *task, s event.StreamEnd) (_ forget.First, lost uint64) {
+func (r *Replica) excessOf(env *actor.Env, t *task, s event.StreamEnd) (_ deletion.First, lost uint64) {
 	if event.IsOwn(s.Partition, r.o.Partitions) != t.own {
-		return forget.First{}, 0
+		return deletion.First{}, 0
 	}
 	first, err := r.firstToKeep(s, 0, kept{length: t.MaxLength, behind: t.through})
 	if err != nil {
 		r.failRound(env, t, err)
 	}
 	present, _ := r.log.FirstVersion(s.Partition, s.Stream, first)
-	return forget.First{Partition: s.Partition, Stream: s.Stream, Version: first}, uint64(first - present)
+	return deletion.First{Partition: s.Partition, Stream: s.Stream, Version: first}, uint64(first - present)
 }
 
 // noteTrim counts a stream of the record that is being put together.

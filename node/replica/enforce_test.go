@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/wire"
 )
@@ -58,14 +58,14 @@ func (b *clockBench) wantKept(prefix string, want ...uint64) {
 
 func TestEnforce_ExactAge(t *testing.T) {
 	b := newClockBench(t)
-	b.must(b.record(forget.Record{Kind: forget.Upgrade}))
+	b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
 	b.storeIn("cart-1", "cart-1", "cart-10")
 	b.pass(2 * day)
 	b.storeIn("cart-1", "cart-10")
 	b.wantExcess("cart-1", 0, b.env.Wall-day, 2, 1)
 	b.wantExcess("cart-1", 2, 0, 1, 0)
 
-	b.must(b.record(*forget.RuleRecord(event.Rule{Prefix: "cart-1", MaxAge: day, Exact: true})))
+	b.must(b.record(*deletion.RuleRecord(event.Rule{Prefix: "cart-1", MaxAge: day, Exact: true})))
 	b.wantKept("cart-1", 1, 2)
 
 	b.storeIn("cart-1")
@@ -73,7 +73,7 @@ func TestEnforce_ExactAge(t *testing.T) {
 	b.want(0, event.ClockJumped)
 	b.wantKept("cart-1", 2, 2)
 
-	b.must(b.record(forget.Record{Kind: forget.Accept}))
+	b.must(b.record(deletion.Record{Kind: deletion.Accept}))
 	b.wantKept("cart-10", 2)
 	b.wantKept("cart-1", 2)
 }
@@ -88,7 +88,7 @@ func TestEnforce_ReportsEachRoundOnce(t *testing.T) {
 	}
 	b.storeIn(streams...)
 	rule := event.Rule{Prefix: "s-", MaxLength: 1}
-	b.must(b.record(*forget.RuleRecord(rule)))
+	b.must(b.record(*deletion.RuleRecord(rule)))
 	b.storeIn("s-7")
 	want := []event.RuleApplied{
 		{Rule: rule, Streams: 3 * trimmedMax, Events: 6 * trimmedMax}, {Rule: rule, Streams: 1, Events: 1},
@@ -117,14 +117,14 @@ func TestEnforce_ReportsARoundWhoseRuleIsRemoved(t *testing.T) {
 func TestFormat6Gate(t *testing.T) {
 	b := newClockBench(t)
 	b.r.o.Nodes = 2
-	exact := *forget.RuleRecord(event.Rule{Prefix: "s", MaxLength: 1, Exact: true})
+	exact := *deletion.RuleRecord(event.Rule{Prefix: "s", MaxLength: 1, Exact: true})
 	b.env.Peers = actor.Versions{wire.Version, wire.Format6 - 1}
-	b.must(b.record(forget.Record{Kind: forget.Upgrade}))
+	b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
 	b.env.Peers[1] = wire.Format6
 	if err := b.record(exact); !errors.Is(err, event.ErrUnavailable) {
 		t.Errorf("a store of format %d answers %v", b.bucket.Format(), err)
 	}
-	b.must(b.record(forget.Record{Kind: forget.Upgrade}))
+	b.must(b.record(deletion.Record{Kind: deletion.Upgrade}))
 	b.env.Peers[1] = 1 // a node that is down stops nothing now
 	b.must(b.record(exact))
 	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.Format6 {

@@ -3,8 +3,8 @@ package replica
 import (
 	"math"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // CountExcess is the kind of a Lookup for the dry run of a retention policy. It lists streams as ListStreams does, and
@@ -21,7 +21,7 @@ func (r *Replica) countExcess(l *Lookup) (err error) {
 		if err != nil {
 			return err
 		}
-		keep.behind = forget.MarkOf(through)
+		keep.behind = deletion.MarkOf(through)
 	}
 	l.Streams, err = r.log.Streams(l.Streams[:0], l.Prefix, l.Stream, l.Limit)
 	if err != nil {
@@ -48,8 +48,8 @@ func (r *Replica) countExcess(l *Lookup) (err error) {
 
 // kept is what a retention policy leaves of each stream at one moment.
 type kept struct {
-	length uint64      // the newest events; 0: all
-	behind forget.Mark // the events behind this frame; 0: all
+	length uint64        // the newest events; 0: all
+	behind deletion.Mark // the events behind this frame; 0: all
 }
 
 // firstToKeep returns the version, from first on, at which a stream has to begin. With an error it may be too low,

@@ -6,8 +6,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 	"sierradb/vfs"
@@ -140,7 +140,7 @@ func (l *fakeLog) Reserve(entries int, _ int64) error {
 	}
 	return l.reserveErr
 }
-func (l *fakeLog) Timeline() forget.Timeline { return nil }
+func (l *fakeLog) Timeline() deletion.Timeline { return nil }
 
 func (l *fakeLog) Stored() int64 { return l.stored }
 
@@ -256,23 +256,23 @@ func (l *fakeLog) Transaction(pos segment.Position) (segment.Stored, error) {
 // Nothing is ever deleted here: the simulator and core/bucket try that with real logs.
 func (l *fakeLog) Rules() []event.Rule { return nil }
 
-func (l *fakeLog) Deletions() *forget.Current { return nil }
-func (l *fakeLog) Expiry(string, int64) (forget.Expiry, bool, error) {
-	return forget.Expiry{}, false, nil
+func (l *fakeLog) Deletions() *deletion.Current { return nil }
+func (l *fakeLog) Expiry(string, int64) (deletion.Expiry, bool, error) {
+	return deletion.Expiry{}, false, nil
 }
 
 func (l *fakeLog) StoredBefore(int64) (event.Place, error) { return event.Place{}, nil }
 
 func (l *fakeLog) FirstBehind(
-	_ event.PartitionID, _ event.StreamKey, first, _ event.Version, _ forget.Mark,
+	_ event.PartitionID, _ event.StreamKey, first, _ event.Version, _ deletion.Mark,
 ) (event.Version, error) {
 	return first, nil
 }
 
-func (l *fakeLog) NeedsSeal(int64, int64) bool                      { return false }
-func (l *fakeLog) NextWork(int64, int64) forget.Work                { return nil }
-func (l *fakeLog) WorkDone(forget.Work, error) (forget.Work, error) { return nil, nil }
-func (l *fakeLog) Compacted() (forget.Mark, string)                 { return 0, "" }
+func (l *fakeLog) NeedsSeal(int64, int64) bool                          { return false }
+func (l *fakeLog) NextWork(int64, int64) deletion.Work                  { return nil }
+func (l *fakeLog) WorkDone(deletion.Work, error) (deletion.Work, error) { return nil, nil }
+func (l *fakeLog) Compacted() (deletion.Mark, string)                   { return 0, "" }
 func (l *fakeLog) FirstVersion(event.PartitionID, event.StreamKey, event.Version) (event.Version, error) {
 	return 0, nil
 }
@@ -280,6 +280,6 @@ func (l *fakeLog) AllStreams([]event.StreamEnd, string, event.StreamKey, int) ([
 	return nil, nil
 }
 func (l *fakeLog) FirstSequence(event.PartitionID) (event.Sequence, error) { return 0, nil }
-func (l *fakeLog) Hurried() forget.Mark                                    { return 0 }
-func (l *fakeLog) EndOfRound(at forget.Mark) forget.Mark                   { return at }
+func (l *fakeLog) Hurried() deletion.Mark                                  { return 0 }
+func (l *fakeLog) EndOfRound(at deletion.Mark) deletion.Mark               { return at }
 func (l *fakeLog) Overdue(int64, int64) bool                               { return false }

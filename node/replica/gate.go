@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	groups "sierradb/node/group"
 	"sierradb/node/wire"
@@ -141,7 +141,7 @@ func (r *Replica) neededFormat(env *actor.Env, t *event.Transaction) segment.Sto
 		return 0
 	case r.hasReasons(t):
 		return max(r.log.Format(), segment.FormatUpgraded)
-	case r.recordKind(t) == forget.Upgrade:
+	case r.recordKind(t) == deletion.Upgrade:
 		return max(r.log.Format(), wire.NewestFormat(r.o.OldestNode(env.Peers).Version))
 	}
 	return r.log.Format()
@@ -150,14 +150,14 @@ func (r *Replica) neededFormat(env *actor.Env, t *event.Transaction) segment.Sto
 // format6Gate refuses a transaction that needs format 6 until the store has that format. Only ECLUSTER UPGRADE begins
 // it, because an older release would pass over such a transaction in silence.
 func (r *Replica) format6Gate(env *actor.Env, t *event.Transaction) error {
-	if r.recordKind(t) != forget.KeepStream || r.log.Format() >= segment.Format6 {
+	if r.recordKind(t) != deletion.KeepStream || r.log.Format() >= segment.Format6 {
 		return nil
 	}
 	return r.o.OldestNode(env.Peers).NeedsFormat6("a retention policy for one stream")
 }
 
 func (r *Replica) hasReasons(t *event.Transaction) bool {
-	return event.IsOwn(t.Partition, r.o.Partitions) && forget.IsReason(t.Events[0].Stream)
+	return event.IsOwn(t.Partition, r.o.Partitions) && deletion.IsReason(t.Events[0].Stream)
 }
 
 // admitReasons refuses reasons that could stand behind the record that deletes their subjects, which would not have
@@ -168,7 +168,7 @@ func (r *Replica) admitReasons(env *actor.Env, t *event.Transaction) error {
 	}
 	if r.isDeleting() ||
 		slices.ContainsFunc(t.Events, func(ev event.NewEvent) bool {
-			subject, _ := forget.DecodeSubject(ev.Metadata)
+			subject, _ := deletion.DecodeSubject(ev.Metadata)
 			return subject.IsDeletedIn(r.log.Deletions().Fate)
 		}) {
 		env.Hooks.Sometimes("replica: reason meets a deletion")

@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/segment"
 )
@@ -49,11 +49,11 @@ type Indexer struct {
 	jobs       []*index.Job
 	awake      bool // a resume event is on its way
 	scrub      scrub
-	work       forget.Work // see sweeper.go
-	awaitsTurn bool        // for the next step of that
-	transfer   Transfer    // see transfer.go
-	transfers  uint64      // that were begun
-	slowSteps  int         // of the transfer, in the simulator
+	work       deletion.Work // see compaction.go
+	awaitsTurn bool          // for the next step of that
+	transfer   Transfer      // see transfer.go
+	transfers  uint64        // that were begun
+	slowSteps  int           // of the transfer, in the simulator
 	// progressTold says that the home has not returned the last TransferProgress.
 	progressTold bool
 	stopped      bool
@@ -72,7 +72,7 @@ const (
 	Discard
 	Discarded // the answer; Err is that of the function
 
-	workRequest // Body forget.Work, to the indexer
+	workRequest // Body deletion.Work, to the indexer
 	workReply   // the same, to the replica; Err is why it is not done
 )
 
@@ -97,7 +97,7 @@ func (x *Indexer) Step(env *actor.Env, ev *actor.Event) {
 		}
 	case workRequest:
 		if !x.stopped {
-			x.work = ev.Body.(forget.Work)
+			x.work = ev.Body.(deletion.Work)
 			x.workOn(env)
 		}
 	case TransferRequest:

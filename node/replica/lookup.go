@@ -11,8 +11,8 @@ import (
 	"go.etcd.io/raft/v3"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
@@ -298,7 +298,7 @@ func (r *Replica) lookUp(env *actor.Env, from actor.ID, l *Lookup) {
 		_, left := r.log.Compacted() // corruption may hide all of its records
 		l.Rules, l.Found, l.Last = r.log.Rules(), r.log.Stored() > 0 || left != "", uint64(r.log.Hurried())
 		if l.Behind != nil {
-			l.First, l.Err = uint64(r.log.EndOfRound(forget.MarkOf(*l.Behind))), r.log.CheckPlace(*l.Behind)
+			l.First, l.Err = uint64(r.log.EndOfRound(deletion.MarkOf(*l.Behind))), r.log.CheckPlace(*l.Behind)
 		}
 		return
 	case event.GetEvent:

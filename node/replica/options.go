@@ -4,8 +4,8 @@ import (
 	"iter"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
@@ -22,7 +22,7 @@ type Options struct {
 	Journal    *journal.Journal // through which the buckets share syncs; may be nil
 	Timeout    actor.Instant    // after which an append or a lookup that still waits is answered with an error
 
-	DeletionMemory *forget.Memory // of all buckets of the node; nil: deletions have no limit
+	DeletionMemory *deletion.Memory // of all buckets of the node; nil: deletions have no limit
 
 	FeedBytes int64 // memory of the feed beyond its subscribers themselves; 0: the most that is of use
 

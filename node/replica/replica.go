@@ -43,8 +43,8 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/index"
 	"sierradb/core/journal"
 	"sierradb/core/placement"
@@ -333,7 +333,7 @@ func (r *Replica) Step(env *actor.Env, ev *actor.Event) {
 	case indexReply:
 		r.stepIndexed(env, ev.Body.(*index.Job), ev.Err)
 	case workReply:
-		r.stepWorked(env, ev.Body.(forget.Work), ev.Err)
+		r.stepWorked(env, ev.Body.(deletion.Work), ev.Err)
 	case event.AppendReply:
 		r.stepKept(env, ev.Body.(*event.Append))
 	case CorruptionFound:

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
@@ -18,37 +18,37 @@ type retentionLog interface {
 	// LastTick is a tick that no transaction of the log exceeds, unless corruption hides it.
 	LastTick() int64
 	// Timeline says when the applied transactions count as stored.
-	Timeline() forget.Timeline
+	Timeline() deletion.Timeline
 	// Rules says how much is kept, in the order of the scopes. Nobody may change them.
 	Rules() []event.Rule
 	// Deletions tells the fate of events.
-	Deletions() *forget.Current
+	Deletions() *deletion.Current
 	// DeletionBytes does the same for what it knows of deletions.
 	DeletionBytes() int64
 	// Expiry is what a prefix loses if all goes that was stored before a time; false if that is nothing new.
-	Expiry(prefix string, millis int64) (forget.Expiry, bool, error)
+	Expiry(prefix string, millis int64) (deletion.Expiry, bool, error)
 	// StoredBefore is the place behind all that was stored before a time.
 	StoredBefore(millis int64) (event.Place, error)
 	// FirstBehind is the first version of a stream, from first up to next, that stands behind a mark.
 	FirstBehind(
-		p event.PartitionID, key event.StreamKey, first, next event.Version, mark forget.Mark,
+		p event.PartitionID, key event.StreamKey, first, next event.Version, mark deletion.Mark,
 	) (event.Version, error)
 	// EndOfRound is where the rules that were set up to a mark have been applied once: not before the mark, and
-	// forget.Never if they have not yet.
-	EndOfRound(at forget.Mark) forget.Mark
+	// deletion.Never if they have not yet.
+	EndOfRound(at deletion.Mark) deletion.Mark
 
 	// Hurried is where the last record stands that asks for a compaction at once.
-	Hurried() forget.Mark
+	Hurried() deletion.Mark
 	// Overdue says whether something deleted is in the files for too long, or stays until somebody helps.
 	Overdue(wall, patience int64) bool
 	// NeedsSeal says whether the last segment has to be compacted. patience is how long deleted content may stay.
 	NeedsSeal(wall, patience int64) bool
 	// NextWork returns what deletions need next, nil if nothing. Another actor can do it; then it is given back with
 	// WorkDone, which may return more.
-	NextWork(wall, patience int64) forget.Work
-	WorkDone(w forget.Work, failed error) (next forget.Work, err error)
+	NextWork(wall, patience int64) deletion.Work
+	WorkDone(w deletion.Work, failed error) (next deletion.Work, err error)
 	// Compacted says up to where all deletions are out of the files, and what is left.
-	Compacted() (through forget.Mark, why string)
+	Compacted() (through deletion.Mark, why string)
 }
 
 // retention is the part of a leader that appends records of its own accord: what rules delete, seals, and the time.
@@ -78,7 +78,7 @@ type task struct {
 	partial bool            // a stream was left out in this round, since deletions may take no more memory
 	waits   bool            // its age was left out in this round or the last one, since the time is in doubt
 	expired bool            // its age is applied in this round
-	through forget.Mark     // of an exact rule: the frames up to it are too old in this round
+	through deletion.Mark   // of an exact rule: the frames up to it are too old in this round
 	after   event.StreamKey // trims are, up to this stream
 }
 
@@ -105,20 +105,20 @@ func (r *Replica) tickRetention(env *actor.Env) {
 	now := r.Time(env)
 	if kind := r.timeRecord(&now); kind != "" && env.Now >= k.clockAt {
 		k.clockAt, k.sentFor = env.Now+retryEvery, k.tasks[0]
-		r.appendRecord(env, &forget.Record{Kind: kind})
+		r.appendRecord(env, &deletion.Record{Kind: kind})
 		return
 	}
 	if env.Now >= k.sealAt && r.log.NeedsSeal(env.Wall, r.o.patience()) {
 		env.Hooks.Sometimes("keeper: seal")
 		k.sealAt, k.sentFor = env.Now+sealEvery, k.tasks[0]
-		r.appendRecord(env, &forget.Record{Kind: forget.Seal})
+		r.appendRecord(env, &deletion.Record{Kind: deletion.Seal})
 		return
 	}
 	isNew := func(t task) bool { return !t.once && !t.own }
 	if !slices.ContainsFunc(k.tasks, isNew) && env.Now >= k.appliedAt &&
-		r.log.EndOfRound(forget.MarkOf(r.log.End())) == forget.Never {
+		r.log.EndOfRound(deletion.MarkOf(r.log.End())) == deletion.Never {
 		k.appliedAt, k.sentFor = env.Now+retryEvery, k.tasks[0]
-		r.appendRecord(env, &forget.Record{Kind: forget.Applied})
+		r.appendRecord(env, &deletion.Record{Kind: deletion.Applied})
 		return
 	}
 	i := slices.IndexFunc(k.tasks, func(t task) bool {
@@ -138,13 +138,13 @@ func (r *Replica) tickRetention(env *actor.Env) {
 }
 
 // timeRecord returns the kind of the record about time that is due, "" if none is.
-func (r *Replica) timeRecord(now *Time) forget.Kind {
+func (r *Replica) timeRecord(now *Time) deletion.Kind {
 	idle := r.group.onlyVoter() && now.Earliest-r.lastCommitTime() > r.o.clockJump()/clockRecords && r.hasAgeRule()
 	switch {
 	case now.Doubt == event.ClockTrusted && (idle || now.Timeline.IsHeld()):
-		return forget.Clock
+		return deletion.Clock
 	case idle:
-		return forget.Hold
+		return deletion.Hold
 	}
 	return ""
 }
@@ -191,21 +191,21 @@ func hasRule(rules []event.Rule, rule event.Rule) bool {
 func (k *retention) goOn() { k.tasks = append(k.tasks[1:], k.sentFor) }
 
 // appendRecord appends a record, unless another one comes first: that may end the rule that it follows from.
-func (r *Replica) appendRecord(env *actor.Env, record *forget.Record) {
+func (r *Replica) appendRecord(env *actor.Env, record *deletion.Record) {
 	r.retention.sent = r.recordAppend(env, record)
 	r.enqueue(env, request{from: env.Self, append: r.retention.sent, deadline: env.Now + r.o.Timeout})
 }
 
 // recordAppend returns the append of a record that has to be the next one.
-func (r *Replica) recordAppend(env *actor.Env, record *forget.Record) *event.Append {
+func (r *Replica) recordAppend(env *actor.Env, record *deletion.Record) *event.Append {
 	own := event.PartitionID(r.o.Partitions)
 	a := &event.Append{Transaction: record.Transaction(own)}
 	t := &a.Transaction
 	t.ID = event.NewID(env.Rand, r.log.Stored(), t.Key)
-	next, _ := r.log.NextVersion(own, forget.Stream) // with an error, the append is refused
+	next, _ := r.log.NextVersion(own, deletion.Stream) // with an error, the append is refused
 	ev := &t.Events[0]
 	ev.ID, ev.Timestamp, ev.Expected = t.ID, r.log.Stored(), event.Expected{Kind: event.Empty}
-	if next = max(next, r.uncommitted.streams[streamRef{own, forget.Stream}].next); next > 0 {
+	if next = max(next, r.uncommitted.streams[streamRef{own, deletion.Stream}].next); next > 0 {
 		ev.Expected = event.At(next - 1)
 	}
 	return a
@@ -231,14 +231,14 @@ func (r *Replica) stepKept(env *actor.Env, a *event.Append) {
 // since the leader may never learn that it was committed.
 func (r *Replica) noteRecord(env *actor.Env, a *event.Append, index uint64) {
 	switch t := &a.Transaction; r.recordKind(t) {
-	case forget.Expire:
+	case deletion.Expire:
 		if a == r.retention.sent {
 			env.Hooks.Observe(r.retention.expiry)
 		}
-	case forget.Keep, forget.KeepStream:
+	case deletion.Keep, deletion.KeepStream:
 		k := r.retention.enter(r.term)
 		k.ruleEntry = index
-		rule := forget.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload}).Rule
+		rule := deletion.Decode(&event.Event{Name: t.Events[0].Name, Payload: t.Events[0].Payload}).Rule
 		for i := range k.tasks {
 			k.tasks[i].restart(rule)
 		}

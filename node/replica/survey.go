@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/placement"
 	"sierradb/core/route"
 	"sierradb/core/segment"
@@ -18,7 +18,7 @@ type Survey struct {
 	State event.BucketState
 	Time  Time // zero if the node has no replica
 	// Deletions tells the fate of events; nil if the node has no replica.
-	Deletions *forget.Current
+	Deletions *deletion.Current
 	// Upgraded says whether the store of its replica is of format 5.
 	Upgraded bool
 	// AcceptLoss ends the wait of a copy whose State is Waiting.
@@ -29,7 +29,7 @@ type Survey struct {
 }
 
 // Deletions returns what tells the fate of the bucket's events.
-func (r *Replica) Deletions() *forget.Current { return r.log.Deletions() }
+func (r *Replica) Deletions() *deletion.Current { return r.log.Deletions() }
 
 // Upgraded says whether the store is of format 5.
 func (r *Replica) Upgraded() bool { return r.log.Upgraded() }

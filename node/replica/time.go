@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // What time it is in a bucket (rule S29). Several voters go by a majority whose clocks agree. A single voter compares
@@ -19,7 +19,7 @@ type Time struct {
 	// one, Earliest is a time that has been reached, 0 if none is known, and Latest the highest that a voter shows.
 	Earliest, Latest int64
 	Doubt            event.ClockDoubt
-	Timeline         forget.Timeline // of the applied log
+	Timeline         deletion.Timeline // of the applied log
 }
 
 // Later returns the time at a later instant.
@@ -32,7 +32,7 @@ func (t Time) Later(now actor.Instant) Time {
 // Age returns how long ago the transaction at a place was stored, and 1 at least. While its commit time is open, its
 // commit time is the best guess.
 func (t Time) Age(at event.Place, commitTime int64) int64 {
-	if stored := t.Timeline.Time(forget.MarkOf(at), commitTime); stored != forget.Unknown {
+	if stored := t.Timeline.Time(deletion.MarkOf(at), commitTime); stored != deletion.Unknown {
 		commitTime = stored
 	}
 	return max(t.Earliest-commitTime, 1)

@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/wire"
 	"sierradb/vfs"
@@ -101,7 +101,7 @@ func newClockBench(t *testing.T) *clockBench {
 	b.must(b.fs.MkdirAll("b"))
 	b.start(today)
 	t.Cleanup(func() { b.must(b.bucket.Close()) })
-	b.must(b.record(forget.Record{Kind: forget.Keep, Rule: event.Rule{MaxAge: 30 * day}}))
+	b.must(b.record(deletion.Record{Kind: deletion.Keep, Rule: event.Rule{MaxAge: 30 * day}}))
 	return b
 }
 
@@ -148,7 +148,7 @@ func (b *clockBench) do(a *event.Append) error {
 	return a.Err
 }
 
-func (b *clockBench) record(r forget.Record) error {
+func (b *clockBench) record(r deletion.Record) error {
 	a := &event.Append{Transaction: r.Transaction(4)}
 	a.Transaction.Events[0].ID = event.NewTransactionID(b.env.Rand)
 	return b.do(a)
@@ -194,10 +194,10 @@ func TestTime_LongStop(t *testing.T) {
 	b.start(today + 40*day)
 	b.store()
 	b.want(0, event.ClockJumped)
-	if err := b.record(forget.Record{Kind: forget.Rewind}); !errors.Is(err, event.ErrUnavailable) {
+	if err := b.record(deletion.Record{Kind: deletion.Rewind}); !errors.Is(err, event.ErrUnavailable) {
 		t.Errorf("a rewind must not confirm a jump ahead: %v", err)
 	}
-	b.must(b.record(forget.Record{Kind: forget.Accept}))
+	b.must(b.record(deletion.Record{Kind: deletion.Accept}))
 	b.want(1, event.ClockTrusted)
 	b.start(b.env.Wall)
 	b.pass(29 * day)
@@ -219,7 +219,7 @@ func TestUpgrade(t *testing.T) {
 	b.r.o.Nodes = 2
 	for _, speaks := range []uint8{wire.Rewinding - 1, wire.Rewinding} {
 		b.env.Peers = actor.Versions{wire.Version, speaks}
-		if b.must(b.record(forget.Record{Kind: forget.Upgrade})); b.r.Upgraded() != (speaks == wire.Rewinding) {
+		if b.must(b.record(deletion.Record{Kind: deletion.Upgrade})); b.r.Upgraded() != (speaks == wire.Rewinding) {
 			t.Errorf("beside a node of version %d, the store is of format 5: %v", speaks, b.r.Upgraded())
 		}
 	}
@@ -228,7 +228,7 @@ func TestUpgrade(t *testing.T) {
 func TestTime_Rewind(t *testing.T) {
 	b := newClockBench(t)
 	b.env.Wall += year
-	b.must(b.record(forget.Record{Kind: forget.Accept}))
+	b.must(b.record(deletion.Record{Kind: deletion.Accept}))
 	b.store()
 	b.start(today + day)
 	b.store()
@@ -236,15 +236,15 @@ func TestTime_Rewind(t *testing.T) {
 	if ahead := b.r.State(b.env.Now).CommitsAhead; ahead < year-2*day || ahead > year {
 		t.Errorf("commit times are %d ms ahead", ahead)
 	}
-	if err := b.record(forget.Record{Kind: forget.Accept}); !errors.Is(err, event.ErrUnavailable) {
+	if err := b.record(deletion.Record{Kind: deletion.Accept}); !errors.Is(err, event.ErrUnavailable) {
 		t.Errorf("accepting the clock does not set commit times back: %v", err)
 	}
 	b.r.o.Nodes, b.env.Peers = 2, actor.Versions{wire.Version, wire.Rewinding - 1}
-	if err := b.record(forget.Record{Kind: forget.Rewind}); !errors.Is(err, event.ErrUnavailable) {
+	if err := b.record(deletion.Record{Kind: deletion.Rewind}); !errors.Is(err, event.ErrUnavailable) {
 		t.Errorf("another node can't read format 5: %v", err)
 	}
 	b.env.Peers = actor.Versions{wire.Version, wire.Rewinding}
-	b.must(b.record(forget.Record{Kind: forget.Rewind}))
+	b.must(b.record(deletion.Record{Kind: deletion.Rewind}))
 	if e, err := b.bucket.Entry(b.bucket.Applied()); err != nil || segment.FormatOf(e) != segment.FormatUpgraded {
 		t.Errorf("the record needs format %d; %v", segment.FormatOf(e), err)
 	}

@@ -6,7 +6,7 @@ import (
 	pb "go.etcd.io/raft/v3/raftpb"
 
 	"sierradb/core/actor"
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 )
 
 // A new copy takes the files of another node. The indexer does that work. The other node may hold a history that an
@@ -14,7 +14,7 @@ import (
 
 // Transfer is the work of making a copy from the files of another node.
 type Transfer interface {
-	forget.Work
+	deletion.Work
 	// Bytes returns how many bytes the files have so far.
 	Bytes() int64
 	// Received returns how many bytes the last step has copied. Only those count towards the rate.

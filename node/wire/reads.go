@@ -5,8 +5,8 @@ import (
 	"math"
 	"strings"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/core/varint"
 )
@@ -236,7 +236,7 @@ func AppendReply(dst []byte, m *Reply, events []byte) []byte {
 	for _, s := range m.Streams {
 		dst = varint.Append(appendKey(dst, s.Stream), uint64(s.Partition), uint64(s.Last))
 	}
-	prefixes, exact := forget.SplitRules(m.Rules)
+	prefixes, exact := deletion.SplitRules(m.Rules)
 	dst = appendRules(varint.Append(append(append(dst, events...), 0), m.First), prefixes)
 	if p := m.Preview; p != nil {
 		dst = appendPlace(append(dst, 1), p.Place)

@@ -1,8 +1,8 @@
 package router
 
 import (
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 )
@@ -34,7 +34,7 @@ type reader struct {
 	plan    []segment.Position
 	planned *feed.Fetch // the plan has its events up to the one before planEnd
 	planEnd int32
-	large   forget.Mark // of the last frame that exceeded the span
+	large   deletion.Mark // of the last frame that exceeded the span
 
 	ev        *event.Event // the next event of the cursor, nil if it is not read
 	encodings *event.EncodingCache
@@ -59,7 +59,7 @@ func (m *merge) read(c *bucketCursor, h *reader, whole bool) (segment.Rank, erro
 		}
 		return f.Recent.Rank, nil
 	}
-	from, frame, err := &h.Cursor, forget.MarkOf(f.Position.Place(0)), segment.ErrLarge
+	from, frame, err := &h.Cursor, deletion.MarkOf(f.Position.Place(0)), segment.ErrLarge
 	if frame != h.large {
 		m.plan(c, h)
 		err = from.Event(f.Position, &h.event)

@@ -5,7 +5,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 	"sierradb/node/group"
 	"sierradb/node/replica"
 	"sierradb/node/wire"
@@ -17,16 +17,16 @@ import (
 
 // groupRead is the part of a groupCall that EGREAD and EGROUP PARKED need.
 type groupRead struct {
-	bucket, left int             // the one that is asked, and how many others are still to be
-	asked        *dealer.Request // what the read waits for from that one, if anything
-	began        actor.Instant   // the last ask for which the read had no events yet
-	skip         uint64          // parked events that are still to be left out
-	number       uint64          // in the first bucket, those before it are left out, too
-	numbered     bool            // the page ends with a cursor
-	more         bool            // there are parked events behind those that were dealt
-	dealt        []event.Dealt   // those of a bucket together
-	at, taken    int             // how many of these were read, and have gone to the sink
-	recall       dealer.Recall
+	bucket, left int                  // the one that is asked, and how many others are still to be
+	asked        *coordinator.Request // what the read waits for from that one, if anything
+	began        actor.Instant        // the last ask for which the read had no events yet
+	skip         uint64               // parked events that are still to be left out
+	number       uint64               // in the first bucket, those before it are left out, too
+	numbered     bool                 // the page ends with a cursor
+	more         bool                 // there are parked events behind those that were dealt
+	dealt        []event.Dealt        // those of a bucket together
+	at, taken    int                  // how many of these were read, and have gone to the sink
+	recall       coordinator.Recall
 	failed       error // of a bucket
 
 	round    uint64        // of the watches that count; 0: there are none
@@ -111,7 +111,7 @@ func (r *Router) endSlowRounds(env *actor.Env) {
 const dealBytesMax = 8 << 20
 
 // coordinatorAnswered takes an answer to a read.
-func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *dealer.Request) {
+func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *coordinator.Request) {
 	a := &e.Answer
 	if e.Op == wire.OpWatch {
 		if e.Call != c.round {
@@ -139,7 +139,7 @@ func (r *Router) coordinatorAnswered(env *actor.Env, c *groupCall, e *dealer.Req
 	c.asked = nil
 	switch {
 	case a.Gone && !c.fresh: // there may be another one of its name
-		r.askCatalog(env, &dealer.Catalog{Owner: c})
+		r.askCatalog(env, &coordinator.Catalog{Owner: c})
 		return
 	case a.Gone:
 		r.finishGroupCall(env, c, noGroup(c.def.Name))
@@ -180,7 +180,7 @@ func (r *Router) recallNext(env *actor.Env, c *groupCall) {
 		if n := slices.IndexFunc(rest, func(d event.Dealt) bool { return r.Bucket(d.Partition) != b }); n > 0 {
 			rest = rest[:n]
 		}
-		c.recall.Bucket, c.recall.Refs = b, dealer.RefsOf(nil, rest)
+		c.recall.Bucket, c.recall.Refs = b, coordinator.RefsOf(nil, rest)
 		c.recall.Ask(env, c)
 	case c.taken > 0 || c.failed != nil:
 		r.endRead(env, c)
@@ -258,11 +258,11 @@ func (r *Router) giveBack(env *actor.Env, id uint32, rest []event.Dealt) {
 	for len(rest) > 0 {
 		env.Hooks.Sometimes("router: dealt events given back")
 		b := r.Bucket(rest[0].Partition)
-		e := &dealer.Request{GroupAsk: wire.GroupAsk{Op: wire.OpReturn, Group: id}, Bucket: int(b)}
+		e := &coordinator.Request{GroupAsk: wire.GroupAsk{Op: wire.OpReturn, Group: id}, Bucket: int(b)}
 		for ; len(rest) > 0 && r.Bucket(rest[0].Partition) == b; rest = rest[1:] {
 			e.Receipts = append(e.Receipts, rest[0].Receipt)
 		}
-		env.Tell(dealer.ID(b), actor.Event{Kind: dealer.AskRequest, Body: e})
+		env.Tell(coordinator.ID(b), actor.Event{Kind: coordinator.AskRequest, Body: e})
 	}
 }
 
@@ -278,7 +278,7 @@ func (r *Router) watchAll(env *actor.Env, c *groupCall, but int) {
 }
 
 func (r *Router) watch(env *actor.Env, c *groupCall, b int) {
-	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Time: dealer.WatchMax}
+	ask := wire.GroupAsk{Op: wire.OpWatch, Call: c.round, Time: coordinator.WatchMax}
 	if c.deadline != 0 && c.asked == nil {
 		ask.Time = min(ask.Time, c.deadline-env.Now)
 	}

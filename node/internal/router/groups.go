@@ -8,7 +8,7 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 	"sierradb/node/wire"
 )
 
@@ -91,15 +91,15 @@ func (r *Router) beginGroupCall(env *actor.Env) {
 	for len(u.queue) > 0 && !u.queue[0].begun {
 		c := u.queue[0]
 		c.begun = true
-		switch c.def, _ = dealer.Find(u.known, c.req.Group.Name); {
+		switch c.def, _ = coordinator.Find(u.known, c.req.Group.Name); {
 		case c.req.Op == event.SaveGroups:
-			r.askAll(env, c, dealer.SaveRequest, wire.GroupAsk{})
+			r.askAll(env, c, coordinator.SaveRequest, wire.GroupAsk{})
 		case c.req.Op == event.CreateGroup:
 			r.findBeginning(env, c)
 		case c.def != nil && c.isConsumers() && !slices.ContainsFunc(c.req.Receipts, c.isForeign):
 			r.useGroup(env, c)
 		default:
-			r.askCatalog(env, &dealer.Catalog{Owner: c})
+			r.askCatalog(env, &coordinator.Catalog{Owner: c})
 		}
 	}
 }
@@ -148,9 +148,9 @@ func (r *Router) deliverToGroup(env *actor.Env, ev *actor.Event) *event.Query {
 	switch body := ev.Body.(type) {
 	case *event.Query:
 		return body
-	case *dealer.Catalog:
+	case *coordinator.Catalog:
 		r.catalogRead(env, body.Owner.(*groupCall), body)
-	case *dealer.Request:
+	case *coordinator.Request:
 		if c := body.Owner.(*groupCall); body.Op == wire.OpDeal || body.Op == wire.OpWatch || body.Op == wire.OpParked {
 			r.coordinatorAnswered(env, c, body)
 		} else {
@@ -182,14 +182,14 @@ func (r *Router) beginningFound(env *actor.Env, q *event.Query) {
 	}
 	c.req.Group.Start = q.Pull.Next.Places
 	made := c.req.Group
-	r.askCatalog(env, &dealer.Catalog{Owner: c, Create: &made})
+	r.askCatalog(env, &coordinator.Catalog{Owner: c, Create: &made})
 }
 
-func (r *Router) askCatalog(env *actor.Env, ask *dealer.Catalog) {
-	env.Tell(dealer.ID(0), actor.Event{Kind: dealer.CatalogRequest, Body: ask})
+func (r *Router) askCatalog(env *actor.Env, ask *coordinator.Catalog) {
+	env.Tell(coordinator.ID(0), actor.Event{Kind: coordinator.CatalogRequest, Body: ask})
 }
 
-func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *dealer.Catalog) {
+func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *coordinator.Catalog) {
 	name, u := c.req.Group.Name, r.groups
 	c.req.Changed = answer.Changed
 	switch {
@@ -202,24 +202,25 @@ func (r *Router) catalogRead(env *actor.Env, c *groupCall, answer *dealer.Catalo
 		return
 	}
 	u.known = slices.DeleteFunc(u.known, func(g *event.Group) bool {
-		now, _ := dealer.Find(answer.Groups, g.Name)
+		now, _ := coordinator.Find(answer.Groups, g.Name)
 		return g.Name == name || now == nil
 	})
 	if answer.Drop != 0 {
-		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpDropped})
+		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpDropped})
 		return
 	}
-	if c.def, _ = dealer.Find(answer.Groups, name); c.def == nil || answer.Update != nil && answer.Update.ID != c.def.ID {
+	if c.def, _ = coordinator.Find(answer.Groups, name); c.def == nil ||
+		answer.Update != nil && answer.Update.ID != c.def.ID {
 		r.finishGroupCall(env, c, noGroup(name))
 		return
 	}
 	if answer.Update != nil {
 		c.req.Groups = []*event.Group{c.def}
-		r.askAll(env, c, dealer.AskRequest,
+		r.askAll(env, c, coordinator.AskRequest,
 			wire.GroupAsk{Op: wire.OpUpdate, Time: c.def.Timeout, Count: c.def.Tries, Skip: answer.Version})
 		return
 	}
-	_, at := dealer.Find(u.known, name)
+	_, at := coordinator.Find(u.known, name)
 	small := &event.Group{Name: c.def.Name, ID: c.def.ID, Filter: event.Filter{Prefix: c.def.Filter.Prefix}}
 	u.known, c.fresh = slices.Insert(u.known, at, small), true
 	r.useGroup(env, c)
@@ -244,18 +245,18 @@ func (r *Router) useGroup(env *actor.Env, c *groupCall) {
 	}
 	switch c.req.Op {
 	case event.DropGroup:
-		r.askCatalog(env, &dealer.Catalog{Owner: c, Drop: c.def.ID})
+		r.askCatalog(env, &coordinator.Catalog{Owner: c, Drop: c.def.ID})
 	case event.UpdateGroup:
 		update := &event.Group{ID: c.def.ID, Timeout: c.req.Group.Timeout, Tries: c.req.Group.Tries}
-		r.askCatalog(env, &dealer.Catalog{Owner: c, Update: update})
+		r.askCatalog(env, &coordinator.Catalog{Owner: c, Update: update})
 	case event.CreateGroup, event.DescribeGroup:
 		// A new group gets its first progress now: later, a node may be away that has to read the format for that.
 		c.req.Groups, c.req.Position = []*event.Group{c.def}, r.positionFor(c.def)
-		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpState})
+		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpState})
 	case event.ReplayParked:
-		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpReplay})
+		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpReplay})
 	case event.DiscardParked:
-		r.askAll(env, c, dealer.AskRequest, wire.GroupAsk{Op: wire.OpDiscard})
+		r.askAll(env, c, coordinator.AskRequest, wire.GroupAsk{Op: wire.OpDiscard})
 	default:
 		r.beginRead(env, c)
 	}
@@ -269,22 +270,24 @@ func (r *Router) positionFor(g *event.Group) *event.Position {
 }
 
 // askCoordinator sends an ask about the group of a request. With wanted, the answer comes back to it.
-func (r *Router) askCoordinator(env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool) *dealer.Request {
-	e := &dealer.Request{GroupAsk: ask, Bucket: b}
+func (r *Router) askCoordinator(
+	env *actor.Env, c *groupCall, b int, ask wire.GroupAsk, wanted bool,
+) *coordinator.Request {
+	e := &coordinator.Request{GroupAsk: ask, Bucket: b}
 	if e.Group = c.def.ID; wanted {
 		e.Owner = c
 	}
-	env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: dealer.AskRequest, Body: e})
+	env.Tell(coordinator.ID(event.BucketID(b)), actor.Event{Kind: coordinator.AskRequest, Body: e})
 	return e
 }
 
 func (r *Router) askAll(env *actor.Env, c *groupCall, kind actor.Kind, ask wire.GroupAsk) {
 	c.unanswered = r.o.Buckets
 	for b := range r.o.Buckets {
-		if kind == dealer.AskRequest {
+		if kind == coordinator.AskRequest {
 			r.askCoordinator(env, c, b, ask, true)
 		} else {
-			env.Tell(dealer.ID(event.BucketID(b)), actor.Event{Kind: kind, Body: &dealer.Request{Owner: c}})
+			env.Tell(coordinator.ID(event.BucketID(b)), actor.Event{Kind: kind, Body: &coordinator.Request{Owner: c}})
 		}
 	}
 }
@@ -312,7 +315,7 @@ func (r *Router) sendReceipts(env *actor.Env, c *groupCall) {
 }
 
 // sumUp takes the answer of one of several coordinators.
-func (r *Router) sumUp(env *actor.Env, c *groupCall, e *dealer.Request) {
+func (r *Router) sumUp(env *actor.Env, c *groupCall, e *coordinator.Request) {
 	switch a := &e.Answer; {
 	case c.req.Op == event.CreateGroup || c.req.Op == event.DropGroup: // it is done: coordinators find out by themselves
 	case a.Gone:
@@ -346,7 +349,7 @@ func (r *Router) sumUp(env *actor.Env, c *groupCall, e *dealer.Request) {
 }
 
 // extended takes a coordinator's answer to OpExtend.
-func (c *groupCall) extended(e *dealer.Request) {
+func (c *groupCall) extended(e *coordinator.Request) {
 	if e.Answer.Count == 0 {
 		c.Err = cmp.Or(c.Err, fmt.Errorf("bucket %d can't extend leases yet: %w", e.Bucket, event.ErrOlderLeader))
 		return

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"sierradb/core/event"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 )
 
 func TestGroupCall_ExtendedByAnOlderLeader(t *testing.T) {
 	c := &groupCall{Query: new(event.Query), req: new(event.GroupRequest)}
-	if c.extended(new(dealer.Request)); !errors.Is(c.Err, event.ErrOlderLeader) {
+	if c.extended(new(coordinator.Request)); !errors.Is(c.Err, event.ErrOlderLeader) {
 		t.Errorf("the empty answer of a dealer that does not know the request gives %v", c.Err)
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 	"sierradb/internal/allowance"
 	"sierradb/node/feed"
 	"sierradb/node/remote"
@@ -49,7 +49,7 @@ func (c *bucketCursor) takePreview(r *Router, env *actor.Env, f *feed.Fetch) {
 	env.Hooks.Sometimes("subscription: preview")
 	r.useAllowance(env) // it may be large enough for such frames
 	if c.wantsFrame = !c.isNext(f.PreviewSource, f.PreviewSkipped, p.Partition, p.Sequence); !c.wantsFrame {
-		frame := forget.MarkOf(p.Place)
+		frame := deletion.MarkOf(p.Place)
 		c.noteRank(p.Rank, frame, frame, f.Seen)
 		c.passable, c.dropped = false, true
 	}

@@ -5,8 +5,8 @@ import (
 	"math"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/replica"
 	"sierradb/vfs"
@@ -28,9 +28,9 @@ type mergeState struct {
 	covered  bool // the fetch from before that check is still with the replica
 
 	rank    segment.Rank
-	last    forget.Mark // of the frame from which the last event was delivered
-	seen    int64       // a tick by which the frames up to seenTo were committed
-	seenTo  forget.Mark
+	last    deletion.Mark // of the frame from which the last event was delivered
+	seen    int64         // a tick by which the frames up to seenTo were committed
+	seenTo  deletion.Mark
 	cleared int64 // with caughtUp: the cursor has fetched all that was committed before this tick
 }
 
@@ -146,7 +146,7 @@ func (c *bucketCursor) Withheld() int { return int(c.sub.withheld) }
 // set.
 func (m *merge) look(c *bucketCursor, whole bool) error {
 	h, f := m.readerOf(c), &c.fetch.Events[c.delivered]
-	frame := forget.MarkOf(f.Position.Place(0))
+	frame := deletion.MarkOf(f.Position.Place(0))
 	rank, err := m.read(c, h, whole)
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 	if !whole && frame == h.large { // it was read since its head was in doubt, and the next large frame takes its memory
 		h.ev = nil
 	}
-	c.noteRank(rank, frame, forget.MarkOf(c.fetch.Events[len(c.fetch.Events)-1].Position.Place(0)), c.fetch.Seen)
+	c.noteRank(rank, frame, deletion.MarkOf(c.fetch.Events[len(c.fetch.Events)-1].Position.Place(0)), c.fetch.Seen)
 	c.passable = h.ev != nil && !m.sub.wants(h.ev) && h.ev.ID == h.ev.Transaction
 	return nil
 }
@@ -165,7 +165,7 @@ func (m *merge) look(c *bucketCursor, whole bool) error {
 // noteRank notes the rank of the frame that has the next event. The frames up to the one named last were committed by
 // the tick seen.
 // A frame before the last one (see deliver) must not let another bucket in before the rest of that.
-func (c *mergeState) noteRank(rank segment.Rank, frame, last forget.Mark, seen int64) {
+func (c *mergeState) noteRank(rank segment.Rank, frame, last deletion.Mark, seen int64) {
 	if frame <= c.last {
 		rank = restRank
 	}
@@ -215,6 +215,6 @@ func (m *merge) deliver(c *bucketCursor, h *reader) bool {
 		m.env.Hooks.Sometimes("subscription: events skipped by the index")
 	}
 	c.delivered++
-	c.last, c.ranked, h.ev = max(c.last, forget.MarkOf(behind)), false, nil
+	c.last, c.ranked, h.ev = max(c.last, deletion.MarkOf(behind)), false, nil
 	return true
 }

@@ -7,8 +7,8 @@ import (
 
 	"sierradb/core/actor"
 	"sierradb/core/bucket"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/node/replica"
 )
 
@@ -18,9 +18,9 @@ import (
 // proof is what a bucket has said about its place in the position.
 type proof struct {
 	*deleting
-	mark    forget.Mark // up to which its deletions count; 0: it has none
-	hurried bool        // it was asked to hurry after that
-	err     error       // why it has said nothing
+	mark    deletion.Mark // up to which its deletions count; 0: it has none
+	hurried bool          // it was asked to hurry after that
+	err     error         // why it has said nothing
 }
 
 // askPlaces asks each bucket of the position. After a restore from a snapshot, or the loss of a majority, a log may
@@ -29,7 +29,7 @@ func (r *Router) askPlaces(env *actor.Env, f *deleting) {
 	places := f.Deletion.Position.Places
 	f.proofs = make([]proof, len(places))
 	for b, at := range places {
-		if f.proofs[b] = (proof{deleting: f, mark: forget.MarkOf(at)}); at.Segment > 0 {
+		if f.proofs[b] = (proof{deleting: f, mark: deletion.MarkOf(at)}); at.Segment > 0 {
 			l := &replica.Lookup{Owner: &f.proofs[b], Selection: event.Selection{Kind: event.AskDeletions}}
 			l.Behind = &at
 			f.unanswered++
@@ -49,7 +49,7 @@ func (r *Router) askNodes(env *actor.Env, f *deleting) {
 
 // lookedUp takes the answer of a bucket.
 func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
-	switch p.hurried = forget.Mark(l.Last) >= p.mark; { // a hurry holds for the rest of its round
+	switch p.hurried = deletion.Mark(l.Last) >= p.mark; { // a hurry holds for the rest of its round
 	case errors.Is(l.Err, event.ErrWrongPosition):
 		p.Err = fmt.Errorf("%w: the log was another one at this position, and may have lost the deletion: "+
 			"delete again, which returns a new one", event.ErrWrongPosition)
@@ -58,7 +58,7 @@ func (p *proof) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Qu
 	case !l.Found:
 		p.mark = 0
 	default:
-		p.mark = forget.Mark(l.First)
+		p.mark = deletion.Mark(l.First)
 	}
 	p.unanswered--
 	r.askNodes(env, p.deleting)
@@ -84,7 +84,7 @@ func (r *Router) prove(env *actor.Env, f *deleting, c *event.Cluster) {
 	for b, p := range f.proofs {
 		if waits[b] && d.Hurry && !p.hurried && f.Err == nil {
 			if f.Err = p.err; p.err == nil {
-				r.appendRecord(env, f, &forget.Record{Kind: forget.Hurry}, event.BucketID(b))
+				r.appendRecord(env, f, &deletion.Record{Kind: deletion.Hurry}, event.BucketID(b))
 			}
 		}
 	}
@@ -99,8 +99,8 @@ func (p *proof) leftOn(c *event.Cluster, node, bucket int) string {
 	}
 	// A node without a copy may have begun one since it has said so.
 	current := !state.Absent || n.Condition == event.Up && !c.Holds(bucket, node)
-	switch compacted := forget.Mark(state.Swept) >= p.mark && current; {
-	case p.mark == forget.Never:
+	switch compacted := deletion.Mark(state.Swept) >= p.mark && current; {
+	case p.mark == deletion.Never:
 		return fmt.Sprintf("bucket %d: a new rule is still being applied", bucket)
 	case p.mark == 0:
 		return ""

@@ -18,7 +18,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/route"
 	"sierradb/core/segment"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 	"sierradb/node/feed"
 	"sierradb/node/planner"
 	"sierradb/node/replica"
@@ -197,7 +197,7 @@ func (r *Router) deliver(env *actor.Env, ev *actor.Event) *event.Query {
 		return f.Owner.(*bucketCursor).fetched(r, env, f)
 	case checkRequest:
 		return r.checked(env, ev.Body.(*sharedCheck))
-	case dealer.AskReply, dealer.CatalogReply, groupDone:
+	case coordinator.AskReply, coordinator.CatalogReply, groupDone:
 		return r.deliverToGroup(env, ev)
 	case AdmitReply:
 		return r.admitted(env, ev.Body.(*subscription), ev.Err)

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // listedRules goes on with the rules of all buckets: it lists them, or checks a new one and stores or tries it.
@@ -30,7 +30,7 @@ func (r *Router) listedRules(env *actor.Env, f *deleting) {
 	case d.Kind == event.TryRule:
 		r.startDryRun(env, f)
 	default:
-		r.appendEverywhere(env, f, forget.RuleRecord(d.Rule))
+		r.appendEverywhere(env, f, deletion.RuleRecord(d.Rule))
 	}
 }
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/node/feed"
 	"sierradb/node/replica"
@@ -165,7 +165,7 @@ func (c *bucketCursor) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *e
 			sub.Next[c.source(int32(i))] = next
 		}
 		if l.Behind != nil {
-			sub.Behind.Places[c.bucket], c.last = *l.Behind, forget.MarkOf(*l.Behind)
+			sub.Behind.Places[c.bucket], c.last = *l.Behind, deletion.MarkOf(*l.Behind)
 		}
 		if sub.page != nil && sub.Sources[0].Stream != nil {
 			sub.page.First = l.First

@@ -9,7 +9,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/dealer"
+	"sierradb/node/coordinator"
 	stored "sierradb/node/group"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
@@ -162,15 +162,15 @@ func (t *Team) observe(m *world.Machine, fact any) {
 	switch f := fact.(type) {
 	case *event.Applied:
 		t.w.Violate(t.applied(m, f))
-	case *dealer.Opened:
+	case *coordinator.Opened:
 		t.opened(t.groups[f.Group], m, f)
-	case *dealer.Dealing:
+	case *coordinator.Dealing:
 		t.w.Violate(t.checkDeal(t.groups[f.Group], m, f))
 	}
 }
 
 // opened notes what a coordinator has found stored. The rest of a delay goes by the true time.
-func (t *Team) opened(g *groupModel, m *world.Machine, f *dealer.Opened) {
+func (t *Team) opened(g *groupModel, m *world.Machine, f *coordinator.Opened) {
 	b, now := int(f.Bucket), t.w.Sched.Now()
 	table := &groupTable{
 		bucket: b, saved: int(f.Saved), leases: make(map[event.StreamKey]*lease), last: make(map[event.Ref]*handed),
@@ -239,7 +239,7 @@ func (t *groupTable) checkCounted(r *model.Record, fate *groupFate, tries int, n
 }
 
 // checkDeal checks the events that a coordinator hands out.
-func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *dealer.Dealing) *model.Violation {
+func (t *Team) checkDeal(g *groupModel, m *world.Machine, f *coordinator.Dealing) *model.Violation {
 	w, table := t.w, g.tables[[2]int{m.Index, int(f.Bucket)}]
 	leases := make(map[event.StreamKey]*lease)
 	for _, d := range f.Dealt {

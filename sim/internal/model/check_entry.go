@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 	"sierradb/sim/plan"
 )
 
@@ -138,14 +138,14 @@ func (m *Model) BeginsEntry(r *Record) bool {
 // landTime gives the events of a new entry their commit time, and corrects those before it if it is a record of time.
 func (b *BucketLog) landTime(records []*Record) {
 	first, kind := records[0], kindOf(records[0])
-	if kind == forget.Rewind || b.held && kind.SetsTime() {
+	if kind == deletion.Rewind || b.held && kind.SetsTime() {
 		for r := range b.Events {
 			if r.Commit > first.Stored {
 				r.Commit, r.CorrectedAt = first.Stored, first.Step
 			}
 		}
 	}
-	b.held = kind == forget.Hold || b.held && !kind.SetsTime()
+	b.held = kind == deletion.Hold || b.held && !kind.SetsTime()
 	for _, r := range records {
 		if r.Commit = r.Stored; b.held {
 			r.Commit = math.MaxInt64
@@ -154,9 +154,9 @@ func (b *BucketLog) landTime(records []*Record) {
 }
 
 // kindOf returns the kind of the record that an event is, "" if it is none.
-func kindOf(r *Record) forget.Kind {
-	if r.Append != nil || !forget.IsRecord(&r.Event) {
+func kindOf(r *Record) deletion.Kind {
+	if r.Append != nil || !deletion.IsRecord(&r.Event) {
 		return ""
 	}
-	return forget.Kind(r.Name)
+	return deletion.Kind(r.Name)
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // Deletion is what ETRIM, EERASE, EKEEP, EDELETED or ECLUSTER asks for.
@@ -119,24 +119,24 @@ func (b *BucketLog) Events(yield func(*Record) bool) {
 
 // landRecord applies a new event of a bucket's own partition, if it is a record.
 func (m *Model) landRecord(bucket int, by *Record) *Violation {
-	if !forget.IsRecord(&by.Event) {
+	if !deletion.IsRecord(&by.Event) {
 		return nil
 	}
 	m.Checked("D11 asked")
-	rec := forget.Decode(&by.Event)
+	rec := deletion.Decode(&by.Event)
 	m.countDeletion(bucket, by, &rec)
 	switch rec.Kind {
-	case forget.Trim:
+	case deletion.Trim:
 		for _, f := range rec.Firsts {
 			if v := m.trim(bucket, by, f); v != nil {
 				return v
 			}
 		}
-	case forget.Erase:
+	case deletion.Erase:
 		return m.erase(bucket, by, rec.Event)
-	case forget.Expire:
+	case deletion.Expire:
 		return m.expire(bucket, by, rec.Expiry)
-	case forget.Keep, forget.KeepStream:
+	case deletion.Keep, deletion.KeepStream:
 		m.Buckets[bucket].Rules = append(m.Buckets[bucket].Rules, Rule{rec.Rule, by})
 		if !m.isAsked(func(d *Deletion) bool { return d.Rule != nil && *d.Rule == rec.Rule }) {
 			return Violated("D11 asked", "entry %d of bucket %d sets the rule %+v, and no client has asked for that",
@@ -157,7 +157,7 @@ func (m *Model) isAsked(fits func(*Deletion) bool) bool {
 }
 
 // trim lets a stream begin at a version.
-func (m *Model) trim(bucket int, by *Record, f forget.First) *Violation {
+func (m *Model) trim(bucket int, by *Record, f deletion.First) *Violation {
 	var records []*Record
 	if m.isOwn(f.Partition) {
 		records = m.Buckets[bucket].ownStream(f.Stream.ID)
@@ -182,7 +182,7 @@ func (m *Model) trim(bucket int, by *Record, f forget.First) *Violation {
 }
 
 // mayTrim says whether anybody wants a stream with so many events trimmed that far.
-func (m *Model) mayTrim(bucket int, f forget.First, length uint64) bool {
+func (m *Model) mayTrim(bucket int, f deletion.First, length uint64) bool {
 	first := uint64(f.Version)
 	if m.isOwn(f.Partition) {
 		return strings.HasPrefix(f.Stream.ID, "latest/") && first < length
@@ -194,14 +194,14 @@ func (m *Model) mayTrim(bucket int, f forget.First, length uint64) bool {
 }
 
 // hasExactAge says whether a stream of a client has a rule of age of its own, which is applied by trims.
-func (m *Model) hasExactAge(bucket int, f forget.First) bool {
+func (m *Model) hasExactAge(bucket int, f deletion.First) bool {
 	return !m.isOwn(f.Partition) && slices.ContainsFunc(m.Buckets[bucket].RulesNow(), func(r event.Rule) bool {
 		return r.Exact && r.MaxAge > 0 && LimitsStream(r, f.Stream.ID)
 	})
 }
 
 // erase takes the content of an event.
-func (m *Model) erase(bucket int, by *Record, n forget.Numbered) *Violation {
+func (m *Model) erase(bucket int, by *Record, n deletion.Numbered) *Violation {
 	if int(n.Partition) < m.PartitionCount && m.BucketOf(n.Partition) == bucket {
 		if records := m.Partitions[n.Partition].Records; int(n.Sequence) < len(records) {
 			r := records[n.Sequence]
@@ -216,7 +216,7 @@ func (m *Model) erase(bucket int, by *Record, n forget.Numbered) *Violation {
 }
 
 // expire trims the streams with a prefix up to a place in the log.
-func (m *Model) expire(bucket int, by *Record, e forget.Expiry) *Violation {
+func (m *Model) expire(bucket int, by *Record, e deletion.Expiry) *Violation {
 	b := m.Buckets[bucket]
 	last := m.EntryAt(bucket, e.Through)
 	for r := range b.Events {

@@ -1,6 +1,6 @@
 package model
 
-import "sierradb/core/forget"
+import "sierradb/core/deletion"
 
 // While there are faults, some runs have a limit on the memory of deletions (rule D7). The model counts what the
 // records in the logs take, and compares that with what nodes refuse and accept.
@@ -11,45 +11,45 @@ type DeletionLimit struct {
 	taken   int64                 // by all buckets together
 	counted map[countedFirst]bool // the streams that are in taken
 	// late says how many more records of a kind may take memory, since they were under way when its limit was reached.
-	late     map[forget.Kind]int
+	late     map[deletion.Kind]int
 	Exceeded *Record // the first record beyond that
 }
 
 type countedFirst struct {
 	bucket int
-	forget.First
+	deletion.First
 }
 
 // NewDeletionLimit returns the model of a limit of so many bytes; 0 is no limit.
 func NewDeletionLimit(limit int64) DeletionLimit {
-	return DeletionLimit{Limit: limit, counted: make(map[countedFirst]bool), late: make(map[forget.Kind]int)}
+	return DeletionLimit{Limit: limit, counted: make(map[countedFirst]bool), late: make(map[deletion.Kind]int)}
 }
 
 // IsFull says whether nodes may refuse a deletion of this kind. Trims get only three quarters of the limit.
-func (l *DeletionLimit) IsFull(kind forget.Kind) bool {
-	if kind == forget.Trim {
+func (l *DeletionLimit) IsFull(kind deletion.Kind) bool {
+	if kind == deletion.Trim {
 		return l.taken >= l.Limit*3/4
 	}
 	return l.taken >= l.Limit
 }
 
 // countDeletion takes a record before it is applied.
-func (m *Model) countDeletion(bucket int, by *Record, rec *forget.Record) {
+func (m *Model) countDeletion(bucket int, by *Record, rec *deletion.Record) {
 	l, ofClients := &m.Limit, false
 	if l.Limit == 0 {
 		return
 	}
 	for _, f := range rec.Firsts {
-		stream := countedFirst{bucket, forget.First{Partition: f.Partition, Stream: f.Stream}}
+		stream := countedFirst{bucket, deletion.First{Partition: f.Partition, Stream: f.Stream}}
 		if f.Version > 0 && !l.counted[stream] {
 			l.counted[stream], ofClients = true, !m.isOwn(f.Partition)
-			l.taken += forget.TrimBytes + int64(len(f.Stream.ID))
+			l.taken += deletion.TrimBytes + int64(len(f.Stream.ID))
 		}
 	}
-	if n := rec.Event; rec.Kind == forget.Erase && int(n.Partition) < m.PartitionCount {
+	if n := rec.Event; rec.Kind == deletion.Erase && int(n.Partition) < m.PartitionCount {
 		if records := m.Partitions[n.Partition].Records; int(n.Sequence) < len(records) &&
 			!records[n.Sequence].Erased.Holds() {
-			l.taken, ofClients = l.taken+forget.EraseBytes, true
+			l.taken, ofClients = l.taken+deletion.EraseBytes, true
 		}
 	}
 	if left, full := l.late[rec.Kind]; full && ofClients {
@@ -57,7 +57,7 @@ func (m *Model) countDeletion(bucket int, by *Record, rec *forget.Record) {
 			l.Exceeded = by
 		}
 	}
-	for _, kind := range []forget.Kind{forget.Trim, forget.Erase} {
+	for _, kind := range []deletion.Kind{deletion.Trim, deletion.Erase} {
 		if _, known := l.late[kind]; !known && l.IsFull(kind) {
 			l.late[kind] = 1 // of a retention policy
 			for _, req := range m.Deletions {

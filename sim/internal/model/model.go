@@ -10,8 +10,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/route"
 	"sierradb/core/segment"
 	"sierradb/sim/damage"
@@ -58,7 +58,7 @@ type Model struct {
 	// Admits judges an append that is about to land; nil in tests without clients.
 	Admits func(*Append) *Violation
 	// EntryAt returns the last entry up to a place in the files of the node that shows the next entry.
-	EntryAt func(bucket int, at forget.Mark) uint64
+	EntryAt func(bucket int, at deletion.Mark) uint64
 }
 
 // BucketLog is the log of one bucket.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 )
 
@@ -64,7 +64,7 @@ func (m *Model) checkCommitTime(bucket int, r *Record) *Violation {
 	if r.Stored < last && r.Stored > 0 && m.WasCorrupt != nil && m.WasCorrupt() && m.Excuse("stamp hidden by damage") {
 		return nil
 	}
-	if r.Stored == 0 || r.Stored < last && kindOf(r) != forget.Rewind {
+	if r.Stored == 0 || r.Stored < last && kindOf(r) != deletion.Rewind {
 		return Violated("D11 stamps", "entry %d of bucket %d has the stamp %d, the one before it %d",
 			r.Index, bucket, r.Stored, last)
 	}
@@ -112,7 +112,7 @@ func (r *Record) mayBe(ev *event.Event) bool {
 
 // landReason takes a new own event. A reason is tied to its subject, and a record deletes it with that.
 func (m *Model) landReason(b *BucketLog, r *Record) *Violation {
-	if !forget.IsReason(r.Stream) {
+	if !deletion.IsReason(r.Stream) {
 		for _, o := range b.Own {
 			if o.Subject != nil && (o.Subject.Erased.Holds() || o.Subject.Trimmed.Holds()) {
 				o.Trimmed.note(r)
@@ -120,7 +120,7 @@ func (m *Model) landReason(b *BucketLog, r *Record) *Violation {
 		}
 		return nil
 	}
-	s, _ := forget.DecodeSubject(r.Metadata)
+	s, _ := deletion.DecodeSubject(r.Metadata)
 	if r.Subject = m.RecordOf(event.Ref(s.Numbered)); r.Subject == nil || r.Subject.Erased.Holds() ||
 		r.Subject.Trimmed.Holds() {
 		return Violated("D11 swept", "entry %d has a reason for %v, which is deleted or no event", r.Index, s.Numbered)

@@ -8,7 +8,7 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
-	"sierradb/core/forget"
+	"sierradb/core/deletion"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/internal/world"
 )
@@ -44,7 +44,7 @@ func withClaim(t *testing.T, unless string, trimmed bool) (*world.Handmade, *wor
 	m.Land(2, tagged)
 	if trimmed {
 		world.NoteDeletion(m.Conn, &world.Request{Deletion: &model.Deletion{Stream: world.StreamA, MaxLen: true}})
-		m.World.Model.EntryAt = func(_ int, at forget.Mark) uint64 { return uint64(at) }
+		m.World.Model.EntryAt = func(_ int, at deletion.Mark) uint64 { return uint64(at) }
 		if v := m.Record(5, world.TrimA(1)); v != nil {
 			t.Fatal(v)
 		}

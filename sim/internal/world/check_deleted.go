@@ -6,8 +6,8 @@ import (
 
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/sim/internal/model"
 )
 
@@ -205,9 +205,9 @@ func (w *World) CorruptRangesFor(req *Request) bool {
 
 // isAtDeletionLimit says whether a request was rightly refused for the limit.
 func (w *World) isAtDeletionLimit(req *Request) bool {
-	kind, l := forget.Trim, &w.Model.Limit
+	kind, l := deletion.Trim, &w.Model.Limit
 	if req.Deletion.ID != nil {
-		kind = forget.Erase
+		kind = deletion.Erase
 	}
 	return req.Code() == "BUSY" && strings.Contains(req.Reply.Text(), "raise limits.memory") &&
 		req.Deletion.Rule == nil && l.Limit > 0 && l.IsFull(kind)

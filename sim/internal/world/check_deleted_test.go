@@ -6,8 +6,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/vfs"
@@ -24,28 +24,28 @@ func withSecrets(t *testing.T, asked ...model.Deletion) (*Handmade, []*model.Rec
 	for i := range asked {
 		NoteDeletion(m.Conn, &Request{Deletion: &asked[i]})
 	}
-	m.World.Model.EntryAt = func(_ int, at forget.Mark) uint64 { return uint64(at) }
+	m.World.Model.EntryAt = func(_ int, at deletion.Mark) uint64 { return uint64(at) }
 	return m, m.World.Model.Partitions[0].Records
 }
 
 func TestModel_DeletesWhatIsAsked(t *testing.T) {
 	passed := int64(100) // of true time
-	f := func(asked model.Deletion, r forget.Record, property string) {
+	f := func(asked model.Deletion, r deletion.Record, property string) {
 		t.Helper()
 		m, _ := withSecrets(t, asked)
 		if asked.Rule != nil {
-			WantBroken(t, m.Record(4, forget.Record{Kind: forget.Keep, Rule: *asked.Rule}), "")
+			WantBroken(t, m.Record(4, deletion.Record{Kind: deletion.Keep, Rule: *asked.Rule}), "")
 		}
 		m.World.Model.LatestWall = func() int64 { return WallStart + 100 }
 		m.World.suspends = []plan.Fault{{Arg: passed}}
 		WantBroken(t, m.Record(5, r), property)
 	}
-	expire := forget.Record{Kind: forget.Expire, Expiry: forget.Expiry{Prefix: "a", Through: 2}}
+	expire := deletion.Record{Kind: deletion.Expire, Expiry: deletion.Expiry{Prefix: "a", Through: 2}}
 	f(model.Deletion{Stream: StreamA, MaxLen: true, Number: 1}, TrimA(2), "")
 	f(model.Deletion{Stream: StreamA, MaxLen: true, Number: 1}, TrimA(3), "D11 asked")
 	f(model.Deletion{Stream: StreamA, Number: 9}, TrimA(3), "")
 	f(model.Deletion{Stream: StreamA, Number: 9}, TrimA(4), "D11 asked")
-	f(model.Deletion{}, forget.Record{Kind: forget.Erase}, "D11 asked")
+	f(model.Deletion{}, deletion.Record{Kind: deletion.Erase}, "D11 asked")
 	f(model.Deletion{Rule: &event.Rule{Prefix: "a", MaxLength: 2}}, TrimA(1), "")
 	f(model.Deletion{Rule: &event.Rule{Prefix: "a", MaxLength: 2}}, TrimA(2), "D11 asked")
 	f(model.Deletion{Rule: &event.Rule{Prefix: "b", MaxLength: 2}}, TrimA(1), "D11 asked")
@@ -59,7 +59,7 @@ func TestCheck_ReadsOfDeleted(t *testing.T) {
 	m, r := withSecrets(t, model.Deletion{Stream: StreamA, Number: 1})
 	NoteDeletion(m.Conn, &Request{Deletion: &model.Deletion{ID: &r[1].ID}})
 	WantBroken(t, m.Record(10, TrimA(1)), "")
-	WantBroken(t, m.Record(10, forget.Record{Kind: forget.Erase, Event: forget.Numbered{Sequence: 1}}), "")
+	WantBroken(t, m.Record(10, deletion.Record{Kind: deletion.Erase, Event: deletion.Numbered{Sequence: 1}}), "")
 	blank := func(r *model.Record) *model.Record {
 		tombstone := *r
 		tombstone.Meet(event.Erased)

@@ -7,7 +7,7 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core/actor"
 	"sierradb/core/event"
-	"sierradb/node/home"
+	"sierradb/node/gateway"
 	"sierradb/sim/internal/model"
 )
 
@@ -242,7 +242,7 @@ func (m *Machine) VisibleSince(r *model.Record) actor.Instant {
 }
 
 // noteSide notes who serves the sessions of the machine's node for a bucket.
-func (m *Machine) noteSide(bucket int, h *home.Gateway) {
+func (m *Machine) noteSide(bucket int, h *gateway.Gateway) {
 	log := m.Log(bucket)
 	log.Away, log.WasAway = h.Away(), log.WasAway || h.Away()
 	if h.Replica() != nil {

@@ -10,7 +10,7 @@ import (
 	"sierradb/core/event"
 	"sierradb/core/segment"
 	"sierradb/netsim"
-	"sierradb/node/home"
+	"sierradb/node/gateway"
 	"sierradb/node/replica"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -221,7 +221,7 @@ func (w *World) withoutLeader() int {
 			return i
 		}
 		for _, m := range w.Members {
-			h, ok := m.Process.Actor(replica.ID(event.BucketID(i))).(*home.Gateway)
+			h, ok := m.Process.Actor(replica.ID(event.BucketID(i))).(*gateway.Gateway)
 			if ok && h.Seeks() || m.Holds(i) && m.Log(i).Next <= max(last.First, uint64(len(b.Entries))) {
 				return i
 			}

@@ -7,8 +7,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/commands/resp3"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/segment"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
@@ -211,7 +211,7 @@ func (m *Handmade) Answer(req *Request, reply resp3.Value) *model.Violation {
 }
 
 // Record makes a record the next entry, at a step.
-func (m *Handmade) Record(step uint64, r forget.Record) *model.Violation {
+func (m *Handmade) Record(step uint64, r deletion.Record) *model.Violation {
 	m.setStep(step)
 	m.Index++
 	own, t := len(m.World.Model.Buckets[0].Own), r.Transaction(1)
@@ -225,6 +225,6 @@ func (m *Handmade) Record(step uint64, r forget.Record) *model.Violation {
 var StreamA = event.StreamKey{Key: uuid.Max, ID: "a"}
 
 // TrimA is the record that lets [StreamA] begin at a version.
-func TrimA(first event.Version) forget.Record {
-	return forget.Record{Kind: forget.Trim, Firsts: []forget.First{{Stream: StreamA, Version: first}}}
+func TrimA(first event.Version) deletion.Record {
+	return deletion.Record{Kind: deletion.Trim, Firsts: []deletion.First{{Stream: StreamA, Version: first}}}
 }

@@ -10,8 +10,8 @@ import (
 	"sierradb/commands/resp3"
 	"sierradb/core"
 	"sierradb/core/actor"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 	"sierradb/core/placement"
 	"sierradb/node"
 	"sierradb/sim/damage"
@@ -391,7 +391,7 @@ func (m *Machine) diskOf(files *vfs.Mem) *damage.Disk {
 func (m *Machine) Log(bucket int) *model.NodeLog { return m.World.Model.Buckets[bucket].Nodes[m.Index] }
 
 // entryAt returns the last entry of a bucket whose frame stands at a mark or before it.
-func (m *Machine) entryAt(bucket int, at forget.Mark) uint64 {
+func (m *Machine) entryAt(bucket int, at deletion.Mark) uint64 {
 	entry, _ := m.lastBefore(bucket, at.Place(0))
 	if m.Disk.IsCorrupt(bucket) { // its files may no longer tell, and places are the same in all copies
 		for _, other := range m.World.Machines {

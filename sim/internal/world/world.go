@@ -12,7 +12,7 @@ import (
 	"sierradb/core/journal"
 	"sierradb/netsim"
 	"sierradb/node"
-	"sierradb/node/home"
+	"sierradb/node/gateway"
 	"sierradb/sim/internal/model"
 	"sierradb/sim/plan"
 	"sierradb/sim/sched"
@@ -306,7 +306,7 @@ func (w *World) sessionStepped(p *sched.Process, id actor.ID, ev *actor.Event) {
 	if m := w.machineOf(p); m.Renews {
 		m.renewed(int(id.N))
 	}
-	if h, ok := p.Actor(id).(*home.Gateway); ok {
+	if h, ok := p.Actor(id).(*gateway.Gateway); ok {
 		w.machineOf(p).noteReplies(ev)
 		w.Violate(w.machineOf(p).checkAbsentIsEmpty(ev))
 		if w.machineOf(p).noteSide(int(id.N), h); ev.Kind == actor.Stop {

@@ -8,8 +8,8 @@ import (
 	"github.com/google/uuid"
 
 	"sierradb/cmd/sierradb/internal/cmdline"
+	"sierradb/core/deletion"
 	"sierradb/core/event"
-	"sierradb/core/forget"
 )
 
 // dumpedTombstone is what a compaction has left of an event.
@@ -43,31 +43,31 @@ func ownOf(ev *event.Event) dumpedOwn {
 	own := dumpedOwn{ev.Stream, ev.Version, fmt.Sprintf("%s, %s", ev.Name, cmdline.Plural(len(ev.Payload), "byte"))}
 	if ev.Fate != event.Kept {
 		own.Says = fateNames[ev.Fate]
-	} else if forget.IsRecord(ev) {
-		own.Says = describeRecord(forget.Decode(ev))
-	} else if s, ok := forget.DecodeSubject(ev.Metadata); ok && forget.IsReason(ev.Stream) {
+	} else if deletion.IsRecord(ev) {
+		own.Says = describeRecord(deletion.Decode(ev))
+	} else if s, ok := deletion.DecodeSubject(ev.Metadata); ok && deletion.IsReason(ev.Stream) {
 		own.Says = fmt.Sprintf("reason for [%d:%d]: %s", s.Partition, s.Sequence, appendPrintable(nil, ev.Payload))
 	}
 	return own
 }
 
-func describeRecord(r forget.Record) string {
+func describeRecord(r deletion.Record) string {
 	switch r.Kind {
-	case forget.Trim:
+	case deletion.Trim:
 		var streams []string
 		for _, f := range r.Firsts {
 			streams = append(streams, fmt.Sprintf("%q before version %d", f.Stream.ID, f.Version))
 		}
 		return "trim " + strings.Join(streams, ", ")
-	case forget.Erase:
+	case deletion.Erase:
 		return fmt.Sprintf("erase sequence %d of partition %d", r.Event.Sequence, r.Event.Partition)
-	case forget.Expire:
+	case deletion.Expire:
 		through := r.Expiry.Through
 		return fmt.Sprintf("expire prefix %q up to segment %d, offset %d", r.Expiry.Prefix, through.Segment(),
 			8*uint64(uint32(through)))
-	case forget.Keep:
+	case deletion.Keep:
 		return fmt.Sprintf("keep prefix %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
-	case forget.KeepStream:
+	case deletion.KeepStream:
 		return fmt.Sprintf("keep stream %q, age %d ms, length %d (0: any)", r.Rule.Prefix, r.Rule.MaxAge, r.Rule.MaxLength)
 	}
 	return string(r.Kind)

@@ -1,0 +1,105 @@
+package bucket
+
+import (
+	"cmp"
+	"errors"
+
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+)
+
+// Stored returns the commit time of the last applied transaction, 0 if it has none.
+func (b *Bucket) Stored() int64 { return b.stored }
+
+// LastTick returns a tick that no transaction of the log exceeds, unless corruption hides it; 0 if none has a tick.
+func (b *Bucket) LastTick() int64 { return b.tick }
+
+// Timeline returns the commit times of the applied transactions.
+func (b *Bucket) Timeline() deletion.Timeline { return b.deletions.state.Timeline() }
+
+// hasCommitTimes says whether the store is of format 3 or later.
+func (b *Bucket) hasCommitTimes() bool { return b.opts.Format >= segment.FormatCommitTimes }
+
+// Format returns the format of the store, also if another bucket has raised it.
+func (b *Bucket) Format() segment.StoreFormat {
+	if b.opts.CurrentFormat == nil {
+		return b.opts.Format
+	}
+	return max(b.opts.Format, b.opts.CurrentFormat())
+}
+
+// Upgraded says whether the store is of format 5 or later. Events without ticks rank below all others, so a bucket that
+// went on without them after another bucket has begun them would put its effects before their causes.
+func (b *Bucket) Upgraded() bool { return b.Format() >= segment.FormatUpgraded }
+
+// raiseFormat raises the store to a format, unless it has that.
+func (b *Bucket) raiseFormat(to segment.StoreFormat) error {
+	if to > b.opts.Format && b.opts.RaiseFormat != nil {
+		if err := b.opts.RaiseFormat(to); err != nil {
+			return err
+		}
+	}
+	b.opts.Format = max(b.opts.Format, to)
+	return nil
+}
+
+// own returns the bucket's own partition, and whether that has any event, applied or not.
+func (b *Bucket) own() (p event.PartitionID, used bool) {
+	p, err := event.OwnPartition(b.opts.Partitions)
+	return p, err == nil && b.nextSequences[p] > 0
+}
+
+// findCommitTimes ends the recovery of a log that may have commit times or ticks. Its store may not say so yet, if the
+// files were brought from elsewhere; and its latest commit time and tick may stand in what recovery has skipped.
+func (r *recovery) findCommitTimes() error {
+	b := r.b
+	_, used := b.own()
+	lacks := used && b.stored == 0 || b.Upgraded() && b.tick == 0
+	for i, step := b.applied, uint64(1); i > 0 && lacks; i -= min(i, step) {
+		e, err := b.Entry(i)
+		if err != nil { // a bad read must not make commit times go back
+			e, err = b.Entry(i)
+		}
+		if err == nil && e.Kind != segment.Transaction {
+			continue
+		}
+		if h, flaw := segment.DecodeHead(i, e.Data); err == nil && flaw == nil {
+			b.stored, b.tick = cmp.Or(b.stored, h.Stored), max(b.tick, h.Tick)
+			break
+		}
+		if errors.Is(err, event.ErrCorrupt) && b.several() && len(b.corruptRanges) == 0 && r.from < indexInMemory {
+			// a recovery that reads all finds the corrupt range, and the other replicas fill it before it leads
+			return errIndexUnfit
+		}
+		// Corruption is reported to whoever needs the entry. An earlier one is better than none, and a corrupt range may be
+		// long.
+		step = max((b.applied-i)/2, 1)
+	}
+	switch {
+	case b.opts.ReadOnly:
+	case b.tick > 0:
+		return b.raiseFormat(segment.FormatUpgraded)
+	case used:
+		return b.raiseFormat(segment.FormatCommitTimes)
+	}
+	return nil
+}
+
+// recordOf returns the record that an entry is, if it is one.
+func (b *Bucket) recordOf(e *segment.Entry) (r deletion.Record, ev event.Event, stored int64, ok bool) {
+	if p, ok := e.Partition(); !ok || !event.IsOwn(p, b.opts.Partitions) {
+		return r, ev, 0, false
+	}
+	body, err := segment.DecodeBody(e.Index, e.Data)
+	if err != nil || !body.Next(&ev) || !deletion.IsRecord(&ev) {
+		return r, ev, 0, false
+	}
+	return deletion.Decode(&ev), ev, body.Stored, true
+}
+
+// isSeal says whether an entry is to begin a segment.
+func (b *Bucket) isSeal(e *segment.Entry) bool {
+	r, _, _, _ := b.recordOf(e)
+	return r.Kind == deletion.Seal
+}

@@ -1,0 +1,230 @@
+package deletion
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/google/btree"
+
+	"sierradb/core/event"
+	"sierradb/core/varint"
+)
+
+// State is what the records of a bucket add up to. It takes memory for each stream that was trimmed by itself and
+// for each erased event, but none for what has expired.
+type State struct {
+	partitions int // of clients
+	firsts     *btree.BTreeG[First]
+	erased     *btree.BTreeG[Numbered]
+	idBytes    int64        // of the streams in firsts
+	expiries   []Expiry     // by prefix; replaced, never changed, like rules
+	rules      []event.Rule // by scope
+	timeline   Timeline
+}
+
+// degree is small, since each record copies the nodes on its path that a snapshot has.
+const degree = 16
+
+// NewState returns that of a bucket without records, in a store with so many partitions.
+func NewState(partitions int) *State {
+	return &State{partitions: partitions, firsts: btree.NewG(degree, First.isBefore),
+		erased: btree.NewG(degree, Numbered.isBefore)}
+}
+
+func (a First) isBefore(b First) bool {
+	if c := bytes.Compare(a.Stream.Key[:], b.Stream.Key[:]); c != 0 {
+		return c < 0
+	}
+	return cmp.Or(cmp.Compare(a.Stream.ID, b.Stream.ID), cmp.Compare(a.Partition, b.Partition)) < 0
+}
+
+func (a Numbered) isBefore(b Numbered) bool {
+	return a.Partition < b.Partition || a.Partition == b.Partition && a.Sequence < b.Sequence
+}
+
+// Snapshot returns a copy that any goroutine may read while s goes on. It costs nothing until s changes.
+func (s *State) Snapshot() *State {
+	c := *s
+	c.firsts, c.erased = s.firsts.Clone(), s.erased.Clone()
+	return &c
+}
+
+// Apply adds the next record.
+func (s *State) Apply(r *Record) {
+	switch r.Kind {
+	case Trim:
+		for _, f := range r.Firsts {
+			if f.Version > s.First(f.Partition, f.Stream) {
+				s.setFirst(f)
+			}
+		}
+	case Erase:
+		s.erased.ReplaceOrInsert(r.Event)
+	case Expire:
+		if r.Expiry.Through > s.Expired(r.Expiry.Prefix) {
+			s.expiries = slices.DeleteFunc(slices.Clone(s.expiries), func(e Expiry) bool {
+				return strings.HasPrefix(e.Prefix, r.Expiry.Prefix) && e.Through <= r.Expiry.Through
+			})
+			at, _ := s.findExpiry(r.Expiry.Prefix)
+			s.expiries = slices.Insert(s.expiries, at, r.Expiry)
+		}
+	case Keep, KeepStream:
+		s.rules = slices.DeleteFunc(slices.Clone(s.rules), func(o event.Rule) bool { return o.CompareScope(r.Rule) == 0 })
+		if r.Rule.Limits() {
+			s.rules = append(s.rules, r.Rule)
+			slices.SortFunc(s.rules, event.Rule.CompareScope)
+		}
+	}
+}
+
+func (s *State) setFirst(f First) {
+	if _, replaced := s.firsts.ReplaceOrInsert(f); !replaced {
+		s.idBytes += int64(len(f.Stream.ID))
+	}
+}
+
+// Bytes estimates the memory that trimmed streams and erased events take.
+func (s *State) Bytes() int64 {
+	return int64(s.firsts.Len())*TrimBytes + s.idBytes + int64(s.erased.Len())*EraseBytes
+}
+
+// Correct lets the next record, which stands at a mark and has a stored time, correct the commit times.
+func (s *State) Correct(kind Kind, at Mark, stored int64) {
+	s.timeline = s.timeline.With(kind, at, stored)
+}
+
+// Timeline returns the commit times.
+func (s *State) Timeline() Timeline { return s.timeline }
+
+// Any says whether anything is deleted.
+func (s *State) Any() bool { return s.Len() > 0 }
+
+// HasExpiries says whether any prefix has lost events by their age.
+func (s *State) HasExpiries() bool { return len(s.expiries) > 0 }
+
+// Len returns of how many streams, events and prefixes it knows.
+func (s *State) Len() int { return s.firsts.Len() + s.erased.Len() + len(s.expiries) }
+
+// Fate says what became of an event whose frame is at a place.
+func (s *State) Fate(ev *event.Event, at event.Place) event.Fate {
+	switch {
+	case s.HasExpiries() && !event.IsOwn(ev.Partition, s.partitions) && MarkOf(at) <= s.Expired(ev.Stream),
+		ev.Version < s.First(ev.Partition, event.StreamKey{Key: ev.Key, ID: ev.Stream}), s.isDeletedReason(ev):
+		return event.Trimmed
+	case s.IsErased(Numbered{ev.Partition, ev.Sequence}):
+		return event.Erased
+	}
+	return event.Kept
+}
+
+// First returns the version below which a stream was trimmed by itself. Later events may have expired.
+func (s *State) First(p event.PartitionID, stream event.StreamKey) event.Version {
+	f, _ := s.firsts.Get(First{Partition: p, Stream: stream})
+	return f.Version
+}
+
+// IsErased says whether an event was erased.
+func (s *State) IsErased(n Numbered) bool { return s.erased.Has(n) }
+
+// Expired returns up to which frame all streams of clients whose ids begin with prefix have lost their events.
+// An expiry is kept only while it goes further than those of shorter prefixes, so the longest prefix decides.
+func (s *State) Expired(prefix string) (through Mark) {
+	for len(s.expiries) > 0 {
+		at, found := s.findExpiry(prefix)
+		if found {
+			return s.expiries[at].Through
+		} else if at == 0 {
+			break
+		}
+		// Every expiry that concerns prefix is also a prefix of the one that sorts right before it.
+		before, common := s.expiries[at-1].Prefix, 0
+		for common < len(before) && before[common] == prefix[common] {
+			common++
+		}
+		prefix = prefix[:common]
+	}
+	return 0
+}
+
+func (s *State) findExpiry(prefix string) (at int, found bool) {
+	return slices.BinarySearchFunc(s.expiries, prefix, func(e Expiry, p string) int { return cmp.Compare(e.Prefix, p) })
+}
+
+// Rules returns the rules in the order of [event.Rule.CompareScope]. Nobody may change them.
+func (s *State) Rules() []event.Rule { return s.rules }
+
+// SplitRules returns the rules for prefixes and the exact ones. Encodings keep them apart, so that an older release
+// never takes an exact rule for a prefix.
+func SplitRules(rules []event.Rule) (prefixes, exact []event.Rule) {
+	for _, r := range rules {
+		if r.Exact {
+			exact = append(exact, r)
+		} else {
+			prefixes = append(prefixes, r)
+		}
+	}
+	return prefixes, exact
+}
+
+// Append appends the state to b: its firsts, erased events, expiries and rules for prefixes as in records, the
+// corrections of its timeline, and the exact rules if there are any. Each list has its count before it.
+func (s *State) Append(b []byte) []byte {
+	b = varint.Append(b, uint64(s.firsts.Len()))
+	s.firsts.Ascend(func(f First) bool {
+		b = appendFirst(b, &f)
+		return true
+	})
+	b = varint.Append(b, uint64(s.erased.Len()))
+	s.erased.Ascend(func(n Numbered) bool {
+		b = varint.Append(b, uint64(n.Partition), uint64(n.Sequence))
+		return true
+	})
+	b = varint.Append(b, uint64(len(s.expiries)))
+	for _, e := range s.expiries {
+		b = varint.Append(varint.AppendBytes(b, e.Prefix), uint64(e.Through))
+	}
+	prefixes, exact := SplitRules(s.rules)
+	b = s.timeline.appendTo(appendRules(b, prefixes))
+	if len(exact) > 0 {
+		b = appendRules(b, exact)
+	}
+	return b
+}
+
+func appendRules(b []byte, rules []event.Rule) []byte {
+	b = varint.Append(b, uint64(len(rules)))
+	for _, r := range rules {
+		b = appendRule(b, r)
+	}
+	return b
+}
+
+// DecodeState reads what Append has written. It returns nil if that is cut short.
+func DecodeState(b []byte, partitions int) *State {
+	s, r := NewState(partitions), reader{varint.Reader{Rest: b}}
+	for _, one := range []func(){
+		func() { s.setFirst(r.first()) },
+		func() { s.erased.ReplaceOrInsert(r.numbered()) },
+		func() { s.expiries = append(s.expiries, Expiry{r.text(), Mark(r.Uint())}) },
+		func() { s.rules = append(s.rules, r.rule(false)) },
+		func() { s.timeline = append(s.timeline, r.correction()) },
+	} {
+		for n := r.Uint(); n > 0 && !r.Bad; n-- {
+			one()
+		}
+	}
+	if len(r.Rest) > 0 {
+		for range r.Count(3) {
+			s.rules = append(s.rules, r.rule(true))
+		}
+		slices.SortFunc(s.rules, event.Rule.CompareScope)
+	}
+	if r.Bad {
+		return nil
+	}
+	// Older releases have stored them in the order of their records.
+	slices.SortFunc(s.expiries, func(a, b Expiry) int { return cmp.Compare(a.Prefix, b.Prefix) })
+	return s
+}

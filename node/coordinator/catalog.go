@@ -1,0 +1,148 @@
+package coordinator
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/group"
+)
+
+// Catalog asks which groups there are, and may change that first. They all stand in one event of bucket 0, so that a
+// group comes and goes at once in all buckets. The block goes to the coordinator and comes back.
+type Catalog struct {
+	Owner  any          // the session's own, untouched
+	Create *event.Group // without ID and Created; nil: none
+	Drop   uint32       // the ID of one; 0: none
+	Update *event.Group // the ID of one, with a Timeout and Tries that count unless they are 0; nil: none
+
+	Groups  []*event.Group // by name; they never change
+	Version uint64         // of the catalog that has them
+	Changed bool           // by this request
+	Err     error
+}
+
+// catalogMax is the most bytes of all groups, which each connection of a consumer reads once.
+const catalogMax = 256 << 10
+
+// Find returns the group of a name among some that are sorted, or nil, and the index where it belongs.
+func Find(groups []*event.Group, name string) (*event.Group, int) {
+	i, found := slices.BinarySearchFunc(groups, name, func(g *event.Group, name string) int {
+		return strings.Compare(g.Name, name)
+	})
+	if !found {
+		return nil, i
+	}
+	return groups[i], i
+}
+
+// readCatalog gives then all groups, and how many events their stream has.
+func (d *Coordinator) readCatalog(env *actor.Env, then func(*actor.Env, []*event.Group, uint64, error)) {
+	if _, err := event.OwnPartition(d.o.Partitions); err != nil {
+		then(env, nil, 0, err)
+		return
+	}
+	d.readLast(env, 0, group.CatalogStream, func(env *actor.Env, payload []byte, next uint64, err error) {
+		var groups []*event.Group
+		if errors.Is(err, event.ErrInvalid) {
+			err = fmt.Errorf("bucket 0: %w: groups need a newer program on the nodes that have it", event.ErrUnavailable)
+		} else if err == nil && next > 0 {
+			groups, err = group.DecodeCatalog(payload)
+		}
+		then(env, groups, next, err)
+	})
+}
+
+// editCatalog answers a Catalog. If somebody else changes the groups meanwhile, it begins again.
+func (d *Coordinator) editCatalog(env *actor.Env, from actor.ID, c *Catalog, deadline actor.Instant) {
+	reply := func(env *actor.Env, err error) {
+		c.Err = err
+		env.Tell(from, actor.Event{Kind: CatalogReply, Body: c})
+	}
+	d.readCatalog(env, func(env *actor.Env, groups []*event.Group, next uint64, err error) {
+		changed := false
+		if c.Groups, c.Version = groups, next; err == nil {
+			changed, err = c.edit(env)
+		}
+		if !changed {
+			reply(env, err)
+			return
+		}
+		payload := group.EncodeCatalog(c.Groups)
+		if most := min(catalogMax, d.o.DataMax-catalogAround); c.Drop == 0 && len(payload) > most {
+			reply(env, fmt.Errorf("%w: all groups may take %d bytes, with their EVENTS and their beginnings: drop one",
+				event.ErrTooLarge, most))
+			return
+		}
+		id := event.NewTransactionID(env.Rand)
+		d.appendOwn(env, 0, group.CatalogStream, "groups", next, id, [][]byte{payload}, func(env *actor.Env, err error) {
+			switch {
+			case !errors.Is(err, event.ErrWrongVersion):
+				c.Version, c.Changed = next+1, true
+				reply(env, err)
+			case env.Now < deadline:
+				d.editCatalog(env, from, c, deadline)
+			default:
+				reply(env, fmt.Errorf("bucket 0: %w: others keep changing the groups", event.ErrBusy))
+			}
+		})
+	})
+}
+
+// catalogAround is more than a transaction needs around the catalog, in bytes.
+const catalogAround = 256
+
+// edit changes Groups as requested, and says whether they are others now.
+func (c *Catalog) edit(env *actor.Env) (bool, error) {
+	if c.Update != nil {
+		return c.update(), nil
+	}
+	if c.Create == nil {
+		before := len(c.Groups)
+		c.Groups = slices.DeleteFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Drop })
+		return len(c.Groups) < before, nil
+	}
+	g, i := Find(c.Groups, c.Create.Name)
+	switch {
+	case g != nil && g.SameSettings(c.Create):
+		return false, nil
+	case g != nil:
+		return false, fmt.Errorf("%w: group %q exists with %s", event.ErrInvalid, g.Name, difference(g, c.Create))
+	case len(c.Groups) >= event.GroupsMax:
+		return false, fmt.Errorf("%w: there are %d groups, which is the most: drop one", event.ErrTooLarge, len(c.Groups))
+	}
+	made := *c.Create
+	for made.ID == 0 || slices.ContainsFunc(c.Groups, func(o *event.Group) bool { return o.ID == made.ID }) {
+		made.ID = uint32(env.Rand.Uint64())
+	}
+	made.Created, c.Groups = env.Wall, slices.Insert(c.Groups, i, &made)
+	return true, nil
+}
+
+// difference says how a group differs from the target, and what to do.
+func difference(g, target *event.Group) string {
+	switch {
+	case g.Filter.Prefix != target.Filter.Prefix:
+		return "another PREFIX: drop it, or choose another name"
+	case !slices.Equal(g.Filter.Names, target.Filter.Names):
+		return "other EVENTS: drop it, or choose another name"
+	}
+	return fmt.Sprintf("TIMEOUT %d TRIES %d: name these, or change them with EGROUP UPDATE",
+		g.Timeout/actor.Millisecond, g.Tries)
+}
+
+// update changes the settings of a group, and says whether they are others now.
+func (c *Catalog) update() bool {
+	i := slices.IndexFunc(c.Groups, func(g *event.Group) bool { return g.ID == c.Update.ID })
+	if i < 0 {
+		return false
+	}
+	was, now := c.Groups[i], *c.Groups[i]
+	now.Timeout, now.Tries = cmp.Or(c.Update.Timeout, was.Timeout), cmp.Or(c.Update.Tries, was.Tries)
+	c.Groups[i] = &now
+	return !now.SameSettings(was)
+}

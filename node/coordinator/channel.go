@@ -1,0 +1,188 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/node/wire"
+)
+
+// How asks reach the leader's node. Messages may be lost, repeated and late, but an ask must not be done twice, since
+// events would be dealt that nobody gets, nor out of order, since an acknowledgement that overtakes a failure would
+// count for the event that has failed.
+
+const (
+	resendEvery = 400 * actor.Millisecond
+	// messageBytes is about how large a message gets.
+	messageBytes = 64 << 10
+	// earlyMax is how far an ask may be ahead of one that is missing.
+	earlyMax = 1 << 12
+	// inboundIdleMax is how long another coordinator may be silent. Its last messages have long arrived by then.
+	inboundIdleMax = 30 * actor.Second
+)
+
+// outbox gathers what goes to a node.
+type outbox struct {
+	node    uint32
+	message wire.Talk
+	full    [][]byte // messages that are complete
+	bytes   int      // in message, about
+}
+
+func (o *outbox) added(number uint64, items, text int) {
+	o.message.Numbers = append(o.message.Numbers, number)
+	if o.bytes += 64 + 32*items + text; o.bytes >= messageBytes {
+		o.seal()
+	}
+}
+
+func (o *outbox) seal() {
+	if t := &o.message; len(t.Numbers) > 0 {
+		o.full = append(o.full, t.Encode())
+		t.Numbers, t.Asks, t.Answers, o.bytes = nil, nil, nil, 0
+	}
+}
+
+func (o *outbox) send(env *actor.Env) {
+	o.seal()
+	for _, body := range o.full {
+		env.Send(actor.Send{Node: o.node, To: env.Self, Body: body, Since: wire.Deleting})
+	}
+	o.full = nil
+}
+
+// call is the asking side of a conversation.
+type call struct {
+	outbox
+	open  []*Request // from number message.Floor on; nil: it has its answer
+	heard actor.Instant
+}
+
+func (d *Coordinator) forward(env *actor.Env, e *Request) {
+	if d.call == nil {
+		message := wire.Talk{Conversation: env.Rand.Uint64(), Floor: 1, Term: d.lead.Term}
+		d.call = &call{outbox: outbox{node: uint32(d.lead.Leader), message: message}, heard: env.Now}
+	}
+	c := d.call
+	e.number, c.open = c.message.Floor+uint64(len(c.open)), append(c.open, e)
+	c.ask(env, e)
+}
+
+func (c *call) ask(env *actor.Env, e *Request) {
+	e.sentAt, c.message.Asks = max(env.Now, 1), append(c.message.Asks, e.GroupAsk)
+	c.added(e.number, len(e.Receipts), len(e.Reason))
+}
+
+// hangUp ends the conversation with the leader. Its open asks wait again.
+func (d *Coordinator) hangUp() {
+	if d.call != nil {
+		d.waiting = append(slices.DeleteFunc(d.call.open, func(e *Request) bool { return e == nil }), d.waiting...)
+		d.call = nil
+	}
+}
+
+// inbound is the answering side of a channel.
+type inbound struct {
+	outbox
+	floor, next uint64              // asks below floor are forgotten, those below next are taken
+	asks        map[uint64]*Request // by number, with their answers
+	heard       actor.Instant
+	term        uint64 // that the asks are for; 0 if their node is too old to say
+}
+
+// serves says whether this node may carry out the asks of an inbound channel. A node forgets its inbound channels with
+// the lead, so only the term keeps it from carrying out a repeated ask a second time when it leads again.
+func (d *Coordinator) serves(in *inbound) bool {
+	return d.leads() && (in.term == d.lead.Term || in.term == 0)
+}
+
+func (in *inbound) say(e *Request) {
+	in.message.Answers = append(in.message.Answers, e.Answer)
+	text := 0
+	for i := range e.Answer.Dealt {
+		text += len(e.Answer.Dealt[i].Reason)
+	}
+	in.added(e.number, len(e.Answer.Dealt)+len(e.Answer.State.Consumers), text)
+}
+
+func (d *Coordinator) receive(env *actor.Env, node uint32, t *wire.Talk) {
+	if t.IsAnswer {
+		d.takeAnswers(env, t)
+		return
+	}
+	i := slices.IndexFunc(d.inbounds, func(in *inbound) bool {
+		return in.message.Conversation == t.Conversation && in.node == node
+	})
+	if i < 0 {
+		box := outbox{node: node, message: wire.Talk{Conversation: t.Conversation, IsAnswer: true}}
+		i = len(d.inbounds)
+		d.inbounds = append(d.inbounds, &inbound{outbox: box, asks: make(map[uint64]*Request), term: t.Term})
+	}
+	in := d.inbounds[i]
+	if in.heard = env.Now; t.Floor > in.floor {
+		in.floor, in.next = t.Floor, max(in.next, t.Floor)
+		maps.DeleteFunc(in.asks, func(n uint64, _ *Request) bool { return n < in.floor })
+	}
+	for i, n := range t.Numbers {
+		if e := in.asks[n]; e != nil && e.answered {
+			env.Hooks.Sometimes("dealer: answer sent again")
+			in.say(e)
+		} else if e == nil && n >= in.next && n-in.next < earlyMax {
+			in.asks[n] = &Request{GroupAsk: t.Asks[i], inbound: in, number: n, came: env.Now}
+		}
+	}
+	for ; in.asks[in.next] != nil; in.next++ {
+		d.waiting = append(d.waiting, in.asks[in.next])
+	}
+}
+
+func (d *Coordinator) takeAnswers(env *actor.Env, t *wire.Talk) {
+	c := d.call
+	if c == nil || c.message.Conversation != t.Conversation {
+		return
+	}
+	for i, n := range t.Numbers {
+		if at := n - c.message.Floor; at < uint64(len(c.open)) && c.open[at] != nil {
+			e := c.open[at]
+			e.Answer, c.open[at], c.heard = t.Answers[i], nil, env.Now
+			d.answer(env, e, nil)
+		}
+	}
+	for len(c.open) > 0 && c.open[0] == nil {
+		c.open = c.open[1:]
+		c.message.Floor++
+	}
+}
+
+// tickChannels repeats asks, and ends conversations.
+func (d *Coordinator) tickChannels(env *actor.Env) {
+	d.inbounds = slices.DeleteFunc(d.inbounds, func(in *inbound) bool { return env.Now-in.heard >= inboundIdleMax })
+	c := d.call
+	if c == nil {
+		return
+	}
+	over := len(c.open) == 0 && env.Now-c.heard >= inboundIdleMax/2
+	for i, e := range c.open {
+		switch {
+		case e == nil:
+		case d.giveUp(env, e):
+			c.open[i], over = nil, true // the other side may wait for it for ever
+		case env.Now-e.sentAt >= resendEvery:
+			c.ask(env, e)
+		}
+	}
+	if over {
+		d.hangUp()
+	}
+}
+
+// speak sends what has gathered.
+func (d *Coordinator) speak(env *actor.Env) {
+	if d.call != nil {
+		d.call.send(env)
+	}
+	for _, in := range d.inbounds {
+		in.send(env)
+	}
+}

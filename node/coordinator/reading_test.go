@@ -1,0 +1,124 @@
+package coordinator
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"sierradb/core/event"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+func (r *rig) appendTo(stream string) {
+	a := &event.Append{Transaction: event.Transaction{ID: event.NewTransactionID(r.env.Rand), Events: []event.NewEvent{
+		{ID: event.NewTransactionID(r.env.Rand), Stream: stream, Name: "e"},
+	}}}
+	if r.tell(replica.ID(0), event.AppendRequest, a); a.Err != nil {
+		r.Fatal(a.Err)
+	}
+}
+
+// TestRead_OneStreamStopsNoOtherWithoutMemory: the stream has a long backlog, and is with a consumer or delayed.
+func TestRead_OneStreamStopsNoOtherWithoutMemory(t *testing.T) {
+	for _, delayed := range []bool{false, true} {
+		r := newRig(t)
+		d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: 1})
+		r.start(ID(0), d)
+		for range 4 * aheadMin {
+			r.appendTo("s")
+		}
+		r.appendTo("other")
+		first := r.ask(dealing(1)).Answer.Dealt
+		if len(first) != 1 {
+			t.Fatalf("dealt %+v", first)
+		}
+		if fail := about(wire.OpFail, first[0]); delayed {
+			fail.Time = 1000 * timeout
+			r.ask(fail)
+		}
+		r.deal(3 + 4*aheadMin)
+		if d.countQueued(); d.queued > aheadMin {
+			t.Errorf("without memory, the group keeps %d events", d.queued)
+		}
+	}
+}
+
+// TestRead_GroupsShareTheMemory: groups that are behind read ahead within the coordinator's memory, those that only an
+// operator asks about leave half of it to the others, and each group gets all its events.
+func TestRead_GroupsShareTheMemory(t *testing.T) {
+	const events, most, groups = 600, 200, 8
+	r := newRig(t)
+	d := New(Options{Buckets: 1, Partitions: 1, DataMax: 60 << 10, Timeout: timeout, Memory: most * eventBytes})
+	r.start(ID(0), d)
+	for i := 3; i < events; i++ {
+		r.appendTo(fmt.Sprint("s", i))
+	}
+	var all []*event.Group
+	for i := range groups {
+		all = r.create(fmt.Sprint("g", i), 5).Groups
+	}
+	all = all[:groups]
+	for _, r.group = range all {
+		if a := r.ask(wire.GroupAsk{Op: wire.OpState}).Answer; a.Err != nil || a.State.Lag < aheadMin {
+			t.Fatalf("group %s has a lag of %d, %v", r.group.Name, a.State.Lag, a.Err)
+		}
+	}
+	if d.countQueued(); d.queued > most/2+groups*aheadMin {
+		t.Errorf("groups without consumers have %d events in memory", d.queued)
+	}
+	for _, r.group = range all {
+		for done := 0; done < events; {
+			a := r.ask(dealing(50)).Answer
+			if d.countQueued(); a.Err != nil || len(a.Dealt) == 0 || d.queued > most+groups*aheadMin+len(a.Dealt) {
+				t.Fatalf("after %d events, group %s gets %d, %v; %d are in memory", done, r.group.Name, len(a.Dealt), a.Err,
+					d.queued)
+			}
+			for _, dealt := range a.Dealt {
+				done += int(r.ask(about(wire.OpAck, dealt)).Answer.Count)
+			}
+		}
+	}
+}
+
+// TestRead_EndOfAStreamIsLost: a delayed stream has left events in the log, and corruption hides the last of them from
+// the next leader. The group must wait for the repair.
+func TestRead_EndOfAStreamIsLost(t *testing.T) {
+	r := newRig(t)
+	fail := about(wire.OpFail, r.deal(0, 1, 2)[0])
+	fail.Time = 2 * saveEvery
+	r.ask(fail)
+	r.appendTo("s")
+	r.appendTo("s")
+	r.appendTo("other")
+	r.ask(about(wire.OpAck, r.deal(5)[0]))
+	r.pass(3 * saveEvery)
+	r.gateway.lostFrom = 4
+	r.startCoordinator(ID(0))
+	r.pass(3 * saveEvery)
+	var got []event.Sequence
+	for range 8 {
+		for _, dealt := range r.ask(dealing(10)).Answer.Dealt {
+			got = append(got, dealt.Sequence)
+			r.ask(about(wire.OpAck, dealt))
+		}
+		if r.pass(saveEvery); len(got) == 4 {
+			r.gateway.lostFrom = 0
+		}
+	}
+	if fmt.Sprint(got) != "[0 1 2 3 4]" {
+		t.Errorf("the group has handed out the sequences %v of the stream", got)
+	}
+}
+
+// TestRead_PlaceOfTheProgressIsLost: EGREAD names no position, so it must not be told that its position is wrong.
+func TestRead_PlaceOfTheProgressIsLost(t *testing.T) {
+	r := newRig(t)
+	r.ask(about(wire.OpAck, r.deal(0, 1, 2)[2]))
+	r.pass(2 * saveEvery)
+	r.gateway.lostPlaces = true
+	r.startCoordinator(ID(0))
+	if err := r.ask(dealing(1)).Answer.Err; !errors.Is(err, event.ErrCorrupt) || errors.Is(err, event.ErrWrongPosition) {
+		t.Errorf("the consumer is told: %v", err)
+	}
+}

@@ -1,0 +1,75 @@
+package coordinator
+
+import (
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+)
+
+// The reasons of parked events are stored before the progress and the records that name them. See package forget for
+// how they are deleted.
+
+const (
+	// reasonAround is more than a reason takes in a transaction beside its text.
+	reasonAround = 128 + event.StreamMax
+	// reasonTries is how often an append of reasons may fail before their events are recorded without them.
+	reasonTries = 10
+	// reasonsMin is how many bytes of reasons a coordinator may keep unstored, however little memory it has.
+	reasonsMin = 256 << 10
+)
+
+// fitReason returns what the table keeps of a reason: what fits a transaction, and nothing if too many wait.
+func (t *table) fitReason(text string) string {
+	if t.unstored += len(text); int64(t.unstored) > max(t.o.Memory, reasonsMin) {
+		return ""
+	}
+	return event.CutText(text, t.o.DataMax-2*reasonAround)
+}
+
+// storeReasons appends the first reasons that wait, as far as their subjects are in one segment.
+func (t *table) storeReasons(env *actor.Env) {
+	t.writing = true
+	t.askGateway(env, nil, func(env *actor.Env, s *replica.Survey) {
+		if t.writing, t.upgraded = false, s.Upgraded; t.closed {
+			return
+		}
+		if !s.Upgraded {
+			env.Hooks.Observe(&event.ReasonsDropped{Group: t.def.Name})
+		}
+		var numbers []uint64
+		var events []event.NewEvent
+		var stream event.StreamKey
+		room := t.o.DataMax - reasonAround
+		for _, r := range slices.Clone(t.g.Reasons()) {
+			if !s.Upgraded || t.refused >= reasonTries || r.Subject.IsDeletedIn(s.Deletions.Fate) {
+				t.g.Settled(r.Number, 0)
+			} else if of := deletion.ReasonStream(r.Subject.At.Segment()); len(events) == 0 || of == stream {
+				if room -= reasonAround + len(r.Text); room < 0 {
+					break
+				}
+				stream, numbers = of, append(numbers, r.Number)
+				events = append(events, event.NewEvent{Name: "reason", Metadata: r.Subject.Append(nil), Payload: []byte(r.Text)})
+			}
+		}
+		if len(events) == 0 {
+			t.refused = 0
+			return
+		}
+		t.writing = true
+		t.appendEvents(env, t.o.Bucket, stream.ID, event.NewTransactionID(env.Rand), events,
+			func(env *actor.Env, a *event.Append) {
+				if t.writing = false; a.Err != nil {
+					t.refused, t.reasonsAt = t.refused+1, env.Now+retryAfter
+					return
+				}
+				env.Hooks.Sometimes("dealer: reason stored")
+				t.refused = 0
+				for i, n := range numbers {
+					t.g.Settled(n, uint64(a.First)+uint64(i)+1)
+				}
+			})
+	})
+}

@@ -1,0 +1,135 @@
+package coordinator
+
+import (
+	"errors"
+
+	"github.com/google/uuid"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node/group"
+)
+
+// saving is how a table stores its progress, and the records of parked events.
+type saving struct {
+	version   uint64          // of the next progress
+	progress  *group.Progress // that is not known to be stored; it is repeated until that is known
+	eventID   uuid.UUID       // of its event
+	writing   bool            // the home has an append
+	failed    bool            // the last one was not confirmed
+	failedAt  actor.Instant   // when that was said
+	savedAt   actor.Instant   // when the last progress was begun
+	reasoned  bool            // reasons were stored since then
+	reasonsAt actor.Instant   // before it, none are
+	refused   int             // appends of reasons, in a row
+
+	replays  []*Request // that wait for the next progress
+	savedFor []*Request // and for the one under way
+}
+
+const (
+	saveEvery = actor.Second
+	// passEvery is how often a progress is saved that has only passed over events.
+	passEvery = 10 * saveEvery
+	// parkEvery is how often one is saved that parked events wait for.
+	parkEvery = saveEvery / 10
+	// recordBytes is more than the record of a parked event takes in a transaction.
+	recordBytes = 320
+)
+
+// isUnsaved says whether what consumers have done is not stored, and may be soon.
+func (t *table) isUnsaved() bool {
+	if t.g == nil || t.failed {
+		return false
+	}
+	changed, _, _ := t.g.Unsaved()
+	return changed || t.writing
+}
+
+// save begins the next append, if one is due.
+func (t *table) save(env *actor.Env) {
+	since := env.Now - t.savedAt
+	if t.writing || t.failed && env.Now-t.failedAt < retryAfter {
+		return
+	}
+	changed, moved, parked := t.g.Unsaved()
+	if first, list := t.g.Unrecorded(); t.progress == nil && len(list) > 0 {
+		t.record(env, first, list)
+		return
+	}
+	if t.progress == nil {
+		due := changed && (since >= saveEvery || t.hurried || t.version == 0 || env.Hooks.Buggify("dealer/save-at-once")) ||
+			moved && since >= passEvery || parked && since >= parkEvery || len(t.replays) > 0
+		// A progress waits for the reasons of its parked events, but not for ever if new ones keep coming.
+		if len(t.g.Reasons()) > 0 && !(due && t.reasoned && (since >= saveEvery || t.hurried)) {
+			if t.reasoned = true; env.Now >= t.reasonsAt {
+				t.storeReasons(env)
+			}
+			return
+		}
+		if !due {
+			return
+		}
+		t.reasoned = false
+		t.progress, t.eventID = t.g.Progress(env.Now, t.savedTime(env)), event.NewTransactionID(env.Rand)
+		t.savedFor, t.replays = t.replays, nil
+	}
+	t.writing, t.savedAt = true, env.Now
+	t.appendOwn(env, t.o.Bucket, group.ProgressStream(t.def), "progress", t.version, t.eventID,
+		[][]byte{t.progress.Encode()}, t.saved)
+}
+
+// savedTime returns the time for a progress. If that is in doubt, it is one that no leader will find to have passed:
+// delays may last longer than they were asked to, but never shorter.
+func (t *table) savedTime(env *actor.Env) int64 {
+	if t.time.Doubt != event.ClockTrusted || t.time.Latest == 0 {
+		return event.TimestampMax
+	}
+	return t.time.Later(env.Now).Latest
+}
+
+// written notes the answer to an append.
+func (t *table) written(env *actor.Env, err error) {
+	t.writing, t.failed, t.failedAt = false, err != nil, env.Now
+}
+
+func (t *table) saved(env *actor.Env, err error) {
+	t.written(env, err)
+	switch {
+	case t.closed:
+	case errors.Is(err, event.ErrWrongVersion):
+		env.Hooks.Sometimes("dealer: another one has saved the group")
+		t.reopen(env)
+	case err == nil:
+		t.g.Stored(t.progress)
+		for _, e := range t.savedFor {
+			t.answer(env, e, nil)
+		}
+		t.version, t.progress, t.savedFor = t.version+1, nil, nil
+	}
+}
+
+// record appends records of parked events. An earlier attempt, or an earlier leader, may have appended the same.
+func (t *table) record(env *actor.Env, first uint64, list []group.Parked) {
+	var payloads [][]byte
+	for _, parked := range list[:min(len(list), max(t.o.DataMax/recordBytes-1, 1))] {
+		payloads = append(payloads, parked.Encode())
+	}
+	t.writing = true
+	parked, last := event.Parked{Group: t.def.Name, Events: len(payloads)}, list[len(payloads)-1]
+	parked.Last = event.Dealt{Receipt: event.Receipt{Ref: last.Ref}, Tries: last.Tries, Cause: last.Cause}
+	stream, id := group.ParkedStream(t.def), event.NewTransactionID(env.Rand)
+	t.appendOwn(env, t.o.Bucket, stream, "parked", first, id, payloads, func(env *actor.Env, err error) {
+		next := first + uint64(len(payloads))
+		if err == nil {
+			env.Hooks.Observe(&parked)
+		}
+		if wrong := (*event.VersionError)(nil); errors.As(err, &wrong) {
+			env.Hooks.Sometimes("dealer: parked events were recorded before")
+			next, err = uint64(wrong.Next), nil
+		}
+		if t.written(env, err); err == nil && !t.closed && !t.g.Recorded(next) {
+			t.reopen(env)
+		}
+	})
+}

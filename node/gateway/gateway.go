@@ -1,0 +1,281 @@
+// Package gateway is a node's gateway to a bucket: the actor that its sessions talk to, whether the node has a replica
+// of the bucket or not.
+//
+// Behind it stands a replica, or a relay for appends and a reader for reads, which go to other nodes. A [Home] uses
+// its replica while that does its part, and else the others: when the node has no copy, or one that is still filling,
+// halted, out of space or being repaired. Sessions don't notice a change of sides. Their appends wait until the earlier
+// ones have their answers, and their subscribers are told to subscribe anew.
+//
+// A Home also makes the node's copy when the map says so, and deletes it when the bucket's leader says so (replica.go).
+package gateway
+
+import (
+	"sierradb/core"
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/core/placement"
+	"sierradb/node/feed"
+	"sierradb/node/remote"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+)
+
+// Arrived is the event that ends the repairing of a copy. Body is its *replica.Replica, or Err says why there is none.
+const Arrived actor.Kind = 88
+
+// Unanswered says that the repairing of a copy waits for other nodes. Body is a RepairingWait.
+const Unanswered actor.Kind = 87
+
+// RepairingWait says why a copy is not repaired yet.
+type RepairingWait struct {
+	Silent []int // the nodes that have not answered
+	Lacks  bool  // those that have answered don't have what the copy needs to take part
+}
+
+// Gateway is the actor. It has the id replica.ID.
+type Gateway struct {
+	o     replica.Options // with the newest map
+	store *core.Store
+	maps  *placement.Current
+
+	// The node's copy. With neither a replica nor a reason against one, there is none.
+	replica      *replica.Replica
+	broken       error // why the copy has no replica
+	repairing    bool  // somebody else uses its files until Arrived
+	wait         RepairingWait
+	lossAccepted bool // an operator has ended that wait, and with it that of the replica to come
+	since        actor.Instant
+	local        replicaState
+
+	relay  *replica.Relay // nil, like reader, until other nodes are needed
+	reader *remote.Reader
+	away   bool          // new requests go to other nodes
+	held   []actor.Event // appends that wait for earlier ones on the other side, or behind one that does
+	timed  bool          // the timer is set
+	ticks  int
+}
+
+const (
+	tickEvery = 100 * actor.Millisecond
+	tickToken = 3 // the replica has the lower ones
+)
+
+// New returns the home of a bucket, with the replica of the store's copy if that can be used. With repairing it waits
+// for Arrived instead.
+func New(store *core.Store, maps *placement.Current, o replica.Options, repairing bool) (*Gateway, error) {
+	h := &Gateway{o: o, store: store, maps: maps, repairing: repairing}
+	switch _, err := store.Bucket(o.Bucket); {
+	case repairing:
+		h.broken = beingRepaired(o.Bucket)
+	case err == nil:
+		h.replica, err = NewReplica(store, o)
+		return h, err
+	case err == core.ErrNoReplica:
+		h.local.litter = true
+	default:
+		h.broken = NotServed(o.Bucket, err)
+	}
+	return h, nil
+}
+
+// Replica returns the node's replica, nil if it has none.
+func (h *Gateway) Replica() *replica.Replica { return h.replica }
+
+// Away says whether sessions are served by other nodes.
+func (h *Gateway) Away() bool { return h.away }
+
+// Seeks says whether the side that serves them knows of no node to turn to.
+func (h *Gateway) Seeks() bool {
+	if !h.away {
+		return h.replica != nil && !h.replica.Halted() && !h.replica.KnowsLeader()
+	}
+	_, known := h.relay.Contact()
+	return !known
+}
+
+// Usage returns what is held for sessions beside the replica: bytes of appends, and subscribers.
+func (h *Gateway) Usage() (queued int64, subscribers int) {
+	if h.relay == nil {
+		return 0, 0
+	}
+	return h.relay.QueuedBytes(), h.reader.Subscribers()
+}
+
+// Step takes one event.
+func (h *Gateway) Step(env *actor.Env, ev *actor.Event) {
+	switch ev.Kind {
+	case event.AppendRequest:
+		if len(h.held) > 0 || h.otherSideWaits() {
+			h.held = append(h.held, *ev)
+		} else {
+			h.append(env, ev)
+		}
+		return
+	case replica.LookupRequest:
+		h.lookUp(env, ev)
+		return
+	case feed.FetchRequest:
+		h.fetch(env, ev)
+		return
+	case replica.SurveyRequest:
+		h.survey(env, ev)
+		return
+	case actor.Received:
+		if body, _ := ev.Body.([]byte); len(body) == 0 || !h.receive(env, uint32(ev.Token), body) {
+			return
+		}
+	case feed.Unsubscribe:
+		if sub := ev.Body.(*feed.Subscriber); !sub.Fed() {
+			if h.reader != nil {
+				h.reader.Unsubscribe(env, sub)
+			}
+			return
+		}
+	default:
+		if !h.note(env, ev) {
+			return
+		}
+	}
+	if h.replica != nil {
+		h.replica.Step(env, ev)
+	}
+}
+
+// note takes an event that is no request. It returns false if that is not for the replica, too.
+func (h *Gateway) note(env *actor.Env, ev *actor.Event) bool {
+	switch ev.Kind {
+	case actor.Start:
+		h.since = env.Now
+		h.remap(env) // the planner may have been faster
+		h.chooseSide(env)
+	case actor.Tick:
+		if ev.Token == tickToken {
+			h.tick(env)
+			return false
+		}
+	case actor.Stop:
+		h.local.stopping = true
+		h.cancelTransfer(env)
+	case Arrived:
+		h.arrived(env, ev)
+		return false
+	case Unanswered:
+		h.wait = ev.Body.(RepairingWait)
+		return false
+	case replica.Discarded:
+		h.discarded(env, ev.Err)
+		return false
+	case replica.TransferRequest:
+		h.local.transfer.progress(int64(ev.Token))
+		h.transferred(env, ev.Err)
+		return false
+	case replica.TransferProgress:
+		h.local.transfer.progress(int64(ev.Token))
+		env.Tell(ev.From, actor.Event{Kind: replica.TransferProgress})
+		return false
+	case replica.Remap:
+		if h.remap(env); !h.hasReplica() && h.local.pause == 0 {
+			h.tickReplica(env)
+		}
+		return false
+	case feed.SessionClosed:
+		if h.reader != nil {
+			h.reader.CloseSession(env, ev.From)
+		}
+	case actor.PeerLost:
+		if h.relay != nil {
+			h.relay.Lost(env, uint32(ev.Token))
+			h.reader.Lost(env, uint32(ev.Token))
+		}
+	case replica.CorruptionFound:
+		if h.away && ev.From.Role != actor.ReadServer && ev.From.Role != actor.Indexer {
+			h.reader.Distrust(env)
+			return false
+		}
+	}
+	return true
+}
+
+// receive takes a message of another node. It returns true if that is for the replica.
+func (h *Gateway) receive(env *actor.Env, node uint32, body []byte) bool {
+	switch body[0] {
+	case wire.KindAnswers:
+		if s, err := wire.DecodeStream(body[1:]); err == nil {
+			if to, _ := s.Relay(); to != h.o.Node { // its relay has sent the appends through this node
+				env.Send(actor.Send{Node: to, To: env.Self, Body: body, Since: wire.Placing})
+				if h.replica != nil {
+					h.replica.RelayAnswered()
+				}
+				return false
+			}
+		}
+		fallthrough
+	case wire.KindLeader, wire.KindFates:
+		if h.relay != nil {
+			h.relay.Receive(env, node, body)
+		}
+		return false
+	case wire.KindReplies:
+		if h.reader != nil {
+			h.reader.Receive(env, node, body[1:])
+		}
+		return false
+	case wire.KindStopped:
+		if h.relay != nil {
+			h.relay.Lost(env, node)
+		}
+	}
+	if h.o.Map.State(int(node)) == placement.Removed {
+		// It may have votes in a history that the others have given up.
+		return replica.IsForRelays(body[0])
+	}
+	return h.receiveForReplica(env, node, body)
+}
+
+// Flush ends a batch of events.
+func (h *Gateway) Flush(env *actor.Env) {
+	if h.replica != nil {
+		h.replica.Flush(env)
+	}
+	if h.chooseSide(env); h.relay != nil {
+		h.relay.Flush(env)
+	}
+	if len(h.held) > 0 {
+		h.release(env)
+	}
+	if h.relay != nil {
+		h.reader.Flush(env)
+		h.loopBack(env)
+	}
+	if !h.timed && (h.relay != nil || h.replicaNeedsTicks()) {
+		h.timed = true
+		env.After(tickEvery, tickToken)
+	}
+}
+
+func (h *Gateway) tick(env *actor.Env) {
+	h.timed = false
+	h.ticks++
+	if h.relay != nil {
+		h.relay.Tick(env, h.reader.Busy())
+		if h.reader.Tick(env); !h.away && h.relay.QueuedBytes() == 0 {
+			h.relay, h.reader = nil, nil
+		}
+	}
+	h.tickReplica(env)
+}
+
+// loopBack delivers what relay and replica say to each other: the replica may begin to lead while the relay has
+// appends.
+func (h *Gateway) loopBack(env *actor.Env) {
+	kept := env.Out.Sends[:0]
+	for _, s := range env.Out.Sends {
+		if s.Node != h.o.Node {
+			kept = append(kept, s)
+		} else if h.replica != nil {
+			env.Tell(env.Self, actor.Event{Kind: actor.Received, Token: uint64(s.Node), Body: s.Body})
+		}
+	}
+	clear(env.Out.Sends[len(kept):])
+	env.Out.Sends = kept
+}

@@ -1,0 +1,214 @@
+package router
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/node/replica"
+)
+
+// deleting is a query of kind event.Forget under way. It first finds out what has to go, by an ordinary read, and
+// then appends a record that says so in absolute numbers: see package forget.
+type deleting struct {
+	*event.Query
+	read           event.Query       // of an event, or of the cluster
+	found          deletion.Numbered // the event
+	rules          [][]event.Rule    // by bucket
+	proofs         []proof           // by bucket
+	unanswered     int               // lookups or appends
+	appended       int
+	hasCommitTimes bool // some bucket has commit times
+	lacksFormat6   bool // some bucket does
+}
+
+// startDeletion begins such a query.
+func (r *Router) startDeletion(env *actor.Env, q *event.Query) {
+	f := &deleting{Query: q}
+	switch q.Deletion.Kind {
+	case event.TrimToLength, event.TrimToVersion:
+		l := &replica.Lookup{Owner: f, Selection: q.Selection}
+		l.Kind = event.LastVersion
+		r.sendLookup(env, l, r.Bucket(l.Partition))
+	case event.EraseEvent:
+		f.read = event.Query{Selection: event.Selection{Kind: event.GetEvent, ID: q.ID, Limit: 1}, Sink: f}
+		r.startRead(env, f)
+	case event.ProveCompacted:
+		r.askPlaces(env, f)
+	case event.ShowRules, event.ListRules, event.AcceptClock, event.RewindTimes:
+		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
+	case event.SetRule, event.TryRule:
+		q.Deletion.PrefixIsStream = false
+		r.askEverywhere(env, f, event.Selection{Kind: event.AskDeletions})
+		if d := q.Deletion; d.Rule.Limits() && !d.Rule.Exact && d.Rule.Prefix != "" {
+			r.askEverywhere(env, f, event.Selection{Kind: event.ListStreams, Prefix: d.Rule.Prefix, Limit: 1})
+		}
+	case event.RaiseFormat:
+		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Upgrade})
+	}
+}
+
+func (r *Router) askEverywhere(env *actor.Env, f *deleting, s event.Selection) {
+	for b := range r.o.Buckets {
+		f.unanswered++
+		r.sendLookup(env, &replica.Lookup{Owner: f, Selection: s}, event.BucketID(b))
+	}
+}
+
+func (r *Router) startRead(env *actor.Env, f *deleting) {
+	r.awaited = append(r.awaited, awaited{deleting: f, read: &f.read})
+	r.Query(env, &f.read)
+}
+
+// awaited is a read or an append that the router has made itself.
+type awaited struct {
+	*deleting
+	read   *event.Query
+	append *event.Append
+}
+
+// continueDeletion takes a request that is done. If that is one of the router's own, it returns the query that is done
+// by it, if any.
+func (r *Router) continueDeletion(env *actor.Env, a *event.Append, q *event.Query) (*event.Append, *event.Query) {
+	i := slices.IndexFunc(r.awaited, func(w awaited) bool { return w.append == a && w.read == q })
+	if i < 0 {
+		return a, q
+	}
+	f := r.awaited[i].deleting
+	r.awaited = slices.Delete(r.awaited, i, i+1)
+	switch d := f.Deletion; {
+	case a != nil:
+		f.recorded(a)
+	case q.Err != nil:
+		f.Err = q.Err
+	case d.Kind == event.ProveCompacted:
+		r.prove(env, f, q.Cluster)
+	case q.Found:
+		f.Found, d.Partition = true, f.found.Partition
+		r.appendRecord(env, f, &deletion.Record{Kind: deletion.Erase, Event: f.found}, r.Bucket(d.Partition))
+	}
+	return nil, f.ifDone()
+}
+
+// ifDone returns the query unless it waits for something.
+func (f *deleting) ifDone() *event.Query {
+	if f.unanswered > 0 {
+		return nil
+	}
+	if f.Err != nil && f.appended > 0 {
+		// Not wrapped: what one bucket has said must not make it "not done".
+		f.Err = fmt.Errorf("%w: only some buckets have it, so repeat the command: %v", event.ErrTimeout, f.Err)
+	}
+	return f.Query
+}
+
+// Event takes the event that is to be erased.
+func (f *deleting) Event(ev *event.Event) bool {
+	f.found = deletion.Numbered{Partition: ev.Partition, Sequence: ev.Sequence}
+	f.Deletion.Stream, f.Deletion.Version = strings.Clone(ev.Stream), ev.Version
+	return true
+}
+
+// lookedUp takes the ends of a stream, or what a bucket says of rules.
+func (f *deleting) lookedUp(r *Router, env *actor.Env, l *replica.Lookup) *event.Query {
+	if onlyWarns := l.Kind == event.ListStreams && !f.Deletion.Strict; !onlyWarns {
+		f.Err = cmp.Or(f.Err, ofOlderNode(l.Err))
+	}
+	if l.Kind != event.LastVersion {
+		f.noteBucket(l)
+		switch {
+		case f.unanswered > 0 || f.Err != nil:
+		case f.Deletion.Kind == event.AcceptClock || f.Deletion.Kind == event.RewindTimes:
+			r.setTime(env, f)
+		default:
+			r.listedRules(env, f)
+		}
+	} else if f.Found = l.Found; f.Found && f.Err == nil {
+		d, next := f.Deletion, l.Last+1
+		first := d.Number
+		if d.Kind == event.TrimToLength {
+			first = next - min(d.Number, next)
+		} else if first > next { // a slip must not delete everything
+			f.Err = fmt.Errorf("%w: MINVERSION must be at most %d, the next version of the stream, got %d",
+				event.ErrInvalid, next, first)
+			return f.Query
+		}
+		first = max(first, l.First)
+		d.Version, d.Trimmed, d.Partition = event.Version(first), first-l.First, l.Partition
+		// Also if nothing goes: who repeats the command needs a position that stands behind the first try.
+		r.appendRecord(env, f, &deletion.Record{
+			Kind: deletion.Trim, Firsts: []deletion.First{{Partition: l.Partition, Stream: l.Stream, Version: d.Version}},
+		}, r.Bucket(l.Partition))
+	}
+	return f.ifDone()
+}
+
+// noteBucket takes one answer to askEverywhere.
+func (f *deleting) noteBucket(l *replica.Lookup) {
+	f.unanswered--
+	if l.Kind == event.ListStreams {
+		if len(l.Streams) > 0 && l.Streams[0].Stream.ID == l.Prefix {
+			f.Deletion.PrefixIsStream = true
+		}
+		return
+	}
+	f.rules = append(f.rules, l.Rules)
+	f.hasCommitTimes = f.hasCommitTimes || l.Found
+	f.lacksFormat6 = f.lacksFormat6 || !l.Format6
+}
+
+// setTime tells all buckets that the clock is right. A store without commit times has nothing to correct, and keeps its
+// format.
+func (r *Router) setTime(env *actor.Env, f *deleting) {
+	switch {
+	case !f.hasCommitTimes:
+	case f.Deletion.Kind == event.AcceptClock:
+		r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Accept})
+	default:
+		// The leaders ask this, too, but an older one would append the record and change nothing.
+		f.Err = r.o.OldestNode(env.Peers).RewindGate()
+		if f.Err == nil {
+			r.appendEverywhere(env, f, &deletion.Record{Kind: deletion.Rewind})
+		}
+	}
+}
+
+func (r *Router) appendEverywhere(env *actor.Env, f *deleting, record *deletion.Record) {
+	for b := range r.o.Buckets {
+		r.appendRecord(env, f, record, event.BucketID(b))
+	}
+}
+
+// appendRecord appends a record to a bucket.
+func (r *Router) appendRecord(env *actor.Env, f *deleting, record *deletion.Record, b event.BucketID) {
+	a := &event.Append{Transaction: record.Transaction(event.PartitionID(r.o.Partitions))}
+	f.unanswered++
+	r.awaited = append(r.awaited, awaited{deleting: f, append: a})
+	r.appendTo(env, a, b)
+}
+
+// recorded takes the answer to that.
+func (f *deleting) recorded(a *event.Append) {
+	if f.unanswered--; a.Err != nil {
+		if f.Err == nil || errors.Is(a.Err, event.ErrTimeout) { // it may land, whatever other buckets have refused
+			f.Err = ofOlderNode(a.Err)
+		}
+		return
+	}
+	f.appended++
+	f.Deletion.Place = a.Place
+}
+
+// ofOlderNode words the error for a request that is valid, which only an older program can take for invalid.
+func ofOlderNode(err error) error {
+	if errors.Is(err, event.ErrInvalid) {
+		return fmt.Errorf("%w: deletions need format 3, and another node runs an older program: upgrade it",
+			event.ErrUnavailable)
+	}
+	return err
+}

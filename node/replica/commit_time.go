@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+	"sierradb/core/segment"
+	"sierradb/node/wire"
+)
+
+// How a leader commit times transactions. While it doubts the time, no commit time would be right: a high one keeps
+// events from ageing, and a low one lets them expire as soon as the time is known. So it appends a hold record first,
+// and the record that ends the hold gives these transactions their commit time.
+
+// proposedTimes is what a leader has proposed since it began to lead.
+type proposedTimes struct {
+	last    int64 // commit time; 0: none yet
+	tick    int64 // the highest one; 0: none yet
+	holding bool  // a hold record, and none that ends it
+}
+
+// lastCommitTime returns the commit time that the next one has to reach.
+func (r *Replica) lastCommitTime() int64 { return cmp.Or(r.commitTimes.last, r.log.Stored()) }
+
+// batchTime returns the time of the batch that is being put together.
+func (r *Replica) batchTime(env *actor.Env) *Time {
+	if r.batch.time.At < 0 {
+		r.batch.time = r.Time(env)
+	}
+	return &r.batch.time
+}
+
+// recordKind returns the kind of the record that a transaction is, "" if it is none.
+func (r *Replica) recordKind(t *event.Transaction) deletion.Kind {
+	return recordKind(t, r.o.Partitions)
+}
+
+func recordKind(t *event.Transaction, partitions int) deletion.Kind {
+	if !event.IsOwn(t.Partition, partitions) || t.Events[0].Stream != deletion.Stream.ID {
+		return ""
+	}
+	return deletion.Kind(t.Events[0].Name)
+}
+
+// admitTime refuses a record that says what time it is, unless the leader knows that or the record settles its doubt.
+func (r *Replica) admitTime(env *actor.Env, t *event.Transaction) error {
+	kind := r.recordKind(t)
+	if !kind.SetsTime() {
+		return nil
+	}
+	switch doubt := r.batchTime(env).Doubt; {
+	case doubt == event.ClockTrusted, doubt == event.ClockJumped && kind == deletion.Accept,
+		doubt == event.ClockBehind && kind == deletion.Rewind:
+	default:
+		return fmt.Errorf("bucket %d: %w: %s", r.o.Bucket, event.ErrUnavailable, doubt.Explain())
+	}
+	if kind == deletion.Rewind {
+		return r.o.OldestNode(env.Peers).RewindGate()
+	}
+	return nil
+}
+
+// hold adds a hold record to the batch if an append needs one before it. If that fails, it answers the append and
+// returns false.
+func (r *Replica) hold(env *actor.Env, q request) bool {
+	t, own := &q.append.Transaction, event.PartitionID(r.o.Partitions)
+	if r.commitTimes.holding || r.batchTime(env).Doubt == event.ClockTrusted || t.Partition != own && !r.hasCommitTimes() {
+		return true
+	}
+	if kind := r.recordKind(t); kind == deletion.Hold || kind.SetsTime() {
+		return true
+	}
+	if corrupt, _ := r.log.CorruptRange(own); corrupt != nil {
+		// No record can be appended until a repair, and without one the event could expire as soon as the time is known.
+		env.Hooks.Sometimes("replica: damage prevents a hold")
+		r.replyAppend(env, q, fmt.Errorf("bucket %d: %w: the time is in doubt, and damage keeps the bucket from recording "+
+			"that, so a new event could expire early; if the clocks are right, only sierradb repair helps: %v", r.o.Bucket,
+			event.ErrUnavailable, corrupt))
+		return false
+	}
+	a := r.recordAppend(env, &deletion.Record{Kind: deletion.Hold})
+	a.Transaction.Events[0].Expected = event.Expected{} // after a failed read it would be a wrong one
+	mark, index := len(r.uncommitted.versionUndo), r.lastIndex+uint64(len(r.batch.ends))+1
+	if _, err := r.assignVersions(a, index); err != nil { // the index can't be read
+		r.unreadable(env, err)
+		r.delayRefusal(env, q, err, 0)
+		return false
+	}
+	if err := r.addEntry(env, a, index, mark); err != nil {
+		r.reserveFailed(env, q, err)
+		return false
+	}
+	env.Hooks.Sometimes("replica: commit times held")
+	r.addWaiter(index, waiter{}) // nobody waits for it, but only a batch with waiters is proposed
+	return true
+}
+
+// nextCommitTime returns that of the next transaction, whose sequences are assigned. Only a rewind record lets it go
+// back: else one event that seems old would let all before it expire.
+func (r *Replica) nextCommitTime(env *actor.Env, t *event.Transaction) segment.CommitTime {
+	s := segment.CommitTime{Tick: r.tick(env, t)}
+	if s.Tick > 0 || r.hasCommitTimes() {
+		s.Noise = r.noise.next(env)
+	}
+	if !r.hasCommitTimes() {
+		return s
+	}
+	now, last := r.batchTime(env), r.lastCommitTime()
+	s.Stored = max(1, last, now.Latest)
+	s.Format = r.neededFormat(env, t)
+	switch kind := r.recordKind(t); {
+	case kind == deletion.Rewind && last-now.Latest > millis(event.ClockOffMax):
+		s.Stored = max(1, now.Latest)
+		s.Format = max(s.Format, segment.FormatUpgraded)
+	case now.Doubt == event.ClockTrusted || kind.SetsTime():
+	case r.group.onlyVoter(), // it goes by its last commit time, so a high one would end its doubt
+		(r.commitTimes.holding || kind == deletion.Hold) && !slices.ContainsFunc(env.Peers, ignoresHolds):
+		s.Stored = max(1, last, now.Earliest)
+	}
+	return s
+}
+
+// noise is a supply of random numbers for [segment.CommitTime.Noise].
+type noise struct {
+	hash [sha256.Size]byte
+	left int // bytes of it that are not used yet
+}
+
+func (n *noise) next(env *actor.Env) uint32 {
+	if n.left == 0 {
+		// The noise of other transactions must not tell the state of the generator.
+		var secret [16]byte
+		env.Rand.Read(secret[:])
+		n.hash, n.left = sha256.Sum256(secret[:]), sha256.Size
+	}
+	n.left -= 4
+	return binary.LittleEndian.Uint32(n.hash[n.left:])
+}
+
+// ignoresHolds says whether a node would take the commit times behind a hold record for commit times if it came to
+// lead. For its sake they are too high rather than too low.
+func ignoresHolds(speaks uint8) bool { return speaks >= wire.Deleting && speaks < wire.Rewinding }
+
+// noteCommitTime notes that a transaction has joined the batch.
+func (r *Replica) noteCommitTime(env *actor.Env, t *event.Transaction, s segment.CommitTime) {
+	r.commitTimes.last, r.commitTimes.tick = s.Stored, s.Tick
+	if kind := r.recordKind(t); kind == deletion.Hold {
+		r.commitTimes.holding = true
+	} else if kind.SetsTime() {
+		r.commitTimes.holding, r.time.expected, r.batch.time.At = false, s.Stored-millis(env.Now), -1
+	}
+}

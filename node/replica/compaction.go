@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"errors"
+
+	"sierradb/core/actor"
+	"sierradb/core/deletion"
+	"sierradb/core/event"
+)
+
+// Each replica compacts its own segments. The work is done by its indexer, at the turns that the node's [Pacer] gives.
+
+const (
+	// compactionBytes are copied in one step, which takes some milliseconds.
+	compactionBytes = 256 << 10
+	compactionToken = 1 // of the indexer's timer for that
+	// compactionTicks is how often a replica looks for work, compactionRetryTicks how long it waits after a failure. Each
+	// further one doubles that up to compactionRetryMax, since a try may copy most of a segment.
+	compactionTicks, compactionRetryTicks, compactionRetryMax = 5, 10, 320
+)
+
+// tickCompaction looks for work now and then.
+func (r *Replica) tickCompaction(env *actor.Env) {
+	if r.ticks >= r.compactionAt {
+		r.compactionAt, r.overdue = r.ticks+compactionTicks, r.log.Overdue(env.Wall, r.o.patience())
+		r.sendWork(env, r.log.NextWork(env.Wall, r.o.patience()))
+	}
+}
+
+func (r *Replica) sendWork(env *actor.Env, w deletion.Work) {
+	if w != nil {
+		env.Tell(IndexerID(r.o.Bucket), actor.Event{Kind: workRequest, Body: w})
+	}
+}
+
+// stepWorked takes work back.
+func (r *Replica) stepWorked(env *actor.Env, w deletion.Work, failed error) {
+	next, err := r.log.WorkDone(w, failed)
+	r.sendWork(env, next)
+	if err == nil {
+		r.compactionAt, r.compactionRetry = r.ticks, 0
+		return
+	}
+	env.Hooks.Sometimes("sweep: failed")
+	r.compactionRetry = min(max(compactionRetryTicks, 2*r.compactionRetry), compactionRetryMax)
+	if r.compactionAt = r.ticks + r.compactionRetry; errors.Is(err, event.ErrCorrupt) {
+		r.unreadable(env, err)
+	} else if r.halted == "" {
+		env.Hooks.Observe(&event.CompactionFailed{Bucket: r.o.Bucket, Err: err})
+	}
+}
+
+// workOn does a step of the work.
+func (x *Indexer) workOn(env *actor.Env) {
+	if x.work == nil {
+		return
+	}
+	n := int64(compactionBytes)
+	if env.Hooks.Buggify("indexer/small-steps") {
+		n = 1 + int64(env.Rand.Intn(1024))
+	}
+	if done, err := x.work.Step(n); done || err != nil {
+		env.Tell(ID(x.Bucket), actor.Event{Kind: workReply, Body: x.work, Err: err})
+		x.work = nil
+		return
+	}
+	if !x.awaitsTurn {
+		x.awaitsTurn = true
+		env.Tell(CompactionPacerID, actor.Event{Kind: turnRequest, Token: compactionBytes, Body: uint64(compactionToken)})
+	}
+}

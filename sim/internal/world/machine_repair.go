@@ -1,0 +1,220 @@
+package world
+
+import (
+	"fmt"
+	"slices"
+
+	"sierradb/core/actor"
+	"sierradb/core/event"
+	"sierradb/node"
+	"sierradb/node/gateway"
+	"sierradb/node/replica"
+	"sierradb/node/wire"
+	"sierradb/sim/sched"
+	"sierradb/vfs"
+	"sierradb/vfs/packed"
+)
+
+// repairAgain is how long a node waits before it tries again to repair a bucket.
+const repairAgain = actor.Second
+
+// repairFromPeers repairs a bucket as a node does that has tried it for a minute. Some of the others don't answer, each
+// time other ones.
+func (m *Machine) repairFromPeers(n *node.Node, b event.BucketID) (served bool) {
+	for _, d := range m.remote {
+		d.dial(m)
+	}
+	return n.Repair(b, false)
+}
+
+// IsRepairing says whether a bucket waits for other nodes to repair it, and is not served until then.
+func (m *Machine) IsRepairing(bucket int) bool {
+	return m.Node != nil && slices.Contains(m.Node.Repairing(), event.BucketID(bucket))
+}
+
+// repairLater tries again to repair a bucket, while the node serves the others.
+func (m *Machine) repairLater(b event.BucketID) {
+	w, life := m.World, m.Process.Life
+	w.Sched.After(repairAgain, func() {
+		if m.Process.Life != life || m.Node == nil || w.Violation != nil {
+			return
+		}
+		if n := len(m.pauses); n > 0 && m.pauses[n-1].until > w.Sched.Now() { // the whole process stands still
+			m.repairLater(b)
+			return
+		}
+		served := false
+		m.Booting = true
+		m.Process.Guard(func() { served = m.repairFromPeers(m.Node, b) })
+		m.Booting = false
+		if m.Node == nil || w.Violation != nil {
+			return
+		}
+		if !served {
+			if !m.HasCorruptRanges(int(b)) {
+				m.checkRecovered(int(b)) // a part of the corruption is repaired
+			}
+			m.repairLater(b)
+			return
+		}
+		w.Counters.Add("buckets mended late", 1)
+		if m.checkRecovered(int(b)) > 0 && !m.Neglected {
+			m.restartLater()
+		}
+	})
+}
+
+// filesOf returns the disks of the other machines as a node reads them to repair its own.
+func (m *Machine) filesOf() func(node int) vfs.FS {
+	m.remote = nil
+	disks := make([]vfs.FS, len(m.World.Machines))
+	for i, o := range m.World.Machines {
+		if o != m {
+			d := &remoteDisk{machine: o, rand: m.Process.Rand().Fork(3)}
+			m.remote, disks[i] = append(m.remote, d), d
+		}
+	}
+	return func(node int) vfs.FS { return disks[node] }
+}
+
+// dialFiles returns the disk of another machine as a transfer reads it. Nodes of older releases unpack their segments.
+func (m *Machine) dialFiles(node int) vfs.FS {
+	d := &remoteDisk{machine: m.World.Machines[node], reader: m, rand: m.Process.Rand().Fork(4)}
+	if d.dial(m); !d.silent && d.machine.Process.Speaks < wire.Transferring {
+		d.FS = packed.FS(d.FS)
+	}
+	m.transfers = append(slices.DeleteFunc(m.transfers, func(o *remoteDisk) bool { return o.closed }), d)
+	return d
+}
+
+// servesTransfer says whether a transfer of another machine has opened files of m, and is still connected.
+func (m *Machine) servesTransfer() bool {
+	return slices.ContainsFunc(m.World.Machines, func(o *Machine) bool {
+		return slices.ContainsFunc(o.transfers, func(d *remoteDisk) bool { return d.machine == m && len(d.opened) > 0 })
+	})
+}
+
+// Close ends the connection of a transfer.
+func (d *remoteDisk) Close() error {
+	d.hangUp()
+	d.closed = true
+	return nil
+}
+
+// isCut says whether nothing that m sends reaches the other machine, or nothing comes back.
+func (d *remoteDisk) isCut(m *Machine) bool {
+	now, net := m.World.Sched.Now(), m.World.Net
+	return !net.Connected(m.Index, d.machine.Index, now) || !net.Connected(d.machine.Index, m.Index, now) ||
+		d.machine.Off || !d.machine.Up()
+}
+
+// remoteDisk is the disk of another machine: it can only be read, and not always.
+type remoteDisk struct {
+	vfs.FS
+	machine       *Machine
+	reader        *Machine // of a transfer, whose connection may break between two steps
+	life          int      // of machine, when it was dialed
+	closed        bool
+	rand          *actor.Rand
+	silent, flaky bool
+	opened        []vfs.File
+}
+
+// hangUp closes the files that the other machine has opened for a process, as it does when their connection ends.
+func (d *remoteDisk) hangUp() {
+	for _, f := range d.opened {
+		_ = f.Close() // most are closed already
+	}
+	d.opened = nil
+}
+
+// dial draws whether the other machine answers m this time.
+func (d *remoteDisk) dial(m *Machine) {
+	d.FS = d.machine.Disk // maybe a new one
+	if d.silent = d.isCut(m) || !m.World.Healed && d.rand.Chance(1, 8); !d.silent {
+		d.life = d.machine.Process.Life
+	}
+	d.flaky = !m.World.Healed && d.rand.Chance(1, 4)
+}
+
+func (d *remoteDisk) fails(what, name string) error {
+	if d.reader != nil && !d.silent {
+		d.silent = d.isCut(d.reader) || d.life != d.machine.Process.Life
+	}
+	if d.silent || d.flaky && d.rand.Chance(1, 20) {
+		return fmt.Errorf("%s %s: %w: the other node does not answer", what, name, vfs.ErrIO)
+	}
+	return nil
+}
+
+// Open implements [vfs.FS].
+func (d *remoteDisk) Open(name string, flag vfs.Flag) (vfs.File, error) {
+	if flag != vfs.Read {
+		panic("sim: a node writes on the disk of another one")
+	}
+	if err := d.fails("open", name); err != nil {
+		return nil, err
+	}
+	f, err := d.FS.Open(name, flag)
+	if err != nil {
+		return nil, err
+	}
+	d.opened = append(d.opened, f)
+	return remoteFile{File: f, disk: d, name: name}, nil
+}
+
+// List implements [vfs.FS].
+func (d *remoteDisk) List(dir string) ([]string, error) {
+	if err := d.fails("list", dir); err != nil {
+		return nil, err
+	}
+	return d.FS.List(dir)
+}
+
+type remoteFile struct {
+	vfs.File
+	disk *remoteDisk
+	name string
+}
+
+// ReadAt implements [vfs.File].
+func (f remoteFile) ReadAt(p []byte, off int64) (int, error) {
+	if err := f.disk.fails("read", f.name); err != nil {
+		return 0, err
+	}
+	return f.File.ReadAt(p, off)
+}
+
+// Evict implements [vfs.File]. The cache of the other machine is its own business.
+func (f remoteFile) Evict() error { return nil }
+
+// reopened is called when the node recovers a bucket once more, maybe since it has repaired its files.
+func (m *Machine) reopened(bucket int, changed bool) {
+	if m.Renews = !m.Booting; m.Renews {
+		m.Booting = true // until the step of the indexer ends
+		m.Disk.Review()
+		m.dropReplica(bucket)
+		m.Disk.NoteRepaired(bucket)
+	} else if changed {
+		m.World.Counters.Add("buckets mended from other nodes", 1)
+		m.dropReplaced()
+		m.Disk.NoteRepaired(bucket)
+	}
+	delete(m.Lost, bucket)
+	log := m.Log(bucket)
+	log.Next, log.Steps = 1, nil
+}
+
+// renewed is called when a node has recovered a copy anew that it had served before.
+func (m *Machine) renewed(bucket int) {
+	m.Renews, m.Booting = false, false
+	m.checkRecovered(bucket)
+}
+
+// ReplicaAt returns the replica with an id, nil if there is none, or not yet.
+func ReplicaAt(p *sched.Process, id actor.ID) *replica.Replica {
+	if h, ok := p.Actor(id).(*gateway.Gateway); ok {
+		return h.Replica()
+	}
+	return nil
+}
